@@ -131,7 +131,7 @@ for (const { name, sample, parse, optional = [], records = [] } of kinds) {
 	test(`${name} is read as it was written`, () => {
 		assert.deepEqual(parse(asStored(sample), key), sample);
 	});
-	test(`${name} needs every key except the optional ones, and has no others (I8)`, () => {
+	test(`${name} needs every key except the optional ones, and keeps those that it does not know (I8)`, () => {
 		for (const path of paths(sample)) {
 			const isRecord = records.includes(path.join('/'));
 			if (typeof path.at(-1) === 'string') {
@@ -145,7 +145,7 @@ for (const { name, sample, parse, optional = [], records = [] } of kinds) {
 				isObject = isBranch(old) && !Array.isArray(old) && !isRecord;
 				return isObject && isBranch(old) ? { ...old, surprise: 1 } : old;
 			});
-			if (isObject) assert.match(complaint(parse, more), /unknown key "surprise", expected /);
+			if (isObject) assert.deepEqual(parse(more, key), more);
 		}
 	});
 	test(`${name} with anything of another type in it is refused in few words (I8)`, () => {
@@ -162,9 +162,9 @@ for (const { name, sample, parse, optional = [], records = [] } of kinds) {
 			}
 		}
 	});
-	test(`${name} of another release is refused (I8)`, () => {
+	test(`${name} of a higher version is refused, with what to do (I8)`, () => {
 		const next = { ...Object(sample), version: 2 };
-		assert.equal(complaint(parse, next), 'is of version 2, this release reads version 1');
+		assert.match(complaint(parse, next), /version 2.*keep it, and upgrade hostmonitor/);
 		complaint(parse, { ...next, version: '1' });
 	});
 	test(`no JSON makes the reader of ${name} throw anything but an InputError (I8)`, () => {
@@ -216,12 +216,6 @@ const refused: readonly (readonly [name: string, Parse<unknown>, unknown, expect
 		JSON.parse(JSON.stringify(override).replace('"until":1', '"until":1e999')),
 		'/until is not finite, expected a number',
 	],
-	[
-		'a prototype as a key',
-		parseHostOverride,
-		JSON.parse('{"version":1,"who":"a","why":"b","at":1,"__proto__":{}}'),
-		'unknown key "__proto__", expected one of: version, who, why, at, until',
-	],
 ];
 for (const [name, parse, value, expected] of refused) {
 	test(`refuses ${name} (I8)`, () => {
@@ -267,6 +261,11 @@ test('every key of ours has its place, and a host is found by its name', () => {
 			// Folders that somebody made in Consul's UI.
 			entryOf('controllers/', ''),
 			entryOf('notes/', ''),
+			// Keys of other releases.
+			entryOf('notes', ''),
+			entryOf('approved/n3', override),
+			entryOf('hosts/n3/vms', '[]'),
+			entryOf('paused/rack1', ''),
 		],
 		9,
 	);
@@ -287,11 +286,15 @@ for (const [name, entry, expected] of [
 		entryOf('controllers/c2', '', 'session'),
 		{ key: 'controllers/c2', error: 'is empty', session: 'session' },
 	],
-	['no key of ours', entryOf('notes', ''), { key: 'notes', error: 'is no key of hostmonitor' }],
+	[
+		'a pause in another case',
+		entryOf('Paused', pauses),
+		{ key: 'Paused', error: 'is spelled paused here' },
+	],
 	[
 		'a host spelled by hand',
 		entryOf('maintenance/N1', override),
-		{ key: 'maintenance/N1', error: 'is spelled n1 here' },
+		{ key: 'maintenance/N1', error: 'is spelled maintenance/n1 here' },
 	],
 ] as const) {
 	test(`a value that is ${name} is listed, and nothing else (I8)`, () => {
@@ -300,6 +303,11 @@ for (const [name, entry, expected] of [
 		assert.deepEqual(Object.keys(stored.recover), ['n3']);
 	});
 }
+test('a key called __proto__ gives a value no prototype', () => {
+	const text = '{"version":1,"who":"a","why":"b","at":1,"__proto__":{"until":2}}';
+	const value = parseHostOverride(JSON.parse(text), key);
+	assert.equal({ ...value, ...parseHostOverride.unknownIn(value) }.until, undefined);
+});
 test('a host may be called constructor', () => {
 	const stored = parseStored([entryOf('maintenance/constructor', override)], 9);
 	assert.deepEqual(Object.keys(stored.maintenance), ['constructor']);

@@ -6,9 +6,9 @@ import type { ClosedIncident } from './decide/incident.ts';
 import { decideNotification, generatedTimeAt, type MasakariFacts } from './decide/masakari.ts';
 import { keyOf } from './decide/names.ts';
 import type { StepOf } from './decide/steps.ts';
-import { isClockRight, type World, wallTime } from './decide/world.ts';
+import { isClockRight, keyIn, type World, wallTime } from './decide/world.ts';
 import type { Lock } from './lock.ts';
-import { closingTransaction, updateClosed } from './store.ts';
+import { closingTransaction, incidentKey, updateClosed } from './store.ts';
 
 /** Keys of the history sort by time: `20261122T120000Z-n1`. */
 const historyKey = (now: number, host: string) =>
@@ -26,7 +26,8 @@ export async function closeIncident(
 	const now = wallTime(clock.now(), masakari);
 	const key = `history/${historyKey(now, host)}`;
 	const closed = closedIncident(entry.value, reason, now);
-	const committed = await kv.transact(closingTransaction(host, entry.index, key, closed, lock));
+	const open = keyIn(stored, incidentKey(host));
+	const committed = await kv.transact(closingTransaction(open, entry.index, key, closed, lock));
 	if (committed.ok) log('info', `closed: ${reason}`, { host });
 	return committed.ok;
 }

@@ -19,6 +19,15 @@ export class InputError extends HostmonitorError {
 	readonly code = 'INPUT';
 }
 
+/** A value in KV whose `version` is higher than this release reads. */
+export class LaterReleaseError extends InputError {
+	constructor(key: string, version: number) {
+		super(
+			`${key}: a later release wrote it (version ${version}): keep it, and upgrade hostmonitor here`,
+		);
+	}
+}
+
 /** A configuration file that cannot be used; one message may name several places. */
 export class ConfigError extends HostmonitorError {
 	readonly code = 'CONFIG';

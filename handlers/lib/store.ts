@@ -12,6 +12,7 @@ import {
 	type BmcFaults,
 	type HandlerRuns,
 	isSame,
+	keyIn,
 	type Notifier,
 	type Snapshot,
 	type Stored,
@@ -23,7 +24,7 @@ import { InputError, PartlyError } from './errors.ts';
 import type { Kv, KvOperation } from './io/kv.ts';
 import type { Lock } from './lock.ts';
 import { parseEntry } from './schema/consul.ts';
-import type { Parse } from './schema/parse.ts';
+import type { ParseStored } from './schema/parse.ts';
 import {
 	parseBmcFaults,
 	parseClosedIncident,
@@ -34,6 +35,7 @@ import {
 	parseTotals,
 	parseView,
 } from './schema/stored.ts';
+import { mayBeSpelledEarlier } from './schema/stored-keys.ts';
 
 /** Everything in KV, parsed; what does not parse is listed, not acted on. */
 export async function readStored({ kv }: Pick<Context, 'kv'>): Promise<Stored> {
@@ -41,35 +43,43 @@ export async function readStored({ kv }: Pick<Context, 'kv'>): Promise<Stored> {
 	return parseStored(entries, index);
 }
 
+/** Where the value of this key is, or will be. */
+export const readKey = async (kv: Kv, key: string): Promise<string> =>
+	mayBeSpelledEarlier(key) ? keyIn(await readStored({ kv }), key) : key;
+
 /** How often a `cas` is tried again: each conflict means that somebody else got on. */
 const conflicts = 8;
 
 /**
  * Changes one value until nobody else writes in between: the one way to do it. `next` gets null if there is no such
- * key, and returns null to delete it. A value that does not parse stays as it is, and is an InputError.
+ * key, and returns null to delete it. What another release added to the value is kept. A value that does not parse stays
+ * as it is, and is an InputError.
  */
 export async function updateKey<T>(
 	kv: Kv,
-	key: string,
-	parse: Parse<T>,
+	spelled: string,
+	parse: ParseStored<T>,
 	next: (before: T | null) => T | null,
 ): Promise<T | null> {
+	const key = await readKey(kv, spelled);
 	for (let tries = 0; tries < conflicts; tries++) {
 		const entry = await kv.read(key);
 		const before = entry && parseEntry(entry, parse);
 		const after = next(before);
 		if (after === before) return after;
 		const index = entry?.ModifyIndex ?? 0;
+		const unknown = before && parse.unknownIn(before);
 		const isWritten =
 			after === null
 				? await kv.deleteCas(key, index)
-				: await kv.putCas(key, JSON.stringify(after), index);
+				: await kv.putCas(key, JSON.stringify({ ...after, ...unknown }), index);
 		if (isWritten) return after;
 	}
 	throw new PartlyError(`${key}: changed ${conflicts} times while it was being written`);
 }
 
-const incidentKey = (host: string) => `hosts/${keyOf(host)}`;
+/** The key of a host's open incident, as this release spells it. */
+export const incidentKey = (host: string) => `hosts/${keyOf(host)}`;
 
 /** Changes an open incident, and counts what has ended by that; null if there is none. */
 export async function updateIncident(
@@ -145,36 +155,35 @@ export function commitTransaction(
 	next: Incident,
 	lock: Pick<Lock, 'session'>,
 ): KvOperation[] {
-	const key = keyOf(host);
+	const keyBelow = (folder: string) => keyIn(stored, `${folder}/${keyOf(host)}`);
 	const recover = stored.recover[host];
 	const operations: KvOperation[] = [
 		{ verb: 'check-session', key: 'lock', session: lock.session },
 		{
 			verb: 'cas',
-			key: incidentKey(host),
+			key: keyBelow('hosts'),
 			value: JSON.stringify(next),
 			index: stored.incidents[host]?.index ?? 0,
 		},
 		unchanged('paused', stored.paused),
-		unchanged(`maintenance/${key}`, stored.maintenance[host]),
+		unchanged(keyBelow('maintenance'), stored.maintenance[host]),
 		// Asserted beside being deleted: a delete-cas of a key that was taken back succeeds.
-		unchanged(`recover/${key}`, recover),
+		unchanged(keyBelow('recover'), recover),
 	];
 	if (recover && next.state === 'notifying') {
-		operations.push({ verb: 'delete-cas', key: `recover/${key}`, index: recover.index });
+		operations.push({ verb: 'delete-cas', key: keyBelow('recover'), index: recover.index });
 	}
 	return operations;
 }
 
 /** The one transaction that ends an incident; of two that close it, only the first does. */
 export function closingTransaction(
-	host: string,
+	key: string,
 	index: number,
 	historyKey: string,
 	closed: ClosedIncident,
 	lock: Pick<Lock, 'session'>,
 ): KvOperation[] {
-	const key = incidentKey(host);
 	return [
 		{ verb: 'check-session', key: 'lock', session: lock.session },
 		// A delete-cas of a key that is gone succeeds.

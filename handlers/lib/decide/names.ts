@@ -76,3 +76,7 @@ export function isIncluded(host: string, { include, exclude }: Settings['hosts']
 
 /** A host is known by its lower-cased name: Consul's catalog takes `N1` and `n1` for one node. */
 export const hostOf = (nodeName: string): string => nodeName.toLowerCase();
+
+/** What a user's pause is called by default: the user's name, as far as a pause's name can hold it. */
+export const pauseNameOf = (user: string): string =>
+	user.replace(/^\W|[^\w.-]/g, '_').slice(0, 64) || '_';

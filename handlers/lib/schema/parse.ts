@@ -1,8 +1,8 @@
 /** Text to a checked type, or an InputError. */
 
-import { InputError } from '../errors.ts';
+import { InputError, LaterReleaseError } from '../errors.ts';
 import { compile } from './compile.ts';
-import { type Keys, ours } from './parts.ts';
+import { type Keys, tolerant } from './parts.ts';
 import { cut, quote, valueAt } from './validate.ts';
 
 /** Takes a value for what it must be, or throws an InputError that names the key it came from. */
@@ -36,19 +36,38 @@ export function parseJson(text: string, key: string): unknown {
 	}
 }
 
-/** Takes a KV value of ours; one that another release wrote is an InputError that says so. */
+type JsonObject = Readonly<Record<string, unknown>>;
+
+/** Whether a JSON value has keys. */
+export const isObject = (value: unknown): value is JsonObject =>
+	typeof value === 'object' && value !== null && !Array.isArray(value);
+
+/** Gives a value of an earlier release today's shape, and returns any other as it is. */
+export type Upgrade = (value: JsonObject) => JsonObject;
+
+/** Takes one kind of KV value. */
+export interface ParseStored<T> extends Parse<T> {
+	/** The keys of a value that this release does not know. Whoever writes it anew keeps them. */
+	unknownIn(value: T): JsonObject;
+}
+
+/** Takes a KV value of ours, whichever release wrote it. One of a higher `version` is a LaterReleaseError. */
 export function versioned<T extends { readonly version: 1 }>(
 	name: string,
 	keys: Keys<Omit<T, 'version'>>,
 	optional: readonly (keyof T & string)[] = [],
-): Parse<T> {
+	upgrade: Upgrade = (value) => value,
+): ParseStored<T> {
 	const properties = { version: { const: 1 }, ...keys } as Keys<T>;
-	const parse = parserOf<T>(name, ours<T>(properties, optional));
-	return (value, key) => {
+	const parseToday = parserOf<T>(name, tolerant<T>(properties, optional));
+	const parse: Parse<T> = (value, key) => {
 		const version = valueAt(value, '/version');
-		if (typeof version !== 'number' || version === 1) return parse(value, key);
-		throw inputError(key, `is of version ${version}, this release reads version 1`);
+		if (typeof version === 'number' && version > 1) throw new LaterReleaseError(key, version);
+		return parseToday(isObject(value) ? upgrade(value) : value, key);
 	};
+	const unknownIn = (value: T) =>
+		Object.fromEntries(Object.entries(value).filter(([key]) => !Object.hasOwn(properties, key)));
+	return Object.assign(parse, { unknownIn });
 }
 
 /** The deepest that anything of Consul's, Masakari's or ours is nested is far below this. */

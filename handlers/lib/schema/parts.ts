@@ -79,6 +79,9 @@ export const theirs = <T extends object>(
 	optional: readonly (keyof T & string)[] = [],
 ) => ({ ...ours<T>(properties, optional), additionalProperties: true });
 
+/** An object of ours in KV: another release may have added keys. */
+export const tolerant = theirs;
+
 /** An answer that holds one thing under one key. */
 export const under = (key: string, schema: object) => ({
 	type: 'object',

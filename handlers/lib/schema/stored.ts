@@ -1,4 +1,11 @@
-/** Every value below our KV prefix. */
+/**
+ * Every value below our KV prefix.
+ *
+ * Before you add a key or a word to a value, or a key to KV: 0.2.0 refuses all three, and then holds hosts. It runs beside
+ * this release during an upgrade, and after it on the way back. So write nothing here that 0.2.0 does not know. A new
+ * fact gets a KV key of its own that ends with `/`, such as `vms/n1/`: 0.2.0 takes that for a folder, and passes it over.
+ * `test/unit-released.test.ts` compares these schemas with those of 0.2.0.
+ */
 
 import type {
 	Attempt,
@@ -11,7 +18,6 @@ import type {
 	VmCount,
 } from '../decide/incident.ts';
 import type { KnownRight, Refusal, RightToNotify } from '../decide/masakari.ts';
-import { keyOf, nameOfKey } from '../decide/names.ts';
 import type {
 	BmcFaults,
 	Entry,
@@ -29,8 +35,16 @@ import type {
 	Unreadable,
 	View,
 } from '../decide/world.ts';
-import { messageOf } from '../errors.ts';
+import { LaterReleaseError, messageOf } from '../errors.ts';
 import { type KvEntry, parseEntry } from './consul.ts';
+import {
+	earlierClosedIncident,
+	earlierHeldOutage,
+	earlierIncident,
+	earlierPauses,
+	earlierSnapshot,
+	earlierView,
+} from './earlier.ts';
 import { type Parse, versioned } from './parse.ts';
 import {
 	count,
@@ -40,40 +54,15 @@ import {
 	listOf,
 	maxName,
 	name,
-	ours,
 	recordOf,
 	text,
 	time,
+	tolerant,
 } from './parts.ts';
+import { sortEntries } from './stored-keys.ts';
 import { valueAt } from './validate.ts';
 
 type Folder<T> = Record<string, Entry<T>>;
-
-/** Where keys name a host, they spell it as `keyOf` does. */
-const byHost = ['controllers', 'handlers', 'bmcs', 'notifiers', 'hosts', 'maintenance', 'recover'];
-const folders = ['networks', 'history', ...byHost];
-
-/** Entries below each folder, by the rest of their key; a key that is none of ours is listed as such. */
-function sortEntries(entries: readonly KvEntry[], unreadable: Unreadable[]) {
-	const below = new Map<string, Map<string, KvEntry>>(folders.map((name) => [name, new Map()]));
-	for (const entry of entries) {
-		const { Key } = entry;
-		const slash = Key.indexOf('/');
-		const folder = Key.slice(0, Math.max(0, slash));
-		const segment = Key.slice(slash + 1);
-		// A folder that somebody made in Consul's UI.
-		if (Key.endsWith('/')) continue;
-		const spelled = keyOf(nameOfKey(segment));
-		if (byHost.includes(folder) && spelled !== segment) {
-			unreadable.push({ key: Key, error: `is spelled ${spelled} here` });
-		} else if (slash >= 0 && below.has(folder)) {
-			below.get(folder)?.set(segment, entry);
-		} else if (!['paused', 'right-to-notify', 'totals', 'lock'].includes(Key)) {
-			unreadable.push({ key: Key, error: 'is no key of hostmonitor' });
-		}
-	}
-	return below;
-}
 
 /** When the lock was taken; 0 if its holder does not say, as we always do. Null if no session holds it. */
 function lockedAt(lock: KvEntry | undefined): number | null {
@@ -85,10 +74,7 @@ function lockedAt(lock: KvEntry | undefined): number | null {
 	}
 }
 
-/**
- * Everything below the prefix; keys without it. A value that does not parse, or a key that is none of
- * ours, is listed and nothing else.
- */
+/** Everything below the prefix; keys without it. A value that does not parse is listed and nothing else. */
 export function parseStored(entries: readonly KvEntry[], index: number): Stored {
 	const unreadable: Unreadable[] = [];
 	const read = <T>(entry: KvEntry, parse: Parse<T>): Entry<T> | null => {
@@ -97,34 +83,36 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 			return { value: parseEntry(entry, parse), index: entry.ModifyIndex, ...session };
 		} catch (error) {
 			const text = messageOf(error).replace(`${entry.Key}: `, '');
-			unreadable.push({ key: entry.Key, error: text, ...session });
+			const later = error instanceof LaterReleaseError && { isLater: true };
+			unreadable.push({ key: entry.Key, error: text, ...session, ...later });
 			return null;
 		}
 	};
-	const below = sortEntries(entries, unreadable);
-	const folder = <T>(name: string, parse: Parse<T>) => {
+	const readAll = <T>(named: ReadonlyMap<string, KvEntry> | undefined, parse: Parse<T>) => {
 		// Without a prototype: a node may be called `constructor`.
 		const found: Folder<T> = Object.create(null);
-		for (const [segment, entry] of below.get(name) ?? []) {
+		for (const [name, entry] of named ?? []) {
 			const value = read(entry, parse);
-			if (value) found[byHost.includes(name) ? nameOfKey(segment) : segment] = value;
+			if (value) found[name] = value;
 		}
 		return found;
 	};
+	const networks = entries.filter(({ Key }) => Key.startsWith('networks/'));
+	const snapshots = readAll(sortEntries(networks).below.get('networks'), parseSnapshot);
+	const { below, misspelled, earlierKeys } = sortEntries(entries, snapshots);
+	unreadable.push(...misspelled);
+	const folder = <T>(name: string, parse: Parse<T>) => readAll(below.get(name), parse);
 	const history: Folder<ClosedIncident> = {};
 	const held: Folder<HeldOutage> = {};
 	for (const [key, entry] of Object.entries(folder('history', parseHistory))) {
 		const { value } = entry;
-		if ('attempt' in value) history[key] = { ...entry, value };
-		else held[key] = { ...entry, value };
+		if (value.reason === 'held') held[key] = { ...entry, value };
+		else history[key] = { ...entry, value };
 	}
-	const single = <T>(key: string, parse: Parse<T>) => {
-		const entry = entries.find(({ Key }) => Key === key);
-		return entry ? read(entry, parse) : null;
-	};
+	const single = <T>(key: string, parse: Parse<T>) => folder(key, parse)[''] ?? null;
 	return {
 		index,
-		snapshots: folder('networks', parseSnapshot),
+		snapshots,
 		views: folder('controllers', parseView),
 		runs: folder('handlers', parseHandlerRuns),
 		bmcs: folder('bmcs', parseBmcFaults),
@@ -139,6 +127,7 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		totals: single('totals', parseTotals),
 		lockedAt: lockedAt(entries.find(({ Key }) => Key === 'lock')),
 		unreadable,
+		...(earlierKeys.size > 0 && { earlierKeys }),
 	};
 }
 
@@ -146,29 +135,34 @@ const names = listOf(name);
 const doors = recordOf({ type: 'string', maxLength: maxName });
 
 /** KV `networks/<network>`. */
-export const parseSnapshot = versioned<Snapshot>('snapshot-1', {
-	up: doors,
-	down: doors,
-	left: doors,
-	vanished: doors,
-	unknown: doors,
-	moving: recordOf(time),
-	maintenance: names,
-	servers: names,
-});
+export const parseSnapshot = versioned<Snapshot>(
+	'snapshot-1',
+	{
+		up: doors,
+		down: doors,
+		left: doors,
+		vanished: doors,
+		unknown: doors,
+		moving: recordOf(time),
+		maintenance: names,
+		servers: names,
+	},
+	[],
+	earlierSnapshot,
+);
 
 /** By gate, why it holds. */
 const held = recordOf(text);
 /** Seconds since boot; a host may have been reported before that. */
 const moment = { type: 'number', nullable: true };
 
-const power = ours<Power>({
+const power = tolerant<Power>({
 	says: { type: 'string', enum: ['on', 'off', 'nothing'] },
 	since: time,
 	read: time,
 });
 
-const opinion = ours<Opinion>({
+const opinion = tolerant<Opinion>({
 	fell: moment,
 	began: moment,
 	first: moment,
@@ -185,24 +179,29 @@ const opinion = ours<Opinion>({
 });
 
 /** KV `controllers/<name>`. */
-export const parseView = versioned<View>('view-1', {
-	boot_id: name,
-	configuration: name,
-	mode: { type: 'string', enum: ['act', 'observe'] },
-	networks: recordOf({ ...text, nullable: true }),
-	hosts: recordOf(opinion),
-	stands_back: {
-		...ours<StandBack>({ until: time, reason: text, host: name }, ['host']),
-		nullable: true,
+export const parseView = versioned<View>(
+	'view-1',
+	{
+		boot_id: name,
+		configuration: name,
+		mode: { type: 'string', enum: ['act', 'observe'] },
+		networks: recordOf({ ...text, nullable: true }),
+		hosts: recordOf(opinion),
+		stands_back: {
+			...tolerant<StandBack>({ until: time, reason: text, host: name }, ['host']),
+			nullable: true,
+		},
+		watches: recordOf(
+			tolerant<View['watches'][string]>({ saw: count, changed: { ...time, nullable: true } }),
+		),
 	},
-	watches: recordOf(
-		ours<View['watches'][string]>({ saw: count, changed: { ...time, nullable: true } }),
-	),
-});
+	[],
+	earlierView,
+);
 
-const statement = ours<Statement>({ who: name, why: text, at: time });
+const statement = tolerant<Statement>({ who: name, why: text, at: time });
 
-const attempt = ours<Attempt>(
+const attempt = tolerant<Attempt>(
 	{
 		number: count,
 		controller: name,
@@ -215,7 +214,7 @@ const attempt = ours<Attempt>(
 	['outcome', 'error'],
 );
 
-const fencing = ours<Fencing>(
+const fencing = tolerant<Fencing>(
 	{
 		mode: { type: 'string', enum: ['verify', 'off'] },
 		round: count,
@@ -246,7 +245,7 @@ const properties = {
 	attempt,
 	next_try: time,
 	fencing,
-	nova: ours<NovaTold>(
+	nova: tolerant<NovaTold>(
 		{ since: time, down_at: time, error: text, heard_at: time, reports: count },
 		['down_at', 'error', 'heard_at', 'reports'],
 	),
@@ -257,7 +256,7 @@ const properties = {
 		enum: ['new', 'running', 'error', 'finished', 'failed', 'ignored'],
 	},
 	status_at: time,
-	vms: ours<VmCount>(
+	vms: tolerant<VmCount>(
 		{
 			total: count,
 			running: count,
@@ -289,7 +288,12 @@ const optional = [
 ] as const;
 
 /** KV `hosts/<host>`. */
-export const parseIncident = versioned<Incident>('incident-1', properties, optional);
+export const parseIncident = versioned<Incident>(
+	'incident-1',
+	properties,
+	optional,
+	earlierIncident,
+);
 
 /** KV `history/<time>-<host>` of an incident. */
 export const parseClosedIncident = versioned<ClosedIncident>(
@@ -299,7 +303,7 @@ export const parseClosedIncident = versioned<ClosedIncident>(
 		closed_at: time,
 		reason: { type: 'string', enum: ['returned', 'forgotten'] },
 		served_at: time,
-		started: ours<NonNullable<ClosedIncident['started']>>(
+		started: tolerant<NonNullable<ClosedIncident['started']>>(
 			{
 				state: { type: 'string', enum: ['pending', 'accepted', 'refused'] },
 				generated_time: generatedTime,
@@ -310,19 +314,25 @@ export const parseClosedIncident = versioned<ClosedIncident>(
 		),
 	},
 	[...optional, 'served_at', 'started'],
+	earlierClosedIncident,
 );
 
-const parseHeldOutage = versioned<HeldOutage>('held-outage-1', {
-	name,
-	reason: { const: 'held' },
-	held,
-	fell_at: time,
-	closed_at: time,
-});
+const parseHeldOutage = versioned<HeldOutage>(
+	'held-outage-1',
+	{
+		name,
+		reason: { const: 'held' },
+		held,
+		fell_at: time,
+		closed_at: time,
+	},
+	[],
+	earlierHeldOutage,
+);
 
 /** KV `history/<time>-<host>`: an incident, or a host that gates held. */
 export const parseHistory: Parse<ClosedIncident | HeldOutage> = (value, key) =>
-	valueAt(value, '/reason') === 'held'
+	['held', 'observed'].some((reason) => reason === valueAt(value, '/reason'))
 		? parseHeldOutage(value, key)
 		: parseClosedIncident(value, key);
 
@@ -332,11 +342,16 @@ const said = { who: name, why: line, at: time, until: time };
 export const parseHostOverride = versioned<HostOverride>('host-override-1', said, ['until']);
 
 /** KV `paused`. */
-export const parsePauses = versioned<Pauses>('pauses-1', {
-	pauses: recordOf(ours<Override>(said, ['until'])),
-});
+export const parsePauses = versioned<Pauses>(
+	'pauses-1',
+	{
+		pauses: recordOf(tolerant<Override>(said, ['until'])),
+	},
+	[],
+	earlierPauses,
+);
 
-const run = ours<HandlerRuns['ran'][string]>({ at: time, saw: count });
+const run = tolerant<HandlerRuns['ran'][string]>({ at: time, saw: count });
 
 /** KV `handlers/<controller>`. */
 export const parseHandlerRuns = versioned<HandlerRuns>('handler-runs-1', {
@@ -359,10 +374,10 @@ export const parseBmcFaults = versioned<BmcFaults>('bmc-faults-1', { faults: rec
 /** KV `notifiers/<controller>`. */
 export const parseNotifier = versioned<Notifier>('notifier-1', { faults: listOf(text) });
 
-const knownRight = ours<KnownRight>(
+const knownRight = tolerant<KnownRight>(
 	{
 		asked_at: time,
-		refusal: { ...ours<Refusal>({ status: count, error: text }, ['status']), nullable: true },
+		refusal: { ...tolerant<Refusal>({ status: count, error: text }, ['status']), nullable: true },
 		ends_at: { ...time, nullable: true },
 	},
 	['refusal'],

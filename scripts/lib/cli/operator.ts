@@ -3,15 +3,15 @@
 import { type Context, openContext } from '../../../handlers/lib/context.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/decide/masakari-check.ts';
 import type { Finding } from '../../../handlers/lib/decide/text.ts';
-import { InputError, messageOf } from '../../../handlers/lib/errors.ts';
+import { InputError, LaterReleaseError, messageOf } from '../../../handlers/lib/errors.ts';
 import { requesterOf } from '../../../handlers/lib/io/keystone.ts';
 import type { Kv } from '../../../handlers/lib/io/kv.ts';
 import type { observeAll } from '../../../handlers/lib/observe.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/config.ts';
 import { type KvEntry, textOf } from '../../../handlers/lib/schema/consul.ts';
-import type { Parse } from '../../../handlers/lib/schema/parse.ts';
-import { updateKey } from '../../../handlers/lib/store.ts';
+import type { ParseStored } from '../../../handlers/lib/schema/parse.ts';
+import { readKey, updateKey } from '../../../handlers/lib/store.ts';
 
 /** What a command touches, and where KV begins for people who look at it themselves. */
 export type Operator = Context & {
@@ -53,15 +53,17 @@ export function findMasakari(
 /** Changes a value in KV. One that does not parse is not touched, and the operator is told how to see and remove it. */
 export async function change<T>(
 	{ kv, config }: Operator,
-	key: string,
-	parse: Parse<T>,
+	spelled: string,
+	parse: ParseStored<T>,
 	next: (before: T | null) => T | null,
 ): Promise<T | null> {
-	const path = `${config.kvPrefix}/${key}`;
 	try {
-		return await updateKey(kv, key, parse, next);
+		return await updateKey(kv, spelled, parse, next);
 	} catch (error) {
-		if (!(error instanceof InputError) || !error.message.startsWith(`${key}: `)) throw error;
+		if (!isMalformed(error)) throw error;
+		const key = await readKey(kv, spelled);
+		if (!error.message.startsWith(`${key}: `)) throw error;
+		const path = `${config.kvPrefix}/${key}`;
 		const reason = messageOf(error).slice(key.length + 2);
 		throw new InputError(
 			`${path} does not parse, and was not touched: ${reason}\n` +
@@ -71,6 +73,10 @@ export async function change<T>(
 	}
 }
 
+/** What a later release wrote is not malformed: nobody replaces it, and nobody is told to delete it. */
+const isMalformed = (error: unknown): error is InputError =>
+	error instanceof InputError && !(error instanceof LaterReleaseError);
+
 /**
  * Says a hold. One that does not parse holds as well: the new one takes its place, and nobody is released in between.
  * What the old one said is in the journal.
@@ -78,15 +84,15 @@ export async function change<T>(
 export async function hold<T>(
 	operator: Operator,
 	key: string,
-	parse: Parse<T>,
+	parse: ParseStored<T>,
 	next: (before: T | null) => T,
 ): Promise<void> {
 	try {
 		await change(operator, key, parse, next);
 	} catch (error) {
 		const { kv, log } = operator;
-		const entry = error instanceof InputError ? await kv.read(key) : null;
-		if (!entry || !(await kv.putCas(key, JSON.stringify(next(null)), entry.ModifyIndex)))
+		const entry = isMalformed(error) ? await kv.read(await readKey(kv, key)) : null;
+		if (!entry || !(await kv.putCas(entry.Key, JSON.stringify(next(null)), entry.ModifyIndex)))
 			throw error;
 		log('warn', `${key} did not parse, and is replaced: ${textOf(entry)}`);
 	}

@@ -1,7 +1,7 @@
 /** Commands that hold recoveries, and that end it: pause, resume, maintenance. */
 
 import { isUnreported } from '../../../handlers/lib/decide/judge.ts';
-import { hostOf, keyOf } from '../../../handlers/lib/decide/names.ts';
+import { hostOf, keyOf, pauseNameOf } from '../../../handlers/lib/decide/names.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { recoveredAtOnce } from '../../../handlers/lib/decide/suppose.ts';
 import { firstNames, shellWord } from '../../../handlers/lib/decide/text.ts';
@@ -98,8 +98,8 @@ async function runPause(call: Call): Promise<CommandResult> {
 	const options = { name: { type: 'string' }, for: { type: 'string' } } as const;
 	const { values, positionals } = parseReasoned(call.argv, options, { takesHosts: false });
 	none(positionals);
-	const name = values.name ?? userName(call.env);
-	if (!/^\w[\w.-]{0,63}$/.test(name)) {
+	const name = values.name ?? pauseNameOf(userName(call.env));
+	if (name !== pauseNameOf(name)) {
 		throw new UsageError(`--name ${name}: expected up to 64 letters, digits, . _ -`);
 	}
 	const why = parseReason(values.reason);
