@@ -241,28 +241,33 @@ describe('an installation by hostmonitor render', () => {
 		assert.equal(await put('maintenance/n1', own), 200);
 	});
 
+	/** A configuration whose token for storage has these rules alone. */
+	const withRules = async (name: string, rules: readonly string[]) => {
+		const agent = agentOf('storage');
+		const as = `-token=${tokenOf('storage', 'root')}`;
+		await agent.consul('acl', 'policy', 'create', as, '-name', name, '-rules', rules.join('\n'));
+		const made = await agent.consul('acl', 'token', 'create', as, '-policy-name', name);
+		const secret = /SecretID: +(\S+)/.exec(made)?.[1] ?? assert.fail(made);
+		return configure(`${name}.yaml`, { ...usual(), storage: fileWith(`${name}.token`, secret) });
+	};
+	const reading = (...what: string[]) => what.map((one) => `${one}_prefix "" { policy = "read" }`);
+
 	test('a network of which a token does not show everything cannot be read (I5)', async () => {
-		const all = ['node_prefix ""', 'service_prefix ""', 'agent_prefix ""'].map(
-			(rule) => `${rule} { policy = "read" }`,
-		);
-		const cases = {
-			'no-operator': { rules: all, said: /raft\/configuration: 403 Permission denied/ },
-			'no-nodes': { rules: [...all.slice(1), 'operator = "read"'], said: /an ACL left nodes out/ },
-		};
-		const root = tokenOf('storage', 'root');
-		for (const [name, { rules, said }] of Object.entries(cases)) {
-			const agent = agentOf('storage');
-			const [token, as] = ['acl', `-token=${root}`];
-			await agent.consul(token, 'policy', 'create', as, '-name', name, '-rules', rules.join('\n'));
-			const made = await agent.consul(token, 'token', 'create', as, '-policy-name', name);
-			const secret = /SecretID: +(\S+)/.exec(made)?.[1] ?? assert.fail(made);
-			const storage = fileWith(`${name}.token`, secret);
-			const config = configure(`${name}.yaml`, { ...usual(), storage });
-			const { exitCode, stdout } = await run('checks/pipeline', config);
-			assert.equal(exitCode, 2, stdout);
-			assert.match(stdout, /^critical: storage cannot be read: /m);
-			assert.match(stdout, said);
-		}
+		const config = await withRules('no-nodes', [
+			...reading('service', 'agent'),
+			'operator = "read"',
+		]);
+		const { exitCode, stdout } = await run('checks/pipeline', config);
+		assert.equal(exitCode, 2, stdout);
+		assert.match(stdout, /^critical: storage cannot be read: /m);
+		assert.match(stdout, /an ACL left nodes out/);
+	});
+
+	test('with the policy of 0.1.0 a network is read, its server is no host, and the missing right is named', async () => {
+		const config = await withRules('earlier', reading('node', 'service', 'agent'));
+		const { stdout } = await run('scripts/hostmonitor', config, 'validate', '--online');
+		assert.match(stdout, /storage: agent controller-1, hosts 0 up/);
+		assert.match(stdout, /warning: storage: .*operator = "read"/);
 	});
 
 	test('a token file that is not there is named', async () => {

@@ -50,7 +50,7 @@ const filtered = { headers: { 'x-consul-results-filtered-by-acls': 'true' } };
 const broken: readonly (readonly [why: string, instead: Parameters<typeof agent>[0]])[] = [
 	['the catalog has no leader', { catalog: { status: 500 } }],
 	['gossip is refused', { gossip: { status: 403 } }],
-	['the token may not ask who is a server', { raft: { status: 403 } }],
+	['nobody says who is a server', { raft: { status: 500 } }],
 	['an ACL left nodes out of the catalog', { catalog: filtered }],
 	['an ACL left members out', { gossip: filtered }],
 	['the agent itself is not in the catalog', { catalog: { json: checks.slice(1) } }],
@@ -135,7 +135,9 @@ test('an error names the agent and the path, and no secret (I7)', async (t) => {
 	const calling = consul.call({ method: 'GET', path: '/v1/kv/x?token=secret' });
 	await assert.rejects(
 		calling,
-		new ConsulError(`consul: ${httpAddr}/v1/kv/x: 403 Permission denied`),
+		new ConsulError(
+			`consul: ${httpAddr}/v1/kv/x: 403 Permission denied: that needs a token with key:read`,
+		),
 	);
 	const away = openConsul({ httpAddr: `unix://${dir}/away.sock`, tls: {} }, signal);
 	await assert.rejects(away.call({ method: 'GET', path: '/v1/x' }), /away\.sock/);

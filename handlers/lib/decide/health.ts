@@ -51,6 +51,8 @@ export type Reading =
 			readonly agent?: OwnAgent;
 			/** Who is critical in its catalog, by which write: to notice a change. */
 			readonly critical?: string;
+			/** The token may not ask Raft who votes: `servers` also has peers that do not. */
+			readonly isRaftRefused?: boolean;
 	  }
 	| { readonly ok: false; readonly error: string };
 

@@ -9,6 +9,7 @@ import {
 	type CloudKeys,
 	cloudKeys,
 	environmentKeys,
+	renamedIn,
 	toCloud,
 } from '../schema/clouds.ts';
 import { parseYaml, readFile } from './yaml.ts';
@@ -19,6 +20,8 @@ export type Env = Readonly<Record<string, string | undefined>>;
 export interface FoundCloud {
 	readonly cloud: Cloud;
 	readonly warnings: readonly string[];
+	/** A line for each earlier name of a key, with today's. It works, so no check warns of it. */
+	readonly outdated: readonly string[];
 }
 
 /** A clouds.yaml or secure.yaml. */
@@ -94,14 +97,19 @@ function fromFiles(name: string, env: Env, home: string, own: readonly string[])
 			...found.flatMap((each) => leaks(each.source, each.keys)),
 			...(cloud.tls.insecure ? [`cloud ${name}: verify is false: ${unverified}`] : []),
 		],
+		outdated: renamedIn(keys).map(
+			([earlier, today]) => `${fileOf(earlier)}: ${earlier} is now called ${today}`,
+		),
 	};
 }
 
 function fromEnvironment(env: Env, home: string): FoundCloud {
 	const keys = environmentKeys(env);
-	const cloud = toCloud('the OS_* variables', keys, home, (key) => `OS_${key.toUpperCase()}`);
+	const variableOf = (key: string) => `OS_${key.toUpperCase()}`;
+	const cloud = toCloud('the OS_* variables', keys, home, variableOf);
 	const warnings = cloud.tls.insecure ? [`OS_INSECURE is set: ${unverified}`] : [];
-	return { cloud, warnings };
+	const outdated = renamedIn(keys).map((names) => names.map(variableOf).join(' is now called '));
+	return { cloud, warnings, outdated };
 }
 
 /**

@@ -40,6 +40,18 @@ export type CloudKeys = Readonly<Record<string, unknown>>;
 type Complain = (key: string, message: string) => void;
 type Texts = (key: string) => string | undefined;
 
+/** Earlier names that openstacksdk still takes, by today's. */
+const earlierNames: Readonly<Record<string, string>> = {
+	project_id: 'tenant_id',
+	project_name: 'tenant_name',
+};
+
+/** Each earlier name among these keys, and today's name for it. */
+export const renamedIn = (keys: CloudKeys): (readonly [earlier: string, today: string])[] =>
+	Object.entries(earlierNames).flatMap(([today, earlier]) =>
+		earlier in keys && !(today in keys) ? [[earlier, today] as const] : [],
+	);
+
 /** The keys of an object, as openstacksdk spells them; none where it is no object. */
 const keysOf = (value: unknown): CloudKeys =>
 	Object.fromEntries(
@@ -80,6 +92,12 @@ function endpointOf(text: Texts, wrong: Complain): string | undefined {
 	const url = /[%$]\(/.test(said) ? undefined : parseEndpoint(said);
 	if (!url) wrong(key, `expected ${expectedEndpoint}`);
 	return url;
+}
+
+/** The region of a list `regions` that has one name. */
+function onlyRegionOf({ regions }: CloudKeys): string | undefined {
+	const [only, second]: unknown[] = Array.isArray(regions) ? regions : [];
+	return typeof only === 'string' && second === undefined ? only : undefined;
 }
 
 function interfaceOf(text: Texts, wrong: Complain): Interface {
@@ -181,7 +199,8 @@ export function toCloud(
 ): Cloud {
 	const problems = new Set<string>();
 	const wrong: Complain = (key, message) => problems.add(`${where(key)}: ${message}`);
-	const text: Texts = (key) => {
+	const text: Texts = (today) => {
+		const key = today in keys ? today : (earlierNames[today] ?? today);
 		const value = keys[key];
 		if (value === undefined || typeof value === 'string') return value;
 		wrong(key, 'is no text: put it in quotes');
@@ -191,7 +210,7 @@ export function toCloud(
 	const secretKey = identity.method === 'password' ? 'password' : 'application_credential_secret';
 	const secret = text(secretKey);
 	if (secret === undefined) wrong(secretKey, 'is missing');
-	const region = text('instance_ha_region_name') ?? text('region_name');
+	const region = text('instance_ha_region_name') ?? text('region_name') ?? onlyRegionOf(keys);
 	const endpoint = endpointOf(text, wrong);
 	const cloud: Cloud = {
 		name,

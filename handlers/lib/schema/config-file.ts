@@ -43,6 +43,10 @@ export interface ConfigFile {
 	readonly storm?: {
 		readonly at_once?: number;
 		readonly per_hour?: number;
+		/** These three are of 0.1.0: see `earlierSettings`. */
+		readonly max_hosts?: number;
+		readonly max_fraction?: number;
+		readonly calm?: string;
 	};
 	readonly agent_probe?: boolean;
 	readonly masakari: TlsKeys & {
@@ -56,6 +60,8 @@ export interface ConfigFile {
 		readonly readings?: number;
 		readonly timeout?: string;
 		readonly force_down?: boolean;
+		/** Of 0.1.0. */
+		readonly unproven?: 'hold' | 'unknown';
 	};
 	readonly return_to_service?: 'auto' | 'manual';
 	readonly cache_dir?: string;
@@ -87,6 +93,14 @@ export interface AgentKeys {
 
 const pem = string('the path of a PEM file');
 const boolean = { type: 'boolean' };
+const hostCount = {
+	type: 'integer',
+	minimum: 1,
+	maximum: 1000,
+	description: 'from 1 to 1000 hosts',
+};
+/** A key of an earlier release is taken, and no error offers it. */
+const earlier = (schema: object) => ({ ...schema, deprecated: true });
 const patterns = {
 	type: 'array',
 	maxItems: 1000,
@@ -127,8 +141,11 @@ const settings = {
 		servers: boolean,
 	}),
 	storm: optionalOurs<NonNullable<ConfigFile['storm']>>({
-		at_once: { type: 'integer', minimum: 1, maximum: 1000, description: 'from 1 to 1000 hosts' },
-		per_hour: { type: 'integer', minimum: 1, maximum: 1000, description: 'from 1 to 1000 hosts' },
+		at_once: hostCount,
+		per_hour: hostCount,
+		max_hosts: earlier(hostCount),
+		max_fraction: earlier({ type: 'number' }),
+		calm: earlier(string('a duration')),
 	}),
 	agent_probe: boolean,
 	fencing: optionalOurs<NonNullable<ConfigFile['fencing']>>({
@@ -137,6 +154,7 @@ const settings = {
 		readings: { type: 'integer', minimum: 1, maximum: 10, description: 'from 1 to 10 readings' },
 		timeout: duration(bounds.fencing),
 		force_down: boolean,
+		unproven: earlier(oneOf('hold', 'unknown')),
 	}),
 	return_to_service: oneOf('auto', 'manual'),
 	cache_dir: string('the path of a directory'),
@@ -190,6 +208,14 @@ const networks = {
 	},
 	additionalProperties: network,
 	description: 'from 1 to 8 networks by name',
+};
+
+/** Keys of 0.1.0 by their place, and what comes of each today. Its limits had whole racks evacuated, so they raise none. */
+export const earlierSettings: Readonly<Record<string, string>> = {
+	'/storm/max_hosts': 'only lowers the default of storm.per_hour: say storm.at_once and per_hour',
+	'/storm/max_fraction': 'has no effect: say storm.at_once and per_hour',
+	'/storm/calm': 'has no effect: hosts beyond storm.at_once wait until the others are back for 5m',
+	'/fencing/unproven': 'has no effect: a host is held until fencing.readings prove that it is off',
 };
 
 /** What says where Masakari is, in its error. */

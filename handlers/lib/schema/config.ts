@@ -6,13 +6,15 @@ import type { FencingSettings, Settings } from '../decide/world.ts';
 import {
 	type AgentKeys,
 	type ConfigFile,
+	earlierSettings,
 	type NetworkKeys,
 	type TlsKeys,
 	validateConfigFile,
 } from './config-file.ts';
 import { configProblems } from './config-rules.ts';
-import { type OperatorFile, problemsError } from './operator-file.ts';
+import { type OperatorFile, pathText, problemsError } from './operator-file.ts';
 import { parseDuration, parseEndpoint, parseOrigin } from './parts.ts';
+import { valueAt } from './validate.ts';
 
 /** Absolute paths of PEM files, read whenever a connection is opened; `insecure` checks no certificate. */
 export interface TlsFiles {
@@ -77,6 +79,8 @@ export interface Config {
 	readonly matrix: Matrix;
 	/** Of what decisions rest on: `settings` without `mode`. */
 	readonly digest: string;
+	/** A line for each key of an earlier release that the file has, with today's word for it. */
+	readonly outdated: readonly string[];
 }
 
 /** A configuration file in which nothing is wrong, or a ConfigError that says all that is. */
@@ -166,7 +170,7 @@ function toSettings(
 		},
 		storm: {
 			atOnce: storm?.at_once ?? 1,
-			perHour: storm?.per_hour ?? 2,
+			perHour: storm?.per_hour ?? Math.min(2, storm?.max_hosts ?? 2),
 		},
 		agentProbe: keys.agent_probe ?? true,
 		fencing: toFencing(keys),
@@ -200,6 +204,9 @@ export function toConfig(source: OperatorFile, keys: ConfigFile, matrix: Matrix)
 		sameAs,
 		matrix,
 		digest: digestOf(settings),
+		outdated: Object.entries(earlierSettings).flatMap(([path, today]) =>
+			valueAt(keys, path) === undefined ? [] : [`${pathText(path)}: is of 0.1.0, and ${today}`],
+		),
 	};
 }
 
@@ -221,5 +228,8 @@ export function digest(value: unknown): string {
 	return [a, b].map((half) => (half >>> 0).toString(16).padStart(8, '0')).join('');
 }
 
-/** The same on two controllers exactly when their decisions rest on the same; acting is not deciding. */
+/**
+ * The same on two controllers exactly when their decisions rest on the same; acting is not deciding. That holds across
+ * releases: `Settings` says how a setting is added.
+ */
 export const digestOf = ({ mode: _, ...rest }: Settings): string => digest(rest);

@@ -73,6 +73,7 @@ const typeWords: Readonly<Record<string, string>> = {
 interface SchemaNode {
 	readonly description?: string;
 	readonly type?: string;
+	readonly deprecated?: boolean;
 	readonly properties?: Readonly<Record<string, SchemaNode>>;
 }
 
@@ -96,7 +97,9 @@ function messageFor(raw: RawError, node: SchemaNode, value: unknown): string {
 	const { params } = raw;
 	switch (raw.keyword) {
 		case 'additionalProperties': {
-			const known = Object.keys(node.properties ?? {});
+			const known = Object.entries(node.properties ?? {}).flatMap(([key, { deprecated }]) =>
+				deprecated ? [] : [key],
+			);
 			return `unknown key ${quote(String(params['additionalProperty']))}, expected ${listed(known)}`;
 		}
 		case 'required': {

@@ -74,6 +74,12 @@ function judgeNetwork({ network, self, reading, cleansServers }: Inspected): Ins
 		.map((health) => `${of(health).length} ${health}`)
 		.join(', ');
 	const warnings = cleansServers === false ? [] : [`${network}: ${cleanupText(cleansServers)}`];
+	if (reading.isRaftRefused) {
+		const why = 'so a compute host could pass for a server, and not be monitored';
+		warnings.push(
+			`${network}: the token may not ask Raft, ${why}: add operator = "read" to its policy`,
+		);
+	}
 	return { well: [`${network}: agent ${self}, hosts ${counts}`], warnings, failures: [] };
 }
 

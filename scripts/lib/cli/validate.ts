@@ -29,7 +29,7 @@ interface MasakariSettings {
 /** Also says whether the cloud can be used: a ConfigError names what is wrong with it, and no secret. */
 function masakariSettings({ masakari, cacheDir, file }: Config, env: Env): MasakariSettings {
 	if (masakari.auth === 'none') return { rows: [['masakari', masakari.endpoint]], warnings: [] };
-	const { cloud, warnings } = loadCloud(masakari.cloud, env, file);
+	const { cloud, warnings, outdated } = loadCloud(masakari.cloud, env, file);
 	const place = [cloud.region, cloud.interface].filter((word) => word !== undefined).join(', ');
 	const problem = cacheProblem(cacheDir);
 	const slow = 'until that is mended every run asks Keystone for a token';
@@ -42,6 +42,7 @@ function masakariSettings({ masakari, cacheDir, file }: Config, env: Env): Masak
 		],
 		warnings: [
 			...warnings,
+			...outdated,
 			...(problem === null ? [] : [`cache_dir: ${cacheDir} ${problem}; ${slow}`]),
 		],
 	};
@@ -95,7 +96,7 @@ async function run(call: Call): Promise<CommandResult> {
 	none(positionals);
 	const config = await loadConfig(configPath(values.config, call.env));
 	const masakari = masakariSettings(config, call.env);
-	const warnings = [...confirmWarnings(config), ...masakari.warnings];
+	const warnings = [...config.outdated, ...confirmWarnings(config), ...masakari.warnings];
 	const offline = [
 		...sectionText(`${config.file} is valid`, settingsText(config, masakari)),
 		...sectionText('networks', networksText(config)),
