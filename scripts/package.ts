@@ -12,12 +12,13 @@ import { messageOf } from '../handlers/lib/errors.ts';
 import manifest from '../package.json' with { type: 'json' };
 import { cache, cached, fetchNode } from './lib/cached.ts';
 import { bashCompletion, manualPage } from './lib/cli/manual.ts';
+import { readPackageVersion } from './lib/package-version.ts';
 
 const usage = `usage: npm run package -- [--arch amd64|arm64] [--out DIR] [--version VERSION] [--fast]
 
   --arch     default: this machine's
   --out      default: .cache/packages
-  --version  default: that of package.json
+  --version  default: that of package.json, the commit's time and the commit, so that each build has its own
   --fast     for tests: packed in seconds, and a third larger`;
 
 /** What packs it: the newest that Debian 13's Go can build. */
@@ -66,7 +67,7 @@ async function main(): Promise<void> {
 		await writeFile(join(work, 'completion'), bashCompletion());
 		await writeFile(join(work, 'hostmonitor.8.gz'), gzipSync(manualPage(), { level: 9 }));
 		const description = await describe({
-			VERSION: values.version ?? manifest.version,
+			VERSION: values.version ?? (await readPackageVersion(root, manifest.version)),
 			ARCH: arch,
 			DESCRIPTION: manifest.description,
 			NODE: node,
