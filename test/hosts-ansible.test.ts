@@ -175,6 +175,24 @@ for (const [variable, said] of wrong) {
 	});
 }
 
+/** Runs a play that has to end before it changes anything, since these hosts were not installed with its keys. */
+async function assertRefused(strangers: readonly string[], ...args: readonly string[]) {
+	const { exitCode, all } = await play(...args);
+	assert.equal(exitCode, 2, all);
+	const named = [...all.matchAll(/\b(h\d)\s+has\s+\/etc\//g)].map(([, host]) => host);
+	assert.deepEqual(named, strangers, all);
+	assert.deepEqual(changedIn(all), []);
+}
+
+test('agents that somebody has configured by hand stop the play before it changes anything', async () => {
+	await hosts.sh(
+		'h5',
+		'mkdir -p /etc/consul.d/storage; echo {} >/etc/consul.d/storage/client.json',
+	);
+	await assertRefused(['h5']);
+	await hosts.sh('h5', 'rm -r /etc/consul.d');
+});
+
 /** Runs the play to a good end; gives what it says. */
 async function playWell(...args: readonly string[]): Promise<string> {
 	const { exitCode, all } = await play(...args);
@@ -203,6 +221,14 @@ test("the administrator's password is on no host, and the keys are in the vault"
 		assert.equal(await hosts.sh(host, search, { input: `${password}\n` }), '0');
 	}
 	assert.match(readFileSync(join(work, 'hostmonitor.keys'), 'utf8'), /^\$ANSIBLE_VAULT;/);
+});
+
+test('a cloud that was installed with other keys is left alone', async () => {
+	const keys = join(work, 'other.keys');
+	// As the guide packs the keys of an installation by hand.
+	const make = 'hostmonitor installer --role compute --keys /srv/keys h4 >/dev/null';
+	writeFileSync(keys, await hosts.sh('h1', `${make}; tar -cz -C /srv/keys . | base64`));
+	await assertRefused([...controllers, ...computes], '-e', `hostmonitor_keys=${keys}`);
 });
 
 test('a second run changes nothing, also by an inventory as openstack-ansible makes it', async () => {
@@ -262,4 +288,12 @@ test('a host that dies during an upgrade is reported once the pause is over, and
 	await hosts.sh('h1', 'hostmonitor resume ansible --yes');
 	await eventually(() => told.includes('STOPPED h5'), { timeoutMs: 90_000, what: 'the report' });
 	assert.deepEqual(told, ['listens', 'credential', 'STOPPED h4', 'STOPPED h5']);
+});
+
+test('the same play goes back to the earlier package', async () => {
+	const installed = () => hosts.sh('h3', 'dpkg-query -W hostmonitor | cut -f 2');
+	assert.equal(await installed(), next);
+	writeInventory('1.0.0');
+	await playWell('--limit', 'all:!h4:!h5');
+	assert.equal(await installed(), '1.0.0');
 });

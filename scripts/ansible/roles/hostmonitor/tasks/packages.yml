@@ -27,10 +27,12 @@
 - name: Install the .deb
   ansible.builtin.apt:
     deb: "{{ hostmonitor_copy }}"
+    allow_downgrade: true # the way back
   when: hostmonitor_role == 'controller' and ansible_facts.pkg_mgr == 'apt'
 
 - name: Install the .rpm
   ansible.builtin.dnf:
     name: "{{ hostmonitor_copy }}"
     disable_gpg_check: true
+    allow_downgrade: true
   when: hostmonitor_role == 'controller' and ansible_facts.pkg_mgr != 'apt'

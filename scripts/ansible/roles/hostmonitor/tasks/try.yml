@@ -37,6 +37,9 @@
     quiet: true
   run_once: true
 
+- name: Leave a cloud alone that was installed by hand
+  ansible.builtin.import_tasks: by-hand.yml
+
 - name: Go on only with a Masakari that would listen
   ansible.builtin.assert:
     that: hostmonitor_complaints | length == 0

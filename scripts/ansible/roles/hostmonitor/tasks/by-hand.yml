@@ -1,0 +1,53 @@
+# The play would write over the configuration of such a cloud, and give its agents keys that their clusters do not know.
+- name: Look for an installation, and for its gossip keys
+  ansible.builtin.command:
+    cmd: sh
+    stdin: |
+      config=/etc/hostmonitor/hostmonitor.yaml
+      {
+        grep -rls -e snapshot-network -e aggregate-hosts /etc/consul.d
+        find {{ hostmonitor_interfaces | map('regex_replace', '^', '/etc/consul.d/') | join(' ') }} -type f
+        cmp -s $config /usr/lib/hostmonitor/hostmonitor.yaml || ls $config
+      } 2>/dev/null | head -n 1 | grep . || exit 0
+      cat /etc/consul.d/*/local.json 2>/dev/null | {{ hostmonitor_key_hashes }}
+  register: hostmonitor_found
+  changed_when: false
+  check_mode: false
+
+- name: Learn the gossip keys of this play
+  ansible.builtin.shell:
+    cmd: |
+      {{ hostmonitor_trial }}
+      rm -f keys/*/ca-key.pem # of this copy, so that no certificate is renewed: Consul may not be here yet
+      hostmonitor render --role compute --host any --certificates keys --config hostmonitor.yaml --out any >/dev/null
+      cat any/*/local.json | {{ hostmonitor_key_hashes }}
+    stdin: "{{ hostmonitor_told }}"
+  when: hostmonitor_keys is ansible.builtin.exists
+  delegate_to: "{{ hostmonitor_first }}"
+  run_once: true
+  no_log: true
+  register: hostmonitor_own_keys
+  changed_when: false
+  failed_when: false
+  check_mode: false
+
+- name: Go on only if all that is installed has these keys
+  ansible.builtin.assert:
+    that: not hostmonitor_strangers
+    fail_msg: >-
+      hostmonitor_keys: this cloud was installed by hand, or with other keys than {{ hostmonitor_keys }}:
+      {{ hostmonitor_strangers }}. Nothing was changed. If this play installed it, name the keys of that run in
+      hostmonitor_keys. If not, upgrade it by hand ("Upgrade" in consul.d/README.md), or hand it over to the play
+      ("A cloud that was installed by hand" in scripts/ansible/README.md).
+      {{ hostmonitor_own_keys.stderr | default('') }}
+    quiet: true
+  vars:
+    hostmonitor_strangers: >-
+      {%- set comma = joiner(', ') -%}
+      {%- for host in ansible_play_hosts -%}
+      {%- set found = hostvars[host].hostmonitor_found.stdout_lines -%}
+      {%- if found and not found | intersect(hostmonitor_own_keys.stdout_lines | default([])) -%}
+      {{ comma() }}{{ host }} has {{ found | first }}
+      {%- endif -%}
+      {%- endfor -%}
+  run_once: true
