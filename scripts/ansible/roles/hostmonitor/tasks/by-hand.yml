@@ -9,7 +9,8 @@
         find {{ hostmonitor_interfaces | map('regex_replace', '^', '/etc/consul.d/') | join(' ') }} -type f
         cmp -s $config /usr/lib/hostmonitor/hostmonitor.yaml || ls $config
       } 2>/dev/null | head -n 1 | grep . || exit 0
-      cat /etc/consul.d/*/local.json 2>/dev/null | {{ hostmonitor_key_hashes }}
+      {{ hostmonitor_key_hashes }}
+      key_hashes /etc/consul.d/*/local.json 2>/dev/null
   register: hostmonitor_found
   changed_when: false
   check_mode: false
@@ -20,7 +21,8 @@
       {{ hostmonitor_trial }}
       rm -f keys/*/ca-key.pem # of this copy, so that no certificate is renewed: Consul may not be here yet
       hostmonitor render --role compute --host any --certificates keys --config hostmonitor.yaml --out any >/dev/null
-      cat any/*/local.json | {{ hostmonitor_key_hashes }}
+      {{ hostmonitor_key_hashes }}
+      key_hashes any/*/local.json
     stdin: "{{ hostmonitor_told }}"
   when: hostmonitor_keys is ansible.builtin.exists
   delegate_to: "{{ hostmonitor_first }}"
@@ -44,9 +46,10 @@
   vars:
     hostmonitor_strangers: >-
       {%- set comma = joiner(', ') -%}
+      {%- set own = hostmonitor_own_keys.stdout_lines | default([]) -%}
       {%- for host in ansible_play_hosts -%}
       {%- set found = hostvars[host].hostmonitor_found.stdout_lines -%}
-      {%- if found and not found | intersect(hostmonitor_own_keys.stdout_lines | default([])) -%}
+      {%- if found and found | intersect(own) | length == 0 -%}
       {{ comma() }}{{ host }} has {{ found | first }}
       {%- endif -%}
       {%- endfor -%}

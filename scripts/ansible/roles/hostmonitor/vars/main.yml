@@ -50,9 +50,10 @@ hostmonitor_trial: |
     (cd package && cpio -id <../package.cpio)
   fi
   hostmonitor() { package/usr/lib/hostmonitor/bin/node package/usr/lib/hostmonitor/scripts/hostmonitor.js "$@"; }
-# A filter that makes one hash of each gossip key in the agents' files: the key itself stays on its host.
+# A function that prints a hash of each gossip key in these files: the key itself stays on its host.
 hostmonitor_key_hashes: >-
-  sed -n 's/.*"encrypt": *"\([^"]*\)".*/\1/p' | while read -r key; do echo "$key" | sha256sum | cut -c 1-16; done
+  key_hashes() { sed -n 's/.*"encrypt": *"\([^"]*\)".*/\1/p' "$@" |
+  while read -r key; do echo "$key" | sha256sum | cut -c 1-16; done; }
 # As the administrator, or else as the controllers, who may only look.
 hostmonitor_protect: |
   export OS_CLOUD={{ (hostmonitor_admin or hostmonitor_masakari.cloud) | quote }}
