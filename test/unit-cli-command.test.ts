@@ -14,7 +14,7 @@ test('a reason is text on one line: nobody reads the rest in a check', () => {
 test('a hold ends when its duration is over, and without one when it is taken back', () => {
 	assert.equal(parseFor('2h'), 7_200_000);
 	assert.equal(parseFor(undefined), undefined);
-	for (const text of ['', '2', '-1h', '1d', '8761h', '1.5h']) {
+	for (const text of ['', '2', '-1h', '8761h']) {
 		assert.throws(() => parseFor(text), UsageError, text);
 	}
 });

@@ -38,7 +38,7 @@ const refused: readonly (readonly [command: string, because: RegExp])[] = [
 	['resume a b', /unexpected argument "b"/],
 	['maintenance', /^HOST is missing\nusage: hostmonitor maintenance HOST\.\.\. --reason/],
 	['maintenance n1', /--reason TEXT is missing/],
-	['maintenance n1 --reason x --for 2days', /--for 2days: expected/],
+	['maintenance n1 --reason x --for 2moons', /--for 2moons: expected/],
 	['maintenance n1 --reason x --yes', /only --clear takes --yes/],
 	['maintenance --clear n1 --for 1h', /--clear takes no --for/],
 	['forget', /HOST is missing/],

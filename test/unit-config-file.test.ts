@@ -41,7 +41,7 @@ agent_probe:
 kv_prefix: /hostmonitor
 `,
 		expected: [
-			'6:10: confirm: is a number, expected a duration such as 15s, from 1s to 10m',
+			'6:10: confirm: is a number, expected a duration with its unit, such as 15s, from 1s to 10m',
 			'7:7: mode: expected one of: act, observe',
 			'8:19: hosts.include: expected at least one host name or pattern',
 			'8:32: hosts.servers: is text, expected true or false',
@@ -54,7 +54,7 @@ kv_prefix: /hostmonitor
 	{
 		name: 'a confirmation shorter than a second',
 		text: `${minimal}confirm: 999ms\n`,
-		expected: ['6:10: confirm: expected a duration such as 15s, from 1s to 10m'],
+		expected: ['6:10: confirm: expected a duration with its unit, such as 15s, from 1s to 10m'],
 	},
 	{
 		name: 'fencing that does not exist, or out of bounds',
@@ -62,7 +62,7 @@ kv_prefix: /hostmonitor
 		expected: [
 			'6:18: fencing.mode: expected one of: none, verify, off',
 			'6:34: fencing.readings: expected from 1 to 10 readings',
-			'6:46: fencing.timeout: expected a duration such as 15s, from 2s to 15s',
+			'6:46: fencing.timeout: expected a duration with its unit, such as 15s, from 2s to 15s',
 			'6:56: fencing.file: expected the path of the file that names the fence agents',
 		],
 	},

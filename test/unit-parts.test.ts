@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import fc from 'fast-check';
 import {
 	bounds,
 	parseDuration,
@@ -8,13 +9,40 @@ import {
 	socketOf,
 	within,
 } from '../handlers/lib/schema/parts.ts';
+import { durationText } from '../scripts/lib/cli/text.ts';
 
-test('a duration is a whole number and a unit', () => {
-	const cases = { '15s': 15_000, '2m': 120_000, '1h': 3_600_000, '500ms': 500, '0s': 0 };
-	for (const [text, expected] of Object.entries(cases)) assert.equal(parseDuration(text), expected);
-	for (const text of ['', '15', 's', '1.5s', '-1s', '15 s', '15S', '1d', '1m30s', '1e3s']) {
+test('a duration is taken as people write it, if each number has its unit', () => {
+	for (const text of [
+		'90m',
+		'90 min',
+		'1h30m',
+		'30m 1H',
+		'1.5 hours',
+		' 1 hour, 30 minutes ',
+		'5400s',
+	]) {
+		assert.equal(parseDuration(text), 5_400_000, text);
+	}
+	assert.deepEqual(
+		['500ms', '0s', '1d', '1 week'].map(parseDuration),
+		[500, 0, 86_400_000, 604_800_000],
+	);
+	for (const text of ['', '15', 's', '-1s', '1e3s', '1h30', '1:30', '1,5h', '1 month', 'x 1h']) {
 		assert.equal(parseDuration(text), undefined, text);
 	}
+});
+test('a duration comes out as it went in, and no text is a negative or a broken one', () => {
+	const seeded = { seed: 26 };
+	const sum = fc.property(fc.nat(999), fc.nat(999), fc.nat(999), (h, m, s) => {
+		const ms = ((h * 60 + m) * 60 + s) * 1000;
+		assert.deepEqual([`${h}h ${m} min${s}s`, durationText(ms)].map(parseDuration), [ms, ms]);
+	});
+	fc.assert(sum, seeded);
+	const any = fc.property(fc.string({ unit: fc.constantFrom(...'19hms .,-') }), (text) => {
+		const ms = parseDuration(text) ?? 0;
+		assert.ok(Number.isSafeInteger(ms) && ms >= 0);
+	});
+	fc.assert(any, seeded);
 });
 test('both ends of a bound are within it', () => {
 	const of = [999, 1000, 600_000, 600_001].map((ms) => within(ms, bounds.confirm));

@@ -24,8 +24,8 @@ function* durations(source: OperatorFile): Generator<Problem> {
 		['/fencing/timeout', bounds.fencing],
 	] as const;
 	for (const [path, limit] of limits) {
-		const durationMs = parseDuration(textAt(source, path) ?? '');
-		if (durationMs !== undefined && !within(durationMs, limit)) {
+		const text = textAt(source, path);
+		if (text !== undefined && !within(parseDuration(text) ?? 0, limit)) {
 			yield { path, message: `expected ${expectedDuration(limit)}` };
 		}
 	}

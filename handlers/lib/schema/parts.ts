@@ -89,10 +89,9 @@ export const under = (key: string, schema: object) => ({
 	properties: { [key]: schema },
 });
 
-/** A duration in an operator's file; its bounds are a rule's business. */
+/** A duration in an operator's file; its spelling and its bounds are a rule's business. */
 export const duration = (bounds: Bounds) => ({
 	type: 'string',
-	pattern: durationPattern,
 	description: expectedDuration(bounds),
 });
 
@@ -111,18 +110,29 @@ export const oneOf = (...values: readonly string[]) => ({
 	description: `one of: ${values.join(', ')}`,
 });
 
-const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
+/** Each unit's length in ms, and its spellings. */
+const units: readonly (readonly [ms: number, spellings: RegExp])[] = [
+	[1, /^(ms|msecs?|milliseconds?)$/],
+	[1000, /^(s|secs?|seconds?)$/],
+	[60_000, /^(m|mins?|minutes?)$/],
+	[3_600_000, /^(h|hrs?|hours?)$/],
+	[86_400_000, /^(d|days?)$/],
+	[604_800_000, /^(w|weeks?)$/],
+];
 
-/** A duration's shape: a whole number and a unit. */
-const durationPattern = '^(\\d{1,9})(ms|s|m|h)$';
-
-const pattern = new RegExp(durationPattern);
-
-/** Milliseconds of a duration such as `15s`; undefined where it is none. */
+/** Milliseconds of a duration such as `15s`, `1h30m` or `1.5 hours`; undefined where it is none. Each number has a unit. */
 export function parseDuration(text: string): number | undefined {
-	const [, digits, unit] = pattern.exec(text) ?? [];
-	const factor = unitMs[unit ?? ''];
-	return factor === undefined ? undefined : Number(digits) * factor;
+	let ms = 0;
+	const part = /(\d{1,9}(?:\.\d{1,3})?)\s*([a-z]+),?\s*/gy;
+	const rest = text
+		.trim()
+		.toLowerCase()
+		.replace(part, (_, number: string, unit: string) => {
+			ms +=
+				Number(number) * (units.find(([, spellings]) => spellings.test(unit))?.[0] ?? Number.NaN);
+			return '';
+		});
+	return rest === '' && text.trim() !== '' && !Number.isNaN(ms) ? Math.round(ms) : undefined;
 }
 
 /** The shortest and the longest duration that makes sense. */
@@ -137,7 +147,7 @@ export const bounds = {
 
 /** What a duration must be, in its error. */
 export const expectedDuration = ([from, to]: Bounds): string =>
-	`a duration such as 15s, from ${from} to ${to}`;
+	`a duration with its unit, such as 15s, from ${from} to ${to}`;
 
 /** Whether a duration is within its bounds. */
 export function within(durationMs: number, [from, to]: Bounds): boolean {
