@@ -7,8 +7,8 @@ import assert from 'node:assert/strict';
 import { availableParallelism } from 'node:os';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
-import { type Bundled, bundleModel } from './fixtures/model-bundle.ts';
 import { type Coverage, isNoted, leastPerThousand } from './fixtures/model-schedule.ts';
+import { type Bundled, bundlePlayer } from './fixtures/player-bundle.ts';
 
 const replay = process.env['REPLAY'];
 const workers = replay === undefined ? Number(process.env['WORKERS'] ?? availableParallelism()) : 1;
@@ -31,7 +31,7 @@ interface Played {
 
 let bundled: Bundled;
 before(async () => {
-	bundled = await bundleModel();
+	bundled = await bundlePlayer('model-play.ts');
 });
 after(() => bundled.remove());
 

@@ -17,7 +17,8 @@ const waiting: Readonly<Record<string, Part>> = {
 const computing: Readonly<Record<string, Part>> = {
 	units: { file: 'units.ts' },
 	simulation: { file: 'simulation.ts', env: { RUNS: '1' } },
-	model: { file: 'model.test.ts', env: { SCHEDULES: '100' } },
+	// A second process would take longer to warm up than to play its share.
+	model: { file: 'model.test.ts', env: { SCHEDULES: '100', WORKERS: '1' } },
 };
 
 const begin = performance.now();

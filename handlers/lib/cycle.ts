@@ -5,13 +5,14 @@ import type { Context } from './context.ts';
 import { isProving } from './decide/fencing.ts';
 import { summarize } from './decide/pipeline-check.ts';
 import { couldAct, type Planned, plan } from './decide/plan.ts';
+import { currentSnapshots, emptySnapshot } from './decide/snapshot.ts';
 import { recoveryIn } from './decide/steps.ts';
-import { sawOfSnapshots } from './decide/watches.ts';
+import { sawOfNetwork, sawOfSnapshots, snapshotWatch } from './decide/watches.ts';
 import type { World } from './decide/world.ts';
-import { messageOf, PartlyError } from './errors.ts';
+import { ConsulError, messageOf, PartlyError } from './errors.ts';
 import { readHeldPowers } from './fence.ts';
 import { observe } from './observe.ts';
-import { putSnapshot, putView, readStored, renewView } from './store.ts';
+import { putSnapshot, putView, readStored, recordHandlerRun, renewView } from './store.ts';
 
 /** What one cycle came to. */
 export interface Cycle {
@@ -100,5 +101,35 @@ export async function runUntilQuiet(context: Context, seconds: number): Promise<
 		// A snapshot may change again and again.
 		const early = begun + soonSeconds - clock.uptime();
 		if (early > 0) await clock.sleep(early * 1000);
+	}
+}
+
+/** Gossip reaches this agent some seconds after the catalog, which alone fires the watch. */
+const unclearSeconds = 5;
+/** A leader that died is replaced within 11 s, and no watch fires for what it missed meanwhile. */
+const unreadableSeconds = 14;
+const againMs = 1000;
+
+/** What snapshot-network does: it reads one network until that is clear, and brings its snapshot up to it. */
+export async function refreshSnapshot(context: Context, network: string): Promise<void> {
+	const { settings, clock } = context;
+	const begun = clock.uptime();
+	const isOver = (seconds: number) => clock.uptime() - begun > seconds;
+	for (;;) {
+		const stored = await readStored(context);
+		const reads = await context.readNetworks(stored, { only: [network] });
+		const reading = reads[network];
+		if (reading?.ok) {
+			const snapshot = currentSnapshots(settings, reads, stored)[network] ?? emptySnapshot;
+			const isWritten = await putSnapshot(context, network, snapshot, stored);
+			const isUnclear = [...reading.nodes.values()].some(({ health }) => health === 'unknown');
+			if (isWritten && (!isUnclear || isOver(unclearSeconds))) {
+				await recordHandlerRun(context, snapshotWatch(network), sawOfNetwork(snapshot));
+				return;
+			}
+		} else if (isOver(unreadableSeconds)) {
+			throw new ConsulError(`${network} cannot be read: ${reading?.error ?? 'not asked'}`);
+		}
+		await clock.sleep(againMs);
 	}
 }
