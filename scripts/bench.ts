@@ -2,7 +2,7 @@
 /**
  * `npm run bench`: what hostmonitor itself takes, on real Consul agents and with the Node of our packages. Each number
  * stands beside one that was measured in the same run, since machines differ. Takes ten minutes on a machine that does
- * nothing else; exits 1 if a limit is broken.
+ * nothing else; exits 1 if a limit is broken. `npm run bench -- status` measures only `hostmonitor status`.
  */
 import { join } from 'node:path';
 import { measureController } from './lib/bench/controller.ts';
@@ -49,9 +49,28 @@ async function measureSizes(node: string, { tell }: Teller) {
 	return { looks: [median(looks[0]), median(looks[1])] as const, cycles };
 }
 
+/** Gives whether `status` of a hundred times as many hosts keeps its limit. */
+async function reportStatus(node: string, { tell }: Teller): Promise<boolean> {
+	tell('status', 'two clouds, of 10 and 1000 hosts');
+	const [small, large] = await Promise.all([openSized(10, node), openSized(1000, node)]);
+	const times: [number[], number[]] = [[], []];
+	for (let round = 1; round <= rounds; round++) {
+		times[0].push(await small.measureStatus());
+		times[1].push(await large.measureStatus());
+	}
+	await Promise.all([small.close(), large.close()]);
+	const rows = [
+		['10 hosts', median(times[0])],
+		['1,000 hosts', median(times[1])],
+	] as const;
+	return report('Processor time of `hostmonitor status`', 's', rows, 5 * rows[0][1]);
+}
+
 async function main(): Promise<number> {
 	const teller = openTeller(false);
 	const node = join(await fetchNode(), 'bin/node');
+	const isStatusKept = await reportStatus(node, teller);
+	if (process.argv[2] === 'status') return isStatusKept ? 0 : 1;
 	const { rest, restOfNode, ways, minimalWays } = await measureController(node, teller);
 	const [way, minimalWay] = [median(ways), median(minimalWays)];
 	const isWayKept = report(
@@ -84,7 +103,7 @@ async function main(): Promise<number> {
 		rowsOf(cycles, 1000),
 		3 * cycles[0] * 1000,
 	);
-	return isWayKept && isRestKept && isSizeKept ? 0 : 1;
+	return isStatusKept && isWayKept && isRestKept && isSizeKept ? 0 : 1;
 }
 
 runDemo('bench', main);

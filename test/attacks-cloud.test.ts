@@ -238,7 +238,7 @@ test('a local user of a controller cannot ask its agent, nor take its place', as
 		'-e',
 		script,
 	];
-	const { stdout } = await execa('setpriv', stranger, { timeout: 10_000, reject: false });
+	const { stdout } = await execa('setpriv', stranger, { timeout: 60_000, reject: false });
 	assert.deepEqual(stdout.split('\n'), ['EACCES', 'EACCES', 'EACCES']);
 });
 

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { test } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import { execa } from 'execa';
 import { knock } from '../handlers/lib/io/probe.ts';
 import { type Agent, consulBinary } from '../scripts/lib/consul/agent.ts';
@@ -18,12 +19,15 @@ test('a living agent answers a knock, a hung one is silent, a dead one is refuse
 	const [first = assert.fail(), second = assert.fail()] = agents;
 	const { signal } = new AbortController();
 	const knocks = () => Promise.all(agents.map(({ address }) => knock(`${address}:8311`, signal)));
-	assert.deepEqual(await knocks(), ['answered', 'answered']);
+	// An agent that gets no processor for half a second is silent, too.
+	const untilKnocks = (expected: readonly string[]) =>
+		eventually(async () => isDeepStrictEqual(await knocks(), expected), { what: `${expected}` });
+	await untilKnocks(['answered', 'answered']);
 	first.pause();
 	await second.kill();
-	assert.deepEqual(await knocks(), ['silent', 'refused']);
+	await untilKnocks(['silent', 'refused']);
 	first.resume();
-	assert.deepEqual(await knocks(), ['answered', 'refused']);
+	await untilKnocks(['answered', 'refused']);
 });
 
 test('an agent ends with 0 if it left, and at no other end: its unit restarts it by that (I4)', async () => {

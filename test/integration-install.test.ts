@@ -181,8 +181,9 @@ describe('an installation by hostmonitor render', () => {
 		});
 	});
 
-	test('a check with no news looks again as soon as a snapshot changes, and rests if it changes all the time', async () => {
-		const config = configure('again.yaml', usual());
+	test('a check with no news stays for its time, and rests if a snapshot changes all the time', async () => {
+		const own = mkdtempSync(join(dir, 'again-'));
+		const config = configure('again.yaml', usual(), { cache_dir: own });
 		const { stdout } = await run('checks/pipeline', config);
 		const headers = { 'x-consul-token': tokenOf('management', 'root') };
 		await eventually(async () => {
@@ -191,22 +192,21 @@ describe('an installation by hostmonitor render', () => {
 			return checks['hostmonitor-pipeline']?.Output === `${stdout}\n` || undefined;
 		});
 		const begun = performance.now();
-		const seconds = () => (performance.now() - begun) / 1000;
 		let isOver = false;
 		const ended = run('checks/pipeline', config, '--for', '2s').finally(() => {
 			isOver = true;
 		});
 		const kv = openHubKv(agentOf('management').http, () => tokenOf('management', 'root'));
 		const snapshot = (await kv.get('networks/management'))?.text ?? assert.fail();
-		const looks = new Set([readLastLook(dir)]);
+		const looks = new Set([readLastLook(own)]);
 		// The same value is no change to Consul.
 		for (let i = 0; !isOver; i++) {
 			await kv.put('networks/management', snapshot + ' '.repeat(i % 2));
-			looks.add(readLastLook(dir));
+			looks.add(readLastLook(own));
 		}
 		assert.equal((await ended).stdout, stdout);
-		assert.ok(seconds() > 2 && seconds() < 10, `${seconds()} s`);
-		// The one before, the first, the one that a change brought, and the last. The agent's own check looks, too.
+		assert.ok(performance.now() - begun > 2000, 'it ended before its time');
+		// The one before, the first, the one that a change brought, and the last. A timer may end a moment early.
 		assert.ok(looks.size <= 7, `${looks.size} looks`);
 	});
 
@@ -221,15 +221,15 @@ describe('an installation by hostmonitor render', () => {
 		// What the first runs write are changes, too.
 		for (let i = 0; i < 2; i++) await run('checks/pipeline', config);
 		const before = readLastLook(own);
-		const ended = run('checks/pipeline', config, '--for', '8s');
-		const first = await eventually(() => readLastLook(own) !== before && readLastLook(own));
+		const ended = run('checks/pipeline', config, '--for', '100s');
+		await eventually(() => readLastLook(own) !== before);
+		// Only a look reads the configuration, and time alone brings no look while all is quiet.
+		rmSync(config);
 		const Check = { CheckID: 'serfHealth', Name: 'gossip', Status: 'critical' };
 		const node = JSON.stringify({ Node: 'n1', Address: '127.0.0.9', Check });
 		const root = tokenOf('storage', 'root');
 		assert.equal(await send('storage', 'PUT', '/v1/catalog/register', root, node), 200);
-		const hasLooked = () => readLastLook(own) !== first;
-		await eventually(hasLooked, { timeoutMs: 5000, what: 'another look' });
-		await ended;
+		assert.match((await ended).stdout, /own\.yaml: cannot be read/);
 	});
 
 	test('whoever borrows the agent’s own token writes nothing, and no controller another’s view', async () => {

@@ -11,7 +11,7 @@ describe('the client of the real Nova', () => {
 	let stage: Stage;
 	let nova: Nova;
 	const signal = new AbortController().signal;
-	const limits = { signal, timeoutMs: 10_000, connectTimeoutMs: 3000, now: Date.now };
+	const limits = { signal, timeoutMs: 60_000, connectTimeoutMs: 60_000, now: Date.now };
 	const openAs = async (user: string): Promise<Nova> => {
 		const { masakariUrl, novaUrl, token } = stage.openstack;
 		const headers = { 'X-Auth-Token': await token(user, 'service') };

@@ -21,19 +21,22 @@ const computing: Readonly<Record<string, Part>> = {
 	model: { file: 'model.test.ts', env: { SCHEDULES: '100', WORKERS: '1' } },
 };
 
+/** A part that takes longer hangs, however busy the machine is. */
+const hangsMs = 1_800_000;
+
 const begin = performance.now();
 const secondsSince = (ms: number) => `${((performance.now() - ms) / 1000).toFixed(0)} s`;
 
 /** One line for a part that passed. For one that did not, what failed stands above it. */
 async function run(name: string, { file, env = {} }: Part): Promise<void> {
 	const since = performance.now();
-	const args = ['--import', 'tsx', '--test-reporter=spec', '--test-timeout=300000'];
+	const args = ['--import', 'tsx', '--test-reporter=spec', `--test-timeout=${hangsMs}`];
 	const path = `${import.meta.dirname}/${file}`;
 	const ran = await execa(process.execPath, [...args, path], {
 		env: { NO_COLOR: '1', ...env },
 		all: true,
 		reject: false,
-		timeout: 600_000,
+		timeout: hangsMs,
 	});
 	const tests = /^\S+ pass (\d+)$/m.exec(ran.all)?.[1];
 	const count = tests === undefined ? '' : `, ${tests} tests`;

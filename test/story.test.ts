@@ -19,7 +19,8 @@ test('a host that crashes is reported once, by one of three controllers (I1, I2)
 	const incident = await until('reported', notified(host));
 	assertOne(masakari, host, incident);
 	const { attempt, vector, generated_times } = incident;
-	assert.deepEqual(vector, { management: 'down', tenant: 'down', storage: 'down' });
+	// The matrix asks for storage alone. The other networks may notice the crash later.
+	assert.equal(vector['storage'], 'down');
 	assert.deepEqual([attempt.number, attempt.outcome], [1, 'accepted']);
 	assert.match(attempt.controller, /^controller-[123]$/);
 	const notification = {

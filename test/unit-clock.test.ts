@@ -4,7 +4,8 @@ import { test } from 'node:test';
 import { readBootId, shareSignal, systemClock } from '../handlers/lib/io/clock.ts';
 
 test('the uptime is that of the machine, not of the process', () => {
-	assert.ok(Math.abs(systemClock.uptime() - uptime()) < 5);
+	const [before, ours, after] = [uptime(), systemClock.uptime(), uptime()];
+	assert.ok(before - 1 <= ours && ours <= after + 1);
 	assert.ok(systemClock.uptime() > process.uptime());
 });
 test('a boot has a name that stays', () => {

@@ -95,7 +95,7 @@ for (const behave of ['hang', 'stubborn', 'nest']) {
 test('an agent is killed when the run is being ended', async () => {
 	const ending = new AbortController();
 	const off = fenceOf('hang', { signal: ending.signal }).off('n1');
-	await eventually(() => existsSync(record), { what: 'it runs' });
+	await eventually(() => seen().length > 0, { what: 'it runs' });
 	ending.abort();
 	assert.deepEqual(await off, { ok: false, error: 'off: agent this run is being ended' });
 	const [{ pid } = assert.fail('it ran')] = seen();

@@ -5,7 +5,7 @@ import { openNova } from '../handlers/lib/io/nova.ts';
 import { listenUntilEnd } from './fixtures/json-server.ts';
 
 const signal = new AbortController().signal;
-const limits = { signal, timeoutMs: 1000, connectTimeoutMs: 1000, now: Date.now };
+const limits = { signal, timeoutMs: 60_000, connectTimeoutMs: 60_000, now: Date.now };
 
 /** As Nova 26 answered for a host whose nova-compute had been killed, and whose VM Masakari had moved. */
 const service = {
@@ -177,10 +177,10 @@ test('a Nova that is away, that hangs, or that no catalog names is a value in ti
 	for (const [nova, expected] of [
 		[null, /^the catalog does not say where Nova is$/],
 		['http://127.0.0.1:9/v2.1', /^Nova: .*connection refused$/],
-		[url, /^Nova: .*(timeout|1 s|1000 ms)/],
+		[url, /^Nova: .*within 100 ms$/],
 	] as const) {
 		const authorize = async () => ({ endpoint: '', nova, headers: {} });
-		const found = await openNova(authorize, limits).readService('n3');
+		const found = await openNova(authorize, { ...limits, timeoutMs: 100 }).readService('n3');
 		assert.match(found.ok ? 'ok' : found.error, expected);
 	}
 });

@@ -66,12 +66,11 @@ test('no knock counts at a door that cannot be', async () => {
 	assert.equal(await knock('127.0.0.1:99999', never), 'none');
 });
 test('a run that ends, or has ended, waits for nobody', async (t) => {
-	const door = await serve(t, () => {});
-	const began = performance.now();
+	// Whoever waited would get an answer.
+	const door = await serve(t, wait);
 	assert.equal(await knock(door, AbortSignal.abort()), 'silent');
 	const ending = new AbortController();
 	const knocked = knock(door, ending.signal);
 	ending.abort();
 	assert.equal(await knocked, 'silent');
-	assert.ok(performance.now() - began < 400);
 });

@@ -1,4 +1,4 @@
-/** What a quiet run of checks/pipeline takes in a small cloud and in a large one. */
+/** What a quiet run of checks/pipeline takes, and `hostmonitor status`, in a small cloud and in a large one. */
 
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';
@@ -9,9 +9,11 @@ import { execa } from 'execa';
 import type { Agent } from '../consul/agent.ts';
 import { consulGet } from '../consul/api.ts';
 import { startCloud } from '../consul/cloud.ts';
+import { startMasakariApi } from '../masakari/api.ts';
 import { childrenSeconds, ownSeconds } from '../processes.ts';
 
 const pipeline = resolve(import.meta.dirname, '../../../dist/checks/pipeline.js');
+const command = resolve(import.meta.dirname, '../../../dist/scripts/hostmonitor.js');
 /** Consul takes this many operations in one transaction. */
 const mostOperations = 64;
 /** How often a run is repeated that was not quiet, since a busy Consul answers too late. */
@@ -77,7 +79,8 @@ export async function openSized(count: number, node: string) {
 		return [agent.network, { http_addr: await startProxy(agent, one, hosts) }] as const;
 	});
 	const networks = Object.fromEntries(await Promise.all(proxies));
-	const masakari = { endpoint: 'http://127.0.0.1:9/v1', auth: 'none' };
+	const api = await startMasakariApi({ hosts: [one, ...hosts.map(({ Node }) => Node)] });
+	const masakari = { endpoint: api.url, auth: 'none' };
 	const config = controller.configure({ networks, masakari });
 	const env = { CACHE_DIRECTORY: cloud.dir };
 	const run = (...args: string[]) =>
@@ -110,9 +113,20 @@ export async function openSized(count: number, node: string) {
 		throw tooBusy(said);
 	};
 	return {
-		close: cloud.close,
+		close: () => Promise.all([cloud.close(), api.close()]),
 		/** Seconds of processor time that one look takes while nothing happens. */
 		measureLook: async (): Promise<number> => (await runQuiet()).seconds,
+		/** The same for `hostmonitor status`. */
+		measureStatus: async (): Promise<number> => {
+			let said = '';
+			for (let i = 0; i < tries; i++) {
+				await runQuiet();
+				const before = childrenSeconds(process.pid);
+				({ stdout: said } = await execa(node, [command, 'status', '--config', config], { env }));
+				if (said.startsWith(`${count} of ${count} `)) return childrenSeconds(process.pid) - before;
+			}
+			throw tooBusy(said);
+		},
 		/** The same for one cycle of a run that has looked, and stays. */
 		measureCycle: async (): Promise<number> => {
 			for (let i = 0; i < tries; i++) {
