@@ -14,11 +14,11 @@ masakari: { cloud: monitor }
 mode: observe
 
 # When a host is dead. By default that is when its storage is down. A matrix of your own has the format of
-# masakari-monitors, with a row for every combination:
+# masakari-monitors. A combination without a row means no action:
 #   sequence: [management, tenant, storage]
 #   matrix:
 #     - { health: [up, up, down], action: [recovery] }
-#     - { health: [up, down, up], action: [] }
+#     - { health: [down, down, down], action: [recovery] }
 # matrix_file: matrix.yaml
 
 # A host has to be dead for this long before it is recovered.

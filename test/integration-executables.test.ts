@@ -58,7 +58,7 @@ describe('executables', { concurrency: 3 }, () => {
 
 		test(`${handler} ends with 78 and names the place of what is wrong in its configuration`, async () => {
 			const { message } = lineOf(await handle(handler, '/none.yaml'), 78);
-			assert.match(message, /\/none\.yaml: cannot be read: ENOENT/);
+			assert.match(message, /\/none\.yaml: there is no configuration/);
 			const wrong = 'networks:\n  storage: { http_addr: ftp://n }\nconfirm: soon\n';
 			const file = fileWith('wrong.yaml', wrong);
 			const { message: places } = lineOf(await handle(handler, file), 78);

@@ -60,6 +60,14 @@ for (const [keys, isWarned] of [
 	});
 }
 
+test('validate warns of a matrix that does not recover a host without power', async () => {
+	writeFileSync(inDirectory('no-rows.yaml'), 'sequence: [storage]\nmatrix: []\n');
+	assert.match(
+		await validated(`${plain}matrix_file: no-rows.yaml\n`),
+		/^ matrix: has no recovery for down\/down\/down/m,
+	);
+});
+
 test('validate shows what fencing comes to, and none of its options (I7)', async () => {
 	const text = await fenced(`hosts: { n1: { agent: fence_x, options: { password: ${secret} } } }`);
 	const line = `off, 3 readings, 10s each, 1 hosts in ${inDirectory('agents.yaml')}`;

@@ -3,6 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { loadCloud } from '../handlers/lib/io/clouds.ts';
+import { decideEndpoint } from '../handlers/lib/schema/keystone.ts';
 import { complaints, directory, env, load, put, secret } from './fixtures/clouds.ts';
 
 const auth = `auth_url: "http://ks:5000/v3", username: monitor, password: ${secret}, project_name: service, default_domain: default`;
@@ -111,12 +112,78 @@ for (const [what, text, expected, secure] of read) {
 	});
 }
 
+const likeTheSdk: readonly (readonly [line: string, expected: object])[] = [
+	['verify: No', { tls: { insecure: true } }],
+	['verify: on', {}],
+	['insecure: yes', { tls: { insecure: true } }],
+	['verify: /ca.pem', { tls: { caFile: '/ca.pem' } }],
+	['interface: [internalURL, public]', { interface: ['internal', 'public'] }],
+	['regions: [R2, R1]', { region: 'R2' }],
+	['region_name: R2,R1', { region: 'R2' }],
+	['region_name: 01', { region: '01' }],
+	['regions: [{ name: R2, values: { interface: admin } }]', { region: 'R2', interface: 'admin' }],
+	[
+		'regions: [{ name: r2, values: { auth: { auth_url: "http://{region_name}" } } }]',
+		{ region: 'r2', authUrl: 'http://r2/v3' },
+	],
+	['ha_endpoint_type: admin', { interface: 'admin' }],
+	['ha_endpoint_override: http://m/v1/%(project_id)s', { endpoint: 'http://m/v1' }],
+	['instance_ha_endpoint: http://m/v1', { endpoint: 'http://m/v1' }],
+	['compute_endpoint_override: http://n', { nova: { interface: 'public', endpoint: 'http://n' } }],
+	['project_id: 4711', { identity: { ...plain.identity, project: { id: '4711' } } }],
+	['<<: *east', { region: 'east' }],
+	['interface: admin\n    interface: internal', { interface: 'internal' }],
+];
+for (const [line, expected] of likeTheSdk) {
+	test(`clouds.yaml: takes ${JSON.stringify(line)}`, () => {
+		const text = `east: &east { region_name: east }\n${cloud(auth, `    ${line}\n`)}`;
+		const { name: _, ...keys } = load(text, 'clouds:\n#  monitor: {}\n').cloud;
+		assert.deepEqual(keys, { ...plain, ...expected });
+	});
+}
+
+test('a profile of clouds-public.yaml says what the cloud does not', () => {
+	put('clouds-public.yaml', 'public-clouds: { site: { region_name: R1, interface: admin } }');
+	load(cloud(auth, '    profile: site\n    region_name: R2\n'));
+	const found = loadCloud('monitor', env, join(directory, 'hostmonitor.yaml')).cloud;
+	assert.deepEqual([found.region, found.interface], ['R2', 'admin']);
+});
+
+test('of several interfaces the first counts that the catalog has in the region', () => {
+	const at = (region: string, name: string) => ({
+		region,
+		interface: name,
+		url: `${region}/${name}`,
+	});
+	const endpoints = [at('R1', 'admin'), at('R2', 'public'), at('R2', 'internal')];
+	const wanted = load(
+		cloud(auth, '    region_name: R2\n    interface: [admin, internal, public]\n'),
+	).cloud;
+	assert.deepEqual(decideEndpoint([{ type: 'ha', endpoints }], wanted), {
+		ok: true,
+		url: 'R2/internal',
+	});
+});
+
 /** How a complaint about this cloud begins. */
 const ofMonitor = (text: string) => `clouds.yaml: cloud monitor: ${text}`;
 const address = 'http:// or https:// address such as';
 const noUrl = `expected Keystone's ${address} https://keystone:5000/v3, without user or query`;
 const refused: readonly (readonly [string, string, readonly string[], secure?: string])[] = [
 	['a file without clouds', 'cloud: {}\n', ['clouds.yaml, secure.yaml: no cloud monitor']],
+	[
+		'a tab',
+		'clouds:\n\tmonitor: {}\n',
+		['clouds.yaml:2:1: is indented with a tab, expected spaces'],
+	],
+	[
+		'no-break spaces',
+		'clouds:\n\u00a0monitor: {}\n',
+		[
+			'clouds.yaml:2:1: has a no-break or other special space (U+00A0), expected a plain space',
+			'clouds.yaml, secure.yaml: no cloud monitor',
+		],
+	],
 	['another cloud', 'clouds: { other: {} }\n', ['clouds.yaml, secure.yaml: no cloud monitor']],
 	[
 		'broken YAML, and quotes nothing of it',
@@ -125,11 +192,11 @@ const refused: readonly (readonly [string, string, readonly string[], secure?: s
 	],
 	[
 		'values of the wrong type',
-		cloud(auth.replace(secret, '0123'), '    verify: maybe\n    interface: inside\n'),
+		cloud(auth.replace(secret, '[a]'), '    verify: maybe\n    interface: inside\n'),
 		[
 			'password: is no text: put it in quotes',
 			'interface: expected public, internal or admin',
-			'verify: expected true or false',
+			'verify: expected true or false, or the absolute path of a CA file',
 		].map(ofMonitor),
 	],
 	[
@@ -161,7 +228,7 @@ const refused: readonly (readonly [string, string, readonly string[], secure?: s
 		'what it does not support',
 		cloud(
 			auth.replace('/v3', '/v2.0'),
-			'    auth_type: v3token\n    instance_ha_endpoint_override: "http://m/%(project_id)s"\n    key: k.pem\n',
+			'    auth_type: v3token\n    instance_ha_endpoint_override: "http://m/%(user_id)s"\n    key: k.pem\n',
 		),
 		[
 			'auth_type: expected one of: password, v3password, v3applicationcredential',

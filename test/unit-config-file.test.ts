@@ -1,7 +1,29 @@
-import { minimal, tenantWith, testInvalid } from './fixtures/config.ts';
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { load, minimal, tenantWith, testInvalid } from './fixtures/config.ts';
 
 testInvalid([
-	{ name: 'an empty file', text: '', expected: ['1:1: is null, expected an object'] },
+	{
+		name: 'an empty file',
+		text: '',
+		expected: [
+			'1:1: has no "networks", expected from 1 to 8 networks by name',
+			'1:1: has no "masakari", expected { cloud: NAME }, {} or { endpoint: URL, auth: none }',
+		],
+	},
+	{
+		name: 'a mode without its word, which must not become act',
+		text: `${minimal}mode:\n`,
+		expected: [
+			'6:6: mode: is null, expected one of: act, observe',
+			'6:6: mode: expected one of: act, observe',
+		],
+	},
+	{
+		name: 'a list that is too long, with the limit',
+		text: `${minimal}hosts: { exclude: [${'n,'.repeat(10_001)}] }\n`,
+		expected: ['6:19: hosts.exclude: has too many entries, expected at most 10000'],
+	},
 	{ name: 'a list', text: '- a\n', expected: ['1:1: is a list, expected an object'] },
 	{
 		name: 'a file without masakari',
@@ -74,3 +96,19 @@ kv_prefix: /hostmonitor
 		],
 	},
 ]);
+
+for (const section of [
+	'storm:',
+	'fencing:',
+	'hosts:\n  include:\n  exclude:',
+	'agents:\n  networks:\n    storage:\n      join:',
+]) {
+	test(`${JSON.stringify(section)} with only comments below is absent`, async () => {
+		assert.deepEqual(await load(`${minimal}${section}\n#  later: 1\n`), await load(minimal));
+	});
+}
+
+test('a network with only comments below is absent', async () => {
+	const { settings } = await load(minimal.replace('tenant:', 'tenant:\n#'));
+	assert.deepEqual(settings.networks, ['management', 'storage']);
+});

@@ -276,7 +276,12 @@ const refused: { name: string; tls?: TlsFiles; message: RegExp }[] = [
 	{
 		name: 'a key file that holds no key',
 		tls: { caFile, certFile: client.certFile, keyFile: caFile },
-		message: /TLS: /,
+		message: /ca\.pem holds no private key/,
+	},
+	{
+		name: 'a CA file that holds no certificate',
+		tls: { caFile: client.keyFile },
+		message: /client\.key holds no certificate: expected PEM/,
 	},
 ];
 for (const { name, tls, message } of refused) {

@@ -9,6 +9,7 @@ import { ConsulError } from '../handlers/lib/errors.ts';
 import {
 	type ConsulCall,
 	openConsul,
+	portHint,
 	readNetwork,
 	readNetworks,
 	readSelf,
@@ -144,6 +145,11 @@ test('an error names the agent and the path, and no secret (I7)', async (t) => {
 	assert.throws(() => openConsul({ httpAddr, tokenFile: `${dir}/none`, tls: {} }, signal), {
 		code: 'CONFIG',
 	});
+});
+test('only an address without a port is asked for one', () => {
+	const hintOf = (httpAddr: string) => portHint({ httpAddr, tls: {} });
+	assert.match(hintOf('http://[::1]'), /port 80 was asked.*:8500/);
+	assert.deepEqual(['http://[::1]:8500', 'unix:///a.sock'].map(hintOf), ['', '']);
 });
 test('an answer that is expected is no error', async (t) => {
 	const { httpAddr } = await serve(t, 404, '');

@@ -36,7 +36,7 @@ hosts:
   Compute-1: { options: { ip: 10.0.0.1, password: "a b#c=d'e" } }
   compute-2: { agent: /opt/fence/mine, options: { username: other } }
 `);
-	const common = { lanplus: '1', username: 'monitor', ipport: '623', 'use-sudo': '0' };
+	const common = { lanplus: '1', username: 'monitor', ipport: '623' };
 	assert.deepEqual(Object.fromEntries(agents), {
 		'compute-1': {
 			agent: '/usr/sbin/fence_ipmilan',
@@ -70,10 +70,10 @@ hosts:
 });
 
 const option =
-	"an option's value: expected quoted text on one line without spaces or quotes at its ends, a whole number, true or false";
+	"an option's value: expected quoted text on one line without spaces or quotes at its ends, a number, true or false";
 const host = (options: string) => `hosts:\n  n1: { agent: fence_x, options: { ${options} } }\n`;
 const refused: readonly { name: string; text: string; expected: readonly string[] }[] = [
-	{ name: 'an empty file', text: '', expected: ['1:1: is null, expected an object'] },
+	{ name: 'a list', text: '[]', expected: ['1:1: is a list, expected an object'] },
 	{
 		name: 'a host without an agent',
 		text: 'hosts:\n  n1: { options: { ip: 1.2.3.4 } }\n',
@@ -95,11 +95,6 @@ const refused: readonly { name: string; text: string; expected: readonly string[
 		name: 'what is said by hostmonitor',
 		text: host('action: on'),
 		expected: ['2:36: hosts.n1.options: action is said by hostmonitor'],
-	},
-	{
-		name: 'a password that YAML took for a number',
-		text: host('password: 0123'),
-		expected: [`2:36: hosts.n1.options: ${option}`],
 	},
 	{
 		name: 'a password with a comma that is not quoted: its end is no key to show (I7)',
@@ -139,7 +134,7 @@ hosts:
 		text: `defaults: { agent: fence_x }
 hosts:
   n1: { options: { ip: ${secret}, plug: 1 } }
-  n2: { agent: /usr/sbin/fence_x, options: { ipaddr: ${secret}, port: "1" } }
+  n2: { agent: /usr/sbin/fence_x, options: { ipaddr: ${secret}, port: 001 } }
 `,
 		expected: [
 			'4:3: hosts: n2 has the BMC of n1 in line 3: same agent, same options but for how to log in',
@@ -155,7 +150,44 @@ for (const { name, text, expected } of refused) {
 	test(`rejects ${name}`, () => {
 		const said = complaints(text);
 		if (!name.includes('YAML cannot')) return assert.deepEqual(said, expected);
-		for (const line of said)
-			assert.match(line, /^\d+:\d+: cannot be read as YAML: quote every value/);
+		for (const line of said) assert.match(line, /^\d+:\d+: .*(quote|bracket)/);
+	});
+}
+
+const arriving: readonly (readonly [typed: string, read: object])[] = [
+	['username: 0042, password: 1e3', { username: '0042', password: '1e3' }],
+	['hexadecimal_kg: 0xAB, power_wait: 1.50', { hexadecimal_kg: '0xAB', power_wait: '1.50' }],
+	['username: True, password: false', { username: 'True', password: 'false' }],
+	['plug: 0, username: no', { plug: '0', username: 'no' }],
+	['ssl_insecure: false, of_another_agent: false', {}],
+	['ssl-insecure: No, missing_as_off: 0, secure: off, notls: "false"', {}],
+	['lanplus: false', { lanplus: '0' }],
+];
+for (const [typed, read] of arriving) {
+	test(`of ${typed} the agent reads ${JSON.stringify(read)}`, () => {
+		assert.deepEqual(load(host(typed)).get('n1')?.options, read);
+	});
+}
+
+test('a host switches off what the defaults switch on, under any of its names', () => {
+	const defaults = 'defaults: { options: { ssl_insecure: true, secure: 1 } }\n';
+	assert.deepEqual(load(defaults + host('ssl-insecure: false, ssh: false')).get('n1')?.options, {});
+});
+
+test('a further key may hold an anchor, if an alias uses it', () => {
+	const template = 'dell: &dell { username: 007 }\n';
+	assert.deepEqual(load(template + host('<<: *dell')).get('n1')?.options, { username: '007' });
+	assert.deepEqual(complaints(template + host('')), [
+		'1:1: unknown key, expected one of: defaults, hosts',
+	]);
+});
+
+for (const text of [
+	'',
+	'defaults:\nhosts:',
+	'defaults: { agent: a }\nhosts:\n  n1:\n    options:',
+]) {
+	test(`${JSON.stringify(text)} with only comments below names no host`, () => {
+		assert.equal(load(`${text}\n# ip: 10.0.0.1\n`).size, 0);
 	});
 }

@@ -8,9 +8,12 @@ import { file, fileOf, matrices, parse, rowOf, rowsOf } from './fixtures/matrix.
 const two = rowsOf(2, ['none', 'none', 'recovery', 'recovery']);
 const invalid: readonly { name: string; text: string; expected: readonly string[] }[] = [
 	{
-		name: 'an empty file',
+		name: 'an empty file where no network is called storage',
 		text: '',
-		expected: ['1:1: is null, expected an object'],
+		expected: [
+			`1:1: has no "sequence", expected a list of the networks' names`,
+			'1:1: has no "matrix", expected a list of rows of health and action',
+		],
 	},
 	{
 		name: 'a file without rows',
@@ -23,14 +26,9 @@ const invalid: readonly { name: string; text: string; expected: readonly string[
 		expected: ["1:11: sequence: expected a list of the networks' names"],
 	},
 	{
-		name: 'a vector listed twice, with the line of the first',
+		name: 'a vector with two actions, with the line of the first',
 		text: fileOf(['a', 'b'], [...two, rowOf(['down', 'up'], '')]),
 		expected: ['12:15: matrix[4].health: down/up is listed twice, expected once: first on line 8'],
-	},
-	{
-		name: 'missing vectors, all named',
-		text: fileOf(['a', 'b'], two.slice(1, 3)),
-		expected: ['4:5: matrix: has no row for 2 vectors, expected every one once: up/up, down/down'],
 	},
 	{
 		name: 'a vector of the wrong length',
@@ -38,26 +36,17 @@ const invalid: readonly { name: string; text: string; expected: readonly string[
 		expected: ['12:15: matrix[4].health: has 1 states, expected 2 as in sequence'],
 	},
 	{
-		name: 'unknown states, actions and keys, all at once',
+		name: 'unknown states and actions, all at once',
 		text: fileOf(['a', 'b'], [rowOf(['up', 'maybe'], "'reboot'"), '      note: x\n']),
 		expected: [
 			'4:22: matrix[0].health[1]: expected one of: up, down',
 			'5:16: matrix[0].action[0]: expected recovery',
-			'6:7: matrix[0]: unknown key "note", expected one of: health, action',
 		],
-	},
-	{
-		name: 'an action that is no list',
-		text: fileOf(['a', 'b'], ["    - health: ['up', 'up']\n      action: recovery\n"]),
-		expected: ["5:15: matrix[0].action: is text, expected [] or ['recovery']"],
 	},
 	{
 		name: 'a sequence that is not the configured networks',
 		text: fileOf(['a', 'c'], two),
-		expected: [
-			'2:11: sequence: has no b, expected every configured network once',
-			'2:15: sequence[1]: "c" is no network, expected one of: a, b',
-		],
+		expected: ['2:15: sequence[1]: "c" is no network, expected one of: a, b'],
 	},
 	{
 		name: 'a sequence that names a network twice',
@@ -82,15 +71,12 @@ for (const { name, text, expected } of invalid) {
 	});
 }
 
-test('any single mutation of a valid matrix file is rejected with a line number (I8)', () => {
+test('any slip in a row of a matrix file is rejected with a line number (I8)', () => {
 	const mutations = fc.constantFrom<(rows: string[], at: number) => string[]>(
-		(rows, at) => rows.toSpliced(at, 1),
-		(rows, at) => rows.toSpliced(at, 0, rows[at] ?? ''),
 		(rows, at) => rows.with(at, (rows[at] ?? '').replace('[', "['up', ")),
 		(rows, at) => rows.with(at, (rows[at] ?? '').replace(/'(up|down)'(, )?/, '')),
 		(rows, at) => rows.with(at, (rows[at] ?? '').replace(/up|down/, 'left')),
 		(rows, at) => rows.with(at, (rows[at] ?? '').replace(/action: .*/, "action: ['reboot']")),
-		(rows, at) => rows.with(at, (rows[at] ?? '').replace(/action: .*/, 'action:')),
 		(rows, at) => rows.with(at, (rows[at] ?? '').replace('action', 'actions')),
 		(rows, at) => rows.with(at, (rows[at] ?? '').replace("']", "'")),
 	);
@@ -117,3 +103,33 @@ test('any single mutation of a valid matrix file is rejected with a line number 
 		{ numRuns: 300 },
 	);
 });
+
+const ofBoth = (rows: string) => `sequence: [manage, storage]\nmatrix: [${rows}]\n`;
+const dead = '{ health: [down, down], action: [recovery] }';
+const taken: readonly (readonly [name: string, text: string, recovered: readonly string[]])[] = [
+	['a missing row means no action', ofBoth(dead), ['down/down']],
+	['a row may be repeated', ofBoth(`${dead}, ${dead}`), ['down/down']],
+	['an action may be a word', ofBoth('{ health: [up, down], action: recovery }'), ['up/down']],
+	['an action may be empty', ofBoth('{ health: [up, down], action: }'), []],
+	[
+		'further keys are notes',
+		`by: anna\n${ofBoth(dead.replace('{', '{ why: dead,'))}`,
+		['down/down'],
+	],
+	['a file of comments is the default', '# sequence: []\n', ['up/down', 'down/down']],
+	[
+		'a network that is left out makes no difference',
+		'sequence: [manage]\nmatrix: [{ health: [down], action: [recovery] }]',
+		['down/up', 'down/down'],
+	],
+];
+for (const [name, text, recovered] of taken) {
+	test(`matrix.yaml: ${name}`, () => {
+		const sequence = ['management', 'storage'];
+		const rows = ['up/up', 'up/down', 'down/up', 'down/down'].map((row) => [
+			row,
+			recovered.includes(row) ? 'recovery' : 'none',
+		]);
+		assert.deepEqual(parse(text, sequence), { sequence, actions: Object.fromEntries(rows) });
+	});
+}

@@ -2,7 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ConfigError } from '../handlers/lib/errors.ts';
 import { parseYaml } from '../handlers/lib/io/yaml.ts';
-import { configError, pathText, problemsError } from '../handlers/lib/schema/operator-file.ts';
+import {
+	configError,
+	parseSecret,
+	pathText,
+	problemsError,
+} from '../handlers/lib/schema/operator-file.ts';
 
 test('a path is written as people write it', () => {
 	assert.equal(pathText('/networks/storage/http_addr'), 'networks.storage.http_addr');
@@ -37,3 +42,21 @@ test('twenty problems are shown, each once, and how many more there are', () => 
 		[21, '/x:1:1: problem 0', '/x: and 5 more'],
 	);
 });
+
+const tokenFiles: readonly (readonly [text: string, token: string | null])[] = [
+	['# control-1\nhunter2\n', 'hunter2'],
+	['\ufeffhunter2  # control-1\r\n', 'hunter2'],
+	['\n', ''],
+	['# hunter2\n', null],
+	['SecretID: hunter2\n', null],
+	['hunter2\nhunter3\n', null],
+];
+for (const [text, token] of tokenFiles) {
+	test(`the token file ${JSON.stringify(text)} is ${token === null ? 'refused by its name (I7)' : 'taken'}`, () => {
+		const file = 'consul.token';
+		if (token !== null) return assert.equal(parseSecret(file, text), token);
+		assert.throws(() => parseSecret(file, text), {
+			message: `${file}: expected one token or key, and nothing else but # comments`,
+		});
+	});
+}

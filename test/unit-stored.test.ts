@@ -178,13 +178,13 @@ const refused: readonly (readonly [name: string, Parse<unknown>, unknown, expect
 		'a name that is too long, without the name',
 		parseSnapshot,
 		{ ...snapshot, servers: ['c1', 'x'.repeat(256)] },
-		'/servers/1 expected a name',
+		'/servers/1 is too long, expected at most 255 characters',
 	],
 	[
 		'a key of a mebibyte',
 		parseView,
 		{ ...view, hosts: { ['x'.repeat(1 << 20)]: view.hosts['n3'] } },
-		`/hosts key "${'x'.repeat(63)}…": must NOT have more than 255 characters`,
+		'/hosts has a key that is too long, expected at most 255 characters',
 	],
 	[
 		'a health that is none',

@@ -1,14 +1,48 @@
-import { readFileSync } from 'node:fs';
+/** Certificates on disk: which authorities we trust, and when the agents' own certificates end. */
+
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { AgentFacts } from '../decide/agents-check.ts';
 import { messageOf } from '../errors.ts';
 import type { Config } from '../schema/config.ts';
 
+/** Where Debian, Red Hat and SUSE keep the authorities that the system trusts. */
+const systemBundles = [
+	'/etc/ssl/certs/ca-certificates.crt',
+	'/etc/pki/tls/certs/ca-bundle.crt',
+	'/etc/ssl/ca-bundle.pem',
+];
+
+/** The text of a PEM file, or of a folder of certificates under OpenSSL's hashed names. */
+export function readPem(path: string): string {
+	if (!statSync(path).isDirectory()) return readFileSync(path, 'utf8');
+	const names = readdirSync(path).filter((name) => /^[\da-f]{8}\.\d+$/.test(name));
+	return names.map((name) => readFileSync(join(path, name), 'utf8')).join('\n');
+}
+
+/** Node's authorities, the system's, and those that variables name. Each is there once, since parsing them takes time. */
+export function readAuthorities(ofNode: readonly string[], env: NodeJS.ProcessEnv): string[] {
+	const named = [env['REQUESTS_CA_BUNDLE'], env['SSL_CERT_FILE'], env['NODE_EXTRA_CA_CERTS']];
+	const found = [...systemBundles, ...named].flatMap((path) => {
+		try {
+			return (
+				(path &&
+					readPem(path).match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g)) ||
+				[]
+			);
+		} catch {
+			return []; // each system has only one of the bundles
+		}
+	});
+	return [...new Map([...ofNode, ...found].map((pem) => [pem.replace(/\s/g, ''), pem])).values()];
+}
+
 /** When the certificate in this file ends (wall ms), or why nobody knows. */
-async function readEnd(path: string): Promise<number | string> {
+export async function readEnd(path: string): Promise<number | string> {
 	try {
 		const { X509Certificate } = await import('node:crypto');
-		return Date.parse(new X509Certificate(readFileSync(path)).validTo);
+		const end = Date.parse(new X509Certificate(readFileSync(path)).validTo);
+		return Number.isNaN(end) ? 'its end is no date' : end;
 	} catch (error) {
 		return messageOf(error);
 	}

@@ -8,10 +8,12 @@ import {
 	type Cloud,
 	type CloudKeys,
 	cloudKeys,
+	cloudsDialect,
 	environmentKeys,
 	renamedIn,
 	toCloud,
 } from '../schema/clouds.ts';
+import { configError, type OperatorFile } from '../schema/operator-file.ts';
 import { parseYaml, readFile } from './yaml.ts';
 
 export type Env = Readonly<Record<string, string | undefined>>;
@@ -24,10 +26,8 @@ export interface FoundCloud {
 	readonly outdated: readonly string[];
 }
 
-/** A clouds.yaml or secure.yaml. */
-interface Source {
-	readonly file: string;
-	readonly value: unknown;
+/** A clouds.yaml, secure.yaml or clouds-public.yaml. */
+interface Source extends OperatorFile {
 	readonly mode: number;
 }
 
@@ -38,7 +38,7 @@ const unverified = 'the certificates of Keystone and Masakari are not checked';
  * We do not: an agent's is another one than yours, and anybody may have put a file there.
  */
 function findFile(
-	name: 'clouds' | 'secure',
+	name: 'clouds' | 'secure' | 'clouds-public',
 	named: string | undefined,
 	folders: readonly string[],
 ): Source[] {
@@ -51,7 +51,7 @@ function findFile(
 	if ((stat.mode & 0o002) !== 0) {
 		throw new ConfigError(`${file}: anybody can write to it: chmod o-w ${file}`);
 	}
-	return [{ file, value: parseYaml(file, text, true).value, mode: stat.mode & 0o777 }];
+	return [{ ...parseYaml(file, text, cloudsDialect), mode: stat.mode & 0o777 }];
 }
 
 function leaks({ file, mode }: Source, keys: CloudKeys): string[] {
@@ -73,14 +73,38 @@ function fromFiles(name: string, env: Env, home: string, own: readonly string[])
 			`cloud ${name}: no clouds.yaml in ${places}, and no OS_CLIENT_CONFIG_FILE that names one`,
 		);
 	}
-	const found = sources.flatMap((source) => {
-		const keys = cloudKeys(source.value, name);
+	try {
+		return fromSources(name, sources, home, folders);
+	} catch (error) {
+		if (!(error instanceof ConfigError)) throw error;
+		const hints = sources.map(({ file, hints }) => configError(file, hints()).message);
+		throw new ConfigError([...hints.filter(Boolean), error.message].join('\n'));
+	}
+}
+
+const keysIn = (sources: readonly Source[], name: string, under?: string) =>
+	sources.flatMap((source) => {
+		const keys = cloudKeys(source.value, name, under);
 		return keys === undefined ? [] : [{ source, keys }];
 	});
+
+function fromSources(
+	name: string,
+	sources: readonly Source[],
+	home: string,
+	folders: readonly string[],
+): FoundCloud {
+	const found = keysIn(sources, name);
 	if (found.length === 0) {
 		throw new ConfigError(`${sources.map(({ file }) => file).join(', ')}: no cloud ${name}`);
 	}
-	// What secure.yaml says counts first, as in openstacksdk.
+	const profile = found.map(({ keys }) => keys['profile'] ?? keys['cloud']).findLast(Boolean);
+	if (typeof profile === 'string') {
+		found.unshift(
+			...keysIn(findFile('clouds-public', undefined, folders), profile, 'public-clouds'),
+		);
+	}
+	// What secure.yaml says counts first, and the profile last, as in openstacksdk.
 	const keys: CloudKeys = Object.assign({}, ...found.map((each) => each.keys));
 	const fileOf = (key: string) =>
 		(found.findLast((each) => key in each.keys) ?? found[0])?.source.file;

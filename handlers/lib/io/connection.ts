@@ -1,8 +1,9 @@
 /** A socket that can be cut at any moment, and what can go wrong with it. */
 
-import { readFileSync } from 'node:fs';
 import { isIP, Socket } from 'node:net';
+import type { SecureContext } from 'node:tls';
 import type { TlsFiles } from '../schema/config.ts';
+import { readAuthorities, readPem } from './certificates.ts';
 
 /** How long connecting may take (name, TCP and TLS together) and what may end it early. */
 export interface ConnectOptions {
@@ -119,31 +120,56 @@ function unsent(url: URL, reason: string): HttpError {
 	return new HttpError(url.host, 'connect', reason);
 }
 
+/** What a file must hold. Node passes over a CA file without a certificate, and then blames the server. */
+const pemMarks = {
+	certificate: /-----BEGIN [\w ]*CERTIFICATE-----/,
+	'private key': /-----BEGIN [\w ]*PRIVATE KEY-----/,
+};
+
+function readTlsFile(url: URL, path: string, kind: keyof typeof pemMarks): string {
+	let text: string;
+	try {
+		text = readPem(path);
+	} catch (error) {
+		throw unsent(url, `cannot read ${path}: ${reasonOf(error)}`);
+	}
+	if (pemMarks[kind].test(text)) return text;
+	const expected = `expected PEM, with a line -----BEGIN ${kind.toUpperCase()}-----`;
+	throw unsent(url, `TLS: ${path} holds no ${kind}: ${expected}`);
+}
+
+/** The last context that was made, and of what: the system's authorities are too many to parse for each request. */
+let kept: { readonly madeOf: string; readonly context: SecureContext } | undefined;
+
 /** What puts TLS on a connected socket. It is loaded here: that takes half as long as starting Node. */
 async function openTls(
 	url: URL,
 	files: TlsFiles = {},
 ): Promise<(socket: Socket, done: () => void) => Socket> {
-	const { connect } = await import('node:tls');
-	const read = (name: string, path: string | undefined) => {
-		if (path === undefined) return {};
-		try {
-			return { [name]: readFileSync(path) };
-		} catch (error) {
-			throw unsent(url, `cannot read ${path}: ${reasonOf(error)}`);
+	const { connect, createSecureContext, rootCertificates } = await import('node:tls');
+	const { caFile, certFile, keyFile, insecure } = files;
+	const own = {
+		...(insecure ? { ca: [] } : caFile && { ca: readTlsFile(url, caFile, 'certificate') }),
+		...(certFile && { cert: readTlsFile(url, certFile, 'certificate') }),
+		...(keyFile && { key: readTlsFile(url, keyFile, 'private key') }),
+	};
+	const openContext = () => {
+		if ('ca' in own) return createSecureContext(own);
+		const madeOf = JSON.stringify(own);
+		if (kept?.madeOf !== madeOf) {
+			const ca = readAuthorities(rootCertificates, process.env);
+			kept = { madeOf, context: createSecureContext({ ...own, ca }) };
 		}
+		return kept.context;
 	};
 	const host = hostOf(url);
 	const options = {
-		...read('ca', files.caFile),
-		...read('cert', files.certFile),
-		...read('key', files.keyFile),
 		...(isIP(host) === 0 ? { servername: host } : {}),
 		host,
-		rejectUnauthorized: files.insecure !== true,
+		rejectUnauthorized: insecure !== true,
 		ALPNProtocols: ['http/1.1'],
 	};
-	return (socket, done) => connect({ ...options, socket }, done);
+	return (socket, done) => connect({ ...options, socket, secureContext: openContext() }, done);
 }
 
 function hostOf(url: URL): string {
@@ -212,7 +238,8 @@ function tlsText(error: unknown, code: string): string {
 	return reason === '' ? code : `${reason.slice(0, 160)} (${code})`;
 }
 
-function codeOf(error: unknown): string {
+/** The code of an error of Node's, such as ENOENT; empty if it has none. */
+export function codeOf(error: unknown): string {
 	if (typeof error !== 'object' || error === null || !('code' in error)) return '';
 	return typeof error.code === 'string' ? error.code : '';
 }

@@ -50,16 +50,17 @@ function refusalOf({ name, identity }: Cloud, response: HttpResponse): string {
 
 /** Where Masakari is, by the cloud's own word or by the catalog that comes with a token. */
 function locate(cloud: Cloud, { catalog = [] }: Issued): string {
-	const found = cloud.endpoint === undefined ? decideEndpoint(catalog, cloud) : undefined;
-	if (found?.ok === false) throw new Error(found.error);
-	const endpoint = endpointOf(found?.url ?? cloud.endpoint ?? '');
+	const found = decideEndpoint(catalog, cloud);
+	if (!found.ok) throw new Error(found.error);
+	const endpoint = endpointOf(found.url);
 	if (endpoint === undefined) throw new Error("instance-ha's url in the catalog is no address");
 	return endpoint;
 }
 
 /** Where Nova is; null if the catalog does not say. Only hosts that were powered off need it. */
 function locateNova(cloud: Cloud, { catalog = [] }: Issued): string | null {
-	const found = decideEndpoint(catalog, cloud, 'compute');
+	const { endpoint: _, ...likeMasakari } = cloud;
+	const found = decideEndpoint(catalog, cloud.nova ?? likeMasakari, 'compute');
 	return found.ok ? (endpointOf(found.url, 'v2.1') ?? null) : null;
 }
 

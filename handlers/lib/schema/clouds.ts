@@ -3,12 +3,13 @@
 import { isAbsolute, join } from 'node:path';
 import { ConfigError } from '../errors.ts';
 import type { TlsFiles } from './config.ts';
-import type { Interface } from './keystone.ts';
+import type { Interface, Wanted } from './keystone.ts';
+import type { Dialect } from './operator-file.ts';
 import { expectedEndpoint, parseEndpoint } from './parts.ts';
 import { pointerTo, valueAt } from './validate.ts';
 
 /** Everything that is needed to get a token and to find Masakari, complete. */
-export interface Cloud {
+export interface Cloud extends Wanted {
 	/** For people: `cloud monitor in /etc/openstack/clouds.yaml`. */
 	readonly name: string;
 	/** Keystone's address, ending in `/v3`. */
@@ -16,10 +17,8 @@ export interface Cloud {
 	readonly identity: Identity;
 	/** What proves it: a password, or an application credential's secret. */
 	readonly secret: string;
-	readonly region?: string;
-	readonly interface: Interface;
-	/** Where Masakari is, whatever the catalog says. */
-	readonly endpoint?: string;
+	/** Absent where Nova is looked for in Masakari's region and interface. */
+	readonly nova?: Wanted;
 	/** For Keystone and for Masakari. */
 	readonly tls: TlsFiles;
 }
@@ -37,6 +36,14 @@ type Identity =
 /** What is said of one cloud, `auth` and what stands beside it in one; nothing is null or empty. */
 export type CloudKeys = Readonly<Record<string, unknown>>;
 
+/** openstacksdk makes text of numbers, and takes a key twice. */
+export const cloudsDialect: Dialect = {
+	isSecret: true,
+	lastKeyCounts: true,
+	sections: [/^\/clouds\/[^/]+$/],
+	staysText: () => true,
+};
+
 type Complain = (key: string, message: string) => void;
 type Texts = (key: string) => string | undefined;
 
@@ -44,6 +51,7 @@ type Texts = (key: string) => string | undefined;
 const earlierNames: Readonly<Record<string, string>> = {
 	project_id: 'tenant_id',
 	project_name: 'tenant_name',
+	username: 'user_name',
 };
 
 /** Each earlier name among these keys, and today's name for it. */
@@ -60,10 +68,25 @@ const keysOf = (value: unknown): CloudKeys =>
 			.map(([key, each]) => [key.replaceAll('-', '_'), each]),
 	);
 
-/** What a parsed clouds.yaml or secure.yaml says of one cloud; undefined where it does not know it. */
-export function cloudKeys(file: unknown, name: string): CloudKeys | undefined {
-	const cloud = valueAt(file, pointerTo('clouds', name));
-	return cloud === undefined ? undefined : { ...keysOf(cloud), ...keysOf(valueAt(cloud, '/auth')) };
+const withAuth = (cloud: unknown): CloudKeys => ({
+	...keysOf(cloud),
+	...keysOf(valueAt(cloud, '/auth')),
+});
+
+/** What a parsed file says of one cloud; undefined where it does not know it. */
+export function cloudKeys(file: unknown, name: string, under = 'clouds'): CloudKeys | undefined {
+	const cloud = valueAt(file, pointerTo(under, name));
+	return cloud === undefined ? undefined : withAuth(cloud);
+}
+
+/** The keys in the cloud's region: the first of `region_name`, else of `regions`, where it may have `values` of its own. */
+function inRegion(keys: CloudKeys): CloudKeys {
+	const nameOf = (region: unknown) => valueAt(region, '/name') ?? region;
+	const regions = [keys['regions']].flat();
+	const said = keys['region_name'];
+	const [first = regions[0]] = typeof said === 'string' ? said.split(',') : [said].flat();
+	const own = regions.find((region) => nameOf(region) === nameOf(first));
+	return { ...keys, ...withAuth(valueAt(own, '/values')), region_name: nameOf(first) ?? undefined };
 }
 
 /** The OS_* variables, under the names that clouds.yaml has for them. */
@@ -75,8 +98,12 @@ export function environmentKeys(env: Readonly<Record<string, string | undefined>
 	return Object.fromEntries(ours.map(([name, value]) => [name.slice(3).toLowerCase(), value]));
 }
 
+/** An address, in which `{region_name}` stands for the region. */
+const addressOf = (key: string, text: Texts) =>
+	(text(key) ?? '').replaceAll('{region_name}', text('region_name') ?? '');
+
 function authUrlOf(text: Texts, wrong: Complain): string {
-	const url = parseEndpoint(text('auth_url') ?? '');
+	const url = parseEndpoint(addressOf('auth_url', text));
 	if (url === undefined || /\/v2\.0$/.test(url)) {
 		const example = 'http:// or https:// address such as https://keystone:5000/v3';
 		wrong('auth_url', `expected Keystone's ${example}, without user or query`);
@@ -85,32 +112,43 @@ function authUrlOf(text: Texts, wrong: Complain): string {
 	return /\/v3$/.test(url) ? url : `${url}/v3`;
 }
 
-function endpointOf(text: Texts, wrong: Complain): string | undefined {
-	const key = 'instance_ha_endpoint_override';
-	const said = text(key);
-	if (said === undefined) return undefined;
+function endpointOf(key: string, text: Texts, wrong: Complain): string | undefined {
+	// Masakari and Nova take the project from the token.
+	const said = addressOf(key, text).replace(/\/[%$]\((project|tenant)_id\)s\/?$/, '');
 	const url = /[%$]\(/.test(said) ? undefined : parseEndpoint(said);
 	if (!url) wrong(key, `expected ${expectedEndpoint}`);
 	return url;
 }
 
-/** The region of a list `regions` that has one name. */
-function onlyRegionOf({ regions }: CloudKeys): string | undefined {
-	const [only, second]: unknown[] = Array.isArray(regions) ? regions : [];
-	return typeof only === 'string' && second === undefined ? only : undefined;
+const interfaces: readonly Interface[] = ['public', 'internal', 'admin'];
+
+function interfaceOf(key: string, keys: CloudKeys, wrong: Complain): Wanted['interface'] {
+	const said = [keys[key]].flat();
+	const known = said.flatMap((word) =>
+		interfaces.filter((name) => word === name || word === `${name}URL`),
+	);
+	if (known.length < said.length) wrong(key, 'expected public, internal or admin');
+	return known.length > 1 ? known : (known[0] ?? 'public');
 }
 
-function interfaceOf(text: Texts, wrong: Complain): Interface {
-	const keys = ['instance_ha_interface', 'interface', 'endpoint_type'];
-	const key = keys.find((each) => text(each) !== undefined);
-	const said = key === undefined ? 'public' : text(key)?.replace(/URL$/, '');
-	if (said === 'public' || said === 'internal' || said === 'admin') return said;
-	wrong(key ?? '', 'expected public, internal or admin');
-	return 'public';
+/** Where a service is looked for. Keys that begin with one of its names count before those for all services. */
+function wantedOf(names: readonly string[], keys: CloudKeys, text: Texts, wrong: Complain): Wanted {
+	const first = (...candidates: string[]) => candidates.find((key) => key in keys);
+	const own = (...ends: string[]) =>
+		first(...ends.flatMap((end) => names.map((name) => `${name}_${end}`)));
+	const region = text(own('region_name') ?? 'region_name');
+	const ofInterface = own('interface', 'endpoint_type') ?? first('interface', 'endpoint_type');
+	const ofEndpoint = own('endpoint_override', 'endpoint');
+	const endpoint = ofEndpoint && endpointOf(ofEndpoint, text, wrong);
+	return {
+		...(region !== undefined && { region }),
+		interface: ofInterface ? interfaceOf(ofInterface, keys, wrong) : 'public',
+		...(endpoint && { endpoint }),
+	};
 }
 
 /** `insecure` only where it is said: `verify: false`, or `insecure: true`. */
-function tlsOf(keys: CloudKeys, text: Texts, home: string, wrong: Complain): TlsFiles {
+function tlsOf(text: Texts, home: string, wrong: Complain): TlsFiles {
 	const path = (key: string) => {
 		const said = text(key);
 		if (said === undefined) return undefined;
@@ -121,12 +159,21 @@ function tlsOf(keys: CloudKeys, text: Texts, home: string, wrong: Complain): Tls
 		return undefined;
 	};
 	const says = (key: string, wanted: boolean) => {
-		const said = String(keys[key] ?? !wanted).toLowerCase();
-		if (!['true', 'false'].includes(said)) wrong(key, 'expected true or false');
-		return said === String(wanted);
+		const said = text(key);
+		if (said === undefined) return false;
+		// Python's YAML knows all these words.
+		if (/^(true|yes|on)$/i.test(said)) return wanted;
+		if (/^(false|no|off)$/i.test(said)) return !wanted;
+		wrong(
+			key,
+			`expected true or false${key === 'verify' ? ', or the absolute path of a CA file' : ''}`,
+		);
+		return false;
 	};
-	const [caFile, certFile, keyFile] = [path('cacert'), path('cert'), path('key')];
-	const isInsecure = says('verify', false) || says('insecure', true);
+	const verifiesByFile = text('verify')?.includes('/');
+	const caFile = path('cacert') ?? (verifiesByFile ? path('verify') : undefined);
+	const [certFile, keyFile] = [path('cert'), path('key')];
+	const isInsecure = (!verifiesByFile && says('verify', false)) || says('insecure', true);
 	return {
 		...(caFile !== undefined && { caFile }),
 		// One file may hold both.
@@ -193,10 +240,11 @@ function identityOf(text: Texts, wrong: Complain): Identity {
  */
 export function toCloud(
 	name: string,
-	keys: CloudKeys,
+	said: CloudKeys,
 	home: string,
 	where: (key: string) => string,
 ): Cloud {
+	const keys = inRegion(said);
 	const problems = new Set<string>();
 	const wrong: Complain = (key, message) => problems.add(`${where(key)}: ${message}`);
 	const text: Texts = (today) => {
@@ -204,23 +252,25 @@ export function toCloud(
 		const value = keys[key];
 		if (value === undefined || typeof value === 'string') return value;
 		wrong(key, 'is no text: put it in quotes');
-		return String(value);
+		return '';
 	};
 	const identity = identityOf(text, wrong);
 	const secretKey = identity.method === 'password' ? 'password' : 'application_credential_secret';
 	const secret = text(secretKey);
 	if (secret === undefined) wrong(secretKey, 'is missing');
-	const region = text('instance_ha_region_name') ?? text('region_name') ?? onlyRegionOf(keys);
-	const endpoint = endpointOf(text, wrong);
+	const masakari = wantedOf(['instance_ha', 'ha'], keys, text, wrong);
+	const saysNova = Object.keys(keys).some((key) =>
+		/^compute_(region_name|interface|endpoint)/.test(key),
+	);
 	const cloud: Cloud = {
 		name,
 		authUrl: authUrlOf(text, wrong),
 		identity,
 		secret: secret ?? '',
-		...(region !== undefined && { region }),
-		interface: interfaceOf(text, wrong),
-		...(endpoint !== undefined && { endpoint }),
-		tls: tlsOf(keys, text, home, wrong),
+		...masakari,
+		// A wrong key of Nova's must not keep us from Masakari: the catalog is asked in its place.
+		...(saysNova && { nova: wantedOf(['compute'], keys, text, () => {}) }),
+		tls: tlsOf(text, home, wrong),
 	};
 	if (problems.size > 0) throw new ConfigError([...problems].join('\n'));
 	return cloud;

@@ -1,14 +1,7 @@
 import { compile } from './compile.ts';
-import {
-	bounds,
-	duration,
-	listOf,
-	maxName,
-	oneOf,
-	optionalOurs,
-	recordOf,
-	string,
-} from './parts.ts';
+import { maxName, maxNetworks, maxPatterns } from './limits.ts';
+import type { Dialect } from './operator-file.ts';
+import { bounds, duration, listOf, oneOf, optionalOurs, recordOf, string } from './parts.ts';
 
 /** TLS files as the configuration names them. */
 export interface TlsKeys {
@@ -103,11 +96,11 @@ const hostCount = {
 const earlier = (schema: object) => ({ ...schema, deprecated: true });
 const patterns = {
 	type: 'array',
-	maxItems: 1000,
+	maxItems: maxPatterns,
 	items: {
 		type: 'string',
 		pattern: `^\\S{1,${maxName}}$`,
-		description: 'a host name or pattern, without spaces',
+		description: `a host name or pattern, without spaces, of at most ${maxName} characters`,
 	},
 	description: 'a list of host names or patterns',
 };
@@ -201,13 +194,13 @@ const settings = {
 const networks = {
 	type: 'object',
 	minProperties: 1,
-	maxProperties: 8,
+	maxProperties: maxNetworks,
 	propertyNames: {
 		pattern: '^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$',
 		description: 'a name of letters, digits, _ and -, at most 64, a letter or digit first',
 	},
 	additionalProperties: network,
-	description: 'from 1 to 8 networks by name',
+	description: `from 1 to ${maxNetworks} networks by name`,
 };
 
 /** Keys of 0.1.0 by their place, and what comes of each today. Its limits had whole racks evacuated, so they raise none. */
@@ -229,6 +222,16 @@ const masakari = {
 		...tls,
 	}),
 	description: expectedMasakari,
+};
+
+/** Only sections may be empty. A setting may not: `mode:` without its word must not become `act`. */
+export const configDialect: Dialect = {
+	sections: [
+		/^\/(networks|masakari|hosts|storm|fencing|agents)$/,
+		/^\/networks\/[^/]+$/,
+		/^\/hosts\/(include|exclude)$/,
+		/^\/agents\/networks(\/[^/]+(\/join)?)?$/,
+	],
 };
 
 /** Whether a parsed YAML file has the shape of a configuration. */

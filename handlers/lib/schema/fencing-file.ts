@@ -3,7 +3,7 @@
 import { isAbsolute } from 'node:path';
 import { hostOf } from '../decide/names.ts';
 import { compile } from './compile.ts';
-import { type OperatorFile, problemsError } from './operator-file.ts';
+import { type Dialect, type OperatorFile, problemsError } from './operator-file.ts';
 import { optionalOurs, ours, recordOf, string } from './parts.ts';
 import { cut, type Problem, pointerTo, valueAt } from './validate.ts';
 
@@ -48,15 +48,67 @@ const validateFencingFile = compile<FencingFile>(
 /** `action` is ours to say, and so is its old name. */
 const oursToSay = ['action', 'option'];
 
-/** An option's value on the agent's stdin; null where it would not arrive as it is written. */
-function valueText(key: string, value: unknown): string | null {
-	if (typeof value === 'boolean') return value ? '1' : '0';
-	// YAML has read a password of digits as a number: `0123` is not what it was.
-	if (Number.isSafeInteger(value) && !/pass/i.test(key)) return String(value);
-	if (typeof value !== 'string') return null;
-	// One line a value, and agents strip spaces and a pair of quotes around it.
-	return /\p{Cc}|^\s|\s$|^".*"$/u.test(value) ? null : value;
+/** Options in which `true` and `false` are words like any other. */
+const words = /\/(\w*pass(wd|word)|user(name)?|login|community|plug|port)$/;
+
+/** Numbers stay as they were typed: the user `0815` is not 815. */
+export const fencingDialect: Dialect = {
+	isSecret: true,
+	sections: [/^\/hosts$/, /^\/(defaults|hosts\/[^/]+)(\/options)?$/],
+	staysText: (pointer, value) => typeof value === 'number' || words.test(pointer),
+};
+
+/** Other names that agents take for the same option. */
+const renamed = new Map([
+	['ipaddr', 'ip'],
+	['port', 'plug'],
+	['secure', 'ssh'],
+	['sudo', 'use_sudo'],
+]);
+
+function optionName(key: string): string {
+	const name = key.replaceAll('-', '_');
+	return renamed.get(name) ?? name;
 }
+
+/** The options of fence-agents 4.12 that take no value. Agents only ask whether they are there: even `0` switches them on. */
+const switches = [
+	/^(ssh|ssl|ssl_secure|ssl_insecure|insecure|disable_ssl|notls|inet[46]_only|use_sudo|use_cookies)$/,
+	/^(missing_as_off|port_as_ip|force|graceful|earlyexit|readonly|quiet|verbose|suppress_errors)$/,
+	/^(aptpl|baremetalsolution|disable_http_filter|load_on_activate|msi|network_fencing)$/,
+	/^(pve_node_auto|stackdriver_logging)$/,
+];
+
+/** The two switches whose value an agent does look at. They may be on by default, so their `0` has to arrive. */
+const readsZero = (agent: string, name: string) =>
+	name === 'lanplus' || (name === 'ssl' && agent.endsWith('fence_zvmip'));
+
+/** What an agent reads on stdin: the last word on each option counts, and what is switched off is left out. */
+function toOptions(
+	agent: string,
+	defaults: Options = {},
+	own: Options = {},
+): FenceAgent['options'] {
+	const said = [...Object.entries(defaults), ...Object.entries(own)];
+	const last = new Map(said.map(([key, value]) => [optionName(key), value]));
+	const isLeftOut = (name: string, value: unknown) => {
+		const saysNo = /^(0|no|off|false)$/i.test(String(value));
+		const isOff = value === false || (saysNo && switches.some((names) => names.test(name)));
+		return isOff && !readsZero(agent, name);
+	};
+	return Object.fromEntries(
+		said.flatMap(([key, value]) => {
+			const name = optionName(key);
+			if (value !== last.get(name) || isLeftOut(name, value)) return [];
+			return [[key, String(typeof value === 'boolean' ? Number(value) : value)]];
+		}),
+	);
+}
+
+/** A value has one line, and agents strip spaces and a pair of quotes around it. */
+const arrivesAsTyped = (value: unknown) =>
+	typeof value === 'boolean' ||
+	(typeof value === 'string' && !/\p{Cc}|^\s|\s$|^".*"$/u.test(value));
 
 function* optionProblems(source: OperatorFile, path: string): Generator<Problem> {
 	const options = valueAt(source.value, path);
@@ -66,9 +118,9 @@ function* optionProblems(source: OperatorFile, path: string): Generator<Problem>
 			yield { path, key, message: 'expected the name of an option' };
 		} else if (oursToSay.includes(key)) {
 			yield { path, key, message: `${key} is said by hostmonitor` };
-		} else if (valueText(key, value) === null) {
+		} else if (!arrivesAsTyped(value)) {
 			const expected = 'expected quoted text on one line without spaces or quotes at its ends';
-			yield { path, key, message: `an option's value: ${expected}, a whole number, true or false` };
+			yield { path, key, message: `an option's value: ${expected}, a number, true or false` };
 		}
 	}
 }
@@ -96,9 +148,16 @@ function withoutKey(problem: Problem): Problem {
 	return { ...problem, message };
 }
 
+/** The file without the keys that are only there to hold an anchor. Without `hosts` it names no host. */
+function contentOf({ value, templates }: OperatorFile): unknown {
+	if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+	const counts = (key: string) => key === 'defaults' || key === 'hosts' || !templates.has(key);
+	return { hosts: {}, ...Object.fromEntries(Object.entries(value).filter(([key]) => counts(key))) };
+}
+
 /** The fence agents in a file, or a ConfigError that shows no value of an option (I7). */
 export function parseFencingFile(source: OperatorFile): FenceAgents {
-	const shape = validateFencingFile(source.value);
+	const shape = validateFencingFile(contentOf(source));
 	const rules = [...fencingProblems(source)];
 	if (!shape.ok || rules.length > 0) {
 		throw problemsError(source, [...(shape.ok ? [] : shape.errors), ...rules].map(withoutKey));
@@ -107,12 +166,11 @@ export function parseFencingFile(source: OperatorFile): FenceAgents {
 	const agents = new Map(
 		Object.entries(hosts).map(([name, own]): [string, FenceAgent] => {
 			const agent = own.agent ?? defaults?.agent ?? '';
-			const options = Object.entries({ ...defaults?.options, ...own.options });
 			return [
 				hostOf(name),
 				{
 					agent: isAbsolute(agent) ? agent : `/usr/sbin/${agent}`,
-					options: Object.fromEntries(options.map(([key, v]) => [key, valueText(key, v) ?? ''])),
+					options: toOptions(agent, defaults?.options, own.options),
 				},
 			];
 		}),
@@ -132,15 +190,16 @@ const manners = [
 	/_path$|^(verbose|verbose_level|debug|debug_file|quiet|command_prompt|cmd_prompt|use_sudo)$/,
 ];
 
-/** Names of old that agents still take. */
-const renamed: Readonly<Record<string, string>> = { ipaddr: 'ip', port: 'plug' };
-
 /** Which BMC an agent asks, and what behind it, as far as its options tell. */
 function targetOf({ agent, options }: FenceAgent): string {
 	const target = Object.entries(options)
-		.map(([key, value]) => [key.toLowerCase().replaceAll('-', '_'), value] as const)
+		.map(([key, value]) => [optionName(key.toLowerCase()), value] as const)
 		.filter(([key]) => !manners.some((pattern) => pattern.test(key)))
-		.map(([key, value]) => [renamed[key] ?? key, value] as const)
+		// Plug 007 may be plug 7, and target 0x82 is target 130.
+		.map(
+			([key, value]) =>
+				[key, /^(\d+|0x[\da-f]+)$/i.test(value) ? String(BigInt(value)) : value] as const,
+		)
 		.map(([key, value]) => [key, key === 'ip' ? value.toLowerCase() : value]);
 	return JSON.stringify([agent, target.sort(([a = ''], [b = '']) => (a < b ? -1 : 1))]);
 }

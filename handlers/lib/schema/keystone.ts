@@ -112,10 +112,13 @@ export interface CatalogService {
 	}[];
 }
 
-/** Where in the catalog to look. */
-interface Wanted {
+/** Where a service is looked for. */
+export interface Wanted {
 	readonly region?: string;
-	readonly interface: Interface;
+	/** Of a list, the first that the catalog has. */
+	readonly interface: Interface | readonly Interface[];
+	/** Where the service is, whatever the catalog says. */
+	readonly endpoint?: string;
 }
 
 type Endpoint =
@@ -131,17 +134,17 @@ export function decideEndpoint(
 	wanted: Wanted,
 	type: keyof typeof types = 'instance-ha',
 ): Endpoint {
+	if (wanted.endpoint !== undefined) return { ok: true, url: wanted.endpoint };
 	const services = types[type].flatMap((name) => catalog.filter((one) => one.type === name));
 	if (services.length === 0) {
 		const found = listed(catalog.map((one) => one.type));
 		return { ok: false, error: `the catalog has no service of type ${type}, only: ${found}` };
 	}
 	const all = services.flatMap(({ endpoints }) => endpoints);
-	const matching = all.filter(
-		(endpoint) =>
-			endpoint.interface === wanted.interface &&
-			(wanted.region === undefined || endpoint.region === wanted.region),
-	);
+	const near = all.filter(({ region }) => wanted.region === undefined || region === wanted.region);
+	const interfaces = [wanted.interface].flat();
+	const best = interfaces.find((name) => near.some((endpoint) => endpoint.interface === name));
+	const matching = near.filter((endpoint) => endpoint.interface === best);
 	const regions = new Set(matching.map(({ region }) => region));
 	if (regions.size > 1) {
 		const found = listed([...regions].map(String));
@@ -151,7 +154,7 @@ export function decideEndpoint(
 	if (first !== undefined) return { ok: true, url: first.url };
 	const where = wanted.region === undefined ? '' : ` in region ${wanted.region}`;
 	const found = listed(all.map((e) => `${e.interface} in ${e.region ?? 'no region'}`));
-	const error = `${type} has no ${wanted.interface} endpoint${where}, only: ${found}`;
+	const error = `${type} has no ${interfaces.join(' or ')} endpoint${where}, only: ${found}`;
 	return { ok: false, error };
 }
 

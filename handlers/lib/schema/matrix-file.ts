@@ -2,9 +2,10 @@
 
 import { type Action, type Matrix, specMatrix } from '../decide/matrix.ts';
 import { compile } from './compile.ts';
+import { maxNetworks, maxRows } from './limits.ts';
 import { type OperatorFile, problemsError } from './operator-file.ts';
-import { listOf, name, ours } from './parts.ts';
-import { cut, type Problem, pointerTo, quote } from './validate.ts';
+import { listOf, name, theirs } from './parts.ts';
+import { cut, type Problem, pointerTo, quote, valueAt } from './validate.ts';
 
 /** A matrix file as masakari-monitors has it. */
 interface MatrixFile {
@@ -17,33 +18,46 @@ interface MatrixFile {
 
 const validate = compile<MatrixFile>(
 	'matrix',
-	ours<MatrixFile>({
+	theirs<MatrixFile>({
 		sequence: {
 			...listOf(name),
 			minItems: 1,
-			maxItems: 8,
+			maxItems: maxNetworks,
 			description: "a list of the networks' names",
 		},
 		matrix: {
 			...listOf(
-				ours<MatrixFile['matrix'][number]>({
+				theirs<MatrixFile['matrix'][number]>({
 					health: {
 						...listOf({ type: 'string', enum: ['up', 'down'] }),
 						description: 'a list of up and down, one for each network of sequence',
 					},
+					// masakari-monitors passes over other words. We do not: `recover` would leave a dead host alone.
 					action: {
 						...listOf({ type: 'string', enum: ['recovery'] }),
-						maxItems: 1,
 						description: "[] or ['recovery']",
 					},
 				}),
 			),
-			maxItems: 1000,
+			maxItems: maxRows,
 			description: 'a list of rows of health and action',
 		},
 	}),
 	{ allErrors: true },
 );
+
+/** The file with each action as a list: people also write one word, `none`, or nothing. */
+function withActionLists(file: unknown): unknown {
+	const rows = valueAt(file, '/matrix');
+	if (!Array.isArray(rows)) return file;
+	const matrix = rows.map((row: unknown) => {
+		const said = valueAt(row, '/action');
+		if (said === undefined) return row;
+		const action = [said].flat().filter((word) => word !== null && word !== '' && word !== 'none');
+		return { health: valueAt(row, '/health'), action };
+	});
+	return { sequence: valueAt(file, '/sequence'), matrix };
+}
 
 function* sequenceProblems(
 	sequence: readonly string[],
@@ -58,17 +72,12 @@ function* sequenceProblems(
 			yield { path, message: `${quote(network)} is listed twice, expected each network once` };
 		}
 	}
-	const missing = networks.filter((network) => !sequence.includes(network));
-	if (missing.length > 0) {
-		const message = `has no ${missing.join(', ')}, expected every configured network once`;
-		yield { path: '/sequence', message: cut(message, 300) };
-	}
 }
 
 function* rowProblems(source: OperatorFile, file: MatrixFile): Generator<Problem> {
 	const length = file.sequence.length;
 	const seen = new Map<string, number>();
-	for (const [index, { health }] of file.matrix.entries()) {
+	for (const [index, { health, action }] of file.matrix.entries()) {
 		const path = pointerTo('matrix', index, 'health');
 		if (health.length !== length) {
 			yield { path, message: `has ${health.length} states, expected ${length} as in sequence` };
@@ -78,23 +87,21 @@ function* rowProblems(source: OperatorFile, file: MatrixFile): Generator<Problem
 		const first = seen.get(vector);
 		if (first === undefined) {
 			seen.set(vector, index);
-		} else {
+		} else if (file.matrix[first]?.action[0] !== action[0]) {
 			const { line } = source.placeOf(pointerTo('matrix', first, 'health'));
 			yield { path, message: `${vector} is listed twice, expected once: first on line ${line}` };
 		}
 	}
-	const missing = Object.keys(specMatrix(file.sequence).actions).filter((v) => !seen.has(v));
-	if (missing.length > 0) {
-		const some = missing.slice(0, 8).join(', ') + (missing.length > 8 ? ' …' : '');
-		const what = missing.length === 1 ? 'vector' : 'vectors';
-		const message = `has no row for ${missing.length} ${what}, expected every one once: ${some}`;
-		yield { path: '/matrix', message: cut(message, 300) };
-	}
 }
 
-/** A masakari-monitors matrix for exactly these networks, every vector once; else a ConfigError. */
+/**
+ * The whole matrix for these networks, or a ConfigError. As in masakari-monitors, an empty file is the default matrix, a
+ * missing row means no action, and a network that `sequence` leaves out makes no difference.
+ */
 export function parseMatrix(source: OperatorFile, networks: readonly string[]): Matrix {
-	const shape = validate(source.value);
+	const isEmpty = JSON.stringify(source.value) === '{}';
+	if (isEmpty && networks.includes('storage')) return specMatrix(networks);
+	const shape = validate(withActionLists(source.value));
 	if (!shape.ok) throw problemsError(source, shape.errors);
 	// The spec calls the management network `manage`.
 	const sequence = shape.value.sequence.map((word) =>
@@ -105,9 +112,11 @@ export function parseMatrix(source: OperatorFile, networks: readonly string[]): 
 		...rowProblems(source, { ...shape.value, sequence }),
 	];
 	if (problems.length > 0) throw problemsError(source, problems);
-	const rows = shape.value.matrix.map(({ health, action }): [string, Action] => [
-		health.join('/'),
-		action[0] ?? 'none',
+	const said = new Map(shape.value.matrix.map((row) => [row.health.join('/'), row.action[0]]));
+	const all = [...new Set([...sequence, ...networks])];
+	const rows = Object.keys(specMatrix(all).actions).map((vector): [string, Action] => [
+		vector,
+		said.get(vector.split('/', sequence.length).join('/')) ?? 'none',
 	]);
-	return { sequence, actions: Object.fromEntries(rows) };
+	return { sequence: all, actions: Object.fromEntries(rows) };
 }

@@ -1,10 +1,6 @@
 /** What schemas have in common: names, times, durations, addresses. */
 
-/** A name's bound: nodes, hosts, networks, controllers. Whoever writes to KV keeps to it as well. */
-export const maxName = 255;
-
-/** The bound of a text for people: reasons, errors. Whoever writes to KV keeps to it as well. */
-export const maxText = 4096;
+import { maxName, maxText } from './limits.ts';
 
 export const name = { type: 'string', minLength: 1, maxLength: maxName, description: 'a name' };
 
@@ -99,7 +95,7 @@ export const duration = (bounds: Bounds) => ({
 export const string = (description: string) => ({
 	type: 'string',
 	minLength: 1,
-	maxLength: 4096,
+	maxLength: maxText,
 	description,
 });
 

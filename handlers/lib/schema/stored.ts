@@ -45,6 +45,7 @@ import {
 	earlierSnapshot,
 	earlierView,
 } from './earlier.ts';
+import { maxName } from './limits.ts';
 import { type Parse, versioned } from './parse.ts';
 import {
 	count,
@@ -52,7 +53,6 @@ import {
 	health,
 	line,
 	listOf,
-	maxName,
 	name,
 	recordOf,
 	text,

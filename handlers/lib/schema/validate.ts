@@ -110,6 +110,12 @@ function messageFor(raw: RawError, node: SchemaNode, value: unknown): string {
 		}
 		case 'type':
 			return `is ${kindOf(value)}, expected ${expectationOf(node)}`;
+		case 'maxItems':
+			return `has too many entries, expected at most ${params['limit']}`;
+		case 'maxLength': {
+			const subject = raw.propertyName === undefined ? 'is' : 'has a key that is';
+			return `${subject} too long, expected at most ${params['limit']} characters`;
+		}
 		case 'enum':
 			return `expected ${listed(params['allowedValues'] as readonly unknown[])}`;
 		case 'const':

@@ -5,11 +5,10 @@ import { shellWord } from '../../../handlers/lib/decide/text.ts';
 import type { Override } from '../../../handlers/lib/decide/world.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { type CommandResult, parseOptions, type Run } from '../../../handlers/lib/run.ts';
+import { maxName, maxText } from '../../../handlers/lib/schema/limits.ts';
 import {
 	type Bounds,
 	expectedDuration,
-	maxName,
-	maxText,
 	parseDuration,
 	within,
 } from '../../../handlers/lib/schema/parts.ts';

@@ -6,6 +6,7 @@ import { ConfigError, InputError, messageOf, UsageError } from '../../../handler
 import { configPath, loadConfig } from '../../../handlers/lib/io/config.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { AgentsConfig, Config } from '../../../handlers/lib/schema/config.ts';
+import { parseSecret } from '../../../handlers/lib/schema/operator-file.ts';
 import { aclText } from './acl.ts';
 import {
 	type RenderedFile,
@@ -51,7 +52,7 @@ async function read(path: string): Promise<string> {
 
 /** A secret that a file holds; undefined if nobody names one. */
 const readSecret = async (path: string | undefined): Promise<string | undefined> =>
-	path === undefined ? undefined : (await read(path)).trim();
+	path === undefined ? undefined : parseSecret(path, await read(path));
 
 /** Where the executables are on a controller. */
 interface Executables {

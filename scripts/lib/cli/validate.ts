@@ -30,7 +30,10 @@ interface MasakariSettings {
 function masakariSettings({ masakari, cacheDir, file }: Config, env: Env): MasakariSettings {
 	if (masakari.auth === 'none') return { rows: [['masakari', masakari.endpoint]], warnings: [] };
 	const { cloud, warnings, outdated } = loadCloud(masakari.cloud, env, file);
-	const place = [cloud.region, cloud.interface].filter((word) => word !== undefined).join(', ');
+	const place = [cloud.region, cloud.interface]
+		.flat()
+		.filter((word) => word !== undefined)
+		.join(', ');
 	const problem = cacheProblem(cacheDir);
 	const slow = 'until that is mended every run asks Keystone for a token';
 	return {
@@ -91,12 +94,24 @@ function confirmWarnings({ settings: { agentProbe, confirmMs } }: Config): strin
 	];
 }
 
+/** A missing row means no action, so a row that was forgotten is no error. */
+function matrixWarnings({ settings: { matrix } }: Config): string[] {
+	const dead = matrix.sequence.map(() => 'down').join('/');
+	if (matrix.actions[dead] === 'recovery') return [];
+	return [`matrix: has no recovery for ${dead}: a host that loses its power is not recovered`];
+}
+
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, { online: { type: 'boolean' } });
 	none(positionals);
 	const config = await loadConfig(configPath(values.config, call.env));
 	const masakari = masakariSettings(config, call.env);
-	const warnings = [...config.outdated, ...confirmWarnings(config), ...masakari.warnings];
+	const warnings = [
+		...config.outdated,
+		...confirmWarnings(config),
+		...matrixWarnings(config),
+		...masakari.warnings,
+	];
 	const offline = [
 		...sectionText(`${config.file} is valid`, settingsText(config, masakari)),
 		...sectionText('networks', networksText(config)),

@@ -107,7 +107,7 @@ export const anchorOf = (heading: string): string =>
 /** What a pager says of an alert about this host: its own words, and how to open the runbook where it links to. */
 export function pagerText(alert: string, host: string): string {
 	const file = resolve(root, 'consul.d/monitoring/alerts.yaml');
-	const { value } = parseYaml(file, readFileSync(file, 'utf8'), false);
+	const { value } = parseYaml(file, readFileSync(file, 'utf8'));
 	const rules = (value as Alerts).groups.flatMap((group) => group.rules);
 	const rule = rules.find((one) => one.alert === `Hostmonitor${alert}`);
 	if (!rule?.annotations) throw new Error(`${file} has no alert ${alert}`);
