@@ -4,12 +4,14 @@ import { test } from 'node:test';
 import { InputError } from '../handlers/lib/errors.ts';
 import { parseYaml } from '../handlers/lib/io/yaml.ts';
 import { parseConfigFile } from '../handlers/lib/schema/config.ts';
-import { importText } from '../scripts/lib/cli/import.ts';
+import { importConfig } from '../scripts/lib/cli/import.ts';
 
 const file = '/etc/masakarimonitors/masakarimonitors.conf';
 const imported = (text: string) => {
-	const yaml = importText(file, text);
-	return { yaml, keys: parseConfigFile(parseYaml('hostmonitor.yaml', yaml)) };
+	const { text: yaml = '', error } = importConfig(file, text, (path) =>
+		path.endsWith('/matrix.yaml'),
+	);
+	return { yaml, error, keys: parseConfigFile(parseYaml('hostmonitor.yaml', yaml)) };
 };
 
 const consul = `[consul]
@@ -65,6 +67,8 @@ const values = [
 	['monitoring_interval = 60', { confirm: '1m' }],
 	['monitoring_interval = 6000', { confirm: '10m' }],
 	['restrict_to_remotes = false', { hosts: { servers: true } }],
+	['restrict_to_remotes = "True"', { hosts: { servers: false } }],
+	["monitoring_interval = '90'", { confirm: '90s' }],
 	['# monitoring_interval = 60', {}],
 ] as const;
 for (const [line, expected] of values) {
@@ -76,11 +80,48 @@ for (const [line, expected] of values) {
 
 test('what is no configuration is named by its line', () => {
 	assert.throws(
-		() => importText(resolve('x.conf'), '[host]\nwhat is this'),
+		() => importConfig(resolve('x.conf'), '[host]\nwhat is this'),
 		(error) => {
 			assert.ok(error instanceof InputError);
 			assert.match(error.message, /x\.conf:2: expected \[SECTION\]/);
 			return true;
 		},
 	);
+});
+
+const printed: readonly (readonly [lines: string, expected: string])[] = [
+	['agent_tenant = control-1', 'tenant: { http_addr: "http://control-1:8500" }'],
+	['agent_tenant = fd00::1', '"http://[fd00::1]:8500"'],
+	['agent_tenant = "[fd00::1]:8510"', '"http://[fd00::1]:8510"'],
+	['agent_tenant = $agent_manage', 'tenant: { same_as: management }'],
+	['matrix_config_file = /gone.yaml', '\n# matrix_file: "/gone.yaml"'],
+	['Monitoring-Interval = 5', 'reads only monitoring_interval in [host]'],
+	['[api]\nuser_name = anna', ' username: "anna"'],
+	[
+		'[api]\ntenant_name = old\nproject_name = new',
+		'auth:\n#       project_name: "new"\n#       password',
+	],
+	['[api]\nauth_section = mine\n[mine]\ntenant_id = 7', ' project_id: "7"'],
+	['[api]\napplication_credential_secret = hunter2', 'application_credential_secret: as in'],
+	['[api]\ntimeout = 5\n  password = hunter2', 'the indented lines after it'],
+];
+for (const [lines, expected] of printed) {
+	test(`${JSON.stringify(lines)} is imported as ${JSON.stringify(expected)}`, () => {
+		const { yaml } = imported(consul + lines);
+		assert.ok(yaml.includes(expected), yaml);
+		assert.doesNotMatch(yaml, /hunter2/, 'I7');
+	});
+}
+
+test('a comment after an address is refused', () => {
+	assert.throws(
+		() => imported(`${consul}agent_tenant = a:1 # here`),
+		/:5: agent_tenant: .* comment/,
+	);
+});
+
+test('a file for Pacemaker is taken over, and an error says what it lacks', () => {
+	const { keys, error } = imported('[host]\nrestrict_to_remotes = true\n');
+	assert.deepEqual(keys.hosts, { servers: false });
+	assert.match(String(error), /is for Pacemaker.*consul\.d\/README\.md/s);
 });

@@ -1,46 +1,38 @@
 /** `hostmonitor import`: the configuration of masakari-monitors as ours. */
 
+import { existsSync } from 'node:fs';
+import { isIPv6 } from 'node:net';
 import { dirname, resolve } from 'node:path';
 import { InputError } from '../../../handlers/lib/errors.ts';
 import { readText } from '../../../handlers/lib/io/yaml.ts';
-import { parseOptions } from '../../../handlers/lib/run.ts';
-import { bounds, parseDuration } from '../../../handlers/lib/schema/parts.ts';
+import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
+import { bounds, parseDuration, parseOrigin } from '../../../handlers/lib/schema/parts.ts';
 import { type Command, onlyOne } from './command.ts';
-import { durationText } from './text.ts';
-
-/** Sections of oslo.config: keys and values as they are written. */
-type Sections = ReadonlyMap<string, ReadonlyMap<string, string>>;
-
-function parseSections(file: string, text: string): Sections {
-	const sections = new Map<string, Map<string, string>>();
-	let section: Map<string, string> | undefined;
-	for (const [index, line] of text.split('\n').entries()) {
-		if (/^\s*([#;].*)?$/.test(line)) continue;
-		const [, name] = /^\[([^\]]+)\]\s*$/.exec(line) ?? [];
-		if (name !== undefined) {
-			section = sections.get(name) ?? new Map();
-			sections.set(name, section);
-			continue;
-		}
-		const [, key, value = ''] = /^(\w+)\s*[=:]\s*(.*?)\s*$/.exec(line) ?? [];
-		// Values that go on in the next line belong to no key that counts here.
-		if (key === undefined && /^\s/.test(line)) continue;
-		if (key === undefined || !section) {
-			throw new InputError(`${file}:${index + 1}: expected [SECTION] or KEY = VALUE`);
-		}
-		section.set(key, value);
-	}
-	return sections;
-}
+import { type Ini, isSecret, type Kind, kinds, optionOf, parseIni } from './oslo-config.ts';
 
 const networks = { manage: 'management', tenant: 'tenant', storage: 'storage' };
 
+/** keystoneauth's options that say who asks. clouds.yaml has the same names. */
+const identity =
+	/^(auth_url|username|user_id|(project|(user_|project_|default_)?domain|application_credential)_(id|name))$/;
+
+/** Today's name for an option of keystoneauth. */
+const todaysName = (key: string) =>
+	key.replace(/^user[-_]name$/, 'username').replace(/^tenant[-_]/, 'project_');
+
+/** The options of [api] that name files, and their names in clouds.yaml. */
+const tlsFiles = { cafile: 'cacert', certfile: 'cert', keyfile: 'key' };
+
 /** What is taken over, by section. Others are of masakari-monitors' other monitors. */
-const taken: Readonly<Record<string, RegExp>> = {
-	DEFAULT: /^$/,
-	host: /^(monitoring_interval|monitoring_samples|restrict_to_remotes)$/,
-	consul: /^(agent_(manage|tenant|storage)|matrix_config_file)$/,
-	api: /^(auth_type|region|api_interface|auth_url|username|password|cafile|insecure|(project|user).*)$/,
+const taken: Readonly<Record<string, readonly RegExp[]>> = {
+	DEFAULT: [],
+	host: [/^(monitoring_interval|monitoring_samples|restrict_to_remotes)$/],
+	consul: [/^(agent_(manage|tenant|storage)|matrix_config_file)$/],
+	api: [
+		identity,
+		/^(auth_(type|plugin|section)|password|application_credential_secret)$/,
+		/^(region|api_interface|(ca|cert|key)file|insecure)$/,
+	],
 };
 
 /** What an operator may miss. All else says how Pacemaker is asked, how often something is tried, or what is logged. */
@@ -50,83 +42,159 @@ const withoutCounterpart: Readonly<Record<string, string>> = {
 	monitoring_driver: 'hosts are always watched by Consul',
 };
 
+function whyLeft(key: string, value: string): string {
+	if (value.includes('\n'))
+		return 'has no counterpart, and the indented lines after it are a part of its value';
+	const meant = todaysName(key.toLowerCase().replaceAll('-', '_'));
+	const [home] =
+		Object.entries(taken).find(([, known]) => known.some((names) => names.test(meant))) ?? [];
+	if (home) return `had no effect: masakari-monitors reads only ${meant} in [${home}]`;
+	return withoutCounterpart[key] ?? 'has no counterpart, and needs none';
+}
+
 /** A comment for each value that is not taken over; secrets stay unsaid. */
-function leftLines(sections: Sections): string[] {
+function leftLines({ sections }: Ini): string[] {
 	return Object.entries(taken).flatMap(([section, known]) =>
 		[...(sections.get(section) ?? [])]
-			.filter(([key]) => !known.test(key))
-			.map(([key, value]) => {
-				const said = /password|secret|token|url/.test(key) ? '…' : value;
-				const why = withoutCounterpart[key] ?? 'has no counterpart, and needs none';
-				return `# ${key} = ${said}: ${why}`;
+			.filter(([key]) => !known.some((names) => names.test(todaysName(key))))
+			.map(([key, { value }]) => {
+				const isUnsaid = isSecret(key) || /url/i.test(key) || /[\n@]/.test(value);
+				return `# ${key} = ${isUnsaid ? '…' : value}: ${whyLeft(key, value)}`;
 			}),
 	);
 }
 
-const yes = (value: string) => /^(true|1|yes|on)$/i.test(value);
+/** masakari-monitors asks port 8500 unless another is said, and takes IPv6 without brackets. */
+const agentAddress: Kind<string> = {
+	expected: 'an address such as 127.0.0.1:8500',
+	parse: (text) => {
+		if (text.includes('://')) return parseOrigin(text);
+		const host = isIPv6(text) ? `[${text}]` : text;
+		return parseOrigin(`http://${host}${/:\d+$/.test(host) ? '' : ':8500'}`);
+	},
+};
 
-function networkLines(consul: ReadonlyMap<string, string>): string[] {
-	return Object.entries(networks).map(([old, network]) => {
-		const address = consul.get(`agent_${old}`);
-		if (!address) return `  # ${network}: agent_${old} is missing. Expected { http_addr: ADDRESS }`;
-		const url = /^\w+:\/\//.test(address) ? address : `http://${address}`;
+/** None if the file names no agent. Two networks with one agent are one cable. */
+function networkLines(ini: Ini): string[] {
+	const first = new Map<string, string>();
+	const lines = Object.entries(networks).map(([old, network]) => {
+		const url = optionOf(ini, 'consul', `agent_${old}`, agentAddress);
+		if (!url) return `  # ${network}: agent_${old} is missing. Expected { http_addr: ADDRESS }`;
+		if (first.has(url)) return `  ${network}: { same_as: ${first.get(url)} }`;
+		first.set(url, network);
 		return `  ${network}: { http_addr: ${JSON.stringify(url)} }`;
 	});
+	return first.size > 0 ? lines : [];
+}
+
+const agentsToCome = [
+	'  # These agents are not there yet: consul.d/README.md says how to install them.',
+	...Object.values(networks).map(
+		(name) => `  ${name}: { http_addr: "unix:///run/consul/${name}.sock" }`,
+	),
+];
+
+function noAgentsError(ini: Ini): InputError {
+	const driver = optionOf(ini, 'host', 'monitoring_driver', kinds.text) ?? 'default';
+	const why = ['default', 'simple'].includes(driver) ? 'is for Pacemaker, and names' : 'names';
+	const next =
+		'All else is taken over. Add `agents` to the result, and install them: consul.d/README.md, from step 2';
+	return new InputError(
+		`${ini.file} ${why} no agents in [consul]. hostmonitor needs a Consul agent for each network.\n${next}`,
+	);
+}
+
+function matrixLines(ini: Ini, exists: (path: string) => boolean): string[] {
+	const said = optionOf(ini, 'consul', 'matrix_config_file', kinds.text);
+	if (said === undefined) return [];
+	const path = resolve(dirname(ini.file), said);
+	const line = `matrix_file: ${JSON.stringify(path)}`;
+	if (exists(path)) return [line];
+	return [
+		'# This file is not here, so the default matrix counts, as in masakari-monitors. If it is elsewhere, say where.',
+		`# ${line}`,
+	];
 }
 
 /** How long a host was dead before it was reported. */
-function confirmLines(host: ReadonlyMap<string, string>): string[] {
-	const [interval, samples] = [host.get('monitoring_interval'), host.get('monitoring_samples')];
+function confirmLines(ini: Ini): string[] {
+	const interval = optionOf(ini, 'host', 'monitoring_interval', kinds.integer);
+	const samples = optionOf(ini, 'host', 'monitoring_samples', kinds.integer);
 	if (interval === undefined && samples === undefined) return [];
-	const ms = Number(interval ?? 60) * Number(samples ?? 1) * 1000;
-	const [least = 0, most = 0] = bounds.confirm.map(parseDuration);
-	const confirm = durationText(Math.min(Math.max(ms || least, least), most));
-	return [`# monitoring_interval, monitoring_samples; the default is 15s.`, `confirm: ${confirm}`];
+	const said = (interval ?? 60) * (samples ?? 1);
+	const [least = 0, most = 0] = bounds.confirm.map((bound) => (parseDuration(bound) ?? 0) / 1000);
+	const seconds = Math.min(Math.max(said, least), most);
+	return [
+		'# monitoring_interval, monitoring_samples; the default is 15s.',
+		...(seconds === said
+			? []
+			: [`# They come to ${said}s, but confirm is from ${bounds.confirm.join(' to ')}.`]),
+		`confirm: ${seconds % 60 === 0 ? `${seconds / 60}m` : `${seconds}s`}`,
+	];
 }
 
-/** The cloud, without its password. */
-function cloudLines(api: ReadonlyMap<string, string>, file: string): string[] {
-	const auth = [...api].filter(([key]) => /^(auth_url|username|(project|user).*)$/.test(key));
+/** The section with the credentials. */
+const authSection = (ini: Ini) =>
+	optionOf(ini, 'api', 'auth_section', kinds.text)?.toLowerCase() ?? 'api';
+
+/** Who asks Keystone, without the secret. Today's name of an option counts before an earlier name. */
+function authLines(ini: Ini): string[] {
+	const section = authSection(ini);
+	const keys = [...(ini.sections.get(section)?.keys() ?? [])];
+	const lines = keys.flatMap((key) => {
+		const name = todaysName(key);
+		if (!identity.test(name) || (name !== key && keys.includes(name))) return [];
+		const value = optionOf(ini, section, key, kinds.text)?.replace(/\/\/[^/]*@/, '//');
+		return value === undefined ? [] : [`${name}: ${JSON.stringify(value)}`];
+	});
+	const secret = keys.find((key) => key === 'application_credential_secret') ?? 'password';
+	return [...lines, `${secret}: as in ${ini.file}`];
+}
+
+function cloudLines(ini: Ini): string[] {
+	const api = (key: string) => optionOf(ini, 'api', key, kinds.text);
 	return [
 		'masakari: { cloud: monitor }',
 		'# That cloud is looked for in clouds.yaml, beside this file or in /etc/openstack:',
 		'# clouds:',
 		'#   monitor:',
-		`#     region_name: ${api.get('region') ?? 'RegionOne'}`,
-		`#     interface: ${api.get('api_interface') ?? 'public'}`,
-		...(api.has('cafile') ? [`#     cacert: ${api.get('cafile')}`] : []),
-		...(yes(api.get('insecure') ?? '') ? ['#     verify: false'] : []),
+		`#     region_name: ${api('region') ?? 'RegionOne'}`,
+		`#     interface: ${api('api_interface') ?? 'public'}`,
+		...Object.entries(tlsFiles).flatMap(([old, key]) =>
+			api(old) ? [`#     ${key}: ${api(old)}`] : [],
+		),
+		...(optionOf(ini, 'api', 'insecure', kinds.boolean) ? ['#     verify: false'] : []),
 		'#     auth:',
-		...auth.map(([key, value]) => `#       ${key}: ${JSON.stringify(value)}`),
-		`#       password: as in ${file}`,
+		...authLines(ini).map((line) => `#       ${line}`),
 	];
 }
 
-/** Our configuration, with a comment for each value that has no counterpart. */
-export function importText(path: string, text: string): string {
-	const sections = parseSections(path, text);
-	const none: ReadonlyMap<string, string> = new Map();
-	const [host = none, consul = none, api = none] = ['host', 'consul', 'api'].map((name) =>
-		sections.get(name),
+/** Our configuration, with a comment for each value that has no counterpart; with an error if it lacks the agents. */
+export function importConfig(
+	path: string,
+	text: string,
+	exists: (path: string) => boolean = existsSync,
+): CommandResult {
+	const ini = parseIni(path, text);
+	const agents = networkLines(ini);
+	const remotes = optionOf(ini, 'host', 'restrict_to_remotes', kinds.boolean);
+	const others = [...ini.sections.keys()].filter(
+		(name) => !(name in taken) && name !== authSection(ini),
 	);
-	const matrix = consul.get('matrix_config_file');
-	const remotes = host.get('restrict_to_remotes');
-	const others = [...sections.keys()].filter((name) => !(name in taken));
-	return [
+	const lines = [
 		`# Made from ${path}.`,
 		'networks:',
-		...networkLines(consul),
-		...(matrix ? [`matrix_file: ${JSON.stringify(resolve(dirname(path), matrix))}`] : []),
-		...confirmLines(host),
-		...(remotes === undefined
-			? []
-			: ['# restrict_to_remotes', `hosts: { servers: ${!yes(remotes)} }`]),
+		...(agents.length > 0 ? agents : agentsToCome),
+		...matrixLines(ini, exists),
+		...confirmLines(ini),
+		...(remotes === undefined ? [] : ['# restrict_to_remotes', `hosts: { servers: ${!remotes} }`]),
 		'# Everything is done except telling Masakari, while masakari-monitors still does. Then: act',
 		'mode: observe',
-		...cloudLines(api, path),
-		...leftLines(sections),
+		...cloudLines(ini),
+		...leftLines(ini),
 		...(others.length > 0 ? [`# Of other monitors, which go on: ${others.join(', ')}`] : []),
-	].join('\n');
+	];
+	return { text: lines.join('\n'), ...(agents.length === 0 && { error: noAgentsError(ini) }) };
 }
 
 /** Prints what takes the place of `masakari-hostmonitor`. */
@@ -143,6 +211,6 @@ export const importCommand: Command = {
 	run: async ({ argv }) => {
 		const { positionals } = parseOptions(argv, {});
 		const file = resolve(onlyOne(positionals, 'FILE'));
-		return { text: importText(file, readText(file)) };
+		return importConfig(file, readText(file));
 	},
 };
