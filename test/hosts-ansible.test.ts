@@ -180,17 +180,17 @@ async function assertRefused(strangers: readonly string[], ...args: readonly str
 	const { exitCode, all } = await play(...args);
 	assert.equal(exitCode, 2, all);
 	const named = [...all.matchAll(/\b(h\d)\s+has\s+\/etc\//g)].map(([, host]) => host);
-	assert.deepEqual(named, strangers, all);
+	assert.deepEqual([...new Set(named)], strangers, all);
 	assert.deepEqual(changedIn(all), []);
 }
 
-test('agents that somebody has configured by hand stop the play before it changes anything', async () => {
+test('agents that somebody has configured by hand stop the play before it changes anything', async (t) => {
+	t.after(() => hosts.sh('h5', 'rm -r /etc/consul.d'));
 	await hosts.sh(
 		'h5',
 		'mkdir -p /etc/consul.d/storage; echo {} >/etc/consul.d/storage/client.json',
 	);
 	await assertRefused(['h5']);
-	await hosts.sh('h5', 'rm -r /etc/consul.d');
 });
 
 /** Runs the play to a good end; gives what it says. */

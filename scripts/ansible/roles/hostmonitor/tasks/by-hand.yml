@@ -50,7 +50,6 @@
       {%- for host in ansible_play_hosts -%}
       {%- set found = hostvars[host].hostmonitor_found.stdout_lines -%}
       {%- if found and found | intersect(own) | length == 0 -%}
-      {{ comma() }}{{ host }} has {{ found | first }}
-      {%- endif -%}
+      {{ comma() }}{{ host }} has {{ found | first }}{%- endif -%}
       {%- endfor -%}
   run_once: true
