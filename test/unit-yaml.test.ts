@@ -44,6 +44,11 @@ testInvalid([
 		expected: ['6:10: << expects the alias of a section, or a list of such aliases'],
 	},
 	{
+		name: 'a file that was copied with the marks of Markdown',
+		text: ['```yaml', minimal, '```'].join('\n'),
+		expected: ['1:1: is Markdown: take out the lines with ```'],
+	},
+	{
 		name: 'two documents',
 		text: `${minimal}---\n${minimal}`,
 		expected: [

@@ -236,6 +236,12 @@ export function parseYaml(file: string, text: string, dialect: Dialect = {}): Op
 	};
 	const hints = () => findOddSpace(plain);
 	const errors = [...doc.errors, ...doc.warnings];
+	const fence = errors.length > 0 ? plain.search(/^```/m) : -1;
+	if (fence >= 0) {
+		throw configError(file, [
+			{ ...placeAt(fence), message: 'is Markdown: take out the lines with ```' },
+		]);
+	}
 	// A tab makes the good lines after it look wrong.
 	const tabs = errors.filter(({ code }) => code === 'TAB_AS_INDENT');
 	const problems = (tabs.length > 0 ? tabs : errors).map((error) => ({
