@@ -229,7 +229,7 @@ describe('an installation by hostmonitor render', () => {
 		const node = JSON.stringify({ Node: 'n1', Address: '127.0.0.9', Check });
 		const root = tokenOf('storage', 'root');
 		assert.equal(await send('storage', 'PUT', '/v1/catalog/register', root, node), 200);
-		assert.match((await ended).stdout, /own\.yaml: cannot be read/);
+		assert.match((await ended).stdout, /own\.yaml: there is no configuration/);
 	});
 
 	test('whoever borrows the agent’s own token writes nothing, and no controller another’s view', async () => {
