@@ -8,18 +8,20 @@
 import { openContext } from '../handlers/lib/context.ts';
 import {
 	addFaults,
-	askedText,
 	askingOrder,
+	countAsked,
 	decideBmcFindings,
 	findFaults,
 	isAnyDoubtful,
 } from '../handlers/lib/decide/fencing-check.ts';
+import { finding } from '../handlers/lib/decide/finding.ts';
 import { currentSnapshots, vectorsOf } from '../handlers/lib/decide/snapshot.ts';
-import { reportText } from '../handlers/lib/decide/text.ts';
 import { askBmcs, certainlyAsked } from '../handlers/lib/fence.ts';
 import { loadFencing } from '../handlers/lib/io/config.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
 import { readStored, recordBmcs } from '../handlers/lib/store.ts';
+import { codedText } from '../handlers/lib/words/findings.ts';
+import { reportText, wellTexts } from '../handlers/lib/words/report.ts';
 
 const limits = { lastPostSeconds: 0, fenceSeconds: 70, masakariMs: 0 };
 /** Of that, what is left for sure when the asking begins. */
@@ -33,7 +35,7 @@ async function check(run: Run): Promise<CheckResult> {
 	const context = await openContext(run, limits);
 	const { settings, config, clock } = context;
 	if (settings.fencing.mode === 'none' || config.fencingFile === undefined) {
-		return { exit: 0, text: 'fencing is off' };
+		return { exit: 0, text: wellTexts.noFencing };
 	}
 	const readVectors = async () =>
 		vectorsOf(settings, currentSnapshots(settings, {}, await readStored(context)));
@@ -46,9 +48,11 @@ async function check(run: Run): Promise<CheckResult> {
 	if (isAnyDoubtful(asked, await readVectors())) await clock.sleep(readAgainMs);
 	const vectors = await readVectors();
 	await recordBmcs(context, (before) => addFaults(before, asked, findFaults(asked, vectors)));
-	const { well, note } = askedText(asked);
-	const { exit, text } = reportText(decideBmcFindings(asked, vectors, named), well);
-	return { exit, text: exit === 0 || note === null ? text : `${text}\n${note}` };
+	const count = countAsked(asked);
+	const findings = decideBmcFindings(asked, vectors, named);
+	const { exit, text } = reportText(findings, wellTexts.fencing(count));
+	if (exit === 0 || count.left === 0) return { exit, findings, text };
+	return { exit, findings, text: `${text}\n${codedText(finding('bmcs-left', 1, count))}` };
 }
 
 void runCheck('fencing', 110, check);

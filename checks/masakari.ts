@@ -19,7 +19,6 @@ import {
 import { masakariMetrics } from '../handlers/lib/decide/metrics.ts';
 import { plan } from '../handlers/lib/decide/plan.ts';
 import { decideProtection } from '../handlers/lib/decide/protection.ts';
-import { reportText } from '../handlers/lib/decide/text.ts';
 import type { Stored } from '../handlers/lib/decide/world.ts';
 import { requesterOf } from '../handlers/lib/io/keystone.ts';
 import { observeAll } from '../handlers/lib/observe.ts';
@@ -27,6 +26,8 @@ import { returnQuietHosts } from '../handlers/lib/return.ts';
 import { readRight } from '../handlers/lib/right.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
 import { recordNotifier } from '../handlers/lib/store.ts';
+import { textForOthers } from '../handlers/lib/words/findings.ts';
+import { reportText, wellTexts } from '../handlers/lib/words/report.ts';
 
 const limits = { lastPostSeconds: 0, fenceSeconds: 0, masakariMs: 10_000 };
 
@@ -48,7 +49,7 @@ async function check(run: Run): Promise<CheckResult> {
 	const right = requester && (await readRight(context, stored, requester));
 	const found = decideMasakariFindings(world, facts, right);
 	const faults = notifierFaults(found);
-	await recordNotifier(context, faults);
+	await recordNotifier(context, faults.map(textForOthers));
 	const said = facts.ok ? await askReported(stored, context) : new Map<string, Said>();
 	const mayReturn = config.returnsAlone && isActing && facts.ok;
 	const returned = mayReturn
@@ -56,11 +57,11 @@ async function check(run: Run): Promise<CheckResult> {
 		: [];
 	const hosts = facts.ok ? [...facts.hosts.values()] : [];
 	const segments = new Set(hosts.map(({ segment }) => segment));
-	const well = `${hosts.length} hosts in ${segments.size} segments`;
-	const text = isActing ? well : `${well} (mode: observe, no POST tried)`;
+	const well = wellTexts.masakari(hosts.length, segments.size, isActing);
 	const findings = [...findForged(said, facts, stored, config.kvPrefix), ...found, ...returned];
 	return {
-		...reportText(findings, text, 'hostmonitor validate --online'),
+		findings,
+		...reportText(findings, well, 'hostmonitor validate --online'),
 		metrics: () => masakariMetrics(facts, decideProtection(plan(world), faults)),
 	};
 }

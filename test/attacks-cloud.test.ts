@@ -12,6 +12,7 @@ import { after, before, test } from 'node:test';
 import { execa } from 'execa';
 import type { Member } from '../handlers/lib/decide/network.ts';
 import { failed } from '../handlers/lib/decide/network.ts';
+import { linePattern } from '../handlers/lib/words/findings.ts';
 import { createAgent } from '../scripts/lib/consul/agent.ts';
 import { eventually } from '../scripts/lib/eventually.ts';
 import { runBundle } from './fixtures/bundle.ts';
@@ -103,7 +104,7 @@ test('a compute host’s certificate speaks Raft only with the versions that the
 	const certificate = { cert: file('agent.pem'), key: file('agent-key.pem') };
 	assert.equal(await isAnswered(server, 'consul', certificate), true);
 	const { text } = await cloud.send('controller-1', 'management', 'GET /v1/agent/checks');
-	const isNamed = text.includes('CVE-2021-37219');
+	const isNamed = text.includes('[consul-vulnerable]');
 	assert.equal(await isAnswered(server, 'raft', certificate), isNamed);
 });
 
@@ -145,14 +146,14 @@ test('a compute host that calls itself a server is told nothing', async () => {
 test('a neighbour is called dead so that it cannot refute it: its door answers', async () => {
 	lie('storage', () => [dead('compute-1')]);
 	await seen('compute-1', failed);
-	await spared('compute-1', /^critical: compute-1 lives: restart its consul agent of storage/m);
+	await spared('compute-1', linePattern('agent-dead', 2, 'compute-1'));
 });
 
 test('a made-up member has the neighbour’s address: no knock counts', async () => {
 	const tags = tagsOf('storage');
 	lie('storage', () => [dead('compute-2'), alive('mallet', doorOf('compute-2'), tags, number())]);
 	await seen('compute-2', failed);
-	await spared('compute-2', /^critical: Consul lost sight of compute-2 /m);
+	await spared('compute-2', linePattern('host-lost', 2, 'compute-2'));
 });
 
 test('a neighbour’s name moves to a silent address: no knock counts there', async () => {
@@ -163,7 +164,7 @@ test('a neighbour’s name moves to a silent address: no knock counts there', as
 	await eventually(hasMoved, { timeoutMs: 60_000, what: 'compute-3 at its new address' });
 	endMove();
 	await seen('compute-3', failed);
-	await spared('compute-3', /^critical: Consul lost sight of compute-3 /m);
+	await spared('compute-3', linePattern('host-lost', 2, 'compute-3'));
 });
 
 test('a host takes itself out of the catalog, joins in capitals and dies: its living twin counts', async () => {
@@ -190,7 +191,7 @@ test('a host takes itself out of the catalog, joins in capitals and dies: its li
 	await look();
 	const { value } = await cloud.until('a view', ({ views }) => views['controller-1']);
 	assert.equal(value.hosts['compute-4']?.fell ?? null, null);
-	await spared('compute-4', /^warning: storage: .*compute-4 are one host/im);
+	await spared('compute-4', linePattern('twin-nodes', 1, 'compute-4'));
 });
 
 test('a neighbour is called a server, and Raft’s leader adds it: it is monitored all the same', async () => {
@@ -213,7 +214,7 @@ test('a dead host is made to leave: that is critical at once, and an operator ca
 		Object.values(views).every(({ value }) => value.hosts['compute-5']?.outage['storage']),
 	);
 	for (const network of networks) lie(network, () => [leaves('compute-5')]);
-	await cloud.allSay(/^critical: compute-5 is held by leaving .*hostmonitor recover compute-5/m);
+	await cloud.allSay(linePattern('held-by-leaving', 2, 'hostmonitor recover compute-5'));
 	assert.deepEqual(postsOf(cloud.masakari, 'compute-5'), []);
 	const { config } = cloud.host('controller-1');
 	const args = ['recover', 'compute-5', '--reason', 'it burns', '--config', config];
@@ -255,7 +256,7 @@ test('whoever has a controller’s token keeps the lock: the check says so', asy
 	await eventually(async () => (await take()).text.trim() === 'true');
 	const free = 'consul kv delete hostmonitor/lock';
 	try {
-		await cloud.allSay(new RegExp(`^critical: somebody keeps the lock, .*: ${free}$`, 'm'));
+		await cloud.allSay(linePattern('lock-stuck', 2, free));
 	} finally {
 		await asController('DELETE /v1/kv/hostmonitor/lock');
 	}
@@ -268,7 +269,7 @@ test('whoever has a controller’s token calls a dead host reported: the check s
 	const { config } = cloud.host('controller-1');
 	const { stdout } = await runBundle('checks/masakari', ['--config', config]);
 	const free = 'consul kv delete hostmonitor/hosts/compute-6';
-	assert.match(stdout, new RegExp(`^critical: compute-6 counts as reported, .*${free}$`, 'm'));
+	assert.match(stdout, linePattern('notification-unknown', 2, free));
 	assert.deepEqual(postsOf(cloud.masakari, 'compute-6'), []);
 	await asController('DELETE /v1/kv/hostmonitor/hosts/compute-6');
 	await recovered('compute-6');
@@ -307,7 +308,7 @@ test('a controller is thrown out of Raft, which nothing stops: its check says th
 	lie('management', () => [dead(Node), leaves(Node)]);
 	const isSaid = async () => {
 		const { text } = await cloud.send(Node, 'management', 'GET /v1/agent/checks');
-		return text.includes('critical: no decisions: the hub does not answer');
+		return text.includes('[hub-silent]');
 	};
 	await eventually(isSaid, { timeoutMs: 90_000, what: `${Node} says so` });
 });

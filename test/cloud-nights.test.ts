@@ -9,10 +9,12 @@ import { join, resolve } from 'node:path';
 import { after, before, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { execa } from 'execa';
+import { linePattern } from '../handlers/lib/words/findings.ts';
 import { eventually } from '../scripts/lib/eventually.ts';
 import { nights, pagerText } from '../scripts/lib/night/nights.ts';
 import { openShell, type Shell } from '../scripts/lib/night/shell.ts';
 import { filesOf, isAlive, openStage, type Stage } from '../scripts/lib/night/stage.ts';
+import { wellText } from './fixtures/findings.ts';
 import { forgetThePast } from './fixtures/installed-cloud.ts';
 import { type Found, type Prometheus, startPrometheus } from './fixtures/prometheus.ts';
 
@@ -46,7 +48,7 @@ let read = '';
 /** Whether a text tells to type this. Its words in capitals stand for others. */
 function isSaid(command: string): boolean {
 	const [program = ''] = command.split(' ');
-	const told = read.match(new RegExp(`\\b${program} [^\`\n#]+`, 'g')) ?? [];
+	const told = read.match(new RegExp(`\\b${program} [^\`\n#[]+`, 'g')) ?? [];
 	return told.some((text) => {
 		const escaped = text.trim().replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
 		return new RegExp(`^${escaped.replace(/\b[A-Z]{2,}…?/g, '.+')}$`).test(command);
@@ -144,7 +146,7 @@ const repairs: Readonly<Record<string, () => Promise<void>>> = {
 	},
 	'password-expired': async () => {
 		const said = await type('hostmonitor status');
-		assert.match(said, /^critical: Masakari cannot be read.*clouds\.yaml: 401 /m);
+		assert.match(said, linePattern('masakari-unreadable', 2, 'clouds.yaml: 401'));
 		await type('openstack user set --password-prompt hostmonitor', { input: 'autumn\n' });
 		for (const { name } of stage.cloud.controllers) {
 			await know(`ssh ${name} sed -i 's/password:.*/password:\\ autumn/' clouds.yaml`);
@@ -153,7 +155,7 @@ const repairs: Readonly<Record<string, () => Promise<void>>> = {
 	'wrong-clock': async () => {
 		assert.match(
 			await type('hostmonitor status'),
-			/^warning: on controller-3: .* chronyc makestep$/m,
+			linePattern('controller-cannot-notify', 1, 'controller-3'),
 		);
 		assert.match(await type('chronyc tracking', { at: 'controller-3' }), /95.* seconds fast/);
 		await type('chronyc makestep', { at: 'controller-3' });
@@ -178,7 +180,10 @@ const repairs: Readonly<Record<string, () => Promise<void>>> = {
 		const services = await type('openstack compute service list --long');
 		assert.match(services, /compute-2 +disabled +up +Masakari detected/);
 		assert.match(await type('hostmonitor return compute-2'), /compute-2 is in service/);
-		assert.match(await type('hostmonitor return compute-3'), /somebody else has disabled it/);
+		assert.match(
+			await type('hostmonitor return compute-3'),
+			/not returned to service: .*ann: new disks/,
+		);
 		const evacuate = 'openstack --os-compute-api-version 2.14 server evacuate vm-1';
 		assert.match(await type(evacuate), /host +compute-2/);
 		await type('hostmonitor acknowledge compute-1');
@@ -196,7 +201,7 @@ async function nextDay(): Promise<void> {
 	const isWell = async () => {
 		await forgetThePast({ ...cloud, masakari: openstack.masakari });
 		const said = await Promise.all(cloud.controllers.map((one) => stage.check(one, 'pipeline')));
-		return said.every((text) => text === '3 hosts on 3 networks');
+		return said.every((text) => text === wellText(3));
 	};
 	await eventually(isWell, { ...patience, what: 'a cloud that is well' });
 }

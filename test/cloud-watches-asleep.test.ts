@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import { linePattern } from '../handlers/lib/words/findings.ts';
 import { consulGet } from '../scripts/lib/consul/api.ts';
 import type { Host } from '../scripts/lib/consul/cloud.ts';
 import { eventually } from '../scripts/lib/eventually.ts';
@@ -41,7 +42,6 @@ test('a host that dies when the leaders are back is told while all watches sleep
 	for (const network of cloud.networks) await cloud.leader(network);
 	await cloud.host('compute-1').kill();
 	assertOne(cloud.masakari, 'compute-1', await cloud.until('sent', notified('compute-1')));
-	const said = (network: string) =>
-		new RegExp(`^warning: snapshot-network ${network} did not run after a change: `, 'm');
+	const said = (network: string) => linePattern('watch-dead', 1, `snapshot-network ${network}`);
 	await Promise.all(cloud.networks.map((network) => cloud.says(controller, said(network))));
 });

@@ -8,8 +8,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { linePattern } from '../handlers/lib/words/findings.ts';
 import { type Bmc, password, startBmc, writeFencing } from '../scripts/lib/bmc.ts';
 import { runBundle } from './fixtures/bundle.ts';
+import { codesIn } from './fixtures/findings.ts';
 import { type InstalledCloud, liveHub, startInstalled } from './fixtures/installed-cloud.ts';
 import { assertOne, notified, postsOf } from './fixtures/notified.ts';
 
@@ -47,11 +49,9 @@ test("checks/fencing finds a BMC that does not answer, and one that is another h
 	const { exitCode, stdout, all } = await runBundle('checks/fencing', ['--config', config], '');
 	bmcOf(byHand).setPower('on');
 	assert.equal(exitCode, 2, all);
-	assert.deepEqual(stdout.split('\n'), [
-		'critical: 2 critical, 0 warning',
-		`critical: ${denied}: its BMC cannot be read: fence_ipmilan exited with 1`,
-		`critical: ${byHand}: its BMC says off, but it is up: it is another host's BMC`,
-	]);
+	assert.deepEqual(codesIn(stdout), ['bmc-unreadable', 'bmc-foreign']);
+	assert.match(stdout, linePattern('bmc-unreadable', 2, denied));
+	assert.match(stdout, linePattern('bmc-foreign', 2, byHand));
 });
 
 test('a dead host is powered off, proven off, and reported once (I2)', async () => {
@@ -71,8 +71,9 @@ test('a wrong password, and a host that stays on: nobody is reported, and the ch
 	const [controller = assert.fail()] = cloud.controllers;
 	await cloud.says(
 		controller,
-		new RegExp(`^critical: ${denied}: not reported yet, not proven off, .*exited with 1`, 'm'),
-		new RegExp(`^critical: ${stuck}: not reported yet, not proven off, `, 'm'),
+		linePattern('not-reported-yet', 2, denied),
+		linePattern('not-reported-yet', 2, 'exited with 1'),
+		linePattern('not-reported-yet', 2, stuck),
 	);
 	assert.deepEqual([bmcOf(denied).power(), bmcOf(denied).offs()], ['on', 0]);
 	for (const host of [denied, stuck]) assert.deepEqual(postsOf(cloud.masakari, host), [], host);

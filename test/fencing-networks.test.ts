@@ -8,6 +8,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import type { Opinion } from '../handlers/lib/decide/world.ts';
 import { type Bmc, startBmc, writeFencing } from '../scripts/lib/bmc.ts';
 import { heldFor } from './fixtures/held.ts';
 import { type PartitionCloud, startPartition } from './fixtures/partition.ts';
@@ -38,7 +39,7 @@ test('of four hosts that fall together, exactly the two without power are report
 		...dark.map((host) => cloud.powerOff(host)),
 		...unreachable.map((host) => cloud.nets.cut(host)),
 	]);
-	const says = (power: string) => new RegExp(`, and its BMC says ${power}$`);
+	const says = (power: string) => (opinion: Opinion) => opinion.power?.says === power;
 	await cloud.until('all held for three minutes', (stored) => {
 		const areDark = dark.every((host) => heldFor(180, host, 'together', says('off'))(stored));
 		return (

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
+import { linePattern } from '../handlers/lib/words/findings.ts';
 import { consulBinary } from '../scripts/lib/consul/agent.ts';
 import { eventually } from '../scripts/lib/eventually.ts';
 import { type Hosts, sshKey, startHosts } from './fixtures/hosts.ts';
@@ -203,7 +204,7 @@ async function playWell(...args: readonly string[]): Promise<string> {
 const assertProtected = async (count: number) => {
 	const status = await hosts.sh('h2', 'hostmonitor status');
 	// A host that was taken out is in its segment until somebody deletes it there.
-	const well = `^${count} of ${count} hosts are protected\\.\n(warning: ${added}: in segment .*\n)?\n`;
+	const well = `^${count} of ${count} hosts are protected\\.\n(warning: .*${added}.* \\[segment-host-\\w+\\]\n)?\n`;
 	assert.match(status, new RegExp(well));
 };
 
@@ -254,7 +255,7 @@ test('--check says what a changed variable would do: only what reads it is resta
 
 test('a host that was shut down and left the inventory is forgotten', async () => {
 	await hosts.sh(added, 'systemctl --no-block poweroff');
-	const isLeaving = new RegExp(`${added} is held by leaving`);
+	const isLeaving = linePattern('held-by-leaving', undefined, added);
 	const hasLeft = async () => isLeaving.test(await hosts.sh('h1', 'hostmonitor status'));
 	await eventually(hasLeft, { timeoutMs: 60_000, everyMs: 1000, what: 'it has left' });
 	writeInventory('1.0.0');

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
+import { changeText, journal as words } from '../handlers/lib/words/journal.ts';
 import manifest from '../package.json' with { type: 'json' };
 import { consulBinary } from '../scripts/lib/consul/agent.ts';
 import { eventually } from '../scripts/lib/eventually.ts';
@@ -118,18 +119,18 @@ for (const [turn, suite] of (['bookworm', 'trixie'] as const).entries()) {
 			const journal = () => sh(`journalctl -t hostmonitor -o cat --since @${since}`);
 
 			await hosts.powerOff('h2');
-			const isOver = async () => (await journal()).includes('recovery finished');
+			const isOver = async () => (await journal()).includes(words.recovery('finished'));
 			await eventually(isOver, { timeoutMs: 120_000, what: 'the end of a recovery' });
 			const lines = (await journal())
 				.replaceAll(/[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/g, 'UUID')
 				.split('\n');
 			// Whoever looks in time sees it run, too.
 			assert.deepEqual(
-				lines.filter((line) => !line.startsWith('recovery running')),
+				lines.filter((line) => !line.startsWith(words.recovery('running'))),
 				[
-					'dead: management host=h2',
-					'attempt 1 of h2: accepted host=h2 notification=UUID request=req-UUID',
-					'recovery finished host=h2 notification=UUID',
+					`${changeText({ level: 'warn', kind: 'dead', host: 'h2', networks: ['management'] })} host=h2`,
+					`${words.attempted('h2', 1, 'accepted')} host=h2 notification=UUID request=req-UUID`,
+					`${words.recovery('finished')} host=h2 notification=UUID`,
 				],
 			);
 		});

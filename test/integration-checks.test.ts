@@ -2,7 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
+import { linePattern } from '../handlers/lib/words/findings.ts';
+import { wellTexts } from '../handlers/lib/words/report.ts';
 import { type MasakariApi, startMasakariApi } from '../scripts/lib/masakari/api.ts';
+import { wellText } from './fixtures/findings.ts';
 import { openSharedCloud, type SharedCloud, storedAt } from './fixtures/shared-cloud.ts';
 
 describe('checks', () => {
@@ -23,8 +26,11 @@ describe('checks', () => {
 	};
 
 	test('pass with one line that says how much they watch', async () => {
-		assert.deepEqual(await check('pipeline'), { exitCode: 0, text: '2 hosts on 3 networks' });
-		assert.deepEqual(await check('masakari'), { exitCode: 0, text: '2 hosts in 1 segments' });
+		assert.deepEqual(await check('pipeline'), { exitCode: 0, text: wellText(2) });
+		assert.deepEqual(await check('masakari'), {
+			exitCode: 0,
+			text: wellTexts.masakari(2, 1, true),
+		});
 		assert.deepEqual(masakari.notifications, []);
 	});
 
@@ -43,7 +49,7 @@ describe('checks', () => {
 		const before = await Promise.all(keys.map((key) => storedAt(shared, key)));
 		const { exitCode, text } = await check('pipeline');
 		assert.equal(exitCode, 2, text);
-		for (const key of keys) assert.ok(text.includes(`critical: KV ${key}: is not JSON`), text);
+		for (const key of keys) assert.match(text, linePattern('key-unreadable', 2, key));
 		assert.deepEqual(await Promise.all(keys.map((key) => storedAt(shared, key))), before);
 		await shared.kv.clear();
 	});
@@ -55,7 +61,8 @@ describe('checks', () => {
 		agent.pause();
 		const { exitCode, text } = await check('pipeline').finally(agent.resume);
 		assert.equal(exitCode, 2, text);
-		assert.match(text, /^critical: storage cannot be read: .* within \d+ ms$/m);
+		assert.match(text, linePattern('network-unreadable', 2, 'storage'));
+		assert.match(text, / within \d+ ms/);
 		assert.deepEqual(await storedAt(shared, 'networks/storage'), before);
 	});
 
@@ -63,6 +70,6 @@ describe('checks', () => {
 		shared.hub.pause();
 		const { exitCode, text } = await check('pipeline').finally(shared.hub.resume);
 		assert.equal(exitCode, 2, text);
-		assert.match(text, /^critical: no decisions: the hub does not answer$/m);
+		assert.match(text, linePattern('hub-silent', 2));
 	});
 });

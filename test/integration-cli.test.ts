@@ -4,7 +4,9 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
+import { reasons } from '../handlers/lib/words/reasons.ts';
 import { type MasakariApi, startMasakariApi } from '../scripts/lib/masakari/api.ts';
+import { literally } from './fixtures/findings.ts';
 import { startGateProxy } from './fixtures/gate-proxy.ts';
 import { manyHosts } from './fixtures/many-hosts.ts';
 import { openSharedCloud, type SharedCloud } from './fixtures/shared-cloud.ts';
@@ -32,12 +34,12 @@ describe('hostmonitor', () => {
 	test('says who is protected, and why not while recoveries are paused', async () => {
 		assert.match(
 			await says(0, 'status'),
-			/^0 of 2 hosts are protected\.\nwarning: no controller works/,
+			/^0 of 2 hosts are protected\.\nwarning: .* \[no-controller-works\]/,
 		);
 		await shared.run('checks/pipeline', [], config);
 		assert.match(await says(0, 'status'), /^2 of 2 hosts are protected\.\n/);
 		await says(0, 'pause --name night --reason switch');
-		assert.match(await says(0, 'status'), /^0 of 2 .*\n.*: switch: hostmonitor resume night$/m);
+		assert.match(await says(0, 'status'), /^0 of 2 .*\n.*hostmonitor resume night.* \[paused\]$/m);
 		assert.deepEqual(Object.keys(JSON.parse(await says(0, 'status --json')).paused), ['night']);
 		assert.equal(await says(0, 'resume'), 'Ended: night.');
 	});
@@ -77,13 +79,13 @@ describe('hostmonitor', () => {
 			'stand for each other',
 			['controller-1', 'storage'],
 			['controller-1', 'tenant'],
-			/^storage: its agent belongs to datacenter tenant$/m,
+			literally(reasons.foreignAgent('tenant')),
 		],
 		[
 			'are of two hosts',
 			['controller-1', 'tenant'],
 			['compute-1', 'storage'],
-			/different names: .*compute-1 on storage/,
+			/compute-1.* \[agent-names-differ\]$/m,
 		],
 	] as const) {
 		test(`validate --online fails if agents ${what}`, async () => {
@@ -111,7 +113,7 @@ describe('hostmonitor', () => {
 		const file = shared.configure({ networks, masakari: { endpoint: many.url, auth: 'none' } });
 		await shared.run('checks/pipeline', [], file);
 		const text = await says(0, 'status', file);
-		assert.match(text, /^999 of 1000 hosts are protected\.\n(warning|critical): n001 /);
+		assert.match(text, /^999 of 1000 hosts are protected\.\n(warning|critical): .*\bn001\b/);
 		assert.match(text, /^storage +999 +1 /m);
 		assert.ok(text.split('\n').length <= 24, text);
 	});

@@ -101,7 +101,7 @@ describe('executables', { concurrency: 3 }, () => {
 		test(`${check} is critical, not a warning, if it cannot tell`, async () => {
 			const { exitCode, stdout, stderr } = await runBundle(check, ['--config', '/none.yaml'], '');
 			assert.deepEqual([exitCode, stderr], [3, '']);
-			assert.match(stdout, /^\w+: cannot tell\n\/none\.yaml: there is no configuration/);
+			assert.match(stdout, /^.* \[check-failed\]\n\/none\.yaml: there is no configuration/);
 		});
 	}
 });

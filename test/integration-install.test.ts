@@ -7,10 +7,13 @@ import { dirname, join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
 import { readLastLook } from '../handlers/lib/io/clock.ts';
+import { linePattern } from '../handlers/lib/words/findings.ts';
+import { reasons } from '../handlers/lib/words/reasons.ts';
 import { type Agent, consulBinary, createAgent } from '../scripts/lib/consul/agent.ts';
 import { eventually } from '../scripts/lib/eventually.ts';
 import { atExit, claimNumber, hostAddress, killMarked } from '../scripts/lib/processes.ts';
 import { lineOf, type Ran, runBundle } from './fixtures/bundle.ts';
+import { literally } from './fixtures/findings.ts';
 import { openHubKv } from './fixtures/hub-kv.ts';
 
 describe('an installation by hostmonitor render', () => {
@@ -259,15 +262,15 @@ describe('an installation by hostmonitor render', () => {
 		]);
 		const { exitCode, stdout } = await run('checks/pipeline', config);
 		assert.equal(exitCode, 2, stdout);
-		assert.match(stdout, /^critical: storage cannot be read: /m);
-		assert.match(stdout, /an ACL left nodes out/);
+		assert.match(stdout, linePattern('network-unreadable', 2, 'storage'));
+		assert.match(stdout, literally(reasons.trimmedByAcl));
 	});
 
 	test('with the policy of 0.1.0 a network is read, its server is no host, and the missing right is named', async () => {
 		const config = await withRules('earlier', reading('node', 'service', 'agent'));
 		const { stdout } = await run('scripts/hostmonitor', config, 'validate', '--online');
 		assert.match(stdout, /storage: agent controller-1, hosts 0 up/);
-		assert.match(stdout, /warning: storage: .*operator = "read"/);
+		assert.match(stdout, /warning: .*storage.* \[raft-refused\]$/m);
 	});
 
 	test('a token file that is not there is named', async () => {

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import { linePattern } from '../handlers/lib/words/findings.ts';
 import { type MasakariApi, startMasakariApi } from '../scripts/lib/masakari/api.ts';
 import { isProbe } from '../scripts/lib/masakari/faults.ts';
 import type { Caller } from '../scripts/lib/masakari/server.ts';
@@ -20,7 +21,7 @@ before(async () => {
 });
 after(() => api?.close());
 
-const noDate = /^warning: nothing tells Masakari's time, .* http-response set-header Date/m;
+const noDate = linePattern('clock-unknown', 1);
 
 /** Runs the check, in this mode. */
 async function check(mode = 'act') {
@@ -53,10 +54,7 @@ test('a user who may read and not notify is critical before any host dies, but n
 	caller = { project: 'service', forbidden: ['notifications:create'] };
 	const { exitCode, stdout } = await check();
 	assert.equal(exitCode, 2);
-	assert.match(
-		stdout,
-		/^critical: Masakari takes no notification from us: 403 .*openstack role add/m,
-	);
+	assert.match(stdout, linePattern('masakari-refuses', 2, 'openstack role add'));
 	const asked = api.calls.length;
 	assert.equal((await check('observe')).exitCode, 1);
 	assert.equal(api.calls.slice(asked).filter(isProbe).length, 0);

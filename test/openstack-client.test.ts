@@ -116,7 +116,7 @@ describe('the client of the real Masakari', () => {
 		// What it knows of tokens goes with it.
 		await openstack.service('masakari-api').stop();
 		await cloud.host(noMasakari).kill();
-		await stage.until('held', heldBy(noMasakari, 'masakari', /^it does not answer/));
+		await stage.until('held', heldBy(noMasakari, 'masakari'));
 		await revoke(revoked);
 		await openstack.service('masakari-api').start();
 		await stage.assertEnded(noMasakari, 'finished');

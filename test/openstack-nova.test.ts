@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
 import { type Nova, openNova } from '../handlers/lib/io/nova.ts';
+import { journal } from '../handlers/lib/words/journal.ts';
 import { computes } from '../scripts/lib/openstack/cloud.ts';
 import { operate } from './fixtures/held.ts';
 import { openStage, plain, type Stage } from './fixtures/openstack-stage.ts';
@@ -75,7 +76,7 @@ describe('the client of the real Nova', () => {
 		const said = await operate(cloud, 'return', fenced);
 		assert.match(
 			said,
-			new RegExp(`^${fenced}: enabled in Nova\\n(.*\\n)*${fenced} is in service`, 'm'),
+			new RegExp(`^${fenced}: ${journal.enabled}\\n(.*\\n)*${fenced} is in service`, 'm'),
 		);
 		const service = await serviceOf(fenced);
 		assert.deepEqual([service?.isForcedDown, service?.isEnabled], [false, true]);

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import { computes } from '../scripts/lib/openstack/cloud.ts';
+import { wellPattern } from './fixtures/findings.ts';
 import { isElsewhere, openStage, type Stage } from './fixtures/openstack-stage.ts';
 
 const [dying, lively] = computes;
@@ -35,6 +36,6 @@ test('they stay there when it comes back: the incident closes, and Masakari take
 	const events = (await stage.rowsOf(dying)).map(({ event }) => event);
 	assert.deepEqual(events, ['STOPPED', 'STARTED']);
 	await nova.untilService(dying, 'enabled', 'up');
-	await stage.allSay(/^7 hosts on 3 networks/);
+	await stage.allSay(wellPattern(7));
 	assert.ok(isElsewhere(dying)(await nova.vm(vm)));
 });

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
+import { linePattern } from '../handlers/lib/words/findings.ts';
 import { type Bmc, startBmc, writeFencing } from '../scripts/lib/bmc.ts';
 import { computes } from '../scripts/lib/openstack/cloud.ts';
 import { operate } from './fixtures/held.ts';
@@ -35,12 +36,11 @@ describe('VMs of a host whose storage is dead', () => {
 		const { cloud, nova } = stage;
 		await cloud.host(lively).agent('storage').kill();
 		await stage.assertEnded(lively, 'failed');
-		const failed = `${lively}: recovery failed by Masakari`;
-		await stage.allSay(/^critical: /, new RegExp(`^critical: ${failed}`, 'm'));
+		await stage.allSay(/^critical: /, linePattern('recovery-failed', 2, lively));
 		assert.equal((await nova.vm(vmOf(lively))).host, lively);
 		await nova.untilService(lively, 'disabled', 'up');
 		await operate(cloud, 'acknowledge', lively, '--reason', 'Nova refuses: its nova-compute lives');
-		await stage.allSay(/^warning: /, new RegExp(`^warning: ${failed}`, 'm'));
+		await stage.allSay(/^warning: /, linePattern('host-reported', 1, lively));
 	});
 
 	test('move if it is fenced: its power is cut first', async () => {

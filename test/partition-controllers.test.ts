@@ -5,6 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, afterEach, before, test } from 'node:test';
 import { setTimeout as pass } from 'node:timers/promises';
+import { linePattern } from '../handlers/lib/words/findings.ts';
 import { patienceMs, untilServersWell } from './fixtures/installed-cloud.ts';
 import { fileOf, networks, rowsOf } from './fixtures/matrix.ts';
 import { about } from './fixtures/notified.ts';
@@ -43,7 +44,7 @@ test('one has an old matrix, by which a dead storage link is no reason: recovere
 	const onlyIfAllAreDown = [...Array<'none'>(7).fill('none'), 'recovery' as const];
 	writeFileSync(matrix_file, fileOf(networks, rowsOf(3, onlyIfAllAreDown)));
 	await cloud.configure({ matrix_file }, cloud.host(second));
-	await cloud.says(cloud.host(first), /^warning: controller-2 has another configuration/m);
+	await cloud.says(cloud.host(first), linePattern('configuration-differs', 1, 'controller-2'));
 	dead.push('compute-2');
 	await cloud.nets.cut('compute-2', 'storage');
 	const { attempt } = await cloud.assertRecovered('compute-2');
@@ -64,7 +65,7 @@ test("a firewall blocks one's gossip on storage, and a host dies: recovered by t
 test("the storage card of that network's leader dies, then a host: recovered by the others", async () => {
 	const { name } = await cloud.leader('storage');
 	await cloud.nets.cut(name, 'storage');
-	await cloud.says(cloud.host(name), /^critical: storage cannot be read: /m);
+	await cloud.says(cloud.host(name), linePattern('network-unreadable', 2, 'storage'));
 	await powerOff('compute-4');
 	const { attempt } = await cloud.assertRecovered('compute-4');
 	assert.notEqual(attempt.controller, name);
@@ -72,8 +73,8 @@ test("the storage card of that network's leader dies, then a host: recovered by 
 });
 
 for (const [turn, { network, host, said }] of [
-	{ network: 'management', host: 'compute-5', said: /^critical: no decisions: the hub/m },
-	{ network: 'storage', host: 'compute-6', said: /^critical: storage cannot be read: /m },
+	{ network: 'management', host: 'compute-5', said: linePattern('hub-silent', 2) },
+	{ network: 'storage', host: 'compute-6', said: linePattern('network-unreadable', 2, 'storage') },
 ].entries()) {
 	const name = `${network} loses its quorum, and a host dies: recovered once the quorum is back`;
 	test(name, inTurn(turn, 4), async () => {
@@ -112,7 +113,7 @@ test(
 		const { name } = await cloud.leader('management');
 		await cloud.nets.blockGossip(name, 'management');
 		for (const other of cloud.controllers.filter((one) => one.name !== name)) {
-			await cloud.says(other, /^critical: no decisions: the hub/m);
+			await cloud.says(other, linePattern('hub-silent', 2));
 		}
 		await powerOff('compute-9');
 		// What the runbook says.

@@ -2,7 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { heldFor } from './fixtures/held.ts';
+import { linePattern } from '../handlers/lib/words/findings.ts';
+import { healthText } from '../handlers/lib/words/text.ts';
+import { because, heldFor } from './fixtures/held.ts';
 import { type PartitionCloud, startPartition } from './fixtures/partition.ts';
 
 let cloud: PartitionCloud;
@@ -51,30 +53,40 @@ for (const { host, what, vector } of [
 }
 
 test('management and tenant are dead, storage works: left alone, and every check says so', () =>
-	cloud.allSay(/^warning: reachable: management down, tenant down; the matrix leaves it alone$/m));
+	cloud.allSay(
+		linePattern('left-alone', 1, healthText({ management: 'down', tenant: 'down' })),
+		linePattern('left-alone', 1, 'reachable'),
+	));
 
 test('only its storage agent died: its kernel refuses knocks, and every check names the agent (I1)', () =>
-	cloud.allSay(/agentless lives: restart its consul agent of storage/));
+	cloud.allSay(linePattern('agent-dead', undefined, 'agentless')));
 
 test('it left all networks and was switched off: held (I4)', async () => {
 	await cloud.until(
 		'held',
-		heldFor(3 * confirmSeconds, 'left', 'leaving', /^left management, tenant, storage$/),
+		heldFor(
+			3 * confirmSeconds,
+			'left',
+			'leaving',
+			because({ kind: 'left', networks: ['management', 'tenant', 'storage'] }),
+		),
 	);
 });
 
 test('it left two networks and died on the third: held (I4)', async () => {
 	await cloud.until(
 		'held',
-		heldFor(3 * confirmSeconds, 'half-left', 'leaving', /^left management, tenant$/),
+		heldFor(
+			3 * confirmSeconds,
+			'half-left',
+			'leaving',
+			because({ kind: 'left', networks: ['management', 'tenant'] }),
+		),
 	);
 });
 
 test('storage died in `consul maint`: held until that ends, then recovered (I4)', async () => {
-	await cloud.until(
-		'held',
-		heldFor(3 * confirmSeconds, 'maintained', 'maintenance', /consul maint/),
-	);
+	await cloud.until('held', heldFor(3 * confirmSeconds, 'maintained', 'maintenance'));
 	await cloud.host('maintained').agent('management').consul('maint', '-disable');
 	await cloud.assertRecovered('maintained');
 });

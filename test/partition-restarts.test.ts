@@ -1,6 +1,7 @@
 /** Controllers that restart forget who is dead; a dead host is still reported, and a living one never is (I2, I5). */
 
 import { after, before, test } from 'node:test';
+import { linePattern } from '../handlers/lib/words/findings.ts';
 import { eventually } from '../scripts/lib/eventually.ts';
 import { operate } from './fixtures/held.ts';
 import { patienceMs, untilServersWell } from './fixtures/installed-cloud.ts';
@@ -17,7 +18,7 @@ test('Masakari is away, and all controllers restart: reported once', inTurn(0, 2
 	const { masakari, controllers } = cloud;
 	await masakari.stopListening();
 	await cloud.powerOff('compute-1');
-	await cloud.allSay(/compute-1 is held by masakari \(it does not answer/);
+	await cloud.allSay(linePattern('held-by-masakari', undefined, 'compute-1'));
 	for (const controller of controllers) {
 		await untilServersWell(cloud);
 		await controller.stop();
@@ -45,9 +46,7 @@ test('a site loses its power, and one host stays dead: named', inTurn(1, 2), asy
 	const [lost, ...back] = computes.map(({ name }) => name);
 	for (const name of back) await cloud.powerOn(name);
 	for (const name of back) await cloud.listed(name, 'up');
-	await cloud.allSay(
-		new RegExp(`^critical: Consul lost sight of ${lost} .*hostmonitor recover ${lost}`, 'm'),
-	);
+	await cloud.allSay(linePattern('host-lost', 2, `hostmonitor recover ${lost}`));
 	cloud.assertTold();
 	await operate(cloud, 'recover', `${lost}`, '--reason', 'it does not boot');
 	await cloud.assertRecovered(`${lost}`);

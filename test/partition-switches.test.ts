@@ -2,6 +2,8 @@
 
 import { after, before, test } from 'node:test';
 import { setTimeout as pass } from 'node:timers/promises';
+import { linePattern } from '../handlers/lib/words/findings.ts';
+import { wellPattern } from './fixtures/findings.ts';
 import { heldBy, heldFor, operate } from './fixtures/held.ts';
 import { notified } from './fixtures/notified.ts';
 import {
@@ -46,7 +48,7 @@ test('a host dies beside one that flaps for ever: reported', inTurn(3, 4), async
 		Object.values(views).some(({ value }) => value.hosts['compute-1']),
 	);
 	await cloud.powerOff('compute-2');
-	await cloud.until('held', heldBy('compute-2', 'together', /^fell together with compute-1/));
+	await cloud.until('held', heldBy('compute-2', 'together'));
 	// For seven minutes it may be one switch that starts again and again.
 	await cloud.until('reported', notified('compute-2'), 600_000);
 	await cloud.assertRecovered('compute-2');
@@ -60,12 +62,12 @@ test('a host dies beside one that flaps for ever: reported', inTurn(3, 4), async
 test('the whole storage switch dies and comes back: nobody is reported (I5)', async () => {
 	await cloud.forgetThePast();
 	await cloud.nets.switchOff('storage');
-	await cloud.allSay(/^critical: storage cannot be read: /m);
+	await cloud.allSay(linePattern('network-unreadable', 2, 'storage'));
 	// One of these servers will lead, and first believe its own gossip.
 	await cloud.untilLost('storage', (lost) => lost.length > 0);
 	await cloud.nets.switchOn('storage');
 	await cloud.untilLost('storage', (lost) => lost.length === 0);
-	await cloud.allSay(/^8 hosts on 3 networks$/m);
+	await cloud.allSay(wellPattern(8));
 	cloud.assertTold();
 });
 

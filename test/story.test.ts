@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import { linePattern } from '../handlers/lib/words/findings.ts';
+import { wellPattern } from './fixtures/findings.ts';
 import { type InstalledCloud, startInstalled } from './fixtures/installed-cloud.ts';
 import { assertOne, notified, posted } from './fixtures/notified.ts';
 
@@ -34,8 +36,9 @@ test('a host that crashes is reported once, by one of three controllers (I1, I2)
 
 test('every controller says how far Masakari is with its recovery', async () => {
 	const { uuid } = await cloud.until('finished', notified(host, 'finished'));
-	const line = new RegExp(`^warning: ${host}: recovery finished by Masakari \\(${uuid}\\)$`, 'm');
-	for (const controller of cloud.controllers) await cloud.says(controller, line);
+	const line = linePattern('host-reported', 1, uuid);
+	const finished = linePattern('host-reported', 1, 'finished');
+	for (const controller of cloud.controllers) await cloud.says(controller, line, finished);
 });
 
 test('a host that is back ends its incident, and Masakari is told that it started', async () => {
@@ -51,7 +54,7 @@ test('a host that is back ends its incident, and Masakari is told that it starte
 	const events = masakari.notifications.map(({ payload }) => payload['event']);
 	assert.deepEqual(events, ['STOPPED', 'STARTED']);
 	for (const controller of cloud.controllers) {
-		const { Status } = await cloud.says(controller, /^2 hosts on 3 networks$/m);
+		const { Status } = await cloud.says(controller, wellPattern(2));
 		assert.equal(Status, 'passing');
 	}
 });

@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { emptySnapshot } from '../handlers/lib/decide/snapshot.ts';
 import type { Override } from '../handlers/lib/decide/world.ts';
+import { linePattern } from '../handlers/lib/words/findings.ts';
+import { firstNames } from '../handlers/lib/words/text.ts';
 import { createScene, put, run, type Scene, storedIn } from './fixtures/effects.ts';
 import { operate } from './fixtures/operator.ts';
 import { networks, now, quiet, readsOf, snapshotsOf, wordOf } from './fixtures/world.ts';
@@ -96,7 +98,7 @@ test('maintenance takes names and patterns, says the end once, and is renewed', 
 	const said = await operate(scene, 'maintenance', 'N1', 'w00?', ...why, '--for', '2h');
 	assert.equal(
 		said,
-		'In maintenance until 2026-11-22T14:00:00Z: n1, w001, w002, w003, w004 and 5 more.\n' +
+		`In maintenance until 2026-11-22T14:00:00Z: ${firstNames(maintenanceIn(scene))}.\n` +
 			"To end it: hostmonitor maintenance --clear N1 'w00?'",
 	);
 	assert.equal(maintenanceIn(scene).length, 10);
@@ -158,7 +160,7 @@ for (const [command, key] of [
 		assert.deepEqual(storedIn(scene).unreadable, []);
 		await run(scene);
 		assert.equal(scene.posts.length, 0);
-		const hold = /n1 is held by (paused|maintenance) /;
+		const hold = linePattern(key === 'paused' ? 'held-by-paused' : 'held-by-maintenance', 1, 'n1');
 		assert.match(await operate(scene, 'status'), hold);
 	});
 }

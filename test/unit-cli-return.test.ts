@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { finding } from '../handlers/lib/decide/finding.ts';
 import { returnQuietHosts } from '../handlers/lib/return.ts';
+import { reasons } from '../handlers/lib/words/reasons.ts';
 import { incidentIn, storedIn } from './fixtures/effects.ts';
 import { createLab, type FenceLab, well } from './fixtures/fencing.ts';
+import { literally } from './fixtures/findings.ts';
 import { operate } from './fixtures/operator.ts';
 import { fencing } from './fixtures/world.ts';
 
@@ -73,7 +76,10 @@ test('nobody waits for a Nova that no catalog names', async () => {
 test('a host whose nova-compute stays away is not returned, and the command says so in the end', async () => {
 	const lab = await back();
 	lab.pass(120);
-	await assert.rejects(operate(lab, 'return', 'n1'), /not in service yet: its nova-compute has to/);
+	await assert.rejects(
+		operate(lab, 'return', 'n1'),
+		literally(`not in service yet: ${reasons.computeSilent}`),
+	);
 	assert.equal(lab.maintained.size, 1);
 });
 
@@ -92,10 +98,7 @@ test('with return_to_service: auto it returns by itself after ten quiet minutes,
 	await lab.cycles(35);
 	lab.nova.evacuations = [{ vm: 'vm-1', status: 'done', to: 'n2' }];
 	const [found] = await check();
-	assert.match(
-		found?.text ?? '',
-		/^n1 does not return to service by itself: .* old copies of 1 VMs/,
-	);
+	assert.deepEqual(found, finding('return-waits', 1, { name: 'n1', error: reasons.oldCopies(1) }));
 	lab.nova.evacuations = [];
 	assert.deepEqual([await check(), lab.maintained.size], [[], 0]);
 	lab.maintained.add('n1');

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { timeText } from '../handlers/lib/decide/text.ts';
-import { durationText, healthText, tableText } from '../scripts/lib/cli/text.ts';
+import { timeText } from '../handlers/lib/words/text.ts';
+import { durationText, tableText } from '../scripts/lib/cli/text.ts';
 
 test('columns are as wide as their widest cell', () => {
 	const rows = [
@@ -15,9 +15,4 @@ test('times are in whole seconds of UTC, durations in their largest whole unit',
 	assert.equal(timeText(Date.parse('2026-11-22T12:00:00.999Z')), '2026-11-22T12:00:00Z');
 	assert.equal(timeText(1e300), 'never');
 	assert.deepEqual([7_200_000, 90_000, 1500, 0].map(durationText), ['2h', '90s', '1500ms', '0ms']);
-});
-
-test('a network on which only a knock shows that the host lives says so', () => {
-	const text = healthText({ tenant: 'down', storage: 'up' }, ['storage']);
-	assert.equal(text, 'tenant down, storage answers a knock');
 });

@@ -132,11 +132,14 @@ for (const [what, read, change, expected] of [
 ] as const) {
 	test(`validate --online says which right is missing if our user ${what}`, async () => {
 		const nova = { readService: async () => read, forceDown: async () => change };
-		const { well, warnings, failures } = await judgeForceDown(nova);
+		const { well, findings } = await judgeForceDown(nova);
 		assert.deepEqual(
-			warnings.map((text) => text.replace(/: VMs of a dead host .*/, '')),
+			findings.map(
+				({ code, level, why }) =>
+					code === 'nova-refuses' && level === 1 && `${why.request}: ${why.error}`,
+			),
 			expected,
 		);
-		assert.deepEqual([well.length, failures], [expected.length === 0 ? 1 : 0, []]);
+		assert.equal(well.length, expected.length === 0 ? 1 : 0);
 	});
 }

@@ -4,6 +4,7 @@ import { sendStarted } from '../handlers/lib/close.ts';
 import { closedIncident } from '../handlers/lib/decide/closing.ts';
 import type { HeldOutage } from '../handlers/lib/decide/incident.ts';
 import { generatedTimeAt } from '../handlers/lib/decide/masakari.ts';
+import { holdText } from '../handlers/lib/words/gates.ts';
 import {
 	createScene,
 	holderOf,
@@ -155,7 +156,7 @@ test('a host that a gate held until it came back is recorded once, whoever notic
 			version: 1,
 			name: 'n1',
 			reason: 'held',
-			held: { paused: 'deploy, by ann: kernel update' },
+			held: { paused: holdText({ kind: 'paused', pause: 'deploy', said: wordOf() }) },
 			fell_at: now,
 			closed_at: now + 30_000,
 		},

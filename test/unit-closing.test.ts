@@ -7,6 +7,7 @@ import {
 	recordStarted,
 } from '../handlers/lib/decide/closing.ts';
 import { plan } from '../handlers/lib/decide/plan.ts';
+import { holdText } from '../handlers/lib/words/gates.ts';
 import {
 	but,
 	closed,
@@ -70,8 +71,8 @@ test('hosts that gates held until they came back are for the history, once', () 
 	assert.deepEqual(
 		outages.map(({ name, held }) => [name, held]),
 		[
-			['n1', { together: 'fell together with n2' }],
-			['n2', { together: 'fell together with n1' }],
+			['n1', { together: holdText({ kind: 'fell-together', others: ['n2'], power: null }) }],
+			['n2', { together: holdText({ kind: 'fell-together', others: ['n1'], power: null }) }],
 		],
 	);
 	const held = Object.fromEntries(outages.map((outage) => [outage.name, outage]));

@@ -13,6 +13,7 @@ import {
 	type PostAnswer,
 	type PostEnd,
 } from '../handlers/lib/decide/masakari.ts';
+import { reasons } from '../handlers/lib/words/reasons.ts';
 import { now, rowOf, timeAt } from './fixtures/world.ts';
 
 test('a stopped host is OFFLINE, a started one ONLINE, in exactly the keys that Masakari allows', () => {
@@ -85,7 +86,7 @@ const answers: readonly (readonly [string, PostEnd, PostAnswer])[] = [
 	[
 		'202 with rubbish proves nothing',
 		answered(202, { json: [], statusText: 'Accepted' }),
-		{ kind: 'ambiguous', error: 'no valid notification in: 202 Accepted' },
+		{ kind: 'ambiguous', error: reasons.noNotification('202 Accepted') },
 	],
 	[
 		'200 with a notification proves nothing',

@@ -4,13 +4,15 @@ import fc from 'fast-check';
 import type { PowerReading } from '../handlers/lib/decide/fencing.ts';
 import {
 	addFaults,
-	askedText,
 	askingOrder,
+	countAsked,
 	decideBmcFindings,
 	findFaults,
 	isAnyDoubtful,
 } from '../handlers/lib/decide/fencing-check.ts';
-import { reportText } from '../handlers/lib/decide/text.ts';
+import { reasons } from '../handlers/lib/words/reasons.ts';
+import { reportText } from '../handlers/lib/words/report.ts';
+import { brief } from './fixtures/findings.ts';
 import { but, fencing, gatesOf, planAfter } from './fixtures/world.ts';
 
 const up = { management: 'up', storage: 'up' } as const;
@@ -31,13 +33,13 @@ const cases: readonly {
 		name: "a BMC that says off of a host that is up is another host's",
 		reading: { kind: 'off' },
 		vector: up,
-		expected: ["2 n1: its BMC says off, but it is up: it is another host's BMC"],
+		expected: ['2 bmc-foreign n1'],
 	},
 	{
 		name: 'a BMC that does not answer is critical',
 		reading: error,
 		vector: up,
-		expected: ['2 n1: its BMC cannot be read: fence_x exited with 1'],
+		expected: ['2 bmc-unreadable n1'],
 	},
 	{
 		name: 'one that was not asked says nothing of itself',
@@ -48,7 +50,7 @@ const cases: readonly {
 	{
 		name: 'a fence agent of a host that no network knows warns',
 		reading: { kind: 'on' },
-		expected: ['1 n1: has a fence agent, and no network knows it'],
+		expected: ['1 bmc-without-host n1'],
 	},
 ];
 for (const { name, reading, vector, expected } of cases) {
@@ -57,10 +59,7 @@ for (const { name, reading, vector, expected } of cases) {
 		const asked = new Map([['n1', reading]]);
 		const found = decideBmcFindings(asked, vectors, new Set(['n1']));
 		assert.equal(isAnyDoubtful(asked, vectors), reading?.kind === 'off' && vector === up);
-		assert.deepEqual(
-			found.map(({ level, text }) => `${level} ${text}`),
-			expected,
-		);
+		assert.deepEqual(found.map(brief), expected);
 	});
 }
 
@@ -68,11 +67,7 @@ test('what was not asked is a note, and no fault', () => {
 	const on = { kind: 'on' } as const;
 	const some = new Map<string, PowerReading | null>(names(2).map((host) => [host, null]));
 	some.set('n9', on);
-	assert.deepEqual(askedText(some), {
-		well: '1 BMCs answer, 2 left to later runs',
-		note: '2 of 3 BMCs were left to later runs',
-	});
-	assert.deepEqual(askedText(new Map([['n9', on]])), { well: '1 BMCs answer', note: null });
+	assert.deepEqual(countAsked(some), { total: 3, left: 2 });
 });
 
 test('what was wrong with a BMC is remembered until it is asked again, or its host is gone', () => {
@@ -86,14 +81,19 @@ test('what was wrong with a BMC is remembered until it is asked again, or its ho
 	const after = addFaults(before, asked, faults);
 	assert.deepEqual(after.faults, {
 		n1: 'old',
-		n4: 'its BMC cannot be read: fence_x exited with 1',
+		n4: reasons.bmcUnreadable(error.error),
 	});
 	assert.equal(addFaults(after, asked, faults), after, 'the same is not written again');
 });
 
 test("a BMC that is known as another host's stays so while its host is dead, until it says on", () => {
+	// As release 0.2.0 writes and reads it, whatever people are shown.
 	const foreign = "its BMC says off, but it is up: it is another host's BMC";
 	const before = { version: 1, faults: { n1: foreign } } as const;
+	assert.deepEqual(
+		findFaults(new Map([['n1', { kind: 'off' }]]), new Map([['n1', up]])),
+		before.faults,
+	);
 	const after = (reading: PowerReading) => {
 		const asked = new Map([['n1', reading]]);
 		return addFaults(before, asked, findFaults(asked, new Map([['n1', down]]))).faults;
@@ -136,5 +136,5 @@ test('a thousand broken BMCs fit in what Consul keeps of a check', () => {
 	const { exit, text } = reportText(decideBmcFindings(asked, vectors, new Set(hosts)), '');
 	assert.equal(exit, 2);
 	assert.ok(Buffer.byteLength(text) < 4096, `${Buffer.byteLength(text)} bytes`);
-	assert.match(text, /^critical: 1000 critical, 0 warning\n/);
+	assert.match(text, /^critical: .*\b1000\b/);
 });

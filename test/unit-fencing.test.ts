@@ -19,7 +19,10 @@ import { decideFindings } from '../handlers/lib/decide/pipeline-check.ts';
 import type { Planned } from '../handlers/lib/decide/plan.ts';
 import type { HostFacts, Power, View } from '../handlers/lib/decide/world.ts';
 import { parseIncident, parseView } from '../handlers/lib/schema/stored.ts';
+import { holdText } from '../handlers/lib/words/gates.ts';
+import { reasons } from '../handlers/lib/words/reasons.ts';
 import { fencedOf } from './fixtures/fencing.ts';
+import { brief } from './fixtures/findings.ts';
 import {
 	but,
 	closed,
@@ -61,7 +64,7 @@ for (const [says, seconds, isReported] of [
 	test(`one of two hosts that fell, whose BMC says ${says} for ${seconds} s, ${how}`, () => {
 		const planned = planAfter(seconds, saying(says));
 		assert.deepEqual(notified(planned), isReported ? ['n1'] : []);
-		const together = `fell together with n2, and its BMC says ${says}`;
+		const together = holdText({ kind: 'fell-together', others: ['n2'], power: says });
 		assert.deepEqual(planned.view.hosts['n1']?.held, isReported ? {} : { together });
 		assert.ok(
 			planned.steps.every(({ kind }) => kind !== 'fence'),
@@ -267,10 +270,9 @@ test('a host that was powered off and came back unreported is a warning for a da
 		const closed_at = now - hours * 3_600_000;
 		const incident = fencedOf('n1', -90_000, { ...proof, ...was });
 		const history = { x: closedIncident(incident, 'returned', closed_at) };
-		return decideFindings(planAfter(10, { kept: { history } })).map(({ text }) => text);
+		return decideFindings(planAfter(10, { kept: { history } })).map(brief);
 	};
-	const text = 'n1 was powered off, and came back before Masakari was told: start its VMs';
-	assert.deepEqual(findings({}, 23), [text]);
+	assert.deepEqual(findings({}, 23), ['1 vms-stopped n1']);
 	assert.deepEqual([findings({}, 25), findings({ offs: 0 }, 1)], [[], []]);
 });
 
@@ -377,7 +379,7 @@ test('a power-off that failed may have worked: it is read, not sent again', () =
 const up = { management: 'up', tenant: 'up', storage: 'down' } as const;
 for (const [what, was, reading, vector, doubt] of [
 	['on that was never off', {}, on, host.vector, undefined],
-	['on that was off', { power: 'off' }, on, host.vector, 'its BMC said off, and says on again'],
+	['on that was off', { power: 'off' }, on, host.vector, reasons.bmcOnAgain],
 	[
 		'on that was off before anybody powered it off',
 		{ power: 'off', offs: 0 },
@@ -385,13 +387,7 @@ for (const [what, was, reading, vector, doubt] of [
 		host.vector,
 		undefined,
 	],
-	[
-		'off while networks see it up',
-		{},
-		off,
-		up,
-		'its BMC says off, but it is up on management, tenant',
-	],
+	['off while networks see it up', {}, off, up, reasons.offButUp(['management', 'tenant'])],
 	['off, by somebody else, while networks see it up', { offs: 0 }, off, up, undefined],
 	['silent', { power: 'off' }, error, host.vector, undefined],
 ] as const) {

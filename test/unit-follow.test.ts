@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decideFindings } from '../handlers/lib/decide/pipeline-check.ts';
-import { vmsText } from '../handlers/lib/decide/vms.ts';
+import { reasons } from '../handlers/lib/words/reasons.ts';
 import { incidentIn, run } from './fixtures/effects.ts';
 import { createLab } from './fixtures/fencing.ts';
+import { brief } from './fixtures/findings.ts';
 import { fencing } from './fixtures/world.ts';
 
 const vm = (id: string, status: string, fault: string | null = null) => {
@@ -17,18 +18,19 @@ test('a recovery that Masakari calls finished is followed until each VM runs, or
 		assert.ok(i < 20);
 		await lab.cycles(1);
 	}
-	const said = () => vmsText(incidentIn(lab)?.vms ?? assert.fail('a count'));
-	assert.deepEqual(
-		[incidentIn(lab)?.masakari_status, said()],
-		['finished', '0 of 2 VMs run again'],
-	);
+	const counted = () => {
+		const { running, total, why } = incidentIn(lab)?.vms ?? assert.fail('a count');
+		return [running, total, ...why];
+	};
+	assert.deepEqual([incidentIn(lab)?.masakari_status, counted()], ['finished', [0, 2]]);
 	lab.nova.evacuations = [{ vm: 'a', status: 'done', to: 'n2' }];
 	lab.nova.vms = { n1: [vm('b', 'ERROR', 'No valid host was found.')], n2: [vm('a', 'ACTIVE')] };
 	await lab.cycles(1);
-	assert.equal(said(), '1 of 2 VMs run again, 1 failed: b (No valid host was found.)');
+	const last = [1, 2, reasons.vmFailed('b', 'No valid host was found.')];
+	assert.deepEqual(counted(), last);
 	lab.nova.vms = {};
 	await lab.cycles(1);
-	assert.match(said(), /^1 of 2/, 'nobody asks any more');
+	assert.deepEqual(counted(), last, 'nobody asks any more');
 });
 
 /** The host is forced down, and Masakari knows; then its nova-compute is heard so often. */
@@ -44,18 +46,15 @@ async function heard(times: number) {
 		await lab.cycles(1);
 	}
 	const { planned } = await run(lab);
-	return decideFindings(planned).map(({ level, text }) => `${level} ${text}`);
+	return decideFindings(planned).map(brief);
 }
 test('a host that reports to Nova twice after it was forced down is critical (I10)', async () => {
 	const [found] = await heard(2);
-	assert.match(
-		found ?? '',
-		/^2 n1 still reports to Nova although it was powered off, so its VMs may/,
-	);
+	assert.equal(found, '2 vms-run-twice n1: hostmonitor acknowledge n1');
 });
 test("Masakari's own change of the service is no report", async () => {
 	const [found] = await heard(1);
-	assert.match(found ?? '', /^1 n1: recovery finished/);
+	assert.equal(found, '1 host-reported n1');
 });
 
 test('a Nova that says nothing keeps nobody from following Masakari', async () => {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { reasons } from '../handlers/lib/words/reasons.ts';
 import { incidentIn, put, stopHolder, viewIn } from './fixtures/effects.ts';
 import { createLab, type FenceLab, well } from './fixtures/fencing.ts';
 import { all, fencing, wordOf } from './fixtures/world.ts';
@@ -103,7 +104,7 @@ test("a host that reports to Nova after its power-off has another host's BMC: no
 	await reporting(lab, 60);
 	assert.deepEqual(told(lab), []);
 	assert.deepEqual(viewIn(lab)?.hosts['n1']?.held, {
-		power: 'its BMC says off, but it still reports to Nova',
+		power: reasons.offButHeard,
 	});
 });
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { takeLock } from '../handlers/lib/lock.ts';
+import { journal } from '../handlers/lib/words/journal.ts';
 import {
 	confirmed,
 	createScene,
@@ -73,10 +74,7 @@ test('a lock that cannot be given back ends with its session, and nobody renews 
 	const lock = await takeLock(scene.open('c1', { log: (_, message) => void said.push(message) }));
 	scene.before('release', noAnswer);
 	await lock?.release();
-	assert.deepEqual(
-		[scene.timers.size, said],
-		[0, ["the lock ends with its session's TTL: no answer"]],
-	);
+	assert.deepEqual([scene.timers.size, said], [0, [journal.lockNotReleased('no answer')]]);
 });
 test('a lock is renewed while a request is in flight', async () => {
 	const scene = await confirmed();

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { type Finding, finding } from '../handlers/lib/decide/finding.ts';
 import type { KnownRight, MasakariFacts, SegmentHost } from '../handlers/lib/decide/masakari.ts';
 import {
 	decideMasakariFindings,
@@ -9,7 +10,7 @@ import {
 	type Said,
 } from '../handlers/lib/decide/masakari-check.ts';
 import { emptySnapshot } from '../handlers/lib/decide/snapshot.ts';
-import { reportText } from '../handlers/lib/decide/text.ts';
+import { reportText } from '../handlers/lib/words/report.ts';
 import {
 	all,
 	type Hosts,
@@ -43,7 +44,7 @@ interface Given {
 
 const well: KnownRight = { asked_at: now, refusal: null, ends_at: null };
 
-function findings(given: Given): string[] {
+function findings(given: Given): Finding[] {
 	const { hosts = {}, kept, unreadable = [], exclude = [], servers, entries = {} } = given;
 	const all = readsOf({ n1: 'up/up/up', n2: 'up/up/up', ...hosts }, unreadable);
 	const reads = Object.fromEntries(
@@ -62,64 +63,64 @@ function findings(given: Given): string[] {
 	const { error } = given;
 	const facts = error ? { ok: false as const, error } : { ...known, ...given.facts };
 	const right = given.right === null ? null : { ...well, ...given.right };
-	return decideMasakariFindings(seen, facts, right).map(({ level, text }) => `${level} ${text}`);
+	return decideMasakariFindings(seen, facts, right);
 }
 
-const takes = 'Masakari takes no notification from us';
 const refused = (status: number) => ({ refusal: { status, error: `${status} No.` } });
 const day = 86_400_000;
 const onMaintenance = { n1: { on_maintenance: true } };
-const maintained =
-	'1 n1: up, but on maintenance in Masakari, so nobody evacuates it next time: hostmonitor return n1';
-const rename = 'rename its node, or see node_names in hostmonitor.yaml';
-const misnamed = `Masakari takes no host of this name, only 1 to 255 of A-Z a-z 0-9 . _ -: ${rename}`;
-const unseen = '1 n1: in segment rack-1, and not seen on storage: start its agent there';
+const maintained = finding('out-of-service', 1, { name: 'n1' });
+const unseen = finding('segment-host-unseen', 1, {
+	name: 'n1',
+	segment: 'rack-1',
+	networks: ['storage'],
+});
 const left = { storage: { ...emptySnapshot, left: { n7: '', 'rack 1': '' } } };
 
-const cases: readonly (readonly [string, Given, ...string[]])[] = [
+const cases: readonly (readonly [string, Given, ...Finding[]])[] = [
 	['a cloud that is well says nothing', {}],
 	[
 		'Masakari away is critical',
 		{ error: 'GET m:1/v1/segments: connection refused' },
-		'2 Masakari cannot be read, so nobody is notified: GET m:1/v1/segments: connection refused',
+		finding('masakari-unreadable', 2, { error: 'GET m:1/v1/segments: connection refused' }),
 	],
 	[
 		'a user who may read and not notify is critical',
 		{ right: refused(403) },
-		`2 ${takes}: 403 No.: openstack role add --user USER --project PROJECT admin`,
+		finding('masakari-refuses', 2, refused(403).refusal),
 	],
 	[
 		'access rules without the POST are critical',
 		{ right: refused(401) },
-		`2 ${takes}: 401 No.: openstack application credential show NAME: its access rules must allow POST /v1/notifications`,
+		finding('masakari-refuses', 2, refused(401).refusal),
 	],
 	[
 		'a POST that ends otherwise is critical with what was said',
 		{ right: refused(500) },
-		`2 ${takes}: 500 No.: hostmonitor validate --online asks again`,
+		finding('masakari-refuses', 2, refused(500).refusal),
 	],
 	['while nobody knows, nothing is said', { right: null }],
 	[
 		'credentials that end within two weeks warn',
 		{ right: { ends_at: now + 13 * day } },
-		'1 our credentials end at 2026-12-05T12:00Z, nobody is notified after that: openstack application credential create, or openstack user password set',
+		finding('credentials-end', 1, { ends_at: now + 13 * day }),
 	],
 	['credentials that end later do not', { right: { ends_at: now + 15 * day } }],
 	[
 		'a clock that is behind is critical',
 		{ facts: { offsetMs: -6000 } },
-		"2 this controller's clock is 6 s behind Masakari's, so it notifies nobody: chronyc makestep",
+		finding('clock-wrong', 2, { seconds: -6 }),
 	],
 	[
 		'a clock that is ahead is critical',
 		{ facts: { offsetMs: 7000 } },
-		"2 this controller's clock is 7 s ahead of Masakari's, so it notifies nobody: chronyc makestep",
+		finding('clock-wrong', 2, { seconds: 7 }),
 	],
 	['a clock within what the gate allows is well', { facts: { offsetMs: -5000 } }],
 	[
 		'a Masakari that nobody tells the time of warns',
 		{ facts: { offsetMs: null } },
-		"1 nothing tells Masakari's time, since its answers have no Date: in HAProxy, http-response set-header Date %[date,http_date]",
+		finding('clock-unknown', 1, {}),
 	],
 	['a host that is up and on maintenance warns', { entries: onMaintenance }, maintained],
 	[
@@ -158,7 +159,7 @@ const cases: readonly (readonly [string, Given, ...string[]])[] = [
 	[
 		'a host of a segment that no network knows warns',
 		{ entries: { n9: {} } },
-		'1 n9: in segment rack-1, and no network knows it: start its agents, or openstack segment host delete rack-1 n9',
+		finding('segment-host-unknown', 1, { name: 'n9', segment: 'rack-1' }),
 	],
 	['a host that one network does not see warns', { hosts: { n1: 'up/up/absent' } }, unseen],
 	['a network that was never read says nothing of any host', { unreadable: ['storage'] }],
@@ -177,24 +178,24 @@ const cases: readonly (readonly [string, Given, ...string[]])[] = [
 	[
 		'a Consul server in a segment warns: nobody monitors it',
 		{ entries: { c1: {} }, servers: ['c1'] },
-		'1 c1: in segment rack-1, and a Consul server: not monitored unless hosts.servers is true',
+		finding('segment-host-server', 1, { name: 'c1', segment: 'rack-1' }),
 	],
 	[
 		'a monitored host in no segment warns in its own spelling',
 		{ hosts: { N7: 'up/up/up' } },
-		'1 N7 is in no failover segment of Masakari: openstack segment host create N7 COMPUTE SSH SEGMENT, or see hosts.exclude',
+		finding('no-segment', 1, { name: 'N7' }),
 	],
 	[
 		'a monitored host whose name no notification may have warns, in a segment or not',
 		{ hosts: all(['Rack 1', 'Rack 2'], 'up/up/up'), entries: { 'Rack 1': {} } },
-		`1 Rack 1: ${misnamed}`,
-		`1 Rack 2: ${misnamed}`,
+		finding('name-refused', 1, { name: 'Rack 1' }),
+		finding('name-refused', 1, { name: 'Rack 2' }),
 	],
 	['hosts that left for good and are in no segment are well', { kept: { snapshots: left } }],
 	[
 		'names that differ only in case warn',
 		{ hosts: { N3: 'up/up/up' }, entries: { n3: {} } },
-		"1 Masakari spells n3 what Consul calls N3: set node_name to n3 in its agents' configuration",
+		finding('name-differs', 1, { name: 'n3', node: 'N3' }),
 	],
 	[
 		'a disabled segment warns with its monitored hosts',
@@ -208,7 +209,10 @@ const cases: readonly (readonly [string, Given, ...string[]])[] = [
 			hosts: all(['n3', 'n4', 'n5', 'n6'], 'up/up/up'),
 			exclude: ['n9'],
 		},
-		"1 segment rack 2 is disabled, nobody recovers n1, n2, n3, n4, n5 and 1 more: openstack segment update --is_enabled True 'rack 2'",
+		finding('segment-disabled', 1, {
+			segment: 'rack 2',
+			names: ['n1', 'n2', 'n3', 'n4', 'n5', 'n6'],
+		}),
 	],
 ];
 for (const [name, given, ...expected] of cases) {
@@ -245,7 +249,7 @@ test('whatever hosts and segments are called, each finding is one line, and all 
 			assert.ok((lines[0] ?? '').length < 80);
 			assert.ok(Buffer.byteLength(text) < 4096, `${Buffer.byteLength(text)} bytes`);
 			assert.doesNotMatch(lines.join(''), /[\p{Cc}\u2028\u2029]/u);
-			const more = /^and (\d+) more: hostmonitor validate --online$/.exec(lines.at(-1) ?? '');
+			const more = /(\d+)\D*hostmonitor validate --online$/.exec(lines.at(-1) ?? '');
 			const listed = lines.length - 1 - (more ? 1 : 0);
 			assert.equal(listed + Number(more?.[1] ?? 0), found.length);
 		}),
@@ -257,30 +261,26 @@ test('a command can be copied: no name in it is more than one word to a shell', 
 	const facts = { ...masakariOf([]), hosts: new Map([[name, entryOf(name, 'a; b')]]) };
 	const seen = { settings, reads: readsOf({ [name]: 'up/up/up' }), stored: storedOf(), now };
 	const [found] = decideMasakariFindings(seen, facts, well);
-	assert.match(found?.text ?? '', /: hostmonitor return '\$\(reboot\)'\\''n1'$/);
+	assert.match(found?.fix ?? '', /^hostmonitor return '\$\(reboot\)'\\''n1'$/);
 });
 
-const free = 'if it is dead, consul kv delete site/hosts/n1';
+const forged = { name: 'n1', uuid: 'row-n1-60', key: 'site/hosts/n1' };
 for (const [name, said, expected] of [
 	['Masakari knows it', { ok: true, source: 'uuid-n1' }, []],
 	['nobody answers', { ok: false }, []],
-	[
-		'Masakari has no such notification',
-		{ ok: false, gone: true },
-		[`n1 counts as reported, but Masakari knows no notification row-n1-60: ${free}`],
-	],
+	['Masakari has no such notification', { ok: false, gone: true }, [{ ...forged, foreign: false }]],
 	[
 		'the notification is of another host',
 		{ ok: true, source: 'uuid-n2' },
-		[`n1 counts as reported, but its notification row-n1-60 is of another host: ${free}`],
+		[{ ...forged, foreign: true }],
 	],
-] satisfies readonly (readonly [string, Said, string[]])[]) {
+] satisfies readonly (readonly [string, Said, object[]])[]) {
 	test(`an incident that KV calls reported: ${name}`, () => {
 		const stored = storedOf({ incidents: { n1: notifiedOf('n1', -60) } });
 		const found = findForged(new Map([['n1', said]]), masakariOf(['n1', 'n2']), stored, 'site');
 		assert.deepEqual(
 			found,
-			expected.map((text) => ({ level: 2, text })),
+			expected.map((why) => finding('notification-unknown', 2, why)),
 		);
 	});
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { finding } from '../handlers/lib/decide/finding.ts';
 import type { Incident } from '../handlers/lib/decide/incident.ts';
 import {
 	addEnded,
@@ -7,9 +8,9 @@ import {
 	decideMetrics,
 	endedBy,
 	masakariMetrics,
-	metricsText,
 } from '../handlers/lib/decide/metrics.ts';
 import { decideProtection } from '../handlers/lib/decide/protection.ts';
+import { metricsText } from '../handlers/lib/words/metrics.ts';
 import {
 	but,
 	type Given,
@@ -117,18 +118,28 @@ test('metrics: Masakari and the clock beside it', () => {
 	assert.match(down, /^hostmonitor_masakari_up 0$/m);
 });
 
+test('metrics: a check counts its findings by code and level', () => {
+	const lost = ['n1', 'n2'].map((name) => finding('host-lost', 2, { name, ill: {} }));
+	const findings = [finding('no-tls', 1, {}), ...lost];
+	const text = metricsText(checkMetrics('x', { exit: 2, findings, startedAt: 0, endedAt: 0 }));
+	assert.deepEqual(text.match(/^hostmonitor_check_findings.*/gm), [
+		'hostmonitor_check_findings{check="x",level="critical",code="host-lost"} 2',
+		'hostmonitor_check_findings{check="x",level="warning",code="no-tls"} 1',
+	]);
+});
+
 test('metrics: labels are escaped, and a check tells of its own run', () => {
 	const text = metricsText(checkMetrics('a"b\\c\n', { exit: 2, startedAt: 5000, endedAt: 5250 }));
 	assert.equal(
-		text,
+		text.replace(/^(# HELP \w+) .+/gm, '$1'),
 		[
-			'# HELP hostmonitor_check_last_run_timestamp_seconds When the check last began.',
+			'# HELP hostmonitor_check_last_run_timestamp_seconds',
 			'# TYPE hostmonitor_check_last_run_timestamp_seconds gauge',
 			'hostmonitor_check_last_run_timestamp_seconds{check="a\\"b\\\\c\\n"} 5',
-			'# HELP hostmonitor_check_duration_seconds How long it took.',
+			'# HELP hostmonitor_check_duration_seconds',
 			'# TYPE hostmonitor_check_duration_seconds gauge',
 			'hostmonitor_check_duration_seconds{check="a\\"b\\\\c\\n"} 0.25',
-			'# HELP hostmonitor_check_status 0 passing, 1 warning, 2 critical, 3 cannot tell.',
+			'# HELP hostmonitor_check_status',
 			'# TYPE hostmonitor_check_status gauge',
 			'hostmonitor_check_status{check="a\\"b\\\\c\\n"} 2',
 		].join('\n'),

@@ -6,14 +6,11 @@ import { test } from 'node:test';
 import { execa } from 'execa';
 import type { Incident } from '../handlers/lib/decide/incident.ts';
 import { decideMasakariFindings, notifierFaults } from '../handlers/lib/decide/masakari-check.ts';
-import {
-	checkMetrics,
-	decideMetrics,
-	masakariMetrics,
-	metricsText,
-} from '../handlers/lib/decide/metrics.ts';
+import { checkMetrics, decideMetrics, masakariMetrics } from '../handlers/lib/decide/metrics.ts';
 import { decideProtection } from '../handlers/lib/decide/protection.ts';
 import type { View } from '../handlers/lib/decide/world.ts';
+import { textForOthers } from '../handlers/lib/words/findings.ts';
+import { metricsText } from '../handlers/lib/words/metrics.ts';
 import { anchorOf } from '../scripts/lib/night/nights.ts';
 import {
 	all,
@@ -64,7 +61,9 @@ function textOf(
 	others: Given,
 	views = viewsOf(self, () => others),
 ): string {
-	const notifiers = Object.fromEntries(Object.keys(views).map((name) => [name, faultsIn(others)]));
+	const notifiers = Object.fromEntries(
+		Object.keys(views).map((name) => [name, faultsIn(others).map(textForOthers)]),
+	);
 	const kept = { notifiers, ...given.kept };
 	const planned = planAfter(40, { ...given, kept, self }, views);
 	const masakari = masakariIn(given);

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { freshSeconds, writeWithinSeconds } from '../handlers/lib/commit.ts';
 import type { Incident } from '../handlers/lib/decide/incident.ts';
 import type { PostAnswer } from '../handlers/lib/decide/masakari.ts';
+import { reasons } from '../handlers/lib/words/reasons.ts';
 import {
 	confirmed,
 	holderOf,
@@ -15,6 +16,7 @@ import {
 	stopHolder,
 	viewIn,
 } from './fixtures/effects.ts';
+import { literally } from './fixtures/findings.ts';
 import { all, quiet, timeAt, viewOf, wordOf } from './fixtures/world.ts';
 
 /** Cycles every 5 s, each in a new process, until this many POSTs were written. */
@@ -49,14 +51,14 @@ const meanwhile: readonly {
 	{
 		name: 'is undecided (I5)',
 		change: hurt('up/up/unknown'),
-		standsBack: /^n1 was not to be recovered any more at the last look$/,
+		standsBack: literally(reasons.noLongerDue('n1', [])),
 	},
 	{
 		name: 'is on a network that cannot be read (I5)',
 		change: (scene) => {
 			scene.unreadable = ['storage'];
 		},
-		standsBack: /at the last look; storage cannot be read: no leader$/,
+		standsBack: literally(reasons.noLongerDue('n1', [{ network: 'storage', error: 'no leader' }])),
 	},
 	{
 		name: 'answers a knock (I1)',

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import type { Reads } from '../handlers/lib/decide/health.ts';
 import { plan } from '../handlers/lib/decide/plan.ts';
 import { observe, observeAll } from '../handlers/lib/observe.ts';
+import { reasons } from '../handlers/lib/words/reasons.ts';
 import { createScene, put, run, type Scene, viewIn } from './fixtures/effects.ts';
 import { all, hostNames, quiet, readsOf, uptime, wordOf } from './fixtures/world.ts';
 
@@ -106,13 +107,13 @@ test('a controller that nobody answers on a network does not believe what it see
 	await run(scene);
 	const { world } = await look(scene, { knock: async () => 'silent' });
 	const { view } = plan(world);
-	assert.deepEqual(view.networks['storage'], 'nobody answers a knock');
+	assert.deepEqual(view.networks['storage'], reasons.noKnockAnswered);
 	assert.equal(viewIn(scene)?.networks['storage'], null, 'as it did before');
 	assert.ok(view.hosts['n1']?.unsure);
 	const nobody = readsOf(all(Object.keys(quiet), 'down/down/down'));
 	const alone = { readNetworks: async () => nobody, knock: async () => 'silent' as const };
 	const { networks } = plan((await look(scene, alone)).world).view;
-	assert.equal(networks['storage'], 'nobody answers a knock', 'also if it sees nobody alive');
+	assert.equal(networks['storage'], reasons.noKnockAnswered, 'also if it sees nobody alive');
 });
 
 test('people and its own check ask Masakari even if nobody is dead', async () => {

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import type { ClosedIncident } from '../handlers/lib/decide/incident.ts';
 import type { ComputeService, Evacuation } from '../handlers/lib/decide/nova.ts';
 import { mayReturn, nextReturn } from '../handlers/lib/decide/return.ts';
+import { reasons } from '../handlers/lib/words/reasons.ts';
 import { fallen, notifiedOf, now, storedOf, viewOf } from './fixtures/world.ts';
 
 const disabled: ComputeService = {
@@ -35,19 +36,19 @@ const cases: readonly (readonly [name: string, given: Given, expected: string | 
 			[
 				`one with an evacuation that is ${status} waits`,
 				{ evacuations: [moved(status)] },
-				/^wait: .* the old copies of 1 VMs/,
+				`wait: ${reasons.oldCopies(1)}`,
 			] as const,
 	),
 	[
 		'one that has not reported since it is back waits',
 		{ service: { updatedAt: now - 100_000 } },
-		/^wait: its nova-compute has to report/,
+		`wait: ${reasons.computeSilent}`,
 	],
 	['one that has never reported waits', { service: { updatedAt: null } }, /^wait/],
 	[
 		'one that an operator has disabled is refused',
 		{ service: { disabledReason: 'bad memory' } },
-		/^refuse: somebody else has disabled it in Nova \(bad memory\): .* --enable n1 nova-compute$/,
+		`refuse: ${reasons.disabledByOthers('n1', 'bad memory')}`,
 	],
 	[
 		'so is one that was disabled without a reason',

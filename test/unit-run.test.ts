@@ -79,8 +79,8 @@ const frames: readonly (readonly [what: string, exit: number, out: RegExp, error
 	['handler well', 0, /^$/, handler('info', 'done')],
 	['handler error', 78, /^$/, handler('error', 'x: /x.yaml:1:1: first; /x.yaml:2:1: second')],
 	['handler deaf', 75, /^$/, handler('error', 'x: did not end in time')],
-	['check error', 3, /^x: cannot tell\n\/x.yaml:1:1: first\n\/x.yaml:2:1: second$/, /^$/],
-	['check hangs', 3, /^x: cannot tell\nnot done within 1 s$/, /^$/],
+	['check error', 3, /^.* \[check-failed\]\n\/x.yaml:1:1: first\n\/x.yaml:2:1: second$/, /^$/],
+	['check hangs', 3, /^.* \[check-failed\]\nnot done within 1 s$/, /^$/],
 	['command error', 78, /^$/, /^x: \/x.yaml:1:1: first\n\/x.yaml:2:1: second$/],
 ];
 test('each frame ends in time, with the exit code and the words that its caller expects', async () => {
@@ -112,6 +112,6 @@ test('a check leaves its numbers in metrics_dir, and says if it cannot', async (
 	assert.match(text, /^hostmonitor_check_status{check="x"} 1$/m);
 	assert.deepEqual(readdirSync(directory).sort(), ['hostmonitor-x.prom', 'hostmonitor.yaml']);
 	const { stdout, exitCode } = await check('nowhere');
-	assert.match(stdout, /^done\nno metrics: ENOENT/);
+	assert.match(stdout, /^done\n.*ENOENT.* \[no-metrics\]$/);
 	assert.equal(exitCode, 1);
 });

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import type { Vector } from '../handlers/lib/decide/health.ts';
 import { death, recoveredAtOnce, suppose } from '../handlers/lib/decide/suppose.ts';
 import type { View } from '../handlers/lib/decide/world.ts';
+import { wayOutOf } from '../handlers/lib/words/gates.ts';
 import { fencedOf } from './fixtures/fencing.ts';
 import {
 	all,
@@ -25,8 +26,8 @@ const well = viewOf({ hosts: quiet });
 function supposed(changes: Vector, given: Given = {}, others: Readonly<Record<string, View>> = {}) {
 	const { world, view } = planAfter(30, given, others);
 	const seen = { ...world, opinions: new Map(Object.entries(view.hosts)) };
-	const { facts, held } = suppose('n1', changes, seen);
-	return [facts.verdict, ...Object.keys(held)];
+	const { facts, holds } = suppose('n1', changes, seen);
+	return [facts.verdict, ...holds.map(({ gate }) => gate)];
 }
 
 for (const [what, changes, given, expected] of [
@@ -55,10 +56,10 @@ for (const [what, changes, given, expected] of [
 test('a living host whose records were lost is held for an hour, and nobody is told to recover it', () => {
 	const { world, view } = planAfter(30, { masakari: masakariOf(['n1'], [rowOf('n1', -600)]) });
 	const seen = { ...world, opinions: new Map(Object.entries(view.hosts)) };
-	const { held } = suppose('n1', { storage: 'down' }, seen);
-	assert.match(
-		held['masakari'] ?? '',
-		/^told at .* we have no record of it: that ends an hour later$/,
+	const { holds } = suppose('n1', { storage: 'down' }, seen);
+	assert.deepEqual(
+		holds.map((hold) => [hold.kind, wayOutOf('n1', hold).fix]),
+		[['told-by-others', null]],
 	);
 });
 

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { VmCount } from '../handlers/lib/decide/incident.ts';
 import type { Evacuation, Vm } from '../handlers/lib/decide/nova.ts';
-import { countVms, isFollowed, vmsText, waitAdvice } from '../handlers/lib/decide/vms.ts';
+import { countVms, enoughWaitSeconds, isFollowed } from '../handlers/lib/decide/vms.ts';
+import { reasons } from '../handlers/lib/words/reasons.ts';
 import { notifiedOf, now } from './fixtures/world.ts';
 
 const vm = (name: string, status = 'ACTIVE', fault: string | null = null): Vm => {
@@ -12,47 +13,53 @@ const moved = (name: string, status = 'done'): Evacuation => ({ vm: name, status
 const noHost = 'No valid host was found.';
 
 for (const [name, moves, here, there, expected] of [
-	['nobody was moved yet', [], [vm('a'), vm('b')], [vm('x')], '0 of 2 VMs run again'],
-	['one is on its way', [moved('a', 'accepted')], [vm('b')], [vm('a')], '0 of 1 VMs run again'],
+	['nobody was moved yet', [], [vm('a'), vm('b')], [vm('x')], { running: 0, total: 2 }],
+	['one is on its way', [moved('a', 'accepted')], [vm('b')], [vm('a')], { running: 0, total: 1 }],
 	[
 		'all run again',
 		[moved('a'), moved('b')],
 		[],
 		[vm('a'), vm('b'), vm('x')],
-		'2 of 2 VMs run again',
+		{ running: 2, total: 2 },
 	],
 	[
 		'one finds no host',
 		[moved('a'), moved('b', 'error')],
 		[vm('b', 'ERROR', noHost)],
 		[vm('a')],
-		`1 of 2 VMs run again, 1 failed: b (${noHost})`,
+		{ running: 1, total: 2, failed: 1, why: [reasons.vmFailed('b', noHost)] },
 	],
 	[
 		'one was moved, and Masakari set it to ERROR',
 		[moved('a')],
 		[],
 		[vm('a', 'ERROR')],
-		'0 of 1 VMs run again, 1 failed: a (Nova does not say why)',
+		{ running: 0, total: 1, failed: 1, why: [reasons.vmFailed('a', null)] },
 	],
 	[
 		'one was shut off before',
 		[moved('a'), moved('b')],
 		[],
 		[vm('a'), vm('b', 'SHUTOFF')],
-		'1 of 1 VMs run again',
+		{ running: 1, total: 1 },
 	],
-	['there were none', [], [], [], 'it had no VMs'],
+	['there were none', [], [], [], { running: 0, total: 0 }],
 ] as const) {
 	test(`VMs are counted if ${name}`, () => {
-		assert.equal(vmsText(countVms(undefined, moves, here, there, now)), expected);
+		const { running, total, failed, why } = countVms(undefined, moves, here, there, now);
+		assert.deepEqual({ running, total, failed, why }, { failed: 0, why: [], ...expected });
 	});
 }
 
 test('of many VMs that failed, the first five are named', () => {
 	const failed = Array.from({ length: 7 }, (_, i) => vm(`v${i}`, 'ERROR', 'x'));
-	const text = vmsText(countVms(undefined, [], failed, [], now));
-	assert.match(text, /^0 of 7 VMs run again, 7 failed: v0 \(x\), .*v4 \(x\) …$/);
+	const why = failed.slice(0, 5).map(({ name }) => reasons.vmFailed(name, 'x'));
+	assert.deepEqual(countVms(undefined, [], failed, [], now), {
+		running: 0,
+		total: 7,
+		failed: 7,
+		why,
+	});
 });
 
 test('the first VM and the last one keep their times, also when the host is back', () => {
@@ -84,18 +91,17 @@ for (const [name, isSo, changes] of [
 	});
 }
 
-const wait = 'wait_period_after_service_update';
 for (const [name, seconds, nova, expected] of [
 	['was short', 20, undefined, null],
 	['was short, and the VMs started slowly', 80, { since: now, down_at: now }, null],
-	['was the largest part', 240, undefined, `${wait} = 60`],
-	['was the largest part although Nova knew', 187, { since: now, down_at: now }, `${wait} = 5`],
+	['was the largest part', 240, undefined, 60],
+	['was the largest part although Nova knew', 187, { since: now, down_at: now }, 5],
 ] as const) {
 	test(`the setting of Masakari's wait is named if it ${name}`, () => {
 		const vms = { ...open, first_at: now - 60_000 + seconds * 1000 };
-		const advice = waitAdvice(
+		const advice = enoughWaitSeconds(
 			notifiedOf('n1', -60, { fell_at: now - 85_000, vms, ...(nova && { nova }) }),
 		);
-		assert.equal(/wait_\w+ = \d+/.exec(advice ?? '')?.[0] ?? null, expected);
+		assert.equal(advice, expected);
 	});
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { isClockRight, isInForce, overrideText, wallTime } from '../handlers/lib/decide/world.ts';
+import { isClockRight, isInForce, wallTime } from '../handlers/lib/decide/world.ts';
 import { masakariOf, now, wordOf } from './fixtures/world.ts';
 
 test('an override ends 10 s late rather than early: clocks differ', () => {
@@ -8,10 +8,6 @@ test('an override ends 10 s late rather than early: clocks differ', () => {
 		[undefined, 1, -9, -10].map((until) => isInForce(wordOf(until), now)),
 		[true, true, true, false],
 	);
-});
-test('an override names who, until when, and why', () => {
-	assert.equal(overrideText(wordOf()), 'ann: kernel update');
-	assert.equal(overrideText(wordOf(60)), 'ann until 2026-11-22T12:01:00Z: kernel update');
 });
 
 const masakari = masakariOf(['n1']);

@@ -6,6 +6,7 @@ import { after, before, test } from 'node:test';
 import { execa } from 'execa';
 import { consulGet } from '../scripts/lib/consul/api.ts';
 import type { Host } from '../scripts/lib/consul/cloud.ts';
+import { wellPattern } from './fixtures/findings.ts';
 import {
 	type InstalledCloud,
 	startInstalled,
@@ -60,7 +61,7 @@ test('no living host is reported when its own agents are upgraded, and the dead 
 	await cloud.until('STARTED accepted', ({ history }) =>
 		Object.values(history).some(({ value }) => value.started?.state === 'accepted'),
 	);
-	for (const one of cloud.controllers) await cloud.says(one, /^2 hosts on 3 networks$/m);
+	for (const one of cloud.controllers) await cloud.says(one, wellPattern(2));
 	const hosts = posted(cloud.masakari).map(({ notification }) => notification.hostname);
 	assert.deepEqual(hosts, [host]);
 });

@@ -52,7 +52,7 @@ groups:
           description: >-
             Its VMs are down, and have to be moved by hand. For what happened, type on a controller:
             hostmonitor explain {{ $labels.host }}
-          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#a-recovery-did-not-work
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#recovery-failed
 
       - alert: HostmonitorVmsRunTwice
         expr: |
@@ -64,7 +64,7 @@ groups:
           summary: "{{ $labels.host }} lives although it was powered off, and its VMs may run twice"
           description: >-
             Cut its power by hand, now. Then see whose BMC fencing.yaml names for it.
-          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#still-reports-to-nova-although-it-was-powered-off
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#vms-run-twice
 
       # Somebody should know it in the morning.
       - alert: HostmonitorHostRecovered
@@ -79,7 +79,7 @@ groups:
           summary: "{{ $labels.host }} died, and Masakari recovers its VMs"
           description: >-
             Nothing to do tonight. This ends when the host is back. It needs to be put into service again by hand.
-          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#a-recovery-did-not-work
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#host-reported
 
       - alert: HostmonitorHostsUnprotected
         expr: |
@@ -125,7 +125,7 @@ groups:
         annotations:
           summary: Controllers have different configurations, and may not agree when a host dies
           description: "On each controller, compare the digest that this prints: hostmonitor validate"
-          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#has-another-configuration
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#configuration-differs
 
       - alert: HostmonitorClockDrifts
         expr: |
@@ -137,7 +137,7 @@ groups:
           description: >-
             No VM is down. A controller with a wrong clock notifies nobody, and the others act in its place. It is
             {{ range query "abs(hostmonitor_clock_offset_seconds) > 6" }}{{ .Labels.instance }} {{ end }}
-          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#clock-is-nothing-tells-masakaris-time
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#clock-wrong-clock-unknown
 
       - alert: HostmonitorPaused
         expr: max(hostmonitor_paused and on (instance) hostmonitor:works) == 1
@@ -146,4 +146,4 @@ groups:
         annotations:
           summary: Recoveries have been paused for four hours
           description: "Nobody is recovered meanwhile. If the work is done, type on a controller: hostmonitor resume"
-          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#recoveries-are-paused-by
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#paused

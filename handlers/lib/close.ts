@@ -9,6 +9,7 @@ import type { StepOf } from './decide/steps.ts';
 import { isClockRight, keyIn, type World, wallTime } from './decide/world.ts';
 import type { Lock } from './lock.ts';
 import { closingTransaction, incidentKey, updateClosed } from './store.ts';
+import { journal } from './words/journal.ts';
 
 /** Keys of the history sort by time: `20261122T120000Z-n1`. */
 const historyKey = (now: number, host: string) =>
@@ -28,7 +29,7 @@ export async function closeIncident(
 	const closed = closedIncident(entry.value, reason, now);
 	const open = keyIn(stored, incidentKey(host));
 	const committed = await kv.transact(closingTransaction(open, entry.index, key, closed, lock));
-	if (committed.ok) log('info', `closed: ${reason}`, { host });
+	if (committed.ok) log('info', journal.closed(reason), { host });
 	return committed.ok;
 }
 
@@ -43,8 +44,7 @@ export async function recordHeldOutage(
 		{ verb: 'check-session', key: 'lock', session: lock.session },
 		{ verb: 'cas', key, value: JSON.stringify(outage), index: 0 },
 	]);
-	const gates = Object.keys(outage.held).join(', ');
-	if (committed.ok) log('info', `back, was held by ${gates}`, { host });
+	if (committed.ok) log('info', journal.wasHeld(Object.keys(outage.held)), { host });
 }
 
 /** Consul takes this many operations in one transaction. */
@@ -101,7 +101,7 @@ export async function sendStarted(
 			decideNotification(name, 'STARTED', started.generated_time),
 		);
 		await updateClosed(finalKv, step.key, (last) => recordStarted(last, answer));
-		log('info', `STARTED: ${answer.kind}`, {
+		log('info', journal.started(answer.kind), {
 			host: name,
 			...(answer.kind === 'accepted'
 				? { notification: answer.uuid, request: answer.requestId }

@@ -3,7 +3,7 @@
 import { act, type Done } from './act.ts';
 import type { Context } from './context.ts';
 import { isProving } from './decide/fencing.ts';
-import { summarize } from './decide/pipeline-check.ts';
+import { countDead } from './decide/pipeline-check.ts';
 import { couldAct, type Planned, plan } from './decide/plan.ts';
 import { currentSnapshots, emptySnapshot } from './decide/snapshot.ts';
 import { recoveryIn } from './decide/steps.ts';
@@ -13,6 +13,7 @@ import { ConsulError, messageOf, PartlyError } from './errors.ts';
 import { readHeldPowers } from './fence.ts';
 import { observe } from './observe.ts';
 import { putSnapshot, putView, readStored, recordHandlerRun, renewView } from './store.ts';
+import { cycleText } from './words/journal.ts';
 
 /** What one cycle came to. */
 export interface Cycle {
@@ -94,7 +95,7 @@ export async function runUntilQuiet(context: Context, seconds: number): Promise<
 		const uptime = clock.uptime();
 		const next = nextCycle(cycle, uptime);
 		if (next === null || uptime >= end) {
-			return { said: summarize(cycle.planned, cycle.done), saw: sawOfSnapshots(stored) };
+			return { said: cycleText(countDead(cycle.planned), cycle.done), saw: sawOfSnapshots(stored) };
 		}
 		if (next <= uptime) continue;
 		await kv.waitForChange('networks/', stored.index, (Math.min(next, end) - uptime) * 1000);

@@ -19,11 +19,23 @@ export class InputError extends HostmonitorError {
 	readonly code = 'INPUT';
 }
 
+/** One value that is not as agreed: `key` says where it is from. */
+export class ValueError extends InputError {
+	readonly key: string;
+	readonly why: string;
+	constructor(key: string, why: string) {
+		super(`${key}: ${why}`);
+		this.key = key;
+		this.why = why;
+	}
+}
+
 /** A value in KV whose `version` is higher than this release reads. */
-export class LaterReleaseError extends InputError {
+export class LaterReleaseError extends ValueError {
 	constructor(key: string, version: number) {
 		super(
-			`${key}: a later release wrote it (version ${version}): keep it, and upgrade hostmonitor here`,
+			key,
+			`a later release wrote it (version ${version}): keep it, and upgrade hostmonitor here`,
 		);
 	}
 }

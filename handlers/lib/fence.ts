@@ -19,6 +19,7 @@ import type { StepOf } from './decide/steps.ts';
 import type { HostFacts, World } from './decide/world.ts';
 import type { Lock } from './lock.ts';
 import { updateIncident, updateView } from './store.ts';
+import { journal } from './words/journal.ts';
 
 type FenceStep = StepOf<'fence'>;
 
@@ -63,7 +64,7 @@ async function recordPower(
 		recordReading(current, reading, host, outcome, settings),
 	);
 	const isFailed = reading.kind === 'error';
-	context.log(isFailed ? 'warn' : 'info', `its BMC says ${reading.kind}`, {
+	context.log(isFailed ? 'warn' : 'info', journal.powerRead(reading.kind), {
 		host: host.host,
 		...(isFailed && { reason: reading.error }),
 	});
@@ -74,7 +75,7 @@ async function powerOff(context: Context, settings: FencingOn, round: Round): Pr
 	const { clock, fence, log } = context;
 	const { name, host, vector } = round.host;
 	const isInTime = clock.uptime() <= round.until;
-	if (isInTime) log('warn', `powering ${name} off`, { host, decision: 'off' });
+	if (isInTime) log('warn', journal.poweringOff(name), { host, decision: 'off' });
 	const late = 'off: stopped between the commit and the power-off';
 	const offed = isInTime ? await fence.off(host) : { ok: false as const, error: late };
 	// Gossip has to notice first: no proof counts while a network sees the host up.
@@ -83,7 +84,7 @@ async function powerOff(context: Context, settings: FencingOn, round: Round): Pr
 	await record(context, host, round.incident, goesOn, (current, outcome) =>
 		recordOff(current, offed, outcome, settings),
 	);
-	if (!offed.ok) log('warn', `${name} may not be off`, { host, reason: offed.error });
+	if (!offed.ok) log('warn', journal.powerOffFailed(name), { host, reason: offed.error });
 	return goesOn;
 }
 

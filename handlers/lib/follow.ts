@@ -4,10 +4,12 @@ import type { Context } from './context.ts';
 import { finalStatuses, type Incident, type VmCount } from './decide/incident.ts';
 import { isListened, recordHeard } from './decide/nova.ts';
 import type { StepOf } from './decide/steps.ts';
-import { countVms, vmsText } from './decide/vms.ts';
+import { countVms } from './decide/vms.ts';
 import { isSame } from './decide/world.ts';
 import { MasakariError } from './errors.ts';
 import { updateIncident } from './store.ts';
+import { vmsText } from './words/hosts.ts';
+import { journal } from './words/journal.ts';
 
 /** The VMs of a dead host as Nova has them; null if it does not say, which is no reason to complain. */
 async function readVms({ name, vms }: Incident, { nova, clock }: Context): Promise<VmCount | null> {
@@ -50,6 +52,7 @@ export async function follow(
 		};
 	});
 	const hasFailed = ['error', 'failed', 'ignored'].includes(status);
-	if (isNews) log(hasFailed ? 'warn' : 'info', `recovery ${status}`, { host, notification: uuid });
+	if (isNews)
+		log(hasFailed ? 'warn' : 'info', journal.recovery(status), { host, notification: uuid });
 	if (vms && isCounted) log('info', vmsText(vms), { host });
 }

@@ -14,6 +14,7 @@ import type { World } from './decide/world.ts';
 import { type Begun, isOnAgain, notBegun } from './fence.ts';
 import type { Lock } from './lock.ts';
 import { updateIncident } from './store.ts';
+import { journal } from './words/journal.ts';
 
 const notYet = (error: string) => ({ kind: 'not-yet', error }) as const;
 
@@ -43,8 +44,8 @@ async function tellAndRecord(context: Context, host: string, incident: Incident,
 			? recordForceDown(current, outcome, clock.now())
 			: current,
 	);
-	if (outcome.kind === 'down') log('info', 'Nova has it down', { host });
-	else log('warn', 'Nova is not told yet', { host, reason: outcome.error });
+	if (outcome.kind === 'down') log('info', journal.forcedDown, { host });
+	else log('warn', journal.notForcedDown, { host, reason: outcome.error });
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { Context } from './context.ts';
 import { messageOf } from './errors.ts';
+import { journal } from './words/journal.ts';
 
 /** A held lock: what its session is, and how to give it back. */
 export interface Lock {
@@ -31,7 +32,7 @@ export async function takeLock(context: Context): Promise<Lock | null> {
 	}
 	const renew = () => {
 		kv.renewSession(session).catch((error: unknown) => {
-			log('warn', `the lock could not be renewed: ${messageOf(error)}`);
+			log('warn', journal.lockNotRenewed(messageOf(error)));
 		});
 	};
 	const stopRenewing = clock.every(renewEveryMs, renew);
@@ -44,7 +45,7 @@ export async function takeLock(context: Context): Promise<Lock | null> {
 				await finalKv.release('lock', session);
 				await finalKv.destroySession(session);
 			} catch (error) {
-				log('warn', `the lock ends with its session's TTL: ${messageOf(error)}`);
+				log('warn', journal.lockNotReleased(messageOf(error)));
 			}
 		},
 	};

@@ -1,12 +1,14 @@
 /** Returns a host to service: undoes what its recovery has done in Nova and Masakari. */
 
 import type { Context } from './context.ts';
+import { type Finding, finding } from './decide/finding.ts';
 import type { SegmentHost } from './decide/masakari.ts';
 import { lastClosed, mayReturn, nextReturn, type ReturnStep } from './decide/return.ts';
-import type { Finding } from './decide/text.ts';
 import type { Stored } from './decide/world.ts';
 import type { Changed } from './io/masakari.ts';
 import { updateClosed } from './store.ts';
+import { journal } from './words/journal.ts';
+import { reasons } from './words/reasons.ts';
 
 /** Only a person can give a right that is missing, or say where Nova is; all else may come by itself. */
 function unanswered({ error, status = 500 }: { readonly error: string; readonly status?: number }) {
@@ -52,9 +54,9 @@ export async function returnToService(
 		const answer = await change(step, host, context);
 		if (!answer.ok) return unanswered(answer);
 		if (step.kind === 'end-maintenance') known = { ...host, on_maintenance: false };
-		tell(step.kind === 'enable' ? 'enabled in Nova' : 'off maintenance in Masakari');
+		tell(step.kind === 'enable' ? journal.enabled : journal.offMaintenance);
 	}
-	return { kind: 'wait', why: 'Nova has taken the change, and does not show it yet' };
+	return { kind: 'wait', why: reasons.changeNotShown };
 }
 
 async function change(
@@ -87,7 +89,7 @@ export async function returnQuietHosts(
 		const tell = (text: string) => context.log('info', text, { host: name });
 		const next = await returnToService(host, stored, context, tell);
 		if (next.kind === 'done') continue;
-		found.push({ level: 1, text: `${name} does not return to service by itself: ${next.why}` });
+		found.push(finding('return-waits', 1, { name, error: next.why }));
 	}
 	return found;
 }

@@ -36,6 +36,7 @@ import {
 	parseView,
 } from './schema/stored.ts';
 import { mayBeSpelledEarlier } from './schema/stored-keys.ts';
+import { changeText, journal } from './words/journal.ts';
 
 /** Everything in KV, parsed; what does not parse is listed, not acted on. */
 export async function readStored({ kv }: Pick<Context, 'kv'>): Promise<Stored> {
@@ -122,7 +123,7 @@ export async function recordOutcome(
 ): Promise<void> {
 	const { number } = incident.attempt;
 	const isAccepted = outcome.kind === 'accepted';
-	log(isAccepted ? 'info' : 'warn', `attempt ${number} of ${incident.name}: ${outcome.kind}`, {
+	log(isAccepted ? 'info' : 'warn', journal.attempted(incident.name, number, outcome.kind), {
 		host,
 		...('error' in outcome && { reason: outcome.error }),
 		...(isAccepted && { notification: outcome.uuid, request: outcome.requestId }),
@@ -206,8 +207,8 @@ export async function putView(
 ): Promise<boolean> {
 	const before = stored.views[context.self]?.value;
 	if (!(await writeView(context, stored, view))) return false;
-	for (const { level, text, host } of changesOf(before, view)) {
-		context.log(level, text, host === undefined ? {} : { host });
+	for (const change of changesOf(before, view)) {
+		context.log(change.level, changeText(change), 'host' in change ? { host: change.host } : {});
 	}
 	return true;
 }
@@ -248,7 +249,7 @@ export async function updateView(
 /** Makes this controller leave acting to others for a while, and say why. */
 export async function putStandBack(context: Context, reason: Reason): Promise<void> {
 	const stands_back = standBack(reason, context.clock.uptime(), context.clock.random());
-	context.log('warn', 'leaves recoveries to the others', { reason: stands_back.reason });
+	context.log('warn', journal.standsBack, { reason: stands_back.reason });
 	await updateView(context, (view) => ({ ...view, stands_back }));
 }
 

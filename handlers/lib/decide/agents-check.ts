@@ -1,7 +1,7 @@
 /** What checks/pipeline reports of the agents themselves: whether somebody else could take them over. */
 
+import { type Finding, finding } from './finding.ts';
 import type { Reads } from './health.ts';
-import type { Finding } from './text.ts';
 
 /** What is known of the agents of this controller. */
 export interface AgentFacts {
@@ -28,16 +28,12 @@ function isVulnerable(version: string): boolean {
 
 /** When a certificate ends, if that is soon; an agent without a valid one talks to nobody. */
 function findCertificate(network: string, end: number | string, now: number): Finding[] {
-	const renew = 'what installed the agents brings a new one if you run it again';
 	if (typeof end === 'string') {
-		return [{ level: 1, text: `${network}: its agent's certificate cannot be read: ${end}` }];
+		return [finding('certificate-unreadable', 1, { network, error: end })];
 	}
 	const days = Math.floor((end - now) / dayMs);
 	if (days > warnDays) return [];
-	const when = days < 0 ? 'has ended' : `ends in ${days} days`;
-	return [
-		{ level: days < 0 ? 2 : 1, text: `${network}: its agent's certificate ${when}: ${renew}` },
-	];
+	return [finding('certificate-ends', days < 0 ? 2 : 1, { network, days })];
 }
 
 /** What makes it possible to take a cluster over, or will soon cut its agents off. */
@@ -49,19 +45,12 @@ export function findAgents(
 	const found = Object.entries(certificates).flatMap(([network, end]) =>
 		findCertificate(network, end, now),
 	);
-	if (!tls) {
-		const text = 'the agents talk without TLS: whoever reaches a server can take the cluster over';
-		found.push({ level: 1, text: `${text}: see consul.d/SECURITY.md` });
-	}
-	for (const network of open) {
-		const text = `${network}: any local user could take its agent's port, and get our token`;
-		found.push({ level: 1, text: `${text}: use a unix socket, or https with ca_file` });
-	}
+	if (!tls) found.push(finding('no-tls', 1, {}));
+	for (const network of open) found.push(finding('agent-port-open', 1, { network }));
 	for (const [network, reading] of tls ? Object.entries(reads) : []) {
 		const version = (reading.ok && reading.agent?.version) || '';
 		if (!version || !isVulnerable(version)) continue;
-		const text = `${network}: Consul ${version} lets any compute host take the cluster over`;
-		found.push({ level: 1, text: `${text} (CVE-2021-37219): upgrade it` });
+		found.push(finding('consul-vulnerable', 1, { network, version }));
 	}
 	return found;
 }

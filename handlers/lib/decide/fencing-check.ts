@@ -1,7 +1,8 @@
+import { reasons } from '../words/reasons.ts';
 import type { PowerReading } from './fencing.ts';
+import { type Finding, finding, type Level } from './finding.ts';
 import type { Vector } from './health.ts';
-import type { Finding } from './text.ts';
-import type { BmcFaults } from './world.ts';
+import { type BmcFaults, foreignBmc } from './world.ts';
 
 /** What the BMCs said, by host; null where there was no time left to ask: a later run begins there. */
 type Asked = ReadonlyMap<string, PowerReading | null>;
@@ -20,13 +21,10 @@ export function askingOrder(
 	return [...sorted.slice(start), ...sorted.slice(0, start)];
 }
 
-/** How many were asked, and how many there was no time for: no fault of theirs. */
-export function askedText(asked: Asked): { readonly well: string; readonly note: string | null } {
+/** How many BMCs there are, and how many there was no time for: no fault of theirs. */
+export function countAsked(asked: Asked): { total: number; left: number } {
 	const left = [...asked.values()].filter((reading) => reading === null).length;
-	const well = `${asked.size - left} BMCs answer`;
-	if (left === 0) return { well, note: null };
-	const note = `${left} of ${asked.size} BMCs were left to later runs`;
-	return { well: `${well}, ${left} left to later runs`, note };
+	return { total: asked.size, left };
 }
 
 type Vectors = ReadonlyMap<string, Vector>;
@@ -44,18 +42,12 @@ function isContradicted(host: string, reading: PowerReading | null, vectors: Vec
 export const isAnyDoubtful = (asked: Asked, vectors: Vectors): boolean =>
 	[...asked].some(([host, reading]) => isContradicted(host, reading, vectors));
 
-const foreign = "it is another host's BMC";
-
-/** Whether this fault is that the BMC is another host's: then its word proves nothing. */
-export const isForeign = (fault: string): boolean => fault.endsWith(foreign);
-
 /** By host, what is wrong with its BMC: it does not answer, or it is another host's. */
 export function findFaults(asked: Asked, vectors: Vectors): Readonly<Record<string, string>> {
 	const faults: Record<string, string> = {};
 	for (const [host, reading] of asked) {
-		if (reading?.kind === 'error') faults[host] = `its BMC cannot be read: ${reading.error}`;
-		if (!isContradicted(host, reading, vectors)) continue;
-		faults[host] = `its BMC says off, but it is up: ${foreign}`;
+		if (reading?.kind === 'error') faults[host] = reasons.bmcUnreadable(reading.error);
+		if (isContradicted(host, reading, vectors)) faults[host] = foreignBmc;
 	}
 	return faults;
 }
@@ -71,7 +63,9 @@ export function addFaults(
 ): BmcFaults {
 	const kept = Object.entries(before?.faults ?? {}).filter(([host, fault]) => {
 		const reading = asked.get(host);
-		return reading === null || (isForeign(fault) && reading !== undefined && reading.kind !== 'on');
+		return (
+			reading === null || (fault === foreignBmc && reading !== undefined && reading.kind !== 'on')
+		);
 	});
 	const all = Object.entries({ ...faults, ...Object.fromEntries(kept) });
 	const sorted = all.sort(([a], [b]) => (a < b ? -1 : 1));
@@ -79,19 +73,22 @@ export function addFaults(
 	return before && JSON.stringify(before) === JSON.stringify(after) ? before : after;
 }
 
+/** The finding of a fault as KV has it. */
+export const findBmcFault = (name: string, fault: string, level: Level): Finding =>
+	fault === foreignBmc
+		? finding('bmc-foreign', level, { name })
+		: finding('bmc-unreadable', level, { name, error: fault });
+
 /** What an operator should know of BMCs before the night they are needed; `named` have a fence agent. */
 export function decideBmcFindings(
 	asked: Asked,
 	vectors: Vectors,
 	named: ReadonlySet<string>,
 ): Finding[] {
-	const faults = Object.entries(findFaults(asked, vectors));
-	const findings = faults.map(
-		([host, fault]): Finding => ({ level: 2, text: `${host}: ${fault}` }),
-	);
-	for (const host of named) {
-		if (vectors.has(host)) continue;
-		findings.push({ level: 1, text: `${host}: has a fence agent, and no network knows it` });
-	}
-	return findings.sort((a, b) => b.level - a.level || (a.text < b.text ? -1 : 1));
+	const faults = Object.entries(findFaults(asked, vectors)).sort(([a], [b]) => (a < b ? -1 : 1));
+	const unknown = [...named].filter((host) => !vectors.has(host)).sort();
+	return [
+		...faults.map(([name, fault]) => findBmcFault(name, fault, 2)),
+		...unknown.map((name) => finding('bmc-without-host', 1, { name })),
+	];
 }

@@ -45,8 +45,8 @@ export type Reading =
 			readonly servers: ReadonlySet<string>;
 			/** The doors of all living members, servers included. */
 			readonly livingAt: ReadonlySet<string>;
-			/** Members that stand for one host, as in `N1 and n1`. */
-			readonly twins: readonly string[];
+			/** Pairs of members that stand for one host, as `N1` and `n1` do. */
+			readonly twins: readonly (readonly string[])[];
 			/** This controller's own agent there. */
 			readonly agent?: OwnAgent;
 			/** Who is critical in its catalog, by which write: to notice a change. */

@@ -1,5 +1,6 @@
 /** What checks/masakari reports. */
 
+import { type Finding, finding } from './finding.ts';
 import type { Vector } from './health.ts';
 import type { Incident } from './incident.ts';
 import {
@@ -10,9 +11,8 @@ import {
 	type SegmentHost,
 } from './masakari.ts';
 import { decideVerdict } from './matrix.ts';
-import { isIncluded, isNotifiable, keyOf, notifiable } from './names.ts';
+import { isIncluded, isNotifiable, keyOf } from './names.ts';
 import { currentSnapshots, vectorsOf } from './snapshot.ts';
-import { type Finding, firstNames, shellWord, shorten } from './text.ts';
 import { isInForce, isNear, type Snapshot, type Stored, type World } from './world.ts';
 
 /** What of the world Masakari is compared with. */
@@ -28,27 +28,22 @@ export function decideMasakariFindings(
 	facts: MasakariFacts,
 	right: KnownRight | null,
 ): Finding[] {
-	if (!facts.ok) {
-		return [{ level: 2, text: `Masakari cannot be read, so nobody is notified: ${facts.error}` }];
-	}
+	if (!facts.ok) return [finding('masakari-unreadable', 2, { error: facts.error })];
 	const comparison = compare(seen, facts);
-	const texts = [
-		...maintenanceTexts(comparison),
-		...disabledTexts(comparison),
-		...nameTexts(comparison),
-		...noSegmentTexts(comparison),
-		...unseenTexts(comparison),
-	];
 	return [
 		...findRight(right, seen.now),
 		...findClock(facts),
-		...texts.map((text) => ({ level: 1 as const, text })),
+		...findOutOfService(comparison),
+		...findDisabled(comparison),
+		...findRefusedNames(comparison),
+		...findWithoutSegment(comparison),
+		...findUnseen(comparison),
 	];
 }
 
 /** What keeps a controller from telling Masakari of anybody. */
-export const notifierFaults = (findings: readonly Finding[]): string[] =>
-	findings.flatMap(({ level, text }) => (level === 2 ? [shorten(text, 300)] : []));
+export const notifierFaults = (findings: readonly Finding[]): Finding[] =>
+	findings.filter(({ level }) => level === 2);
 
 /** Asked about in one run at most: if more hosts are down, nobody needs this check to know it. */
 const mostAsked = 30;
@@ -78,51 +73,29 @@ export function findForged(
 	kvPrefix: string,
 ): Finding[] {
 	return [...said].flatMap(([host, answer]): Finding[] => {
-		const { name = host, uuid } = incidents[host]?.value ?? {};
+		const { name = host, uuid = null } = incidents[host]?.value ?? {};
 		const known = facts.ok ? facts.hosts.get(host)?.uuid : undefined;
 		const isOther =
 			answer.ok && answer.source !== undefined && known !== undefined && answer.source !== known;
 		if (answer.ok ? !isOther : !answer.gone) return [];
-		const why = isOther
-			? `its notification ${uuid} is of another host`
-			: `Masakari knows no notification ${uuid}`;
-		const free = `consul kv delete ${kvPrefix}/hosts/${keyOf(host)}`;
-		return [{ level: 2, text: `${name} counts as reported, but ${why}: if it is dead, ${free}` }];
+		const key = `${kvPrefix}/hosts/${keyOf(host)}`;
+		return [finding('notification-unknown', 2, { name, uuid, key, foreign: isOther })];
 	});
 }
 
-/** What mends a refusal, by its status. */
-const remedies: Readonly<Record<number, string>> = {
-	401: 'openstack application credential show NAME: its access rules must allow POST /v1/notifications',
-	403: 'openstack role add --user USER --project PROJECT admin',
-};
-
 function findRight(right: KnownRight | null, now: number): Finding[] {
 	const found: Finding[] = [];
-	if (right?.refusal) {
-		const { status = 0, error } = right.refusal;
-		const remedy = remedies[status] ?? 'hostmonitor validate --online asks again';
-		found.push({ level: 2, text: `Masakari takes no notification from us: ${error}: ${remedy}` });
-	}
+	if (right?.refusal) found.push(finding('masakari-refuses', 2, right.refusal));
 	if (right?.ends_at && endsSoon(right, now)) {
-		const date = new Date(right.ends_at).toISOString().slice(0, 16);
-		const renew = 'openstack application credential create, or openstack user password set';
-		const text = `our credentials end at ${date}Z, nobody is notified after that: ${renew}`;
-		found.push({ level: 1, text });
+		found.push(finding('credentials-end', 1, { ends_at: right.ends_at }));
 	}
 	return found;
 }
 
 function findClock({ offsetMs }: Extract<MasakariFacts, { ok: true }>): Finding[] {
-	if (offsetMs === null) {
-		const text = "nothing tells Masakari's time, since its answers have no Date: in HAProxy";
-		return [{ level: 1, text: `${text}, http-response set-header Date %[date,http_date]` }];
-	}
+	if (offsetMs === null) return [finding('clock-unknown', 1, {})];
 	if (isNear(offsetMs)) return [];
-	const seconds = Math.round(offsetMs / 1000);
-	const differs = `${Math.abs(seconds)} s ${seconds > 0 ? 'ahead of' : 'behind'} Masakari's`;
-	const text = `this controller's clock is ${differs}, so it notifies nobody: chronyc makestep`;
-	return [{ level: 2, text }];
+	return [finding('clock-wrong', 2, { seconds: Math.round(offsetMs / 1000) })];
 }
 
 /** Masakari's hosts beside Consul's, by lower-cased name. */
@@ -191,68 +164,53 @@ export const hostsInService = (seen: Seen, facts: Extract<MasakariFacts, { ok: t
  * Hosts in service that Masakari has on maintenance: it sets that when it recovers a host, never clears it, and refuses
  * the next notification. While a recovery runs it would refuse the change, too.
  */
-function maintenanceTexts(comparison: Comparison): string[] {
+function findOutOfService(comparison: Comparison): Finding[] {
 	const forgotten = inService(comparison).filter(({ on_maintenance }) => on_maintenance);
-	return forgotten.map(({ name }) => {
-		const what = 'up, but on maintenance in Masakari, so nobody evacuates it next time';
-		return `${name}: ${what}: hostmonitor return ${shellWord(name)}`;
-	});
+	return forgotten.map(({ name }) => finding('out-of-service', 1, { name }));
 }
 
 /** Masakari ignores what it is told of hosts in a disabled segment. */
-function disabledTexts({ hosts, monitored }: Comparison): string[] {
+function findDisabled({ hosts, monitored }: Comparison): Finding[] {
 	const bySegment = new Map<string, string[]>();
 	for (const [host, { name, segment, segment_enabled }] of hosts) {
 		if (segment_enabled || !monitored.includes(host)) continue;
 		bySegment.set(segment, [...(bySegment.get(segment) ?? []), name]);
 	}
-	return [...bySegment].map(([segment, names]) => {
-		const enable = `openstack segment update --is_enabled True ${shellWord(segment)}`;
-		return `segment ${segment} is disabled, nobody recovers ${firstNames(names)}: ${enable}`;
-	});
+	return [...bySegment].map(([segment, names]) =>
+		finding('segment-disabled', 1, { segment, names }),
+	);
 }
 
 /** Hosts whose names Masakari would refuse. */
-function nameTexts({ names, monitored }: Comparison): string[] {
-	const rename = 'rename its node, or see node_names in hostmonitor.yaml';
+function findRefusedNames({ names, monitored }: Comparison): Finding[] {
 	const refused = monitored.map((host) => names.get(host) ?? host).filter((n) => !isNotifiable(n));
-	return refused.map((name) => {
-		return `${shorten(name, 60)}: Masakari takes no host of this name, only ${notifiable}: ${rename}`;
-	});
+	return refused.map((name) => finding('name-refused', 1, { name }));
 }
 
 /** Hosts that we monitor and Masakari does not know. */
-function noSegmentTexts({ hosts, names, monitored }: Comparison): string[] {
+function findWithoutSegment({ hosts, names, monitored }: Comparison): Finding[] {
 	const unknown = monitored.filter((host) => !hosts.has(host)).map((h) => names.get(h) ?? h);
-	return unknown.filter(isNotifiable).map((name) => {
-		const create = `openstack segment host create ${shellWord(name)} COMPUTE SSH SEGMENT`;
-		return `${name} is in no failover segment of Masakari: ${create}, or see hosts.exclude`;
-	});
+	return unknown.filter(isNotifiable).map((name) => finding('no-segment', 1, { name }));
 }
 
 /** Hosts of a segment that Consul does not see, or spells otherwise. Excluded hosts are meant to be unseen. */
-function unseenTexts({ settings, reads, stored, hosts, names, vectors }: Comparison): string[] {
+function findUnseen({ settings, reads, stored, hosts, names, vectors }: Comparison): Finding[] {
 	// Of a network that was never read nothing is known.
 	const known = settings.networks.filter((n) => reads[n]?.ok || stored.snapshots[n]);
-	return [...hosts].flatMap(([host, { name, segment }]) => {
+	return [...hosts].flatMap(([host, { name, segment }]): Finding[] => {
 		if (!isIncluded(host, settings.hosts)) return [];
-		const here = `${name}: in segment ${segment}, and`;
 		if (Object.values(reads).some((read) => read.ok && read.unmonitored.has(host))) {
-			return [`${here} a Consul server: not monitored unless hosts.servers is true`];
+			return [finding('segment-host-server', 1, { name, segment })];
 		}
 		const unseen = known.filter((n) => (vectors.get(host)?.[n] ?? 'unknown') === 'unknown');
-		const texts: string[] = [];
+		const found: Finding[] = [];
 		if (unseen.length > 0 && unseen.length === known.length) {
-			const remove = `openstack segment host delete ${shellWord(segment)} ${shellWord(name)}`;
-			texts.push(`${here} no network knows it: start its agents, or ${remove}`);
+			found.push(finding('segment-host-unknown', 1, { name, segment }));
 		} else if (unseen.length > 0) {
-			texts.push(`${here} not seen on ${unseen.join(', ')}: start its agent there`);
+			found.push(finding('segment-host-unseen', 1, { name, segment, networks: unseen }));
 		}
-		const spelled = names.get(host) ?? name;
-		if (spelled !== name) {
-			const respell = `set node_name to ${name} in its agents' configuration`;
-			texts.push(`Masakari spells ${name} what Consul calls ${spelled}: ${respell}`);
-		}
-		return texts;
+		const node = names.get(host) ?? name;
+		if (node !== name) found.push(finding('name-differs', 1, { name, node }));
+		return found;
 	});
 }

@@ -1,7 +1,8 @@
 /** What Masakari is told, and what its answers prove. */
 
+import { reasons } from '../words/reasons.ts';
+import { shorten } from '../words/text.ts';
 import type { Incident, NotificationStatus } from './incident.ts';
-import { shorten } from './text.ts';
 
 /** A COMPUTE_HOST event as Masakari's payload spells it. */
 export type HostEvent = 'STOPPED' | 'STARTED';
@@ -188,7 +189,7 @@ export function decideAnswer(end: PostEnd): PostAnswer {
 		return { kind: 'accepted', ...notification, ...(requestId && { requestId }) };
 	}
 	const error = `${answerText(end)}${requestId ? ` (${requestId})` : ''}`;
-	if (status === 202) return { kind: 'ambiguous', error: `no valid notification in: ${error}` };
+	if (status === 202) return { kind: 'ambiguous', error: reasons.noNotification(error) };
 	if (status === 409) {
 		const because = conflictOf(faultText(end.json) ?? '');
 		return because === null ? { kind: 'ambiguous', error } : { kind: 'conflict', because, error };
@@ -248,7 +249,9 @@ export function rightProbe(now: number): Notification {
 export function decideRight(answered: Answered): NotifyRight {
 	const { status } = answered;
 	const error = answerText(answered);
-	const isProof = error.startsWith(`400 Host with name ${noHost} could not be found`);
+	const isProof =
+		status === 400 &&
+		faultText(answered.json)?.startsWith(`Host with name ${noHost} could not be found`);
 	return isProof ? { ok: true } : { ok: false, status, error };
 }
 

@@ -1,10 +1,13 @@
 /** What Prometheus is told: numbers about the hosts, the networks, and what was done. */
 
-import { gates } from './gates.ts';
+import { levelNames } from '../words/findings.ts';
+import type { MetricName } from '../words/metrics.ts';
+import type { Finding } from './finding.ts';
+import { gates, holdsIn } from './gates.ts';
 import { finalStatuses, type Incident } from './incident.ts';
 import type { MasakariFacts } from './masakari.ts';
 import { stillReports } from './nova.ts';
-import { decideFindings } from './pipeline-check.ts';
+import { decideFindings, isUnrecovered } from './pipeline-check.ts';
 import type { Planned } from './plan.ts';
 import type { decideProtection } from './protection.ts';
 import { states } from './snapshot.ts';
@@ -19,25 +22,22 @@ interface Sample {
 
 /** All numbers of one name. */
 export interface Metric {
-	/** Without `hostmonitor_`. */
-	readonly name: string;
+	readonly name: MetricName;
 	readonly type: 'gauge' | 'counter';
-	readonly help: string;
 	readonly samples: readonly Sample[];
 }
 
-const gauge = (name: string, help: string, samples: readonly Sample[]): Metric => ({
+const gauge = (name: MetricName, samples: readonly Sample[]): Metric => ({
 	name,
 	type: 'gauge',
-	help,
 	samples,
 });
 
 /** How often each word occurs, as one number a word. */
-function counted(label: string, words: readonly string[]): Sample[] {
+function counted(label: string, words: readonly string[], more: Sample['labels'] = {}): Sample[] {
 	const counts = new Map<string, number>();
 	for (const word of words) counts.set(word, (counts.get(word) ?? 0) + 1);
-	return [...counts].map(([word, value]) => ({ labels: { [label]: word }, value }));
+	return [...counts].map(([word, value]) => ({ labels: { ...more, [label]: word }, value }));
 }
 
 /** How far an incident is, in one word. Once Masakari has it, this is Masakari's word, unless VMs need somebody. */
@@ -57,26 +57,20 @@ function hostMetrics(planned: Planned): Metric[] {
 		}),
 	);
 	const held = Object.values(view.hosts).flatMap((opinion) => {
-		const closed = Object.keys(opinion.held);
+		const closed = holdsIn(opinion.held).map(({ gate }) => gate);
 		// Each host counts once. If somebody asked for it to be held, nobody has to get up.
-		return closed.find((gate) => gates[gate]?.wanted) ?? closed.slice(0, 1);
+		return closed.find((gate) => gates[gate].wanted) ?? closed.slice(0, 1);
 	});
 	const findings = decideFindings(planned).filter(({ level }) => level === 2);
-	const unrecovered = new Set(findings.flatMap(({ host }) => host ?? []));
+	const unrecovered = new Set(findings.filter(isUnrecovered).flatMap(({ host }) => host ?? []));
 	const opened = Object.entries(world.stored.incidents).map(([host, { value }]) => {
 		return { labels: { host, state: stateOf(value) }, value: Math.round(value.opened_at / 1000) };
 	});
 	return [
-		gauge('hosts', 'Monitored hosts by network and state.', listed),
-		gauge('hosts_unrecovered', 'Hosts that are dead, or may be, and need somebody to see to it.', [
-			{ value: unrecovered.size },
-		]),
-		gauge(
-			'hosts_held',
-			'Dead hosts that are not recovered, by the gate that holds them.',
-			counted('gate', held),
-		),
-		gauge('incident_opened_timestamp_seconds', 'When each open incident began.', opened),
+		gauge('hosts', listed),
+		gauge('hosts_unrecovered', [{ value: unrecovered.size }]),
+		gauge('hosts_held', counted('gate', held)),
+		gauge('incident_opened_timestamp_seconds', opened),
 	];
 }
 
@@ -88,11 +82,9 @@ function controllerMetrics({ view, world }: Planned, version: string): Metric[] 
 		return { labels: { network }, value: error === null ? 1 : 0 };
 	});
 	return [
-		gauge('build_info', 'The version that runs, and a digest of its configuration.', [
-			{ labels: { version, configuration: digest }, value: 1 },
-		]),
-		gauge('network_readable', 'Whether this controller can read the network.', readable),
-		gauge('paused', 'Whether somebody has paused recoveries.', [{ value: isPaused ? 1 : 0 }]),
+		gauge('build_info', [{ labels: { version, configuration: digest }, value: 1 }]),
+		gauge('network_readable', readable),
+		gauge('paused', [{ value: isPaused ? 1 : 0 }]),
 	];
 }
 
@@ -105,17 +97,13 @@ const results = {
 
 /** What all controllers together have done since the first one was installed. */
 function totalMetrics({ stored }: World): Metric[] {
-	const counter = (name: keyof Omit<Totals, 'version'>, help: string): Metric => {
+	const counter = (name: keyof Omit<Totals, 'version'>): Metric => {
 		const none = Object.fromEntries(results[name].map((result) => [result, 0]));
 		const all = Object.entries({ ...none, ...stored.totals?.value[name] });
 		const samples = all.map(([result, value]) => ({ labels: { result }, value }));
-		return { name: `${name}_total`, type: 'counter', help, samples };
+		return { name: `${name}_total`, type: 'counter', samples };
 	};
-	return [
-		counter('notifications', 'Attempts to tell Masakari of a dead host, by result.'),
-		counter('recoveries', "Recoveries that have ended, by Masakari's word."),
-		counter('fencing', 'Power-offs that were proven, and steps towards them that failed.'),
-	];
+	return [counter('notifications'), counter('recoveries'), counter('fencing')];
 }
 
 /** Everything that one look of a controller tells in numbers, Masakari aside. */
@@ -133,52 +121,36 @@ export function masakariMetrics(
 	const reasons = [...protection.values()].flatMap((lack) => lack?.reason ?? []);
 	const offset = masakari.ok ? masakari.offsetMs : null;
 	return [
-		gauge('masakari_up', 'Whether Masakari answers.', [{ value: masakari.ok ? 1 : 0 }]),
-		gauge(
-			'clock_offset_seconds',
-			"By how much this controller's clock is ahead of Masakari's.",
-			offset === null ? [] : [{ value: offset / 1000 }],
-		),
-		gauge('hosts_protected', 'Hosts that would be recovered if they died now.', [
-			{ value: protection.size - reasons.length },
-		]),
-		gauge('hosts_unprotected', 'Hosts that would not, by reason.', counted('reason', reasons)),
+		gauge('masakari_up', [{ value: masakari.ok ? 1 : 0 }]),
+		gauge('clock_offset_seconds', offset === null ? [] : [{ value: offset / 1000 }]),
+		gauge('hosts_protected', [{ value: protection.size - reasons.length }]),
+		gauge('hosts_unprotected', counted('reason', reasons)),
 	];
 }
 
 /** How a check ended, and when (wall ms). */
 interface CheckRun {
 	readonly exit: number;
+	readonly findings?: readonly Finding[];
 	readonly startedAt: number;
 	readonly endedAt: number;
 }
 
 /** A check's own run: whether it runs at all is what an alert has to know first. */
-export function checkMetrics(check: string, { exit, startedAt, endedAt }: CheckRun): Metric[] {
+export function checkMetrics(check: string, run: CheckRun): Metric[] {
+	const { exit, findings = [], startedAt, endedAt } = run;
 	const one = (value: number) => [{ labels: { check }, value }];
 	const began = Math.round(startedAt / 1000);
-	return [
-		gauge('check_last_run_timestamp_seconds', 'When the check last began.', one(began)),
-		gauge('check_duration_seconds', 'How long it took.', one((endedAt - startedAt) / 1000)),
-		gauge('check_status', '0 passing, 1 warning, 2 critical, 3 cannot tell.', one(exit)),
-	];
-}
-
-const escapes: Readonly<Record<string, string>> = { '\\': '\\\\', '"': '\\"', '\n': '\\n' };
-const quoted = (text: string) => `"${text.replace(/[\\"\n]/g, (char) => escapes[char] ?? char)}"`;
-
-/** Prometheus' text format, without a newline at its end. A metric without numbers is left out. */
-export function metricsText(metrics: readonly Metric[]): string {
-	const lines = metrics.flatMap(({ name, type, help, samples }) => {
-		if (samples.length === 0) return [];
-		const whole = `hostmonitor_${name}`;
-		const values = samples.map(({ labels = {}, value }) => {
-			const pairs = Object.entries(labels).map(([label, text]) => `${label}=${quoted(text)}`);
-			return `${whole}${pairs.length > 0 ? `{${pairs.join(',')}}` : ''} ${value}`;
-		});
-		return [`# HELP ${whole} ${help}`, `# TYPE ${whole} ${type}`, ...values];
+	const found = ([2, 1] as const).flatMap((level) => {
+		const codes = findings.filter((each) => each.level === level).map(({ code }) => code);
+		return counted('code', codes, { check, level: levelNames[level] });
 	});
-	return lines.join('\n');
+	return [
+		gauge('check_last_run_timestamp_seconds', one(began)),
+		gauge('check_duration_seconds', one((endedAt - startedAt) / 1000)),
+		gauge('check_status', one(exit)),
+		gauge('check_findings', found),
+	];
 }
 
 /** Something that has ended, and how. */

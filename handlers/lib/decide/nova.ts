@@ -1,5 +1,6 @@
 /** What Nova knows of a dead host, and what it is told. */
 
+import { reasons } from '../words/reasons.ts';
 import { type FencingOn, foundOff, openFencing } from './fencing.ts';
 import type { Incident } from './incident.ts';
 import type { Beginning, HostFacts } from './world.ts';
@@ -89,8 +90,8 @@ export function whileHeard(
 	if (now - heardAt >= silentMs) return null;
 	const offAt = fencing?.off_at ?? fencing?.proven_at ?? now;
 	return heardAt - offAt >= silentMs
-		? { kind: 'doubt', error: 'its BMC says off, but it still reports to Nova' }
-		: { kind: 'not-yet', error: 'it reported to Nova a moment ago' };
+		? { kind: 'doubt', error: reasons.offButHeard }
+		: { kind: 'not-yet', error: reasons.heardLately };
 }
 
 /** What came of telling Nova. */

@@ -1,9 +1,9 @@
 /** How a host that is back gets VMs again: exactly what its recovery has done is undone, in an order that Nova takes. */
 
+import { reasons } from '../words/reasons.ts';
 import { type ClosedIncident, recordsOf } from './incident.ts';
 import type { SegmentHost } from './masakari.ts';
 import type { ComputeService, Evacuation } from './nova.ts';
-import { shellWord } from './text.ts';
 import { type Stored, wallSlackMs } from './world.ts';
 
 /** A host whose recovery is over, as Nova and Masakari have it. */
@@ -40,20 +40,15 @@ export function nextReturn(returning: Returning): ReturnStep {
 	}
 	const { isEnabled, disabledReason, updatedAt } = service;
 	if (!isEnabled && !masakarisReason.test(disabledReason ?? '')) {
-		const enable = `openstack compute service set --enable ${shellWord(host.name)} nova-compute`;
-		const why = `somebody else has disabled it in Nova (${disabledReason ?? 'no reason given'})`;
-		return { kind: 'refuse', why: `${why}: ask them, then ${enable}` };
+		return { kind: 'refuse', why: reasons.disabledByOthers(host.name, disabledReason) };
 	}
 	const since = Math.max(backAt - wallSlackMs, now - silentMs);
 	if (updatedAt === null || updatedAt < since) {
-		return { kind: 'wait', why: 'its nova-compute has to report to Nova: is it started?' };
+		return { kind: 'wait', why: reasons.computeSilent };
 	}
 	const copies = evacuations.filter(({ status }) => unfinished.includes(status)).length;
 	if (copies === 0) return { kind: 'enable', service };
-	return {
-		kind: 'wait',
-		why: `its nova-compute has to remove the old copies of ${copies} VMs that were moved`,
-	};
+	return { kind: 'wait', why: reasons.oldCopies(copies) };
 }
 
 /** Whether a recovery has taken this host out of service, and nobody has put it back. */

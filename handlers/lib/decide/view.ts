@@ -1,3 +1,4 @@
+import { reasons } from '../words/reasons.ts';
 import { isDue } from './judge.ts';
 import type { PostAnswer } from './masakari.ts';
 import { otherViews } from './vote.ts';
@@ -32,7 +33,7 @@ export function readErrors({ settings, reads }: World): View['networks'] {
 	return Object.fromEntries(
 		settings.networks.map((network) => {
 			const reading = reads[network];
-			return [network, reading?.ok ? null : (reading?.error ?? 'not read').slice(0, 200)];
+			return [network, reading?.ok ? null : (reading?.error ?? reasons.notRead).slice(0, 200)];
 		}),
 	);
 }
@@ -56,9 +57,9 @@ export function standBack({ reason, host }: Reason, uptime: number, random: numb
 /** Why a controller stands back that no longer sees what it was to act on: maybe it cannot read it. */
 export function lostReason(name: string, { reads }: Pick<World, 'reads'>): string {
 	const unread = Object.entries(reads).flatMap(([network, reading]) =>
-		reading.ok ? [] : [`; ${network} cannot be read: ${reading.error}`],
+		reading.ok ? [] : [{ network, error: reading.error }],
 	);
-	return `${name} was not to be recovered any more at the last look${unread.join('')}`;
+	return reasons.noLongerDue(name, unread);
 }
 
 /** Whether no other controller could act now: nobody is there, or all stand back. */

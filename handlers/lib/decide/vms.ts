@@ -1,8 +1,9 @@
 /** What became of a dead host's VMs, by Nova's word: Masakari calls a recovery finished all the same. */
 
+import { reasons } from '../words/reasons.ts';
+import { shorten } from '../words/text.ts';
 import { finalStatuses, type Incident, type VmCount } from './incident.ts';
 import { type Evacuation, isListened, type Vm } from './nova.ts';
-import { shorten } from './text.ts';
 
 /** How long VMs are counted after Masakari was told, ms. */
 const longestMs = 7_200_000;
@@ -46,7 +47,7 @@ export function countVms(
 		failed: failed.length,
 		why: failed
 			.slice(0, mostNamed)
-			.map(({ name, fault }) => shorten(`${name} (${fault ?? 'Nova does not say why'})`, 200)),
+			.map(({ name, fault }) => shorten(reasons.vmFailed(name, fault), 200)),
 		...(firstAt !== undefined && { first_at: firstAt }),
 		...(lastAt !== undefined && { last_at: lastAt }),
 	};
@@ -58,30 +59,21 @@ export function isLeftToPeople({ masakari_status: status, vms }: Incident): bool
 	return status === 'finished' && vms !== undefined && vms.failed > 0;
 }
 
-/** `12 of 14 VMs run again, 2 failed: db-3 (No valid host was found.), …` */
-export function vmsText({ total, running, failed, why }: VmCount): string {
-	if (total === 0) return 'it had no VMs';
-	const more = failed > why.length ? ' …' : '';
-	const failures = failed > 0 ? `, ${failed} failed: ${why.join(', ')}${more}` : '';
-	return `${running} of ${total} VMs run again${failures}`;
-}
-
 /** VMs may take this long to move and to start: that is no wait of Masakari's, ms. */
 const longestMoveMs = 90_000;
 
-/** Masakari's own wait, if it took most of the time between the death and the first VM: what to set, and where. */
-export function waitAdvice({
+/** How long Masakari needs to wait; null unless its wait took most of the time between the death and the first VM. */
+export function enoughWaitSeconds({
 	fell_at,
 	opened_at,
 	notified_at,
 	vms,
 	nova,
-}: Incident): string | null {
+}: Incident): number | null {
 	const firstAt = vms?.first_at;
 	if (firstAt === undefined || notified_at === undefined) return null;
 	const waited = firstAt - notified_at;
 	if (waited < longestMoveMs || waited < notified_at - (fell_at ?? opened_at)) return null;
 	// Without forced_down Masakari must not be faster than Nova's own service_down_time.
-	const seconds = nova?.down_at === undefined ? 60 : 5;
-	return `most of that time Masakari waited: wait_period_after_service_update = ${seconds} in masakari.conf`;
+	return nova?.down_at === undefined ? 60 : 5;
 }

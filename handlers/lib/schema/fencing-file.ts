@@ -144,8 +144,7 @@ function* fencingProblems(source: OperatorFile): Generator<Problem> {
 
 /** A key that is too much may be half a password, too: where it stands says enough. */
 function withoutKey(problem: Problem): Problem {
-	const message = problem.message.replace(/^unknown key .*, expected/, 'unknown key, expected');
-	return { ...problem, message };
+	return { ...problem, message: problem.discreet ?? problem.message };
 }
 
 /** The file without the keys that are only there to hold an anchor. Without `hosts` it names no host. */

@@ -1,6 +1,6 @@
 /** Text to a checked type, or an InputError. */
 
-import { InputError, LaterReleaseError } from '../errors.ts';
+import { type InputError, LaterReleaseError, ValueError } from '../errors.ts';
 import { compile } from './compile.ts';
 import { type Keys, tolerant } from './parts.ts';
 import { cut, quote, valueAt } from './validate.ts';
@@ -10,7 +10,7 @@ export type Parse<T> = (value: unknown, key: string) => T;
 
 /** An InputError about a key, short enough for a log line. */
 export function inputError(key: string, message: string): InputError {
-	return new InputError(`${cut(key, 300)}: ${cut(message, 300)}`);
+	return new ValueError(cut(key, 300), cut(message, 300));
 }
 
 /** Takes what has this schema. The first error is enough: nobody edits this by hand. */

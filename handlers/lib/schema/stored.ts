@@ -35,7 +35,7 @@ import type {
 	Unreadable,
 	View,
 } from '../decide/world.ts';
-import { LaterReleaseError, messageOf } from '../errors.ts';
+import { LaterReleaseError, messageOf, ValueError } from '../errors.ts';
 import { type KvEntry, parseEntry } from './consul.ts';
 import {
 	earlierClosedIncident,
@@ -82,7 +82,7 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		try {
 			return { value: parseEntry(entry, parse), index: entry.ModifyIndex, ...session };
 		} catch (error) {
-			const text = messageOf(error).replace(`${entry.Key}: `, '');
+			const text = error instanceof ValueError ? error.why : messageOf(error);
 			const later = error instanceof LaterReleaseError && { isLater: true };
 			unreadable.push({ key: entry.Key, error: text, ...session, ...later });
 			return null;

@@ -8,6 +8,8 @@ export interface Problem {
 	readonly message: string;
 	/** The key that is unknown, missing or badly named. */
 	readonly key?: string;
+	/** For an unknown key, the message without that key: in some files it may be a secret. */
+	readonly discreet?: string;
 }
 
 type Validated<T> =
@@ -93,15 +95,14 @@ function listed(values: readonly unknown[]): string {
 	return values.length === 1 ? words : `one of: ${words}`;
 }
 
+const keysText = ({ properties = {} }: SchemaNode): string =>
+	listed(Object.entries(properties).flatMap(([key, { deprecated }]) => (deprecated ? [] : [key])));
+
 function messageFor(raw: RawError, node: SchemaNode, value: unknown): string {
 	const { params } = raw;
 	switch (raw.keyword) {
-		case 'additionalProperties': {
-			const known = Object.entries(node.properties ?? {}).flatMap(([key, { deprecated }]) =>
-				deprecated ? [] : [key],
-			);
-			return `unknown key ${quote(String(params['additionalProperty']))}, expected ${listed(known)}`;
-		}
+		case 'additionalProperties':
+			return `unknown key ${quote(String(params['additionalProperty']))}, expected ${keysText(node)}`;
 		case 'required': {
 			const missing = String(params['missingProperty']);
 			const expectation = expectationOf(node.properties?.[missing]);
@@ -130,13 +131,17 @@ function messageFor(raw: RawError, node: SchemaNode, value: unknown): string {
 /** An error of ajv's in our words: what was expected, bounded, without the value. */
 function describeError(raw: RawError, schema: object, root: unknown): Problem {
 	const value = valueAt(root, raw.instancePath);
-	const message = messageFor(raw, nodeOf(schema, raw.schemaPath), value);
+	const node = nodeOf(schema, raw.schemaPath);
+	const message = messageFor(raw, node, value);
 	const { additionalProperty, missingProperty } = raw.params;
 	const key = additionalProperty ?? missingProperty ?? raw.propertyName;
 	return {
 		path: raw.instancePath,
 		message: cut(message, 300),
 		...(typeof key === 'string' ? { key } : {}),
+		...(additionalProperty !== undefined && {
+			discreet: `unknown key, expected ${keysText(node)}`,
+		}),
 	};
 }
 

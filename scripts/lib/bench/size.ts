@@ -105,7 +105,7 @@ export async function openSized(count: number, node: string) {
 			const before = childrenSeconds(process.pid);
 			({ stdout: said } = await run());
 			const seconds = childrenSeconds(process.pid) - before;
-			if (said.startsWith(`${count} hosts on `)) return { said, seconds };
+			if (Number.parseInt(said, 10) === count) return { said, seconds };
 			// At first, and once a minute, when Consul's leader removes whoever is not in its own gossip.
 			await Promise.all(agents.map((agent) => register(agent, hosts)));
 			await run(); // writes the snapshots

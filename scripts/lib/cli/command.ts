@@ -1,7 +1,6 @@
 /** What a command is, and how arguments are read that several have. */
 
 import { hostname, userInfo } from 'node:os';
-import { shellWord } from '../../../handlers/lib/decide/text.ts';
 import type { Override } from '../../../handlers/lib/decide/world.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { type CommandResult, parseOptions, type Run } from '../../../handlers/lib/run.ts';
@@ -12,6 +11,7 @@ import {
 	parseDuration,
 	within,
 } from '../../../handlers/lib/schema/parts.ts';
+import { shellWord } from '../../../handlers/lib/words/text.ts';
 import type { Operator } from './operator.ts';
 
 /** One subcommand; its name is its key in the table. */

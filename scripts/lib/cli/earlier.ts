@@ -7,11 +7,11 @@ import { UsageError } from '../../../handlers/lib/errors.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/config.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
+import { healthText } from '../../../handlers/lib/words/text.ts';
 import { type Call, type Command, parseReason, parseReasoned } from './command.ts';
 import { explain, parseVector } from './explain.ts';
 import { findHost, hostsIn } from './hosts.ts';
 import { recoverHosts } from './recover.ts';
-import { healthText } from './text.ts';
 
 /**
  * Whether an approval is good for this host. It never reached further than to hosts that fell together, while `recover`

@@ -1,11 +1,12 @@
 /** What `validate --online` finds out: every network, the KV and Masakari, asked once as a controller does. */
 
+import { type Finding, finding } from '../../../handlers/lib/decide/finding.ts';
 import type { Reading, Reads } from '../../../handlers/lib/decide/health.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/decide/masakari-check.ts';
 import { hostNameOf, hostOf } from '../../../handlers/lib/decide/names.ts';
 import { checkAgents, sharedDatacenters } from '../../../handlers/lib/decide/network.ts';
+import { findUnreadable } from '../../../handlers/lib/decide/pipeline-check.ts';
 import { emptySnapshot } from '../../../handlers/lib/decide/snapshot.ts';
-import type { Finding } from '../../../handlers/lib/decide/text.ts';
 import type { Stored } from '../../../handlers/lib/decide/world.ts';
 import { ConsulError, messageOf } from '../../../handlers/lib/errors.ts';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
@@ -30,11 +31,14 @@ import { readStored } from '../../../handlers/lib/store.ts';
 /** What a look at everything outside came to. */
 interface Inspection {
 	readonly well: readonly string[];
-	readonly warnings: readonly string[];
-	readonly failures: readonly string[];
+	readonly findings: readonly Finding[];
 }
 
-const nothing: Inspection = { well: [], warnings: [], failures: [] };
+const only = (...findings: Finding[]): Inspection => ({ well: [], findings });
+const nothing = only();
+
+const unreadable = (network: string, error: string) =>
+	finding('network-unreadable', 2, { network, error });
 
 /** One network's agent: its name, what it shows, and whether it would make dead servers leave, or why nobody knows. */
 interface Inspected {
@@ -68,34 +72,28 @@ async function inspectNetwork(
 }
 
 function judgeNetwork({ network, self, reading, cleansServers }: Inspected): Inspection {
-	if (!reading.ok) return { ...nothing, failures: [`${network}: ${reading.error}`] };
+	if (!reading.ok) return only(unreadable(network, reading.error));
 	const of = (health: string) => [...reading.nodes.values()].filter((n) => n.health === health);
 	const counts = (['up', 'down', 'left', 'unknown'] as const)
 		.map((health) => `${of(health).length} ${health}`)
 		.join(', ');
-	const warnings = cleansServers === false ? [] : [`${network}: ${cleanupText(cleansServers)}`];
-	if (reading.isRaftRefused) {
-		const why = 'so a compute host could pass for a server, and not be monitored';
-		warnings.push(
-			`${network}: the token may not ask Raft, ${why}: add operator = "read" to its policy`,
-		);
-	}
-	return { well: [`${network}: agent ${self}, hosts ${counts}`], warnings, failures: [] };
+	const findings = findCleanup(network, cleansServers);
+	if (reading.isRaftRefused) findings.push(finding('raft-refused', 1, { network }));
+	return { well: [`${network}: agent ${self}, hosts ${counts}`], findings };
 }
 
-/** What is wrong with an autopilot that makes dead servers leave, or says nothing. */
-function cleanupText(answer: true | string): string {
-	return answer === true
-		? 'autopilot makes dead servers look like a leave: ' +
-				'consul operator autopilot set-config -cleanup-dead-servers=false'
-		: `whether autopilot makes dead servers look like a leave is not known: ${answer}`;
+/** An autopilot that makes dead servers leave, or says nothing. */
+function findCleanup(network: string, answer: boolean | string): Finding[] {
+	if (answer === false) return [];
+	if (answer === true) return [finding('autopilot-cleans', 1, { network })];
+	return [finding('autopilot-unknown', 1, { network, error: answer })];
 }
 
 /** One controller is one name everywhere: networks are matched by it. */
 function judgeNames(seen: readonly Inspected[]): Inspection {
 	if (new Set(seen.map(({ self }) => hostOf(self))).size <= 1) return nothing;
-	const names = seen.map(({ network, self }) => `${self} on ${network}`).join(', ');
-	return { ...nothing, failures: [`the agents of this host have different names: ${names}`] };
+	const agents = Object.fromEntries(seen.map(({ network, self }) => [network, self]));
+	return only(finding('agent-names-differ', 2, { agents }));
 }
 
 /** As the controllers read them: an agent that stands for another network makes its own unreadable. */
@@ -103,22 +101,21 @@ function judgeAgents(reads: Reads, networks: readonly string[]): Inspection {
 	const checked = checkAgents(reads, networks);
 	const failures = networks.flatMap((network) => {
 		const now = checked[network];
-		return reads[network]?.ok && now?.ok === false ? [`${network}: ${now.error}`] : [];
+		return reads[network]?.ok && now?.ok === false ? [unreadable(network, now.error)] : [];
 	});
-	const warnings = [...sharedDatacenters(checked)].map(
-		([dc, same]) =>
-			`${same.join(', ')} are all called datacenter ${dc}: swapped ports would not be noticed`,
+	const warnings = [...sharedDatacenters(checked)].map(([datacenter, same]) =>
+		finding('datacenter-shared', 1, { datacenter, networks: same }),
 	);
-	return { ...nothing, warnings, failures };
+	return only(...failures, ...warnings);
 }
 
-function judgeKv({ kvPrefix, digest }: Config, { unreadable, views }: Stored): Inspection {
+function judgeKv({ kvPrefix, digest }: Config, stored: Stored): Inspection {
+	const { views } = stored;
 	const live = Object.keys(views);
 	const well = [`KV: answers, live controllers: ${live.join(', ') || 'none'}`];
-	const failures = unreadable.map(({ key, error }) => `${kvPrefix}/${key}: ${error}`);
 	const differ = live.filter((n) => views[n]?.value.configuration !== digest);
-	const warnings = differ.map((name) => `the configuration of ${name} differs from this one`);
-	return { well, warnings, failures };
+	const warnings = differ.map((controller) => finding('configuration-differs', 1, { controller }));
+	return { well, findings: [...findUnreadable(stored, kvPrefix), ...warnings] };
 }
 
 /** What checks/masakari says, and in mode observe also whether notifications would be taken. */
@@ -137,11 +134,8 @@ async function judgeMasakari(
 		? await askRight({ masakari, clock }, requesterOf(config, env, signal))
 		: null;
 	const seen = { settings, reads, stored, now: clock.now() };
-	const found = decideMasakariFindings(seen, facts, right);
-	const textsOf = (wanted: Finding['level']) =>
-		found.flatMap(({ level, text }) => (level === wanted ? [text] : []));
 	const well = facts.ok ? [`Masakari: answers, ${facts.hosts.size} hosts`] : [];
-	return { well, warnings: textsOf(1), failures: textsOf(2) };
+	return { well, findings: decideMasakariFindings(seen, facts, right) };
 }
 
 /** Nova knows no such service: whoever may change one is answered 404. */
@@ -164,12 +158,13 @@ export async function judgeForceDown(
 ): Promise<Inspection> {
 	const [read, change] = [await nova.readService(nobody.host), await nova.forceDown(nobody)];
 	const refusals = [
-		...(read.ok ? [] : [`GET /os-services: ${read.error}`]),
-		...(change.ok || change.status === 404 ? [] : [`PUT /os-services/ID: ${change.error}`]),
+		...(read.ok ? [] : [{ request: 'GET /os-services', error: read.error }]),
+		...(change.ok || change.status === 404
+			? []
+			: [{ request: 'PUT /os-services/ID', error: change.error }]),
 	];
 	if (refusals.length === 0) return { ...nothing, well: ['Nova: would take forced_down from us'] };
-	const help = 'VMs of a dead host wait for minutes: see Fencing in consul.d/README.md';
-	return { ...nothing, warnings: refusals.map((text) => `${text}: ${help}`) };
+	return only(...refusals.map((refusal) => finding('nova-refuses', 1, refusal)));
 }
 
 async function judgeNova(config: Config, { env, signal }: Run): Promise<Inspection> {
@@ -180,14 +175,9 @@ async function judgeNova(config: Config, { env, signal }: Run): Promise<Inspecti
 	return await judgeForceDown(openNova(auth, limits));
 }
 
-/** What was not found out is a failure. */
-async function attempt(what: string, judge: () => Promise<Inspection>): Promise<Inspection> {
-	try {
-		return await judge();
-	} catch (error) {
-		return { ...nothing, failures: [`${what}: ${messageOf(error)}`] };
-	}
-}
+/** What was not found out is critical. */
+const failedAs = (code: `${'hub' | 'masakari' | 'nova'}-unreadable`) => (error: unknown) =>
+	only(finding(code, 2, { error: messageOf(error) }));
 
 /** Reads every network, the KV and Masakari once, as a controller does. */
 export async function inspect(config: Config, run: Run): Promise<Inspection> {
@@ -196,13 +186,15 @@ export async function inspect(config: Config, run: Run): Promise<Inspection> {
 	if (hub === undefined) throw new Error(`no agent of the hub ${config.settings.hub}`);
 	const found = new Map<string, Inspected>();
 	const networks = await Promise.all(
-		config.settings.networks.map((network) =>
-			attempt(network, async () => {
+		config.settings.networks.map(async (network) => {
+			try {
 				const inspected = await inspectNetwork(network, config, signal);
 				found.set(network, inspected);
 				return judgeNetwork(inspected);
-			}),
-		),
+			} catch (error) {
+				return only(unreadable(network, messageOf(error)));
+			}
+		}),
 	);
 	const seen = config.settings.networks.flatMap((network) => found.get(network) ?? []);
 	const reads = Object.fromEntries(seen.map(({ network, reading }) => [network, reading]));
@@ -210,15 +202,16 @@ export async function inspect(config: Config, run: Run): Promise<Inspection> {
 	// Without the KV, what the networks show now is compared.
 	const known = stored.catch(() => parseStored([], 0));
 	const rest = await Promise.all([
-		attempt('KV', async () => judgeKv(config, await stored)),
-		attempt('Masakari', async () => judgeMasakari(config, { reads, stored: await known }, run)),
-		attempt('Nova', () => judgeNova(config, run)),
+		stored.then((kept) => judgeKv(config, kept)).catch(failedAs('hub-unreadable')),
+		known
+			.then((kept) => judgeMasakari(config, { reads, stored: kept }, run))
+			.catch(failedAs('masakari-unreadable')),
+		judgeNova(config, run).catch(failedAs('nova-unreadable')),
 	]);
 	const agents = judgeAgents(reads, config.settings.networks);
 	const all = [...networks, judgeNames(seen), agents, ...rest];
 	return {
 		well: all.flatMap(({ well }) => well),
-		warnings: all.flatMap(({ warnings }) => warnings),
-		failures: all.flatMap(({ failures }) => failures),
+		findings: all.flatMap(({ findings }) => findings),
 	};
 }

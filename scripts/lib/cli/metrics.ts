@@ -1,15 +1,12 @@
 /** `hostmonitor metrics`: what the checks leave in `metrics_dir`, for whoever collects it another way. */
 
 import { notifierFaults } from '../../../handlers/lib/decide/masakari-check.ts';
-import {
-	decideMetrics,
-	masakariMetrics,
-	metricsText,
-} from '../../../handlers/lib/decide/metrics.ts';
+import { decideMetrics, masakariMetrics } from '../../../handlers/lib/decide/metrics.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { decideProtection } from '../../../handlers/lib/decide/protection.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
+import { metricsText } from '../../../handlers/lib/words/metrics.ts';
 import manifest from '../../../package.json' with { type: 'json' };
 import { type Call, type Command, none } from './command.ts';
 import { findMasakari } from './operator.ts';

@@ -1,9 +1,9 @@
 /** An operator at work: reads what the controllers read, tries changes out, and makes them. */
 
 import { type Context, openContext } from '../../../handlers/lib/context.ts';
+import type { Finding } from '../../../handlers/lib/decide/finding.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/decide/masakari-check.ts';
-import type { Finding } from '../../../handlers/lib/decide/text.ts';
-import { InputError, LaterReleaseError, messageOf } from '../../../handlers/lib/errors.ts';
+import { InputError, LaterReleaseError, ValueError } from '../../../handlers/lib/errors.ts';
 import { requesterOf } from '../../../handlers/lib/io/keystone.ts';
 import type { Kv } from '../../../handlers/lib/io/kv.ts';
 import type { observeAll } from '../../../handlers/lib/observe.ts';
@@ -62,11 +62,10 @@ export async function change<T>(
 	} catch (error) {
 		if (!isMalformed(error)) throw error;
 		const key = await readKey(kv, spelled);
-		if (!error.message.startsWith(`${key}: `)) throw error;
+		if (!(error instanceof ValueError) || error.key !== key) throw error;
 		const path = `${config.kvPrefix}/${key}`;
-		const reason = messageOf(error).slice(key.length + 2);
 		throw new InputError(
-			`${path} does not parse, and was not touched: ${reason}\n` +
+			`${path} does not parse, and was not touched: ${error.why}\n` +
 				`see it: consul kv get ${path}\nremove it: consul kv delete ${path}`,
 			{ cause: error },
 		);

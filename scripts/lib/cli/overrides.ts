@@ -4,11 +4,9 @@ import { isUnreported } from '../../../handlers/lib/decide/judge.ts';
 import { hostOf, keyOf, pauseNameOf } from '../../../handlers/lib/decide/names.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { recoveredAtOnce } from '../../../handlers/lib/decide/suppose.ts';
-import { firstNames, shellWord } from '../../../handlers/lib/decide/text.ts';
 import {
 	isInForce,
 	type Override,
-	overrideText,
 	type Pauses,
 	type Stored,
 	type World,
@@ -18,6 +16,7 @@ import { observeAll } from '../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { parseHostOverride, parsePauses } from '../../../handlers/lib/schema/stored.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
+import { firstNames, overrideText, shellWord } from '../../../handlers/lib/words/text.ts';
 import {
 	atLeastOne,
 	type Call,

@@ -4,7 +4,6 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { firstNames } from '../../../handlers/lib/decide/text.ts';
 import {
 	ConfigError,
 	InputError,
@@ -21,6 +20,7 @@ import type { Cloud } from '../../../handlers/lib/schema/clouds.ts';
 import { parseHosts, parseSegments } from '../../../handlers/lib/schema/masakari.ts';
 import { parseServices } from '../../../handlers/lib/schema/nova.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
+import { firstNames } from '../../../handlers/lib/words/text.ts';
 import { atLeastOne, type Call, type Command } from './command.ts';
 import { loadSecrets, type Secrets, tokens } from './secrets.ts';
 

@@ -6,10 +6,10 @@ import { InputError, PartlyError } from '../../../handlers/lib/errors.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
 import { returnToService } from '../../../handlers/lib/return.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
+import { healthText } from '../../../handlers/lib/words/text.ts';
 import { type Call, type Command, onlyOne } from './command.ts';
 import { findHost, hostsIn } from './hosts.ts';
 import type { Operator } from './operator.ts';
-import { healthText } from './text.ts';
 
 /** How often it is tried again, ms, and for how long. */
 const [everyMs, longestMs] = [5000, 600_000];

@@ -1,7 +1,6 @@
 /** Tables and durations as people read them. */
 
-import type { Vector } from '../../../handlers/lib/decide/health.ts';
-import { timeText } from '../../../handlers/lib/decide/text.ts';
+import { timeText } from '../../../handlers/lib/words/text.ts';
 
 /** Rows in columns, each as wide as its widest cell, two spaces apart; the last one is not padded. */
 export function tableText(rows: readonly (readonly string[])[], indent = '  '): string {
@@ -34,11 +33,4 @@ export function durationText(ms: number): string {
 	] as const;
 	const unit = units.find(([, size]) => ms > 0 && ms % size === 0);
 	return unit ? `${ms / unit[1]}${unit[0]}` : `${ms}ms`;
-}
-
-/** What each network says of a host; on those of `knocked` only a knock shows that it lives. */
-export function healthText(vector: Vector, knocked: readonly string[] = []): string {
-	return Object.entries(vector)
-		.map(([n, health]) => `${n} ${knocked.includes(n) ? 'answers a knock' : health}`)
-		.join(', ');
 }

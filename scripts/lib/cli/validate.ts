@@ -6,6 +6,7 @@ import { configPath, loadConfig, loadFencing } from '../../../handlers/lib/io/co
 import { cacheProblem } from '../../../handlers/lib/io/token-file.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/config.ts';
+import { codedText, findingLine } from '../../../handlers/lib/words/findings.ts';
 import { type Call, type Command, none } from './command.ts';
 import { inspect } from './inspect.ts';
 import { durationText, sectionText, tableText } from './text.ts';
@@ -120,8 +121,9 @@ async function run(call: Call): Promise<CommandResult> {
 	];
 	if (!values.online) return { text: offline.join('\n\n') };
 	const online = await inspect(config, call);
-	const { failures } = online;
-	const lines = [...online.well, ...online.warnings.map((text) => `warning: ${text}`)];
+	const failures = online.findings.filter(({ level }) => level === 2).map(codedText);
+	const minor = online.findings.filter(({ level }) => level === 1);
+	const lines = [...online.well, ...minor.map((one) => findingLine(one))];
 	const found = sectionText('online', lines.map((line) => `  ${line}`).join('\n'));
 	return {
 		text: [...offline, ...found].join('\n\n'),

@@ -153,20 +153,20 @@ export async function checkOf(cloud: Cloud, controller: string): Promise<NodeChe
 	return check;
 }
 
-/** The first finding of any controller's check that has these words, once there is one. */
+/** The first finding of any controller's check that this `linePattern` finds, once there is one. */
 export function untilCheckSays(
 	cloud: Cloud,
-	words: string,
+	pattern: RegExp,
 ): Promise<{ readonly controller: string; readonly line: string }> {
 	const ask = async ({ name }: { readonly name: string }) => {
 		const { Output } = await checkOf(cloud, name);
-		const line = Output.split('\n').find((one) => one.includes(words));
+		const [, line] = pattern.exec(Output) ?? [];
 		if (line === undefined) throw new Error(`${name}: ${Output}`);
-		return { controller: name, line: line.replace(/^(warning|critical): /, '') };
+		return { controller: name, line };
 	};
 	return eventually(() => Promise.any(cloud.controllers.map(ask)), {
 		timeoutMs: patienceMs,
-		what: `a check that says "${words}"`,
+		what: `a check that says ${pattern}`,
 	});
 }
 

@@ -3,6 +3,7 @@
 import { isDue } from '../../../handlers/lib/decide/judge.ts';
 import type { Stored } from '../../../handlers/lib/decide/world.ts';
 import { messageOf } from '../../../handlers/lib/errors.ts';
+import { linePattern } from '../../../handlers/lib/words/findings.ts';
 import type { Cloud } from '../consul/cloud.ts';
 import { checkOf, hostmonitor, untilCheckSays, untilSerf, untilStored, uptimeAt } from './stage.ts';
 import type { Fields, Lane, Teller } from './terminal.ts';
@@ -21,7 +22,7 @@ export async function cutNetwork({ cloud, teller }: Scene, host: string): Promis
 	const lane = teller.lane(host, 'cut', text, { network });
 	await cloud.host(host).agent(network).kill();
 	await tellDetected({ cloud }, lane, [network]);
-	const { controller, line } = await untilCheckSays(cloud, `${host}: `);
+	const { controller, line } = await untilCheckSays(cloud, linePattern('left-alone', 1, host));
 	lane.tell('left_alone', `${controller}: ${line}`, { controller, line });
 	return lane;
 }

@@ -2,6 +2,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
+import { linePattern } from '../../../handlers/lib/words/findings.ts';
+import { fixes } from '../../../handlers/lib/words/text.ts';
 import { textOf } from './ledger.ts';
 import {
 	type Demo,
@@ -125,7 +127,9 @@ async function tellHeld(demo: Demo, lane: Lane): Promise<number> {
 		const opinions = Object.values(views).map(({ value }) => value.hosts[host]);
 		return opinions.find((opinion) => opinion && 'together' in opinion.held)?.fell ?? undefined;
 	});
-	const { controller, line } = await untilCheckSays(cloud, `${host} is held by together`);
+	// The lines of its neighbours name it, too. Only its own line has this command.
+	const held = linePattern('held-by-together', undefined, fixes.recover({ name: host }));
+	const { controller, line } = await untilCheckSays(cloud, held);
 	lane.tell('held', `${controller}: ${line}`, { controller, line });
 	return fell;
 }

@@ -2,7 +2,9 @@
 
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
+import type { Code } from '../../../handlers/lib/decide/finding.ts';
 import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
+import { linePattern } from '../../../handlers/lib/words/findings.ts';
 import { eventually } from '../eventually.ts';
 import { masakarisReason } from './openstack.ts';
 import type { Stage } from './stage.ts';
@@ -15,18 +17,18 @@ interface Night {
 	readonly stage: (stage: Stage) => Promise<void>;
 }
 
-/** Resolves when a check says this on each of these controllers. */
+/** Resolves when a check has this critical finding on each of these controllers. */
 async function untilSaid(
 	{ cloud, check }: Stage,
 	name: 'pipeline' | 'masakari',
-	words: RegExp,
+	code: Code,
 	controllers = cloud.controllers,
 ): Promise<void> {
 	const isSaid = async () => {
 		const said = await Promise.all(controllers.map((one) => check(one, name)));
-		return said.every((text) => words.test(text));
+		return said.every((text) => linePattern(code, 2).test(text));
 	};
-	await eventually(isSaid, { timeoutMs: 180_000, everyMs: 1000, what: `${name}: ${words}` });
+	await eventually(isSaid, { timeoutMs: 180_000, everyMs: 1000, what: `${name}: ${code}` });
 }
 
 /** By what `npm run night` calls them. */
@@ -35,14 +37,14 @@ export const nights: Readonly<Record<string, Night>> = {
 		alert: 'HostNotRecovered',
 		stage: async (stage) => {
 			stage.setSwitch(false);
-			await untilSaid(stage, 'pipeline', /^critical: .*is held by together/m);
+			await untilSaid(stage, 'pipeline', 'held-by-together');
 		},
 	},
 	'password-expired': {
 		alert: 'NobodyWorks',
 		stage: async (stage) => {
 			stage.openstack.setPassword('summer');
-			await untilSaid(stage, 'masakari', /^critical: Masakari cannot be read/m);
+			await untilSaid(stage, 'masakari', 'masakari-unreadable');
 		},
 	},
 	'wrong-clock': {
@@ -50,7 +52,7 @@ export const nights: Readonly<Record<string, Night>> = {
 		stage: async (stage) => {
 			const last = stage.cloud.controllers.slice(-1);
 			for (const { name } of last) stage.setClock(name, 95);
-			await untilSaid(stage, 'masakari', /^critical: this controller's clock/m, last);
+			await untilSaid(stage, 'masakari', 'clock-wrong', last);
 		},
 	},
 	'recovery-refused': {
@@ -63,14 +65,14 @@ export const nights: Readonly<Record<string, Night>> = {
 			nova.service(third ?? '').disabled = 'ann: new disks on Monday, no VMs until then';
 			masakari.setOutcome(first ?? '', 'failed');
 			await stage.cloud.computes[0]?.kill();
-			await untilSaid(stage, 'pipeline', /^critical: .*recovery failed/m);
+			await untilSaid(stage, 'pipeline', 'recovery-failed');
 		},
 	},
 	'neighbour-fell': {
 		alert: 'HostNotRecovered',
 		stage: async (stage) => {
 			await Promise.all(stage.rack.map((host) => host.kill()));
-			await untilSaid(stage, 'pipeline', /^critical: .*is held by together/m);
+			await untilSaid(stage, 'pipeline', 'held-by-together');
 		},
 	},
 };

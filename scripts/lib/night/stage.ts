@@ -186,7 +186,7 @@ async function problemsOf({ cloud, openstack, check }: Stage): Promise<string[]>
 		(['pipeline', 'masakari'] as const).map(async (name) => {
 			const lines = (await check(controller, name)).split('\n');
 			return lines
-				.filter((line) => /^critical: (?!\d+ critical)|cannot tell/.test(line))
+				.filter((line) => /^critical: .* \[[a-z-]+\]$| \[check-(failed|late)\]$/.test(line))
 				.map((line) => `${controller.name}: ${line}`);
 		}),
 	);

@@ -49,7 +49,7 @@
   delegate_to: "{{ hostmonitor_first }}"
   run_once: true
   register: hostmonitor_tokens
-  changed_when: "'made' in hostmonitor_tokens.stdout"
+  changed_when: hostmonitor_tokens.stdout | trim | length > 0
 
 - name: Have the controllers' agents use their own at once
   ansible.builtin.systemd_service:

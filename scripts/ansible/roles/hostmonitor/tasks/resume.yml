@@ -36,21 +36,39 @@
   run_once: true
   changed_when: false
 
-# A host that was taken out is in its segment until somebody deletes it there.
+# Release 0.2.0 has no `findings`.
 - name: Wait until all hosts are protected
+  ansible.builtin.command: hostmonitor status --json
+  when: not ansible_check_mode
+  delegate_to: "{{ hostmonitor_first }}"
+  run_once: true
+  register: hostmonitor_waited
+  until:
+    - hostmonitor_waited.rc == 0
+    - (hostmonitor_waited.stdout | from_json).protection | length > 0
+    - (hostmonitor_waited.stdout | from_json).protection.values() | select | list | length == 0
+    - >-
+      (hostmonitor_waited.stdout | from_json).findings | default([])
+      | rejectattr('code', 'in', hostmonitor_leftover_codes) | list | length == 0
+  retries: 20
+  delay: 3
+  # If the wait fails, the last task says why in words. The JSON would fill many screens.
+  no_log: true
+  ignore_errors: true
+  changed_when: false
+
+- name: Learn how it is, in words
   ansible.builtin.command: hostmonitor status
   when: not ansible_check_mode
   delegate_to: "{{ hostmonitor_first }}"
   run_once: true
   register: hostmonitor_status
-  until: hostmonitor_status.stdout is match('([1-9][0-9]*) of \\1 hosts are protected.\n((warning. .*in segment|  and ).*\n)*\n')
-  retries: 20
-  delay: 3
   failed_when: false
   changed_when: false
 
 - name: Say how it is
   ansible.builtin.debug:
-    msg: "{{ hostmonitor_status.stdout_lines }}"
+    msg: "{{ hostmonitor_status.stdout_lines + hostmonitor_status.stderr_lines }}"
+  failed_when: hostmonitor_waited is failed
   when: not ansible_check_mode
   run_once: true

@@ -48,9 +48,11 @@
   vars:
     hostmonitor_by: >-
       {{ 'hostmonitor_admin' if hostmonitor_admin else 'hostmonitor_clouds' if hostmonitor_clouds else 'hostmonitor_masakari' }}
+    # A line ends with its [code]. Lines of release 0.2.0 have none, and are known by how they begin.
     hostmonitor_complaints: >-
       {{ hostmonitor_tried.stdout_lines | map('regex_replace', '^hostmonitor: ', '')
-      | reject('match', '(valid$|' ~ hostmonitor_interfaces.keys() | join('|') ~ '|KV|the agents of this host)') }}
+      | reject('search', ' .(' ~ hostmonitor_bare_codes | join('|') ~ ')]$')
+      | reject('match', '(?!.*[a-z]]$)(valid$|' ~ hostmonitor_interfaces.keys() | join('|') ~ '|KV|the agents of this host)') }}
   when: hostmonitor_look_first | bool
   run_once: true
 
