@@ -1,10 +1,4 @@
 #!/usr/bin/env tsx
-/**
- * Script check of the service `hostmonitor`, every 5 min on each controller's hub agent where hosts are fenced: asks
- * every host's BMC for its power, so that a wrong one is known before the night it is needed. If one run cannot ask
- * every BMC, the next run continues where it stopped. Reads the fence agents' file and the snapshots in KV, and writes
- * what is wrong to `bmcs/<controller>`, for `hostmonitor status`.
- */
 import { openContext } from '../handlers/lib/context.ts';
 import {
 	addFaults,
@@ -16,6 +10,13 @@ import {
 } from '../handlers/lib/decide/fencing-check.ts';
 import { finding } from '../handlers/lib/decide/finding.ts';
 import { currentSnapshots, vectorsOf } from '../handlers/lib/decide/snapshot.ts';
+/**
+ * Script check of the service `hostmonitor`, every 5 min on each controller's hub agent where hosts are fenced: asks
+ * every host's BMC for its power, so that a wrong one is known before the night it is needed. If one run cannot ask
+ * every BMC, the next run continues where it stopped. Reads the fence agents' file and the snapshots in KV, and writes
+ * what is wrong to `bmcs/<controller>`, for `hostmonitor status`.
+ */
+import { hostsOfConsul, underOwnNames } from '../handlers/lib/decide/spelling.ts';
 import { askBmcs, certainlyAsked } from '../handlers/lib/fence.ts';
 import { loadFencing } from '../handlers/lib/io/config.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
@@ -39,7 +40,9 @@ async function check(run: Run): Promise<CheckResult> {
 	}
 	const readVectors = async () =>
 		vectorsOf(settings, currentSnapshots(settings, {}, await readStored(context)));
-	const named = new Set(loadFencing(config.fencingFile).keys());
+	const stored = await readStored(context);
+	const known = hostsOfConsul({ stored, reads: await context.readNetworks(stored) });
+	const named = new Set(underOwnNames(loadFencing(config.fencingFile), known).keys());
 	const hosts = new Set([...named, ...(await readVectors()).keys()]);
 	const { timeoutMs } = settings.fencing;
 	const perPeriod = certainlyAsked(askingMs, timeoutMs);

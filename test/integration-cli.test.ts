@@ -122,7 +122,8 @@ describe('hostmonitor', () => {
 		const away = (port: number) => ({ http_addr: `http://127.0.0.1:${port}` });
 		const networks = { management: away(1), tenant: away(2), storage: away(3) };
 		const unreachable = shared.configure({ networks });
-		const silent = /^hostmonitor: no host is protected: the hub does not answer\n.*refused/;
+		const silent =
+			/^hostmonitor: nobody can tell from here who is protected: the hub cannot be read\n.*refused/;
 		assert.match(await says(69, 'status', unreachable), silent);
 	});
 });

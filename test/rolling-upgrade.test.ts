@@ -9,6 +9,7 @@ import { dirname, join, relative, resolve } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
 import type { parseStored } from '../handlers/lib/schema/stored.ts';
+import { linePattern } from '../handlers/lib/words/findings.ts';
 import manifest from '../package.json' with { type: 'json' };
 import { cached } from '../scripts/lib/cached.ts';
 import { consulGet, type NodeCheck } from '../scripts/lib/consul/api.ts';
@@ -194,6 +195,7 @@ test('0.2.0 reads every value that was stored on the way, and all controllers ha
 test('no check was critical, or spoke of anything but the dead hosts and the pause', (t) => {
 	for (const line of said) t.diagnostic(line);
 	assert.ok(said.size > 0);
+	assert.doesNotMatch([...said].join('\n'), linePattern('held-by-outvoted'));
 	assert.deepEqual(
 		[...said].filter((line) => !/^warning: .*(compute-[123]|the way back)/.test(line)),
 		[],

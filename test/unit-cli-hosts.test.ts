@@ -17,8 +17,8 @@ const known = new Set(['compute-1', 'compute-2', 'compute-11', 'storage-1.exampl
 
 for (const [what, host, expected] of [
 	['a letter too few', 'compute1', ['compute-1', 'compute-11', 'compute-2']],
-	['the short name', 'storage-1', ['storage-1.example.org']],
-	['the long name', 'compute-2.example.org', ['compute-2']],
+	['a short name with a slip', 'storge-1', ['storage-1.example.org']],
+	['another domain', 'storage-1.example.com', ['storage-1.example.org']],
 	['nothing alike', 'network-9', []],
 ] as const) {
 	test(`near names are offered for ${what}`, () => {

@@ -14,7 +14,16 @@ const run = (...argv: string[]) => {
 
 const refused: readonly (readonly [command: string, because: RegExp])[] = [
 	['', /^a command is missing\nsee: hostmonitor --help$/],
-	['evacuate', /^there is no command "evacuate"\nsee/],
+	['evacuate', /^there is no command "evacuate": did you mean recover\?\nsee/],
+	['staus', /did you mean status/],
+	['STATUS', /did you mean status/],
+	['ack n1', /did you mean acknowledge/],
+	['unpause', /did you mean resume/],
+	['maintainance n1 --reason pause', /did you mean maintenance/],
+	['help recovr', /did you mean recover/],
+	['pause --reason x --for 90', /say its unit, as in 90m/],
+	['installer --role compute --keys k root@n1', /leave out the user/],
+	['tokens --role compute --keys k n[0:99999]', /more than 10000 hosts/],
 	['constructor', /no command "constructor"/],
 	['status --yaml', /^Unknown option '--yaml'\nusage: hostmonitor status \[--all\]/],
 	['status n1', /unexpected argument "n1"/],
@@ -22,7 +31,7 @@ const refused: readonly (readonly [command: string, because: RegExp])[] = [
 	['explain', /HOST is missing\nusage: hostmonitor explain HOST/],
 	['explain n1 n2', /one HOST, not also "n2"/],
 	['recover --reason x', /HOST is missing/],
-	['recover n1', /--reason TEXT is missing/],
+	['recover n1', /--reason "TEXT" is missing/],
 	['recover n1 --reason unlike n2', /^put the reason in quotes.*: --reason 'unlike n2'\nusage/],
 	['recover n1 --reason fans --yes n2', /quotes.* --reason 'fans n2'/],
 	['maintenance n1 --force --reason new switch', /quotes.* --reason 'new switch'/],
@@ -32,12 +41,12 @@ const refused: readonly (readonly [command: string, because: RegExp])[] = [
 	['recover n1 --reason x --for 1h', /Unknown option '--for'/],
 	['return', /HOST is missing/],
 	['return n1 --dry-run', /Unknown option '--dry-run'/],
-	['pause', /--reason TEXT is missing/],
+	['pause', /--reason "TEXT" is missing/],
 	['pause --reason x --for 0s', /--for 0s: expected a duration/],
 	['pause --reason x --name a/b', /--name a\/b: expected/],
 	['resume a b', /unexpected argument "b"/],
 	['maintenance', /^HOST is missing\nusage: hostmonitor maintenance HOST\.\.\. --reason/],
-	['maintenance n1', /--reason TEXT is missing/],
+	['maintenance n1', /--reason "TEXT" is missing/],
 	['maintenance n1 --reason x --for 2moons', /--for 2moons: expected/],
 	['maintenance n1 --reason x --yes', /only --clear takes --yes/],
 	['maintenance --clear n1 --for 1h', /--clear takes no --for/],
@@ -55,10 +64,12 @@ for (const [command, because] of refused) {
 }
 
 for (const [name, { usage }] of Object.entries(commands)) {
-	test(`${name} --help shows each of its forms within 100 columns`, async () => {
+	test(`${name} --help shows each of its forms within 80 columns`, async () => {
 		const { text } = await run(name, '--help');
-		for (const form of usage) assert.ok(text.includes(`hostmonitor ${name} ${form}`.trimEnd()));
-		for (const line of text.split('\n')) assert.ok(line.length <= 100, line);
+		for (const form of usage)
+			assert.ok(text.replace(/\n +/g, ' ').includes(`hostmonitor ${name} ${form}`.trimEnd()));
+		for (const line of text.split('\n')) assert.ok(line.length <= 80, line);
+		assert.equal((await run('help', name)).text, text);
 	});
 }
 
@@ -66,6 +77,8 @@ test('the help lists every command, and --version is a version', async () => {
 	const { text } = await run('--help');
 	for (const name of Object.keys(commands)) assert.match(text, new RegExp(`^  ${name} +\\w`, 'm'));
 	assert.match((await run('--version')).text, /^\d+\.\d+\.\d+$/);
+	assert.deepEqual(await run('version'), await run('--version'));
+	assert.equal((await run('help')).text, text);
 	assert.equal((await run('--config', 'status', '--help')).text, text);
 });
 

@@ -266,7 +266,7 @@ const refused: { name: string; tls?: TlsFiles; message: RegExp }[] = [
 	{
 		name: 'a CA file that is not there',
 		tls: { caFile: '/nonexistent/ca.pem' },
-		message: /cannot read \/nonexistent\/ca\.pem: ENOENT/,
+		message: /cannot read \/nonexistent\/ca\.pem: no such file/,
 	},
 	{
 		name: 'a certificate that does not fit its key',

@@ -141,7 +141,10 @@ test('an error names the agent and the path, and no secret (I7)', async (t) => {
 		),
 	);
 	const away = openConsul({ httpAddr: `unix://${dir}/away.sock`, tls: {} }, signal);
-	await assert.rejects(away.call({ method: 'GET', path: '/v1/x' }), /away\.sock/);
+	await assert.rejects(
+		away.call({ method: 'GET', path: '/v1/x' }),
+		/away\.sock.*no agent runs there/,
+	);
 	assert.throws(() => openConsul({ httpAddr, tokenFile: `${dir}/none`, tls: {} }, signal), {
 		code: 'CONFIG',
 	});

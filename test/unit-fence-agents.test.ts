@@ -112,3 +112,17 @@ test('an agent that is not there, a host without one, and a file that cannot be 
 	const said = await open.off('n1');
 	assert.match(said.ok ? '' : said.error, /has mode 0644, expected 0600/);
 });
+
+test('a short name in the file is the one host that it fits, and never one of two', async () => {
+	fenceOf('on');
+	const among = (...hosts: string[]) =>
+		openFence(
+			inDirectory('fence-agents.yaml'),
+			{ timeoutMs: 20_000, signal: never },
+			() => new Set(hosts),
+		);
+	assert.equal((await among('n1.east', 'n1.west').off('n1.east')).ok, false);
+	assert.equal((await among('n1.east', 'n1').off('n1.east')).ok, false);
+	assert.deepEqual(await among('n1.east').status('n1.east'), { kind: 'on' });
+	assert.equal(seen().length, 1);
+});

@@ -193,9 +193,9 @@ const cases: readonly (readonly [string, Given, ...Finding[]])[] = [
 	],
 	['hosts that left for good and are in no segment are well', { kept: { snapshots: left } }],
 	[
-		'names that differ only in case warn',
-		{ hosts: { N3: 'up/up/up' }, entries: { n3: {} } },
-		finding('name-differs', 1, { name: 'n3', node: 'N3' }),
+		'a name that fits two of Masakari warns, and nobody is told to add or delete a host',
+		{ hosts: { N3: 'up/up/up' }, entries: { 'n3.east': {}, 'n3.west': {} } },
+		finding('name-ambiguous', 1, { name: 'N3', names: ['n3.east', 'n3.west'] }),
 	],
 	[
 		'a disabled segment warns with its monitored hosts',

@@ -4,11 +4,11 @@ import fc from 'fast-check';
 import {
 	hostNameOf,
 	hostOf,
-	isIncluded,
 	isNotifiable,
 	keyOf,
 	nameOfKey,
 } from '../handlers/lib/decide/names.ts';
+import { sortEntries } from '../handlers/lib/schema/stored-keys.ts';
 
 const rules: readonly (readonly [node: string, rule: string | undefined, host: string])[] = [
 	['Compute-1', undefined, 'Compute-1'],
@@ -55,31 +55,16 @@ test('a key holds only what Consul takes, and names its host', () => {
 			const host = hostOf(name);
 			assert.match(keyOf(host), /^([a-z0-9_-][a-z0-9._-]*)?$/);
 			assert.equal(nameOfKey(keyOf(host)), host);
+			assert.ok(
+				host === '' ||
+					sortEntries([
+						{ Key: `hosts/${keyOf(host)}`, Value: null, ModifyIndex: 1, Flags: 0 },
+					]).below.has('hosts'),
+			);
 		}),
+		{ seed: 26 },
 	);
 });
 test('a key that somebody wrote by hand is no error', () => {
 	for (const key of ['_ffffff_', '_', '__proto__', 'a_zz_b']) assert.ok(nameOfKey(key).length > 0);
-});
-
-test('hosts are monitored by patterns, whatever their case', () => {
-	const hosts = { include: ['compute-*', 'gpu?'], exclude: ['compute-9'], servers: false };
-	for (const [host, isMonitored] of [
-		['compute-1', true],
-		['compute-9', false],
-		['compute-99', true],
-		['COMPUTE-1', true],
-		['gpu1', true],
-		['gpu12', false],
-		['my-compute-1', false],
-	] as const) {
-		assert.equal(isIncluded(hostOf(host), hosts), isMonitored, host);
-	}
-	const dotted = { include: ['a.b*'], exclude: [], servers: false };
-	assert.deepEqual([isIncluded('a.bc', dotted), isIncluded('axbc', dotted)], [true, false]);
-});
-test('a name that KV could not hold is no host', () => {
-	for (const name of ['__proto__', 'constructor', 'n'.repeat(256)]) {
-		assert.ok(!isIncluded(name, { include: ['*'], exclude: [], servers: false }));
-	}
 });

@@ -42,7 +42,7 @@ test('Masakari is asked once a host is dead, and not again at the last look of a
 		return context.readNetworks(stored, options);
 	};
 	const again = await observe({ ...context, readNetworks }, world);
-	assert.equal(again.masakari, world.masakari);
+	assert.deepEqual(again.masakari, world.masakari);
 	assert.deepEqual(before, [world.reads], 'a network that could not be read is given less time');
 	assert.equal(scene.effects.filter((effect) => effect === 'readFacts').length, 1);
 });

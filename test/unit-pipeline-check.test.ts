@@ -55,7 +55,7 @@ test('a lock that no run can still hold is critical, with the command that frees
 
 test('a dead host is a warning at first, and critical after 30 s, with the way out (I9)', () => {
 	assert.deepEqual(said(planAfter(20, dead)), ['1 to-be-reported n1']);
-	const held = 'held-by-together n1: hostmonitor recover n1 --reason TEXT';
+	const held = 'held-by-together n1: hostmonitor recover n1 --reason "TEXT"';
 	assert.equal(said(planAfter(20, both))[0], `1 ${held}`);
 	assert.equal(said(planAfter(30, both))[0], `2 ${held}`);
 });
@@ -124,7 +124,7 @@ const snapshots = snapshotsOf(readsOf(quiet));
 const lost = { ...but({ n1: 'absent/absent/absent' }), kept: { snapshots } };
 test('a host that Consul lost sight of is critical, with the way out', () => {
 	assert.deepEqual(said(plan(worldOf(lost))), [
-		'2 host-lost n1: hostmonitor recover n1 --reason TEXT',
+		'2 host-lost n1: hostmonitor recover n1 --reason "TEXT"',
 	]);
 	const incidents = { n1: notifiedOf('n1', -600) };
 	const reported = worldOf({ ...lost, kept: { snapshots, incidents } });
@@ -145,7 +145,7 @@ test('a dead host whose storage cannot be read is critical', () => {
 	const found = said(planAfter(60, { ...dead, unreadable: ['storage'] }));
 	assert.deepEqual(found, [
 		'2 network-unreadable',
-		'2 host-lost n1: hostmonitor recover n1 --reason TEXT',
+		'2 host-lost n1: hostmonitor recover n1 --reason "TEXT"',
 	]);
 });
 test('a dead host whose address another one has is critical', () => {
@@ -305,7 +305,7 @@ for (const { name, planned, expected, why } of [
 	{
 		name: 'a recover that somebody wrote by hand has no end',
 		planned: plan(worldOf({ kept: { recover: { n1: wordOf() } } })),
-		expected: '1 recover-ignored n1: hostmonitor recover n1 --reason TEXT',
+		expected: '1 recover-ignored n1: hostmonitor recover n1 --reason "TEXT"',
 		why: { name: 'n1' },
 	},
 	{
@@ -340,4 +340,11 @@ test('the worst comes first', () => {
 
 test('a handler counts the hosts that are due, and those that are held', () => {
 	assert.deepEqual(countDead(planAfter(30, both)), { due: 2, held: 2 });
+});
+
+test('the first controller that sees a death is not called outvoted before confirm is over', () => {
+	const given = { ...but({ n1: 'down/down/down' }), kept: { views: { c2: viewOf({}) } } };
+	const codesAfter = (seconds: number) =>
+		decideFindings(planAfter(seconds, given)).map(({ code }) => code);
+	assert.deepEqual([codesAfter(5), codesAfter(16)], [['to-be-reported'], ['held-by-outvoted']]);
 });

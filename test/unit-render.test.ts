@@ -40,7 +40,7 @@ const standard: PluginInput = {
 const { signal } = new AbortController();
 const open = () => assert.fail('nothing outside is asked');
 const run = (...argv: string[]) =>
-	render.run({ argv, env: process.env, signal, log: () => {}, open });
+	render.run({ argv, env: process.env, signal, log: () => {}, tell: () => {}, open });
 
 function inDirectory(t: { after(end: () => void): void }): string {
 	const directory = mkdtempSync(join(tmpdir(), 'hostmonitor-render-'));
@@ -148,7 +148,8 @@ test('a certificate that ends within a month is made again, by the same CA', asy
 	const directory = inDirectory(t);
 	const env = { ...process.env, CONSUL_BIN: consulBinary() };
 	const argv = ['--certificates', directory, '--config', join(consulD, 'hostmonitor.yaml')];
-	const make = async () => (await render.run({ argv, env, signal, log: () => {}, open })).text;
+	const make = async () =>
+		(await render.run({ argv, env, signal, log: () => {}, tell: () => {}, open })).text;
 	assert.equal((await make()).split('\n').length, 9);
 	const cwd = join(directory, 'storage');
 	const before = readFileSync(join(cwd, 'ca.pem'));

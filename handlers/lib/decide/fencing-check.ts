@@ -2,6 +2,7 @@ import { reasons } from '../words/reasons.ts';
 import type { PowerReading } from './fencing.ts';
 import { type Finding, finding, type Level } from './finding.ts';
 import type { Vector } from './health.ts';
+import { searchIn } from './spelling.ts';
 import { type BmcFaults, foreignBmc } from './world.ts';
 
 /** What the BMCs said, by host; null where there was no time left to ask: a later run begins there. */
@@ -86,9 +87,10 @@ export function decideBmcFindings(
 	named: ReadonlySet<string>,
 ): Finding[] {
 	const faults = Object.entries(findFaults(asked, vectors)).sort(([a], [b]) => (a < b ? -1 : 1));
+	const search = searchIn(new Set(vectors.keys()));
 	const unknown = [...named].filter((host) => !vectors.has(host)).sort();
 	return [
 		...faults.map(([name, fault]) => findBmcFault(name, fault, 2)),
-		...unknown.map((name) => finding('bmc-without-host', 1, { name })),
+		...unknown.map((name) => finding('bmc-without-host', 1, { name, near: search(name) })),
 	];
 }

@@ -54,7 +54,8 @@ export interface HostWhys extends Record<`held-by-${GateName}`, Held> {
 	'twin-nodes': { network: string; nodes: readonly string[] };
 	'bmc-foreign': OfHost;
 	'bmc-unreadable': OfHost<{ error: string }>;
-	'bmc-without-host': OfHost;
+	/** `near` are the hosts that its name may mean. */
+	'bmc-without-host': OfHost<{ near: readonly string[] }>;
 	'bmcs-left': { left: number; total: number };
 }
 
@@ -87,6 +88,10 @@ export interface ControllerWhys {
 	/** By network, the name of this controller's agent. */
 	'agent-names-differ': { agents: Readonly<Record<string, string>> };
 	'datacenter-shared': { datacenter: string; networks: readonly string[] };
+	'keys-unknown': { keys: readonly string[] };
+	/** An entry of `hosts.include` or `hosts.exclude`. */
+	'entry-fits-nobody': { list: string; entry: string };
+	'entry-ambiguous': { list: string; entry: string; hosts: readonly string[] };
 	'raft-refused': { network: string };
 	'autopilot-cleans': { network: string };
 	'autopilot-unknown': { network: string; error: string };
@@ -109,7 +114,7 @@ export interface OpenStackWhys {
 	'segment-host-unknown': OfHost<{ segment: string }>;
 	'segment-host-unseen': OfHost<{ segment: string; networks: readonly string[] }>;
 	'name-refused': OfHost;
-	'name-differs': OfHost<{ node: string }>;
+	'name-ambiguous': OfHost<{ names: readonly string[] }>;
 	'nova-unreadable': { error: string };
 	'nova-refuses': { request: string; error: string };
 }

@@ -1,4 +1,5 @@
 import type { Vector } from './health.ts';
+import { hostOf, mayBeOneHost, nameOfKey } from './names.ts';
 
 /** How one POST ended: KV keeps it so that any controller knows what may come next. */
 export type Outcome =
@@ -97,7 +98,7 @@ export interface Statement {
 /** KV `hosts/<host>`: what has been committed to for one outage. */
 export interface Incident {
 	readonly version: 1;
-	/** The name Masakari is told: as the hub's cluster spells it. */
+	/** The name Masakari is told: as Masakari spells it, which may be with more or less of its domain than in the key. */
 	readonly name: string;
 	readonly state: IncidentState;
 	/** Health by network name when the incident began. */
@@ -168,12 +169,18 @@ export function isPoweredOff(incident: Incident | undefined): boolean {
 	return incident.fencing.offs > 0 && incident.fencing.power !== 'on';
 }
 
-/** A host's closed incidents, and their keys. */
+/** Whose record this is. Its key is `TIME-HOST`, and counts where Masakari has another name for that host. */
+export function hostOfRecord(key: string, { name }: Pick<Incident, 'name'>): string {
+	const host = nameOfKey(key.slice(key.indexOf('Z-') + 2));
+	return mayBeOneHost(host, hostOf(name)) ? host : hostOf(name);
+}
+
+/** The closed incidents of a host, by Consul's name for it or by Masakari's, and their keys. */
 export function recordsOf(
 	host: string,
 	history: Readonly<Record<string, { readonly value: ClosedIncident }>>,
 ): (readonly [string, ClosedIncident])[] {
 	return Object.entries(history).flatMap(([key, { value }]) =>
-		value.name.toLowerCase() === host ? [[key, value] as const] : [],
+		[hostOfRecord(key, value), hostOf(value.name)].includes(host) ? [[key, value] as const] : [],
 	);
 }

@@ -11,8 +11,9 @@ import {
 	type SegmentHost,
 } from './masakari.ts';
 import { decideVerdict } from './matrix.ts';
-import { isIncluded, isNotifiable, keyOf } from './names.ts';
+import { isNotifiable, keyOf } from './names.ts';
 import { currentSnapshots, vectorsOf } from './snapshot.ts';
+import { doubtfulNames, hostsOfConsul, includedOf, searchIn } from './spelling.ts';
 import { isInForce, isNear, type Snapshot, type Stored, type World } from './world.ts';
 
 /** What of the world Masakari is compared with. */
@@ -79,7 +80,7 @@ export function findForged(
 			answer.ok && answer.source !== undefined && known !== undefined && answer.source !== known;
 		if (answer.ok ? !isOther : !answer.gone) return [];
 		const key = `${kvPrefix}/hosts/${keyOf(host)}`;
-		return [finding('notification-unknown', 2, { name, uuid, key, foreign: isOther })];
+		return [{ ...finding('notification-unknown', 2, { name, uuid, key, foreign: isOther }), host }];
 	});
 }
 
@@ -152,7 +153,7 @@ function inService({ settings, stored, hosts, rows, snapshots, vectors, now }: C
 			(word !== undefined && isInForce(word, now)) ||
 			Object.values(snapshots).some(({ maintenance }) => maintenance.includes(host));
 		const isWell = isUp && decideVerdict(settings.matrix, vector) === 'none';
-		return isWell && !stored.incidents[host] && !recovers && !isPlanned ? [known] : [];
+		return isWell && !stored.incidents[host] && !recovers && !isPlanned ? [{ ...known, host }] : [];
 	});
 }
 
@@ -166,7 +167,7 @@ export const hostsInService = (seen: Seen, facts: Extract<MasakariFacts, { ok: t
  */
 function findOutOfService(comparison: Comparison): Finding[] {
 	const forgotten = inService(comparison).filter(({ on_maintenance }) => on_maintenance);
-	return forgotten.map(({ name }) => finding('out-of-service', 1, { name }));
+	return forgotten.map(({ name, host }) => ({ ...finding('out-of-service', 1, { name }), host }));
 }
 
 /** Masakari ignores what it is told of hosts in a disabled segment. */
@@ -188,17 +189,27 @@ function findRefusedNames({ names, monitored }: Comparison): Finding[] {
 }
 
 /** Hosts that we monitor and Masakari does not know. */
-function findWithoutSegment({ hosts, names, monitored }: Comparison): Finding[] {
-	const unknown = monitored.filter((host) => !hosts.has(host)).map((h) => names.get(h) ?? h);
-	return unknown.filter(isNotifiable).map((name) => finding('no-segment', 1, { name }));
+function findWithoutSegment({ hosts, names, monitored, snapshots }: Comparison): Finding[] {
+	return monitored.flatMap((host): Finding[] => {
+		const name = names.get(host) ?? host;
+		if (hosts.has(host) || !isNotifiable(name)) return [];
+		const doubtful = doubtfulNames(host, hosts, snapshots);
+		if (doubtful.length === 0) return [finding('no-segment', 1, { name })];
+		return [finding('name-ambiguous', 1, { name, names: doubtful })];
+	});
 }
 
-/** Hosts of a segment that Consul does not see, or spells otherwise. Excluded hosts are meant to be unseen. */
-function findUnseen({ settings, reads, stored, hosts, names, vectors }: Comparison): Finding[] {
+/** Hosts of a segment that Consul does not see. Excluded hosts are meant to be unseen. */
+function findUnseen({ settings, reads, stored, hosts, vectors }: Comparison): Finding[] {
+	const ofConsul = hostsOfConsul({ reads, stored });
+	const search = searchIn(ofConsul);
+	const included = includedOf(new Set([...ofConsul, ...hosts.keys()]), settings.hosts);
 	// Of a network that was never read nothing is known.
 	const known = settings.networks.filter((n) => reads[n]?.ok || stored.snapshots[n]);
 	return [...hosts].flatMap(([host, { name, segment }]): Finding[] => {
-		if (!isIncluded(host, settings.hosts)) return [];
+		// Where a name is in doubt, Consul's host says so: nobody is told to delete Masakari's.
+		const isInDoubt = search(host).some((one) => vectors.has(one) && !hosts.has(one));
+		if (!included.has(host) || isInDoubt) return [];
 		if (Object.values(reads).some((read) => read.ok && read.unmonitored.has(host))) {
 			return [finding('segment-host-server', 1, { name, segment })];
 		}
@@ -209,8 +220,6 @@ function findUnseen({ settings, reads, stored, hosts, names, vectors }: Comparis
 		} else if (unseen.length > 0) {
 			found.push(finding('segment-host-unseen', 1, { name, segment, networks: unseen }));
 		}
-		const node = names.get(host) ?? name;
-		if (node !== name) found.push(finding('name-differs', 1, { name, node }));
-		return found;
+		return found.map((one) => ({ ...one, host }));
 	});
 }

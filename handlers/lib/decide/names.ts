@@ -1,7 +1,5 @@
 /** How a host is called in Consul, in KV and in Masakari. */
 
-import type { Settings } from './world.ts';
-
 /**
  * The host that a node is: where its network's rule fits (`*-stor`, in any case), what stands for the
  * `*`; otherwise the node's own name.
@@ -40,40 +38,13 @@ export function nameOfKey(key: string): string {
 	});
 }
 
-/** Each pattern is compiled once: in a large cloud it is tried on thousands of hosts. */
-const compiled = new Map<string, RegExp>();
-
-/** Whether a pattern with `*` and `?` matches the whole host name. */
-function matches(pattern: string, host: string): boolean {
-	let expression = compiled.get(pattern);
-	if (!expression) {
-		const source = pattern
-			.toLowerCase()
-			.replace(/[^*?]/gu, (c) => `\\u{${c.codePointAt(0)?.toString(16)}}`);
-		expression = new RegExp(`^${source.replace(/\*/g, '.*').replace(/\?/g, '.')}$`, 'su');
-		compiled.set(pattern, expression);
-	}
-	return expression.test(host);
-}
-
-/** Names that a JSON object in KV could not hold as keys of its own. */
-const impossible = ['__proto__', 'constructor'];
-/** Masakari's bound on a host name; a value in KV with a longer one would not parse. */
-const longestName = 255;
-
-/**
- * Whether the configuration's `hosts` names this host, and KV could hold anything of it. Servers are decided by Raft's
- * word.
- */
-export function isIncluded(host: string, { include, exclude }: Settings['hosts']): boolean {
-	const listed = (patterns: readonly string[]) => patterns.some((p) => matches(p, host));
-	const isUsable = !impossible.includes(host) && host.length <= longestName;
-	return isUsable && listed(include) && !listed(exclude);
-}
-
 /** A host is known by its lower-cased name: Consul's catalog takes `N1` and `n1` for one node. */
 export const hostOf = (nodeName: string): string => nodeName.toLowerCase();
 
 /** What a user's pause is called by default: the user's name, as far as a pause's name can hold it. */
 export const pauseNameOf = (user: string): string =>
 	user.replace(/^\W|[^\w.-]/g, '_').slice(0, 64) || '_';
+
+/** Whether one of two lower-cased names is the other, with more of its domain or not. */
+export const mayBeOneHost = (a: string, b: string): boolean =>
+	a === b || (a[b.length] === '.' && a.startsWith(b)) || (b[a.length] === '.' && b.startsWith(a));

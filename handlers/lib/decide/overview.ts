@@ -80,7 +80,7 @@ export function decideOverview(
 }
 
 /** Facts that differ from host to host although the same is wrong with all of them. */
-const particular = ['name', 'node', 'uuid', 'key', 'others', 'at', 'first_at', 'last_at'];
+const particular = ['name', 'uuid', 'key', 'others', 'at', 'first_at', 'last_at'];
 
 /** The same for hosts that may share a line. An error of Masakari or of a BMC may name its host. */
 const troubleOf = ({ code, level, why }: Finding, name: string): string =>
@@ -90,7 +90,7 @@ const troubleOf = ({ code, level, why }: Finding, name: string): string =>
 	});
 
 /** Findings that need a repair of their own, whatever else is wrong with their host. */
-const separate: readonly Code[] = ['recover-ignored', 'name-differs'];
+const separate: readonly Code[] = ['recover-ignored'];
 
 /** A finding, and the names of other hosts with the same trouble. */
 interface Group {

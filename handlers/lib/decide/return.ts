@@ -1,7 +1,7 @@
 /** How a host that is back gets VMs again: exactly what its recovery has done is undone, in an order that Nova takes. */
 
 import { reasons } from '../words/reasons.ts';
-import { type ClosedIncident, recordsOf } from './incident.ts';
+import { type ClosedIncident, hostOfRecord, recordsOf } from './incident.ts';
 import type { SegmentHost } from './masakari.ts';
 import type { ComputeService, Evacuation } from './nova.ts';
 import { type Stored, wallSlackMs } from './world.ts';
@@ -65,8 +65,9 @@ export function lastClosed(host: string, { history }: Pick<Stored, 'history'>) {
 const [quietMs, longestMs] = [600_000, 86_400_000];
 
 /** Whether a host may return to service by itself. One that an operator has put on maintenance since may not. */
-export function mayReturn(host: string, stored: Stored, now: number): boolean {
-	const last = lastClosed(host, stored);
+export function mayReturn(name: string, stored: Stored, now: number): boolean {
+	const last = lastClosed(name, stored);
+	const host = last ? hostOfRecord(last.key, last.record) : name;
 	if (!last || !isOut(last.record) || stored.incidents[host]) return false;
 	const quiet = now - last.record.closed_at;
 	// Controllers have an opinion on every host that fell within the last minutes.

@@ -75,13 +75,13 @@ export async function openLink(url: URL, options: ConnectOptions): Promise<Link>
 			clearTimeout(timer);
 			signal.removeEventListener('abort', onAbort);
 		};
-		const fail = (reason: string) => {
+		const fail = (reason: string, code?: string) => {
 			settled();
 			reset();
-			reject(unsent(url, reason));
+			reject(new HttpError(url.host, 'connect', reason, code));
 		};
 		const onAbort = () => fail('aborted while connecting');
-		const onError = (error: unknown) => fail(reasonOf(error));
+		const onError = (error: unknown) => fail(reasonOf(error), codeOf(error));
 		const onClose = () => fail('connection closed by the other side');
 		const timer = setTimeout(() => {
 			fail(`no connection within ${timeoutMs} ms`);
@@ -193,16 +193,21 @@ export class HttpError extends Error {
 	readonly phase: HttpPhase;
 	/** The message without its target. */
 	readonly reason: string;
+	/** The kernel's word for a connection that failed, such as EACCES; else empty. */
+	readonly code: string;
 
-	constructor(target: string, phase: HttpPhase, reason: string) {
+	constructor(target: string, phase: HttpPhase, reason: string, code = '') {
 		super(`${target}: ${reason}`);
 		this.name = 'HttpError';
 		this.phase = phase;
 		this.reason = reason;
+		this.code = code;
 	}
 }
 
 const reasons: Readonly<Record<string, string>> = {
+	EACCES: 'permission denied',
+	ENOENT: 'no such file',
 	ENOTFOUND: 'no such host name',
 	EAI_AGAIN: 'the name server does not answer',
 	EAI_FAIL: 'the name server failed',

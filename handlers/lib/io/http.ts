@@ -73,7 +73,7 @@ export async function request(
 		});
 	} catch (error) {
 		if (error instanceof HttpError)
-			throw new HttpError(targetOf(url, whole), error.phase, error.reason);
+			throw new HttpError(targetOf(url, whole), error.phase, error.reason, error.code);
 		throw error;
 	}
 	return await connection.request(whole);

@@ -1,7 +1,7 @@
 /** What is said of controllers, their agents and KV. */
 
 import type { ControllerWhys } from '../decide/finding.ts';
-import { fixes, overrideText, shellPath, shellWord, type Wordings } from './text.ts';
+import { firstNames, fixes, overrideText, shellPath, shellWord, type Wordings } from './text.ts';
 
 /** By code. */
 export const controllerWords: Wordings<ControllerWhys> = {
@@ -90,6 +90,18 @@ export const controllerWords: Wordings<ControllerWhys> = {
 	'datacenter-shared': {
 		text: ({ networks, datacenter }) =>
 			`${networks.join(', ')} are all called datacenter ${datacenter}: swapped ports would not be noticed`,
+	},
+	'keys-unknown': {
+		text: ({ keys }) =>
+			`KV has keys that this release does not know, and that hold nobody: ${firstNames(keys)}`,
+	},
+	'entry-fits-nobody': {
+		text: ({ list, entry }) =>
+			`hosts.${list}: ${entry} matches no host: it takes names, * and ?, and ranges such as n[1:4]`,
+	},
+	'entry-ambiguous': {
+		text: ({ list, entry, hosts }) =>
+			`hosts.${list}: ${entry} fits several hosts, say which: ${firstNames(hosts)}`,
 	},
 	'raft-refused': {
 		text: ({ network }) =>

@@ -4,7 +4,7 @@ import type { Code, Finding, Level, Whys } from '../decide/finding.ts';
 import { controllerWords } from './controllers.ts';
 import { hostWords } from './hosts.ts';
 import { clockText, openStackWords } from './openstack.ts';
-import { shorten, type Wordings, type Words, word } from './text.ts';
+import { shorten, shortenWords, type Wordings, type Words, word } from './text.ts';
 
 const wordings: Wordings<Whys> = { ...hostWords, ...controllerWords, ...openStackWords };
 
@@ -22,7 +22,7 @@ export const codedText = ({ text, code }: Finding): string => `${text} [${code}]
 
 /** `critical: SENTENCE [code]`. Only the sentence is cut to `length`. */
 export const findingLine = (found: Finding, length = Infinity): string =>
-	`${levelNames[found.level]}: ${codedText({ ...found, text: shorten(found.text, length) })}`;
+	`${levelNames[found.level]}: ${codedText({ ...found, text: shortenWords(found, length) })}`;
 
 /** Finds the line of a finding in what a check or `status` printed, whatever its words are. `naming` is a host, say. */
 export function linePattern(code: Code, level?: Level, naming?: string): RegExp {

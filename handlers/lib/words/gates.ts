@@ -4,11 +4,13 @@ import type { Held } from '../decide/finding.ts';
 import type { Cause, Causes, GateName, Hold } from '../decide/gates.ts';
 import { reasons } from './reasons.ts';
 import {
+	ambiguousText,
 	fixes,
 	healthText,
 	notifiable,
 	overrideText,
 	shellWord,
+	shortenWords,
 	timeText,
 	type Wording,
 	type Wordings,
@@ -40,9 +42,7 @@ const causeWords: Wordings<Causes> = {
 	'masakari-unreadable': { text: ({ error }) => `it does not answer: ${error}` },
 	'name-refused': { text: () => `it takes no host of this name, only ${notifiable}` },
 	'no-segment': { fix: fixes.addToSegment, text: (_, fix) => `in no failover segment: ${fix}` },
-	'name-differs': {
-		text: ({ name }) => `it spells the host ${name}: set node_name to ${name} on its agents`,
-	},
+	'name-ambiguous': { text: ambiguousText },
 	'segment-disabled': {
 		fix: fixes.enableSegment,
 		text: (_, fix) => `its segment is disabled: ${fix}`,
@@ -70,7 +70,7 @@ const wordsOfCause = <K extends keyof Causes>(cause: Cause<K>): Words =>
 	word<Causes[K]>(causeWords[cause.kind], cause);
 
 /** Why a gate holds a host, short enough for a view in KV. */
-export const holdText = (cause: Cause): string => wordsOfCause(cause).text.slice(0, 200);
+export const holdText = (cause: Cause): string => shortenWords(wordsOfCause(cause), 200);
 
 /** The same of a host that is only supposed to be dead. */
 export const supposedText = (cause: Cause): string =>

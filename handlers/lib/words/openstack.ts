@@ -1,7 +1,15 @@
 /** What is said of Masakari and Nova. */
 
 import type { OpenStackWhys } from '../decide/finding.ts';
-import { firstNames, fixes, notifiable, shellWord, shorten, type Wordings } from './text.ts';
+import {
+	ambiguousText,
+	firstNames,
+	fixes,
+	notifiable,
+	shellWord,
+	shorten,
+	type Wordings,
+} from './text.ts';
 
 /** A clock that is `seconds` ahead. */
 export function clockText(whose: string, seconds: number, fix: string | null): string {
@@ -91,10 +99,7 @@ export const openStackWords: Wordings<OpenStackWhys> = {
 			`${shorten(name, 60)}: Masakari takes no host of this name, only ${notifiable}: ` +
 			'rename its node, or see node_names in hostmonitor.yaml',
 	},
-	'name-differs': {
-		text: ({ name, node }) =>
-			`Masakari spells ${name} what Consul calls ${node}: set node_name to ${name} in its agents' configuration`,
-	},
+	'name-ambiguous': { text: (why) => `${why.name}: ${ambiguousText(why)}` },
 	'nova-unreadable': { text: ({ error }) => `Nova: ${error}` },
 	'nova-refuses': {
 		text: ({ request, error }) =>

@@ -33,6 +33,16 @@ export function shorten(text: string, length: number): string {
 	return line.length <= length ? line : `${line.slice(0, length - 1)}…`;
 }
 
+/** The sentence within `length`. What stands before its command is cut, and the command never is. */
+export function shortenWords({ text, fix }: Words, length: number): string {
+	const at = fix === null ? -1 : text.lastIndexOf(fix);
+	if (at < 0 || text.length <= length) return shorten(text, length);
+	// With the condition under which to type it, where that is short.
+	const from = Math.max(at - 60, text.lastIndexOf(': ', at) + 2);
+	const wayOut = shorten(text.slice(from), Infinity);
+	return `${shorten(text.slice(0, from), Math.max(80, length - wayOut.length - 1))} ${wayOut}`;
+}
+
 /** A moment as people and Masakari write it: UTC, whole seconds. */
 export function timeText(ms: number): string {
 	return Number.isFinite(ms) && Math.abs(ms) <= 8.64e15
@@ -58,7 +68,7 @@ type Named = { readonly name: string };
 
 /** Commands that several sentences name. Capitals stand for what only the operator knows. */
 export const fixes = {
-	recover: ({ name }: Named) => `hostmonitor recover ${shellWord(name)} --reason TEXT`,
+	recover: ({ name }: Named) => `hostmonitor recover ${shellWord(name)} --reason "TEXT"`,
 	acknowledge: ({ name }: Named) => `hostmonitor acknowledge ${shellWord(name)}`,
 	return: ({ name }: Named) => `hostmonitor return ${shellWord(name)}`,
 	deleteKey: ({ key }: { readonly key: string }) => `consul kv delete ${shellPath(key)}`,
@@ -82,3 +92,7 @@ export function healthText(vector: Vector, knocked: readonly string[] = []): str
 		.map(([n, health]) => `${n} ${knocked.includes(n) ? 'answers a knock' : health}`)
 		.join(', ');
 }
+
+/** Why a host has no certain name in Masakari, and what to do. */
+export const ambiguousText = ({ names }: { readonly names: readonly string[] }): string =>
+	`nobody can tell whether it is Masakari's ${firstNames(names)}: set its agents' node_name to Nova's name for it`;

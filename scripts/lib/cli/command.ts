@@ -1,6 +1,7 @@
 /** What a command is, and how arguments are read that several have. */
 
 import { hostname, userInfo } from 'node:os';
+import { hostOf } from '../../../handlers/lib/decide/names.ts';
 import type { Override } from '../../../handlers/lib/decide/world.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { type CommandResult, parseOptions, type Run } from '../../../handlers/lib/run.ts';
@@ -27,6 +28,8 @@ export interface Command {
 
 /** How a command was called. */
 export interface Call extends Run {
+	/** Says a line at once, on stderr. */
+	readonly tell: (line: string) => void;
 	/** Opens what the command reads and changes; in a dry run nothing is changed by it. */
 	readonly open: (run: Run, values: { readonly config?: string | undefined }) => Promise<Operator>;
 }
@@ -71,6 +74,19 @@ export function parseComment(reason = ''): string {
 	throw new UsageError(`--reason is longer than ${maxText} characters`);
 }
 
+/** The same arguments, with `--for 2 hours` and `--for 1h 30m` in one each: their last word is no host. */
+function withWholeDuration(argv: readonly string[]): readonly string[] {
+	const option = argv.findIndex((arg) => /^--for(=|$)/.test(arg));
+	if (option < 0) return argv;
+	const at = argv[option] === '--for' ? option + 1 : option;
+	for (let length = 6; length > 1; length--) {
+		const whole = argv.slice(at, at + length).join(' ');
+		if (parseDuration(whole.replace(/^--for=/, '')) !== undefined)
+			return argv.toSpliced(at, length, whole);
+	}
+	return argv;
+}
+
 /**
  * The options and words of a command that takes a reason. One without quotes ends with its first word, and the others
  * would be taken for hosts that nobody meant. So hosts stand before `--reason`, or all of them after it.
@@ -80,7 +96,7 @@ export function parseReasoned<const T extends Parameters<typeof parseOptions>[1]
 	options: T,
 	{ takesHosts = true } = {},
 ) {
-	const parsed = parseOptions(argv, { ...options, reason: { type: 'string' } });
+	const parsed = parseOptions(withWholeDuration(argv), { ...options, reason: { type: 'string' } });
 	const { tokens } = parsed;
 	const said = tokens.find((token) => token.kind === 'option' && token.name === 'reason');
 	const words = tokens.filter((token) => token.kind === 'positional');
@@ -91,10 +107,21 @@ export function parseReasoned<const T extends Parameters<typeof parseOptions>[1]
 	throw new UsageError(`put the reason in quotes, after all hosts: --reason ${shellWord(whole)}`);
 }
 
+/**
+ * Names the hosts before anything is done to them, unless they were typed just so, and before the reason. After a reason of
+ * one word, a host may be the rest of that reason.
+ */
+export function nameHosts(hosts: readonly string[], why: string, { argv, tell }: Call): void {
+	const reasonAt = why.includes(' ') ? -1 : argv.findIndex((arg) => arg.startsWith('--reason'));
+	const sure = (reasonAt < 0 ? argv : argv.slice(0, reasonAt)).map(hostOf);
+	if (hosts.every((host) => sure.includes(host))) return;
+	tell(`Hosts: ${hosts.join(', ')}.${why && ` Reason: "${why}".`}`);
+}
+
 /** The reason that somebody else reads at night. One that is missing or empty is a UsageError. */
 export function parseReason(reason: string | undefined): string {
 	const text = parseComment(reason);
-	if (text === '') throw new UsageError('--reason TEXT is missing: say why, somebody will ask');
+	if (text === '') throw new UsageError('--reason "TEXT" is missing: say why, somebody will ask');
 	return text;
 }
 
@@ -105,6 +132,8 @@ export function parseFor(duration: string | undefined): number | undefined {
 	if (duration === undefined) return undefined;
 	const ms = parseDuration(duration);
 	if (ms !== undefined && within(ms, lifetime)) return ms;
+	if (/^[\d.]+$/.test(duration))
+		throw new UsageError(`--for ${duration}: say its unit, as in ${duration}m or ${duration}h`);
 	throw new UsageError(`--for ${duration}: expected ${expectedDuration(lifetime)}`);
 }
 

@@ -10,7 +10,7 @@ import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { healthText } from '../../../handlers/lib/words/text.ts';
 import { type Call, type Command, parseReason, parseReasoned } from './command.ts';
 import { explain, parseVector } from './explain.ts';
-import { findHost, hostsIn } from './hosts.ts';
+import { findHosts, hostsIn } from './hosts.ts';
 import { recoverHosts } from './recover.ts';
 
 /**
@@ -38,7 +38,7 @@ async function runApprove(call: Call): Promise<CommandResult> {
 	const why = parseReason(values.reason);
 	const planned = plan(await observeAll(await call.open(call, values)));
 	const known = hostsIn(planned.world);
-	const named = values.all ? heldTogether(planned) : positionals.map((one) => findHost(one, known));
+	const named = values.all ? heldTogether(planned) : findHosts(positionals, known);
 	const approved = named.filter((host) => mayApprove(host, planned));
 	const others = named.filter((host) => !approved.includes(host));
 	const lines = [
@@ -47,14 +47,14 @@ async function runApprove(call: Call): Promise<CommandResult> {
 		...others.map(
 			(host) => `${host}: no approval would have it recovered: hostmonitor explain ${host}`,
 		),
-		'approve is now called: hostmonitor recover HOST --reason TEXT',
+		'approve is now called: hostmonitor recover HOST --reason "TEXT"',
 	];
 	return { text: lines.join('\n') };
 }
 
 /** `recover`, for dead hosts that fell together. */
 export const approve: Command = {
-	usage: ['HOST... --reason TEXT [--yes]', '--all --reason TEXT [--yes]'],
+	usage: ['HOST... --reason "TEXT" [--yes]', '--all --reason "TEXT" [--yes]'],
 	summary: 'the earlier name of recover',
 	help: [
 		'The earlier name of `hostmonitor recover`, for hosts that the matrix calls dead. A host that left',
@@ -62,7 +62,7 @@ export const approve: Command = {
 		'',
 		'  --all          every host that is held because it fell together with others',
 		'  --yes          also if a network has the host up, and no fence agent powers it off',
-		'  --reason TEXT  why, for whoever is on call',
+		'  --reason "TEXT"  why, for whoever is on call',
 	].join('\n'),
 	run: runApprove,
 };

@@ -1,9 +1,21 @@
 /** The hosts that an operator can mean. */
 
-import { hostOf, isIncluded } from '../../../handlers/lib/decide/names.ts';
+import { hostOf, isNotifiable } from '../../../handlers/lib/decide/names.ts';
 import { states } from '../../../handlers/lib/decide/snapshot.ts';
+import {
+	fitsOf,
+	hostsOfConsul,
+	isPattern,
+	mostUnfolded,
+	searchIn,
+	shortOf,
+	unfold,
+	withoutDot,
+} from '../../../handlers/lib/decide/spelling.ts';
 import type { Stored, World } from '../../../handlers/lib/decide/world.ts';
-import { InputError } from '../../../handlers/lib/errors.ts';
+import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
+import { quote } from '../../../handlers/lib/schema/validate.ts';
+import { firstNames } from '../../../handlers/lib/words/text.ts';
 
 /** Every host that KV names. */
 export function hostsInKv(stored: Stored): ReadonlySet<string> {
@@ -17,9 +29,14 @@ export function hostsInKv(stored: Stored): ReadonlySet<string> {
 	return new Set([...listed, ...fallen, ...spoken]);
 }
 
-/** The same, and hosts that only Masakari knows. */
+/**
+ * The same, and hosts that only Masakari knows. A name that only an operator's word has, such as `maintenance --force`, must
+ * not hide the host that it is short for.
+ */
 export function hostsIn({ stored, masakari }: Pick<World, 'stored' | 'masakari'>) {
-	return new Set([...hostsInKv(stored), ...(masakari?.ok ? masakari.hosts.keys() : [])]);
+	const search = searchIn(hostsOfConsul({ stored, reads: {} }));
+	const own = [...hostsInKv(stored)].filter((name) => search(name).every((host) => host === name));
+	return new Set([...own, ...(masakari?.ok ? masakari.hosts.keys() : [])]);
 }
 
 /** How many letters have to change, come or go. */
@@ -37,33 +54,68 @@ function distance(a: string, b: string): number {
 }
 
 /** At most five known names that may have been meant, the nearest first. */
-export function nearNames(host: string, known: Iterable<string>): string[] {
+export function nearNames(word: string, known: Iterable<string>): string[] {
 	const near = [...known].flatMap((name) => {
-		const isPart = name.startsWith(`${host}.`) || host.startsWith(`${name}.`);
-		const far = isPart ? 0 : distance(host, name);
+		const far = distance(shortOf(word), shortOf(name));
 		return far <= 2 ? [{ name, far }] : [];
 	});
 	near.sort((a, b) => a.far - b.far || (a.name < b.name ? -1 : 1));
 	return near.slice(0, 5).map(({ name }) => name);
 }
 
-/** The host's name as keys have it. One that nobody knows is an InputError with near names. */
-export function findHost(name: string, known: ReadonlySet<string>): string {
-	const host = hostOf(name);
-	if (known.has(host)) return host;
-	const near = nearNames(host, known);
-	const meant = near.length === 0 ? '' : `: did you mean ${near.join(', ')}?`;
-	throw new InputError(`nobody knows a host ${host}${meant}`);
+/** The names in these words, with lists and ranges unfolded. */
+function namesIn(words: readonly string[], known?: ReadonlySet<string>): string[] {
+	const names = words.flatMap((word) => {
+		const unfolded = known?.has(hostOf(word)) ? [word] : unfold(word);
+		if (unfolded) return unfolded;
+		throw new UsageError(`${quote(word)} stands for more than ${mostUnfolded} hosts`);
+	});
+	if (names.length === 0) throw new UsageError('HOST is missing');
+	return names;
 }
 
-/** Hosts by name or by pattern (`rack1-*`), each once and sorted. */
-export function findHosts(words: readonly string[], known: ReadonlySet<string>): string[] {
-	const found = words.flatMap((word) => {
-		if (!/[*?]/.test(word)) return [findHost(word, known)];
-		const pattern = { include: [word], exclude: [], servers: false };
-		const matching = [...known].filter((host) => isIncluded(host, pattern));
-		if (matching.length === 0) throw new InputError(`${word} matches no host`);
-		return matching;
+/** A name that a host is about to get, as it was typed. No list of hosts can tell whether it is right, so its form has to. */
+function parseNewName(name: string): string {
+	if (isNotifiable(name)) return withoutDot(name);
+	const why = name.includes('@') ? 'leave out the user' : 'expected only letters, digits and . _ -';
+	throw new UsageError(`${quote(name)} is no name of a host: ${why}`);
+}
+
+/** The same for all names in these words, each once. */
+export const parseNewNames = (words: readonly string[]): string[] => [
+	...new Set(namesIn(words).map(parseNewName)),
+];
+
+function unknownError(name: string, known: ReadonlySet<string>): InputError {
+	if (isPattern(name)) return new InputError(`${name} matches no host`);
+	if (/[[\]{}]/.test(name)) return new InputError(`${name} is no range such as n[1:4] or n{a,b}`);
+	const near = nearNames(hostOf(name), known);
+	const meant = near.length === 0 ? '' : `: did you mean ${near.join(', ')}?`;
+	return new InputError(`nobody knows a host ${hostOf(name)}${meant}`);
+}
+
+/**
+ * The hosts that these names, lists, ranges and patterns mean, as keys have them, each once and sorted. A name that fits
+ * several hosts is an InputError with them. So is one that fits none, unless it `mayBeNew`.
+ */
+export function findHosts(
+	words: readonly string[],
+	known: ReadonlySet<string>,
+	{ mayBeNew = false } = {},
+): string[] {
+	const found = fitsOf(namesIn(words, known), known).flatMap(({ name, hosts, isAmbiguous }) => {
+		if (isAmbiguous)
+			throw new InputError(`${name} fits several hosts, say which: ${firstNames(hosts)}`);
+		if (hosts.length > 0) return hosts;
+		if (mayBeNew && !isPattern(name)) return [hostOf(parseNewName(name))];
+		throw unknownError(name, known);
 	});
 	return [...new Set(found)].sort();
+}
+
+/** The one host that a word means. */
+export function findHost(word: string, known: ReadonlySet<string>): string {
+	const [host = '', ...more] = findHosts([word], known);
+	if (more.length === 0) return host;
+	throw new InputError(`one HOST at a time, and ${word} is ${firstNames([host, ...more])}`);
 }

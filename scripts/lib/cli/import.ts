@@ -202,10 +202,10 @@ export const importCommand: Command = {
 	usage: ['FILE'],
 	summary: "turn the configuration of Masakari's own monitors into ours",
 	help: [
-		'FILE is masakarimonitors.conf. Prints a hostmonitor.yaml that observes, and uses its matrix.yaml as',
+		'FILE is /etc/masakarimonitors/masakarimonitors.conf. Prints a hostmonitor.yaml that observes, and uses its matrix.yaml as',
 		'it is. A value without a counterpart becomes a comment. Passwords are not printed.',
 		'',
-		'  hostmonitor import /etc/masakarimonitors/masakarimonitors.conf >hostmonitor.yaml',
+		'  hostmonitor import masakarimonitors.conf >hostmonitor.yaml',
 		'  hostmonitor validate --config hostmonitor.yaml',
 	].join('\n'),
 	run: async ({ argv }) => {

@@ -7,7 +7,8 @@ import { hostNameOf, hostOf } from '../../../handlers/lib/decide/names.ts';
 import { checkAgents, sharedDatacenters } from '../../../handlers/lib/decide/network.ts';
 import { findUnreadable } from '../../../handlers/lib/decide/pipeline-check.ts';
 import { emptySnapshot } from '../../../handlers/lib/decide/snapshot.ts';
-import type { Stored } from '../../../handlers/lib/decide/world.ts';
+import { fitsOf, hostsOfConsul, pairHosts } from '../../../handlers/lib/decide/spelling.ts';
+import type { Settings, Stored } from '../../../handlers/lib/decide/world.ts';
 import { ConsulError, messageOf } from '../../../handlers/lib/errors.ts';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import {
@@ -24,9 +25,10 @@ import { type Nova, openNova } from '../../../handlers/lib/io/nova.ts';
 import { askRight } from '../../../handlers/lib/right.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/config.ts';
+import type { KvEntry } from '../../../handlers/lib/schema/consul.ts';
 import { parseStored } from '../../../handlers/lib/schema/stored.ts';
+import { sortEntries } from '../../../handlers/lib/schema/stored-keys.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
-import { readStored } from '../../../handlers/lib/store.ts';
 
 /** What a look at everything outside came to. */
 interface Inspection {
@@ -109,6 +111,25 @@ function judgeAgents(reads: Reads, networks: readonly string[]): Inspection {
 	return only(...failures, ...warnings);
 }
 
+/** Entries of `hosts.include` and `hosts.exclude` that fit no host, or more than their author can have meant. */
+export function findEntries(hosts: Settings['hosts'], known: ReadonlySet<string>): Finding[] {
+	if (known.size === 0) return [];
+	return (['include', 'exclude'] as const).flatMap((list) =>
+		fitsOf(hosts[list], known).flatMap(
+			({ name: entry, hosts: fitting, isAmbiguous }): Finding[] => {
+				if (isAmbiguous) return [finding('entry-ambiguous', 2, { list, entry, hosts: fitting })];
+				return fitting.length === 0 ? [finding('entry-fits-nobody', 1, { list, entry })] : [];
+			},
+		),
+	);
+}
+
+/** They may be another release's, or a hold that somebody has misspelled. */
+function judgeKeys(entries: readonly KvEntry[]): Inspection {
+	const keys = sortEntries(entries).unknown.filter((key) => key !== '' && !key.endsWith('/'));
+	return keys.length > 0 ? only(finding('keys-unknown', 1, { keys })) : nothing;
+}
+
 function judgeKv({ kvPrefix, digest }: Config, stored: Stored): Inspection {
 	const { views } = stored;
 	const live = Object.keys(views);
@@ -135,7 +156,7 @@ async function judgeMasakari(
 		: null;
 	const seen = { settings, reads, stored, now: clock.now() };
 	const well = facts.ok ? [`Masakari: answers, ${facts.hosts.size} hosts`] : [];
-	return { well, findings: decideMasakariFindings(seen, facts, right) };
+	return { well, findings: decideMasakariFindings(seen, pairHosts(facts, seen), right) };
 }
 
 /** Nova knows no such service: whoever may change one is answered 404. */
@@ -198,18 +219,26 @@ export async function inspect(config: Config, run: Run): Promise<Inspection> {
 	);
 	const seen = config.settings.networks.flatMap((network) => found.get(network) ?? []);
 	const reads = Object.fromEntries(seen.map(({ network, reading }) => [network, reading]));
-	const stored = readStored({ kv: openKv(openConsul(hub, signal), config.kvPrefix) });
+	const kv = openKv(openConsul(hub, signal), config.kvPrefix).readAll();
+	const stored = kv.then(({ entries, index }) => parseStored(entries, index));
 	// Without the KV, what the networks show now is compared.
 	const known = stored.catch(() => parseStored([], 0));
 	const rest = await Promise.all([
 		stored.then((kept) => judgeKv(config, kept)).catch(failedAs('hub-unreadable')),
+		kv.then(
+			({ entries }) => judgeKeys(entries),
+			() => nothing,
+		),
 		known
 			.then((kept) => judgeMasakari(config, { reads, stored: kept }, run))
 			.catch(failedAs('masakari-unreadable')),
 		judgeNova(config, run).catch(failedAs('nova-unreadable')),
 	]);
 	const agents = judgeAgents(reads, config.settings.networks);
-	const all = [...networks, judgeNames(seen), agents, ...rest];
+	const entries = only(
+		...findEntries(config.settings.hosts, hostsOfConsul({ reads, stored: await known })),
+	);
+	const all = [...networks, judgeNames(seen), agents, entries, ...rest];
 	return {
 		well: all.flatMap(({ well }) => well),
 		findings: all.flatMap(({ findings }) => findings),

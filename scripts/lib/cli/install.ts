@@ -9,7 +9,8 @@ import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/config.ts';
 import { renderUnit } from './agent-config.ts';
 import { makeCertificates } from './certificates.ts';
-import { atLeastOne, type Call, type Command, onlyOne } from './command.ts';
+import { type Call, type Command, onlyOne } from './command.ts';
+import { parseNewNames } from './hosts.ts';
 import { type InstalledFile, installerText } from './installer.ts';
 import { agentFiles, certificateFiles, parseRole, type Role } from './render.ts';
 import { loadSecrets, type Secrets, tokens } from './secrets.ts';
@@ -74,7 +75,7 @@ export async function parseInstallation({ argv, env }: Call) {
 		role: { type: 'string' },
 		keys: { type: 'string' },
 	});
-	const hosts = atLeastOne(positionals);
+	const hosts = parseNewNames(positionals);
 	const role = parseRole(values.role);
 	if (!role) throw new UsageError('--role is missing: controller or compute');
 	if (!values.keys) throw new UsageError('--keys DIR is missing');
@@ -114,7 +115,7 @@ export const installer: Command = {
 		'keys included, and starts, reloads or restarts what has changed: a server only while the others can',
 		'do without it. A second run changes nothing; with CHECK=yes it only says what it would do:',
 		'',
-		'  hostmonitor installer --role compute --keys ./keys compute-1 | ssh root@compute-1 sh',
+		'  hostmonitor installer --role compute --keys ./keys n1 | ssh root@n1 sh',
 		'',
 		'  --role ROLE  controller or compute',
 		'  --keys DIR   certificates, and the secret from which gossip keys and ACL tokens follow. What is',

@@ -1,7 +1,8 @@
 /** The manual page and bash's completion of `hostmonitor`: made from the command's own help, so that nothing is said twice. */
 
 import manifest from '../../../package.json' with { type: 'json' };
-import { commands, generalHelp, helpOf } from './cli.ts';
+import { commands, generalHelp } from './cli.ts';
+import { helpOf } from './help.ts';
 
 /** Text as it is, for troff: no line of it is a request, and no `-` becomes a hyphen. */
 function verbatim(text: string): string {

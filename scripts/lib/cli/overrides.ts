@@ -1,7 +1,7 @@
 /** Commands that hold recoveries, and that end it: pause, resume, maintenance. */
 
 import { isUnreported } from '../../../handlers/lib/decide/judge.ts';
-import { hostOf, keyOf, pauseNameOf } from '../../../handlers/lib/decide/names.ts';
+import { keyOf, pauseNameOf } from '../../../handlers/lib/decide/names.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { recoveredAtOnce } from '../../../handlers/lib/decide/suppose.ts';
 import {
@@ -21,6 +21,7 @@ import {
 	atLeastOne,
 	type Call,
 	type Command,
+	nameHosts,
 	none,
 	parseFor,
 	parseReason,
@@ -28,7 +29,7 @@ import {
 	say,
 	userName,
 } from './command.ts';
-import { findHosts, hostsInKv } from './hosts.ts';
+import { findHosts, hostsIn, hostsInKv } from './hosts.ts';
 import { change, hold, type Operator, onTrial } from './operator.ts';
 import { untilText } from './text.ts';
 
@@ -121,14 +122,14 @@ async function runPause(call: Call): Promise<CommandResult> {
 
 /** Holds every host. */
 export const pause: Command = {
-	usage: ['--reason TEXT [--name NAME] [--for DURATION]'],
+	usage: ['--reason "TEXT" [--name NAME] [--for DURATION]'],
 	summary: 'recover nobody until resume',
 	help: [
 		'No host is recovered until `hostmonitor resume NAME`, or until DURATION (30m, 2h) is over. What',
 		'Masakari has been told before goes on. Pauses of different names do not end each other. Said again,',
 		'reason and end are renewed.',
 		'',
-		'  --reason TEXT   why, for whoever is on call',
+		'  --reason "TEXT"   why, for whoever is on call',
 		'  --name NAME     default: your user name',
 		'  --for DURATION  default: until resume',
 	].join('\n'),
@@ -229,8 +230,10 @@ async function runMaintenance(call: Call): Promise<CommandResult> {
 	const operator = await call.open(call, values);
 	const said = say(operator, call.env, why, forMs);
 	const stored = await readStored(operator);
-	const names = values.force ? words.filter((word) => !/[*?]/.test(word)).map(hostOf) : [];
-	const hosts = findHosts(words, new Set([...hostsInKv(stored), ...names]));
+	const known = hostsIn({ stored, masakari: null });
+	const hosts = findHosts(words, known, { mayBeNew: values.force });
+	const unknown = hosts.filter((host) => !known.has(host));
+	nameHosts(hosts, why, call);
 	for (const host of hosts) {
 		await hold(operator, `maintenance/${keyOf(host)}`, parseHostOverride, () => {
 			return { version: 1, ...said };
@@ -239,6 +242,9 @@ async function runMaintenance(call: Call): Promise<CommandResult> {
 	const told = hosts.filter((host) => stored.incidents[host]?.value.state === 'notified');
 	const lines = [
 		`In maintenance${untilText(said)}: ${firstNames(hosts)}.`,
+		...(unknown.length > 0
+			? [`Nobody knows ${firstNames(unknown)} yet: only a node of exactly that name is held.`]
+			: []),
 		...(told.length > 0 ? [`Masakari goes on with its recovery of ${firstNames(told)}.`] : []),
 		`To end it: hostmonitor maintenance --clear ${words.map(shellWord).join(' ')}`,
 	];
@@ -248,7 +254,7 @@ async function runMaintenance(call: Call): Promise<CommandResult> {
 /** Keeps hosts from being recovered, whatever their networks say. */
 export const maintenance: Command = {
 	usage: [
-		'HOST... --reason TEXT [--for DURATION] [--force] [--dry-run]',
+		'HOST... --reason "TEXT" [--for DURATION] [--force] [--dry-run]',
 		'--clear HOST... [--yes] [--dry-run]',
 	],
 	summary: 'keep hosts from being recovered, or end that',
@@ -257,7 +263,7 @@ export const maintenance: Command = {
 		'DURATION (30m, 2h) is over. Said again, reason and end are renewed. `consul maint` on any of its',
 		'agents does the same.',
 		'',
-		'  --reason TEXT   why, for whoever is on call',
+		'  --reason "TEXT"   why, for whoever is on call',
 		'  --for DURATION  default: until it is cleared',
 		'  --force         also for a host that nobody knows yet',
 		'  --clear         end it; it is no error if the host was not in maintenance',

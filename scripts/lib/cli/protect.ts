@@ -4,6 +4,8 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { hostOf } from '../../../handlers/lib/decide/names.ts';
+import { searchIn } from '../../../handlers/lib/decide/spelling.ts';
 import {
 	ConfigError,
 	InputError,
@@ -22,6 +24,7 @@ import { parseServices } from '../../../handlers/lib/schema/nova.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 import { firstNames } from '../../../handlers/lib/words/text.ts';
 import { atLeastOne, type Call, type Command } from './command.ts';
+import { findHost, findHosts, parseNewNames } from './hosts.ts';
 import { loadSecrets, type Secrets, tokens } from './secrets.ts';
 
 /** Every call that hostmonitor makes, by service. A `*` stands for one part of a path. */
@@ -169,7 +172,7 @@ async function protectAccess(
 /** Puts hosts that are in no failover segment into this one; says what was made. */
 async function protectHosts(
 	{ ask, read, urls }: Admin,
-	hosts: readonly string[],
+	words: readonly string[],
 	segment: string,
 	isTrial: boolean,
 ): Promise<string[]> {
@@ -180,9 +183,10 @@ async function protectHosts(
 		const { items } = await readAll(read, `/segments/${uuid}/hosts`, {}, parseHosts);
 		for (const { name } of items) known.add(name.toLowerCase());
 	}
-	const missing = hosts.filter((host) => !known.has(host.toLowerCase()));
+	if (words.every((word) => known.has(hostOf(word)))) return [];
+	const hosts = await findInNova(words, known, { ask, urls });
+	const missing = hosts.filter((host) => !known.has(hostOf(host)));
 	if (missing.length === 0) return [];
-	await checkNames(missing, { ask, urls });
 	let uuid: unknown = segments.find(({ name }) => name === segment)?.uuid;
 	const made = uuid === undefined ? [`made in Masakari: segment ${segment}`] : [];
 	const lines = [
@@ -201,13 +205,27 @@ async function protectHosts(
 	return lines;
 }
 
-/** Masakari takes only hosts that Nova has, and would have taken some of them before it refuses one. */
-async function checkNames(hosts: readonly string[], { ask, urls }: Pick<Admin, 'ask' | 'urls'>) {
-	if (urls.compute === null) return;
+/**
+ * The hosts that these words mean, as Nova spells them. Masakari takes no others, and would have taken some before it
+ * refuses one.
+ */
+async function findInNova(
+	words: readonly string[],
+	inSegments: ReadonlySet<string>,
+	{ ask, urls }: Pick<Admin, 'ask' | 'urls'>,
+): Promise<string[]> {
+	if (urls.compute === null) {
+		const search = searchIn(inSegments);
+		return parseNewNames(words).map((name) =>
+			search(name).length > 0 ? findHost(name, inSegments) : name,
+		);
+	}
 	const url = `${urls.compute}/os-services?binary=nova-compute`;
 	const names = parseServices(await ask('GET', url), url).map(({ host }) => host);
-	const unknown = hosts.filter((host) => !names.includes(host));
-	if (unknown.length === 0) return;
+	const known = new Map([...inSegments, ...names].map((name) => [hostOf(name), name]));
+	const hosts = findHosts(words, new Set(known.keys()), { mayBeNew: true });
+	const unknown = hosts.filter((host) => !known.has(host));
+	if (unknown.length === 0) return hosts.map((host) => known.get(host) ?? host);
 	throw new InputError(
 		`Nova has no compute host ${firstNames(unknown)}: it has ${firstNames(names) || 'none'}`,
 	);
@@ -238,7 +256,7 @@ async function run(call: Call): Promise<CommandResult> {
 /** Everything that an administrator of OpenStack has to do for hostmonitor. */
 export const protect: Command = {
 	usage: ['[--segment NAME] [--keys DIR] [--dry-run] HOST...'],
-	summary: "put compute hosts into Masakari's failover segments, and make our credential",
+	summary: 'put hosts into failover segments, and make our credential',
 	help: [
 		'Needs an administrator, whom OS_CLOUD or the other OS_* variables name. Hosts that are in a segment',
 		'already stay there. Names are those of `openstack compute service list`.',
