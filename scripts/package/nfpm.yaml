@@ -31,6 +31,7 @@ contents:
   - { src: "${NODE}/LICENSE", dst: /usr/share/doc/hostmonitor/LICENSE.node, file_info: *text }
   - { src: consul.d/hostmonitor.yaml, dst: /usr/lib/hostmonitor/hostmonitor.yaml, file_info: *text }
   # Where they are in the repository: they name each other.
+  - { src: CHANGELOG.md, dst: /usr/share/doc/hostmonitor/, file_info: *text }
   - { src: checks/README.md, dst: /usr/share/doc/hostmonitor/checks/, file_info: *text }
   - { src: consul.d/*.md, dst: /usr/share/doc/hostmonitor/consul.d/, file_info: *text }
   - {
