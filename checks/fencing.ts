@@ -19,6 +19,13 @@ import { currentSnapshots, vectorsOf } from '../handlers/lib/decide/snapshot.ts'
 import { hostsOfConsul, underOwnNames } from '../handlers/lib/decide/spelling.ts';
 import { askBmcs, certainlyAsked } from '../handlers/lib/fence.ts';
 import { loadFencing } from '../handlers/lib/io/config.ts';
+/**
+ * Script check of the service `hostmonitor`, every 5 min on each controller's hub agent where hosts are fenced: asks
+ * every host's BMC for its power, so that a wrong one is known before the night it is needed. If one run cannot ask
+ * every BMC, the next run continues where it stopped. Reads the fence agents' file and the snapshots in KV, and writes
+ * what is wrong to `bmcs/<controller>`, for `hostmonitor status`.
+ */
+import { openFence } from '../handlers/lib/io/fence-agents.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
 import { readStored, recordBmcs } from '../handlers/lib/store.ts';
 import { codedText } from '../handlers/lib/words/findings.ts';
@@ -47,7 +54,10 @@ async function check(run: Run): Promise<CheckResult> {
 	const { timeoutMs } = settings.fencing;
 	const perPeriod = certainlyAsked(askingMs, timeoutMs);
 	const order = askingOrder(hosts, clock.now(), { perPeriod, periodMs });
-	const asked = await askBmcs(context, timeoutMs, order);
+	const fence = openFence(config.fencingFile, { timeoutMs, signal: run.signal }, () => known, {
+		readsBoth: true,
+	});
+	const asked = await askBmcs({ ...context, fence }, timeoutMs, order);
 	if (isAnyDoubtful(asked, await readVectors())) await clock.sleep(readAgainMs);
 	const vectors = await readVectors();
 	await recordBmcs(context, (before) => addFaults(before, asked, findFaults(asked, vectors)));

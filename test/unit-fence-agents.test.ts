@@ -126,3 +126,43 @@ test('a short name in the file is the one host that it fits, and never one of tw
 	assert.deepEqual(await among('n1.east').status('n1.east'), { kind: 'on' });
 	assert.equal(seen().length, 1);
 });
+
+/** A fence whose two agents for `n1` behave like this. */
+function twoAgents(first: string, second: string, { readsBoth = false, more = {} } = {}) {
+	rmSync(record, { force: true });
+	const defaults = {
+		agent: wrapper,
+		options: { record, password: secret },
+		fallback: { agent: wrapper, options: { record } },
+	};
+	const n1 = { options: { behave: first }, fallback: { options: { behave: second, plug: 7 } } };
+	const file = inDirectory('two-agents.yaml');
+	writeFileSync(file, JSON.stringify({ defaults, hosts: { n1, ...more } }), { mode: 0o600 });
+	return openFence(file, { timeoutMs: 40_000, signal: never }, undefined, { readsBoth });
+}
+
+for (const [first, second, read, checked] of [
+	['on', 'off', 'on', 'off'],
+	['on', 'denied', 'on', 'error'],
+	['denied', 'off', 'off', 'off'],
+	['denied', 'denied', 'error', 'error'],
+] as const) {
+	test(`a fallback counts only where the first agent fails, and the check asks both: ${first}, ${second}`, async () => {
+		assert.equal((await twoAgents(first, second).status('n1')).kind, read);
+		assert.equal((await twoAgents(first, second, { readsBoth: true }).status('n1')).kind, checked);
+	});
+}
+
+test("a fallback powers a host off, and does not get the BMC's password", async () => {
+	assert.deepEqual(await twoAgents('denied', 'off').off('n1'), { ok: true });
+	assert.deepEqual(
+		seen().map(({ lines }) => lines.includes(`password=${secret}`)),
+		[true, false],
+	);
+});
+
+test('two hosts on one outlet are refused', async () => {
+	const more = { n2: { fallback: { options: { behave: 'off', plug: 7 } } } };
+	const said = await twoAgents('on', 'off', { more }).off('n1');
+	assert.match(said.ok ? '' : said.error, /n2 has the BMC of n1/);
+});

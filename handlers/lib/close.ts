@@ -5,6 +5,7 @@ import { closedIncident, outdated, recordStarted } from './decide/closing.ts';
 import type { ClosedIncident } from './decide/incident.ts';
 import { decideNotification, generatedTimeAt, type MasakariFacts } from './decide/masakari.ts';
 import { keyOf } from './decide/names.ts';
+import { outdatedNotes } from './decide/notes.ts';
 import type { StepOf } from './decide/steps.ts';
 import { isClockRight, keyIn, type World, wallTime } from './decide/world.ts';
 import type { Lock } from './lock.ts';
@@ -50,14 +51,16 @@ export async function recordHeldOutage(
 /** Consul takes this many operations in one transaction. */
 const mostDeleted = 64;
 
-/** Deletes history that nothing needs any more, whoever holds the lock: a key that is gone stands against nobody. */
-export async function trimHistory({ stored, now }: World, { kv }: Context): Promise<void> {
-	const operations = outdated(stored, now)
+/** Deletes history and notes that nothing needs any more, whoever holds the lock: a key that is gone stands against nobody. */
+export async function trimHistory(world: World, { kv }: Context): Promise<void> {
+	const { stored, now } = world;
+	const records = outdated(stored, now).map((key) => {
+		const { index } = stored.history[key] ?? stored.held[key] ?? { index: 0 };
+		return { key: `history/${key}`, index };
+	});
+	const operations = [...records, ...outdatedNotes(world)]
 		.slice(0, mostDeleted)
-		.map((key) => {
-			const { index } = stored.history[key] ?? stored.held[key] ?? { index: 0 };
-			return { verb: 'delete-cas', key: `history/${key}`, index } as const;
-		});
+		.map((entry) => ({ verb: 'delete-cas', ...entry }) as const);
 	if (operations.length > 0) await kv.transact(operations);
 }
 

@@ -14,6 +14,7 @@ import {
 	withPowers,
 } from './decide/fencing.ts';
 import type { Incident } from './decide/incident.ts';
+import { noteKey } from './decide/notes.ts';
 import type { Planned } from './decide/plan.ts';
 import type { StepOf } from './decide/steps.ts';
 import type { HostFacts, World } from './decide/world.ts';
@@ -140,18 +141,22 @@ const justReadMs = 10_000;
 
 /**
  * Whether a host that was off is on again, by its BMC, right before the POST. Silence is no reason to wait: the proof is
- * less than a minute old, and other controllers may have it from a BMC that this one does not reach.
+ * less than a minute old, and other controllers may have it from a BMC that this one does not reach. A BMC that says
+ * on also ends an operator's word that the host is off.
  */
 export async function isOnAgain(
 	{ host: { host } }: StepOf<'notify' | 'force-down'>,
 	{ stored, readAt }: World,
-	{ settings, clock, fence }: Context,
+	{ settings, clock, fence, kv }: Context,
 ): Promise<boolean> {
 	if (settings.fencing.mode === 'none') return false;
 	const readMs = stored.incidents[host]?.value.fencing?.read_at ?? 0;
-	if (Math.abs(clock.now() - readMs) < justReadMs) return false;
+	const said = stored.notes['said-off'][host];
+	if (!said && Math.abs(clock.now() - readMs) < justReadMs) return false;
 	const leftMs = (readAt + freshSeconds - 1 - clock.uptime()) * 1000;
-	return leftMs > 0 && (await fence.status(host, leftMs)).kind === 'on';
+	const isOn = leftMs > 0 && (await fence.status(host, leftMs)).kind === 'on';
+	if (isOn && said) await kv.deleteCas(noteKey('said-off', host), said.index);
+	return isOn;
 }
 
 /** Agents at once: a BMC takes few sessions, but each of these is another one's. */

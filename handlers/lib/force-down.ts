@@ -2,6 +2,7 @@
 
 import { beginNow, commit, lookAgain } from './commit.ts';
 import type { Context } from './context.ts';
+import { withSaidOff } from './decide/fencing.ts';
 import type { Incident } from './decide/incident.ts';
 import {
 	beginForceDown,
@@ -67,7 +68,8 @@ export async function forceDown(
 	if (await isOnAgain(step, world, context)) return notBegun(`${name}: its BMC says on`);
 	const before = world.stored.incidents[host]?.value;
 	const begin = beginNow(world, context);
-	const incident = beginForceDown(before, step.host, step.isFoundOff, settings, begin);
+	const begun = beginForceDown(before, step.host, step.isFoundOff, settings, begin);
+	const incident = withSaidOff(begun, step.host, world);
 	const committed = await commit(incident, again, lock, context);
 	if ('failure' in committed) return notBegun(committed.failure);
 	return { round: tellAndRecord(context, host, incident, committed.until), failure: null };

@@ -3,7 +3,7 @@
 import { beginNow, commit, lookAgain } from './commit.ts';
 import type { Context } from './context.ts';
 import { type AttemptOutcome, beginAttempt, decideOutcome } from './decide/attempts.ts';
-import { foundOff } from './decide/fencing.ts';
+import { foundOff, withSaidOff } from './decide/fencing.ts';
 import type { Incident } from './decide/incident.ts';
 import { blank, lastOpinion } from './decide/judge.ts';
 import { decideNotification, type PostAnswer } from './decide/masakari.ts';
@@ -46,7 +46,7 @@ function openAttempt(
 	return {
 		...(fell_at !== null && { fell_at }),
 		...(seen_at !== null && { seen_at }),
-		...incident,
+		...withSaidOff(incident, facts, world),
 		outages: outageOf(facts, world),
 		...(word && { recover: { who: word.who, why: word.why, at: word.at } }),
 		...(isFoundOff && fencing.mode !== 'none' && { fencing: foundOff(fencing, begin) }),

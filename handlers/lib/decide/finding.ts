@@ -36,7 +36,8 @@ export type Progress =
 /** By code, the facts of hosts that are dead or ill. `ill` has the networks on which a host is not up. */
 export interface HostWhys extends Record<`held-by-${GateName}`, Held> {
 	'to-be-reported': OfHost<{ ill: Vector }>;
-	'not-reported-yet': OfHost<{ progress: Progress; holds: readonly Hold[] }>;
+	/** `silent`: neither the host nor its BMC answers. */
+	'not-reported-yet': OfHost<{ progress: Progress; holds: readonly Hold[]; silent?: true }>;
 	'host-lost': OfHost<{ ill: Vector }>;
 	'host-undecided': OfHost<{ ill: Vector }>;
 	'host-dead': OfHost;

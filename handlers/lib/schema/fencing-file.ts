@@ -13,6 +13,8 @@ export interface FenceAgent {
 	readonly agent: string;
 	/** As the agent reads them on stdin. Secrets: they go nowhere else. */
 	readonly options: Readonly<Record<string, string>>;
+	/** Asked where this agent fails: a switched PDU after a BMC. */
+	readonly fallback?: FenceAgent;
 }
 
 /** Fence agents by lower-cased host. */
@@ -20,9 +22,13 @@ export type FenceAgents = ReadonlyMap<string, FenceAgent>;
 
 type Options = Readonly<Record<string, unknown>>;
 
-interface HostKeys {
+interface AgentKeys {
 	readonly agent?: string;
 	readonly options?: Options;
+}
+
+interface HostKeys extends AgentKeys {
+	readonly fallback?: AgentKeys;
 }
 
 interface FencingFile {
@@ -31,12 +37,16 @@ interface FencingFile {
 }
 
 // Of any type here: what is wrong with an option is said without its key, which may be half a password.
-const hostKeys = optionalOurs<HostKeys>({
+const agentKeys = {
 	agent: {
 		...string('the name of an agent in /usr/sbin, or an absolute path'),
 		pattern: '^(/[^\\s]+|[A-Za-z0-9][A-Za-z0-9._-]*)$',
 	},
 	options: { type: 'object', description: 'options of the fence agent by name' },
+};
+const hostKeys = optionalOurs<HostKeys>({
+	...agentKeys,
+	fallback: optionalOurs<AgentKeys>(agentKeys),
 });
 
 const validateFencingFile = compile<FencingFile>(
@@ -54,7 +64,7 @@ const words = /\/(\w*pass(wd|word)|user(name)?|login|community|plug|port)$/;
 /** Numbers stay as they were typed: the user `0815` is not 815. */
 export const fencingDialect: Dialect = {
 	isSecret: true,
-	sections: [/^\/hosts$/, /^\/(defaults|hosts\/[^/]+)(\/options)?$/],
+	sections: [/^\/hosts$/, /^\/(defaults|hosts\/[^/]+)(\/fallback)?(\/options)?$/],
 	staysText: (pointer, value) => typeof value === 'number' || words.test(pointer),
 };
 
@@ -127,13 +137,17 @@ function* optionProblems(source: OperatorFile, path: string): Generator<Problem>
 
 function* fencingProblems(source: OperatorFile): Generator<Problem> {
 	yield* optionProblems(source, '/defaults/options');
-	const hasAgent = valueAt(source.value, '/defaults/agent') !== undefined;
+	yield* optionProblems(source, '/defaults/fallback/options');
+	const has = (path: string) => valueAt(source.value, path) !== undefined;
 	const seen = new Set<string>();
 	for (const name of source.keysAt('/hosts')) {
-		const path = pointerTo('hosts', name);
-		yield* optionProblems(source, `${path}/options`);
-		if (!hasAgent && valueAt(source.value, `${path}/agent`) === undefined) {
-			yield { path, message: 'has no agent, and there is none in defaults' };
+		const host = pointerTo('hosts', name);
+		for (const part of has(`${host}/fallback`) ? ['', '/fallback'] : ['']) {
+			const path = `${host}${part}`;
+			yield* optionProblems(source, `${path}/options`);
+			if (!has(`/defaults${part}/agent`) && !has(`${path}/agent`)) {
+				yield { path, message: 'has no agent, and there is none in defaults' };
+			}
 		}
 		if (seen.has(hostOf(name))) {
 			yield { path: '/hosts', key: name, message: 'is there twice but for its case' };
@@ -154,6 +168,14 @@ function contentOf({ value, templates }: OperatorFile): unknown {
 	return { hosts: {}, ...Object.fromEntries(Object.entries(value).filter(([key]) => counts(key))) };
 }
 
+function toAgent(own: AgentKeys, defaults: AgentKeys = {}): FenceAgent {
+	const agent = own.agent ?? defaults.agent ?? '';
+	return {
+		agent: isAbsolute(agent) ? agent : `/usr/sbin/${agent}`,
+		options: toOptions(agent, defaults.options, own.options),
+	};
+}
+
 /** The fence agents in a file, or a ConfigError that shows no value of an option (I7). */
 export function parseFencingFile(source: OperatorFile): FenceAgents {
 	const shape = validateFencingFile(contentOf(source));
@@ -164,14 +186,8 @@ export function parseFencingFile(source: OperatorFile): FenceAgents {
 	const { defaults, hosts } = shape.value;
 	const agents = new Map(
 		Object.entries(hosts).map(([name, own]): [string, FenceAgent] => {
-			const agent = own.agent ?? defaults?.agent ?? '';
-			return [
-				hostOf(name),
-				{
-					agent: isAbsolute(agent) ? agent : `/usr/sbin/${agent}`,
-					options: toOptions(agent, defaults?.options, own.options),
-				},
-			];
+			const fallback = own.fallback && toAgent(own.fallback, defaults?.fallback);
+			return [hostOf(name), { ...toAgent(own, defaults), ...(fallback && { fallback }) }];
 		}),
 	);
 	const shared = [...sharedProblems(source, agents)];
@@ -212,10 +228,13 @@ function* sharedProblems(
 	agents: ReadonlyMap<string, FenceAgent>,
 ): Generator<Problem> {
 	const first = new Map<string, string>();
-	for (const name of source.keysAt('/hosts')) {
+	const targets = source.keysAt('/hosts').flatMap((name) => {
 		const agent = agents.get(hostOf(name));
-		if (agent === undefined) continue;
-		const target = targetOf(agent);
+		return [agent, agent?.fallback].flatMap((one) =>
+			one ? [{ name, target: targetOf(one) }] : [],
+		);
+	});
+	for (const { name, target } of targets) {
 		const other = first.get(target);
 		if (other === undefined) {
 			first.set(target, name);

@@ -3,7 +3,7 @@
  *
  * Before you add a key or a word to a value, or a key to KV: 0.2.0 refuses all three, and then holds hosts. It runs beside
  * this release during an upgrade, and after it on the way back. So write nothing here that 0.2.0 does not know. A new
- * fact gets a KV key of its own that ends with `/`, such as `vms/n1/`: 0.2.0 takes that for a folder, and passes it over.
+ * fact is a note (`notes.ts`), a KV key of its own that ends with `/`: 0.2.0 takes that for a folder, and passes it over.
  * `test/unit-released.test.ts` compares these schemas with those of 0.2.0.
  */
 
@@ -14,7 +14,6 @@ import type {
 	HeldOutage,
 	Incident,
 	NovaTold,
-	Statement,
 	VmCount,
 } from '../decide/incident.ts';
 import type { KnownRight, Refusal, RightToNotify } from '../decide/masakari.ts';
@@ -46,6 +45,7 @@ import {
 	earlierView,
 } from './earlier.ts';
 import { maxName } from './limits.ts';
+import { parseNotes, statement } from './notes.ts';
 import { type Parse, versioned } from './parse.ts';
 import {
 	count,
@@ -122,6 +122,7 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		held,
 		maintenance: folder('maintenance', parseHostOverride),
 		recover: folder('recover', parseHostOverride),
+		notes: parseNotes(entries, readAll),
 		paused: single('paused', parsePauses),
 		rightToNotify: single('right-to-notify', parseRightToNotify),
 		totals: single('totals', parseTotals),
@@ -198,8 +199,6 @@ export const parseView = versioned<View>(
 	[],
 	earlierView,
 );
-
-const statement = tolerant<Statement>({ who: name, why: text, at: time });
 
 const attempt = tolerant<Attempt>(
 	{

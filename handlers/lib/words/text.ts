@@ -69,6 +69,8 @@ type Named = { readonly name: string };
 /** Commands that several sentences name. Capitals stand for what only the operator knows. */
 export const fixes = {
 	recover: ({ name }: Named) => `hostmonitor recover ${shellWord(name)} --reason "TEXT"`,
+	recoverOff: ({ name }: Named) =>
+		`hostmonitor recover ${shellWord(name)} --is-off --reason "TEXT"`,
 	acknowledge: ({ name }: Named) => `hostmonitor acknowledge ${shellWord(name)}`,
 	return: ({ name }: Named) => `hostmonitor return ${shellWord(name)}`,
 	deleteKey: ({ key }: { readonly key: string }) => `consul kv delete ${shellPath(key)}`,

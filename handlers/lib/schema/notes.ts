@@ -1,0 +1,35 @@
+/** The notes in KV. Release 0.2.0 never reads them, so their schemas may grow. */
+
+import type { Statement } from '../decide/incident.ts';
+import { nameOfKey } from '../decide/names.ts';
+import { type NoteKind, type Notes, type NoteValues, noteKey } from '../decide/notes.ts';
+import type { Entry } from '../decide/world.ts';
+import type { KvEntry } from './consul.ts';
+import { type Parse, versioned } from './parse.ts';
+import { name, text, time, tolerant } from './parts.ts';
+
+const stated = { who: name, why: text, at: time };
+
+/** What a person said. */
+export const statement = tolerant<Statement>(stated);
+
+/** KV `said-off/<host>/`. */
+export const parseSaidOff = versioned<NoteValues['said-off']>('said-off-note', stated);
+
+/** The notes among these entries. `readAll` parses entries by host, and reports those that do not parse. */
+export function parseNotes(
+	entries: readonly KvEntry[],
+	readAll: <T>(named: ReadonlyMap<string, KvEntry>, parse: Parse<T>) => Record<string, Entry<T>>,
+): Notes {
+	const byHost = (kind: NoteKind) => {
+		const named = new Map<string, KvEntry>();
+		for (const entry of entries.filter(({ Key }) => Key.startsWith(`${kind}/`))) {
+			const host = nameOfKey(entry.Key.slice(kind.length + 1, -1));
+			if (entry.Key === noteKey(kind, host)) named.set(host, entry);
+		}
+		return named;
+	};
+	return {
+		'said-off': readAll(byHost('said-off'), parseSaidOff),
+	};
+}
