@@ -5,6 +5,7 @@ import type { Context } from './context.ts';
 import type { AttemptOutcome } from './decide/attempts.ts';
 import type { Incident } from './decide/incident.ts';
 import { isOwn } from './decide/masakari.ts';
+import { missingRepairNote } from './decide/notes.ts';
 import type { Planned } from './decide/plan.ts';
 import { recoveryIn, type StepOf, stepsOf } from './decide/steps.ts';
 import type { World } from './decide/world.ts';
@@ -14,7 +15,7 @@ import { follow } from './follow.ts';
 import { forceDown } from './force-down.ts';
 import { type Lock, takeLock } from './lock.ts';
 import { findRows, notify } from './notify.ts';
-import { recordOutcome } from './store.ts';
+import { putNote, recordOutcome } from './store.ts';
 
 /** What a cycle did. */
 export interface Done {
@@ -111,6 +112,10 @@ export async function act(planned: Planned, context: Context): Promise<Done> {
 		const incident = world.stored.incidents[step.host]?.value;
 		if (incident) await follow(step, incident, context);
 	});
+	const noted = await inBatches([...planned.hosts.values()], async (facts) => {
+		const note = missingRepairNote(facts, planned.view.hosts[facts.host], world);
+		if (note) await putNote(context, world.stored, 'in-repair', facts.host, note);
+	});
 	const trimmed = await inBatches([world], (seen) => trimHistory(seen, context));
 	const rounds = await locked.round;
 	const { notified, closed, fenced, failures } = locked;
@@ -119,7 +124,7 @@ export async function act(planned: Planned, context: Context): Promise<Done> {
 		closed,
 		fenced,
 		elsewhere: needsLock && lock === null,
-		failures: [...learnt, ...failures, ...told, ...followed, ...trimmed, ...rounds],
+		failures: [...learnt, ...failures, ...told, ...followed, ...noted, ...trimmed, ...rounds],
 	};
 }
 

@@ -7,6 +7,7 @@ import { recordLate } from './decide/closing.ts';
 import { type ClosedIncident, type Incident, recordsOf } from './decide/incident.ts';
 import { addEnded, type Ended, endedBy } from './decide/metrics.ts';
 import { keyOf } from './decide/names.ts';
+import { type NoteKind, type NoteValues, noteKey } from './decide/notes.ts';
 import { isAlone, type Reason, standBack } from './decide/view.ts';
 import {
 	type BmcFaults,
@@ -306,4 +307,15 @@ export async function recordNotifier(
 		if (faults.length === 0) return null;
 		return before?.faults.join() === faults.join() ? before : { version: 1, faults };
 	});
+}
+
+/** Writes a note, unless another controller has done so since this read. */
+export async function putNote<Kind extends NoteKind>(
+	{ kv }: Pick<Context, 'kv'>,
+	{ notes }: Stored,
+	kind: Kind,
+	host: string,
+	note: NoteValues[Kind],
+): Promise<void> {
+	await kv.putCas(noteKey(kind, host), JSON.stringify(note), notes[kind][host]?.index ?? 0);
 }

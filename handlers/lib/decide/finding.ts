@@ -35,6 +35,8 @@ export type Progress =
 
 /** By code, the facts of hosts that are dead or ill. `ill` has the networks on which a host is not up. */
 export interface HostWhys extends Record<`held-by-${GateName}`, Held> {
+	'maintenance-ends': OfHost<{ until: number }>;
+	'pause-ends': OfHost<{ until: number }>;
 	'to-be-reported': OfHost<{ ill: Vector }>;
 	/** `silent`: neither the host nor its BMC answers. */
 	'not-reported-yet': OfHost<{ progress: Progress; holds: readonly Hold[]; silent?: true }>;

@@ -3,12 +3,12 @@
 import { levelNames } from '../words/findings.ts';
 import type { MetricName } from '../words/metrics.ts';
 import type { Finding } from './finding.ts';
-import { gates, holdsIn } from './gates.ts';
+import { gates } from './gates.ts';
 import { finalStatuses, type Incident } from './incident.ts';
 import type { MasakariFacts } from './masakari.ts';
 import { stillReports } from './nova.ts';
 import { decideFindings, isUnrecovered } from './pipeline-check.ts';
-import type { Planned } from './plan.ts';
+import { holdsOn, type Planned } from './plan.ts';
 import type { decideProtection } from './protection.ts';
 import { states } from './snapshot.ts';
 import { isLeftToPeople } from './vms.ts';
@@ -56,8 +56,8 @@ function hostMetrics(planned: Planned): Metric[] {
 			return { labels: { network, state }, value: Object.keys(snapshot[state]).length };
 		}),
 	);
-	const held = Object.values(view.hosts).flatMap((opinion) => {
-		const closed = holdsIn(opinion.held).map(({ gate }) => gate);
+	const held = Object.keys(view.hosts).flatMap((host) => {
+		const closed = holdsOn(host, planned).map(({ gate }) => gate);
 		// Each host counts once. If somebody asked for it to be held, nobody has to get up.
 		return closed.find((gate) => gates[gate].wanted) ?? closed.slice(0, 1);
 	});

@@ -16,6 +16,9 @@ export const statement = tolerant<Statement>(stated);
 /** KV `said-off/<host>/`. */
 export const parseSaidOff = versioned<NoteValues['said-off']>('said-off-note', stated);
 
+/** KV `in-repair/<host>/`. */
+const parseInRepair = versioned<NoteValues['in-repair']>('in-repair-note', { until: time });
+
 /** The notes among these entries. `readAll` parses entries by host, and reports those that do not parse. */
 export function parseNotes(
 	entries: readonly KvEntry[],
@@ -31,5 +34,6 @@ export function parseNotes(
 	};
 	return {
 		'said-off': readAll(byHost('said-off'), parseSaidOff),
+		'in-repair': readAll(byHost('in-repair'), parseInRepair),
 	};
 }

@@ -30,6 +30,7 @@ const causeWords: Wordings<Causes> = {
 	paused: { text: ({ pause, said }) => `${pause}, by ${overrideText(said)}` },
 	maintenance: { text: ({ said }) => overrideText(said) },
 	'consul-maint': { text: ({ networks }) => `consul maint on ${networks.join(', ')}` },
+	overdue: { text: ({ said }) => `still down after the maintenance of ${overrideText(said)}` },
 	left: { text: ({ networks }) => `left ${networks.join(', ')}` },
 	'bmc-foreign': { text: () => reasons.bmcForeign },
 	'fell-together': { text: (cause) => `fell ${togetherText(cause)}` },
@@ -109,6 +110,13 @@ const gateWords: Readonly<Record<GateName, GateWords>> = {
 			text: (_, fix) => fix,
 		},
 	},
+	overdue: {
+		open: () => 'no maintenance ended while it was down',
+		wayOut: {
+			fix: fixes.recover,
+			text: (_, fix) => `if nobody works on it, ${fix}; else renew its maintenance`,
+		},
+	},
 	leaving: {
 		open: () => 'it left no network',
 		wayOut: { fix: fixes.recover, text: ({ name }, fix) => `${fix}, or forget ${name}` },
@@ -173,7 +181,7 @@ export const heldWording = {
 	fix: ({ name, holds: [first] }: Pick<Held, 'name' | 'holds'>) =>
 		first ? wayOutOf(name, first).fix : null,
 	text: ({ name, holds, dead, only }: Held) => {
-		const isClear = holds.some(({ gate }) => gate === 'together' || gate === 'leaving');
+		const isClear = holds.some(({ gate }) => ['together', 'leaving', 'overdue'].includes(gate));
 		const told = holds.filter(({ gate }) => gate !== 'outvoted' || !isClear);
 		const gates = told.map((hold) => {
 			// Most likely a switch: this names its network.

@@ -71,6 +71,8 @@ export const fixes = {
 	recover: ({ name }: Named) => `hostmonitor recover ${shellWord(name)} --reason "TEXT"`,
 	recoverOff: ({ name }: Named) =>
 		`hostmonitor recover ${shellWord(name)} --is-off --reason "TEXT"`,
+	maintain: ({ name }: Named) =>
+		`hostmonitor maintenance ${shellWord(name)} --for 4h --reason "TEXT"`,
 	acknowledge: ({ name }: Named) => `hostmonitor acknowledge ${shellWord(name)}`,
 	return: ({ name }: Named) => `hostmonitor return ${shellWord(name)}`,
 	deleteKey: ({ key }: { readonly key: string }) => `consul kv delete ${shellPath(key)}`,

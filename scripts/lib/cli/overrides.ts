@@ -261,7 +261,7 @@ export const maintenance: Command = {
 	help: [
 		"HOST is a name, or a pattern such as 'rack1-*'. It is not recovered until this is cleared, or until",
 		'DURATION (30m, 2h) is over. Said again, reason and end are renewed. `consul maint` on any of its',
-		'agents does the same.',
+		'agents does the same. A host that is down when DURATION is over stays held, and is critical.',
 		'',
 		'  --reason "TEXT"   why, for whoever is on call',
 		'  --for DURATION  default: until it is cleared',

@@ -66,7 +66,7 @@ hostmonitor_compute_facts: "{{ hostmonitor_computes | intersect(ansible_play_hos
 hostmonitor_dead: >-
   {%- set status = hostmonitor_status.stdout | from_json -%}
   {%- set planned = status.protection | dict2items | selectattr('value')
-  | selectattr('value.reason', 'in', ['leaving', 'maintenance']) | map(attribute='key') -%}
+  | selectattr('value.reason', 'in', ['leaving', 'maintenance', 'overdue']) | map(attribute='key') -%}
   {{ status.hosts | dict2items | selectattr('value.verdict', 'eq', 'recovery') | rejectattr('value.incident')
   | map(attribute='key') | difference(planned) }}
 hostmonitor_gone: >-
