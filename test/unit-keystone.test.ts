@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { MasakariError } from '../handlers/lib/errors.ts';
 import { issueToken, openAuthorize, requesterOf } from '../handlers/lib/io/keystone.ts';
-import type { Authorization, Authorize } from '../handlers/lib/io/masakari-lists.ts';
+import { type Authorization, type Authorize, openGet } from '../handlers/lib/io/masakari-lists.ts';
 import { noTokenFile, openTokenFile, type TokenFile } from '../handlers/lib/io/token-file.ts';
 import type { Cloud } from '../handlers/lib/schema/clouds.ts';
 import {
@@ -15,7 +15,7 @@ import {
 import { cloudAt, directory, secret } from './fixtures/clouds.ts';
 import type { Answer } from './fixtures/json-server.ts';
 import { catalogOf, type Keystone, startKeystone } from './fixtures/keystone.ts';
-import { listen, tlsFile } from './fixtures/loopback.ts';
+import { listen, type Peer, tlsFile } from './fixtures/loopback.ts';
 import { now } from './fixtures/world.ts';
 
 const { signal } = new AbortController();
@@ -203,7 +203,7 @@ test('a token is asked for once, shown with the address and the TLS files, and k
 	const { keystone, start } = await open(t);
 	const authorize = start();
 	const first = await Promise.all(Array.from({ length: 8 }, authorize));
-	const { onRefused: _, ...shown } = first[0] ?? assert.fail();
+	const { onRefused: _, onMissing: __, ...shown } = first[0] ?? assert.fail();
 	assert.deepEqual(shown, {
 		endpoint: 'http://m:15868/v1',
 		nova: 'http://nova/v2.1',
@@ -395,3 +395,34 @@ for (const [url, expected] of urls) {
 		assert.equal(endpointOf(url), expected);
 	});
 }
+
+const oldPlaces: Readonly<Record<string, (peer: Peer) => void>> = {
+	'the connection fails': ({ socket }) => socket.destroy(),
+	'only a proxy answers': ({ socket }) =>
+		socket.once('data', () => socket.end('HTTP/1.1 503 No\r\nContent-Length: 6\r\n\r\n<html>')),
+};
+for (const [what, answer] of Object.entries(oldPlaces)) {
+	test(`the catalog is read anew, once, if ${what} where Masakari was`, async (t) => {
+		const { keystone, file, start } = await open(t);
+		const old = await listen(t, 'http', answer);
+		const endpoint = `${old.url}/v1`;
+		await start()();
+		file.write({ ...(file.read() ?? assert.fail('no token')), endpoint });
+		const authorize = start();
+		const { tls: _, ...before } = await authorize();
+		const get = openGet(async () => before, limits);
+		for (let i = 0; i < 3; i++) await get('/segments').catch(() => null);
+		assert.equal((await authorize()).endpoint, 'http://m:15868/v1');
+		assert.equal((await start()()).endpoint, 'http://m:15868/v1', 'also in the next run');
+		assert.equal(keystone.asked.length, 2);
+	});
+}
+
+test('the token stays while Masakari and Keystone are both away', async (t) => {
+	const { file, start } = await open(t);
+	await start()();
+	const { url } = await listen(t, 'http', ({ socket }) => socket.destroy());
+	const authorize = openAuthorize(cloudAt(url), file, limits);
+	await (await authorize()).onMissing?.();
+	assert.deepEqual([tokenOf(await authorize()), file.read()?.token], ['t1', 't1']);
+});

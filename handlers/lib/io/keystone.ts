@@ -132,11 +132,28 @@ const earlyMs = 60_000;
 /** If Keystone issues no new token, the old one is used until 5 s before it expires. */
 const lastMs = 5_000;
 
+/** While a service is away, a process asks for the catalog at most this often, and waits at most this long, ms. */
+const [relocateEveryMs, relocateMs] = [30_000, 3000];
+
 /** Shows Masakari a token of this cloud: one that is kept, or a new one. */
 export function openAuthorize(cloud: Cloud, file: TokenFile, limits: Asking): Authorize {
 	const refused = new Set<string>();
 	let held: KeptToken | null = null;
 	let renewing: Promise<KeptToken> | null = null;
+	let askedAt = -Infinity;
+
+	async function issue(within: Asking): Promise<KeptToken> {
+		askedAt = limits.now();
+		const issued = await issueToken(cloud, within);
+		file.write(issued);
+		return issued;
+	}
+
+	/** The catalog comes only with a token. The old token stays until there is a new one: Keystone may be away, too. */
+	async function relocate(): Promise<void> {
+		if (Math.abs(limits.now() - askedAt) < relocateEveryMs) return;
+		held = await issue({ ...limits, timeoutMs: relocateMs }).catch(() => held);
+	}
 
 	const lives = (kept: KeptToken | null, slackMs: number): kept is KeptToken =>
 		kept !== null && !refused.has(kept.token) && kept.expires_at - slackMs > limits.now();
@@ -147,9 +164,7 @@ export function openAuthorize(cloud: Cloud, file: TokenFile, limits: Asking): Au
 		// If our clock was wrong then, it may have been set since: only a new token can tell.
 		if (lives(kept, earlyMs) && isNear(kept.offset_ms)) return kept;
 		try {
-			const issued = await issueToken(cloud, limits);
-			file.write(issued);
-			return issued;
+			return await issue(limits);
 		} catch (error) {
 			const old = [held, kept].find((each) => lives(each, lastMs));
 			if (old) return old;
@@ -176,6 +191,7 @@ export function openAuthorize(cloud: Cloud, file: TokenFile, limits: Asking): Au
 			headers: { 'X-Auth-Token': token },
 			tls: cloud.tls,
 			offsetMs: offset_ms,
+			onMissing: relocate,
 			onRefused: () => {
 				refused.add(token);
 				// At once, since the next one to ask may be another process.

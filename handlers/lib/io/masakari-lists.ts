@@ -30,6 +30,8 @@ export interface Authorization {
 	readonly offsetMs?: number | null;
 	/** To be called on a 401: no process shows this token again. */
 	readonly onRefused?: () => void;
+	/** To be called if a service is not at its address: the catalog may have another one by now. Never throws. */
+	readonly onMissing?: () => Promise<void>;
 }
 
 /** Called before every request, also for several at once. */
@@ -52,6 +54,20 @@ export interface Asking {
 	readonly now: () => number;
 }
 
+/** The answer to a request. If none comes, or only a proxy's page, the next request goes by a new catalog. */
+export async function orRelocate(
+	{ onMissing }: Authorization,
+	sent: Promise<HttpResponse>,
+): Promise<HttpResponse> {
+	const response = await sent.catch(async (error: unknown) => {
+		await onMissing?.();
+		throw error;
+	});
+	const { status } = response;
+	if (status >= 300 && status !== 401 && jsonBody(response) === undefined) await onMissing?.();
+	return response;
+}
+
 /** Sends what has no effect. If its token is refused, it is sent once more with a new one. */
 export async function withToken(
 	authorize: Authorize,
@@ -59,7 +75,7 @@ export async function withToken(
 ): Promise<HttpResponse> {
 	for (let tries = 1; ; tries++) {
 		const authorization = await authorize();
-		const response = await send(authorization);
+		const response = await orRelocate(authorization, send(authorization));
 		const { onRefused } = authorization;
 		if (response.status !== 401 || !onRefused) return response;
 		onRefused();

@@ -5,7 +5,7 @@ import { messageOf } from '../errors.ts';
 import { parseEvacuations, parseServices, parseVms } from '../schema/nova.ts';
 import type { Parse } from '../schema/parse.ts';
 import { type HttpResponse, request } from './http.ts';
-import { type Asking, type Authorize, saidBy } from './masakari-lists.ts';
+import { type Asking, type Authorize, orRelocate, saidBy } from './masakari-lists.ts';
 
 /** What came of a call; `status` is that of a refusal, and 0 if nobody says where Nova is. */
 type NovaAnswer<T> =
@@ -70,7 +70,7 @@ export function openNova(authorize: Authorize, asking: Asking): Nova {
 			const access = await authorize();
 			if (!access.nova)
 				return { ok: false, error: 'the catalog does not say where Nova is', status: 0 };
-			let response = await send(access, method, path, body);
+			let response = await orRelocate(access, send(access, method, path, body));
 			if (response.status === 406 && version === byUuid) {
 				version = byHost;
 				response = await send(access, method, path, body);
