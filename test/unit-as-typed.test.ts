@@ -8,10 +8,20 @@ import { pairHosts } from '../handlers/lib/decide/spelling.ts';
 import { observeAll } from '../handlers/lib/observe.ts';
 import { reportText } from '../handlers/lib/words/report.ts';
 import { dispatch } from '../scripts/lib/cli/cli.ts';
+import { findHost, hostsIn } from '../scripts/lib/cli/hosts.ts';
 import { findEntries } from '../scripts/lib/cli/inspect.ts';
 import { createScene, put, run, storedIn } from './fixtures/effects.ts';
 import { operate, operatorOf } from './fixtures/operator.ts';
-import { all, masakariOf, now, quiet, readingOf, storedOf, wordOf } from './fixtures/world.ts';
+import {
+	all,
+	masakariOf,
+	now,
+	quiet,
+	readingOf,
+	snapshotsOf,
+	storedOf,
+	wordOf,
+} from './fixtures/world.ts';
 
 const living = all(['a1', 'a2.example.org', 'b.east', 'b.west'], 'up/up/up');
 const hosts = { ...quiet, ...living, n1: 'down/down/down' };
@@ -53,6 +63,7 @@ for (const [command, meant, isNamedFirst] of [
 
 for (const [command, because] of [
 	['maintenance b --force --reason x', /say which: b\.east, b\.west/],
+	['maintenance a1.lab --force --reason x', /may be a new host, or a1/],
 	['maintenance a[1:3] --reason x', /nobody knows a host a3/],
 	['maintenance a[2:1] --reason x', /is no range/],
 	['maintenance root@a1 --force --reason x', /leave out the user/],
@@ -100,10 +111,12 @@ test('Masakari is told of a host by its own name for it, and the history is that
 	assert.match(await operate(scene, 'explain', 'n1'), /accepted by Masakari/);
 });
 
-test("a host that is not monitored keeps its name in Masakari: its namesake's death is not its own (I1)", () => {
+test("a host that is not monitored keeps its name, in Masakari and in commands: its namesake's death is not its own (I1)", () => {
 	const storage = { ...readingOf({ 'n1.lab': 'down' }), unmonitored: new Set(['n1']) };
 	const paired = pairHosts(masakariOf(['n1']), { reads: { storage }, stored: storedOf() });
 	assert.deepEqual(paired.ok && [...paired.hosts.keys()], ['n1']);
+	const stored = storedOf({ snapshots: snapshotsOf({ storage }) });
+	assert.equal(findHost('n1', hostsIn({ stored, masakari: null, reads: { storage } })), 'n1');
 });
 
 test('validate names entries that fit no host, or several', () => {

@@ -27,7 +27,19 @@ test('a duration is taken as people write it, if each number has its unit', () =
 		['500ms', '0s', '1d', '1 week'].map(parseDuration),
 		[500, 0, 86_400_000, 604_800_000],
 	);
-	for (const text of ['', '15', 's', '-1s', '1e3s', '1h30', '1:30', '1,5h', '1 month', 'x 1h']) {
+	for (const text of [
+		'',
+		'15',
+		's',
+		'-1s',
+		'1e3s',
+		'1h30',
+		'1:30',
+		'1,5h',
+		'1 month',
+		'1M',
+		'x 1h',
+	]) {
 		assert.equal(parseDuration(text), undefined, text);
 	}
 });

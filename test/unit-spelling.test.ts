@@ -50,7 +50,7 @@ for (const [name, hosts] of [
 	['n3.example.org', ['n3']],
 	['n5', ['n5.east', 'n5.west']],
 	['n', []],
-	['n?', ['n1', 'n3']],
+	['?1', ['n1', 'n1.lab']],
 	['*-GPU', ['a-gpu.lab']],
 	['n.*', []],
 ] as const) {

@@ -94,8 +94,7 @@ export function searchIn(hosts: ReadonlySet<string>): (name: string) => string[]
 	return (written) => {
 		const name = hosts.has(hostOf(written)) ? hostOf(written) : withoutDot(hostOf(written));
 		if (isPattern(name)) {
-			const whole = [...hosts].filter((host) => matches(name, host));
-			return whole.length > 0 ? whole : [...hosts].filter((host) => matches(name, shortOf(host)));
+			return [...hosts].filter((host) => matches(name, host) || matches(name, shortOf(host)));
 		}
 		return hosts.has(name)
 			? [name]

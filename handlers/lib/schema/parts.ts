@@ -118,6 +118,8 @@ const units: readonly (readonly [ms: number, spellings: RegExp])[] = [
 
 /** Milliseconds of a duration such as `15s`, `1h30m` or `1.5 hours`; undefined where it is none. Each number has a unit. */
 export function parseDuration(text: string): number | undefined {
+	// Minutes to some, and months to others.
+	if (/^[\d.\s]+M\s*$/.test(text)) return undefined;
 	let ms = 0;
 	const part = /(\d{1,9}(?:\.\d{1,3})?)\s*([a-z]+),?\s*/gy;
 	const rest = text

@@ -49,9 +49,10 @@ export function atLeastOne(hosts: readonly string[]): readonly string[] {
 }
 
 /** A UsageError where there are arguments that the command does not take. */
-export function none(positionals: readonly string[]): void {
+export function none(positionals: readonly string[], instead = ''): void {
 	const [first] = positionals;
-	if (first !== undefined) throw new UsageError(`unexpected argument "${first}"`);
+	if (first !== undefined)
+		throw new UsageError(`unexpected argument "${first}"${instead && `: ${instead}`}`);
 }
 
 /** The person behind sudo, or the user. */
@@ -132,8 +133,9 @@ export function parseFor(duration: string | undefined): number | undefined {
 	if (duration === undefined) return undefined;
 	const ms = parseDuration(duration);
 	if (ms !== undefined && within(ms, lifetime)) return ms;
-	if (/^[\d.]+$/.test(duration))
-		throw new UsageError(`--for ${duration}: say its unit, as in ${duration}m or ${duration}h`);
+	const [, number] = /^([\d.]+) ?M?$/.exec(duration) ?? [];
+	if (number)
+		throw new UsageError(`--for ${duration}: say its unit, as in ${number}m or ${number}h`);
 	throw new UsageError(`--for ${duration}: expected ${expectedDuration(lifetime)}`);
 }
 

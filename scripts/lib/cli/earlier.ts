@@ -3,6 +3,7 @@
 import { livingViews } from '../../../handlers/lib/decide/judge.ts';
 import { decideVerdict } from '../../../handlers/lib/decide/matrix.ts';
 import { type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
+import { isPattern } from '../../../handlers/lib/decide/spelling.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/config.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
@@ -35,6 +36,7 @@ async function runApprove(call: Call): Promise<CommandResult> {
 	const takesHosts = !call.argv.includes('--all');
 	const { values, positionals } = parseReasoned(call.argv, options, { takesHosts });
 	if (takesHosts !== positionals.length > 0) throw new UsageError('expected either HOST or --all');
+	if (positionals.some(isPattern)) throw new UsageError('expected names or --all, and no pattern');
 	const why = parseReason(values.reason);
 	const planned = plan(await observeAll(await call.open(call, values)));
 	const known = hostsIn(planned.world);

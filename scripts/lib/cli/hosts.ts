@@ -31,12 +31,17 @@ export function hostsInKv(stored: Stored): ReadonlySet<string> {
 
 /**
  * The same, and hosts that only Masakari knows. A name that only an operator's word has, such as `maintenance --force`, must
- * not hide the host that it is short for.
+ * not hide the host that it is short for. A node that is not monitored must not be taken for its namesake that is.
  */
-export function hostsIn({ stored, masakari }: Pick<World, 'stored' | 'masakari'>) {
+export function hostsIn({
+	stored,
+	masakari,
+	reads = {},
+}: Pick<World, 'stored' | 'masakari'> & Partial<World>) {
 	const search = searchIn(hostsOfConsul({ stored, reads: {} }));
 	const own = [...hostsInKv(stored)].filter((name) => search(name).every((host) => host === name));
-	return new Set([...own, ...(masakari?.ok ? masakari.hosts.keys() : [])]);
+	const namesakes = [...hostsOfConsul({ stored, reads })].filter((name) => search(name).length > 0);
+	return new Set([...own, ...namesakes, ...(masakari?.ok ? masakari.hosts.keys() : [])]);
 }
 
 /** How many letters have to change, come or go. */
@@ -106,6 +111,12 @@ export function findHosts(
 	const found = fitsOf(namesIn(words, known), known).flatMap(({ name, hosts, isAmbiguous }) => {
 		if (isAmbiguous)
 			throw new InputError(`${name} fits several hosts, say which: ${firstNames(hosts)}`);
+		const [first = name] = hosts;
+		if (mayBeNew && withoutDot(hostOf(name)).startsWith(`${first}.`)) {
+			throw new InputError(
+				`${name} may be a new host, or ${first}: if that is meant, say ${first}`,
+			);
+		}
 		if (hosts.length > 0) return hosts;
 		if (mayBeNew && !isPattern(name)) return [hostOf(parseNewName(name))];
 		throw unknownError(name, known);

@@ -97,7 +97,7 @@ const pausesText = (before: string, pauses: Named) =>
 async function runPause(call: Call): Promise<CommandResult> {
 	const options = { name: { type: 'string' }, for: { type: 'string' } } as const;
 	const { values, positionals } = parseReasoned(call.argv, options, { takesHosts: false });
-	none(positionals);
+	none(positionals, 'a pause holds all hosts, and is written as --for 30m --reason "TEXT"');
 	const name = values.name ?? pauseNameOf(userName(call.env));
 	if (name !== pauseNameOf(name)) {
 		throw new UsageError(`--name ${name}: expected up to 64 letters, digits, . _ -`);
@@ -114,6 +114,7 @@ async function runPause(call: Call): Promise<CommandResult> {
 	const { [name]: renewed, ...others } = before;
 	const lines = [
 		`${renewed ? 'Still paused' : 'Paused'}: no host is recovered${untilText(said)}.`,
+		...(renewed ? [`It replaces the pause by ${overrideText(renewed)}`] : []),
 		...pausesText('Also paused: ', others),
 		`To end it: hostmonitor resume ${name}`,
 	];
@@ -186,6 +187,10 @@ function consulMaintTexts(hosts: readonly string[], { snapshots }: Stored): stri
 	});
 }
 
+/** A hold does not wait for Masakari. */
+const readHosts = async ({ readNetworks }: Operator, stored: Stored) =>
+	hostsIn({ stored, masakari: null, reads: await readNetworks(stored) });
+
 async function clear(
 	words: readonly string[],
 	call: Call,
@@ -193,7 +198,8 @@ async function clear(
 ): Promise<CommandResult> {
 	const operator = await call.open(call, values);
 	const stored = await readStored(operator);
-	const hosts = findHosts(words, hostsInKv(stored));
+	const known = await readHosts(operator, stored);
+	const hosts = findHosts(words, new Set([...known, ...hostsInKv(stored)]));
 	const cleared = new Set<string>();
 	const consequences = await release(operator, values, async (one) => {
 		for (const host of hosts) {
@@ -218,7 +224,12 @@ async function runMaintenance(call: Call): Promise<CommandResult> {
 		for: { type: 'string' },
 		force: { type: 'boolean' },
 	});
+	if (call.argv.length === 0)
+		throw new UsageError('HOST is missing: hostmonitor status says who is in maintenance');
 	const words = atLeastOne(positionals);
+	if (!values.clear && words.length > 1 && /^(end|off|clear|stop|disable)$/.test(words[0] ?? '')) {
+		throw new UsageError('a maintenance is ended by --clear');
+	}
 	const foreign = values.clear ? (['reason', 'for', 'force'] as const) : (['yes'] as const);
 	const wrong = foreign.find((option) => values[option] !== undefined);
 	if (wrong)
@@ -230,7 +241,7 @@ async function runMaintenance(call: Call): Promise<CommandResult> {
 	const operator = await call.open(call, values);
 	const said = say(operator, call.env, why, forMs);
 	const stored = await readStored(operator);
-	const known = hostsIn({ stored, masakari: null });
+	const known = await readHosts(operator, stored);
 	const hosts = findHosts(words, known, { mayBeNew: values.force });
 	const unknown = hosts.filter((host) => !known.has(host));
 	nameHosts(hosts, why, call);
@@ -246,7 +257,7 @@ async function runMaintenance(call: Call): Promise<CommandResult> {
 			? [`Nobody knows ${firstNames(unknown)} yet: only a node of exactly that name is held.`]
 			: []),
 		...(told.length > 0 ? [`Masakari goes on with its recovery of ${firstNames(told)}.`] : []),
-		`To end it: hostmonitor maintenance --clear ${words.map(shellWord).join(' ')}`,
+		`To end it: hostmonitor maintenance --clear ${(hosts.length > words.length ? words : hosts).map(shellWord).join(' ')}`,
 	];
 	return { text: lines.join('\n') };
 }

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hostOf } from '../../../handlers/lib/decide/names.ts';
-import { searchIn } from '../../../handlers/lib/decide/spelling.ts';
+import { fitsOf, searchIn } from '../../../handlers/lib/decide/spelling.ts';
 import {
 	ConfigError,
 	InputError,
@@ -223,9 +223,9 @@ async function findInNova(
 	const url = `${urls.compute}/os-services?binary=nova-compute`;
 	const names = parseServices(await ask('GET', url), url).map(({ host }) => host);
 	const known = new Map([...inSegments, ...names].map((name) => [hostOf(name), name]));
-	const hosts = findHosts(words, new Set(known.keys()), { mayBeNew: true });
-	const unknown = hosts.filter((host) => !known.has(host));
-	if (unknown.length === 0) return hosts.map((host) => known.get(host) ?? host);
+	const all = new Set(known.keys());
+	const unknown = fitsOf(words, all).flatMap(({ name, hosts }) => (hosts.length > 0 ? [] : [name]));
+	if (unknown.length === 0) return findHosts(words, all).map((host) => known.get(host) ?? host);
 	throw new InputError(
 		`Nova has no compute host ${firstNames(unknown)}: it has ${firstNames(names) || 'none'}`,
 	);

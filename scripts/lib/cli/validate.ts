@@ -104,7 +104,7 @@ function matrixWarnings({ settings: { matrix } }: Config): string[] {
 
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, { online: { type: 'boolean' } });
-	none(positionals);
+	none(positionals, 'a file is named by --config FILE');
 	const config = await loadConfig(configPath(values.config, call.env));
 	const masakari = masakariSettings(config, call.env);
 	const warnings = [
@@ -133,7 +133,7 @@ async function run(call: Call): Promise<CommandResult> {
 
 /** Says what the configuration comes to, or what is wrong with it. */
 export const validate: Command = {
-	usage: ['[--online]'],
+	usage: ['[--online] [--config FILE]'],
 	summary: 'check the configuration and show what it comes to',
 	help: [
 		'Checks the configuration, its matrix and its cloud, and shows them with all defaults. What is wrong',

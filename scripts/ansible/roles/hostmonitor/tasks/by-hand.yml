@@ -33,7 +33,7 @@
   failed_when: false
   check_mode: false
 
-- name: Go on only if all that is installed has these keys
+- name: Go on only if each host with an installation has a key of this play
   ansible.builtin.assert:
     that: not hostmonitor_strangers
     fail_msg: >-
