@@ -30,5 +30,10 @@ export function compile<T>(
 ): Validate<T> {
 	if (registry.has(name)) throw new Error(`schema ${name} is compiled twice`);
 	registry.set(name, { schema, allErrors });
-	return asValidate<T>((allErrors ? ajv.every : ajv.first).compile(schema), schema);
+	// Compiled when it is first used: most runs need few schemas.
+	let validate: Validate<T> | undefined;
+	return (value) => {
+		validate ??= asValidate<T>((allErrors ? ajv.every : ajv.first).compile(schema), schema);
+		return validate(value);
+	};
 }
