@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { decideMetrics } from '../handlers/lib/decide/metrics.ts';
 import { decideFindings } from '../handlers/lib/decide/pipeline-check.ts';
 import { reasons } from '../handlers/lib/words/reasons.ts';
 import { incidentIn, run } from './fixtures/effects.ts';
-import { createLab } from './fixtures/fencing.ts';
+import { createLab, well } from './fixtures/fencing.ts';
 import { brief } from './fixtures/findings.ts';
+import { operate } from './fixtures/operator.ts';
 import { fencing } from './fixtures/world.ts';
 
 const vm = (id: string, status: string, fault: string | null = null) => {
@@ -29,8 +31,9 @@ test('a recovery that Masakari calls finished is followed until each VM runs, or
 	const last = [1, 2, reasons.vmFailed('b', 'No valid host was found.')];
 	assert.deepEqual(counted(), last);
 	lab.nova.vms = {};
+	lab.nova.service = null;
 	await lab.cycles(1);
-	assert.deepEqual(counted(), last, 'nobody asks any more');
+	assert.deepEqual(counted(), last, 'a silent cell changes no count');
 });
 
 /** The host is forced down, and Masakari knows; then its nova-compute is heard so often. */
@@ -63,4 +66,53 @@ test('a Nova that says nothing keeps nobody from following Masakari', async () =
 	await lab.cycles(12);
 	const { masakari_status, vms } = incidentIn(lab) ?? assert.fail('an incident');
 	assert.deepEqual([masakari_status, vms], ['finished', undefined]);
+});
+
+test('only VMs that ran before, and still exist, have to run again', async () => {
+	const lab = createLab('down/down/down', { fencing: { mode: 'none' } });
+	const had = [vm('a', 'ACTIVE'), vm('deleted', 'ACTIVE'), vm('b', 'ERROR'), vm('c', 'PAUSED')];
+	lab.nova.vms = { n1: had };
+	await lab.cycles(5);
+	lab.nova.evacuations = had.map(({ id }) => ({ vm: id, status: 'done', to: 'n2' }));
+	lab.nova.vms = { n2: [vm('a', 'ACTIVE'), vm('b', 'ERROR'), vm('c', 'SHUTOFF')] };
+	await lab.cycles(1);
+	const { total, running, failed } = incidentIn(lab)?.vms ?? assert.fail('a count');
+	assert.deepEqual([total, running, failed], [1, 1, 0]);
+});
+
+test('a recovery that fails after its host is back is critical until it is acknowledged', async () => {
+	const lab = createLab();
+	const { masakari } = lab.open();
+	masakari.readStatus = async () => ({ ok: true, status: 'running' });
+	await lab.cycles(6);
+	lab.hosts = well;
+	await lab.cycles(5);
+	assert.equal(incidentIn(lab), undefined);
+	masakari.readStatus = async () => ({ ok: true, status: 'failed' });
+	await lab.cycles(1);
+	const critical = async () =>
+		decideFindings((await run(lab)).planned)
+			.filter(({ level }) => level === 2)
+			.map(brief);
+	assert.deepEqual(await critical(), ['2 recovery-failed n1: hostmonitor acknowledge n1']);
+	const samples = decideMetrics((await run(lab)).planned, '').flatMap((one) => one.samples);
+	assert.ok(samples.some(({ labels }) => labels?.['state'] === 'failed'));
+	await operate(lab, 'acknowledge', 'n1');
+	assert.deepEqual(await critical(), []);
+});
+
+test('a host that an operator had disabled is not returned, whatever Masakari wrote over that', async () => {
+	const lab = createLab();
+	const service = { ...(lab.nova.service ?? assert.fail()), isEnabled: false };
+	lab.nova.service = { ...service, disabledReason: 'bad DIMM' };
+	await lab.cycles(6);
+	lab.nova.service = { ...service, disabledReason: 'Masakari detected host failed.' };
+	lab.hosts = well;
+	lab.pass(2 * 86_400);
+	await lab.cycles(5);
+	await assert.rejects(operate(lab, 'return', 'n1'), /bad DIMM/);
+	lab.nova.service = { ...service, isEnabled: true };
+	await operate(lab, 'return', 'n1');
+	await lab.cycles(1);
+	assert.equal(lab.kv.read('before/n1/'), null);
 });

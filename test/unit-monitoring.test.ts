@@ -92,7 +92,10 @@ function seriesOf(instance: string, shown: Shown, others: Given, minutes: number
 
 const together = but(all(['n1', 'n2'], 'down/down/down'));
 const down = but({ n1: 'down/down/down' });
-const incident = (masakari_status: 'failed' | 'finished', more: Partial<Incident> = {}) => ({
+const incident = (
+	masakari_status: 'new' | 'failed' | 'finished',
+	more: Partial<Incident> = {},
+) => ({
 	...down,
 	kept: { incidents: { n1: notifiedOf('n1', -60, { masakari_status, ...more }) } },
 });
@@ -126,6 +129,12 @@ const cases: readonly (readonly [
 		{ ...down, kept: { incidents: { n1: incidentOf('n1', -60) } } },
 	],
 	['a host is recovered', 20, ['HostRecovered'], incident('finished')],
+	[
+		'a recovery stands still',
+		20,
+		['RecoveryFailed'],
+		incident('new', { notified_at: now - 600_000 }),
+	],
 	['a recovery failed', 20, ['RecoveryFailed'], incident('failed')],
 	[
 		'a host lives that was powered off',

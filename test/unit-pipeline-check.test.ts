@@ -126,7 +126,7 @@ test('a host that Consul lost sight of is critical, with the way out', () => {
 	assert.deepEqual(said(plan(worldOf(lost))), [
 		'2 host-lost n1: hostmonitor recover n1 --reason "TEXT"',
 	]);
-	const incidents = { n1: notifiedOf('n1', -600) };
+	const incidents = { n1: notifiedOf('n1', -600, { masakari_status: 'finished' }) };
 	const reported = worldOf({ ...lost, kept: { snapshots, incidents } });
 	assert.deepEqual(levels(plan(reported)), [1], 'unless it was reported');
 });
@@ -259,9 +259,13 @@ test('an unsent notification of a host that nobody can judge is critical, too', 
 	const given = { ...but({ n1: 'up/up/suspect' }), kept };
 	assert.deepEqual(levels(plan(worldOf(given))), [2]);
 });
-test('a host that is coming back is a warning, whatever became of its recovery', () => {
-	const kept = { incidents: { n1: notifiedOf('n1', -60, { masakari_status: 'failed' }) } };
-	assert.deepEqual(said(planAfter(10, { kept })), ['1 coming-back n1']);
+test('a host that is coming back is a warning, unless its recovery has failed', () => {
+	const after = (masakari_status: 'finished' | 'failed') =>
+		said(
+			planAfter(10, { kept: { incidents: { n1: notifiedOf('n1', -60, { masakari_status }) } } }),
+		);
+	assert.deepEqual(after('finished'), ['1 coming-back n1']);
+	assert.deepEqual(after('failed'), ['2 recovery-failed n1: hostmonitor acknowledge n1']);
 });
 test('a reported host that was up for a moment may have died again', () => {
 	const incident = notifiedOf('n1', -60, { outages: { storage: 100 } });

@@ -61,7 +61,7 @@ const cases: readonly (readonly [name: string, given: Given, expected: string | 
 		'enable',
 	],
 	['one that Nova has in service leaves maintenance', { service: inService }, 'end-maintenance'],
-	['one that Nova does not know leaves maintenance', { service: null }, 'end-maintenance'],
+	['one that Nova does not list waits for its cell', { service: null }, /^wait/],
 	['one that is in service stays so', { service: inService, on_maintenance: false }, 'done'],
 ];
 for (const [name, { service, evacuations = [], on_maintenance = true }, expected] of cases) {
@@ -106,3 +106,12 @@ for (const [name, may, kept] of [
 		assert.equal(mayReturn('n1', storedOf(kept), now), may);
 	});
 }
+
+test('a host that was disabled before its recovery is refused', () => {
+	const host = { uuid: 'u', name: 'n1', on_maintenance: true, segment: 's', segment_enabled: true };
+	const before = { version: 1, at: now, disabled: { reason: null } } as const;
+	assert.equal(
+		nextReturn({ host, service: disabled, before, evacuations: [], backAt: 0, now }).kind,
+		'refuse',
+	);
+});

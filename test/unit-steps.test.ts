@@ -78,7 +78,9 @@ for (const { name, incident, given = dead, kinds } of [
 	});
 }
 
-const history = { x: closedIncident(notifiedOf('n1', -600), 'returned', now) };
+const history = {
+	x: closedIncident(notifiedOf('n1', -600, { masakari_status: 'finished' }), 'returned', now),
+};
 for (const { name, given, isSent } of [
 	{ name: 'all is well', given: {}, isSent: true },
 	{ name: 'this clock is wrong', given: { masakari: ahead }, isSent: false },

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { VmCount } from '../handlers/lib/decide/incident.ts';
 import type { Evacuation, Vm } from '../handlers/lib/decide/nova.ts';
-import { countVms, enoughWaitSeconds, isFollowed } from '../handlers/lib/decide/vms.ts';
+import { countVms, enoughWaitSeconds, isFollowed, troubleOf } from '../handlers/lib/decide/vms.ts';
 import { reasons } from '../handlers/lib/words/reasons.ts';
 import { notifiedOf, now } from './fixtures/world.ts';
 
@@ -103,5 +103,32 @@ for (const [name, seconds, nova, expected] of [
 			notifiedOf('n1', -60, { fell_at: now - 85_000, vms, ...(nova && { nova }) }),
 		);
 		assert.equal(advice, expected);
+	});
+}
+
+test('by their ids, VMs count on their way, if they were stopped, and after the host is back', () => {
+	const moves = [moved('a', 'accepted'), moved('b'), moved('c', 'completed')];
+	const { running, total } = countVms(undefined, moves, [], [vm('b', 'SHUTOFF'), vm('c')], now, [
+		'a',
+		'b',
+		'c',
+	]);
+	assert.deepEqual([running, total], [1, 3]);
+});
+
+const missing = { total: 3, running: 1, failed: 0, why: [] };
+for (const [masakari_status, seconds, vms, expected] of [
+	['new', 299, missing, null],
+	['new', 300, missing, 'stalled'],
+	['running', 899, missing, null],
+	['running', 900, missing, 'stalled'],
+	['running', 3000, { ...missing, last_at: now - 60_000 }, null],
+	['error', 900, missing, 'stalled'],
+	['finished', 59, missing, null],
+	['finished', 60, missing, 'failed'],
+	['finished', 3000, { ...missing, running: 3 }, null],
+] as const) {
+	test(`the trouble of a recovery that is ${masakari_status} after ${seconds} s is ${expected}`, () => {
+		assert.equal(troubleOf(notifiedOf('n1', -seconds, { masakari_status, vms }), now), expected);
 	});
 }

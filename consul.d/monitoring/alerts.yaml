@@ -44,13 +44,13 @@ groups:
       - alert: HostmonitorRecoveryFailed
         expr: |
           max by (host) (
-            hostmonitor_incident_opened_timestamp_seconds{state=~"failed|ignored"} and on (instance) hostmonitor:works
+            hostmonitor_incident_opened_timestamp_seconds{state=~"failed|ignored|stalled"} and on (instance) hostmonitor:works
           )
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.host }} is dead, and Masakari could not recover it"
+          summary: "{{ $labels.host }} died, and its recovery has failed or stands still"
           description: >-
-            Its VMs are down, and have to be moved by hand. For what happened, type on a controller:
+            Its VMs are down, and need a person. For what happened, type on a controller:
             hostmonitor explain {{ $labels.host }}
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#recovery-failed
 
@@ -73,12 +73,13 @@ groups:
             hostmonitor_incident_opened_timestamp_seconds{state=~"new|running|error|finished"}
               and on (instance) hostmonitor:works
           )
-          unless on (host) hostmonitor_incident_opened_timestamp_seconds{state=~"failed|ignored"}
+          unless on (host) hostmonitor_incident_opened_timestamp_seconds{state=~"failed|ignored|stalled"}
         labels: { severity: info }
         annotations:
           summary: "{{ $labels.host }} died, and Masakari recovers its VMs"
           description: >-
-            Nothing to do tonight. This ends when the host is back. It needs to be put into service again by hand.
+            Another alert wakes you if that fails or stands still.
+            This ends when the host is back. It needs to be put into service again by hand.
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#host-reported
 
       - alert: HostmonitorHostsUnprotected

@@ -11,7 +11,7 @@ import { recoveryIn, type StepOf, stepsOf } from './decide/steps.ts';
 import type { World } from './decide/world.ts';
 import { MasakariError, messageOf } from './errors.ts';
 import { beginRound } from './fence.ts';
-import { follow } from './follow.ts';
+import { follow, noteBefore } from './follow.ts';
 import { forceDown } from './force-down.ts';
 import { type Lock, takeLock } from './lock.ts';
 import { findRows, notify } from './notify.ts';
@@ -98,6 +98,10 @@ const idle: Locked = {
  */
 export async function act(planned: Planned, context: Context): Promise<Done> {
 	const { steps, world } = planned;
+	// It runs beside the recovery, which never waits for it.
+	const asking = inBatches(stepsOf(steps, 'fence', 'notify'), (step) =>
+		noteBefore(step, world, context),
+	);
 	const learnt = await inBatches(stepsOf(steps, 'adopt', 'look-up'), (step) =>
 		learn(step, world, context),
 	);
@@ -108,16 +112,15 @@ export async function act(planned: Planned, context: Context): Promise<Done> {
 	const told = await inBatches(stepsOf(steps, 'notify-up'), (step) =>
 		sendStarted(step, world.masakari, context),
 	);
-	const followed = await inBatches(stepsOf(steps, 'follow'), async (step) => {
-		const incident = world.stored.incidents[step.host]?.value;
-		if (incident) await follow(step, incident, context);
-	});
+	const followed = await inBatches(stepsOf(steps, 'follow'), (step) =>
+		follow(step, world, context),
+	);
 	const noted = await inBatches([...planned.hosts.values()], async (facts) => {
 		const note = missingRepairNote(facts, planned.view.hosts[facts.host], world);
 		if (note) await putNote(context, world.stored, 'in-repair', facts.host, note);
 	});
 	const trimmed = await inBatches([world], (seen) => trimHistory(seen, context));
-	const rounds = await locked.round;
+	const rounds = [...(await locked.round), ...(await asking)];
 	const { notified, closed, fenced, failures } = locked;
 	return {
 		notified,

@@ -2,6 +2,7 @@
 
 import type { Context } from './context.ts';
 import { type Finding, finding } from './decide/finding.ts';
+import { hostOfRecord } from './decide/incident.ts';
 import type { SegmentHost } from './decide/masakari.ts';
 import { lastClosed, mayReturn, nextReturn, type ReturnStep } from './decide/return.ts';
 import type { Stored } from './decide/world.ts';
@@ -20,9 +21,12 @@ async function decide(
 	stored: Stored,
 	{ nova, clock }: Context,
 ): Promise<ReturnStep> {
-	const backAt = lastClosed(host.name.toLowerCase(), stored)?.record.closed_at ?? 0;
-	const known = { host, backAt, now: clock.now() };
-	if (nova === null) return nextReturn({ ...known, service: null, evacuations: [] });
+	const name = host.name.toLowerCase();
+	const last = lastClosed(name, stored);
+	const backAt = last?.record.closed_at ?? 0;
+	const before = stored.notes.before[last ? hostOfRecord(last.key, last.record) : name]?.value;
+	const known = { host, before, backAt, now: clock.now() };
+	if (nova === null) return nextReturn({ ...known, evacuations: [] });
 	const service = await nova.readService(host.name);
 	if (!service.ok) return unanswered(service);
 	const evacuations = await nova.readEvacuations(host.name);

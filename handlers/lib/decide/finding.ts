@@ -20,6 +20,8 @@ export type Reported = OfHost<{
 	uuid: string | null;
 	status: NotificationStatus | 'accepted';
 	vms: VmCount | null;
+	/** The host lives again. Only a recovery that needs a person says so. */
+	back?: true;
 }>;
 
 /** How far an incident has come that Masakari has not taken. */
@@ -47,6 +49,7 @@ export interface HostWhys extends Record<`held-by-${GateName}`, Held> {
 	'storm-limit': { hold: Hold };
 	'host-reported': Reported;
 	'recovery-failed': Reported;
+	'recovery-stalled': Reported;
 	'vms-run-twice': OfHost;
 	'coming-back': Reported | OfHost;
 	'vms-stopped': OfHost<{ forced_down: boolean }>;

@@ -11,7 +11,7 @@ import { decideFindings, isUnrecovered } from './pipeline-check.ts';
 import { holdsOn, type Planned } from './plan.ts';
 import type { decideProtection } from './protection.ts';
 import { states } from './snapshot.ts';
-import { isLeftToPeople } from './vms.ts';
+import { returnedRecoveries, troubleOf } from './vms.ts';
 import { isInForce, type Totals, type World } from './world.ts';
 
 /** One number; labels tell it apart from others of the same name. */
@@ -41,12 +41,14 @@ function counted(label: string, words: readonly string[], more: Sample['labels']
 }
 
 /** How far an incident is, in one word. Once Masakari has it, this is Masakari's word, unless VMs need somebody. */
-function stateOf(incident: Incident): string {
+function stateOf(incident: Incident, now: number): string {
 	const { state, masakari_status = 'new', acknowledged } = incident;
 	if (state !== 'notified') return state;
 	if (acknowledged) return 'acknowledged';
 	if (stillReports(incident)) return 'alive';
-	return isLeftToPeople(incident) && masakari_status === 'finished' ? 'failed' : masakari_status;
+	return masakari_status === 'ignored'
+		? masakari_status
+		: (troubleOf(incident, now) ?? masakari_status);
 }
 
 function hostMetrics(planned: Planned): Metric[] {
@@ -63,8 +65,16 @@ function hostMetrics(planned: Planned): Metric[] {
 	});
 	const findings = decideFindings(planned).filter(({ level }) => level === 2);
 	const unrecovered = new Set(findings.filter(isUnrecovered).flatMap(({ host }) => host ?? []));
-	const opened = Object.entries(world.stored.incidents).map(([host, { value }]) => {
-		return { labels: { host, state: stateOf(value) }, value: Math.round(value.opened_at / 1000) };
+	const open = Object.entries(world.stored.incidents).map(([host, { value }]) => ({
+		host,
+		record: value,
+	}));
+	const troubled = returnedRecoveries(world).filter(({ record }) => troubleOf(record, world.now));
+	const opened = [...open, ...troubled].map(({ host, record }) => {
+		return {
+			labels: { host, state: stateOf(record, world.now) },
+			value: Math.round(record.opened_at / 1000),
+		};
 	});
 	return [
 		gauge('hosts', listed),

@@ -1,6 +1,7 @@
 /** How a host that is back gets VMs again: exactly what its recovery has done is undone, in an order that Nova takes. */
 
 import { reasons } from '../words/reasons.ts';
+import { type Before, disabledByOperator } from './before.ts';
 import { type ClosedIncident, hostOfRecord, recordsOf } from './incident.ts';
 import type { SegmentHost } from './masakari.ts';
 import type { ComputeService, Evacuation } from './nova.ts';
@@ -9,8 +10,9 @@ import { type Stored, wallSlackMs } from './world.ts';
 /** A host whose recovery is over, as Nova and Masakari have it. */
 interface Returning {
 	readonly host: SegmentHost;
-	/** Null if Nova is not asked, or does not know the host. */
-	readonly service: ComputeService | null;
+	/** Absent if Nova is not asked. Null if it does not list the host, as while its cell is silent. */
+	readonly service?: ComputeService | null;
+	readonly before?: Before | undefined;
 	readonly evacuations: readonly Evacuation[];
 	/** When its incident was closed (wall ms); 0 if nobody knows. */
 	readonly backAt: number;
@@ -25,8 +27,6 @@ export type ReturnStep =
 	| { readonly kind: 'wait'; readonly why: string }
 	| { readonly kind: 'refuse'; readonly why: string };
 
-/** Why Masakari says that it disables a host (`[host_failure] service_disable_reason`). */
-const masakarisReason = /^Masakari /;
 /** A nova-compute that was silent for longer may be dead, ms. */
 const silentMs = 120_000;
 /** Evacuations whose old copies may still be on the host. */
@@ -34,14 +34,15 @@ const unfinished = ['accepted', 'pre-migrating', 'done'];
 
 /** The next thing to do for a host that is back. Its next death is only reported once it is off maintenance. */
 export function nextReturn(returning: Returning): ReturnStep {
-	const { host, service, evacuations, backAt, now } = returning;
-	if (service === null || (service.isEnabled && !service.isForcedDown)) {
+	const { host, service, evacuations, before, backAt, now } = returning;
+	if (service === null) return { kind: 'wait', why: reasons.computeUnlisted };
+	if (service === undefined || (service.isEnabled && !service.isForcedDown)) {
 		return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'done' };
 	}
-	const { isEnabled, disabledReason, updatedAt } = service;
-	if (!isEnabled && !masakarisReason.test(disabledReason ?? '')) {
-		return { kind: 'refuse', why: reasons.disabledByOthers(host.name, disabledReason) };
-	}
+	const disabled = disabledByOperator(service, before);
+	if (disabled)
+		return { kind: 'refuse', why: reasons.disabledByOthers(host.name, disabled.reason) };
+	const { updatedAt } = service;
 	const since = Math.max(backAt - wallSlackMs, now - silentMs);
 	if (updatedAt === null || updatedAt < since) {
 		return { kind: 'wait', why: reasons.computeSilent };

@@ -3,7 +3,7 @@ import { heldOutage, mayClose, pendingStarts } from './closing.ts';
 import { ownRow } from './gates.ts';
 import type { ClosedIncident, HeldOutage, Incident } from './incident.ts';
 import type { NotificationRow } from './masakari.ts';
-import { isFollowed } from './vms.ts';
+import { isFollowed, returnedRecoveries } from './vms.ts';
 import { type HostFacts, isClockRight, type Opinion, type World } from './world.ts';
 
 /** What may be done now. The first five need the lock. */
@@ -26,8 +26,8 @@ export type Step =
 	| { readonly kind: 'adopt'; readonly host: string; readonly row: NotificationRow }
 	/** Look for our notification, whose POST has no known end. */
 	| { readonly kind: 'look-up'; readonly host: string }
-	/** Ask Masakari and Nova how far the recovery is. */
-	| { readonly kind: 'follow'; readonly host: string; readonly uuid: string }
+	/** Ask Masakari and Nova how far the recovery is. `key` is its record's in the history, if the host is back. */
+	| { readonly kind: 'follow'; readonly host: string; readonly uuid: string; readonly key?: string }
 	/** Tell Masakari that the host of this history record is back; `tries` before this one. */
 	| { readonly kind: 'notify-up'; readonly key: string; readonly tries: number };
 
@@ -80,3 +80,11 @@ export const startedSteps = (world: World): Step[] =>
 	isClockRight(world.masakari)
 		? pendingStarts(world).map((start) => ({ kind: 'notify-up', ...start }))
 		: [];
+
+/** Masakari goes on with a recovery after its host is back, and Nova may then refuse it. */
+export const returnedSteps = (world: World): Step[] =>
+	returnedRecoveries(world).flatMap(({ host, key, record }) =>
+		record.uuid && isFollowed(record, world.now)
+			? [{ kind: 'follow', host, uuid: record.uuid, key }]
+			: [],
+	);

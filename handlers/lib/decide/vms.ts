@@ -2,8 +2,11 @@
 
 import { reasons } from '../words/reasons.ts';
 import { shorten } from '../words/text.ts';
-import { finalStatuses, type Incident, type VmCount } from './incident.ts';
+import { hasRun } from './before.ts';
+import { finalStatuses, hostOfRecord, type Incident, type VmCount } from './incident.ts';
 import { type Evacuation, isListened, type Vm } from './nova.ts';
+import { lastClosed } from './return.ts';
+import type { World } from './world.ts';
 
 /** How long VMs are counted after Masakari was told, ms. */
 const longestMs = 7_200_000;
@@ -20,9 +23,34 @@ export function isFollowed(incident: Incident, now: number): boolean {
 	return isOpen && now - notified_at < longestMs;
 }
 
+/** A recovery is followed for this long after its host came back, ms. */
+export const returnedMs = 86_400_000;
+
+/** The last recovery of each host that came back lately, unless somebody has acknowledged it. */
+export function returnedRecoveries({ stored, now }: Pick<World, 'stored' | 'now'>) {
+	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
+		const { state, reason, acknowledged, closed_at } = record;
+		if (state !== 'notified' || reason !== 'returned' || acknowledged) return [];
+		if (now - closed_at >= returnedMs || (!isFollowed(record, now) && !troubleOf(record, now)))
+			return [];
+		const host = hostOfRecord(key, record);
+		const isLast = !stored.incidents[host] && lastClosed(host, stored)?.key === key;
+		return isLast ? [{ host, key, record }] : [];
+	});
+}
+
+/** The evacuations that have moved a VM. A `completed` record may be of an earlier outage: only the VM's id tells. */
+export const movesIn = (
+	evacuations: readonly Evacuation[],
+	ran?: readonly string[],
+): Evacuation[] =>
+	evacuations.filter(
+		({ vm, status }) => status === 'done' || (status === 'completed' && ran?.includes(vm)),
+	);
+
 /**
  * The count as it is now. `here` are VMs that Nova still has on the dead host, `there` all on the hosts that took some.
- * VMs that were shut off before need not run.
+ * Only the VMs that `ran` before have to run, unless they were deleted since. Without these ids, today's status has to tell.
  */
 export function countVms(
 	before: VmCount | undefined,
@@ -30,19 +58,26 @@ export function countVms(
 	here: readonly Vm[],
 	there: readonly Vm[],
 	now: number,
+	ran?: readonly string[],
 ): VmCount {
-	const moved = new Set(evacuations.flatMap(({ vm, status }) => (status === 'done' ? [vm] : [])));
-	const arrived = there.filter(({ id }) => moved.has(id));
-	const all = [...here, ...arrived].filter(({ status }) => status !== 'SHUTOFF');
+	const counts = (vm: Vm) => (ran ? ran.includes(vm.id) : hasRun(vm) || vm.status === 'ERROR');
+	const moved = new Set(movesIn(evacuations, ran).map(({ vm }) => vm));
+	const arrived = there.filter((vm) => moved.has(vm.id) && counts(vm));
+	const all = [...here.filter(counts), ...arrived];
+	// A VM on its way, or one that failed there, may be on a host that nobody has asked.
+	const unseen = (ran ?? []).filter((id) => {
+		const isTried = evacuations.some(({ vm }) => vm === id);
+		return isTried && !moved.has(id) && !all.some((vm) => vm.id === id);
+	});
 	// Once the host is back, its nova-compute ends the records of what was moved.
-	if (before && all.length < before.total) return before;
+	if (!ran && before && all.length < before.total && moved.size === 0) return before;
 	const running = arrived.filter(({ status }) => status === 'ACTIVE').length;
 	const failed = all.filter(({ status }) => status === 'ERROR');
 	const isNews = running > (before?.running ?? 0);
 	const firstAt = before?.first_at ?? (running > 0 ? now : undefined);
 	const lastAt = isNews ? now : before?.last_at;
 	return {
-		total: all.length,
+		total: all.length + unseen.length,
 		running,
 		failed: failed.length,
 		why: failed
@@ -53,10 +88,26 @@ export function countVms(
 	};
 }
 
-/** Whether somebody has to move VMs by hand: Masakari has ended, and does not try again. */
-export function isLeftToPeople({ masakari_status: status, vms }: Incident): boolean {
-	if (status === 'failed' || status === 'ignored') return true;
-	return status === 'finished' && vms !== undefined && vms.failed > 0;
+/** How long a notification may stay `new`, a recovery may move no VM, and VMs may take to run after its end, ms. */
+const [newMs, stillMs, startMs] = [300_000, 900_000, 60_000];
+
+/** Why a recovery needs a person; null if it does not. `failed`: Masakari has ended, and does not try again. */
+export function troubleOf(incident: Incident, now: number): 'failed' | 'stalled' | null {
+	const {
+		state,
+		masakari_status: status = 'new',
+		notified_at = now,
+		status_at = notified_at,
+		vms,
+	} = incident;
+	if (state !== 'notified') return null;
+	if (status === 'failed' || status === 'ignored') return 'failed';
+	if (status === 'finished') {
+		if (vms === undefined || vms.running === vms.total) return null;
+		return vms.failed > 0 || now - status_at >= startMs ? 'failed' : null;
+	}
+	const stillFor = now - Math.max(notified_at, vms?.last_at ?? 0);
+	return stillFor >= (status === 'new' ? newMs : stillMs) ? 'stalled' : null;
 }
 
 /** VMs may take this long to move and to start: that is no wait of Masakari's, ms. */

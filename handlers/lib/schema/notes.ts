@@ -1,12 +1,13 @@
 /** The notes in KV. Release 0.2.0 never reads them, so their schemas may grow. */
 
+import type { Before } from '../decide/before.ts';
 import type { Statement } from '../decide/incident.ts';
 import { nameOfKey } from '../decide/names.ts';
 import { type NoteKind, type Notes, type NoteValues, noteKey } from '../decide/notes.ts';
 import type { Entry } from '../decide/world.ts';
 import type { KvEntry } from './consul.ts';
 import { type Parse, versioned } from './parse.ts';
-import { name, text, time, tolerant } from './parts.ts';
+import { listOf, name, text, time, tolerant } from './parts.ts';
 
 const stated = { who: name, why: text, at: time };
 
@@ -18,6 +19,17 @@ export const parseSaidOff = versioned<NoteValues['said-off']>('said-off-note', s
 
 /** KV `in-repair/<host>/`. */
 const parseInRepair = versioned<NoteValues['in-repair']>('in-repair-note', { until: time });
+
+const disabled = tolerant<NonNullable<Before['disabled']>>({
+	reason: { type: 'string', nullable: true },
+});
+
+/** KV `before/<host>/`. */
+const parseBefore = versioned<Before>(
+	'before-note',
+	{ at: time, disabled, running: listOf(name) },
+	['disabled', 'running'],
+);
 
 /** The notes among these entries. `readAll` parses entries by host, and reports those that do not parse. */
 export function parseNotes(
@@ -35,5 +47,6 @@ export function parseNotes(
 	return {
 		'said-off': readAll(byHost('said-off'), parseSaidOff),
 		'in-repair': readAll(byHost('in-repair'), parseInRepair),
+		before: readAll(byHost('before'), parseBefore),
 	};
 }

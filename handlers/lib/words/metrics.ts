@@ -6,7 +6,8 @@ const helps = {
 	hosts: 'Monitored hosts by network and state.',
 	hosts_unrecovered: 'Hosts that are dead, or may be, and need somebody to see to it.',
 	hosts_held: 'Dead hosts that are not recovered, by the gate that holds them.',
-	incident_opened_timestamp_seconds: 'When each open incident began.',
+	incident_opened_timestamp_seconds:
+		'When each incident began that is open, or still needs a person.',
 	build_info: 'The version that runs, and a digest of its configuration.',
 	network_readable: 'Whether this controller can read the network.',
 	paused: 'Whether somebody has paused recoveries.',
