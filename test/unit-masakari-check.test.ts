@@ -268,6 +268,7 @@ const forged = { name: 'n1', uuid: 'row-n1-60', key: 'site/hosts/n1' };
 for (const [name, said, expected] of [
 	['Masakari knows it', { ok: true, source: 'uuid-n1' }, []],
 	['nobody answers', { ok: false }, []],
+	['its host was added to the segment anew', { ok: true, source: 'uuid-old' }, []],
 	['Masakari has no such notification', { ok: false, gone: true }, [{ ...forged, foreign: false }]],
 	[
 		'the notification is of another host',

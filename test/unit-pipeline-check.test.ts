@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { countDead, countWatched, decideFindings } from '../handlers/lib/decide/pipeline-check.ts';
 import { type Planned, plan } from '../handlers/lib/decide/plan.ts';
+import { fencedOf } from './fixtures/fencing.ts';
 import { brief } from './fixtures/findings.ts';
 import {
 	beside,
@@ -351,4 +352,12 @@ test('the first controller that sees a death is not called outvoted before confi
 	const codesAfter = (seconds: number) =>
 		decideFindings(planAfter(seconds, given)).map(({ code }) => code);
 	assert.deepEqual([codesAfter(5), codesAfter(16)], [['to-be-reported'], ['held-by-outvoted']]);
+});
+
+test('a host whose power we have cut is critical during a pause, and not in its maintenance', () => {
+	const incidents = { n1: fencedOf('n1', -100) };
+	const worst = (kept: Given['kept']) =>
+		decideFindings(planAfter(120, { ...dead, kept: { incidents, ...kept } }))[0]?.level;
+	assert.equal(worst({ pauses: { ann: wordOf() } }), 2);
+	assert.equal(worst({ maintenance: { n1: wordOf() } }), 1);
 });

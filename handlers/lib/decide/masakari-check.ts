@@ -75,9 +75,9 @@ export function findForged(
 ): Finding[] {
 	return [...said].flatMap(([host, answer]): Finding[] => {
 		const { name = host, uuid = null } = incidents[host]?.value ?? {};
-		const known = facts.ok ? facts.hosts.get(host)?.uuid : undefined;
-		const isOther =
-			answer.ok && answer.source !== undefined && known !== undefined && answer.source !== known;
+		// A host that is added to its segment anew has a new uuid, and the old one is nobody's.
+		const others = facts.ok ? [...facts.hosts].filter(([other]) => other !== host) : [];
+		const isOther = answer.ok && others.some(([, other]) => other.uuid === answer.source);
 		if (answer.ok ? !isOther : !answer.gone) return [];
 		const key = `${kvPrefix}/hosts/${keyOf(host)}`;
 		return [{ ...finding('notification-unknown', 2, { name, uuid, key, foreign: isOther }), host }];
