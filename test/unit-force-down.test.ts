@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { holdText } from '../handlers/lib/words/gates.ts';
 import { reasons } from '../handlers/lib/words/reasons.ts';
 import { incidentIn, put, stopHolder, viewIn } from './fixtures/effects.ts';
 import { createLab, type FenceLab, well } from './fixtures/fencing.ts';
@@ -104,7 +105,7 @@ test("a host that reports to Nova after its power-off has another host's BMC: no
 	await reporting(lab, 60);
 	assert.deepEqual(told(lab), []);
 	assert.deepEqual(viewIn(lab)?.hosts['n1']?.held, {
-		power: reasons.offButHeard,
+		power: holdText({ kind: 'stored', text: reasons.offButHeard }),
 	});
 });
 

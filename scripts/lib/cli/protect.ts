@@ -27,6 +27,9 @@ import { atLeastOne, type Call, type Command } from './command.ts';
 import { findHost, findHosts, parseNewNames } from './hosts.ts';
 import { loadSecrets, type Secrets, tokens } from './secrets.ts';
 
+/** Marks each line of a change in OpenStack. The play looks for this mark, also with release 0.2.0: it never changes. */
+const madeIn = 'made in';
+
 /** Every call that hostmonitor makes, by service. A `*` stands for one part of a path. */
 const calls = {
 	'instance-ha': [
@@ -162,7 +165,7 @@ async function protectAccess(
 	const before = existsSync(path) ? await readFile(path, 'utf8') : null;
 	const after = credential.id && cloudsText(name, admin.cloud, credential.id, secret);
 	if (after && after !== before && !isTrial) await writeFile(path, after, { mode: 0o600 });
-	const made = `made in Keystone: an application credential with the role ${credential.role}`;
+	const made = `${madeIn} Keystone: an application credential with the role ${credential.role}`;
 	return [
 		...(credential.isNew ? [made] : []),
 		...(credential.isNew || after !== before ? [`written: ${path}`] : []),
@@ -188,10 +191,10 @@ async function protectHosts(
 	const missing = hosts.filter((host) => !known.has(hostOf(host)));
 	if (missing.length === 0) return [];
 	let uuid: unknown = segments.find(({ name }) => name === segment)?.uuid;
-	const made = uuid === undefined ? [`made in Masakari: segment ${segment}`] : [];
+	const made = uuid === undefined ? [`${madeIn} Masakari: segment ${segment}`] : [];
 	const lines = [
 		...made,
-		...missing.map((host) => `made in Masakari: host ${host} in segment ${segment}`),
+		...missing.map((host) => `${madeIn} Masakari: host ${host} in segment ${segment}`),
 	];
 	if (isTrial) return lines;
 	if (uuid === undefined) {
