@@ -36,7 +36,7 @@
   run_once: true
   changed_when: false
 
-# Release 0.2.0 has no `findings`.
+# Release 0.2.0 has no `findings`. A host that --limit leaves out may be off.
 - name: Wait until all hosts are protected
   ansible.builtin.command: hostmonitor status --json
   when: not ansible_check_mode
@@ -46,10 +46,14 @@
   until:
     - hostmonitor_waited.rc == 0
     - (hostmonitor_waited.stdout | from_json).protection | length > 0
-    - (hostmonitor_waited.stdout | from_json).protection.values() | select | list | length == 0
     - >-
-      (hostmonitor_waited.stdout | from_json).findings | default([])
+      (hostmonitor_waited.stdout | from_json).protection | dict2items
+      | selectattr('key', 'in', hostmonitor_in_play) | selectattr('value') | list | length == 0
+    - >-
+      (hostmonitor_waited.stdout | from_json).findings | default([]) | selectattr('host', 'in', hostmonitor_in_play + [none])
       | rejectattr('code', 'in', hostmonitor_leftover_codes) | list | length == 0
+  vars:
+    hostmonitor_in_play: "{{ ansible_play_hosts_all | map('extract', hostvars, 'hostmonitor_host') | map('lower') | list }}"
   retries: 20
   delay: 3
   # If the wait fails, the last task says why in words. The JSON would fill many screens.
