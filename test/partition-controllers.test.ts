@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { after, afterEach, before, test } from 'node:test';
 import { setTimeout as pass } from 'node:timers/promises';
 import { linePattern } from '../handlers/lib/words/findings.ts';
+import { eventually } from '../scripts/lib/eventually.ts';
 import { patienceMs, untilServersWell } from './fixtures/installed-cloud.ts';
 import { fileOf, networks, rowsOf } from './fixtures/matrix.ts';
 import { about } from './fixtures/notified.ts';
@@ -19,13 +20,34 @@ const dead: string[] = [];
 const [first, second, third] = ['controller-1', 'controller-2', 'controller-3'] as const;
 
 before(async () => {
-	const size = { computes: 9, gossip: 'default' } as const;
+	// Nine of them die. A controller believes a network only while somebody answers its knocks there.
+	const size = { computes: 10, gossip: 'default' } as const;
 	cloud = await startPartition(size, { confirm: `${confirmSeconds}s`, storm });
 });
 after(() => cloud?.close());
 
-// Each cluster can lose a server again.
-afterEach(() => untilServersWell(cloud));
+/** Restarts the servers of a network that do not vote, or that the leader does not reach. */
+async function restartLost(network: string): Promise<void> {
+	const { Servers } = await eventually(async () => {
+		const url = `${(await cloud.leader(network)).agent(network).http}/v1/operator/autopilot/health`;
+		// With a server that is not healthy the status is 429.
+		const answer = await fetch(url, { signal: AbortSignal.timeout(5000) });
+		return (await answer.json()) as {
+			Servers: { Name: string; Healthy: boolean; Voter: boolean }[];
+		};
+	});
+	for (const one of cloud.controllers) {
+		if (Servers.some(({ Name, Healthy, Voter }) => Name === one.name && Healthy && Voter)) continue;
+		await one.agent(network).stop();
+		await one.agent(network).start();
+	}
+}
+
+// Each cluster can lose a server again. Autopilot removes a server that is cut off, and it does not always come back.
+afterEach(async () => {
+	await untilServersWell(cloud, 60_000).catch(() => Promise.all(cloud.networks.map(restartLost)));
+	await untilServersWell(cloud);
+});
 
 async function powerOff(host: string): Promise<void> {
 	dead.push(host);
