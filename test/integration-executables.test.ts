@@ -69,7 +69,7 @@ describe('executables', { concurrency: 3 }, () => {
 			const networks = { storage: { http_addr: 'http://127.0.0.1:9' } };
 			const file = fileWith('away.yaml', JSON.stringify({ networks, masakari: noMasakari }));
 			const { message } = lineOf(await handle(handler, file), 69);
-			assert.match(message, /127\.0\.0\.1:9\/\S+: connection refused$/);
+			assert.match(message, /127\.0\.0\.1:9\/\S+: connection refused: no agent runs there/);
 		});
 	}
 

@@ -1,6 +1,6 @@
 /**
  * `npm test [PART…]`: runs these parts side by side, all by default, and says what each took. What real clusters do is
- * mostly waiting, so the parts that compute run beside them, one after the other.
+ * mostly waiting, so the parts that compute run beside them, one after the other, and two at a time once the story is over.
  */
 import { execa } from 'execa';
 
@@ -58,8 +58,10 @@ if (unknown !== undefined) {
 const chosen = (parts: Readonly<Record<string, Part>>) =>
 	Object.entries(parts).filter(([name]) => wanted.length === 0 || wanted.includes(name));
 
+const queue = chosen(computing);
 const inTurn = async () => {
-	for (const [name, part] of chosen(computing)) await run(name, part);
+	for (let next = queue.shift(); next; next = queue.shift()) await run(...next);
 };
-await Promise.all([...chosen(waiting).map(([name, part]) => run(name, part)), inTurn()]);
+const clusters = chosen(waiting).map(([name, part]) => run(name, part));
+await Promise.all([...clusters, inTurn(), clusters[0]?.then(inTurn)]);
 console.log(`npm test took ${secondsSince(begin)}`);
