@@ -1,5 +1,7 @@
 #!/usr/bin/env tsx
+import { askBmcs, certainlyAsked } from '../handlers/lib/act/fence.ts';
 import { openContext } from '../handlers/lib/context.ts';
+import { currentSnapshots, vectorsOf } from '../handlers/lib/decide/networks/snapshot.ts';
 import {
 	addFaults,
 	askingOrder,
@@ -7,9 +9,8 @@ import {
 	decideBmcFindings,
 	findFaults,
 	isAnyDoubtful,
-} from '../handlers/lib/decide/fencing-check.ts';
-import { finding } from '../handlers/lib/decide/finding.ts';
-import { currentSnapshots, vectorsOf } from '../handlers/lib/decide/snapshot.ts';
+} from '../handlers/lib/decide/report/fencing-check.ts';
+import { finding } from '../handlers/lib/decide/report/finding.ts';
 /**
  * Script check of the service `hostmonitor`, every 5 min on each controller's hub agent where hosts are fenced: asks
  * every host's BMC for its power, so that a wrong one is known before the night it is needed. If one run cannot ask
@@ -17,8 +18,6 @@ import { currentSnapshots, vectorsOf } from '../handlers/lib/decide/snapshot.ts'
  * what is wrong to `bmcs/<controller>`, for `hostmonitor status`.
  */
 import { hostsOfConsul, underOwnNames } from '../handlers/lib/decide/spelling.ts';
-import { askBmcs, certainlyAsked } from '../handlers/lib/fence.ts';
-import { loadFencing } from '../handlers/lib/io/config.ts';
 /**
  * Script check of the service `hostmonitor`, every 5 min on each controller's hub agent where hosts are fenced: asks
  * every host's BMC for its power, so that a wrong one is known before the night it is needed. If one run cannot ask
@@ -26,6 +25,7 @@ import { loadFencing } from '../handlers/lib/io/config.ts';
  * what is wrong to `bmcs/<controller>`, for `hostmonitor status`.
  */
 import { openFence } from '../handlers/lib/io/fence-agents.ts';
+import { loadFencing } from '../handlers/lib/io/load-config.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
 import { readStored, recordBmcs } from '../handlers/lib/store.ts';
 import { codedText } from '../handlers/lib/words/findings.ts';

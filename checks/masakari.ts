@@ -1,4 +1,5 @@
 #!/usr/bin/env tsx
+import { returnQuietHosts } from '../handlers/lib/act/return-host.ts';
 /**
  * Script check of the service `hostmonitor`, every 60 s on each controller's hub agent: compares Masakari's segments with
  * what Consul sees, so that a host that nobody would recover is known before it dies. Once a day one controller also
@@ -8,6 +9,7 @@
  * `notifiers/<controller>`.
  */
 import { type Context, openContext } from '../handlers/lib/context.ts';
+import { plan } from '../handlers/lib/decide/plan.ts';
 import {
 	decideMasakariFindings,
 	findForged,
@@ -15,14 +17,12 @@ import {
 	notifierFaults,
 	reportedIncidents,
 	type Said,
-} from '../handlers/lib/decide/masakari-check.ts';
-import { masakariMetrics } from '../handlers/lib/decide/metrics.ts';
-import { plan } from '../handlers/lib/decide/plan.ts';
-import { decideProtection } from '../handlers/lib/decide/protection.ts';
+} from '../handlers/lib/decide/report/masakari-check.ts';
+import { masakariMetrics } from '../handlers/lib/decide/report/metrics.ts';
+import { decideProtection } from '../handlers/lib/decide/report/protection.ts';
 import type { Stored } from '../handlers/lib/decide/world.ts';
-import { requesterOf } from '../handlers/lib/io/keystone.ts';
+import { requesterOf } from '../handlers/lib/io/openstack/keystone-client.ts';
 import { observeAll } from '../handlers/lib/observe.ts';
-import { returnQuietHosts } from '../handlers/lib/return.ts';
 import { readRight } from '../handlers/lib/right.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
 import { recordNotifier } from '../handlers/lib/store.ts';

@@ -6,9 +6,9 @@
  */
 import { openContext } from './lib/context.ts';
 import { runUntilQuiet } from './lib/cycle.ts';
-import { aggregateWatch } from './lib/decide/watches.ts';
+import { aggregateWatch } from './lib/decide/networks/watches.ts';
 import { drainStdin, runHandler } from './lib/run.ts';
-import { parseKv } from './lib/schema/consul.ts';
+import { parseKv } from './lib/schema/answers/consul-answers.ts';
 import { recordHandlerRun } from './lib/store.ts';
 
 /** How long it waits in all; a POST or a fence agent may take the run longer. */

@@ -7,7 +7,7 @@ import { openContext } from './lib/context.ts';
 import { refreshSnapshot } from './lib/cycle.ts';
 import { UsageError } from './lib/errors.ts';
 import { drainStdin, parseOptions, runHandler } from './lib/run.ts';
-import { parseChecks } from './lib/schema/consul.ts';
+import { parseChecks } from './lib/schema/answers/consul-answers.ts';
 
 const limits = { lastPostSeconds: 0, fenceSeconds: 0, masakariMs: 0 };
 

@@ -5,10 +5,10 @@
  * nothing else; exits 1 if a limit is broken. `npm run bench -- status` measures only `hostmonitor status`.
  */
 import { join } from 'node:path';
-import { measureController } from './lib/bench/controller.ts';
-import { openSized } from './lib/bench/size.ts';
-import { fetchNode } from './lib/cached.ts';
-import { openTeller, runDemo, type Teller } from './lib/demo/terminal.ts';
+import { measureController } from '../test/stand/bench/controller.ts';
+import { openSized } from '../test/stand/bench/size.ts';
+import { openTeller, runDemo, type Teller } from '../test/stand/demo/terminal.ts';
+import { fetchNode } from './lib/build/cached.ts';
 
 const median = (numbers: readonly number[]): number =>
 	numbers.toSorted((a, b) => a - b)[numbers.length >> 1] ?? Number.NaN;

@@ -7,7 +7,7 @@ import { chmod, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 
 import { isBuiltin } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { build, type Metafile, transform } from 'esbuild';
-import { standaloneValidators } from './lib/standalone.ts';
+import { standaloneValidators } from './lib/build/standalone.ts';
 
 const root = resolve(import.meta.dirname, '..');
 const dist = join(root, 'dist');
@@ -61,7 +61,7 @@ async function bundle(entryPoints: readonly string[], work: string): Promise<str
 		plugins: [await standaloneValidators(root)],
 	});
 	refuse(metafile);
-	const launcher = await readFile(join(root, 'scripts/lib/launcher.ts'), 'utf8');
+	const launcher = await readFile(join(root, 'scripts/lib/build/launcher.ts'), 'utf8');
 	const { code: start } = await transform(launcher, {
 		loader: 'ts',
 		format: 'cjs',

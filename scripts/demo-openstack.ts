@@ -7,8 +7,8 @@
  * Needs root on Debian 12. Leaves nothing behind, also on Ctrl-C.
  */
 import { parseArgs } from 'node:util';
-import { playWholeWay, setUpWholeWay } from './lib/demo/openstack-story.ts';
-import { openTeller, runDemo } from './lib/demo/terminal.ts';
+import { playWholeWay, setUpWholeWay } from '../test/stand/demo/openstack-story.ts';
+import { openTeller, runDemo } from '../test/stand/demo/terminal.ts';
 
 const usage = `usage: npm run demo:openstack -- [--json] [--more N]
 

@@ -10,9 +10,9 @@ import { gzipSync } from 'node:zlib';
 import { execa } from 'execa';
 import { messageOf } from '../handlers/lib/errors.ts';
 import manifest from '../package.json' with { type: 'json' };
-import { cache, cached, fetchNode } from './lib/cached.ts';
+import { cache, cached, fetchNode } from './lib/build/cached.ts';
+import { readPackageVersion } from './lib/build/package-version.ts';
 import { bashCompletion, manualPage } from './lib/cli/manual.ts';
-import { readPackageVersion } from './lib/package-version.ts';
 
 const usage = `usage: npm run package -- [--arch amd64|arm64] [--out DIR] [--version VERSION] [--fast]
 

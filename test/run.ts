@@ -4,7 +4,7 @@
  */
 import { execa } from 'execa';
 
-/** Files of this folder, each a process of its own, and what its environment adds. */
+/** Files below this folder, each a process of its own, and what its environment adds. */
 interface Part {
 	readonly file: string;
 	readonly env?: Readonly<Record<string, string>>;
@@ -12,13 +12,13 @@ interface Part {
 
 const waiting: Readonly<Record<string, Part>> = {
 	story: { file: 'story.test.ts' },
-	integration: { file: 'integration.ts' },
+	integration: { file: 'integration/all.ts' },
 };
 const computing: Readonly<Record<string, Part>> = {
-	units: { file: 'units.ts' },
-	simulation: { file: 'simulation.ts', env: { RUNS: '1' } },
+	units: { file: 'unit/all.ts' },
+	simulation: { file: 'simulation/run.ts', env: { RUNS: '1' } },
 	// A second process would take longer to warm up than to play its share.
-	model: { file: 'model.test.ts', env: { SCHEDULES: '100', WORKERS: '1' } },
+	model: { file: 'model/model.test.ts', env: { SCHEDULES: '100', WORKERS: '1' } },
 };
 
 /** A part that takes longer hangs, however busy the machine is. */

@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { linePattern } from '../handlers/lib/words/findings.ts';
+import { type InstalledCloud, startInstalled } from './fixtures/clusters/installed-cloud.ts';
+import { assertOne, notified, posted } from './fixtures/clusters/notified.ts';
 import { wellPattern } from './fixtures/findings.ts';
-import { type InstalledCloud, startInstalled } from './fixtures/installed-cloud.ts';
-import { assertOne, notified, posted } from './fixtures/notified.ts';
 
 const host = 'compute-1';
 let cloud: InstalledCloud;

@@ -1,19 +1,19 @@
 /** One cycle is: look, decide, store the decision, act on it. The check runs one, the watch repeats it. */
 
-import { act, type Done } from './act.ts';
+import { act, type Done } from './act/act.ts';
+import { readHeldPowers } from './act/fence.ts';
 import type { Context } from './context.ts';
-import { isProving } from './decide/fencing.ts';
-import { countDead } from './decide/pipeline-check.ts';
+import { currentSnapshots, emptySnapshot } from './decide/networks/snapshot.ts';
+import { sawOfNetwork, sawOfSnapshots, snapshotWatch } from './decide/networks/watches.ts';
 import { couldAct, type Planned, plan } from './decide/plan.ts';
-import { currentSnapshots, emptySnapshot } from './decide/snapshot.ts';
+import { isProving } from './decide/recovery/power-off.ts';
+import { countDead } from './decide/report/pipeline-check.ts';
 import { recoveryIn } from './decide/steps.ts';
-import { sawOfNetwork, sawOfSnapshots, snapshotWatch } from './decide/watches.ts';
 import type { World } from './decide/world.ts';
 import { ConsulError, messageOf, PartlyError } from './errors.ts';
-import { readHeldPowers } from './fence.ts';
 import { observe } from './observe.ts';
 import { putSnapshot, putView, readStored, recordHandlerRun, renewView } from './store.ts';
-import { cycleText } from './words/journal.ts';
+import { cycleText } from './words/journal-lines.ts';
 
 /** What one cycle came to. */
 export interface Cycle {

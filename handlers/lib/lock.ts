@@ -1,6 +1,6 @@
 import type { Context } from './context.ts';
 import { messageOf } from './errors.ts';
-import { journal } from './words/journal.ts';
+import { journal } from './words/journal-lines.ts';
 
 /** A held lock: what its session is, and how to give it back. */
 export interface Lock {

@@ -4,10 +4,10 @@
  */
 
 import type { Context } from './context.ts';
-import { isRightDue, type KnownRight, type RightToNotify } from './decide/masakari.ts';
+import { isRightDue, type KnownRight, type RightToNotify } from './decide/recovery/notification.ts';
 import type { Stored } from './decide/world.ts';
-import type { Requester } from './io/keystone.ts';
-import { parseRightToNotify } from './schema/stored.ts';
+import type { Requester } from './io/openstack/keystone-client.ts';
+import { parseRightToNotify } from './schema/kv/stored.ts';
 import { updateKey } from './store.ts';
 
 const key = 'right-to-notify';

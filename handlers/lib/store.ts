@@ -1,13 +1,13 @@
 /** Every read and write of the hub's KV. */
 
 import type { Context } from './context.ts';
-import { type AttemptOutcome, withOutcome } from './decide/attempts.ts';
-import { changesOf } from './decide/changes.ts';
-import { recordLate } from './decide/closing.ts';
-import { type ClosedIncident, type Incident, recordsOf } from './decide/incident.ts';
-import { addEnded, type Ended, endedBy } from './decide/metrics.ts';
 import { keyOf } from './decide/names.ts';
 import { type NoteKind, type NoteValues, noteKey } from './decide/notes.ts';
+import { type AttemptOutcome, withOutcome } from './decide/recovery/attempts.ts';
+import { recordLate } from './decide/recovery/closing.ts';
+import { type ClosedIncident, type Incident, recordsOf } from './decide/recovery/incident.ts';
+import { changesOf } from './decide/report/changes.ts';
+import { addEnded, type Ended, endedBy } from './decide/report/metrics.ts';
 import { isAlone, type Reason, standBack } from './decide/view.ts';
 import {
 	type BmcFaults,
@@ -24,8 +24,7 @@ import {
 import { InputError, PartlyError } from './errors.ts';
 import type { Kv, KvOperation } from './io/kv.ts';
 import type { Lock } from './lock.ts';
-import { parseEntry } from './schema/consul.ts';
-import type { ParseStored } from './schema/parse.ts';
+import { parseEntry } from './schema/answers/consul-answers.ts';
 import {
 	parseBmcFaults,
 	parseClosedIncident,
@@ -35,9 +34,10 @@ import {
 	parseStored,
 	parseTotals,
 	parseView,
-} from './schema/stored.ts';
-import { mayBeSpelledEarlier } from './schema/stored-keys.ts';
-import { changeText, journal } from './words/journal.ts';
+} from './schema/kv/stored.ts';
+import { mayBeSpelledEarlier } from './schema/kv/stored-keys.ts';
+import type { ParseStored } from './schema/parse.ts';
+import { changeText, journal } from './words/journal-lines.ts';
 
 /** Everything in KV, parsed; what does not parse is listed, not acted on. */
 export async function readStored({ kv }: Pick<Context, 'kv'>): Promise<Stored> {

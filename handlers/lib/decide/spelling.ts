@@ -4,9 +4,9 @@
  * whole name for a short one.
  */
 
-import type { MasakariFacts } from './masakari.ts';
 import { hostOf, mayBeOneHost } from './names.ts';
-import { doorIn, states } from './snapshot.ts';
+import { doorIn, states } from './networks/snapshot.ts';
+import type { MasakariFacts } from './recovery/notification.ts';
 import type { Settings, World } from './world.ts';
 
 /** A word stands for this many names at most. */

@@ -1,9 +1,9 @@
-import { isLookUpDue } from './attempts.ts';
-import { heldOutage, mayClose, pendingStarts } from './closing.ts';
-import { ownRow } from './gates.ts';
-import type { ClosedIncident, HeldOutage, Incident } from './incident.ts';
-import type { NotificationRow } from './masakari.ts';
-import { isFollowed, returnedRecoveries } from './vms.ts';
+import { ownRow } from './host/gates.ts';
+import { isLookUpDue } from './recovery/attempts.ts';
+import { heldOutage, mayClose, pendingStarts } from './recovery/closing.ts';
+import type { ClosedIncident, HeldOutage, Incident } from './recovery/incident.ts';
+import type { NotificationRow } from './recovery/notification.ts';
+import { isFollowed, returnedRecoveries } from './recovery/vms.ts';
 import { type HostFacts, isClockRight, type Opinion, type World } from './world.ts';
 
 /** What may be done now. The first five need the lock. */

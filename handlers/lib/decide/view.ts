@@ -1,7 +1,7 @@
 import { reasons } from '../words/reasons.ts';
-import { isDue } from './judge.ts';
-import type { PostAnswer } from './masakari.ts';
-import { otherViews } from './vote.ts';
+import { isDue } from './host/judge.ts';
+import { otherViews } from './host/vote.ts';
+import type { PostAnswer } from './recovery/notification.ts';
 import type { Opinion, StandBack, View, World } from './world.ts';
 
 /** Consul takes 512 KiB a value; why a controller stands back is added later, and fits beside this. */

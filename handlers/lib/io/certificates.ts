@@ -2,9 +2,9 @@
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import type { AgentFacts } from '../decide/agents-check.ts';
+import type { AgentFacts } from '../decide/report/agents-check.ts';
 import { messageOf } from '../errors.ts';
-import type { Config } from '../schema/config.ts';
+import type { Config } from '../schema/files/config.ts';
 
 /** Where Debian, Red Hat and SUSE keep the authorities that the system trusts. */
 const systemBundles = [

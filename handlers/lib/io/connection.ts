@@ -2,7 +2,7 @@
 
 import { isIP, Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
-import type { TlsFiles } from '../schema/config.ts';
+import type { TlsFiles } from '../schema/files/config.ts';
 import { readAuthorities, readPem } from './certificates.ts';
 
 /** How long connecting may take (name, TCP and TLS together) and what may end it early. */

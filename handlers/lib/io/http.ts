@@ -2,7 +2,7 @@
 
 import { type IncomingMessage, request as startRequest } from 'node:http';
 import { messageOf } from '../errors.ts';
-import type { TlsFiles } from '../schema/config.ts';
+import type { TlsFiles } from '../schema/files/config.ts';
 import { isTooDeep, tooDeep } from '../schema/parse.ts';
 import {
 	type ConnectOptions,

@@ -1,8 +1,13 @@
 /** The hub's KV and sessions. */
 
 import { PartlyError } from '../errors.ts';
-import { type KvEntry, parseCommitted, parseKv, parseSession } from '../schema/consul.ts';
-import { type Consul, type ConsulCall, indexOf, jsonOf, waitForAnswer } from './consul.ts';
+import {
+	type KvEntry,
+	parseCommitted,
+	parseKv,
+	parseSession,
+} from '../schema/answers/consul-answers.ts';
+import { type Consul, type ConsulCall, indexOf, jsonOf, waitForAnswer } from './consul-client.ts';
 
 /** One operation of a transaction; all happen, or none. */
 export type KvOperation =

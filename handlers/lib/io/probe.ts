@@ -1,5 +1,5 @@
 import { connect } from 'node:net';
-import { parseDoor } from '../decide/network.ts';
+import { parseDoor } from '../decide/networks/network.ts';
 import type { Knock } from '../decide/world.ts';
 
 /** How long a door may take to answer before it proves nothing, in ticks of 100 ms. A lost packet takes longer. */

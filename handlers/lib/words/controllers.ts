@@ -1,6 +1,6 @@
 /** What is said of controllers, their agents and KV. */
 
-import type { ControllerWhys } from '../decide/finding.ts';
+import type { ControllerWhys } from '../decide/report/finding.ts';
 import { firstNames, fixes, overrideText, shellPath, shellWord, type Wordings } from './text.ts';
 
 /** By code. */

@@ -1,6 +1,6 @@
 /** From a finding's facts to its sentence, and to the line that people read. */
 
-import type { Code, Finding, Level, Whys } from '../decide/finding.ts';
+import type { Code, Finding, Level, Whys } from '../decide/report/finding.ts';
 import { controllerWords } from './controllers.ts';
 import { hostWords } from './hosts.ts';
 import { clockText, openStackWords } from './openstack.ts';

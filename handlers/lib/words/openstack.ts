@@ -1,6 +1,6 @@
 /** What is said of Masakari and Nova. */
 
-import type { OpenStackWhys } from '../decide/finding.ts';
+import type { OpenStackWhys } from '../decide/report/finding.ts';
 import {
 	ambiguousText,
 	firstNames,

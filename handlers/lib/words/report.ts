@@ -1,7 +1,7 @@
 /** What a check tells Consul. */
 
-import type { Finding } from '../decide/finding.ts';
-import type { Watched } from '../decide/pipeline-check.ts';
+import type { Finding } from '../decide/report/finding.ts';
+import type { Watched } from '../decide/report/pipeline-check.ts';
 import { findingLine, levelNames } from './findings.ts';
 
 /** Consul keeps the last 4 KB of a check's output. */

@@ -1,6 +1,6 @@
 /** What sentences and commands are made of. */
 
-import type { Vector } from '../decide/health.ts';
+import type { Vector } from '../decide/networks/health.ts';
 import type { Override } from '../decide/world.ts';
 
 /** How facts are told: the command to type, if there is one, and the sentence in which that command stands. */

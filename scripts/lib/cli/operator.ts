@@ -1,15 +1,15 @@
 /** An operator at work: reads what the controllers read, tries changes out, and makes them. */
 
 import { type Context, openContext } from '../../../handlers/lib/context.ts';
-import type { Finding } from '../../../handlers/lib/decide/finding.ts';
-import { decideMasakariFindings } from '../../../handlers/lib/decide/masakari-check.ts';
+import type { Finding } from '../../../handlers/lib/decide/report/finding.ts';
+import { decideMasakariFindings } from '../../../handlers/lib/decide/report/masakari-check.ts';
 import { InputError, LaterReleaseError, ValueError } from '../../../handlers/lib/errors.ts';
-import { requesterOf } from '../../../handlers/lib/io/keystone.ts';
 import type { Kv } from '../../../handlers/lib/io/kv.ts';
+import { requesterOf } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import type { observeAll } from '../../../handlers/lib/observe.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
-import type { Config } from '../../../handlers/lib/schema/config.ts';
-import { type KvEntry, textOf } from '../../../handlers/lib/schema/consul.ts';
+import { type KvEntry, textOf } from '../../../handlers/lib/schema/answers/consul-answers.ts';
+import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import type { ParseStored } from '../../../handlers/lib/schema/parse.ts';
 import { readKey, updateKey } from '../../../handlers/lib/store.ts';
 

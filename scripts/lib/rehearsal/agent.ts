@@ -1,12 +1,12 @@
 /** One controller's Consul agent in one network: what gossip has told it, and its copy of the catalog. */
 
-import type { Reading } from '../../../handlers/lib/decide/health.ts';
+import type { Reading } from '../../../handlers/lib/decide/networks/health.ts';
 import {
 	type CatalogCheck,
 	decideReading,
 	type Member,
 	type Peer,
-} from '../../../handlers/lib/decide/network.ts';
+} from '../../../handlers/lib/decide/networks/network.ts';
 import type { Settings, Snapshot } from '../../../handlers/lib/decide/world.ts';
 
 /** An address says on which network it is. A node's first address is its name. */

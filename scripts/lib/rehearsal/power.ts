@@ -2,7 +2,7 @@
 
 import type { Power, Settings } from '../../../handlers/lib/decide/world.ts';
 import type { Fence } from '../../../handlers/lib/io/fence-agents.ts';
-import type { Nova } from '../../../handlers/lib/io/nova.ts';
+import type { Nova } from '../../../handlers/lib/io/openstack/nova-client.ts';
 import type { Networks } from './networks.ts';
 import type { Process } from './process.ts';
 import { epoch, type Timeline } from './timeline.ts';

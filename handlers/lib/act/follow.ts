@@ -1,0 +1,107 @@
+/** Follows a recovery: how far Masakari is, and how many VMs run again. */
+
+import type { Context } from '../context.ts';
+import { decideBefore, needsBefore, ranBefore } from '../decide/recovery/before.ts';
+import { isListened, recordHeard, type Vm } from '../decide/recovery/compute-service.ts';
+import { finalStatuses, type Incident, type VmCount } from '../decide/recovery/incident.ts';
+import { countVms, movesIn } from '../decide/recovery/vms.ts';
+import type { Recovery, StepOf } from '../decide/steps.ts';
+import { isSame, type World } from '../decide/world.ts';
+import { MasakariError } from '../errors.ts';
+import type { Nova } from '../io/openstack/nova-client.ts';
+import { putNote, updateClosed, updateIncident } from '../store.ts';
+import { vmsText } from '../words/hosts.ts';
+import { journal } from '../words/journal-lines.ts';
+
+/** Notes what Nova says of a host that is about to be recovered. If Nova is silent, the recovery does without. */
+export async function noteBefore(
+	{ host: { host, name } }: Recovery,
+	world: World,
+	context: Context,
+): Promise<void> {
+	const { nova } = context;
+	if (nova === null || !needsBefore(host, world)) return;
+	const [service, vms] = await Promise.all([nova.readService(name), nova.readVms(name)]);
+	if (!service.ok || service.value === null) return;
+	const { stored, now } = world;
+	const note = decideBefore(
+		service.value,
+		vms.ok ? vms.value : null,
+		stored.notes.before[host]?.value,
+		now,
+	);
+	await putNote(context, stored, 'before', host, note);
+}
+
+/** The VMs on a host; null if Nova does not say. Of a silent cell it lists no VMs, and no nova-compute either. */
+async function readVmsOn(host: string, nova: Nova): Promise<readonly Vm[] | null> {
+	const vms = await nova.readVms(host);
+	if (!vms.ok) return null;
+	if (vms.value.length > 0) return vms.value;
+	const service = await nova.readService(host);
+	return service.ok && service.value !== null ? [] : null;
+}
+
+/** The VMs of a dead host as Nova has them; null if it does not say, which is no reason to complain. */
+async function readVms(
+	{ name, vms }: Incident,
+	ran: readonly string[] | undefined,
+	{ nova, clock }: Context,
+): Promise<VmCount | null> {
+	// In this order, a VM that has left the host has its evacuation, and is not taken for deleted.
+	const here = nova && (await readVmsOn(name, nova));
+	if (!nova || !here) return null;
+	const moves = await nova.readEvacuations(name);
+	if (!moves.ok) return null;
+	const targets = movesIn(moves.value, ran).flatMap(({ to }) => (to && to !== name ? [to] : []));
+	const found = await Promise.all([...new Set(targets)].map((host) => readVmsOn(host, nova)));
+	if (found.includes(null)) return null;
+	const there = found.flatMap((list) => list ?? []);
+	const stayed = here.filter(({ id }) => !there.some((vm) => vm.id === id));
+	return countVms(vms, moves.value, stayed, there, clock.now(), ran);
+}
+
+/** Writes down how far a recovery is. */
+export async function follow(
+	{ host, uuid, key }: StepOf<'follow'>,
+	{ stored }: World,
+	context: Context,
+): Promise<void> {
+	const { masakari, nova, clock, kv, log } = context;
+	const incident = (key ? stored.history[key] : stored.incidents[host])?.value;
+	if (incident === undefined) return;
+	const known = incident.masakari_status;
+	const isOver = known !== undefined && finalStatuses.includes(known);
+	const found = isOver ? { ok: true as const, status: known } : await masakari.readStatus(uuid);
+	// If Masakari stays silent about a host that is back, its recovery counts as stalled.
+	if (!found.ok && key) return;
+	if (!found.ok) throw new MasakariError(`${host}: status of ${uuid} unknown: ${found.error}`);
+	const { status } = found;
+	const vms = await readVms(incident, ranBefore(host, incident, stored), context);
+	const service =
+		!key && isListened(incident, clock.now()) ? await nova?.readService(incident.name) : null;
+	let [isNews, isCounted] = [false, false];
+	const withNews = (last: Incident): Incident => {
+		if (last.uuid !== uuid) return last;
+		const current = service?.ok && service.value ? recordHeard(last, service.value) : last;
+		isNews = current.masakari_status !== status;
+		isCounted = vms !== null && !isSame(vms, current.vms);
+		if (!isNews && !isCounted) return current;
+		return {
+			...current,
+			masakari_status: status,
+			...(isNews && { status_at: clock.now() }),
+			...(vms && isCounted && { vms }),
+		};
+	};
+	if (key) {
+		await updateClosed(kv, key, (closed) => {
+			const next = withNews(closed);
+			return next === closed ? closed : { ...closed, ...next };
+		});
+	} else await updateIncident(kv, host, withNews);
+	const hasFailed = ['error', 'failed', 'ignored'].includes(status);
+	if (isNews)
+		log(hasFailed ? 'warn' : 'info', journal.recovery(status), { host, notification: uuid });
+	if (vms && isCounted) log('info', vmsText(vms), { host });
+}

@@ -1,0 +1,273 @@
+import { holdText } from '../../words/holds.ts';
+import { isNotifiable, keyOf } from '../names.ts';
+import { isInRepair } from '../notes.ts';
+import { isPoweredOff, recordsOf } from '../recovery/incident.ts';
+import { isOwn, type NotificationRow } from '../recovery/notification.ts';
+import { isProvenOff } from '../recovery/power-off.ts';
+import { doubtfulNames } from '../spelling.ts';
+import {
+	foreignBmc,
+	type HostFacts,
+	isClockRight,
+	isInForce,
+	keyIn,
+	type Opinion,
+	type Override,
+	type Power,
+	type Seen,
+	type Stored,
+	type World,
+} from '../world.ts';
+import { isToRecover, judgeOne } from './judge.ts';
+import { decideVerdict } from './matrix.ts';
+import { together } from './together.ts';
+import { againstRecovery, commonDigest, otherViews } from './vote.ts';
+
+/** Everything that can keep a dead host from being recovered, in the order in which it is told. */
+export const gateNames = [
+	'unreadable',
+	'paused',
+	'maintenance',
+	'overdue',
+	'leaving',
+	'power',
+	'together',
+	'outvoted',
+	'alive',
+	'clock',
+	'masakari',
+	'mode',
+] as const;
+
+export type GateName = (typeof gateNames)[number];
+
+/** By kind, the facts for which a gate holds a host. */
+export interface Causes {
+	/** An earlier look found it, and KV has only its sentence. */
+	stored: { text: string };
+	'key-unreadable': { key: string; error: string };
+	'key-too-new': { key: string; error: string };
+	paused: { pause: string; said: Override };
+	maintenance: { said: Override };
+	'consul-maint': { networks: readonly string[] };
+	overdue: { said: Override };
+	left: { networks: readonly string[] };
+	'bmc-foreign': unknown;
+	/** `others` are the first few. */
+	'fell-together': { others: readonly string[]; power: Power['says'] | null };
+	'per-hour': { others: readonly string[] };
+	outvoted: { controllers: readonly string[] };
+	answers: { controller: string };
+	'clock-wrong': { seconds: number };
+	'masakari-unreadable': { error: string };
+	'name-refused': unknown;
+	'no-segment': { name: string };
+	/** Masakari's `names` that may be this host, or another. */
+	'name-ambiguous': { names: readonly string[] };
+	'segment-disabled': { segment: string };
+	'told-already': unknown;
+	'told-by-others': { name: string; uuid: string; generated_time: string; well: boolean };
+	'out-of-service': { name: string; segment: string; alive: boolean };
+	'too-soon': { until: number };
+	observing: unknown;
+}
+
+/** Why a gate holds a host. */
+export type Cause<Of extends keyof Causes = keyof Causes> = {
+	[Kind in Of]: { readonly kind: Kind } & Causes[Kind];
+}[Of];
+
+/** A closed gate, and why it is closed. */
+export type Hold = Cause & { readonly gate: GateName };
+
+interface Gate {
+	/** Why it holds a host that is due; null while it is open. */
+	readonly holds: (facts: HostFacts, seen: Seen) => Cause | null;
+	/** An operator's `recover` opens it. */
+	readonly recover?: true;
+	/** A power-off opens it: the host is dead, whatever the networks say. */
+	readonly powerOff?: true;
+	/** Somebody asked for it: the check warns, and does not become critical. */
+	readonly wanted?: true;
+	/** While it holds a host, Masakari is asked all the same: its answer, or a moment, may open it. */
+	readonly asks?: true;
+	/** Release 0.2.0 does not know it: a view in KV has it under the name of this gate. */
+	readonly storedAs?: GateName;
+}
+
+/** When each gate holds a host, and what opens it. */
+export const gates: Readonly<Record<GateName, Gate>> = {
+	unreadable: {
+		holds: ({ host }, { stored, settings }) => {
+			const own = ['hosts', 'maintenance', 'recover'].map((folder) => `${folder}/${keyOf(host)}`);
+			const snapshots = settings.networks.map((network) => `networks/${network.toLowerCase()}`);
+			const needed = ['paused', ...snapshots, ...own.map((key) => keyIn(stored, key))];
+			const bad = stored.unreadable.find(({ key }) => needed.includes(key.toLowerCase()));
+			const kind = bad?.isLater ? 'key-too-new' : 'key-unreadable';
+			return bad ? { kind, key: bad.key, error: bad.error } : null;
+		},
+	},
+	paused: {
+		holds: (_, { stored, now }) => {
+			const pauses = Object.entries(stored.paused?.value.pauses ?? {});
+			const [name, pause] = pauses.find(([, one]) => isInForce(one, now)) ?? [];
+			return pause && name !== undefined ? { kind: 'paused', pause: name, said: pause } : null;
+		},
+		wanted: true,
+	},
+	maintenance: {
+		holds: ({ maintenance }) => maintenance,
+		wanted: true,
+	},
+	overdue: {
+		holds: ({ host }, seen) => {
+			const said = seen.stored.maintenance[host]?.value;
+			if (said === undefined || isInForce(said, seen.now)) return null;
+			return isInRepair(host, seen.opinions.get(host), seen) ? { kind: 'overdue', said } : null;
+		},
+		recover: true,
+		// Every release counts that as a vote against the recovery.
+		storedAs: 'leaving',
+	},
+	leaving: {
+		holds: ({ left }) => (left.length > 0 ? { kind: 'left', networks: left } : null),
+		recover: true,
+		powerOff: true,
+	},
+	power: {
+		holds: ({ host }, { settings, stored, self }) => {
+			if (settings.fencing.mode === 'none') return null;
+			const doubt = stored.incidents[host]?.value.fencing?.doubt;
+			if (doubt !== undefined) return { kind: 'stored', text: doubt };
+			return stored.bmcs[self]?.value.faults[host] === foreignBmc ? { kind: 'bmc-foreign' } : null;
+		},
+		recover: true,
+	},
+	together: {
+		holds: ({ host }, seen) => together(host, seen),
+		recover: true,
+		powerOff: true,
+	},
+	outvoted: {
+		holds: ({ host }, seen) => {
+			const against = isProvenOff(host, seen) ? null : againstRecovery(host, seen);
+			return against && { kind: 'outvoted', controllers: against };
+		},
+		recover: true,
+		powerOff: true,
+		asks: true,
+	},
+	alive: {
+		holds: ({ host }, seen) => {
+			const found = otherViews(seen).find(([, { hosts }]) => hosts[host]?.answered);
+			return found ? { kind: 'answers', controller: found[0] } : null;
+		},
+	},
+	clock: {
+		holds: (_, { masakari }) => {
+			if (!masakari?.ok || isClockRight(masakari)) return null;
+			return { kind: 'clock-wrong', seconds: Math.round((masakari.offsetMs ?? 0) / 1000) };
+		},
+		asks: true,
+	},
+	masakari: {
+		holds: (facts, seen) => masakariHolds(facts, seen),
+		asks: true,
+	},
+	mode: {
+		holds: (_, { settings }) => (settings.mode === 'observe' ? { kind: 'observing' } : null),
+		wanted: true,
+		asks: true,
+	},
+};
+
+/** The gates that hold a host, in their order. */
+export function heldBy(facts: HostFacts, seen: Seen): Hold[] {
+	const isRecovered = isToRecover(seen, facts.host);
+	// An operator's word does not outvote those who see what this controller cannot, or have the right matrix.
+	const isSeenDead =
+		decideVerdict(seen.settings.matrix, facts.vector) === 'recovery' &&
+		commonDigest(seen) === seen.digest;
+	const isOff = isPoweredOff(seen.stored.incidents[facts.host]?.value);
+	const held: Hold[] = [];
+	for (const name of gateNames) {
+		const { holds, recover, powerOff } = gates[name];
+		const isSaid = recover && isRecovered && (isSeenDead || name !== 'outvoted');
+		if (isSaid || (powerOff && isOff)) continue;
+		const cause = holds(facts, seen);
+		if (cause !== null) held.push({ gate: name, ...cause });
+	}
+	return held;
+}
+
+/** Holds as a view in KV has them: by gate, a sentence. */
+export const storedHolds = (holds: readonly Hold[]): Opinion['held'] =>
+	Object.fromEntries(holds.map((hold) => [gates[hold.gate].storedAs ?? hold.gate, holdText(hold)]));
+
+/** What is still known of holds that were stored. */
+export const holdsIn = (held: Opinion['held']): Hold[] =>
+	gateNames.flatMap((gate) => {
+		const text = held[gate];
+		return text === undefined ? [] : [{ gate, kind: 'stored', text }];
+	});
+
+/** Masakari refuses a second STOPPED of a host dated within this time of the first, ms. */
+const duplicateWindowMs = 180_000;
+
+/** STOPPED rows about this host, newest first. */
+function stoppedRows({ masakari }: Pick<World, 'masakari'>, host: string) {
+	if (!masakari?.ok) return [];
+	const uuid = masakari.hosts.get(host)?.uuid;
+	return masakari.rows.filter((row) => row.source_host_uuid === uuid && row.event === 'STOPPED');
+}
+
+/** The row in Masakari that an open incident's POST left there, whatever its sender saw. */
+export function ownRow(
+	world: Pick<World, 'stored' | 'masakari'>,
+	host: string,
+): NotificationRow | undefined {
+	const incident = world.stored.incidents[host]?.value;
+	return incident && stoppedRows(world, host).find((row) => isOwn(row, incident));
+}
+
+/** Whether some record of ours, open or closed, stands behind this row. */
+function isRecorded(stored: Stored, host: string, row: NotificationRow): boolean {
+	const open = stored.incidents[host]?.value;
+	const closed = recordsOf(host, stored.history).map(([, record]) => record);
+	return [...(open ? [open] : []), ...closed].some(
+		(record) => record.uuid === row.uuid || isOwn(row, record),
+	);
+}
+
+/** Why Masakari would refuse or ignore a notification of this host. */
+function masakariHolds({ host, name }: HostFacts, seen: Seen): Cause | null {
+	const { masakari, stored, now } = seen;
+	if (masakari === null) return null;
+	if (!masakari.ok) return { kind: 'masakari-unreadable', error: masakari.error };
+	if (!isNotifiable(name)) return { kind: 'name-refused' };
+	const known = masakari.hosts.get(host);
+	if (known === undefined) {
+		const names = doubtfulNames(host, masakari.hosts, seen.snapshots);
+		return names.length > 0 ? { kind: 'name-ambiguous', names } : { kind: 'no-segment', name };
+	}
+	const { segment } = known;
+	if (!known.segment_enabled) return { kind: 'segment-disabled', segment };
+	if (ownRow(seen, host)) return { kind: 'told-already' };
+	const rows = stoppedRows(seen, host);
+	const foreign = isToRecover(seen, host)
+		? undefined
+		: rows.find((row) => !isRecorded(stored, host, row));
+	if (foreign) {
+		const isWell = judgeOne(host, seen).verdict === 'none';
+		const { uuid, generated_time } = foreign;
+		return { kind: 'told-by-others', name, uuid, generated_time, well: isWell };
+	}
+	if (known.on_maintenance) {
+		const isAlive = Object.values(seen.reads).some((r) => r.ok && r.nodes.get(host)?.alive);
+		return { kind: 'out-of-service', name, segment, alive: isAlive };
+	}
+	const times = rows.map((row) => Date.parse(row.generated_time) + duplicateWindowMs + 1000);
+	const until = Math.max(0, ...times);
+	// The next one is dated by whichever clock is behind.
+	return until > Math.min(now, masakari.date) ? { kind: 'too-soon', until } : null;
+}

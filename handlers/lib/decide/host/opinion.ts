@@ -1,0 +1,145 @@
+import { lastPower } from '../recovery/power-off.ts';
+import { type HostFacts, type Opinion, type World, wallTime } from '../world.ts';
+import { blank, hasLivedOn, isBack, isDue, isUnreported, lastOpinion } from './judge.ts';
+import { verdictIfUp } from './matrix.ts';
+import { calmSeconds, isFallen } from './together.ts';
+
+/**
+ * By network on which the host is down, or was when that could last be told, the index of the write that made its
+ * serfHealth critical. Consul's leader writes it at no other time, so the same index is the same outage, however far
+ * apart the reads.
+ */
+export function outageOf(
+	{ host, vector }: Pick<HostFacts, 'host' | 'vector'>,
+	{ reads }: Pick<World, 'reads'>,
+	before: Opinion['outage'] = {},
+): Opinion['outage'] {
+	const indexes: Record<string, number> = {};
+	for (const [network, health] of Object.entries(vector)) {
+		const reading = reads[network];
+		const node = reading?.ok ? reading.nodes.get(host) : undefined;
+		const index = (health === 'down' ? node?.checkIndex : undefined) ?? before[network];
+		if (health !== 'up' && index !== undefined) indexes[network] = index;
+	}
+	return indexes;
+}
+
+/** Whether the outages that began since then are what the verdict rests on: the host was up in between. */
+export function isNewOutage(
+	{ vector }: Pick<HostFacts, 'vector'>,
+	now: Opinion['outage'],
+	before: Opinion['outage'],
+	{ settings }: Pick<World, 'settings'>,
+): boolean {
+	const fresh = Object.keys(now).filter((network) => now[network] !== before[network]);
+	return fresh.length > 0 && verdictIfUp(settings.matrix, vector, fresh) === 'none';
+}
+
+/** Since when a host that lives is back. Nobody knows what it did while this controller did not see it, or did not look. */
+function backSince(host: string, last: Opinion | undefined, world: World): number {
+	const { endedAt, uptime, now, masakari, stored } = world;
+	if (last?.back == null || !isBack(last) || last.unsure !== null) return endedAt;
+	const backAt = wallTime(now, masakari) - (uptime - last.back) * 1000;
+	const reportedAt = stored.incidents[host]?.value.attempt.committed_at ?? 0;
+	return backAt < reportedAt ? endedAt : last.back;
+}
+
+/** The opinion on a host that the matrix leaves alone. */
+function opinionOnLiving(facts: HostFacts, last: Opinion | undefined, world: World): Opinion {
+	const { knocks } = world;
+	const wasOut = last && !last.planned;
+	return {
+		...blank,
+		fell: wasOut ? last.fell : null,
+		began: wasOut ? last.began : null,
+		first: wasOut ? last.first : null,
+		back: backSince(facts.host, last, world),
+		answered: facts.knocked.some((n) => knocks[n]?.get(facts.host) === 'answered'),
+	};
+}
+
+/** What is known of when an outage began. */
+type Beginning = Pick<Opinion, 'fell_at' | 'seen_at'>;
+
+/** When this outage began if it was reported, however long its networks could not be read since. Null if it was not. */
+function reportedBeginning(
+	facts: HostFacts,
+	outage: Opinion['outage'],
+	world: World,
+): Beginning | null {
+	const { value: incident } = world.stored.incidents[facts.host] ?? {};
+	if (incident?.state !== 'notified') return null;
+	const { outages = outage, opened_at, fell_at = opened_at, seen_at = null } = incident;
+	return isNewOutage(facts, outage, outages, world) ? null : { fell_at, seen_at };
+}
+
+/** The opinion on a host that the matrix wants recovered; what holds it is added later. */
+function opinionOnDead(facts: HostFacts, last: Opinion | undefined, world: World): Opinion {
+	const { now, uptime, lookedAt } = world;
+	const outage = outageOf(facts, world, last?.outage);
+	const isSame = last && isDue(last) && !isNewOutage(facts, outage, last.outage, world);
+	const isAsked = facts.maintenance !== null || facts.left.length > 0;
+	const common = {
+		...blank,
+		back: last?.back ?? null,
+		// Who tidies up a dead host has not planned its outage: it may still be a switch.
+		planned: isAsked && (!isSame || last.planned),
+		outage,
+	};
+	if (isSame && last.fell) {
+		const { fell, began, first, fell_at, seen_at } = last;
+		return { ...common, fell, began, first, fell_at, seen_at };
+	}
+	// After a reboot the clock has to tell. What was seen before it confirms nothing.
+	const known = isSame ? last : reportedBeginning(facts, outage, world);
+	const { fell_at, seen_at } = known ?? { fell_at: null, seen_at: lookedAt };
+	const began = uptime - Math.max(0, now - (fell_at ?? now)) / 1000;
+	const first = last && isFallen(last, uptime) ? last.first : null;
+	return {
+		...common,
+		fell: uptime,
+		began,
+		// One that flaps for ever must not hold for ever.
+		first: Math.max(first ?? began, began - calmSeconds),
+		fell_at: fell_at ?? now,
+		seen_at,
+	};
+}
+
+function opinionOn(facts: HostFacts, last: Opinion | undefined, world: World): Opinion {
+	if (facts.verdict === 'none') return opinionOnLiving(facts, last, world);
+	if (facts.verdict === 'recovery') return opinionOnDead(facts, last, world);
+	// Once reported it is not remembered as due: an operator may forget it.
+	const isReported = world.stored.incidents[facts.host]?.value.state === 'notified';
+	const known = isReported ? blank : (last ?? blank);
+	// An old answer must not hold the host for the other controllers.
+	return { ...known, unsure: last?.unsure ?? world.uptime, answered: false };
+}
+
+/**
+ * By network that the host left, since when it has lived on elsewhere. After five minutes that no longer changes. A host
+ * that would be dead even with its agent there shuts down.
+ */
+function livesOn({ host, vector, knocked }: HostFacts, last: Opinion | undefined, world: World) {
+	const { settings, snapshots, uptime } = world;
+	const left = Object.keys(vector).filter((n) => snapshots[n]?.left[host] !== undefined);
+	const isUp = Object.keys(vector).some((n) => vector[n] === 'up' && !knocked.includes(n));
+	const isAlive = isUp && verdictIfUp(settings.matrix, vector, left) !== 'recovery';
+	const outlived = left.filter((network) => isAlive || hasLivedOn(last, network, uptime));
+	return Object.fromEntries(outlived.map((n) => [n, last?.lives_on[n] ?? uptime]));
+}
+
+/** What this controller thinks of a host now, except what holds it. Null if it matters to nobody any more. */
+export function nextOpinion(facts: HostFacts, world: World): Opinion | null {
+	const { host, knocked } = facts;
+	const last = lastOpinion(world, host);
+	const opinion: Opinion = {
+		...opinionOn(facts, last, world),
+		power: lastPower(last, world.uptime),
+		lives_on: livesOn(facts, last, world),
+	};
+	const isWanted = world.stored.incidents[host] !== undefined || isUnreported(world, host);
+	const isAgentless = knocked.length > 0 || Object.keys(opinion.lives_on).length > 0;
+	const isKept = isWanted || isAgentless || opinion.unsure !== null;
+	return isKept || isFallen(opinion, world.uptime) ? opinion : null;
+}

@@ -1,0 +1,85 @@
+import { hostOfRecord } from '../recovery/incident.ts';
+import { isProvenOff } from '../recovery/power-off.ts';
+import type { Opinion, Seen } from '../world.ts';
+import type { Cause } from './gates.ts';
+import { isDue } from './judge.ts';
+
+/** Hosts that fall within this time of each other fell together, seconds. */
+const togetherSeconds = 120;
+/** They stay together until all others have been back for this time, however often they fall within it, seconds. */
+export const calmSeconds = 300;
+const hourMs = 3_600_000;
+
+/** Whether a host is down, or has been back for less than five minutes. */
+export function isFallen(opinion: Opinion, uptime: number): boolean {
+	if (isDue(opinion)) return true;
+	return opinion.fell !== null && uptime - (opinion.back ?? uptime) < calmSeconds;
+}
+
+/**
+ * When the first and the last outage began of a host that is down, or was a moment ago, in seconds since boot: a wall clock
+ * may be set in between. Consul may have forgotten one that was reported: until it is back, only its incident knows.
+ */
+function outagesOf(
+	host: string,
+	opinion: Opinion,
+	{ stored, uptime, now }: Seen,
+): Pick<Opinion, 'first' | 'began'> {
+	if (isFallen(opinion, uptime)) return opinion;
+	const { fell_at, forgotten } = stored.incidents[host]?.value ?? {};
+	const isLost = opinion.unsure !== null && fell_at !== undefined && !forgotten;
+	const began = isLost ? uptime - (now - fell_at) / 1000 : null;
+	return { first: began, began };
+}
+
+/** Other hosts that fell within two minutes of this one, and are down, or were a moment ago; at most `most`. */
+function fellWith(host: string, most: number, seen: Seen): string[] {
+	const { opinions, uptime } = seen;
+	const own = opinions.get(host);
+	const [ownFirst, ownLast] = [own?.first ?? uptime, own?.began ?? uptime];
+	const near: string[] = [];
+	for (const [name, other] of opinions) {
+		if (name === host || other.planned) continue;
+		const { first, began } = outagesOf(name, other, seen);
+		if (first === null || began === null) continue;
+		if (Math.max(first - ownLast, ownFirst - began) <= togetherSeconds) near.push(name);
+		if (near.length === most) break;
+	}
+	return near;
+}
+
+/**
+ * Other hosts that were reported, or powered off, within the last hour. Those that were off by themselves do not count:
+ * a room without power must not hold the next crash.
+ */
+function reportedLately(host: string, { stored, now }: Seen): string[] {
+	const closed = Object.entries(stored.history).map(
+		([key, entry]) => [hostOfRecord(key, entry.value), entry] as const,
+	);
+	const records = [...Object.entries(stored.incidents), ...closed];
+	const recent = records.filter(([, { value }]) => {
+		const { fencing, notified_at } = value;
+		const at = notified_at ?? fencing?.off_at ?? 0;
+		const wasOff = fencing?.proven_at !== undefined && fencing.offs === 0;
+		// A record from the far future was dated by a clock that has been set since.
+		return !wasOff && Math.abs(now - at) < hourMs;
+	});
+	const names = new Set(recent.map(([name]) => name));
+	names.delete(host);
+	return [...names];
+}
+
+/** Why a dead host is taken for a part of a failed network; null if it fell alone. */
+export function together(host: string, seen: Seen): Cause | null {
+	const { settings, opinions } = seen;
+	const { atOnce, perHour } = settings.storm;
+	const near = fellWith(host, Math.max(atOnce, 4), seen);
+	if (near.length >= atOnce) {
+		// In a rack without power the tenth host is as dead as the first: no limit holds it.
+		if (isProvenOff(host, seen)) return null;
+		return { kind: 'fell-together', others: near, power: opinions.get(host)?.power?.says ?? null };
+	}
+	const reported = reportedLately(host, seen);
+	if (reported.length < perHour) return null;
+	return { kind: 'per-hour', others: reported };
+}

@@ -1,0 +1,65 @@
+/** What Nova said of a dead host before its recovery. Masakari writes over all of it. */
+
+import type { Stored, World } from '../world.ts';
+import type { ComputeService, Vm } from './compute-service.ts';
+import type { Incident } from './incident.ts';
+
+/** KV `before/<host>/`. */
+export interface Before {
+	readonly version: 1;
+	/** Wall ms. */
+	readonly at: number;
+	/** Absent unless an operator had disabled the host. */
+	readonly disabled?: { readonly reason: string | null };
+	/** The ids of the VMs that ran; absent if Nova did not say. */
+	readonly running?: readonly string[];
+}
+
+/** Nova is asked again after this time while Masakari is not told, ms. */
+const freshMs = 60_000;
+
+/** Why Masakari says that it disables a host (`[host_failure] service_disable_reason`). */
+const masakarisReason = /^Masakari /;
+
+/** Nova's statuses of a VM that ran when its host died. */
+const runs = ['ACTIVE', 'REBOOT', 'HARD_REBOOT', 'REBUILD', 'MIGRATING', 'PASSWORD'];
+
+/** Whether a VM on a dead host has to run again. Masakari stops all others, or leaves them in ERROR. */
+export const hasRun = ({ status }: Vm): boolean => runs.includes(status);
+
+/** Why an operator has disabled a host, also if Masakari has written its own reason over that. */
+export function disabledByOperator(
+	{ isEnabled, disabledReason: reason }: ComputeService,
+	before: Before | undefined,
+): Before['disabled'] {
+	if (isEnabled) return undefined;
+	return masakarisReason.test(reason ?? '') ? before?.disabled : { reason };
+}
+
+/** Whether Nova has to be asked. After the first POST its answer may be Masakari's work. */
+export function needsBefore(host: string, { stored, now }: World): boolean {
+	const at = stored.notes.before[host]?.value.at ?? 0;
+	return !stored.incidents[host]?.value.attempt.number && Math.abs(now - at) >= freshMs;
+}
+
+/** The note of Nova's answers. `last` is the note that it replaces. */
+export function decideBefore(
+	service: ComputeService,
+	vms: readonly Vm[] | null,
+	last: Before | undefined,
+	at: number,
+): Before {
+	const disabled = disabledByOperator(service, last);
+	const running = vms?.filter(hasRun).map(({ id }) => id);
+	return { version: 1, at, ...(disabled && { disabled }), ...(running && { running }) };
+}
+
+/** The VMs that ran before this incident; undefined if the note is missing, or of an earlier outage. */
+export function ranBefore(
+	host: string,
+	{ opened_at }: Incident,
+	{ notes }: Stored,
+): Before['running'] {
+	const note = notes.before[host]?.value;
+	return note && opened_at - note.at < 2 * freshMs ? note.running : undefined;
+}

@@ -1,0 +1,149 @@
+/** `hostmonitor validate`: the configuration, and with --online all that it points to. */
+
+import { ConsulError } from '../../../handlers/lib/errors.ts';
+import { configPath, loadConfig, loadFencing } from '../../../handlers/lib/io/load-config.ts';
+import { type Env, loadCloud } from '../../../handlers/lib/io/openstack/credentials.ts';
+import { cacheProblem } from '../../../handlers/lib/io/openstack/token-file.ts';
+import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
+import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import { codedText, findingLine } from '../../../handlers/lib/words/findings.ts';
+import { type Call, type Command, none } from '../cli/command.ts';
+import { durationText, sectionText, tableText } from '../cli/tables.ts';
+import { inspect } from './inspect.ts';
+
+/** Also says whether the file with the agents can be used: a ConfigError names what is wrong with it. */
+function fencingLine({ settings: { fencing }, fencingFile }: Config): string {
+	if (fencing.mode === 'none' || fencingFile === undefined) return fencing.mode;
+	const { mode, readings, timeoutMs, forceDown } = fencing;
+	const agents = loadFencing(fencingFile);
+	const terms = `${readings} readings, ${durationText(timeoutMs)} each`;
+	const told = forceDown ? ', then Nova is told' : '';
+	return `${mode}, ${terms}, ${agents.size} hosts in ${fencingFile}${told}`;
+}
+
+/** What the configuration says of Masakari, for people. */
+interface MasakariSettings {
+	readonly rows: readonly (readonly [string, string])[];
+	readonly warnings: readonly string[];
+}
+
+/** Also says whether the cloud can be used: a ConfigError names what is wrong with it, and no secret. */
+function masakariSettings({ masakari, cacheDir, file }: Config, env: Env): MasakariSettings {
+	if (masakari.auth === 'none') return { rows: [['masakari', masakari.endpoint]], warnings: [] };
+	const { cloud, warnings, outdated } = loadCloud(masakari.cloud, env, file);
+	const place = [cloud.region, cloud.interface]
+		.flat()
+		.filter((word) => word !== undefined)
+		.join(', ');
+	const problem = cacheProblem(cacheDir);
+	const slow = 'until that is mended every run asks Keystone for a token';
+	return {
+		rows: [
+			['masakari', cloud.name],
+			['keystone', `${cloud.authUrl}, by ${cloud.identity.method.replaceAll('_', ' ')}`],
+			['endpoint', cloud.endpoint ?? `of the catalog, ${place}`],
+			['cache_dir', cacheDir],
+		],
+		warnings: [
+			...warnings,
+			...outdated,
+			...(problem === null ? [] : [`cache_dir: ${cacheDir} ${problem}; ${slow}`]),
+		],
+	};
+}
+
+function settingsText(config: Config, masakari: MasakariSettings): string {
+	const { kvPrefix, settings, digest } = config;
+	const { hosts, storm } = settings;
+	const exclude = hosts.exclude.length > 0 ? `, without ${hosts.exclude.join(' ')}` : '';
+	return tableText([
+		['mode', settings.mode],
+		['confirm', durationText(settings.confirmMs)],
+		['hosts', `${hosts.include.join(' ')}${exclude}`],
+		['servers', hosts.servers ? 'monitored' : 'not monitored'],
+		['storm', `at most ${storm.atOnce} at once, ${storm.perHour} an hour`],
+		['agent_probe', String(settings.agentProbe)],
+		['fencing', fencingLine(config)],
+		...masakari.rows,
+		['kv_prefix', kvPrefix],
+		['digest', `${digest} (the same on every controller)`],
+	]);
+}
+
+function networksText({ networks, settings, sameAs }: Config): string {
+	return tableText([
+		...settings.networks.map((network) => [
+			network,
+			networks[network]?.httpAddr ?? '',
+			network === settings.hub ? 'hub' : '',
+		]),
+		...Object.entries(sameAs).map(([network, other]) => [network, `the same as ${other}`, '']),
+	]);
+}
+
+function matrixText({ settings: { matrix } }: Config): string {
+	const rows = Object.entries(matrix.actions).map(([row, action]) => [...row.split('/'), action]);
+	return tableText([[...matrix.sequence, 'action'], ...rows]);
+}
+
+/** Gossip hears of a link that is back up to 25 s late. Without knocks only a longer `confirm` makes up for that. */
+function confirmWarnings({ settings: { agentProbe, confirmMs } }: Config): string[] {
+	if (agentProbe || confirmMs >= 30_000) return [];
+	const why = 'a host whose link comes back may be recovered all the same';
+	return [
+		`confirm: ${durationText(confirmMs)}, should be 30s or more with agent_probe: false: ${why}`,
+	];
+}
+
+/** A missing row means no action, so a row that was forgotten is no error. */
+function matrixWarnings({ settings: { matrix } }: Config): string[] {
+	const dead = matrix.sequence.map(() => 'down').join('/');
+	if (matrix.actions[dead] === 'recovery') return [];
+	return [`matrix: has no recovery for ${dead}: a host that loses its power is not recovered`];
+}
+
+async function run(call: Call): Promise<CommandResult> {
+	const { values, positionals } = parseOptions(call.argv, { online: { type: 'boolean' } });
+	none(positionals, 'a file is named by --config FILE');
+	const config = await loadConfig(configPath(values.config, call.env));
+	const masakari = masakariSettings(config, call.env);
+	const warnings = [
+		...config.outdated,
+		...confirmWarnings(config),
+		...matrixWarnings(config),
+		...masakari.warnings,
+	];
+	const offline = [
+		...sectionText(`${config.file} is valid`, settingsText(config, masakari)),
+		...sectionText('networks', networksText(config)),
+		...sectionText('matrix', matrixText(config)),
+		...sectionText('warnings', warnings.map((text) => `  ${text}`).join('\n')),
+	];
+	if (!values.online) return { text: offline.join('\n\n') };
+	const online = await inspect(config, call);
+	const failures = online.findings.filter(({ level }) => level === 2).map(codedText);
+	const minor = online.findings.filter(({ level }) => level === 1);
+	const lines = [...online.well, ...minor.map((one) => findingLine(one))];
+	const found = sectionText('online', lines.map((line) => `  ${line}`).join('\n'));
+	return {
+		text: [...offline, ...found].join('\n\n'),
+		...(failures.length > 0 && { error: new ConsulError(failures.join('\n')) }),
+	};
+}
+
+/** Says what the configuration comes to, or what is wrong with it. */
+export const validate: Command = {
+	usage: ['[--online] [--config FILE]'],
+	summary: 'check the configuration and show what it comes to',
+	help: [
+		'Checks the configuration, its matrix and its cloud, and shows them with all defaults. What is wrong',
+		'is named with file and line, and the exit code is 78. Run it as the user of the agents: theirs are',
+		'the environment and the home directory in which a cloud is looked for.',
+		'',
+		'  --online  also reads every network, the KV and Masakari as the controllers do, with a new token,',
+		'            and asks whether Masakari would take a notification (none is made, in mode observe',
+		'            neither), and whether Nova would be told of a dead host; exit code 69 where one of them',
+		'            does not answer, Masakari refuses, or its clock differs',
+	].join('\n'),
+	run,
+};

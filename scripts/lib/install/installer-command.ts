@@ -1,0 +1,125 @@
+/** `hostmonitor installer`: a script that installs the agents of one host. */
+
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
+import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
+import { readText } from '../../../handlers/lib/io/yaml.ts';
+import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
+import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import { type Call, type Command, onlyOne } from '../cli/command.ts';
+import { parseNewNames } from '../cli/host-arguments.ts';
+import { renderUnit } from './agent-config.ts';
+import { makeCertificates } from './authorities.ts';
+import { type InstalledFile, installerText } from './installer-script.ts';
+import { agentFiles, certificateFiles, parseRole, type Role } from './render.ts';
+import { loadSecrets, type Secrets, tokens } from './secrets.ts';
+
+/** Where a controller has its configuration. */
+const configFile = '/etc/hostmonitor/hostmonitor.yaml';
+
+/** What a controller needs beside its agents: the configuration, and the token by which it asks them. */
+function controllerFiles(config: Config, text: string, token: string): InstalledFile[] {
+	const paths = config.settings.networks.map((network) => {
+		const path = config.networks[network]?.tokenFile;
+		if (path) return path;
+		throw new ConfigError(
+			`${config.file}: networks: ${network}: has no token_file, expected a path: the token is written there`,
+		);
+	});
+	return [
+		{ path: configFile, content: text },
+		...[...new Set(paths)].map((path) => ({ path, content: token })),
+	];
+}
+
+/** What `hostmonitor protect` left among the keys. */
+function cloudsFile(keys: string): InstalledFile[] {
+	const path = join(keys, 'clouds.yaml');
+	if (!existsSync(path)) return [];
+	return [{ path: join(dirname(configFile), 'clouds.yaml'), content: readText(path) }];
+}
+
+async function filesOf(
+	config: Config,
+	role: Role,
+	host: string,
+	keys: string,
+	secrets: Secrets,
+): Promise<InstalledFile[]> {
+	const directory = config.agents?.directory ?? '/etc/consul.d';
+	const hasTls = config.agents?.tls ?? true;
+	const all = config.settings.networks.map(async (network) => {
+		const files = [
+			...(hasTls ? await certificateFiles(keys, network, role) : []),
+			...(await agentFiles({ ...config, file: configFile }, network, role, {}, { host, secrets })),
+		];
+		return files.map(({ name, content }) => {
+			return { path: join(directory, network, name), content, network };
+		});
+	});
+	const own =
+		role === 'controller'
+			? [
+					...controllerFiles(config, readText(config.file), secrets.token(tokens.controller(host))),
+					...cloudsFile(keys),
+				]
+			: // Controllers have it from the package.
+				[{ path: '/etc/systemd/system/consul@.service', content: renderUnit().content }];
+	return [...own, ...(await Promise.all(all)).flat()];
+}
+
+/** What `installer` and `tokens` are both told: hosts of one role, and where the keys are. */
+export async function parseInstallation({ argv, env }: Call) {
+	const { values, positionals } = parseOptions(argv, {
+		role: { type: 'string' },
+		keys: { type: 'string' },
+	});
+	const hosts = parseNewNames(positionals);
+	const role = parseRole(values.role);
+	if (!role) throw new UsageError('--role is missing: controller or compute');
+	if (!values.keys) throw new UsageError('--keys DIR is missing');
+	return {
+		hosts,
+		role,
+		keys: values.keys,
+		config: await loadConfig(configPath(values.config, env)),
+	};
+}
+
+async function run(call: Call): Promise<CommandResult> {
+	const { hosts, role, keys, config } = await parseInstallation(call);
+	const host = onlyOne(hosts, 'HOST');
+	await makeCertificates(config, keys, call);
+	const secrets = await loadSecrets(keys);
+	const files = await filesOf(config, role, host, keys, secrets);
+	const agents = Object.entries(config.networks).map(([network, { httpAddr }]) => {
+		return [network, httpAddr] as const;
+	});
+	return {
+		text: installerText({
+			host,
+			files,
+			agents: Object.fromEntries(agents),
+			...(role === 'controller' && { management: secrets.token(tokens.management) }),
+		}),
+	};
+}
+
+/** Everything that one host needs, as a script. */
+export const installer: Command = {
+	usage: ['--role controller|compute --keys DIR HOST'],
+	summary: "print a script that installs one host's agents",
+	help: [
+		'The script needs `consul` there, and on controllers this package. It writes the files of all agents,',
+		'keys included, and starts, reloads or restarts what has changed: a server only while the others can',
+		'do without it. A second run changes nothing; with CHECK=yes it only says what it would do:',
+		'',
+		'  hostmonitor installer --role compute --keys ./keys n1 | ssh root@n1 sh',
+		'',
+		'  --role ROLE  controller or compute',
+		'  --keys DIR   certificates, and the secret from which gossip keys and ACL tokens follow. What is',
+		'               missing is made. Keep it secret, and off the hosts',
+	].join('\n'),
+	run,
+};

@@ -1,0 +1,191 @@
+/** Commands that settle what a dead host has left behind: forget, acknowledge. */
+
+import { decideVerdict } from '../../../handlers/lib/decide/host/matrix.ts';
+import { keyOf } from '../../../handlers/lib/decide/names.ts';
+import {
+	currentSnapshots,
+	forgetHost,
+	vectorsOf,
+} from '../../../handlers/lib/decide/networks/snapshot.ts';
+import { stillReports } from '../../../handlers/lib/decide/recovery/compute-service.ts';
+import type { Incident, Statement } from '../../../handlers/lib/decide/recovery/incident.ts';
+import { returnedRecoveries, troubleOf } from '../../../handlers/lib/decide/recovery/vms.ts';
+import { isSame, type Stored } from '../../../handlers/lib/decide/world.ts';
+import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
+import type { CommandResult } from '../../../handlers/lib/run.ts';
+import {
+	parseHostOverride,
+	parseIncident,
+	parseSnapshot,
+} from '../../../handlers/lib/schema/kv/stored.ts';
+import { readStored, updateClosed } from '../../../handlers/lib/store.ts';
+import { shellWord } from '../../../handlers/lib/words/text.ts';
+import {
+	type Call,
+	type Command,
+	nameHosts,
+	onlyOne,
+	parseComment,
+	parseReasoned,
+	say,
+} from '../cli/command.ts';
+import { findHost, hostsInKv } from '../cli/host-arguments.ts';
+import { change, type Operator, onTrial } from '../cli/operator.ts';
+
+/** Why a host must not be forgotten; null if it may be. */
+function refusalOf(host: string, { snapshots }: Stored): string | null {
+	const networksWith = (state: 'up' | 'down') =>
+		Object.keys(snapshots).filter((n) => snapshots[n]?.value[state][host] !== undefined);
+	const up = networksWith('up');
+	if (up.length > 0) {
+		const instead = `hostmonitor maintenance ${shellWord(host)} --reason "TEXT"`;
+		return `${host} is up on ${up.join(', ')}. To retire it, shut it down first. To keep it from being recovered: ${instead}`;
+	}
+	const down = networksWith('down');
+	if (down.length === 0) return null;
+	const prune = `consul force-leave -prune ${shellWord(host)}`;
+	return `${host} is down on ${down.join(', ')}, not gone. If it never returns, first: ${prune}`;
+}
+
+/** Has the controllers close a host's incident; null if there is none. */
+const endIncident = (host: string, forgotten: Statement, operator: Operator) =>
+	change(operator, `hosts/${keyOf(host)}`, parseIncident, (open) => open && { ...open, forgotten });
+
+/** Takes a host out of KV; its incident is left to the controllers, and returned. */
+async function forgetIt(
+	host: string,
+	{ snapshots }: Stored,
+	forgotten: Statement,
+	operator: Operator,
+): Promise<Incident | null> {
+	const key = keyOf(host);
+	const open = await endIncident(host, forgotten, operator);
+	for (const network of Object.keys(snapshots)) {
+		await change(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
+			const next = snapshot && forgetHost(snapshot, host);
+			return snapshot && next && isSame(snapshot, next) ? snapshot : next;
+		});
+	}
+	for (const folder of ['maintenance', 'recover']) {
+		await change(operator, `${folder}/${key}`, parseHostOverride, () => null);
+	}
+	return open;
+}
+
+/** Takes a host out of one network's snapshot: it goes on without that network. What operators said of it stays. */
+async function forgetOn(
+	network: string,
+	host: string,
+	stored: Stored,
+	forgotten: Statement,
+	operator: Operator,
+): Promise<string> {
+	const { settings } = operator;
+	const { networks, matrix } = settings;
+	if (!networks.includes(network)) {
+		throw new UsageError(`--network ${network}: expected one of ${networks.join(', ')}`);
+	}
+	const vector = vectorsOf(settings, currentSnapshots(settings, {}, stored)).get(host) ?? {};
+	if (vector[network] === 'up' || vector[network] === 'down') {
+		throw new InputError(
+			`${host} is ${vector[network]} on ${network}, not gone: nothing to forget`,
+		);
+	}
+	await change(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
+		return snapshot && { ...forgetHost(snapshot, host), maintenance: snapshot.maintenance };
+	});
+	const others = networks.filter((one) => one !== network);
+	const verdictIf = (health: 'up' | 'down') =>
+		decideVerdict(matrix, {
+			...Object.fromEntries(others.map((n) => [n, health])),
+			[network]: 'unknown',
+		});
+	const lines = [`Forgotten on ${network}: ${host}.`];
+	if (verdictIf('down') !== 'recovery') {
+		lines.push(`It is not recovered if it dies: the matrix needs ${network} for that.`);
+	}
+	// Where the matrix can tell without this network, the incident ends like any other.
+	if (!stored.incidents[host] || verdictIf('up') === 'none') return lines.join(' ');
+	if (others.some((one) => vector[one] !== 'up')) {
+		return [...lines, 'Its incident stays open: say this again once it is up on the others.'].join(
+			' ',
+		);
+	}
+	await endIncident(host, forgotten, operator);
+	return [...lines, 'Its incident is closed within 10 s.'].join(' ');
+}
+
+async function runForget(call: Call): Promise<CommandResult> {
+	const options = { 'dry-run': { type: 'boolean' }, network: { type: 'string' } } as const;
+	const { values, positionals } = parseReasoned(call.argv, options);
+	const name = onlyOne(positionals, 'HOST');
+	const why = parseComment(values.reason);
+	const operator = await call.open(call, values);
+	const forgotten = say(operator, call.env, why);
+	const stored = await readStored(operator);
+	const host = findHost(name, hostsInKv(stored));
+	nameHosts([host], why, call);
+	if (values.network !== undefined) {
+		return { text: await forgetOn(values.network, host, stored, forgotten, operator) };
+	}
+	const refusal = refusalOf(host, stored);
+	if (refusal !== null) throw new InputError(refusal);
+	// On trial first: nothing is forgotten by halves because a value does not parse.
+	await forgetIt(host, stored, forgotten, onTrial(operator));
+	const open = await forgetIt(host, stored, forgotten, operator);
+	const closing = open ? ' Its incident is closed within 10 s.' : '';
+	return { text: `Forgotten: ${host}.${closing} If it comes back, it is a new host.` };
+}
+
+/** Ends what is left of a host that will not come back. */
+export const forget: Command = {
+	usage: ['HOST [--network NAME] [--reason "TEXT"] [--dry-run]'],
+	summary: 'forget a host that is gone for good',
+	help: [
+		'For a host that left its networks, or that Consul lost, and that will not come back. Its incident is',
+		'closed, and what operators said of it is deleted. It is refused while a network shows the host up or',
+		'down.',
+		'',
+		'  --network NAME  only there: the host goes on without that network, and keeps its maintenance',
+		'  --reason "TEXT"   for the record',
+		'  --dry-run       only say what would happen',
+	].join('\n'),
+	run: runForget,
+};
+
+async function runAcknowledge(call: Call): Promise<CommandResult> {
+	const { values, positionals } = parseReasoned(call.argv, {});
+	const name = onlyOne(positionals, 'HOST');
+	const why = parseComment(values.reason);
+	const operator = await call.open(call, values);
+	const acknowledged = say(operator, call.env, why);
+	const [stored, now] = [await readStored(operator), acknowledged.at];
+	const host = findHost(name, hostsInKv(stored));
+	const back = returnedRecoveries({ stored, now }).find((one) => one.host === host);
+	if (back && troubleOf(back.record, now)) {
+		await updateClosed(operator.kv, back.key, (closed) => ({ ...closed, acknowledged }));
+		return { text: 'Acknowledged: the alert ends.' };
+	}
+	const open = await change(operator, `hosts/${keyOf(host)}`, parseIncident, (incident) => {
+		if (!incident || troubleOf(incident, now) || stillReports(incident)) {
+			return incident && { ...incident, acknowledged };
+		}
+		const { state, masakari_status = state } = incident;
+		throw new InputError(`${host}: its recovery is ${masakari_status}: nothing to acknowledge`);
+	});
+	if (!open) throw new InputError(`${host} has no open incident`);
+	return { text: `Acknowledged: the alert ends. A warning stays until ${host} is back.` };
+}
+
+/** Says that somebody takes care of what Masakari could not do. */
+export const acknowledge: Command = {
+	usage: ['HOST [--reason "TEXT"]'],
+	summary: 'say that you take care of a recovery that did not work',
+	help: [
+		'For a recovery that has failed or stands still, also after its host is back.',
+		'The check turns from critical to warning. The incident stays open until the host is back.',
+		'',
+		'  --reason "TEXT"  for the record',
+	].join('\n'),
+	run: runAcknowledge,
+};

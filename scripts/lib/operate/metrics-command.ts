@@ -1,0 +1,33 @@
+/** `hostmonitor metrics`: what the checks leave in `metrics_dir`, for whoever collects it another way. */
+
+import { plan } from '../../../handlers/lib/decide/plan.ts';
+import { notifierFaults } from '../../../handlers/lib/decide/report/masakari-check.ts';
+import { decideMetrics, masakariMetrics } from '../../../handlers/lib/decide/report/metrics.ts';
+import { decideProtection } from '../../../handlers/lib/decide/report/protection.ts';
+import { observeAll } from '../../../handlers/lib/observe.ts';
+import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
+import { metricsText } from '../../../handlers/lib/words/prometheus.ts';
+import manifest from '../../../package.json' with { type: 'json' };
+import { type Call, type Command, none } from '../cli/command.ts';
+import { findMasakari } from '../cli/operator.ts';
+
+async function run(call: Call): Promise<CommandResult> {
+	const { values, positionals } = parseOptions(call.argv, {});
+	none(positionals);
+	const operator = await call.open(call, values);
+	const world = await observeAll(operator);
+	const planned = plan(world);
+	const protection = decideProtection(planned, notifierFaults(findMasakari(world, operator)));
+	const numbers = decideMetrics(planned, manifest.version);
+	return { text: metricsText([...numbers, ...masakariMetrics(world.masakari, protection)]) };
+}
+
+export const metrics: Command = {
+	usage: [''],
+	summary: 'hosts, networks and recoveries in numbers, for Prometheus',
+	help:
+		"Prints what this controller sees now in Prometheus' text format. If `metrics_dir` of\n" +
+		'hostmonitor.yaml is set, each check writes its numbers there, for node_exporter, and also how\n' +
+		'it ran: hostmonitor_check_*.',
+	run,
+};

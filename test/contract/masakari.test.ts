@@ -1,0 +1,10 @@
+import { describeContract } from './contract.ts';
+import { startEmbedded } from './embedded.ts';
+import { testEngine } from './engine.ts';
+import { testRequests } from './requests.ts';
+
+const uwsgi = { release: 22, withoutDate: true, postDelayMs: 1 } as const;
+for (const [name, flavour] of [['14', {}] as const, ['22 behind uWSGI', uwsgi] as const]) {
+	const start = () => startEmbedded(flavour);
+	describeContract(`the embedded Masakari ${name}`, start, testRequests, testEngine);
+}

@@ -1,0 +1,56 @@
+/**
+ * Hosts that fall together on real networks, with all defaults, the real fence_ipmilan and a BMC for each: those without
+ * power are reported by themselves, those behind a dead switch are not.
+ */
+
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import type { Opinion } from '../../handlers/lib/decide/world.ts';
+import { heldFor } from '../fixtures/clusters/held.ts';
+import { type PartitionCloud, startPartition } from '../partition/partition.ts';
+import { type Bmc, startBmc, writeFencing } from '../stand/fence/bmc.ts';
+
+const hosts = ['compute-1', 'compute-2', 'compute-3', 'compute-4'] as const;
+const dark = hosts.slice(0, 2);
+const unreachable = hosts.slice(2);
+const bmcs = new Map<string, Bmc>();
+const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-fencing-'));
+let cloud: PartitionCloud;
+
+before(async () => {
+	const file = join(dir, 'fencing.yaml');
+	cloud = await startPartition({ computes: 8, gossip: 'default' }, { confirm: '15s' });
+	for (const host of hosts) bmcs.set(host, await startBmc(cloud.nets.outside));
+	writeFencing(file, Object.fromEntries([...bmcs].map(([host, { options }]) => [host, options])));
+	await cloud.configure({ fencing: { mode: 'off', file } });
+});
+after(async () => {
+	await cloud?.close();
+	for (const bmc of bmcs.values()) await bmc.close();
+	rmSync(dir, { recursive: true, force: true });
+});
+
+test('of four hosts that fall together, exactly the two without power are reported (I6)', async () => {
+	for (const host of dark) bmcs.get(host)?.setPower('off');
+	await Promise.all([
+		...dark.map((host) => cloud.powerOff(host)),
+		...unreachable.map((host) => cloud.nets.cut(host)),
+	]);
+	const says = (power: string) => (opinion: Opinion) => opinion.power?.says === power;
+	await cloud.until('all held for three minutes', (stored) => {
+		const areDark = dark.every((host) => heldFor(180, host, 'together', says('off'))(stored));
+		return (
+			areDark && unreachable.every((host) => heldFor(180, host, 'together', says('on'))(stored))
+		);
+	});
+	cloud.assertTold();
+	for (const host of dark) await cloud.assertRecovered(host);
+	cloud.assertTold(...dark);
+	for (const [host, bmc] of bmcs) assert.equal(bmc.offs(), 0, `${host} is switched off by nobody`);
+	for (const host of unreachable) await cloud.nets.mend(host);
+	for (const host of unreachable) await cloud.listed(host, 'up');
+	cloud.assertTold(...dark);
+});

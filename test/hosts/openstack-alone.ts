@@ -1,0 +1,103 @@
+/**
+ * The smallest OpenStack, as a process of its own for a network that the tests are not in: an embedded Masakari without
+ * a segment, and what Keystone and Nova say to hostmonitor. Arguments: ADDRESS PASSWORD HOST…
+ */
+
+import { randomUUID } from 'node:crypto';
+import { createServer, type IncomingMessage } from 'node:http';
+import { json } from 'node:stream/consumers';
+import { catalogOf } from '../fixtures/servers/keystone.ts';
+import { faultAnswer } from '../stand/masakari/answers.ts';
+import { startMasakariApi } from '../stand/masakari/api.ts';
+
+const [address = '', password = '', ...hosts] = process.argv.slice(2);
+/** What users may do, by name; all have the same password. */
+const roles = new Map([
+	['admin', 'admin'],
+	['nobody', 'member'],
+]);
+/** Names of users, by token. */
+const tokens = new Map<unknown, string>();
+const credentials: { readonly id: string; readonly name: string; readonly secret: string }[] = [];
+
+const masakari = await startMasakariApi({
+	address,
+	port: 15868,
+	hosts: [],
+	authenticate: ({ headers }) => {
+		const user = tokens.get(headers['x-auth-token']);
+		if (user === undefined) return faultAnswer(401, 'The request requires authentication.');
+		const forbidden = ['segments:index', 'notifications:index', 'notifications:create'];
+		return { project: '', forbidden: roles.get(user) === 'admin' ? [] : forbidden };
+	},
+});
+// A row that changes is told of again.
+masakari.on('notification', ({ host, payload, updatedAt }) => {
+	if (updatedAt === null) console.log(`${payload['event']} ${host.name}`);
+});
+
+/** What a request's body has there, as text. */
+const at = (value: unknown, ...keys: readonly string[]): string =>
+	String(keys.reduce((inner, key) => Object(inner)[key], value));
+
+/** Whose password or application credential this is. */
+function userOf(body: unknown): string | undefined {
+	const identity = ['auth', 'identity'];
+	const [user, own] = [
+		[...identity, 'password', 'user'],
+		[...identity, 'application_credential'],
+	];
+	if (at(body, ...identity, 'methods') === 'password') {
+		return at(body, ...user, 'password') === password ? at(body, ...user, 'name') : undefined;
+	}
+	const isKnown = credentials.some(
+		({ id, secret }) => id === at(body, ...own, 'id') && secret === at(body, ...own, 'secret'),
+	);
+	return isKnown ? 'admin' : undefined;
+}
+
+function issued(user: string) {
+	const time = (ms: number) => new Date(Date.now() + ms).toISOString().replace('Z', '000Z');
+	const times = { issued_at: time(0), expires_at: time(3_600_000) };
+	const catalog = catalogOf(masakari.url, `http://${address}:5000/v2.1`);
+	return { token: { ...times, catalog, user: { id: user }, roles: [{ name: roles.get(user) }] } };
+}
+
+async function answer({ method, url = '', headers }: IncomingMessage, body: unknown) {
+	const { pathname, searchParams } = new URL(url, 'http://localhost');
+	if (method === 'POST' && pathname === '/v3/auth/tokens') {
+		const [user, token] = [userOf(body), randomUUID()];
+		if (user === undefined) return { status: 401, value: {} };
+		tokens.set(token, user);
+		return { status: 201, value: issued(user), token };
+	}
+	const user = tokens.get(headers['x-auth-token']);
+	if (user === undefined) return { status: 401, value: {} };
+	if (pathname === '/v3/auth/tokens') return { status: 200, value: issued(user) };
+	if (pathname === '/v2.1/os-services') {
+		const state = { status: 'enabled', state: 'up', forced_down: false };
+		const services = hosts.map((host, id) => {
+			return { id, host, ...state, disabled_reason: null, updated_at: null };
+		});
+		return { status: 200, value: { services } };
+	}
+	if (method === 'POST') {
+		const own = ['application_credential'];
+		const made = { id: randomUUID(), name: at(body, ...own, 'name') };
+		credentials.push({ ...made, secret: at(body, ...own, 'secret') });
+		console.log('credential');
+		return { status: 201, value: { application_credential: made } };
+	}
+	const found = credentials.filter(({ name }) => name === searchParams.get('name'));
+	return { status: 200, value: { application_credentials: found } };
+}
+
+createServer(async (request, response) => {
+	const body = request.method === 'POST' ? await json(request) : null;
+	const { status, value, token } = await answer(request, body);
+	response.writeHead(status, {
+		'Content-Type': 'application/json',
+		...(token && { 'X-Subject-Token': token }),
+	});
+	response.end(JSON.stringify(value));
+}).listen(5000, address, () => console.log('listens'));

@@ -1,0 +1,75 @@
+/** The checks of the service `hostmonitor` on real networks, with a Masakari that answers. */
+
+import assert from 'node:assert/strict';
+import { after, before, describe, test } from 'node:test';
+import { linePattern } from '../../handlers/lib/words/findings.ts';
+import { wellTexts } from '../../handlers/lib/words/report.ts';
+import { wellText } from '../fixtures/findings.ts';
+import { type MasakariApi, startMasakariApi } from '../stand/masakari/api.ts';
+import { openSharedCloud, type SharedCloud, storedAt } from './shared-cloud.ts';
+
+describe('checks', () => {
+	let shared: SharedCloud;
+	let masakari: MasakariApi;
+	let config = '';
+	before(async () => {
+		shared = await openSharedCloud();
+		masakari = await startMasakariApi({ hosts: ['compute-1', 'compute-2'] });
+		config = shared.configure({ masakari: { endpoint: masakari.url, auth: 'none' } });
+	});
+	after(() => masakari?.close());
+
+	const check = async (name: string) => {
+		const { exitCode, stdout, stderr } = await shared.run(`checks/${name}`, [], config);
+		assert.equal(stderr, '', 'a check logs nothing');
+		return { exitCode, text: stdout };
+	};
+
+	test('pass with one line that says how much they watch', async () => {
+		assert.deepEqual(await check('pipeline'), { exitCode: 0, text: wellText(2) });
+		assert.deepEqual(await check('masakari'), {
+			exitCode: 0,
+			text: wellTexts.masakari(2, 1, true),
+		});
+		assert.deepEqual(masakari.notifications, []);
+	});
+
+	test('name each value that does not parse, and leave it as it is (I8)', async () => {
+		const keys = [
+			'paused',
+			'maintenance/compute-1',
+			'recover/compute-1',
+			'hosts/compute-1',
+			'history/20261122T120000Z-compute-1',
+			'controllers/controller-1',
+			'handlers/controller-1',
+			'networks/tenant',
+		];
+		for (const key of keys) await shared.kv.put(key, '{"version":1');
+		const before = await Promise.all(keys.map((key) => storedAt(shared, key)));
+		const { exitCode, text } = await check('pipeline');
+		assert.equal(exitCode, 2, text);
+		for (const key of keys) assert.match(text, linePattern('key-unreadable', 2, key));
+		assert.deepEqual(await Promise.all(keys.map((key) => storedAt(shared, key))), before);
+		await shared.kv.clear();
+	});
+
+	test('say which network cannot be read, and leave its snapshot as it is (I5)', async () => {
+		await check('pipeline');
+		const before = await storedAt(shared, 'networks/storage');
+		const agent = shared.controller.agent('storage');
+		agent.pause();
+		const { exitCode, text } = await check('pipeline').finally(agent.resume);
+		assert.equal(exitCode, 2, text);
+		assert.match(text, linePattern('network-unreadable', 2, 'storage'));
+		assert.match(text, / within \d+ ms/);
+		assert.deepEqual(await storedAt(shared, 'networks/storage'), before);
+	});
+
+	test('say that nothing is decided while the hub does not answer', async () => {
+		shared.hub.pause();
+		const { exitCode, text } = await check('pipeline').finally(shared.hub.resume);
+		assert.equal(exitCode, 2, text);
+		assert.match(text, linePattern('hub-silent', 2));
+	});
+});

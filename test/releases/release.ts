@@ -1,0 +1,108 @@
+/** What a release promises, in the form of the files in `released/`: `capture.ts` writes them, `unit/released.test.ts` compares. */
+
+import { createHash } from 'node:crypto';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { loadConfig } from '../../handlers/lib/io/load-config.ts';
+import { registry } from '../../handlers/lib/schema/compile.ts';
+import '../../handlers/lib/schema/kv/stored.ts';
+import { renderPlugins } from '../../scripts/lib/install/agent-config.ts';
+import { loadSecrets, tokens } from '../../scripts/lib/install/secrets.ts';
+
+/** One folder for each release, called like its commit. */
+export const released = join(import.meta.dirname, '../fixtures/released');
+
+/** The commit of 0.2.0, which refuses what it does not know. An upgrade begins there, and may go back there. */
+export const strictRelease = 'd61f630';
+
+/** A line of `kv.jsonl`. */
+export interface KvLine {
+	readonly key: string;
+	readonly value: unknown;
+	readonly session?: boolean;
+}
+
+/** What the hub's agent of a controller loads, with every check. */
+export const hubPlugins = renderPlugins({
+	networks: ['management', 'storage'],
+	network: 'management',
+	hub: 'management',
+	kvPrefix: 'hostmonitor',
+	configFile: '/etc/hostmonitor/hostmonitor.yaml',
+	prefix: '/usr/lib/hostmonitor',
+	node: '/usr/lib/hostmonitor/bin/node',
+	fencing: true,
+}).content;
+
+interface Schema {
+	readonly type?: string;
+	readonly nullable?: boolean;
+	readonly maxLength?: number;
+	readonly const?: unknown;
+	readonly enum?: readonly unknown[];
+	readonly required?: readonly string[];
+	readonly properties?: Readonly<Record<string, Schema>>;
+	readonly additionalProperties?: Schema | boolean;
+	readonly items?: Schema;
+}
+
+function* linesOf(path: string, schema: Schema): Generator<string> {
+	const { type, maxLength, properties = {}, required = [] } = schema;
+	const words = schema.enum ?? (type === undefined ? [schema.const] : []);
+	for (const word of [...words, ...(schema.nullable ? [null] : [])]) yield `${path} = ${word}`;
+	if (words.length === 0) yield `${path}: ${type}${maxLength ? ` up to ${maxLength}` : ''}`;
+	for (const [key, one] of Object.entries(properties)) {
+		yield* linesOf(`${path}/${key}${required.includes(key) ? '' : '?'}`, one);
+	}
+	const each = schema.items ?? schema.additionalProperties;
+	if (typeof each === 'object') yield* linesOf(`${path}/*`, each);
+}
+
+/** A line for each key and each word that a value in KV may have, notes aside: `incident-1/fencing?/mode = off`. */
+export const storedShapes = (): string[] =>
+	[...registry].flatMap(([name, { schema }]) =>
+		/-\d$/.test(name) ? [...linesOf(name, schema)] : [],
+	);
+
+/** The same for the files that operators write. */
+export const fileShapes = (): string[] =>
+	['config', 'matrix', 'fencing'].flatMap((name) => [
+		...linesOf(name, registry.get(name)?.schema ?? {}),
+	]);
+
+/** The digests of these configuration files, by name. */
+export async function readDigests(dir: string, files: readonly string[]) {
+	const digestOf = async (file: string) =>
+		[file, (await loadConfig(join(dir, file))).digest] as const;
+	return Object.fromEntries(await Promise.all(files.map(digestOf)));
+}
+
+/** What the secret in this folder gives, by what it is for. A new use goes to the end. */
+export async function readGiven(keys: string): Promise<Record<string, string>> {
+	const { token, gossipKey } = await loadSecrets(keys, true);
+	return {
+		'tokens.management': token(tokens.management),
+		'tokens.shared': token(tokens.shared),
+		'tokens.service': token(tokens.service),
+		'tokens.keystone': token(tokens.keystone),
+		'tokens.agent': token(tokens.agent('n1')),
+		'tokens.controller': token(tokens.controller('n1')),
+		'the gossip key of management': gossipKey('management'),
+		'the gossip key of storage': gossipKey('storage'),
+	};
+}
+
+/** The paths of all files below a folder, sorted. */
+export const filesBelow = (dir: string): string[] =>
+	readdirSync(dir, { recursive: true, withFileTypes: true })
+		.flatMap((one) => (one.isFile() ? [join(one.parentPath, one.name)] : []))
+		.sort();
+
+/** The lines of a folder's `SHA256SUMS`, as `sha256sum` writes them. */
+export const readSums = (dir: string): string[] =>
+	filesBelow(dir)
+		.filter((file) => !file.endsWith('SHA256SUMS'))
+		.map(
+			(file) =>
+				`${createHash('sha256').update(readFileSync(file)).digest('hex')}  ${relative(dir, file)}`,
+		);

@@ -1,0 +1,203 @@
+/**
+ * From 0.2.0 to today and back, controller by controller, on real Consul. Hosts die and return on the way.
+ * 0.2.0 is built from this repository's history.
+ */
+
+import assert from 'node:assert/strict';
+import { copyFileSync, mkdirSync, readFileSync, renameSync } from 'node:fs';
+import { dirname, join, relative, resolve } from 'node:path';
+import { after, before, test } from 'node:test';
+import { execa } from 'execa';
+import type { parseStored } from '../../handlers/lib/schema/kv/stored.ts';
+import { linePattern } from '../../handlers/lib/words/findings.ts';
+import manifest from '../../package.json' with { type: 'json' };
+import { cached } from '../../scripts/lib/build/cached.ts';
+import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
+import { type Eyes, eyesOn, liveHub, patienceMs } from '../fixtures/clusters/installed-cloud.ts';
+import { recordKv } from '../fixtures/clusters/kv-recorder.ts';
+import { assertOne, notified, posted } from '../fixtures/clusters/notified.ts';
+import { consulGet, type NodeCheck } from '../stand/consul/api.ts';
+import { type Cloud, computeNames, type Host, startCloud } from '../stand/consul/cloud.ts';
+import { eventually } from '../stand/eventually.ts';
+import { type MasakariApi, startMasakariApi } from '../stand/masakari/api.ts';
+import { filesBelow, strictRelease } from './release.ts';
+
+interface Release {
+	readonly version: string;
+	readonly root: string;
+}
+
+const today: Release = { version: manifest.version, root: resolve(import.meta.dirname, '../..') };
+let earlier: Release;
+let cloud: Cloud & Eyes;
+let masakari: MasakariApi;
+let endRecording: ReturnType<typeof recordKv> | undefined;
+let listening: NodeJS.Timeout | undefined;
+/** Every line that any check has said, except its first, which counts the others. */
+const said = new Set<string>();
+
+const controller = (number: number) => cloud.host(`controller-${number}`);
+
+async function buildEarlier(): Promise<Release> {
+	const root = await cached(`release-${strictRelease}`, async (cwd) => {
+		const archive = join(cwd, 'source.tar');
+		await execa('git', ['archive', '--output', archive, strictRelease], { cwd: today.root });
+		await execa('tar', ['-xf', archive], { cwd });
+		await execa('npm', ['run', 'build'], { cwd, timeout: 600_000 });
+	});
+	return { version: '0.2.0', root };
+}
+
+/** As a package does it: each file is replaced at once, and no agent is touched. */
+function unpack({ root }: Release, { dir }: Host): void {
+	for (const file of filesBelow(join(root, 'dist'))) {
+		const target = join(dir, relative(root, file));
+		mkdirSync(dirname(target), { recursive: true });
+		copyFileSync(file, `${target}.new`);
+		renameSync(`${target}.new`, target);
+	}
+}
+
+/** Installs a release on these controllers, and waits until their checks run it. */
+async function install(release: Release, ...numbers: readonly number[]): Promise<void> {
+	const hosts = numbers.map(controller);
+	for (const one of hosts) unpack(release, one);
+	const runsIt = ({ dir }: Host) =>
+		readFileSync(join(dir, 'hostmonitor-pipeline.prom'), 'utf8').includes(
+			`version="${release.version}"`,
+		);
+	await eventually(() => hosts.every(runsIt), { timeoutMs: patienceMs, what: release.version });
+}
+
+/** Runs the command that is installed on a controller. */
+async function operate({ dir }: Host, ...args: readonly string[]): Promise<string> {
+	const command = [
+		join(dir, 'dist/scripts/hostmonitor.js'),
+		'--config',
+		join(dir, 'hostmonitor.yaml'),
+	];
+	return (await execa(process.execPath, [...command, ...args], { timeout: 60_000 })).stdout;
+}
+
+async function readChecks(): Promise<NodeCheck[]> {
+	const ask = async (one: Host) =>
+		(await consulGet(one.agent(cloud.hub).http, '/v1/agent/checks')) as object;
+	return (await Promise.all(cloud.controllers.map(ask))).flatMap(Object.values);
+}
+
+const untilAllPass = () =>
+	eventually(async () => (await readChecks()).every(({ Status }) => Status === 'passing'), {
+		timeoutMs: patienceMs,
+		everyMs: 500,
+		what: 'checks that pass',
+	});
+
+before(async () => {
+	earlier = await buildEarlier();
+	masakari = await startMasakariApi({ hosts: computeNames(4) });
+	const started = await startCloud({ computes: 4 });
+	cloud = { ...started, ...eyesOn(started) };
+	for (const one of cloud.controllers) {
+		const own = { cache_dir: one.dir, metrics_dir: one.dir };
+		// Two hosts die within minutes here.
+		one.configure({
+			...own,
+			masakari: { endpoint: masakari.url, auth: 'none' },
+			storm: { at_once: 2 },
+		});
+		unpack(earlier, one);
+		for (const agent of one.agents) {
+			const paths = ['--prefix', join(one.dir, 'dist'), '--node', process.execPath];
+			await operate(one, 'render', '--network', agent.network, '--out', agent.configDir, ...paths);
+			await agent.reload();
+		}
+	}
+	await untilAllPass();
+	endRecording = recordKv(liveHub(cloud));
+	// The catalog learns late of a check's new text, so its agent is asked. A text stands for 10 s at least.
+	listening = setInterval(async () => {
+		for (const { Output } of await readChecks().catch(() => [])) {
+			for (const line of Output.trim().split('\n').slice(1)) said.add(line);
+		}
+	}, 1000);
+});
+after(async () => {
+	clearInterval(listening);
+	await endRecording?.();
+	await cloud?.close();
+	await masakari?.close();
+});
+
+test('a host that dies in the middle of an upgrade is reported once (I2)', async () => {
+	await operate(controller(1), 'maintenance', 'compute-3', '--reason', 'new disks');
+	await cloud.host('compute-3').kill();
+	await install(today, 1);
+	await cloud.host('compute-1').kill();
+	await install(today, 2);
+	assertOne(
+		masakari,
+		'compute-1',
+		await cloud.until('reported', notified('compute-1', 'finished')),
+	);
+});
+
+test('while both releases run, each counts the living hosts as protected', async () => {
+	// The place of a new fact, by the rule in schema/kv/stored.ts.
+	await openHubKv(liveHub(cloud)).put('later/compute-2/', '{"version":1}');
+	for (const one of cloud.controllers) {
+		const { protection } = JSON.parse(await operate(one, 'status', '--json'));
+		assert.deepEqual([protection['compute-2'], protection['compute-4']], [null, null], one.name);
+	}
+});
+
+test('a host that dies while the last controller is upgraded is reported once (I2)', async () => {
+	await cloud.host('compute-2').kill();
+	await install(today, 3);
+	assertOne(masakari, 'compute-2', await cloud.until('reported', notified('compute-2')));
+});
+
+test('0.2.0 is installed again, and ends what this release has begun', async () => {
+	await operate(controller(1), 'pause', '--name', 'back', '--reason', 'the way back');
+	await operate(controller(1), 'maintenance', 'compute-3', '--reason', 'more disks', '--for', '1h');
+	const bringBack = (name: string) => {
+		masakari.clearMaintenance(name);
+		return cloud.host(name).start();
+	};
+	await bringBack('compute-1');
+	await install(earlier, 1);
+	await install(earlier, 2, 3);
+	await Promise.all(['compute-2', 'compute-3'].map(bringBack));
+	await cloud.until('both are back', ({ history }) => {
+		return (
+			Object.values(history).filter(({ value }) => value.started?.state === 'accepted').length === 2
+		);
+	});
+	await operate(controller(2), 'resume', 'back');
+	await operate(controller(2), 'maintenance', '--clear', 'compute-3');
+	await untilAllPass();
+	const told = posted(masakari).map(({ notification }) => notification.hostname);
+	assert.deepEqual(told, ['compute-1', 'compute-2'], 'and not the host in maintenance');
+});
+
+test('0.2.0 reads every value that was stored on the way, and all controllers had one digest', async () => {
+	const strict: { parseStored: typeof parseStored } = await import(
+		join(earlier.root, 'handlers/lib/schema/stored.ts')
+	);
+	const values = ((await endRecording?.()) ?? []).map((entry) => strict.parseStored([entry], 0));
+	assert.deepEqual(
+		values.flatMap(({ unreadable }) => unreadable),
+		[],
+	);
+	const views = values.flatMap((stored) => Object.values(stored.views));
+	assert.equal(new Set(views.map(({ value }) => value.configuration)).size, 1);
+});
+
+test('no check was critical, or spoke of anything but the dead hosts and the pause', (t) => {
+	for (const line of said) t.diagnostic(line);
+	assert.ok(said.size > 0);
+	assert.doesNotMatch([...said].join('\n'), linePattern('held-by-outvoted'));
+	assert.deepEqual(
+		[...said].filter((line) => !/^warning: .*(compute-[123]|the way back)/.test(line)),
+		[],
+	);
+});

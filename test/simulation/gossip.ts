@@ -1,0 +1,174 @@
+/** Scenes of agents that leave, change their address, or are lied about. */
+
+import { alive, failed } from '../../handlers/lib/decide/networks/network.ts';
+import {
+	crash,
+	hostNames,
+	n01,
+	only,
+	rack,
+	returnToService,
+	type Scene,
+	type Script,
+} from './scene.ts';
+
+const addresses: readonly Scene[] = [
+	{
+		name: 'reinstalled with a new address, it dies',
+		until: 1300,
+		expected: [['n01', 1000]],
+		play: (cloud) => {
+			cloud.networks.leave('n01', 100, 700);
+			cloud.networks.move('n01', 600, 'new');
+			cloud.networks.cut('n01', 1000);
+		},
+	},
+	{
+		name: 'the same after a crash',
+		until: 5300,
+		expected: [...n01, ['n01', 5000]],
+		play: (cloud) => {
+			cloud.networks.cut('n01', 100, 700);
+			cloud.networks.move('n01', 600, 'new');
+			returnToService(cloud, 'n01', 900);
+			cloud.networks.cut('n01', 5000);
+		},
+	},
+	{
+		name: 'another gets the address of a dead, unreported host: held until recover',
+		until: 1300,
+		expected: [['n01', 1000]],
+		play: (cloud) => {
+			cloud.masakari.silence(90, 600);
+			crash(cloud);
+			cloud.networks.move('n12', 300, 'n01');
+			cloud.recoverAt(1000, ['n01']);
+		},
+	},
+	{
+		name: 'all get new storage addresses, one dies',
+		until: 900,
+		expected: [['n01', 600]],
+		play: (cloud) => {
+			for (const host of cloud.hosts) cloud.networks.move(host, 300, `new-${host}`, ['storage']);
+			cloud.networks.cut('n01', 600);
+		},
+	},
+	{
+		name: 'all get new storage addresses and keep the old ones, one dies',
+		until: 1300,
+		expected: [['n01', 600]],
+		play: (cloud) => {
+			for (const host of cloud.hosts) {
+				cloud.networks.move(host, 300, `new-${host}`, ['storage']);
+				cloud.networks.answer(host, 0, 'refused');
+			}
+			cloud.networks.answer('n01', 600, null);
+			cloud.networks.cut('n01', 600);
+		},
+	},
+	{
+		name: 'all swap their storage addresses, one dies: held until recover',
+		until: 1300,
+		expected: [['n01', 1000]],
+		play: (cloud) => {
+			for (const [i, host] of cloud.hosts.entries()) {
+				cloud.networks.move(host, 300, cloud.hosts.at(i - 1) ?? '', ['storage']);
+			}
+			cloud.networks.cut('n01', 600);
+			cloud.recoverAt(1000, ['n01']);
+		},
+	},
+];
+
+const leaving: readonly Scene[] = [
+	{
+		name: 'a rack reboots, one of its hosts never returns, another crashes',
+		until: 8000,
+		expected: [['n05', 400]],
+		play: (cloud) => {
+			for (const host of rack.slice(1)) {
+				cloud.networks.leave(host, cloud.time.between(100, 130), cloud.time.between(300, 700));
+			}
+			cloud.networks.leave('n01', 100);
+			cloud.networks.cut('n05', 400);
+		},
+	},
+	{
+		name: 'all agents restart, a host every 10 s, another crashes',
+		until: 900,
+		expected: [['n12', 165]],
+		play: (cloud) => {
+			for (const [i, host] of hostNames(11).entries()) {
+				cloud.networks.leave(host, 100 + i * 10, 101 + i * 10 + cloud.time.between(0, 8));
+			}
+			cloud.networks.cut('n12', 165);
+		},
+	},
+	{
+		name: 'its management agent left an hour before it dies',
+		until: 4600,
+		expected: [['n01', 3700]],
+		play: (cloud) => {
+			cloud.networks.quit('n01', 100, 'management');
+			cloud.networks.cut('n01', 3700);
+		},
+	},
+	{
+		name: 'its storage agent left an hour before it dies: held until recover',
+		until: 4600,
+		expected: [['n01', 4300]],
+		play: (cloud) => {
+			cloud.networks.quit('n01', 100, 'storage');
+			cloud.networks.cut('n01', 3700);
+			cloud.recoverAt(4300, ['n01']);
+		},
+	},
+	{
+		name: 'its storage is dead, its agent there answers: held until it is off',
+		until: 1300,
+		expected: [['n01', 1000]],
+		play: (cloud) => {
+			only('storage')(cloud);
+			cloud.networks.answer('n01', 0, 'answered');
+			cloud.networks.answer('n01', 1000, null);
+			cloud.networks.cut('n01', 1000);
+		},
+	},
+];
+
+/** What root on one host can have gossip say of a healthy one, whose port may flap meanwhile. */
+const lies: Readonly<Record<string, Script>> = {
+	'is dead': (cloud) => cloud.networks.forge('n01', 100, failed),
+	'is dead, its address is of a made-up one': (cloud) => {
+		cloud.networks.forge('n01', 100, failed);
+		cloud.networks.forge('x1', 100, alive, 'n01');
+	},
+	'moves to a silent address': (cloud) => {
+		cloud.networks.forge('n01', 100, alive, 'nowhere');
+		cloud.networks.forge('n01', 110, failed);
+	},
+	'moves to a living address that falls silent': (cloud) => {
+		cloud.networks.answer('fake', 0, 'answered');
+		cloud.networks.forge('n01', 100, alive, 'fake');
+		cloud.networks.cut('n01', 1000, 1010, ['storage']);
+		cloud.networks.forge('n01', 1012, alive, 'fake');
+		cloud.networks.answer('fake', 3000, null);
+		cloud.networks.forge('n01', 3000, failed);
+	},
+};
+const forged = Object.entries(lies).map(
+	([what, lie]): Scene => ({
+		name: `forged: a host ${what}; another dies`,
+		until: 4000,
+		expected: [['n02', 2000]],
+		play: (cloud) => {
+			cloud.networks.loss = 0.01;
+			lie(cloud);
+			cloud.networks.cut('n02', 2000);
+		},
+	}),
+);
+
+/** What gossip says is true but old, or false. */
+export const gossip: readonly Scene[] = [...addresses, ...leaving, ...forged];

@@ -1,0 +1,131 @@
+import { spawn } from 'node:child_process';
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import {
+	copyFileSync,
+	existsSync,
+	mkdirSync,
+	mkdtempSync,
+	readFileSync,
+	rmSync,
+	writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { eventually } from '../eventually.ts';
+import { atExit, dyingWithParent } from '../processes.ts';
+
+const root = resolve(import.meta.dirname, '../../../.cache/fencing');
+/** The real one, with the libraries that `npm run test:fencing` has fetched. */
+const agent = join(root, 'fence_ipmilan');
+/** No error, log, KV value or argument list of ours may hold it. */
+export const password = 's3cr3t-of-a-bmc';
+
+/** A real IPMI BMC, simulated by OpenIPMI's ipmi_sim, whose chassis is a file. */
+export interface Bmc {
+	/** What fencing.yaml says of it. */
+	readonly options: Readonly<Record<string, string | number | boolean>>;
+	power(): 'on' | 'off';
+	/** By hand, at the machine. */
+	setPower(power: 'on' | 'off'): void;
+	/** Takes the command to power off, and stays on. */
+	stick(stuck: boolean): void;
+	/** These processes live on its power: to power off kills them. The numbers of dead ones may be others' by then. */
+	feed(pids: readonly (number | undefined)[]): void;
+	/** How often it was told to power off. */
+	offs(): number;
+	/** Answers nothing any more, or again. */
+	pause(): void;
+	resume(): void;
+	close(): Promise<void>;
+}
+
+/** A UDP port that nobody has; nobody answers there. */
+export async function freePort(address = '127.0.0.1'): Promise<number> {
+	const socket = createSocket('udp4').bind(0, address);
+	await once(socket, 'listening');
+	const { port } = socket.address();
+	socket.close();
+	await once(socket, 'close');
+	return port;
+}
+
+/** How `fence_ipmilan` reaches a BMC there. */
+export const optionsFor = (port: number, address = '127.0.0.1'): Bmc['options'] => ({
+	ip: address,
+	ipport: port,
+	username: 'admin',
+	password,
+	lanplus: true,
+	// ipmi_sim does not say which cipher suites it knows, and ipmitool asks for 10 s.
+	cipher: 3,
+	ipmitool_path: join(root, 'usr/bin/ipmitool'),
+});
+
+const lanConf = (dir: string, address: string, port: number) => `name "bmc"
+set_working_mc 0x20
+startlan 1
+addr ${address} ${port}
+priv_limit admin
+allowed_auths_admin none md2 md5 straight
+guid a123456789abcdefa123456789abcdef
+endlan
+chassis_control "${dir}/chassis"
+user 2 true "admin" "${password}" admin 10 none md2 md5 straight
+`;
+
+/** Starts one whose host is on, and waits until it answers. */
+export async function startBmc(address = '127.0.0.1'): Promise<Bmc> {
+	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-bmc-'));
+	const forget = atExit(() => rmSync(dir, { recursive: true, force: true }));
+	const port = await freePort(address);
+	const path = (name: string) => join(dir, name);
+	mkdirSync(path('state'));
+	copyFileSync(resolve(import.meta.dirname, 'chassis'), path('chassis'));
+	writeFileSync(path('lan.conf'), lanConf(dir, address, port));
+	writeFileSync(
+		path('cmd'),
+		'mc_setbmc 0x20\nmc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 1 2\nmc_enable 0x20\n',
+	);
+	writeFileSync(path('power'), '1\n');
+	const libraries = /LD_LIBRARY_PATH="([^"]+)"/.exec(readFileSync(agent, 'utf8'))?.[1] ?? '';
+	const files = ['-c', path('lan.conf'), '-f', path('cmd'), '-s', path('state')];
+	const simulator = [join(root, 'usr/bin/ipmi_sim'), '-n', ...files];
+	const [command = '', ...args] = dyingWithParent(simulator);
+	const env = { PATH: '/usr/bin:/bin', LD_LIBRARY_PATH: libraries };
+	const child = spawn(command, args, { env, stdio: 'ignore' });
+	const bmc: Bmc = {
+		options: optionsFor(port, address),
+		power: () => (readFileSync(path('power'), 'utf8').trim() === '0' ? 'off' : 'on'),
+		setPower: (power) => writeFileSync(path('power'), power === 'on' ? '1\n' : '0\n'),
+		stick: (stuck) => (stuck ? writeFileSync(path('stuck'), '') : rmSync(path('stuck'))),
+		feed: (pids) => writeFileSync(path('pids'), pids.join('\n')),
+		offs: () => {
+			const calls = existsSync(path('calls')) ? readFileSync(path('calls'), 'utf8') : '';
+			return calls.split('\n').filter((line) => line === 'set power 0').length;
+		},
+		pause: () => child.kill('SIGSTOP'),
+		resume: () => child.kill('SIGCONT'),
+		close: async () => {
+			if (child.exitCode === null && child.signalCode === null) {
+				const ended = once(child, 'exit');
+				child.kill('SIGKILL');
+				await ended;
+			}
+			rmSync(dir, { recursive: true, force: true });
+			forget();
+		},
+	};
+	const bytes = address.split('.').map(Number).reverse();
+	const listener = `${Buffer.from(bytes).toString('hex')}:${port.toString(16).padStart(4, '0')}`;
+	const listens = () => readFileSync('/proc/net/udp', 'latin1').includes(listener.toUpperCase());
+	await eventually(listens, { what: 'a BMC' });
+	return bmc;
+}
+
+/** A file of fence agents, as an operator writes it. */
+export function writeFencing(file: string, bmcs: Readonly<Record<string, Bmc['options']>>): void {
+	const hosts = Object.entries(bmcs).map(([host, options]) => [host, { options }]);
+	const content = { defaults: { agent }, hosts: Object.fromEntries(hosts) };
+	writeFileSync(file, JSON.stringify(content, null, '\t'), { mode: 0o600 });
+}

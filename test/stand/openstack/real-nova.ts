@@ -1,0 +1,244 @@
+/** Nova with what it needs: files, tables, processes, and hosts that are known to it. */
+
+import { randomUUID } from 'node:crypto';
+import { cpSync, mkdirSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { eventually } from '../eventually.ts';
+import {
+	brokerUrl,
+	common,
+	database,
+	databaseUrl,
+	type Ini,
+	identity,
+	iniText,
+	query,
+	REGION,
+	tokenChecks,
+	uwsgi,
+} from './backends.ts';
+import { listAt, type Rest, textAt } from './real-keystone.ts';
+import { answers, createService, listens, type Service, type Site } from './service.ts';
+
+/** Databases of their own. */
+export const NOVA_DATABASES = ['nova_api', 'nova_cell0', 'nova', 'placement', 'glance', 'neutron'];
+
+const COMPUTE_PROGRAM = resolve(import.meta.dirname, 'nova-compute.py');
+
+/** Writes configuration and makes all tables. */
+export async function fillNova(
+	site: Site,
+	computes: readonly string[],
+	times: Ini[string],
+): Promise<void> {
+	for (const dir of ['conf/placement', 'state/images', ...computes.map((one) => `state/${one}`)]) {
+		mkdirSync(site.path(dir), { recursive: true });
+	}
+	prepareNova(site, computes, times);
+	const nova = (...args: string[]) => site.run(program(site, 'nova-manage', 'nova', ...args));
+	await nova('api_db', 'sync');
+	await addCells(site);
+	await nova('db', 'sync');
+	await site.run(program(site, 'placement-manage', 'placement/placement', 'db', 'sync'));
+	await site.run(program(site, 'glance-manage', 'glance-api', 'db_sync'));
+	await site.run(program(site, 'neutron-db-manage', 'neutron', 'upgrade', 'heads'));
+}
+
+// As `nova-manage cell_v2` would do it, which takes seconds for each.
+async function addCells(site: Site): Promise<void> {
+	const cell0 = ['00000000-0000-0000-0000-000000000000', 'none:///', 'nova_cell0'] as const;
+	const cell1 = [randomUUID(), brokerUrl(site), 'nova'] as const;
+	const rows = [cell0, cell1].map(([uuid, broker, name], number) => {
+		return `(now(), '${uuid}', 'cell${number}', '${broker}', '${databaseUrl(site, name)}', false)`;
+	});
+	const columns = 'created_at, uuid, name, transport_url, database_connection, disabled';
+	await query(site, 'nova_api', `insert into cell_mappings (${columns}) values ${rows.join(', ')}`);
+}
+
+/** Everything but nova-compute, none of it started yet. */
+export function createNova(site: Site): Readonly<Record<string, Service>> {
+	const service = (name: string, config: string, ready: () => Promise<boolean> | boolean) =>
+		createService(site, { name, command: program(site, name, config), ready });
+	return {
+		placement: createService(site, {
+			name: 'placement',
+			command: ['uwsgi', '--ini', site.path('conf', 'placement-uwsgi.ini')],
+			env: { OS_PLACEMENT_CONFIG_DIR: site.path('conf', 'placement') },
+			ready: () => answers(site.url('placement')),
+		}),
+		'glance-api': service('glance-api', 'glance-api', () => answers(site.url('glance'))),
+		'neutron-server': service('neutron-server', 'neutron', () => answers(site.url('neutron'))),
+		'nova-api': service('nova-api', 'nova', () => listens(site.address, site.port('nova'))),
+		// Whoever calls them waits for them.
+		'nova-conductor': service('nova-conductor', 'nova', () => true),
+		'nova-scheduler': service('nova-scheduler', 'nova', () => true),
+	};
+}
+
+/** The nova-compute of one host; it reports to Nova a moment after it has started. */
+export function createCompute(site: Site, host: string): Service {
+	const configs = ['nova.conf', `compute-${host}.conf`];
+	const files = configs.flatMap((name) => ['--config-file', site.path('conf', name)]);
+	return createService(site, {
+		name: `nova-compute-${host}`,
+		command: ['/usr/bin/python3', COMPUTE_PROGRAM, ...files],
+		ready: () => true,
+	});
+}
+
+/** Resolves when Nova may put VMs on all hosts. */
+export async function computesMapped(
+	site: Site,
+	rest: Rest,
+	computes: readonly string[],
+): Promise<void> {
+	// Without the router plugin, a list of ports is a 500 until any other query has been made.
+	await rest('GET', `${site.url('neutron')}/v2.0/networks`);
+	const up = async () => {
+		const found = await rest('GET', `${site.url('nova')}/v2.1/os-hypervisors/detail`);
+		const states = new Map(
+			listAt(found, 'hypervisors').map((one) => [
+				textAt(one, 'service', 'host'),
+				textAt(one, 'state'),
+			]),
+		);
+		return computes.every((host) => states.get(host) === 'up');
+	};
+	await eventually(up, { timeoutMs: 120_000, everyMs: 250, what: 'all hosts up in Nova' });
+}
+
+/** Nova knows these hosts, too, but their nova-compute has never run: they are down and without VMs. */
+export async function addDeadComputes(site: Site, hosts: readonly string[]): Promise<void> {
+	if (hosts.length === 0) return;
+	const names = hosts.map((host) => `('${host}')`).join(', ');
+	const columns =
+		'created_at, uuid, host, "binary", topic, report_count, disabled, forced_down, version, deleted';
+	const rows = `select timestamp '2020-01-01', gen_random_uuid(), name, s."binary", s.topic, 0, false, false, s.version, 0
+		from services s, (values ${names}) as dead (name)
+		where s.id = (select max(id) from services where "binary" = 'nova-compute')`;
+	await query(site, 'nova', `insert into services (${columns}) ${rows}`);
+}
+
+function program(site: Site, name: string, config: string, ...args: string[]): string[] {
+	const file = site.path('conf', `${config}.conf`);
+	return ['/usr/bin/python3', `/usr/bin/${name}`, '--config-file', file, ...args];
+}
+
+// Configuration files of Nova, Placement, Glance and Neutron: as little of each as an evacuation takes.
+
+/** Writes them all, one more for each host's nova-compute. */
+function prepareNova(site: Site, computes: readonly string[], times: Ini[string]): void {
+	for (const [name, ini] of Object.entries(files(site, times))) {
+		site.write(`conf/${name}.conf`, iniText(ini));
+	}
+	site.write(
+		'conf/placement-uwsgi.ini',
+		uwsgi(site, 'placement', { 'wsgi-file': '/usr/bin/placement-api' }),
+	);
+	cpSync('/etc/glance/glance-api-paste.ini', site.path('conf', 'glance-api-paste.ini'));
+	cpSync('/etc/neutron/api-paste.ini', site.path('conf', 'neutron-api-paste.ini'));
+	for (const host of computes) {
+		const own = { host, state_path: site.path('state', host) };
+		site.write(`conf/compute-${host}.conf`, iniText({ DEFAULT: own }));
+	}
+}
+
+function files(site: Site, times: Ini[string]): Readonly<Record<string, Ini>> {
+	return {
+		'placement/placement': {
+			placement_database: database(site, 'placement'),
+			...tokenChecks(site, 'placement', 'placement'),
+		},
+		nova: nova(site, times),
+		'glance-api': glance(site),
+		neutron: neutron(site),
+	};
+}
+
+/** Nova notices a death after 9 s, and waits no longer for an answer. */
+export const fastNova: Ini[string] = {
+	report_interval: 3,
+	service_down_time: 9,
+	rpc_response_timeout: 10,
+};
+
+function nova(site: Site, times: Ini[string]): Ini {
+	return {
+		DEFAULT: {
+			transport_url: brokerUrl(site),
+			host: 'controller',
+			state_path: site.path('state'),
+			enabled_apis: 'osapi_compute',
+			osapi_compute_workers: 1,
+			osapi_compute_listen: site.address,
+			osapi_compute_listen_port: site.port('nova'),
+			my_ip: site.address,
+			compute_driver: 'fake.MediumFakeDriver',
+			...times,
+			periodic_fuzzy_delay: 0,
+			heal_instance_info_cache_interval: -1,
+			vif_plugging_is_fatal: 'false',
+			vif_plugging_timeout: 0,
+			graceful_shutdown_timeout: 3,
+		},
+		api_database: database(site, 'nova_api'),
+		database: database(site, 'nova'),
+		conductor: { workers: 1 },
+		scheduler: { workers: 1, discover_hosts_in_cells_interval: 3 },
+		quota: { instances: -1, cores: -1, ram: -1 },
+		placement: identity(site, 'placement'),
+		neutron: identity(site, 'neutron'),
+		glance: { api_servers: site.url('glance'), region_name: REGION },
+		vnc: { enabled: 'false' },
+		...tokenChecks(site, 'nova', 'compute'),
+		...common(site),
+	};
+}
+
+function glance(site: Site): Ini {
+	return {
+		// Without workers it is one process, and no child outlives it.
+		DEFAULT: { bind_host: site.address, bind_port: site.port('glance'), workers: 0 },
+		database: database(site, 'glance'),
+		glance_store: {
+			stores: 'file',
+			default_store: 'file',
+			filesystem_store_datadir: site.path('state', 'images'),
+		},
+		paste_deploy: {
+			flavor: 'keystone',
+			config_file: site.path('conf', 'glance-api-paste.ini'),
+		},
+		...tokenChecks(site, 'glance', 'image'),
+		...common(site),
+	};
+}
+
+function neutron(site: Site): Ini {
+	return {
+		DEFAULT: {
+			bind_host: site.address,
+			bind_port: site.port('neutron'),
+			api_workers: 1,
+			rpc_workers: 0,
+			rpc_state_report_workers: 0,
+			core_plugin: 'ml2',
+			service_plugins: '',
+			auth_strategy: 'keystone',
+			api_paste_config: site.path('conf', 'neutron-api-paste.ini'),
+			transport_url: brokerUrl(site),
+			state_path: site.path('state'),
+			notify_nova_on_port_status_changes: 'false',
+			notify_nova_on_port_data_changes: 'false',
+		},
+		ml2: {
+			type_drivers: 'local',
+			tenant_network_types: 'local',
+			mechanism_drivers: '',
+			extension_drivers: '',
+		},
+		database: database(site, 'neutron'),
+		...tokenChecks(site, 'neutron', 'network'),
+		...common(site),
+	};
+}

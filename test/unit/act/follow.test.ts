@@ -1,0 +1,118 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { decideMetrics } from '../../../handlers/lib/decide/report/metrics.ts';
+import { decideFindings } from '../../../handlers/lib/decide/report/pipeline-check.ts';
+import { reasons } from '../../../handlers/lib/words/reasons.ts';
+import { brief } from '../../fixtures/findings.ts';
+import { incidentIn, run } from '../../fixtures/memory/effects.ts';
+import { createLab, well } from '../../fixtures/memory/fencing.ts';
+import { operate } from '../../fixtures/memory/operator.ts';
+import { fencing } from '../../fixtures/memory/world.ts';
+
+const vm = (id: string, status: string, fault: string | null = null) => {
+	return { id, name: id, status, fault };
+};
+
+test('a recovery that Masakari calls finished is followed until each VM runs, or has failed', async () => {
+	const lab = createLab();
+	lab.nova.vms = { n1: [vm('a', 'ACTIVE'), vm('b', 'ACTIVE')] };
+	for (let i = 0; !incidentIn(lab)?.vms; i++) {
+		assert.ok(i < 20);
+		await lab.cycles(1);
+	}
+	const counted = () => {
+		const { running, total, why } = incidentIn(lab)?.vms ?? assert.fail('a count');
+		return [running, total, ...why];
+	};
+	assert.deepEqual([incidentIn(lab)?.masakari_status, counted()], ['finished', [0, 2]]);
+	lab.nova.evacuations = [{ vm: 'a', status: 'done', to: 'n2' }];
+	lab.nova.vms = { n1: [vm('b', 'ERROR', 'No valid host was found.')], n2: [vm('a', 'ACTIVE')] };
+	await lab.cycles(1);
+	const last = [1, 2, reasons.vmFailed('b', 'No valid host was found.')];
+	assert.deepEqual(counted(), last);
+	lab.nova.vms = {};
+	lab.nova.service = null;
+	await lab.cycles(1);
+	assert.deepEqual(counted(), last, 'a silent cell changes no count');
+});
+
+/** The host is forced down, and Masakari knows; then its nova-compute is heard so often. */
+async function heard(times: number) {
+	const lab = createLab('down/down/down', { fencing: { ...fencing, forceDown: true } });
+	for (let i = 0; incidentIn(lab)?.state !== 'notified'; i++) {
+		assert.ok(i < 20);
+		await lab.cycles(1);
+	}
+	for (let i = 0; i < 10; i++) {
+		const updatedAt = lab.open().clock.now();
+		if (i <= times) lab.nova.service = lab.nova.service && { ...lab.nova.service, updatedAt };
+		await lab.cycles(1);
+	}
+	const { planned } = await run(lab);
+	return decideFindings(planned).map(brief);
+}
+test('a host that reports to Nova twice after it was forced down is critical (I10)', async () => {
+	const [found] = await heard(2);
+	assert.equal(found, '2 vms-run-twice n1: hostmonitor acknowledge n1');
+});
+test("Masakari's own change of the service is no report", async () => {
+	const [found] = await heard(1);
+	assert.equal(found, '1 host-reported n1');
+});
+
+test('a Nova that says nothing keeps nobody from following Masakari', async () => {
+	const lab = createLab();
+	lab.nova.refusal = 'Nova: 403';
+	await lab.cycles(12);
+	const { masakari_status, vms } = incidentIn(lab) ?? assert.fail('an incident');
+	assert.deepEqual([masakari_status, vms], ['finished', undefined]);
+});
+
+test('only VMs that ran before, and still exist, have to run again', async () => {
+	const lab = createLab('down/down/down', { fencing: { mode: 'none' } });
+	const had = [vm('a', 'ACTIVE'), vm('deleted', 'ACTIVE'), vm('b', 'ERROR'), vm('c', 'PAUSED')];
+	lab.nova.vms = { n1: had };
+	await lab.cycles(5);
+	lab.nova.evacuations = had.map(({ id }) => ({ vm: id, status: 'done', to: 'n2' }));
+	lab.nova.vms = { n2: [vm('a', 'ACTIVE'), vm('b', 'ERROR'), vm('c', 'SHUTOFF')] };
+	await lab.cycles(1);
+	const { total, running, failed } = incidentIn(lab)?.vms ?? assert.fail('a count');
+	assert.deepEqual([total, running, failed], [1, 1, 0]);
+});
+
+test('a recovery that fails after its host is back is critical until it is acknowledged', async () => {
+	const lab = createLab();
+	const { masakari } = lab.open();
+	masakari.readStatus = async () => ({ ok: true, status: 'running' });
+	await lab.cycles(6);
+	lab.hosts = well;
+	await lab.cycles(5);
+	assert.equal(incidentIn(lab), undefined);
+	masakari.readStatus = async () => ({ ok: true, status: 'failed' });
+	await lab.cycles(1);
+	const critical = async () =>
+		decideFindings((await run(lab)).planned)
+			.filter(({ level }) => level === 2)
+			.map(brief);
+	assert.deepEqual(await critical(), ['2 recovery-failed n1: hostmonitor acknowledge n1']);
+	const samples = decideMetrics((await run(lab)).planned, '').flatMap((one) => one.samples);
+	assert.ok(samples.some(({ labels }) => labels?.['state'] === 'failed'));
+	await operate(lab, 'acknowledge', 'n1');
+	assert.deepEqual(await critical(), []);
+});
+
+test('a host that an operator had disabled is not returned, whatever Masakari wrote over that', async () => {
+	const lab = createLab();
+	const service = { ...(lab.nova.service ?? assert.fail()), isEnabled: false };
+	lab.nova.service = { ...service, disabledReason: 'bad DIMM' };
+	await lab.cycles(6);
+	lab.nova.service = { ...service, disabledReason: 'Masakari detected host failed.' };
+	lab.hosts = well;
+	lab.pass(2 * 86_400);
+	await lab.cycles(5);
+	await assert.rejects(operate(lab, 'return', 'n1'), /bad DIMM/);
+	lab.nova.service = { ...service, isEnabled: true };
+	await operate(lab, 'return', 'n1');
+	await lab.cycles(1);
+	assert.equal(lab.kv.read('before/n1/'), null);
+});

@@ -1,0 +1,44 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import { commands } from '../../../scripts/lib/cli/cli.ts';
+import { bashCompletion, manualPage } from '../../../scripts/lib/cli/manual.ts';
+
+/** What bash offers at the end of this line. */
+function offered(line: string): string[] {
+	const words = line.split(' ');
+	const script = `${bashCompletion()}
+COMP_WORDS=("$@") COMP_CWORD=$(($# - 1))
+_hostmonitor
+printf '%s\\n' "\${COMPREPLY[@]}"`;
+	const said = execFileSync('bash', ['-c', script, 'bash', ...words], { encoding: 'utf8' });
+	return said.split('\n').filter(Boolean);
+}
+
+const cases: readonly (readonly [line: string, ...words: string[]])[] = [
+	['hostmonitor rec', 'recover'],
+	['hostmonitor --v', '--version'],
+	['hostmonitor recover compute-1 --r', '--reason'],
+	['hostmonitor --config a.yaml resume --', '--config', '--dry-run', '--help', '--yes'],
+	['hostmonitor recover comp'],
+];
+for (const [line, ...words] of cases) {
+	test(`bash completes "${line}" with ${words.join(', ') || 'nothing of ours'}`, () => {
+		assert.deepEqual(offered(line), words);
+	});
+}
+
+test('bash offers every command', () => {
+	const names = offered('hostmonitor ').filter((word) => !word.startsWith('--'));
+	assert.deepEqual(names, Object.keys(commands));
+});
+
+test('the manual page has the help of every command, and no line of it is taken for a request', () => {
+	const page = manualPage();
+	for (const [name, { summary }] of Object.entries(commands)) {
+		assert.ok(page.includes(`.SS ${name}\n.nf\nusage: hostmonitor ${name}`), name);
+		assert.ok(page.includes(summary.replaceAll("'", '\\(aq')), summary);
+	}
+	const requests = new Set(page.match(/^[.'].*?(?= |$)/gm));
+	assert.deepEqual([...requests].sort(), ['.SH', '.SS', '.TH', '.fi', '.nf']);
+});

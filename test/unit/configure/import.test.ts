@@ -1,0 +1,127 @@
+import assert from 'node:assert/strict';
+import { resolve } from 'node:path';
+import { test } from 'node:test';
+import { InputError } from '../../../handlers/lib/errors.ts';
+import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
+import { parseConfigFile } from '../../../handlers/lib/schema/files/config.ts';
+import { importConfig } from '../../../scripts/lib/configure/import.ts';
+
+const file = '/etc/masakarimonitors/masakarimonitors.conf';
+const imported = (text: string) => {
+	const { text: yaml = '', error } = importConfig(file, text, (path) =>
+		path.endsWith('/matrix.yaml'),
+	);
+	return { yaml, error, keys: parseConfigFile(parseYaml('hostmonitor.yaml', yaml)) };
+};
+
+const consul = `[consul]
+agent_manage = 127.0.0.1:8500
+agent_tenant = 127.0.0.1:8510
+agent_storage=http://127.0.0.1:8520
+`;
+
+test('a whole masakarimonitors.conf becomes a valid configuration that observes', () => {
+	const { keys, yaml } = imported(`[DEFAULT]
+debug = false
+transport_url = rabbit://guest:hunter2@rabbit
+[api]
+region = RegionOne
+cafile = /etc/ssl/cloud.pem
+auth_url = http://keystone:5000
+username = masakari
+password = hunter2
+project_name = service
+[callback]
+retry_max = 12
+[host]
+monitoring_driver = consul
+monitoring_interval = 10
+monitoring_samples = 3
+restrict_to_remotes = True
+disable_ipmi_check = false
+api_retry_max = 12
+${consul}matrix_config_file = matrix.yaml
+`);
+	assert.deepEqual(keys, {
+		networks: {
+			management: { http_addr: 'http://127.0.0.1:8500' },
+			tenant: { http_addr: 'http://127.0.0.1:8510' },
+			storage: { http_addr: 'http://127.0.0.1:8520' },
+		},
+		matrix_file: '/etc/masakarimonitors/matrix.yaml',
+		confirm: '30s',
+		hosts: { servers: false },
+		mode: 'observe',
+		masakari: { cloud: 'monitor' },
+	});
+	assert.match(yaml, /^# disable_ipmi_check = false: .* see `fencing`$/m);
+	assert.match(yaml, /^# api_retry_max = 12: has no counterpart/m);
+	assert.match(yaml, /^# debug = false: has no counterpart/m);
+	assert.match(yaml, /^# {5}cacert: \/etc\/ssl\/cloud\.pem$/m);
+	assert.match(yaml, /^# Of other monitors, which go on: callback$/m);
+	assert.match(yaml, /^# {7}username: "masakari"$/m);
+	assert.doesNotMatch(yaml, /hunter2/, 'I7');
+});
+
+const values = [
+	['monitoring_interval = 60', { confirm: '1m' }],
+	['monitoring_interval = 6000', { confirm: '10m' }],
+	['restrict_to_remotes = false', { hosts: { servers: true } }],
+	['restrict_to_remotes = "True"', { hosts: { servers: false } }],
+	["monitoring_interval = '90'", { confirm: '90s' }],
+	['# monitoring_interval = 60', {}],
+] as const;
+for (const [line, expected] of values) {
+	test(`${line} becomes ${JSON.stringify(expected)}`, () => {
+		const { networks: _, masakari, mode, ...rest } = imported(`[host]\n${line}\n${consul}`).keys;
+		assert.deepEqual(rest, expected);
+	});
+}
+
+test('what is no configuration is named by its line', () => {
+	assert.throws(
+		() => importConfig(resolve('x.conf'), '[host]\nwhat is this'),
+		(error) => {
+			assert.ok(error instanceof InputError);
+			assert.match(error.message, /x\.conf:2: expected \[SECTION\]/);
+			return true;
+		},
+	);
+});
+
+const printed: readonly (readonly [lines: string, expected: string])[] = [
+	['agent_tenant = control-1', 'tenant: { http_addr: "http://control-1:8500" }'],
+	['agent_tenant = fd00::1', '"http://[fd00::1]:8500"'],
+	['agent_tenant = "[fd00::1]:8510"', '"http://[fd00::1]:8510"'],
+	['agent_tenant = $agent_manage', 'tenant: { same_as: management }'],
+	['matrix_config_file = /gone.yaml', '\n# matrix_file: "/gone.yaml"'],
+	['Monitoring-Interval = 5', 'reads only monitoring_interval in [host]'],
+	['[api]\nuser_name = anna', ' username: "anna"'],
+	[
+		'[api]\ntenant_name = old\nproject_name = new',
+		'auth:\n#       project_name: "new"\n#       password',
+	],
+	['[api]\nauth_section = mine\n[mine]\ntenant_id = 7', ' project_id: "7"'],
+	['[api]\napplication_credential_secret = hunter2', 'application_credential_secret: as in'],
+	['[api]\ntimeout = 5\n  password = hunter2', 'the indented lines after it'],
+];
+for (const [lines, expected] of printed) {
+	test(`${JSON.stringify(lines)} is imported as ${JSON.stringify(expected)}`, () => {
+		const { yaml } = imported(consul + lines);
+		assert.ok(yaml.includes(expected), yaml);
+		assert.doesNotMatch(yaml, /hunter2/, 'I7');
+	});
+}
+
+test('a comment after an address is refused', () => {
+	assert.throws(
+		() => imported(`${consul}agent_tenant = a:1 # here`),
+		/:5: agent_tenant: .* comment/,
+	);
+});
+
+test('a file for Pacemaker is taken over, and an error says what it lacks', () => {
+	const { keys, error } = imported('[host]\nrestrict_to_remotes = true\n');
+	assert.deepEqual(keys.hosts, { servers: false });
+	assert.match(String(error), /is for Pacemaker.*consul\.d\/README\.md/s);
+});

@@ -1,0 +1,145 @@
+import assert from 'node:assert/strict';
+import { chmodSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { ConfigError } from '../../../handlers/lib/errors.ts';
+import { dispatch } from '../../../scripts/lib/cli/cli.ts';
+import { judgeForceDown } from '../../../scripts/lib/configure/inspect.ts';
+import { complaints, directory, env, put, secret } from '../../fixtures/samples/clouds.ts';
+import { inDirectory, minimal } from '../../fixtures/samples/config.ts';
+
+/** `hostmonitor validate` of a configuration with this text. */
+async function validated(text: string): Promise<string> {
+	const file = inDirectory('validated.yaml');
+	writeFileSync(file, text);
+	const { signal } = new AbortController();
+	const call = { argv: ['validate', '--config', file], env, signal, log: () => {} };
+	const { text: said } = await dispatch(call, () => assert.fail('nothing outside is asked'));
+	assert.ok(!said.includes(secret), `I7: ${said}`);
+	return said.replace(/ +/g, ' ');
+}
+
+const plain = minimal.replace('cloud: monitor', 'endpoint: "http://m/v1", auth: none');
+
+/** The same of a configuration that fences, and of this file of agents. */
+function fenced(agents: string, fencing = 'mode: off, file: agents.yaml'): Promise<string> {
+	writeFileSync(inDirectory('agents.yaml'), agents);
+	chmodSync(inDirectory('agents.yaml'), 0o600);
+	return validated(`${plain}fencing: { ${fencing} }\n`);
+}
+
+/** The same of a configuration with a cloud of these keys. */
+function cloudy(keys: string, mode = 0o640): Promise<string> {
+	put('clouds.yaml', `clouds:\n  monitor:\n    auth: { ${keys} }\n    verify: false\n`, mode);
+	put('secure.yaml', 'clouds: {}\n');
+	return validated(`${minimal}cache_dir: ${directory}\n`);
+}
+
+test('validate shows the settings with their defaults, and the matrix', async () => {
+	const text = await validated(plain);
+	assert.match(text, /^ storm at most 1 at once, 2 an hour$/m);
+	assert.match(text, /^ management tenant storage action$/m);
+	assert.match(text, /^ up up down recovery$/m);
+	assert.doesNotMatch(text, /warnings/);
+});
+
+test('validate shows which networks are one, and the matrix without what cannot happen', async () => {
+	const text = await validated(plain.replace(/( {2}storage:).*/, '$1 { same_as: management }'));
+	assert.match(text, /^ storage the same as management\b/m);
+	assert.match(text, /^ management tenant action\n up up none\n up down none\n down up recovery$/m);
+});
+
+for (const [keys, isWarned] of [
+	['agent_probe: false', true],
+	['agent_probe: false\nconfirm: 30s', false],
+	['confirm: 5s', false],
+] as const) {
+	test(`validate ${isWarned ? 'warns' : 'does not warn'} of ${keys.replace('\n', ', ')}`, async () => {
+		const text = await validated(`${plain}${keys}\n`);
+		assert.equal(/^ confirm: 15s, should be 30s or more/m.test(text), isWarned);
+	});
+}
+
+test('validate warns of a matrix that does not recover a host without power', async () => {
+	writeFileSync(inDirectory('no-rows.yaml'), 'sequence: [storage]\nmatrix: []\n');
+	assert.match(
+		await validated(`${plain}matrix_file: no-rows.yaml\n`),
+		/^ matrix: has no recovery for down\/down\/down/m,
+	);
+});
+
+test('validate shows what fencing comes to, and none of its options (I7)', async () => {
+	const text = await fenced(`hosts: { n1: { agent: fence_x, options: { password: ${secret} } } }`);
+	const line = `off, 3 readings, 10s each, 1 hosts in ${inDirectory('agents.yaml')}`;
+	assert.ok(text.includes(line), text);
+});
+
+test('validate refuses a file of agents that cannot be used, without any value of it (I7, I8)', async () => {
+	await assert.rejects(fenced(`hosts: { n1: { ${secret}: 1, agent: a } }`), (error) => {
+		assert.ok(error instanceof ConfigError, String(error));
+		assert.match(error.message, /agents\.yaml:1:16: hosts\.n1: unknown key, expected/);
+		return !error.message.includes(secret);
+	});
+	assert.match(await fenced('rubbish: [', 'mode: none, file: agents.yaml'), /fencing none/);
+});
+
+const auth = `auth_url: "https://ks:5000", username: monitor, password: ${secret}, project_id: p, domain_id: d`;
+
+test('validate shows the cloud and where it was found, and warns of all that weakens it (I7)', async () => {
+	const text = await cloudy(auth, 0o644);
+	const clouds = join(directory, 'clouds.yaml');
+	for (const line of [
+		`\n masakari cloud monitor in ${clouds}\n`,
+		'\n keystone https://ks:5000/v3, by password\n',
+		'\n endpoint of the catalog, public\n',
+		`\n cache_dir ${directory}\n`,
+		`\n ${clouds}: has mode 0644, expected 0640: it holds a password that anybody can read\n`,
+	]) {
+		assert.ok(text.includes(line), text);
+	}
+	assert.match(text, /\n cloud monitor: verify is false: .* are not checked$/);
+});
+
+test('validate refuses a cloud that cannot be used, with file and key (I7, I8)', async () => {
+	const failed = await cloudy('username: x').then(
+		() => assert.fail('it was accepted'),
+		(error: unknown) => error,
+	);
+	const lines = complaints(() => {
+		throw failed;
+	});
+	assert.match(lines[0] ?? '', /^clouds\.yaml: cloud monitor: \w+: is missing/);
+});
+
+const refused = (status: number, text: string) => {
+	return { ok: false as const, status, error: `Nova: ${status} ${text}` };
+};
+const policy = "Policy doesn't allow os_compute_api:os-services:update to be performed.";
+for (const [what, read, change, expected] of [
+	['may tell Nova that a host is down', { ok: true, value: null }, refused(404, 'Not found.'), []],
+	[
+		'may not change a service',
+		{ ok: true, value: null },
+		refused(403, policy),
+		[`PUT /os-services/ID: Nova: 403 ${policy}`],
+	],
+	[
+		'has access rules without Nova',
+		refused(401, 'Unauthorized'),
+		refused(401, 'Unauthorized'),
+		['GET /os-services: Nova: 401 Unauthorized', 'PUT /os-services/ID: Nova: 401 Unauthorized'],
+	],
+] as const) {
+	test(`validate --online says which right is missing if our user ${what}`, async () => {
+		const nova = { readService: async () => read, forceDown: async () => change };
+		const { well, findings } = await judgeForceDown(nova);
+		assert.deepEqual(
+			findings.map(
+				({ code, level, why }) =>
+					code === 'nova-refuses' && level === 1 && `${why.request}: ${why.error}`,
+			),
+			expected,
+		);
+		assert.equal(well.length, expected.length === 0 ? 1 : 0);
+	});
+}

@@ -1,0 +1,121 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { plan } from '../../../../handlers/lib/decide/plan.ts';
+import {
+	closedIncident,
+	outdated,
+	recordLate,
+	recordStarted,
+} from '../../../../handlers/lib/decide/recovery/closing.ts';
+import { holdText } from '../../../../handlers/lib/words/holds.ts';
+import {
+	but,
+	closed,
+	entries,
+	incidentOf,
+	later,
+	notifiedOf,
+	now,
+	planAfter,
+	play,
+	quiet,
+	viewOf,
+	wordOf,
+	worldOf,
+} from '../../../fixtures/memory/world.ts';
+
+const incidents = { n1: notifiedOf('n1', -600) };
+const back = { ...but({ n1: 'up/down/up' }), kept: { incidents } };
+const dead = but({ n1: 'down/down/down' });
+
+test('an incident is closed when the matrix has left the host alone for 15 s, here and for most others', () => {
+	assert.deepEqual(closed(plan(worldOf(back))), []);
+	assert.deepEqual(closed(planAfter(20, back)), ['n1']);
+	const [down, up] = [viewOf({ ...dead, kept: { incidents } }), viewOf(back)];
+	assert.deepEqual(closed(planAfter(20, back, { c2: down, c3: down })), []);
+	assert.deepEqual(closed(planAfter(20, back, { c2: up, c3: down })), ['n1']);
+	const other = viewOf({ ...back, digest: 'other' });
+	assert.deepEqual(closed(planAfter(20, back, { c2: other, c3: other })), []);
+	assert.deepEqual(closed(planAfter(20, back, { c2: up, c3: other })), ['n1']);
+});
+test('a reported host that was back for a moment is not closed the moment that it returns', () => {
+	const steps = [
+		[0, { ...dead, kept: { incidents } }],
+		[10, back],
+		[20, { ...dead, index: 101, kept: { incidents } }],
+		[60, back],
+	] as const;
+	assert.deepEqual(closed(play(steps)), []);
+	assert.deepEqual(closed(play([...steps, [75, back]])), ['n1']);
+});
+test('a host whose storage agent never returned is back if its door answers', () => {
+	const returned = { ...but({ n1: 'up/up/down' }), kept: { incidents } };
+	const knocks = { 'n1/storage': 'refused' } as const;
+	assert.deepEqual(closed(planAfter(20, { ...returned, knocks })), ['n1']);
+	assert.deepEqual(closed(planAfter(20, returned)), []);
+});
+test('none is closed while a look-up is pending', () => {
+	const pending = { n1: incidentOf('n1', -25) };
+	assert.deepEqual(closed(planAfter(20, { ...back, kept: { incidents: pending } })), []);
+});
+test('a forgotten one is closed once Consul does not call the host down any more', () => {
+	const said = { n1: notifiedOf('n1', -600, { forgotten: wordOf() }) };
+	assert.deepEqual(closed(planAfter(20, { ...dead, kept: { incidents: said } })), []);
+	assert.deepEqual(closed(plan(worldOf({ kept: { incidents: said } }))), ['n1']);
+});
+
+const both = planAfter(30, but({ n1: 'down/down/down', n2: 'down/down/down' })).view;
+test('hosts that gates held until they came back are for the history, once', () => {
+	const { steps } = later({ hosts: quiet }, 10, both);
+	const outages = steps.flatMap((step) => (step.kind === 'record-held' ? [step.outage] : []));
+	assert.deepEqual(
+		outages.map(({ name, held }) => [name, held]),
+		[
+			['n1', { together: holdText({ kind: 'fell-together', others: ['n2'], power: null }) }],
+			['n2', { together: holdText({ kind: 'fell-together', others: ['n1'], power: null }) }],
+		],
+	);
+	const held = Object.fromEntries(outages.map((outage) => [outage.name, outage]));
+	assert.deepEqual(later({ hosts: quiet, kept: { held } }, 10, both).steps, []);
+});
+test('a host that was down for less than 15 s is nothing for the history', () => {
+	const { view } = plan(worldOf(but({ n1: 'down/down/down', n2: 'down/down/down' })));
+	assert.deepEqual(later({ hosts: quiet }, 10, view).steps, []);
+});
+
+test('STARTED follows where a notified host came back', () => {
+	const reported = notifiedOf('n1', -600);
+	assert.equal(closedIncident(reported, 'returned', now).started?.state, 'pending');
+	assert.equal(closedIncident(reported, 'forgotten', now).started, undefined);
+	assert.equal(closedIncident(incidentOf('n1', -600), 'returned', now).started, undefined);
+});
+test('an acceptance that is learnt after the end is recorded, and STARTED follows once (I2)', () => {
+	const closed = closedIncident(incidentOf('n1', -600), 'returned', now);
+	const accepted = { kind: 'accepted', uuid: 'u', status: 'new' } as const;
+	const late = recordLate(closed, 1, accepted, now + 9000);
+	assert.deepEqual([late.state, late.uuid, late.started?.state], ['notified', 'u', 'pending']);
+	assert.equal(recordLate(late, 1, accepted, now + 9999), late);
+});
+test('a duplicate STARTED is our own earlier try; a definite refusal ends it, others do not', () => {
+	const pending = closedIncident(notifiedOf('n1', -600), 'returned', now);
+	for (const [answer, state] of [
+		[{ kind: 'accepted', uuid: 'u', status: 'new' }, 'accepted'],
+		[{ kind: 'conflict', because: 'duplicate', error: 'e' }, 'accepted'],
+		[{ kind: 'conflict', because: 'maintenance', error: 'e' }, 'refused'],
+		[{ kind: 'refused', scope: 'everywhere', rarely: true, error: 'e' }, 'refused'],
+		[{ kind: 'refused', scope: 'everywhere', rarely: false, error: 'e' }, 'pending'],
+		[{ kind: 'ambiguous', error: 'e' }, 'pending'],
+	] as const) {
+		assert.equal(recordStarted(pending, answer).started?.state, state);
+	}
+});
+test('the history keeps 200 records, the last two hours, and never more than 2,000', () => {
+	const at = (count: number, hours: number) => {
+		const closed = closedIncident(notifiedOf('n1', -600), 'returned', now - hours * 3_600_000);
+		const keys = Array.from({ length: count }, (_, i) => [String(i).padStart(5, '0'), closed]);
+		return { history: entries<typeof closed>(Object.fromEntries(keys)), held: {} };
+	};
+	assert.equal(outdated(at(300, 3), now).length, 100);
+	assert.equal(outdated(at(300, 1), now).length, 0);
+	assert.deepEqual(outdated(at(2001, 1), now), ['00000']);
+});

@@ -1,0 +1,102 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { plan } from '../../../handlers/lib/decide/plan.ts';
+import { closedIncident } from '../../../handlers/lib/decide/recovery/closing.ts';
+import type { Incident } from '../../../handlers/lib/decide/recovery/incident.ts';
+import { stepsOf } from '../../../handlers/lib/decide/steps.ts';
+import {
+	but,
+	type Given,
+	incidentOf,
+	masakariOf,
+	notifiedOf,
+	now,
+	planAfter,
+	quiet,
+	rowOf,
+	wordOf,
+	worldOf,
+} from '../../fixtures/memory/world.ts';
+
+const dead = but({ n1: 'down/down/down' });
+const ahead = { ...masakariOf(['n1']), offsetMs: 11_000 };
+const ambiguous = { attempt: { outcome: 'ambiguous' } } as const;
+
+for (const { name, incident, given = dead, kinds } of [
+	{ name: 'Masakari works on it', incident: notifiedOf('n1', -60), kinds: ['follow'] },
+	{
+		name: 'Masakari has done with it',
+		incident: notifiedOf('n1', -60, { masakari_status: 'finished' }),
+		kinds: [],
+	},
+	{
+		name: 'its POST has no known end for 29 s',
+		incident: incidentOf('n1', -29, ambiguous),
+		kinds: [],
+	},
+	{
+		name: 'its POST has no known end for 30 s',
+		incident: incidentOf('n1', -30, ambiguous),
+		kinds: ['look-up'],
+	},
+	{
+		name: 'the same, and this clock is wrong',
+		incident: incidentOf('n1', -30, ambiguous),
+		given: { ...dead, masakari: ahead },
+		kinds: [],
+	},
+	{
+		name: 'Masakari has the row of its POST',
+		incident: incidentOf('n1', -5),
+		given: { ...dead, masakari: masakariOf(['n1'], [rowOf('n1', -5)]) },
+		kinds: ['adopt'],
+	},
+	{
+		name: 'the host is back, and Masakari has a row that is in no record yet',
+		incident: incidentOf('n1', -5, { forgotten: wordOf() }),
+		given: { hosts: quiet, masakari: masakariOf(['n1'], [rowOf('n1', -5)]) },
+		kinds: ['adopt'],
+	},
+	{
+		name: 'the host is back',
+		incident: notifiedOf('n1', -60),
+		given: { hosts: quiet },
+		kinds: ['close'],
+	},
+] satisfies readonly {
+	readonly name: string;
+	readonly incident: Incident;
+	readonly given?: Given;
+	readonly kinds: readonly string[];
+}[]) {
+	test(`an open incident needs ${kinds.join() || 'nothing'} if ${name}`, () => {
+		const { steps } = planAfter(20, { ...given, kept: { incidents: { n1: incident } } });
+		assert.deepEqual(
+			steps.map(({ kind }) => kind),
+			kinds,
+		);
+	});
+}
+
+const history = {
+	x: closedIncident(notifiedOf('n1', -600, { masakari_status: 'finished' }), 'returned', now),
+};
+for (const { name, given, isSent } of [
+	{ name: 'all is well', given: {}, isSent: true },
+	{ name: 'this clock is wrong', given: { masakari: ahead }, isSent: false },
+	{ name: 'Masakari was not asked', given: { masakari: null }, isSent: false },
+	{ name: 'this controller observes', given: { settings: { mode: 'observe' } }, isSent: false },
+] as const) {
+	test(`Masakari is ${isSent ? '' : 'not '}told of a host that is back if ${name}`, () => {
+		const { steps } = plan(worldOf({ ...given, kept: { history } }));
+		assert.deepEqual(steps, isSent ? [{ kind: 'notify-up', key: 'x', tries: 0 }] : []);
+	});
+}
+test('steps are picked by their kinds', () => {
+	const steps = [
+		{ kind: 'look-up', host: 'n1' },
+		{ kind: 'follow', host: 'n2', uuid: 'u' },
+		{ kind: 'close', host: 'n3', reason: 'returned' },
+	] as const;
+	assert.deepEqual(stepsOf(steps, 'close', 'look-up'), [steps[0], steps[2]]);
+});

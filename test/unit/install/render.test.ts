@@ -1,0 +1,253 @@
+import assert from 'node:assert/strict';
+import {
+	chmodSync,
+	existsSync,
+	mkdirSync,
+	mkdtempSync,
+	readdirSync,
+	readFileSync,
+	renameSync,
+	rmSync,
+	statSync,
+	writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { test } from 'node:test';
+import { execa } from 'execa';
+import { UsageError } from '../../../handlers/lib/errors.ts';
+import { controllerRules } from '../../../scripts/lib/install/acl.ts';
+import {
+	type AgentInput,
+	type PluginInput,
+	renderPlugins,
+	renderServer,
+	renderTls,
+} from '../../../scripts/lib/install/agent-config.ts';
+import { render } from '../../../scripts/lib/install/render.ts';
+import { loadSecrets, tokens } from '../../../scripts/lib/install/secrets.ts';
+import { consulBinary } from '../../stand/consul/agent.ts';
+
+const consulD = resolve(import.meta.dirname, '../../../consul.d');
+const networks = ['management', 'tenant', 'storage'];
+const standard: PluginInput = {
+	networks,
+	hub: 'management',
+	kvPrefix: 'hostmonitor',
+	configFile: '/etc/hostmonitor/hostmonitor.yaml',
+	network: 'management',
+};
+const { signal } = new AbortController();
+const open = () => assert.fail('nothing outside is asked');
+const run = (...argv: string[]) =>
+	render.run({ argv, env: process.env, signal, log: () => {}, tell: () => {}, open });
+
+function inDirectory(t: { after(end: () => void): void }): string {
+	const directory = mkdtempSync(join(tmpdir(), 'hostmonitor-render-'));
+	t.after(() => rmSync(directory, { recursive: true, force: true }));
+	return directory;
+}
+
+test('the files in consul.d are what render gives for the default cloud', async (t) => {
+	const directory = inDirectory(t);
+	const config = join(consulD, 'hostmonitor.yaml');
+	for (const role of ['controller', 'compute']) {
+		await run('--role', role, '--out', directory, '--config', config);
+	}
+	const unit = 'systemd/consul@.service';
+	const units = [directory, consulD].map((from) => readFileSync(join(from, unit), 'utf8'));
+	assert.equal(units[0], units[1]);
+	for (const network of networks) {
+		const files = readdirSync(join(directory, network)).sort();
+		assert.deepEqual(files, ['client.json', 'hostmonitor.json', 'server.json', 'tls.json']);
+		assert.deepEqual(readdirSync(join(consulD, network)).sort(), files);
+		for (const name of files) {
+			const rendered = readFileSync(join(directory, network, name), 'utf8');
+			const expected = rendered.replaceAll(config, '/etc/hostmonitor/hostmonitor.yaml');
+			assert.equal(readFileSync(join(consulD, network, name), 'utf8'), expected, name);
+		}
+	}
+});
+
+test('five controllers expect each other, and one address does not make one controller', async (t) => {
+	const directory = inDirectory(t);
+	const config = join(directory, 'hostmonitor.yaml');
+	const text = readFileSync(join(consulD, 'hostmonitor.yaml'), 'utf8');
+	const expects = async (addresses: readonly string[]) => {
+		const networks = JSON.stringify({ management: { join: addresses } });
+		writeFileSync(config, `${text}  networks: ${networks}\n`);
+		await run('--role', 'controller', '--out', directory, '--config', config);
+		const server = readFileSync(join(directory, 'management/server.json'), 'utf8');
+		return JSON.parse(server).bootstrap_expect;
+	};
+	assert.equal(await expects(['10.0.0.1']), 3);
+	assert.equal(await expects([1, 2, 3, 4, 5].map((n) => `10.0.0.${n}`)), 5);
+});
+
+test('a second run changes nothing, and --check tells what differs, without a secret', async (t) => {
+	const directory = inDirectory(t);
+	const config = join(directory, 'hostmonitor.yaml');
+	writeFileSync(join(directory, 'key'), 'hunter2\n');
+	const text = readFileSync(join(consulD, 'hostmonitor.yaml'), 'utf8');
+	const site = '{ management: { join: [10.0.0.1], interface: br0, gossip_key_file: key } }';
+	writeFileSync(config, `${text}  consul: 1.14.11\n  networks: ${site}\n`);
+	const agents = ['--role', 'compute', '--out', join(directory, 'out'), '--config', config];
+	const missing = await run(...agents, '--check');
+	assert.equal(missing.exit, 1);
+	assert.match(missing.text, /missing .*management\/local\.json/);
+	assert.doesNotMatch(missing.text, /hunter2/);
+	assert.equal((await run(...agents)).exit, undefined);
+	assert.equal((await run(...agents, '--check')).exit, undefined);
+	const local = join(directory, 'out/management/local.json');
+	assert.deepEqual(JSON.parse(readFileSync(local, 'utf8')), {
+		bind_addr: '{{ GetInterfaceIP "br0" }}',
+		retry_join: ['10.0.0.1'],
+		encrypt: 'hunter2',
+	});
+	assert.equal(statSync(local).mode & 0o777, 0o640);
+	chmodSync(local, 0o600);
+	writeFileSync(local, '{}');
+	await run(...agents);
+	assert.equal(statSync(local).mode & 0o777, 0o600);
+});
+
+test('a named host gets its tokens, and --check does not say them', async (t) => {
+	const directory = inDirectory(t);
+	const config = join(directory, 'hostmonitor.yaml');
+	const text = readFileSync(join(consulD, 'hostmonitor.yaml'), 'utf8');
+	writeFileSync(config, text.replace('tls: true', 'tls: false'));
+	const named = ['--role', 'compute', '--certificates', directory, '--host', 'n1'];
+	const agents = [...named, '--out', join(directory, 'out'), '--config', config];
+	await run(...agents, '--check');
+	assert.deepEqual(readdirSync(directory), ['hostmonitor.yaml'], 'not even the secret');
+	await run(...agents);
+	const { node_name, encrypt, acl } = JSON.parse(
+		readFileSync(join(directory, 'out/storage/local.json'), 'utf8'),
+	);
+	const secrets = await loadSecrets(directory);
+	assert.deepEqual([node_name, encrypt], ['n1', secrets.gossipKey('storage')]);
+	assert.equal(acl.tokens.agent, secrets.token(tokens.agent('n1')));
+	const { exit, text: said } = await run(...agents, '--host', 'n2', '--check');
+	assert.equal(exit, 1);
+	assert.ok(!said.includes(secrets.token(tokens.agent('n2'))), said);
+	writeFileSync(config, text);
+	await assert.rejects(run(...agents, '--check'), /ca\.pem cannot be read/);
+	for (const network of networks) {
+		mkdirSync(join(directory, network));
+		for (const name of ['ca', 'client', 'client-key']) {
+			writeFileSync(join(directory, network, `${name}.pem`), 'private');
+		}
+	}
+	const keys = await run(...agents, '--check');
+	assert.match(keys.text, /missing .*out\/tenant\/agent-key\.pem/);
+	assert.doesNotMatch(keys.text, /private/);
+	assert.ok(!existsSync(join(directory, 'out/tenant/agent-key.pem')), 'not even a key');
+});
+
+test('a certificate that ends within a month is made again, by the same CA', async (t) => {
+	const directory = inDirectory(t);
+	const env = { ...process.env, CONSUL_BIN: consulBinary() };
+	const argv = ['--certificates', directory, '--config', join(consulD, 'hostmonitor.yaml')];
+	const make = async () =>
+		(await render.run({ argv, env, signal, log: () => {}, tell: () => {}, open })).text;
+	assert.equal((await make()).split('\n').length, 9);
+	const cwd = join(directory, 'storage');
+	const before = readFileSync(join(cwd, 'ca.pem'));
+	const ca = ['-ca', 'ca.pem', '-key', 'ca-key.pem', '-dc', 'storage'];
+	await execa(consulBinary(), ['tls', 'cert', 'create', '-client', '-days', '29', ...ca], { cwd });
+	renameSync(join(cwd, 'storage-client-consul-0.pem'), join(cwd, 'client.pem'));
+	renameSync(join(cwd, 'storage-client-consul-0-key.pem'), join(cwd, 'client-key.pem'));
+	assert.equal(await make(), `made ${join(cwd, 'client.pem')}`);
+	assert.equal(await make(), '');
+	assert.deepEqual(readFileSync(join(cwd, 'ca.pem')), before);
+});
+
+const agent: AgentInput = {
+	network: 'tenant',
+	position: 1,
+	httpAddr: 'http://127.0.0.1:8510',
+	controllers: 3,
+	version: null,
+};
+const parse = ({ content }: { content: string }) => JSON.parse(content);
+test('newer versions of Consul get the settings that they need, and older ones never see them', () => {
+	assert.equal(parse(renderServer(agent)).ports.grpc_tls, undefined);
+	assert.equal(parse(renderServer(agent)).client_addr, '127.0.0.2');
+	const modern = parse(renderServer({ ...agent, version: [1, 14, 11] }));
+	assert.equal(modern.ports.grpc_tls, -1);
+	assert.equal(modern.client_addr, undefined);
+	assert.equal(parse(renderTls({ version: [1, 8, 7] }, '/x')).verify_server_hostname, true);
+	const { tls } = parse(renderTls({ version: [1, 14, 11] }, '/x'));
+	assert.equal(tls.internal_rpc.verify_server_hostname, true);
+});
+for (const [version, expected] of [
+	[[1, 8, 7], []],
+	[[1, 15, 2], []],
+	[[1, 15, 3], ['server_rejoin_age_max']],
+	[[1, 22, 3], ['server_rejoin_age_max']],
+	[
+		[1, 22, 4],
+		['server_rejoin_age_max', 'http_config'],
+	],
+	[
+		[2, 0, 3],
+		['server_rejoin_age_max', 'http_config'],
+	],
+	[
+		[2, 1, 0],
+		['server_rejoin_age_max', 'http_config', 'limits'],
+	],
+] as const) {
+	test(`Consul ${version.join('.')} gets ${expected.join(', ') || 'no setting'} against its traps`, () => {
+		const keys = Object.keys(parse(renderServer({ ...agent, version })));
+		const traps = ['server_rejoin_age_max', 'http_config', 'limits'];
+		assert.deepEqual(
+			traps.filter((key) => keys.includes(key)),
+			expected,
+		);
+	});
+}
+test('a server that is a compute host as well is not thrown out when it dies', () => {
+	const { autopilot } = parse(renderServer({ ...agent, isCompute: true }));
+	assert.deepEqual(autopilot, { cleanup_dead_servers: false });
+	assert.equal(parse(renderServer(agent)).autopilot, undefined);
+});
+
+test('no two agents of a host want the same port', () => {
+	const ports = networks.flatMap((network, position) =>
+		Object.values<number>(
+			parse(
+				renderServer({ ...agent, network, position, httpAddr: `http://127.0.0.1:85${position}0` }),
+			).ports,
+		),
+	);
+	const wanted = ports.filter((port) => port !== -1);
+	assert.equal(new Set(wanted).size, wanted.length);
+});
+
+test('only the hub watches the snapshots and has the checks; BMCs are asked where hosts are fenced', () => {
+	const rendered = (input: Partial<PluginInput>) => parse(renderPlugins({ ...standard, ...input }));
+	assert.equal(rendered({ network: 'storage' }).services, undefined);
+	assert.equal(rendered({ network: 'storage' }).watches.length, 1);
+	const { watches, services } = rendered({ fencing: true, kvPrefix: 'ha', serviceToken: 's' });
+	assert.equal(watches[1].prefix, 'ha/networks/');
+	assert.equal(services[0].token, 's');
+	const ids = services[0].checks.map(({ id }: { id: string }) => id);
+	assert.deepEqual(ids, ['hostmonitor-pipeline', 'hostmonitor-masakari', 'hostmonitor-fencing']);
+});
+test('a path that is not absolute, or a network that does not exist, is a usage error', () => {
+	for (const change of [{ prefix: 'lib' }, { node: 'node' }, { network: 'nosuch' }]) {
+		assert.throws(() => renderPlugins({ ...standard, ...change }), UsageError);
+	}
+});
+test('a controller may write its own view, and no other', () => {
+	const rules = controllerRules('hostmonitor', 'C1');
+	assert.match(rules, /key_prefix "hostmonitor\/controllers\/" \{ policy = "read" \}/);
+	assert.match(rules, /key "hostmonitor\/controllers\/c1" \{ policy = "write" \}/);
+});
+test('what agents lend to any local process writes nothing', async () => {
+	const { text } = await run('--acl', '--config', join(consulD, 'hostmonitor.yaml'));
+	const lent = [...text.matchAll(/-name hostmonitor-read -rules - <<'RULES'\n(.*?)\nRULES/gs)];
+	assert.equal(lent.length, networks.length);
+	for (const [, rules = ''] of lent) assert.doesNotMatch(rules, /write/);
+});

@@ -1,0 +1,308 @@
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { getEventListeners, once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { type TestContext, test } from 'node:test';
+import type { TLSSocketOptions } from 'node:tls';
+import { openLink } from '../../../handlers/lib/io/connection.ts';
+import { exchange, openConnection, request } from '../../../handlers/lib/io/http.ts';
+import type { TlsFiles } from '../../../handlers/lib/schema/files/config.ts';
+import { failureOf, listen, type Peer, tlsFile } from '../../fixtures/servers/loopback.ts';
+
+const tls = { caFile: tlsFile('ca.pem') };
+const schemes = ['http', 'https'] as const;
+
+// --- Nothing written
+
+for (const scheme of schemes) {
+	for (const end of ['closed', 'aborted'] as const) {
+		test(`${scheme}: an unused connection that is ${end} is reset, and nothing was written`, async (t) => {
+			const server = await listen(t, scheme);
+			const arrived = server.peer();
+			const stop = new AbortController();
+			const { signal } = stop;
+			const connection = await openConnection(server.url, { tls, timeoutMs: 60_000, signal });
+			if (end === 'closed') connection.close();
+			else stop.abort();
+			const late = connection.request({ method: 'GET', path: '/', timeoutMs: 1, signal });
+			assert.equal((await failureOf(late)).phase, 'connect');
+			const peer = await arrived;
+			assert.equal(await peer.ended, 'RST');
+			assert.deepEqual(peer.chunks, []);
+			assert.equal(getEventListeners(signal, 'abort').length, 0);
+		});
+	}
+
+	test(`${scheme}: a reset in the moment after the server's FIN is a reset all the same`, async (t) => {
+		const server = await listen(t, scheme, ({ socket }) => {
+			if (scheme === 'https') socket.once('secure', () => socket.end());
+			else socket.end();
+		});
+		const arrived = server.peer();
+		const { signal } = new AbortController();
+		const link = await openLink(new URL(server.url), { tls, timeoutMs: 60_000, signal });
+		if (!link.socket.readableEnded) await once(link.socket, 'end');
+		link.reset();
+		assert.equal(await (await arrived).ended, 'RST');
+	});
+
+	test(`${scheme}: a connection that the server closed while it waited is not written to`, async (t) => {
+		const server = await listen(t, scheme, (peer) => {
+			if (scheme === 'https') peer.socket.once('secure', () => peer.socket.end());
+			else peer.socket.end();
+		});
+		const { signal } = new AbortController();
+		const link = await openLink(new URL(server.url), { tls, timeoutMs: 60_000, signal });
+		if (!link.socket.destroyed) await once(link.socket, 'close');
+		const post = { method: 'POST', path: '/', body: '{}', timeoutMs: 60_000, signal };
+		const failed = failureOf(exchange(link, new URL(server.url), post));
+		assert.equal((await failed).phase, 'connect');
+	});
+}
+
+test('an answer sent before the request is not taken for its answer', async (t) => {
+	const timeOut = 'HTTP/1.1 408 Request Time-out\r\nContent-Length: 0\r\n\r\n';
+	const server = await listen(t, 'http', (peer) => peer.socket.write(timeOut));
+	const { signal } = new AbortController();
+	const link = await openLink(new URL(server.url), { timeoutMs: 60_000, signal });
+	await once(link.socket, 'readable');
+	const post = { method: 'POST', path: '/', body: '{}', timeoutMs: 60_000, signal };
+	const failed = failureOf(exchange(link, new URL(server.url), post));
+	assert.equal((await failed).phase, 'connect');
+});
+
+test('a signal that is aborted before connecting opens no connection', async (t) => {
+	const server = await listen(t, 'http');
+	const failed = failureOf(
+		request({ url: server.url, method: 'GET', timeoutMs: 60_000, signal: AbortSignal.abort() }),
+	);
+	assert.equal((await failed).phase, 'connect');
+	assert.equal(server.peers.length, 0);
+});
+
+test('the connect timeout covers TCP', async (t) => {
+	t.mock.timers.enable({ apis: ['setTimeout'] });
+	const server = await listen(t, 'http');
+	const { signal } = new AbortController();
+	const failed = failureOf(openConnection(server.url, { timeoutMs: 3000, signal }));
+	t.mock.timers.tick(3000);
+	const error = await failed;
+	assert.equal(error.phase, 'connect');
+	assert.equal(error.message, `${server.host}: no connection within 3000 ms`);
+	assert.equal(getEventListeners(signal, 'abort').length, 0);
+});
+
+test('the connect timeout covers a TLS handshake that nobody answers', async (t) => {
+	t.mock.timers.enable({ apis: ['setTimeout'] });
+	const server = await listen(t, 'http'); // reads the ClientHello and stays silent
+	const arrived = server.peer();
+	const url = `https://${server.host}/v1/notifications`;
+	const { signal } = new AbortController();
+	const failed = failureOf(request({ url, method: 'POST', timeoutMs: 15_000, signal }));
+	const peer = await arrived;
+	await peer.spoken;
+	t.mock.timers.tick(3000);
+	assert.equal(await peer.ended, 'RST');
+	const error = await failed;
+	assert.equal(error.phase, 'connect');
+	assert.equal(error.message, `POST ${server.host}/v1/notifications: no connection within 3000 ms`);
+});
+
+test('an abort in the middle of a TLS handshake resets the connection', async (t) => {
+	const server = await listen(t, 'http');
+	const arrived = server.peer();
+	const stop = new AbortController();
+	const url = `https://${server.host}`;
+	const failed = failureOf(openConnection(url, { timeoutMs: 60_000, signal: stop.signal }));
+	const peer = await arrived;
+	await peer.spoken;
+	stop.abort();
+	assert.equal(await peer.ended, 'RST');
+	assert.equal((await failed).phase, 'connect');
+});
+
+const nowhere: { name: string; url: string }[] = [
+	{ name: 'a closed port', url: 'http://127.0.0.1:1/' },
+	{ name: 'a name that cannot exist', url: `http://${'x'.repeat(64)}.invalid/` },
+	{ name: 'another protocol', url: 'ftp://127.0.0.1/' },
+	{ name: 'no URL at all', url: 'masakari:s3cret@' },
+];
+for (const { name, url } of nowhere) {
+	test(`${name} is a failure before anything was written`, async () => {
+		const { signal } = new AbortController();
+		const failed = failureOf(request({ url, method: 'GET', timeoutMs: 60_000, signal }));
+		assert.equal((await failed).phase, 'connect');
+	});
+}
+
+// --- Written, and cut off
+
+/** Starts a POST and returns once the server has read it. */
+async function posted(t: TestContext, scheme: 'http' | 'https', maxBytes?: number) {
+	const server = await listen(t, scheme);
+	const stop = new AbortController();
+	const arrived = server.peer();
+	const failed = failureOf(
+		request({
+			url: `${server.url}/v1/notifications?token=s3cret`,
+			method: 'POST',
+			headers: { 'X-Auth-Token': 's3cret' },
+			body: '{"a":1}',
+			tls,
+			timeoutMs: 15_000,
+			connectTimeoutMs: 60_000,
+			signal: stop.signal,
+			maxBytes,
+		}),
+	);
+	const peer = await arrived;
+	await peer.spoken;
+	return { peer, failed, stop, target: `POST ${server.host}/v1/notifications` };
+}
+
+for (const scheme of schemes) {
+	test(`${scheme}: an abort after the write resets the connection`, async (t) => {
+		const { peer, failed, stop, target } = await posted(t, scheme);
+		stop.abort();
+		assert.equal(await peer.ended, 'RST');
+		const error = await failed;
+		assert.equal(error.phase, 'written');
+		assert.equal(error.message, `${target}: aborted`);
+		assert.equal(getEventListeners(stop.signal, 'abort').length, 0);
+	});
+
+	test(`${scheme}: a timeout after the write resets the connection`, async (t) => {
+		t.mock.timers.enable({ apis: ['setTimeout'] });
+		const { peer, failed, target } = await posted(t, scheme);
+		t.mock.timers.tick(15_000);
+		assert.equal(await peer.ended, 'RST');
+		const error = await failed;
+		assert.equal(error.phase, 'written');
+		assert.equal(error.message, `${target}: no complete answer within 15000 ms`);
+	});
+
+	test(`${scheme}: the timeout covers a body that stops half way`, async (t) => {
+		t.mock.timers.enable({ apis: ['setTimeout'] });
+		const { peer, failed } = await posted(t, scheme);
+		peer.socket.write('HTTP/1.1 202 Accepted\r\nContent-Length: 100\r\n\r\nhalf');
+		await new Promise((resolve) => setImmediate(resolve));
+		t.mock.timers.tick(15_000);
+		assert.equal(await peer.ended, 'RST');
+		assert.match((await failed).message, /no complete answer within 15000 ms$/);
+	});
+
+	test(`${scheme}: a body over the cap resets the connection`, async (t) => {
+		const { peer, failed } = await posted(t, scheme, 1000);
+		peer.socket.write(`HTTP/1.1 200 OK\r\n\r\n${'x'.repeat(1001)}`);
+		assert.equal(await peer.ended, 'RST');
+		assert.equal((await failed).phase, 'written');
+	});
+
+	test(`${scheme}: rubbish instead of HTTP resets the connection`, async (t) => {
+		const { peer, failed } = await posted(t, scheme);
+		peer.socket.write('SSH-2.0-OpenSSH_9.2\r\n');
+		assert.equal(await peer.ended, 'RST');
+		assert.equal((await failed).phase, 'written');
+	});
+}
+
+test('an abort resets the connection even if the process exits in the same breath', async (t) => {
+	const server = await listen(t, 'https');
+	const arrived = server.peer();
+	const http = new URL('../../../handlers/lib/io/http.ts', import.meta.url);
+	const script = `
+		import { request } from '${http}';
+		const stop = new AbortController();
+		request({ url: '${server.url}', method: 'POST', body: '{}', timeoutMs: 60_000,
+			tls: { caFile: '${tls.caFile}' }, connectTimeoutMs: 60_000,
+			signal: stop.signal }).catch(() => {});
+		process.stdin.once('data', () => { stop.abort(); process.exit(7); });`;
+	const args = ['--import', 'tsx', '--input-type=module', '-e', script];
+	const child = spawn(process.execPath, args, { stdio: ['pipe', 'ignore', 'inherit'] });
+	const exited = once(child, 'exit');
+	const peer = await arrived;
+	await peer.spoken;
+	child.stdin.end('now');
+	assert.equal(await peer.ended, 'RST');
+	assert.deepEqual(await exited, [7, null]);
+});
+
+// --- Certificates
+
+const { signal } = new AbortController();
+const { caFile } = tls;
+const client = { certFile: tlsFile('client.pem'), keyFile: tlsFile('client.key') };
+const askForClient: TLSSocketOptions = {
+	requestCert: true,
+	rejectUnauthorized: true,
+	ca: readFileSync(caFile),
+};
+const answer = ({ socket, spoken }: Peer) => {
+	void spoken.then(() => socket.end('HTTP/1.1 204 No Content\r\n\r\n'));
+};
+const get = (url: string, tls?: TlsFiles) =>
+	request({ url, method: 'GET', tls, timeoutMs: 60_000, connectTimeoutMs: 60_000, signal });
+
+const accepted: { name: string; tls: TlsFiles; server?: TLSSocketOptions; host?: string }[] = [
+	{ name: 'a certificate of our authority', tls: { caFile } },
+	{ name: 'a certificate by host name', tls: { caFile }, host: 'localhost' },
+	{ name: 'any certificate when told to', tls: { insecure: true } },
+	{ name: 'a server that asks for ours', tls: { caFile, ...client }, server: askForClient },
+];
+for (const { name, tls, server, host = '127.0.0.1' } of accepted) {
+	test(`accepts ${name}`, async (t) => {
+		const { url } = await listen(t, 'https', answer, server);
+		assert.equal((await get(url.replace('127.0.0.1', host), tls)).status, 204);
+	});
+}
+
+const refused: { name: string; tls?: TlsFiles; message: RegExp }[] = [
+	{ name: 'an unknown authority', message: /TLS: .*unable to verify the first certificate/i },
+	{
+		name: 'the wrong authority',
+		tls: { caFile: tlsFile('other-ca.pem') },
+		message: /TLS: .*certificate/,
+	},
+	{
+		name: 'a CA file that is not there',
+		tls: { caFile: '/nonexistent/ca.pem' },
+		message: /cannot read \/nonexistent\/ca\.pem: no such file/,
+	},
+	{
+		name: 'a certificate that does not fit its key',
+		tls: { caFile, certFile: client.certFile, keyFile: tlsFile('server.key') },
+		message: /TLS: key values mismatch/i,
+	},
+	{
+		name: 'a key file that holds no key',
+		tls: { caFile, certFile: client.certFile, keyFile: caFile },
+		message: /ca\.pem holds no private key/,
+	},
+	{
+		name: 'a CA file that holds no certificate',
+		tls: { caFile: client.keyFile },
+		message: /client\.key holds no certificate: expected PEM/,
+	},
+];
+for (const { name, tls, message } of refused) {
+	test(`stops before writing at ${name}`, async (t) => {
+		const server = await listen(t, 'https', answer);
+		const error = await failureOf(get(server.url, tls));
+		assert.equal(error.phase, 'connect');
+		assert.match(error.message, message);
+		for (const { chunks } of server.peers) assert.deepEqual(chunks, []);
+	});
+}
+
+test('plain HTTP behind an https address stops before writing', async (t) => {
+	const server = await listen(t, 'http', ({ socket, spoken }) => {
+		void spoken.then(() => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'));
+	});
+	const error = await failureOf(get(`https://${server.host}`, { caFile }));
+	assert.equal(error.phase, 'connect');
+});
+
+test('TLS 1.3 refuses a client only after the request was written', async (t) => {
+	const { url } = await listen(t, 'https', answer, { ...askForClient, minVersion: 'TLSv1.3' });
+	assert.equal((await failureOf(get(url, { caFile }))).phase, 'written');
+});

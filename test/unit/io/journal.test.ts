@@ -1,0 +1,35 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { test } from 'node:test';
+import { openJournal } from '../../../handlers/lib/io/journal.ts';
+
+test('the journal is told who speaks, and then each line with its priority', async (t) => {
+	const directory = mkdtempSync(join(tmpdir(), 'journal-'));
+	t.after(() => rmSync(directory, { recursive: true }));
+	const path = join(directory, 'stdout');
+	const server = createServer({ allowHalfOpen: true });
+	t.after(() => server.close());
+	await once(server.listen(path), 'listening');
+	const heard = once(server, 'connection').then(([socket]) => {
+		// As journald does: it never answers.
+		socket.end();
+		return text(socket);
+	});
+	const journal = openJournal(path);
+	journal.write(4, 'first');
+	journal.write(6, 'second');
+	await journal.end();
+	assert.equal(await heard, 'hostmonitor\n\n6\n1\n0\n0\n0\n<4>first\n<6>second\n');
+});
+
+test('without a journal lines go nowhere, and nothing waits for them', async () => {
+	const journal = openJournal('/nonexistent/stdout');
+	journal.write(6, 'lost');
+	await journal.end();
+	await openJournal('/nonexistent/stdout').end();
+});

@@ -1,0 +1,242 @@
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { decideNotification } from '../../../../handlers/lib/decide/recovery/notification.ts';
+import { ConfigError } from '../../../../handlers/lib/errors.ts';
+import { openMasakari } from '../../../../handlers/lib/io/openstack/masakari-client.ts';
+import type { Authorize } from '../../../../handlers/lib/io/openstack/masakari-lists.ts';
+import { type Answer, serveJson } from '../../../fixtures/servers/json-server.ts';
+import { listen, type Peer } from '../../../fixtures/servers/loopback.ts';
+
+const { signal } = new AbortController();
+const limits = { signal, getTimeoutMs: 60_000, connectTimeoutMs: 60_000 };
+const open = (endpoint: string) => openMasakari({ auth: 'none', endpoint, tls: {} }, limits);
+const openWith = (auth: Authorize) => openMasakari({ auth: 'keystone' }, { ...limits, auth });
+const nowhere = 'http://127.0.0.1:1/v1';
+
+/** Tokens `t1`, `t2` …: the next one once the last was refused. */
+function tokensFor(endpoint: string): Authorize {
+	let current = 1;
+	return async () => {
+		const mine = current;
+		const onRefused = () => {
+			current = mine + 1;
+		};
+		return { endpoint, headers: { 'X-Auth-Token': `t${mine}` }, onRefused };
+	};
+}
+
+const notification = decideNotification('n1', 'STOPPED', '2026-11-22T12:50:18Z', 'NORMAL');
+const ok = '{"notification":{"notification_uuid":"n-1","status":"new"}}';
+const answer = (status: string, body: string, type = 'application/json') =>
+	`HTTP/1.1 ${status}\r\nContent-Type: ${type}\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
+
+/** A connection that waits for its one POST, and the server's end of it. */
+async function connected(t: TestContext, serve?: (peer: Peer) => void) {
+	t.mock.timers.enable({ apis: ['setTimeout'] }); // no timeout but where a test says so
+	const server = await listen(t, 'http', serve);
+	const stop = new AbortController();
+	const arrived = server.peer();
+	const auth = tokensFor(`${server.url}/v1/p-1`);
+	const masakari = openMasakari({ auth: 'keystone' }, { signal: stop.signal, auth });
+	const connection = await masakari.connect();
+	assert.ok(connection.ok);
+	return { connection, auth, stop, peer: await arrived, host: server.host };
+}
+
+test('connecting writes nothing, and a POST is one write', async (t) => {
+	const { connection, peer, host } = await connected(t);
+	assert.deepEqual(peer.chunks, []);
+	const posted = connection.post(notification);
+	assert.equal((await connection.post(notification)).kind, 'unsent');
+	await peer.spoken;
+	peer.socket.end(answer('202 Accepted', ok));
+	assert.deepEqual(await posted, { kind: 'accepted', uuid: 'n-1', status: 'new' });
+	assert.equal(peer.chunks.length, 1);
+	assert.deepEqual(String(peer.chunks[0]).split('\r\n'), [
+		'POST /v1/p-1/notifications HTTP/1.1',
+		'Accept: application/json',
+		'Content-Type: application/json',
+		'OpenStack-API-Version: instance-ha 1.0',
+		'X-Auth-Token: t1',
+		`Host: ${host}`,
+		'Connection: close',
+		`Content-Length: ${JSON.stringify(notification).length}`,
+		'',
+		JSON.stringify(notification),
+	]);
+	assert.equal(await peer.ended, 'FIN');
+});
+
+const answers: readonly (readonly [string, string, 'ambiguous' | 'refused'])[] = [
+	['a 202 that is a page', answer('202 Accepted', ok, 'text/html'), 'ambiguous'],
+	['half of a 202', answer('202 Accepted', ok.slice(0, 30)), 'ambiguous'],
+	['a 202 of an unknown status', answer('202 A', ok.replace('new', 'x')), 'ambiguous'],
+	['a connection that is closed', '', 'ambiguous'],
+	['a 400', answer('400 Bad Request', '{}'), 'refused'],
+	['a 503 page', answer('503 Busy', '<html>', 'text/html'), 'refused'],
+];
+for (const [name, raw, kind] of answers) {
+	test(`a POST that meets ${name} is ${kind}`, async (t) => {
+		const { connection } = await connected(t, ({ socket, spoken }) => {
+			void spoken.then(() => socket.end(raw));
+		});
+		assert.equal((await connection.post(notification)).kind, kind);
+	});
+}
+
+test('a POST that hangs ends after 15 s in a reset, and proves nothing', async (t) => {
+	const { connection, peer, host } = await connected(t);
+	const posted = connection.post(notification);
+	await peer.spoken;
+	t.mock.timers.tick(15_000);
+	const error = `POST ${host}/v1/p-1/notifications: no complete answer within 15000 ms`;
+	assert.deepEqual(await posted, { kind: 'ambiguous', error, scope: 'controller' });
+	assert.equal(await peer.ended, 'RST');
+});
+
+for (const when of ['after', 'before'] as const) {
+	const kind = when === 'after' ? 'ambiguous' : 'unsent';
+	test(`an abort ${when} the write is ${kind}, and resets the connection`, async (t) => {
+		const { connection, peer, stop } = await connected(t);
+		if (when === 'before') stop.abort();
+		const posted = connection.post(notification);
+		if (when === 'after') await peer.spoken;
+		stop.abort();
+		assert.equal((await posted).kind, kind);
+		assert.equal(await peer.ended, 'RST');
+		assert.equal(peer.chunks.length, when === 'after' ? 1 : 0);
+	});
+}
+
+test('a token that a POST was refused with is refused for everybody', async (t) => {
+	const { connection, auth } = await connected(t, ({ socket, spoken }) => {
+		void spoken.then(() => socket.end(answer('401 Unauthorized', '{}')));
+	});
+	assert.equal((await connection.post(notification)).kind, 'refused');
+	assert.deepEqual((await auth()).headers, { 'X-Auth-Token': 't2' });
+});
+
+const row = {
+	id: 7,
+	notification_uuid: 'n-7',
+	source_host_uuid: 'h-1',
+	status: 'new',
+	generated_time: '2026-11-22T12:50:18.000000',
+	payload: { event: 'STOPPED' },
+};
+
+test('a look-up asks for the rows of one host since one time', async (t) => {
+	const server = await serveJson(t, () => ({ json: { notifications: [row] } }));
+	const found = await open(server.endpoint).lookUp('h-1', '2026-11-22T14:50:18+02:00');
+	assert.deepEqual(found.ok && found.rows.map(({ uuid }) => uuid), ['n-7']);
+	const query = 'source_host_uuid=h-1&type=COMPUTE_HOST&generated-since=';
+	const since = '2026-11-22T14%3A50%3A18%2B02%3A00';
+	const [asked] = server.asked;
+	assert.equal(asked?.url.href, `http://test/v1/notifications?${query}${since}&limit=1000`);
+});
+
+test('a look-up of a host that Masakari does not know finds nothing out', async () => {
+	const found = await open(nowhere).lookUp(undefined, '2026-11-22T12:00:00Z');
+	assert.deepEqual(found, { ok: false, error: 'Masakari knows no such host' });
+});
+
+const statuses: readonly (readonly [string, Answer, object])[] = [
+	[
+		'a row is its status, and the host that it is about',
+		{ json: { notification: { ...row, status: 'running' } } },
+		{ ok: true, status: 'running', source: row.source_host_uuid },
+	],
+	[
+		'a status nobody knows is an error',
+		{ json: { notification: { ...row, status: 'undone' } } },
+		{
+			ok: false,
+			error:
+				'/notifications/n-7: /notification/status expected one of: new, running, error, finished, failed, ignored',
+		},
+	],
+	[
+		'404 of a notification means gone',
+		{ status: 404, json: { itemNotFound: { code: 404, message: 'No such' } } },
+		{ ok: false, error: 'Masakari has no such notification', gone: true },
+	],
+	[
+		'404 of a wrong endpoint, which is JSON as well, does not',
+		{ status: 404, json: { message: 'The resource could not be found.', code: '404 Not Found' } },
+		{ ok: false, error: 'GET /notifications/n-7: 404 Not Found' },
+	],
+	[
+		'404 of a proxy does not',
+		{ status: 404, raw: '<html>' },
+		{ ok: false, error: 'GET /notifications/n-7: 404 Not Found' },
+	],
+];
+for (const [name, given, expected] of statuses) {
+	test(`asked for a status: ${name}`, async (t) => {
+		const { endpoint } = await serveJson(t, () => given);
+		assert.deepEqual(await open(endpoint).readStatus('n-7'), expected);
+	});
+}
+
+for (const [valid, expected] of [
+	['t2', { ok: true, status: 'new', source: row.source_host_uuid }],
+	['t3', { ok: false, error: 'GET /notifications/n-7: 401 token?' }],
+] as const) {
+	test(`of tokens, only ${valid} is valid: a refused one is renewed once`, async (t) => {
+		const server = await serveJson(t, () =>
+			server.asked.at(-1)?.headers['x-auth-token'] === valid
+				? { json: { notification: row } }
+				: { status: 401, json: { error: { message: 'token?' } } },
+		);
+		const masakari = openWith(tokensFor(server.endpoint));
+		assert.deepEqual(await masakari.readStatus('n-7'), expected);
+		assert.equal(server.asked.length, 2);
+	});
+}
+
+test('the question whether we may notify shows who asks, and is a POST', async (t) => {
+	const message = 'Host with name -.hostmonitor-check.- could not be found.';
+	const server = await serveJson(t, () => ({ status: 400, json: { badRequest: { message } } }));
+	assert.deepEqual(await open(server.endpoint).mayNotify(Date.now), { ok: true });
+	const [{ url, headers } = assert.fail()] = server.asked;
+	assert.deepEqual(
+		[url.pathname, headers['user-agent']],
+		['/v1/notifications', 'hostmonitor-check'],
+	);
+});
+
+test('if one of many requests fails, the others are cut off', async (t) => {
+	const segments = [1, 2].map((id) => ({ id, uuid: `s-${id}`, name: 'az' }));
+	const server = await serveJson(t, ({ pathname }) => {
+		if (pathname === '/v1/segments') return { json: { segments } };
+		if (pathname === '/v1/notifications') return { json: { notifications: [] } };
+		return pathname === '/v1/segments/s-1/hosts' ? { hang: true } : { status: 500, json: {} };
+	});
+	assert.equal((await open(server.endpoint).readFacts(Date.now)).ok, false);
+	await server.cutOff;
+});
+
+test('nobody there, and no token to be had, are answers with their reason', async () => {
+	const refuse = () => Promise.reject(new Error('Keystone says no'));
+	for (const [masakari, error] of [
+		[open(nowhere), /127\.0\.0\.1:1.*: connection refused$/],
+		[openWith(refuse), /^Keystone says no$/],
+	] as const) {
+		for (const result of [
+			await masakari.readFacts(Date.now),
+			await masakari.lookUp('h', '2026-11-22T12:00:00Z'),
+			await masakari.readStatus('n'),
+			await masakari.mayNotify(Date.now),
+			await masakari.connect(),
+		]) {
+			assert.match(result.ok ? '' : result.error, error);
+		}
+	}
+});
+
+test('a cloud without Keystone is an error of the configuration', () => {
+	assert.throws(
+		() => openMasakari({ auth: 'keystone', cloud: 'monitor' }, { signal }),
+		ConfigError,
+	);
+});

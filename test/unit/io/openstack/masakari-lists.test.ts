@@ -1,0 +1,207 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+	type Authorization,
+	readMasakariFacts,
+} from '../../../../handlers/lib/io/openstack/masakari-lists.ts';
+import { type Answer, serveJson } from '../../../fixtures/servers/json-server.ts';
+
+const now = () => Date.parse('2026-11-22T13:00:00.400Z');
+const limits = { timeoutMs: 60_000, connectTimeoutMs: 60_000, now };
+const { signal } = new AbortController();
+
+/** What Masakari knows, read with this authorization. */
+const read = (endpoint: string, more: Partial<Authorization> = {}) =>
+	readMasakariFacts(async () => ({ endpoint, headers: {}, ...more }), { ...limits, signal });
+
+const segments = [
+	{ id: 1, uuid: 's-1', name: 'az1', enabled: true, recovery_method: 'auto' },
+	{ id: 2, uuid: 's-2', name: 'az2', enabled: false },
+	{ id: 3, uuid: 's-3', name: 'old' },
+];
+const host = (id: number, name: string, on_maintenance = false) => {
+	return { id, uuid: `h-${id}`, name, on_maintenance, type: 'COMPUTE' };
+};
+const row = (id: number, generated_time: string, payload: unknown, status = 'running') => {
+	return {
+		id,
+		notification_uuid: `n-${id}`,
+		source_host_uuid: 'h-1',
+		generated_time,
+		payload,
+		status,
+	};
+};
+const stopped = { event: 'STOPPED', cluster_status: 'OFFLINE', host_status: 'NORMAL' };
+
+/** A Masakari of three segments, two hosts and these rows, and some that its engine has yet to take. */
+function masakari(rows: unknown[] = [], waiting: unknown[] = []): (url: URL) => Answer {
+	return ({ pathname, searchParams }) => {
+		if (pathname === '/v1/segments') return { json: { segments } };
+		if (pathname === '/v1/segments/s-1/hosts') {
+			return { json: { hosts: [host(1, 'Node-1'), host(2, 'n2', true)] } };
+		}
+		if (pathname === '/v1/segments/s-2/hosts') return { json: { hosts: [host(3, 'n3')] } };
+		if (pathname.endsWith('/hosts')) return { json: { hosts: [] } };
+		return { json: { notifications: searchParams.get('status') === 'new' ? waiting : rows } };
+	};
+}
+
+test('the facts are all hosts, and the last hour of host notifications, newest first', async (t) => {
+	const server = await serveJson(
+		t,
+		masakari([
+			row(1, '2026-11-22T12:10:00.000000', stopped),
+			row(3, '2026-11-22T12:30:00.999999+00:00', { event: 'STARTED' }),
+			row(2, '2026-11-22T14:20:00+0200', { event: 'EXPLODED', host_status: 7 }),
+			row(4, '2026-11-22 12:00:00', null),
+		]),
+	);
+	const facts = await read(server.endpoint);
+	assert.ok(facts.ok);
+	const az1 = { segment: 'az1', segment_enabled: true };
+	const az2 = { segment: 'az2', segment_enabled: false };
+	assert.deepEqual(
+		[...facts.hosts],
+		[
+			['node-1', { uuid: 'h-1', name: 'Node-1', on_maintenance: false, ...az1 }],
+			['n2', { uuid: 'h-2', name: 'n2', on_maintenance: true, ...az1 }],
+			['n3', { uuid: 'h-3', name: 'n3', on_maintenance: false, ...az2 }],
+		],
+	);
+	const rows = facts.rows.map((r) => [r.uuid, r.generated_time, r.event, r.host_status]);
+	assert.deepEqual(rows, [
+		['n-3', '2026-11-22T12:30:00Z', 'STARTED', null],
+		['n-2', '2026-11-22T12:20:00Z', null, null],
+		['n-1', '2026-11-22T12:10:00Z', 'STOPPED', 'NORMAL'],
+		['n-4', '2026-11-22T12:00:00Z', null, null],
+	]);
+	const queries = server.asked
+		.filter(({ url }) => url.pathname === '/v1/notifications')
+		.map(({ url }) => Object.fromEntries(url.searchParams));
+	const every = { type: 'COMPUTE_HOST', limit: '1000' };
+	assert.deepEqual(queries, [
+		{ ...every, 'generated-since': '2026-11-22T12:00:00Z' },
+		{ ...every, status: 'new' },
+	]);
+	for (const { headers } of server.asked) {
+		assert.equal(headers['openstack-api-version'], 'instance-ha 1.0');
+	}
+});
+
+test('a notification that the engine has yet to take is among them, however old, and each once (I2)', async (t) => {
+	const recent = row(2, '2026-11-22T12:30:00', stopped);
+	const waiting = row(1, '2026-11-21T12:30:00', stopped, 'new');
+	const { endpoint } = await serveJson(
+		t,
+		masakari([recent], [{ ...recent, status: 'new' }, waiting]),
+	);
+	const facts = await read(endpoint);
+	const rows = facts.ok && facts.rows.map(({ uuid, status }) => [uuid, status]);
+	assert.deepEqual(rows, [
+		['n-2', 'running'],
+		['n-1', 'new'],
+	]);
+});
+
+test('a list is read page by page, by id, even where Masakari cuts pages short', async (t) => {
+	const all = Array.from({ length: 65 }, (_, i) => host(100 - i, `n${100 - i}`));
+	const server = await serveJson(t, (url) => {
+		if (!url.pathname.endsWith('s-1/hosts')) return masakari()(url);
+		const marker = Number(url.searchParams.get('marker') ?? 1000);
+		return { json: { hosts: all.filter(({ id }) => id < marker).slice(0, 30) } };
+	});
+	const facts = await read(server.endpoint);
+	assert.equal(facts.ok && facts.hosts.size, 65 + 1);
+	const markers = server.asked.map(({ url }) => url.searchParams.get('marker'));
+	assert.deepEqual(
+		markers.filter((marker) => marker !== null),
+		['71', '41'],
+	);
+});
+
+test('many segments are read eight at a time', async (t) => {
+	const many = Array.from({ length: 19 }, (_, i) => ({ id: i, uuid: `s-${i}`, name: `az${i}` }));
+	const server = await serveJson(t, (url) =>
+		url.pathname === '/v1/segments' ? { json: { segments: many } } : masakari()(url),
+	);
+	assert.ok((await read(server.endpoint)).ok);
+	assert.ok(server.mostAtOnce() <= 8);
+});
+
+/** By the seconds that Masakari's answers differ from 13:00:00, how far our clock, 0.4 s later, is ahead. */
+const clocks: readonly (readonly [string, number[], number])[] = [
+	['one API server', [0, 0, 0, 0, 0, 0], 400],
+	['slow answers of one', [0, -1, -1, 0, 0, -3], 400],
+	['three, of which one is 8 s ahead', [8, 0, 0, 8, 0, 0], 400],
+	['three, of which one is 8 s ahead and answers every second time', [8, 0, 8, 0, 8, 0], 400],
+	['three, of which one is 8 s behind and answers every second time', [-8, 0, -8, 0, -8, 0], 400],
+	['three that are all 60 s behind', [-60, -60, -60, -60, -60, -60], 60_400],
+];
+for (const [name, differences, offsetMs] of clocks) {
+	test(`Masakari's clock by the Dates of ${name}`, async (t) => {
+		const seconds = [...differences];
+		const { endpoint } = await serveJson(t, (url) => {
+			const date = new Date(now() + (seconds.shift() ?? 0) * 1000).toUTCString();
+			return { ...masakari()(url), headers: { Date: date } };
+		});
+		const facts = await read(endpoint);
+		assert.ok(facts.ok);
+		assert.deepEqual([facts.offsetMs, facts.date], [offsetMs, now() - offsetMs]);
+		assert.deepEqual(seconds, []);
+	});
+}
+
+const dateless = (url: URL): Answer => ({ ...masakari()(url), withoutDate: true });
+for (const [name, more, offsetMs] of [
+	["Keystone's clock serves", { offsetMs: 7000 }, 7000],
+	['nothing tells the time without Keystone', {}, null],
+] as const) {
+	test(`without a Date, as behind uWSGI, ${name}`, async (t) => {
+		const { endpoint } = await serveJson(t, dateless);
+		const facts = await read(endpoint, more);
+		assert.ok(facts.ok);
+		assert.deepEqual([facts.offsetMs, facts.date], [offsetMs, now() - (offsetMs ?? 0)]);
+	});
+}
+
+const segment = { id: 1, uuid: 's-1', name: 'az1' };
+const errors: readonly (readonly [string, Answer, RegExp])[] = [
+	[
+		'a fault of Masakari’s',
+		{ status: 500, json: { masakariFault: { code: 500, message: 'no\ndatabase' } } },
+		/^GET \/segments: 500 no database$/,
+	],
+	[
+		'a page of a proxy',
+		{ status: 503, raw: '<html><h1>secret internals</h1></html>' },
+		/^GET \/segments: 503 Service Unavailable$/,
+	],
+	[
+		'a page that claims success',
+		{ raw: '<html>' },
+		/^GET 127\.0\.0\.1:\d+\/v1\/segments: the answer is not JSON but text\/html$/,
+	],
+	[
+		'a row that lacks something',
+		{ json: { segments: [{ id: 1, name: 'az1' }] } },
+		/^GET \/segments: \/segments\/0 has no "uuid", expected a uuid$/,
+	],
+	[
+		'a uuid that is a path',
+		{ json: { segments: [{ ...segment, uuid: '../../v3' }] } },
+		/^GET \/segments: \/segments\/0\/uuid expected a uuid$/,
+	],
+	[
+		'a time that does not exist',
+		{ json: { segments: [], notifications: [row(1, '2026-13-40T12:00:00', null)] } },
+		/^GET \/notifications: generated_time is no time that exists$/,
+	],
+];
+for (const [name, answer, error] of errors) {
+	test(`${name} is no fact but an error`, async (t) => {
+		const { endpoint } = await serveJson(t, () => answer);
+		const facts = await read(endpoint);
+		assert.match(facts.ok ? '' : facts.error, error);
+	});
+}

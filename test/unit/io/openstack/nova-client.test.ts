@@ -1,0 +1,186 @@
+import assert from 'node:assert/strict';
+import { createServer } from 'node:http';
+import { type TestContext, test } from 'node:test';
+import { openNova } from '../../../../handlers/lib/io/openstack/nova-client.ts';
+import { listenUntilEnd } from '../../../fixtures/servers/json-server.ts';
+
+const signal = new AbortController().signal;
+const limits = { signal, timeoutMs: 60_000, connectTimeoutMs: 60_000, now: Date.now };
+
+/** As Nova 26 answered for a host whose nova-compute had been killed, and whose VM Masakari had moved. */
+const service = {
+	binary: 'nova-compute',
+	host: 'n3',
+	id: '9e5a9b23-d373-44f2-ba15-bea4fab4e16d',
+	zone: 'nova',
+	status: 'disabled',
+	state: 'down',
+	updated_at: '2026-12-17T11:03:32.955485',
+	disabled_reason: 'Masakari detected host failed.',
+	forced_down: false,
+};
+const migration = {
+	id: 2,
+	source_compute: 'n3',
+	dest_compute: 'n1',
+	source_node: 'n3',
+	dest_node: 'n1',
+	instance_uuid: '1e9fd2bc-5915-497d-b309-a0361709f8c0',
+	status: 'done',
+	migration_type: 'evacuation',
+	created_at: '2026-12-17T11:03:36.499595',
+	updated_at: '2026-12-17T11:03:43.026938',
+};
+const vm = {
+	id: migration.instance_uuid,
+	name: 'vm-n3',
+	status: 'ACTIVE',
+	metadata: {},
+	addresses: {},
+	progress: 0,
+	'OS-EXT-SRV-ATTR:host': 'n1',
+};
+
+const fault = (name: string, code: number, message: string): Reply => {
+	return [code, { [name]: { code, message } }];
+};
+
+type Reply = readonly [status: number, json: unknown];
+
+/** A Nova whose releases go up to this microversion, and the client of it; `asked` is what it was sent. */
+async function open(t: TestContext, newest: number, replies: Readonly<Record<string, Reply>>) {
+	const asked: string[] = [];
+	const server = createServer(async (request, response) => {
+		const chunks: Buffer[] = [];
+		for await (const chunk of request) chunks.push(chunk);
+		assert.equal(request.headers['x-auth-token'], 'secret');
+		const version = String(request.headers['openstack-api-version']).replace('compute 2.', '');
+		const call = `${request.method} ${request.url?.slice('/v2.1/'.length)}`;
+		asked.push(`${version} ${call} ${Buffer.concat(chunks)}`.trim());
+		const tooNew = fault('computeFault', 406, `Version 2.${version} is not supported by the API.`);
+		const [status, json] = Number(version) > newest ? tooNew : (replies[call] ?? [404, {}]);
+		response.writeHead(status, { 'Content-Type': 'application/json' });
+		response.end(JSON.stringify(json));
+	});
+	const nova = `${await listenUntilEnd(t, server)}/v2.1`;
+	const authorization = { endpoint: '', nova, headers: { 'X-Auth-Token': 'secret' } };
+	return { nova: openNova(async () => authorization, limits), asked };
+}
+
+const read = 'GET os-services?binary=nova-compute&host=n3';
+const known = {
+	id: service.id,
+	host: 'n3',
+	isUp: false,
+	isForcedDown: false,
+	isEnabled: false,
+	disabledReason: 'Masakari detected host failed.',
+	updatedAt: Date.parse('2026-12-17T11:03:32.955Z'),
+};
+
+test("a dead host's service, its VMs and their moves are read", async (t) => {
+	const failed = { ...migration, id: 1, status: 'error', dest_compute: null };
+	const message = 'No valid host was found. ';
+	const broken = { ...vm, status: 'ERROR', fault: { code: 500, created: 'x', message } };
+	const { nova } = await open(t, 93, {
+		[read]: [200, { services: [service] }],
+		'GET servers/detail?host=n3&all_tenants=1': [200, { servers: [broken, vm] }],
+		'GET os-migrations?migration_type=evacuation&source_compute=n3': [
+			200,
+			{ migrations: [failed, migration] },
+		],
+	});
+	assert.deepEqual(await nova.readService('n3'), { ok: true, value: known });
+	const { id, name } = vm;
+	assert.deepEqual(await nova.readVms('n3'), {
+		ok: true,
+		value: [
+			{ id, name, status: 'ERROR', fault: 'No valid host was found.' },
+			{ id, name, status: 'ACTIVE', fault: null },
+		],
+	});
+	assert.deepEqual(await nova.readEvacuations('n3'), {
+		ok: true,
+		value: [
+			{ vm: id, status: 'done', to: 'n1' },
+			{ vm: id, status: 'error', to: null },
+		],
+	});
+});
+
+test('a host is forced down, and returned to service, in one call each', async (t) => {
+	const put = `PUT os-services/${service.id}`;
+	const { nova, asked } = await open(t, 93, { [put]: [200, { service }] });
+	assert.deepEqual(await nova.forceDown(known), { ok: true, value: null });
+	assert.deepEqual(await nova.returnToService(known), { ok: true, value: null });
+	assert.deepEqual(asked, [
+		`53 ${put} {"forced_down":true}`,
+		`53 ${put} {"forced_down":false,"status":"enabled"}`,
+	]);
+});
+
+test('a Nova that is older than Pike is asked as it was then', async (t) => {
+	const { nova, asked } = await open(t, 42, {
+		[read]: [200, { services: [{ ...service, id: 7 }] }],
+		'PUT os-services/force-down': [200, { service }],
+		'PUT os-services/enable': [200, { service }],
+	});
+	assert.deepEqual(await nova.readService('n3'), { ok: true, value: { ...known, id: '7' } });
+	assert.ok((await nova.forceDown(known)).ok);
+	assert.ok((await nova.returnToService(known)).ok);
+	const host = '"host":"n3","binary":"nova-compute"';
+	assert.deepEqual(asked, [
+		`53 ${read}`,
+		`11 ${read}`,
+		`11 PUT os-services/force-down {${host},"forced_down":true}`,
+		`11 PUT os-services/force-down {${host},"forced_down":false}`,
+		`11 PUT os-services/enable {${host}}`,
+	]);
+});
+
+const remain = 'Unable to force up host n1 as `done` evacuation migration records remain.';
+for (const [what, reply, expected] of [
+	['knows no such host', [200, { services: [] }], { ok: true, value: null }],
+	[
+		'refuses',
+		fault('badRequest', 400, remain),
+		{ ok: false, error: `Nova: 400 ${remain}`, status: 400 },
+	],
+	[
+		'does not take the token, or its access rules',
+		[401, { error: { code: 401, message: 'The request you have made requires authentication.' } }],
+		{
+			ok: false,
+			error: 'Nova: 401 The request you have made requires authentication.',
+			status: 401,
+		},
+	],
+	[
+		'answers rubbish',
+		[200, { services: [{}] }],
+		{
+			ok: false,
+			error: 'Nova: GET /os-services?binary=nova-compute&host=n3: /services/0 has no "id"',
+		},
+	],
+] as const) {
+	test(`a Nova that ${what} is asked once, and that is a value`, async (t) => {
+		const { nova, asked } = await open(t, 93, { [read]: reply });
+		assert.deepEqual(await nova.readService('n3'), expected);
+		assert.equal(asked.length, 1);
+	});
+}
+
+test('a Nova that is away, that hangs, or that no catalog names is a value in time', async (t) => {
+	const hanging = createServer(() => {});
+	const url = await listenUntilEnd(t, hanging);
+	for (const [nova, expected] of [
+		[null, /^the catalog does not say where Nova is$/],
+		['http://127.0.0.1:9/v2.1', /^Nova: .*connection refused$/],
+		[url, /^Nova: .*within 100 ms$/],
+	] as const) {
+		const authorize = async () => ({ endpoint: '', nova, headers: {} });
+		const found = await openNova(authorize, { ...limits, timeoutMs: 100 }).readService('n3');
+		assert.match(found.ok ? 'ok' : found.error, expected);
+	}
+});

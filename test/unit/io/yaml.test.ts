@@ -1,0 +1,181 @@
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { parse, stringify } from 'yaml';
+import { ConfigError } from '../../../handlers/lib/errors.ts';
+import { loadConfig } from '../../../handlers/lib/io/load-config.ts';
+import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
+import {
+	complaints,
+	directory,
+	inDirectory,
+	load,
+	minimal,
+	testInvalid,
+} from '../../fixtures/samples/config.ts';
+
+testInvalid([
+	{
+		name: 'a key that is there twice',
+		text: `${minimal}confirm: 15s\nconfirm: 20s\n`,
+		expected: ['7:1: key "confirm" is there twice, expected once'],
+	},
+	{
+		name: 'tabs',
+		text: 'networks:\n\tstorage: {}\n',
+		expected: ['2:1: is indented with a tab, expected spaces'],
+	},
+	{
+		name: 'an anchor bomb',
+		text: `- &a x\n${'- &a [*a, *a, *a]\n'.repeat(40)}`,
+		expected: ['1:1: its aliases repeat more than 300000 values'],
+	},
+	...['*', '*-gpu', '*.example.org'].map((pattern) => ({
+		name: `the pattern ${pattern} without quotes`,
+		text: `${minimal}hosts: { exclude: [${pattern}] }\n`,
+		expected: [
+			'6:20: a value that begins with * needs quotes, unless it is the alias of an &anchor above',
+		],
+	})),
+	{
+		name: 'a word that is merged like a section',
+		text: `${minimal}storm: { <<: calm }\n`,
+		expected: ['6:10: << expects the alias of a section, or a list of such aliases'],
+	},
+	{
+		name: 'a file that was copied with the marks of Markdown',
+		text: ['```yaml', minimal, '```'].join('\n'),
+		expected: ['1:1: is Markdown: take out the lines with ```'],
+	},
+	{
+		name: 'two documents',
+		text: `${minimal}---\n${minimal}`,
+		expected: [
+			'6:1: a second document begins here, expected one: take out the --- or ... between them',
+		],
+	},
+	{
+		name: "another language's tag",
+		text: `${minimal}hub: !!python/object:os.system storage\n`,
+		expected: ['6:6: a value that begins with ! needs quotes: tags are not taken'],
+	},
+	{
+		name: 'a key that is no text',
+		text: `${minimal}? { a: b }\n: c\n`,
+		expected: ['6:3: expected a word as the key: is a {{ template }} not filled in?'],
+	},
+	{
+		name: 'bytes that are no UTF-8',
+		text: Uint8Array.of(0x61, 0xff),
+		expected: [' cannot be read: it is not UTF-8 text: save it as UTF-8'],
+	},
+	{
+		name: 'a file that is too large',
+		text: '#'.repeat(8 * 1024 * 1024 + 1),
+		expected: [' cannot be read: it is larger than 8 MiB'],
+	},
+	{
+		name: 'a matrix file that is not there',
+		text: `${minimal}matrix_file: nowhere.yaml\n`,
+		expected: [
+			`6:14: matrix_file: ${inDirectory('nowhere.yaml')}: cannot be read: ENOENT: no such file or directory`,
+		],
+	},
+]);
+
+test('a huge file and a deep one end in few words (I8)', () => {
+	const keys = Array.from({ length: 10_000 }, (_, i) => `key${i}: 1`).join('\n');
+	const source = parseYaml('/x', keys);
+	assert.equal(source.keysAt('').length, 10_000);
+	for (const text of ['['.repeat(2000), '- '.repeat(2000), `a: &a ${'*a '.repeat(100)}`]) {
+		assert.throws(
+			() => parseYaml('/x', text),
+			(error) => {
+				assert.ok(error instanceof ConfigError, String(error));
+				return error.message.length < 21 * 400;
+			},
+		);
+	}
+});
+
+test('a configuration that is not there is an error that names it', async () => {
+	await assert.rejects(loadConfig(inDirectory('absent.yaml')), {
+		code: 'CONFIG',
+		message: /absent\.yaml: there is no configuration: .* --config/,
+	});
+	await assert.rejects(loadConfig(directory), {
+		code: 'CONFIG',
+		message: `${directory}: cannot be read: it is no file`,
+	});
+});
+
+test("the matrix file's own errors name the matrix file", async () => {
+	writeFileSync(inDirectory('bad-matrix.yaml'), 'sequence: [storage]\nmatrix: 1\n');
+	await assert.rejects(load(`${minimal}matrix_file: bad-matrix.yaml\n`), {
+		code: 'CONFIG',
+		message: `${inDirectory('bad-matrix.yaml')}:2:9: matrix: is a number, expected a list of rows of health and action`,
+	});
+});
+
+for (const [where, text, place] of [
+	['after a colon', 'mode:\u00a0observe', '6:6'],
+	['after a value', 'mode: observe\u00a0', '6:14'],
+	['as indentation', 'storm:\n\u00a0\u00a0at_once: 2', '7:1'],
+]) {
+	test(`a no-break space ${where} is named`, async () => {
+		const said = await complaints(`${minimal}${text}\n`);
+		assert.match(said.join('\n'), new RegExp(`^${place}: has a no-break .*U\\+00A0`, 'm'));
+	});
+}
+
+test('own keys count before merged keys, and the first merged key before later ones', () => {
+	const { value } = parseYaml(
+		'/x',
+		'- &a { x: 1, y: 1 }\n- &b { y: 2, z: 2 }\n- { x: 3, <<: [*a, *b] }',
+	);
+	assert.deepEqual(value, [
+		{ x: 1, y: 1 },
+		{ y: 2, z: 2 },
+		{ x: 3, y: 1, z: 2 },
+	]);
+});
+
+test('any value comes out as it was written: as JSON, in blocks, with aliases, with the lines of Windows', () => {
+	const property = fc.property(fc.jsonValue({ maxDepth: 3 }), (any) => {
+		const shared: unknown = JSON.parse(JSON.stringify([any]));
+		const value = { first: shared, second: shared };
+		const blocks = stringify(value, { defaultKeyType: 'QUOTE_DOUBLE' });
+		for (const text of [
+			JSON.stringify(value),
+			blocks,
+			`\ufeff${blocks.replaceAll('\n', '\r\n')}`,
+		]) {
+			assert.deepEqual(parseYaml('/x', text).value, value);
+		}
+	});
+	fc.assert(property, { seed: 1, numRuns: 150 });
+});
+
+test('any text means what it means in YAML, or is refused by line and without a word of it (I7, I8)', () => {
+	const unit = fc.constantFrom(
+		...'\n\t []{},*&!|>%"#\\\u00a0',
+		'hunter2',
+		'hunter2: ',
+		'- ',
+		'&a ',
+		'*a',
+		'---',
+	);
+	const property = fc.property(fc.string({ unit, maxLength: 12 }), (text) => {
+		try {
+			const { value } = parseYaml('/x', text, { isSecret: true });
+			assert.deepEqual(value, parse(text) ?? {});
+		} catch (error) {
+			if (!(error instanceof ConfigError)) throw error;
+			assert.match(error.message, /^\/x:\d+:\d+: /);
+			assert.doesNotMatch(error.message, /hunter2/);
+		}
+	});
+	fc.assert(property, { seed: 1, numRuns: 1000 });
+});

@@ -1,0 +1,92 @@
+/** The words of 0.1.0 do what they did, or the nearest right thing, and name today's word. */
+
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { loadConfig } from '../../../handlers/lib/io/load-config.ts';
+import { loadCloud } from '../../../handlers/lib/io/openstack/credentials.ts';
+import { createScene, run, storedIn } from '../../fixtures/memory/effects.ts';
+import { operate } from '../../fixtures/memory/operator.ts';
+import { quiet } from '../../fixtures/memory/world.ts';
+
+const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-earlier-'));
+after(() => rmSync(dir, { recursive: true, force: true }));
+
+function fileWith(name: string, content: object): string {
+	writeFileSync(join(dir, name), JSON.stringify(content), { mode: 0o600 });
+	return join(dir, name);
+}
+
+const configWith = (keys: object = {}) =>
+	fileWith('hostmonitor.yaml', {
+		networks: { tenant: { http_addr: 'unix:///t.sock' }, storage: { http_addr: 'unix:///s.sock' } },
+		masakari: { endpoint: 'http://127.0.0.1:15868/v1', auth: 'none' },
+		...keys,
+	});
+
+const rack = { ...quiet, n1: 'down/down/down', n2: 'down/down/down', n3: 'left/left/down' };
+
+for (const [words, recovered] of [
+	['n1', ['n1']],
+	['--all', ['n1', 'n2']],
+	['n2 n3 w1', ['n2']],
+] as const) {
+	test(`approve ${words} frees hosts that fell together, and none that left or lives (I4)`, async () => {
+		const scene = createScene({ ...rack, w1: 'up/up/up' });
+		await run(scene);
+		const said = await operate(scene, 'approve', ...words.split(' '), '--reason', 'burnt');
+		assert.deepEqual(Object.keys(storedIn(scene).recover), recovered);
+		assert.match(said, /now called: hostmonitor recover/);
+	});
+}
+
+test('approve --all wants --yes for a rack that has only lost its storage switch (I6)', async () => {
+	const scene = createScene({ ...quiet, n1: 'up/up/down', n2: 'up/up/down' });
+	await run(scene);
+	await assert.rejects(operate(scene, 'approve', '--all', '--reason', 'x'), /add --yes/);
+	await assert.rejects(operate(scene, 'approve', '--all', '--reason', 'not', 'n1'), /in quotes/);
+	assert.deepEqual(Object.keys(storedIn(scene).recover), []);
+});
+
+test('simulate explains a host, and without one asks the matrix', async () => {
+	const scene = createScene(quiet);
+	const explained = await operate(scene, 'explain', 'n1', '--if', 'storage=down');
+	const lines = (await operate(scene, 'simulate', 'storage=down', 'n1')).split('\n');
+	assert.match(lines.pop() ?? '', /now called: hostmonitor explain/);
+	assert.equal(lines.join('\n'), explained);
+	assert.match(
+		await operate(scene, 'simulate', 'storage=down', '--config', configWith()),
+		/^vector {3}tenant up, storage down\nverdict {2}recovery\n/,
+	);
+});
+
+test('the limits of 0.1.0 raise none of today, and validate names each (I6)', async () => {
+	const plain = await loadConfig(configWith());
+	const storm = { max_hosts: 10, max_fraction: 0.25, calm: '60s' };
+	const file = configWith({ storm, fencing: { unproven: 'unknown' } });
+	assert.equal((await loadConfig(file)).digest, plain.digest);
+	const said = await operate(createScene(quiet), 'validate', '--config', file);
+	for (const key of [...Object.keys(storm), 'unproven']) assert.ok(said.includes(`.${key}: `), key);
+	const strict = await loadConfig(configWith({ storm: { max_hosts: 1 } }));
+	assert.deepEqual(strict.settings.storm, { atOnce: 1, perHour: 1 });
+	await assert.rejects(loadConfig(configWith({ storm: { max: 1 } })), /one of: at_once, per_hour$/);
+});
+
+test('a tenant is a project, and a list of one region is that region', () => {
+	const auth = { auth_url: 'http://keystone/v3', user_id: 'u', password: 'p', domain_id: 'd' };
+	const cloudOf = (keys: object) =>
+		loadCloud('c', {
+			HOME: dir,
+			OS_CLIENT_CONFIG_FILE: fileWith('clouds.yaml', { clouds: { c: { auth, ...keys } } }),
+		});
+	const earlier = cloudOf({ tenant_name: 'service', regions: ['two'] });
+	assert.deepEqual(earlier.cloud, cloudOf({ project_name: 'service', region_name: 'two' }).cloud);
+	assert.match(earlier.outdated.join(), /tenant_name is now called project_name$/);
+
+	const env = { OS_AUTH_URL: auth.auth_url, OS_USER_ID: 'u', OS_PASSWORD: 'p' };
+	const { cloud, outdated } = loadCloud(undefined, { ...env, OS_TENANT_ID: 'a1' });
+	assert.deepEqual(cloud, loadCloud(undefined, { ...env, OS_PROJECT_ID: 'a1' }).cloud);
+	assert.deepEqual(outdated, ['OS_TENANT_ID is now called OS_PROJECT_ID']);
+});

@@ -1,0 +1,169 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { gates } from '../../../handlers/lib/decide/host/gates.ts';
+import { holdText, supposedText } from '../../../handlers/lib/words/holds.ts';
+import { vmsText, waitAdvice } from '../../../handlers/lib/words/hosts.ts';
+import { decisionText, outagesText, parseVector } from '../../../scripts/lib/operate/explain.ts';
+import { createScene, run } from '../../fixtures/memory/effects.ts';
+import { fencedOf } from '../../fixtures/memory/fencing.ts';
+import { operate } from '../../fixtures/memory/operator.ts';
+import {
+	but,
+	incidentOf,
+	notifiedOf,
+	now,
+	planAfter,
+	quiet,
+	settings,
+	storedOf,
+	viewOf,
+} from '../../fixtures/memory/world.ts';
+
+test('explain shows every gate in its order, of a living host as if it died now', async () => {
+	const scene = createScene(quiet);
+	await run(scene);
+	const said = await operate(scene, 'explain', 'N1');
+	assert.match(
+		said,
+		/^n1: management up, tenant up, storage up\.\nIf it died now: recovered after 15s\.$/m,
+	);
+	const shown = [...said.matchAll(/^ {2}(\w+) +open /gm)].map(([, gate]) => gate);
+	assert.deepEqual(shown, Object.keys(gates));
+});
+
+test('explain says what holds a dead host, since when it is dead, and what to type', async () => {
+	const scene = createScene({ ...quiet, n1: 'down/down/down', n2: 'down/down/down' });
+	await run(scene);
+	scene.pass(60);
+	await run(scene);
+	const said = await operate(scene, 'explain', 'n1');
+	assert.match(said, /^n1: .*\. It has been so for 60 s\.\nNow: held\.$/m);
+	assert.match(said, /^ {2}together +HOLDS .*\bn2\b.*\n .*hostmonitor recover n1 --reason "TEXT"/m);
+	assert.equal(said.match(/hostmonitor recover/g)?.length, 1, 'one command, and no second one');
+});
+
+test('explain does not call a living host fallen, and does not tell to recover it', async () => {
+	const scene = createScene({ ...quiet, n2: 'down/down/down' });
+	await run(scene);
+	const said = await operate(scene, 'explain', 'n1');
+	assert.match(said, /^If it died now: held\.$/m);
+	assert.match(said, /^ {2}together +WOULD HOLD /m);
+	assert.ok(
+		said.includes(supposedText({ kind: 'fell-together', others: ['n2'], power: null })),
+		said,
+	);
+	assert.doesNotMatch(said, /hostmonitor recover/);
+});
+
+test('controllers that hold a host for the same reason do not seem to disagree', () => {
+	const fell = but({ n1: 'down/down/down', n2: 'down/down/down' });
+	for (const [others, expected] of [
+		[fell, 'the other controllers hold it for the same reason: together'],
+		[{}, holdText({ kind: 'outvoted', controllers: ['c2', 'c3'] })],
+	] as const) {
+		const views = { c2: viewOf(others), c3: viewOf(others) };
+		const said = decisionText('n1', {}, planAfter(60, fell, views));
+		assert.match(said, new RegExp(`^ {2}outvoted +HOLDS +${expected}$`, 'm'));
+	}
+});
+
+for (const [change, outcome] of [
+	['tenant=down', 'With tenant down: left alone, so says the matrix.'],
+	['STORAGE=down', 'With storage down: recovered after 15s.'],
+	[
+		'storage=unknown',
+		'With storage unknown: left alone, since nobody can tell while storage is unknown.',
+	],
+] as const) {
+	test(`explain --if ${change}: ${outcome}`, async () => {
+		const scene = createScene(quiet);
+		await run(scene);
+		const before = scene.kv.readAll();
+		const said = await operate(scene, 'explain', 'n1', '--if', change);
+		assert.ok(said.includes(outcome), said);
+		assert.deepEqual(scene.kv.readAll(), before);
+	});
+}
+
+test('only networks of the configuration and known healths can be supposed', () => {
+	assert.deepEqual(parseVector(['Storage=down'], settings), { storage: 'down' });
+	assert.throws(() => parseVector(['disk=down'], settings), /--if disk=down: expected NETWORK=/);
+	assert.throws(() => parseVector(['storage=dead'], settings), /expected storage= one of up, down/);
+});
+
+test('the last three outages are told with their seconds, the newest first', () => {
+	const statement = { who: 'ann', why: 'no power', at: now - 3599_000 };
+	const returned = {
+		...notifiedOf('N1', -3600, {
+			fell_at: now - 3616_000,
+			masakari_status: 'finished',
+			status_at: now - 3500_000,
+			recover: statement,
+		}),
+		closed_at: now - 3000_000,
+		reason: 'returned',
+	} as const;
+	const held = {
+		version: 1,
+		name: 'N1',
+		reason: 'held',
+		held: { paused: 'night, by ann' },
+		fell_at: now - 7200_000,
+		closed_at: now - 7100_000,
+	} as const;
+	const refused = incidentOf('N1', -60, { attempt: { number: 2, error: '503' } });
+	const text = outagesText(
+		'n1',
+		storedOf({ incidents: { n1: refused }, history: { b: returned }, held: { a: held } }),
+	);
+	assert.equal(
+		text,
+		`2026-11-22T11:59:00Z
+  +0 s  confirmed: management up, tenant up, storage down
+  +0 s  not accepted by Masakari, attempt 2: 503
+2026-11-22T10:59:44Z
+  +0 s    down
+  +16 s   confirmed: management up, tenant up, storage down
+  +16 s   accepted by Masakari (row-N1-3600)
+  +17 s   said to be dead by ann: no power
+  +116 s  recovery finished
+  +616 s  back
+2026-11-22T10:00:00Z
+  +0 s    dead, held by paused (night, by ann)
+  +100 s  back`,
+	);
+});
+
+test('an outage tells where the time went, and which setting of Masakari made it long', () => {
+	const at = (seconds: number) => now - 3600_000 + seconds * 1000;
+	const recovered = {
+		...fencedOf('N1', -3584, { proven_at: at(24), off_at: at(18) }),
+		state: 'notified',
+		fell_at: at(0),
+		nova: { since: at(24), down_at: at(25) },
+		notified_at: at(26),
+		uuid: 'u',
+		masakari_status: 'finished',
+		status_at: at(230),
+		vms: { total: 2, running: 2, failed: 0, why: [], first_at: at(214), last_at: at(220) },
+		closed_at: at(900),
+		served_at: at(960),
+		reason: 'returned',
+	} as const;
+	assert.equal(
+		outagesText('n1', storedOf({ history: { a: recovered } })),
+		`2026-11-22T11:00:00Z
+  +0 s    down
+  +16 s   confirmed: management down, tenant down, storage down
+  +18 s   powered off
+  +24 s   proven to be off
+  +25 s   Nova has it down
+  +26 s   accepted by Masakari (u)
+  +214 s  the first VM runs again
+  +220 s  ${vmsText(recovered.vms)}
+  +230 s  recovery finished
+  +900 s  back
+  +960 s  returned to service
+  ${waitAdvice(5)}`,
+	);
+});

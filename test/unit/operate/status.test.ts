@@ -1,0 +1,188 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { emptySnapshot } from '../../../handlers/lib/decide/networks/snapshot.ts';
+import { type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
+import { finding } from '../../../handlers/lib/decide/report/finding.ts';
+import { decideMasakariFindings } from '../../../handlers/lib/decide/report/masakari-check.ts';
+import type { View } from '../../../handlers/lib/decide/world.ts';
+import { InputError, MasakariError } from '../../../handlers/lib/errors.ts';
+import { linePattern } from '../../../handlers/lib/words/findings.ts';
+import { firstNames } from '../../../handlers/lib/words/text.ts';
+import { composeStatus, statusText } from '../../../scripts/lib/operate/status.ts';
+import { literally } from '../../fixtures/findings.ts';
+import { confirmed, createScene, noAnswer, put } from '../../fixtures/memory/effects.ts';
+import { operate } from '../../fixtures/memory/operator.ts';
+import {
+	all,
+	but,
+	fallen,
+	type Given,
+	hostNames,
+	masakariOf,
+	notifiedOf,
+	planAfter,
+	quiet,
+	servers,
+	storedOf,
+	viewOf,
+	wordOf,
+	worldOf,
+} from '../../fixtures/memory/world.ts';
+
+test('status --json has exactly the shape that other tools rely on', () => {
+	const incident = notifiedOf('N2', -60);
+	const held = { together: 'fell together with n3' };
+	const view: View = { ...viewOf({}), hosts: { n1: fallen(60, { held }) } };
+	const { version: _, ...pause } = wordOf();
+	const stored = storedOf({
+		snapshots: {
+			management: { ...emptySnapshot, up: { n1: '', n2: '' }, maintenance: ['n2'] },
+			storage: { ...emptySnapshot, up: { n2: '' }, down: { n1: '' }, vanished: { n4: '' } },
+		},
+		views: { c1: view },
+		incidents: { n2: incident },
+		pauses: { night: pause },
+	});
+	const empty = { up: [], down: [], left: [], vanished: [], maintenance: [] };
+	const host = (vector: string, verdict: string, more: object = {}) => {
+		const [management, storage] = vector.split('/');
+		const base = { due: false, held: {}, incident: null };
+		return { vector: { management, tenant: 'unknown', storage }, verdict, ...base, ...more };
+	};
+	const planned = plan({ ...worldOf({ hosts: { n1: 'up/up/up' } }), stored });
+	const fault = finding('masakari-unreadable', 2, { error: '401' });
+	const told = {
+		code: 'masakari-unreadable',
+		level: 2,
+		host: null,
+		why: { error: '401' },
+		fix: null,
+		text: fault.text,
+	};
+	const { findings, ...status } = composeStatus(planned, [fault]);
+	assert.deepEqual(findings[0], told);
+	assert.deepEqual(status, {
+		protection: { n1: { reason: 'notifiers', ...told } },
+		controllers: { c1: view },
+		networks: {
+			management: { ...empty, up: ['n1', 'n2'], maintenance: ['n2'] },
+			tenant: empty,
+			storage: { ...empty, up: ['n2'], down: ['n1'], vanished: ['n4'] },
+		},
+		hosts: {
+			n1: host('up/down', 'recovery', { due: true, held }),
+			n2: host('up/up', 'none', { incident }),
+			n4: host('unknown/unknown', 'undecided'),
+		},
+		paused: { night: pause },
+	});
+});
+
+test('I8: status --json names what it cannot read, after the rest', async () => {
+	const scene = createScene(quiet);
+	put(scene, 'paused', 'oops');
+	await assert.rejects(operate(scene, 'status', '--json'), (error) => {
+		assert.ok(error instanceof InputError);
+		assert.match(error.message, /^not readable in KV, .*:\nhostmonitor\/paused: is not JSON/);
+		return true;
+	});
+	assert.match(await operate(scene, 'status'), linePattern('key-unreadable', 2, 'paused'));
+});
+
+const well = viewOf({ hosts: quiet });
+const controllers = Object.fromEntries(servers.map((name) => [name, well]));
+/** What `status` says, and what is wrong with Masakari in it. */
+function textOf(planned: Planned, isWhole = false): string {
+	const { world } = planned;
+	const found = world.masakari ? decideMasakariFindings(world, world.masakari, null) : [];
+	return statusText(planned, found, isWhole);
+}
+const shown = (given: Given, views = controllers) => textOf(planAfter(60, given, views));
+
+test('a cloud that is well is told in a few short lines', () => {
+	assert.equal(
+		shown({}),
+		`23 of 23 hosts are protected.
+
+            up  down  left  vanished  unknown
+management  23  0     0     0         0
+tenant      23  0     0     0         0
+storage     23  0     0     0         0
+controllers: c1, c2, c3, c4, c5, c9`,
+	);
+});
+
+test('every host that is not protected is named, with the reason and the command', () => {
+	const given: Given = {
+		...but({ n1: 'down/down/down', n2: 'up/up/absent', n3: 'left/left/left' }),
+		kept: { maintenance: { w001: wordOf(), w002: wordOf(), w003: wordOf() } },
+	};
+	const text = shown(given, { ...controllers, c2: viewOf(given), c3: viewOf(given) });
+	assert.match(text, /^17 of 23 hosts are protected\.\n/);
+	for (const line of [
+		linePattern('segment-host-unseen', 1, 'n2'),
+		linePattern('held-by-leaving', 1, 'hostmonitor recover n3'),
+		/--clear w001.* \[held-by-maintenance\]\n {2}and the same of w002, w003$/m,
+	]) {
+		assert.match(text, line);
+	}
+	assert.match(text, / n1 /);
+});
+
+test('a pause is told once, not once for each host', () => {
+	const { version: _, ...pause } = wordOf();
+	const text = shown({ kept: { pauses: { night: pause } } });
+	assert.match(text, /^0 of 23 hosts are protected\.\nwarning: .* \[paused\]\n\n/);
+});
+
+test('other controllers are named that are silent, blind, or leave acting to others', () => {
+	const stands_back = { until: 9999, reason: 'Masakari does not answer' };
+	const networks = { ...well.networks, storage: 'no leader' };
+	const { c3: _, ...others } = controllers;
+	const text = shown({}, { ...others, c2: { ...well, networks, stands_back } });
+	assert.match(text, linePattern('controller-silent', 1, 'c3'));
+	assert.match(text, linePattern('network-unreadable', 1, 'c2'));
+	assert.match(text, linePattern('stands-back', 1, 'c2'));
+});
+
+test('with Masakari away, its error is told once', async () => {
+	const scene = await confirmed();
+	const error = `Keystone 10.0.0.11: ${'no '.repeat(100)}`;
+	scene.before('readFacts', () => {
+		throw new MasakariError(error);
+	});
+	const text = await operate(scene, 'status');
+	assert.equal(text.split('10.0.0.11').length, 2, text);
+	assert.match(text, linePattern('held-by-masakari', 1, 'see above'));
+});
+
+test('the status of a thousand hosts fits on a screen when a whole switch is dead', () => {
+	const hosts = { ...all(hostNames(1000), 'up/up/up'), ...all(hostNames(48), 'down/down/down') };
+	const planned = planAfter(60, { hosts }, controllers);
+	const text = statusText(planned);
+	assert.match(text, /^952 of 1000 hosts are protected\.\ncritical: .* \[held-by-together\]\n/);
+	assert.match(text, literally(`and the same of ${firstNames(hostNames(48).slice(1))}`));
+	assert.ok(text.split('\n').length <= 24, text);
+});
+
+test('what does not fit is counted, and --all shows it', () => {
+	const given = { hosts: all(hostNames(30), 'up/up/up') };
+	const planned = planAfter(10, given, controllers);
+	const masakari = masakariOf(hostNames(30));
+	const known = [...masakari.hosts].map(([host, entry], i) => {
+		return [host, { ...entry, segment: `rack ${i}`, segment_enabled: false }] as const;
+	});
+	const disabled = { ...planned.world, masakari: { ...masakari, hosts: new Map(known) } };
+	const text = textOf({ ...planned, world: disabled });
+	assert.match(text, /^18 more lines: hostmonitor status --all$/m);
+	assert.doesNotMatch(textOf({ ...planned, world: disabled }, true), /more lines/);
+});
+
+test('without the hub the first line says that nobody is protected', async () => {
+	const scene = createScene(quiet);
+	scene.before('readAll', noAnswer);
+	await assert.rejects(
+		operate(scene, 'status'),
+		/nobody can tell from here who is protected: the hub cannot be read/,
+	);
+});

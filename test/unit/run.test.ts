@@ -1,0 +1,117 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { test } from 'node:test';
+import { execa } from 'execa';
+import {
+	ConfigError,
+	ConsulError,
+	DeadlineError,
+	InputError,
+	MasakariError,
+	messageOf,
+	PartlyError,
+	UsageError,
+} from '../../handlers/lib/errors.ts';
+import { drainStdin, exitCodeOf, parseOptions } from '../../handlers/lib/run.ts';
+
+const options = { reason: { type: 'string' }, json: { type: 'boolean' } } as const;
+
+for (const [argv, message] of [
+	[['--config'], '--config needs a value'],
+	[['--config', '--json'], "--config needs a value (if it begins with a dash: --config='-…')"],
+	[['--reason', '-x'], "--reason needs a value (if it begins with a dash: --reason='-…')"],
+	[['--yaml'], "Unknown option '--yaml'"],
+	[['--json=no'], "Option '--json' does not take an argument"],
+] as const) {
+	test(`I8: ${argv.join(' ')} is a usage error: ${message}`, () => {
+		assert.throws(() => parseOptions(argv, options), new UsageError(message));
+	});
+}
+
+test('a value that begins with a dash is given with =, and all after -- are arguments', () => {
+	const { values, positionals } = parseOptions(['--reason=-x', 'n1', '--', '--json'], options);
+	assert.deepEqual([{ ...values }, positionals], [{ reason: '-x' }, ['n1', '--json']]);
+});
+
+test('every error has the exit code of its class, and anything else is a bug', () => {
+	const codes = [UsageError, InputError, ConsulError, MasakariError, PartlyError, ConfigError].map(
+		(Kind) => exitCodeOf(new Kind('x')),
+	);
+	assert.deepEqual(codes, [64, 65, 69, 69, 75, 78]);
+	assert.equal(exitCodeOf(new DeadlineError('x')), 75);
+	assert.equal(exitCodeOf(new Error('x')), 70);
+	assert.equal(messageOf(new Error('two\n  lines')), 'two; lines');
+	assert.equal(messageOf('text'), 'text');
+});
+
+/** What a handler hears if somebody says this. */
+const hear = (text: string, isTTY = false): Promise<unknown> =>
+	drainStdin(Object.assign(Readable.from([Buffer.from(text)]), { isTTY }));
+for (const [text, expected] of [
+	['', null],
+	[' null\n', null],
+	['[{"Key": "x"}]', [{ Key: 'x' }]],
+] as const) {
+	test(`stdin that says ${JSON.stringify(text)} is taken`, async () => {
+		assert.deepEqual(await hear(text), expected);
+	});
+}
+for (const [what, text, message] of [
+	['no JSON', 'secret', 'stdin: not JSON (6 bytes)'],
+	['too deep', '['.repeat(99), 'stdin: nested deeper than 64 levels (99 bytes)'],
+	['too much', ' '.repeat(2 ** 24 + 1), 'stdin: more than 16777216 bytes'],
+] as const) {
+	test(`stdin that is ${what} is refused without being repeated (I7, I8)`, async () => {
+		await assert.rejects(hear(text), new InputError(message));
+	});
+}
+test('a terminal has nothing to say', async () => {
+	assert.equal(await hear('x', true), null);
+});
+
+const frame = new URL('../fixtures/frame.ts', import.meta.url).pathname;
+const handler = (level: string, message: string) =>
+	new RegExp(`^\\{"level":"${level}","message":"${message}"`);
+const frames: readonly (readonly [what: string, exit: number, out: RegExp, error: RegExp])[] = [
+	['handler well', 0, /^$/, handler('info', 'done')],
+	['handler error', 78, /^$/, handler('error', 'x: /x.yaml:1:1: first; /x.yaml:2:1: second')],
+	['handler deaf', 75, /^$/, handler('error', 'x: did not end in time')],
+	['check error', 3, /^.* \[check-failed\]\n\/x.yaml:1:1: first\n\/x.yaml:2:1: second$/, /^$/],
+	['check hangs', 3, /^.* \[check-failed\]\nnot done within 1 s$/, /^$/],
+	['command error', 78, /^$/, /^x: \/x.yaml:1:1: first\n\/x.yaml:2:1: second$/],
+];
+test('each frame ends in time, with the exit code and the words that its caller expects', async () => {
+	const runs = frames.map(async ([what, exit, out, error]) => {
+		const argv = ['--import', 'tsx', frame, ...what.split(' ')];
+		const ended = await execa(process.execPath, argv, { reject: false });
+		assert.equal(ended.exitCode, exit, `${what}: ${ended.stderr}`);
+		assert.match(ended.stdout, out, what);
+		assert.match(ended.stderr, error, what);
+	});
+	await Promise.all(runs);
+});
+
+test('a check leaves its numbers in metrics_dir, and says if it cannot', async (t) => {
+	const directory = mkdtempSync(join(tmpdir(), 'metrics-'));
+	t.after(() => rmSync(directory, { recursive: true }));
+	const HOSTMONITOR_CONFIG = join(directory, 'hostmonitor.yaml');
+	const check = async (metrics: string) => {
+		const networks = ['management', 'tenant', 'storage'].map((name, i) => {
+			return `${name}: { http_addr: "http://127.0.0.1:${i + 1}" }`;
+		});
+		const text = `networks: { ${networks.join(', ')} }\nmasakari: {}\nmetrics_dir: ${metrics}\n`;
+		writeFileSync(HOSTMONITOR_CONFIG, text);
+		const argv = ['--import', 'tsx', frame, 'check', 'ends', '--its-own', 'option'];
+		return execa(process.execPath, argv, { reject: false, env: { HOSTMONITOR_CONFIG } });
+	};
+	assert.equal((await check('.')).stdout, 'done');
+	const text = readFileSync(join(directory, 'hostmonitor-x.prom'), 'utf8');
+	assert.match(text, /^hostmonitor_check_status{check="x"} 1$/m);
+	assert.deepEqual(readdirSync(directory).sort(), ['hostmonitor-x.prom', 'hostmonitor.yaml']);
+	const { stdout, exitCode } = await check('nowhere');
+	assert.match(stdout, /^done\n.*ENOENT.* \[no-metrics\]$/);
+	assert.equal(exitCode, 1);
+});

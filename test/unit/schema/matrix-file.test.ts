@@ -1,0 +1,135 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import type { Action } from '../../../handlers/lib/decide/host/matrix.ts';
+import { ConfigError } from '../../../handlers/lib/errors.ts';
+import { file, fileOf, matrices, parse, rowOf, rowsOf } from '../../fixtures/samples/matrix.ts';
+
+const two = rowsOf(2, ['none', 'none', 'recovery', 'recovery']);
+const invalid: readonly { name: string; text: string; expected: readonly string[] }[] = [
+	{
+		name: 'an empty file where no network is called storage',
+		text: '',
+		expected: [
+			`1:1: has no "sequence", expected a list of the networks' names`,
+			'1:1: has no "matrix", expected a list of rows of health and action',
+		],
+	},
+	{
+		name: 'a file without rows',
+		text: 'sequence: [a, b]\n',
+		expected: ['1:1: has no "matrix", expected a list of rows of health and action'],
+	},
+	{
+		name: 'an empty sequence',
+		text: `sequence: []\nmatrix: []\n`,
+		expected: ["1:11: sequence: expected a list of the networks' names"],
+	},
+	{
+		name: 'a vector with two actions, with the line of the first',
+		text: fileOf(['a', 'b'], [...two, rowOf(['down', 'up'], '')]),
+		expected: ['12:15: matrix[4].health: down/up is listed twice, expected once: first on line 8'],
+	},
+	{
+		name: 'a vector of the wrong length',
+		text: fileOf(['a', 'b'], [...two, rowOf(['up'], '')]),
+		expected: ['12:15: matrix[4].health: has 1 states, expected 2 as in sequence'],
+	},
+	{
+		name: 'unknown states and actions, all at once',
+		text: fileOf(['a', 'b'], [rowOf(['up', 'maybe'], "'reboot'"), '      note: x\n']),
+		expected: [
+			'4:22: matrix[0].health[1]: expected one of: up, down',
+			'5:16: matrix[0].action[0]: expected recovery',
+		],
+	},
+	{
+		name: 'a sequence that is not the configured networks',
+		text: fileOf(['a', 'c'], two),
+		expected: ['2:15: sequence[1]: "c" is no network, expected one of: a, b'],
+	},
+	{
+		name: 'a sequence that names a network twice',
+		text: fileOf(['a', 'b', 'a'], rowsOf(3, Array<Action>(8).fill('none'))),
+		expected: ['2:18: sequence[2]: "a" is listed twice, expected each network once'],
+	},
+];
+
+for (const { name, text, expected } of invalid) {
+	test(`rejects ${name} (I8)`, () => {
+		assert.throws(
+			() => parse(text, ['a', 'b']),
+			(error) => {
+				assert.ok(error instanceof ConfigError);
+				assert.deepEqual(
+					error.message.split('\n'),
+					expected.map((line) => `${file}:${line}`),
+				);
+				return true;
+			},
+		);
+	});
+}
+
+test('any slip in a row of a matrix file is rejected with a line number (I8)', () => {
+	const mutations = fc.constantFrom<(rows: string[], at: number) => string[]>(
+		(rows, at) => rows.with(at, (rows[at] ?? '').replace('[', "['up', ")),
+		(rows, at) => rows.with(at, (rows[at] ?? '').replace(/'(up|down)'(, )?/, '')),
+		(rows, at) => rows.with(at, (rows[at] ?? '').replace(/up|down/, 'left')),
+		(rows, at) => rows.with(at, (rows[at] ?? '').replace(/action: .*/, "action: ['reboot']")),
+		(rows, at) => rows.with(at, (rows[at] ?? '').replace('action', 'actions')),
+		(rows, at) => rows.with(at, (rows[at] ?? '').replace("']", "'")),
+	);
+	fc.assert(
+		fc.property(matrices, mutations, fc.nat(), ({ sequence, actions }, mutate, n) => {
+			const rows = rowsOf(sequence.length, actions);
+			parse(fileOf(sequence, rows), sequence);
+			const mutated = fileOf(sequence, mutate(rows, n % rows.length));
+			assert.throws(
+				() => parse(mutated, sequence),
+				(error) => {
+					assert.ok(error instanceof ConfigError, String(error));
+					const lines = mutated.split('\n').length;
+					for (const message of error.message.split('\n')) {
+						const line = Number(
+							/^\/etc\/hostmonitor\/matrix\.yaml:(\d+):\d+: ./.exec(message)?.[1],
+						);
+						assert.ok(line >= 1 && line <= lines, message);
+					}
+					return true;
+				},
+			);
+		}),
+		{ numRuns: 300 },
+	);
+});
+
+const ofBoth = (rows: string) => `sequence: [manage, storage]\nmatrix: [${rows}]\n`;
+const dead = '{ health: [down, down], action: [recovery] }';
+const taken: readonly (readonly [name: string, text: string, recovered: readonly string[]])[] = [
+	['a missing row means no action', ofBoth(dead), ['down/down']],
+	['a row may be repeated', ofBoth(`${dead}, ${dead}`), ['down/down']],
+	['an action may be a word', ofBoth('{ health: [up, down], action: recovery }'), ['up/down']],
+	['an action may be empty', ofBoth('{ health: [up, down], action: }'), []],
+	[
+		'further keys are notes',
+		`by: anna\n${ofBoth(dead.replace('{', '{ why: dead,'))}`,
+		['down/down'],
+	],
+	['a file of comments is the default', '# sequence: []\n', ['up/down', 'down/down']],
+	[
+		'a network that is left out makes no difference',
+		'sequence: [manage]\nmatrix: [{ health: [down], action: [recovery] }]',
+		['down/up', 'down/down'],
+	],
+];
+for (const [name, text, recovered] of taken) {
+	test(`matrix.yaml: ${name}`, () => {
+		const sequence = ['management', 'storage'];
+		const rows = ['up/up', 'up/down', 'down/up', 'down/down'].map((row) => [
+			row,
+			recovered.includes(row) ? 'recovery' : 'none',
+		]);
+		assert.deepEqual(parse(text, sequence), { sequence, actions: Object.fromEntries(rows) });
+	});
+}

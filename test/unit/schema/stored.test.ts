@@ -1,0 +1,326 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import type { KvEntry } from '../../../handlers/lib/schema/answers/consul-answers.ts';
+import {
+	parseBmcFaults,
+	parseClosedIncident,
+	parseHandlerRuns,
+	parseHistory,
+	parseHostOverride,
+	parseIncident,
+	parsePauses,
+	parseRightToNotify,
+	parseSnapshot,
+	parseStored,
+	parseTotals,
+	parseView,
+} from '../../../handlers/lib/schema/kv/stored.ts';
+import type { Parse } from '../../../handlers/lib/schema/parse.ts';
+import { all, hostNames } from '../../fixtures/memory/world.ts';
+import { complaint, key } from '../../fixtures/samples/complaint.ts';
+import {
+	asStored,
+	bmcFaults,
+	changed,
+	closed,
+	handlerRuns,
+	heldOutage,
+	incident,
+	isBranch,
+	override,
+	paths,
+	pauses,
+	rightToNotify,
+	snapshot,
+	totals,
+	view,
+} from '../../fixtures/samples/values.ts';
+
+interface Kind {
+	readonly name: string;
+	readonly sample: unknown;
+	readonly parse: Parse<unknown>;
+	/** Paths of keys that may be absent. */
+	readonly optional?: readonly string[];
+	/** Objects by free names, whose members may come and go. */
+	readonly records?: readonly string[];
+}
+
+const fencingOptional = ['off_at', 'read_at', 'power', 'error', 'proven_at', 'doubt'];
+const incidentOptional = [
+	'fell_at',
+	'outages',
+	'fencing',
+	'notified_at',
+	'uuid',
+	'masakari_status',
+	'status_at',
+	'recover',
+	'acknowledged',
+	'forgotten',
+	'attempt/outcome',
+	'attempt/error',
+	...fencingOptional.map((name) => `fencing/${name}`),
+];
+const kinds: readonly Kind[] = [
+	{
+		name: 'a snapshot',
+		sample: snapshot,
+		parse: parseSnapshot,
+		records: ['up', 'down', 'left', 'vanished', 'unknown', 'moving'],
+	},
+	{
+		name: 'a view',
+		sample: view,
+		parse: parseView,
+		optional: ['stands_back/host'],
+		records: [
+			'networks',
+			'hosts',
+			'watches',
+			...['lives_on', 'outage', 'held'].map((name) => `hosts/n3/${name}`),
+		],
+	},
+	{ name: "a handler's runs", sample: handlerRuns, parse: parseHandlerRuns, records: ['ran'] },
+	{ name: "a controller's BMCs", sample: bmcFaults, parse: parseBmcFaults, records: ['faults'] },
+	{
+		name: 'an incident',
+		sample: incident,
+		parse: parseIncident,
+		optional: incidentOptional,
+		records: ['vector', 'outages'],
+	},
+	{
+		name: 'a closed incident',
+		sample: closed,
+		parse: parseClosedIncident,
+		optional: [...incidentOptional, 'started', 'started/error'],
+		records: ['vector', 'outages'],
+	},
+	{ name: 'a held outage', sample: heldOutage, parse: parseHistory, records: ['held'] },
+	{
+		name: "an operator's override",
+		sample: override,
+		parse: parseHostOverride,
+		optional: ['until'],
+	},
+	{
+		name: 'the pauses',
+		sample: pauses,
+		parse: parsePauses,
+		optional: ['pauses/deploy/until'],
+		records: ['pauses'],
+	},
+	{
+		name: 'the right to notify',
+		sample: rightToNotify,
+		parse: parseRightToNotify,
+		optional: ['answers/0a1b/refusal', 'answers/0a1b/refusal/status'],
+		records: ['answers'],
+	},
+	{
+		name: 'the totals',
+		sample: totals,
+		parse: parseTotals,
+		records: ['notifications', 'recoveries', 'fencing'],
+	},
+];
+
+for (const { name, sample, parse, optional = [], records = [] } of kinds) {
+	test(`${name} is read as it was written`, () => {
+		assert.deepEqual(parse(asStored(sample), key), sample);
+	});
+	test(`${name} needs every key except the optional ones, and keeps those that it does not know (I8)`, () => {
+		for (const path of paths(sample)) {
+			const isRecord = records.includes(path.join('/'));
+			if (typeof path.at(-1) === 'string') {
+				const without = asStored(changed(sample, path, () => undefined));
+				const isFree = records.includes(path.slice(0, -1).join('/'));
+				if (isFree || optional.includes(path.join('/'))) parse(without, key);
+				else assert.match(complaint(parse, without), /has no "/, path.join('/'));
+			}
+			let isObject = false;
+			const more = changed(sample, path, (old) => {
+				isObject = isBranch(old) && !Array.isArray(old) && !isRecord;
+				return isObject && isBranch(old) ? { ...old, surprise: 1 } : old;
+			});
+			if (isObject) assert.deepEqual(parse(more, key), more);
+		}
+	});
+	test(`${name} with anything of another type in it is refused in few words (I8)`, () => {
+		const kindOf = (value: unknown) => (Array.isArray(value) ? 'list' : typeof value);
+		for (const path of paths(sample)) {
+			const old = path.reduce<unknown>((v, step) => (isBranch(v) ? v[step] : v), sample);
+			for (const other of [false, -1, 0.5, '', 'x'.repeat(5000), [{}], { a: 1 }]) {
+				// A network that can be read is null there.
+				if (old === null || kindOf(other) === kindOf(old)) continue;
+				complaint(
+					parse,
+					changed(sample, path, () => other),
+				);
+			}
+		}
+	});
+	test(`${name} of a higher version is refused, with what to do (I8)`, () => {
+		const next = { ...Object(sample), version: 2 };
+		assert.match(complaint(parse, next), /version 2.*keep it, and upgrade hostmonitor/);
+		complaint(parse, { ...next, version: '1' });
+	});
+	test(`no JSON makes the reader of ${name} throw anything but an InputError (I8)`, () => {
+		fc.assert(fc.property(fc.jsonValue(), (value) => complaint(parse, value).length > 0));
+	});
+}
+
+const refused: readonly (readonly [name: string, Parse<unknown>, unknown, expected: string])[] = [
+	['text in place of an object', parseSnapshot, 'secret', 'is text, expected an object'],
+	[
+		'a name that is too long, without the name',
+		parseSnapshot,
+		{ ...snapshot, servers: ['c1', 'x'.repeat(256)] },
+		'/servers/1 is too long, expected at most 255 characters',
+	],
+	[
+		'a key of a mebibyte',
+		parseView,
+		{ ...view, hosts: { ['x'.repeat(1 << 20)]: view.hosts['n3'] } },
+		'/hosts has a key that is too long, expected at most 255 characters',
+	],
+	[
+		'a health that is none',
+		parseIncident,
+		{ ...incident, vector: { storage: 'dead' } },
+		'/vector/storage expected one of: up, down, left, unknown',
+	],
+	[
+		'a time that is not as Masakari spells it',
+		parseIncident,
+		{ ...incident, generated_times: ['2024-01-31 09:30'] },
+		'/generated_times/0 expected a time such as 2024-01-31T09:30:00Z',
+	],
+	[
+		'a reason of two lines',
+		parseHostOverride,
+		{ ...override, why: 'a\ncritical: b' },
+		'/why expected text on one line',
+	],
+	[
+		'a time that no Date can hold',
+		parseHostOverride,
+		{ ...override, until: 9e15 },
+		'/until must be <= 8640000000000000',
+	],
+	[
+		'a time that is infinite',
+		parseHostOverride,
+		JSON.parse(JSON.stringify(override).replace('"until":1', '"until":1e999')),
+		'/until is not finite, expected a number',
+	],
+];
+for (const [name, parse, value, expected] of refused) {
+	test(`refuses ${name} (I8)`, () => {
+		assert.equal(complaint(parse, value), expected);
+	});
+}
+test('a snapshot of 10,000 names is taken', () => {
+	const value = asStored({ ...snapshot, down: all(hostNames(10_000), '10.0.0.1') });
+	assert.equal(Object.keys(parseSnapshot(value, key).down).length, 10_000);
+});
+
+// All of KV
+
+const entryOf = (Key: string, value: unknown, Session?: string): KvEntry => ({
+	Key,
+	Value: Buffer.from(typeof value === 'string' ? value : JSON.stringify(value)).toString('base64'),
+	ModifyIndex: 7,
+	Flags: 0,
+	...(Session && { Session }),
+});
+test('every key of ours has its place, and a host is found by its name', () => {
+	const stored = parseStored(
+		[
+			entryOf('networks/storage', snapshot),
+			entryOf('controllers/c1', view, 'session'),
+			entryOf('handlers/c1', handlerRuns),
+			entryOf('bmcs/c1', bmcFaults),
+			entryOf('hosts/rack_3a_n3', incident),
+			entryOf('history/20240131T093000Z-n3', closed),
+			entryOf('history/20240131T094000Z-n3', heldOutage),
+			entryOf('maintenance/n__3', override),
+			entryOf('recover/n3', override),
+			entryOf('paused', pauses),
+			entryOf('right-to-notify', rightToNotify),
+			entryOf('totals', totals),
+			entryOf('lock', ''),
+			// Folders that somebody made in Consul's UI.
+			entryOf('controllers/', ''),
+			entryOf('notes/', ''),
+			// Keys of other releases.
+			entryOf('notes', ''),
+			entryOf('approved/n3', override),
+			entryOf('hosts/n3/vms', '[]'),
+			entryOf('paused/rack1', ''),
+		],
+		9,
+	);
+	assert.deepEqual(stored.unreadable, []);
+	assert.deepEqual(stored.views['c1'], { value: view, index: 7, session: 'session' });
+	assert.deepEqual(stored.paused, { value: pauses, index: 7 });
+	assert.deepEqual(
+		[stored.incidents, stored.history, stored.held, stored.maintenance, stored.recover].map(
+			(folder) => Object.keys(folder),
+		),
+		[['rack:n3'], ['20240131T093000Z-n3'], ['20240131T094000Z-n3'], ['n_3'], ['n3']],
+	);
+});
+for (const [name, entry, expected] of [
+	['no JSON', entryOf('hosts/n1', '{'), { key: 'hosts/n1', error: 'is not JSON: "{"' }],
+	[
+		'of a live controller',
+		entryOf('controllers/c2', '', 'session'),
+		{ key: 'controllers/c2', error: 'is empty', session: 'session' },
+	],
+	[
+		'a pause in another case',
+		entryOf('Paused', pauses),
+		{ key: 'Paused', error: 'is spelled paused here' },
+	],
+	[
+		'a host spelled by hand',
+		entryOf('maintenance/N1', override),
+		{ key: 'maintenance/N1', error: 'is spelled maintenance/n1 here' },
+	],
+] as const) {
+	test(`a value that is ${name} is listed, and nothing else (I8)`, () => {
+		const stored = parseStored([entry, entryOf('recover/n3', override)], 9);
+		assert.deepEqual(stored.unreadable, [expected]);
+		assert.deepEqual(Object.keys(stored.recover), ['n3']);
+	});
+}
+test('a key called __proto__ gives a value no prototype', () => {
+	const text = '{"version":1,"who":"a","why":"b","at":1,"__proto__":{"until":2}}';
+	const value = parseHostOverride(JSON.parse(text), key);
+	assert.equal({ ...value, ...parseHostOverride.unknownIn(value) }.until, undefined);
+});
+test('a host may be called constructor', () => {
+	const stored = parseStored([entryOf('maintenance/constructor', override)], 9);
+	assert.deepEqual(Object.keys(stored.maintenance), ['constructor']);
+	assert.equal(stored.incidents['constructor'], undefined);
+});
+
+test('whoever holds the lock without saying since when has held it for ever', () => {
+	const at = (Value: string, Session = 's') => {
+		const entry = {
+			Key: 'lock',
+			Value: Buffer.from(Value).toString('base64'),
+			ModifyIndex: 7,
+			Flags: 0,
+		};
+		return parseStored([{ ...entry, Session }], 7);
+	};
+	const ours = JSON.stringify({ version: 1, controller: 'c1', at: 1_800_000_000_000 });
+	assert.equal(at(ours).lockedAt, 1_800_000_000_000);
+	assert.equal(at(ours, '').lockedAt, null, 'nobody holds it');
+	assert.equal(at('mine').lockedAt, 0);
+	assert.deepEqual(at('mine').unreadable, [], 'no decision needs it');
+});
