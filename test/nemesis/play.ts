@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isDue } from '../../handlers/lib/decide/host/judge.ts';
+import { isDue } from '../../handlers/lib/decide/host/memory.ts';
 import { alive, type Member } from '../../handlers/lib/decide/networks/network.ts';
 import { finalStatuses } from '../../handlers/lib/decide/recovery/incident.ts';
 import type { Snapshot, Stored } from '../../handlers/lib/decide/world.ts';

@@ -64,9 +64,8 @@ export async function forceDown(
 	const again = await lookAgain(asked, earlier, context);
 	if (again.step === null) return notBegun(again.failure);
 	const { step, world } = again;
-	const { host, name } = step.host;
+	const { host, name, incident: before } = step.host;
 	if (await isOnAgain(step, world, context)) return notBegun(`${name}: its BMC says on`);
-	const before = world.stored.incidents[host]?.value;
 	const begin = beginNow(world, context);
 	const begun = beginForceDown(before, step.host, step.isFoundOff, settings, begin);
 	const incident = withSaidOff(begun, step.host, world);

@@ -1,7 +1,7 @@
 /** Tells Masakari of a dead host: looks again, commits, POSTs once, records the answer. */
 
 import type { Context } from '../context.ts';
-import { blank, lastOpinion } from '../decide/host/judge.ts';
+import { blank } from '../decide/host/memory.ts';
 import { outageOf } from '../decide/host/opinion.ts';
 import { type AttemptOutcome, beginAttempt, decideOutcome } from '../decide/recovery/attempts.ts';
 import type { Incident } from '../decide/recovery/incident.ts';
@@ -38,11 +38,11 @@ function openAttempt(
 ): Incident {
 	const { stored, settings } = world;
 	const { fencing } = settings;
-	const before = stored.incidents[facts.host]?.value;
+	const before = facts.incident;
 	const word = stored.recover[facts.host]?.value;
 	const begin = beginNow(world, context);
 	const incident = beginAttempt(before, facts, begin);
-	const { fell_at, seen_at } = lastOpinion(world, facts.host) ?? blank;
+	const { fell_at, seen_at } = facts.last ?? blank;
 	return {
 		...(fell_at !== null && { fell_at }),
 		...(seen_at !== null && { seen_at }),

@@ -62,8 +62,7 @@ function followUp(host: string, incident: Incident, world: World): Step | null {
 
 /** Everything that can be done for one host without telling Masakari that it is dead. */
 export function stepsFor(facts: HostFacts, opinion: Opinion | undefined, world: World): Step[] {
-	const { host } = facts;
-	const incident = world.stored.incidents[host]?.value;
+	const { host, incident } = facts;
 	if (incident === undefined) {
 		const outage = heldOutage(facts, world);
 		return outage ? [{ kind: 'record-held', host, outage }] : [];

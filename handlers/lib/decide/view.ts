@@ -1,5 +1,5 @@
 import { reasons } from '../words/reasons.ts';
-import { isDue } from './host/judge.ts';
+import { isDue } from './host/memory.ts';
 import { otherViews } from './host/vote.ts';
 import type { PostAnswer } from './recovery/notification.ts';
 import type { Opinion, StandBack, View, World } from './world.ts';

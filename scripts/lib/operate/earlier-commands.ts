@@ -1,7 +1,7 @@
 /** Commands of 0.1.0 that have another name today: approve, simulate. Each says today's word in its last line. */
 
-import { livingViews } from '../../../handlers/lib/decide/host/judge.ts';
 import { decideVerdict } from '../../../handlers/lib/decide/host/matrix.ts';
+import { livingViews } from '../../../handlers/lib/decide/host/memory.ts';
 import { type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
 import { isPattern } from '../../../handlers/lib/decide/spelling.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';

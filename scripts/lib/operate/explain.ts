@@ -1,7 +1,9 @@
 /** `hostmonitor explain`: why a host is recovered, or not, and what became of its last outages. */
 
 import { gateNames, gates } from '../../../handlers/lib/decide/host/gates.ts';
-import { blank, isToRecover, judgeOne } from '../../../handlers/lib/decide/host/judge.ts';
+import { judgeOne } from '../../../handlers/lib/decide/host/judge.ts';
+import { blank } from '../../../handlers/lib/decide/host/memory.ts';
+import { isToRecover } from '../../../handlers/lib/decide/host/recover-word.ts';
 import { otherViews, votesOnRecovery } from '../../../handlers/lib/decide/host/vote.ts';
 import type { Health, Vector } from '../../../handlers/lib/decide/networks/health.ts';
 import { vectorsOf } from '../../../handlers/lib/decide/networks/snapshot.ts';
@@ -142,7 +144,7 @@ export function decisionText(
 	const opinion = view.hosts[host] ?? blank;
 	const seen = { ...world, opinions: new Map(Object.entries(view.hosts)) };
 	const now = nowText(facts, opinion, world);
-	const incident = world.stored.incidents[host]?.value;
+	const { incident } = facts;
 	const soon = `recovered after ${durationText(world.settings.confirmMs)}.`;
 	if (Object.keys(changes).length > 0) {
 		const outcome = outcomeText(suppose(host, changes, seen), soon);

@@ -1,6 +1,6 @@
 /** Commands that hold recoveries, and that end it: pause, resume, maintenance. */
 
-import { isUnreported } from '../../../handlers/lib/decide/host/judge.ts';
+import { isUnreported } from '../../../handlers/lib/decide/host/memory.ts';
 import { keyOf, pauseNameOf } from '../../../handlers/lib/decide/names.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { recoveredAtOnce } from '../../../handlers/lib/decide/suppose.ts';

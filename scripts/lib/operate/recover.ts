@@ -1,7 +1,8 @@
 /** `hostmonitor recover`: an operator's word that hosts are dead. */
 
-import { isSaidOff, livingViews, recoverMs } from '../../../handlers/lib/decide/host/judge.ts';
 import { verdictIfUp } from '../../../handlers/lib/decide/host/matrix.ts';
+import { livingViews } from '../../../handlers/lib/decide/host/memory.ts';
+import { isSaidOff, recoverMs } from '../../../handlers/lib/decide/host/recover-word.ts';
 import { commonDigest, otherViews } from '../../../handlers/lib/decide/host/vote.ts';
 import { keyOf } from '../../../handlers/lib/decide/names.ts';
 import { noteKey } from '../../../handlers/lib/decide/notes.ts';
@@ -40,8 +41,7 @@ function upElsewhere({ host, vector }: HostFacts, world: World): string[] {
 
 /** Why a host is not to be recovered, although an operator says so; null if it may be. */
 function refusalOf(facts: HostFacts, { view, world }: Planned): string | null {
-	const { host, name, vector, verdict, knocked } = facts;
-	const incident = world.stored.incidents[host]?.value;
+	const { host, name, vector, verdict, knocked, incident } = facts;
 	if (incident?.state === 'notified') {
 		const { masakari_status = 'new', uuid } = incident;
 		return `${name}: Masakari has been told already, and its recovery is ${masakari_status} (${uuid})`;

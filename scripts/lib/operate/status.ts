@@ -1,8 +1,8 @@
 /** `hostmonitor status`: who is protected, what is wrong, and what to type. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isDue } from '../../../handlers/lib/decide/host/judge.ts';
 import { decideVerdict, type Verdict } from '../../../handlers/lib/decide/host/matrix.ts';
+import { isDue } from '../../../handlers/lib/decide/host/memory.ts';
 import type { Vector } from '../../../handlers/lib/decide/networks/health.ts';
 import {
 	emptySnapshot,

@@ -1,6 +1,6 @@
 /** What a host goes through in both demos, told when it is seen. */
 
-import { isDue } from '../../../handlers/lib/decide/host/judge.ts';
+import { isDue } from '../../../handlers/lib/decide/host/memory.ts';
 import type { Stored } from '../../../handlers/lib/decide/world.ts';
 import { messageOf } from '../../../handlers/lib/errors.ts';
 import { linePattern } from '../../../handlers/lib/words/findings.ts';

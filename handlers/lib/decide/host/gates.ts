@@ -18,8 +18,9 @@ import {
 	type Stored,
 	type World,
 } from '../world.ts';
-import { isToRecover, judgeOne } from './judge.ts';
+import { judgeOne } from './judge.ts';
 import { decideVerdict } from './matrix.ts';
+import { isToRecover } from './recover-word.ts';
 import { together } from './together.ts';
 import { againstRecovery, commonDigest, otherViews } from './vote.ts';
 
@@ -135,9 +136,9 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		powerOff: true,
 	},
 	power: {
-		holds: ({ host }, { settings, stored, self }) => {
+		holds: ({ host, incident }, { settings, stored, self }) => {
 			if (settings.fencing.mode === 'none') return null;
-			const doubt = stored.incidents[host]?.value.fencing?.doubt;
+			const doubt = incident?.fencing?.doubt;
 			if (doubt !== undefined) return { kind: 'stored', text: doubt };
 			return stored.bmcs[self]?.value.faults[host] === foreignBmc ? { kind: 'bmc-foreign' } : null;
 		},
@@ -188,7 +189,7 @@ export function heldBy(facts: HostFacts, seen: Seen): Hold[] {
 	const isSeenDead =
 		decideVerdict(seen.settings.matrix, facts.vector) === 'recovery' &&
 		commonDigest(seen) === seen.digest;
-	const isOff = isPoweredOff(seen.stored.incidents[facts.host]?.value);
+	const isOff = isPoweredOff(facts.incident);
 	const held: Hold[] = [];
 	for (const name of gateNames) {
 		const { holds, recover, powerOff } = gates[name];

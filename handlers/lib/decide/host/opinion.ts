@@ -1,7 +1,7 @@
 import { lastPower } from '../recovery/power-off.ts';
 import { type HostFacts, type Opinion, type World, wallTime } from '../world.ts';
-import { blank, hasLivedOn, isBack, isDue, isUnreported, lastOpinion } from './judge.ts';
 import { verdictIfUp } from './matrix.ts';
+import { blank, hasLivedOn, isBack, isDue, isUnreported } from './memory.ts';
 import { calmSeconds, isFallen } from './together.ts';
 
 /**
@@ -36,24 +36,24 @@ export function isNewOutage(
 }
 
 /** Since when a host that lives is back. Nobody knows what it did while this controller did not see it, or did not look. */
-function backSince(host: string, last: Opinion | undefined, world: World): number {
-	const { endedAt, uptime, now, masakari, stored } = world;
+function backSince({ last, incident }: HostFacts, world: World): number {
+	const { endedAt, uptime, now, masakari } = world;
 	if (last?.back == null || !isBack(last) || last.unsure !== null) return endedAt;
 	const backAt = wallTime(now, masakari) - (uptime - last.back) * 1000;
-	const reportedAt = stored.incidents[host]?.value.attempt.committed_at ?? 0;
+	const reportedAt = incident?.attempt.committed_at ?? 0;
 	return backAt < reportedAt ? endedAt : last.back;
 }
 
 /** The opinion on a host that the matrix leaves alone. */
-function opinionOnLiving(facts: HostFacts, last: Opinion | undefined, world: World): Opinion {
-	const { knocks } = world;
+function opinionOnLiving(facts: HostFacts, world: World): Opinion {
+	const [{ last }, { knocks }] = [facts, world];
 	const wasOut = last && !last.planned;
 	return {
 		...blank,
 		fell: wasOut ? last.fell : null,
 		began: wasOut ? last.began : null,
 		first: wasOut ? last.first : null,
-		back: backSince(facts.host, last, world),
+		back: backSince(facts, world),
 		answered: facts.knocked.some((n) => knocks[n]?.get(facts.host) === 'answered'),
 	};
 }
@@ -67,15 +67,16 @@ function reportedBeginning(
 	outage: Opinion['outage'],
 	world: World,
 ): Beginning | null {
-	const { value: incident } = world.stored.incidents[facts.host] ?? {};
+	const { incident } = facts;
 	if (incident?.state !== 'notified') return null;
 	const { outages = outage, opened_at, fell_at = opened_at, seen_at = null } = incident;
 	return isNewOutage(facts, outage, outages, world) ? null : { fell_at, seen_at };
 }
 
 /** The opinion on a host that the matrix wants recovered; what holds it is added later. */
-function opinionOnDead(facts: HostFacts, last: Opinion | undefined, world: World): Opinion {
+function opinionOnDead(facts: HostFacts, world: World): Opinion {
 	const { now, uptime, lookedAt } = world;
+	const { last } = facts;
 	const outage = outageOf(facts, world, last?.outage);
 	const isSame = last && isDue(last) && !isNewOutage(facts, outage, last.outage, world);
 	const isAsked = facts.maintenance !== null || facts.left.length > 0;
@@ -106,21 +107,20 @@ function opinionOnDead(facts: HostFacts, last: Opinion | undefined, world: World
 	};
 }
 
-function opinionOn(facts: HostFacts, last: Opinion | undefined, world: World): Opinion {
-	if (facts.verdict === 'none') return opinionOnLiving(facts, last, world);
-	if (facts.verdict === 'recovery') return opinionOnDead(facts, last, world);
+function opinionOn(facts: HostFacts, world: World): Opinion {
+	if (facts.verdict === 'none') return opinionOnLiving(facts, world);
+	if (facts.verdict === 'recovery') return opinionOnDead(facts, world);
 	// Once reported it is not remembered as due: an operator may forget it.
-	const isReported = world.stored.incidents[facts.host]?.value.state === 'notified';
-	const known = isReported ? blank : (last ?? blank);
+	const known = facts.incident?.state === 'notified' ? blank : (facts.last ?? blank);
 	// An old answer must not hold the host for the other controllers.
-	return { ...known, unsure: last?.unsure ?? world.uptime, answered: false };
+	return { ...known, unsure: facts.last?.unsure ?? world.uptime, answered: false };
 }
 
 /**
  * By network that the host left, since when it has lived on elsewhere. After five minutes that no longer changes. A host
  * that would be dead even with its agent there shuts down.
  */
-function livesOn({ host, vector, knocked }: HostFacts, last: Opinion | undefined, world: World) {
+function livesOn({ host, vector, knocked, last }: HostFacts, world: World) {
 	const { settings, snapshots, uptime } = world;
 	const left = Object.keys(vector).filter((n) => snapshots[n]?.left[host] !== undefined);
 	const isUp = Object.keys(vector).some((n) => vector[n] === 'up' && !knocked.includes(n));
@@ -131,14 +131,13 @@ function livesOn({ host, vector, knocked }: HostFacts, last: Opinion | undefined
 
 /** What this controller thinks of a host now, except what holds it. Null if it matters to nobody any more. */
 export function nextOpinion(facts: HostFacts, world: World): Opinion | null {
-	const { host, knocked } = facts;
-	const last = lastOpinion(world, host);
+	const { host, knocked, last, incident } = facts;
 	const opinion: Opinion = {
-		...opinionOn(facts, last, world),
+		...opinionOn(facts, world),
 		power: lastPower(last, world.uptime),
-		lives_on: livesOn(facts, last, world),
+		lives_on: livesOn(facts, world),
 	};
-	const isWanted = world.stored.incidents[host] !== undefined || isUnreported(world, host);
+	const isWanted = incident !== undefined || isUnreported(world, host);
 	const isAgentless = knocked.length > 0 || Object.keys(opinion.lives_on).length > 0;
 	const isKept = isWanted || isAgentless || opinion.unsure !== null;
 	return isKept || isFallen(opinion, world.uptime) ? opinion : null;

@@ -2,7 +2,7 @@ import { hostOfRecord } from '../recovery/incident.ts';
 import { isProvenOff } from '../recovery/power-off.ts';
 import type { Opinion, Seen } from '../world.ts';
 import type { Cause } from './gates.ts';
-import { isDue } from './judge.ts';
+import { isDue } from './memory.ts';
 
 /** Hosts that fall within this time of each other fell together, seconds. */
 const togetherSeconds = 120;

@@ -1,4 +1,3 @@
-import { lastOpinion } from '../host/judge.ts';
 import { againstClosing } from '../host/vote.ts';
 import type { HostFacts, Opinion, Stored, World } from '../world.ts';
 import { type AttemptOutcome, isUnresolved, nextLookUp, withOutcome } from './attempts.ts';
@@ -37,10 +36,12 @@ export function mayClose(
  * The record of a host that gates held until it came back just now. Null if nothing held it, if it was down for less
  * than `confirm`, or if another controller has recorded it.
  */
-export function heldOutage({ host, name, verdict }: HostFacts, world: World): HeldOutage | null {
+export function heldOutage(
+	{ name, verdict, incident, last }: HostFacts,
+	world: World,
+): HeldOutage | null {
 	const { stored, now, uptime } = world;
-	const last = lastOpinion(world, host);
-	if (verdict !== 'none' || stored.incidents[host] || last?.fell == null) return null;
+	if (verdict !== 'none' || incident || last?.fell == null) return null;
 	const isLong = (uptime - last.fell) * 1000 >= world.settings.confirmMs;
 	if (!isLong || Object.keys(last.held).length === 0) return null;
 	const isRecorded = Object.values(stored.held).some(

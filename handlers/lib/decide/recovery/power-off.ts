@@ -1,5 +1,6 @@
 import { reasons } from '../../words/reasons.ts';
-import { isDue, isSaidOff, isUnreported } from '../host/judge.ts';
+import { isDue, isUnreported } from '../host/memory.ts';
+import { isSaidOff } from '../host/recover-word.ts';
 import { otherViews } from '../host/vote.ts';
 import type {
 	Beginning,

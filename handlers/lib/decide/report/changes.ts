@@ -1,7 +1,7 @@
 /** What a controller has changed its mind about: the journal keeps it. */
 
 import { type Hold, holdsIn } from '../host/gates.ts';
-import { blank, isDue } from '../host/judge.ts';
+import { blank, isDue } from '../host/memory.ts';
 import type { Opinion, View } from '../world.ts';
 
 /** One change of mind. */

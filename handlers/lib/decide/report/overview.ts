@@ -1,7 +1,7 @@
 /** What `hostmonitor status` tells: the findings of the whole cloud, and each of them once. */
 
 import { textForOthers } from '../../words/findings.ts';
-import { livingViews } from '../host/judge.ts';
+import { livingViews } from '../host/memory.ts';
 import { otherViews } from '../host/vote.ts';
 import { hostOf } from '../names.ts';
 import type { Planned } from '../plan.ts';

@@ -1,7 +1,7 @@
 /** Which hosts Masakari would be told of if they died now, and why not of the others. */
 
 import type { GateName } from '../host/gates.ts';
-import { livingViews } from '../host/judge.ts';
+import { livingViews } from '../host/memory.ts';
 import { otherViews } from '../host/vote.ts';
 import type { Vector } from '../networks/health.ts';
 import { vectorsOf } from '../networks/snapshot.ts';
@@ -81,10 +81,9 @@ function lackOf(host: string, now: Vector, unread: readonly string[], seen: Seen
 
 /** A host that is down, or has an open incident: it would not be told of again. */
 function lackOfDead(host: string, planned: Planned): Lack | null {
-	const { hosts, world } = planned;
-	const facts = hosts.get(host);
-	if (facts?.verdict !== 'recovery' && !world.stored.incidents[host]) return null;
-	const name = facts?.name ?? host;
+	const facts = planned.hosts.get(host);
+	if (facts?.verdict !== 'recovery' && !facts?.incident) return null;
+	const { name } = facts;
 	const holds = holdsOn(host, planned);
 	const gate = holds[0]?.gate;
 	if (gate === undefined) return { reason: 'dead', ...finding('host-dead', 1, { name }) };

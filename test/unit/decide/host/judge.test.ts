@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { doorOf, hostsToKnock, judge } from '../../../../handlers/lib/decide/host/judge.ts';
+import { judge } from '../../../../handlers/lib/decide/host/judge.ts';
+import { doorOf, hostsToKnock } from '../../../../handlers/lib/decide/host/knocks.ts';
 import {
 	currentSnapshots,
 	emptySnapshot,

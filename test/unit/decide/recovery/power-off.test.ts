@@ -284,6 +284,8 @@ const host: HostFacts = {
 	vector: { management: 'down', tenant: 'unknown', storage: 'down' },
 	verdict: 'recovery',
 	knocked: [],
+	incident: undefined,
+	last: undefined,
 	left: [],
 	maintenance: null,
 };

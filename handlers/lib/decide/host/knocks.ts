@@ -1,0 +1,66 @@
+/** Where a controller knocks, and which knocks count. */
+
+import { reasons } from '../../words/reasons.ts';
+import type { Reads } from '../networks/health.ts';
+import { doorIn } from '../networks/snapshot.ts';
+import type { HostFacts, Knock, World } from '../world.ts';
+import { isUnreported } from './memory.ts';
+
+/** A living host's agent or kernel answers a knock. */
+export const isAlive = (knock: Knock | undefined) => knock === 'answered' || knock === 'refused';
+
+/**
+ * Where to knock, by network: at dead hosts that still have to be reported, and at two hosts that are up. If nobody
+ * answers, this controller itself may be cut off there.
+ */
+export function hostsToKnock(
+	world: World,
+	hosts: ReadonlyMap<string, HostFacts>,
+): Readonly<Record<string, readonly string[]>> {
+	const { settings, self, reads, uptime } = world;
+	if (!settings.agentProbe) return {};
+	const wanted = [...hosts.values()].filter(({ host, verdict, vector, incident }) => {
+		// A reported host is asked for once it is up somewhere: its agent here may never come back.
+		const isOver = incident && !Object.values(vector).includes('up');
+		return isUnreported(world, host) || (verdict === 'recovery' && !isOver);
+	});
+	const entries = Object.entries(reads).map(([network, reading]) => {
+		const nodes = reading.ok ? [...reading.nodes] : [];
+		const up = nodes.flatMap(([host, { health }]) =>
+			health === 'up' && host !== self ? [host] : [],
+		);
+		const first = Math.floor(uptime / 10) % Math.max(1, up.length);
+		const witnesses = [...up.slice(first), ...up].slice(0, 2);
+		const silent = wanted.flatMap(({ host, vector }) => (vector[network] === 'up' ? [] : [host]));
+		return [network, [...silent, ...witnesses]] as const;
+	});
+	return Object.fromEntries(entries);
+}
+
+/** Where the host's door is. Null if it is dead and has moved, or another living member has its address. */
+export function doorOf(host: string, network: string, { reads, snapshots }: World): string | null {
+	const reading = reads[network];
+	const node = reading?.ok ? reading.nodes.get(host) : undefined;
+	if (node?.alive) return node.door ?? null;
+	const door = doorIn(snapshots[network], host) || node?.door;
+	if (!door) return null;
+	const isTaken = reading?.ok && reading.livingAt.has(door);
+	const hasMoved = node?.door !== undefined && node.door !== door;
+	return isTaken || hasMoved ? null : door;
+}
+
+/**
+ * The networks, except those where several hosts are silent and none answers a knock: there this controller itself is cut
+ * off. One that is silent may be the only one that is watched, and dead.
+ */
+export function heardNetworks({ reads, knocks, self }: World): Reads {
+	return Object.fromEntries(
+		Object.entries(reads).map(([network, reading]) => {
+			const others = [...(knocks[network] ?? [])].filter(([host]) => host !== self);
+			const isHeard = others.some(([, knock]) => isAlive(knock));
+			const silent = others.filter(([, knock]) => knock === 'silent');
+			const isDeaf = reading.ok && !isHeard && silent.length > 1;
+			return [network, isDeaf ? { ok: false, error: reasons.noKnockAnswered } : reading];
+		}),
+	);
+}

@@ -1,0 +1,43 @@
+/** When an operator's `recover` is in force. */
+
+import {
+	type HostFacts,
+	type HostOverride,
+	type Stored,
+	type World,
+	wallSlackMs,
+} from '../world.ts';
+import { lastOpinion } from './memory.ts';
+
+/** How long an operator's `recover` holds, ms. It is short, so that the operator is still there when it ends. */
+export const recoverMs = 900_000;
+
+/** Whether an operator's `recover` ends within 15 minutes, as the command writes it: no other may open gates. */
+export function isBounded({ at, until }: HostOverride, now: number): boolean {
+	return until !== undefined && until - at <= recoverMs && at <= now + wallSlackMs;
+}
+
+/** An operator's `recover` for this host. An attempt that Masakari did not take has not used it up. */
+function recoverOf(host: string, { recover, incidents }: Stored): HostOverride | undefined {
+	const { state, recover: used } = incidents[host]?.value ?? {};
+	const isUnused = used !== undefined && state !== 'notified';
+	const last = isUnused ? { version: 1 as const, ...used, until: used.at + recoverMs } : undefined;
+	return recover[host]?.value ?? last;
+}
+
+/** Whether an operator's `recover` is in force for this host: it ends with the host's return. */
+export function isToRecover(world: World, host: string): boolean {
+	const { stored, now, uptime } = world;
+	const word = recoverOf(host, stored);
+	if (word?.until === undefined || !isBounded(word, now)) return false;
+	if (now + wallSlackMs >= word.until) return false;
+	const back = lastOpinion(world, host)?.back;
+	return back == null || now - (uptime - back) * 1000 <= word.at + wallSlackMs;
+}
+
+/** Whether an operator's `recover --is-off` is the proof that a host is off. It never is while a network has the host up. */
+export function isSaidOff({ host, vector }: HostFacts, world: World): boolean {
+	const note = world.stored.notes['said-off'][host]?.value;
+	if (note === undefined || note.at !== recoverOf(host, world.stored)?.at) return false;
+	return isToRecover(world, host) && !Object.values(vector).includes('up');
+}
