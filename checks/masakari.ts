@@ -1,5 +1,4 @@
 #!/usr/bin/env tsx
-import { returnQuietHosts } from '../handlers/lib/act/return-host.ts';
 /**
  * Script check of the service `hostmonitor`, every 60 s on each controller's hub agent: compares Masakari's segments with
  * what Consul sees, so that a host that nobody would recover is known before it dies. Once a day one controller also
@@ -8,6 +7,8 @@ import { returnQuietHosts } from '../handlers/lib/act/return-host.ts';
  * again that were recovered and are back. Reads Masakari, every network and the KV, and writes `right-to-notify` and
  * `notifiers/<controller>`.
  */
+
+import { returnQuietHosts } from '../handlers/lib/act/return-host.ts';
 import { type Context, openContext } from '../handlers/lib/context.ts';
 import { plan } from '../handlers/lib/decide/plan.ts';
 import {
