@@ -16,6 +16,7 @@ import {
 	type YAMLMap,
 } from 'yaml';
 import { ConfigError, messageOf } from '../errors.ts';
+import { maxDepth, maxFileMiB, maxRepeated } from '../limits.ts';
 import {
 	configError,
 	type Dialect,
@@ -23,7 +24,6 @@ import {
 	type Place,
 	type Remark,
 } from '../schema/files/operator-file.ts';
-import { maxDepth, maxFileMiB, maxRepeated } from '../schema/limits.ts';
 import { cut, pointerTo, quote, segmentsOf, valueAt } from '../schema/validate.ts';
 
 /** An operator's file: its text, and whose it is. A ConfigError names it if it cannot be read. */

@@ -1,8 +1,8 @@
 /** Text to a checked type, or an InputError. */
 
 import { type InputError, LaterReleaseError, ValueError } from '../errors.ts';
+import type { ObjectShape, Shape } from '../shape.ts';
 import { compile } from './compile.ts';
-import { type Keys, tolerant } from './parts.ts';
 import { cut, quote, valueAt } from './validate.ts';
 
 /** Takes a value for what it must be, or throws an InputError that names the key it came from. */
@@ -13,9 +13,9 @@ export function inputError(key: string, message: string): InputError {
 	return new ValueError(cut(key, 300), cut(message, 300));
 }
 
-/** Takes what has this schema. The first error is enough: nobody edits this by hand. */
-export function parserOf<T>(name: string, schema: object): Parse<T> {
-	const validate = compile<T>(name, schema);
+/** Takes what has this shape. The first error is enough: nobody edits this by hand. */
+export function parserOf<T>(name: string, shape: Shape<T>): Parse<T> {
+	const validate = compile<T>(name, shape);
 	return (value, key) => {
 		const result = validate(value);
 		if (result.ok) return result.value;
@@ -54,12 +54,11 @@ export interface ParseStored<T> extends Parse<T> {
 /** Takes a KV value of ours, whichever release wrote it. One of a higher `version` is a LaterReleaseError. */
 export function versioned<T extends { readonly version: 1 }>(
 	name: string,
-	keys: Keys<Omit<T, 'version'>>,
-	optional: readonly (keyof T & string)[] = [],
+	shape: ObjectShape<T>,
 	upgrade: Upgrade = (value) => value,
 ): ParseStored<T> {
-	const properties = { version: { const: 1 }, ...keys } as Keys<T>;
-	const parseToday = parserOf<T>(name, tolerant<T>(properties, optional));
+	const { properties } = shape;
+	const parseToday = parserOf(name, shape);
 	const parse: Parse<T> = (value, key) => {
 		const version = valueAt(value, '/version');
 		if (typeof version === 'number' && version > 1) throw new LaterReleaseError(key, version);

@@ -1,23 +1,15 @@
-/** What schemas have in common: names, times, durations, addresses. */
+/** What the schemas of answers and of operators' files have in common: times, durations, addresses. */
 
-import { maxName, maxText } from './limits.ts';
+import { maxText } from '../limits.ts';
+import { matching } from '../shape.ts';
 
-export const name = { type: 'string', minLength: 1, maxLength: maxName, description: 'a name' };
-
-export const text = { type: 'string', maxLength: maxText };
-
-/** A text that a person wrote, and others read in the middle of a line. */
-export const line = {
-	...text,
-	allOf: [{ type: 'string', pattern: '^\\P{Cc}*$', description: 'text on one line' }],
-};
+export const uuid = matching('^[0-9A-Za-z-]{1,64}$', 'a uuid');
 
 /** A time as OpenStack's services write it. */
-export const openstackTime = {
-	type: 'string',
-	pattern: '^\\d{4}-\\d\\d-\\d\\d[T ]\\d\\d:\\d\\d:\\d\\d(\\.\\d+)?(Z|[+-]\\d\\d:?\\d\\d)?$',
-	description: 'a time such as 2024-01-31T09:30:00.000000',
-};
+export const openstackTime = matching(
+	'^\\d{4}-\\d\\d-\\d\\d[T ]\\d\\d:\\d\\d:\\d\\d(\\.\\d+)?(Z|[+-]\\d\\d:?\\d\\d)?$',
+	'a time such as 2024-01-31T09:30:00.000000',
+);
 
 /** Ms since the epoch; null if there is no such time. Without a zone it is UTC. */
 export function parseTime(text: string | null | undefined): number | null {
@@ -25,30 +17,6 @@ export function parseTime(text: string | null | undefined): number | null {
 	const at = Date.parse(/(Z|[+-]\d\d:?\d\d)$/.test(plain) ? plain : `${plain}Z`);
 	return Number.isNaN(at) ? null : at;
 }
-
-/** A time or a duration; of what, says the type. Infinity (`1e999`) is none, nor is what no Date can hold. */
-export const time = { type: 'number', minimum: 0, maximum: 8.64e15 };
-
-export const count = { type: 'integer', minimum: 0 };
-
-/** Masakari's spelling of a time: UTC, whole seconds. */
-export const generatedTime = {
-	type: 'string',
-	pattern: '^\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d:\\d\\dZ$',
-	description: 'a time such as 2024-01-31T09:30:00Z',
-};
-
-export const health = { type: 'string', enum: ['up', 'down', 'left', 'unknown'] };
-
-/** A list of these. */
-export const listOf = (items: object) => ({ type: 'array', items });
-
-/** An object by free names: hosts, networks. */
-export const recordOf = (values: object) => ({
-	type: 'object',
-	propertyNames: { minLength: 1, maxLength: maxName },
-	additionalProperties: values,
-});
 
 /** A schema for each key: the compiler sees to it that none is forgotten. */
 export type Keys<T> = { readonly [K in keyof T]-?: object };
@@ -67,22 +35,6 @@ export const ours = <T extends object>(
 export const optionalOurs = <T extends object>(properties: Keys<T>) => ({
 	...ours<T>(properties),
 	required: [],
-});
-
-/** An object of others: what we do not know of is none of our business. */
-export const theirs = <T extends object>(
-	properties: Keys<T>,
-	optional: readonly (keyof T & string)[] = [],
-) => ({ ...ours<T>(properties, optional), additionalProperties: true });
-
-/** An object of ours in KV: another release may have added keys. */
-export const tolerant = theirs;
-
-/** An answer that holds one thing under one key. */
-export const under = (key: string, schema: object) => ({
-	type: 'object',
-	required: [key],
-	properties: { [key]: schema },
 });
 
 /** A duration in an operator's file; its spelling and its bounds are a rule's business. */

@@ -4,8 +4,8 @@ import { hostname, userInfo } from 'node:os';
 import { hostOf } from '../../../handlers/lib/decide/names.ts';
 import type { Override } from '../../../handlers/lib/decide/world.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
+import { maxName, maxText } from '../../../handlers/lib/limits.ts';
 import { type CommandResult, parseOptions, type Run } from '../../../handlers/lib/run.ts';
-import { maxName, maxText } from '../../../handlers/lib/schema/limits.ts';
 import {
 	type Bounds,
 	expectedDuration,

@@ -1,7 +1,7 @@
 /** An INI file as oslo.config reads it. No error repeats a value, which may be a password (I7). */
 
 import { InputError } from '../../../handlers/lib/errors.ts';
-import { maxDepth, maxText } from '../../../handlers/lib/schema/limits.ts';
+import { maxDepth, maxText } from '../../../handlers/lib/limits.ts';
 
 /** The last word on an option, without its quotes, and with the lines in which it goes on. */
 interface Option {

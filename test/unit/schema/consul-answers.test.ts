@@ -49,7 +49,7 @@ const refused: readonly {
 		name: 'a session that would be more than one segment of a path',
 		parse: parseSession,
 		value: { ID: '../kv/hostmonitor' },
-		expected: '/ID must match pattern "^[0-9A-Za-z-]{1,64}$"',
+		expected: '/ID expected a uuid',
 	},
 	{
 		name: 'a KV row without an index',

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compile, registry } from '../../../handlers/lib/schema/compile.ts';
-import { listOf, ours } from '../../../handlers/lib/schema/parts.ts';
+import { ours } from '../../../handlers/lib/schema/parts.ts';
 import {
 	cut,
 	pointerTo,
@@ -9,6 +9,7 @@ import {
 	segmentsOf,
 	valueAt,
 } from '../../../handlers/lib/schema/validate.ts';
+import { listOf } from '../../../handlers/lib/shape.ts';
 
 interface Sample {
 	readonly color: 'red' | 'green';

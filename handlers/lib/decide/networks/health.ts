@@ -1,5 +1,8 @@
+import * as is from '../../shape.ts';
+
 /** One network's word on one node. Absent is `unknown`, never `down`. */
-export type Health = 'up' | 'down' | 'left' | 'unknown';
+export type Health = is.TypeOf<typeof healthShape>;
+export const healthShape = is.among('up', 'down', 'left', 'unknown');
 
 /** A host's health by network name. */
 export type Vector = Readonly<Record<string, Health>>;

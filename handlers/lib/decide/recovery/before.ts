@@ -1,19 +1,20 @@
 /** What Nova said of a dead host before its recovery. Masakari writes over all of it. */
 
+import * as is from '../../shape.ts';
 import type { Stored, World } from '../world.ts';
 import type { ComputeService, Vm } from './compute-service.ts';
 import type { Incident } from './incident.ts';
 
 /** KV `before/<host>/`. */
-export interface Before {
-	readonly version: 1;
+export type Before = is.TypeOf<typeof beforeShape>;
+export const beforeShape = is.kvValue({
 	/** Wall ms. */
-	readonly at: number;
+	at: is.time,
 	/** Absent unless an operator had disabled the host. */
-	readonly disabled?: { readonly reason: string | null };
+	disabled: is.optional(is.object({ reason: is.orNull(is.string) })),
 	/** The ids of the VMs that ran; absent if Nova did not say. */
-	readonly running?: readonly string[];
-}
+	running: is.optional(is.listOf(is.name)),
+});
 
 /** Nova is asked again after this time while Masakari is not told, ms. */
 const freshMs = 60_000;

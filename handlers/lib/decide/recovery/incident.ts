@@ -1,167 +1,180 @@
+import * as is from '../../shape.ts';
 import { hostOf, mayBeOneHost, nameOfKey } from '../names.ts';
-import type { Vector } from '../networks/health.ts';
+import { healthShape } from '../networks/health.ts';
 
 /** How one POST ended: KV keeps it so that any controller knows what may come next. */
-export type Outcome =
+export type Outcome = is.TypeOf<typeof outcomeShape>;
+const outcomeShape = is.among(
 	/** Masakari took it, or a look-up found our row. */
-	| 'accepted'
+	'accepted',
 	/** Masakari said no, and no row of ours exists. */
-	| 'refused'
+	'refused',
 	/** Nothing was written to the connection. */
-	| 'unsent'
+	'unsent',
 	/** Written, and no answer that proves anything: look up before anything else. */
-	| 'ambiguous';
+	'ambiguous',
+);
+
+/** Masakari's spelling of a time: UTC, whole seconds. */
+const generatedTime = is.matching(
+	'^\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d:\\d\\dZ$',
+	'a time such as 2024-01-31T09:30:00Z',
+);
 
 /** One POST of a notification; committed before it is written. */
-export interface Attempt {
+export type Attempt = is.TypeOf<typeof attemptShape>;
+const attemptShape = is.object({
 	/** 0 while none has begun: the host is being fenced. */
-	readonly number: number;
+	number: is.count,
 	/** Controller that began it. */
-	readonly controller: string;
+	controller: is.name,
 	/** `YYYY-MM-DDTHH:MM:SSZ`; the same in every attempt until a definite refusal. */
-	readonly generated_time: string;
+	generated_time: generatedTime,
 	/** Wall time of the commit, ms since the epoch. */
-	readonly committed_at: number;
+	committed_at: is.time,
 	/** Absent while nobody knows: the same as ambiguous. */
-	readonly outcome?: Outcome;
+	outcome: is.optional(outcomeShape),
 	/** Why it was not accepted: HTTP status and text, without secrets. */
-	readonly error?: string;
+	error: is.optional(is.text),
 	/** Wall times (ms) of look-ups that found no row of ours. */
-	readonly look_ups: readonly number[];
-}
+	look_ups: is.listOf(is.time),
+});
 
 /** How far the proof has come that the host is powered off; times in wall ms. */
-export interface Fencing {
-	readonly mode: 'verify' | 'off';
+export type Fencing = is.TypeOf<typeof fencingShape>;
+const fencingShape = is.object({
+	mode: is.among('verify', 'off'),
 	/** How often agents were set to work; each time is committed before the first of them runs. */
-	readonly round: number;
+	round: is.count,
 	/** Controller of this round. */
-	readonly controller: string;
+	controller: is.name,
 	/** Power-offs committed, and when the last was. */
-	readonly offs: number;
-	readonly off_at?: number;
+	offs: is.count,
+	off_at: is.optional(is.time),
 	/** Readings of `off` in a row, each recent when the next came, and when the last was. */
-	readonly readings: number;
-	readonly read_at?: number;
+	readings: is.count,
+	read_at: is.optional(is.time),
 	/** What its BMC last said; absent where it has said nothing since the last power-off. */
-	readonly power?: 'on' | 'off';
+	power: is.optional(is.among('on', 'off')),
 	/** What went wrong in a row, and the last of it: an agent, or power that is on and should not be. */
-	readonly failures: number;
-	readonly error?: string;
+	failures: is.count,
+	error: is.optional(is.text),
 	/** Before that nobody begins a round: one is running, or the back-off is. */
-	readonly next_try: number;
+	next_try: is.time,
 	/** When the readings were first enough. */
-	readonly proven_at?: number;
+	proven_at: is.optional(is.time),
 	/** Why the power-off that we did proves nothing: only an operator's `recover` goes on. */
-	readonly doubt?: string;
-}
+	doubt: is.optional(is.text),
+});
 
 /** What Nova was told of a host that is proven off; times in wall ms. */
-export interface NovaTold {
+export type NovaTold = is.TypeOf<typeof novaToldShape>;
+const novaToldShape = is.object({
 	/** When we first committed to tell it. */
-	readonly since: number;
+	since: is.time,
 	/** When it had the host down. */
-	readonly down_at?: number;
+	down_at: is.optional(is.time),
 	/** Why it has not: what it said last. */
-	readonly error?: string;
+	error: is.optional(is.text),
 	/** When it last heard from the host after that, by its own clock, and how often that moved on. */
-	readonly heard_at?: number;
-	readonly reports?: number;
-}
+	heard_at: is.optional(is.time),
+	reports: is.optional(is.count),
+});
 
 /** How many of a dead host's VMs run again, as Nova has them; times in wall ms. */
-export interface VmCount {
-	readonly total: number;
-	readonly running: number;
-	readonly failed: number;
+export type VmCount = is.TypeOf<typeof vmCountShape>;
+const vmCountShape = is.object({
+	total: is.count,
+	running: is.count,
+	failed: is.count,
 	/** The first that failed, each with Nova's reason. */
-	readonly why: readonly string[];
+	why: is.listOf(is.text),
 	/** When the first and the last of them were seen to run. */
-	readonly first_at?: number;
-	readonly last_at?: number;
-}
-
-type IncidentState = 'fencing' | 'notifying' | 'notified';
+	first_at: is.optional(is.time),
+	last_at: is.optional(is.time),
+});
 
 /** Masakari's word on a notification; the last three are final. */
-export type NotificationStatus = 'new' | 'running' | 'error' | 'finished' | 'failed' | 'ignored';
+export type NotificationStatus = is.TypeOf<typeof statusShape>;
+export const statusShape = is.among('new', 'running', 'error', 'finished', 'failed', 'ignored');
 
 export const finalStatuses: readonly NotificationStatus[] = ['finished', 'failed', 'ignored'];
 
 /** What a person said; the time is in ms since the epoch. */
-export interface Statement {
-	readonly who: string;
-	readonly why: string;
-	readonly at: number;
-}
+export type Statement = is.TypeOf<typeof statementShape>;
+export const statementShape = is.object({ who: is.name, why: is.text, at: is.time });
 
 /** KV `hosts/<host>`: what has been committed to for one outage. */
-export interface Incident {
-	readonly version: 1;
+export type Incident = is.TypeOf<typeof incidentShape>;
+export const incidentShape = is.kvValue({
 	/** The name Masakari is told: as Masakari spells it, which may be with more or less of its domain than in the key. */
-	readonly name: string;
-	readonly state: IncidentState;
+	name: is.name,
+	state: is.among('fencing', 'notifying', 'notified'),
 	/** Health by network name when the incident began. */
-	readonly vector: Vector;
+	vector: is.recordOf(healthShape),
 	/** Wall time (ms) at which the host fell, for the controller that reports it; for people. */
-	readonly fell_at?: number;
+	fell_at: is.optional(is.time),
 	/** When that controller last saw it before. */
-	readonly seen_at?: number;
-	readonly opened_at: number;
+	seen_at: is.optional(is.time),
+	opened_at: is.time,
 	/** Which outage it is of: by network, the catalog's index of its serfHealth. */
-	readonly outages?: Readonly<Record<string, number>>;
+	outages: is.optional(is.recordOf(is.count)),
 	/** Every `generated_time` a row of ours may carry, oldest first. */
-	readonly generated_times: readonly string[];
+	generated_times: is.listOf(generatedTime),
 	/** The running or last attempt. */
-	readonly attempt: Attempt;
+	attempt: attemptShape,
 	/** Wall time (ms) before which no new attempt begins. */
-	readonly next_try: number;
+	next_try: is.time,
 	/** Absent where the notification rests on the networks alone. */
-	readonly fencing?: Fencing;
+	fencing: is.optional(fencingShape),
 	/** Absent where Nova is told nothing: no power-off is proven, or it shall not be told. */
-	readonly nova?: NovaTold;
+	nova: is.optional(novaToldShape),
 	/** Wall time (ms) at which acceptance was learnt. */
-	readonly notified_at?: number;
-	readonly uuid?: string;
-	readonly masakari_status?: NotificationStatus;
+	notified_at: is.optional(is.time),
+	uuid: is.optional(is.name),
+	masakari_status: is.optional(statusShape),
 	/** Wall time (ms) at which that was learnt; for people. */
-	readonly status_at?: number;
+	status_at: is.optional(is.time),
 	/** Absent where Nova does not say. */
-	readonly vms?: VmCount;
+	vms: is.optional(vmCountShape),
 	/** The `recover` that its last attempt rests on; it goes on to the next one if Masakari did not take that. */
-	readonly recover?: Statement;
-	readonly acknowledged?: Statement;
-	readonly forgotten?: Statement;
-}
+	recover: is.optional(statementShape),
+	acknowledged: is.optional(statementShape),
+	forgotten: is.optional(statementShape),
+});
 
 /** KV `history/<time>-<host>`: a closed incident. */
-export interface ClosedIncident extends Incident {
-	readonly closed_at: number;
-	readonly reason: 'returned' | 'forgotten';
+export type ClosedIncident = is.TypeOf<typeof closedIncidentShape>;
+export const closedIncidentShape = is.object({
+	...incidentShape.properties,
+	closed_at: is.time,
+	reason: is.among('returned', 'forgotten'),
 	/** When the host was returned to service; absent while it gets no VMs, as far as we know. */
-	readonly served_at?: number;
+	served_at: is.optional(is.time),
 	/** STARTED/ONLINE, best effort: only where the host returned and STOPPED was accepted. */
-	readonly started?: {
-		readonly state: 'pending' | 'accepted' | 'refused';
-		readonly generated_time: string;
-		readonly tries: number;
-		readonly error?: string;
-	};
-}
+	started: is.optional(
+		is.object({
+			state: is.among('pending', 'accepted', 'refused'),
+			generated_time: generatedTime,
+			tries: is.count,
+			error: is.optional(is.text),
+		}),
+	),
+});
 
 /**
  * KV `history/<time>-<host>`: a host that was dead and that gates held until it came back. For people: no decision
  * rests on it. Times in wall ms.
  */
-export interface HeldOutage {
-	readonly version: 1;
-	readonly name: string;
-	readonly reason: 'held';
+export type HeldOutage = is.TypeOf<typeof heldOutageShape>;
+export const heldOutageShape = is.kvValue({
+	name: is.name,
+	reason: is.exactly('held'),
 	/** By gate, why it held the host. */
-	readonly held: Readonly<Record<string, string>>;
-	readonly fell_at: number;
-	readonly closed_at: number;
-}
+	held: is.recordOf(is.text),
+	fell_at: is.time,
+	closed_at: is.time,
+});
 
 /** Whether we powered the host off, and owe Masakari a word on it. Not if its BMC says that it is on. */
 export function isPoweredOff(incident: Incident | undefined): boolean {

@@ -1,5 +1,6 @@
 /** What Masakari is told, and what its answers prove. */
 
+import * as is from '../../shape.ts';
 import { reasons } from '../../words/reasons.ts';
 import { shorten } from '../../words/text.ts';
 import type { Incident, NotificationStatus } from './incident.ts';
@@ -224,10 +225,8 @@ function conflictOf(text: string): 'duplicate' | 'maintenance' | null {
 }
 
 /** Why Masakari takes no notification from us. Without `status` nobody answered. */
-export interface Refusal {
-	readonly status?: number;
-	readonly error: string;
-}
+export type Refusal = is.TypeOf<typeof refusalShape>;
+const refusalShape = is.object({ status: is.optional(is.count), error: is.text });
 
 /** Whether Masakari would take a notification from us, or what it said instead. */
 export type NotifyRight = { readonly ok: true } | ({ readonly ok: false } & Refusal);
@@ -256,20 +255,19 @@ export function decideRight(answered: Answered): NotifyRight {
 }
 
 /** What is remembered of one question for the right to notify. */
-export interface KnownRight {
+export type KnownRight = is.TypeOf<typeof knownRightShape>;
+const knownRightShape = is.object({
 	/** Wall ms. */
-	readonly asked_at: number;
+	asked_at: is.time,
 	/** Null: Masakari takes notifications. Absent while a controller asks. */
-	readonly refusal?: Refusal | null;
+	refusal: is.optional(is.orNull(refusalShape)),
 	/** When the credentials end, wall ms; null: never, or Keystone does not say. */
-	readonly ends_at: number | null;
-}
+	ends_at: is.orNull(is.time),
+});
 
 /** KV `right-to-notify`: by a digest of who asks which Masakari, what the last answer was. */
-export interface RightToNotify {
-	readonly version: 1;
-	readonly answers: Readonly<Record<string, KnownRight>>;
-}
+export type RightToNotify = is.TypeOf<typeof rightToNotifyShape>;
+export const rightToNotifyShape = is.kvValue({ answers: is.recordOf(knownRightShape) });
 
 const [minuteMs, dayMs] = [60_000, 86_400_000];
 

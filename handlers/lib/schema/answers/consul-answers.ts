@@ -1,43 +1,31 @@
 /** What Consul's API answers. */
 
 import { isUtf8 } from 'node:buffer';
-import type { CatalogCheck, Member, Peer } from '../../decide/networks/network.ts';
+import { catalogCheckShape, memberShape, type Peer } from '../../decide/networks/network.ts';
+import * as is from '../../shape.ts';
 import { inputError, type Parse, parseJson, parserOf } from '../parse.ts';
-import { count, listOf, recordOf, theirs } from '../parts.ts';
+import { uuid } from '../parts.ts';
 
 /** A row of `/v1/kv/...`. */
-export interface KvEntry {
-	readonly Key: string;
+export type KvEntry = is.TypeOf<typeof kvEntryShape>;
+const kvEntryShape = is.object({
+	Key: is.filled,
 	/** Base64; null is an empty value. */
-	readonly Value: string | null;
-	readonly ModifyIndex: number;
-	readonly Flags: number;
+	Value: is.orNull(is.string),
+	ModifyIndex: is.count,
+	Flags: is.count,
 	/** Session that holds the key; a watch's stdin has an empty one where there is none. */
-	readonly Session?: string;
-}
-
-const string = { type: 'string' };
+	Session: is.optional(is.string),
+});
 
 /** Takes a list; Consul says `null` for an empty one. */
-function listParser<T>(name: string, items: object): Parse<readonly T[]> {
-	const parse = parserOf<readonly T[] | null>(name, { ...listOf(items), nullable: true });
+function listParser<T>(name: string, items: is.Shape<T>): Parse<readonly T[]> {
+	const parse = parserOf(name, is.orNull(is.listOf(items)));
 	return (value, key) => parse(value, key) ?? [];
 }
 
 /** Keys with their values, from the API or a watch's stdin. */
-export const parseKv = listParser<KvEntry>(
-	'kv',
-	theirs<KvEntry>(
-		{
-			Key: { ...string, minLength: 1 },
-			Value: { ...string, nullable: true },
-			ModifyIndex: count,
-			Flags: count,
-			Session: string,
-		},
-		['Session'],
-	),
-);
+export const parseKv = listParser('kv', kvEntryShape);
 
 /** A value as text; one that is not UTF-8 is an InputError. */
 export function textOf(entry: KvEntry): string {
@@ -52,82 +40,30 @@ export function parseEntry<T>(entry: KvEntry, parse: Parse<T>): T {
 }
 
 /** `/v1/agent/self`: who the local agent is. */
-interface AgentSelf {
-	readonly Config: { readonly NodeName: string; readonly Version: string };
-}
-
-const filled = { type: 'string', minLength: 1 };
-
-/** The local agent's word on itself. */
-export const parseAgentSelf = parserOf<AgentSelf>(
+export const parseAgentSelf = parserOf(
 	'agent-self',
-	theirs<AgentSelf>({
-		Config: theirs<AgentSelf['Config']>({ NodeName: filled, Version: filled }),
-	}),
+	is.object({ Config: is.object({ NodeName: is.filled, Version: is.filled }) }),
 );
 
-/** A check as the agent that runs it has it. */
-interface AgentCheck {
-	readonly Output: string;
-}
-
 /** `/v1/agent/checks`: the local agent's own, by their ids. */
-export const parseAgentChecks = parserOf<Readonly<Record<string, AgentCheck>>>(
+export const parseAgentChecks = parserOf(
 	'agent-checks',
-	recordOf(theirs<AgentCheck>({ Output: string })),
+	is.recordOf(is.object({ Output: is.string })),
 );
 
 /** The catalog's checks, from the API or a watch's stdin. */
-export const parseChecks = listParser<CatalogCheck>(
-	'checks',
-	theirs<CatalogCheck>(
-		{
-			Node: { ...string, minLength: 1 },
-			CheckID: string,
-			Status: string,
-			Notes: string,
-			ModifyIndex: count,
-		},
-		['Notes', 'ModifyIndex'],
-	),
-);
-
-type Tags = NonNullable<Member['Tags']>;
-const tags = ['id', 'dc', 'build', 'role'] as const;
+export const parseChecks = listParser('checks', catalogCheckShape);
 
 /** An agent's members. */
-export const parseMembers = listParser<Member>(
-	'members',
-	theirs<Member>({
-		Name: { ...string, minLength: 1 },
-		Addr: string,
-		Port: { type: 'integer', minimum: 0, maximum: 65_535 },
-		Status: { type: 'integer', minimum: 0, maximum: 4 },
-		Tags: {
-			...theirs<Tags>({ id: string, dc: string, build: string, role: string }, tags),
-			nullable: true,
-		},
-	}),
-);
+export const parseMembers = listParser('members', memberShape);
 
 /** `/v1/status/peers`: where Raft's peers are. */
-export const parseAddresses = listParser<string>('addresses', string);
+export const parseAddresses = listParser('addresses', is.string);
+
+const server = is.object({ Node: is.string, Address: is.string, Voter: is.boolean });
 
 /** `/v1/operator/raft/configuration`, as far as we read it. */
-interface RaftConfiguration {
-	readonly Servers: readonly {
-		readonly Node: string;
-		readonly Address: string;
-		readonly Voter: boolean;
-	}[];
-}
-
-const parseRaft = parserOf<RaftConfiguration>(
-	'raft',
-	theirs<RaftConfiguration>({
-		Servers: listOf(theirs({ Node: string, Address: string, Voter: { type: 'boolean' } })),
-	}),
-);
+const parseRaft = parserOf('raft', is.object({ Servers: is.listOf(server) }));
 
 /**
  * Raft's peers that vote; one that gossip has lost is called `(unknown)`. The leader adds whoever gossip calls a server,
@@ -139,47 +75,26 @@ export const parsePeers: Parse<readonly Peer[]> = (value, key) =>
 		.map(({ Node, Address }) => ({ node: Node, address: Address }));
 
 /** A row of `/v1/acl/policies`; those of `/v1/acl/tokens` have an AccessorID instead. */
-interface AclRow {
-	readonly ID?: string;
-	readonly AccessorID?: string;
-	readonly Name?: string;
-	readonly Description: string;
-}
-
-export const parseAclRows = listParser<AclRow>(
+export const parseAclRows = listParser(
 	'acl',
-	theirs<AclRow>({ ID: string, AccessorID: string, Name: string, Description: string }, [
-		'ID',
-		'AccessorID',
-		'Name',
-	]),
+	is.object({
+		ID: is.optional(is.string),
+		AccessorID: is.optional(is.string),
+		Name: is.optional(is.string),
+		Description: is.string,
+	}),
 );
 
 /** The answer of `/v1/session/create`; the ID is one path segment. */
-export const parseSession = parserOf<{ readonly ID: string }>(
-	'session',
-	theirs({ ID: { type: 'string', pattern: '^[0-9A-Za-z-]{1,64}$' } }),
-);
+export const parseSession = parserOf('session', is.object({ ID: uuid }));
+
+const result = is.object({ KV: is.optional(is.object({ Key: is.string, ModifyIndex: is.count })) });
 
 /** The answer of `/v1/txn`: what was done, or (409) what stood against it. */
-interface Committed {
-	readonly Results?:
-		| readonly {
-				readonly KV?: { readonly Key: string; readonly ModifyIndex: number };
-		  }[]
-		| null;
-	readonly Errors?: readonly { readonly What: string }[] | null;
-}
-
-const result = theirs({ KV: theirs({ Key: { type: 'string' }, ModifyIndex: count }) }, ['KV']);
-
-export const parseCommitted = parserOf<Committed>(
+export const parseCommitted = parserOf(
 	'txn',
-	theirs(
-		{
-			Results: { ...listOf(result), nullable: true },
-			Errors: { ...listOf(theirs({ What: { type: 'string' } })), nullable: true },
-		},
-		['Results', 'Errors'],
-	),
+	is.object({
+		Results: is.optional(is.orNull(is.listOf(result))),
+		Errors: is.optional(is.orNull(is.listOf(is.object({ What: is.string })))),
+	}),
 );

@@ -1,96 +1,68 @@
 /** What Keystone answers, and the service catalog in it. */
 
+import * as is from '../../shape.ts';
 import { compile } from '../compile.ts';
-import { type Parse, parserOf } from '../parse.ts';
-import { listOf, openstackTime, ours, parseEndpoint, theirs } from '../parts.ts';
+import { parserOf } from '../parse.ts';
+import { openstackTime, parseEndpoint } from '../parts.ts';
 
-/** What Keystone says of a token. */
-export interface Issued {
-	readonly expires_at: string;
-	readonly issued_at?: string;
-	/** Absent where it was not asked for, or the token has no project. */
-	readonly catalog?: readonly CatalogService[];
-	readonly user?: { readonly id: string; readonly password_expires_at?: string | null };
-	/** Of the token's own, where it was got by one. */
-	readonly application_credential?: { readonly id: string };
-}
-
-/** A token as it is kept between runs. */
-export interface KeptToken {
-	readonly version: 1;
-	readonly token: string;
-	/** When it must not be used any more, ms since the epoch, by this host's clock. */
-	readonly expires_at: number;
-	/** By how much this host's clock was ahead of Keystone's when it was issued, ms; null if Keystone did not tell. */
-	readonly offset_ms: number | null;
-	/** Masakari's address, with its version. */
-	readonly endpoint: string;
-	/** Nova's, too; null if the catalog has none that fits. */
-	readonly nova: string | null;
-}
-
-const word = { type: 'string', maxLength: 4096 };
-const service = theirs<CatalogService>({
-	type: word,
-	endpoints: listOf({
-		type: 'object',
-		required: ['interface', 'url'],
-		properties: { interface: word, region: { ...word, nullable: true }, url: word },
-	}),
+/** Keystone's catalog, as far as it concerns addresses. */
+export type CatalogService = is.TypeOf<typeof serviceShape>;
+const serviceShape = is.object({
+	type: is.text,
+	endpoints: is.listOf(
+		is.object({ interface: is.text, region: is.optional(is.orNull(is.text)), url: is.text }),
+	),
 });
 
-/** An answer to `POST /v3/auth/tokens`; the token itself is in a header. */
-export const parseIssued: Parse<{ readonly token: Issued }> = parserOf<{ readonly token: Issued }>(
-	'keystone-token',
-	theirs<{ readonly token: Issued }>({
-		token: theirs<Issued>(
-			{
-				expires_at: openstackTime,
-				issued_at: openstackTime,
-				catalog: listOf(service),
-				user: theirs<NonNullable<Issued['user']>>(
-					{ id: word, password_expires_at: { ...word, nullable: true } },
-					['password_expires_at'],
-				),
-				application_credential: theirs<{ readonly id: string }>({ id: word }),
-			},
-			['issued_at', 'catalog', 'user', 'application_credential'],
-		),
-	}),
-);
-
-interface Credential {
-	readonly application_credential: { readonly expires_at: string | null };
-}
-
-/** An answer to `GET /v3/users/{user}/application_credentials/{id}`. */
-export const parseCredential: Parse<Credential> = parserOf<Credential>(
-	'application-credential',
-	theirs<Credential>({
-		application_credential: theirs<Credential['application_credential']>({
-			expires_at: { ...word, nullable: true },
-		}),
-	}),
-);
+/** What Keystone says of a token. */
+export type Issued = is.TypeOf<typeof issuedShape>;
+const issuedShape = is.object({
+	expires_at: openstackTime,
+	issued_at: is.optional(openstackTime),
+	/** Absent where it was not asked for, or the token has no project. */
+	catalog: is.optional(is.listOf(serviceShape)),
+	user: is.optional(
+		is.object({ id: is.text, password_expires_at: is.optional(is.orNull(is.text)) }),
+	),
+	/** Of the token's own, where it was got by one. */
+	application_credential: is.optional(is.object({ id: is.text })),
+});
 
 /** What can be sent in a header as it is. */
 const header = '^[\\x21-\\x7e]{1,65536}$';
+
+/** A token as it is kept between runs. */
+export type KeptToken = is.TypeOf<typeof keptTokenShape>;
+const keptTokenShape = is.object({
+	version: is.exactly(1),
+	token: is.matching(header, 'a token'),
+	/** When it must not be used any more, ms since the epoch, by this host's clock. */
+	expires_at: { ...is.number, minimum: 0 },
+	/** By how much this host's clock was ahead of Keystone's when it was issued, ms; null if Keystone did not tell. */
+	offset_ms: is.orNull(is.number),
+	/** Masakari's address, with its version. */
+	endpoint: { ...is.text, minLength: 1 },
+	/** Nova's, too; null if the catalog has none that fits. */
+	nova: is.orNull({ ...is.text, minLength: 1 }),
+});
+
+/** An answer to `POST /v3/auth/tokens`; the token itself is in a header. */
+export const parseIssued = parserOf('keystone-token', is.object({ token: issuedShape }));
+
+/** An answer to `GET /v3/users/{user}/application_credentials/{id}`. */
+export const parseCredential = parserOf(
+	'application-credential',
+	is.object({ application_credential: is.object({ expires_at: is.orNull(is.text) }) }),
+);
 
 /** Whether a header holds something that a token can be. */
 export const isToken = (value: string): boolean => new RegExp(header).test(value);
 
 /** A file of ours with a token. */
-export const validateKeptToken = compile<KeptToken>(
-	'kept-token',
-	ours<KeptToken>({
-		version: { type: 'integer', const: 1 },
-		token: { type: 'string', pattern: header, description: 'a token' },
-		expires_at: { type: 'number', minimum: 0 },
-		offset_ms: { type: 'number', nullable: true },
-		endpoint: { type: 'string', minLength: 1, maxLength: 4096 },
-		nova: { type: 'string', minLength: 1, maxLength: 4096, nullable: true },
-	}),
-);
+export const validateKeptToken = compile<KeptToken>('kept-token', {
+	...keptTokenShape,
+	additionalProperties: false,
+});
 
 /** An address of the catalog's with its version, without a slash at the end; undefined where it is none. */
 export function endpointOf(url: string, version = 'v1'): string | undefined {
@@ -101,16 +73,6 @@ export function endpointOf(url: string, version = 'v1'): string | undefined {
 
 /** Which of a service's addresses. */
 export type Interface = 'public' | 'internal' | 'admin';
-
-/** Keystone's catalog, as far as it concerns addresses. */
-export interface CatalogService {
-	readonly type: string;
-	readonly endpoints: readonly {
-		readonly interface: string;
-		readonly region?: string | null;
-		readonly url: string;
-	}[];
-}
 
 /** Where a service is looked for. */
 export interface Wanted {

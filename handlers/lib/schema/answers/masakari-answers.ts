@@ -1,7 +1,8 @@
-import type { NotificationStatus } from '../../decide/recovery/incident.ts';
+import { type NotificationStatus, statusShape } from '../../decide/recovery/incident.ts';
 import type { HostEvent, NotificationRow } from '../../decide/recovery/notification.ts';
+import * as is from '../../shape.ts';
 import { inputError, type Parse, parserOf } from '../parse.ts';
-import { listOf, openstackTime, parseTime, theirs, under } from '../parts.ts';
+import { openstackTime, parseTime, uuid } from '../parts.ts';
 
 /** A page of a list; `marker` asks for the next one. */
 export interface Page<T> {
@@ -32,57 +33,25 @@ export interface NotificationState {
 	readonly source?: string;
 }
 
-interface RawRow {
-	readonly id: number;
-	readonly notification_uuid: string;
-	readonly source_host_uuid: string;
-	readonly generated_time: string;
-	readonly status: NotificationStatus;
-	readonly payload: Readonly<Record<string, unknown>> | null;
-}
-type RawState = Pick<RawRow, 'notification_uuid' | 'status'> &
-	Partial<Pick<RawRow, 'source_host_uuid'>>;
-/** An older Masakari cannot disable segments. */
-type RawSegment = Omit<Segment, 'enabled'> & { readonly id: number; readonly enabled?: boolean };
-type RawHost = ListedHost & { readonly id: number };
-
-const uuid = { type: 'string', pattern: '^[0-9A-Za-z-]{1,64}$', description: 'a uuid' };
-const id = { type: 'integer', minimum: 0 };
-const name = { type: 'string', minLength: 1 };
-const status = {
-	type: 'string',
-	enum: ['new', 'running', 'error', 'finished', 'failed', 'ignored'],
-};
-const state = { notification_uuid: uuid, status };
-const row = theirs<RawRow>({
+const state = { notification_uuid: uuid, status: statusShape };
+const payload: is.Shape<Readonly<Record<string, unknown>>> = { type: 'object' };
+const row = is.object({
 	...state,
-	id,
+	id: is.count,
 	source_host_uuid: uuid,
 	generated_time: openstackTime,
-	payload: { type: 'object', nullable: true },
+	payload: is.orNull(payload),
 });
-const segment = theirs<RawSegment>({ id, uuid, name, enabled: { type: 'boolean' } }, ['enabled']);
-const host = theirs<RawHost>({ id, uuid, name, on_maintenance: { type: 'boolean' } });
+const listed = { id: is.count, uuid, name: is.filled };
+/** An older Masakari cannot disable segments. */
+const segment = is.object({ ...listed, enabled: is.optional(is.boolean) });
+const host = is.object({ ...listed, on_maintenance: is.boolean });
+const notification = is.object({ ...state, source_host_uuid: is.optional(uuid) });
 
-const parseState = parserOf<{ readonly notification: RawState }>(
-	'masakari-notification',
-	under(
-		'notification',
-		theirs<RawState>({ ...state, source_host_uuid: uuid }, ['source_host_uuid']),
-	),
-);
-const parseRows = parserOf<{ readonly notifications: readonly RawRow[] }>(
-	'masakari-notifications',
-	under('notifications', listOf(row)),
-);
-const parseSegmentList = parserOf<{ readonly segments: readonly RawSegment[] }>(
-	'masakari-segments',
-	under('segments', listOf(segment)),
-);
-const parseHostList = parserOf<{ readonly hosts: readonly RawHost[] }>(
-	'masakari-hosts',
-	under('hosts', listOf(host)),
-);
+const parseState = parserOf('masakari-notification', is.object({ notification }));
+const parseRows = parserOf('masakari-notifications', is.object({ notifications: is.listOf(row) }));
+const parseSegmentList = parserOf('masakari-segments', is.object({ segments: is.listOf(segment) }));
+const parseHostList = parserOf('masakari-hosts', is.object({ hosts: is.listOf(host) }));
 
 /** `{"notification": {…}}`, from a POST or from one row. */
 export const parseNotification: Parse<NotificationState> = (value, key) => {
@@ -113,7 +82,7 @@ function pageOf<R extends { readonly id: number }, T>(
 	return { items: raw.map(to), marker: raw.at(-1)?.id ?? null };
 }
 
-function toRow(raw: RawRow, key: string): NotificationRow {
+function toRow(raw: is.TypeOf<typeof row>, key: string): NotificationRow {
 	const { event, host_status } = raw.payload ?? {};
 	const at = parseTime(raw.generated_time);
 	if (at === null) throw inputError(key, 'generated_time is no time that exists');

@@ -1,74 +1,35 @@
 /** What Nova answers, as far as it concerns dead hosts. */
 
 import type { ComputeService, Evacuation, Vm } from '../../decide/recovery/compute-service.ts';
+import * as is from '../../shape.ts';
 import { type Parse, parserOf } from '../parse.ts';
-import { listOf, openstackTime, parseTime, theirs, under } from '../parts.ts';
+import { openstackTime, parseTime, uuid } from '../parts.ts';
 
-interface RawService {
-	/** A uuid; before release 16 (Pike) a number. */
-	readonly id: string | number;
-	readonly host: string;
-	readonly status: 'enabled' | 'disabled';
-	readonly state: 'up' | 'down';
-	readonly forced_down: boolean;
-	readonly disabled_reason: string | null;
-	readonly updated_at: string | null;
-}
-
-interface RawVm {
-	readonly id: string;
-	readonly name: string;
-	readonly status: string;
-	readonly fault?: { readonly message: string };
-}
-
-interface RawMigration {
-	readonly id: number;
-	readonly instance_uuid: string;
-	readonly status: string;
-	readonly dest_compute: string | null;
-}
-
-const word = { type: 'string', maxLength: 4096 };
-const wordOrNull = { ...word, nullable: true };
-const id = { type: 'string', pattern: '^[0-9A-Za-z-]{1,64}$', description: 'a uuid' };
-
-const service = theirs<RawService>({
-	id: { anyOf: [id, { type: 'integer' }] },
-	host: word,
-	status: { type: 'string', enum: ['enabled', 'disabled'] },
-	state: { type: 'string', enum: ['up', 'down'] },
-	forced_down: { type: 'boolean' },
-	disabled_reason: wordOrNull,
-	updated_at: { ...openstackTime, nullable: true },
+/** Before release 16 (Pike) a number. */
+const serviceId: is.Shape<string | number> = { anyOf: [uuid, is.integer] };
+const service = is.object({
+	id: serviceId,
+	host: is.text,
+	status: is.among('enabled', 'disabled'),
+	state: is.among('up', 'down'),
+	forced_down: is.boolean,
+	disabled_reason: is.orNull(is.text),
+	updated_at: is.orNull(openstackTime),
 });
-const vm = theirs<RawVm>(
-	{
-		id,
-		name: word,
-		status: word,
-		fault: theirs<{ readonly message: string }>({ message: { type: 'string' } }),
-	},
-	['fault'],
-);
-const migration = theirs<RawMigration>({
-	id: { type: 'integer' },
-	instance_uuid: id,
-	status: word,
-	dest_compute: wordOrNull,
+const fault = is.object({ message: is.string });
+const vm = is.object({ id: uuid, name: is.text, status: is.text, fault: is.optional(fault) });
+const migration = is.object({
+	id: is.integer,
+	instance_uuid: uuid,
+	status: is.text,
+	dest_compute: is.orNull(is.text),
 });
 
-const parseServiceList = parserOf<{ readonly services: readonly RawService[] }>(
-	'nova-services',
-	under('services', listOf(service)),
-);
-const parseVmList = parserOf<{ readonly servers: readonly RawVm[] }>(
-	'nova-servers',
-	under('servers', listOf(vm)),
-);
-const parseMigrationList = parserOf<{ readonly migrations: readonly RawMigration[] }>(
+const parseServiceList = parserOf('nova-services', is.object({ services: is.listOf(service) }));
+const parseVmList = parserOf('nova-servers', is.object({ servers: is.listOf(vm) }));
+const parseMigrationList = parserOf(
 	'nova-migrations',
-	under('migrations', listOf(migration)),
+	is.object({ migrations: is.listOf(migration) }),
 );
 
 /** `GET /os-services` */

@@ -1,9 +1,9 @@
 /** The file with the operators' own matrix. */
 
 import { type Action, type Matrix, specMatrix } from '../../decide/host/matrix.ts';
+import { maxNetworks, maxRows } from '../../limits.ts';
+import { listOf, name, object } from '../../shape.ts';
 import { compile } from '../compile.ts';
-import { maxNetworks, maxRows } from '../limits.ts';
-import { listOf, name, theirs } from '../parts.ts';
 import { cut, type Problem, pointerTo, quote, valueAt } from '../validate.ts';
 import { type OperatorFile, problemsError } from './operator-file.ts';
 
@@ -18,7 +18,7 @@ interface MatrixFile {
 
 const validate = compile<MatrixFile>(
 	'matrix',
-	theirs<MatrixFile>({
+	object({
 		sequence: {
 			...listOf(name),
 			minItems: 1,
@@ -27,7 +27,7 @@ const validate = compile<MatrixFile>(
 		},
 		matrix: {
 			...listOf(
-				theirs<MatrixFile['matrix'][number]>({
+				object({
 					health: {
 						...listOf({ type: 'string', enum: ['up', 'down'] }),
 						description: 'a list of up and down, one for each network of sequence',

@@ -1,55 +1,37 @@
 /**
- * Every value below our KV prefix.
+ * Parses every value below our KV prefix. Their shapes stand in `decide/`, most in `world.ts` and `recovery/incident.ts`.
  *
  * Before you add a key or a word to a value, or a key to KV: 0.2.0 refuses all three, and then holds hosts. It runs beside
  * this release during an upgrade, and after it on the way back. So write nothing here that 0.2.0 does not know. A new
- * fact is a note (`notes.ts`), a KV key of its own that ends with `/`: 0.2.0 takes that for a folder, and passes it over.
+ * fact is a note (`decide/notes.ts`), a KV key of its own that ends with `/`: 0.2.0 takes that for a folder, and passes it over.
  * `test/unit/released.test.ts` compares these schemas with those of 0.2.0.
  */
 
-import type {
-	Attempt,
-	ClosedIncident,
-	Fencing,
-	HeldOutage,
-	Incident,
-	NovaTold,
-	VmCount,
+import {
+	type ClosedIncident,
+	closedIncidentShape,
+	type HeldOutage,
+	heldOutageShape,
+	incidentShape,
 } from '../../decide/recovery/incident.ts';
-import type { KnownRight, Refusal, RightToNotify } from '../../decide/recovery/notification.ts';
-import type {
-	BmcFaults,
-	Entry,
-	HandlerRuns,
-	HostOverride,
-	Notifier,
-	Opinion,
-	Override,
-	Pauses,
-	Power,
-	Snapshot,
-	StandBack,
-	Stored,
-	Totals,
-	Unreadable,
-	View,
+import { rightToNotifyShape } from '../../decide/recovery/notification.ts';
+import {
+	bmcFaultsShape,
+	type Entry,
+	handlerRunsShape,
+	hostOverrideShape,
+	notifierShape,
+	pausesShape,
+	type Stored,
+	snapshotShape,
+	totalsShape,
+	type Unreadable,
+	viewShape,
 } from '../../decide/world.ts';
 import { LaterReleaseError, messageOf, ValueError } from '../../errors.ts';
+import * as is from '../../shape.ts';
 import { type KvEntry, parseEntry } from '../answers/consul-answers.ts';
-import { maxName } from '../limits.ts';
 import { type Parse, versioned } from '../parse.ts';
-import {
-	count,
-	generatedTime,
-	health,
-	line,
-	listOf,
-	name,
-	recordOf,
-	text,
-	time,
-	tolerant,
-} from '../parts.ts';
 import { valueAt } from '../validate.ts';
 import {
 	earlierClosedIncident,
@@ -60,7 +42,7 @@ import {
 	earlierView,
 } from './earlier-values.ts';
 import { sortEntries } from './stored-keys.ts';
-import { parseNotes, statement } from './stored-notes.ts';
+import { parseNotes } from './stored-notes.ts';
 
 type Folder<T> = Record<string, Entry<T>>;
 
@@ -132,202 +114,22 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 	};
 }
 
-const names = listOf(name);
-const doors = recordOf({ type: 'string', maxLength: maxName });
-
-/** KV `networks/<network>`. */
-export const parseSnapshot = versioned<Snapshot>(
-	'snapshot-1',
-	{
-		up: doors,
-		down: doors,
-		left: doors,
-		vanished: doors,
-		unknown: doors,
-		moving: recordOf(time),
-		maintenance: names,
-		servers: names,
-	},
-	[],
-	earlierSnapshot,
-);
-
-/** By gate, why it holds. */
-const held = recordOf(text);
-/** Seconds since boot; a host may have been reported before that. */
-const moment = { type: 'number', nullable: true };
-
-const power = tolerant<Power>({
-	says: { type: 'string', enum: ['on', 'off', 'nothing'] },
-	since: time,
-	read: time,
-});
-
-const opinion = tolerant<Opinion>({
-	fell: moment,
-	began: moment,
-	first: moment,
-	fell_at: { ...time, nullable: true },
-	seen_at: { ...time, nullable: true },
-	back: moment,
-	unsure: moment,
-	planned: { type: 'boolean' },
-	answered: { type: 'boolean' },
-	lives_on: recordOf(time),
-	power: { ...power, nullable: true },
-	outage: recordOf(count),
-	held,
-});
-
-/** KV `controllers/<name>`. */
-export const parseView = versioned<View>(
-	'view-1',
-	{
-		boot_id: name,
-		configuration: name,
-		mode: { type: 'string', enum: ['act', 'observe'] },
-		networks: recordOf({ ...text, nullable: true }),
-		hosts: recordOf(opinion),
-		stands_back: {
-			...tolerant<StandBack>({ until: time, reason: text, host: name }, ['host']),
-			nullable: true,
-		},
-		watches: recordOf(
-			tolerant<View['watches'][string]>({ saw: count, changed: { ...time, nullable: true } }),
-		),
-	},
-	[],
-	earlierView,
-);
-
-const attempt = tolerant<Attempt>(
-	{
-		number: count,
-		controller: name,
-		generated_time: generatedTime,
-		committed_at: time,
-		outcome: { type: 'string', enum: ['accepted', 'refused', 'unsent', 'ambiguous'] },
-		error: text,
-		look_ups: listOf(time),
-	},
-	['outcome', 'error'],
-);
-
-const fencing = tolerant<Fencing>(
-	{
-		mode: { type: 'string', enum: ['verify', 'off'] },
-		round: count,
-		controller: name,
-		offs: count,
-		off_at: time,
-		readings: count,
-		read_at: time,
-		power: { type: 'string', enum: ['on', 'off'] },
-		failures: count,
-		error: text,
-		next_try: time,
-		proven_at: time,
-		doubt: text,
-	},
-	['off_at', 'read_at', 'power', 'error', 'proven_at', 'doubt'],
-);
-
-const properties = {
-	name,
-	state: { type: 'string', enum: ['fencing', 'notifying', 'notified'] },
-	vector: recordOf(health),
-	fell_at: time,
-	seen_at: time,
-	opened_at: time,
-	outages: recordOf(count),
-	generated_times: listOf(generatedTime),
-	attempt,
-	next_try: time,
-	fencing,
-	nova: tolerant<NovaTold>(
-		{ since: time, down_at: time, error: text, heard_at: time, reports: count },
-		['down_at', 'error', 'heard_at', 'reports'],
-	),
-	notified_at: time,
-	uuid: name,
-	masakari_status: {
-		type: 'string',
-		enum: ['new', 'running', 'error', 'finished', 'failed', 'ignored'],
-	},
-	status_at: time,
-	vms: tolerant<VmCount>(
-		{
-			total: count,
-			running: count,
-			failed: count,
-			why: listOf(text),
-			first_at: time,
-			last_at: time,
-		},
-		['first_at', 'last_at'],
-	),
-	recover: statement,
-	acknowledged: statement,
-	forgotten: statement,
-};
-const optional = [
-	'fell_at',
-	'seen_at',
-	'outages',
-	'fencing',
-	'nova',
-	'notified_at',
-	'uuid',
-	'masakari_status',
-	'status_at',
-	'vms',
-	'recover',
-	'acknowledged',
-	'forgotten',
-] as const;
-
-/** KV `hosts/<host>`. */
-export const parseIncident = versioned<Incident>(
-	'incident-1',
-	properties,
-	optional,
-	earlierIncident,
-);
-
-/** KV `history/<time>-<host>` of an incident. */
-export const parseClosedIncident = versioned<ClosedIncident>(
+export const parseSnapshot = versioned('snapshot-1', snapshotShape, earlierSnapshot);
+export const parseView = versioned('view-1', viewShape, earlierView);
+export const parseIncident = versioned('incident-1', incidentShape, earlierIncident);
+export const parseClosedIncident = versioned(
 	'closed-incident-1',
-	{
-		...properties,
-		closed_at: time,
-		reason: { type: 'string', enum: ['returned', 'forgotten'] },
-		served_at: time,
-		started: tolerant<NonNullable<ClosedIncident['started']>>(
-			{
-				state: { type: 'string', enum: ['pending', 'accepted', 'refused'] },
-				generated_time: generatedTime,
-				tries: count,
-				error: text,
-			},
-			['error'],
-		),
-	},
-	[...optional, 'served_at', 'started'],
+	closedIncidentShape,
 	earlierClosedIncident,
 );
-
-const parseHeldOutage = versioned<HeldOutage>(
-	'held-outage-1',
-	{
-		name,
-		reason: { const: 'held' },
-		held,
-		fell_at: time,
-		closed_at: time,
-	},
-	[],
-	earlierHeldOutage,
-);
+const parseHeldOutage = versioned('held-outage-1', heldOutageShape, earlierHeldOutage);
+export const parsePauses = versioned('pauses-1', pausesShape, earlierPauses);
+export const parseHostOverride = versioned('host-override-1', hostOverrideShape);
+export const parseHandlerRuns = versioned('handler-runs-1', handlerRunsShape);
+export const parseBmcFaults = versioned('bmc-faults-1', bmcFaultsShape);
+export const parseNotifier = versioned('notifier-1', notifierShape);
+export const parseRightToNotify = versioned('right-to-notify-1', rightToNotifyShape);
+export const parseTotals = versioned('totals-1', totalsShape);
 
 /** KV `history/<time>-<host>`: an incident, or a host that gates held. */
 export const parseHistory: Parse<ClosedIncident | HeldOutage> = (value, key) =>
@@ -335,63 +137,5 @@ export const parseHistory: Parse<ClosedIncident | HeldOutage> = (value, key) =>
 		? parseHeldOutage(value, key)
 		: parseClosedIncident(value, key);
 
-const said = { who: name, why: line, at: time, until: time };
-
-/** KV `maintenance/<host>` and `recover/<host>`. */
-export const parseHostOverride = versioned<HostOverride>('host-override-1', said, ['until']);
-
-/** KV `paused`. */
-export const parsePauses = versioned<Pauses>(
-	'pauses-1',
-	{
-		pauses: recordOf(tolerant<Override>(said, ['until'])),
-	},
-	[],
-	earlierPauses,
-);
-
-const run = tolerant<HandlerRuns['ran'][string]>({ at: time, saw: count });
-
-/** KV `handlers/<controller>`. */
-export const parseHandlerRuns = versioned<HandlerRuns>('handler-runs-1', {
-	boot_id: name,
-	ran: recordOf(run),
-});
-
 /** KV `lock`: who acts, and since when. */
-interface LockValue {
-	readonly version: 1;
-	readonly controller: string;
-	readonly at: number;
-}
-
-const parseLock = versioned<LockValue>('lock-1', { controller: name, at: time });
-
-/** KV `bmcs/<controller>`. */
-export const parseBmcFaults = versioned<BmcFaults>('bmc-faults-1', { faults: recordOf(text) });
-
-/** KV `notifiers/<controller>`. */
-export const parseNotifier = versioned<Notifier>('notifier-1', { faults: listOf(text) });
-
-const knownRight = tolerant<KnownRight>(
-	{
-		asked_at: time,
-		refusal: { ...tolerant<Refusal>({ status: count, error: text }, ['status']), nullable: true },
-		ends_at: { ...time, nullable: true },
-	},
-	['refusal'],
-);
-
-/** KV `right-to-notify`. */
-export const parseRightToNotify = versioned<RightToNotify>('right-to-notify-1', {
-	answers: recordOf(knownRight),
-});
-
-const counts = recordOf(count);
-
-/** KV `totals`. */
-export const parseTotals = versioned<Totals>('totals-1', {
-	notifications: counts,
-	recoveries: counts,
-	fencing: counts,
-});
+const parseLock = versioned('lock-1', is.kvValue({ controller: is.name, at: is.time }));

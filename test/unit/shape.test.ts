@@ -1,0 +1,19 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { parserOf } from '../../handlers/lib/schema/parse.ts';
+import * as is from '../../handlers/lib/shape.ts';
+
+const shape = is.object({ power: is.orNull(is.among('on', 'off')), at: is.optional(is.time) });
+const parser = parserOf('unit-shape', shape);
+const parse = (value: is.TypeOf<typeof shape>) => parser(value, 'key');
+
+test('the compiler and the parser take and refuse the same values of a shape', () => {
+	assert.deepEqual(parse({ power: null }), { power: null });
+	assert.deepEqual(parse({ power: 'on', at: 1 }), { power: 'on', at: 1 });
+	// @ts-expect-error: a key is missing
+	assert.throws(() => parse({ at: 1 }), /power/);
+	// @ts-expect-error: another word
+	assert.throws(() => parse({ power: 'dim' }), /power/);
+	// @ts-expect-error: what may be absent may not be null
+	assert.throws(() => parse({ power: 'on', at: null }), /\/at/);
+});
