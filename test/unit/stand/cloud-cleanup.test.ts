@@ -1,12 +1,20 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { CLOUD_MARK, killMarked } from '../../stand/processes.ts';
 
 /** A process that would go on for a minute. */
-const start = (mark: string) =>
-	spawn('sleep', ['60'], { env: { ...process.env, [CLOUD_MARK]: mark } });
+function start(mark: string): ChildProcess {
+	const child = spawn('sleep', ['60'], { env: { ...process.env, [CLOUD_MARK]: mark } });
+	// `spawn` returns in the middle of exec, when /proc may still show an empty environment.
+	const deadline = Date.now() + 30_000;
+	while (!readFileSync(`/proc/${child.pid}/environ`, 'utf8').includes(mark)) {
+		assert.ok(Date.now() < deadline, 'the process does not show its mark');
+	}
+	return child;
+}
 const pidsOf = (running: readonly ChildProcess[]) => running.map(({ pid }) => pid ?? assert.fail());
 
 test('what a cloud starts while it is being ended is found by a later pass; others live', async (t) => {
