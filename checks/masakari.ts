@@ -1,7 +1,7 @@
 #!/usr/bin/env tsx
 /**
  * Script check of the service `hostmonitor`, every 60 s on each controller's hub agent: compares Masakari's segments with
- * what Consul sees, so that a host that nobody would recover is known before it dies. Once a day one controller also
+ * what Consul sees, so that a host that nobody would recover is known before it dies. Once a day it also
  * asks whether Masakari would take a notification, by one that it refuses. While hosts are down it asks whether Masakari
  * knows of them, since an incident in KV may be forged or restored. With `return_to_service: auto` it gives hosts VMs
  * again that were recovered and are back. Reads Masakari, every network and the KV, and writes `right-to-notify` and

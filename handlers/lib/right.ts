@@ -1,10 +1,10 @@
 /**
- * Whether Masakari takes notifications from us. Asking costs it a POST, so all controllers with the same credentials
- * share one answer, which is kept in KV.
+ * Whether Masakari takes notifications from us. Each controller asks for itself when the last answer is too old. Asking
+ * costs Masakari a POST, so the answer is kept in KV, where `status` and release 0.2.0 read it, too.
  */
 
 import type { Context } from './context.ts';
-import { isRightDue, type KnownRight, type RightToNotify } from './decide/recovery/notification.ts';
+import { isRightDue, type KnownRight } from './decide/recovery/notification.ts';
 import type { Stored } from './decide/world.ts';
 import type { Requester } from './io/openstack/keystone-client.ts';
 import { parseRightToNotify } from './schema/kv/stored.ts';
@@ -39,19 +39,12 @@ export async function readRight(
 	const { digest } = requester;
 	const known = rightToNotify?.value.answers[digest];
 	if (known && !isRightDue(known, now)) return known;
-	const put = (answer: KnownRight, isWanted: (other: KnownRight | undefined) => boolean) =>
-		updateKey<RightToNotify>(context.kv, key, parseRightToNotify, (before) => {
-			const answers = before?.answers ?? {};
-			if (before && !isWanted(answers[digest])) return before;
-			const fresh = Object.entries(answers).filter(([, one]) => now - one.asked_at < staleMs);
-			return { version: 1, answers: { ...Object.fromEntries(fresh), [digest]: answer } };
-		});
-	// Said before it is done, so that only one controller asks. If it dies, the next one asks a minute later.
-	const claim: KnownRight = { asked_at: now, ends_at: known?.ends_at ?? null };
-	const claimed = await put(claim, (other) => isRightDue(other, now));
-	const current = claimed?.answers[digest];
-	if (current !== claim) return current ?? null;
 	const answer = await askRight(context, requester);
-	await put(answer, () => true);
+	await updateKey(context.kv, key, parseRightToNotify, (before) => {
+		const fresh = Object.entries(before?.answers ?? {}).filter(
+			([, one]) => now - one.asked_at < staleMs,
+		);
+		return { version: 1 as const, answers: { ...Object.fromEntries(fresh), [digest]: answer } };
+	});
 	return answer;
 }

@@ -35,11 +35,9 @@ function open() {
 	};
 }
 
-test('of three controllers that look at once, one asks Masakari, and all know the answer for a day', async () => {
+test('an answer of Masakari stands for a day', async () => {
 	const { scene, asked, ask } = open();
-	const first = await Promise.all(['c1', 'c2', 'c3'].map((self) => ask(self)));
-	const answered = first.filter((right) => right?.refusal === null);
-	assert.deepEqual([answered, asked.length], [[granted(0)], 1]);
+	assert.deepEqual(await ask('c1'), granted(0));
 	scene.pass(day - 1);
 	assert.deepEqual(await ask('c2'), granted(0));
 	assert.equal(asked.length, 1);
@@ -66,16 +64,6 @@ test('a refusal is asked again after 10 minutes, so that a repair shows', async 
 	assert.deepEqual(await ask('c2'), { ...granted(0), refusal });
 	scene.pass(600);
 	assert.deepEqual([await ask('c2'), asked], [granted(600), ['c1', 'c2']]);
-});
-
-test('if the controller that asks dies, the next one asks a minute later', async () => {
-	const { scene, asked, ask, answerWith } = open();
-	answerWith(() => Promise.reject(new Error('this process is dead')));
-	await assert.rejects(ask('c1'));
-	assert.equal((await ask('c2'))?.refusal, undefined);
-	answerWith(async () => ({ ok: true }));
-	scene.pass(60);
-	assert.deepEqual([await ask('c2'), asked], [granted(60), ['c1', 'c2']]);
 });
 
 test('a value that does not parse is left as it is, and nobody asks', async () => {

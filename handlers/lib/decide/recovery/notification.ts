@@ -259,7 +259,7 @@ export type KnownRight = is.TypeOf<typeof knownRightShape>;
 const knownRightShape = is.object({
 	/** Wall ms. */
 	asked_at: is.time,
-	/** Null: Masakari takes notifications. Absent while a controller asks. */
+	/** Null: Masakari takes notifications. Absent while a controller of release 0.2.0 asks. */
 	refusal: is.optional(is.orNull(refusalShape)),
 	/** When the credentials end, wall ms; null: never, or Keystone does not say. */
 	ends_at: is.orNull(is.time),
