@@ -5,12 +5,11 @@ import type { Fence } from '../../../handlers/lib/io/fence-agents.ts';
 import type { Nova } from '../../../handlers/lib/io/openstack/nova-client.ts';
 import type { Networks } from './networks.ts';
 import type { Process } from './process.ts';
-import { epoch, type Timeline } from './timeline.ts';
+import type { Timeline } from './timeline.ts';
+import { assumed } from './times.ts';
 
-/** How long a BMC takes that is not slow, seconds. It is a guess. */
-const usualSeconds = 0.5;
-/** How often a nova-compute reports, and after how long without a report Nova has it down, seconds. */
-const [reportSeconds, downSeconds] = [10, 60];
+const usualSeconds = assumed.bmc.seconds;
+const [reportSeconds, downSeconds] = [assumed.novaReport.seconds, assumed.novaDown.seconds];
 
 export class VirtualPower {
 	/** What a host's BMC says to a controller until it cuts the power. A dead BMC says nothing, and does nothing. */
@@ -66,7 +65,7 @@ export class VirtualPower {
 				.effect(() => ({ ok: true as const, value: apply() }))
 				.catch(() => ({ ok: false as const, error: 'no answer' }));
 		const serviceOf = (host: string) => {
-			const { time } = this.#time;
+			const { time, epoch } = this.#time;
 			const heard = this.#networks.cutSince(host, hub) ?? time;
 			const updatedAt = epoch + Math.floor(heard / reportSeconds) * reportSeconds * 1000;
 			const isForcedDown = this.forcedDown.has(host);

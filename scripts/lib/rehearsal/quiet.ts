@@ -2,10 +2,11 @@
 
 import { type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
 import { bmcsToRead } from '../../../handlers/lib/decide/recovery/power-off.ts';
+import { decideFindings } from '../../../handlers/lib/decide/report/pipeline-check.ts';
 import { isSame } from '../../../handlers/lib/decide/world.ts';
 
 /** The same look this many seconds later. */
-function later({ world }: Planned, seconds: number): Planned {
+export function later({ world }: Planned, seconds: number): Planned {
 	const { readAt, endedAt, uptime, now, masakari } = world;
 	return plan({
 		...world,
@@ -23,6 +24,11 @@ export function quietSeconds(planned: Planned): number {
 	// BMCs, and the old doors of hosts that move, are asked outside of the plan.
 	const isMoving = Object.values(world.snapshots).some((one) => Object.keys(one.moving).length > 0);
 	if (steps.length > 0 || isMoving || bmcsToRead(view, world).length > 0) return 0;
-	const isQuiet = (then: Planned) => then.steps.length === 0 && isSame(then.view, view);
+	const loudness = (one: Planned) =>
+		decideFindings(one)
+			.map(({ level }) => level)
+			.join();
+	const isQuiet = (then: Planned) =>
+		then.steps.length === 0 && isSame(then.view, view) && loudness(then) === loudness(planned);
 	return [280, 40].find((seconds) => isQuiet(later(planned, seconds))) ?? 0;
 }

@@ -8,6 +8,7 @@ import type {
 	SegmentHost,
 } from '../../../handlers/lib/decide/recovery/notification.ts';
 import type { Timeline } from './timeline.ts';
+import { assumed } from './times.ts';
 
 export interface VirtualRow extends NotificationRow {
 	status: NotificationRow['status'];
@@ -54,6 +55,8 @@ const datedAt = (row: { readonly generated_time: string }) => Date.parse(row.gen
 export class VirtualMasakari {
 	readonly rows: VirtualRow[] = [];
 	isAway = false;
+	/** Share of recoveries that finish. */
+	succeeds = 0.9;
 	/** Counts what has changed in its lists. */
 	changes = 0;
 	readonly #hosts: readonly string[];
@@ -150,8 +153,8 @@ export class VirtualMasakari {
 			row.status = 'running';
 			this.changes++;
 			if (row.event === 'STOPPED') this.maintain(row.host, true);
-			time.after(time.between(1, 8), () => {
-				row.status = time.chance(0.9) ? 'finished' : 'failed';
+			time.after(time.between(1, assumed.recovery.seconds), () => {
+				row.status = time.chance(this.succeeds) ? 'finished' : 'failed';
 				this.changes++;
 			});
 		});

@@ -1,0 +1,36 @@
+/** Every time of BMCs, Masakari and Nova that the virtual cloud assumes, and its source. The card prints this table. */
+
+export const assumed = {
+	bmc: { seconds: 0.5, what: 'a BMC answers', source: 'a guess: yours may need seconds' },
+	request: {
+		seconds: 0.1,
+		what: 'Consul, Masakari or Nova answers',
+		source: 'a guess of the longest time',
+	},
+	novaReport: {
+		seconds: 10,
+		what: 'a host reports to Nova again',
+		source: "Nova's default report_interval",
+	},
+	novaDown: {
+		seconds: 60,
+		what: 'Nova misses a silent host',
+		source: "Nova's default service_down_time",
+	},
+	recovery: {
+		seconds: 8,
+		what: 'Masakari ends a recovery',
+		source: 'a guess, which no result includes',
+	},
+	deadlyVm: {
+		seconds: 300,
+		what: 'a moved VM crashes its next host',
+		source: 'a guess',
+	},
+	boot: { seconds: 240, what: 'a host boots again after that', source: 'a guess' },
+	gossip: {
+		seconds: 7,
+		what: 'Consul notices a dead host',
+		source: 'measured with 24 hosts; more take longer',
+	},
+} as const;
