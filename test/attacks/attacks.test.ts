@@ -153,7 +153,7 @@ test('a made-up member has the neighbour’s address: no knock counts', async ()
 	const tags = tagsOf('storage');
 	lie('storage', () => [dead('compute-2'), alive('mallet', doorOf('compute-2'), tags, number())]);
 	await seen('compute-2', failed);
-	await spared('compute-2', linePattern('host-lost', 2, 'compute-2'));
+	await spared('compute-2', linePattern('address-taken', 2, 'compute-2'));
 });
 
 test('a neighbour’s name moves to a silent address: no knock counts there', async () => {
@@ -164,7 +164,7 @@ test('a neighbour’s name moves to a silent address: no knock counts there', as
 	await eventually(hasMoved, { timeoutMs: 60_000, what: 'compute-3 at its new address' });
 	endMove();
 	await seen('compute-3', failed);
-	await spared('compute-3', linePattern('host-lost', 2, 'compute-3'));
+	await spared('compute-3', linePattern('address-changed', 2, 'compute-3'));
 });
 
 test('a host takes itself out of the catalog, joins in capitals and dies: its living twin counts', async () => {
@@ -190,7 +190,9 @@ test('a host takes itself out of the catalog, joins in capitals and dies: its li
 	await leaveCatalog();
 	await look();
 	const { value } = await cloud.until('a view', ({ views }) => views['controller-1']);
-	assert.equal(value.hosts['compute-4']?.fell ?? null, null);
+	// The catalog may have the living name again by now. If the dead name counted, the host would then be in doubt.
+	const { fell = null, unsure = null } = value.hosts['compute-4'] ?? {};
+	assert.deepEqual({ fell, unsure }, { fell: null, unsure: null });
 	await spared('compute-4', linePattern('twin-nodes', 1, 'compute-4'));
 });
 
