@@ -1,7 +1,7 @@
 /** One cycle is: look, decide, store the decision, act on it. The check runs one, the watch repeats it. */
 
 import { act, type Done } from './act/act.ts';
-import { readHeldPowers } from './act/fence.ts';
+import { readEarlyPowers, readHeldPowers } from './act/fence.ts';
 import type { Context } from './context.ts';
 import { currentSnapshots, emptySnapshot } from './decide/networks/snapshot.ts';
 import { sawOfNetwork, sawOfSnapshots, snapshotWatch } from './decide/networks/watches.ts';
@@ -19,6 +19,8 @@ import { cycleText } from './words/journal-lines.ts';
 export interface Cycle {
 	readonly planned: Planned;
 	readonly done: Done;
+	/** A BMC has said since that a silent host is off. */
+	readonly isFoundOff: boolean;
 }
 
 /** How often a cycle starts over because another process of this controller wrote its view meanwhile. */
@@ -52,8 +54,9 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 		const planned = plan(world);
 		if (!(await putView(context, world, planned.view))) continue;
 		const done = await act(planned, context);
+		const isFoundOff = await readEarlyPowers(planned, context);
 		if (isCheck) await readHeldPowers(planned, context);
-		return { planned, done: { ...done, failures: [...done.failures, ...repairs] } };
+		return { planned, isFoundOff, done: { ...done, failures: [...done.failures, ...repairs] } };
 	}
 	throw new PartlyError(`controllers/${context.self}: written ${conflicts} times by others`);
 }
@@ -62,9 +65,9 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 const [soonSeconds, againSeconds] = [1, 5];
 
 /** Seconds since boot at which a handler looks again; null if only a change can bring anything new. */
-function nextCycle({ planned, done }: Cycle, uptime: number): number | null {
+function nextCycle({ planned, done, isFoundOff }: Cycle, uptime: number): number | null {
 	// After a report the next host's turn may have come.
-	if (done.notified.length + done.fenced.length > 0) return uptime;
+	if (done.notified.length + done.fenced.length > 0 || isFoundOff) return uptime;
 	if (recoveryIn(planned.steps)) return uptime + againSeconds;
 	const proving = isProving(planned.world.stored) ? uptime + againSeconds : Infinity;
 	const next = Math.min(planned.next ?? Infinity, proving);

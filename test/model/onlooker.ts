@@ -29,7 +29,7 @@ export function onlookerOf(machine: Machine, audience: Audience): Onlooker {
 		configuration: machine.digest,
 		isClockOff: () => Math.abs(machine.offsetMs) > offLimitMs,
 		heard: { entries: [], published: new Map() },
-		look: { at: -1, answers: new Map(), knocks: new Map() },
+		look: { at: -1, answers: new Map(), knocks: new Map(), words: new Map() },
 		session: null,
 		waitedUntil: 0,
 	};
@@ -59,8 +59,9 @@ export function onlookerOf(machine: Machine, audience: Audience): Onlooker {
 		looked: (agents) => {
 			if (actor.session !== null) for (const act of betweenLookAndCommit) act();
 			const answers = new Map(agents.map((agent) => [agent.network, { ...agent }]));
-			actor.look = { at: time.time, answers, knocks: new Map() };
+			actor.look = { at: time.time, answers, knocks: new Map(), words: new Map() };
 		},
+		asked: (network, reaches) => actor.look.words.set(network, reaches),
 		knocked: (door, answer) => actor.look.knocks.set(door, answer),
 		waited: () => Object.assign(actor, { waitedUntil: time.time }),
 		lookedUp: (uuid) => rules.lookedUp(uuid),

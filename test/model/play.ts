@@ -19,7 +19,7 @@ import { networks as names } from '../fixtures/memory/world.ts';
 import { forgetAll } from '../fixtures/player/memo.ts';
 import { type Coverage, type Note, type Schedule, schedules } from './schedule.ts';
 import { beginStory, forget, oddController, type Story } from './story.ts';
-import { type Fact, living } from './truth.ts';
+import { type Fact, latestWord, living } from './truth.ts';
 
 /**
  * I9: a lone host whose death most controllers see is told by then if everything works, seconds: gossip, a check that
@@ -28,6 +28,8 @@ import { type Fact, living } from './truth.ts';
 const toldSeconds = 35;
 /** One that is held is critical in everybody's check by then. */
 const soonSeconds = 55;
+/** A host that lives on another network is given more time, after its last word has ended. */
+const livingSeconds = 45 + latestWord;
 /** The same after faults: back-offs of five minutes, look-ups. */
 const lateSeconds = 700;
 /** Every controller looks once more within it. */
@@ -66,6 +68,12 @@ class Play {
 	#isDead(host: string): boolean {
 		const { truth } = this.#story;
 		return truth.factOf(host, 'storage').fact === 'dead';
+	}
+
+	/** How much later than a silent host this one is told, seconds. */
+	#delayOf(host: string): number {
+		const { truth } = this.#story;
+		return names.some((name) => living.includes(truth.factOf(host, name).fact)) ? livingSeconds : 0;
 	}
 
 	/** I9: nothing but faults keeps this host from being told. */
@@ -125,13 +133,13 @@ class Play {
 		// A hold that somebody wants only warns.
 		const isWanted = held.includes('maintenance') && this.#story.truth.isGoneInMaintenance(host);
 		return decideFindings(planned).some(({ code, level, why, fix, host: found }) => {
-			// An agent is restarted on its own host: no command for a controller does that.
+			// An agent is restarted, and a living host's network repaired, by hand: no command for a controller does that.
 			const isAgent = code === 'agent-dead' || ('holds' in why && why.holds[0]?.gate === 'alive');
 			return (
 				(level === 2 || isWanted) &&
 				found === host &&
 				code !== 'host-lost' &&
-				(fix !== null || isAgent)
+				(fix !== null || isAgent || 'only' in why)
 			);
 		});
 	}
@@ -148,7 +156,9 @@ class Play {
 	/** I9: every dead host is answered in time, and told if nothing holds it. An operator ends what holds the others. */
 	async #answer(from: number, patience: number): Promise<void> {
 		const { cloud, hosts, time } = this.#story;
-		await this.#until(from, patience, () =>
+		await time.play(from);
+		const delay = Math.max(...hosts.map((host) => (this.#isDead(host) ? this.#delayOf(host) : 0)));
+		await this.#until(from, patience + 2 * delay, () =>
 			hosts.every((host) => (this.#isOwed(host) ? this.#isTold(host) : this.#isAnswered(host))),
 		);
 		for (const host of hosts) {
@@ -178,7 +188,7 @@ class Play {
 			const when = Math.max(...names.map((name) => truth.factOf(host, name).when));
 			const took = (this.#rowsOf(host).at(-1)?.createdAt ?? 0) - when;
 			// Each cycle tells of one host.
-			const most = toldSeconds + lookSeconds * (hosts.length - 1);
+			const most = toldSeconds + this.#delayOf(host) + lookSeconds * (hosts.length - 1);
 			assert.ok(!isSoon || took <= most, `I9: ${host} was told after ${took} s`);
 		}
 	}

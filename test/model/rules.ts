@@ -10,7 +10,17 @@ import type { KvEntry } from '../../handlers/lib/schema/answers/consul-answers.t
 import type { Cloud } from '../../scripts/lib/rehearsal/cloud.ts';
 import { networks as names } from '../fixtures/memory/world.ts';
 import type { Note } from './schedule.ts';
-import { hasLeft, type Look, latestNews, living, type Seen, sees, type Truth } from './truth.ts';
+import {
+	hasLeft,
+	type Look,
+	latestNews,
+	living,
+	type Seen,
+	seemsSilent,
+	sees,
+	speaksOn,
+	type Truth,
+} from './truth.ts';
 
 /** What a controller sees of one host, or saw when it last could. */
 interface Sight {
@@ -74,6 +84,8 @@ interface Watched extends Pick<Cloud, 'time' | 'kv' | 'masakari' | 'hosts'> {
 
 /** How long a host is dead before anybody is told, and back before that is believed, seconds. */
 const confirmSeconds = 15;
+/** The same for a host that shows life on another network. */
+const livingSeconds = 60;
 /** The reads that authorise a POST are at most this old when it is written: 8 s, and 2 s to write it. */
 const freshSeconds = 10;
 /** A request that is on its way has arrived by then, seconds. */
@@ -277,18 +289,21 @@ export class Rules {
 		const { truth, time } = this.#watched;
 		const then = look.at - truth.lagOf(controller, host, 'storage');
 		const { fact } = truth.factOf(host, 'storage', then);
+		// Only a controller that reads a network on which the host is up can hear its word.
+		const isUnheard = fact === 'hung' && speaksOn(look, host).length === 0;
 		if (isSaid) {
-			const isAlive = living.includes(fact);
+			const isAlive = living.includes(fact) && !isUnheard;
 			this.#expect(!isAlive, `I1: ${host} was posted on an operator's word, and its storage lives`);
 			return;
 		}
 		// A host that Consul has forgotten may have been up too shortly for anybody to see, or an old KV remembers it dead.
 		const last = this.#published.get(controller)?.hosts.get(host)?.seen;
 		const isForgotten = fact === 'absent' && (last === 'dead' || this.#isRestored);
-		const isDead = isForgotten || truth.isDead(host, 'storage', then);
+		const isDead = isForgotten || isUnheard || truth.isDead(host, 'storage', then);
 		this.#expect(isDead, `I1, I5: ${host} was posted, and its storage is ${fact}`);
 		const seconds = time.time - (truth.fellAt(host, 'storage', then) ?? Infinity);
-		const isLong = isForgotten || seconds >= confirmSeconds;
+		const least = seemsSilent(look, host) ? confirmSeconds : livingSeconds;
+		const isLong = isForgotten || seconds >= least;
 		this.#expect(isLong, `I1: ${host} was posted after ${seconds} s`);
 		for (const name of names) {
 			const livedOn = time.time - seconds - truth.factOf(host, name, then).when;
@@ -318,7 +333,9 @@ export class Rules {
 		this.#expect(isMost, `I1: ${actor.controller} posted ${host}, and others see ${votes.join()}`);
 		const near = [...(own ?? [])].filter(([other, { seen, since }]) => {
 			const isNear = seen === 'dead' && Math.abs(since - fell) < togetherSeconds;
-			return other !== host && isNear && !this.#isPlanned(other, actor);
+			// What has left another host a network has not silenced this one.
+			const isAlike = !seemsSilent(actor.look, host) || seemsSilent(actor.look, other);
+			return other !== host && isNear && isAlike && !this.#isPlanned(other, actor);
 		});
 		const names = near.map(([name]) => name).join(', ');
 		this.#expect(near.length < storm.atOnce, `I6: ${host} was posted, and fell with ${names}`);

@@ -33,6 +33,7 @@ const next: Readonly<Record<Fact, readonly Fact[]>> = {
 	dead: ['up', 'up', 'up', 'agentless', 'unclear', 'left', 'absent'],
 	agentless: ['up'],
 	slandered: ['up'],
+	hung: ['up'],
 	unclear: ['up', 'dead'],
 	left: ['up', 'absent'],
 	absent: ['up'],
@@ -85,6 +86,11 @@ function begin(fate: Fate, name: string, at: number, { truth, time }: Story) {
 		case 'slandered':
 			all(fate, at);
 			return time.chance(0.5) ? all('dead', at + time.between(10, 40)) : undefined;
+		case 'hung': {
+			truth.set(name, [...new Set([time.pick(networks) ?? 'storage', 'storage'])], 'hung', at);
+			const then = time.pick(['up', 'dead', null] as const);
+			return then && all(then, at + time.between(10, 100));
+		}
 		case 'random': {
 			// Often much the same on all networks, as its power or a switch makes it.
 			const shared = time.chance(0.5) ? randomHistory(time, at) : null;

@@ -3,6 +3,7 @@
  * ask here: no code of the product has a say in it.
  */
 
+import type { Reaches } from '../../handlers/lib/decide/host/reach.ts';
 import { alive, failed, left } from '../../handlers/lib/decide/networks/network.ts';
 import type { Knock } from '../../handlers/lib/decide/world.ts';
 import { type Agent, doorOn } from '../../scripts/lib/rehearsal/agent.ts';
@@ -18,6 +19,8 @@ const facts = {
 	agentless: { gossip: failed, catalog: 'critical', door: 'refused' },
 	/** It is well, and Consul calls it dead. */
 	slandered: { gossip: failed, catalog: 'critical', door: 'answered' },
+	/** Its agent hangs, or Consul refuses its new address. The link is well, and only the host can say so. */
+	hung: { gossip: failed, catalog: 'critical', door: 'silent' },
 	unclear: { gossip: null, catalog: 'critical', door: 'silent' },
 	left: { gossip: left, catalog: null, door: 'refused' },
 	/** Consul has forgotten it. */
@@ -26,7 +29,7 @@ const facts = {
 export type Fact = keyof typeof facts;
 
 /** Facts of a host that can do its work on that network. */
-export const living: readonly Fact[] = ['up', 'agentless', 'slandered'];
+export const living: readonly Fact[] = ['up', 'agentless', 'slandered', 'hung'];
 
 /** Something is so from a moment on. */
 interface Change {
@@ -36,6 +39,8 @@ interface Change {
 
 /** How long gossip takes to tell a controller, seconds. */
 export const latestNews = 2;
+/** How old a host's word on its other networks may be, seconds: the checks' interval and timeout. */
+export const latestWord = 13;
 /** How long a deaf controller takes to lose a host, and how often each controller looks, seconds. */
 const [latestLoss, lookSeconds] = [40, 10];
 
@@ -58,6 +63,7 @@ export class Truth {
 	set(host: string, on: readonly string[], fact: Fact, when: number): void {
 		this.#cloud.time.at(when, () => this.#tell(`${host} is ${fact} on ${on}`));
 		this.#cloud.networks.answer(host, when, facts[fact].door, on);
+		for (const network of networks) this.#say(host, network, when);
 		for (const network of on) {
 			const changes = [...this.historyOf(host, network), { when, fact }];
 			changes.sort((a, b) => a.when - b.when);
@@ -66,6 +72,18 @@ export class Truth {
 				this.#show(name, host, network, when + this.lagOf(name, host, network));
 			}
 		}
+	}
+
+	/** Soon after a change, a host's agent says which networks it reaches, if that agent is up. */
+	#say(host: string, network: string, when: number): void {
+		const { time } = this.#cloud;
+		time.at(when + time.between(0, latestWord), () => {
+			if (this.factOf(host, network).fact !== 'up') return;
+			const reached = networks.filter((n) =>
+				[...living, 'left'].includes(this.factOf(host, n).fact),
+			);
+			this.#cloud.networks.say(host, network, reached);
+		});
 	}
 
 	/** A controller is cut off from a network for a while. If it is deaf, it calls one host after the other dead. */
@@ -103,7 +121,7 @@ export class Truth {
 			const fell = lost ? lost.from : (this.fellAt(host, network, when) ?? 0);
 			const isMaintained = this.#maintained.some((one) => one.network === network && isNow(one));
 			agent.hear([host], gossip);
-			agent.record([host], 'serfHealth', catalog, Math.round(1 + 1000 * fell));
+			agent.record([host], 'serfHealth', catalog, Math.round(2 + 1000 * fell));
 			agent.record([host], '_node_maintenance', catalog && isMaintained ? 'critical' : null);
 		};
 		for (const moment of moments) time.at(moment, show);
@@ -168,20 +186,38 @@ export interface Look {
 	readonly at: number;
 	readonly answers: ReadonlyMap<string, Pick<Agent, 'members' | 'checks'>>;
 	readonly knocks: Map<string, Knock>;
+	/** By the network on which hosts said it. */
+	readonly words: Map<string, Reaches | null>;
 }
 
 export const hasLeft = ({ answers }: Look, host: string, network: string): boolean =>
 	answers.get(network)?.members.get(host)?.Status === left;
 
-/** What a look shows of a host on one network. A controller that nobody answers is cut off, and sees nothing. */
-function seesOn(network: string, { answers, knocks }: Look, host: string): Seen {
-	const door = knocks.get(doorOn(network, host));
-	if (door === 'answered' || door === 'refused') return 'alive';
+/** What gossip says of a host in a look. A controller that nobody answers is cut off, and sees nothing. */
+function statusOn(network: string, { answers, knocks }: Look, host: string): number | undefined {
 	const heard = [...knocks].filter(([name]) => name.endsWith(`.${network}`));
-	if (heard.length > 1 && heard.every(([, answer]) => answer === 'silent')) return 'unclear';
-	const status = answers.get(network)?.members.get(host)?.Status;
-	return status === alive ? 'alive' : status === failed ? 'dead' : 'unclear';
+	const isCutOff = heard.length > 1 && heard.every(([, answer]) => answer === 'silent');
+	return isCutOff ? undefined : answers.get(network)?.members.get(host)?.Status;
 }
+
+/** The networks on which a look has a host's agent alive. */
+export const speaksOn = (look: Look, host: string): string[] =>
+	networks.filter((network) => statusOn(network, look, host) === alive);
+
+/** What a look shows of a host on one network. */
+function seesOn(network: string, look: Look, host: string): Seen {
+	const door = look.knocks.get(doorOn(network, host));
+	const status = statusOn(network, look, host);
+	if (door === 'answered' || door === 'refused' || status === alive) return 'alive';
+	const isAsked = look.words.size > 0 && status !== left;
+	const words = isAsked ? speaksOn(look, host).map((other) => look.words.get(other)) : [];
+	if (words.some((word) => word?.get(host)?.some((id) => id.includes(network)))) return 'alive';
+	return status === failed && !words.includes(null) ? 'dead' : 'unclear';
+}
+
+/** Whether a look shows no sign of life of a host. */
+export const seemsSilent = (look: Look, host: string): boolean =>
+	networks.every((network) => seesOn(network, look, host) !== 'alive');
 
 /** By configuration, the networks on all of which a host has to be dead. The spec asks for its storage alone. */
 const asked: Readonly<Record<string, readonly string[]>> = {

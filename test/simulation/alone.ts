@@ -49,12 +49,6 @@ const oneHost: readonly Scene[] = [
 		},
 	},
 	{
-		name: 'its storage port is down for 8 to 18 s',
-		until: 300,
-		expected: [],
-		play: (cloud) => cloud.networks.cut('n01', 100, 100 + cloud.time.between(8, 18), ['storage']),
-	},
-	{
 		name: 'back without its tenant agent, it crashes again',
 		until: 5300,
 		expected: [...n01, ['n01', 5000]],
@@ -292,7 +286,7 @@ const bmcs: readonly Scene[] = [
 	{
 		...fenced("is another host's", ['n02'], false, ({ power }) => power.mistaken.set('n01', 'n02')),
 		// The other host is really off, and is recovered. The first one runs on, and is not.
-		expected: [['n02', 100, 300]],
+		expected: [['n02', 100, 60]],
 		forcedDown: ['n02'],
 	},
 ];

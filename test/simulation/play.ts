@@ -5,6 +5,7 @@ import { Cloud } from '../../scripts/lib/rehearsal/cloud.ts';
 import { settings } from '../fixtures/memory/world.ts';
 import { forgetAll } from '../fixtures/player/memo.ts';
 import { alone } from './alone.ts';
+import { daily } from './daily.ts';
 import { gossip } from './gossip.ts';
 import { hostNames, type Scene } from './scene.ts';
 import { together } from './together.ts';
@@ -39,7 +40,9 @@ async function play(scene: Scene, run: number): Promise<{ delays: number[]; wron
 
 const runs = Number(process.env['RUNS'] ?? 20);
 const [, , word = ''] = process.argv;
-const scenes = [...alone, ...together, ...gossip].filter(({ name }) => name.includes(word));
+const scenes = [...alone, ...together, ...gossip, ...daily].filter(({ name }) =>
+	name.includes(word),
+);
 if (scenes.length === 0) {
 	console.error(`no scene has "${word}" in its name`);
 	process.exitCode = 64;

@@ -183,6 +183,7 @@ const power: readonly Scene[] = [
 		poweredOff: ['n05'],
 		play: (cloud) => {
 			fall(rack, () => 'off')(cloud);
+			cloud.power.says = (host) => (rack.includes(host) ? 'off' : 'on');
 			cloud.networks.cut('n05', 1900);
 		},
 		options: fenced(16),

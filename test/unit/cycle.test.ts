@@ -85,7 +85,7 @@ async function handle(scene: Scene, changes: Partial<Context> = {}) {
 	return { said, looks, took: clock.uptime() - begun };
 }
 
-const dead = { ...quiet, n1: 'up/up/down' };
+const dead = { ...quiet, n1: 'down/down/down' };
 /** What the watch fires for: the network's snapshot says that n1 is down. */
 async function fallen(changes: Partial<Settings> = {}): Promise<Scene> {
 	const scene = createScene(dead, changes);

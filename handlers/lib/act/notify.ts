@@ -2,7 +2,7 @@
 
 import type { Context } from '../context.ts';
 import { blank } from '../decide/host/memory.ts';
-import { outageOf } from '../decide/host/opinion.ts';
+import { outageOf } from '../decide/host/outage.ts';
 import { type AttemptOutcome, beginAttempt, decideOutcome } from '../decide/recovery/attempts.ts';
 import type { Incident } from '../decide/recovery/incident.ts';
 import { decideNotification, type PostAnswer } from '../decide/recovery/notification.ts';

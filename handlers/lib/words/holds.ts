@@ -85,11 +85,14 @@ interface Open {
 	readonly segment: string | undefined;
 }
 
+/** The host that a way out is for. */
+type Whose = Pick<Held, 'name' | 'only' | 'gone'>;
+
 interface GateWords {
 	/** What is true while it is open. */
 	readonly open: (facts: Open) => string;
 	/** What ends it; absent if the cause says that. */
-	readonly wayOut?: Wording<{ name: string }>;
+	readonly wayOut?: Wording<Whose>;
 }
 
 const gateWords: Readonly<Record<GateName, GateWords>> = {
@@ -119,7 +122,10 @@ const gateWords: Readonly<Record<GateName, GateWords>> = {
 	},
 	leaving: {
 		open: () => 'it left no network',
-		wayOut: { fix: fixes.recover, text: ({ name }, fix) => `${fix}, or forget ${name}` },
+		wayOut: {
+			fix: fixes.recover,
+			text: ({ name, gone }, fix) => (gone ? `${fix}, or forget ${name}` : fix),
+		},
 	},
 	power: {
 		open: () => 'its BMC does not contradict itself',
@@ -167,10 +173,18 @@ const gateWords: Readonly<Record<GateName, GateWords>> = {
 export const openText = (gate: GateName, facts: Open): string => gateWords[gate].open(facts);
 
 /** What ends a hold. The text is empty if the cause has said it. */
-export function wayOutOf(name: string, hold: Hold): Words {
+export function wayOutOf(host: Whose, hold: Hold): Words {
 	// Nobody is told to delete what a later release wrote.
 	const wayOut = hold.kind !== 'key-too-new' && gateWords[hold.gate].wayOut;
-	return wayOut ? word(wayOut, { name }) : { fix: wordsOfCause(hold).fix, text: '' };
+	if (!wayOut) return { fix: wordsOfCause(hold).fix, text: '' };
+	// Nobody is told to recover a host that answers. Behind the gate `power`, fencing would switch it off first.
+	if (host.only && wayOut.fix === fixes.recover && hold.gate !== 'power') {
+		return {
+			fix: null,
+			text: `it lives: repair ${Object.keys(host.only).join(', ')}; only if that fails, power it off`,
+		};
+	}
+	return word(wayOut, host);
 }
 
 /**
@@ -178,9 +192,10 @@ export function wayOutOf(name: string, hold: Hold): Words {
  * same reason.
  */
 export const heldWording = {
-	fix: ({ name, holds: [first] }: Pick<Held, 'name' | 'holds'>) =>
-		first ? wayOutOf(name, first).fix : null,
-	text: ({ name, holds, dead, only }: Held) => {
+	fix: ({ holds: [first], ...host }: Omit<Held, 'dead'>) =>
+		first ? wayOutOf(host, first).fix : null,
+	text: ({ holds, dead, ...host }: Held) => {
+		const { name, only } = host;
 		const isClear = holds.some(({ gate }) => ['together', 'leaving', 'overdue'].includes(gate));
 		const told = holds.filter(({ gate }) => gate !== 'outvoted' || !isClear);
 		const gates = told.map((hold) => {
@@ -188,7 +203,7 @@ export const heldWording = {
 			const part = only && hold.gate === 'together' ? `; only ${healthText(only)}` : '';
 			return `${hold.gate} (${holdText(hold)}${part})`;
 		});
-		const wayOut = holds[0] && wayOutOf(name, holds[0]).text;
+		const wayOut = holds[0] && wayOutOf(host, holds[0]).text;
 		return `${name} ${dead ? 'is' : 'would be'} held by ${gates.join(', ')}${wayOut ? `: ${wayOut}` : ''}`;
 	},
 };

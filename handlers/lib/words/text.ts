@@ -73,6 +73,7 @@ export const fixes = {
 		`hostmonitor recover ${shellWord(name)} --is-off --reason "TEXT"`,
 	maintain: ({ name }: Named) =>
 		`hostmonitor maintenance ${shellWord(name)} --for 4h --reason "TEXT"`,
+	forget: ({ name }: Named) => `hostmonitor forget ${shellWord(name)}`,
 	acknowledge: ({ name }: Named) => `hostmonitor acknowledge ${shellWord(name)}`,
 	return: ({ name }: Named) => `hostmonitor return ${shellWord(name)}`,
 	deleteKey: ({ key }: { readonly key: string }) => `consul kv delete ${shellPath(key)}`,
@@ -90,10 +91,10 @@ export function overrideText({ who, why, until }: Override): string {
 	return `${who}${until === undefined ? '' : ` until ${timeText(until)}`}: ${why}`;
 }
 
-/** What each network says of a host; on those of `knocked` only a knock shows that it lives. */
-export function healthText(vector: Vector, knocked: readonly string[] = []): string {
+/** What each network says of a host; on those of `agentless` it lives, and Consul has lost its agent. */
+export function healthText(vector: Vector, agentless: readonly string[] = []): string {
 	return Object.entries(vector)
-		.map(([n, health]) => `${n} ${knocked.includes(n) ? 'answers a knock' : health}`)
+		.map(([n, health]) => `${n} ${agentless.includes(n) ? 'up without its agent' : health}`)
 		.join(', ');
 }
 

@@ -1,12 +1,17 @@
 /** `hostmonitor explain`: why a host is recovered, or not, and what became of its last outages. */
 
+import { answeringAddress } from '../../../handlers/lib/decide/host/address.ts';
 import { gateNames, gates } from '../../../handlers/lib/decide/host/gates.ts';
 import { judgeOne } from '../../../handlers/lib/decide/host/judge.ts';
 import { blank } from '../../../handlers/lib/decide/host/memory.ts';
+import { patienceMs } from '../../../handlers/lib/decide/host/outage.ts';
 import { isToRecover } from '../../../handlers/lib/decide/host/recover-word.ts';
 import { otherViews, votesOnRecovery } from '../../../handlers/lib/decide/host/vote.ts';
-import type { Health, Vector } from '../../../handlers/lib/decide/networks/health.ts';
-import { vectorsOf } from '../../../handlers/lib/decide/networks/snapshot.ts';
+import {
+	type Health,
+	isSilent,
+	type Vector,
+} from '../../../handlers/lib/decide/networks/health.ts';
 import { holdsOn, type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
 import type {
 	ClosedIncident,
@@ -17,6 +22,7 @@ import type {
 import { hostOfRecord } from '../../../handlers/lib/decide/recovery/incident.ts';
 import { enoughWaitSeconds } from '../../../handlers/lib/decide/recovery/vms.ts';
 import type { Finding } from '../../../handlers/lib/decide/report/finding.ts';
+import { heldHost } from '../../../handlers/lib/decide/report/host-findings.ts';
 import { notifierFaults } from '../../../handlers/lib/decide/report/masakari-check.ts';
 import {
 	decideFindings,
@@ -38,7 +44,7 @@ import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { codedText } from '../../../handlers/lib/words/findings.ts';
 import { holdText, openText, supposedText, wayOutOf } from '../../../handlers/lib/words/holds.ts';
 import { vmsText, waitAdvice } from '../../../handlers/lib/words/hosts.ts';
-import { healthText, timeText } from '../../../handlers/lib/words/text.ts';
+import { fixes, healthText, timeText } from '../../../handlers/lib/words/text.ts';
 import { type Call, type Command, onlyOne } from '../cli/command.ts';
 import { findHost, hostsIn } from '../cli/host-arguments.ts';
 import { findMasakari } from '../cli/operator.ts';
@@ -71,7 +77,7 @@ function outvotedText(host: string, why: string, first: string, seen: Seen): str
 
 /** Every gate in its order, and the reason why it is open or closed. */
 function gatesText({ facts, holds, seen }: Supposed, isSupposed: boolean): string {
-	const { host, name } = facts;
+	const { host } = facts;
 	const isRecovered = isToRecover(seen, host);
 	const closed = isSupposed ? 'WOULD HOLD' : 'HOLDS';
 	const first = holds[0]?.gate ?? '';
@@ -94,7 +100,7 @@ function gatesText({ facts, holds, seen }: Supposed, isSupposed: boolean): strin
 			return [[gate, closed, outvotedText(host, holdText(hold), first, seen)]];
 		}
 		if (isSupposed && recover) return [[gate, closed, supposedText(hold)]];
-		const { text } = wayOutOf(name, hold);
+		const { text } = wayOutOf(heldHost(facts, seen), hold);
 		return [[gate, closed, holdText(hold)], ...(text ? [['', '', text]] : [])];
 	});
 	return tableText(rows);
@@ -110,7 +116,8 @@ function outcomeText(supposed: Supposed, soon: string, isSupposed = true): strin
 	if (verdict === 'undecided') {
 		const unknown = Object.keys(vector).filter((network) => vector[network] === 'unknown');
 		const why = `nobody can tell while ${unknown.join(', ')} is unknown`;
-		const wayOut = isSupposed ? '' : ` If it is dead: hostmonitor recover ${name} --reason "TEXT"`;
+		const mayLive = !isSilent(vector) || answeringAddress(supposed.facts, supposed.seen);
+		const wayOut = isSupposed || mayLive ? '' : ` If it is dead: ${fixes.recover({ name })}`;
 		return `left alone, since ${why}.${wayOut}`;
 	}
 	const isHeld = supposed.holds.length > 0;
@@ -119,13 +126,13 @@ function outcomeText(supposed: Supposed, soon: string, isSupposed = true): strin
 
 /** The host as it is now. */
 function nowText(
-	{ name, vector, knocked, verdict }: HostFacts,
+	{ name, vector, agentless, verdict }: HostFacts,
 	{ began }: Opinion,
 	{ uptime }: World,
 ) {
 	const isDead = verdict === 'recovery' && began !== null;
 	const since = isDead ? ` It has been so for ${Math.round(uptime - began)} s.` : '';
-	return `${name}: ${healthText(vector, knocked)}.${since}`;
+	return `${name}: ${healthText(vector, agentless)}.${since}`;
 }
 
 /**
@@ -145,9 +152,10 @@ export function decisionText(
 	const seen = { ...world, opinions: new Map(Object.entries(view.hosts)) };
 	const now = nowText(facts, opinion, world);
 	const { incident } = facts;
-	const soon = `recovered after ${durationText(world.settings.confirmMs)}.`;
+	const soon = (supposed: Vector) =>
+		`recovered after ${durationText(patienceMs({ ...facts.vector, ...supposed }, world.settings))}.`;
 	if (Object.keys(changes).length > 0) {
-		const outcome = outcomeText(suppose(host, changes, seen), soon);
+		const outcome = outcomeText(suppose(host, changes, seen), soon(changes));
 		return `${now}\nWith ${healthText(changes)}: ${outcome}`;
 	}
 	if (incident?.state === 'notified') {
@@ -155,15 +163,15 @@ export function decisionText(
 		return `${now}\nMasakari has been told. Status of the recovery: ${masakari_status} (${uuid}).`;
 	}
 	if (facts.verdict === 'none') {
-		const died = death(vectorsOf(world.settings, world.snapshots).get(host));
+		const died = death(host, world);
 		const lack = decideProtection(planned, faults, kvPrefix).get(host);
-		const outcome = lack ? `not recovered: ${codedText(lack)}` : soon;
+		const outcome = lack ? `not recovered: ${codedText(lack)}` : soon(died);
 		return `${now}\nIf it died now: ${outcomeText(suppose(host, died, seen), outcome)}`;
 	}
 	const finding = decideFindings(planned).find(
 		(found) => found.host === host && isUnrecovered(found),
 	);
-	const outcome = finding ? codedText(finding) : soon;
+	const outcome = finding ? codedText(finding) : soon({});
 	return `${now}\nNow: ${outcomeText({ facts, holds: holdsOn(host, planned), seen }, outcome, false)}`;
 }
 

@@ -1,17 +1,20 @@
 /** Commands that settle what a dead host has left behind: forget, acknowledge. */
 
+import { listedOn, partedOn } from '../../../handlers/lib/decide/host/address.ts';
 import { decideVerdict } from '../../../handlers/lib/decide/host/matrix.ts';
 import { keyOf } from '../../../handlers/lib/decide/names.ts';
 import {
 	currentSnapshots,
+	forgetDoor,
 	forgetHost,
 	vectorsOf,
 } from '../../../handlers/lib/decide/networks/snapshot.ts';
 import { stillReports } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import type { Incident, Statement } from '../../../handlers/lib/decide/recovery/incident.ts';
 import { returnedRecoveries, troubleOf } from '../../../handlers/lib/decide/recovery/vms.ts';
-import { isSame, type Stored } from '../../../handlers/lib/decide/world.ts';
+import { isSame, type Stored, type World } from '../../../handlers/lib/decide/world.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
+import { observe } from '../../../handlers/lib/observe.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
 import {
 	parseHostOverride,
@@ -33,15 +36,13 @@ import { findHost, hostsInKv } from '../cli/host-arguments.ts';
 import { change, type Operator, onTrial } from '../cli/operator.ts';
 
 /** Why a host must not be forgotten; null if it may be. */
-function refusalOf(host: string, { snapshots }: Stored): string | null {
-	const networksWith = (state: 'up' | 'down') =>
-		Object.keys(snapshots).filter((n) => snapshots[n]?.value[state][host] !== undefined);
-	const up = networksWith('up');
+function refusalOf(host: string, world: World): string | null {
+	const up = listedOn(host, 'up', world);
 	if (up.length > 0) {
 		const instead = `hostmonitor maintenance ${shellWord(host)} --reason "TEXT"`;
 		return `${host} is up on ${up.join(', ')}. To retire it, shut it down first. To keep it from being recovered: ${instead}`;
 	}
-	const down = networksWith('down');
+	const down = listedOn(host, 'down', world);
 	if (down.length === 0) return null;
 	const prune = `consul force-leave -prune ${shellWord(host)}`;
 	return `${host} is down on ${down.join(', ')}, not gone. If it never returns, first: ${prune}`;
@@ -115,20 +116,45 @@ async function forgetOn(
 	return [...lines, 'Its incident is closed within 10 s.'].join(' ');
 }
 
+/** Has knocks follow a host to its new address, although somebody answers at the old one. */
+async function forgetAddress(
+	host: string,
+	only: string | undefined,
+	world: World,
+	operator: Operator,
+): Promise<string> {
+	const lines: string[] = [];
+	for (const { network, address, moved_to } of partedOn(host, world)) {
+		if (moved_to === null || network !== (only ?? network)) continue;
+		await change(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
+			return snapshot && forgetDoor(snapshot, host, moved_to);
+		});
+		lines.push(`${network}: ${host} is at ${moved_to}, and ${address} is forgotten.`);
+	}
+	if (lines.length > 0) return lines.join('\n');
+	throw new InputError(`${host} has no old address${only ? ` on ${only}` : ''}: nothing to forget`);
+}
+
 async function runForget(call: Call): Promise<CommandResult> {
-	const options = { 'dry-run': { type: 'boolean' }, network: { type: 'string' } } as const;
+	const options = {
+		'dry-run': { type: 'boolean' },
+		network: { type: 'string' },
+		address: { type: 'boolean' },
+	} as const;
 	const { values, positionals } = parseReasoned(call.argv, options);
 	const name = onlyOne(positionals, 'HOST');
 	const why = parseComment(values.reason);
 	const operator = await call.open(call, values);
 	const forgotten = say(operator, call.env, why);
-	const stored = await readStored(operator);
+	const world = await observe(operator, { reads: {}, masakari: null });
+	const { stored } = world;
 	const host = findHost(name, hostsInKv(stored));
 	nameHosts([host], why, call);
+	if (values.address) return { text: await forgetAddress(host, values.network, world, operator) };
 	if (values.network !== undefined) {
 		return { text: await forgetOn(values.network, host, stored, forgotten, operator) };
 	}
-	const refusal = refusalOf(host, stored);
+	const refusal = refusalOf(host, world);
 	if (refusal !== null) throw new InputError(refusal);
 	// On trial first: nothing is forgotten by halves because a value does not parse.
 	await forgetIt(host, stored, forgotten, onTrial(operator));
@@ -139,13 +165,15 @@ async function runForget(call: Call): Promise<CommandResult> {
 
 /** Ends what is left of a host that will not come back. */
 export const forget: Command = {
-	usage: ['HOST [--network NAME] [--reason "TEXT"] [--dry-run]'],
-	summary: 'forget a host that is gone for good',
+	usage: ['HOST [--address] [--network NAME] [--reason "TEXT"] [--dry-run]'],
+	summary: 'forget a host that is gone for good, or its old address',
 	help: [
 		'For a host that left its networks, or that Consul lost, and that will not come back. Its incident is',
 		'closed, and what operators said of it is deleted. It is refused while a network shows the host up or',
-		'down.',
+		'down. The old name of a renamed host is gone.',
 		'',
+		'  --address       only its old address, which another machine has now. If the host is silent at its',
+		'                  new address, it is recovered',
 		'  --network NAME  only there: the host goes on without that network, and keeps its maintenance',
 		'  --reason "TEXT"   for the record',
 		'  --dry-run       only say what would happen',

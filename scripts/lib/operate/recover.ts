@@ -1,12 +1,15 @@
 /** `hostmonitor recover`: an operator's word that hosts are dead. */
 
+import { answeringAddress } from '../../../handlers/lib/decide/host/address.ts';
 import { verdictIfUp } from '../../../handlers/lib/decide/host/matrix.ts';
 import { livingViews } from '../../../handlers/lib/decide/host/memory.ts';
+import { patienceMs } from '../../../handlers/lib/decide/host/outage.ts';
 import { isSaidOff, recoverMs } from '../../../handlers/lib/decide/host/recover-word.ts';
 import { commonDigest, otherViews } from '../../../handlers/lib/decide/host/vote.ts';
 import { keyOf } from '../../../handlers/lib/decide/names.ts';
 import { noteKey } from '../../../handlers/lib/decide/notes.ts';
 import { holdsOn, type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
+import { findParted } from '../../../handlers/lib/decide/report/host-findings.ts';
 import { isPattern } from '../../../handlers/lib/decide/spelling.ts';
 import type { HostFacts, Settings, World } from '../../../handlers/lib/decide/world.ts';
 import { InputError } from '../../../handlers/lib/errors.ts';
@@ -40,8 +43,8 @@ function upElsewhere({ host, vector }: HostFacts, world: World): string[] {
 }
 
 /** Why a host is not to be recovered, although an operator says so; null if it may be. */
-function refusalOf(facts: HostFacts, { view, world }: Planned): string | null {
-	const { host, name, vector, verdict, knocked, incident } = facts;
+function refusalOf(facts: HostFacts, { view, world }: Planned, isOff = false): string | null {
+	const { host, name, vector, verdict, agentless, incident } = facts;
 	if (incident?.state === 'notified') {
 		const { masakari_status = 'new', uuid } = incident;
 		return `${name}: Masakari has been told already, and its recovery is ${masakari_status} (${uuid})`;
@@ -50,7 +53,12 @@ function refusalOf(facts: HostFacts, { view, world }: Planned): string | null {
 	const { alive } = view.hosts[host]?.held ?? {};
 	if (alive) return `${name} lives: ${alive}. ${instead}`;
 	if (verdict === 'none') {
-		return `${name} lives: ${healthText(vector, knocked)}, and the matrix leaves it alone. ${instead}`;
+		return `${name} lives: ${healthText(vector, agentless)}, and the matrix leaves it alone. ${instead}`;
+	}
+	const parted = isOff ? undefined : answeringAddress(facts, world);
+	if (parted) {
+		const { text } = findParted(facts, parted, world);
+		return `${text}. If you have seen that ${name} has no power, add --is-off`;
 	}
 	const up = upElsewhere(facts, world);
 	if (verdictIfUp(world.settings.matrix, vector, up) !== 'none') return null;
@@ -81,13 +89,13 @@ function riskOf({ name, vector }: HostFacts, { fencing }: Settings): string | nu
 }
 
 /** From the word to Masakari: `confirm`, and the time until the next check has ended. */
-function soonText({ confirmMs, fencing }: Settings, isOff: boolean): string {
+function soonText({ vector }: HostFacts, settings: Settings, isOff: boolean): string {
 	const steps = {
 		none: 'Masakari is told',
 		verify: 'its BMC is read, and then Masakari is told,',
 		off: 'it is powered off, and then Masakari is told,',
 	};
-	return `${steps[isOff ? 'none' : fencing.mode]} within ${Math.ceil(confirmMs / 1000) + 15} s`;
+	return `${steps[isOff ? 'none' : settings.fencing.mode]} within ${Math.ceil(patienceMs(vector, settings) / 1000) + 15} s`;
 }
 
 /** What comes next for a host that an operator wants recovered. */
@@ -101,7 +109,7 @@ function nextText(facts: HostFacts, planned: Planned): string {
 	if (commonDigest(world) !== world.digest) {
 		return `${name}: most controllers have another configuration than this one, and decide by theirs: compare what hostmonitor validate prints`;
 	}
-	return `${name}: ${soonText(world.settings, isSaidOff(facts, world))}`;
+	return `${name}: ${soonText(facts, world.settings, isSaidOff(facts, world))}`;
 }
 
 /** Says `recover` of all these hosts or of none, and returns what comes next for each. */
@@ -136,7 +144,7 @@ export async function recoverHosts(
 	await sayIt(trial);
 	const planned = plan(await observe(trial, before));
 	const facts = hosts.flatMap((host) => planned.hosts.get(host) ?? []);
-	const refusals = facts.flatMap((one) => refusalOf(one, planned) ?? []);
+	const refusals = facts.flatMap((one) => refusalOf(one, planned, values['is-off']) ?? []);
 	if (values['is-off'] && refusals.length === 0) {
 		const signs = await Promise.all(facts.map((one) => readSignsOfPower(one, operator)));
 		refusals.push(...signs.flat());
@@ -176,7 +184,7 @@ export const recover: Command = {
 	help: [
 		'For dead hosts that are not recovered because they fell together, left their networks, are seen',
 		'otherwise by other controllers, or are lost to Consul. Be sure: a host that lives gets a second copy',
-		'of its VMs. It is refused while the matrix leaves the host alone, or its agent answers: power the',
+		'of its VMs. It is refused while the matrix leaves the host alone, or its address answers: power the',
 		'host off first. The word holds for 15 minutes, or until Masakari has been told. Pauses, maintenance',
 		'and what Masakari refuses still hold the host, and are named.',
 		'',

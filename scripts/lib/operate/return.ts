@@ -18,9 +18,9 @@ const tell = (text: string) => void process.stdout.write(`${text}\n`);
 
 /** Goes as far as it can; null if the host is in service, or what it waits for. An InputError is a refusal. */
 async function tryOnce(host: string, world: World, operator: Operator): Promise<string | null> {
-	const { name, vector, verdict, knocked } = judgeOne(host, world);
+	const { name, vector, verdict, agentless } = judgeOne(host, world);
 	if (verdict !== 'none') {
-		throw new InputError(`${name} is not back: ${healthText(vector, knocked)}. Start it first`);
+		throw new InputError(`${name} is not back: ${healthText(vector, agentless)}. Start it first`);
 	}
 	const { masakari, stored } = world;
 	if (!masakari?.ok) return `Masakari has to answer: ${masakari?.error}`;

@@ -45,7 +45,7 @@ export class Agent {
 	}
 
 	/** The catalog gives a check of these nodes a status, or loses that check (null). */
-	record(nodes: readonly string[], CheckID: string, Status: string | null, ModifyIndex = 1): void {
+	record(nodes: readonly string[], CheckID: string, Status: string | null, ModifyIndex = 2): void {
 		if (Status === null && !nodes.some((node) => this.checks.has(`${node}/${CheckID}`))) return;
 		const checks = new Map(this.checks);
 		for (const Node of nodes) {

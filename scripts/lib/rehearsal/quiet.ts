@@ -1,7 +1,7 @@
 /** Most looks of a long scene come to the same as the last one. The product's own plan says which need not be played. */
 
 import { type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
-import { bmcsToRead } from '../../../handlers/lib/decide/recovery/power-off.ts';
+import { bmcsToRead } from '../../../handlers/lib/decide/recovery/found-off.ts';
 import { decideFindings } from '../../../handlers/lib/decide/report/pipeline-check.ts';
 import { isSame } from '../../../handlers/lib/decide/world.ts';
 

@@ -11,10 +11,10 @@ import {
 } from '../../fixtures/memory/effects.ts';
 import { all, incidentOf, notifiedOf, quiet, rowOf, timeAt } from '../../fixtures/memory/world.ts';
 
-const both = { ...quiet, ...all(['n1', 'n2'], 'up/up/down') };
+const both = { ...quiet, ...all(['n1', 'n2'], 'down/down/down') };
 
 test('what Masakari says of a recovery is written down, also if another controller has the lock', async () => {
-	const scene = createScene({ ...quiet, n1: 'up/up/down' });
+	const scene = createScene({ ...quiet, n1: 'down/down/down' });
 	put(scene, 'hosts/n1', notifiedOf('n1', -60));
 	lockBy(scene);
 	const { done } = await run(scene);
@@ -35,7 +35,7 @@ test('a host of which Masakari says nothing stops nobody else', async () => {
 	assert.equal(incidentIn(scene, 'n2')?.masakari_status, 'running');
 });
 test('a status that comes late does not land in the next incident of the host (I2)', async () => {
-	const scene = createScene({ ...quiet, n1: 'up/up/down' });
+	const scene = createScene({ ...quiet, n1: 'down/down/down' });
 	put(scene, 'hosts/n1', notifiedOf('n1', -600));
 	const next = notifiedOf('n1', -20);
 	scene.after('readStatus', () => put(scene, 'hosts/n1', next));
@@ -44,7 +44,7 @@ test('a status that comes late does not land in the next incident of the host (I
 });
 
 test('a row that the POST of a dead process left in Masakari is adopted, not sent again (I2)', async () => {
-	const scene = createScene({ ...quiet, n1: 'up/up/down' });
+	const scene = createScene({ ...quiet, n1: 'down/down/down' });
 	put(scene, 'hosts/n1', incidentOf('n1', -5));
 	const { masakari } = scene.open();
 	const readFacts: typeof masakari.readFacts = async (now) => {

@@ -2,20 +2,22 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { holdText } from '../../../handlers/lib/words/holds.ts';
 import { reasons } from '../../../handlers/lib/words/reasons.ts';
-import { incidentIn, put, viewIn } from '../../fixtures/memory/effects.ts';
+import { incidentIn, put, run, viewIn } from '../../fixtures/memory/effects.ts';
 import { createLab, type FenceLab, well } from '../../fixtures/memory/fencing.ts';
 import { all, fencing, wordOf } from '../../fixtures/memory/world.ts';
 
 const posts = (lab: FenceLab) => lab.said().filter((one) => one.startsWith('POST'));
 const offs = (lab: FenceLab) => lab.said().filter((one) => one.startsWith('off'));
 
-/** A lab in which `c1` has seen `n1` dead for `confirm`: the next cycle fences it. */
+/** A lab in which `c1` has seen `n1` dead for long enough: the next cycle fences it. */
 async function dying(...given: Parameters<typeof createLab>): Promise<FenceLab> {
 	const lab = createLab(...given);
 	await lab.cycles(1);
-	assert.deepEqual(lab.said(), [], 'not confirmed yet');
-	lab.pass(6);
-	return lab;
+	assert.deepEqual(offs(lab), [], 'not confirmed yet');
+	lab.pass(given[0]?.includes('up') ? 51 : 6);
+	// What it said so far is the early reading.
+	const [{ said }, early] = [lab, lab.said().length];
+	return Object.assign(lab, { said: () => said().slice(early) });
 }
 
 /** The host is on again, and up if so said. */
@@ -149,6 +151,34 @@ test('a host that was switched on and stays dead is powered off again if an oper
 	});
 	await lab.cycles(5);
 	assert.deepEqual([offs(lab), posts(lab)], [['off n1', 'off n1'], ['POST n1 NORMAL']]);
+});
+
+test('a silent host whose BMC says off three times is reported after 5 s, and not switched off', async () => {
+	const lab = createLab();
+	lab.bmcs['n1'] = { power: 'off' };
+	await run(lab);
+	await run(lab);
+	assert.deepEqual(lab.said(), ['status n1', 'status n1', 'status n1']);
+	lab.pass(1.5);
+	await run(lab);
+	assert.deepEqual(lab.said().slice(3), ['status n1', 'POST n1 NORMAL']);
+});
+
+test('a BMC that says off only once shortens nothing (I10)', async () => {
+	const lab = createLab();
+	lab.bmcs['n1'] = { power: 'off' };
+	lab.after('fence', () => Object.assign(lab.bmcs, { n1: { power: 'off', error: 'silent' } }));
+	await lab.cycles(2);
+	assert.deepEqual([posts(lab), incidentIn(lab)], [[], undefined]);
+});
+
+test('an early reading proves nothing of a host that speaks again (I10)', async () => {
+	const lab = createLab();
+	lab.bmcs['n1'] = { power: 'off' };
+	await lab.cycles(1);
+	lab.hosts = { ...well, n1: 'up/up/down' };
+	await lab.cycles(1);
+	assert.deepEqual(posts(lab), []);
 });
 
 test('hosts without power that fell together are reported after five minutes, and nobody is switched off', async () => {

@@ -18,6 +18,7 @@ import {
 	rowOf,
 	viewOf,
 	wordOf,
+	worldOf,
 } from '../../fixtures/memory/world.ts';
 
 const well = viewOf({ hosts: quiet });
@@ -58,7 +59,7 @@ test('a living host whose records were lost is held for an hour, and nobody is t
 	const seen = { ...world, opinions: new Map(Object.entries(view.hosts)) };
 	const { holds } = suppose('n1', { storage: 'down' }, seen);
 	assert.deepEqual(
-		holds.map((hold) => [hold.kind, wayOutOf('n1', hold).fix]),
+		holds.map((hold) => [hold.kind, wayOutOf({ name: 'n1' }, hold).fix]),
 		[['told-by-others', null]],
 	);
 });
@@ -72,9 +73,8 @@ test('controllers that cannot read the network that matters do not vote on what 
 });
 
 test('a host that dies is down wherever it was seen, and nothing else changes', () => {
-	const vector = { management: 'up', tenant: 'left', storage: 'unknown' } as const;
-	assert.deepEqual(death(vector), { management: 'down' });
-	assert.deepEqual(death(), {});
+	const world = worldOf(but({ n1: 'up/left/absent' }));
+	assert.deepEqual(death('n1', world), { management: 'down', tenant: 'left', storage: 'unknown' });
 });
 
 const atOnce = (given: Given) =>

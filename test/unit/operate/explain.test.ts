@@ -69,7 +69,7 @@ test('controllers that hold a host for the same reason do not seem to disagree',
 
 for (const [change, outcome] of [
 	['tenant=down', 'With tenant down: left alone, so says the matrix.'],
-	['STORAGE=down', 'With storage down: recovered after 15s.'],
+	['STORAGE=down', 'With storage down: recovered after 1m.'],
 	[
 		'storage=unknown',
 		'With storage unknown: left alone, since nobody can tell while storage is unknown.',
@@ -164,6 +164,6 @@ test('an outage tells where the time went, and which setting of Masakari made it
   +230 s  recovery finished
   +900 s  back
   +960 s  returned to service
-  ${waitAdvice(5)}`,
+  ${waitAdvice(0)}`,
 	);
 });

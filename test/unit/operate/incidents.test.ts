@@ -16,6 +16,7 @@ import { notifiedOf, quiet, wordOf } from '../../fixtures/memory/world.ts';
 /** A cloud in which `storage` says this of n1, and no other network knows it. */
 function sceneWith(storage: Partial<Snapshot>): Scene {
 	const scene = createScene(quiet);
+	scene.unreadable = ['management', 'tenant', 'storage'];
 	put(scene, 'networks/management', emptySnapshot);
 	put(scene, 'networks/tenant', emptySnapshot);
 	put(scene, 'networks/storage', { ...emptySnapshot, ...storage });

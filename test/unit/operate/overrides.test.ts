@@ -132,7 +132,7 @@ for (const [argv, key] of [
 	[['acknowledge', 'n1'], 'hosts/n1'],
 ] as const) {
 	test(`I8: ${argv[0]} leaves a value alone that does not parse, and says how to see it`, async () => {
-		const scene = createScene(quiet);
+		const scene = createScene({ ...quiet, n1: 'absent/absent/absent' });
 		for (const network of networks) {
 			put(scene, `networks/${network}`, { ...emptySnapshot, vanished: { n1: '' } });
 		}

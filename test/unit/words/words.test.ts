@@ -69,7 +69,7 @@ test('a cloud that is well is one line under 80 characters', () => {
 
 test('a network on which only a knock shows that the host lives says so', () => {
 	const text = healthText({ tenant: 'down', storage: 'up' }, ['storage']);
-	assert.equal(text, 'tenant down, storage answers a knock');
+	assert.equal(text, 'tenant down, storage up without its agent');
 });
 test('an override names who, until when, and why', () => {
 	assert.equal(overrideText(wordOf()), 'ann: kernel update');

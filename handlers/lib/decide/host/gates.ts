@@ -1,9 +1,9 @@
 import { holdText } from '../../words/holds.ts';
 import { isNotifiable, keyOf } from '../names.ts';
 import { isInRepair } from '../notes.ts';
+import { isProvenOff } from '../recovery/found-off.ts';
 import { isPoweredOff, recordsOf } from '../recovery/incident.ts';
 import { isOwn, type NotificationRow } from '../recovery/notification.ts';
-import { isProvenOff } from '../recovery/power-off.ts';
 import { doubtfulNames } from '../spelling.ts';
 import {
 	foreignBmc,

@@ -1,12 +1,14 @@
 /** What is so of each host now: its health on every network, and the verdict of the matrix. */
 
-import type { Health } from '../networks/health.ts';
+import { type Health, isSilent } from '../networks/health.ts';
 import { doorIn } from '../networks/snapshot.ts';
 import { isPoweredOff } from '../recovery/incident.ts';
 import { type HostFacts, isInForce, type World } from '../world.ts';
 import { isAlive } from './knocks.ts';
 import { decideVerdict } from './matrix.ts';
 import { hasLivedOn, isBack, isDue, isUnreported, lastOpinion, livingViews } from './memory.ts';
+import { hasFallenOn } from './outage.ts';
+import { saysItReaches } from './reach.ts';
 import { isToRecover } from './recover-word.ts';
 
 /** What KV has of a host. */
@@ -20,13 +22,13 @@ function wasDown({ host, incident, last: own }: Known, network: string, world: W
 	const others = livingViews(world).flatMap(([, { hosts }]) => hosts[host] ?? []);
 	if (others.some(isBack) || (own && isBack(own))) return false;
 	if (incident) return isUnreported(world, host) && incident.vector[network] === 'down';
-	return own !== undefined && isDue(own) && own.outage[network] !== undefined;
+	return own !== undefined && isDue(own) && hasFallenOn(network, own);
 }
 
 /** Consul's word on a host, without knocks that were answered. */
-function healthOn(network: string, known: Known, world: World): Health {
+export function healthOn(network: string, known: Known, world: World): Health {
 	const { host, last } = known;
-	const { reads, snapshots, knocks, uptime } = world;
+	const { settings, reads, snapshots, knocks, uptime } = world;
 	const reading = reads[network];
 	const node = reading?.ok ? reading.nodes.get(host) : undefined;
 	// Where gossip has it alive, the catalog is late, or lies.
@@ -38,6 +40,9 @@ function healthOn(network: string, known: Known, world: World): Health {
 	if (node?.health === 'down') return 'down';
 	// Restarted servers forget who is dead: who was due stays so until somebody sees it alive.
 	const isForgotten = reading?.ok && !reading.registered.has(host) && (!node || node.suspect);
+	// The catalog loses a host whose clone has its node id. Then gossip and a silent door have to do.
+	const isListed = snapshots[network]?.up[host] ?? snapshots[network]?.unknown[host];
+	if (isForgotten && node && isListed && settings.agentProbe) return 'down';
 	return isForgotten && wasDown(known, network, world) ? 'down' : 'unknown';
 }
 
@@ -58,22 +63,23 @@ export function judgeOne(host: string, world: World): HostFacts {
 	const { settings, snapshots, stored, knocks, now } = world;
 	const { networks, matrix } = settings;
 	const known = { host, incident: stored.incidents[host]?.value, last: lastOpinion(world, host) };
-	const vector: Record<string, Health> = {};
-	const knocked: string[] = [];
-	const left: string[] = [];
-	for (const network of networks) {
-		vector[network] = healthOn(network, known, world);
-		// Its kernel may answer for as long as a shutdown hangs.
-		if (vector[network] === 'left') left.push(network);
-		if (vector[network] !== 'up' && isAlive(knocks[network]?.get(host))) {
+	const consul = Object.fromEntries(networks.map((n) => [n, healthOn(n, known, world)]));
+	// Its kernel may answer for as long as a shutdown hangs.
+	const left = networks.filter((network) => consul[network] === 'left');
+	const vector = { ...consul };
+	const agentless: string[] = [];
+	for (const network of networks.filter((n) => consul[n] !== 'up')) {
+		const reaches = !left.includes(network) && saysItReaches(host, network, consul, world);
+		if (reaches === null) vector[network] = 'unknown';
+		if (reaches || isAlive(knocks[network]?.get(host))) {
 			vector[network] = 'up';
-			knocked.push(network);
+			agentless.push(network);
 		}
 	}
 	const seen = decideVerdict(matrix, vector);
 	const isSaid = seen === 'undecided' && isToRecover(world, host);
 	// We powered it off: it is dead, whatever the matrix makes of a host that is up nowhere.
-	const isOff = isPoweredOff(known.incident) && !Object.values(vector).includes('up');
+	const isOff = isPoweredOff(known.incident) && isSilent(vector);
 	const word = stored.maintenance[host]?.value;
 	const consulMaint = networks.filter((n) => snapshots[n]?.maintenance.includes(host));
 	const said =
@@ -83,7 +89,7 @@ export function judgeOne(host: string, world: World): HostFacts {
 		name: nameOf(known, world),
 		vector,
 		verdict: isSaid || isOff ? 'recovery' : seen,
-		knocked,
+		agentless,
 		left,
 		maintenance: word && isInForce(word, now) ? { kind: 'maintenance', said: word } : said,
 	};

@@ -1,9 +1,10 @@
 /** Where a controller knocks, and which knocks count. */
 
 import { reasons } from '../../words/reasons.ts';
-import type { Reads } from '../networks/health.ts';
+import { isSilent, type Reads } from '../networks/health.ts';
 import { doorIn } from '../networks/snapshot.ts';
 import type { HostFacts, Knock, World } from '../world.ts';
+import { partedOn } from './address.ts';
 import { isUnreported } from './memory.ts';
 
 /** A living host's agent or kernel answers a knock. */
@@ -21,7 +22,7 @@ export function hostsToKnock(
 	if (!settings.agentProbe) return {};
 	const wanted = [...hosts.values()].filter(({ host, verdict, vector, incident }) => {
 		// A reported host is asked for once it is up somewhere: its agent here may never come back.
-		const isOver = incident && !Object.values(vector).includes('up');
+		const isOver = incident && isSilent(vector);
 		return isUnreported(world, host) || (verdict === 'recovery' && !isOver);
 	});
 	const entries = Object.entries(reads).map(([network, reading]) => {
@@ -38,15 +39,12 @@ export function hostsToKnock(
 }
 
 /** Where the host's door is. Null if it is dead and has moved, or another living member has its address. */
-export function doorOf(host: string, network: string, { reads, snapshots }: World): string | null {
-	const reading = reads[network];
+export function doorOf(host: string, network: string, world: World): string | null {
+	const reading = world.reads[network];
 	const node = reading?.ok ? reading.nodes.get(host) : undefined;
 	if (node?.alive) return node.door ?? null;
-	const door = doorIn(snapshots[network], host) || node?.door;
-	if (!door) return null;
-	const isTaken = reading?.ok && reading.livingAt.has(door);
-	const hasMoved = node?.door !== undefined && node.door !== door;
-	return isTaken || hasMoved ? null : door;
+	if (partedOn(host, world).some((parted) => parted.network === network)) return null;
+	return doorIn(world.snapshots[network], host) || node?.door || null;
 }
 
 /**

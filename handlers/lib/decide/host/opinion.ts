@@ -1,39 +1,12 @@
-import { lastPower } from '../recovery/power-off.ts';
+import { isSilent } from '../networks/health.ts';
+import { lastPower } from '../recovery/found-off.ts';
+import { isPoweredOff } from '../recovery/incident.ts';
 import { type HostFacts, type Opinion, type World, wallTime } from '../world.ts';
+import { isAlive } from './knocks.ts';
 import { verdictIfUp } from './matrix.ts';
 import { blank, hasLivedOn, isBack, isDue, isUnreported } from './memory.ts';
+import { allRegained, hasSpoken, isNewOutage, outageOf, withUndated } from './outage.ts';
 import { calmSeconds, isFallen } from './together.ts';
-
-/**
- * By network on which the host is down, or was when that could last be told, the index of the write that made its
- * serfHealth critical. Consul's leader writes it at no other time, so the same index is the same outage, however far
- * apart the reads.
- */
-export function outageOf(
-	{ host, vector }: Pick<HostFacts, 'host' | 'vector'>,
-	{ reads }: Pick<World, 'reads'>,
-	before: Opinion['outage'] = {},
-): Opinion['outage'] {
-	const indexes: Record<string, number> = {};
-	for (const [network, health] of Object.entries(vector)) {
-		const reading = reads[network];
-		const node = reading?.ok ? reading.nodes.get(host) : undefined;
-		const index = (health === 'down' ? node?.checkIndex : undefined) ?? before[network];
-		if (health !== 'up' && index !== undefined) indexes[network] = index;
-	}
-	return indexes;
-}
-
-/** Whether the outages that began since then are what the verdict rests on: the host was up in between. */
-export function isNewOutage(
-	{ vector }: Pick<HostFacts, 'vector'>,
-	now: Opinion['outage'],
-	before: Opinion['outage'],
-	{ settings }: Pick<World, 'settings'>,
-): boolean {
-	const fresh = Object.keys(now).filter((network) => now[network] !== before[network]);
-	return fresh.length > 0 && verdictIfUp(settings.matrix, vector, fresh) === 'none';
-}
 
 /** Since when a host that lives is back. Nobody knows what it did while this controller did not see it, or did not look. */
 function backSince({ last, incident }: HostFacts, world: World): number {
@@ -44,17 +17,25 @@ function backSince({ last, incident }: HostFacts, world: World): number {
 	return backAt < reportedAt ? endedAt : last.back;
 }
 
+/** What the host lost in the outages of the last minutes: a switch's ports come back one by one. */
+const lostLately = ({ last }: HostFacts, { uptime }: World): Opinion['outage'] =>
+	last && isFallen(last, uptime) ? allRegained(last.outage) : {};
+
 /** The opinion on a host that the matrix leaves alone. */
 function opinionOnLiving(facts: HostFacts, world: World): Opinion {
 	const [{ last }, { knocks }] = [facts, world];
 	const wasOut = last && !last.planned;
+	// Gossip loses a dying host network by network. One look in that moment must not count as having seen it alive.
+	const isHeard = facts.agentless.some((n) => isAlive(knocks[n]?.get(facts.host)));
+	const isGlimpse = !last && !isHeard && !facts.incident && !isUnreported(world, facts.host);
 	return {
 		...blank,
 		fell: wasOut ? last.fell : null,
 		began: wasOut ? last.began : null,
 		first: wasOut ? last.first : null,
-		back: backSince(facts, world),
-		answered: facts.knocked.some((n) => knocks[n]?.get(facts.host) === 'answered'),
+		outage: wasOut ? lostLately(facts, world) : {},
+		back: isGlimpse ? null : backSince(facts, world),
+		answered: facts.agentless.some((n) => knocks[n]?.get(facts.host) === 'answered'),
 	};
 }
 
@@ -76,7 +57,7 @@ function reportedBeginning(
 /** The opinion on a host that the matrix wants recovered; what holds it is added later. */
 function opinionOnDead(facts: HostFacts, world: World): Opinion {
 	const { now, uptime, lookedAt } = world;
-	const { last } = facts;
+	const { last, vector, incident } = facts;
 	const outage = outageOf(facts, world, last?.outage);
 	const isSame = last && isDue(last) && !isNewOutage(facts, outage, last.outage, world);
 	const isAsked = facts.maintenance !== null || facts.left.length > 0;
@@ -85,11 +66,13 @@ function opinionOnDead(facts: HostFacts, world: World): Opinion {
 		back: last?.back ?? null,
 		// Who tidies up a dead host has not planned its outage: it may still be a switch.
 		planned: isAsked && (!isSame || last.planned),
-		outage,
+		outage: { ...lostLately(facts, world), ...withUndated(outage, vector) },
 	};
 	if (isSame && last.fell) {
-		const { fell, began, first, fell_at, seen_at } = last;
-		return { ...common, fell, began, first, fell_at, seen_at };
+		const { began, first, fell_at, seen_at } = last;
+		// Silence counts from its beginning, unless we caused it: the last switch that fails looks like a crash at first.
+		const isNews = isSilent(vector) && hasSpoken(common.outage, last) && !isPoweredOff(incident);
+		return { ...common, fell: isNews ? uptime : last.fell, began, first, fell_at, seen_at };
 	}
 	// After a reboot the clock has to tell. What was seen before it confirms nothing.
 	const known = isSame ? last : reportedBeginning(facts, outage, world);
@@ -117,28 +100,31 @@ function opinionOn(facts: HostFacts, world: World): Opinion {
 }
 
 /**
- * By network that the host left, since when it has lived on elsewhere. After five minutes that no longer changes. A host
+ * By network that the host left or lost, since when it has lived on elsewhere. After five minutes that no longer changes. A host
  * that would be dead even with its agent there shuts down.
  */
-function livesOn({ host, vector, knocked, last }: HostFacts, world: World) {
+function livesOn({ host, vector, agentless, last }: HostFacts, world: World) {
 	const { settings, snapshots, uptime } = world;
 	const left = Object.keys(vector).filter((n) => snapshots[n]?.left[host] !== undefined);
-	const isUp = Object.keys(vector).some((n) => vector[n] === 'up' && !knocked.includes(n));
-	const isAlive = isUp && verdictIfUp(settings.matrix, vector, left) !== 'recovery';
-	const outlived = left.filter((network) => isAlive || hasLivedOn(last, network, uptime));
+	const isUp = Object.keys(vector).some((n) => vector[n] === 'up' && !agentless.includes(n));
+	const isLiving = isUp && verdictIfUp(settings.matrix, vector, left) !== 'recovery';
+	const down = Object.keys(vector).filter((n) => vector[n] === 'down');
+	const outlived = [...left, ...down].filter(
+		(network) => isLiving || hasLivedOn(last, network, uptime),
+	);
 	return Object.fromEntries(outlived.map((n) => [n, last?.lives_on[n] ?? uptime]));
 }
 
 /** What this controller thinks of a host now, except what holds it. Null if it matters to nobody any more. */
 export function nextOpinion(facts: HostFacts, world: World): Opinion | null {
-	const { host, knocked, last, incident } = facts;
+	const { host, agentless, last, incident } = facts;
 	const opinion: Opinion = {
 		...opinionOn(facts, world),
 		power: lastPower(last, world.uptime),
 		lives_on: livesOn(facts, world),
 	};
 	const isWanted = incident !== undefined || isUnreported(world, host);
-	const isAgentless = knocked.length > 0 || Object.keys(opinion.lives_on).length > 0;
+	const isAgentless = agentless.length > 0 || Object.keys(opinion.lives_on).length > 0;
 	const isKept = isWanted || isAgentless || opinion.unsure !== null;
 	return isKept || isFallen(opinion, world.uptime) ? opinion : null;
 }

@@ -1,5 +1,6 @@
 /** When an operator's `recover` is in force. */
 
+import { isSilent } from '../networks/health.ts';
 import {
 	type HostFacts,
 	type HostOverride,
@@ -39,5 +40,5 @@ export function isToRecover(world: World, host: string): boolean {
 export function isSaidOff({ host, vector }: HostFacts, world: World): boolean {
 	const note = world.stored.notes['said-off'][host]?.value;
 	if (note === undefined || note.at !== recoverOf(host, world.stored)?.at) return false;
-	return isToRecover(world, host) && !Object.values(vector).includes('up');
+	return isToRecover(world, host) && isSilent(vector);
 }

@@ -1,13 +1,16 @@
+import { isProvenOff } from '../recovery/found-off.ts';
 import { hostOfRecord } from '../recovery/incident.ts';
-import { isProvenOff } from '../recovery/power-off.ts';
 import type { Opinion, Seen } from '../world.ts';
 import type { Cause } from './gates.ts';
-import { isDue } from './memory.ts';
+import { hasLivedOn, isDue } from './memory.ts';
+import { hasFallenOn } from './outage.ts';
 
 /** Hosts that fall within this time of each other fell together, seconds. */
 const togetherSeconds = 120;
 /** They stay together until all others have been back for this time, however often they fall within it, seconds. */
 export const calmSeconds = 300;
+/** Gossip notices hosts that fall in the same moment within this time of each other, seconds. */
+const sameMomentSeconds = 15;
 const hourMs = 3_600_000;
 
 /** Whether a host is down, or has been back for less than five minutes. */
@@ -32,16 +35,34 @@ function outagesOf(
 	return { first: began, began };
 }
 
-/** Other hosts that fell within two minutes of this one, and are down, or were a moment ago; at most `most`. */
+/** Whether a host has lost all networks, and none of them long before the others. */
+const hasLostAll = (opinion: Opinion, { settings, uptime }: Seen): boolean =>
+	settings.networks.every((n) => hasFallenOn(n, opinion) && !hasLivedOn(opinion, n, uptime));
+
+/** Whether a host has had one network through all of its outages. */
+function hasKeptOne(host: string, { outage, unsure }: Opinion, { reads }: Seen): boolean {
+	const kept = Object.entries(reads).filter(([network]) => outage[network] === undefined);
+	return (
+		unsure === null && kept.some(([, read]) => read.ok && read.nodes.get(host)?.health === 'up')
+	);
+}
+
+/**
+ * Other hosts that fell within two minutes of this one, and are down, or were a moment ago; at most `most`. A silent host
+ * did not fall with a neighbour that kept a network, and fell in another moment: what hit that neighbour silences nobody.
+ */
 function fellWith(host: string, most: number, seen: Seen): string[] {
 	const { opinions, uptime } = seen;
 	const own = opinions.get(host);
 	const [ownFirst, ownLast] = [own?.first ?? uptime, own?.began ?? uptime];
+	const isCrash = own !== undefined && hasLostAll(own, seen);
 	const near: string[] = [];
 	for (const [name, other] of opinions) {
 		if (name === host || other.planned) continue;
 		const { first, began } = outagesOf(name, other, seen);
 		if (first === null || began === null) continue;
+		const apart = Math.max(Math.abs(first - ownFirst), Math.abs(began - ownLast));
+		if (isCrash && apart > sameMomentSeconds && hasKeptOne(name, other, seen)) continue;
 		if (Math.max(first - ownLast, ownFirst - began) <= togetherSeconds) near.push(name);
 		if (near.length === most) break;
 	}

@@ -7,6 +7,9 @@ export const healthShape = is.among('up', 'down', 'left', 'unknown');
 /** A host's health by network name. */
 export type Vector = Readonly<Record<string, Health>>;
 
+/** Whether no network has a host up. A host that speaks on any network is living. */
+export const isSilent = (vector: Vector): boolean => !Object.values(vector).includes('up');
+
 /** One node as a network shows it right now, catalog and gossip put together. */
 export interface NodeReading {
 	/** The host's name as this network's cluster spells it. */

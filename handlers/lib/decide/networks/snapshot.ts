@@ -153,12 +153,22 @@ export function vectorsOf(
 	return vectors;
 }
 
+/** A snapshot that takes the address which gossip has of a host for its own, since an operator says so. */
+export function forgetDoor(snapshot: Snapshot, host: string, door: string): Snapshot {
+	const state = states.find((one) => snapshot[one][host] !== undefined);
+	const { [host]: _, ...moving } = snapshot.moving;
+	return state ? { ...snapshot, moving, [state]: { ...snapshot[state], [host]: door } } : snapshot;
+}
+
 /** A snapshot without a host that an operator forgets. */
 export function forgetHost(snapshot: Snapshot, host: string): Snapshot {
 	const without = <T>(hosts: Readonly<Record<string, T>>) =>
 		Object.fromEntries(Object.entries(hosts).filter(([name]) => name !== host));
 	return {
 		...snapshot,
+		up: without(snapshot.up),
+		down: without(snapshot.down),
+		unknown: without(snapshot.unknown),
 		vanished: without(snapshot.vanished),
 		left: without(snapshot.left),
 		moving: without(snapshot.moving),

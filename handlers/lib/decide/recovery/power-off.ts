@@ -1,18 +1,8 @@
+/** Hosts that fell alone: they are powered off, and then read until that is proven. */
+
 import { reasons } from '../../words/reasons.ts';
-import { isDue, isUnreported } from '../host/memory.ts';
 import { isSaidOff } from '../host/recover-word.ts';
-import { otherViews } from '../host/vote.ts';
-import type {
-	Beginning,
-	FencingSettings,
-	HostFacts,
-	Opinion,
-	Power,
-	Seen,
-	Stored,
-	View,
-	World,
-} from '../world.ts';
+import type { Beginning, FencingSettings, HostFacts, Stored, World } from '../world.ts';
 import { wallSlackMs } from '../world.ts';
 import { backOffMs } from './attempts.ts';
 import type { Fencing, Incident } from './incident.ts';
@@ -29,73 +19,8 @@ export type Offed = { readonly ok: true } | { readonly ok: false; readonly error
 /** Fencing that is switched on. */
 export type FencingOn = Exclude<FencingSettings, { mode: 'none' }>;
 
-// Hosts that fell together: their BMCs are read, and nobody is switched off.
-
-/** When power returns to a room, its hosts are switched on one after the other. That takes less than this, seconds. */
-const provenSeconds = 300;
-/** A BMC that was silent for longer may have lost its power, and so may its host have come and gone, seconds. */
-const silentSeconds = 60;
-
-const isDead = (opinion: Opinion): boolean => opinion.unsure !== null || isDue(opinion);
-
-/** Hosts whose BMCs are read: `together` holds them, or did until they were off. First the one read longest ago. */
-export function bmcsToRead({ hosts }: Pick<View, 'hosts'>, world: World): readonly string[] {
-	const { fencing, mode } = world.settings;
-	if (fencing.mode === 'none' || mode === 'observe') return [];
-	const held = Object.entries(hosts).filter(([host, opinion]) => {
-		const isAsked = 'together' in opinion.held || opinion.power !== null;
-		return isAsked && isDead(opinion) && isUnreported(world, host);
-	});
-	const readAt = ({ power }: Opinion) => power?.read ?? 0;
-	return held.sort(([, a], [, b]) => readAt(a) - readAt(b)).map(([host]) => host);
-}
-
-/** What is still known of a host's power after this time (seconds since boot) without an answer. */
-export function lastPower(last: Opinion | undefined, uptime: number): Power | null {
-	const power = last?.power ?? null;
-	return power && uptime - power.read <= silentSeconds ? power : null;
-}
-
-/** The view with what BMCs said; they were asked between these two times, seconds since boot. */
-export function withPowers(
-	view: View,
-	readings: ReadonlyMap<string, PowerReading | null>,
-	{ from, to }: { readonly from: number; readonly to: number },
-): View {
-	const hosts = Object.entries(view.hosts).map(([host, opinion]): [string, Opinion] => {
-		const reading = readings.get(host);
-		const last = lastPower(opinion, from);
-		// A BMC that has just answered may miss a question.
-		const isSilent = reading?.kind === 'error' && last !== null && last.says !== 'nothing';
-		if (!reading || isSilent) return [host, opinion];
-		const says = reading.kind === 'error' ? 'nothing' : reading.kind;
-		const since = last?.says === says ? last.since : to;
-		return [host, { ...opinion, power: { says, since, read: from } }];
-	});
-	return { ...view, hosts: Object.fromEntries(hosts) };
-}
-
-/** How a controller votes on whether a host is off; null if it cannot tell. */
-function votesOff(opinion: Opinion | undefined): boolean | null {
-	// It sees the host alive.
-	if (opinion === undefined || !isDead(opinion)) return false;
-	const { power } = opinion;
-	if (power === null || power.says === 'nothing') return null;
-	return power.says === 'off' && power.read - power.since >= provenSeconds;
-}
-
-/** Whether most controllers that can tell have read a host off for five minutes. */
-export function isProvenOff(host: string, seen: Seen): boolean {
-	const others = otherViews(seen).map(([, { hosts }]) => hosts[host]);
-	const votes = [seen.opinions.get(host), ...others].map(votesOff);
-	const count = (wanted: boolean) => votes.filter((vote) => vote === wanted).length;
-	return count(true) > count(false);
-}
-
-// Hosts that fell alone: they are powered off, and then read until that is proven.
-
 /** Between two readings of one round, ms: a BMC that says off once may be in the middle of a reset. */
-export const readingGapMs = 2000;
+export const readingGapMs = 1000;
 /** How old a reading may be when the next one counts as consecutive, and what it proved still counts, ms. */
 export const recentMs = 60_000;
 /** Within this time after a power-off every network notices it, ms. */

@@ -126,5 +126,5 @@ export function enoughWaitSeconds({
 	const waited = firstAt - notified_at;
 	if (waited < longestMoveMs || waited < notified_at - (fell_at ?? opened_at)) return null;
 	// Without forced_down Masakari must not be faster than Nova's own service_down_time.
-	return nova?.down_at === undefined ? 60 : 5;
+	return nova?.down_at === undefined ? 60 : 0;
 }

@@ -15,7 +15,7 @@ export type Change = { readonly level: 'info' | 'warn' } & (
 
 function hostChange(host: string, before: Opinion, after: Opinion): Change[] {
 	if (!isDue(after)) return isDue(before) ? [{ level: 'info', kind: 'alive', host }] : [];
-	const networks = Object.keys(after.outage);
+	const networks = Object.keys(after.outage).filter((network) => after.outage[network]);
 	const dead: Change[] = isDue(before) ? [] : [{ level: 'warn', kind: 'dead', host, networks }];
 	// Only the gates are compared: their causes hold numbers, which may change with every look.
 	if (Object.keys(after.held).join() === Object.keys(before.held).join()) return dead;

@@ -1,15 +1,16 @@
 /** Which hosts Masakari would be told of if they died now, and why not of the others. */
 
+import { partedOn } from '../host/address.ts';
 import type { GateName } from '../host/gates.ts';
 import { livingViews } from '../host/memory.ts';
 import { otherViews } from '../host/vote.ts';
-import type { Vector } from '../networks/health.ts';
 import { vectorsOf } from '../networks/snapshot.ts';
 import { holdsOn, type Planned } from '../plan.ts';
 import { death, forActing, suppose } from '../suppose.ts';
 import type { Seen, World } from '../world.ts';
 import { findBmcFault } from './fencing-check.ts';
 import { type Finding, finding } from './finding.ts';
+import { findParted, heldHost } from './host-findings.ts';
 import { findLock } from './pipeline-check.ts';
 
 /** In one word, what keeps a host from being protected: a label of a metric. The last four concern all hosts. */
@@ -17,6 +18,7 @@ type Reason =
 	| GateName
 	| 'dead'
 	| 'unseen'
+	| 'moved'
 	| 'matrix'
 	| 'bmc'
 	| 'controllers'
@@ -57,14 +59,16 @@ function bmcFault(host: string, world: World): string | null {
  * What keeps one living host from being protected: all that would hold it if it died now, and alone. On a network that no
  * controller can read, nobody would see that it is down.
  */
-function lackOf(host: string, now: Vector, unread: readonly string[], seen: Seen): Lack | null {
+function lackOf(host: string, unread: readonly string[], seen: Seen): Lack | null {
 	const lost = Object.fromEntries(unread.map((network) => [network, 'unknown' as const]));
-	const { facts, holds } = suppose(host, { ...death(now), ...lost }, seen);
+	const { facts, holds } = suppose(host, { ...death(host, seen), ...lost }, seen);
 	const { name, vector, verdict } = facts;
 	if (verdict === 'undecided' && unread.length > 0) {
 		return { reason: 'networks', ...finding('networks-lost', 1, { networks: unread }) };
 	}
 	if (verdict === 'undecided') {
+		const parted = partedOn(host, seen).find(({ network }) => vector[network] === 'unknown');
+		if (parted) return { reason: 'moved', ...findParted(facts, parted, seen) };
 		const unseen = Object.keys(vector).filter((network) => vector[network] === 'unknown');
 		return { reason: 'unseen', ...finding('host-unseen', 1, { name, networks: unseen }) };
 	}
@@ -87,7 +91,10 @@ function lackOfDead(host: string, planned: Planned): Lack | null {
 	const holds = holdsOn(host, planned);
 	const gate = holds[0]?.gate;
 	if (gate === undefined) return { reason: 'dead', ...finding('host-dead', 1, { name }) };
-	return { reason: gate, ...finding(`held-by-${gate}`, 1, { name, holds, dead: true }) };
+	return {
+		reason: gate,
+		...finding(`held-by-${gate}`, 1, { ...heldHost(facts, planned.world), holds, dead: true }),
+	};
 }
 
 /**
@@ -107,8 +114,8 @@ export function decideProtection(
 	const views = [view, ...otherViews(world).map(([, other]) => other)];
 	const unread = settings.networks.filter((n) => views.every(({ networks }) => networks[n]));
 	return new Map(
-		[...vectorsOf(settings, snapshots)].map(([host, vector]) => {
-			const lack = lackOfDead(host, planned) ?? everybody ?? lackOf(host, vector, unread, seen);
+		[...vectorsOf(settings, snapshots).keys()].map((host) => {
+			const lack = lackOfDead(host, planned) ?? everybody ?? lackOf(host, unread, seen);
 			return [host, lack];
 		}),
 	);

@@ -19,6 +19,7 @@ import {
 	notifiedOf,
 	planAfter,
 	quiet,
+	readingOf,
 	readsOf,
 	settings,
 	snapshotsOf,
@@ -48,13 +49,13 @@ for (const knock of ['answered', 'refused', 'silent', 'none'] as const) {
 	test(`a host whose storage is down is ${knock === 'silent' ? '' : 'not '}dead if its door says: ${knock}`, () => {
 		const knocks = { 'n1/storage': knock, 'n2/storage': 'answered' as const };
 		const given = { ...storage, knocks };
-		assert.deepEqual(notified(planAfter(30, given)), knock === 'silent' ? ['n1'] : []);
+		assert.deepEqual(notified(planAfter(60, given)), knock === 'silent' ? ['n1'] : []);
 	});
 }
 
 test('the only host that is watched is dead if its door is silent', () => {
 	const given = { hosts: { n1: 'up/up/down' }, knocks: { 'n1/storage': 'silent' as const } };
-	assert.deepEqual(notified(planAfter(30, given)), ['n1']);
+	assert.deepEqual(notified(planAfter(60, given)), ['n1']);
 });
 test('a controller knocks at who is due for another, also where it cannot read, and at two who are up', () => {
 	const world = beside(worldOf({ ...dead, unreadable: ['storage'] }), { c2: viewOf(dead) });
@@ -78,9 +79,9 @@ test('nobody knocks where agent_probe is off', () => {
 test('if nobody who is up answers, the controller itself is cut off (I5)', () => {
 	const knocks = { 'n1/storage': 'silent', 'w001/storage': 'silent' } as const;
 	const mute = { ...knocks, 'w002/storage': 'silent' } as const;
-	assert.deepEqual(notified(planAfter(30, { ...storage, knocks: mute })), []);
+	assert.deepEqual(notified(planAfter(60, { ...storage, knocks: mute })), []);
 	const answered = { ...knocks, 'w002/storage': 'answered' } as const;
-	assert.deepEqual(notified(planAfter(30, { ...storage, knocks: answered })), ['n1']);
+	assert.deepEqual(notified(planAfter(60, { ...storage, knocks: answered })), ['n1']);
 });
 
 test('the door of a dead host is where it was last up; nobody knocks at a new address, or at a taken one', () => {
@@ -171,3 +172,12 @@ test('until the hub has been read for the first time, every live view counts (I1
 	assert.deepEqual(gatesOf(planAfter(30, given, views)), ['outvoted']);
 });
 const quietly: Given = { hosts: quiet };
+
+test('a host whose clone has its place in the catalog is dead if gossip and its door say so', () => {
+	const lost = { ...readingOf({ n1: 'suspect', n2: 'up' }), registered: new Set(['n2']) };
+	const reads = { management: lost, tenant: lost, storage: lost };
+	const verdictOf = (given: Given) => judge(worldOf({ reads, ...given })).get('n1')?.verdict;
+	assert.equal(verdictOf({ knocks: { 'n1/storage': 'silent' } }), 'recovery');
+	assert.equal(verdictOf({ knocks: { 'n1/storage': 'refused' } }), 'none');
+	assert.equal(verdictOf({ settings: { agentProbe: false } }), 'undecided');
+});

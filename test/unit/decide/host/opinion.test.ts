@@ -33,13 +33,39 @@ test('another outage is confirmed anew, however it is read; the same one is not'
 	assert.deepEqual(notified(later({ ...dead, index: 101 }, 20, view)), []);
 	assert.deepEqual(notified(later(dead, 600, view)), ['n1']);
 });
-test('another network of the host that flaps restarts nothing', () => {
+test('another network of the host that flaps is no new outage', () => {
 	const flap = play([
 		[0, storage],
 		[10, dead],
 		[15, storage],
 	]);
-	assert.deepEqual(notified(flap), ['n1']);
+	assert.equal(flap.view.hosts['n1']?.began, uptime);
+});
+test('a host that is up on any network is reported after four times confirm (I1)', () => {
+	assert.deepEqual(notified(planAfter(59, storage)), []);
+	assert.deepEqual(notified(planAfter(60, storage)), ['n1']);
+});
+test('silence counts from its beginning, however long storage was down before (I1)', () => {
+	const after = (seconds: number) =>
+		notified(
+			play([
+				[0, storage],
+				[30, dead],
+				[30 + seconds, dead],
+			]),
+		);
+	assert.deepEqual([after(14), after(15)], [[], ['n1']]);
+});
+test('one look at a host that is dying does not count as having seen it alive', () => {
+	const dying = but({ n1: 'down/up/up' });
+	assert.equal(play([[0, dying]]).view.hosts['n1']?.back, null);
+	assert.equal(
+		play([
+			[0, dying],
+			[10, dying],
+		]).view.hosts['n1']?.back,
+		uptime + 10,
+	);
 });
 test('an unreadable network neither confirms nor resets', () => {
 	const blind = { ...dead, unreadable: ['storage'] };
@@ -142,12 +168,12 @@ test('an answer that is old does not hold the host for the other controllers', (
 });
 
 test('hosts without an agent do not crowd out a dead one', () => {
-	const hosts = { ...all(hostNames(1500), 'left/up/up'), z1: 'up/up/down' };
+	const hosts = { ...all(hostNames(1500), 'left/up/up'), z1: 'down/down/down' };
 	assert.deepEqual(notified(planAfter(30, { hosts })), ['z1']);
 });
 test('nor do a thousand hosts in maintenance', () => {
 	const consulMaint = { storage: hostNames(1100) };
-	const hosts = { ...all(hostNames(1100), 'down/down/down'), z1: 'up/up/down' };
+	const hosts = { ...all(hostNames(1100), 'down/down/down'), z1: 'down/down/down' };
 	assert.deepEqual(notified(planAfter(30, { hosts, consulMaint })), ['z1']);
 });
 test('a host that is well is nobody to have an opinion on', () => {

@@ -229,3 +229,25 @@ test('hosts that were found off hold nobody that crashes within the hour', () =>
 	assert.deepEqual(gatesOf(after(1)), ['together']);
 	assert.deepEqual(notified(after(0)), ['n1']);
 });
+
+for (const [what, neighbour, seconds, isHeld] of [
+	['lost only its storage half a minute before', 'up/up/down', 30, false],
+	['lost only its storage in the same moment', 'up/up/down', 10, true],
+	['fell silent half a minute before', 'down/down/down', 30, true],
+] as const) {
+	test(`a silent host is ${isHeld ? '' : 'not '}held by a neighbour that ${what} (I6)`, () => {
+		const planned = play([
+			[0, but({ n2: neighbour })],
+			[seconds, but({ n1: 'down/down/down', n2: neighbour })],
+		]);
+		assert.deepEqual(gatesOf(planned), isHeld ? ['together'] : []);
+	});
+}
+
+test('a neighbour whose ports come back one by one has kept no network (I6)', () => {
+	const planned = play([
+		[0, but({ n2: 'down/down/down' })],
+		[30, but({ n1: 'down/down/down', n2: 'up/up/down' })],
+	]);
+	assert.deepEqual(gatesOf(planned), ['together']);
+});

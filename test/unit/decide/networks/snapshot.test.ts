@@ -142,11 +142,10 @@ test('10,000 nodes fit into one value of KV', () => {
 	const bytes = JSON.stringify(snapshot).length;
 	assert.ok(bytes < 512 * 1024, `${bytes} bytes`);
 });
-test('a host that an operator forgets is in no list of the dead', () => {
-	for (const state of ['left', 'vanished'] as const) {
+test('a host that an operator forgets is in no list', () => {
+	for (const state of ['left', 'vanished', 'up', 'down', 'unknown'] as const) {
 		const kept = { ...before(state), moving: { n1: now }, maintenance: ['n1', 'n2'] };
 		const after = forgetHost(kept, 'n1');
 		assert.deepEqual(after, { ...emptySnapshot, maintenance: ['n2'] });
 	}
-	assert.equal(stateOf(forgetHost(before('down'), 'n1')), 'down', 'Consul still knows it');
 });

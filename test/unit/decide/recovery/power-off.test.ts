@@ -4,10 +4,10 @@ import fc from 'fast-check';
 import type { Planned } from '../../../../handlers/lib/decide/plan.ts';
 import { beginAttempt } from '../../../../handlers/lib/decide/recovery/attempts.ts';
 import { closedIncident } from '../../../../handlers/lib/decide/recovery/closing.ts';
+import { bmcsToRead } from '../../../../handlers/lib/decide/recovery/found-off.ts';
 import type { Fencing, Incident } from '../../../../handlers/lib/decide/recovery/incident.ts';
 import {
 	beginRound,
-	bmcsToRead,
 	type FencingOn,
 	nextFencing,
 	noticedMs,
@@ -283,7 +283,7 @@ const host: HostFacts = {
 	name: 'N1',
 	vector: { management: 'down', tenant: 'unknown', storage: 'down' },
 	verdict: 'recovery',
-	knocked: [],
+	agentless: [],
 	incident: undefined,
 	last: undefined,
 	left: [],
@@ -322,7 +322,7 @@ test('the first round opens the incident, without any attempt, and keeps others 
 			off_at: now,
 			readings: 0,
 			failures: 0,
-			next_try: now + 22_000,
+			next_try: now + 21_000,
 		},
 	});
 	assert.deepEqual(parseIncident(JSON.parse(JSON.stringify(opened)), 'hosts/n1'), opened);

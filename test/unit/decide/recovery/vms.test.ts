@@ -100,7 +100,7 @@ for (const [name, seconds, nova, expected] of [
 	['was short', 20, undefined, null],
 	['was short, and the VMs started slowly', 80, { since: now, down_at: now }, null],
 	['was the largest part', 240, undefined, 60],
-	['was the largest part although Nova knew', 187, { since: now, down_at: now }, 5],
+	['was the largest part although Nova knew', 187, { since: now, down_at: now }, 0],
 ] as const) {
 	test(`the setting of Masakari's wait is named if it ${name}`, () => {
 		const vms = { ...open, first_at: now - 60_000 + seconds * 1000 };

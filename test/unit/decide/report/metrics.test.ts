@@ -119,7 +119,7 @@ test('metrics: Masakari and the clock beside it', () => {
 });
 
 test('metrics: a check counts its findings by code and level', () => {
-	const lost = ['n1', 'n2'].map((name) => finding('host-lost', 2, { name, ill: {} }));
+	const lost = ['n1', 'n2'].map((name) => finding('host-lost', 2, { gone: true, name, ill: {} }));
 	const findings = [finding('no-tls', 1, {}), ...lost];
 	const text = metricsText(checkMetrics('x', { exit: 2, findings, startedAt: 0, endedAt: 0 }));
 	assert.deepEqual(text.match(/^hostmonitor_check_findings.*/gm), [

@@ -43,7 +43,7 @@ test('a host that is not protected is told, also if an error mentions its name',
 });
 
 const lost = (name: string, network = 'storage') =>
-	finding('host-lost', 2, { name, ill: { [network]: 'unknown' } });
+	finding('host-lost', 2, { gone: true, name, ill: { [network]: 'unknown' } });
 const waits = (name: string, error: string) => finding('return-waits', 1, { name, error });
 const reported = (name: string) =>
 	finding('host-reported', 1, { name, uuid: `of ${name}`, status: 'new', vms: null });

@@ -1,0 +1,48 @@
+/** A name is not a machine, and neither is an address: what it means when the two part. */
+
+import { doorIn } from '../networks/snapshot.ts';
+import type { HostFacts, World } from '../world.ts';
+
+/** On one network, the address at which a host was last up is no longer its own. */
+export interface Parted {
+	readonly network: string;
+	readonly address: string;
+	/** Where gossip has the host now. Null: at that same address, where a member of another name lives. */
+	readonly moved_to: string | null;
+	/** Whether anybody answers at the old address. */
+	readonly answers: boolean;
+}
+
+/** Every network on which no knock would count if the host fell silent, since its address has changed hands. */
+export function partedOn(host: string, { settings, reads, snapshots }: World): Parted[] {
+	return settings.networks.flatMap((network): Parted[] => {
+		const [reading, snapshot] = [reads[network], snapshots[network]];
+		if (!reading?.ok) return [];
+		const node = reading.nodes.get(host);
+		const address = doorIn(snapshot, host) || node?.door;
+		if (!address) return [];
+		const isTaken = reading.livingAt.has(address);
+		if (node?.door !== undefined && node.door !== address) {
+			const answers = isTaken || (settings.agentProbe && snapshot?.moving[host] === undefined);
+			return [{ network, address, moved_to: node.door, answers }];
+		}
+		return isTaken && !node?.alive ? [{ network, address, moved_to: null, answers: true }] : [];
+	});
+}
+
+/** Where somebody answers at the address of a host that is not up: it may be that host, under another name. */
+export const answeringAddress = ({ host, vector }: HostFacts, world: World): Parted | undefined =>
+	partedOn(host, world).find(({ network, answers }) => answers && vector[network] !== 'up');
+
+/** The networks whose snapshot lists a host like this, except where a member of another name has taken its place. */
+export function listedOn(host: string, state: 'up' | 'down', world: World): string[] {
+	const replaced = partedOn(host, world).filter(({ moved_to }) => moved_to === null);
+	return world.settings.networks.filter((network) => {
+		const isListed = world.snapshots[network]?.[state][host] !== undefined;
+		return isListed && !replaced.some((one) => one.network === network);
+	});
+}
+
+/** Whether `forget` takes this host: no network has it up or down. */
+export const isGone = (host: string, world: World): boolean =>
+	listedOn(host, 'up', world).length + listedOn(host, 'down', world).length === 0;

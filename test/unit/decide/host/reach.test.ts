@@ -1,0 +1,74 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { judge, judgeOne } from '../../../../handlers/lib/decide/host/judge.ts';
+import { specMatrix } from '../../../../handlers/lib/decide/host/matrix.ts';
+import {
+	decideReaches,
+	hostsToAsk,
+	networksToReach,
+	type Reaches,
+} from '../../../../handlers/lib/decide/host/reach.ts';
+import { emptySnapshot } from '../../../../handlers/lib/decide/networks/snapshot.ts';
+import { but, networks, worldOf } from '../../../fixtures/memory/world.ts';
+
+/** What one catalog has of n1: these checks pass, and one more does not. */
+const says = (...passing: readonly string[]) =>
+	decideReaches([
+		...passing.map((id) => ({
+			Node: 'N1',
+			CheckID: `hostmonitor-reaches-${id}`,
+			Status: 'passing',
+		})),
+		{ Node: 'N1', CheckID: 'hostmonitor-reaches-storage-3', Status: 'critical' },
+	]);
+
+for (const [what, healths, reaches, storage] of [
+	[
+		'says that it reaches a controller',
+		'up/up/down',
+		{ management: says(), tenant: says('storage-2') },
+		'up',
+	],
+	['reaches no controller', 'up/up/down', { management: says() }, 'down'],
+	[
+		'reaches only other networks',
+		'up/up/down',
+		{ management: says('tenant-1', 'storage-2-1') },
+		'down',
+	],
+	['has no such checks', 'up/up/down', { management: decideReaches([]) }, 'down'],
+	['said so where it is silent now', 'down/up/down', { management: says('storage-1') }, 'down'],
+	['cannot be asked', 'up/up/down', { management: null, tenant: says() }, 'unknown'],
+	['has left storage', 'up/up/left', { management: says('storage-1') }, 'left'],
+] as const) {
+	test(`storage is ${storage} for a host that ${what}`, () => {
+		const world = worldOf({ ...but({ n1: healths }), reaches });
+		assert.equal(judgeOne('n1', world).vector['storage'], storage);
+	});
+}
+
+test('a controller has to reach two controllers, since one may be itself', () => {
+	const snapshots = { storage: { ...emptySnapshot, servers: ['n1'] } };
+	const verdictOf = (management: Reaches) =>
+		judgeOne('n1', { ...worldOf(but({ n1: 'up/up/down' })), snapshots, reaches: { management } })
+			.verdict;
+	assert.equal(verdictOf(says('storage-1')), 'recovery');
+	assert.equal(verdictOf(says('storage-1', 'storage-2')), 'none');
+});
+
+test('only hosts that the matrix accuses are asked, and only where they are up', () => {
+	const world = worldOf(but({ n1: 'up/down/down', n2: 'down/down/down', n3: 'down/up/up' }));
+	assert.deepEqual(hostsToAsk(judge(world), world), [['management', ['n1']]]);
+});
+
+test('an agent looks only at networks whose loss can have its living host recovered', () => {
+	const bySpec = networks.map((own) => networksToReach(specMatrix(networks), own));
+	assert.deepEqual(bySpec, [['storage'], ['storage'], []]);
+	const actions = {
+		'up/up': 'none',
+		'up/down': 'none',
+		'down/up': 'none',
+		'down/down': 'recovery',
+	} as const;
+	assert.deepEqual(networksToReach({ sequence: ['a', 'b'], actions }, 'a'), []);
+});
