@@ -18,7 +18,7 @@ import { atExit, claimNumber, hostAddress, killMarked } from '../stand/processes
 
 describe('an installation by hostmonitor render', () => {
 	const networks = ['management', 'storage'];
-	const node = 'controller-1';
+	const node = 'controller-1.example.org';
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-install-'));
 	const agents: Agent[] = [];
 	/** By network and what it is for. */
@@ -269,7 +269,7 @@ describe('an installation by hostmonitor render', () => {
 	test('with the policy of 0.1.0 a network is read, its server is no host, and the missing right is named', async () => {
 		const config = await withRules('earlier', reading('node', 'service', 'agent'));
 		const { stdout } = await run('scripts/hostmonitor', config, 'validate', '--online');
-		assert.match(stdout, /storage: agent controller-1, hosts 0 up/);
+		assert.match(stdout, /storage: agent controller-1\S*, hosts 0 up/);
 		assert.match(stdout, /warning: .*storage.* \[raft-refused\]$/m);
 	});
 

@@ -13,6 +13,8 @@ const systemBundles = [
 	'/etc/ssl/ca-bundle.pem',
 ];
 
+const pemBlocks = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
 /** The text of a PEM file, or of a folder of certificates under OpenSSL's hashed names. */
 export function readPem(path: string): string {
 	if (!statSync(path).isDirectory()) return readFileSync(path, 'utf8');
@@ -25,11 +27,7 @@ export function readAuthorities(ofNode: readonly string[], env: NodeJS.ProcessEn
 	const named = [env['REQUESTS_CA_BUNDLE'], env['SSL_CERT_FILE'], env['NODE_EXTRA_CA_CERTS']];
 	const found = [...systemBundles, ...named].flatMap((path) => {
 		try {
-			return (
-				(path &&
-					readPem(path).match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g)) ||
-				[]
-			);
+			return (path && readPem(path).match(pemBlocks)) || [];
 		} catch {
 			return []; // each system has only one of the bundles
 		}
@@ -48,15 +46,33 @@ export async function readEnd(path: string): Promise<number | string> {
 	}
 }
 
+/** When the CA ends that has signed this agent's certificate (wall ms). Null if its folder does not tell. */
+async function readCaEnd(folder: string): Promise<number | null> {
+	try {
+		const { X509Certificate } = await import('node:crypto');
+		const read = (name: string) =>
+			(readPem(join(folder, name)).match(pemBlocks) ?? []).map((pem) => new X509Certificate(pem));
+		const chain = read('agent.pem');
+		const signers = read('ca.pem').filter((ca) => chain.some((one) => one.verify(ca.publicKey)));
+		const end = Math.max(...signers.map(({ validTo }) => Date.parse(validTo)));
+		return Number.isFinite(end) ? end : null;
+	} catch {
+		return null; // the agent's own files may name a CA elsewhere
+	}
+}
+
 /** What this controller's agents rest on; null if the configuration says nothing of them. */
 export async function readAgentFacts({ agents, networks }: Config): Promise<AgentFacts | null> {
 	if (agents === null) return null;
 	const { tls, directory } = agents;
 	const names = Object.keys(networks);
 	const certificates: Record<string, number | string> = {};
+	const authorities: Record<string, number> = {};
 	for (const name of tls ? names : []) {
 		certificates[name] = await readEnd(join(directory, name, 'agent.pem'));
+		const end = await readCaEnd(join(directory, name));
+		if (end !== null) authorities[name] = end;
 	}
 	const isOpen = (name: string) => networks[name]?.httpAddr.startsWith('http:') ?? false;
-	return { tls, certificates, open: names.filter(isOpen) };
+	return { tls, certificates, authorities, open: names.filter(isOpen) };
 }

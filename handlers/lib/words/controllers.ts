@@ -60,6 +60,11 @@ export const controllerWords: Wordings<ControllerWhys> = {
 	'check-failed': { text: ({ check }) => `${check}: cannot tell` },
 	'check-late': { text: ({ check }) => `${check}: did not end in time` },
 	'no-metrics': { text: ({ error }) => `no metrics: ${error}` },
+	'ca-ends': {
+		fix: () => 'hostmonitor rotate ca --keys DIR',
+		text: ({ network, days }, fix) =>
+			`${network}: the CA of all its agents ${days < 0 ? 'has ended' : `ends in ${days} days`}: ${fix}`,
+	},
 	'certificate-ends': {
 		text: ({ network, days }) =>
 			`${network}: its agent's certificate ${days < 0 ? 'has ended' : `ends in ${days} days`}: ` +

@@ -13,6 +13,10 @@ operator = "read"`;
 export const hubReading = (kvPrefix: string) => `${reading}
 key_prefix "${kvPrefix}/networks/" { policy = "read" }`;
 
+/** An agent writes its own node. */
+export const agentRules = (host: string) => `node "${host}" { policy = "write" }
+service_prefix "" { policy = "read" }`;
+
 /** Registers the service whose checks show how hostmonitor is. */
 export const serviceRules = 'service "hostmonitor" { policy = "write" }';
 
@@ -33,13 +37,17 @@ export function aclText({ kvPrefix, settings, networks }: Config): string {
 		const isHub = network === settings.hub;
 		const policy = (name: string, rules: string) =>
 			`consul acl policy create -name ${name} -rules - <<'RULES'\n${rules}\nRULES`;
+		// Consul takes a dot neither in a policy's name nor in a node identity.
+		const ofNode = (what: string, rules: string) => {
+			const name = `"${what}-$(echo "$NODE" | tr . -)"`;
+			return [
+				policy(name, rules).replace("<<'RULES'", '<<RULES'),
+				`consul acl token create -description "${what} of $NODE" -policy-name ${name}`,
+			];
+		};
 		const controller = [
 			`# for each controller; its secret goes into token_file of ${network}, 0640 root:consul`,
-			policy(
-				'"hostmonitor-$NODE"',
-				isHub ? controllerRules(kvPrefix, '$NODE', '$NODE') : reading,
-			).replace("<<'RULES'", '<<RULES'),
-			'consul acl token create -description "hostmonitor of $NODE" -policy-name "hostmonitor-$NODE"',
+			...ofNode('hostmonitor', isHub ? controllerRules(kvPrefix, '$NODE', '$NODE') : reading),
 		];
 		const service = [
 			'# registers the check; its secret goes into agents.service_token_file',
@@ -58,7 +66,7 @@ export function aclText({ kvPrefix, settings, networks }: Config): string {
 			'# on each host: consul acl set-agent-token default SECRET',
 			'',
 			`# for each host; NODE is its node name`,
-			`consul acl token create -description "agent of $NODE" -node-identity "$NODE:${network}"`,
+			...ofNode('agent', agentRules('$NODE')),
 			'# on that host: consul acl set-agent-token agent SECRET',
 			'',
 			...controller,

@@ -78,6 +78,9 @@ export function renderPlugins(input: PluginInput): RenderedFile {
 	});
 }
 
+/** In place of that file, for an agent that has to be restarted before it takes script checks. */
+export const scriptChecksOnly = file('hostmonitor.json', { enable_local_script_checks: true });
+
 function absolute(what: string, path: string): string {
 	if (!posix.isAbsolute(path)) {
 		throw new UsageError(`the ${what} must be an absolute path: ${path}`);
@@ -86,7 +89,16 @@ function absolute(what: string, path: string): string {
 }
 
 /** Consul's version as numbers: what it knows decides what may stand in its files. */
-type ConsulVersion = readonly [major: number, minor: number, patch: number];
+export type ConsulVersion = readonly [major: number, minor: number, patch: number];
+
+/** The versions from which the files differ, oldest first. */
+export const since = {
+	tlsSection: [1, 12, 0],
+	grpcPort: [1, 14, 0],
+	rejoinLimit: [1, 15, 3],
+	httpLimit: [1, 22, 4],
+	idleLimit: [2, 0, 4],
+} as const;
 
 /** What one network's agent itself depends on. */
 export interface AgentInput {
@@ -104,7 +116,7 @@ export interface AgentInput {
 	readonly isCompute?: boolean;
 }
 
-function isAtLeast(version: ConsulVersion | null, ...wanted: readonly number[]): boolean {
+function isAtLeast(version: ConsulVersion | null, wanted: ConsulVersion): boolean {
 	const differing = wanted.findIndex((number, place) => version?.[place] !== number);
 	return version !== null && (version[differing] ?? 0) >= (wanted[differing] ?? 0);
 }
@@ -116,14 +128,19 @@ function httpPart(httpAddr: string, fallback: number) {
 	}
 	const { protocol, hostname, port } = new URL(httpAddr);
 	const number = Number(port || (protocol === 'https:' ? 443 : 80));
+	// Consul takes neither a name nor brackets.
+	const ip = hostname === 'localhost' ? '127.0.0.1' : hostname.replace(/^\[|\]$/g, '');
 	return protocol === 'https:'
-		? { addresses: { https: hostname }, port: { http: -1, https: number } }
-		: { addresses: { http: hostname }, port: { http: number } };
+		? { addresses: { https: ip }, port: { http: -1, https: number } }
+		: { addresses: { http: ip }, port: { http: number } };
 }
+
+/** The port for RPC; the next one is for gossip. */
+export const firstPort = (position: number, port?: number): number => port ?? 8300 + 10 * position;
 
 /** What all agents of a network have in common. */
 function commonPart({ network, position, httpAddr, port, version }: AgentInput) {
-	const first = port ?? 8300 + 10 * position;
+	const first = firstPort(position, port);
 	const { addresses, port: httpPort, sockets } = httpPart(httpAddr, 8500 + 10 * position);
 	return {
 		datacenter: network,
@@ -137,7 +154,7 @@ function commonPart({ network, position, httpAddr, port, version }: AgentInput) 
 			dns: -1,
 			grpc: -1,
 			// Since 1.14 every server opens 8503 as well; 1.8 refuses this setting.
-			...(isAtLeast(version, 1, 14) && { grpc_tls: -1 }),
+			...(isAtLeast(version, since.grpcPort) && { grpc_tls: -1 }),
 		},
 		leave_on_terminate: false,
 		rejoin_after_leave: true,
@@ -152,8 +169,9 @@ export function renderServer(input: AgentInput): RenderedFile {
 		server: true,
 		bootstrap_expect: controllers,
 		...commonPart(input),
-		// Without a version nothing can turn port 8503 off, and the servers of a host must not share it.
-		...(version === null && position > 0 && { client_addr: `127.0.0.${position + 1}` }),
+		// These files cannot turn port 8503 off. If a newer Consul reads them, the servers of a host must not share it.
+		...(!isAtLeast(version, since.grpcPort) &&
+			position > 0 && { client_addr: `127.0.0.${position + 1}` }),
 		enable_local_script_checks: true,
 		skip_leave_on_interrupt: true,
 		// Or the death of a server would look like a leave. A running cluster keeps what it has.
@@ -171,13 +189,13 @@ export function renderClient(input: AgentInput): RenderedFile {
 function versionTraps(version: ConsulVersion | null): Record<string, unknown> {
 	return {
 		// A server that was off for a week would not start again until a file is deleted.
-		...(isAtLeast(version, 1, 15, 3) && { server_rejoin_age_max: '8760h' }),
+		...(isAtLeast(version, since.rejoinLimit) && { server_rejoin_age_max: '8760h' }),
 		// Answers are cut after 30 s, and a watch waits for up to ten minutes.
-		...(isAtLeast(version, 1, 22, 4) && {
+		...(isAtLeast(version, since.httpLimit) && {
 			http_config: { read_timeout: '11m', write_timeout: '11m' },
 		}),
 		// Servers close connections between agents that were idle for 5 s, and the next request fails (issue 23923).
-		...(isAtLeast(version, 2, 0, 4) && { limits: { rpc_handshake_timeout: '30s' } }),
+		...(isAtLeast(version, since.idleLimit) && { limits: { rpc_handshake_timeout: '30s' } }),
 	};
 }
 
@@ -200,12 +218,23 @@ export function renderTls(
 		verify_incoming: true,
 		verify_outgoing: true,
 	};
-	return isAtLeast(version, 1, 12)
+	return isAtLeast(version, since.tlsSection)
 		? file('tls.json', {
 				tls: { defaults: files, internal_rpc: { verify_server_hostname: true } },
 			})
 		: file('tls.json', { ...files, verify_server_hostname: true });
 }
+
+/** By this metadata a node shows in the catalog what its agent has loaded. `hostmonitor rotate` waits for it. */
+export const marks = { certificates: 'hostmonitor-certificates', keys: 'hostmonitor-keys' };
+
+/** `certificates.json`: an agent reads it whenever it reads its certificates. */
+export const renderMark = (mark: string): RenderedFile =>
+	file('certificates.json', { node_meta: { [marks.certificates]: mark } });
+
+/** Consul takes a name for a pattern: `bond0` would fit `bond0.100`, too. What is a pattern already stays one. */
+const interfacePattern = (name: string) =>
+	/[\^$*?|[(\\]/.test(name) ? name : `^${name.replaceAll(/[.+]/g, '[$&]')}$`;
 
 /** What differs from site to site; gossip's key is a secret. */
 export interface SiteInput {
@@ -213,6 +242,8 @@ export interface SiteInput {
 	/** The controllers' addresses on this network. */
 	readonly join?: readonly string[] | undefined;
 	readonly gossipKey?: string | undefined;
+	/** Stands for the secret from which keys and tokens follow. */
+	readonly mark?: string;
 	/** Default: the host's name. */
 	readonly node?: string | undefined;
 	/** ACL tokens: the agent's own, and the one that it lends to requests without one; of a server also the first of all. */
@@ -223,12 +254,14 @@ export interface SiteInput {
 
 /** `local.json`: address, controllers, keys. Only the agents' user may read it. */
 export function renderSite(input: SiteInput): RenderedFile {
-	const { interface: name, join, node, gossipKey, tokens } = input;
+	const { interface: name, join, node, gossipKey, tokens, mark } = input;
 	return file('local.json', {
 		...(node !== undefined && { node_name: node }),
-		...(name !== undefined && { bind_addr: `{{ GetInterfaceIP "${name}" }}` }),
+		...(name !== undefined && { bind_addr: `{{ GetInterfaceIP "${interfacePattern(name)}" }}` }),
 		...(join !== undefined && { retry_join: join }),
-		...(gossipKey !== undefined && { encrypt: gossipKey }),
+		// With a keyring file, the key of the agent's first start would count for ever.
+		...(gossipKey !== undefined && { encrypt: gossipKey, disable_keyring_file: true }),
+		...(mark !== undefined && { node_meta: { [marks.keys]: mark } }),
 		...(tokens && {
 			acl: { enabled: true, default_policy: 'deny', enable_token_persistence: false, tokens },
 		}),

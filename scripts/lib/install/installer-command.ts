@@ -9,10 +9,10 @@ import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { type Call, type Command, onlyOne } from '../cli/command.ts';
 import { parseNewNames } from '../cli/host-arguments.ts';
-import { renderUnit } from './agent-config.ts';
+import { firstPort, renderUnit, since } from './agent-config.ts';
 import { makeCertificates } from './authorities.ts';
-import { type InstalledFile, installerText } from './installer-script.ts';
-import { agentFiles, certificateFiles, parseRole, type Role } from './render.ts';
+import { type InstalledAgent, type InstalledFile, installerText } from './installer-script.ts';
+import { agentFiles, certificateFiles, forVersion, parseRole, type Role } from './render.ts';
 import { loadSecrets, type Secrets, tokens } from './secrets.ts';
 
 /** Where a controller has its configuration. */
@@ -40,6 +40,9 @@ function cloudsFile(keys: string): InstalledFile[] {
 	return [{ path: join(dirname(configFile), 'clouds.yaml'), content: readText(path) }];
 }
 
+const folderOf = ({ agents }: Config, network: string) =>
+	join(agents?.directory ?? '/etc/consul.d', network);
+
 async function filesOf(
 	config: Config,
 	role: Role,
@@ -47,7 +50,6 @@ async function filesOf(
 	keys: string,
 	secrets: Secrets,
 ): Promise<InstalledFile[]> {
-	const directory = config.agents?.directory ?? '/etc/consul.d';
 	const hasTls = config.agents?.tls ?? true;
 	const all = config.settings.networks.map(async (network) => {
 		const files = [
@@ -55,7 +57,7 @@ async function filesOf(
 			...(await agentFiles({ ...config, file: configFile }, network, role, {}, { host, secrets })),
 		];
 		return files.map(({ name, content }) => {
-			return { path: join(directory, network, name), content, network };
+			return { path: join(folderOf(config, network), name), content, network };
 		});
 	});
 	const own =
@@ -67,6 +69,27 @@ async function filesOf(
 			: // Controllers have it from the package.
 				[{ path: '/etc/systemd/system/consul@.service', content: renderUnit().content }];
 	return [...own, ...(await Promise.all(all)).flat()];
+}
+
+function agentsOf(config: Config, role: Role): InstalledAgent[] {
+	return config.settings.networks.map((network, position) => {
+		const site = config.agents?.networks[network];
+		const httpAddr = config.networks[network]?.httpAddr ?? '';
+		const rpc = firstPort(position, site?.port);
+		const [, http] = /:(\d+)$/.exec(httpAddr) ?? [];
+		const ports = [
+			...(role === 'controller' ? [rpc] : []),
+			rpc + 1,
+			...(http ? [Number(http)] : []),
+		];
+		return {
+			network,
+			httpAddr,
+			folder: folderOf(config, network),
+			interface: site?.interface,
+			ports,
+		};
+	});
 }
 
 /** What `installer` and `tokens` are both told: hosts of one role, and where the keys are. */
@@ -93,14 +116,19 @@ async function run(call: Call): Promise<CommandResult> {
 	await makeCertificates(config, keys, call);
 	const secrets = await loadSecrets(keys);
 	const files = await filesOf(config, role, host, keys, secrets);
-	const agents = Object.entries(config.networks).map(([network, { httpAddr }]) => {
-		return [network, httpAddr] as const;
-	});
+	// Only the host knows its Consul, so the script has the files for every version.
+	for (const version of Object.values(since)) {
+		for (const file of await filesOf(forVersion(config, version), role, host, keys, secrets)) {
+			const before = files.findLast(({ path }) => path === file.path);
+			if (before?.content !== file.content) files.push({ ...file, since: version });
+		}
+	}
 	return {
 		text: installerText({
 			host,
 			files,
-			agents: Object.fromEntries(agents),
+			agents: agentsOf(config, role),
+			controllers: config.agents?.controllers ?? 3,
 			...(role === 'controller' && { management: secrets.token(tokens.management) }),
 		}),
 	};
@@ -112,8 +140,10 @@ export const installer: Command = {
 	summary: "print a script that installs one host's agents",
 	help: [
 		'The script needs `consul` there, and on controllers this package. It writes the files of all agents,',
-		'keys included, and starts, reloads or restarts what has changed: a server only while the others can',
-		'do without it. A second run changes nothing; with CHECK=yes it only says what it would do:',
+		'keys included, and starts, reloads or restarts what has changed: a server only while the others are',
+		'a majority. The files fit the version of Consul on that host. It writes nothing if a port is taken, an',
+		'interface is missing, or the running agents have other keys.',
+		'A second run changes nothing; with CHECK=yes it only says what it would do:',
 		'',
 		'  hostmonitor installer --role compute --keys ./keys n1 | ssh root@n1 sh',
 		'',

@@ -1,8 +1,8 @@
 /** `hostmonitor render`: writes the files of Consul's agents. */
 
-import { chmod, chown, mkdir, open, readFile, rename, rm, stat } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
-import { ConfigError, InputError, messageOf, UsageError } from '../../../handlers/lib/errors.ts';
+import { readFile } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { ConfigError, messageOf, UsageError } from '../../../handlers/lib/errors.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { AgentsConfig, Config } from '../../../handlers/lib/schema/files/config.ts';
@@ -10,18 +10,24 @@ import { parseSecret } from '../../../handlers/lib/schema/files/operator-file.ts
 import { type Call, type Command, none } from '../cli/command.ts';
 import { aclText } from './acl.ts';
 import {
+	type ConsulVersion,
 	type RenderedFile,
 	renderClient,
+	renderMark,
 	renderPlugins,
 	renderServer,
 	renderSite,
 	renderTls,
 	renderUnit,
 	type SiteInput,
+	scriptChecksOnly,
 	tlsFiles,
 } from './agent-config.ts';
-import { makeCertificates } from './authorities.ts';
+import { makeCertificates, readCertificates } from './authorities.ts';
+import { readConsulVersion } from './consul-program.ts';
+import { readScriptChecks } from './kept-agent.ts';
 import { loadSecrets, type Secrets, tokens } from './secrets.ts';
+import { writeFiles } from './write-files.ts';
 
 const roles = ['controller', 'compute'] as const;
 export type Role = (typeof roles)[number];
@@ -53,6 +59,16 @@ async function read(path: string): Promise<string> {
 /** A secret that a file holds; undefined if nobody names one. */
 const readSecret = async (path: string | undefined): Promise<string | undefined> =>
 	path === undefined ? undefined : parseSecret(path, await read(path));
+
+/** The key in the file that the configuration names, or else the one that follows from the secret. */
+export const readGossipKey = async ({ agents }: Config, network: string, secrets?: Secrets) =>
+	(await readSecret(agents?.networks[network]?.gossipKeyFile)) ?? secrets?.gossipKey(network);
+
+/** The configuration for this version of Consul, unless it names one itself. */
+export function forVersion(config: Config, version: ConsulVersion | null): Config {
+	const agents = config.agents ?? standard;
+	return { ...config, agents: { ...agents, version: agents.version ?? version } };
+}
 
 /** Where the executables are on a controller. */
 interface Executables {
@@ -110,7 +126,7 @@ export async function agentFiles(
 		port: site?.port,
 		isCompute: config.settings.hosts.servers,
 	};
-	const gossipKey = (await readSecret(site?.gossipKeyFile)) ?? own?.secrets.gossipKey(network);
+	const gossipKey = await readGossipKey(config, network, own?.secrets);
 	return [
 		role === 'controller' ? renderServer(input) : renderClient(input),
 		...(tls ? [renderTls(input, join(directory, network))] : []),
@@ -126,6 +142,7 @@ function ownPart(role: Role, own: HostSecrets | undefined): SiteInput {
 	const management = role === 'controller' ? secrets.token(tokens.management) : undefined;
 	return {
 		node: host,
+		mark: secrets.token(tokens.mark),
 		tokens: {
 			...(management && { master: management }),
 			agent: secrets.token(tokens.agent(host)),
@@ -141,13 +158,26 @@ export async function certificateFiles(
 	role: Role,
 ): Promise<RenderedFile[]> {
 	const kind = role === 'controller' ? 'server' : 'client';
-	const files: RenderedFile[] = [];
-	// In turn: of several that are missing, always the same one is named.
-	for (const [part, name] of Object.entries(tlsFiles)) {
-		const from = join(directory, network, part === 'ca' ? 'ca.pem' : name.replace('agent', kind));
-		files.push({ name, content: await read(from) });
+	const { ca, cert, key, mark } = await readCertificates(join(directory, network), kind);
+	return [
+		{ name: tlsFiles.ca, content: ca },
+		{ name: tlsFiles.cert, content: cert },
+		{ name: tlsFiles.key, content: key },
+		renderMark(mark),
+	];
+}
+
+/** Whether a reload with our checks would take all services of this agent away. Only the hub's agent has checks. */
+async function needsRestart({ networks, settings }: Config, network: string, call: Call) {
+	const address = networks[network];
+	if (!address || network !== settings.hub) return false;
+	const checks = await readScriptChecks(address, call.signal);
+	if (checks === 'no-agent') {
+		call.tell(
+			`No agent runs at ${address.httpAddr}. An agent that gets this file for the first time needs a restart, not a reload.`,
+		);
 	}
-	return files;
+	return checks === 'forbidden';
 }
 
 /** What one host's agents are given, if a host is named: it follows from the secret beside the certificates. */
@@ -159,37 +189,6 @@ async function secretsOf(
 	if (host === undefined) return undefined;
 	if (keys === undefined) throw new UsageError('--host NAME needs --certificates DIR');
 	return { host, secrets: await loadSecrets(keys, isTrial) };
-}
-
-/** What became of one file, or would: the names of files that differ are all that `--check` needs. */
-async function writeFiles(out: string, files: readonly RenderedFile[], isCheck: boolean) {
-	const changed: string[] = [];
-	const lines: string[] = [];
-	for (const { name, content } of files) {
-		const path = resolve(out, name);
-		const before = await current(path);
-		if (before === content) {
-			lines.push(`unchanged ${path}`);
-			continue;
-		}
-		changed.push(path);
-		lines.push(`${isCheck ? (before === null ? 'missing' : 'differs') : 'written'} ${path}`);
-		if (!isCheck) await write(path, content, before !== null);
-		// A key is not for the terminal.
-		else if (!path.endsWith('.pem')) lines.push(...difference(before ?? '', content));
-	}
-	return { lines, changed };
-}
-
-/** The lines that would go, and those that would come; secrets stay unsaid. */
-function difference(before: string, after: string): string[] {
-	const [old, next] = [before.split('\n'), after.split('\n')];
-	const hide = (line: string) =>
-		line.replace(/("(?:encrypt|token|agent|default|master)": )".*"/, '$1"…"');
-	return [
-		...old.filter((line) => !next.includes(line)).map((line) => `  - ${hide(line)}`),
-		...next.filter((line) => !old.includes(line)).map((line) => `  + ${hide(line)}`),
-	];
 }
 
 async function run(call: Call): Promise<CommandResult> {
@@ -207,7 +206,8 @@ async function run(call: Call): Promise<CommandResult> {
 	none(positionals);
 	const { network, out, acl, certificates, check = false } = values;
 	const role = parseRole(values.role);
-	const config = await loadConfig(configPath(values.config, call.env));
+	const loaded = await loadConfig(configPath(values.config, call.env));
+	const config = role ? forVersion(loaded, await readConsulVersion(call)) : loaded;
 	if (acl) return { text: aclText(config) };
 	const networks = config.settings.networks.filter((one) => !network || one === network);
 	if (networks.length === 0) {
@@ -223,6 +223,14 @@ async function run(call: Call): Promise<CommandResult> {
 		throw new UsageError('--out DIR is missing');
 	}
 	if (!role && !network) throw new UsageError('--role is missing: controller or compute');
+	if (!role && network && !check && (await needsRestart(config, network, call))) {
+		const { lines } = await writeFiles(out, [scriptChecksOnly], false);
+		const error = new ConfigError(
+			`not done: the agent of ${network} was started without script checks, so this file only allows them. ` +
+				'Restart that agent while all other servers vote, and run this again',
+		);
+		return { text: lines.join('\n'), error };
+	}
 	const own = await secretsOf(values.host, certificates, check);
 	const files: RenderedFile[] = role && !network ? [renderUnit()] : [];
 	for (const one of networks) {
@@ -253,9 +261,10 @@ export const render: Command = {
 	help: [
 		'Writes whole agents of all networks, a folder each, for a controller or for a compute host; with',
 		"--network alone, what a controller's agent of that network has to load beside its own files. What is",
-		'there already and the same stays untouched, as do all other files. Addresses, ports, TLS and the',
-		'version of Consul are those of `agents` in the configuration. Afterwards `consul reload` says what',
-		'an agent refuses.',
+		'there already and the same stays untouched, as do all other files. Addresses, ports and TLS are',
+		'those of `agents` in the configuration. The files are for the `consul` of this machine, unless',
+		'`agents.consul` names a version. Afterwards restart the agents, one server at a time. After --network',
+		'alone `consul reload` is enough: the agent is asked first, and you are told if it needs a restart.',
 		'',
 		'  --role ROLE         controller: servers, with watches and checks; compute: clients',
 		'  --out DIR           made if it is missing; /etc/consul.d on the host itself',
@@ -270,40 +279,3 @@ export const render: Command = {
 	].join('\n'),
 	run,
 };
-
-async function current(path: string): Promise<string | null> {
-	try {
-		return await readFile(path, 'utf8');
-	} catch (error) {
-		if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return null;
-		throw new InputError(`${path} cannot be read: ${messageOf(error)}`);
-	}
-}
-
-/** What holds a key or a token is for the agents' user and group only. */
-const modeOf = (path: string) =>
-	/(local|hostmonitor)\.json$|-key\.pem$/.test(path) ? 0o640 : 0o644;
-
-/** Writes a file whole or not at all, also after a crash; mode and owner stay what they were. */
-async function write(path: string, content: string, isOld: boolean): Promise<void> {
-	// An agent that reloads meanwhile takes *.json and *.hcl only.
-	const temporary = `${path}.${process.pid}.tmp`;
-	try {
-		await mkdir(dirname(path), { recursive: true });
-		const file = await open(temporary, 'wx', 0o600);
-		try {
-			await file.writeFile(content);
-			await file.sync();
-		} finally {
-			await file.close();
-		}
-		const before = isOld ? await stat(path) : { mode: modeOf(path), uid: -1, gid: -1 };
-		if (isOld) await chown(temporary, before.uid, before.gid);
-		await chmod(temporary, before.mode & 0o777);
-		await rename(temporary, path);
-	} catch (error) {
-		await rm(temporary, { force: true });
-		const reason = messageOf(error).split(', ')[0];
-		throw new InputError(`${path} cannot be written: ${reason}`, { cause: error });
-	}
-}

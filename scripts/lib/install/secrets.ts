@@ -19,6 +19,8 @@ export const tokens = {
 	shared: 'agents default',
 	service: 'service hostmonitor',
 	keystone: 'application credential in Keystone',
+	/** No token: everybody may see it. */
+	mark: 'mark of this secret',
 	agent: (host: string) => `agent of ${host}`,
 	controller: (host: string) => `hostmonitor of ${host}`,
 };
@@ -40,8 +42,12 @@ export function secretsFrom(secret: string): Secrets {
 }
 
 /** The secret in this folder, which is made if there is none; on trial it is not written. */
-export async function loadSecrets(directory: string, isTrial = false): Promise<Secrets> {
-	const path = join(directory, 'secret');
+export async function loadSecrets(
+	directory: string,
+	isTrial = false,
+	name = 'secret',
+): Promise<Secrets> {
+	const path = join(directory, name);
 	const fresh = randomBytes(32).toString('hex');
 	if (isTrial && !existsSync(path)) return secretsFrom(fresh);
 	try {

@@ -3,12 +3,14 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { ConsulError, messageOf } from '../../../handlers/lib/errors.ts';
 import { type Consul, jsonOf, openConsul } from '../../../handlers/lib/io/consul-client.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
 import { parseAclRows } from '../../../handlers/lib/schema/answers/consul-answers.ts';
-import { digest } from '../../../handlers/lib/schema/files/config.ts';
+import { type Config, digest } from '../../../handlers/lib/schema/files/config.ts';
+import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 import type { Call, Command } from '../cli/command.ts';
-import { controllerRules, hubReading, reading, serviceRules } from './acl.ts';
+import { agentRules, controllerRules, hubReading, reading, serviceRules } from './acl.ts';
 import { parseInstallation } from './installer-command.ts';
 import type { Role } from './render.ts';
 import { loadSecrets, type Secrets, tokens as uses } from './secrets.ts';
@@ -18,9 +20,6 @@ interface Right {
 	readonly use: string;
 	readonly rules: string;
 }
-
-const agentRules = (host: string) => `node "${host}" { policy = "write" }
-service_prefix "" { policy = "read" }`;
 
 function rightsOf(role: Role, hosts: readonly string[], kvPrefix: string, isHub: boolean): Right[] {
 	const controllers = role === 'controller' ? hosts : [];
@@ -38,6 +37,8 @@ function rightsOf(role: Role, hosts: readonly string[], kvPrefix: string, isHub:
 async function list(consul: Consul, path: string) {
 	return parseAclRows(jsonOf(await consul.call({ method: 'GET', path }), path), path);
 }
+
+const accessorOf = (secrets: Secrets, use: string) => secrets.token(`accessor of ${use}`);
 
 /** Makes the policies and tokens that this network does not have; returns what was made. */
 async function makeMissing(consul: Consul, rights: readonly Right[], secrets: Secrets) {
@@ -58,7 +59,7 @@ async function makeMissing(consul: Consul, rights: readonly Right[], secrets: Se
 			await put(policy ? `/v1/acl/policy/${policy.ID}` : '/v1/acl/policy', body);
 			made.push(use);
 		}
-		const accessor = secrets.token(`accessor of ${use}`);
+		const accessor = accessorOf(secrets, use);
 		if (known.some(({ AccessorID }) => AccessorID === accessor)) continue;
 		await put('/v1/acl/token', {
 			AccessorID: accessor,
@@ -70,6 +71,58 @@ async function makeMissing(consul: Consul, rights: readonly Right[], secrets: Se
 	return made;
 }
 
+/** Makes a token of the next secret for each token of the old one, with the same policies. */
+export async function copyTokens(consul: Consul, old: Secrets, next: Secrets): Promise<void> {
+	const known = await list(consul, '/v1/acl/tokens');
+	const ours = known.filter(
+		({ AccessorID, Description: use }) =>
+			use !== uses.management && AccessorID === accessorOf(old, use),
+	);
+	const management = { Description: uses.management, Policies: [{ Name: 'global-management' }] };
+	for (const { Description, Policies } of [management, ...ours]) {
+		const AccessorID = accessorOf(next, Description);
+		if (known.some((one) => one.AccessorID === AccessorID)) continue;
+		const body = JSON.stringify({
+			AccessorID,
+			SecretID: next.token(Description),
+			Description,
+			Policies,
+		});
+		await consul.call({ method: 'PUT', path: '/v1/acl/token', body });
+	}
+}
+
+const anonymous = '00000000-0000-0000-0000-000000000002';
+
+/** Deletes the tokens of the old secret. Returns the number of tokens that somebody else has made. */
+export async function deleteTokens(consul: Consul, old: Secrets, now: Secrets): Promise<number> {
+	let others = 0;
+	for (const { AccessorID, Description } of await list(consul, '/v1/acl/tokens')) {
+		if (AccessorID === anonymous || AccessorID === accessorOf(now, Description)) continue;
+		const path = `/v1/acl/token/${AccessorID}`;
+		// Consul has made the first management token itself, so only its secret tells.
+		const secret = valueAt(jsonOf(await consul.call({ method: 'GET', path }), path), '/SecretID');
+		const isOld = [Description, uses.management].some((use) => secret === old.token(use));
+		if (isOld) await consul.call({ method: 'DELETE', path });
+		else others++;
+	}
+	return others;
+}
+
+/** This controller's agents, asked with the management token. That token is left among the keys. */
+export async function openManaged(
+	{ networks }: Config,
+	keys: string,
+	secrets: Secrets,
+	{ signal }: Call,
+) {
+	const tokenFile = join(keys, 'management.token');
+	await writeFile(tokenFile, secrets.token(uses.management), { mode: 0o600 });
+	return Object.entries(networks).map(([network, address]) => {
+		return { network, consul: openConsul({ ...address, tokenFile }, signal) };
+	});
+}
+
 /** A new cluster takes some seconds to choose a leader, who makes the management token. */
 async function untilReady(consul: Consul): Promise<void> {
 	const until = performance.now() + 25_000;
@@ -78,7 +131,11 @@ async function untilReady(consul: Consul): Promise<void> {
 			await list(consul, '/v1/acl/policies');
 			return;
 		} catch (error) {
-			if (performance.now() > until) throw error;
+			if (performance.now() > until) {
+				const causes =
+					'A new cluster begins once all controllers are installed, and knows only their keys';
+				throw new ConsulError(`${messageOf(error)}. ${causes}`, { cause: error });
+			}
 			await sleep(500);
 		}
 	}
@@ -86,13 +143,11 @@ async function untilReady(consul: Consul): Promise<void> {
 
 async function run(call: Call): Promise<CommandResult> {
 	const { hosts, role, keys, config } = await parseInstallation(call);
-	const { settings, networks, kvPrefix } = config;
+	const { settings, kvPrefix } = config;
 	const secrets = await loadSecrets(keys);
-	const tokenFile = join(keys, 'management.token');
-	await writeFile(tokenFile, secrets.token(uses.management), { mode: 0o600 });
+	const clusters = await openManaged(config, keys, secrets, call);
 	const lines = await Promise.all(
-		Object.entries(networks).map(async ([network, address]) => {
-			const consul = openConsul({ ...address, tokenFile }, call.signal);
+		clusters.map(async ({ network, consul }) => {
 			await untilReady(consul);
 			const rights = rightsOf(role, hosts, kvPrefix, network === settings.hub);
 			const made = await makeMissing(consul, rights, secrets);

@@ -11,7 +11,7 @@ import { loadSecrets, secretsFrom } from '../../../scripts/lib/install/secrets.t
 const installation: Installation = {
 	host: 'n1',
 	files: [
-		{ path: '/etc/consul.d/storage/ca.pem', content: 'pem\n', network: 'storage' },
+		{ path: '/etc/consul.d/storage/agent.pem', content: 'pem\n', network: 'storage' },
 		{
 			path: '/etc/consul.d/storage/local.json',
 			content: '{ "$HOME": "`id`" }',
@@ -19,7 +19,8 @@ const installation: Installation = {
 		},
 		{ path: '/etc/hostmonitor/hostmonitor.yaml', content: 'mode: act\n' },
 	],
-	agents: { storage: 'unix:///run/consul/storage.sock' },
+	agents: [],
+	controllers: 3,
 };
 
 test('an installer is a shell script that writes each file as it is', () => {
@@ -30,7 +31,7 @@ test('an installer is a shell script that writes each file as it is', () => {
 
 test('a certificate has an agent reloaded, its settings have it restarted, and our own file neither', () => {
 	const script = installerText(installation);
-	assert.match(script, /^put 0644 \S+ca\.pem storage reload </m);
+	assert.match(script, /^put 0644 \S+agent\.pem storage reload </m);
 	assert.match(script, /^put 0600 \S+local\.json storage restart </m);
 	assert.match(script, /^put 0640 \S+hostmonitor\.yaml </m);
 });

@@ -40,7 +40,7 @@ const standard: PluginInput = {
 const { signal } = new AbortController();
 const open = () => assert.fail('nothing outside is asked');
 const run = (...argv: string[]) =>
-	render.run({ argv, env: process.env, signal, log: () => {}, tell: () => {}, open });
+	render.run({ argv, env: { CONSUL_BIN: '/none' }, signal, log: () => {}, tell: () => {}, open });
 
 function inDirectory(t: { after(end: () => void): void }): string {
 	const directory = mkdtempSync(join(tmpdir(), 'hostmonitor-render-'));
@@ -100,9 +100,10 @@ test('a second run changes nothing, and --check tells what differs, without a se
 	assert.equal((await run(...agents, '--check')).exit, undefined);
 	const local = join(directory, 'out/management/local.json');
 	assert.deepEqual(JSON.parse(readFileSync(local, 'utf8')), {
-		bind_addr: '{{ GetInterfaceIP "br0" }}',
+		bind_addr: '{{ GetInterfaceIP "^br0$" }}',
 		retry_join: ['10.0.0.1'],
 		encrypt: 'hunter2',
+		disable_keyring_file: true,
 	});
 	assert.equal(statSync(local).mode & 0o777, 0o640);
 	chmodSync(local, 0o600);

@@ -9,6 +9,8 @@ export interface AgentFacts {
 	readonly tls: boolean;
 	/** By network, when the agent's certificate ends (wall ms), or why nobody knows. */
 	readonly certificates: Readonly<Record<string, number | string>>;
+	/** By network, when the CA ends that has signed that certificate (wall ms). */
+	readonly authorities: Readonly<Record<string, number>>;
 	/** Networks whose agent is reached over TCP without a CA. */
 	readonly open: readonly string[];
 }
@@ -16,6 +18,8 @@ export interface AgentFacts {
 const dayMs = 86_400_000;
 /** How long before its end a certificate is spoken of. */
 const warnDays = 14;
+/** The same for a CA: replacing it takes three runs on every host. */
+export const caWarnDays = 90;
 
 /** Versions up to these take Raft from a compute host's certificate (CVE-2021-37219), by minor version. */
 const fixedIn: Readonly<Record<string, number>> = { '1.8': 15, '1.9': 9, '1.10': 2 };
@@ -38,13 +42,17 @@ function findCertificate(network: string, end: number | string, now: number): Fi
 
 /** What makes it possible to take a cluster over, or will soon cut its agents off. */
 export function findAgents(
-	{ tls, certificates, open }: AgentFacts,
+	{ tls, certificates, authorities, open }: AgentFacts,
 	reads: Reads,
 	now: number,
 ): Finding[] {
 	const found = Object.entries(certificates).flatMap(([network, end]) =>
 		findCertificate(network, end, now),
 	);
+	for (const [network, end] of Object.entries(authorities)) {
+		const days = Math.floor((end - now) / dayMs);
+		if (days <= caWarnDays) found.push(finding('ca-ends', days < 0 ? 2 : 1, { network, days }));
+	}
 	if (!tls) found.push(finding('no-tls', 1, {}));
 	for (const network of open) found.push(finding('agent-port-open', 1, { network }));
 	for (const [network, reading] of tls ? Object.entries(reads) : []) {

@@ -82,8 +82,18 @@ export const parseAclRows = listParser(
 		AccessorID: is.optional(is.string),
 		Name: is.optional(is.string),
 		Description: is.string,
+		Policies: is.optional(is.orNull(is.listOf(is.object({ Name: is.string })))),
 	}),
 );
+
+/** `/v1/catalog/nodes`. */
+export const parseNodes = listParser(
+	'nodes',
+	is.object({ Node: is.string, Meta: is.orNull(is.recordOf(is.string)) }),
+);
+
+/** `/v1/operator/keyring`. The gossip keys are the names in `Keys`, so no error looks into it (I7). */
+export const parseKeyrings = listParser('keyrings', is.object({ Keys: is.object({}) }));
 
 /** The answer of `/v1/session/create`; the ID is one path segment. */
 export const parseSession = parserOf('session', is.object({ ID: uuid }));

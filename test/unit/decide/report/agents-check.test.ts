@@ -8,7 +8,12 @@ import { now, readsOf } from '../../../fixtures/memory/world.ts';
 
 const network = 'storage';
 const day = 86_400_000;
-const well: AgentFacts = { tls: true, certificates: { storage: now + 15 * day }, open: [] };
+const well: AgentFacts = {
+	tls: true,
+	certificates: { storage: now + 15 * day },
+	authorities: { storage: now + 91 * day },
+	open: [],
+};
 const reads = readsOf({ n1: 'up/up/up' });
 const of = (version: string) => {
 	const { storage } = reads;
@@ -34,6 +39,18 @@ for (const [what, facts, seen, expected] of [
 		{ ...well, certificates: { storage: 'ENOENT' } },
 		reads,
 		[[1, 'certificate-unreadable', { network, error: 'ENOENT' }]],
+	],
+	[
+		'a CA for 90 days',
+		{ ...well, authorities: { storage: now + 90 * day } },
+		reads,
+		[[1, 'ca-ends', { network, days: 90 }]],
+	],
+	[
+		'a CA that has ended',
+		{ ...well, authorities: { storage: now - 1 } },
+		reads,
+		[[2, 'ca-ends', { network, days: -1 }]],
 	],
 	['no TLS', { ...well, tls: false }, of('1.8.7'), [[1, 'no-tls', {}]]],
 	[

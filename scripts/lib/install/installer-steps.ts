@@ -1,0 +1,206 @@
+/** The shell functions of an installer. It looks at all agents first, then writes all files, then tells the agents. */
+
+/** Files wait in a folder of their own until nothing stands against them. */
+const files = `
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+fail() {
+	echo "$*" >&2
+	exit 1
+}
+
+version=$(consul version 2>/dev/null | awk -F '[v.]' 'NR == 1 { printf "%d", $2 * 1000000 + $3 * 1000 + $4 }')
+[ "$version$CHECK" ] || fail 'this host has no program consul: see "Versions" in consul.d/README.md'
+
+# NUMBER: this host's Consul is older. 1014000 is 1.14.0.
+is_before() { [ "0$version" -lt "$1" ]; }
+
+# What the agents have to do, NETWORK by NETWORK. An interrupted run is continued by the next one.
+todo=/run/hostmonitor
+
+# MODE PATH [NETWORK restart|reload]: stdin belongs there. A later text for the same path counts.
+put() {
+	[ $# = 4 ] || set -- "$@" - -
+	[ -e "$work/new$2" ] || echo "$3 $4 $1 $2" >>"$work/files"
+	mkdir -p "$(dirname "$work/new$2")"
+	cat >"$work/new$2"
+}
+
+changed() {
+	while read -r reader how mode path; do
+		cmp -s "$work/new$path" "$path" || echo "$reader $how $mode $path"
+	done <"$work/files"
+}
+
+# Each file is written whole or not at all.
+write() {
+	changed | while read -r reader how mode path; do
+		if [ "$CHECK" ]; then
+			echo "differs: $path"
+			continue
+		fi
+		[ "$reader" = - ] || echo "$how" >>"$todo-$reader"
+		# What nobody but the agent may read is its own.
+		owner=root
+		[ "$mode" != 0600 ] || owner=consul
+		install -D -m "$mode" -o "$owner" -g consul "$work/new$path" "$path.new"
+		mv "$path.new" "$path"
+		echo "written: $path"
+	done
+}`;
+
+/** A server is restarted only if the others are a majority. An agent that cannot be asked may still be needed. */
+const guards = String.raw`
+ask() { timeout 40 consul "$@" 2>"$work/error" </dev/null; }
+has_leader() { ask operator raft list-peers >"$work/peers"; }
+was_leaderless() { grep -q 'No cluster leader' "$work/error"; }
+votes() { has_leader && awk '$5 == "true" { print $1 }' "$work/peers" | grep -qxF "$HOST"; }
+
+# SECONDS COMMAND: whether it comes true in that time.
+within() {
+	end=$(($(cut -d . -f 1 /proc/uptime) + $1))
+	until "$2"; do
+		[ "$(cut -d . -f 1 /proc/uptime)" -lt "$end" ] || return 1
+		sleep 1
+	done
+}
+
+# Autopilot takes a dead server out of Raft, and gossip calls it alive for some seconds. So all controllers count, and
+# a living one has to take a connection.
+can_be_missed() {
+	living=''
+	has_leader && ask members -status=alive >"$work/members" || return 1
+	living=0 all=0
+	while read -r node _ door _ is_voter _; do
+		[ "$is_voter" = true ] || continue
+		all=$((all + 1))
+		cut -d ' ' -f 1 "$work/members" | grep -qxF "$node" || continue
+		door=$(echo "$door" | sed 's/[][]//g; s|:\([0-9]*\)$|/\1|')
+		! timeout 2 bash -c ': <"/dev/tcp/$0"' "$door" 2>/dev/null || living=$((living + 1))
+	done <"$work/peers"
+	[ "$all" -ge "$SERVERS" ] || all=$SERVERS
+	[ "$all" = 1 ] || [ $((2 * (living - 1))) -gt "$all" ]
+}
+
+# A server that has no leader for longer than an election takes is no part of a majority.
+guard_majority() {
+	if within 20 can_be_missed || was_leaderless; then return 0; fi
+	[ "$living" ] || fail "$unit is not restarted, since it cannot be asked: $(cat "$work/error"). $anyway"
+	fail "$unit is not restarted: $living of $all servers vote, and without this one they are no majority." \
+		'Bring the missing controller back, and run this again.'
+}
+
+authorities() { tr -d '\r\n' <"$1" | grep -o 'BEGIN CERTIFICATE-----[^-]*'; }
+other_keys() {
+	fail "$unit would be cut off: its cluster does not know this $1. Are these the keys of this cloud?" \
+		"To replace them, see hostmonitor rotate --help. $anyway"
+}
+
+# An agent that is cut off already takes any CA.
+guard_authority() {
+	[ -e "$folder/ca.pem" ] && [ -e "$work/new$folder/ca.pem" ] || return 0
+	authorities "$folder/ca.pem" >"$work/trusted" || return 0
+	! authorities "$work/new$folder/ca.pem" | grep -qxFf "$work/trusted" || return 0
+	if has_leader || { [ "$SERVERS" ] && ! was_leaderless; }; then other_keys CA; fi
+}
+
+lists_keys() { ask keyring -list >"$work/keyring"; }
+guard_gossip_key() {
+	! was_leaderless || return 0
+	sed -n 's/.*"encrypt": "\(.*\)".*/\1/p' "$work/new$folder/local.json" >"$work/key"
+	if within 10 lists_keys; then known=$work/keyring; else known=$folder/local.json; fi
+	grep -qFf "$work/key" "$known" || other_keys 'gossip key'
+}
+
+# An agent whose port is taken starts again and again, and takes the port when its owner restarts.
+guard_ports() {
+	own=$(ip -o addr show dev "$interface" 2>/dev/null | awk '{ sub("/.*", "", $4); print $4 }')
+	for port in $ports; do
+		for at in '*' '[::]' 0.0.0.0 127.0.0.1 $own; do
+			! ss -Hltn 2>/dev/null | grep -qF " $at:$port " ||
+				fail "$unit is not started: another program has port $port. See \"Ports and firewalls\" in consul.d/README.md."
+		done
+	done
+}
+
+# Files that Consul refuses would keep the agent from starting after the next reboot.
+guard_files() {
+	mkdir "$work/all-$network"
+	[ ! -d "$folder" ] || cp -RL "$folder/." "$work/all-$network"
+	cp -R "$work/new$folder/." "$work/all-$network"
+	echo '{ "data_dir": "/tmp" }' >"$work/data.json"
+	! ask validate "$work/all-$network" "$work/data.json" >/dev/null || return 0
+	! grep -q bind_addr "$work/error" || fail "$unit: this host has no interface $interface with an address."
+	fail "$unit: $(cat "$work/error")"
+}`;
+
+const agents = `
+# NETWORK ADDRESS FOLDER INTERFACE PORTS: the agent that the next step is about.
+agent() {
+	network=$1 address=$2 folder=$3 interface=$4 ports=$5 unit=consul@$1
+	anyway="To go on all the same: systemctl stop $unit, and run this again."
+	[ -e "$work/address-$1" ] || running_address >"$work/address-$1"
+	reach "$(cat "$work/address-$1")"
+}
+
+# Until its restart an agent answers where its earlier files say.
+running_address() {
+	cat "$folder/server.json" "$folder/client.json" 2>/dev/null | tr -d '",' | awk -v new="$address" '
+		$1 ~ /^https?:$/ { if ($2 ~ /^-?[0-9]+$/) port[$1] = $2; else { scheme = $1; at = $2 } }
+		END { print at == "" ? new : at ~ /^unix:/ ? at : scheme "//" (at ~ /:/ ? "[" at "]" : at) ":" port[scheme] }'
+}
+
+# ADDRESS: an agent on https wants a certificate, and is shown its own.
+reach() {
+	export CONSUL_HTTP_ADDR="$1"
+	unset CONSUL_CACERT CONSUL_CLIENT_CERT CONSUL_CLIENT_KEY
+	case $1 in https:*)
+		export CONSUL_CACERT="$folder/ca.pem" CONSUL_CLIENT_CERT="$folder/agent.pem" CONSUL_CLIENT_KEY="$folder/agent-key.pem"
+	esac
+}
+
+# Prints start, restart, reload, or nothing.
+need() {
+	systemctl -q is-active "$unit" || { echo start; return; }
+	{
+		# Its program was replaced: it runs the old one.
+		case $(readlink "/proc/$(systemctl show -p MainPID --value "$unit")/exe") in *' (deleted)') echo restart ;; esac
+		[ ! -e "$todo-$network" ] || cat "$todo-$network"
+		changed | awk -v network="$network" '$1 == network { print $2 }'
+	} | sort | tail -n 1
+}
+
+# Ends the run if the new files would do harm.
+look() {
+	what=$(need)
+	[ "$what" ] && [ -z "$CHECK" ] || return 0
+	guard_files
+	if [ "$what" = start ]; then guard_ports; else guard_authority; fi
+	[ "$what" = restart ] && [ "$SERVERS" ] || return 0
+	guard_majority
+	guard_gossip_key
+}
+
+# Starts the agent, or has it read what has changed.
+apply() {
+	what=$(need) is_back=has_leader
+	[ "$what" ] || return 0
+	# The first servers have to wait for each other.
+	[ -z "$SERVERS" ] || is_back=true
+	if [ "$what" = restart ] && [ "$SERVERS" ] && [ -z "$CHECK" ]; then
+		guard_majority
+		was_leaderless || is_back=votes
+	fi
+	echo "$what: $unit"
+	[ -z "$CHECK" ] || return 0
+	systemctl -q enable "$unit"
+	systemctl "$what" "$unit"
+	# With the files of release 0.2.0, an old keyring would count again.
+	rm -f "$todo-$network" "/var/lib/consul/$network/serf/local.keyring"
+	reach "$address"
+	within 60 "$is_back" || fail "$unit does not find the controllers: see journalctl -u $unit. $(cat "$work/error")"
+}`;
+
+/** They read CHECK, HOST and SERVERS: the number of controllers, or nothing on a compute host. */
+export const installerSteps = [files, guards, agents].join('\n');

@@ -1,0 +1,89 @@
+/** What `installer`, `render` and `rotate` do without a cloud. */
+
+import assert from 'node:assert/strict';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { execa } from 'execa';
+import { ConfigError } from '../../../handlers/lib/errors.ts';
+import { dispatch } from '../../../scripts/lib/cli/cli.ts';
+import { renderSite } from '../../../scripts/lib/install/agent-config.ts';
+import { nextCaStep } from '../../../scripts/lib/install/authorities.ts';
+import { consulBinary } from '../../stand/consul/agent.ts';
+
+const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-commands-'));
+after(() => rmSync(dir, { recursive: true, force: true }));
+const [config, keys, out] = [join(dir, 'config.yaml'), join(dir, 'keys'), join(dir, 'consul d')];
+writeFileSync(
+	config,
+	`networks:
+  management: { http_addr: "unix://${dir}/management.sock" }
+  storage: { http_addr: "unix://${dir}/storage.sock" }
+masakari: { cloud: monitor }
+agents: { directory: ${out} }`,
+);
+
+async function hostmonitor(argv: readonly string[], CONSUL_BIN = consulBinary()) {
+	const env = { CONSUL_BIN, HOSTMONITOR_CONFIG: config };
+	const run = { argv, env, signal: new AbortController().signal, log: () => {} };
+	return (await dispatch(run, undefined, () => {})).text;
+}
+
+test("one installer writes on each host what render writes for that host's Consul", async () => {
+	const input = await hostmonitor(['installer', '--role', 'compute', '--keys', keys, 'n1']);
+	const render = [
+		'render',
+		'--role',
+		'compute',
+		'--certificates',
+		keys,
+		'--host',
+		'n1',
+		'--out',
+		out,
+	];
+	const env = { CHECK: 'yes', PATH: `${dir}:/usr/bin:/bin` };
+	writeFileSync(join(dir, 'systemctl'), '#!/bin/sh\nexit 1', { mode: 0o755 });
+	for (const [version, port] of [
+		['1.8.7', undefined],
+		['1.12.0', undefined],
+		['1.14.11+ent', -1],
+		['2.0.4', -1],
+	]) {
+		writeFileSync(join(dir, 'consul'), `#!/bin/sh\necho Consul v${version}`, { mode: 0o755 });
+		await hostmonitor(render, join(dir, 'consul'));
+		const { ports } = JSON.parse(readFileSync(join(out, 'storage/client.json'), 'utf8'));
+		assert.equal(ports.grpc_tls, port);
+		assert.doesNotMatch((await execa('sh', { input, env })).stdout, /\.json|\.pem/);
+	}
+});
+
+test('a step of a CA that reached only one network is finished before the next is taken', async () => {
+	await hostmonitor(['render', '--certificates', keys]);
+	const [storage, copy] = [join(keys, 'storage'), join(dir, 'copy')];
+	const rotate = () => hostmonitor(['rotate', 'ca', '--keys', keys, '--yes']);
+	const replace = (from: string, to: string) => {
+		rmSync(to, { recursive: true, force: true });
+		cpSync(from, to, { recursive: true });
+	};
+	for (const next of [2, 3, 1]) {
+		replace(storage, copy);
+		await rotate();
+		replace(copy, storage);
+		await rotate();
+		assert.deepEqual([join(keys, 'management'), storage].map(nextCaStep), [next, next]);
+	}
+});
+
+test('rotate refuses a folder that has no keys', async () => {
+	for (const what of ['keys', 'certificates', 'ca']) {
+		await assert.rejects(hostmonitor(['rotate', what, '--keys', dir]), ConfigError);
+	}
+});
+
+test('an interface that is written as a pattern stays one', () => {
+	for (const name of ['^bond0$', 'en.*', 'eth[01]']) {
+		assert.ok(renderSite({ interface: name }).content.includes(`"${name}\\"`));
+	}
+});
