@@ -10,7 +10,7 @@ networks:
 # Where Masakari is: a cloud of clouds.yaml.
 masakari: { cloud: monitor }
 
-# observe: everything is done except telling Masakari. act: hosts are recovered.
+# act, the default: hosts are recovered. observe: nobody is powered off, and neither Masakari nor Nova is told.
 mode: observe
 
 # When a host is dead. By default that is when its storage is down. A matrix of your own has the format of

@@ -1,6 +1,6 @@
 /** What happens in a schedule, whatever the controllers do: to hosts, networks, machines, and by operators. */
 
-import { specMatrix } from '../../handlers/lib/decide/host/matrix.ts';
+import { defaultMatrix } from '../../handlers/lib/decide/host/matrix.ts';
 import { forgetHost } from '../../handlers/lib/decide/networks/snapshot.ts';
 import type { Incident } from '../../handlers/lib/decide/recovery/incident.ts';
 import type { Snapshot } from '../../handlers/lib/decide/world.ts';
@@ -169,7 +169,7 @@ export const oddController = 'c3';
 
 /** A matrix that recovers on other grounds than the spec's: hosts that are down everywhere, or whose management is. */
 function otherMatrix(how: 'strict' | 'eager') {
-	const { sequence, actions } = specMatrix(networks);
+	const { sequence, actions } = defaultMatrix(networks);
 	const rows = Object.keys(actions).map((row) => {
 		const isMeant = how === 'strict' ? !row.includes('up') : row.startsWith('down');
 		return [row, isMeant ? 'recovery' : 'none'] as const;

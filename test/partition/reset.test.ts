@@ -1,6 +1,6 @@
 /**
  * What a sender wrote to a broken link and gave up: gone with its connection, or delivered when the link
- * is back, though the sender has ended long before. DESIGN.md point 6 rests on it.
+ * is back, though the sender has ended long before. One notification for each outage (I2) rests on it.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';

@@ -1,7 +1,7 @@
 /** Our configuration files, read from disk. */
 
 import { dirname, resolve } from 'node:path';
-import { specMatrix } from '../decide/host/matrix.ts';
+import { defaultMatrix } from '../decide/host/matrix.ts';
 import { ConfigError, messageOf, UsageError } from '../errors.ts';
 import { type Config, parseConfigFile, toConfig } from '../schema/files/config.ts';
 import { configDialect } from '../schema/files/config-file.ts';
@@ -43,7 +43,7 @@ export async function loadConfig(file: string): Promise<Config> {
 	const source = parseYaml(path, readConfigText(path), configDialect);
 	const keys = parseConfigFile(source);
 	const networks = source.keysAt('/networks');
-	if (keys.matrix_file === undefined) return toConfig(source, keys, specMatrix(networks));
+	if (keys.matrix_file === undefined) return toConfig(source, keys, defaultMatrix(networks));
 	const matrixFile = resolve(dirname(path), keys.matrix_file);
 	let text: string;
 	try {

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { specMatrix } from '../../../handlers/lib/decide/host/matrix.ts';
+import { defaultMatrix } from '../../../handlers/lib/decide/host/matrix.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { configPath } from '../../../handlers/lib/io/load-config.ts';
 import { inDirectory, load, minimal, sharing } from '../../fixtures/samples/config.ts';
@@ -54,7 +54,7 @@ test('the smallest configuration has every default of the README', async () => {
 			networks: ['management', 'tenant', 'storage'],
 			hub: 'management',
 			nodeNames: {},
-			matrix: specMatrix(['management', 'tenant', 'storage']),
+			matrix: defaultMatrix(['management', 'tenant', 'storage']),
 			confirmMs: 15_000,
 			mode: 'act',
 			hosts: { include: ['*'], exclude: [], servers: false },
@@ -63,7 +63,7 @@ test('the smallest configuration has every default of the README', async () => {
 			fencing: { mode: 'none' },
 		},
 		sameAs: {},
-		matrix: specMatrix(['management', 'tenant', 'storage']),
+		matrix: defaultMatrix(['management', 'tenant', 'storage']),
 		agents: null,
 		digest: config.digest,
 	});

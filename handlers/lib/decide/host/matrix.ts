@@ -65,8 +65,8 @@ export function verdictIfUp(matrix: Matrix, vector: Vector, networks: readonly s
 	return decideVerdict(matrix, { ...vector, ...up });
 }
 
-/** The spec's table: recovery when the network `storage` is down, whatever the others say. */
-export function specMatrix(sequence: readonly string[]): Matrix {
+/** Without a `matrix_file`: recovery when the network `storage` is down, whatever the others say. */
+export function defaultMatrix(sequence: readonly string[]): Matrix {
 	const storage = sequence.indexOf('storage');
 	const actions = completions(sequence, {}).map((row): [string, Action] => [
 		row,

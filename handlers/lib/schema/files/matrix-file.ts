@@ -1,6 +1,6 @@
 /** The file with the operators' own matrix. */
 
-import { type Action, type Matrix, specMatrix } from '../../decide/host/matrix.ts';
+import { type Action, defaultMatrix, type Matrix } from '../../decide/host/matrix.ts';
 import { maxNetworks, maxRows } from '../../limits.ts';
 import { listOf, name, object } from '../../shape.ts';
 import { compile } from '../compile.ts';
@@ -100,10 +100,10 @@ function* rowProblems(source: OperatorFile, file: MatrixFile): Generator<Problem
  */
 export function parseMatrix(source: OperatorFile, networks: readonly string[]): Matrix {
 	const isEmpty = JSON.stringify(source.value) === '{}';
-	if (isEmpty && networks.includes('storage')) return specMatrix(networks);
+	if (isEmpty && networks.includes('storage')) return defaultMatrix(networks);
 	const shape = validate(withActionLists(source.value));
 	if (!shape.ok) throw problemsError(source, shape.errors);
-	// The spec calls the management network `manage`.
+	// masakari-monitors calls the management network `manage`.
 	const sequence = shape.value.sequence.map((word) =>
 		word === 'manage' && !networks.includes(word) ? 'management' : word,
 	);
@@ -114,7 +114,7 @@ export function parseMatrix(source: OperatorFile, networks: readonly string[]): 
 	if (problems.length > 0) throw problemsError(source, problems);
 	const said = new Map(shape.value.matrix.map((row) => [row.health.join('/'), row.action[0]]));
 	const all = [...new Set([...sequence, ...networks])];
-	const rows = Object.keys(specMatrix(all).actions).map((vector): [string, Action] => [
+	const rows = Object.keys(defaultMatrix(all).actions).map((vector): [string, Action] => [
 		vector,
 		said.get(vector.split('/', sequence.length).join('/')) ?? 'none',
 	]);

@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import {
 	decideVerdict,
+	defaultMatrix,
 	mergeColumns,
-	specMatrix,
 	verdictIfUp,
 } from '../../../../handlers/lib/decide/host/matrix.ts';
 import {
@@ -24,8 +24,8 @@ test('every vector of the default matrix has the verdict on which all its comple
 	const rows = product(healths, 3);
 	assert.equal(rows.length, 64);
 	for (const row of rows) {
-		const verdict = decideVerdict(specMatrix(networks), vectorOf(networks, row));
-		assert.equal(verdict, unanimous(specMatrix(networks), row), row.join('/'));
+		const verdict = decideVerdict(defaultMatrix(networks), vectorOf(networks, row));
+		assert.equal(verdict, unanimous(defaultMatrix(networks), row), row.join('/'));
 		// In the default table's own words: storage alone decides. A gate holds a host that left.
 		const spoken = { up: 'none', down: 'recovery', left: 'recovery', unknown: 'undecided' };
 		assert.equal(verdict, spoken[row[2] ?? 'unknown'], row.join('/'));
@@ -33,9 +33,9 @@ test('every vector of the default matrix has the verdict on which all its comple
 });
 
 test('a network without a word in the vector is unknown, never down (I5)', () => {
-	assert.equal(decideVerdict(specMatrix(networks), {}), 'undecided');
-	assert.equal(decideVerdict(specMatrix(networks), { management: 'down' }), 'undecided');
-	assert.equal(decideVerdict(specMatrix(networks), { storage: 'down' }), 'recovery');
+	assert.equal(decideVerdict(defaultMatrix(networks), {}), 'undecided');
+	assert.equal(decideVerdict(defaultMatrix(networks), { management: 'down' }), 'undecided');
+	assert.equal(decideVerdict(defaultMatrix(networks), { storage: 'down' }), 'recovery');
 });
 
 test('any matrix of one to four networks is read as it is written, and unanimous (I5)', () => {
@@ -54,12 +54,12 @@ test('any matrix of one to four networks is read as it is written, and unanimous
 });
 
 test("masakari-monitors' own matrix.yaml means the default matrix, manage being management", () => {
-	assert.deepEqual(parse(operators), specMatrix(networks));
+	assert.deepEqual(parse(operators), defaultMatrix(networks));
 });
 
 test('manage stays manage where a network is named so', () => {
 	const names = ['manage', 'tenant', 'storage'];
-	assert.deepEqual(parse(operators, names), specMatrix(names));
+	assert.deepEqual(parse(operators, names), defaultMatrix(names));
 });
 
 test("the file's order of networks may be another than the configuration's", () => {
@@ -72,12 +72,12 @@ test("the file's order of networks may be another than the configuration's", () 
 
 test('what the matrix would say if a network were up', () => {
 	const vector = { management: 'down', tenant: 'down', storage: 'down' } as const;
-	assert.equal(verdictIfUp(specMatrix(networks), vector, ['tenant']), 'recovery');
-	assert.equal(verdictIfUp(specMatrix(networks), vector, ['storage']), 'none');
+	assert.equal(verdictIfUp(defaultMatrix(networks), vector, ['tenant']), 'recovery');
+	assert.equal(verdictIfUp(defaultMatrix(networks), vector, ['storage']), 'none');
 });
 
 test('columns that are one cable never differ: their other rows are gone', () => {
-	const spec = specMatrix(networks);
+	const spec = defaultMatrix(networks);
 	assert.deepEqual(mergeColumns(spec, { storage: 'management' }), {
 		sequence: ['management', 'tenant'],
 		actions: { 'up/up': 'none', 'up/down': 'none', 'down/up': 'recovery', 'down/down': 'recovery' },

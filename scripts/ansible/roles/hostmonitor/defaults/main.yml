@@ -23,7 +23,7 @@ hostmonitor_admin: ""
 hostmonitor_segment: hostmonitor
 # Where Masakari is: the cloud that the controllers ask, or { endpoint: URL, auth: none }.
 hostmonitor_masakari: { cloud: monitor }
-# observe: everything is done except telling Masakari.
+# observe: nobody is powered off, and neither Masakari nor Nova is told.
 hostmonitor_mode: act
 # Anything else of hostmonitor.yaml.
 hostmonitor_config: {}
