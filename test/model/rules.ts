@@ -1,6 +1,7 @@
 /**
  * What must never happen, in words of its own: nothing of the product's judges here. The onlooker sees every request,
- * remembers what each controller has published, and knows what is really so of the hosts. DESIGN.md numbers the rules.
+ * remembers what each controller has published, and knows what is really so of the hosts.
+ * `handlers/README.md` numbers the rules.
  */
 
 import type { ClosedIncident, Incident } from '../../handlers/lib/decide/recovery/incident.ts';

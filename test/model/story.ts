@@ -167,7 +167,7 @@ function beginWord(
 
 export const oddController = 'c3';
 
-/** A matrix that recovers on other grounds than the spec's: hosts that are down everywhere, or whose management is. */
+/** A matrix that recovers on other grounds than the default: hosts that are down everywhere, or whose management is. */
 function otherMatrix(how: 'strict' | 'eager') {
 	const { sequence, actions } = defaultMatrix(networks);
 	const rows = Object.keys(actions).map((row) => {

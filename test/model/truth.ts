@@ -219,7 +219,7 @@ function seesOn(network: string, look: Look, host: string): Seen {
 export const seemsSilent = (look: Look, host: string): boolean =>
 	networks.every((network) => seesOn(network, look, host) !== 'alive');
 
-/** By configuration, the networks on all of which a host has to be dead. The spec asks for its storage alone. */
+/** By configuration, the networks on all of which a host has to be dead. The default matrix asks for its storage alone. */
 const asked: Readonly<Record<string, readonly string[]>> = {
 	strict: networks,
 	eager: ['management'],

@@ -103,7 +103,7 @@ export async function runTests(
 	titles: readonly string[],
 	timeout = guardMs,
 ): Promise<{ readonly ended: readonly Ended[]; readonly output: string }> {
-	const results = join(dir, `${basename(file)}.jsonl`);
+	const results = join(dir, `${file}.jsonl`);
 	const reporter = fileURLToPath(new URL('mutant-reporter.ts', import.meta.url));
 	const patterns = titles.map((title) => title.replace(/[.*+?^${}()|[\]\\/]/g, '\\$&'));
 	const options = [

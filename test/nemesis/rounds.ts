@@ -184,9 +184,9 @@ export function describeRound({ deaths, named, faults }: Round): string {
 }
 
 /** So many rounds meet every fast fault, and every slow one that must be met, whatever the seed. */
-export const cycleRounds = 30;
+const cycleRounds = 30;
 /** One of so many rounds may be slow. */
-export const slowEvery = 15;
+const slowEvery = 15;
 
 /** Each number of faults has the same share of a cycle: sixty faults in thirty rounds. */
 const counts = [1, 2, 3];

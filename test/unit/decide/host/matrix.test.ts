@@ -77,12 +77,12 @@ test('what the matrix would say if a network were up', () => {
 });
 
 test('columns that are one cable never differ: their other rows are gone', () => {
-	const spec = defaultMatrix(networks);
-	assert.deepEqual(mergeColumns(spec, { storage: 'management' }), {
+	const usual = defaultMatrix(networks);
+	assert.deepEqual(mergeColumns(usual, { storage: 'management' }), {
 		sequence: ['management', 'tenant'],
 		actions: { 'up/up': 'none', 'up/down': 'none', 'down/up': 'recovery', 'down/down': 'recovery' },
 	});
-	const all = mergeColumns(spec, { tenant: 'management', storage: 'management' });
+	const all = mergeColumns(usual, { tenant: 'management', storage: 'management' });
 	assert.deepEqual(all.actions, { up: 'none', down: 'recovery' });
-	assert.deepEqual(mergeColumns(spec, {}), spec);
+	assert.deepEqual(mergeColumns(usual, {}), usual);
 });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { judge, judgeOne } from '../../../../handlers/lib/decide/host/judge.ts';
-import { specMatrix } from '../../../../handlers/lib/decide/host/matrix.ts';
+import { defaultMatrix } from '../../../../handlers/lib/decide/host/matrix.ts';
 import {
 	decideReaches,
 	hostsToAsk,
@@ -62,8 +62,8 @@ test('only hosts that the matrix accuses are asked, and only where they are up',
 });
 
 test('an agent looks only at networks whose loss can have its living host recovered', () => {
-	const bySpec = networks.map((own) => networksToReach(specMatrix(networks), own));
-	assert.deepEqual(bySpec, [['storage'], ['storage'], []]);
+	const byDefault = networks.map((own) => networksToReach(defaultMatrix(networks), own));
+	assert.deepEqual(byDefault, [['storage'], ['storage'], []]);
 	const actions = {
 		'up/up': 'none',
 		'up/down': 'none',

@@ -38,8 +38,8 @@ import {
 	play,
 	quiet,
 	rowOf,
-	settings as spec,
 	timeAt,
+	settings as usual,
 	viewAfter,
 	viewOf,
 	wordOf,
@@ -249,7 +249,7 @@ for (const n1 of ['left/left/left', 'up/up/up', 'down/down/up', 'unknown/unknown
 }
 
 test('a host that we powered off stays dead, whatever the matrix makes of one that is down everywhere', () => {
-	const { matrix } = spec;
+	const { matrix } = usual;
 	const actions = { ...matrix.actions, 'down/down/down': 'none' as const };
 	const given = { settings: { fencing, matrix: { ...matrix, actions } } };
 	assert.deepEqual(stepsOf('up/up/down', null, given), ['off']);
