@@ -2,10 +2,12 @@
 /**
  * `npm run bench`: what hostmonitor itself takes, on real Consul agents and with the Node of our packages. Each number
  * stands beside one that was measured in the same run, since machines differ. Takes ten minutes on a machine that does
- * nothing else; exits 1 if a limit is broken. `npm run bench -- status` measures only `hostmonitor status`.
+ * nothing else; exits 1 if a limit is broken. `npm run bench -- status` measures only `hostmonitor status`, and
+ * `-- reaches` only the hosts' own checks.
  */
 import { join } from 'node:path';
 import { measureController } from '../test/stand/bench/controller.ts';
+import { measureReaches } from '../test/stand/bench/reaches.ts';
 import { openSized } from '../test/stand/bench/size.ts';
 import { openTeller, runDemo, type Teller } from '../test/stand/demo/terminal.ts';
 import { fetchNode } from './lib/build/cached.ts';
@@ -66,8 +68,23 @@ async function reportStatus(node: string, { tell }: Teller): Promise<boolean> {
 	return report('Processor time of `hostmonitor status`', 's', rows, 5 * rows[0][1]);
 }
 
+/** Gives whether the hosts' own checks leave the catalog alone while nothing happens. */
+async function reportReaches({ tell }: Teller): Promise<boolean> {
+	tell('reaches', 'the checks of 1000 hosts');
+	const { without, withChecks, checks, connections, writes } = await measureReaches();
+	report("A controller's three agents while nothing happens, of one core", '%', [
+		['alone', without],
+		['reached by 1,000 hosts', withChecks],
+	]);
+	console.log(
+		`  ${checks} checks, ${connections} connections a second, ${writes} writes to the catalog in a minute\n`,
+	);
+	return writes === 0;
+}
+
 async function main(): Promise<number> {
 	const teller = openTeller(false);
+	if (process.argv[2] === 'reaches') return (await reportReaches(teller)) ? 0 : 1;
 	const node = join(await fetchNode(), 'bin/node');
 	const isStatusKept = await reportStatus(node, teller);
 	if (process.argv[2] === 'status') return isStatusKept ? 0 : 1;
@@ -103,7 +120,8 @@ async function main(): Promise<number> {
 		rowsOf(cycles, 1000),
 		3 * cycles[0] * 1000,
 	);
-	return isStatusKept && isWayKept && isRestKept && isSizeKept ? 0 : 1;
+	const isQuiet = await reportReaches(teller);
+	return isQuiet && isStatusKept && isWayKept && isRestKept && isSizeKept ? 0 : 1;
 }
 
 runDemo('bench', main);

@@ -139,7 +139,7 @@ const repairs: Readonly<Record<string, () => Promise<void>>> = {
 	'storage-switch': async () => {
 		await type('hostmonitor status');
 		assert.match(await type('hostmonitor explain compute-1'), /management up, .*storage down/);
-		// Whoever does what the check names last is stopped.
+		// Whoever recovers it all the same is stopped.
 		const recover = 'hostmonitor recover compute-1 --reason dead';
 		assert.match(await type(recover), /they would run twice\. Power it off first\n/);
 		await know('ssh storage-switch reload');

@@ -214,6 +214,14 @@ test('one command brings bare hosts to a protected cloud', async () => {
 	await assertProtected(3);
 });
 
+test('each compute host says in the catalog that it reaches storage', async () => {
+	const ask =
+		'consul watch -http-addr unix:///run/consul/management.sock -type checks -service hostmonitor-reaches';
+	const allPass = async () =>
+		(await hosts.sh('h1', ask)).match(/"Status": "passing"/g)?.length === 2 * computes.length;
+	await eventually(allPass, { timeoutMs: 120_000, everyMs: 1000, what: 'two checks of each host' });
+});
+
 test("the administrator's password is on no host, and the keys are in the vault", async () => {
 	const places = '/etc /root /run /tmp /var/cache /var/lib /var/log';
 	// As stdin, or the search would find itself.
@@ -250,7 +258,7 @@ test('--check says what a changed variable would do: only what reads it is resta
 	assert.deepEqual(changedIn(all), [...controllers, ...computes, added]);
 	assert.match(all, /differs: \/etc\/hostmonitor\/hostmonitor\.yaml/);
 	const said = new Set(all.match(/(start|restart|reload): [\w@]+/g));
-	assert.deepEqual([...said], ['restart: consul@storage']);
+	assert.deepEqual([...said].sort(), ['reload: consul@management', 'restart: consul@storage']);
 });
 
 test('a host that was shut down and left the inventory is forgotten', async () => {

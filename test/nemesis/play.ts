@@ -8,6 +8,7 @@ import { isDue } from '../../handlers/lib/decide/host/memory.ts';
 import { alive, type Member } from '../../handlers/lib/decide/networks/network.ts';
 import { finalStatuses } from '../../handlers/lib/decide/recovery/incident.ts';
 import type { Snapshot, Stored } from '../../handlers/lib/decide/world.ts';
+import { linePattern } from '../../handlers/lib/words/findings.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import { heldBy, heldFor, operate } from '../fixtures/clusters/held.ts';
 import {
@@ -103,7 +104,7 @@ async function look({ dir }: InstalledCloud['controllers'][number]): Promise<str
 }
 
 /**
- * If several hosts fell, nobody may be reported until an operator says who is dead. The check has to name the command
+ * If several hosts fell, nobody may be reported until an operator says who is dead. The check has to be critical
  * (I6, I9).
  */
 async function sayWhoIsDead(cloud: InstalledCloud, round: Round, ledger: Ledger): Promise<void> {
@@ -114,12 +115,10 @@ async function sayWhoIsDead(cloud: InstalledCloud, round: Round, ledger: Ledger)
 		fell.every((host) => heldFor(3 * confirmSeconds, host, 'together')(stored)),
 	);
 	ledger.assertExactly([]);
-	const patience = { timeoutMs: patienceMs, what: 'the way out in a check' };
+	const patience = { timeoutMs: patienceMs, what: 'a critical line for each' };
 	await eventually(async () => {
 		const text = await look(cloud.controllers[0] ?? assert.fail('a controller'));
-		return fell.every((host) =>
-			new RegExp(`^critical: .*hostmonitor recover ${host}\\b`, 'm').test(text),
-		);
+		return fell.every((host) => linePattern('held-by-together', 2, host).test(text));
 	}, patience);
 	if (round.named.length === 0) return;
 	// Some of them lost only their storage.

@@ -16,6 +16,8 @@ export interface Nets extends Place {
 	/** Pulls a host's cables out of these networks' switches (default: of all), or puts them back. */
 	cut(host: string, ...networks: readonly string[]): Promise<void>;
 	mend(host: string, ...networks: readonly string[]): Promise<void>;
+	/** Gives a host another address on a network, and returns it. */
+	readdress(host: string, network: string): Promise<string>;
 	/** Power of a network's switch. */
 	switchOff(network: string): Promise<void>;
 	switchOn(network: string): Promise<void>;
@@ -122,6 +124,16 @@ export async function makeNets(
 		enter: (host) => ['nsenter', `--net=/run/netns/${space(host)}`],
 		cut: plug('down'),
 		mend: plug('up'),
+		readdress: async (host, network) => {
+			const [n, number] = [networkOf(network), hostOf(host)];
+			const next = address(n, 100 + number);
+			await ip(
+				[`addr flush dev ${inside(n)}`, `addr add ${next}/24 dev ${inside(n)}`],
+				'-n',
+				space(number),
+			);
+			return next;
+		},
 		switchOff: power('down'),
 		switchOn: power('up'),
 		deafen: (host, network) => drop(host, `input iif ${inside(networkOf(network))}`),

@@ -145,9 +145,7 @@ export async function failLeafSwitch(
 	await cloud.until(`${hosts.join(', ')} held`, (stored) =>
 		hosts.every((host) => heldFor(30, host, 'together')(stored)),
 	);
-	await cloud.allSay(
-		...hosts.map((host) => linePattern('held-by-together', 2, `hostmonitor recover ${host}`)),
-	);
+	await cloud.allSay(...hosts.map((host) => linePattern('held-by-together', 2, host)));
 	await all(nets.mend);
 	await pass(12_000);
 	await all(nets.cut);

@@ -1,6 +1,7 @@
 /** Ends incidents, and tells Masakari that a host is back. */
 
 import type { Context } from '../context.ts';
+import { endedShutdown } from '../decide/host/shutdown.ts';
 import { keyOf } from '../decide/names.ts';
 import { outdatedNotes } from '../decide/notes.ts';
 import { closedIncident, outdated, recordStarted } from '../decide/recovery/closing.ts';
@@ -62,7 +63,7 @@ export async function trimHistory(world: World, { kv }: Context): Promise<void> 
 		const { index } = stored.history[key] ?? stored.held[key] ?? { index: 0 };
 		return { key: `history/${key}`, index };
 	});
-	const operations = [...records, ...outdatedNotes(world)]
+	const operations = [...records, ...outdatedNotes(world), ...endedShutdown(world)]
 		.slice(0, mostDeleted)
 		.map((entry) => ({ verb: 'delete-cas', ...entry }) as const);
 	if (operations.length > 0) await kv.transact(operations);

@@ -1,5 +1,6 @@
 /** The rights that agents and controllers need, and the commands that give them. */
 
+import { networksToReach, reachService } from '../../../handlers/lib/decide/host/reach.ts';
 import { keyOf } from '../../../handlers/lib/decide/names.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 
@@ -13,9 +14,13 @@ operator = "read"`;
 export const hubReading = (kvPrefix: string) => `${reading}
 key_prefix "${kvPrefix}/networks/" { policy = "read" }`;
 
-/** An agent writes its own node. */
+/** Registers the checks by which a host says which networks it reaches. */
+const reachRules = `service "${reachService}" { policy = "write" }`;
+
+/** An agent writes its own node, and those checks. */
 export const agentRules = (host: string) => `node "${host}" { policy = "write" }
-service_prefix "" { policy = "read" }`;
+service_prefix "" { policy = "read" }
+${reachRules}`;
 
 /** Registers the service whose checks show how hostmonitor is. */
 export const serviceRules = 'service "hostmonitor" { policy = "write" }';
@@ -54,6 +59,11 @@ export function aclText({ kvPrefix, settings, networks }: Config): string {
 			policy('hostmonitor-service', serviceRules),
 			'consul acl token create -description "service hostmonitor" -policy-name hostmonitor-service',
 		];
+		const reaches = [
+			`# registers the hosts' own checks; its secret goes into agents.networks.${network}.reaches_token_file`,
+			policy(reachService, reachRules),
+			`consul acl token create -description "service ${reachService}" -policy-name ${reachService}`,
+		];
 		return [
 			`### ${network}`,
 			`export CONSUL_HTTP_ADDR=${networks[network]?.httpAddr}`,
@@ -71,6 +81,7 @@ export function aclText({ kvPrefix, settings, networks }: Config): string {
 			'',
 			...controller,
 			...(isHub ? ['', ...service] : []),
+			...(networksToReach(settings.matrix, network).length > 0 ? ['', ...reaches] : []),
 		].join('\n');
 	});
 	const head = [

@@ -10,7 +10,8 @@ export interface RenderedFile {
 	readonly content: string;
 }
 
-const file = (name: string, content: Record<string, unknown>): RenderedFile => ({
+/** A file of JSON. */
+export const file = (name: string, content: Record<string, unknown>): RenderedFile => ({
 	name,
 	content: `${JSON.stringify(content, null, '\t')}\n`,
 });
@@ -299,6 +300,10 @@ CacheDirectory=hostmonitor
 CacheDirectoryMode=0700
 ExecStart=/usr/bin/consul agent -config-dir=/etc/consul.d/%i -data-dir=/var/lib/consul/%i $CONSUL_ARGS
 ExecReload=/bin/kill -HUP $MAINPID
+# A controller does not leave. If it is a compute host, too, it goes into maintenance while the system shuts down.
+# Root runs no code from the agent's cache.
+ExecStop=-+/bin/sh -c '[ "$$(systemctl is-system-running)" != stopping ] || ! command -v hostmonitor >/dev/null || \
+	env -u CACHE_DIRECTORY timeout 15 hostmonitor shutting-down'
 # A client leaves on SIGINT and not on SIGTERM, a server on neither (client.json, server.json). So a
 # host that shuts down leaves, and a restarted unit, or a stopped one, is no leave. systemd would send
 # SIGTERM as soon as this ends: it waits. As root, because the bus may be gone by then.

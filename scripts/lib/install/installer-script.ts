@@ -36,7 +36,7 @@ export interface Installation {
 }
 
 /** For these files a reload is enough. A new CA needs a restart, since connections that are open would outlive the old one. */
-const reloaded = /\/(hostmonitor|certificates)\.json$|\/agent(-key)?\.pem$/;
+const reloaded = /\/(hostmonitor|certificates|reaches)\.json$|\/agent(-key)?\.pem$/;
 
 /** The consul that runs the agents may come from anywhere, so its user may be missing. */
 const user = `getent group consul >/dev/null || [ "$CHECK" ] || groupadd --system consul
@@ -45,7 +45,7 @@ getent passwd consul >/dev/null || [ "$CHECK" ] ||
 
 /** `local.json` of a controller holds the management token, which the group `consul` must not have. */
 function modeOf(path: string): string {
-	if (path.endsWith('/local.json')) return '0600';
+	if (/\/(local|reaches)\.json$/.test(path)) return '0600';
 	return /\.(service|pem)$/.test(path) && !path.endsWith('-key.pem') ? '0644' : '0640';
 }
 

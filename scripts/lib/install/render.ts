@@ -26,6 +26,7 @@ import {
 import { makeCertificates, readCertificates } from './authorities.ts';
 import { readConsulVersion } from './consul-program.ts';
 import { readScriptChecks } from './kept-agent.ts';
+import { renderReaches } from './reaches-file.ts';
 import { loadSecrets, type Secrets, tokens } from './secrets.ts';
 import { writeFiles } from './write-files.ts';
 
@@ -127,11 +128,14 @@ export async function agentFiles(
 		isCompute: config.settings.hosts.servers,
 	};
 	const gossipKey = await readGossipKey(config, network, own?.secrets);
+	const token =
+		own?.secrets.token(tokens.agent(own.host)) ?? (await readSecret(site?.reachesTokenFile));
 	return [
 		role === 'controller' ? renderServer(input) : renderClient(input),
 		...(tls ? [renderTls(input, join(directory, network))] : []),
 		...(site || own ? [renderSite({ ...site, gossipKey, ...ownPart(role, own) })] : []),
 		...(role === 'controller' ? [await pluginsOf(config, network, executables, own)] : []),
+		...renderReaches(config, network, role, token),
 	];
 }
 

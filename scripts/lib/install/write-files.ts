@@ -47,7 +47,7 @@ async function current(path: string): Promise<string | null> {
 
 /** What holds a key or a token is for the agents' user and group only. */
 const modeOf = (path: string) =>
-	/(local|hostmonitor)\.json$|-key\.pem$/.test(path) ? 0o640 : 0o644;
+	/(local|hostmonitor|reaches)\.json$|-key\.pem$/.test(path) ? 0o640 : 0o644;
 
 /** An agent does not start with a file that it cannot read. So root gives a new file the folder's group, or `consul`. */
 async function readAgentGroup(folder: string): Promise<number> {

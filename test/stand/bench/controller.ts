@@ -14,6 +14,8 @@ import { childrenSeconds } from '../processes.ts';
 
 /** Short, and still longer than a handler's pause between two cycles. */
 const confirmSeconds = 2;
+/** The hosts lose one network only, so they wait four times as long. */
+const livingSeconds = 4 * confirmSeconds;
 const deaths = 5;
 /** All that is repeated starts three times within this time: checks/pipeline and checks/masakari. */
 const restSeconds = 180;
@@ -118,7 +120,7 @@ export async function measureController(node: string, teller: Teller): Promise<C
 		await cloud.host(host).agent(lost).kill();
 		const since = await noticed;
 		const [ours, minimal] = await both;
-		ways.push((ours - since) / 1000 - confirmSeconds);
+		ways.push((ours - since) / 1000 - livingSeconds);
 		minimalWays.push((minimal - since) / 1000);
 		teller.tell(
 			'way',

@@ -33,8 +33,8 @@ export interface Agent {
 	readonly exitCode: number | null;
 	/** All it has logged since the cloud began. */
 	logs(): string;
-	/** Resolves when the agent answers; its data directory is the one it had before. The binary may be another version. */
-	start(binary?: string): Promise<void>;
+	/** Resolves when the agent answers; its data directory is the one it had before. Its version and its address may be others. */
+	start(binary?: string, address?: string): Promise<void>;
 	/** SIGTERM, as its unit's restart does: no leave. */
 	stop(): Promise<void>;
 	/** SIGKILL, as a power cut does. */
@@ -61,9 +61,9 @@ export function createAgent(options: AgentOptions): Agent {
 	let child: ChildProcess | undefined;
 	let exitCode: number | null = null;
 
-	const start = async (binary = consulBinary()) => {
+	const start = async (binary = consulBinary(), at = address) => {
 		if (child !== undefined) throw new Error(`${node} already runs on ${network}`);
-		const started = spawnAgent(options, binary, configDir, logFile);
+		const started = spawnAgent({ ...options, address: at }, binary, configDir, logFile);
 		child = started;
 		started.once('exit', (code) => {
 			exitCode = code;

@@ -273,7 +273,7 @@ const [killed, cut] = computes;
 export async function setUpWholeWay(teller: Teller): Promise<WholeWay> {
 	const { tell } = teller;
 	teller.heading('Set-up. OpenStack takes about a minute');
-	const stage = await startOpenStackCloud({ waitSeconds: 5, novaDefaults: true });
+	const stage = await startOpenStackCloud({ waitSeconds: 0, novaDefaults: true });
 	const { openstack, cloud, nova } = stage;
 	const { address, dir } = openstack;
 	const services = 'Keystone, Masakari, Nova, Placement, Glance, Neutron, RabbitMQ, PostgreSQL';

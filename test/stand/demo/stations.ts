@@ -51,7 +51,7 @@ export async function tellAgreed({ cloud }: Scene, lane: Lane): Promise<void> {
  * Committed, then accepted by Masakari; gives the notification's id. The times are the controllers' own records: all
  * hosts share one clock here.
  */
-export async function tellReported({ cloud, confirmSeconds }: Scene, lane: Lane): Promise<string> {
+export async function tellReported({ cloud }: Scene, lane: Lane): Promise<string> {
 	const { host } = lane;
 	const { controller, committed_at } = await untilStored(
 		cloud,
@@ -62,7 +62,7 @@ export async function tellReported({ cloud, confirmSeconds }: Scene, lane: Lane)
 			return attempt && attempt.number > 0 ? attempt : undefined;
 		},
 	);
-	const committed = `dead for over ${confirmSeconds} s: ${controller} notes in KV that it tells Masakari`;
+	const committed = `it has stayed dead: ${controller} notes in KV that it tells Masakari`;
 	lane.tell('committed', committed, { controller }, uptimeAt(committed_at));
 	const { uuid, notified_at } = await untilStored(
 		cloud,

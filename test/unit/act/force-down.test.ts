@@ -162,3 +162,15 @@ test('whoever dies after whichever effect, Nova is told first, and Masakari once
 		assert.equal(told(lab).filter((one) => one === post).length, 1);
 	}
 });
+
+test("a host that is found off while it reports to Nova has another host's BMC, and nobody is told (I10)", async () => {
+	const lab = createLab('down/down/down', forceDown);
+	lab.bmcs['n1'] = { power: 'off' };
+	for (let look = 0; look < 15; look++) {
+		const service = lab.nova.service ?? assert.fail();
+		lab.nova.service = { ...service, updatedAt: lab.open().clock.now() - 9000 };
+		await lab.cycles(1);
+	}
+	assert.deepEqual(told(lab), []);
+	assert.equal(incidentIn(lab)?.fencing?.doubt, reasons.offButHeard);
+});

@@ -36,7 +36,10 @@ test('bash offers every command', () => {
 test('the manual page has the help of every command, and no line of it is taken for a request', () => {
 	const page = manualPage();
 	for (const [name, { summary }] of Object.entries(commands)) {
-		assert.ok(page.includes(`.SS ${name}\n.nf\nusage: hostmonitor ${name}`), name);
+		assert.ok(
+			page.replaceAll('\\-', '-').includes(`.SS ${name}\n.nf\nusage: hostmonitor ${name}`),
+			name,
+		);
 		assert.ok(page.includes(summary.replaceAll("'", '\\(aq')), summary);
 	}
 	const requests = new Set(page.match(/^[.'].*?(?= |$)/gm));

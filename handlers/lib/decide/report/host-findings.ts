@@ -18,6 +18,9 @@ import { type Finding, finding, type Held, type Progress, type Reported } from '
 /** After this long a host that left and did not return is a warning, and then critical, seconds. */
 const [warnSeconds, criticalSeconds] = [1800, 7200];
 
+/** Consul takes minutes to accept an agent at another port, ms. */
+const rejoinMs = 300_000;
+
 /** The level of a dead host that nobody recovers; 0: the check does not name it yet. */
 function levelOf(
 	opinion: Opinion,
@@ -141,7 +144,11 @@ export function findHost(facts: HostFacts, planned: Planned): Finding | null {
 		const isSaved = decideVerdict(settings.matrix, { ...vector, ...dead }) !== 'none';
 		const hasLeft = agentless.every((network) => snapshots[network]?.left[host] !== undefined);
 		const age = uptime - (opinion?.back ?? uptime);
-		const isLate = isSaved && !hasLeft && !maintenance && age * 1000 >= 2 * settings.confirmMs;
+		// An agent of it speaks elsewhere, and its kernel here: this agent is stopped, or has moved to another port.
+		const speaks = settings.networks.some((n) => vector[n] === 'up' && !agentless.includes(n));
+		const isStopped = speaks && agentless.every((n) => world.knocks[n]?.get(host) === 'refused');
+		const waitMs = isStopped ? rejoinMs : 2 * settings.confirmMs;
+		const isLate = isSaved && !hasLeft && !maintenance && age * 1000 >= waitMs;
 		return finding('agent-dead', isLate ? 2 : 1, { name, networks: agentless, late: isLate });
 	}
 	if (verdict === 'none') {

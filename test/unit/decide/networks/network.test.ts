@@ -178,3 +178,21 @@ test('an agent that belongs to the datacenter of another network is refused', ()
 	assert.equal(checked['management']?.ok, false);
 	assert.equal(checked['storage']?.ok, true);
 });
+
+test('a former controller that gossip has lost is missed until another one has taken its place', () => {
+	const serversWith = (...names: string[]) => {
+		const members = names.map((Name) => ({ Name, Addr: Name, Port: 8301, Status: 1, Tags: null }));
+		const checks = names.map((Node) => ({ Node, CheckID: 'serfHealth', Status: 'passing' }));
+		const peers = names.map((node) => ({ node, address: node }));
+		const before = { ...emptySnapshot, servers: ['c1', 'c2', 'c3'] };
+		const read = decideReading(
+			{ members, checks, peers, filtered: false },
+			'c1',
+			settings.hosts,
+			before,
+		);
+		return read.ok && [...read.servers].sort();
+	};
+	assert.deepEqual(serversWith('c1', 'c3'), ['c1', 'c2', 'c3']);
+	assert.deepEqual(serversWith('c1', 'c3', 'c4'), ['c1', 'c3', 'c4']);
+});

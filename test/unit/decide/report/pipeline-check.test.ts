@@ -365,3 +365,9 @@ test('a host whose power we have cut is critical during a pause, and not in its 
 	assert.equal(worst({ pauses: { ann: wordOf() } }), 2);
 	assert.equal(worst({ maintenance: { n1: wordOf() } }), 1);
 });
+
+test('a host that speaks elsewhere, and whose kernel refuses a knock, wakes nobody for five minutes', () => {
+	const given = { ...but({ n1: 'up/up/down' }), knocks: { 'n1/storage': 'refused' } } as const;
+	const after = (seconds: number) => decideFindings(planAfter(seconds, given)).map(brief);
+	assert.deepEqual([after(290), after(300)], [['1 agent-dead n1'], ['2 agent-dead n1']]);
+});

@@ -1,0 +1,32 @@
+/** `hostmonitor shutting-down`: what the agents' unit says while a controller shuts down. */
+
+import { withShutdown } from '../../../handlers/lib/decide/host/shutdown.ts';
+import { keyOf } from '../../../handlers/lib/decide/names.ts';
+import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
+import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
+import { type Call, type Command, none } from '../cli/command.ts';
+import { change } from '../cli/operator.ts';
+
+async function run(call: Call): Promise<CommandResult> {
+	const { values, positionals } = parseOptions(call.argv, {});
+	none(positionals);
+	const operator = await call.open(call, values);
+	const { self, settings, clock } = operator;
+	if (!settings.hosts.servers) return { text: `${self} is not monitored: nothing to do.` };
+	await change(operator, `maintenance/${keyOf(self)}`, parseHostOverride, (before) =>
+		withShutdown(before, clock.now()),
+	);
+	return { text: `${self} is in maintenance until it is back.` };
+}
+
+/** Keeps a controller that is a compute host from being recovered during its reboot. */
+export const shuttingDown: Command = {
+	usage: ['[--config FILE]'],
+	summary: 'say that this controller is shut down in good order',
+	help: [
+		'The unit consul@.service runs this. If you start agents another way, run it before they stop for a',
+		'shutdown. With `hosts: { servers: true }` this controller is then in maintenance, until its own check',
+		'runs again. If it is not back after two hours, the check is critical.',
+	].join('\n'),
+	run,
+};
