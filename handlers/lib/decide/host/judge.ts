@@ -85,7 +85,9 @@ export function judgeOne(host: string, world: World): HostFacts {
 	const said =
 		consulMaint.length > 0 ? ({ kind: 'consul-maint', networks: consulMaint } as const) : null;
 	return {
-		...known,
+		host,
+		incident: known.incident,
+		last: known.last,
 		name: nameOf(known, world),
 		vector,
 		verdict: isSaid || isOff ? 'recovery' : seen,
@@ -111,7 +113,8 @@ export function judge(world: World): ReadonlyMap<string, HostFacts> {
 		}
 	}
 	for (const { value } of Object.values(stored.views)) {
-		for (const host of Object.keys(value.hosts)) if (isKnown(host)) hosts.add(host);
+		for (const host of Object.keys(value.hosts))
+			if (!hosts.has(host) && isKnown(host)) hosts.add(host);
 	}
 	for (const reading of Object.values(reads)) {
 		for (const [host, { suspect, alive }] of reading.ok ? reading.nodes : []) {

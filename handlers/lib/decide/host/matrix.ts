@@ -32,6 +32,9 @@ function completions(sequence: readonly string[], vector: Vector): string[] {
 
 /** The matrix' word on a vector: an action only if every way to fill in the unknown says the same. */
 export function decideVerdict(matrix: Matrix, vector: Vector): Verdict {
+	// Mostly each network says up or down, and that is a row.
+	const action = matrix.actions[matrix.sequence.map((network) => vector[network]).join('/')];
+	if (action) return action;
 	const actions = new Set(
 		completions(matrix.sequence, vector).map((row) => matrix.actions[row] ?? 'undecided'),
 	);

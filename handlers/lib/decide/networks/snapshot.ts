@@ -84,9 +84,10 @@ export function decideSnapshot(
 	knocks?: ReadonlyMap<string, Knock>,
 	now = 0,
 ): Snapshot {
-	const before = new Map(
-		states.flatMap((state) => Object.keys(previous[state]).map((host) => [host, state] as const)),
-	);
+	const before = new Map<string, State>();
+	for (const state of states) {
+		for (const host of Object.keys(previous[state])) before.set(host, state);
+	}
 	const after = new Map<string, State>();
 	for (const [host, { health }] of reading.nodes) {
 		if (health === 'unknown') after.set(host, before.get(host) ?? 'unknown');

@@ -34,9 +34,16 @@ export function textOf(entry: KvEntry): string {
 	return bytes.toString('utf8');
 }
 
+/** The virtual cloud hands out the same entry until its key is written. Parsing it anew would take a third of its time. */
+const parsed = new WeakMap<KvEntry, { readonly by: unknown; readonly value: unknown }>();
+
 /** A value that is JSON, parsed; whatever is wrong with it is an InputError that names the key. */
 export function parseEntry<T>(entry: KvEntry, parse: Parse<T>): T {
-	return parse(parseJson(textOf(entry), entry.Key), entry.Key);
+	const known = parsed.get(entry);
+	if (known?.by === parse) return known.value as T;
+	const value = parse(parseJson(textOf(entry), entry.Key), entry.Key);
+	parsed.set(entry, { by: parse, value });
+	return value;
 }
 
 /** `/v1/agent/self`: who the local agent is. */
