@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Ajv } from 'ajv';
 import standalone from 'ajv/dist/standalone/index.js';
-import type { Plugin } from 'esbuild';
+import { type Plugin, transform } from 'esbuild';
 import { registry } from '../../../handlers/lib/schema/compile.ts';
 
 const NAMESPACE = 'validator';
@@ -27,8 +27,9 @@ export async function standaloneValidators(root: string): Promise<Plugin> {
 				path: path.slice('validator:'.length),
 				namespace: NAMESPACE,
 			}));
-			onLoad({ filter: /.*/, namespace: NAMESPACE }, ({ path }) => ({
-				contents: validatorCode(path),
+			onLoad({ filter: /.*/, namespace: NAMESPACE }, async ({ path }) => ({
+				// Validators are the largest part of each bundle, and no trace needs their generated names.
+				contents: (await transform(validatorCode(path), { minify: true })).code,
 				loader: 'js',
 				resolveDir: root,
 			}));
