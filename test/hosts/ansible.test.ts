@@ -53,8 +53,17 @@ interface Inventory {
 /** As kolla-ansible calls groups and interfaces. */
 const kolla = (compute: readonly string[]): Inventory => {
 	return {
-		vars: { network_interface: 'host0', hostmonitor_storage_interface: 'storage' },
-		children: { control: named(controllers), compute: named(compute) },
+		vars: {
+			network_interface: 'host0',
+			hostmonitor_storage_interface: 'storage',
+			// Only the hosts have it.
+			ansible_python_interpreter: '/opt/python',
+		},
+		children: {
+			control: named(controllers),
+			compute: named(compute),
+			deployment: { hosts: { localhost: { ansible_connection: 'local' } } },
+		},
 	};
 };
 
@@ -131,7 +140,8 @@ before(async () => {
 				host,
 				`ip link add link host0 name storage type macvlan mode bridge
 				ip addr add 10.79.0.${Number(host.slice(1)) + 1}/24 dev storage
-				ip link set storage up`,
+				ip link set storage up
+				ln -s /usr/bin/python3 /opt/python`,
 			),
 		),
 	);
@@ -159,6 +169,7 @@ const wrong = [
 		'hostmonitor_storage_interface=br-stor',
 		/hostmonitor_storage_interface: h4 has no interface 'br-stor'/,
 	],
+	['hostmonitor_keys=/none/keys', /hostmonitor_keys: \/none\/keys cannot be written .*keys\.new/],
 	['hostmonitor_admin=nobody', /hostmonitor_admin: .*Policy doesn't allow/],
 	[
 		'hostmonitor_name={{ inventory_hostname | replace("h4", "h44") }}',

@@ -15,6 +15,7 @@ export interface Hosts {
 	copy(host: string, from: string, to: string): Promise<void>;
 	/** Cuts its power. */
 	powerOff(host: string): Promise<void>;
+	powerOn(host: string): Promise<void>;
 	/** Runs a file of this folder beside the hosts, at 10.77.0.1, until they end. */
 	beside(file: string): void;
 	/** What runs a command of this machine there. */
@@ -39,6 +40,7 @@ export async function startHosts(count: number, suite: 'bookworm' | 'trixie'): P
 			await run(host, `cat >"${to}"`, { inputFile: from });
 		},
 		powerOff: async (host) => void (await execa(script, ['kill', host], { env })),
+		powerOn: async (host) => void (await execa(script, ['start', host], { env })),
 		beside: (file) => {
 			const path = resolve(import.meta.dirname, file);
 			const run = [script, 'exec', '0', process.execPath, '--import', 'tsx', path];

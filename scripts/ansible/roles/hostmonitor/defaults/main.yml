@@ -6,6 +6,8 @@ hostmonitor_consul: consul
 hostmonitor_repository: ""
 # On this machine: certificates, gossip keys and tokens, made by the first run. Keep it.
 hostmonitor_keys: "{{ inventory_dir }}/hostmonitor.keys"
+# For one run, by -e: takes the next step of replacing `keys`, `certificates` or `ca`.
+hostmonitor_rotate: ""
 
 # The interface of each network; a host may have its own. Those of kolla-ansible and openstack-ansible are found.
 hostmonitor_management_interface: "{{ api_interface | default(network_interface) | default(management_bridge) | default('') }}"

@@ -23,6 +23,7 @@
       hostmonitor render --role compute --host any --certificates keys --config hostmonitor.yaml --out any >/dev/null
       {{ hostmonitor_key_hashes }}
       key_hashes any/*/local.json
+      [ ! -e keys/earlier-gossip ] || cat keys/earlier-gossip
     stdin: "{{ hostmonitor_told }}"
   when: hostmonitor_keys is ansible.builtin.exists
   delegate_to: "{{ hostmonitor_first }}"

@@ -31,13 +31,6 @@
       + (['hostmonitor_clouds'] if hostmonitor_clouds or hostmonitor_admin else []) }}
   run_once: true
 
-- name: Check that keys can be kept
-  ansible.builtin.assert:
-    that: lookup('ansible.builtin.pipe', 'test -w ' ~ hostmonitor_keys | dirname | quote ~ ' && echo yes || true') == 'yes'
-    fail_msg: "hostmonitor_keys: you cannot write to {{ hostmonitor_keys | dirname }} on this machine."
-    quiet: true
-  run_once: true
-
 - name: Check that encrypted keys can be encrypted again
   ansible.builtin.assert:
     that: hostmonitor_vault_file | length > 0 or not hostmonitor_is_encrypted | bool
@@ -49,6 +42,13 @@
     hostmonitor_is_encrypted: >-
       {{ hostmonitor_keys is ansible.builtin.exists
       and lookup('ansible.builtin.pipe', 'head -c 14 ' ~ hostmonitor_keys | quote) == '$ANSIBLE_VAULT' }}
+  run_once: true
+
+- name: Check what shall be replaced
+  ansible.builtin.assert:
+    that: hostmonitor_rotate in ['', 'keys', 'certificates', 'ca']
+    fail_msg: "hostmonitor_rotate: expected keys, certificates or ca."
+    quiet: true
   run_once: true
 
 - name: Check the interfaces
@@ -68,3 +68,8 @@
   vars:
     hostmonitor_names: "{{ ansible_play_hosts | map('extract', hostvars, ['ansible_facts', 'nodename']) }}"
   run_once: true
+
+- name: Check that keys can be kept
+  ansible.builtin.import_tasks: keep.yml
+  vars:
+    hostmonitor_to_keep: ""

@@ -12,6 +12,11 @@
       cat >hostmonitor.yaml <<'END'
       {{ hostmonitor_settings | to_nice_yaml }}
       END
+      {% if hostmonitor_rotate and not ansible_check_mode %}
+      hostmonitor rotate {{ hostmonitor_rotate | quote }} --keys keys --config hostmonitor.yaml \
+        {{ '--yes' if hostmonitor_computes | difference(ansible_play_hosts_all) else '' }} >step
+      sed 's/ Now run .*//' step >&2
+      {% endif %}
       {% if hostmonitor_admin %}
       {{ '' if ansible_check_mode else hostmonitor_protect }}
       {% else %}
@@ -38,21 +43,8 @@
     quiet: "{{ not hostmonitor_all_keys.stderr | default('') }}"
   run_once: true
 
-- name: Keep new keys on this machine, in the vault if it has a password
-  ansible.builtin.shell:
-    cmd: |
-      set -e
-      umask 077
-      {{ ansible_playbook_python ~ ' -m ansible vault encrypt' if hostmonitor_vault_file else 'cat' }} \
-        >{{ hostmonitor_keys | quote }}.new
-      mv {{ hostmonitor_keys | quote }}.new {{ hostmonitor_keys | quote }}
-    stdin: "{{ hostmonitor_all_keys.stdout }}"
-    stdin_add_newline: false
-  environment:
-    ANSIBLE_VAULT_PASSWORD_FILE: "{{ hostmonitor_vault_file }}"
+- name: Keep new keys
+  ansible.builtin.include_tasks: keep.yml
   when: hostmonitor_all_keys.stdout not in hostmonitor_told
-  delegate_to: localhost
-  become: false
-  run_once: true
-  no_log: true
-  changed_when: true
+  vars:
+    hostmonitor_to_keep: "{{ hostmonitor_all_keys.stdout }}"

@@ -72,7 +72,7 @@
 
 - name: Say how it is
   ansible.builtin.debug:
-    msg: "{{ hostmonitor_status.stdout_lines + hostmonitor_status.stderr_lines }}"
+    msg: "{{ hostmonitor_status.stdout_lines + hostmonitor_status.stderr_lines + hostmonitor_all_keys.stderr_lines }}"
   failed_when: hostmonitor_waited is failed
   when: not ansible_check_mode
   run_once: true

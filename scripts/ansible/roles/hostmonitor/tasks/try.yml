@@ -40,6 +40,34 @@
 - name: Leave a cloud alone that was installed by hand
   ansible.builtin.import_tasks: by-hand.yml
 
+- name: Know the program that would be copied
+  ansible.builtin.set_fact:
+    hostmonitor_consul_sum: "{{ lookup('ansible.builtin.pipe', hostmonitor_sum_command | map('quote') | join(' ')) }}"
+  vars:
+    hostmonitor_sum_command:
+      - "{{ ansible_playbook_python }}"
+      - -c
+      - import hashlib, sys; print(hashlib.sha1(open(sys.argv[1], "rb").read()).hexdigest())
+      - "{{ hostmonitor_consul | realpath }}"
+  when: "'/' in hostmonitor_consul"
+  run_once: true
+
+# Its next start would be an upgrade, or a step back, that nobody has planned.
+- name: Leave the program of another Consul alone
+  ansible.builtin.command:
+    cmd: sh
+    stdin: |
+      for process in /proc/[0-9]*; do
+        [ $process/exe -ef /usr/bin/consul ] || continue
+        grep -qzx agent $process/cmdline && ! grep -q consul@ $process/cgroup || continue
+        sha1sum /usr/bin/consul | grep -q ^{{ hostmonitor_consul_sum }} && break
+        echo 'hostmonitor_consul: another agent runs /usr/bin/consul here, which differs. Name a copy of that program.' >&2
+        exit 1
+      done
+  when: "'/' in hostmonitor_consul"
+  changed_when: false
+  check_mode: false
+
 - name: Go on only with a Masakari that would listen
   ansible.builtin.assert:
     that: hostmonitor_complaints | length == 0

@@ -1,0 +1,35 @@
+# An inventory may name localhost, as kolla-ansible's does. Then it has the variables of all hosts, which do not fit it.
+- name: Write keys on this machine, in the vault if it has a password
+  ansible.builtin.shell:
+    cmd: |
+      set -e
+      umask 077
+      keys={{ hostmonitor_keys | quote }}
+      trap 'rm -f "$keys.new"' EXIT
+      {{ ansible_playbook_python | quote ~ ' -m ansible vault encrypt' if hostmonitor_vault_file else 'cat' }} >"$keys.new"
+      {{ 'mv "$keys.new" "$keys"' if hostmonitor_to_keep else '' }}
+    stdin: "{{ hostmonitor_to_keep or 'a trial' }}"
+    stdin_add_newline: false
+  environment:
+    ANSIBLE_VAULT_PASSWORD_FILE: "{{ hostmonitor_vault_file }}"
+  vars:
+    ansible_connection: local
+    ansible_become: false
+    ansible_python_interpreter: "{{ ansible_playbook_python }}"
+  delegate_to: localhost
+  become: false
+  run_once: true
+  no_log: true
+  register: hostmonitor_kept
+  changed_when: hostmonitor_to_keep | length > 0
+  failed_when: false
+
+- name: Say why keys cannot be kept
+  ansible.builtin.assert:
+    that: hostmonitor_kept is skipped or hostmonitor_kept.rc | default(1) == 0
+    fail_msg: >-
+      hostmonitor_keys: {{ hostmonitor_keys }} cannot be written on this machine:
+      {{ hostmonitor_kept.stderr | default(hostmonitor_kept.module_stderr) | default('') }}
+      {{ hostmonitor_kept.msg | default('') }}
+    quiet: true
+  run_once: true
