@@ -12,6 +12,7 @@ import { after, before, test } from 'node:test';
 import { execa } from 'execa';
 import { linePattern } from '../../handlers/lib/words/findings.ts';
 import { type Hosts, startHosts } from '../hosts/hosts.ts';
+import { inTurn } from '../partition/partition.ts';
 import { consulBinary } from '../stand/consul/agent.ts';
 import { eventually } from '../stand/eventually.ts';
 
@@ -176,58 +177,74 @@ test('a CA that ends is named by the check, and signs nothing beyond its end', a
 	assert.ok(Date.parse(second.validTo) <= Date.parse(ca.validTo));
 });
 
-test('a CA is replaced in three steps, and no step leaves a host behind', async () => {
-	const old = await certificate('ca');
-	await rotate('ca');
-	await installOn(controllers);
-	await assert.rejects(rotate('ca'), { exitCode: 65, stderr: /reached h2:/ });
-	await install(compute);
-	await rotate('ca');
-	await installOn(all);
-	await rotate('ca');
-	await installOn(all);
-	assert.ok(!(await sh('cat /etc/consul.d/storage/ca.pem')).includes(old.toString().trim()));
-	assert.doesNotMatch(await check(), linePattern('ca-ends'));
-});
+test(
+	'a CA is replaced in three steps, and no step leaves a host behind',
+	inTurn(0, 3),
+	async () => {
+		const old = await certificate('ca');
+		await rotate('ca');
+		await installOn(controllers);
+		await assert.rejects(rotate('ca'), { exitCode: 65, stderr: /reached h2:/ });
+		await install(compute);
+		await rotate('ca');
+		await installOn(all);
+		await rotate('ca');
+		await installOn(all);
+		assert.ok(!(await sh('cat /etc/consul.d/storage/ca.pem')).includes(old.toString().trim()));
+		assert.doesNotMatch(await check(), linePattern('ca-ends'));
+	},
+);
 
-test('gossip keys and tokens are replaced, and a host that was away finds the others', async () => {
-	const old = JSON.parse(await sh('cat /etc/consul.d/management/local.json'));
-	await hosts.sh(compute, 'systemctl stop consul@management');
-	await until('a failed agent', () => consul('members -status failed'));
-	await rotate('keys');
-	await installOn(all);
-	await rotate('keys');
-	assert.ok(!(await consul('keyring -list')).includes(old.encrypt));
-	for (const token of Object.values(old.acl.tokens)) {
-		await sh(`echo ${token} >old.token`);
-		await assert.rejects(consul('acl token read -self -token-file old.token'), { stderr: /403/ });
-	}
-	await untilProtected();
-});
+test(
+	'gossip keys and tokens are replaced, and a host that was away finds the others',
+	inTurn(1, 3),
+	async () => {
+		const old = JSON.parse(await sh('cat /etc/consul.d/management/local.json'));
+		await hosts.sh(compute, 'systemctl stop consul@management');
+		await until('a failed agent', () => consul('members -status failed'));
+		await rotate('keys');
+		await installOn(all);
+		await rotate('keys');
+		assert.ok(!(await consul('keyring -list')).includes(old.encrypt));
+		for (const token of Object.values(old.acl.tokens)) {
+			await sh(`echo ${token} >old.token`);
+			await assert.rejects(consul('acl token read -self -token-file old.token'), { stderr: /403/ });
+		}
+		await untilProtected();
+	},
+);
 
-test('while a controller is off no other server is restarted, on a socket or on https', async () => {
-	await hosts.powerOff('h4');
-	// They look from the first second, when gossip calls it alive, until autopilot has had its time.
-	await Promise.all([
-		assertRefused('h1', /consul@management .*2 of 3/, { edit: 's/10.78.0.4/10.78.0.9/' }),
-		assertRefused('h3', /consul@storage .*2 of 3/, { edit: 's/10.79.0.4/10.79.0.9/' }),
-	]);
-});
+test(
+	'while a controller is off no other server is restarted, on a socket or on https',
+	inTurn(2, 3),
+	async () => {
+		await hosts.powerOff('h4');
+		// They look from the first second, when gossip calls it alive, until autopilot has had its time.
+		await Promise.all([
+			assertRefused('h1', /consul@management .*2 of 3/, { edit: 's/10.78.0.4/10.78.0.9/' }),
+			assertRefused('h3', /consul@storage .*2 of 3/, { edit: 's/10.79.0.4/10.79.0.9/' }),
+		]);
+	},
+);
 
-test('a controller that is replaced under its own name votes, whenever the runbook is followed', async () => {
-	const [block = assert.fail()] = commandsOf('checks/README.md', 'A controller is replaced');
-	const takeOut = () => sh(`${asManager}; ${block.replace('=NAME', '=h4')}`);
-	await untilVoters(2);
-	await takeOut();
-	await hosts.powerOn('h4');
-	await hosts.sh('h4', "systemctl stop 'consul@*'; rm -r /var/lib/consul /etc/consul.d");
-	await plugIn('h4');
-	await install('h4');
-	await untilVoters(3);
-	await takeOut();
-	assert.match(await consul('members'), /^h4 .* alive/m);
-	await untilVoters(3);
-});
+test(
+	'a controller that is replaced under its own name votes, whenever the runbook is followed',
+	inTurn(2, 3),
+	async () => {
+		const [block = assert.fail()] = commandsOf('checks/README.md', 'A controller is replaced');
+		const takeOut = () => sh(`${asManager}; ${block.replace('=NAME', '=h4')}`);
+		await untilVoters(2);
+		await takeOut();
+		await hosts.powerOn('h4');
+		await hosts.sh('h4', "systemctl stop 'consul@*'; rm -r /var/lib/consul /etc/consul.d");
+		await plugIn('h4');
+		await install('h4');
+		await untilVoters(3);
+		await takeOut();
+		assert.match(await consul('members'), /^h4 .* alive/m);
+		await untilVoters(3);
+	},
+);
 
 test("taking it away leaves the operator's own Consul whole", async () => {
 	const [stop, , remove] = commandsOf('consul.d/README.md', 'Taking it away again');

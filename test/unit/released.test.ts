@@ -12,6 +12,7 @@ import {
 	readdirSync,
 	readFileSync,
 	rmSync,
+	writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -190,7 +191,12 @@ for (const release of readdirSync(released)) {
 	});
 
 	test(`${release}: every way to call a command still works`, async () => {
-		const config = join(work, strictRelease, 'etc/plain.yaml');
+		// `render` asks the hub's agent, which must not be one of this machine.
+		const config = path('own-sockets.yaml');
+		writeFileSync(
+			config,
+			textOf(strictRelease, 'etc/plain.yaml').replaceAll(/\/run\/consul|\/etc\/hostmonitor/g, work),
+		);
 		for (const line of linesOf(release, 'commands.txt')) {
 			const words = line
 				.split(' ')
