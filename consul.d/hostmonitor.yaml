@@ -52,6 +52,9 @@ mode: observe
 # Where the checks leave metrics for node_exporter's textfile collector: see monitoring/README.md.
 # metrics_dir: /var/lib/prometheus/node-exporter
 
+# What wakes somebody: a program that gets each event as JSON on stdin. See events/README.md.
+# events: { run: [/usr/lib/hostmonitor/events/webhook, /etc/hostmonitor/events.curl] }
+
 # The agents themselves: `hostmonitor render` writes their files by this, and the check warns before a certificate ends.
 agents:
   tls: true

@@ -12,11 +12,14 @@ contents:
   - { dst: /usr/lib/hostmonitor, type: dir }
   - { dst: /usr/lib/hostmonitor/bin, type: dir }
   - { dst: /usr/lib/hostmonitor/checks, type: dir }
+  - { dst: /usr/lib/hostmonitor/events, type: dir }
   - { dst: /usr/lib/hostmonitor/handlers, type: dir }
   - { dst: /usr/lib/hostmonitor/scripts, type: dir }
   - { dst: /usr/share/doc/hostmonitor, type: dir }
+  - { dst: /usr/share/doc/hostmonitor/.github, type: dir }
   - { dst: /usr/share/doc/hostmonitor/checks, type: dir }
   - { dst: /usr/share/doc/hostmonitor/consul.d, type: dir }
+  - { dst: /usr/share/doc/hostmonitor/consul.d/events, type: dir }
   - { dst: /usr/share/doc/hostmonitor/consul.d/monitoring, type: dir }
 
   - { src: dist/package.json, dst: /usr/lib/hostmonitor/, file_info: &text { mode: 0644 } }
@@ -27,6 +30,8 @@ contents:
     }
   - { src: dist/checks/*.js, dst: /usr/lib/hostmonitor/checks/, file_info: *program }
   - { src: dist/scripts/*.js, dst: /usr/lib/hostmonitor/scripts/, file_info: *program }
+  - { src: consul.d/events/mail, dst: /usr/lib/hostmonitor/events/, file_info: *program }
+  - { src: consul.d/events/webhook, dst: /usr/lib/hostmonitor/events/, file_info: *program }
   - { src: "${NODE}/bin/node", dst: /usr/lib/hostmonitor/bin/node, file_info: *program }
   - { src: "${NODE}/LICENSE", dst: /usr/share/doc/hostmonitor/LICENSE.node, file_info: *text }
   - { src: consul.d/hostmonitor.yaml, dst: /usr/lib/hostmonitor/hostmonitor.yaml, file_info: *text }
@@ -38,6 +43,16 @@ contents:
       src: consul.d/monitoring/*,
       dst: /usr/share/doc/hostmonitor/consul.d/monitoring/,
       file_info: *text,
+    }
+  - src: consul.d/events/README.md
+    dst: /usr/share/doc/hostmonitor/consul.d/events/
+    file_info: *text
+  - { src: .github/SECURITY.md, dst: /usr/share/doc/hostmonitor/.github/, file_info: *text }
+  # Where release 0.2.0 has it.
+  - {
+      src: ../.github/SECURITY.md,
+      dst: /usr/share/doc/hostmonitor/consul.d/SECURITY.md,
+      type: symlink,
     }
   - { src: LICENSE, dst: /usr/share/doc/hostmonitor/copyright, file_info: *text }
   - { src: scripts/package/hostmonitor, dst: /usr/bin/hostmonitor, file_info: *program }

@@ -1,5 +1,5 @@
 /**
- * What `consul.d/SECURITY.md` says each party can do, tried on a cloud that is set up as `hostmonitor render` writes it.
+ * What `.github/SECURITY.md` says each party can do, tried on a cloud that is set up as `hostmonitor render` writes it.
  * Whoever attacks has what that party has: a port, the gossip key, a compute host's certificate and token, or a
  * controller's token. `npm run test:defenceless` takes the defences out: then each of these tests has to fail.
  */

@@ -214,8 +214,8 @@ async function playWell(...args: readonly string[]): Promise<string> {
 
 const assertProtected = async (count: number) => {
 	const status = await hosts.sh('h2', 'hostmonitor status');
-	// A host that was taken out is in its segment until somebody deletes it there.
-	const well = `^${count} of ${count} hosts are protected\\.\n(warning: .*${added}.* \\[segment-host-\\w+\\]\n)?\n`;
+	// Nova has that host before it is added. Once it is taken out, it is in its segment until somebody deletes it there.
+	const well = `^${count} of ${count} hosts are protected\\.\n(warning: .*${added}.* \\[(segment-host-\\w+|host-unmonitored)\\]\n)?\n`;
 	assert.match(status, new RegExp(well));
 };
 

@@ -273,6 +273,13 @@ describe('an installation by hostmonitor render', () => {
 		assert.match(stdout, /warning: .*storage.* \[raft-refused\]$/m);
 	});
 
+	test('validate --online fails with a token that only reads', async () => {
+		const management = fileWith('reads.token', tokenOf('management', 'agents default'));
+		const config = configure('reads.yaml', { ...usual(), management });
+		const { stderr } = await run('scripts/hostmonitor', config, 'validate', '--online');
+		assert.match(stderr, /\[session-refused\]\n.*lock.*\[write-refused\]/);
+	});
+
 	test('a token file that is not there is named', async () => {
 		const config = configure('none.yaml', { ...usual(), storage: '/none.token' });
 		const ended = await run('handlers/aggregate-hosts', config);

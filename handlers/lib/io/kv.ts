@@ -1,12 +1,13 @@
 /** The hub's KV and sessions. */
 
-import { PartlyError } from '../errors.ts';
+import { ConsulError, messageOf, PartlyError } from '../errors.ts';
 import {
 	type KvEntry,
 	parseCommitted,
 	parseKv,
 	parseSession,
 } from '../schema/answers/consul-answers.ts';
+import { parseDuration } from '../schema/parts.ts';
 import { type Consul, type ConsulCall, indexOf, jsonOf, waitForAnswer } from './consul-client.ts';
 
 /** One operation of a transaction; all happen, or none. */
@@ -70,6 +71,24 @@ function inConsulsWords(operation: KvOperation, path: (key: string) => string): 
 	};
 }
 
+/** A dead controller keeps its lock and its vote for twice a session's TTL. So no TTL is longer than this, seconds. */
+const longestTtlSeconds = 60;
+
+/** Makes a session. If the servers' `session_ttl_min` is above its TTL, it gets the least that they take. */
+async function createAllowed(create: Kv['createSession'], terms: SessionTerms): Promise<string> {
+	try {
+		return await create(terms);
+	} catch (error) {
+		const [, least = ''] = /Invalid Session TTL.*between \[([\w.]+)/i.exec(messageOf(error)) ?? [];
+		const ttlSeconds = (parseDuration(least) ?? 0) / 1000;
+		if (ttlSeconds <= terms.ttlSeconds) throw error;
+		if (ttlSeconds <= longestTtlSeconds) return await create({ ...terms, ttlSeconds });
+		throw new ConsulError(
+			`consul: the servers' session_ttl_min is ${least}, expected ${longestTtlSeconds}s or less`,
+		);
+	}
+}
+
 /** The hub's KV below `prefix`, by way of one agent. */
 export function openKv(consul: Consul, prefix: string): Kv {
 	const path = (key: string) => `${prefix}/${key}`;
@@ -91,7 +110,7 @@ export function openKv(consul: Consul, prefix: string): Kv {
 		}
 		return response.text().trim() === 'true';
 	};
-	return {
+	const kv: Kv = {
 		readAll: async () => {
 			const { response, json } = await call({
 				method: 'GET',
@@ -140,4 +159,5 @@ export function openKv(consul: Consul, prefix: string): Kv {
 		waitForChange: (folder, index, waitMs, signal) =>
 			waitForAnswer(consul, url(folder, '?keys'), index, { waitMs, signal }),
 	};
+	return { ...kv, createSession: (terms) => createAllowed(kv.createSession, terms) };
 }

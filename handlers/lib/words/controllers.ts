@@ -75,7 +75,7 @@ export const controllerWords: Wordings<ControllerWhys> = {
 	},
 	'no-tls': {
 		text: () =>
-			'the agents talk without TLS: whoever reaches a server can take the cluster over: see consul.d/SECURITY.md',
+			'the agents talk without TLS: whoever reaches a server can take the cluster over: see .github/SECURITY.md',
 	},
 	'agent-port-open': {
 		text: ({ network }) =>
@@ -107,6 +107,33 @@ export const controllerWords: Wordings<ControllerWhys> = {
 	'entry-ambiguous': {
 		text: ({ list, entry, hosts }) =>
 			`hosts.${list}: ${entry} fits several hosts, say which: ${firstNames(hosts)}`,
+	},
+	'session-refused': {
+		text: ({ error }) => `the hub gives no session, so this controller recovers nobody: ${error}`,
+	},
+	'write-refused': {
+		text: ({ keys, error }) => `this controller cannot write ${firstNames(keys)} in KV: ${error}`,
+	},
+	'address-stray': {
+		text: ({ name, network, address, expected, found }) =>
+			`${name}: its agent of ${network} has ${address}, which is on ${found} and not on ${expected}: correct its bind_addr`,
+	},
+	'interface-missing': {
+		text: ({ network, expected }) =>
+			`${network}: this host has no interface ${expected} with an address: see agents.networks`,
+	},
+	'doors-silent': {
+		text: ({ network, names }) =>
+			`${network}: no answer to a knock at ${firstNames(names)}: open the gossip port for TCP`,
+	},
+	'event-unsent': {
+		fix: () => 'hostmonitor events --test',
+		text: ({ id, controller, error, lost }, fix) =>
+			`event ${id} ${lost ? 'is given up' : 'is tried again'}: ${error}: type ${fix} on ${controller}`,
+	},
+	'events-not-loaded': {
+		text: () =>
+			'this controller sends no events, since its agent lacks the check: run what installed the agents again',
 	},
 	'raft-refused': {
 		text: ({ network }) =>

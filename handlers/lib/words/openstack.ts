@@ -8,6 +8,7 @@ import {
 	notifiable,
 	shellWord,
 	shorten,
+	timeText,
 	type Wordings,
 } from './text.ts';
 
@@ -27,6 +28,13 @@ function remedyOf(status: number | undefined) {
 		? { fix: 'openstack role add --user USER --project PROJECT admin', after: '' }
 		: { fix: 'hostmonitor validate --online', after: ' asks again' };
 }
+
+/** What a host lacks to be monitored. */
+const remedies = {
+	agents: 'install its agents',
+	include: 'add it to hosts.include',
+	servers: 'set hosts.servers to true',
+};
 
 /** By code. */
 export const openStackWords: Wordings<OpenStackWhys> = {
@@ -100,6 +108,18 @@ export const openStackWords: Wordings<OpenStackWhys> = {
 			'rename its node, or see node_names in hostmonitor.yaml',
 	},
 	'name-ambiguous': { text: (why) => `${why.name}: ${ambiguousText(why)}` },
+	'host-unmonitored': {
+		text: ({ name, lacks }) =>
+			`${name} is a compute host that nobody monitors: ${remedies[lacks]}, or name it in hosts.exclude`,
+	},
+	'other-monitor': {
+		text: ({ of, at }) =>
+			`somebody else told Masakari of ${of} at ${timeText(at)}: in mode act, Masakari's own host monitor ` +
+			'has to be stopped: masakari-hostmonitor, masakari-host-monitor, or the container masakari_hostmonitor',
+	},
+	'nova-unlisted': {
+		text: ({ error }) => `nobody can tell whether all compute hosts are monitored: ${error}`,
+	},
 	'nova-unreadable': { text: ({ error }) => `Nova: ${error}` },
 	'nova-refuses': {
 		text: ({ request, error }) =>

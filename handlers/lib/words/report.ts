@@ -48,5 +48,7 @@ export const wellTexts = {
 		`${hosts} hosts in ${segments} segments${isActing ? '' : ' (mode: observe, no POST tried)'}`,
 	fencing: ({ total, left }: { readonly total: number; readonly left: number }) =>
 		`${total - left} BMCs answer${left > 0 ? `, ${left} left to later runs` : ''}`,
+	events: 'no event has failed',
+	noEvents: 'events are off',
 	noFencing: 'fencing is off',
 };

@@ -12,12 +12,15 @@ import { type KvEntry, textOf } from '../../../handlers/lib/schema/answers/consu
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import type { ParseStored } from '../../../handlers/lib/schema/parse.ts';
 import { readKey, updateKey } from '../../../handlers/lib/store.ts';
+import { openSurvey, type Survey } from './survey.ts';
 
 /** What a command touches, and where KV begins for people who look at it themselves. */
 export type Operator = Context & {
 	readonly config: { readonly kvPrefix: string };
 	/** Whose answer in `right-to-notify` is ours; null if that cannot be told. */
 	readonly requester: string | null;
+	/** Absent where the cloud is only played. */
+	readonly survey?: Survey;
 };
 
 /** Nothing is sent and nobody is fenced by a command. */
@@ -38,7 +41,8 @@ export async function openOperator(
 	values: { readonly config?: string | undefined },
 ): Promise<Operator> {
 	const context = await openContext(run, limits, values);
-	return { ...context, requester: digestOf(context.config, run) };
+	const survey = openSurvey(context.config, context.agentOf(context.settings.hub), run);
+	return { ...context, survey, requester: digestOf(context.config, run) };
 }
 
 /** What is wrong with Masakari, the right to notify included. */

@@ -1,6 +1,8 @@
 /** `hostmonitor validate`: the configuration, and with --online all that it points to. */
 
+import { accessSync, constants } from 'node:fs';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
+import { codeOf } from '../../../handlers/lib/io/connection.ts';
 import { configPath, loadConfig, loadFencing } from '../../../handlers/lib/io/load-config.ts';
 import { type Env, loadCloud } from '../../../handlers/lib/io/openstack/credentials.ts';
 import { cacheProblem } from '../../../handlers/lib/io/openstack/token-file.ts';
@@ -65,6 +67,7 @@ function settingsText(config: Config, masakari: MasakariSettings): string {
 		['agent_probe', String(settings.agentProbe)],
 		['fencing', fencingLine(config)],
 		...masakari.rows,
+		...(config.eventProgram ? [['events', config.eventProgram[0] ?? '']] : []),
 		['kv_prefix', kvPrefix],
 		['digest', `${digest} (the same on every controller)`],
 	]);
@@ -102,6 +105,16 @@ function matrixWarnings({ settings: { matrix } }: Config): string[] {
 	return [`matrix: has no recovery for ${dead}: a host that loses its power is not recovered`];
 }
 
+/** A bare name is looked for in the agent's PATH, which is not ours. */
+function eventWarnings({ eventProgram: [program = ''] = [] }: Config): string[] {
+	try {
+		if (program.includes('/')) accessSync(program, constants.X_OK);
+		return [];
+	} catch (error) {
+		return [`events.run: ${program} cannot be run, so nobody is woken: ${codeOf(error)}`];
+	}
+}
+
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, { online: { type: 'boolean' } });
 	none(positionals, 'a file is named by --config FILE');
@@ -111,6 +124,7 @@ async function run(call: Call): Promise<CommandResult> {
 		...config.outdated,
 		...confirmWarnings(config),
 		...matrixWarnings(config),
+		...eventWarnings(config),
 		...masakari.warnings,
 	];
 	const offline = [
@@ -142,8 +156,10 @@ export const validate: Command = {
 		'',
 		'  --online  also reads every network, the KV and Masakari as the controllers do, with a new token,',
 		'            and asks whether Masakari would take a notification (none is made, in mode observe',
-		'            neither), and whether Nova would be told of a dead host; exit code 69 where one of them',
-		'            does not answer, Masakari refuses, or its clock differs',
+		'            neither), and whether Nova would be told of a dead host. It tries a session, the rights',
+		"            to write, each agent's address and the BMCs, and names hosts that nobody monitors, and",
+		'            notifications of another monitor. Exit code 69 where nobody would be recovered from here;',
+		'            what concerns single hosts is a warning',
 	].join('\n'),
 	run,
 };

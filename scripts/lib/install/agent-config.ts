@@ -26,6 +26,8 @@ export interface PluginInput {
 	readonly network: string;
 	/** Whether hosts are fenced: then their BMCs are asked, too. */
 	readonly fencing?: boolean;
+	/** Whether a program is started for events. */
+	readonly events?: boolean;
 	/** Where the copy of `dist/` is. */
 	readonly prefix?: string;
 	readonly node?: string;
@@ -70,6 +72,7 @@ export function renderPlugins(input: PluginInput): RenderedFile {
 			check('Pipeline', '10s', '90s', '--for', '50s'),
 			check('Masakari', '60s', '50s'),
 			...(input.fencing ? [check('Fencing', '5m', '2m')] : []),
+			...(input.events ? [check('Events', '10s', '90s')] : []),
 		],
 	};
 	return file('hostmonitor.json', {

@@ -12,6 +12,7 @@ import { parseNewNames } from '../cli/host-arguments.ts';
 import { firstPort, renderUnit, since } from './agent-config.ts';
 import { makeCertificates } from './authorities.ts';
 import { type InstalledAgent, type InstalledFile, installerText } from './installer-script.ts';
+import { readNpmPlace } from './own-place.ts';
 import { agentFiles, certificateFiles, forVersion, parseRole, type Role } from './render.ts';
 import { loadSecrets, type Secrets, tokens } from './secrets.ts';
 
@@ -60,14 +61,16 @@ async function filesOf(
 			return { path: join(folderOf(config, network), name), content, network };
 		});
 	});
+	// Controllers have it from the package, but not from npm.
+	const unit = { path: '/etc/systemd/system/consul@.service', content: renderUnit().content };
 	const own =
 		role === 'controller'
 			? [
 					...controllerFiles(config, readText(config.file), secrets.token(tokens.controller(host))),
 					...cloudsFile(keys),
+					...(readNpmPlace() ? [unit] : []),
 				]
-			: // Controllers have it from the package.
-				[{ path: '/etc/systemd/system/consul@.service', content: renderUnit().content }];
+			: [unit];
 	return [...own, ...(await Promise.all(all)).flat()];
 }
 

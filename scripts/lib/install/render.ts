@@ -26,6 +26,7 @@ import {
 import { makeCertificates, readCertificates } from './authorities.ts';
 import { readConsulVersion } from './consul-program.ts';
 import { readScriptChecks } from './kept-agent.ts';
+import { readNpmPlace } from './own-place.ts';
 import { renderReaches } from './reaches-file.ts';
 import { loadSecrets, type Secrets, tokens } from './secrets.ts';
 import { writeFiles } from './write-files.ts';
@@ -98,6 +99,8 @@ async function pluginsOf(
 		configFile: file,
 		network,
 		fencing: fencing.mode !== 'none',
+		events: config.eventProgram !== undefined,
+		...readNpmPlace(),
 		...(prefix !== undefined && { prefix: resolve(prefix) }),
 		// A bare name would be looked for in the agent's PATH, which is not ours.
 		...(node !== undefined && { node: node.includes('/') ? resolve(node) : node }),
@@ -278,8 +281,8 @@ export const render: Command = {
 		'  --host NAME         also its name, gossip keys and ACL tokens, by the secret in that DIR:',
 		'                      `hostmonitor tokens` makes them in Consul',
 		'  --acl               print the policies and the commands that make the tokens',
-		'  --prefix DIR        where the executables are; default: /usr/lib/hostmonitor',
-		'  --node PATH         default: /usr/lib/hostmonitor/bin/node',
+		'  --prefix DIR        where the executables are; default: /usr/lib/hostmonitor, or where npm put them',
+		'  --node PATH         default: /usr/lib/hostmonitor/bin/node, or with npm the Node that runs this',
 	].join('\n'),
 	run,
 };

@@ -15,7 +15,8 @@ async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, {});
 	none(positionals);
 	const operator = await call.open(call, values);
-	const world = await observeAll(operator);
+	const seen = await observeAll(operator);
+	const world = (await operator.survey?.withoutStopped(seen)) ?? seen;
 	const planned = plan(world);
 	const protection = decideProtection(planned, notifierFaults(findMasakari(world, operator)));
 	const numbers = decideMetrics(planned, manifest.version);

@@ -11,6 +11,7 @@ import {
 } from '../../../handlers/lib/decide/networks/snapshot.ts';
 import { type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
 import type { Incident } from '../../../handlers/lib/decide/recovery/incident.ts';
+import { findUnmonitored } from '../../../handlers/lib/decide/report/coverage.ts';
 import type { Finding } from '../../../handlers/lib/decide/report/finding.ts';
 import { decideOverview, groupFindings } from '../../../handlers/lib/decide/report/overview.ts';
 import type { Lack } from '../../../handlers/lib/decide/report/protection.ts';
@@ -152,6 +153,7 @@ export function statusText(
 	const lines = problemLines(findings);
 	const more = isWhole ? 0 : Math.max(0, lines.length - mostLines);
 	const problems = more > 0 ? lines.slice(0, mostLines) : lines;
+	const unmonitored = findings.filter(({ code }) => code === 'host-unmonitored').length;
 	const [count, all] = [protection.size - lacks.length, protection.size];
 	return [
 		count === 0 && seesLess(world)
@@ -161,16 +163,36 @@ export function statusText(
 		'',
 		networksText(world),
 		`controllers: ${Object.keys(stored.views).join(', ') || 'none'}`,
+		...(unmonitored > 0 ? [`compute hosts that nobody monitors: ${unmonitored} more`] : []),
 		...lastText(stored),
 	].join('\n');
 }
 
+/** The world, and what is wrong around it: with Masakari, with Nova's hosts, and with events. */
+async function look(operator: Operator) {
+	const { survey } = operator;
+	const [seen, nova, events = []] = await Promise.all([
+		observeAll(operator),
+		survey?.readServices(),
+		survey?.findEventsCheck(),
+	]);
+	const world = (await survey?.withoutStopped(seen)) ?? seen;
+	const found = [...findMasakari(world, operator), ...events];
+	// Without Masakari, Nova's error is most likely the same.
+	if (world.masakari.ok) {
+		found.push(
+			...findUnmonitored(world, world.masakari, nova?.services ?? []),
+			...(nova?.findings ?? []),
+		);
+	}
+	return { world, found };
+}
+
 async function printJson(operator: Operator): Promise<CommandResult> {
-	const world = await observeAll(operator);
+	const { world, found } = await look(operator);
 	const { stored } = world;
 	const { kvPrefix } = operator.config;
-	const masakari = findMasakari(world, operator);
-	const text = JSON.stringify(composeStatus(plan(world), masakari, kvPrefix), null, 2);
+	const text = JSON.stringify(composeStatus(plan(world), found, kvPrefix), null, 2);
 	if (stored.unreadable.length === 0) return { text };
 	const lines = stored.unreadable.map(({ key, error }) => `${kvPrefix}/${key}: ${error}`);
 	return { text, error: new InputError(`not readable in KV, and left out:\n${lines.join('\n')}`) };
@@ -182,8 +204,7 @@ type Values = Parameters<Call['open']>[1] & { readonly all?: boolean | undefined
 async function readText(call: Call, values: Values): Promise<string> {
 	try {
 		const operator = await call.open(call, values);
-		const world = await observeAll(operator);
-		const found = findMasakari(world, operator);
+		const { world, found } = await look(operator);
 		// It stands above what it holds.
 		const masakari = world.masakari.ok ? world.masakari : { ...world.masakari, error: 'see above' };
 		return statusText(plan({ ...world, masakari }), found, values.all, operator.config.kvPrefix);

@@ -212,7 +212,15 @@ async function installPlugins(
 	const fencing = (valueAt(settings, '/fencing/mode') ?? 'none') !== 'none';
 	for (const network of networks) {
 		const { configDir } = controller.agent(network);
-		const input = { ...usual, configFile, network, prefix, node, fencing };
+		const input = {
+			...usual,
+			configFile,
+			network,
+			prefix,
+			node,
+			fencing,
+			events: 'events' in settings,
+		};
 		const { name, content } = renderPlugins(input);
 		writeFileSync(join(configDir, name), content);
 	}

@@ -40,9 +40,9 @@ test('links into the runbook lead somewhere, also those of released alerts', () 
 
 test('each code that the play names exists', () => {
 	const lists = read('scripts/ansible/roles/hostmonitor/vars/main.yml').matchAll(
-		/^hostmonitor_\w+_codes: \[(.*)\]$/gm,
+		/^hostmonitor_\w+_codes:\s+\[([^\]]*)\]$/gm,
 	);
-	const named = [...lists].flatMap(([, list = '']) => list.split(', '));
+	const named = [...lists].flatMap(([, list = '']) => list.match(/[^\s,]+/g) ?? []);
 	assert.ok(named.length > 0);
 	assert.deepEqual(
 		named.filter((code) => !codes.includes(code)),

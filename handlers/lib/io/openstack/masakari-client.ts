@@ -80,6 +80,8 @@ interface MasakariOptions {
 	readonly signal: AbortSignal;
 	/** Needed where a token is; otherwise the configured endpoint is asked without one. */
 	readonly auth?: Authorize | undefined;
+	/** How far back notifications are listed; default: an hour. */
+	readonly rowsMs?: number;
 	readonly getTimeoutMs?: number;
 	readonly connectTimeoutMs?: number;
 }
@@ -94,7 +96,11 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 		readFacts: async (now) => {
 			const ended = new AbortController();
 			const either = shareSignal(AbortSignal.any([signal, ended.signal]));
-			const facts = await readMasakariFacts(authorize, { ...asking, signal: either, now });
+			const facts = await readMasakariFacts(
+				authorize,
+				{ ...asking, signal: either, now },
+				options.rowsMs,
+			);
 			ended.abort(); // if one request failed, the others need not go on
 			return facts;
 		},

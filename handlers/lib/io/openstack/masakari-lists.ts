@@ -159,6 +159,7 @@ const hourMs = 3_600_000;
 export async function readMasakariFacts(
 	authorize: Authorize,
 	options: Asking,
+	rowsMs = hourMs,
 ): Promise<MasakariFacts> {
 	const { now } = options;
 	const get = openGet(authorize, options);
@@ -168,7 +169,7 @@ export async function readMasakariFacts(
 		// These first: if nothing answers, three requests wait for the timeout, not nine.
 		const [segments, recent, waiting] = await Promise.all([
 			readAll(get, '/segments', {}, parseSegments),
-			list({ 'generated-since': generatedTimeAt(now() - hourMs) }),
+			list({ 'generated-since': generatedTimeAt(now() - rowsMs) }),
 			list({ status: 'new' }),
 		]);
 		const { hosts, responses } = await readHosts(get, segments.items);

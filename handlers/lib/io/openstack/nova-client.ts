@@ -29,6 +29,12 @@ export interface Nova {
 	readEvacuations(host: string): Promise<NovaAnswer<readonly Evacuation[]>>;
 }
 
+/** What only commands ask. */
+interface NovaLists {
+	/** Every nova-compute. */
+	readServices(): Promise<NovaAnswer<readonly ComputeService[]>>;
+}
+
 /** The first that changes a service by its uuid (release 16, Pike), and the first that can force one down. */
 const [byUuid, byHost] = ['2.53', '2.11'];
 
@@ -36,7 +42,7 @@ const [byUuid, byHost] = ['2.53', '2.11'];
  * Talks to Nova with Masakari's token. That Masakari has just taken it, so a 401 speaks of Nova's rights: nobody logs in
  * anew for it.
  */
-export function openNova(authorize: Authorize, asking: Asking): Nova {
+export function openNova(authorize: Authorize, asking: Asking): Nova & NovaLists {
 	let version = byUuid;
 
 	async function send(
@@ -92,6 +98,7 @@ export function openNova(authorize: Authorize, asking: Asking): Nova {
 		call('PUT', `/os-services/${path}`, nothing, { host, binary: 'nova-compute', ...more });
 
 	return {
+		readServices: () => read('/os-services', { binary: 'nova-compute' }, parseServices),
 		readService: async (host) => {
 			const found = await read('/os-services', { binary: 'nova-compute', host }, parseServices);
 			return found.ok ? { ok: true, value: found.value[0] ?? null } : found;

@@ -115,3 +115,27 @@ export const parseCommitted = parserOf(
 		Errors: is.optional(is.orNull(is.listOf(is.object({ What: is.string })))),
 	}),
 );
+
+/** A check with what it last said. */
+export type ServiceCheck = is.TypeOf<typeof serviceCheck>;
+const serviceCheck = is.object({
+	Node: is.string,
+	CheckID: is.string,
+	Status: is.string,
+	Output: is.string,
+});
+
+/** `/v1/agent/checks`, as far as commands read it. */
+export const parseOwnChecks = parserOf('own-checks', is.recordOf(serviceCheck));
+
+/** `/v1/health/service/NAME`: of each node, its own checks and those of the service. */
+export const parseServiceHealth = listParser(
+	'service-health',
+	is.object({ Checks: is.listOf(serviceCheck) }),
+);
+
+/** `/v1/agent/self`: the address by which others know the agent. */
+export const parseOwnAddress = parserOf(
+	'own-address',
+	is.object({ Member: is.object({ Addr: is.string }) }),
+);

@@ -17,7 +17,13 @@ const service = is.object({
 	updated_at: is.orNull(openstackTime),
 });
 const fault = is.object({ message: is.string });
-const vm = is.object({ id: uuid, name: is.text, status: is.text, fault: is.optional(fault) });
+const vm = is.object({
+	id: uuid,
+	name: is.text,
+	status: is.text,
+	tenant_id: is.optional(is.text),
+	fault: is.optional(fault),
+});
 const migration = is.object({
 	id: is.integer,
 	instance_uuid: uuid,
@@ -46,8 +52,8 @@ export const parseServices: Parse<ComputeService[]> = (value, key) =>
 
 /** `GET /servers/detail` */
 export const parseVms: Parse<Vm[]> = (value, key) =>
-	parseVmList(value, key).servers.map(({ id, name, status, fault }) => {
-		return { id, name, status, fault: fault?.message.trim() ?? null };
+	parseVmList(value, key).servers.map(({ id, name, status, fault, tenant_id: project }) => {
+		return { id, name, status, fault: fault?.message.trim() ?? null, ...(project && { project }) };
 	});
 
 /** `GET /os-migrations`, the newest first. */

@@ -27,6 +27,10 @@ hostmonitor_segment: hostmonitor
 hostmonitor_masakari: { cloud: monitor }
 # observe: nobody is powered off, and neither Masakari nor Nova is told.
 hostmonitor_mode: act
+# The program that wakes somebody, and its arguments: see consul.d/events/README.md.
+hostmonitor_events: []
+# Options of curl for the programs mail and webhook. The controllers get curl, and this as /etc/hostmonitor/events.curl.
+hostmonitor_events_curl: ""
 # Anything else of hostmonitor.yaml.
 hostmonitor_config: {}
 # So many compute hosts are worked on at once. If one fails, the play ends after these.

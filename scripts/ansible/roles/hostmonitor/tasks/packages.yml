@@ -36,3 +36,22 @@
     disable_gpg_check: true
     allow_downgrade: true
   when: hostmonitor_role == 'controller' and ansible_facts.pkg_mgr != 'apt'
+
+- name: Give the controllers what sends events
+  when: hostmonitor_role == 'controller' and hostmonitor_events_curl | length > 0
+  block:
+    - name: Look for curl
+      ansible.builtin.stat:
+        path: /usr/bin/curl
+      register: hostmonitor_curl
+    - name: Install curl
+      ansible.builtin.package:
+        name: curl
+      when: not hostmonitor_curl.stat.exists
+    - name: Say where events go
+      ansible.builtin.copy:
+        content: "{{ hostmonitor_events_curl }}\n"
+        dest: /etc/hostmonitor/events.curl
+        group: consul
+        mode: "0640"
+      diff: false

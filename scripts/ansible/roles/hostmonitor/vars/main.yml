@@ -75,9 +75,18 @@ hostmonitor_gone: >-
   | difference(networks | sum(attribute='down', start=[]))
   | difference(ansible_play_hosts_all | map('extract', hostvars, 'hostmonitor_host') | map('lower')) }}
 # Findings on hosts that have no agents yet.
-hostmonitor_bare_codes: [network-unreadable, hub-unreadable, agent-names-differ]
-# A host that was taken out is in its segment until somebody deletes it there.
-hostmonitor_leftover_codes: [segment-host-unknown, segment-host-unseen, segment-host-server]
+hostmonitor_bare_codes:
+  [
+    network-unreadable,
+    hub-unreadable,
+    agent-names-differ,
+    session-refused,
+    write-refused,
+    bmc-unreadable,
+  ]
+# A host that was taken out is in its segment until somebody deletes it there. Nova may have hosts that the play has not.
+hostmonitor_leftover_codes:
+  [segment-host-unknown, segment-host-unseen, segment-host-server, host-unmonitored, nova-unlisted]
 hostmonitor_control_names: "{{ hostmonitor_controllers | map('extract', hostvars, 'hostmonitor_host') | join(' ') }}"
 hostmonitor_compute_names: >-
   {{ hostmonitor_computes | intersect(ansible_play_hosts) | map('extract', hostvars, 'hostmonitor_host') | join(' ') }}

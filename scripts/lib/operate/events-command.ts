@@ -1,0 +1,111 @@
+/** `hostmonitor events --test`: a test alarm, on the way that real ones take. */
+
+import { hostname } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { eventLimits, type Letter, letterOf } from '../../../handlers/lib/decide/events/outbox.ts';
+import {
+	ConfigError,
+	DeadlineError,
+	HostmonitorError,
+	messageOf,
+	UsageError,
+} from '../../../handlers/lib/errors.ts';
+import { runEventProgram } from '../../../handlers/lib/io/event-program.ts';
+import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
+import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
+import { lettersInKv } from '../../../handlers/lib/send-events.ts';
+import { eventInput, eventWords } from '../../../handlers/lib/words/events.ts';
+import { findingLine } from '../../../handlers/lib/words/findings.ts';
+import { type Call, type Command, none, userName } from '../cli/command.ts';
+import type { Operator } from '../cli/operator.ts';
+
+/** The check may be busy with other events for a whole run, ms. */
+const patienceMs = 120_000;
+
+function testLetter(self: string, { env }: Call): Letter {
+	const now = Date.now();
+	const words = eventWords.test(userName(env));
+	return letterOf(
+		{ kind: 'test', about: [self, now], level: 'info', code: null, host: null, ...words },
+		{ self, now },
+	);
+}
+
+/** Leaves the alarm for this controller's check, and waits for what comes of it. */
+async function sendByCheck({ finalKv, self }: Operator, call: Call): Promise<string> {
+	const letter = testLetter(self, call);
+	const update = lettersInKv(finalKv);
+	await update((letters) => [...letters, letter]);
+	call.tell(`Waiting for the check hostmonitor-events of ${self}, which runs every 10 s.`);
+	try {
+		for (const end = performance.now() + patienceMs; performance.now() < end; ) {
+			await sleep(500, undefined, { signal: call.signal });
+			const found = (await update((same) => same)).find(({ id }) => id === letter.id);
+			if (found?.state === 'sent') return letter.id;
+			if (found?.error) {
+				throw new ConfigError(
+					`events.run: ${found.error}\nsee what it prints: runuser -u consul -- hostmonitor events --test --direct`,
+				);
+			}
+		}
+		throw new DeadlineError('the check did not send it: see journalctl -t hostmonitor');
+	} finally {
+		await update((letters) => letters.filter(({ id }) => id !== letter.id));
+	}
+}
+
+async function sendDirectly(program: readonly string[], call: Call): Promise<string> {
+	const letter = testLetter(hostname(), call);
+	const terms = { ...call, timeoutMs: eventLimits.programMs, isShown: true };
+	const error = await runEventProgram(program, eventInput(letter, null), terms);
+	if (error) throw new ConfigError(`events.run: ${error}`);
+	return letter.id;
+}
+
+/** This controller, if its agent runs the check. If not, the operator is told that real alarms would not come. */
+async function openSending(call: Call, config: string): Promise<Operator | null> {
+	try {
+		const operator = await call.open(call, { config });
+		const [missing] = (await operator.survey?.findEventsCheck()) ?? [];
+		if (!missing) return operator;
+		call.tell(findingLine(missing));
+	} catch (error) {
+		if (!(error instanceof HostmonitorError)) throw error;
+		call.tell(
+			`warning: only the program is tried, since the agent cannot be asked: ${messageOf(error)}`,
+		);
+	}
+	return null;
+}
+
+async function run(call: Call): Promise<CommandResult> {
+	const { values, positionals } = parseOptions(call.argv, {
+		test: { type: 'boolean' },
+		direct: { type: 'boolean' },
+	});
+	none(positionals);
+	if (!values.test) throw new UsageError('--test is missing');
+	const { file, eventProgram } = await loadConfig(configPath(values.config, call.env));
+	if (!eventProgram) {
+		throw new ConfigError(
+			`${file}: has no events: { run: [PROGRAM] }: see consul.d/events/README.md`,
+		);
+	}
+	const operator = values.direct ? null : await openSending(call, file);
+	const id = operator ? await sendByCheck(operator, call) : await sendDirectly(eventProgram, call);
+	return { text: `${eventProgram[0]} took the event ${id}. Look whether it has arrived.` };
+}
+
+export const events: Command = {
+	usage: ['--test [--direct]'],
+	summary: 'send a test alarm',
+	help: [
+		"Has this controller's agent start the program of `events.run` with an event of the kind `test`, as it",
+		'does at night: with its user, in its unit. If the agent does not run the check hostmonitor-events, the',
+		'command says so, and starts the program itself. The exit code is 78 if the program fails.',
+		'',
+		'  --test    send one event',
+		'  --direct  start the program as you, without the agent, and show what it prints',
+	].join('\n'),
+	run,
+};

@@ -1,0 +1,32 @@
+/** The operator's program as a real process. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { runEventProgram } from '../../../handlers/lib/io/event-program.ts';
+
+const input = { stdin: 'x'.repeat(200_000), env: {} };
+const terms = {
+	env: { OS_PASSWORD: 'secret' },
+	signal: new AbortController().signal,
+	timeoutMs: 60_000,
+};
+const sh = (text: string) => ['/bin/sh', '-c', text];
+
+test('a program gets no credentials, and need not read its event', async () => {
+	assert.equal(await runEventProgram(sh('[ -z "$OS_PASSWORD" ]'), input, terms), null);
+});
+
+test("a failure names neither the program's arguments nor its output (I7)", async () => {
+	assert.equal(
+		await runEventProgram(sh('echo secret >&2; exit 3'), input, terms),
+		'/bin/sh ended with 3',
+	);
+	assert.equal(await runEventProgram(['/nowhere'], input, terms), '/nowhere cannot be run: ENOENT');
+});
+
+test('a program that hangs is ended', async () => {
+	assert.match(
+		(await runEventProgram(sh('sleep 600'), input, { ...terms, timeoutMs: 50 })) ?? '',
+		/did not end/,
+	);
+});
