@@ -306,7 +306,7 @@ ExecReload=/bin/kill -HUP $MAINPID
 # A controller does not leave. If it is a compute host, too, it goes into maintenance while the system shuts down.
 # Root runs no code from the agent's cache.
 ExecStop=-+/bin/sh -c '[ "$$(systemctl is-system-running)" != stopping ] || ! command -v hostmonitor >/dev/null || \
-	env -u CACHE_DIRECTORY timeout 15 hostmonitor shutting-down'
+	env -u CACHE_DIRECTORY timeout 18 hostmonitor shutting-down'
 # A client leaves on SIGINT and not on SIGTERM, a server on neither (client.json, server.json). So a
 # host that shuts down leaves, and a restarted unit, or a stopped one, is no leave. systemd would send
 # SIGTERM as soon as this ends: it waits. As root, because the bus may be gone by then.

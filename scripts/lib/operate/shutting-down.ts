@@ -2,10 +2,14 @@
 
 import { withShutdown } from '../../../handlers/lib/decide/host/shutdown.ts';
 import { keyOf } from '../../../handlers/lib/decide/names.ts';
+import { ConsulError } from '../../../handlers/lib/errors.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { type Call, type Command, none } from '../cli/command.ts';
 import { change } from '../cli/operator.ts';
+
+/** The controller before this one may just have rebooted. A hub has a new leader within this time, seconds. */
+const leaderSeconds = 12;
 
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, {});
@@ -13,10 +17,18 @@ async function run(call: Call): Promise<CommandResult> {
 	const operator = await call.open(call, values);
 	const { self, settings, clock } = operator;
 	if (!settings.hosts.servers) return { text: `${self} is not monitored: nothing to do.` };
-	await change(operator, `maintenance/${keyOf(self)}`, parseHostOverride, (before) =>
-		withShutdown(before, clock.now()),
-	);
-	return { text: `${self} is in maintenance until it is back.` };
+	const until = clock.uptime() + leaderSeconds;
+	for (;;) {
+		try {
+			await change(operator, `maintenance/${keyOf(self)}`, parseHostOverride, (before) =>
+				withShutdown(before, clock.now()),
+			);
+			return { text: `${self} is in maintenance until it is back.` };
+		} catch (error) {
+			if (!(error instanceof ConsulError) || clock.uptime() > until) throw error;
+			await clock.sleep(500);
+		}
+	}
 }
 
 /** Keeps a controller that is a compute host from being recovered during its reboot. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createScene, put, run, storedIn } from '../../fixtures/memory/effects.ts';
+import { createScene, noAnswer, put, run, storedIn } from '../../fixtures/memory/effects.ts';
 import { operate } from '../../fixtures/memory/operator.ts';
 import { quiet, settings, wordOf } from '../../fixtures/memory/world.ts';
 
@@ -37,4 +37,11 @@ test('a controller that is no compute host writes nothing', async () => {
 	const scene = createScene(quiet);
 	await operate(scene, 'shutting-down');
 	assert.deepEqual(Object.keys(storedIn(scene).maintenance), []);
+});
+
+test('a hub that does not answer at once is asked again', async () => {
+	const scene = converged();
+	scene.before('putCas', noAnswer);
+	await operate(scene, 'shutting-down');
+	assert.ok(storedIn(scene).maintenance['c1']);
 });
