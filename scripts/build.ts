@@ -6,8 +6,9 @@ import { createHash } from 'node:crypto';
 import { chmod, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
-import { build, type Metafile, transform } from 'esbuild';
+import { build, type Metafile, type Plugin, transform } from 'esbuild';
 import { standaloneValidators } from './lib/build/standalone.ts';
+import * as assets from './lib/worst-day/page/assets.ts';
 
 const root = resolve(import.meta.dirname, '..');
 const dist = join(root, 'dist');
@@ -58,7 +59,7 @@ async function bundle(entryPoints: readonly string[], work: string): Promise<str
 		write: false,
 		logLevel: 'warning',
 		logOverride: { 'empty-import-meta': 'error' },
-		plugins: [await standaloneValidators(root)],
+		plugins: [await standaloneValidators(root), pageAssets()],
 	});
 	refuse(metafile);
 	const launcher = await readFile(join(root, 'scripts/lib/build/launcher.ts'), 'utf8');
@@ -79,6 +80,20 @@ async function bundle(entryPoints: readonly string[], work: string): Promise<str
 		files.push(codePath, path);
 	}
 	return files.map((path) => path.slice(work.length + 1));
+}
+
+/** The page of `rehearse` is a part of the bundle. */
+function pageAssets(): Plugin {
+	const minify = async (text: string, loader: 'css' | 'js') =>
+		(await transform(text, { loader, minify: true, format: 'esm' })).code;
+	const load = async () => {
+		const [style, script] = [await minify(assets.style, 'css'), await minify(assets.script, 'js')];
+		return {
+			contents: JSON.stringify({ body: assets.body, style, script }),
+			loader: 'json' as const,
+		};
+	};
+	return { name: 'page', setup: ({ onLoad }) => onLoad({ filter: /\/page\/assets\.ts$/ }, load) };
 }
 
 // Loading the schema compiler takes longer than all else a handler does.

@@ -37,10 +37,14 @@ function readConfigText(path: string): string {
 	}
 }
 
-/** The configuration in this file and its matrix; a ConfigError says all that is wrong, and where. */
-export async function loadConfig(file: string): Promise<Config> {
+/** The configuration in this file and its matrix; a ConfigError says all that is wrong, and where. `change` tries other values. */
+export async function loadConfig(
+	file: string,
+	change = (value: unknown) => value,
+): Promise<Config> {
 	const path = resolve(file);
-	const source = parseYaml(path, readConfigText(path), configDialect);
+	const read = parseYaml(path, readConfigText(path), configDialect);
+	const source = { ...read, value: change(read.value) };
 	const keys = parseConfigFile(source);
 	const networks = source.keysAt('/networks');
 	if (keys.matrix_file === undefined) return toConfig(source, keys, defaultMatrix(networks));

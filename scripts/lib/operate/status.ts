@@ -102,7 +102,7 @@ export function composeStatus(
 }
 
 /** One line for each host or thing that is wrong, the worst first. */
-const problemLines = (findings: readonly Finding[]): string[] =>
+export const problemLines = (findings: readonly Finding[]): string[] =>
 	groupFindings(findings).flatMap(({ first, others }) => [
 		findingLine(first),
 		...(others.length > 0 ? [`  and the same of ${firstNames(others)}`] : []),

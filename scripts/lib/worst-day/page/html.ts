@@ -1,0 +1,22 @@
+/** The report as one HTML file that loads nothing. Names and reasons are data in it, and never markup. */
+
+import { cardText } from '../card.ts';
+import type { Report } from '../report.ts';
+import { body, script, style } from './assets.ts';
+
+const policy = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'";
+
+export const pageOf = (report: Report): string => `<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<meta http-equiv="Content-Security-Policy" content="${policy}">
+<title>Your cloud's worst day</title>
+<style>${style}</style>
+<body>
+<noscript><pre>${cardText(report).replaceAll('&', '&amp;').replaceAll('<', '&lt;')}</pre></noscript>
+${body}
+<script type="application/json" id="report">${JSON.stringify(report).replaceAll('<', '\\u003c')}</script>
+<script type="module">${script}</script>
+</html>
+`;

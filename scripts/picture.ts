@@ -1,0 +1,36 @@
+/** `npm run picture`: rehearses an invented cloud, and writes the README's picture of the page and its lines of the card. */
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { execa } from 'execa';
+import { openBrowser } from '../test/stand/page/browser.ts';
+import { writeInvented } from '../test/stand/page/invented-cloud.ts';
+import { linesText } from './lib/worst-day/card.ts';
+import type { Report } from './lib/worst-day/report.ts';
+
+const shown = ['crash', 'power', 'switch-restart', 'switch', 'three-crashes'];
+const root = resolve(import.meta.dirname, '..');
+const browser = await openBrowser();
+const dir = await mkdtemp(join(tmpdir(), 'hostmonitor-picture-'));
+try {
+	const [html, readme] = [join(dir, 'page.html'), join(root, 'README.md')];
+	const argv = ['rehearse', ...writeInvented(dir), '--html', html, '--json'];
+	const report: Report = JSON.parse(
+		(await execa(join(root, 'dist/scripts/hostmonitor.js'), argv)).stdout,
+	);
+	const page = await browser.newPage({ viewport: { width: 1320, height: 1110 } });
+	await page.goto(`${pathToFileURL(html)}#switch-and-crash`);
+	await page.screenshot({ path: join(root, 'scripts/rehearse.png') });
+	const lines = linesText({
+		set: [],
+		failures: report.failures.filter(({ id }) => shown.includes(id)),
+	});
+	await writeFile(
+		readme,
+		(await readFile(readme, 'utf8')).replace(/^a host crashes {2}[^`]*/m, `${lines}\n`),
+	);
+} finally {
+	await browser.close();
+	await rm(dir, { recursive: true });
+}
