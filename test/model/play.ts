@@ -134,7 +134,8 @@ class Play {
 		const isWanted = held.includes('maintenance') && this.#story.truth.isGoneInMaintenance(host);
 		return decideFindings(planned).some(({ code, level, why, fix, host: found }) => {
 			// An agent is restarted, and a living host's network repaired, by hand: no command for a controller does that.
-			const isAgent = code === 'agent-dead' || ('holds' in why && why.holds[0]?.gate === 'alive');
+			const isAgent =
+				code === 'agent-dead' || ('holds' in why && why.holds.some(({ gate }) => gate === 'alive'));
 			return (
 				(level === 2 || isWanted) &&
 				found === host &&

@@ -172,6 +172,15 @@ const gateWords: Readonly<Record<GateName, GateWords>> = {
 /** What is true while this gate is open. */
 export const openText = (gate: GateName, facts: Open): string => gateWords[gate].open(facts);
 
+/** Nobody can power a host off whose BMC is silent. */
+const seenOff: Wording<Whose> = {
+	fix: fixes.recoverOff,
+	text: (_, fix) => `see its switch; if you have seen that it has no power, ${fix}`,
+};
+
+/** The hold whose way out is told. `recover` is refused while a host answers anybody. */
+const leading = (holds: readonly Hold[]) => holds.find(({ gate }) => gate === 'alive') ?? holds[0];
+
 /** What ends a hold. The text is empty if the cause has said it. */
 export function wayOutOf(host: Whose, hold: Hold): Words {
 	// Nobody is told to delete what a later release wrote.
@@ -184,7 +193,8 @@ export function wayOutOf(host: Whose, hold: Hold): Words {
 			text: `it lives: repair ${Object.keys(host.only).join(', ')}; only if that fails, power it off`,
 		};
 	}
-	return word(wayOut, host);
+	const isBmcDead = hold.kind === 'fell-together' && hold.power === 'nothing';
+	return word(isBmcDead ? seenOff : wayOut, host);
 }
 
 /**
@@ -192,8 +202,10 @@ export function wayOutOf(host: Whose, hold: Hold): Words {
  * same reason.
  */
 export const heldWording = {
-	fix: ({ holds: [first], ...host }: Omit<Held, 'dead'>) =>
-		first ? wayOutOf(host, first).fix : null,
+	fix: ({ holds, ...host }: Omit<Held, 'dead'>) => {
+		const first = leading(holds);
+		return first ? wayOutOf(host, first).fix : null;
+	},
 	text: ({ holds, dead, ...host }: Held) => {
 		const { name, only } = host;
 		const isClear = holds.some(({ gate }) => ['together', 'leaving', 'overdue'].includes(gate));
@@ -203,7 +215,8 @@ export const heldWording = {
 			const part = only && hold.gate === 'together' ? `; only ${healthText(only)}` : '';
 			return `${hold.gate} (${holdText(hold)}${part})`;
 		});
-		const wayOut = holds[0] && wayOutOf(host, holds[0]).text;
+		const first = leading(holds);
+		const wayOut = first && wayOutOf(host, first).text;
 		return `${name} ${dead ? 'is' : 'would be'} held by ${gates.join(', ')}${wayOut ? `: ${wayOut}` : ''}`;
 	},
 };

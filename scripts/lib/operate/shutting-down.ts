@@ -2,9 +2,11 @@
 
 import { withShutdown } from '../../../handlers/lib/decide/host/shutdown.ts';
 import { keyOf } from '../../../handlers/lib/decide/names.ts';
+import { isPoweredOff } from '../../../handlers/lib/decide/recovery/incident.ts';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
+import { readStored } from '../../../handlers/lib/store.ts';
 import { type Call, type Command, none } from '../cli/command.ts';
 import { change } from '../cli/operator.ts';
 
@@ -20,6 +22,9 @@ async function run(call: Call): Promise<CommandResult> {
 	const until = clock.uptime() + leaderSeconds;
 	for (;;) {
 		try {
+			// A BMC may shut a host down in good order when it is told to cut its power.
+			const { incidents } = await readStored(operator);
+			if (isPoweredOff(incidents[self]?.value)) return { text: `${self} is being recovered.` };
 			await change(operator, `maintenance/${keyOf(self)}`, parseHostOverride, (before) =>
 				withShutdown(before, clock.now()),
 			);

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createScene, noAnswer, put, run, storedIn } from '../../fixtures/memory/effects.ts';
+import { fencedOf } from '../../fixtures/memory/fencing.ts';
 import { operate } from '../../fixtures/memory/operator.ts';
 import { quiet, settings, wordOf } from '../../fixtures/memory/world.ts';
 
@@ -44,4 +45,11 @@ test('a hub that does not answer at once is asked again', async () => {
 	scene.before('putCas', noAnswer);
 	await operate(scene, 'shutting-down');
 	assert.ok(storedIn(scene).maintenance['c1']);
+});
+
+test('a shutdown that our own power-off has caused holds nobody', async () => {
+	const scene = converged();
+	put(scene, 'hosts/c1', fencedOf('c1', -1));
+	await operate(scene, 'shutting-down');
+	assert.deepEqual(Object.keys(storedIn(scene).maintenance), []);
 });

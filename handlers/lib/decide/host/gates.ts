@@ -1,5 +1,6 @@
 import { holdText } from '../../words/holds.ts';
 import { isNotifiable, keyOf } from '../names.ts';
+import { isSilent } from '../networks/health.ts';
 import { isInRepair } from '../notes.ts';
 import { isProvenOff } from '../recovery/found-off.ts';
 import { isPoweredOff, recordsOf } from '../recovery/incident.ts';
@@ -259,7 +260,7 @@ function masakariHolds({ host, name }: HostFacts, seen: Seen): Cause | null {
 		? undefined
 		: rows.find((row) => !isRecorded(stored, host, row));
 	if (foreign) {
-		const isWell = judgeOne(host, seen).verdict === 'none';
+		const isWell = !isSilent(judgeOne(host, seen).vector);
 		const { uuid, generated_time } = foreign;
 		return { kind: 'told-by-others', name, uuid, generated_time, well: isWell };
 	}

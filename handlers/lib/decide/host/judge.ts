@@ -4,6 +4,7 @@ import { type Health, isSilent } from '../networks/health.ts';
 import { doorIn } from '../networks/snapshot.ts';
 import { isPoweredOff } from '../recovery/incident.ts';
 import { type HostFacts, isInForce, type World } from '../world.ts';
+import { partedOn } from './address.ts';
 import { isAlive } from './knocks.ts';
 import { decideVerdict } from './matrix.ts';
 import { hasLivedOn, isBack, isDue, isUnreported, lastOpinion, livingViews } from './memory.ts';
@@ -76,7 +77,14 @@ export function judgeOne(host: string, world: World): HostFacts {
 			agentless.push(network);
 		}
 	}
-	const seen = decideVerdict(matrix, vector);
+	const wanted = decideVerdict(matrix, vector);
+	// A node of another name lives at one of its addresses: that may be the same machine.
+	const isRenamed =
+		wanted === 'recovery' &&
+		isSilent(vector) &&
+		left.length === 0 &&
+		partedOn(host, world).some(({ moved_to }) => moved_to === null);
+	const seen = isRenamed ? 'undecided' : wanted;
 	const isSaid = seen === 'undecided' && isToRecover(world, host);
 	// We powered it off: it is dead, whatever the matrix makes of a host that is up nowhere.
 	const isOff = isPoweredOff(known.incident) && isSilent(vector);

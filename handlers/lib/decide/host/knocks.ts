@@ -23,7 +23,10 @@ export function hostsToKnock(
 	const wanted = [...hosts.values()].filter(({ host, verdict, vector, incident }) => {
 		// A reported host is asked for once it is up somewhere: its agent here may never come back.
 		const isOver = incident && isSilent(vector);
-		return isUnreported(world, host) || (verdict === 'recovery' && !isOver);
+		// Nobody is told to recover a host that Consul has lost, and that answers.
+		const isLost =
+			isSilent(vector) && Object.values(world.snapshots).some(({ vanished }) => host in vanished);
+		return isUnreported(world, host) || ((verdict === 'recovery' || isLost) && !isOver);
 	});
 	const entries = Object.entries(reads).map(([network, reading]) => {
 		const nodes = reading.ok ? [...reading.nodes] : [];

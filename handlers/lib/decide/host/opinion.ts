@@ -6,7 +6,11 @@ import { isAlive } from './knocks.ts';
 import { verdictIfUp } from './matrix.ts';
 import { blank, hasLivedOn, isBack, isDue, isUnreported } from './memory.ts';
 import { allRegained, hasSpoken, isNewOutage, outageOf, withUndated } from './outage.ts';
+import { vouchedSince } from './reach.ts';
 import { calmSeconds, isFallen } from './together.ts';
+
+/** Within this time a host's word on a lost network has ended, and a look has seen that, seconds. */
+const wordEndsSeconds = 30;
 
 /** Since when a host that lives is back. Nobody knows what it did while this controller did not see it, or did not look. */
 function backSince({ last, incident }: HostFacts, world: World): number {
@@ -77,7 +81,10 @@ function opinionOnDead(facts: HostFacts, world: World): Opinion {
 	// After a reboot the clock has to tell. What was seen before it confirms nothing.
 	const known = isSame ? last : reportedBeginning(facts, outage, world);
 	const { fell_at, seen_at } = known ?? { fell_at: null, seen_at: lookedAt };
-	const began = uptime - Math.max(0, now - (fell_at ?? now)) / 1000;
+	// A host's word outlasts its link by some seconds. The outage began when Consul noticed, as it did for its neighbours.
+	const vouched = (last && vouchedSince(facts.host, last, world)) ?? uptime;
+	const noticed = uptime - vouched < wordEndsSeconds ? vouched : uptime;
+	const began = Math.min(noticed, uptime - (now - (fell_at ?? now)) / 1000);
 	const first = last && isFallen(last, uptime) ? last.first : null;
 	return {
 		...common,
@@ -109,7 +116,8 @@ function livesOn({ host, vector, agentless, last }: HostFacts, world: World) {
 	const isUp = Object.keys(vector).some((n) => vector[n] === 'up' && !agentless.includes(n));
 	const isLiving = isUp && verdictIfUp(settings.matrix, vector, left) !== 'recovery';
 	const down = Object.keys(vector).filter((n) => vector[n] === 'down');
-	const outlived = [...left, ...down].filter(
+	const vouched = agentless.filter((n) => !isAlive(world.knocks[n]?.get(host)));
+	const outlived = [...left, ...down, ...vouched].filter(
 		(network) => isLiving || hasLivedOn(last, network, uptime),
 	);
 	return Object.fromEntries(outlived.map((n) => [n, last?.lives_on[n] ?? uptime]));

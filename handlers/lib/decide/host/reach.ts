@@ -6,8 +6,9 @@
 import { hostNameOf, hostOf } from '../names.ts';
 import type { Vector } from '../networks/health.ts';
 import type { CatalogCheck } from '../networks/network.ts';
-import type { HostFacts, World } from '../world.ts';
-import type { Matrix } from './matrix.ts';
+import type { HostFacts, Opinion, World } from '../world.ts';
+import { type Matrix, verdictIfUp } from './matrix.ts';
+import { isDue } from './memory.ts';
 
 /** The service that these checks belong to. While a check of the node is critical, no service there is discovered. */
 export const reachService = 'hostmonitor-reaches';
@@ -16,7 +17,7 @@ export const reachService = 'hostmonitor-reaches';
 export const reachCheckId = (network: string, number: number): string =>
 	`${reachService}-${network}-${number}`;
 
-/** By host, the ids of its checks that pass. */
+/** By host that has such checks, the ids of its checks that pass. */
 export type Reaches = ReadonlyMap<string, readonly string[]>;
 
 /** What these checks of one network's catalog say. `rule` is how that network calls its nodes. */
@@ -24,7 +25,7 @@ export function decideReaches(checks: readonly CatalogCheck[], rule?: string): R
 	const reaches = new Map<string, string[]>();
 	for (const { Node, CheckID, Status } of checks) {
 		const host = hostOf(hostNameOf(Node, rule));
-		if (Status === 'passing') reaches.set(host, [...(reaches.get(host) ?? []), CheckID]);
+		reaches.set(host, [...(reaches.get(host) ?? []), ...(Status === 'passing' ? [CheckID] : [])]);
 	}
 	return reaches;
 }
@@ -71,4 +72,27 @@ export function saysItReaches(
 		);
 	if (heard.some((other) => passing(other).length >= needed)) return true;
 	return heard.some((other) => reaches[other] === null) ? null : false;
+}
+
+/** Whether a host could speak for itself, and has no such checks yet. */
+export function lacksWord(host: string, { reaches, reads }: World): boolean {
+	const speaks = Object.values(reads).some((read) => read.ok && read.nodes.get(host)?.alive);
+	return speaks && !Object.values(reaches).some((said) => said?.has(host));
+}
+
+/** Since when only its own word keeps a host from being due, seconds since boot; null if that is not so. */
+export function vouchedSince(
+	host: string,
+	opinion: Opinion,
+	{ settings, snapshots }: World,
+): number | null {
+	if (isDue(opinion)) return null;
+	const lost = Object.entries(opinion.lives_on).filter(
+		([n]) => snapshots[n]?.left[host] === undefined,
+	);
+	if (lost.length === 0) return null;
+	const down = Object.fromEntries(lost.map(([network]) => [network, 'down' as const]));
+	const others = settings.networks.filter((network) => !(network in down));
+	const isAccused = verdictIfUp(settings.matrix, down, others) === 'recovery';
+	return isAccused ? Math.max(...lost.map(([, since]) => since)) : null;
 }

@@ -4,6 +4,7 @@ import type { Opinion, Seen } from '../world.ts';
 import type { Cause } from './gates.ts';
 import { hasLivedOn, isDue } from './memory.ts';
 import { hasFallenOn } from './outage.ts';
+import { lacksWord, vouchedSince } from './reach.ts';
 
 /** Hosts that fall within this time of each other fell together, seconds. */
 const togetherSeconds = 120;
@@ -11,6 +12,8 @@ const togetherSeconds = 120;
 export const calmSeconds = 300;
 /** Gossip notices hosts that fall in the same moment within this time of each other, seconds. */
 const sameMomentSeconds = 15;
+/** A host's word on a network that it has lost ends at most this long after gossip has noticed, seconds. */
+const staleSeconds = 12;
 const hourMs = 3_600_000;
 
 /** Whether a host is down, or has been back for less than five minutes. */
@@ -56,13 +59,25 @@ function fellWith(host: string, most: number, seen: Seen): string[] {
 	const own = opinions.get(host);
 	const [ownFirst, ownLast] = [own?.first ?? uptime, own?.began ?? uptime];
 	const isCrash = own !== undefined && hasLostAll(own, seen);
+	const isWordless = lacksWord(host, seen);
 	const near: string[] = [];
 	for (const [name, other] of opinions) {
 		if (name === host || other.planned) continue;
-		const { first, began } = outagesOf(name, other, seen);
+		// A neighbour that only its word saves counts while that word may be old, and for a host that has no word.
+		const vouched = vouchedSince(name, other, seen);
+		const isDoubted = vouched !== null && (isWordless || uptime - vouched < staleSeconds);
+		const fallen = outagesOf(name, other, seen);
+		const [first, began] = isDoubted
+			? [fallen.first ?? vouched, vouched]
+			: [fallen.first, fallen.began];
 		if (first === null || began === null) continue;
-		const apart = Math.max(Math.abs(first - ownFirst), Math.abs(began - ownLast));
-		if (isCrash && apart > sameMomentSeconds && hasKeptOne(name, other, seen)) continue;
+		// A port that flaps falls in the same moment by chance: it holds this host only until it is back.
+		const moments = isDoubted || isDue(other) ? [first, began] : [first];
+		const isApart = moments.every((moment) => Math.abs(moment - ownLast) > sameMomentSeconds);
+		// A switch that starts twice.
+		const isTwice =
+			Math.max(Math.abs(first - ownFirst), Math.abs(began - ownLast)) <= sameMomentSeconds;
+		if (isCrash && isApart && !isTwice && hasKeptOne(name, other, seen)) continue;
 		if (Math.max(first - ownLast, ownFirst - began) <= togetherSeconds) near.push(name);
 		if (near.length === most) break;
 	}
@@ -79,9 +94,12 @@ function reportedLately(host: string, { stored, now }: Seen): string[] {
 	);
 	const records = [...Object.entries(stored.incidents), ...closed];
 	const recent = records.filter(([, { value }]) => {
-		const { fencing, notified_at } = value;
+		const { fencing, notified_at, fell_at = -Infinity } = value;
 		const at = notified_at ?? fencing?.off_at ?? 0;
-		const wasOff = fencing?.proven_at !== undefined && fencing.offs === 0;
+		// A lone host is found off within seconds. It counts: a VM may switch off every host that it is moved to.
+		const isLone =
+			fencing?.mode === 'off' && (fencing.read_at ?? Infinity) - fell_at < togetherSeconds * 1000;
+		const wasOff = fencing?.proven_at !== undefined && fencing.offs === 0 && !isLone;
 		// A record from the far future was dated by a clock that has been set since.
 		return !wasOff && Math.abs(now - at) < hourMs;
 	});

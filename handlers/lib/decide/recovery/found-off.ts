@@ -2,6 +2,7 @@
 
 import { blank, isDue, isUnreported } from '../host/memory.ts';
 import { patienceMs } from '../host/outage.ts';
+import { isToRecover } from '../host/recover-word.ts';
 import { otherViews } from '../host/vote.ts';
 import { isSilent } from '../networks/health.ts';
 import type { HostFacts, Opinion, Power, Seen, View, World } from '../world.ts';
@@ -25,6 +26,8 @@ export function bmcsToRead({ hosts }: Pick<View, 'hosts'>, world: World): readon
 		const wasHeld =
 			opinion.power !== null && world.uptime - (opinion.began ?? 0) > 2 * silentSeconds;
 		const isAsked = 'together' in opinion.held || wasHeld;
+		// Dead BMCs would keep every check waiting, while a rack is to be recovered.
+		if (world.stored.notes['said-off'][host] && isToRecover(world, host)) return false;
 		return isAsked && isDead(opinion) && isUnreported(world, host);
 	});
 	const readAt = ({ power }: Opinion) => power?.read ?? 0;

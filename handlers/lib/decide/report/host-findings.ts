@@ -41,7 +41,10 @@ function levelOf(
 	// A host that lives and that nothing holds waits for its turn.
 	const { settings } = world;
 	const isFree = Object.keys(held).length === 0;
-	const waitMs = Math.max(settings.confirmMs, isFree ? patienceMs(vector, settings) : 0);
+	const waitMs = Math.max(
+		settings.confirmMs,
+		isFree ? patienceMs(isOurs && incident ? incident.vector : vector, settings) : 0,
+	);
 	return age * 1000 < 2 * waitMs ? 1 : 2;
 }
 
@@ -80,7 +83,13 @@ export function findIncident(host: string, incident: Incident, planned: Planned)
 	const loud = facts && opinion?.fell != null ? levelOf(opinion, facts, world) : isLate ? 2 : 1;
 	const holds = holdsOn(host, planned);
 	const silent = facts && holds.length === 0 && needsWitness(facts, incident, world.now);
-	const why = { name, progress: progressOf(incident), holds, ...(silent && { silent }) };
+	const why = {
+		...(facts && holds.length > 0 && heldHost(facts, world)),
+		name,
+		progress: progressOf(incident),
+		holds,
+		...(silent && { silent }),
+	};
 	return finding('not-reported-yet', loud || 1, why);
 }
 
@@ -92,8 +101,11 @@ function lostLevel(facts: HostFacts, opinion: Opinion | undefined, world: World)
 	if (maintenance) return 1;
 	if (Object.values(knocks).some((byHost) => byHost.get(host) === 'none')) return 2;
 	if (opinion && isDue(opinion)) return levelOf(opinion, facts, world);
+	const unsureMs = (uptime - (opinion?.unsure ?? uptime)) * 1000;
+	// Its word cannot be read, and its storage may be dead.
+	if (Object.values(world.reaches).includes(null) && unsureMs >= 2 * settings.confirmMs) return 2;
 	// For some seconds after a crash, catalog and gossip differ: the snapshot still calls the host up.
-	const isNew = (uptime - (opinion?.unsure ?? uptime)) * 1000 < 2 * settings.confirmMs;
+	const isNew = unsureMs < 2 * settings.confirmMs;
 	const isLost = Object.entries(vector).every(([network, health]) => {
 		const isLate = reads[network]?.ok && snapshots[network]?.up[host] !== undefined;
 		return health !== 'up' && !(health === 'unknown' && isLate && isNew);

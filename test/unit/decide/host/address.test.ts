@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runCycle } from '../../../../handlers/lib/cycle.ts';
+import { judgeOne } from '../../../../handlers/lib/decide/host/judge.ts';
 import { alive, decideReading, failed } from '../../../../handlers/lib/decide/networks/network.ts';
 import { emptySnapshot } from '../../../../handlers/lib/decide/networks/snapshot.ts';
 import { decideFindings } from '../../../../handlers/lib/decide/report/pipeline-check.ts';
@@ -10,7 +11,14 @@ import { decideProtection } from '../../../../handlers/lib/decide/report/protect
 import type { Snapshot } from '../../../../handlers/lib/decide/world.ts';
 import { createScene, run } from '../../../fixtures/memory/effects.ts';
 import { operate } from '../../../fixtures/memory/operator.ts';
-import { all, networks, planAfter, settings } from '../../../fixtures/memory/world.ts';
+import {
+	all,
+	networks,
+	planAfter,
+	readingOf,
+	settings,
+	worldOf,
+} from '../../../fixtures/memory/world.ts';
 
 type Node = readonly [name: string, address: string, status: number];
 
@@ -101,4 +109,10 @@ test('no line offers recover for a host that is up somewhere, nor forget where i
 	assert.equal(lineOf(all(['n1', 'n2'], 'up/up/down'))?.fix, null);
 	assert.match(lineOf({ n1: 'left/left/left' })?.text ?? '', /forget/);
 	assert.doesNotMatch(lineOf({ n1: 'left/left/down' })?.text ?? 'forget', /forget/);
+});
+
+test('a silent host is not dead while another name lives at any of its addresses (I1)', () => {
+	const down = readingOf({ n1: 'down', n2: 'up' });
+	const reads = { management: { ...down, livingAt: new Set(['n1']) }, tenant: down, storage: down };
+	assert.equal(judgeOne('n1', worldOf({ reads })).verdict, 'undecided');
 });

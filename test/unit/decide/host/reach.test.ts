@@ -9,7 +9,9 @@ import {
 	type Reaches,
 } from '../../../../handlers/lib/decide/host/reach.ts';
 import { emptySnapshot } from '../../../../handlers/lib/decide/networks/snapshot.ts';
-import { but, networks, worldOf } from '../../../fixtures/memory/world.ts';
+import { decideFindings } from '../../../../handlers/lib/decide/report/pipeline-check.ts';
+import { brief } from '../../../fixtures/findings.ts';
+import { but, networks, planAfter, worldOf } from '../../../fixtures/memory/world.ts';
 
 /** What one catalog has of n1: these checks pass, and one more does not. */
 const says = (...passing: readonly string[]) =>
@@ -71,4 +73,9 @@ test('an agent looks only at networks whose loss can have its living host recove
 		'down/down': 'recovery',
 	} as const;
 	assert.deepEqual(networksToReach({ sequence: ['a', 'b'], actions }, 'a'), []);
+});
+
+test('a host whose word cannot be read becomes critical (I9)', () => {
+	const planned = planAfter(30, { ...but({ n1: 'up/up/down' }), reaches: { tenant: null } });
+	assert.deepEqual(decideFindings(planned).map(brief), ['2 host-undecided n1']);
 });

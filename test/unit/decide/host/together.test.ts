@@ -251,3 +251,41 @@ test('a neighbour whose ports come back one by one has kept no network (I6)', ()
 	]);
 	assert.deepEqual(gatesOf(planned), ['together']);
 });
+
+const [silent, noStorage] = ['down/down/down', 'up/up/down'];
+/** n2 says that it reaches storage. n1 has these checks that pass, if it has any checks. */
+const vouched = (n1: string, ...own: string[][]) => {
+	const said = new Map([
+		['n2', ['hostmonitor-reaches-storage-1']],
+		...own.map((ids): [string, string[]] => ['n1', ids]),
+	]);
+	return { ...but({ n1, n2: noStorage }), reaches: { management: said } };
+};
+
+test("a neighbour's word that is some seconds old does not hide their switch (I6)", () => {
+	const looks = [
+		[0, vouched(silent)],
+		[10, vouched(silent)],
+	] as const;
+	assert.deepEqual(gatesOf(play(looks)), ['together']);
+	assert.deepEqual(gatesOf(play([...looks, [20, but({ n1: silent, n2: noStorage })]])), [
+		'together',
+	]);
+	assert.deepEqual(gatesOf(play([...looks, [15, vouched(silent)]])), [], 'only its agent hangs');
+});
+
+test('a living host without a word yet is held by neighbours that only their word saves (I6)', () => {
+	assert.deepEqual(gatesOf(planAfter(60, vouched(noStorage))), ['together']);
+	assert.deepEqual(gatesOf(planAfter(60, vouched(noStorage, []))), []);
+});
+
+for (const host of ['n1', 'n2']) {
+	test(`a switch that dies holds both hosts, although the port of ${host} blinked before (I6)`, () => {
+		const planned = play([
+			[0, but({ [host]: noStorage })],
+			[10, but({})],
+			[200, but({ n1: silent, n2: noStorage })],
+		]);
+		assert.deepEqual(gatesOf(planned), ['together']);
+	});
+}
