@@ -14,7 +14,7 @@ export const assumed = {
 	},
 	novaDown: {
 		seconds: 60,
-		what: 'Nova misses a silent host',
+		what: 'Nova misses a dead host',
 		source: "Nova's default service_down_time",
 	},
 	recovery: {

@@ -39,7 +39,7 @@ const secondsText = ({ lines }: Story): string =>
 	tableText(lines.map(({ at, text }) => [`${at} s`.padStart(6), text]));
 
 export function cardText(report: Report): string {
-	const { summary, today, failures, set, legend, advice, not_played, assumed } = report;
+	const { summary, today, failures, set, legend, words, advice, not_played, assumed } = report;
 	const isOne = failures.length === 1;
 	const storiesOf = ({ name, now, changed }: Row): [string, Story][] =>
 		changed && (isOne || resultText(changed) !== resultText(now))
@@ -61,7 +61,7 @@ export function cardText(report: Report): string {
 	return [
 		[...summary, ...today, played].join('\n'),
 		linesText(report),
-		tableText(legend.map(({ word, meaning }) => [word, meaning])),
+		...[legend, words].map((list) => tableText(list.map(({ word, meaning }) => [word, meaning]))),
 		...sectionText(
 			'Before you sleep well',
 			listText(advice.map(({ what, why }) => `${what} ${why}`)),

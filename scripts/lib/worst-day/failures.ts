@@ -10,7 +10,7 @@ export interface Failure {
 	readonly name: string;
 	/** Every host that it may strike. */
 	readonly hosts: readonly string[];
-	readonly play: (stage: Stage) => void;
+	readonly play: (stage: Stage, repairSeconds?: number) => void;
 	/** After how many minutes somebody comes, if the failure needs longer than others to unfold. */
 	readonly minutes?: number;
 	/** It is over soon, and the hosts are well: whoever is reported is reported needlessly. */
@@ -76,7 +76,7 @@ export function failuresOf(subject: Subject, wanted?: string): Failure[] {
 		play: (stage) => stage.cut(one, `loses its ${on} link, and lives on`, { on }),
 	});
 	const all: (Failure | false)[] = [
-		{ id: 'crash', name: 'a host crashes', hosts: one, play: crash },
+		{ id: 'crash', name: 'a host crashes', hosts: one, play: (stage) => crash(stage) },
 		broken.length > 0 && {
 			id: 'broken-bmc',
 			name: 'a host crashes whose BMC does not work today',
@@ -119,10 +119,13 @@ export function failuresOf(subject: Subject, wanted?: string): Failure[] {
 		!!vital &&
 			other.length > 0 && {
 				id: 'network',
-				name: `the ${vital} network of all hosts dies`,
+				name: `all hosts lose their ${vital} network, then one crashes`,
 				hosts,
 				repair: 'repair the network',
-				play: (stage) => loseSwitch(stage, vital, [...hosts]),
+				play: (stage) => {
+					loseSwitch(stage, vital, [...hosts]);
+					crash(stage, one, 5 * minute);
+				},
 			},
 		{
 			id: 'overheat',
@@ -157,7 +160,7 @@ export function failuresOf(subject: Subject, wanted?: string): Failure[] {
 		!!vital &&
 			other.length > 0 && {
 				id: 'switch-and-crash',
-				name: `a host crashes while a rack's ${vital} switch is dead`,
+				name: `a ${vital} switch is dead, a host in another rack crashes`,
 				hosts: [...rack, ...other],
 				repair: 'repair the switch',
 				play: (stage) => {
@@ -172,8 +175,8 @@ export function failuresOf(subject: Subject, wanted?: string): Failure[] {
 				hosts: rack,
 				repair: 'repair the switch',
 				repairSeconds: 3 * minute,
-				play: (stage) => {
-					loseSwitch(stage, vital, rack, 3 * minute);
+				play: (stage, seconds) => {
+					loseSwitch(stage, vital, rack, seconds);
 					crash(stage, one, 5 * minute);
 				},
 			},

@@ -39,6 +39,8 @@ export interface Played {
 	readonly chronicle: Chronicle;
 	readonly fates: readonly Fate[];
 	readonly attempts: readonly Attempt[];
+	/** If the person types a command before the repair: what the repair would have done without it. */
+	readonly repairAlone?: Attempt | undefined;
 }
 
 type Play = Pick<Played, 'failure' | 'stage' | 'chronicle'> & { readonly signal: AbortSignal };
@@ -217,7 +219,7 @@ export async function playFailure(
 		failure.minutes ? failure.minutes * 60 : shortSeconds,
 	);
 	const play = { failure, stage, chronicle: new Chronicle(stage), signal };
-	failure.play(stage);
+	failure.play(stage, failure.repairSeconds);
 	await playUntil(play, () => stage.now >= stage.comes - 1);
 	if (!failure.minutes && isUnsettled(play)) {
 		return playFailure({ ...failure, minutes: longSeconds / 60 }, subject, signal);
@@ -226,5 +228,8 @@ export async function playFailure(
 	const fates = stage.cloud.hosts
 		.filter((host) => struck.has(host))
 		.map((host) => fateOf(host, play));
-	return { ...play, fates, attempts: await help(fates, play) };
+	const played = { ...play, fates, attempts: await help(fates, play) };
+	if (played.attempts.findIndex(({ kind }) => kind === 'repair') < 1) return played;
+	const { attempts } = await playFailure({ ...failure, repairSeconds: 0 }, subject, signal);
+	return { ...played, repairAlone: attempts[0] };
 }

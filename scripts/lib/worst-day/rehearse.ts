@@ -166,7 +166,7 @@ export const rehearse: Command = {
 	],
 	summary: 'play what happens if a host, a rack or a switch dies',
 	help: [
-		"Plays sixteen failures on this cloud's hosts and settings, in virtual time, by the code that runs on",
+		"Plays up to 17 failures on this cloud's hosts and settings, in virtual time, by the code that runs on",
 		'the controllers. It reads the configuration and KV, and changes nothing.',
 		'',
 		'  --set KEY=VALUE  also play with this setting: confirm=30s, storm.at_once=3',

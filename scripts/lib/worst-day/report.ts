@@ -25,7 +25,10 @@ interface Advice {
 export type Report = ReturnType<typeof reportOf>;
 
 const meanings: Readonly<Record<Fate['kind'], readonly [word: string, meaning: string]>> = {
-	reported: ['reported', "Masakari is told, and starts the host's VMs elsewhere."],
+	reported: [
+		'reported',
+		'Masakari is told. The VMs are down for longer: by default it waits 3 min, then moves them.',
+	],
 	needless: ['REPORTED NEEDLESSLY', 'The host was healthy, and is evacuated all the same.'],
 	waits: ['WAITS FOR YOU', 'The VMs stay down until somebody acts.'],
 	repair: [
@@ -35,6 +38,16 @@ const meanings: Readonly<Record<Fate['kind'], readonly [word: string, meaning: s
 	alone: ['left alone', 'Nobody is told, since the settings or a person want it so.'],
 	back: ['back', 'The host returned, and no VM was moved.'],
 };
+
+/** Words of the card and of the check that a newcomer does not know. */
+const words = Object.entries({
+	'the check': 'What your monitoring sees of hostmonitor.',
+	BMC: "A host's remote power switch: IPMI, iDRAC, iLO.",
+	fencing: 'Making sure that a host is off before its VMs start elsewhere.',
+	matrix: 'Your setting of which lost networks make a host dead.',
+	knock: "A controller's TCP connection to a host, to see whether it lives.",
+	hub: 'The Consul cluster in which the controllers keep their state.',
+}).map(([word, meaning]) => ({ word, meaning }));
 
 const notPlayed = [
 	'VMs: whether other hosts have room, and how long they need to start. By default Masakari first waits for 180 s (wait_period_after_service_update).',
@@ -79,6 +92,7 @@ function adviceOf(subject: Subject, rows: readonly Row[]): Advice[] {
 	const fateIn = (id: string, cause: Fate['cause']) =>
 		rows.find((row) => row.id === id)?.now.fates.find((fate) => fate.cause === cause);
 	const needing = rows.filter(({ now }) => now.needs_person).length;
+	const waiting = rows.filter(({ now }) => now.fates.some(({ kind }) => kind === 'waits')).length;
 	const limited = fateIn('three-crashes', 'per-hour');
 	const all: [isSo: unknown, code: string, what: string, why: string][] = [
 		[
@@ -121,7 +135,7 @@ function adviceOf(subject: Subject, rows: readonly Row[]): Advice[] {
 			needing > 0,
 			'pager',
 			'Have a critical check wake somebody.',
-			`${needing} of these ${rows.length} failures end only when a person acts.`,
+			`A host WAITS FOR YOU in ${countText(waiting, 'failure')}${needing > waiting ? `, and hosts wait for a repair in ${needing - waiting} more` : ''}. Set events: in hostmonitor.yaml, as in "Have it wake you" of consul.d/README.md.`,
 		],
 		[
 			fateIn('power', 'unproven'),
@@ -150,7 +164,7 @@ function summaryOf({ settings, hosts, unwell, racks, isByName, controllers }: Su
 	const how = isByName ? 'by their names' : `assumed: ${racks[0]?.hosts.length} in a row`;
 	return [
 		`${countText(hosts.length + unwell.length, 'host')} in ${countText(racks.length, 'rack')} (${how}), ${countText(controllers.length, 'controller')}.`,
-		`${fenced[fencing.mode]}. confirm: ${durationText(confirmMs)}${silentMs ? ` (${durationText(silentMs)} for a silent host)` : ''}, storm.at_once: ${storm.atOnce}, storm.per_hour: ${storm.perHour}.`,
+		`${fenced[fencing.mode]}. confirm: ${durationText(confirmMs)}${silentMs ? ` (${durationText(silentMs)} if all networks are down)` : ''}, storm.at_once: ${storm.atOnce}, storm.per_hour: ${storm.perHour}.`,
 	];
 }
 
@@ -173,6 +187,7 @@ export function reportOf(
 		legend: Object.entries(meanings).flatMap(([kind, [word, meaning]]) =>
 			parts.some((part) => part.kind === kind) ? [{ kind, word, meaning }] : [],
 		),
+		words,
 		advice: isWhole ? adviceOf(subject, failures) : [],
 		not_played: notPlayed,
 		assumed: Object.values(assumed),

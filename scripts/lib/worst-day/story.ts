@@ -75,7 +75,7 @@ function reportedText(reports: readonly Pick<Fate, 'after'>[], how = 'reported')
 type ByCause = Partial<Record<NonNullable<Fate['cause']>, string>>;
 
 const aloneWords: ByCause = {
-	matrix: 'the matrix says so',
+	matrix: 'not dead by your matrix',
 	left: 'it left in good order',
 	unmonitored: 'not monitored',
 	'consul-maint': 'maintenance',
@@ -106,7 +106,7 @@ const causeWords = ({ storm, fencing }: Settings): ByCause => ({
 	left: 'Work on a host must evacuate nobody. VMs that were still on it stay down.',
 	matrix: 'The matrix does not call that dead: the VMs stay where they are, without that network.',
 	'no-hub': 'Without most controllers Consul has no leader, and nothing is decided.',
-	blind: 'A network on which nobody answers makes no host dead.',
+	blind: 'A network on which nobody answers makes no host dead, not even one that crashes.',
 	paused: 'Nobody is reported during a pause.',
 	maintenance: inMaintenance,
 	'consul-maint': inMaintenance,
@@ -138,6 +138,19 @@ function namesText(hosts: readonly string[]): string {
 	return hosts.length > 2 ? `${sorted[0]} and ${hosts.length - 1} more` : sorted.join(' and ');
 }
 
+/** What tells dead hosts from those that only wait for a repair, and whether that repair helps them, too. */
+function deadAmongLiving({ fates, repairAlone }: Played): string[] {
+	const dead = fates.flatMap(({ host, kind }) => (kind === 'waits' ? [host] : []));
+	if (dead.length === 0 || !fates.some(({ kind }) => kind === 'repair')) return [];
+	const sign = `All networks of ${namesText(dead)} are down, while the other hosts still answer.`;
+	if (!repairAlone) return [sign];
+	const { reported } = repairAlone;
+	return [
+		sign,
+		`If you only repair, and type nothing: ${reported.length > 0 ? reportedText(reported) : 'nobody is reported'}.`,
+	];
+}
+
 /** The check's own lines, the worst first, as `status` groups them. */
 function checkLines(findings: readonly Finding[]): string[] {
 	const worst = findings.filter(({ level }) => level === findings[0]?.level);
@@ -152,7 +165,7 @@ function attemptOf(
 	const { kind, hosts, refusal, reported } = attempt;
 	const actions = {
 		repair: failure.repair,
-		recover: 'make sure that no VM runs there, and type',
+		recover: 'cut the power by BMC or plug, so that no VM runs there, and type',
 		recoverOff: 'make sure that the power is off, and type',
 		switchOff: `switch ${namesText(hosts)} off`,
 	};
@@ -274,7 +287,7 @@ export function storyOf(played: Played): Story {
 	});
 	return {
 		result,
-		why: whyOf(played),
+		why: [...whyOf(played), ...deadAmongLiving(played)],
 		needs_person: fates.some(({ kind }) => kind === 'waits' || kind === 'repair'),
 		fates,
 		alarm: alarmOf(played),

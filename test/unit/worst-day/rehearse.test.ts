@@ -49,7 +49,7 @@ describe('rehearse', () => {
 			shutdown: 'alone',
 			'switch-restart': 'back back',
 			switch: 'repair repair',
-			network: 'repair repair repair repair repair repair',
+			network: 'waits repair repair repair repair repair',
 			overheat: 'reported reported',
 			'rack-power': 'waits waits',
 			'three-crashes': 'reported reported reported',
@@ -66,6 +66,11 @@ describe('rehearse', () => {
 			assert.notEqual(now.attempts.at(-1)?.calm_after, null, id);
 			assert.notDeepEqual(now.why, [], id);
 		}
+		assert.match(
+			failures.find(({ id }) => id === 'crash-behind-switch')?.now.why.join(' ') ?? '',
+			/All networks of r1-n1 are down.* type nothing: 1 reported/,
+		);
+		assert.match(advice[0]?.why ?? '', /WAITS FOR YOU in 5 failures, .* repair in 2 more/);
 		assert.deepEqual(
 			advice.map(({ code }) => code),
 			['pager', 'fallback', 'per-hour', 'observe'],

@@ -327,7 +327,7 @@ function drawPage() {
 	fill(
 		'tally',
 		count(failures.length, 'failures played'),
-		count(needing, 'need a person'),
+		count(needing, 'wait for you or a repair'),
 		advice.length > 0 ? toAdvice : '',
 	);
 	fill('failures', failures.map(drawChoice));
@@ -342,10 +342,7 @@ function drawPage() {
 	fill('advice', items(advice.map(({ what, why }) => [h('b', {}, what), ` ${why}`])));
 	const words = [
 		...legend.map(({ kind, word, meaning }) => [tag({ kind, text: word }), meaning]),
-		['the check', 'What your monitoring sees of hostmonitor. Critical should wake somebody.'],
-		['BMC', 'A host’s remote power switch: IPMI, iDRAC, iLO.'],
-		['fencing', 'Making sure that a host is off before its VMs start elsewhere.'],
-		['the matrix', 'Your setting of which lost networks make a host dead.'],
+		...report.words.map(({ word, meaning }) => [word, meaning]),
 	];
 	fill(
 		'legend',
