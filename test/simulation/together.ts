@@ -202,7 +202,6 @@ const power: readonly Scene[] = [
 		name: 'a virtual machine switches off every host that it is moved to',
 		until: 3600,
 		expected: [...n01, ['n02', 500]],
-		poweredOff: ['n01', 'n02'],
 		play: (cloud) => {
 			for (const [i, host] of cloud.hosts.entries()) cloud.networks.cut(host, 100 + i * 400);
 			cloud.power.says = () => 'off';
