@@ -219,10 +219,10 @@ const power: readonly Scene[] = [
 	),
 	{
 		// No host is off for just over 5 min: dice would decide whether most controllers have read that in time.
-		name: 'the same, one is on every 95 s: those that are off for 5 min',
+		name: 'the same, one is on every 100 s: those that are off for 5 min',
 		until: 800,
-		expected: hostNames(16).flatMap((host, i) => (i * 95 > 300 ? [[host, 280, 300]] : [])),
-		play: darkRoom(60, (_, i) => i * 95),
+		expected: hostNames(16).flatMap((host, i) => (i * 100 > 300 ? [[host, 280, 300]] : [])),
+		play: darkRoom(60, (_, i) => i * 100),
 		options: fenced(40),
 	},
 ];
