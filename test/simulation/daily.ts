@@ -207,8 +207,8 @@ const watched: Script = (cloud) => {
 
 const soon: readonly Scene[] = [
 	{
-		name: 'with fencing, a host crashes: told within 18 s of gossip',
-		until: 100 + 13 + 10 + 8,
+		name: 'with fencing, a host crashes: told within 23 s of gossip',
+		until: 100 + 13 + 10 + 13,
 		expected: [['n01', 100, 5 + 10]],
 		poweredOff: ['n01'],
 		forcedDown: ['n01'],
@@ -220,7 +220,7 @@ const soon: readonly Scene[] = [
 	},
 	{
 		name: 'with fencing, a host loses its power: not powered off, and told sooner',
-		until: 100 + 13 + 5 + 6,
+		until: 100 + 13 + 5 + 11,
 		expected: [['n01', 100, 5 + 5]],
 		forcedDown: ['n01'],
 		play: (cloud) => {

@@ -38,6 +38,8 @@ function outagesOf(
 	return { first: began, began };
 }
 
+const isAtOnce = (a: number, b: number): boolean => Math.abs(a - b) <= sameMomentSeconds;
+
 /** Whether a host has lost all networks, and none of them long before the others. */
 const hasLostAll = (opinion: Opinion, { settings, uptime }: Seen): boolean =>
 	settings.networks.every((n) => hasFallenOn(n, opinion) && !hasLivedOn(opinion, n, uptime));
@@ -72,12 +74,9 @@ function fellWith(host: string, most: number, seen: Seen): string[] {
 			: [fallen.first, fallen.began];
 		if (first === null || began === null) continue;
 		// A port that flaps falls in the same moment by chance: it holds this host only until it is back.
-		const moments = isDoubted || isDue(other) ? [first, began] : [first];
-		const isApart = moments.every((moment) => Math.abs(moment - ownLast) > sameMomentSeconds);
-		// A switch that starts twice.
-		const isTwice =
-			Math.max(Math.abs(first - ownFirst), Math.abs(began - ownLast)) <= sameMomentSeconds;
-		if (isCrash && isApart && !isTwice && hasKeptOne(name, other, seen)) continue;
+		const hasFlapped = !isAtOnce(first, ownFirst) && !isAtOnce(first, ownLast);
+		const isApart = !isAtOnce(began, ownLast) || (hasFlapped && !isDoubted && !isDue(other));
+		if (isCrash && isApart && hasKeptOne(name, other, seen)) continue;
 		if (Math.max(first - ownLast, ownFirst - began) <= togetherSeconds) near.push(name);
 		if (near.length === most) break;
 	}
