@@ -117,8 +117,11 @@ async function sayWhoIsDead(cloud: InstalledCloud, round: Round, ledger: Ledger)
 	ledger.assertExactly([]);
 	const patience = { timeoutMs: patienceMs, what: 'a critical line for each' };
 	await eventually(async () => {
-		const text = await look(cloud.controllers[0] ?? assert.fail('a controller'));
-		return fell.every((host) => linePattern('held-by-together', 2, host).test(text));
+		// A controller whose agent was restarted has lost sight of them, and says that.
+		const codes = ['held-by-together', 'host-lost', 'host-undecided'] as const;
+		const looks = cloud.controllers.map((one) => look(one).catch(() => ''));
+		const text = (await Promise.all(looks)).join('\n');
+		return fell.every((host) => codes.some((code) => linePattern(code, 2, host).test(text)));
 	}, patience);
 	if (round.named.length === 0) return;
 	// Some of them lost only their storage.

@@ -24,11 +24,14 @@ async function untilSaid(
 	code: Code,
 	controllers = cloud.controllers,
 ): Promise<void> {
+	let said: string[] = [];
 	const isSaid = async () => {
-		const said = await Promise.all(controllers.map((one) => check(one, name)));
+		said = await Promise.all(controllers.map((one) => check(one, name)));
 		return said.every((text) => linePattern(code, 2).test(text));
 	};
-	await eventually(isSaid, { timeoutMs: 180_000, everyMs: 1000, what: `${name}: ${code}` });
+	await eventually(isSaid, { timeoutMs: 180_000, everyMs: 1000 }).catch((cause: unknown) => {
+		throw new Error(`${name} never said ${code}, but:\n${said.join('\n')}`, { cause });
+	});
 }
 
 /** By what `npm run night` calls them. */
