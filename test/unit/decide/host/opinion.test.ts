@@ -32,6 +32,8 @@ test('another outage is confirmed anew, however it is read; the same one is not'
 	const { view } = plan(worldOf(dead));
 	assert.deepEqual(notified(later({ ...dead, index: 101 }, 20, view)), []);
 	assert.deepEqual(notified(later(dead, 600, view)), ['n1']);
+	const living = plan(worldOf(storage)).view;
+	assert.deepEqual(notified(later({ ...storage, index: 101 }, 600, living)), []);
 });
 test('another network of the host that flaps is no new outage', () => {
 	const flap = play([
