@@ -1,4 +1,10 @@
 #!/usr/bin/env tsx
+/**
+ * Script check of the service `hostmonitor`, every 10 s on each controller's hub agent where `events` is set: starts the
+ * operator's program for each event. Reads what `hostmonitor status` reads, and Nova's VMs. Writes only `events/`, and
+ * never takes the lock: whatever the program does, no recovery waits.
+ */
+
 import { hostname } from 'node:os';
 import { type Context, openContext } from '../handlers/lib/context.ts';
 import {
@@ -12,11 +18,6 @@ import { plan } from '../handlers/lib/decide/plan.ts';
 import { type Finding, finding } from '../handlers/lib/decide/report/finding.ts';
 import { type World, wallTime } from '../handlers/lib/decide/world.ts';
 import { LaterReleaseError, messageOf, ValueError } from '../handlers/lib/errors.ts';
-/**
- * Script check of the service `hostmonitor`, every 10 s on each controller's hub agent where `events` is set: starts the
- * operator's program for each event. Reads what `hostmonitor status` reads, and Nova's VMs. Writes only `events/`, and
- * never takes the lock: whatever the program does, no recovery waits.
- */
 import { runEventProgram } from '../handlers/lib/io/event-program.ts';
 import { configPath, loadConfig } from '../handlers/lib/io/load-config.ts';
 import { observe, observeAll } from '../handlers/lib/observe.ts';

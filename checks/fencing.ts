@@ -1,4 +1,11 @@
 #!/usr/bin/env tsx
+/**
+ * Script check of the service `hostmonitor`, every 5 min on each controller's hub agent where hosts are fenced: asks
+ * every host's BMC for its power, so that a wrong one is known before the night it is needed. If one run cannot ask
+ * every BMC, the next run continues where it stopped. Reads the fence agents' file and the snapshots in KV, and writes
+ * what is wrong to `bmcs/<controller>`, for `hostmonitor status`.
+ */
+
 import { askBmcs, certainlyAsked } from '../handlers/lib/act/fence.ts';
 import { openContext } from '../handlers/lib/context.ts';
 import { currentSnapshots, vectorsOf } from '../handlers/lib/decide/networks/snapshot.ts';
@@ -11,19 +18,7 @@ import {
 	isAnyDoubtful,
 } from '../handlers/lib/decide/report/fencing-check.ts';
 import { finding } from '../handlers/lib/decide/report/finding.ts';
-/**
- * Script check of the service `hostmonitor`, every 5 min on each controller's hub agent where hosts are fenced: asks
- * every host's BMC for its power, so that a wrong one is known before the night it is needed. If one run cannot ask
- * every BMC, the next run continues where it stopped. Reads the fence agents' file and the snapshots in KV, and writes
- * what is wrong to `bmcs/<controller>`, for `hostmonitor status`.
- */
 import { hostsOfConsul, underOwnNames } from '../handlers/lib/decide/spelling.ts';
-/**
- * Script check of the service `hostmonitor`, every 5 min on each controller's hub agent where hosts are fenced: asks
- * every host's BMC for its power, so that a wrong one is known before the night it is needed. If one run cannot ask
- * every BMC, the next run continues where it stopped. Reads the fence agents' file and the snapshots in KV, and writes
- * what is wrong to `bmcs/<controller>`, for `hostmonitor status`.
- */
 import { openFence } from '../handlers/lib/io/fence-agents.ts';
 import { loadFencing } from '../handlers/lib/io/load-config.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';

@@ -4,7 +4,7 @@ import { hostNameOf, hostOf } from '../../../handlers/lib/decide/names.ts';
 import type { ComputeService } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import { type Finding, finding } from '../../../handlers/lib/decide/report/finding.ts';
 import type { World } from '../../../handlers/lib/decide/world.ts';
-import { type Consul, jsonOf } from '../../../handlers/lib/io/consul-client.ts';
+import { type Consul, readJson } from '../../../handlers/lib/io/consul-client.ts';
 import { authorizeBy } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import { openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
@@ -43,8 +43,7 @@ function isWorking(checks: readonly ServiceCheck[]): boolean {
 
 /** Asks the hub's agent of this controller, and Nova. */
 export function openSurvey(config: Config, hub: Consul, { env, signal }: Run): Survey {
-	const get = async <T>(path: string, parse: Parse<T>) =>
-		parse(jsonOf(await hub.call({ method: 'GET', path }), path), path);
+	const get = async <T>(path: string, parse: Parse<T>) => parse(await readJson(hub, path), path);
 	const readOwnChecks = () => get('/v1/agent/checks', parseOwnChecks);
 	return {
 		readServices: async () => {

@@ -9,20 +9,13 @@ import { ConfigError, messageOf } from '../../../handlers/lib/errors.ts';
 import { type Config, digest } from '../../../handlers/lib/schema/files/config.ts';
 import type { Call } from '../cli/command.ts';
 import { consulTls } from './consul-program.ts';
+import { readKeyFile } from './secrets.ts';
 
 /** How long a CA and a certificate are good, days. */
 const [caDays, certificateDays] = [3650, 1095];
 /** A certificate that ends sooner than this is replaced, days: before the check speaks of it. */
 const renewDays = 30;
 const kinds = ['server', 'client'] as const;
-
-async function read(path: string): Promise<string> {
-	try {
-		return await readFile(path, 'utf8');
-	} catch (error) {
-		throw new ConfigError(`${path} cannot be read: ${messageOf(error)}`);
-	}
-}
 
 async function readCertificate(path: string): Promise<X509Certificate> {
 	try {
@@ -99,12 +92,17 @@ export async function makeCertificates(
 
 /** What the servers or the clients of one network get. The `mark` differs whenever a certificate does. */
 export async function readCertificates(folder: string, kind: (typeof kinds)[number]) {
-	let ca = await read(join(folder, 'ca.pem'));
+	let ca = await readKeyFile(join(folder, 'ca.pem'));
 	for (const other of ['ca-next.pem', 'ca-old.pem'].map((name) => join(folder, name))) {
-		if (existsSync(other)) ca = `${ca.trimEnd()}\n${await read(other)}`;
+		if (existsSync(other)) ca = `${ca.trimEnd()}\n${await readKeyFile(other)}`;
 	}
-	const cert = await read(join(folder, `${kind}.pem`));
-	return { ca, cert, key: await read(join(folder, `${kind}-key.pem`)), mark: digest([ca, cert]) };
+	const cert = await readKeyFile(join(folder, `${kind}.pem`));
+	return {
+		ca,
+		cert,
+		key: await readKeyFile(join(folder, `${kind}-key.pem`)),
+		mark: digest([ca, cert]),
+	};
 }
 
 /** 1: a second CA is trusted. 2: it signs. 3: the first CA is no longer trusted. Hosts one step apart trust each other. */
@@ -120,7 +118,7 @@ export async function takeCaStep(folder: string, call: Call): Promise<void> {
 	if (step === 1) await makeCa(folder, 'ca-next', call);
 	if (step === 3) await rm(at('ca-old'));
 	if (step !== 2) return;
-	await read(at('ca-next-key'));
+	await readKeyFile(at('ca-next-key'));
 	await copyFile(at('ca'), at('ca-old'));
 	await copyFile(at('ca-next-key'), at('ca-key'));
 	for (const kind of kinds) await rm(at(kind), { force: true });

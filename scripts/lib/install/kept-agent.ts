@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs';
 import { ConfigError, messageOf } from '../../../handlers/lib/errors.ts';
 import { codeOf } from '../../../handlers/lib/io/connection.ts';
-import { jsonOf, openConsul } from '../../../handlers/lib/io/consul-client.ts';
+import { openConsul, readJson } from '../../../handlers/lib/io/consul-client.ts';
 import type { ConsulAddress } from '../../../handlers/lib/schema/files/config.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 
@@ -21,7 +21,7 @@ export async function readScriptChecks(
 	const tls = Object.values(address.tls).every(existsSync) ? address.tls : {};
 	try {
 		const consul = openConsul({ ...address, ...token, tls }, signal);
-		const self = jsonOf(await consul.call({ method: 'GET', path, timeoutMs: 15_000 }), path);
+		const self = await readJson(consul, path, { timeoutMs: 15_000 });
 		return valueAt(self, '/DebugConfig/EnableLocalScriptChecks') === true ? 'allowed' : 'forbidden';
 	} catch (error) {
 		const code = error instanceof Error ? codeOf(error.cause) : '';

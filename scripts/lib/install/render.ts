@@ -1,8 +1,7 @@
 /** `hostmonitor render`: writes the files of Consul's agents. */
 
-import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { ConfigError, messageOf, UsageError } from '../../../handlers/lib/errors.ts';
+import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { AgentsConfig, Config } from '../../../handlers/lib/schema/files/config.ts';
@@ -28,7 +27,7 @@ import { readConsulVersion } from './consul-program.ts';
 import { readScriptChecks } from './kept-agent.ts';
 import { readNpmPlace } from './own-place.ts';
 import { renderReaches } from './reaches-file.ts';
-import { loadSecrets, type Secrets, tokens } from './secrets.ts';
+import { loadSecrets, readKeyFile, type Secrets, tokens } from './secrets.ts';
 import { writeFiles } from './write-files.ts';
 
 const roles = ['controller', 'compute'] as const;
@@ -50,17 +49,9 @@ const standard: AgentsConfig = {
 	networks: {},
 };
 
-async function read(path: string): Promise<string> {
-	try {
-		return await readFile(path, 'utf8');
-	} catch (error) {
-		throw new ConfigError(`${path} cannot be read: ${messageOf(error)}`);
-	}
-}
-
 /** A secret that a file holds; undefined if nobody names one. */
 const readSecret = async (path: string | undefined): Promise<string | undefined> =>
-	path === undefined ? undefined : parseSecret(path, await read(path));
+	path === undefined ? undefined : parseSecret(path, await readKeyFile(path));
 
 /** The key in the file that the configuration names, or else the one that follows from the secret. */
 export const readGossipKey = async ({ agents }: Config, network: string, secrets?: Secrets) =>

@@ -6,7 +6,7 @@ import { appendFile, copyFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ConfigError, InputError, UsageError } from '../../../handlers/lib/errors.ts';
-import { type Consul, jsonOf, openConsul } from '../../../handlers/lib/io/consul-client.ts';
+import { type Consul, openConsul, readJson } from '../../../handlers/lib/io/consul-client.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import {
@@ -37,8 +37,7 @@ const again = `${install}, and then this command again.`;
 const timeoutMs = 30_000;
 const keyring = '/v1/operator/keyring';
 
-const get = async (consul: Consul, path: string) =>
-	jsonOf(await consul.call({ method: 'GET', path, timeoutMs }), path);
+const get = (consul: Consul, path: string) => readJson(consul, path, { timeoutMs });
 
 /** Throws unless each node shows one of these marks. An agent takes some seconds to tell the catalog. */
 async function requireMarks(

@@ -41,6 +41,15 @@ export function secretsFrom(secret: string): Secrets {
 	};
 }
 
+/** A file with a key, a token or a certificate. */
+export async function readKeyFile(path: string): Promise<string> {
+	try {
+		return await readFile(path, 'utf8');
+	} catch (error) {
+		throw new ConfigError(`${path} cannot be read: ${messageOf(error)}`);
+	}
+}
+
 /** The secret in this folder, which is made if there is none; on trial it is not written. */
 export async function loadSecrets(
 	directory: string,

@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ConsulError, messageOf } from '../../../handlers/lib/errors.ts';
-import { type Consul, jsonOf, openConsul } from '../../../handlers/lib/io/consul-client.ts';
+import { type Consul, openConsul, readJson } from '../../../handlers/lib/io/consul-client.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
 import { parseAclRows } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import { type Config, digest } from '../../../handlers/lib/schema/files/config.ts';
@@ -35,7 +35,7 @@ function rightsOf(role: Role, hosts: readonly string[], kvPrefix: string, isHub:
 }
 
 async function list(consul: Consul, path: string) {
-	return parseAclRows(jsonOf(await consul.call({ method: 'GET', path }), path), path);
+	return parseAclRows(await readJson(consul, path), path);
 }
 
 const accessorOf = (secrets: Secrets, use: string) => secrets.token(`accessor of ${use}`);
@@ -101,7 +101,7 @@ export async function deleteTokens(consul: Consul, old: Secrets, now: Secrets): 
 		if (AccessorID === anonymous || AccessorID === accessorOf(now, Description)) continue;
 		const path = `/v1/acl/token/${AccessorID}`;
 		// Consul has made the first management token itself, so only its secret tells.
-		const secret = valueAt(jsonOf(await consul.call({ method: 'GET', path }), path), '/SecretID');
+		const secret = valueAt(await readJson(consul, path), '/SecretID');
 		const isOld = [Description, uses.management].some((use) => secret === old.token(use));
 		if (isOld) await consul.call({ method: 'DELETE', path });
 		else others++;

@@ -37,8 +37,14 @@ export interface Subject {
 	readonly lately: Readonly<Record<string, ClosedIncident>>;
 }
 
+/** Made when first needed: it would slow the start of every command. */
+let collator: Intl.Collator | undefined;
+
 /** `n9` before `n10`. */
-export const byNumber = new Intl.Collator('en', { numeric: true }).compare;
+export function byNumber(a: string, b: string): number {
+	collator ??= new Intl.Collator('en', { numeric: true });
+	return collator.compare(a, b);
+}
 
 const [usualRack, largestRack] = [10, 64];
 

@@ -5,6 +5,7 @@ import { levelNames } from '../../words/findings.ts';
 import type { Words } from '../../words/text.ts';
 import { judgeOne } from '../host/judge.ts';
 import { livingViews } from '../host/memory.ts';
+import { silentControllers } from '../host/vote.ts';
 import type { Planned } from '../plan.ts';
 import { stillReports } from '../recovery/compute-service.ts';
 import { type ClosedIncident, hostOfRecord, type Incident } from '../recovery/incident.ts';
@@ -104,7 +105,7 @@ export const failingOccasion = (found: Finding, ...about: readonly string[]): Oc
 
 /** A trouble that several controllers have is one occasion. It is critical if all have it. */
 function ofControllers(world: World): Occasion[] {
-	const { settings, snapshots, stored } = world;
+	const { settings, stored } = world;
 	const views = livingViews(world);
 	if (views.length === 0) return [failingOccasion(finding('no-controller-works', 2, {}))];
 	const firstWith = (errorOf: (name: string, view: View) => string | null | undefined) => {
@@ -115,9 +116,8 @@ function ofControllers(world: World): Occasion[] {
 		const level: Level = ill.length === views.length ? 2 : 1;
 		return ill.slice(0, 1).map((why) => ({ level, why }));
 	};
-	const silent = (snapshots[settings.hub]?.servers ?? []).filter((name) => !stored.views[name]);
 	return [
-		...silent.map((controller) =>
+		...silentControllers(world).map((controller) =>
 			failingOccasion(finding('controller-silent', 1, { controller }), controller),
 		),
 		...firstWith((name) => stored.notifiers[name]?.value.faults[0]).map(({ level, why }) =>

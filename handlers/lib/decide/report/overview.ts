@@ -2,7 +2,7 @@
 
 import { textForOthers } from '../../words/findings.ts';
 import { livingViews } from '../host/memory.ts';
-import { otherViews } from '../host/vote.ts';
+import { otherViews, silentControllers } from '../host/vote.ts';
 import { hostOf } from '../names.ts';
 import type { Planned } from '../plan.ts';
 import { type Code, type Finding, finding, worstFirst } from './finding.ts';
@@ -18,11 +18,10 @@ interface Overview {
 
 /** What is wrong with the other controllers. */
 function findControllers({ world }: Planned): Finding[] {
-	const { settings, snapshots, stored } = world;
+	const { stored } = world;
 	// Then nobody is protected, and that is told.
 	if (livingViews(world).length === 0) return [];
-	const silent = (snapshots[settings.hub]?.servers ?? []).filter((name) => !stored.views[name]);
-	const found: Finding[] = silent.map((controller) =>
+	const found: Finding[] = silentControllers(world).map((controller) =>
 		finding('controller-silent', 1, { controller }),
 	);
 	for (const [controller, { networks, stands_back }] of otherViews(world)) {
