@@ -33,6 +33,11 @@ mode: observe
 # off, and each may take as long as timeout. verify: the same, but somebody else powers it off. Needs fencing.yaml.
 # fencing: { mode: none, file: fencing.yaml, readings: 3, timeout: 10s, force_down: true }
 
+# Where the disks of VMs lie that boot from an image. shared: on Ceph or NFS. local: on their host, so a recovery rebuilds
+# such a VM from its image, and what it had written is lost. ask: local, and a dead host with such a VM waits for
+# hostmonitor recover. Without this line hosts are recovered, whatever becomes of the disks.
+# vm_disks: shared
+
 # auto: a host that was recovered gets VMs again once it has been back for ten minutes. manual: by hostmonitor return.
 # return_to_service: manual
 

@@ -243,5 +243,21 @@ const soon: readonly Scene[] = [
 	},
 ];
 
+const vm = { id: 'db', name: 'db', status: 'ACTIVE', fault: null };
+
+const disks: Scene = {
+	name: 'vm_disks: ask. A host with a local disk crashes, later one with volumes',
+	until: 700,
+	expected: [['n02', 500]],
+	poweredOff: ['n02'],
+	forcedDown: ['n02'],
+	play: (cloud) => {
+		cloud.power.vms.set('n01', [vm]).set('n02', [{ ...vm, bootsFromVolume: true }]);
+		crash(cloud);
+		cloud.networks.cut('n02', 500);
+	},
+	options: { settings: { ...fenced.settings, holdsForDisks: true } },
+};
+
 /** What happens in any week. */
-export const daily: readonly Scene[] = [...living, ...beside, ...soon];
+export const daily: readonly Scene[] = [...living, ...beside, ...soon, disks];

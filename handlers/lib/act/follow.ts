@@ -2,13 +2,13 @@
 
 import type { Context } from '../context.ts';
 import { decideBefore, needsBefore, ranBefore } from '../decide/recovery/before.ts';
-import { isListened, recordHeard, type Vm } from '../decide/recovery/compute-service.ts';
+import { isListened, recordHeard } from '../decide/recovery/compute-service.ts';
 import { finalStatuses, type Incident, type VmCount } from '../decide/recovery/incident.ts';
 import { countVms, movesIn } from '../decide/recovery/vms.ts';
 import type { Recovery, StepOf } from '../decide/steps.ts';
 import { isSame, type World } from '../decide/world.ts';
 import { MasakariError } from '../errors.ts';
-import type { Nova } from '../io/openstack/nova-client.ts';
+import { readVmsOn } from '../io/openstack/nova-client.ts';
 import { putNote, updateClosed, updateIncident } from '../store.ts';
 import { vmsText } from '../words/hosts.ts';
 import { journal } from '../words/journal-lines.ts';
@@ -33,15 +33,6 @@ export async function noteBefore(
 	await putNote(context, stored, 'before', host, note);
 }
 
-/** The VMs on a host; null if Nova does not say. Of a silent cell it lists no VMs, and no nova-compute either. */
-async function readVmsOn(host: string, nova: Nova): Promise<readonly Vm[] | null> {
-	const vms = await nova.readVms(host);
-	if (!vms.ok) return null;
-	if (vms.value.length > 0) return vms.value;
-	const service = await nova.readService(host);
-	return service.ok && service.value !== null ? [] : null;
-}
-
 /** The VMs of a dead host as Nova has them; null if it does not say, which is no reason to complain. */
 async function readVms(
 	{ name, vms }: Incident,
@@ -50,14 +41,14 @@ async function readVms(
 ): Promise<VmCount | null> {
 	// In this order, a VM that has left the host has its evacuation, and is not taken for deleted.
 	const here = nova && (await readVmsOn(name, nova));
-	if (!nova || !here) return null;
+	if (!nova || !here?.ok) return null;
 	const moves = await nova.readEvacuations(name);
 	if (!moves.ok) return null;
 	const targets = movesIn(moves.value, ran).flatMap(({ to }) => (to && to !== name ? [to] : []));
 	const found = await Promise.all([...new Set(targets)].map((host) => readVmsOn(host, nova)));
-	if (found.includes(null)) return null;
-	const there = found.flatMap((list) => list ?? []);
-	const stayed = here.filter(({ id }) => !there.some((vm) => vm.id === id));
+	if (found.some(({ ok }) => !ok)) return null;
+	const there = found.flatMap((list) => (list.ok ? list.value : []));
+	const stayed = here.value.filter(({ id }) => !there.some((vm) => vm.id === id));
 	return countVms(vms, moves.value, stayed, there, clock.now(), ran);
 }
 

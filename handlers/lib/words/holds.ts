@@ -40,6 +40,11 @@ const causeWords: Wordings<Causes> = {
 	outvoted: { text: ({ controllers }) => `${controllers.join(', ')} would not recover it` },
 	answers: { text: ({ controller }) => `its agent answers ${controller}` },
 	'clock-wrong': { text: ({ seconds }) => `this controller's is ${seconds} s from Masakari's` },
+	'local-disks': { text: ({ vms }) => `a recovery would erase the disks of ${vms} of its VMs` },
+	'disks-unknown': {
+		text: ({ error }) =>
+			`a recovery may erase disks of its VMs: ${error ?? 'Nova is not asked yet'}`,
+	},
 	'masakari-unreadable': { text: ({ error }) => `it does not answer: ${error}` },
 	'name-refused': { text: () => `it takes no host of this name, only ${notifiable}` },
 	'no-segment': { fix: fixes.addToSegment, text: (_, fix) => `in no failover segment: ${fix}` },
@@ -160,6 +165,13 @@ const gateWords: Readonly<Record<GateName, GateWords>> = {
 		wayOut: {
 			fix: () => 'chronyc makestep',
 			text: (_, fix) => `set this controller's clock: ${fix}`,
+		},
+	},
+	disks: {
+		open: () => "it does not wait because of its VMs' disks",
+		wayOut: {
+			fix: fixes.recover,
+			text: (_, fix) => `repair the host; to rebuild them from their images, ${fix}`,
 		},
 	},
 	masakari: {

@@ -1,6 +1,7 @@
 /** `hostmonitor recover`: an operator's word that hosts are dead. */
 
 import { answeringAddress } from '../../../handlers/lib/decide/host/address.ts';
+import { disksAtStake } from '../../../handlers/lib/decide/host/disks.ts';
 import { verdictIfUp } from '../../../handlers/lib/decide/host/matrix.ts';
 import { livingViews } from '../../../handlers/lib/decide/host/memory.ts';
 import { patienceMs } from '../../../handlers/lib/decide/host/outage.ts';
@@ -17,7 +18,7 @@ import { observe, observeAll } from '../../../handlers/lib/observe.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { parseSaidOff } from '../../../handlers/lib/schema/kv/stored-notes.ts';
-import { heldText } from '../../../handlers/lib/words/holds.ts';
+import { heldText, holdText } from '../../../handlers/lib/words/holds.ts';
 import { healthText } from '../../../handlers/lib/words/text.ts';
 import {
 	atLeastOne,
@@ -88,6 +89,14 @@ function riskOf({ name, vector }: HostFacts, { fencing }: Settings): string | nu
 	return `${name} is up on ${up.join(', ')}: if its VMs run, they would run twice. Power it off first`;
 }
 
+/** With `vm_disks: ask`, the disks that a recovery gives up. The operator may have typed it because of another gate. */
+function lossOf({ host, name }: HostFacts, world: World): string | null {
+	if (!world.settings.holdsForDisks) return null;
+	const unasked = { kind: 'disks-unknown', error: null } as const;
+	const cause = world.vms?.has(host) ? disksAtStake(host, world) : unasked;
+	return cause && `${name}: ${holdText(cause)}`;
+}
+
 /** From the word to Masakari: `confirm`, and the time until the next check has ended. */
 function soonText({ vector }: HostFacts, settings: Settings, isOff: boolean): string {
 	const steps = {
@@ -153,18 +162,24 @@ export async function recoverHosts(
 		throw new InputError([...refusals, 'Nothing was changed.'].join('\n'));
 	}
 	const risks = facts.flatMap((one) => riskOf(one, operator.settings) ?? []);
-	if (risks.length > 0 && !values.yes && !values['dry-run']) {
-		const instead = 'Nothing was changed. If you know that no VM runs there, add --yes';
-		throw new InputError([...risks, instead].join('\n'));
+	const losses = facts.flatMap((one) => lossOf(one, planned.world) ?? []);
+	const conditions = [
+		...(risks.length > 0 ? ['you know that no VM runs there'] : []),
+		...(losses.length > 0 ? ['those VMs may begin anew from their images'] : []),
+	];
+	const isSure = values.yes || values['dry-run'];
+	if (conditions.length > 0 && !isSure) {
+		const instead = `Nothing was changed. If ${conditions.join(', and ')}, add --yes`;
+		throw new InputError([...risks, ...losses, instead].join('\n'));
 	}
-	if (words.some(isPattern) && !values.yes && !values['dry-run']) {
+	if (words.some(isPattern) && !isSure) {
 		throw new InputError(
 			`That is ${hosts.join(', ')}.\nNothing was changed. If all of them are meant, add --yes`,
 		);
 	}
 	nameHosts(hosts, why, call);
 	await sayIt(operator);
-	return facts.map((one) => nextText(one, planned)).join('\n');
+	return [...losses, ...facts.map((one) => nextText(one, planned))].join('\n');
 }
 
 async function runRecover(call: Call): Promise<CommandResult> {
@@ -189,7 +204,8 @@ export const recover: Command = {
 		'and what Masakari refuses still hold the host, and are named.',
 		'',
 		'  --is-off       you have seen that it has no power: the proof, where its BMC does not answer',
-		'  --yes          also for a pattern such as "rack1-*", or if a network has the host up, and no fence agent powers it off',
+		'  --yes          also for a pattern such as "rack1-*", or if a network has the host up, and no fence agent powers it off,',
+		'                 or if VMs would lose their disks (vm_disks: ask)',
 		'  --reason "TEXT"  why, for whoever is on call',
 		'  --dry-run      only say what would happen',
 	].join('\n'),

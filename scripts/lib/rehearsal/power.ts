@@ -1,5 +1,6 @@
 /** What tells whether a host has power: its BMC, which can be dead, slow or wrong, and its reports to Nova. */
 
+import type { Vm } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import type { Power, Settings } from '../../../handlers/lib/decide/world.ts';
 import type { Fence } from '../../../handlers/lib/io/fence-agents.ts';
 import type { Nova } from '../../../handlers/lib/io/openstack/nova-client.ts';
@@ -21,6 +22,8 @@ export class VirtualPower {
 	/** Hosts whose power a fence agent has cut, and hosts that Nova was told are down. */
 	readonly poweredOff = new Set<string>();
 	readonly forcedDown = new Set<string>();
+	/** By host, the VMs that Nova lists. Nobody moves them. */
+	readonly vms = new Map<string, readonly Vm[]>();
 	readonly #time: Timeline;
 	readonly #networks: Networks;
 
@@ -58,7 +61,7 @@ export class VirtualPower {
 		this.#networks.cut(host, this.#time.time);
 	}
 
-	/** Nova for one process. Hosts report to it over the hub's network, and have no VMs. */
+	/** Nova for one process. Hosts report to it over the hub's network. */
 	openNova(process: Process, { hub }: Settings): Nova {
 		const ask = <T>(apply: () => T) =>
 			process
@@ -80,7 +83,7 @@ export class VirtualPower {
 			readService: (host) => ask(() => serviceOf(host)),
 			forceDown: ({ host }) => ask(() => force('add', host)),
 			returnToService: ({ host }) => ask(() => force('delete', host)),
-			readVms: () => ask(() => []),
+			readVms: (host) => ask(() => this.vms.get(host) ?? []),
 			readEvacuations: () => ask(() => []),
 		};
 	}

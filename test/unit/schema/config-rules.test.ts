@@ -4,6 +4,13 @@ import { complaints, minimal, sharing, testInvalid } from '../../fixtures/sample
 
 testInvalid([
 	{
+		name: 'vm_disks: ask without Keystone',
+		text: `${minimal.replace('cloud: monitor', 'endpoint: "http://masakari/v1", auth: none')}vm_disks: ask\n`,
+		expected: [
+			'6:11: vm_disks: ask needs Nova, and only Keystone says where that is: expected masakari: { cloud: NAME }',
+		],
+	},
+	{
 		name: 'a hub that is no network',
 		text: `${minimal}hub: mgmt
 `,

@@ -151,6 +151,15 @@ for (const { name, text, same } of digests) {
 	});
 }
 
+test('of vm_disks only ask holds hosts, and changes the digest', async () => {
+	const { digest } = await load(minimal);
+	for (const word of ['shared', 'local', 'ask']) {
+		const config = await load(`${minimal}vm_disks: ${word}\n`);
+		assert.equal(config.settings.holdsForDisks === true, word === 'ask');
+		assert.equal(config.digest !== digest, word === 'ask');
+	}
+});
+
 test('nothing said of Masakari is the cloud of OS_CLOUD, or of the OS_* variables', async () => {
 	const { masakari } = await load(minimal.replace('{ cloud: monitor }', '{}'));
 	assert.deepEqual(masakari, { auth: 'keystone' });

@@ -19,6 +19,7 @@ import {
 	type Stored,
 	type World,
 } from '../world.ts';
+import { disksAtStake } from './disks.ts';
 import { judgeOne } from './judge.ts';
 import { decideVerdict } from './matrix.ts';
 import { isToRecover } from './recover-word.ts';
@@ -37,6 +38,7 @@ export const gateNames = [
 	'outvoted',
 	'alive',
 	'clock',
+	'disks',
 	'masakari',
 	'mode',
 ] as const;
@@ -61,6 +63,9 @@ export interface Causes {
 	outvoted: { controllers: readonly string[] };
 	answers: { controller: string };
 	'clock-wrong': { seconds: number };
+	'local-disks': { vms: number };
+	/** Without an `error`, Nova has not been asked yet. */
+	'disks-unknown': { error: string | null };
 	'masakari-unreadable': { error: string };
 	'name-refused': unknown;
 	'no-segment': { name: string };
@@ -171,6 +176,12 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			return { kind: 'clock-wrong', seconds: Math.round((masakari.offsetMs ?? 0) / 1000) };
 		},
 		asks: true,
+	},
+	disks: {
+		holds: ({ host }, seen) => disksAtStake(host, seen),
+		recover: true,
+		asks: true,
+		storedAs: 'masakari',
 	},
 	masakari: {
 		holds: (facts, seen) => masakariHolds(facts, seen),

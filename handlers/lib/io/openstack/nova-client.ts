@@ -122,3 +122,12 @@ export function openNova(authorize: Authorize, asking: Asking): Nova & NovaLists
 			),
 	};
 }
+
+/** The VMs on a host. An empty list counts only if Nova knows the host: of a silent cell it lists nothing at all. */
+export async function readVmsOn(host: string, nova: Nova): Promise<NovaAnswer<readonly Vm[]>> {
+	const vms = await nova.readVms(host);
+	if (!vms.ok || vms.value.length > 0) return vms;
+	const service = await nova.readService(host);
+	if (!service.ok) return service;
+	return service.value ? vms : { ok: false, error: `Nova lists no nova-compute of ${host}` };
+}

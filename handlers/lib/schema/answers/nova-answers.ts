@@ -17,12 +17,15 @@ const service = is.object({
 	updated_at: is.orNull(openstackTime),
 });
 const fault = is.object({ message: is.string });
+/** The empty text if a VM boots from a volume. */
+export const imageShape: is.Shape<string | object> = { anyOf: [is.string, is.object({})] };
 const vm = is.object({
 	id: uuid,
 	name: is.text,
 	status: is.text,
 	tenant_id: is.optional(is.text),
 	fault: is.optional(fault),
+	image: is.optional(imageShape),
 });
 const migration = is.object({
 	id: is.integer,
@@ -52,9 +55,14 @@ export const parseServices: Parse<ComputeService[]> = (value, key) =>
 
 /** `GET /servers/detail` */
 export const parseVms: Parse<Vm[]> = (value, key) =>
-	parseVmList(value, key).servers.map(({ id, name, status, fault, tenant_id: project }) => {
-		return { id, name, status, fault: fault?.message.trim() ?? null, ...(project && { project }) };
-	});
+	parseVmList(value, key).servers.map(({ id, name, status, fault, image, tenant_id: project }) => ({
+		id,
+		name,
+		status,
+		fault: fault?.message.trim() ?? null,
+		...(project && { project }),
+		...(image === '' && { bootsFromVolume: true }),
+	}));
 
 /** `GET /os-migrations`, the newest first. */
 export const parseEvacuations: Parse<Evacuation[]> = (value, key) =>

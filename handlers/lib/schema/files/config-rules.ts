@@ -79,6 +79,10 @@ function* masakari(source: OperatorFile): Generator<Problem> {
 	if (!isCloud && !isPlain) {
 		yield { path: '/masakari', message: `expected ${expectedMasakari}` };
 	}
+	if (isPlain && textAt(source, '/vm_disks') === 'ask') {
+		const message = 'ask needs Nova, and only Keystone says where that is';
+		yield { path: '/vm_disks', message: `${message}: expected masakari: { cloud: NAME }` };
+	}
 	const text = textAt(source, '/masakari/endpoint');
 	if (text !== undefined && text !== '' && parseEndpoint(text) === undefined) {
 		yield { path: '/masakari/endpoint', message: `expected ${expectedEndpoint}` };
