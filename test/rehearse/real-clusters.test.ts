@@ -12,7 +12,8 @@ import { after, before, type TestContext, test } from 'node:test';
 import type { Row } from '../../scripts/lib/worst-day/report.ts';
 import type { Story } from '../../scripts/lib/worst-day/story.ts';
 import { heldFor, operate } from '../fixtures/clusters/held.ts';
-import { type PartitionCloud, startPartition } from '../partition/partition.ts';
+import { posted } from '../fixtures/clusters/notified.ts';
+import { inTurn, type PartitionCloud, startPartition } from '../partition/partition.ts';
 
 const withinSeconds = 5;
 let cloud: PartitionCloud;
@@ -75,17 +76,17 @@ async function assertHeld(
 
 const loseStorage = (host: string) => cloud.nets.cut(host, 'storage');
 
-test('a host crashes', async (t) => {
+test('a host crashes', inTurn(0, 5), async (t) => {
 	await assertReported(t, lineOf('crash'), cloud.powerOff);
 	await toAll(lineOf('crash'), cloud.powerOn);
 });
 
-test('a host loses only its storage network', async (t) => {
+test('a host loses only its storage network', inTurn(1, 5), async (t) => {
 	await assertReported(t, lineOf('link'), loseStorage);
 	await toAll(lineOf('link'), cloud.nets.mend);
 });
 
-test('a host is shut down by hand', async () => {
+test('a host is shut down by hand', inTurn(2, 5), async () => {
 	await assertHeld(lineOf('shutdown'), 'leaving', 'crash', async (host) => {
 		await cloud.host(host).leave();
 		await cloud.nets.cut(host);
@@ -93,23 +94,39 @@ test('a host is shut down by hand', async () => {
 	await toAll(lineOf('shutdown'), cloud.powerOn);
 });
 
-test("a rack loses its power, and the card's command has its hosts reported", async (t) => {
-	const line = lineOf('rack-power');
-	await assertHeld(line, 'together', 'crash', cloud.powerOff);
-	const [{ command, reported } = assert.fail('nothing to type')] = line.attempts;
-	await operate(cloud, ...(command?.split(' ').slice(1) ?? []));
-	const typed = Date.now();
-	for (const { host, after: told } of reported) {
-		const { notified_at = 0 } = await cloud.assertRecovered(host);
-		// This depends on when each check looks next.
-		t.diagnostic(
-			`${host} reported ${((notified_at - typed) / 1000).toFixed(1)} s after the command (card: ${told})`,
+test(
+	"a rack loses its power, and the card's command has its hosts reported",
+	inTurn(3, 5),
+	async (t) => {
+		const line = lineOf('rack-power');
+		await assertHeld(line, 'together', 'crash', cloud.powerOff);
+		const [{ command, reported } = assert.fail('nothing to type')] = line.attempts;
+		const { views } = await cloud.until('the views', (stored) => stored);
+		await operate(cloud, ...(command?.split(' ').slice(1) ?? []));
+		const typed = Date.now();
+		for (const { host, after: told } of reported) {
+			const { notified_at = 0 } = await cloud.assertRecovered(host);
+			// This depends on when each check looks next.
+			t.diagnostic(
+				`${host} reported ${((notified_at - typed) / 1000).toFixed(1)} s after the command (card: ${told})`,
+			);
+		}
+		cloud.assertTold(...reported.map(({ host }) => host));
+		// Both die at once, and gossip chooses whom a controller misses first. That host is reported first.
+		const order = posted(cloud.masakari)
+			.slice(-2)
+			.map(({ notification }) => notification.hostname);
+		const falls = Object.values(views).map(({ value }) =>
+			order.map((host) => value.hosts[host]?.began),
 		);
-	}
-	cloud.assertTold(...reported.map(({ host }) => host));
-	await toAll(line, cloud.powerOn);
-});
+		assert.ok(
+			falls.some(([first, second]) => first && second && first <= second),
+			`reported ${order}, which fell at ${falls.join(' or ')}`,
+		);
+		await toAll(line, cloud.powerOn);
+	},
+);
 
-test("a rack's storage switch dies", async () => {
+test("a rack's storage switch dies", inTurn(4, 5), async () => {
 	await assertHeld(lineOf('switch'), 'together', 'link', loseStorage);
 });
