@@ -13,7 +13,7 @@ import { openTeller, runDemo } from '../test/stand/demo/terminal.ts';
 const usage = `usage: npm run demo:openstack -- [--json] [--more N]
 
   --json    one JSON object a line
-  --more N  afterwards N more hosts die and return, one after the other`;
+  --more N  afterwards N more hosts lose their power or crash, in turn, and return`;
 
 async function main(): Promise<number> {
 	const boolean = { type: 'boolean' } as const;

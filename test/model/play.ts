@@ -340,7 +340,7 @@ const out = await fc.check(property, {
 	seed: Number(env['SEED']),
 	...(replay !== undefined && { path: replay }),
 	// The smallest one costs far more than the first, and says the same to whoever only asks whether.
-	endOnFailure: env['SHRINK'] === 'no',
+	endOnFailure: replay !== undefined || env['SHRINK'] === 'no',
 });
 const { failed, seed, counterexamplePath: path, errorInstance: error } = out;
 const report = async () =>

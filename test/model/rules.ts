@@ -145,11 +145,14 @@ export class Rules {
 	}
 
 	/** A controller has stored its view of this look. */
-	publish({ controller, configuration, look }: Actor): void {
+	publish({ controller, configuration, look, heard }: Actor): void {
 		const before = this.#published.get(controller)?.hosts;
 		const hosts = this.#watched.hosts.map((host): [string, Sight] => {
 			const seen = sees(look, host, configuration);
 			const last = before?.get(host);
+			// Where a controller cannot tell, an operator's word replaces what it saw, also if the word is taken back later.
+			const isSaid = heard.entries.some(({ Key }) => Key === `recover/${host}`);
+			if (seen === 'unclear' && isSaid && last?.seen === 'alive') return [host, neverSeen];
 			if (seen === 'unclear' && last) return [host, { ...last, isClear: false }];
 			const since = last?.seen === seen ? last.since : look.at;
 			return [host, { seen, since, at: look.at, isClear: seen !== 'unclear' }];

@@ -45,7 +45,7 @@ const mostSeconds = 60;
 export async function playWholeWay(way: WholeWay, more: number): Promise<boolean> {
 	try {
 		const began = systemClock.uptime();
-		const uuid = await showDeath(way);
+		const uuid = await showDeath(way, 'crashes');
 		await showReturn(way);
 		const other = await showLinks(way);
 		const problems = await problemsOf(way, uuid, other);
@@ -66,7 +66,7 @@ async function playMore(way: WholeWay, more: number): Promise<void> {
 	for (let round = 0; round < more; round++) {
 		const killed = turns[round % turns.length] ?? way.killed;
 		const vm = await way.nova.boot(`vm-of-round-${round + 1}`, killed);
-		await showDeath({ ...way, killed, vm });
+		await showDeath({ ...way, killed, vm }, round % 2 === 0 ? 'loses its power' : 'crashes');
 		await showReturn({ ...way, killed });
 	}
 	const told = (await notificationsOf(way.openstack)).filter(({ event }) => event === 'STOPPED');
@@ -110,13 +110,14 @@ async function succeed(
 }
 
 /** Kills the host, and tells every station from there to its VM on another one; gives the notification. */
-async function showDeath(way: WholeWay): Promise<string> {
+async function showDeath(way: WholeWay, how: 'crashes' | 'loses its power'): Promise<string> {
 	const { teller, killed } = way;
-	teller.heading(`${killed} dies. Its VM must run elsewhere, and nobody touches anything`);
+	teller.heading(`${killed} ${how}. Its VM must run elsewhere, and nobody touches anything`);
 	const act = 'its three agents and its nova-compute are killed; + is the time since then';
-	const lane = teller.lane(killed, 'kill', act);
+	const lane = teller.lane(killed, 'kill', act, { how });
 	await way.kill(killed);
 	way.bmcs.get(killed)?.feed([]);
+	if (how === 'loses its power') way.bmcs.get(killed)?.setPower('off');
 	const [uuid, seconds] = await Promise.all([
 		tellFinished(way, lane),
 		tellMoved(way, lane, way.vm),
@@ -145,7 +146,7 @@ async function tellForcedDown({ cloud, bmcs }: WholeWay, lane: Lane): Promise<vo
 	if (bmcs.get(host)?.power() !== 'off') throw new Error(`${host} was not powered off`);
 	lane.tell(
 		'proven_off',
-		'powered off, and its BMC has said so three times',
+		'its BMC has said three times that it is off',
 		{},
 		uptimeAt(told.proven),
 	);
