@@ -10,15 +10,16 @@ import { parseArgs } from 'node:util';
 import { playWholeWay, setUpWholeWay } from '../test/stand/demo/openstack-story.ts';
 import { openTeller, runDemo } from '../test/stand/demo/terminal.ts';
 
-const usage = `usage: npm run demo:openstack -- [--json] [--more N]
+const usage = `usage: npm run demo:openstack -- [--json] [--fast] [--more N]
 
   --json    one JSON object a line
+  --fast    the controllers' agents have consul.d/fast-gossip.json
   --more N  afterwards N more hosts lose their power or crash, in turn, and return`;
 
 async function main(): Promise<number> {
 	const boolean = { type: 'boolean' } as const;
 	const { values } = parseArgs({
-		options: { json: boolean, more: { type: 'string' }, help: boolean },
+		options: { json: boolean, fast: boolean, more: { type: 'string' }, help: boolean },
 	});
 	if (values.help) {
 		console.log(usage);
@@ -27,7 +28,9 @@ async function main(): Promise<number> {
 	const more = Number(values.more ?? 0);
 	if (!Number.isInteger(more) || more < 0)
 		throw new Error(`--more ${values.more}: expected a number`);
-	const way = await setUpWholeWay(openTeller(values.json ?? false));
+	const way = await setUpWholeWay(openTeller(values.json ?? false), {
+		isFast: values.fast ?? false,
+	});
 	const isPassed = await playWholeWay(way, more);
 	await way.close();
 	return isPassed ? 0 : 1;

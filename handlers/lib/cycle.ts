@@ -8,7 +8,7 @@ import { sawOfNetwork, sawOfSnapshots, snapshotWatch } from './decide/networks/w
 import { couldAct, type Planned, plan } from './decide/plan.ts';
 import { isProving } from './decide/recovery/power-off.ts';
 import { countDead } from './decide/report/pipeline-check.ts';
-import { recoveryIn } from './decide/steps.ts';
+import { recoveryIn, stepsOf } from './decide/steps.ts';
 import type { World } from './decide/world.ts';
 import { ConsulError, messageOf, PartlyError } from './errors.ts';
 import { observe } from './observe.ts';
@@ -74,6 +74,15 @@ function nextCycle({ planned, done, isFoundOff }: Cycle, uptime: number): number
 	return next === Infinity ? null : Math.max(next, uptime + soonSeconds);
 }
 
+/**
+ * The folder in KV whose change ends a handler's wait. While a host is fenced that is all of KV: the run that takes one
+ * step may not take the next, as a check never does.
+ */
+function folderToWatch({ planned: { steps, world }, done }: Cycle): string {
+	const isFencing = isProving(world.stored) || stepsOf(steps, 'fence', 'force-down').length > 0;
+	return isFencing && done.failures.length === 0 ? '' : 'networks/';
+}
+
 /** What a handler's run came to in one sentence, and which snapshots it saw. */
 interface Summary {
 	readonly said: string;
@@ -101,8 +110,9 @@ export async function runUntilQuiet(context: Context, seconds: number): Promise<
 			return { said: cycleText(countDead(cycle.planned), cycle.done), saw: sawOfSnapshots(stored) };
 		}
 		if (next <= uptime) continue;
-		await kv.waitForChange('networks/', stored.index, (Math.min(next, end) - uptime) * 1000);
-		// A snapshot may change again and again.
+		const waitMs = (Math.min(next, end) - uptime) * 1000;
+		await kv.waitForChange(folderToWatch(cycle), stored.index, waitMs);
+		// KV may change again and again.
 		const early = begun + soonSeconds - clock.uptime();
 		if (early > 0) await clock.sleep(early * 1000);
 	}

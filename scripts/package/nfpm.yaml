@@ -38,6 +38,7 @@ contents:
   # Where they are in the repository: they name each other.
   - { src: CHANGELOG.md, dst: /usr/share/doc/hostmonitor/, file_info: *text }
   - { src: checks/README.md, dst: /usr/share/doc/hostmonitor/checks/, file_info: *text }
+  - { src: consul.d/fast-gossip.json, dst: /usr/share/doc/hostmonitor/consul.d/, file_info: *text }
   - { src: consul.d/*.md, dst: /usr/share/doc/hostmonitor/consul.d/, file_info: *text }
   - {
       src: consul.d/monitoring/*,

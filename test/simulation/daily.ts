@@ -205,27 +205,30 @@ const watched: Script = (cloud) => {
 	for (const one of cloud.controllers) one.hasWatches = true;
 };
 
+/** A crash that gossip notices after 5 s. */
+const noticedSoon: Script = (cloud) => cloud.time.withLoadedDice(0, () => crash(cloud));
+
 const soon: readonly Scene[] = [
 	{
-		name: 'with fencing, a host crashes: told within 23 s of gossip',
-		until: 100 + 13 + 10 + 13,
+		name: 'with fencing, a host crashes: told within 20 s of gossip',
+		until: 100 + 5 + 20,
 		expected: [['n01', 100, 5 + 10]],
 		poweredOff: ['n01'],
 		forcedDown: ['n01'],
 		play: (cloud) => {
 			watched(cloud);
-			crash(cloud);
+			noticedSoon(cloud);
 		},
 		options: fenced,
 	},
 	{
-		name: 'with fencing, a host loses its power: not powered off, and told sooner',
-		until: 100 + 13 + 5 + 11,
+		name: 'with fencing, a host loses its power: not powered off, told within 12 s of gossip',
+		until: 100 + 5 + 12,
 		expected: [['n01', 100, 5 + 5]],
 		forcedDown: ['n01'],
 		play: (cloud) => {
 			watched(cloud);
-			crash(cloud);
+			noticedSoon(cloud);
 			cloud.power.says = (host) => (host === 'n01' ? 'off' : 'on');
 		},
 		options: fenced,

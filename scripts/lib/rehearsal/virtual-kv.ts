@@ -37,7 +37,7 @@ export function createVirtualKv(onSession: (id: string, terms: SessionTerms) => 
 		index++;
 		all = null;
 		const [folder = ''] = key.split('/');
-		folders.set(`${folder}/`, index);
+		folders.set(`${folder}/`, index).set('', index);
 	};
 	const set = (key: string, value: string, session: string | undefined) => {
 		touch(key);

@@ -15,8 +15,8 @@ export interface CloudOptions {
 	readonly controllers?: number;
 	/** How many, or their names. */
 	readonly computes?: number | readonly string[];
-	/** With `fast` a dead host is noticed within 3 s instead of 8. */
-	readonly gossip?: 'default' | 'fast';
+	/** With `fast` a dead host is noticed within 3 s instead of 8. `fast-controllers` have the guide's file for that. */
+	readonly gossip?: 'default' | 'fast' | 'fast-controllers';
 	/** More `consul agent` flags for every agent. */
 	readonly args?: readonly string[];
 	/** Default: loopback addresses of this machine. */
@@ -150,6 +150,7 @@ function createHosts(options: HostsOptions): Host[] {
 		const isController = index < controllers;
 		const role = isController ? 'controller' : 'compute';
 		const dir = join(options.dir, name);
+		const isFast = isController && options.gossip === 'fast-controllers';
 		const agents = networks.map((network, position) => {
 			const at = (host: number) =>
 				place?.address(position, host) ?? hostAddress(position, options.cloud, host);
@@ -172,6 +173,7 @@ function createHosts(options: HostsOptions): Host[] {
 				env: { CACHE_DIRECTORY: dir, ...options.env },
 				args: [
 					...['-config-file', file, '-config-file', common, '-retry-interval', '500ms'],
+					...(isFast ? ['-config-file', join(CONSUL_D, 'fast-gossip.json')] : []),
 					...join_.flat(),
 					...(isController ? ['-bootstrap-expect', String(controllers)] : []),
 					// The examples bind HTTP to 127.0.0.1, which every host would share here.

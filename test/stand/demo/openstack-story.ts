@@ -144,12 +144,7 @@ async function tellForcedDown({ cloud, bmcs }: WholeWay, lane: Lane): Promise<vo
 		return proven === undefined || down === undefined ? undefined : { proven, down };
 	});
 	if (bmcs.get(host)?.power() !== 'off') throw new Error(`${host} was not powered off`);
-	lane.tell(
-		'proven_off',
-		'its BMC has said three times that it is off',
-		{},
-		uptimeAt(told.proven),
-	);
+	lane.tell('proven_off', 'its BMC has said three times that it is off', {}, uptimeAt(told.proven));
 	lane.tell('forced_down', 'Nova is told that it is down (forced_down)', {}, uptimeAt(told.down));
 }
 
@@ -271,10 +266,11 @@ interface WholeWay extends OpenStackCloud, Scene {
 const [killed, cut] = computes;
 
 /** Starts all there is, and two VMs; what it starts also ends with this process. */
-export async function setUpWholeWay(teller: Teller): Promise<WholeWay> {
+export async function setUpWholeWay(teller: Teller, { isFast = false } = {}): Promise<WholeWay> {
 	const { tell } = teller;
 	teller.heading('Set-up. OpenStack takes about a minute');
-	const stage = await startOpenStackCloud({ waitSeconds: 0, novaDefaults: true });
+	const gossip = isFast ? 'fast-controllers' : 'default';
+	const stage = await startOpenStackCloud({ gossip, waitSeconds: 0, novaDefaults: true });
 	const { openstack, cloud, nova } = stage;
 	const { address, dir } = openstack;
 	const services = 'Keystone, Masakari, Nova, Placement, Glance, Neutron, RabbitMQ, PostgreSQL';

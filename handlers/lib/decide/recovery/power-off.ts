@@ -19,7 +19,7 @@ export type Offed = { readonly ok: true } | { readonly ok: false; readonly error
 /** Fencing that is switched on. */
 export type FencingOn = Exclude<FencingSettings, { mode: 'none' }>;
 
-/** Between two readings of one round, ms: a BMC that says off once may be in the middle of a reset. */
+/** Readings begin this far apart, ms: a BMC that says off once may be in the middle of a reset. */
 export const readingGapMs = 1000;
 /** How old a reading may be when the next one counts as consecutive, and what it proved still counts, ms. */
 export const recentMs = 60_000;
