@@ -1,4 +1,7 @@
-/** Tells Masakari of a dead host: looks again, commits, POSTs once, records the answer. */
+/**
+ * Tells Masakari of a dead host: connects, looks again, commits, POSTs once, records the answer. The request is
+ * `POST /notifications`, with the type `COMPUTE_HOST`, the host's name, a `generated_time` and the event `STOPPED`.
+ */
 
 import type { Context } from '../context.ts';
 import { blank } from '../decide/host/memory.ts';

@@ -148,6 +148,7 @@ async function attempt(
 	if (kind === 'switchOff') stage.switchOff(hosts);
 	else if (kind !== 'repair') {
 		const options = [...(kind === 'recoverOff' ? ['--is-off'] : []), '--reason', 'a rehearsal'];
+		if (stage.subject.settings.holdsForDisks) options.push('--yes');
 		stage.recover([...options, '--', ...hosts], signal, (text) => {
 			refusal = text;
 		});
@@ -158,7 +159,9 @@ async function attempt(
 		const stillFor = stage.now - Math.max(at, states.changes.at(-1)?.at ?? 0);
 		if (stillFor < 45) return false;
 		const open = hosts.filter((host) => states.of(host) !== 'reported');
-		const isNext = kind === 'recover' && isAdvised('recoverOff', open, chronicle);
+		const isNext =
+			(kind === 'recover' && isAdvised('recoverOff', open, chronicle)) ||
+			(kind === 'switchOff' && isAdvised('recover', open, chronicle));
 		const isWell =
 			kind === 'repair' ? isCalm() && !stage.cloud.hosts.some(isBusy) : open.length === 0;
 		return isWell || isNext || refusal !== null || stillFor > patienceSeconds;
@@ -203,8 +206,12 @@ async function help(fates: readonly Fate[], play: Play): Promise<Attempt[]> {
 		attempts.push(await attempt('repair', waiting(), play));
 	}
 	await type();
-	const running = waiting().filter((host) => chronicle.states.of(host) === 'unproven');
+	const running = waiting().filter(
+		(host) =>
+			chronicle.states.of(host) === 'unproven' || chronicle.holds.get(host)?.gate === 'disks',
+	);
 	if (running.length > 0) attempts.push(await attempt('switchOff', running, play));
+	await type();
 	return attempts;
 }
 

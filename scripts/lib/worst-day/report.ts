@@ -50,7 +50,7 @@ const words = Object.entries({
 }).map(([word, meaning]) => ({ word, meaning }));
 
 const notPlayed = [
-	'VMs: whether other hosts have room, and how long they need to start. By default Masakari first waits for 180 s (wait_period_after_service_update).',
+	'VMs: whether other hosts have room (hostmonitor status says that), and how long they need to start. By default Masakari first waits for 180 s (wait_period_after_service_update).',
 	'Your Masakari, Nova and BMCs, and fallback fence agents. Here Masakari knows every host, and all controllers work: hostmonitor status says whether that is so.',
 	'Your cabling. Here a rack has one switch for each network, BMCs do not depend on those, and only controllers that are compute hosts stand in a rack.',
 	'Other luck. Each failure is played once: in life its times differ by some seconds.',

@@ -36,6 +36,8 @@ const mostBystanders = 6;
 const seed = 7;
 /** The dice of gossip lie between these times, seconds. */
 const [soonestNotice, latestNotice] = [5, 13];
+/** With `vm_disks: ask`, every host has this VM, whose disk lies on the host. */
+const localVm = { id: 'vm', name: 'vm', status: 'SHUTOFF', fault: null };
 
 export class Stage {
 	readonly cloud: Cloud;
@@ -66,6 +68,7 @@ export class Stage {
 			const isBroken = faults ? Object.hasOwn(faults, host) : subject.brokenBmcs.includes(host);
 			return isBroken ? 'nothing' : (this.#bmcs.get(host) ?? 'on');
 		};
+		for (const host of settings.holdsForDisks ? hosts : []) cloud.power.vms.set(host, [localVm]);
 		this.#copyKv();
 	}
 

@@ -103,6 +103,8 @@ const causeWords = ({ storm, fencing }: Settings): ByCause => ({
 	'bmc-foreign': "The fence agent reaches another host's BMC, which proves nothing.",
 	'masakari-unreadable':
 		'The controllers remember the host, and tell Masakari as soon as it answers.',
+	'local-disks':
+		'With vm_disks: ask you decide, since a recovery erases local disks. Here every host has one such VM.',
 	left: 'Work on a host must evacuate nobody. VMs that were still on it stay down.',
 	matrix: 'The matrix does not call that dead: the VMs stay where they are, without that network.',
 	'no-hub': 'Without most controllers Consul has no leader, and nothing is decided.',
@@ -160,7 +162,7 @@ function checkLines(findings: readonly Finding[]): string[] {
 
 function attemptOf(
 	{ findings, calmAfter, ...attempt }: Attempt,
-	{ failure }: Played,
+	{ failure, stage }: Played,
 ): Story['attempts'][number] {
 	const { kind, hosts, refusal, reported } = attempt;
 	const actions = {
@@ -171,6 +173,7 @@ function attemptOf(
 	};
 	const isTyped = kind === 'recover' || kind === 'recoverOff';
 	const names = () => hosts.map(shellWord).join(' ');
+	const yes = stage.subject.settings.holdsForDisks ? ' --yes' : '';
 	const results = [
 		...(refusal === null ? [] : [`it is refused: ${refusal.split('\n')[0]}`]),
 		...(reported.length > 0 ? [reportedText(reported)] : []),
@@ -181,7 +184,7 @@ function attemptOf(
 		calm_after: calmAfter,
 		check: checkLines(findings),
 		action: `You ${actions[kind]}`,
-		command: isTyped ? fixes[kind]({ name: 'HOST' }).replace('HOST', names) : null,
+		command: isTyped ? fixes[kind]({ name: 'HOST' }).replace('HOST', names) + yes : null,
 		result: results.join(', and ') || `the alarm ends after ${about(calmAfter ?? 0)}`,
 	};
 }

@@ -91,6 +91,18 @@ describe('rehearse', () => {
 		assert.match(text, /2 back by themselves +2 REPORTED NEEDLESSLY/);
 	});
 
+	test('with vm_disks: ask a host waits for a person, who switches it off and has it reported', async () => {
+		const { fates, attempts } = await story({ settings: { vm_disks: 'ask' } }, 'link');
+		assert.deepEqual(fates, [{ host: 'r1-n1', kind: 'waits', cause: 'local-disks', after: null }]);
+		assert.deepEqual(
+			attempts.map(({ command, reported }) => [command, reported.length]),
+			[
+				[null, 0],
+				['hostmonitor recover r1-n1 --reason "TEXT" --yes', 1],
+			],
+		);
+	});
+
 	const said = { who: 'ann', why: 'work', at: Date.now() };
 	const paused = (more = {}) => ({
 		kv: { paused: { version: 1, pauses: { ann: { ...said, ...more } } } },
