@@ -11,7 +11,7 @@ import { join, resolve } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
 import { linePattern } from '../../handlers/lib/words/findings.ts';
-import { type Hosts, startHosts } from '../hosts/hosts.ts';
+import { type Hosts, sshKey, startHosts } from '../hosts/hosts.ts';
 import { inTurn } from '../partition/partition.ts';
 import { consulBinary } from '../stand/consul/agent.ts';
 import { eventually } from '../stand/eventually.ts';
@@ -57,9 +57,10 @@ const untilVoters = (count: number) =>
 		async () => (await consul('operator raft list-peers')).match(/ true /g)?.length === count,
 	);
 
+const roleOf = (host: string) => (host === compute ? 'compute' : 'controller');
+
 /** `edit` changes the configuration for this run, in the words of sed. */
-async function install(host: string, { edit = '', keys = 'keys' } = {}) {
-	const role = host === compute ? 'compute' : 'controller';
+async function install(host: string, { edit = '', keys = 'keys', role = roleOf(host) } = {}) {
 	const input = await sh(`sed '${edit}' hostmonitor.yaml >${host}.yaml
 		hostmonitor installer --role ${role} --keys ${keys} --config ${host}.yaml ${host}`);
 	return hosts.sh(host, 'sh', { input });
@@ -112,6 +113,8 @@ before(async () => {
 	};
 	await Promise.all(all.map(prepare));
 	await hosts.sh('h1', 'cat >/root/hostmonitor.yaml', { input: configuration });
+	await hosts.copy('h1', sshKey, '/root/.ssh/id_ed25519');
+	await sh('chmod 600 .ssh/id_ed25519; echo StrictHostKeyChecking accept-new >.ssh/config');
 	await sh(`install -d -o consul /etc/consul.d /var/lib/consul
 		echo 'service { name = "mysql" } performance { raft_multiplier = 1 }' >/etc/consul.d/own.hcl
 		systemd-run -q --unit own --uid consul /usr/bin/consul agent -server -bootstrap -bind 10.78.0.1 \
@@ -144,14 +147,34 @@ test('a port that is taken, or an interface that is missing, stops the installer
 	await assertRefused(compute, /no interface bond0\.10 /, { edit: 's/bond0.100/bond0.10/' });
 });
 
+test('a controller without the package gets no files', async () => {
+	await assertRefused(compute, /install the package/, { role: 'controller' });
+});
+
+/** Step 4 of the guide, with the names of these hosts. */
+function typeStepFour() {
+	const [block = assert.fail()] = commandsOf('consul.d/README.md', '4. Install the agents');
+	const input = block
+		.replace('control-1 control-2 control-3', controllers.join(' '))
+		.replace('compute-1 compute-2', compute);
+	return hosts.sh('h1', 'cd /root; cat >typed; sh typed', { input });
+}
+
+test("the guide's commands stop at the first installer that fails", async () => {
+	await sh('echo "mode: acts" >/etc/hostmonitor/hostmonitor.yaml');
+	await assert.rejects(typeStepFour(), { exitCode: 78, stdout: '== h1' });
+});
+
 test('agents on sockets and on https are installed, each on its own interface', async () => {
-	await installOn(controllers);
-	await sh(`hostmonitor tokens --role controller --keys keys ${controllers.join(' ')}
-		hostmonitor tokens --role compute --keys keys ${compute}`);
-	await install(compute);
+	await sh('cp hostmonitor.yaml /etc/hostmonitor');
+	await typeStepFour();
 	assert.match(await consul('members'), /^h2 +10\.78\.0\.2:9301 +alive/m);
 	await untilProtected();
 	assert.equal(await install('h3'), '');
+});
+
+test('a controller does not get the files of a compute host', async () => {
+	await assertRefused('h3', /h3 is a controller/, { role: 'compute' });
 });
 
 test('the keys of another cloud reach no running agent', async () => {

@@ -124,6 +124,17 @@ guard_ports() {
 	done
 }
 
+# With a client's certificate a server is cut off. A controller's unit comes with the package.
+guard_role() {
+	if [ -z "$SERVERS" ]; then
+		[ ! -e "$folder/server.json" ] ||
+			fail "$HOST is a controller: say --role controller, also if it is a compute host as well." \
+				'If it is no controller any more, see "Taking it away again" in consul.d/README.md first.'
+	elif [ -z "$CHECK" ] && [ ! -e "$work/new/etc/systemd/system/consul@.service" ]; then
+		systemctl cat "$unit" >/dev/null 2>&1 || fail "$HOST has no unit $unit: install the package hostmonitor there."
+	fi
+}
+
 # Files that Consul refuses would keep the agent from starting after the next reboot.
 guard_files() {
 	mkdir "$work/all-$network"
@@ -173,6 +184,7 @@ need() {
 
 # Ends the run if the new files would do harm.
 look() {
+	guard_role
 	what=$(need)
 	[ "$what" ] && [ -z "$CHECK" ] || return 0
 	guard_files
