@@ -1,6 +1,7 @@
 # From nothing to protected, and every change after that: ansible-playbook -i INVENTORY hostmonitor.yml
 - name: Protect compute hosts
-  hosts: "{{ hostmonitor_controllers + hostmonitor_computes }}"
+  # A play without hosts would end well. On localhost its first task says what the inventory lacks.
+  hosts: "{{ (hostmonitor_controllers + hostmonitor_computes) or 'localhost' }}"
   become: true
   gather_facts: false
   vars:

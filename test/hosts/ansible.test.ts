@@ -145,6 +145,7 @@ before(async () => {
 			),
 		),
 	);
+	await hosts.sh('h5', 'systemd-run -q --socket-property=ListenStream=5001 true');
 	const openstack = join(root, 'test/hosts/openstack-alone.ts');
 	const names = [password, ...computes, added];
 	const start = [process.execPath, '--import', 'tsx', openstack, '10.77.0.1', ...names];
@@ -164,6 +165,13 @@ test('the role is clean under ansible-lint', async () => {
 	await execa('ansible-lint', ['--offline', role], { env, all: true });
 });
 
+test('an inventory without our groups is an error', async () => {
+	writeInventory('1.0.0', { vars: {}, children: {} });
+	const { exitCode, all } = await play();
+	assert.equal(exitCode, 2, all);
+	assert.match(all, /The inventory needs a group/);
+});
+
 const wrong = [
 	[
 		'hostmonitor_storage_interface=br-stor',
@@ -176,6 +184,10 @@ const wrong = [
 		/hostmonitor_name of a compute host: .* Nova has no compute host h44: it has/,
 	],
 	['{"hostmonitor_config": {"confrm": "15s"}}', /hostmonitor_config, .* unknown key "confrm"/],
+	[
+		'{"hostmonitor_config": {"agents": {"networks": {"storage": {"port": 5000}}}}}',
+		/hostmonitor_config: another program has port 5001/,
+	],
 ] as const;
 for (const [variable, said] of wrong) {
 	test(`${variable} stops the play before it changes anything`, async () => {

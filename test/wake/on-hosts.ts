@@ -74,6 +74,8 @@ before(async () => {
 		hostmonitor_management_interface: 'host0',
 		hostmonitor_storage_interface: 'host0',
 		hostmonitor_masakari: { endpoint: 'http://10.77.0.1:15868/v1', auth: 'none' },
+		// No host is protected then, and the play has to end well all the same.
+		hostmonitor_mode: 'observe',
 		hostmonitor_events: ['/usr/lib/hostmonitor/events/webhook', '/etc/hostmonitor/events.curl'],
 		hostmonitor_events_curl: 'url = "http://127.0.0.1:8080"',
 	};

@@ -1,13 +1,4 @@
 # Nothing is changed before all of this is right. Each message begins with the variable.
-- name: Check the groups
-  ansible.builtin.assert:
-    that: hostmonitor_controllers | length in [1, 3, 5] and hostmonitor_computes | length > 0
-    fail_msg: >-
-      The inventory needs a group `control` with 3 or 5 controllers, and a group `compute`: there are
-      {{ hostmonitor_controllers | length }} and {{ hostmonitor_computes | length }} hosts in them.
-    quiet: true
-  run_once: true
-
 - name: Check that every host answers
   ansible.builtin.assert:
     that: hostmonitor_away | length == 0

@@ -13,11 +13,11 @@
   check_mode: false
 
 - name: Say what it did
-  ansible.builtin.assert:
-    that: hostmonitor_installed.rc == 0
-    success_msg: "{{ hostmonitor_installed.stdout_lines }}"
-    fail_msg: "{{ hostmonitor_installed.stderr | default(hostmonitor_installed.msg) }}"
+  ansible.builtin.debug:
+    msg: "{{ hostmonitor_installed.stdout_lines }}"
+  when: hostmonitor_installed.stdout | default('') | length > 0
 
+# Only a task that runs once ends the play for all hosts. So no task above may fail: no host might be left to run this one.
 - name: Go on only if all of them are done
   ansible.builtin.assert:
     that: not hostmonitor_undone

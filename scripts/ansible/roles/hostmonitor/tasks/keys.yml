@@ -4,6 +4,20 @@
   changed_when: false
   check_mode: false
 
+# A host that failed in a block still counts as being in the play, and the others would go on.
+- name: Go on only if all hosts have their packages
+  ansible.builtin.assert:
+    that: not hostmonitor_lacking
+    fail_msg: "Packages are missing on {{ hostmonitor_lacking }}: the task that failed above says why."
+    quiet: true
+  vars:
+    hostmonitor_lacking: >-
+      {%- set comma = joiner(', ') -%}
+      {%- for host in ansible_play_hosts if hostvars[host].hostmonitor_consul_says.rc | default(1) != 0 -%}
+      {{ comma() }}{{ host }}
+      {%- endfor -%}
+  run_once: true
+
 - name: Bring the keys, and make those that are missing
   ansible.builtin.shell:
     cmd: |

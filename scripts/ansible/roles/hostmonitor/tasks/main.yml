@@ -1,3 +1,12 @@
+- name: Check the groups
+  ansible.builtin.assert:
+    that: hostmonitor_controllers | length in [1, 3, 5] and hostmonitor_computes | length > 0
+    fail_msg: >-
+      The inventory needs a group `control` with 3 or 5 controllers, and a group `compute`: there are
+      {{ hostmonitor_controllers | length }} and {{ hostmonitor_computes | length }} hosts in them.
+    quiet: true
+  run_once: true
+
 - name: Learn names and addresses
   ansible.builtin.setup:
     gather_subset: ["!all", "!min", network, platform, pkg_mgr]

@@ -47,6 +47,7 @@
     - name: Install curl
       ansible.builtin.package:
         name: curl
+        update_cache: true
       when: not hostmonitor_curl.stat.exists
     - name: Say where events go
       ansible.builtin.copy:

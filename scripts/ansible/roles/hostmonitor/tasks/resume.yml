@@ -48,10 +48,12 @@
     - (hostmonitor_waited.stdout | from_json).protection | length > 0
     - >-
       (hostmonitor_waited.stdout | from_json).protection | dict2items
-      | selectattr('key', 'in', hostmonitor_in_play) | selectattr('value') | list | length == 0
+      | selectattr('key', 'in', hostmonitor_in_play) | selectattr('value')
+      | rejectattr('value.reason', 'in', hostmonitor_wanted_holds) | list | length == 0
     - >-
       (hostmonitor_waited.stdout | from_json).findings | default([]) | selectattr('host', 'in', hostmonitor_in_play + [none])
-      | rejectattr('code', 'in', hostmonitor_leftover_codes) | list | length == 0
+      | rejectattr('code', 'in', hostmonitor_leftover_codes + (['held-by-mode'] if hostmonitor_wanted_holds else []))
+      | list | length == 0
   vars:
     hostmonitor_in_play: "{{ ansible_play_hosts_all | map('extract', hostvars, 'hostmonitor_host') | map('lower') | list }}"
   retries: 20
@@ -72,7 +74,9 @@
 
 - name: Say how it is
   ansible.builtin.debug:
-    msg: "{{ hostmonitor_status.stdout_lines + hostmonitor_status.stderr_lines + hostmonitor_all_keys.stderr_lines }}"
+    msg: >-
+      {{ hostmonitor_status.stdout_lines + hostmonitor_status.stderr_lines
+      + (hostmonitor_all_keys.stderr_lines if hostmonitor_rotate else []) }}
   failed_when: hostmonitor_waited is failed
   when: not ansible_check_mode
   run_once: true

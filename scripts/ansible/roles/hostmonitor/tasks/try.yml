@@ -40,6 +40,9 @@
 - name: Leave a cloud alone that was installed by hand
   ansible.builtin.import_tasks: by-hand.yml
 
+- name: Check the ports
+  ansible.builtin.import_tasks: ports.yml
+
 - name: Know the program that would be copied
   ansible.builtin.set_fact:
     hostmonitor_consul_sum: "{{ lookup('ansible.builtin.pipe', hostmonitor_sum_command | map('quote') | join(' ')) }}"

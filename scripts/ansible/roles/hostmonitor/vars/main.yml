@@ -87,12 +87,15 @@ hostmonitor_bare_codes:
 # A host that was taken out is in its segment until somebody deletes it there. Nova may have hosts that the play has not.
 hostmonitor_leftover_codes:
   [segment-host-unknown, segment-host-unseen, segment-host-server, host-unmonitored, nova-unlisted]
+# In mode observe no host is protected, and that is what was asked for.
+hostmonitor_wanted_holds: "{{ ['mode'] if hostmonitor_settings.mode == 'observe' else [] }}"
 hostmonitor_control_names: "{{ hostmonitor_controllers | map('extract', hostvars, 'hostmonitor_host') | join(' ') }}"
 hostmonitor_compute_names: >-
   {{ hostmonitor_computes | intersect(ansible_play_hosts) | map('extract', hostvars, 'hostmonitor_host') | join(' ') }}
-# Hosts whose agents were not installed, for whatever reason: a host that failed in a block still counts as being in the play.
+# Hosts whose agents were not installed, and why: a host that failed in a block still counts as being in the play.
 hostmonitor_undone: >-
-  {%- set comma = joiner(', ') -%}
+  {%- set comma = joiner('; ') -%}
   {%- for host in hostmonitor_expected if hostvars[host].hostmonitor_installed.rc | default(1) != 0 -%}
-  {{ comma() }}{{ host }}
+  {%- set result = hostvars[host].hostmonitor_installed | default({}) -%}
+  {{ comma() }}{{ host }}: {{ result.stderr | default(result.msg) | default('not reached') }}
   {%- endfor -%}

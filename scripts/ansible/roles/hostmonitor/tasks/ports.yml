@@ -1,0 +1,35 @@
+# The installer would find a port that is taken only after OpenStack was changed. Ports follow the order of the networks
+# in hostmonitor.yaml, which this play sorts by name. So a cloud that is handed over may have other ports.
+- name: Look for ports that are taken, or that would move unasked
+  ansible.builtin.command:
+    cmd: sh
+    stdin: |
+      # NETWORK ADDRESS PORT named|default
+      look() {
+        if systemctl -q is-active "consul@$1"; then
+          gossip=$(cat /etc/consul.d/"$1"/*.json | sed -n 's/.*"serf_lan": \([0-9]*\).*/\1/p' | tail -n 1)
+          [ "$4" = named ] || [ -z "$gossip" ] || [ "$gossip" = $(($3 + 1)) ] ||
+            echo "$1 would move to port $3. Keep its port: { agents: { networks: { $1: { port: $((gossip - 1)) } } } }"
+          return
+        fi
+        for port in {{ '$3' if hostmonitor_role == 'controller' else '' }} $(($3 + 1)); do
+          ss -Hltn | grep -qF -e " $2:$port " -e " 0.0.0.0:$port " -e " *:$port " -e " [::]:$port " -e " 127.0.0.1:$port " || continue
+          echo "another program has port $port. Name a free one: { agents: { networks: { $1: { port: $(($3 + 1000)) } } } }"
+          return
+        done
+      }
+      {% set settings = hostmonitor_settings %}
+      {% for name in settings.networks | sort if 'same_as' not in settings.networks[name] %}
+      {% set port = settings.agents.networks[name].port | default(0) %}
+      look {{ name | quote }} {{ hostmonitor_addresses[name] | default('0.0.0.0') }} \
+        {{ port or 8300 + 10 * loop.index0 }} {{ 'named' if port else 'default' }}
+      {% endfor %}
+  register: hostmonitor_ports
+  changed_when: false
+  check_mode: false
+
+- name: Go on only with ports that the agents can have
+  ansible.builtin.assert:
+    that: hostmonitor_ports.stdout | length == 0
+    fail_msg: "hostmonitor_config: {{ hostmonitor_ports.stdout_lines | join('; ') }}"
+    quiet: true
