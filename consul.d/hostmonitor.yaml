@@ -38,6 +38,9 @@ mode: observe
 # hostmonitor recover. Without this line hosts are recovered, whatever becomes of the disks.
 # vm_disks: shared
 
+# For the forecast of whether a dead host's VMs would find room: repeat what you have changed in masakari.conf. See ROOM.md.
+# room: { evacuate_all_instances: true, ignore_instances_in_error_state: false }
+
 # auto: a host that was recovered gets VMs again once it has been back for ten minutes. manual: by hostmonitor return.
 # return_to_service: manual
 
@@ -51,7 +54,7 @@ mode: observe
 # hub: management
 # kv_prefix: hostmonitor
 
-# Where the checks keep Keystone's token.
+# Where the checks keep Keystone's token, and the forecast.
 # cache_dir: /var/cache/hostmonitor
 
 # Where the checks leave metrics for node_exporter's textfile collector: see monitoring/README.md.

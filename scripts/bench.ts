@@ -2,12 +2,13 @@
 /**
  * `npm run bench`: what hostmonitor itself takes, on real Consul agents and with the Node of our packages. Each number
  * stands beside one that was measured in the same run, since machines differ. Takes ten minutes on a machine that does
- * nothing else; exits 1 if a limit is broken. `npm run bench -- status` measures only `hostmonitor status`, and
- * `-- reaches` only the hosts' own checks.
+ * nothing else; exits 1 if a limit is broken. `npm run bench -- status` measures only `hostmonitor status`,
+ * `-- reaches` only the hosts' own checks, and `-- room` only the forecast.
  */
 import { join } from 'node:path';
 import { measureController } from '../test/stand/bench/controller.ts';
 import { measureReaches } from '../test/stand/bench/reaches.ts';
+import { measureRoom } from '../test/stand/bench/room.ts';
 import { openSized } from '../test/stand/bench/size.ts';
 import { openTeller, runDemo, type Teller } from '../test/stand/demo/terminal.ts';
 import { fetchNode } from './lib/build/cached.ts';
@@ -82,10 +83,50 @@ async function reportReaches({ tell }: Teller): Promise<boolean> {
 	return writes === 0;
 }
 
+/** Gives whether later readings of a large cloud spare Nova, and stay cheap when the cloud is full. */
+async function reportRoom(node: string, { tell }: Teller): Promise<boolean> {
+	const { first, later } = await measureRoom(node, () => 32_768);
+	tell('room', `1,000 hosts, 20,000 VMs: ${later.said}`);
+	// Few hosts take a large VM, so each death has to be played in several orders.
+	const full = await measureRoom(node, (host) => (host < 6 ? 20_480 : 9216));
+	tell('room', `the same, nearly full: ${full.later.said}`);
+	const share = (100 * later.rows) / first.rows;
+	return [
+		report(
+			'VMs and hypervisors that Nova has to list',
+			'%',
+			[
+				['first reading', 100],
+				['100 VMs have changed', share],
+			],
+			1,
+		),
+		report(
+			'Processor time of the check `room`',
+			's',
+			[
+				['first reading', first.seconds],
+				['later reading', later.seconds],
+			],
+			first.seconds,
+		),
+		report(
+			'The same of a later reading',
+			's',
+			[
+				['a fifth is free', later.seconds],
+				['nearly full', full.later.seconds],
+			],
+			5 * later.seconds,
+		),
+	].every(Boolean);
+}
+
 async function main(): Promise<number> {
 	const teller = openTeller(false);
 	if (process.argv[2] === 'reaches') return (await reportReaches(teller)) ? 0 : 1;
 	const node = join(await fetchNode(), 'bin/node');
+	if (process.argv[2] === 'room') return (await reportRoom(node, teller)) ? 0 : 1;
 	const isStatusKept = await reportStatus(node, teller);
 	if (process.argv[2] === 'status') return isStatusKept ? 0 : 1;
 	const { rest, restOfNode, ways, minimalWays } = await measureController(node, teller);
@@ -121,7 +162,8 @@ async function main(): Promise<number> {
 		3 * cycles[0] * 1000,
 	);
 	const isQuiet = await reportReaches(teller);
-	return isQuiet && isStatusKept && isWayKept && isRestKept && isSizeKept ? 0 : 1;
+	const isRoomKept = await reportRoom(node, teller);
+	return isQuiet && isRoomKept && isStatusKept && isWayKept && isRestKept && isSizeKept ? 0 : 1;
 }
 
 runDemo('bench', main);

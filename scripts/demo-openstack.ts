@@ -7,19 +7,27 @@
  * Needs root on Debian 12. Leaves nothing behind, also on Ctrl-C.
  */
 import { parseArgs } from 'node:util';
+import { playFireDrill } from '../test/stand/demo/fire-drill.ts';
 import { playWholeWay, setUpWholeWay } from '../test/stand/demo/openstack-story.ts';
 import { openTeller, runDemo } from '../test/stand/demo/terminal.ts';
 
-const usage = `usage: npm run demo:openstack -- [--json] [--fast] [--more N]
+const usage = `usage: npm run demo:openstack -- [--json] [--fast] [--more N] | --drill
 
   --json    one JSON object a line
   --fast    the controllers' agents have consul.d/fast-gossip.json
-  --more N  afterwards N more hosts lose their power or crash, in turn, and return`;
+  --more N  afterwards N more hosts lose their power or crash, in turn, and return
+  --drill   only the fire drill of consul.d/ROOM.md`;
 
 async function main(): Promise<number> {
 	const boolean = { type: 'boolean' } as const;
 	const { values } = parseArgs({
-		options: { json: boolean, fast: boolean, more: { type: 'string' }, help: boolean },
+		options: {
+			json: boolean,
+			drill: boolean,
+			fast: boolean,
+			more: { type: 'string' },
+			help: boolean,
+		},
 	});
 	if (values.help) {
 		console.log(usage);
@@ -31,7 +39,7 @@ async function main(): Promise<number> {
 	const way = await setUpWholeWay(openTeller(values.json ?? false), {
 		isFast: values.fast ?? false,
 	});
-	const isPassed = await playWholeWay(way, more);
+	const isPassed = await (values.drill ? playFireDrill(way) : playWholeWay(way, more));
 	await way.close();
 	return isPassed ? 0 : 1;
 }

@@ -98,6 +98,20 @@ groups:
           description: "Their VMs run. On a controller, type: hostmonitor status"
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#what-the-checks-say-and-what-to-do
 
+      - alert: HostmonitorNoRoom
+        expr: |
+          count(
+            max by (host) (
+              hostmonitor_vms_without_room and on (instance) (time() - hostmonitor_room_read_timestamp_seconds < 2400)
+            ) > 0
+          )
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: VMs of {{ $value }} host{{ if gt $value 1.0 }}s{{ end }} would find no room in a recovery
+          description: "No VM is down. On a controller, type: hostmonitor status"
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#no-room
+
       - alert: HostmonitorControllerFails
         expr: |
           count(

@@ -1,6 +1,7 @@
 /** What is said of Masakari and Nova. */
 
 import type { OpenStackWhys } from '../decide/report/finding.ts';
+import { explainFix, shortageText } from './room.ts';
 import {
 	ambiguousText,
 	firstNames,
@@ -116,6 +117,10 @@ export const openStackWords: Wordings<OpenStackWhys> = {
 		text: ({ of, at }) =>
 			`somebody else told Masakari of ${of} at ${timeText(at)}: in mode act, Masakari's own host monitor ` +
 			'has to be stopped: masakari-hostmonitor, masakari-host-monitor, or the container masakari_hostmonitor',
+	},
+	'no-room': {
+		fix: explainFix,
+		text: (why, fix) => `${shortageText({ ...why, host: why.name })}: ${fix}`,
 	},
 	'nova-unlisted': {
 		text: ({ error }) => `nobody can tell whether all compute hosts are monitored: ${error}`,

@@ -2,6 +2,7 @@
 
 import type { Finding } from '../decide/report/finding.ts';
 import type { Watched } from '../decide/report/pipeline-check.ts';
+import type { RoomReport } from '../decide/report/room-check.ts';
 import { findingLine, levelNames } from './findings.ts';
 
 /** Consul keeps the last 4 KB of a check's output. */
@@ -48,6 +49,8 @@ export const wellTexts = {
 		`${hosts} hosts in ${segments} segments${isActing ? '' : ' (mode: observe, no POST tried)'}`,
 	fencing: ({ total, left }: { readonly total: number; readonly left: number }) =>
 		`${total - left} BMCs answer${left > 0 ? `, ${left} left to later runs` : ''}`,
+	room: ({ outlook }: RoomReport) =>
+		outlook ? `${outlook.vms} VMs on ${outlook.hosts} hosts` : 'no forecast; recoveries need none',
 	events: 'no event has failed',
 	noEvents: 'events are off',
 	noFencing: 'fencing is off',

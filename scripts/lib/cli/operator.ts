@@ -16,7 +16,7 @@ import { openSurvey, type Survey } from './survey.ts';
 
 /** What a command touches, and where KV begins for people who look at it themselves. */
 export type Operator = Context & {
-	readonly config: { readonly kvPrefix: string };
+	readonly config: Pick<Config, 'kvPrefix' | 'vmDisks'>;
 	/** Whose answer in `right-to-notify` is ours; null if that cannot be told. */
 	readonly requester: string | null;
 	/** Absent where the cloud is only played. */

@@ -3,10 +3,12 @@
 import { hostNameOf, hostOf } from '../../../handlers/lib/decide/names.ts';
 import type { ComputeService } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import { type Finding, finding } from '../../../handlers/lib/decide/report/finding.ts';
+import type { RoomReport } from '../../../handlers/lib/decide/report/room-check.ts';
 import type { World } from '../../../handlers/lib/decide/world.ts';
 import { type Consul, readJson } from '../../../handlers/lib/io/consul-client.ts';
 import { authorizeBy } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import { openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
+import { type RoomReading, readRoom, readRoomReport } from '../../../handlers/lib/room.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
 import {
 	parseOwnChecks,
@@ -20,6 +22,10 @@ import { levelNames } from '../../../handlers/lib/words/findings.ts';
 export interface Survey {
 	/** Nova's compute services; none where nobody says where Nova is. */
 	readServices(): Promise<{ services: readonly ComputeService[]; findings: readonly Finding[] }>;
+	/** What the check `room` last found. Null without Keystone. */
+	readRoomReport(): RoomReport | null;
+	/** The room that there is now; `host` is Nova's name of the host that matters most. Null without Keystone. */
+	readRoom(host?: string): Promise<RoomReading | null>;
 	/** Whether `events` is set in vain. */
 	findEventsCheck(): Promise<Finding[]>;
 	/** The same world without the views of controllers that have stopped. Consul keeps a view for two minutes more. */
@@ -54,6 +60,9 @@ export function openSurvey(config: Config, hub: Consul, { env, signal }: Run): S
 			if (!answer || answer.status === 0) return { services: [], findings: [] };
 			return { services: [], findings: [finding('nova-unlisted', 1, { error: answer.error })] };
 		},
+		readRoomReport: () => readRoomReport(config, Date.now()),
+		readRoom: async (host) =>
+			config.masakari.auth === 'none' ? null : await readRoom(config, { env, signal }, host),
 		findEventsCheck: async () =>
 			!config.eventProgram || 'hostmonitor-events' in (await readOwnChecks())
 				? []

@@ -15,7 +15,7 @@ import {
 import { request } from '../../../handlers/lib/io/http.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { loadCloud } from '../../../handlers/lib/io/openstack/credentials.ts';
-import { issueToken } from '../../../handlers/lib/io/openstack/keystone-client.ts';
+import { openSession } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import {
 	apiVersion,
 	openGet,
@@ -48,7 +48,16 @@ const calls = {
 		'GET /notifications/*',
 		'POST /notifications',
 	],
-	compute: ['GET /os-services', 'PUT /os-services/*', 'GET /os-migrations', 'GET /servers/detail'],
+	compute: [
+		'GET /os-services',
+		'PUT /os-services/*',
+		'GET /os-migrations',
+		'GET /servers/detail',
+		'GET /os-hypervisors/detail',
+		'GET /os-aggregates',
+		'GET /os-server-groups',
+	],
+	placement: ['GET /allocation_candidates'],
 	identity: ['GET /users/*/application_credentials/*'],
 } as const;
 
@@ -71,15 +80,15 @@ async function openAdmin({ env, signal }: Call): Promise<Admin> {
 	const { cloud } = loadCloud(undefined, env);
 	const { tls, authUrl: identity } = cloud;
 	const asking = { signal, timeoutMs: 60_000, connectTimeoutMs: 3_000, now: Date.now };
-	const { token, endpoint, nova: compute } = await issueToken(cloud, asking);
+	const { token, urls } = await openSession(cloud, asking);
 	// Of the token itself Keystone is asked with it.
 	const headers = { 'X-Auth-Token': token, 'X-Subject-Token': token };
 	// Since 2.11 Nova shows all that we know of a service.
 	const versions = [apiVersion['OpenStack-API-Version'], 'compute 2.11'];
 	return {
 		cloud,
-		urls: { 'instance-ha': endpoint, compute, identity },
-		read: openGet(async () => ({ endpoint, headers, tls }), asking),
+		urls: { ...urls, identity },
+		read: openGet(async () => ({ endpoint: urls['instance-ha'], headers, tls }), asking),
 		ask: async (method, url, body) => {
 			const response = await request({
 				url,

@@ -9,6 +9,7 @@ import { cacheProblem } from '../../../handlers/lib/io/openstack/token-file.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { codedText, findingLine } from '../../../handlers/lib/words/findings.ts';
+import { diskTexts } from '../../../handlers/lib/words/room.ts';
 import { type Call, type Command, none } from '../cli/command.ts';
 import { durationText, sectionText, tableText } from '../cli/tables.ts';
 import { inspect } from './inspect.ts';
@@ -66,6 +67,7 @@ function settingsText(config: Config, masakari: MasakariSettings): string {
 		['storm', `at most ${storm.atOnce} at once, ${storm.perHour} an hour`],
 		['agent_probe', String(settings.agentProbe)],
 		['fencing', fencingLine(config)],
+		['vm_disks', diskTexts[config.vmDisks ?? 'unset']],
 		...masakari.rows,
 		...(config.eventProgram ? [['events', config.eventProgram[0] ?? '']] : []),
 		['kv_prefix', kvPrefix],

@@ -28,6 +28,8 @@ export interface PluginInput {
 	readonly fencing?: boolean;
 	/** Whether a program is started for events. */
 	readonly events?: boolean;
+	/** Whether Keystone says where Nova is: then the room for VMs is read. */
+	readonly room?: boolean;
 	/** Where the copy of `dist/` is. */
 	readonly prefix?: string;
 	readonly node?: string;
@@ -73,6 +75,8 @@ export function renderPlugins(input: PluginInput): RenderedFile {
 			check('Masakari', '60s', '50s'),
 			...(input.fencing ? [check('Fencing', '5m', '2m')] : []),
 			...(input.events ? [check('Events', '10s', '90s')] : []),
+			// Consul would call it critical until its first run, for up to ten minutes.
+			...(input.room ? [{ ...check('Room', '10m', '30m'), status: 'passing' }] : []),
 		],
 	};
 	return file('hostmonitor.json', {

@@ -91,6 +91,7 @@ async function pluginsOf(
 		network,
 		fencing: fencing.mode !== 'none',
 		events: config.eventProgram !== undefined,
+		room: config.masakari.auth === 'keystone',
 		...readNpmPlace(),
 		...(prefix !== undefined && { prefix: resolve(prefix) }),
 		// A bare name would be looked for in the agent's PATH, which is not ours.

@@ -1,6 +1,7 @@
 /** `hostmonitor explain`: why a host is recovered, or not, and what became of its last outages. */
 
 import { answeringAddress } from '../../../handlers/lib/decide/host/address.ts';
+import { nameInNova } from '../../../handlers/lib/decide/host/disks.ts';
 import { gateNames, gates } from '../../../handlers/lib/decide/host/gates.ts';
 import { judgeOne } from '../../../handlers/lib/decide/host/judge.ts';
 import { blank } from '../../../handlers/lib/decide/host/memory.ts';
@@ -39,6 +40,7 @@ import type {
 	World,
 } from '../../../handlers/lib/decide/world.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
+import { readVmsOn } from '../../../handlers/lib/io/openstack/nova-client.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { codedText } from '../../../handlers/lib/words/findings.ts';
@@ -47,8 +49,9 @@ import { vmsText, waitAdvice } from '../../../handlers/lib/words/hosts.ts';
 import { fixes, healthText, timeText } from '../../../handlers/lib/words/text.ts';
 import { type Call, type Command, onlyOne } from '../cli/command.ts';
 import { findHost, hostsIn } from '../cli/host-arguments.ts';
-import { findMasakari } from '../cli/operator.ts';
+import { findMasakari, type Operator } from '../cli/operator.ts';
 import { durationText, sectionText, tableText } from '../cli/tables.ts';
+import { fatesText } from './room.ts';
 
 const healths: readonly Health[] = ['up', 'down', 'left', 'unknown'];
 
@@ -244,6 +247,25 @@ export function outagesText(host: string, { history, held, incidents }: Stored):
 	return outages.join('\n');
 }
 
+/** The same world with the VMs of this host, where the gate `disks` rests on them. */
+async function withVmsOf(host: string, world: World, { nova }: Operator): Promise<World> {
+	const name = nameInNova(host, world);
+	if (!world.settings.holdsForDisks || !nova || !name || world.vms?.has(host)) return world;
+	return { ...world, vms: new Map(world.vms).set(host, await readVmsOn(name, nova)) };
+}
+
+/** What a recovery would do to a host's VMs. Once it has begun, the outage says what it did. */
+async function readFates(
+	host: string,
+	world: World,
+	{ survey, config }: Operator,
+): Promise<string[]> {
+	const name = nameInNova(host, world);
+	if (!name || host in world.stored.incidents) return [];
+	const reading = await survey?.readRoom(name);
+	return reading ? [fatesText(name, reading, config.vmDisks)] : [];
+}
+
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, {
 		if: { type: 'string', multiple: true },
@@ -252,12 +274,15 @@ async function run(call: Call): Promise<CommandResult> {
 	const operator = await call.open(call, values);
 	const changes = parseVector(values.if ?? [], operator.settings);
 	const world = await observeAll(operator);
-	const planned = plan(world);
 	const faults = notifierFaults(findMasakari(world, operator));
-	const host = findHost(name, hostsIn(planned.world));
+	const host = findHost(name, hostsIn(plan(world).world));
+	const [planned, fates] = await Promise.all([
+		withVmsOf(host, world, operator).then(plan),
+		readFates(host, world, operator),
+	]);
 	const outages = sectionText('Last outages:', outagesText(host, planned.world.stored));
 	const decision = decisionText(host, changes, planned, faults, operator.config.kvPrefix);
-	return { text: [decision, ...outages].join('\n\n') };
+	return { text: [decision, ...fates, ...outages].join('\n\n') };
 }
 
 /** Why a host is recovered, or not. */
@@ -266,7 +291,7 @@ export const explain: Command = {
 	summary: 'why a host is recovered, or not, and its last outages',
 	help: [
 		'Shows every gate in its order, and why it is open or holds the host. Of a host that lives it says',
-		'what would be if it died now. Nothing is written.',
+		'what would be if it died now. It asks Nova, and names each VM that would not run again. Nothing is written.',
 		'',
 		'  --if NETWORK=HEALTH  suppose this: up, down, left or unknown',
 	].join('\n'),

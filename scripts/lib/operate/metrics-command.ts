@@ -4,6 +4,7 @@ import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { notifierFaults } from '../../../handlers/lib/decide/report/masakari-check.ts';
 import { decideMetrics, masakariMetrics } from '../../../handlers/lib/decide/report/metrics.ts';
 import { decideProtection } from '../../../handlers/lib/decide/report/protection.ts';
+import { roomMetrics } from '../../../handlers/lib/decide/report/room-check.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { metricsText } from '../../../handlers/lib/words/prometheus.ts';
@@ -19,8 +20,13 @@ async function run(call: Call): Promise<CommandResult> {
 	const world = (await operator.survey?.withoutStopped(seen)) ?? seen;
 	const planned = plan(world);
 	const protection = decideProtection(planned, notifierFaults(findMasakari(world, operator)));
-	const numbers = decideMetrics(planned, manifest.version);
-	return { text: metricsText([...numbers, ...masakariMetrics(world.masakari, protection)]) };
+	const room = operator.survey?.readRoomReport();
+	const numbers = [
+		...decideMetrics(planned, manifest.version),
+		...masakariMetrics(world.masakari, protection),
+		...(room ? roomMetrics(room) : []),
+	];
+	return { text: metricsText(numbers) };
 }
 
 export const metrics: Command = {

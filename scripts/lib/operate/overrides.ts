@@ -32,6 +32,7 @@ import {
 import { findHosts, hostsIn, hostsInKv } from '../cli/host-arguments.ts';
 import { change, hold, type Operator, onTrial } from '../cli/operator.ts';
 import { untilText } from '../cli/tables.ts';
+import { awayLines } from './room.ts';
 
 /** Why this controller cannot tell who would be recovered; null if it can. */
 function doubtOf({ self, stored, reads, masakari }: World): string | null {
@@ -251,12 +252,18 @@ async function runMaintenance(call: Call): Promise<CommandResult> {
 		});
 	}
 	const told = hosts.filter((host) => stored.incidents[host]?.value.state === 'notified');
+	// The hosts are held by now, however long Nova takes.
+	const room = await operator.survey?.readRoom();
+	const earlier = Object.entries(stored.maintenance).flatMap(([host, { value }]) =>
+		isInForce(value, said.at) ? [host] : [],
+	);
 	const lines = [
 		`In maintenance${untilText(said)}: ${firstNames(hosts)}.`,
 		...(unknown.length > 0
 			? [`Nobody knows ${firstNames(unknown)} yet: only a node of exactly that name is held.`]
 			: []),
 		...(told.length > 0 ? [`Masakari goes on with its recovery of ${firstNames(told)}.`] : []),
+		...(room ? awayLines([...hosts, ...earlier], room) : []),
 		`To end it: hostmonitor maintenance --clear ${(hosts.length > words.length ? words : hosts).map(shellWord).join(' ')}`,
 	];
 	return { text: lines.join('\n') };
@@ -273,6 +280,7 @@ export const maintenance: Command = {
 		"HOST is a name, or a pattern such as 'rack1-*'. It is not recovered until this is cleared, or until",
 		'DURATION (30m, 2h) is over. Said again, reason and end are renewed. `consul maint` on any of its',
 		'agents does the same. A host that is down when DURATION is over stays held, and is critical.',
+		'It also says how many more hosts may die while all hosts in maintenance are emptied and away.',
 		'',
 		'  --reason "TEXT"   why, for whoever is on call',
 		'  --for DURATION  default: until it is cleared',

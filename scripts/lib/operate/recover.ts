@@ -31,6 +31,7 @@ import {
 } from '../cli/command.ts';
 import { findHosts, hostsIn } from '../cli/host-arguments.ts';
 import { change, type Operator, onTrial } from '../cli/operator.ts';
+import { diskLines } from './room.ts';
 
 /** Networks on which this controller cannot see the host, and another one that can read them has it up. */
 function upElsewhere({ host, vector }: HostFacts, world: World): string[] {
@@ -179,7 +180,8 @@ export async function recoverHosts(
 	}
 	nameHosts(hosts, why, call);
 	await sayIt(operator);
-	return [...losses, ...facts.map((one) => nextText(one, planned))].join('\n');
+	const disks = operator.config.vmDisks === 'local' ? diskLines('local') : losses;
+	return [...disks, ...facts.map((one) => nextText(one, planned))].join('\n');
 }
 
 async function runRecover(call: Call): Promise<CommandResult> {

@@ -26,6 +26,7 @@ import { type Call, type Command, none } from '../cli/command.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
 import { findMasakari, type Operator } from '../cli/operator.ts';
 import { tableText } from '../cli/tables.ts';
+import { roomLines } from './room.ts';
 
 /** One network's hosts by what it last said of them. */
 type NetworkStatus = Readonly<
@@ -191,8 +192,10 @@ async function look(operator: Operator) {
 async function printJson(operator: Operator): Promise<CommandResult> {
 	const { world, found } = await look(operator);
 	const { stored } = world;
-	const { kvPrefix } = operator.config;
-	const text = JSON.stringify(composeStatus(plan(world), found, kvPrefix), null, 2);
+	const { kvPrefix, vmDisks = null } = operator.config;
+	const room = operator.survey?.readRoomReport() ?? null;
+	const all = { ...composeStatus(plan(world), found, kvPrefix), room, vm_disks: vmDisks };
+	const text = JSON.stringify(all, null, 2);
 	if (stored.unreadable.length === 0) return { text };
 	const lines = stored.unreadable.map(({ key, error }) => `${kvPrefix}/${key}: ${error}`);
 	return { text, error: new InputError(`not readable in KV, and left out:\n${lines.join('\n')}`) };
@@ -207,7 +210,11 @@ async function readText(call: Call, values: Values): Promise<string> {
 		const { world, found } = await look(operator);
 		// It stands above what it holds.
 		const masakari = world.masakari.ok ? world.masakari : { ...world.masakari, error: 'see above' };
-		return statusText(plan({ ...world, masakari }), found, values.all, operator.config.kvPrefix);
+		const { kvPrefix, vmDisks } = operator.config;
+		return [
+			statusText(plan({ ...world, masakari }), found, values.all, kvPrefix),
+			...roomLines(operator.survey?.readRoomReport() ?? null, vmDisks, world.now),
+		].join('\n');
 	} catch (error) {
 		if (!(error instanceof ConsulError)) throw error;
 		throw new ConsulError(
@@ -241,10 +248,11 @@ export const status: Command = {
 		'A host is protected if Masakari would be told of it if it died now, and alone. Below that number',
 		'stands what is wrong, the worst first. `hostmonitor explain HOST` says more of one host.',
 		'The [code] at the end of a line is a heading of the runbook, checks/README.md.',
+		'The line `room:` says whether the VMs of a dead host would fit on the others. It is read every 10 min.',
 		'',
 		'  --all    also if that is more than a screen',
 		'  --watch  again every 10 s',
-		'  --json   {protection, findings, controllers, networks, hosts, paused} for other tools. A finding',
+		'  --json   {protection, findings, controllers, networks, hosts, paused, room, vm_disks}. A finding',
 		'           is {code, level, host, why, fix, text}. A value in KV that does not parse is named on',
 		'           stderr, and the exit code is 65',
 	].join('\n'),

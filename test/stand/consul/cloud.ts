@@ -222,6 +222,7 @@ async function installPlugins(
 			node,
 			fencing,
 			events: 'events' in settings,
+			room: valueAt(settings, '/masakari/cloud') !== undefined,
 		};
 		const { name, content } = renderPlugins(input);
 		writeFileSync(join(configDir, name), content);

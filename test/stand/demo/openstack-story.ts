@@ -251,7 +251,7 @@ async function showReturn(way: WholeWay): Promise<void> {
 }
 
 /** Where the whole way is shown, and whose. */
-interface WholeWay extends OpenStackCloud, Scene {
+export interface WholeWay extends OpenStackCloud, Scene {
 	/** The host that dies. */
 	readonly killed: string;
 	/** The VM that runs on it. */

@@ -25,6 +25,8 @@ export const password = 's3cr3t-of-a-bmc';
 export interface Bmc {
 	/** What fencing.yaml says of it. */
 	readonly options: Readonly<Record<string, string | number | boolean>>;
+	/** The command by which an operator reaches it. It takes the password from IPMI_PASSWORD. */
+	readonly ipmitool: readonly string[];
 	power(): 'on' | 'off';
 	/** By hand, at the machine. */
 	setPower(power: 'on' | 'off'): void;
@@ -96,6 +98,12 @@ export async function startBmc(address = '127.0.0.1'): Promise<Bmc> {
 	const child = spawn(command, args, { env, stdio: 'ignore' });
 	const bmc: Bmc = {
 		options: optionsFor(port, address),
+		ipmitool: [
+			'env',
+			`LD_LIBRARY_PATH=${libraries}`,
+			join(root, 'usr/bin/ipmitool'),
+			...`-I lanplus -C 3 -H ${address} -p ${port} -U admin -E`.split(' '),
+		],
 		power: () => (readFileSync(path('power'), 'utf8').trim() === '0' ? 'off' : 'on'),
 		setPower: (power) => writeFileSync(path('power'), power === 'on' ? '1\n' : '0\n'),
 		stick: (stuck) => (stuck ? writeFileSync(path('stuck'), '') : rmSync(path('stuck'))),

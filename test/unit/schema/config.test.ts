@@ -47,6 +47,13 @@ test('the smallest configuration has every default of the README', async () => {
 		kvPrefix: 'hostmonitor',
 		networks: { management: address(8500), tenant: address(8510), storage: address(8520) },
 		masakari: { auth: 'keystone', cloud: 'monitor' },
+		room: {
+			evacuate_all_instances: true,
+			ignore_instances_in_error_state: false,
+			ha_enabled_instance_metadata_key: 'HA_Enabled',
+			host_failure_recovery_threads: 3,
+			zones: 'unknown',
+		},
 		returnsAlone: false,
 		outdated: [],
 		cacheDir: '/var/cache/hostmonitor',

@@ -15,6 +15,7 @@ import {
 	masakariMetrics,
 } from '../../../handlers/lib/decide/report/metrics.ts';
 import { decideProtection } from '../../../handlers/lib/decide/report/protection.ts';
+import { roomMetrics } from '../../../handlers/lib/decide/report/room-check.ts';
 import type { View } from '../../../handlers/lib/decide/world.ts';
 import { textForOthers } from '../../../handlers/lib/words/findings.ts';
 import { metricsText } from '../../../handlers/lib/words/prometheus.ts';
@@ -271,6 +272,37 @@ test('nothing fires during a rolling upgrade', { skip }, async () => {
 	assert.equal(ran.exitCode, 0, ran.all);
 });
 
+test('missing room is one warning after an hour, unless the reading is old', { skip }, async () => {
+	const warning = { labels: '{alertname="HostmonitorNoRoom",severity="warning"}', value: 1 };
+	const rows = [
+		{ minutes: 50, vms: 3, step: 60, fires: [] },
+		{ minutes: 70, vms: 3, step: 60, fires: [warning] },
+		{ minutes: 70, vms: 0, step: 60, fires: [] },
+		{ minutes: 70, vms: 3, step: 0, fires: [] },
+	];
+	const expr = 'count by (alertname, severity) (ALERTS{alertstate="firing",alertname=~".*Room"})';
+	const tests = rows.map(({ minutes, vms, step, fires }) => ({
+		interval: '1m',
+		input_series: controllers.flatMap((self) => [
+			{
+				series: `hostmonitor_vms_without_room{instance="${self}",host="n1"}`,
+				values: `${vms}+0x70`,
+			},
+			{
+				series: `hostmonitor_room_read_timestamp_seconds{instance="${self}"}`,
+				values: `0+${step}x70`,
+			},
+		]),
+		promql_expr_test: [{ expr, eval_time: `${minutes}m`, exp_samples: fires }],
+	}));
+	const ran = await promtool(['test', 'rules'], {
+		rule_files: [alerts],
+		evaluation_interval: '1m',
+		tests,
+	});
+	assert.equal(ran.exitCode, 0, ran.all);
+});
+
 /** The parts of the dashboard that hold queries. */
 interface Dashboard {
 	readonly panels: readonly {
@@ -300,6 +332,7 @@ test('alerts and dashboard ask only for what the checks tell', () => {
 	const told = [
 		...decideMetrics({ ...planned, world: { ...planned.world, stored } }, '0.2.0'),
 		...masakariMetrics(masakariOf([]), decideProtection(planned, [])),
+		...roomMetrics({ read_at: 0, outlook: null, doubt: null }),
 		...checkMetrics('pipeline', { exit: 0, startedAt: 0, endedAt: 0 }),
 	].map(({ name }) => `hostmonitor_${name}`);
 	const asked = new Set(text.match(/hostmonitor_\w+/g));

@@ -26,7 +26,7 @@ const masakarisReason = /^Masakari /;
 const runs = ['ACTIVE', 'REBOOT', 'HARD_REBOOT', 'REBUILD', 'MIGRATING', 'PASSWORD'];
 
 /** Whether a VM on a dead host has to run again. Masakari stops all others, or leaves them in ERROR. */
-export const hasRun = ({ status }: Vm): boolean => runs.includes(status);
+export const hasRun = ({ status }: Pick<Vm, 'status'>): boolean => runs.includes(status);
 
 /** Why an operator has disabled a host, also if Masakari has written its own reason over that. */
 export function disabledByOperator(

@@ -27,7 +27,8 @@ export interface Metric {
 	readonly samples: readonly Sample[];
 }
 
-const gauge = (name: MetricName, samples: readonly Sample[]): Metric => ({
+/** Numbers that go up and down. */
+export const gauge = (name: MetricName, samples: readonly Sample[]): Metric => ({
 	name,
 	type: 'gauge',
 	samples,

@@ -14,7 +14,7 @@ import {
 } from '../../schema/answers/keystone-answers.ts';
 import type { Cloud } from '../../schema/files/clouds-file.ts';
 import { type Config, digest } from '../../schema/files/config.ts';
-import { parseTime } from '../../schema/parts.ts';
+import { parseEndpoint, parseTime } from '../../schema/parts.ts';
 import { cut } from '../../schema/validate.ts';
 import { type HttpResponse, request } from '../http.ts';
 import { type Env, loadCloud } from './credentials.ts';
@@ -64,6 +64,13 @@ function locateNova(cloud: Cloud, { catalog = [] }: Issued): string | null {
 	return found.ok ? (endpointOf(found.url, 'v2.1') ?? null) : null;
 }
 
+/** The same of Placement, whose address has no version. */
+function locatePlacement(cloud: Cloud, { catalog = [] }: Issued): string | null {
+	const { endpoint: _, ...likeMasakari } = cloud;
+	const found = decideEndpoint(catalog, cloud.placement ?? likeMasakari, 'placement');
+	return found.ok ? (parseEndpoint(found.url) ?? null) : null;
+}
+
 /** A new token, and what Keystone says of it. */
 async function requestToken(cloud: Cloud, limits: Asking) {
 	const response = await request({
@@ -98,9 +105,41 @@ export async function issueToken(cloud: Cloud, limits: Asking): Promise<KeptToke
 			nova: locateNova(cloud, issued),
 		};
 	} catch (cause) {
-		// Without the cause, and without the secret whoever repeats it.
-		const said = messageOf(cause).replaceAll(cloud.secret, '***');
-		throw new MasakariError(cut(`Keystone ${new URL(cloud.authUrl).host}: ${said}`, 400));
+		throw keystoneError(cloud, cause);
+	}
+}
+
+/** Without the cause, and without the secret whoever repeats it. */
+function keystoneError(cloud: Cloud, cause: unknown): MasakariError {
+	const said = messageOf(cause).replaceAll(cloud.secret, '***');
+	return new MasakariError(cut(`Keystone ${new URL(cloud.authUrl).host}: ${said}`, 400));
+}
+
+/** A token that is not kept, with its roles in lower case. An address is null if the catalog does not have it. */
+export interface Session {
+	readonly token: string;
+	readonly roles: readonly string[];
+	readonly tls: Cloud['tls'];
+	readonly urls: {
+		readonly 'instance-ha': string;
+		readonly compute: string | null;
+		readonly placement: string | null;
+	};
+}
+
+/** Logs in for one piece of work. */
+export async function openSession(cloud: Cloud, limits: Asking): Promise<Session> {
+	try {
+		const { token, issued } = await requestToken(cloud, limits);
+		const roles = (issued.roles ?? []).flatMap(({ name }) => name?.toLowerCase() ?? []);
+		const urls = {
+			'instance-ha': locate(cloud, issued),
+			compute: locateNova(cloud, issued),
+			placement: locatePlacement(cloud, issued),
+		};
+		return { token, roles, tls: cloud.tls, urls };
+	} catch (cause) {
+		throw keystoneError(cloud, cause);
 	}
 }
 

@@ -50,7 +50,8 @@ function readOwn(path: string): KeptToken | null {
 	}
 }
 
-function replace(path: string, content: string): void {
+/** Writes a file that only its owner may read. It is there as a whole, or not at all. */
+export function replaceFile(path: string, content: string): void {
 	const temporary = `${path}.${process.pid}.tmp`;
 	try {
 		const file = fs.openSync(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW, 0o600);
@@ -84,7 +85,7 @@ export function openTokenFile(directory: string, cloud: Cloud): TokenFile {
 		read,
 		write: (kept) => {
 			attempt(() => fs.mkdirSync(directory, { recursive: true, mode: 0o700 }));
-			if (cacheProblem(directory) === null) attempt(() => replace(path, JSON.stringify(kept)));
+			if (cacheProblem(directory) === null) attempt(() => replaceFile(path, JSON.stringify(kept)));
 		},
 		drop: (token) => {
 			if (read()?.token === token) attempt(() => fs.unlinkSync(path));

@@ -24,6 +24,7 @@ const issuedShape = is.object({
 	user: is.optional(
 		is.object({ id: is.text, password_expires_at: is.optional(is.orNull(is.text)) }),
 	),
+	roles: is.optional(is.listOf(is.object({ name: is.optional(is.text) }))),
 	/** Of the token's own, where it was got by one. */
 	application_credential: is.optional(is.object({ id: is.text })),
 });
@@ -88,7 +89,11 @@ type Endpoint =
 	| { readonly ok: false; readonly error: string };
 
 /** The official types, and the only alias that one of them has (os-service-types). */
-const types = { 'instance-ha': ['instance-ha', 'ha'], compute: ['compute'] } as const;
+const types = {
+	'instance-ha': ['instance-ha', 'ha'],
+	compute: ['compute'],
+	placement: ['placement'],
+} as const;
 
 /** A service's address in the catalog, or what there is instead of it. */
 export function decideEndpoint(

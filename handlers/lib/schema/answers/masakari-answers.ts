@@ -16,6 +16,8 @@ export interface Segment {
 	readonly uuid: string;
 	readonly name: string;
 	readonly enabled: boolean;
+	/** Its `recovery_method`; absent if that is `auto`. */
+	readonly method?: string;
 }
 
 /** A host as its segment's list shows it. */
@@ -23,6 +25,7 @@ interface ListedHost {
 	readonly uuid: string;
 	readonly name: string;
 	readonly on_maintenance: boolean;
+	readonly reserved?: true;
 }
 
 /** A notification as the answers to a POST and to a look at one row show it. */
@@ -44,8 +47,16 @@ const row = is.object({
 });
 const listed = { id: is.count, uuid, name: is.filled };
 /** An older Masakari cannot disable segments. */
-const segment = is.object({ ...listed, enabled: is.optional(is.boolean) });
-const host = is.object({ ...listed, on_maintenance: is.boolean });
+const segment = is.object({
+	...listed,
+	enabled: is.optional(is.boolean),
+	recovery_method: is.optional(is.string),
+});
+const host = is.object({
+	...listed,
+	on_maintenance: is.boolean,
+	reserved: is.optional(is.orNull(is.boolean)),
+});
 const notification = is.object({ ...state, source_host_uuid: is.optional(uuid) });
 
 const parseState = parserOf('masakari-notification', is.object({ notification }));
@@ -65,14 +76,17 @@ export const parseNotifications: Parse<Page<NotificationRow>> = (value, key) =>
 
 /** A page of `GET /v1/segments`. */
 export const parseSegments: Parse<Page<Segment>> = (value, key) =>
-	pageOf(parseSegmentList(value, key).segments, ({ uuid, name, enabled = true }) => {
-		return { uuid, name, enabled };
-	});
+	pageOf(
+		parseSegmentList(value, key).segments,
+		({ uuid, name, enabled = true, recovery_method: method = 'auto' }) => {
+			return { uuid, name, enabled, ...(method !== 'auto' && { method }) };
+		},
+	);
 
 /** A page of `GET /v1/segments/{uuid}/hosts`. */
 export const parseHosts: Parse<Page<ListedHost>> = (value, key) =>
-	pageOf(parseHostList(value, key).hosts, ({ uuid, name, on_maintenance }) => {
-		return { uuid, name, on_maintenance };
+	pageOf(parseHostList(value, key).hosts, ({ uuid, name, on_maintenance, reserved }) => {
+		return { uuid, name, on_maintenance, ...(reserved && { reserved }) };
 	});
 
 function pageOf<R extends { readonly id: number }, T>(

@@ -19,6 +19,8 @@ export interface Cloud extends Wanted {
 	readonly secret: string;
 	/** Absent where Nova is looked for in Masakari's region and interface. */
 	readonly nova?: Wanted;
+	/** The same of Placement. */
+	readonly placement?: Wanted;
 	/** For Keystone and for Masakari. */
 	readonly tls: TlsFiles;
 }
@@ -259,9 +261,10 @@ export function toCloud(
 	const secret = text(secretKey);
 	if (secret === undefined) wrong(secretKey, 'is missing');
 	const masakari = wantedOf(['instance_ha', 'ha'], keys, text, wrong);
-	const saysNova = Object.keys(keys).some((key) =>
-		/^compute_(region_name|interface|endpoint)/.test(key),
-	);
+	const isPlaced = (service: string) =>
+		Object.keys(keys).some((key) =>
+			new RegExp(`^${service}_(region_name|interface|endpoint)`).test(key),
+		);
 	const cloud: Cloud = {
 		name,
 		authUrl: authUrlOf(text, wrong),
@@ -269,7 +272,8 @@ export function toCloud(
 		secret: secret ?? '',
 		...masakari,
 		// A wrong key of Nova's must not keep us from Masakari: the catalog is asked in its place.
-		...(saysNova && { nova: wantedOf(['compute'], keys, text, () => {}) }),
+		...(isPlaced('compute') && { nova: wantedOf(['compute'], keys, text, () => {}) }),
+		...(isPlaced('placement') && { placement: wantedOf(['placement'], keys, text, () => {}) }),
 		tls: tlsOf(text, home, wrong),
 	};
 	if (problems.size > 0) throw new ConfigError([...problems].join('\n'));

@@ -1,0 +1,31 @@
+#!/usr/bin/env tsx
+/**
+ * Script check of the service `hostmonitor`, every 10 min on each controller's hub agent: would the VMs of each host find
+ * room if it died now? Reads Nova, Placement and Masakari, and writes two files in `cache_dir`. It does not talk to Consul,
+ * so no other check and no recovery waits for it. If it cannot tell, it says why, and passes.
+ */
+
+import { getPriority, setPriority } from 'node:os';
+import { findShortages, roomMetrics } from '../handlers/lib/decide/report/room-check.ts';
+import { configPath, loadConfig } from '../handlers/lib/io/load-config.ts';
+import { patienceSeconds, renewRoomReport } from '../handlers/lib/room.ts';
+import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
+import { reportText, wellTexts } from '../handlers/lib/words/report.ts';
+import { roomText } from '../handlers/lib/words/room.ts';
+
+async function check(run: Run): Promise<CheckResult> {
+	// On a busy controller everything else comes first.
+	setPriority(Math.max(getPriority(), 10));
+	const { values } = parseOptions(run.argv, {});
+	const report = await renewRoomReport(await loadConfig(configPath(values.config, run.env)), run);
+	const findings = findShortages(report);
+	const { exit, text } = reportText(findings, wellTexts.room(report), 'hostmonitor status --json');
+	return {
+		exit,
+		text: findings.length > 0 ? text : `${text}\n${roomText(report)}`,
+		findings,
+		metrics: () => roomMetrics(report),
+	};
+}
+
+void runCheck('room', patienceSeconds.check + 240, check);

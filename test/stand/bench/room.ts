@@ -1,0 +1,55 @@
+/** The check `room` on 1,000 hosts with 20,000 VMs. The services answer at once, so the seconds are hostmonitor's own. */
+
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { execa } from 'execa';
+import { listedVm, serveCloud } from '../../fixtures/servers/listed-cloud.ts';
+
+const check = resolve(import.meta.dirname, '../../../dist/checks/room.js');
+const sizesMb = [1024, 2048, 4096, 8192, 16_384];
+/** The twenty VMs of each host. */
+const usedMb = 4 * sizesMb.reduce((a, b) => a + b);
+/** What else Nova says of a VM, so that a page is as long as a real one. */
+const description = 'x'.repeat(1500);
+
+/** The first run, and a later one after 100 VMs have changed. `freeMb` says how much room each host has. */
+export async function measureRoom(node: string, freeMb: (host: number) => number) {
+	const hosts = Object.fromEntries(
+		Array.from({ length: 1000 }, (_, i) => [`n${i}`, usedMb + freeMb(i)]),
+	);
+	const vms = Array.from({ length: 20_000 }, (_, i) =>
+		listedVm(i, `n${Math.floor(i / 20)}`, sizesMb[i % 5] ?? 0, { description }),
+	);
+	const groups = Array.from({ length: 500 }, (_, i) => {
+		const members = [0, 5000, 10_000].map((step) => vms[7 * i + step]?.id);
+		return { policy: 'anti-affinity', members, rules: {} };
+	});
+	const { listed, env, close } = await serveCloud({ hosts, vms, groups });
+	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-room-'));
+	const config = join(dir, 'hostmonitor.yaml');
+	const networks = { storage: { http_addr: `unix://${dir}/unused.sock` } };
+	writeFileSync(config, JSON.stringify({ networks, masakari: {}, cache_dir: dir }));
+	const run = async () => {
+		listed.rows = 0;
+		const timed = ['-c', 'TIMEFORMAT="%U %S"; time "$@"', '-', node, check, '--config', config];
+		const { stdout, stderr } = await execa('bash', timed, {
+			env,
+			extendEnv: false,
+			stdin: 'ignore',
+			reject: false,
+			timeout: 600_000,
+		});
+		if (listed.rows === 0) throw new Error(`the check has read nothing: ${stdout}${stderr}`);
+		const seconds = stderr.split(' ').reduce((sum, part) => sum + Number(part), 0);
+		return { seconds, rows: listed.rows, said: stdout.split('\n')[1] ?? '' };
+	};
+	try {
+		const first = await run();
+		for (const vm of vms.slice(0, 100)) vm.updated = new Date().toISOString();
+		return { first, later: await run() };
+	} finally {
+		close();
+		rmSync(dir, { recursive: true });
+	}
+}
