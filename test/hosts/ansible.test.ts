@@ -237,6 +237,10 @@ test('one command brings bare hosts to a protected cloud', async () => {
 	await assertProtected(3);
 });
 
+test("with kolla-ansible's defaults, status says that a recovery erases disks", async () => {
+	assert.match(await hosts.sh('h1', 'hostmonitor status'), /^vm_disks: local: /m);
+});
+
 test('each compute host says in the catalog that it reaches storage', async () => {
 	const ask =
 		'consul watch -http-addr unix:///run/consul/management.sock -type checks -service hostmonitor-reaches';

@@ -38,6 +38,8 @@
   block:
     - name: Install the packages
       ansible.builtin.import_tasks: packages.yml
+    - name: Learn where VM disks lie
+      ansible.builtin.import_tasks: disks.yml
     - name: Have the keys at hand
       ansible.builtin.import_tasks: keys.yml
     - name: Install the agents

@@ -1,0 +1,26 @@
+# Where VM disks lie, by the variables of kolla-ansible or openstack-ansible. `vm_disks` in hostmonitor_config counts first.
+- name: See whether this release knows vm_disks
+  ansible.builtin.stat:
+    path: /usr/lib/hostmonitor/checks/room.js
+  delegate_to: "{{ hostmonitor_first }}"
+  run_once: true
+  register: hostmonitor_room_check
+
+- name: Know where VM disks lie
+  ansible.builtin.set_fact:
+    hostmonitor_found_disks: >-
+      {{ 'local' if 'local' in hostmonitor_disks else '' if 'unknown' in hostmonitor_disks else 'shared' }}
+  vars:
+    # One word for each compute host. A folder of kolla-ansible's may be a mount of NFS, or not.
+    hostmonitor_disks: >-
+      {% for host in hostmonitor_computes | map('extract', hostvars) %}
+      {% if host.nova_backend_ceph | default(false) | bool
+      or host.nova_libvirt_images_rbd_pool | default('') or host.nova_nfs_client | default([]) %} shared
+      {% elif '/' in host.nova_instance_datadir_volume | default('') %} unknown
+      {% elif 'nova_backend_ceph' in host or 'kolla_internal_vip_address' in host or 'network_interface' in host
+      or 'nova_libvirt_images_rbd_pool' in host or 'provider_networks' in host %} local
+      {% else %} unknown
+      {% endif %}
+      {% endfor %}
+  when: hostmonitor_room_check.stat.exists
+  run_once: true
