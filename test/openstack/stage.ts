@@ -15,6 +15,8 @@ import {
 
 /** Hosts that never had a VM. */
 export const idle = ['idle-1', 'idle-2', 'idle-3', 'idle-4'] as const;
+/** One more, until the test of the forecast gives it a nova-compute. */
+export const crowded: string = 'crowded';
 /** Hosts that are in Masakari and Nova alone. */
 export const plain = Array.from({ length: 40 }, (_, i) => `plain-${i + 1}`);
 /** A host that is in Masakari alone: without its service in Nova it cannot be recovered. */
@@ -53,7 +55,7 @@ export function openStage(): Promise<Stage> {
 async function start(): Promise<Stage> {
 	const stage = await startOpenStackCloud({
 		gossip: 'fast',
-		idle,
+		idle: [...idle, crowded],
 		segments: [
 			{ name: 'plain', hosts: plain },
 			{ name: 'maintained', hosts: [{ name: 'maint', onMaintenance: true }] },
@@ -72,7 +74,7 @@ async function start(): Promise<Stage> {
 	try {
 		await openstack.sql('nova', `delete from services where host = '${stubborn}'`);
 		await stage.configure(settings);
-		await allSay(wellPattern(7));
+		await allSay(wellPattern(8));
 	} catch (error) {
 		await stage.close();
 		throw error;

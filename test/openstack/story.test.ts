@@ -36,6 +36,6 @@ test('they stay there when it comes back: the incident closes, and Masakari take
 	const events = (await stage.rowsOf(dying)).map(({ event }) => event);
 	assert.deepEqual(events, ['STOPPED', 'STARTED']);
 	await nova.untilService(dying, 'enabled', 'up');
-	await stage.allSay(wellPattern(7));
+	await stage.allSay(wellPattern(8));
 	assert.ok(isElsewhere(dying)(await nova.vm(vm)));
 });

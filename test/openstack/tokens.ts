@@ -7,9 +7,8 @@ import { passwordOf } from '../stand/openstack/backends.ts';
 import type { OpenStack } from '../stand/openstack/openstack.ts';
 import { listAt, textAt } from '../stand/openstack/real-keystone.ts';
 
-/** Makes the user and the application credential that they take. */
-export async function openTokens(stack: OpenStack): Promise<ContractTokens> {
-	const { authUrl, rest } = stack;
+/** Makes a user who has only the role `member`, in the project `service`. */
+export async function addMember({ authUrl, rest }: OpenStack, userName: string): Promise<void> {
 	const find = async (kind: string, name: string) => {
 		const found = await rest('GET', `${authUrl}/${kind}?name=${name}`);
 		return textAt(listAt(found, kind)[0], 'id');
@@ -18,15 +17,20 @@ export async function openTokens(stack: OpenStack): Promise<ContractTokens> {
 		find('projects', 'service'),
 		find('roles', 'member'),
 	]);
-	const user = { name: 'powerless', domain_id: 'default', password: passwordOf('powerless') };
+	const user = { name: userName, domain_id: 'default', password: passwordOf(userName) };
 	const made = await rest('POST', `${authUrl}/users`, { user });
 	const powerless = textAt(made, 'user', 'id');
 	await rest('PUT', `${authUrl}/projects/${project}/users/${powerless}/roles/${member}`);
+}
+
+/** Makes the user and the application credential that they take. */
+export async function openTokens(stack: OpenStack): Promise<ContractTokens> {
+	await addMember(stack, 'powerless');
 	const fresh = () => stack.token('monitor', 'service');
 	return {
 		fresh,
 		powerless: () => stack.token('powerless', 'service'),
-		ruled: async () => tokenBy(authUrl, await addCredential(stack)),
+		ruled: async () => tokenBy(stack.authUrl, await addCredential(stack, segmentsOnly)),
 	};
 }
 
@@ -48,14 +52,17 @@ const segmentsOnly = {
 	access_rules: [{ service: 'instance-ha', method: 'GET', path: '/v1/segments' }],
 };
 
-/** One of the monitor's that may read segments, and do nothing else. */
-async function addCredential({ authUrl, rest, token }: OpenStack): Promise<Credential> {
+/** One of the monitor's that may do nothing but what its rules allow. */
+export async function addCredential(
+	{ authUrl, rest, token }: OpenStack,
+	application_credential: typeof segmentsOnly,
+): Promise<Credential> {
 	const found = await rest('GET', `${authUrl}/users?name=monitor`);
 	const user = textAt(listAt(found, 'users')[0], 'id');
 	const reply = await send(`${authUrl}/users/${user}/application_credentials`, {
 		method: 'POST',
 		headers: { 'x-auth-token': await token('monitor', 'service') },
-		body: { application_credential: segmentsOnly },
+		body: { application_credential },
 	});
 	assert.equal(reply.status, 201, reply.text);
 	const at = (field: string) => jsonOf(reply, 'application_credential', field);

@@ -79,6 +79,7 @@ export interface OpenStack {
 	/** Ends in `/v2.1`. */
 	readonly novaUrl: string;
 	readonly glanceUrl: string;
+	readonly placementUrl: string;
 	/** clouds.yaml: `admin`, and `monitor`, whom hostmonitor uses. */
 	readonly cloudsFile: string;
 	/** A request as the administrator; whatever fails throws. */
@@ -86,6 +87,8 @@ export interface OpenStack {
 	/** A new token of a user for a project. */
 	token(user: string, project: string): Promise<string>;
 	service(name: ServiceName): Service;
+	/** Starts a nova-compute for one more host, and resolves when it may get VMs. */
+	addCompute(host: string): Promise<void>;
 	/** Rows of one query. */
 	sql(database: string, text: string): Promise<readonly (readonly string[])[]>;
 	/** What an operator does after a recovery, as soon as Masakari lets him. */
@@ -125,6 +128,7 @@ export async function startOpenStack(options: OpenStackOptions): Promise<OpenSta
 		masakariUrl: `${site.url('masakari')}/v1`,
 		novaUrl: `${site.url('nova')}/v2.1`,
 		glanceUrl: site.url('glance'),
+		placementUrl: site.url('placement'),
 		cloudsFile,
 		rest,
 		token: (user, project) => issueToken(site, user, project),
@@ -132,6 +136,12 @@ export async function startOpenStack(options: OpenStackOptions): Promise<OpenSta
 			const found = services.get(name);
 			if (found === undefined) throw new Error(`no service ${name} in this OpenStack`);
 			return found;
+		},
+		addCompute: async (host) => {
+			const compute = createCompute(site, host);
+			services.set(`nova-compute-${host}`, compute);
+			await compute.start();
+			await computesMapped(site, rest, [host]);
 		},
 		sql: (database, text) => query(site, database, text),
 		clearMaintenance: (host) => clearMaintenance(site, rest, host),
@@ -181,7 +191,7 @@ async function startServices(
 	};
 	const everythingElse = async (brokerUp: Promise<void>) => {
 		await allOf([tables(), prepareKeystone(site)]);
-		await allOf([identity(), masakari(brokerUp), fillNova(site, computes, novaTimes)]);
+		await allOf([identity(), masakari(brokerUp), fillNova(site, novaTimes)]);
 	};
 	prepareMasakari(site, waitSeconds);
 	const brokerUp = broker();

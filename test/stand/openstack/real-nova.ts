@@ -26,15 +26,11 @@ export const NOVA_DATABASES = ['nova_api', 'nova_cell0', 'nova', 'placement', 'g
 const COMPUTE_PROGRAM = resolve(import.meta.dirname, 'nova-compute.py');
 
 /** Writes configuration and makes all tables. */
-export async function fillNova(
-	site: Site,
-	computes: readonly string[],
-	times: Ini[string],
-): Promise<void> {
-	for (const dir of ['conf/placement', 'state/images', ...computes.map((one) => `state/${one}`)]) {
+export async function fillNova(site: Site, times: Ini[string]): Promise<void> {
+	for (const dir of ['conf/placement', 'state/images']) {
 		mkdirSync(site.path(dir), { recursive: true });
 	}
-	prepareNova(site, computes, times);
+	prepareNova(site, times);
 	const nova = (...args: string[]) => site.run(program(site, 'nova-manage', 'nova', ...args));
 	await nova('api_db', 'sync');
 	await addCells(site);
@@ -77,6 +73,9 @@ export function createNova(site: Site): Readonly<Record<string, Service>> {
 
 /** The nova-compute of one host; it reports to Nova a moment after it has started. */
 export function createCompute(site: Site, host: string): Service {
+	const own = { host, state_path: site.path('state', host) };
+	mkdirSync(own.state_path, { recursive: true });
+	site.write(`conf/compute-${host}.conf`, iniText({ DEFAULT: own }));
 	const configs = ['nova.conf', `compute-${host}.conf`];
 	const files = configs.flatMap((name) => ['--config-file', site.path('conf', name)]);
 	return createService(site, {
@@ -126,8 +125,8 @@ function program(site: Site, name: string, config: string, ...args: string[]): s
 
 // Configuration files of Nova, Placement, Glance and Neutron: as little of each as an evacuation takes.
 
-/** Writes them all, one more for each host's nova-compute. */
-function prepareNova(site: Site, computes: readonly string[], times: Ini[string]): void {
+/** Writes them all. */
+function prepareNova(site: Site, times: Ini[string]): void {
 	for (const [name, ini] of Object.entries(files(site, times))) {
 		site.write(`conf/${name}.conf`, iniText(ini));
 	}
@@ -137,10 +136,6 @@ function prepareNova(site: Site, computes: readonly string[], times: Ini[string]
 	);
 	cpSync('/etc/glance/glance-api-paste.ini', site.path('conf', 'glance-api-paste.ini'));
 	cpSync('/etc/neutron/api-paste.ini', site.path('conf', 'neutron-api-paste.ini'));
-	for (const host of computes) {
-		const own = { host, state_path: site.path('state', host) };
-		site.write(`conf/compute-${host}.conf`, iniText({ DEFAULT: own }));
-	}
 }
 
 function files(site: Site, times: Ini[string]): Readonly<Record<string, Ini>> {

@@ -111,6 +111,8 @@ export interface Vm {
 
 /** What the story of a VM needs of Nova. */
 interface Nova {
+	/** The id of the only image. */
+	readonly image: string;
 	/** Boots a VM on a host; gives its id once it is ACTIVE. */
 	boot(name: string, host: string): Promise<string>;
 	vm(id: string): Promise<Vm>;
@@ -144,6 +146,7 @@ async function openNova({ rest, novaUrl: url, glanceUrl }: OpenStack): Promise<N
 	const servicesOf = async (host: string) =>
 		listAt(await rest('GET', `${url}/os-services?binary=nova-compute&host=${host}`), 'services');
 	const nova: Nova = {
+		image,
 		vm,
 		boot: async (name, host) => {
 			const what = { name, host, imageRef: image, flavorRef: flavor.id, networks: 'none' };
