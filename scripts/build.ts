@@ -6,9 +6,10 @@ import { createHash } from 'node:crypto';
 import { chmod, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
+import { deflateSync } from 'node:zlib';
 import { build, type Metafile, type Plugin, transform } from 'esbuild';
 import { standaloneValidators } from './lib/build/standalone.ts';
-import * as assets from './lib/worst-day/page/assets.ts';
+import { readAssets } from './lib/worst-day/page/assets.ts';
 
 const root = resolve(import.meta.dirname, '..');
 const dist = join(root, 'dist');
@@ -50,9 +51,6 @@ async function bundle(entryPoints: readonly string[], work: string): Promise<str
 		platform: 'node',
 		target: 'node20',
 		format: 'cjs',
-		// Read every few seconds, and by nobody. Names stay, for traces.
-		minifyWhitespace: true,
-		minifySyntax: true,
 		// Node's own loader for import() takes longer than what is loaded by it.
 		supported: { 'dynamic-import': false },
 		metafile: true,
@@ -72,7 +70,11 @@ async function bundle(entryPoints: readonly string[], work: string): Promise<str
 	for (const { path, text } of outputFiles) {
 		const codePath = path.replace(/\.js$/, '.code.js');
 		await mkdir(dirname(path), { recursive: true });
-		const code = text.replace(/^#!.*\n/, '');
+		// Read every few seconds, and by nobody. Only in a step of its own do top-level names stay, for traces.
+		const { code } = await transform(text.replace(/^#!.*\n/, ''), {
+			minify: true,
+			target: 'node20',
+		});
 		const hash = createHash('sha256').update(code).digest('hex');
 		await writeFile(codePath, `${code}// ${hash}`);
 		await writeFile(path, `#!/usr/bin/env node\n${start}`);
@@ -82,16 +84,16 @@ async function bundle(entryPoints: readonly string[], work: string): Promise<str
 	return files.map((path) => path.slice(work.length + 1));
 }
 
-/** The page of `rehearse` is a part of the bundle. */
+/** The page of `rehearse` is a part of the bundle. It is packed, since few runs need it. */
 function pageAssets(): Plugin {
 	const minify = async (text: string, loader: 'css' | 'js') =>
 		(await transform(text, { loader, minify: true, format: 'esm' })).code;
 	const load = async () => {
+		const assets = readAssets();
 		const [style, script] = [await minify(assets.style, 'css'), await minify(assets.script, 'js')];
-		return {
-			contents: JSON.stringify({ body: assets.body, style, script }),
-			loader: 'json' as const,
-		};
+		const packed = deflateSync(JSON.stringify({ ...assets, style, script })).toString('base64');
+		const unpack = `require('node:zlib').inflateSync(Buffer.from('${packed}', 'base64'))`;
+		return { contents: `export const readAssets = () => JSON.parse(${unpack});` };
 	};
 	return { name: 'page', setup: ({ onLoad }) => onLoad({ filter: /\/page\/assets\.ts$/ }, load) };
 }

@@ -4,6 +4,8 @@ import { readFileSync } from 'node:fs';
 
 const read = (name: string) => readFileSync(new URL(name, import.meta.url), 'utf8');
 
-export const body = read('body.html');
-export const style = read('style.css') + read('stage.css');
-export const script = read('draw.js');
+export const readAssets = () => ({
+	body: read('body.html'),
+	style: read('style.css') + read('stage.css'),
+	script: read('draw.js'),
+});

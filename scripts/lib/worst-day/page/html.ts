@@ -2,11 +2,13 @@
 
 import { cardText } from '../card.ts';
 import type { Report } from '../report.ts';
-import { body, script, style } from './assets.ts';
+import { readAssets } from './assets.ts';
 
 const policy = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'";
 
-export const pageOf = (report: Report): string => `<!doctype html>
+export function pageOf(report: Report): string {
+	const { body, script, style } = readAssets();
+	return `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
@@ -20,3 +22,4 @@ ${body}
 <script type="module">${script}</script>
 </html>
 `;
+}
