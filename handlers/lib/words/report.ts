@@ -1,4 +1,7 @@
-/** What a check tells Consul. */
+/**
+ * What a check tells Consul: a verdict, then `LEVEL: SENTENCE [code]` for each finding. The sentences stand under their
+ * codes in hosts.ts, controllers.ts and openstack.ts.
+ */
 
 import type { Finding } from '../decide/report/finding.ts';
 import type { Watched } from '../decide/report/pipeline-check.ts';
