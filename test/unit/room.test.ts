@@ -96,6 +96,23 @@ test('a command writes nothing, and sees new metadata on the host that it asks a
 	assert.equal((await read('n1')).vms[0]?.isMarked, true);
 });
 
+test('a command does not see a VM that is gone without a trace from its host', async (t) => {
+	const { listed, check, read } = await open(t);
+	await check();
+	listed.vms.pop();
+	assert.deepEqual(
+		(await read('n1')).vms.map(({ name }) => name),
+		['vm-2', 'vm-3'],
+	);
+});
+
+test('in a large cloud only the check has Nova list all VMs', async (t) => {
+	const hosts = Object.fromEntries(Array.from({ length: 51 }, (_, i) => [`n${i + 1}`, 4096]));
+	const { listed, read } = await open(t, { hosts });
+	await assert.rejects(read(), /not-read/);
+	assert.equal(listed.rows, 0);
+});
+
 test('server groups are read beyond the first page', async (t) => {
 	const groups = ['1', 2, 3].map((most) => ({
 		policy: 'anti-affinity',

@@ -128,6 +128,8 @@ function cloudsText(name: string, cloud: Cloud, id: string, secret: string): str
 		region_name: region,
 		interface: face,
 		instance_ha_endpoint_override: endpoint,
+		compute_endpoint_override: cloud.nova?.endpoint,
+		placement_endpoint_override: cloud.placement?.endpoint,
 		cacert: tls.caFile,
 		verify: tls.insecure ? false : undefined,
 	};

@@ -202,6 +202,8 @@ function eventsOf(record: Incident | ClosedIncident | HeldOutage): Event[] {
 		[record.fell_at, record.outages ? `down on ${Object.keys(record.outages).join(', ')}` : 'down'],
 		[record.opened_at, `confirmed: ${healthText(record.vector)}`],
 		statementEvent('said to be dead', record.recover),
+		// Nova's turn begins only after a proof. One that has grown old is replaced by a power-off, and its time is lost.
+		[nova && nova.since < (fencing?.off_at ?? 0) ? nova.since : undefined, 'found off'],
 		[fencing?.off_at, 'powered off'],
 		[
 			fencing?.proven_at,
@@ -261,7 +263,7 @@ async function readFates(
 	{ survey, config }: Operator,
 ): Promise<string[]> {
 	const name = nameInNova(host, world);
-	if (!name || host in world.stored.incidents) return [];
+	if (!name || world.stored.incidents[host]?.value.state === 'notified') return [];
 	const reading = await survey?.readRoom(name);
 	return reading ? [fatesText(name, reading, config.vmDisks)] : [];
 }

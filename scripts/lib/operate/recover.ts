@@ -1,4 +1,4 @@
-/** `hostmonitor recover`: an operator's word that hosts are dead. */
+/** `hostmonitor recover`: an operator's word in KV that hosts are dead. For 15 minutes it opens some gates. */
 
 import { answeringAddress } from '../../../handlers/lib/decide/host/address.ts';
 import { disksAtStake } from '../../../handlers/lib/decide/host/disks.ts';

@@ -123,6 +123,8 @@ function remarksOn(moved: readonly Guest[], cloud: Cloud, disks: Disks): string[
 export function fatesText(host: string, reading: RoomReading, disks: Disks): string {
 	if (!reading.ok) return [`Its VMs: ${doubtText(reading.doubt)}`, ...diskLines(disks)].join('\n');
 	const { cloud } = reading;
+	if (!cloud.hosts.some(({ name }) => name === host))
+		return `Nova has no host called ${host}, so Masakari would move none of its VMs.`;
 	const { fates, at_least, at_most } = forecastHost(host, cloud);
 	if (fates.length === 0) return 'It has no VMs.';
 	const rows = fates.flatMap((fate) => {

@@ -166,4 +166,9 @@ test('an outage tells where the time went, and which setting of Masakari made it
   +960 s  returned to service
   ${waitAdvice(0)}`,
 	);
+	const foundOff = { ...recovered, nova: { since: at(16), down_at: at(17) } };
+	assert.match(
+		outagesText('n1', storedOf({ history: { a: foundOff } })),
+		/found off\n.*Nova has it down\n.*powered off/,
+	);
 });

@@ -71,3 +71,7 @@ test('maintenance says what is left, also where Nova spells the host in another 
 	]);
 	assert.deepEqual(awayLines(['controller'], read(cloud)), []);
 });
+
+test('a host that Nova does not know is not taken for an empty one', () => {
+	assert.match(fatesText('n9', read(withRoom(8)), 'shared'), /^Nova has no host called n9/);
+});

@@ -12,16 +12,17 @@ export type VmsOnHost =
 	| { readonly ok: true; readonly value: readonly Vm[] }
 	| { readonly ok: false; readonly error: string };
 
-/** Nova is asked about at most this many hosts in one look. The others are held until it is their turn. */
+/** Nova is asked about at most this many hosts in one look. The others are held until fewer wait. */
 const mostAsked = 16;
 
 /** Nova spells a host as Masakari does. Undefined unless Masakari has named the host: then no recovery begins anyway. */
 export const nameInNova = (host: string, { masakari }: World): string | undefined =>
 	masakari?.ok ? masakari.hosts.get(host)?.name : undefined;
 
-/** The dead hosts whose VMs have to be known. Hosts that fell together come last, since they wait in any case. */
+/** The dead hosts whose VMs have to be known. Those that fell together or are in maintenance come last: they wait in any case. */
 export function hostsWithVmsAtStake(hosts: ReadonlyMap<string, HostFacts>): string[] {
-	const rank = ({ last }: HostFacts) => (last && 'together' in last.held ? 1 : 0);
+	const rank = ({ last, maintenance }: HostFacts) =>
+		maintenance || last?.held['together'] ? 1 : 0;
 	return [...hosts.values()]
 		.filter(({ verdict, incident }) => verdict === 'recovery' && incident?.state !== 'notified')
 		.sort((a, b) => rank(a) - rank(b))

@@ -102,7 +102,11 @@ interface Gate {
 	readonly storedAs?: GateName;
 }
 
-/** When each gate holds a host, and what opens it. */
+/**
+ * When each gate holds a host, and what opens it. A new gate needs a name and a cause above, and a row here with
+ * `storedAs`. Its finding is then `held-by-GATE`. The compiler and the tests name what else is missing: its words, a
+ * heading in the runbook, and a line in gates.test.ts.
+ */
 export const gates: Readonly<Record<GateName, Gate>> = {
 	unreadable: {
 		holds: ({ host }, { stored, settings }) => {

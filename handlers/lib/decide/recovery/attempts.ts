@@ -112,7 +112,7 @@ export function beginAttempt(
 	};
 }
 
-/** How long after the commit, and after the first look-up, an empty look-up proves something. */
+/** How long after the commit, and after the first look-up, an empty look-up proves something: 30 s with the clocks' slack. */
 const lookUpAfterMs = 20_000;
 
 /** Whether the last attempt may have reached Masakari without anybody knowing. */

@@ -210,7 +210,11 @@ export class Scheduler {
 		const rules: Rule[] = [
 			[{ kind: only ? 'no-reserved-host' : 'no-host' }, ({ name }) => !dead.has(name)],
 			[{ kind: 'zone', zone: zone ?? '' }, isInZone],
-			[{ kind: 'trait', traits: vm.traits }, (host) => hasTraits(vm, host)],
+			// Placement does not name the traits of a host that is full.
+			[
+				{ kind: 'trait', traits: vm.traits },
+				(host) => hasTraits(vm, host) || !('MEMORY_MB' in host.capacity),
+			],
 			[{ kind: 'group' }, this.#groupRule(vm, progress)],
 			...needs.map(
 				([resource, amount]): Rule => [

@@ -235,6 +235,9 @@ async function readMasakari(client: Client): Promise<Pick<Cloud, 'segments' | 'm
 	return { segments, movesMarkedLast: status !== 406 };
 }
 
+/** Without an inventory, a command has Nova list all VMs only in a cloud of up to this many hosts. */
+const mostHostsAtOnce = 50;
+
 /** What a reading starts from. */
 export interface Start {
 	readonly settings: RoomSettings;
@@ -264,6 +267,7 @@ export async function readCloud(
 	) {
 		// Whatever fails, it shall fail before Nova works for minutes.
 		const providers = Object.keys((await readStates(client)).providers);
+		if (!mayRelist && providers.length > mostHostsAtOnce) throw new CannotTell('not-read');
 		const hypervisors = await readHypervisors(client);
 		const vms = await updateVms(client, [], {}, markKey);
 		last = { version: 1, source, listedAt: now, updatedAt: now, vms, hypervisors, providers };
@@ -276,7 +280,8 @@ export async function readCloud(
 			throw error;
 		},
 	);
-	const vms = host ? await updateVms(client, changed, { host }, markKey) : changed;
+	const elsewhere = changed.filter((vm) => vm.host !== host);
+	const vms = host ? await updateVms(client, elsewhere, { host }, markKey) : changed;
 	const states = await readStates(client);
 	const providers = [...new Set([...last.providers, ...Object.keys(states.providers)])];
 	const hasNewHost = providers.length > last.providers.length;

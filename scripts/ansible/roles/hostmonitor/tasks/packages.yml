@@ -37,6 +37,15 @@
     allow_downgrade: true
   when: hostmonitor_role == 'controller' and ansible_facts.pkg_mgr != 'apt'
 
+# 0.2.0 refuses this key, and the whole file is replaced only minutes later.
+- name: On the way back, take vm_disks out of the configuration # noqa: command-instead-of-module
+  ansible.builtin.command:
+    cmd: sed -i /^vm_disks:/d /etc/hostmonitor/hostmonitor.yaml
+    removes: /etc/hostmonitor/hostmonitor.yaml
+    creates: /usr/lib/hostmonitor/checks/room.js
+  when: hostmonitor_role == 'controller'
+  changed_when: false
+
 - name: Give the controllers what sends events
   when: hostmonitor_role == 'controller' and hostmonitor_events_curl | length > 0
   block:
