@@ -13,12 +13,16 @@ import { calmSeconds, isFallen } from './together.ts';
 const wordEndsSeconds = 30;
 
 /** Since when a host that lives is back. Nobody knows what it did while this controller did not see it, or did not look. */
-function backSince({ last, incident }: HostFacts, world: World): number {
+function backSince({ host, last, incident }: HostFacts, world: World): number {
 	const { endedAt, uptime, now, masakari } = world;
 	if (last?.back == null || !isBack(last) || last.unsure !== null) return endedAt;
 	const backAt = wallTime(now, masakari) - (uptime - last.back) * 1000;
 	const reportedAt = incident?.attempt.committed_at ?? 0;
-	return backAt < reportedAt ? endedAt : last.back;
+	if (backAt < reportedAt) return endedAt;
+	// A host that regains one network may still show its word from before the outage. That word ends no incident.
+	const vouched = incident ? vouchedSince(host, last, world) : null;
+	if (vouched === null) return last.back;
+	return Math.max(last.back, Math.min(endedAt, vouched + wordEndsSeconds));
 }
 
 /** What the host lost in the outages of the last minutes: a switch's ports come back one by one. */

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { judge, judgeOne } from '../../../../handlers/lib/decide/host/judge.ts';
 import { defaultMatrix } from '../../../../handlers/lib/decide/host/matrix.ts';
+import { nextOpinion } from '../../../../handlers/lib/decide/host/opinion.ts';
 import {
 	decideReaches,
 	hostsToAsk,
@@ -12,6 +13,7 @@ import { emptySnapshot } from '../../../../handlers/lib/decide/networks/snapshot
 import { decideFindings } from '../../../../handlers/lib/decide/report/pipeline-check.ts';
 import { brief } from '../../../fixtures/findings.ts';
 import { but, networks, planAfter, worldOf } from '../../../fixtures/memory/world.ts';
+import { incident } from '../../../fixtures/samples/values.ts';
 
 /** What one catalog has of n1: these checks pass, and one more does not. */
 const says = (...passing: readonly string[]) =>
@@ -78,4 +80,20 @@ test('an agent looks only at networks whose loss can have its living host recove
 test('a host whose word cannot be read becomes critical (I9)', () => {
 	const planned = planAfter(30, { ...but({ n1: 'up/up/down' }), reaches: { tenant: null } });
 	assert.deepEqual(decideFindings(planned).map(brief), ['2 host-undecided n1']);
+});
+
+test('a reported host is back by its word only once that word cannot be an old one (I2)', () => {
+	const reported = { ...incident, attempt: { ...incident.attempt, committed_at: 0 } };
+	const given = {
+		...but({ n1: 'down/up/down' }),
+		reaches: { tenant: says('storage-1') },
+		kept: { incidents: { n1: reported } },
+	};
+	const first = worldOf(given);
+	const last = nextOpinion(judgeOne('n1', first), first) ?? undefined;
+	const secondsBack = (at: number) => {
+		const world = worldOf({ ...given, at });
+		return world.uptime - (nextOpinion({ ...judgeOne('n1', world), last }, world)?.back ?? 0);
+	};
+	assert.deepEqual([secondsBack(20), secondsBack(45)], [0, 15]);
 });
