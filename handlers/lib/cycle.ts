@@ -1,6 +1,6 @@
 /** One cycle is: look, decide, store the decision, act on it. The check runs one, the watch repeats it. */
 
-import { act, type Done } from './act/act.ts';
+import { act, type Done, takeStep } from './act/act.ts';
 import { readEarlyPowers, readHeldPowers } from './act/fence.ts';
 import type { Context } from './context.ts';
 import { currentSnapshots, emptySnapshot } from './decide/networks/snapshot.ts';
@@ -71,7 +71,20 @@ function nextCycle({ planned, done, isFoundOff }: Cycle, uptime: number): number
 	if (recoveryIn(planned.steps)) return uptime + againSeconds;
 	const proving = isProving(planned.world.stored) ? uptime + againSeconds : Infinity;
 	const next = Math.min(planned.next ?? Infinity, proving);
-	return next === Infinity ? null : Math.max(next, uptime + soonSeconds);
+	if (next === Infinity) return null;
+	return planned.isTurnNext ? next : Math.max(next, uptime + soonSeconds);
+}
+
+/**
+ * Takes a host's steps one after the other, while one is due. Each step knocks at the host's doors itself, under the lock.
+ * A whole cycle before each would wait at those silent doors a second time.
+ */
+async function takeDueSteps(context: Context, { knocks }: World): Promise<void> {
+	for (;;) {
+		const { steps, world } = plan(await observe(context, undefined, knocks));
+		const step = recoveryIn(steps);
+		if (step === undefined || !(await takeStep(step, world, context))) return;
+	}
 }
 
 /**
@@ -109,12 +122,17 @@ export async function runUntilQuiet(context: Context, seconds: number): Promise<
 		if (next === null || uptime >= end) {
 			return { said: cycleText(countDead(cycle.planned), cycle.done), saw: sawOfSnapshots(stored) };
 		}
-		if (next <= uptime) continue;
 		const waitMs = (Math.min(next, end) - uptime) * 1000;
-		await kv.waitForChange(folderToWatch(cycle), stored.index, waitMs);
-		// KV may change again and again.
-		const early = begun + soonSeconds - clock.uptime();
-		if (early > 0) await clock.sleep(early * 1000);
+		if (waitMs > 0 && (await kv.waitForChange(folderToWatch(cycle), stored.index, waitMs))) {
+			// KV may change again and again.
+			const early = Math.min(begun + soonSeconds, next) - clock.uptime();
+			if (early > 0) await clock.sleep(early * 1000);
+			if (clock.uptime() < next) continue;
+		}
+		const { planned, isFoundOff, done } = cycle;
+		if (planned.isTurnNext || isFoundOff || done.fenced.length > 0) {
+			await takeDueSteps(context, planned.world);
+		}
 	}
 }
 

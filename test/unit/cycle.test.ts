@@ -106,6 +106,16 @@ test('a handler reports a dead host as soon as it is confirmed, and ends', async
 	assert.deepEqual([looks, took], [[0, 15, 15, 15], 15]);
 	assert.equal(said, cycleText({ due: 1, held: 0 }, nothing));
 });
+test('when its turn has come, a handler knocks once, and that knock decides (I1)', async () => {
+	for (const door of ['silent', 'answered'] as const) {
+		const scene = await fallen();
+		scene.after('waitForChange', () => Object.assign(scene, { door }));
+		await handle(scene);
+		assert.equal(scene.posts.length, door === 'silent' ? 1 : 0);
+		const turn = scene.effects.slice(scene.effects.lastIndexOf('waitForChange'));
+		assert.ok(turn.indexOf('connect') < turn.indexOf('knock'), turn.join());
+	}
+});
 test('a handler reacts to a snapshot that changes while it waits', async () => {
 	const scene = await fallen();
 	const { kv } = scene.open();
@@ -150,7 +160,7 @@ const troubles: readonly {
 			lockBy(scene);
 			return {};
 		},
-		most: 11,
+		most: 12,
 	},
 	{
 		name: 'Masakari cannot be reached',
@@ -159,7 +169,7 @@ const troubles: readonly {
 			const connect = async () => ({ ok: false as const, error: 'refused' });
 			return { masakari: { ...masakari, connect } };
 		},
-		most: 11,
+		most: 12,
 	},
 	{
 		name: 'its BMC does not answer',

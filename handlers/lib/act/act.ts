@@ -6,7 +6,7 @@ import type { Planned } from '../decide/plan.ts';
 import type { AttemptOutcome } from '../decide/recovery/attempts.ts';
 import type { Incident } from '../decide/recovery/incident.ts';
 import { isOwn } from '../decide/recovery/notification.ts';
-import { recoveryIn, type StepOf, stepsOf } from '../decide/steps.ts';
+import { type Recovery, recoveryIn, type StepOf, stepsOf } from '../decide/steps.ts';
 import type { World } from '../decide/world.ts';
 import { MasakariError, messageOf } from '../errors.ts';
 import { type Lock, takeLock } from '../lock.ts';
@@ -53,8 +53,11 @@ interface Locked {
 }
 
 /** Everything that only the lock's holder may do. One host is reported, or fenced, in a cycle. */
-async function actLocked(planned: Planned, lock: Lock, context: Context): Promise<Locked> {
-	const { steps, world } = planned;
+async function actLocked(
+	{ steps, world }: Pick<Planned, 'steps' | 'world'>,
+	lock: Lock,
+	context: Context,
+): Promise<Locked> {
 	const next = recoveryIn(steps);
 	const sent = next?.kind === 'notify' ? await notify(next, world, lock, context) : null;
 	const begun =
@@ -93,13 +96,27 @@ const idle: Locked = {
 };
 
 /**
+ * Takes one step towards a recovery, and nothing else. Returns whether a fence agent ran or Nova was told: the next step
+ * may be due at once. What goes wrong is met again by the next cycle.
+ */
+export async function takeStep(step: Recovery, world: World, context: Context): Promise<boolean> {
+	const asking = inBatches([step], (one) => noteBefore(one, world, context));
+	const lock = await takeLock(context);
+	const { round, fenced } = lock
+		? await actLocked({ steps: [step], world }, lock, context).finally(lock.release)
+		: idle;
+	const [failures] = await Promise.all([round, asking]);
+	return fenced.length > 0 && failures.length === 0;
+}
+
+/**
  * Does what the plan allows; whatever is left over belongs to the next cycle. What decides about a POST comes first.
  * What only tells somebody comes last, and needs no lock.
  */
 export async function act(planned: Planned, context: Context): Promise<Done> {
 	const { steps, world } = planned;
 	// It runs beside the recovery, which never waits for it.
-	const asking = inBatches(stepsOf(steps, 'fence', 'notify'), (step) =>
+	const asking = inBatches(stepsOf(steps, 'fence', 'force-down', 'notify'), (step) =>
 		noteBefore(step, world, context),
 	);
 	const learnt = await inBatches(stepsOf(steps, 'adopt', 'look-up'), (step) =>

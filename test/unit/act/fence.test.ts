@@ -159,7 +159,7 @@ test('a silent host whose BMC says off three times is reported after 5 s, and no
 	await run(lab);
 	await run(lab);
 	assert.deepEqual(lab.said(), ['status n1', 'status n1', 'status n1']);
-	lab.pass(1.5);
+	lab.pass(2.5);
 	await run(lab);
 	assert.deepEqual(lab.said().slice(3), ['status n1', 'POST n1 NORMAL']);
 });

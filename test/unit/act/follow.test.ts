@@ -4,7 +4,7 @@ import { decideMetrics } from '../../../handlers/lib/decide/report/metrics.ts';
 import { decideFindings } from '../../../handlers/lib/decide/report/pipeline-check.ts';
 import { reasons } from '../../../handlers/lib/words/reasons.ts';
 import { brief } from '../../fixtures/findings.ts';
-import { incidentIn, run } from '../../fixtures/memory/effects.ts';
+import { incidentIn, run, storedIn } from '../../fixtures/memory/effects.ts';
 import { createLab, well } from '../../fixtures/memory/fencing.ts';
 import { operate } from '../../fixtures/memory/operator.ts';
 import { fencing } from '../../fixtures/memory/world.ts';
@@ -99,6 +99,15 @@ test('a recovery that fails after its host is back is critical until it is ackno
 	assert.ok(samples.some(({ labels }) => labels?.['state'] === 'failed'));
 	await operate(lab, 'acknowledge', 'n1');
 	assert.deepEqual(await critical(), []);
+});
+
+test('Nova is asked about a host without power before anything is sent to Masakari', async () => {
+	const lab = createLab(undefined, { fencing: { ...fencing, forceDown: true } });
+	lab.bmcs['n1'] = { power: 'off' };
+	lab.nova.vms = { n1: [vm('a', 'ACTIVE')] };
+	await lab.cycles(2);
+	assert.deepEqual([lab.said().at(-1), lab.posts], ['Nova: n1 down', []]);
+	assert.deepEqual(storedIn(lab).notes.before['n1']?.value.running, ['a']);
 });
 
 test('a host that an operator had disabled is not returned, whatever Masakari wrote over that', async () => {

@@ -44,6 +44,12 @@ const isAtOnce = (a: number, b: number): boolean => Math.abs(a - b) <= sameMomen
 const hasLostAll = (opinion: Opinion, { settings, uptime }: Seen): boolean =>
 	settings.networks.every((n) => hasFallenOn(n, opinion) && !hasLivedOn(opinion, n, uptime));
 
+/**
+ * When it is clear whether a silent host fell alone, seconds since boot: neighbours that fell in the same moment have been
+ * noticed by then, and their words have ended.
+ */
+export const clearAt = ({ began }: Opinion): number => (began ?? 0) + sameMomentSeconds;
+
 /** Whether a host has had one network through all of its outages. */
 function hasKeptOne(host: string, { outage, unsure }: Opinion, { reads }: Seen): boolean {
 	const kept = Object.entries(reads).filter(([network]) => outage[network] === undefined);
@@ -62,12 +68,14 @@ function fellWith(host: string, most: number, seen: Seen): string[] {
 	const [ownFirst, ownLast] = [own?.first ?? uptime, own?.began ?? uptime];
 	const isCrash = own !== undefined && hasLostAll(own, seen);
 	const isWordless = lacksWord(host, seen);
+	// An agent at a new address comes and goes in gossip, and must not hold a crash each time.
+	const oldWordSeconds = isCrash && uptime >= clearAt(own) ? 0 : staleSeconds;
 	const near: string[] = [];
 	for (const [name, other] of opinions) {
 		if (name === host || other.planned) continue;
 		// A neighbour that only its word saves counts while that word may be old, and for a host that has no word.
 		const vouched = vouchedSince(name, other, seen);
-		const isDoubted = vouched !== null && (isWordless || uptime - vouched < staleSeconds);
+		const isDoubted = vouched !== null && (isWordless || uptime - vouched < oldWordSeconds);
 		const fallen = outagesOf(name, other, seen);
 		const [first, began] = isDoubted
 			? [fallen.first ?? vouched, vouched]

@@ -78,10 +78,10 @@ export function isProvenOff(host: string, seen: Seen): boolean {
 
 // A host that fell alone
 
-/** A host whose BMC says off has to be silent only for this long, ms. */
-export const darkMs = 5000;
+/** A host whose BMC says off waits only for this long after its fall, seconds: by then a second host of its rack is missed. */
+export const darkSeconds = 5;
 /** Its readings are a proof for this long, seconds. Afterwards it is powered off like any other host. */
-const darkSeconds = 15;
+const proofSeconds = 15;
 
 /** Hosts that have just fallen silent, and that nothing holds: their BMCs are read once, while `confirm` runs. */
 export function bmcsToReadEarly(
@@ -95,7 +95,7 @@ export function bmcsToReadEarly(
 		const { fell, power, held } = view.hosts[host] ?? blank;
 		if (verdict !== 'recovery' || !isSilent(vector) || incident || fell === null) return [];
 		const isFree = Object.keys(held).every((gate) => gate === 'outvoted');
-		const isEarly = (uptime - fell) * 1000 < patienceMs(vector, settings) - darkMs;
+		const isEarly = uptime - fell < patienceMs(vector, settings) / 1000 - darkSeconds;
 		return isFree && isEarly && (power === null || power.read < fell) ? [host] : [];
 	});
 }
@@ -107,8 +107,9 @@ export function hasLostPower(
 	{ settings: { fencing }, uptime }: World,
 ): boolean {
 	if (fencing.mode === 'none' || power?.says !== 'off' || !isSilent(vector)) return false;
-	const isFresh = fell !== null && power.since >= fell && uptime - power.since <= darkSeconds;
-	return isFresh && (power.read - power.since) * 1000 >= (fencing.readings - 1) * readingGapMs;
+	const isFresh = fell !== null && power.since >= fell && uptime - power.since <= proofSeconds;
+	// The clock counts in steps of 10 ms.
+	return isFresh && (power.read - power.since) * 1000 > (fencing.readings - 1) * readingGapMs - 50;
 }
 
 /** The view with what one host's BMC has said. */

@@ -274,6 +274,16 @@ test("a neighbour's word that is some seconds old does not hide their switch (I6
 	assert.deepEqual(gatesOf(play([...looks, [15, vouched(silent)]])), [], 'only its agent hangs');
 });
 
+test('an agent that gossip loses later holds a crash only until 15 s after it, and a look is planned then', () => {
+	const looks = [
+		[0, but({ n1: silent })],
+		[10, vouched(silent)],
+	] as const;
+	const held = play(looks);
+	assert.deepEqual([gatesOf(held), held.next], [['together'], held.world.uptime + 5]);
+	assert.deepEqual(notified(play([...looks, [15, vouched(silent)]])), ['n1']);
+});
+
 test('a living host without a word yet is held by neighbours that only their word saves (I6)', () => {
 	assert.deepEqual(gatesOf(planAfter(60, vouched(noStorage))), ['together']);
 	assert.deepEqual(gatesOf(planAfter(60, vouched(noStorage, []))), []);
