@@ -20,6 +20,10 @@ const silently =
 		play(cloud);
 	};
 
+const watched: Script = (cloud) => {
+	for (const one of cloud.controllers) one.hasWatches = true;
+};
+
 const living: readonly Scene[] = [
 	{
 		name: 'its storage agent hangs, or its new address is refused, for half an hour',
@@ -103,6 +107,17 @@ const beside: readonly Scene[] = [
 			},
 		}),
 	),
+	{
+		name: "a host crashes, gossip takes a neighbour's new address and drops it: told within 30 s",
+		until: 500 + 30,
+		expected: [['n01', 500]],
+		play: (cloud) => {
+			watched(cloud);
+			cloud.networks.hang('n02', 100, 490, ['storage']);
+			cloud.networks.hang('n02', 500 + cloud.time.between(5, 15), Infinity, ['storage']);
+			cloud.time.withLoadedDice(0.25, () => cloud.networks.cut('n01', 500));
+		},
+	},
 	{
 		name: 'a host crashes within a minute of a storage switch with 4 others',
 		until: 400,
@@ -198,39 +213,42 @@ const beside: readonly Scene[] = [
 
 /** The defaults of a cloud with fencing. */
 const fenced = {
-	settings: { fencing: { ...fencing, forceDown: true }, silentMs: 10_000 },
+	settings: { fencing: { ...fencing, forceDown: true }, silentMs: 12_000 },
 } as const;
 
-const watched: Script = (cloud) => {
-	for (const one of cloud.controllers) one.hasWatches = true;
-};
-
-/** A crash that gossip notices after 5 s. */
-const noticedSoon: Script = (cloud) => cloud.time.withLoadedDice(0, () => crash(cloud));
+/** A death that gossip notices after 2.5 s. The host has last reported to Nova at 100 s. */
+const dies =
+	(at: number, power: 'on' | 'off'): Script =>
+	(cloud) => {
+		watched(cloud);
+		cloud.time.withLoadedDice(0, () => cloud.networks.cut('n01', at));
+		cloud.power.says = (host) => (host === 'n01' ? power : 'on');
+	};
 
 const soon: readonly Scene[] = [
 	{
-		name: 'with fencing, a host crashes: told within 20 s of gossip',
-		until: 100 + 5 + 20,
-		expected: [['n01', 100, 5 + 10]],
+		name: 'with fencing, a host crashes: told within 23 s',
+		until: 109 + 23,
+		expected: [['n01', 109, 2.5 + 12]],
 		poweredOff: ['n01'],
 		forcedDown: ['n01'],
-		play: (cloud) => {
-			watched(cloud);
-			noticedSoon(cloud);
-		},
+		play: dies(109, 'on'),
 		options: fenced,
 	},
 	{
-		name: 'with fencing, a host loses its power: not powered off, told within 12 s of gossip',
-		until: 100 + 5 + 12,
-		expected: [['n01', 100, 5 + 5]],
+		name: 'with fencing, a host loses its power: not powered off, told within 13 s',
+		until: 109 + 13,
+		expected: [['n01', 109, 2.5 + 5]],
 		forcedDown: ['n01'],
-		play: (cloud) => {
-			watched(cloud);
-			noticedSoon(cloud);
-			cloud.power.says = (host) => (host === 'n01' ? 'off' : 'on');
-		},
+		play: dies(109, 'off'),
+		options: fenced,
+	},
+	{
+		name: 'with fencing, the same right after a report to Nova: told when one is missed',
+		until: 100 + 17,
+		expected: [['n01', 100, 12 - 2]],
+		forcedDown: ['n01'],
+		play: dies(100, 'off'),
 		options: fenced,
 	},
 	{
@@ -241,6 +259,18 @@ const soon: readonly Scene[] = [
 			watched(cloud);
 			cloud.networks.hang('n09', 100, 100 + cloud.time.between(8, 14));
 			for (const host of rack) cloud.networks.cut(host, 600);
+		},
+		options: fenced,
+	},
+	{
+		name: 'with fencing, two hosts lose their power for two minutes',
+		until: 700,
+		expected: [],
+		play: (cloud) => {
+			watched(cloud);
+			const pair = hostNames(2);
+			for (const host of pair) cloud.networks.cut(host, 100, 300);
+			cloud.power.says = (host) => (pair.includes(host) && cloud.time.time < 220 ? 'off' : 'on');
 		},
 		options: fenced,
 	},

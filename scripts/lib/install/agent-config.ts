@@ -1,6 +1,7 @@
 /** The configuration of a network's Consul agents: pure, the same input gives the same bytes. */
 
 import { posix } from 'node:path';
+import fastGossip from '../../../consul.d/fast-gossip.json' with { type: 'json' };
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { socketOf } from '../../../handlers/lib/schema/parts.ts';
 
@@ -122,6 +123,8 @@ export interface AgentInput {
 	readonly port?: number | undefined;
 	/** Whether controllers are compute hosts as well. */
 	readonly isCompute?: boolean;
+	/** Whether controllers shall notice a death sooner than Consul does by default. */
+	readonly hasFastGossip?: boolean;
 }
 
 function isAtLeast(version: ConsulVersion | null, wanted: ConsulVersion): boolean {
@@ -184,6 +187,8 @@ export function renderServer(input: AgentInput): RenderedFile {
 		skip_leave_on_interrupt: true,
 		// Or the death of a server would look like a leave. A running cluster keeps what it has.
 		...(input.isCompute && { autopilot: { cleanup_dead_servers: false } }),
+		// Each agent counts down by itself, and the first to end tells all others. So clients need no such setting.
+		...(input.hasFastGossip && fastGossip),
 		...versionTraps(version),
 	});
 }

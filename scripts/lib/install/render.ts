@@ -1,6 +1,7 @@
 /** `hostmonitor render`: writes the files of Consul's agents. */
 
 import { join, resolve } from 'node:path';
+import { hasFastGossip } from '../../../handlers/lib/decide/host/outage.ts';
 import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
@@ -121,6 +122,7 @@ export async function agentFiles(
 		version,
 		port: site?.port,
 		isCompute: config.settings.hosts.servers,
+		hasFastGossip: hasFastGossip(config.settings),
 	};
 	const gossipKey = await readGossipKey(config, network, own?.secrets);
 	const token =

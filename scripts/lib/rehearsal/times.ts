@@ -33,4 +33,9 @@ export const assumed = {
 		what: 'Consul notices a dead host',
 		source: 'measured with 24 hosts; more take longer',
 	},
+	fastGossip: {
+		seconds: 3.5,
+		what: 'the same, with fencing',
+		source: 'measured likewise, with fast-gossip.json',
+	},
 } as const;

@@ -84,6 +84,22 @@ test('five controllers expect each other, and one address does not make one cont
 	assert.equal(await expects([1, 2, 3, 4, 5].map((n) => `10.0.0.${n}`)), 5);
 });
 
+test("controllers' gossip is fast only where hosts are powered off, and confirm is not set", async (t) => {
+	const directory = inDirectory(t);
+	const config = join(directory, 'hostmonitor.yaml');
+	const text = readFileSync(join(consulD, 'hostmonitor.yaml'), 'utf8');
+	const gossipOf = async (lines: string, role = 'controller', file = 'server.json') => {
+		writeFileSync(config, `${text}${lines}\n`);
+		await run('--role', role, '--out', directory, '--config', config);
+		return JSON.parse(readFileSync(join(directory, 'storage', file), 'utf8')).gossip_lan;
+	};
+	const fenced = 'fencing: { mode: off }';
+	assert.equal((await gossipOf(fenced)).probe_interval, '500ms');
+	assert.equal(await gossipOf(fenced, 'compute', 'client.json'), undefined);
+	assert.equal(await gossipOf(`${fenced}\nconfirm: 15s`), undefined);
+	assert.equal(await gossipOf('fencing: { mode: verify }'), undefined);
+});
+
 test('a second run changes nothing, and --check tells what differs, without a secret', async (t) => {
 	const directory = inDirectory(t);
 	const config = join(directory, 'hostmonitor.yaml');

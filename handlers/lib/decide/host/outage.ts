@@ -14,6 +14,12 @@ export const patienceMs = (
 ): number => (isSilent(vector) ? silentMs : livingTimes * confirmMs);
 
 /**
+ * Whether the controllers' agents are set to notice a death in half the time. That goes with `silentMs`, which is chosen
+ * for it: a host has to be gone for 14 s in all. An operator's own `confirm` counts on Consul's usual times.
+ */
+export const hasFastGossip = ({ silentMs }: Settings): boolean => silentMs !== undefined;
+
+/**
  * Marks in place of a catalog's index, since 0.2.0 refuses a view with further keys. `regained`: the host lost this network
  * minutes ago, and has it again. `undated`: the host is not up there, and the catalog does not say since when.
  */
