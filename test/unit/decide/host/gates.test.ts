@@ -203,6 +203,18 @@ test('recover ends with its outage', () => {
 	] as const;
 	assert.deepEqual(gatesOf(play(steps)), ['together']);
 });
+test('recover does not count again once its host has been back for five minutes', () => {
+	const kept = { recover: { n1: wordOf(900) } };
+	const back = { hosts: quiet, kept };
+	const steps = [
+		[0, { ...both, kept }],
+		[100, back],
+		[410, back],
+		[500, { ...both, kept }],
+		[530, { ...both, kept }],
+	] as const;
+	assert.deepEqual(gatesOf(play(steps)), ['together']);
+});
 test('recover works for a host that Consul does not know, by the name that Masakari has', () => {
 	const kept = { recover: { n9: { ...wordOf(840), at: now - 60_000 } } };
 	const { steps } = planAfter(30, { kept, masakari: masakariOf(['N9']) });
