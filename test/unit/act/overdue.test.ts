@@ -36,6 +36,13 @@ test('an overdue host stays held when all views are lost', async () => {
 	assert.deepEqual(lab.said(), []);
 });
 
+test('a host stays held that nobody could call dead until its maintenance had ended (I4)', async () => {
+	const lab = await overdue('down/down/suspect');
+	lab.hosts = { ...well, n1: 'down/down/down' };
+	await lab.cycles(6);
+	assert.deepEqual(lab.said(), []);
+});
+
 test('an overdue host that came back is recovered when it dies', async () => {
 	const lab = await overdue();
 	lab.hosts = well;
