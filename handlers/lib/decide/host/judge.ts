@@ -5,7 +5,7 @@ import { doorIn } from '../networks/snapshot.ts';
 import { isPoweredOff } from '../recovery/incident.ts';
 import { type HostFacts, isInForce, type World } from '../world.ts';
 import { partedOn } from './address.ts';
-import { isAlive } from './knocks.ts';
+import { isAlive, isPlanned } from './knocks.ts';
 import { decideVerdict } from './matrix.ts';
 import { hasLivedOn, isBack, isDue, isUnreported, lastOpinion, livingViews } from './memory.ts';
 import { hasFallenOn } from './outage.ts';
@@ -131,7 +131,6 @@ export function judge(world: World): ReadonlyMap<string, HostFacts> {
 	}
 	const facts = [...hosts].map((host) => judgeOne(host, world));
 	// There is a limit to how many are knocked at, and remembered.
-	const isPlanned = ({ maintenance, left }: HostFacts) => maintenance !== null || left.length > 0;
 	const sorted = facts.sort((a, b) => Number(isPlanned(a)) - Number(isPlanned(b)));
 	return new Map(sorted.map((one) => [one.host, one]));
 }

@@ -12,7 +12,7 @@ export const isAlive = (knock: Knock | undefined) => knock === 'answered' || kno
 
 /**
  * Where to knock, by network: at dead hosts that still have to be reported, and at two hosts that are up. If nobody
- * answers, this controller itself may be cut off there.
+ * answers, this controller itself may be cut off there. Planned work comes after those two, since knocks are limited.
  */
 export function hostsToKnock(
 	world: World,
@@ -35,11 +35,17 @@ export function hostsToKnock(
 		);
 		const first = Math.floor(uptime / 10) % Math.max(1, up.length);
 		const witnesses = [...up.slice(first), ...up].slice(0, 2);
-		const silent = wanted.flatMap(({ host, vector }) => (vector[network] === 'up' ? [] : [host]));
-		return [network, [...silent, ...witnesses]] as const;
+		const silent = wanted.filter(({ vector }) => vector[network] !== 'up');
+		const fallen = silent.filter((facts) => !isPlanned(facts)).map(({ host }) => host);
+		const planned = silent.filter(isPlanned).map(({ host }) => host);
+		return [network, [...fallen, ...witnesses, ...planned]] as const;
 	});
 	return Object.fromEntries(entries);
 }
+
+/** Whether somebody wanted a host's outage: it is in maintenance, or left. */
+export const isPlanned = ({ maintenance, left }: HostFacts): boolean =>
+	maintenance !== null || left.length > 0;
 
 /** Where the host's door is. Null if it is dead and has moved, or another living member has its address. */
 export function doorOf(host: string, network: string, world: World): string | null {

@@ -25,6 +25,7 @@ import {
 	snapshotsOf,
 	uptime,
 	viewOf,
+	wordOf,
 	worldOf,
 } from '../../../fixtures/memory/world.ts';
 
@@ -71,6 +72,17 @@ test('at rest two hosts that are up are knocked at on each network: a firewall s
 		doors.map((hosts) => hosts.length),
 		[2, 2, 2],
 	);
+});
+test('hosts that are off on purpose are knocked at last: the limit of knocks must not cut the controller off', () => {
+	const hosts = {
+		n1: 'down/down/down',
+		n2: 'left/left/left',
+		n3: 'down/down/down',
+		w1: 'up/up/up',
+	};
+	const world = worldOf({ hosts, kept: { maintenance: { n1: wordOf() } } });
+	const doors = new Set(hostsToKnock(world, judge(world))['storage']);
+	assert.deepEqual([...doors], ['n3', 'w1', 'n1', 'n2']);
 });
 test('nobody knocks where agent_probe is off', () => {
 	const world = beside(worldOf({ ...dead, settings: { agentProbe: false } }), { c2: viewOf(dead) });
