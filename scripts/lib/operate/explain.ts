@@ -118,7 +118,10 @@ function outcomeText(supposed: Supposed, soon: string, isSupposed = true): strin
 	if (verdict === 'none') return 'left alone, so says the matrix.';
 	if (verdict === 'undecided') {
 		const unknown = Object.keys(vector).filter((network) => vector[network] === 'unknown');
-		const why = `nobody can tell while ${unknown.join(', ')} is unknown`;
+		const why =
+			unknown.length > 0
+				? `nobody can tell while ${unknown.join(', ')} is unknown`
+				: 'a node of another name has its address';
 		const mayLive = !isSilent(vector) || answeringAddress(supposed.facts, supposed.seen);
 		const wayOut = isSupposed || mayLive ? '' : ` If it is dead: ${fixes.recover({ name })}`;
 		return `left alone, since ${why}.${wayOut}`;

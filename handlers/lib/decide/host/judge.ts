@@ -6,7 +6,7 @@ import { isPoweredOff } from '../recovery/incident.ts';
 import { type HostFacts, isInForce, type World } from '../world.ts';
 import { partedOn } from './address.ts';
 import { isAlive, isPlanned } from './knocks.ts';
-import { decideVerdict } from './matrix.ts';
+import { decideVerdict, type Verdict } from './matrix.ts';
 import { hasLivedOn, isBack, isDue, isUnreported, lastOpinion, livingViews } from './memory.ts';
 import { hasFallenOn } from './outage.ts';
 import { saysItReaches } from './reach.ts';
@@ -59,10 +59,24 @@ function nameOf({ host, incident }: Known, { settings, reads, masakari }: World)
 	return name?.toLowerCase() === host ? name : host;
 }
 
+/** The verdict of the matrix, unless a node of another name lives at a silent host's address: that may be the same machine. */
+export function verdictOn(
+	{ host, vector, left }: Pick<HostFacts, 'host' | 'vector' | 'left'>,
+	world: World,
+): Verdict {
+	const wanted = decideVerdict(world.settings.matrix, vector);
+	const isRenamed =
+		wanted === 'recovery' &&
+		isSilent(vector) &&
+		left.length === 0 &&
+		partedOn(host, world).some(({ moved_to }) => moved_to === null);
+	return isRenamed ? 'undecided' : wanted;
+}
+
 /** One host as this controller sees it. */
 export function judgeOne(host: string, world: World): HostFacts {
 	const { settings, snapshots, stored, knocks, now } = world;
-	const { networks, matrix } = settings;
+	const { networks } = settings;
 	const known = { host, incident: stored.incidents[host]?.value, last: lastOpinion(world, host) };
 	const consul = Object.fromEntries(networks.map((n) => [n, healthOn(n, known, world)]));
 	// Its kernel may answer for as long as a shutdown hangs.
@@ -77,14 +91,7 @@ export function judgeOne(host: string, world: World): HostFacts {
 			agentless.push(network);
 		}
 	}
-	const wanted = decideVerdict(matrix, vector);
-	// A node of another name lives at one of its addresses: that may be the same machine.
-	const isRenamed =
-		wanted === 'recovery' &&
-		isSilent(vector) &&
-		left.length === 0 &&
-		partedOn(host, world).some(({ moved_to }) => moved_to === null);
-	const seen = isRenamed ? 'undecided' : wanted;
+	const seen = verdictOn({ host, vector, left }, world);
 	const isSaid = seen === 'undecided' && isToRecover(world, host);
 	// We powered it off: it is dead, whatever the matrix makes of a host that is up nowhere.
 	const isOff = isPoweredOff(known.incident) && isSilent(vector);

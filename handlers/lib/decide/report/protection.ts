@@ -67,7 +67,9 @@ function lackOf(host: string, unread: readonly string[], seen: Seen): Lack | nul
 		return { reason: 'networks', ...finding('networks-lost', 1, { networks: unread }) };
 	}
 	if (verdict === 'undecided') {
-		const parted = partedOn(host, seen).find(({ network }) => vector[network] === 'unknown');
+		const parted = partedOn(host, seen).find(
+			({ network, moved_to }) => moved_to === null || vector[network] === 'unknown',
+		);
 		if (parted) return { reason: 'moved', ...findParted(facts, parted, seen) };
 		const unseen = Object.keys(vector).filter((network) => vector[network] === 'unknown');
 		return { reason: 'unseen', ...finding('host-unseen', 1, { name, networks: unseen }) };

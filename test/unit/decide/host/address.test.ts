@@ -116,3 +116,13 @@ test('a silent host is not dead while another name lives at any of its addresses
 	const reads = { management: { ...down, livingAt: new Set(['n1']) }, tenant: down, storage: down };
 	assert.equal(judgeOne('n1', worldOf({ reads })).verdict, 'undecided');
 });
+
+for (const agentProbe of [true, false]) {
+	test(`a living host is not protected while another name lives at any of its addresses, agent_probe: ${agentProbe}`, () => {
+		const up = readingOf({ n1: 'up', n2: 'up' });
+		const taken = { ...readingOf({ n1: 'down', n2: 'up' }), livingAt: new Set(['n1']) };
+		const reads = { management: up, tenant: taken, storage: up };
+		const planned = planAfter(30, { reads, settings: { agentProbe } });
+		assert.equal(decideProtection(planned, []).get('n1')?.code, 'address-taken');
+	});
+}
