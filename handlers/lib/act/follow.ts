@@ -8,7 +8,7 @@ import { countVms, movesIn } from '../decide/recovery/vms.ts';
 import type { Recovery, StepOf } from '../decide/steps.ts';
 import { isSame, type World } from '../decide/world.ts';
 import { MasakariError } from '../errors.ts';
-import { readVmsOn } from '../io/openstack/nova-client.ts';
+import { readEvacuationsFrom, readVmsOn } from '../io/openstack/nova-client.ts';
 import { putNote, updateClosed, updateIncident } from '../store.ts';
 import { vmsText } from '../words/hosts.ts';
 import { journal } from '../words/journal-lines.ts';
@@ -42,7 +42,7 @@ async function readVms(
 	// In this order, a VM that has left the host has its evacuation, and is not taken for deleted.
 	const here = nova && (await readVmsOn(name, nova));
 	if (!nova || !here?.ok) return null;
-	const moves = await nova.readEvacuations(name);
+	const moves = await readEvacuationsFrom(name, nova);
 	if (!moves.ok) return null;
 	const targets = movesIn(moves.value, ran).flatMap(({ to }) => (to && to !== name ? [to] : []));
 	const found = await Promise.all([...new Set(targets)].map((host) => readVmsOn(host, nova)));

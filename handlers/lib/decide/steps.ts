@@ -1,5 +1,6 @@
 import { ownRow } from './host/gates.ts';
 import { isLookUpDue } from './recovery/attempts.ts';
+import { ranBefore } from './recovery/before.ts';
 import { heldOutage, mayClose, pendingStarts } from './recovery/closing.ts';
 import type { ClosedIncident, HeldOutage, Incident } from './recovery/incident.ts';
 import type { NotificationRow } from './recovery/notification.ts';
@@ -51,7 +52,8 @@ export function stepsOf<K extends Step['kind']>(
 function followUp(host: string, incident: Incident, world: World): Step | null {
 	if (incident.state === 'notified') {
 		const { uuid } = incident;
-		return uuid && isFollowed(incident, world.now) ? { kind: 'follow', host, uuid } : null;
+		const ran = ranBefore(host, incident, world.stored);
+		return uuid && isFollowed(incident, world.now, ran) ? { kind: 'follow', host, uuid } : null;
 	}
 	const row = ownRow(world, host);
 	if (row) return { kind: 'adopt', host, row };
@@ -83,7 +85,7 @@ export const startedSteps = (world: World): Step[] =>
 /** Masakari goes on with a recovery after its host is back, and Nova may then refuse it. */
 export const returnedSteps = (world: World): Step[] =>
 	returnedRecoveries(world).flatMap(({ host, key, record }) =>
-		record.uuid && isFollowed(record, world.now)
+		record.uuid && isFollowed(record, world.now, ranBefore(host, record, world.stored))
 			? [{ kind: 'follow', host, uuid: record.uuid, key }]
 			: [],
 	);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { NotificationStatus } from '../../../handlers/lib/decide/recovery/incident.ts';
 import { decideMetrics } from '../../../handlers/lib/decide/report/metrics.ts';
 import { decideFindings } from '../../../handlers/lib/decide/report/pipeline-check.ts';
 import { reasons } from '../../../handlers/lib/words/reasons.ts';
@@ -124,4 +125,47 @@ test('a host that an operator had disabled is not returned, whatever Masakari wr
 	await operate(lab, 'return', 'n1');
 	await lab.cycles(1);
 	assert.equal(lab.kv.read('before/n1/'), null);
+});
+
+/** n1 has died with one running VM, and Masakari knows. Its word is `masakari.status`. */
+async function reported(status: NotificationStatus, refusal: string | null = null) {
+	const lab = createLab('down/down/down', { fencing: { mode: 'none' } });
+	const masakari = { status };
+	lab.open().masakari.readStatus = async () => ({ ok: true, ...masakari });
+	lab.nova.vms = { n1: [vm('a', 'ACTIVE')] };
+	lab.nova.refusal = refusal;
+	await lab.cycles(5);
+	const found = async () => decideFindings((await run(lab)).planned).map(brief);
+	return { lab, masakari, found };
+}
+const failed = '2 recovery-failed n1: hostmonitor acknowledge n1';
+
+test('VMs are counted later if Nova was away until Masakari had finished', async () => {
+	const { lab, found } = await reported('finished', 'Nova: 503');
+	lab.nova.refusal = null;
+	await lab.cycles(7);
+	assert.deepEqual(await found(), [failed]);
+});
+
+test('VMs are still counted after a recovery that has taken hours', async () => {
+	const { lab, masakari, found } = await reported('new');
+	lab.pass(3 * 3600);
+	masakari.status = 'finished';
+	await lab.cycles(1);
+	lab.nova.evacuations = [{ vm: 'a', status: 'done', to: 'n2' }];
+	lab.nova.vms = { n2: [vm('a', 'ACTIVE')] };
+	await lab.cycles(7);
+	assert.deepEqual(await found(), ['1 host-reported n1']);
+});
+
+test('a cell that falls silent between two requests changes no count', async () => {
+	const { lab, found } = await reported('finished');
+	const evacuations = [{ vm: 'a', status: 'done', to: 'n2' }];
+	const moved = { service: lab.nova.service, evacuations, vms: { n2: [vm('a', 'ERROR')] } };
+	Object.assign(lab.nova, moved);
+	lab.after('nova', () => Object.assign(lab.nova, { service: null, evacuations: [], vms: {} }));
+	await lab.cycles(1);
+	Object.assign(lab.nova, moved);
+	await lab.cycles(1);
+	assert.deepEqual(await found(), [failed]);
 });

@@ -3,24 +3,24 @@
 import { reasons } from '../../words/reasons.ts';
 import { shorten } from '../../words/text.ts';
 import type { World } from '../world.ts';
-import { hasRun } from './before.ts';
+import { hasRun, ranBefore } from './before.ts';
 import { type Evacuation, isListened, type Vm } from './compute-service.ts';
 import { finalStatuses, hostOfRecord, type Incident, type VmCount } from './incident.ts';
 import { lastClosed } from './returning.ts';
 
-/** How long VMs are counted after Masakari was told, ms. */
+/** How long VMs are counted after Masakari's last word, ms. */
 const longestMs = 7_200_000;
 /** How many VMs are named that failed. */
 const mostNamed = 5;
 
-/** Whether Masakari or Nova may still have news of a recovery. */
-export function isFollowed(incident: Incident, now: number): boolean {
-	const { masakari_status: status, notified_at = now, vms } = incident;
+/** Whether Masakari or Nova may still have news of a recovery. `ran` are the VMs that ran before it. */
+export function isFollowed(incident: Incident, now: number, ran: readonly string[] = []): boolean {
+	const { masakari_status: status, notified_at = now, status_at = notified_at, vms } = incident;
 	if (status === undefined || !finalStatuses.includes(status)) return true;
 	if (isListened(incident, now)) return true;
-	// People move those that failed.
-	const isOpen = vms !== undefined && vms.running < vms.total;
-	return isOpen && now - notified_at < longestMs;
+	// People move those that failed. Without a count, Nova has been away since the recovery began.
+	const isOpen = vms ? vms.running < vms.total : ran.length > 0;
+	return isOpen && now - status_at < longestMs;
 }
 
 /** A recovery is followed for this long after its host came back, ms. */
@@ -31,9 +31,10 @@ export function returnedRecoveries({ stored, now }: Pick<World, 'stored' | 'now'
 	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
 		const { state, reason, acknowledged, closed_at } = record;
 		if (state !== 'notified' || reason !== 'returned' || acknowledged) return [];
-		if (now - closed_at >= returnedMs || (!isFollowed(record, now) && !troubleOf(record, now)))
-			return [];
+		if (now - closed_at >= returnedMs) return [];
 		const host = hostOfRecord(key, record);
+		const ran = ranBefore(host, record, stored);
+		if (!isFollowed(record, now, ran) && !troubleOf(record, now)) return [];
 		const isLast = !stored.incidents[host] && lastClosed(host, stored)?.key === key;
 		return isLast ? [{ host, key, record }] : [];
 	});

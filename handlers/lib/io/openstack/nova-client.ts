@@ -123,11 +123,22 @@ export function openNova(authorize: Authorize, asking: Asking): Nova & NovaLists
 	};
 }
 
-/** The VMs on a host. An empty list counts only if Nova knows the host: of a silent cell it lists nothing at all. */
-export async function readVmsOn(host: string, nova: Nova): Promise<NovaAnswer<readonly Vm[]>> {
-	const vms = await nova.readVms(host);
-	if (!vms.ok || vms.value.length > 0) return vms;
+/** A list about a host. An empty one counts only if Nova knows the host: of a silent cell it lists nothing at all. */
+async function unlessCellIsSilent<T>(
+	list: NovaAnswer<readonly T[]>,
+	host: string,
+	nova: Nova,
+): Promise<NovaAnswer<readonly T[]>> {
+	if (!list.ok || list.value.length > 0) return list;
 	const service = await nova.readService(host);
 	if (!service.ok) return service;
-	return service.value ? vms : { ok: false, error: `Nova lists no nova-compute of ${host}` };
+	return service.value ? list : { ok: false, error: `Nova lists no nova-compute of ${host}` };
 }
+
+/** The VMs on a host; a silent cell is an error. */
+export const readVmsOn = async (host: string, nova: Nova) =>
+	unlessCellIsSilent(await nova.readVms(host), host, nova);
+
+/** The evacuations away from a host; a silent cell is an error. */
+export const readEvacuationsFrom = async (host: string, nova: Nova) =>
+	unlessCellIsSilent(await nova.readEvacuations(host), host, nova);
