@@ -4,7 +4,7 @@ import type { Context } from '../context.ts';
 import { decideBefore, needsBefore, ranBefore } from '../decide/recovery/before.ts';
 import { isListened, recordHeard } from '../decide/recovery/compute-service.ts';
 import { finalStatuses, type Incident, type VmCount } from '../decide/recovery/incident.ts';
-import { countVms, movesIn } from '../decide/recovery/vms.ts';
+import { countVms, movesIn, withStatus } from '../decide/recovery/vms.ts';
 import type { Recovery, StepOf } from '../decide/steps.ts';
 import { isSame, type World } from '../decide/world.ts';
 import { MasakariError } from '../errors.ts';
@@ -79,16 +79,15 @@ export async function follow(
 		isCounted = vms !== null && !isSame(vms, current.vms);
 		if (!isNews && !isCounted) return current;
 		return {
-			...current,
-			masakari_status: status,
-			...(isNews && { status_at: clock.now() }),
+			...(isNews ? withStatus(current, status, clock.now()) : current),
 			...(vms && isCounted && { vms }),
 		};
 	};
 	if (key) {
 		await updateClosed(kv, key, (closed) => {
 			const next = withNews(closed);
-			return next === closed ? closed : { ...closed, ...next };
+			const { closed_at, reason } = closed;
+			return next === closed ? closed : { ...next, closed_at, reason };
 		});
 	} else await updateIncident(kv, host, withNews);
 	const hasFailed = ['error', 'failed', 'ignored'].includes(status);

@@ -11,7 +11,7 @@ import {
 } from '../../../handlers/lib/decide/networks/snapshot.ts';
 import { stillReports } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import type { Incident, Statement } from '../../../handlers/lib/decide/recovery/incident.ts';
-import { returnedRecoveries, troubleOf } from '../../../handlers/lib/decide/recovery/vms.ts';
+import { returnedTroubles, troubleOf } from '../../../handlers/lib/decide/recovery/vms.ts';
 import { isSame, type Stored, type World } from '../../../handlers/lib/decide/world.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
 import { observe } from '../../../handlers/lib/observe.ts';
@@ -189,8 +189,8 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 	const acknowledged = say(operator, call.env, why);
 	const [stored, now] = [await readStored(operator), acknowledged.at];
 	const host = findHost(name, hostsInKv(stored));
-	const back = returnedRecoveries({ stored, now }).find((one) => one.host === host);
-	if (back && troubleOf(back.record, now)) {
+	const back = returnedTroubles({ stored, now }).find((one) => one.host === host);
+	if (back) {
 		await updateClosed(operator.kv, back.key, (closed) => ({ ...closed, acknowledged }));
 		return { text: 'Acknowledged: the alert ends.' };
 	}

@@ -135,7 +135,10 @@ async function reported(status: NotificationStatus, refusal: string | null = nul
 	lab.nova.vms = { n1: [vm('a', 'ACTIVE')] };
 	lab.nova.refusal = refusal;
 	await lab.cycles(5);
-	const found = async () => decideFindings((await run(lab)).planned).map(brief);
+	const found = async () =>
+		decideFindings((await run(lab)).planned)
+			.filter(({ host }) => host === 'n1')
+			.map(brief);
 	return { lab, masakari, found };
 }
 const failed = '2 recovery-failed n1: hostmonitor acknowledge n1';
@@ -169,3 +172,20 @@ test('a cell that falls silent between two requests changes no count', async () 
 	await lab.cycles(1);
 	assert.deepEqual(await found(), [failed]);
 });
+
+for (const [where, hosts] of [
+	['down', { ...well, n1: 'down/down/down' }],
+	['back', well],
+] as const) {
+	test(`a failure is critical after a standstill was acknowledged, while the host is ${where}`, async () => {
+		const { lab, masakari, found } = await reported('new');
+		lab.hosts = hosts;
+		lab.pass(300);
+		await lab.cycles(5);
+		await operate(lab, 'acknowledge', 'n1');
+		assert.deepEqual(await found(), where === 'down' ? ['1 host-reported n1'] : []);
+		masakari.status = 'failed';
+		await lab.cycles(1);
+		assert.deepEqual(await found(), [failed]);
+	});
+}

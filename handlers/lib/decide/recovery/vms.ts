@@ -4,8 +4,14 @@ import { reasons } from '../../words/reasons.ts';
 import { shorten } from '../../words/text.ts';
 import type { World } from '../world.ts';
 import { hasRun, ranBefore } from './before.ts';
-import { type Evacuation, isListened, type Vm } from './compute-service.ts';
-import { finalStatuses, hostOfRecord, type Incident, type VmCount } from './incident.ts';
+import { type Evacuation, isListened, stillReports, type Vm } from './compute-service.ts';
+import {
+	finalStatuses,
+	hostOfRecord,
+	type Incident,
+	type NotificationStatus,
+	type VmCount,
+} from './incident.ts';
 import { lastClosed } from './returning.ts';
 
 /** How long VMs are counted after Masakari's last word, ms. */
@@ -26,11 +32,11 @@ export function isFollowed(incident: Incident, now: number, ran: readonly string
 /** A recovery is followed for this long after its host came back, ms. */
 export const returnedMs = 86_400_000;
 
-/** The last recovery of each host that came back lately, unless somebody has acknowledged it. */
+/** The last recovery of each host that came back lately, if it is still followed, or went wrong. */
 export function returnedRecoveries({ stored, now }: Pick<World, 'stored' | 'now'>) {
 	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
-		const { state, reason, acknowledged, closed_at } = record;
-		if (state !== 'notified' || reason !== 'returned' || acknowledged) return [];
+		const { state, reason, closed_at } = record;
+		if (state !== 'notified' || reason !== 'returned') return [];
 		if (now - closed_at >= returnedMs) return [];
 		const host = hostOfRecord(key, record);
 		const ran = ranBefore(host, record, stored);
@@ -38,6 +44,19 @@ export function returnedRecoveries({ stored, now }: Pick<World, 'stored' | 'now'
 		const isLast = !stored.incidents[host] && lastClosed(host, stored)?.key === key;
 		return isLast ? [{ host, key, record }] : [];
 	});
+}
+
+/** Those of them that need a person, and that nobody has acknowledged. */
+export const returnedTroubles = (world: Pick<World, 'stored' | 'now'>) =>
+	returnedRecoveries(world).filter(
+		({ record }) => !record.acknowledged && troubleOf(record, world.now),
+	);
+
+/** The incident with a new word of Masakari. Whoever acknowledged a standstill has not seen how the recovery ends. */
+export function withStatus(incident: Incident, status: NotificationStatus, now: number): Incident {
+	const { acknowledged: _, ...unseen } = incident;
+	const isUnseen = finalStatuses.includes(status) && !stillReports(incident);
+	return { ...(isUnseen ? unseen : incident), masakari_status: status, status_at: now };
 }
 
 /** The evacuations that have moved a VM. A `completed` record may be of an earlier outage: only the VM's id tells. */

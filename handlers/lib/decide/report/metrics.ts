@@ -8,7 +8,7 @@ import { holdsOn, type Planned } from '../plan.ts';
 import { stillReports } from '../recovery/compute-service.ts';
 import { finalStatuses, type Incident } from '../recovery/incident.ts';
 import type { MasakariFacts } from '../recovery/notification.ts';
-import { returnedRecoveries, troubleOf } from '../recovery/vms.ts';
+import { returnedTroubles, troubleOf } from '../recovery/vms.ts';
 import { isInForce, type Totals, type World } from '../world.ts';
 import type { Finding } from './finding.ts';
 import { decideFindings, isUnrecovered } from './pipeline-check.ts';
@@ -70,8 +70,7 @@ function hostMetrics(planned: Planned): Metric[] {
 		host,
 		record: value,
 	}));
-	const troubled = returnedRecoveries(world).filter(({ record }) => troubleOf(record, world.now));
-	const opened = [...open, ...troubled].map(({ host, record }) => {
+	const opened = [...open, ...returnedTroubles(world)].map(({ host, record }) => {
 		return {
 			labels: { host, state: stateOf(record, world.now) },
 			value: Math.round(record.opened_at / 1000),
