@@ -47,7 +47,7 @@ export const controllerWords: Wordings<ControllerWhys> = {
 		text: ({ said }, fix) => `recoveries are paused by ${overrideText(said)}: ${fix}`,
 	},
 	'recover-ignored': {
-		fix: fixes.recover,
+		fix: fixes.deleteKey,
 		text: ({ name }, fix) =>
 			`the key recover/${name} is ignored, it does not end within 15 min: ${fix}`,
 	},

@@ -91,7 +91,7 @@ interface Open {
 }
 
 /** The host that a way out is for. */
-type Whose = Pick<Held, 'name' | 'only' | 'gone'>;
+type Whose = Pick<Held, 'name' | 'only' | 'gone' | 'answers'>;
 
 interface GateWords {
 	/** What is true while it is open. */
@@ -190,6 +190,19 @@ const seenOff: Wording<Whose> = {
 	text: (_, fix) => `see its switch; if you have seen that it has no power, ${fix}`,
 };
 
+/** `recover` is refused while somebody answers at a host's address. */
+const renamed: Wording<Whose> = {
+	fix: (host) => (host.gone ? fixes.forget(host) : null),
+	text: (_, fix) =>
+		`somebody answers at its address: ${fix ? `if it was renamed or replaced, ${fix}` : 'see consul members'}`,
+};
+
+/** Only the agent that began a `consul maint` ends it. */
+const byItsAgent: Wording<Whose> = {
+	fix: () => 'consul maint -disable',
+	text: (_, fix) => `on that host, by each of these agents, ${fix}`,
+};
+
 /** The hold whose way out is told. `recover` is refused while a host answers anybody. */
 const leading = (holds: readonly Hold[]) => holds.find(({ gate }) => gate === 'alive') ?? holds[0];
 
@@ -205,6 +218,8 @@ export function wayOutOf(host: Whose, hold: Hold): Words {
 			text: `it lives: repair ${Object.keys(host.only).join(', ')}; only if that fails, power it off`,
 		};
 	}
+	if (host.answers && wayOut.fix === fixes.recover) return word(renamed, host);
+	if (hold.kind === 'consul-maint') return word(byItsAgent, host);
 	const isBmcDead = hold.kind === 'fell-together' && hold.power === 'nothing';
 	return word(isBmcDead ? seenOff : wayOut, host);
 }

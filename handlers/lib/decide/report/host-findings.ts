@@ -117,12 +117,14 @@ const illOf = (vector: Vector): Vector =>
 	Object.fromEntries(Object.entries(vector).filter(([, health]) => health !== 'up'));
 
 /** What the advice for a held host depends on: whether it answers somewhere, and whether `forget` would take it. */
-export function heldHost(
-	{ host, name, vector }: HostFacts,
-	world: World,
-): Omit<Held, 'holds' | 'dead'> {
+export function heldHost(facts: HostFacts, world: World): Omit<Held, 'holds' | 'dead'> {
+	const { host, name, vector } = facts;
 	if (!isSilent(vector)) return { name, only: illOf(vector) };
-	return isGone(host, world) ? { name, gone: true } : { name };
+	return {
+		name,
+		...(isGone(host, world) && { gone: true }),
+		...(answeringAddress(facts, world) && { answers: true }),
+	};
 }
 
 /** A host whose address has changed hands. */

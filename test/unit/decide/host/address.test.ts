@@ -4,7 +4,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runCycle } from '../../../../handlers/lib/cycle.ts';
 import { judgeOne } from '../../../../handlers/lib/decide/host/judge.ts';
-import { alive, decideReading, failed } from '../../../../handlers/lib/decide/networks/network.ts';
+import {
+	alive,
+	decideReading,
+	failed,
+	left,
+} from '../../../../handlers/lib/decide/networks/network.ts';
 import { emptySnapshot } from '../../../../handlers/lib/decide/networks/snapshot.ts';
 import { decideFindings } from '../../../../handlers/lib/decide/report/pipeline-check.ts';
 import { decideProtection } from '../../../../handlers/lib/decide/report/protection.ts';
@@ -81,6 +86,19 @@ test('the old name of a renamed host stays forgotten, although gossip keeps it',
 	assert.equal(found?.code, 'address-taken');
 	await type(found.fix);
 	await check();
+	assert.deepEqual(decideFindings(await check()), []);
+});
+
+test('the old name of a host that left before it was renamed is to be forgotten, not recovered', async () => {
+	const { scene, check, type } = cloudWith([
+		['n1', 'n1', left],
+		['new', 'n1', alive],
+	]);
+	await check();
+	scene.pass(7200);
+	const [found] = decideFindings(await check());
+	assert.deepEqual([found?.code, found?.fix], ['held-by-leaving', 'hostmonitor forget n1']);
+	await type(found?.fix);
 	assert.deepEqual(decideFindings(await check()), []);
 });
 

@@ -47,7 +47,7 @@ const lost = (name: string, network = 'storage') =>
 const waits = (name: string, error: string) => finding('return-waits', 1, { name, error });
 const reported = (name: string) =>
 	finding('host-reported', 1, { name, uuid: `of ${name}`, status: 'new', vms: null });
-const ignored = finding('recover-ignored', 1, { name: 'n1' });
+const ignored = finding('recover-ignored', 1, { name: 'n1', key: 'hostmonitor/recover/n1' });
 
 for (const [what, findings, expected] of [
 	['hosts with the same trouble share a line', [lost('n1'), lost('N2')], ['host-lost n1 N2']],

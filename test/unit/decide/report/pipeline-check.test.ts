@@ -314,8 +314,8 @@ for (const { name, planned, expected, why } of [
 	{
 		name: 'a recover that somebody wrote by hand has no end',
 		planned: plan(worldOf({ kept: { recover: { n1: wordOf() } } })),
-		expected: '1 recover-ignored n1: hostmonitor recover n1 --reason "TEXT"',
-		why: { name: 'n1' },
+		expected: '1 recover-ignored n1: consul kv delete hostmonitor/recover/n1',
+		why: { name: 'n1', key: 'hostmonitor/recover/n1' },
 	},
 	{
 		name: 'this controller stands back',
