@@ -12,7 +12,7 @@ import { stillReports } from '../recovery/compute-service.ts';
 import { type Incident, isPoweredOff } from '../recovery/incident.ts';
 import { needsWitness } from '../recovery/power-off.ts';
 import { troubleOf } from '../recovery/vms.ts';
-import type { HostFacts, Opinion, World } from '../world.ts';
+import { type HostFacts, isInForce, type Opinion, type World } from '../world.ts';
 import { type Finding, finding, type Held, type Progress, type Reported } from './finding.ts';
 
 /** After this long a host that left and did not return is a warning, and then critical, seconds. */
@@ -110,7 +110,9 @@ function lostLevel(facts: HostFacts, opinion: Opinion | undefined, world: World)
 		const isLate = reads[network]?.ok && snapshots[network]?.up[host] !== undefined;
 		return health !== 'up' && !(health === 'unknown' && isLate && isNew);
 	});
-	return isLost ? 2 : 1;
+	// A pause holds a dead host, too, and a controller's reboot must not make that critical.
+	const pauses = Object.values(world.stored.paused?.value.pauses ?? {});
+	return isLost && !pauses.some((pause) => isInForce(pause, world.now)) ? 2 : 1;
 }
 
 const illOf = (vector: Vector): Vector =>

@@ -135,6 +135,11 @@ test('a host that Consul lost sight of is critical, with the way out', () => {
 	const reported = worldOf({ ...lost, kept: { snapshots, incidents } });
 	assert.deepEqual(levels(plan(reported)), [1], 'unless it was reported');
 });
+test('a host that Consul lost sight of during a pause only warns, as it did while it was down', () => {
+	const during = (until: number) =>
+		levels(plan(worldOf({ ...lost, kept: { snapshots, pauses: { ann: wordOf(until) } } })));
+	assert.deepEqual([during(7200), during(-60)], [[1, 1], [2]]);
+});
 test('right after a crash, while catalog and gossip differ, nobody is asked to recover the host', () => {
 	for (const n1 of ['suspect/suspect/suspect', 'down/down/suspect']) {
 		assert.deepEqual(said(plan(worldOf(but({ n1 })))), ['1 host-undecided n1'], n1);
