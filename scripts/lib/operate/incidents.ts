@@ -9,9 +9,11 @@ import {
 	forgetHost,
 	vectorsOf,
 } from '../../../handlers/lib/decide/networks/snapshot.ts';
+import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { stillReports } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import type { Incident, Statement } from '../../../handlers/lib/decide/recovery/incident.ts';
 import { returnedTroubles, troubleOf } from '../../../handlers/lib/decide/recovery/vms.ts';
+import { findRepeated } from '../../../handlers/lib/decide/report/pipeline-check.ts';
 import { isSame, type Stored, type World } from '../../../handlers/lib/decide/world.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
 import { observe } from '../../../handlers/lib/observe.ts';
@@ -181,6 +183,12 @@ export const forget: Command = {
 	run: runForget,
 };
 
+/** Whether the check says that a reported host may have died again. Only the networks can tell. */
+async function mayHaveDiedAgain(host: string, operator: Operator): Promise<boolean> {
+	const planned = plan(await observe(operator, { reads: {}, masakari: null }));
+	return findRepeated(planned, operator.config.kvPrefix).some((found) => found.host === host);
+}
+
 async function runAcknowledge(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseReasoned(call.argv, {});
 	const name = onlyOne(positionals, 'HOST');
@@ -194,8 +202,9 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 		await updateClosed(operator.kv, back.key, (closed) => ({ ...closed, acknowledged }));
 		return { text: 'Acknowledged: the alert ends.' };
 	}
+	const isRepeated = await mayHaveDiedAgain(host, operator);
 	const open = await change(operator, `hosts/${keyOf(host)}`, parseIncident, (incident) => {
-		if (!incident || troubleOf(incident, now) || stillReports(incident)) {
+		if (!incident || isRepeated || troubleOf(incident, now) || stillReports(incident)) {
 			return incident && { ...incident, acknowledged };
 		}
 		const { state, masakari_status = state } = incident;
@@ -210,7 +219,7 @@ export const acknowledge: Command = {
 	usage: ['HOST [--reason "TEXT"]'],
 	summary: 'say that you take care of a recovery that did not work',
 	help: [
-		'For a recovery that has failed or stands still, also after its host is back.',
+		'For a recovery that has failed or stands still, also after its host is back, or may have died again.',
 		'The check turns from critical to warning. The incident stays open until the host is back.',
 		'',
 		'  --reason "TEXT"  for the record',

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { emptySnapshot } from '../../../handlers/lib/decide/networks/snapshot.ts';
+import { decideFindings } from '../../../handlers/lib/decide/report/pipeline-check.ts';
 import type { Snapshot } from '../../../handlers/lib/decide/world.ts';
 import {
 	createScene,
@@ -100,4 +101,14 @@ test('a host that is forgotten on one network keeps its incident while it is not
 	put(scene, 'hosts/n1', notifiedOf('n1', -60));
 	assert.match(await operate(scene, 'forget', 'n1', '--network', 'storage'), /stays open/);
 	assert.equal(incidentIn(scene)?.forgotten, undefined);
+});
+
+test('a host that may have died again is acknowledged, although its recovery was good', async () => {
+	const scene = createScene({ ...quiet, n1: 'down/down/down' });
+	const good = { masakari_status: 'finished', outages: { storage: 50 } } as const;
+	put(scene, 'hosts/n1', notifiedOf('n1', -600, good));
+	const levels = async () => decideFindings((await run(scene)).planned).map(({ level }) => level);
+	assert.deepEqual(await levels(), [2, 1]);
+	await operate(scene, 'acknowledge', 'n1');
+	assert.deepEqual(await levels(), [1, 1]);
 });
