@@ -16,6 +16,7 @@ import {
 } from '../../schema/answers/masakari-answers.ts';
 import type { TlsFiles } from '../../schema/files/config.ts';
 import type { Parse } from '../../schema/parse.ts';
+import { valueAt } from '../../schema/validate.ts';
 import { type HttpResponse, request } from '../http.ts';
 
 /** Where Masakari is, and what shows it that we may ask. */
@@ -54,7 +55,15 @@ export interface Asking {
 	readonly now: () => number;
 }
 
-/** The answer to a request. If none comes, or only a proxy's page, the next request goes by a new catalog. */
+/** Whether a proxy or another service has answered. Masakari and Nova speak JSON, and their 404 is `itemNotFound`. */
+function isStrangers(response: HttpResponse): boolean {
+	const { status } = response;
+	const json = jsonBody(response);
+	if (status === 404) return valueAt(json, '/itemNotFound') === undefined;
+	return status !== 401 && json === undefined;
+}
+
+/** The answer to a request. If none comes, or only a stranger's, the next request goes by a new catalog. */
 export async function orRelocate(
 	{ onMissing }: Authorization,
 	sent: Promise<HttpResponse>,
@@ -63,8 +72,7 @@ export async function orRelocate(
 		await onMissing?.();
 		throw error;
 	});
-	const { status } = response;
-	if (status >= 300 && status !== 401 && jsonBody(response) === undefined) await onMissing?.();
+	if (isStrangers(response)) await onMissing?.();
 	return response;
 }
 

@@ -408,10 +408,23 @@ for (const [url, expected] of urls) {
 	});
 }
 
+const answers =
+	(status: number, body: string, type = 'text/html') =>
+	({ socket }: Peer) =>
+		socket.once('data', () =>
+			socket.end(
+				`HTTP/1.1 ${status} No\r\nContent-Type: ${type}\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
+			),
+		);
 const oldPlaces: Readonly<Record<string, (peer: Peer) => void>> = {
 	'the connection fails': ({ socket }) => socket.destroy(),
-	'only a proxy answers': ({ socket }) =>
-		socket.once('data', () => socket.end('HTTP/1.1 503 No\r\nContent-Length: 6\r\n\r\n<html>')),
+	'only a proxy answers': answers(503, '<html>'),
+	'a web server shows its own page': answers(200, '<html>'),
+	'another service knows no such path': answers(
+		404,
+		'{"error": {"message": "no route"}}',
+		'application/json',
+	),
 };
 for (const [what, answer] of Object.entries(oldPlaces)) {
 	test(`the catalog is read anew, once, if ${what} where Masakari was`, async (t) => {
