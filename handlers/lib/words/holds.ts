@@ -224,27 +224,28 @@ export function wayOutOf(host: Whose, hold: Hold): Words {
 	return word(isBmcDead ? seenOff : wayOut, host);
 }
 
-/**
- * Every gate that holds a host, and what ends the first of them. `outvoted` is left out if the others vote no for the
- * same reason.
- */
+/** Every gate that holds a host. `outvoted` is left out if the others vote no for the same reason. */
+export function gatesText({ name, only, holds, dead }: Held): string {
+	const isClear = holds.some(({ gate }) => ['together', 'leaving', 'overdue'].includes(gate));
+	const told = holds.filter(({ gate }) => gate !== 'outvoted' || !isClear);
+	const gates = told.map((hold) => {
+		// Most likely a switch: this names its network.
+		const part = only && hold.gate === 'together' ? `; only ${healthText(only)}` : '';
+		return `${hold.gate} (${holdText(hold)}${part})`;
+	});
+	return `${name} ${dead ? 'is' : 'would be'} held by ${gates.join(', ')}`;
+}
+
+/** The same, and what ends the first of them. */
 export const heldWording = {
 	fix: ({ holds, ...host }: Omit<Held, 'dead'>) => {
 		const first = leading(holds);
 		return first ? wayOutOf(host, first).fix : null;
 	},
-	text: ({ holds, dead, ...host }: Held) => {
-		const { name, only } = host;
-		const isClear = holds.some(({ gate }) => ['together', 'leaving', 'overdue'].includes(gate));
-		const told = holds.filter(({ gate }) => gate !== 'outvoted' || !isClear);
-		const gates = told.map((hold) => {
-			// Most likely a switch: this names its network.
-			const part = only && hold.gate === 'together' ? `; only ${healthText(only)}` : '';
-			return `${hold.gate} (${holdText(hold)}${part})`;
-		});
-		const first = leading(holds);
-		const wayOut = first && wayOutOf(host, first).text;
-		return `${name} ${dead ? 'is' : 'would be'} held by ${gates.join(', ')}${wayOut ? `: ${wayOut}` : ''}`;
+	text: (held: Held) => {
+		const first = leading(held.holds);
+		const wayOut = first && wayOutOf(held, first).text;
+		return `${gatesText(held)}${wayOut ? `: ${wayOut}` : ''}`;
 	},
 };
 

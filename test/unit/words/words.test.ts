@@ -12,7 +12,7 @@ import {
 	textForOthers,
 } from '../../../handlers/lib/words/findings.ts';
 import { supposedText } from '../../../handlers/lib/words/holds.ts';
-import { cycleText } from '../../../handlers/lib/words/journal-lines.ts';
+import { changeText, cycleText } from '../../../handlers/lib/words/journal-lines.ts';
 import { capLines, reportText, wellTexts } from '../../../handlers/lib/words/report.ts';
 import {
 	firstNames,
@@ -82,6 +82,11 @@ test('each finding reads as in fixtures/samples/every-finding.txt', () => {
 		'utf8',
 	);
 	assert.deepEqual(everyFinding.map(codedText), lines.trimEnd().split('\n'));
+});
+test('the journal says what holds a host and offers no recover, since the host may live', () => {
+	const holds = [{ gate: 'together', kind: 'stored', text: 'fell together with n2' }] as const;
+	const line = changeText({ level: 'warn', kind: 'held', host: 'n1', holds });
+	assert.equal(line, 'n1 is held by together (fell together with n2)');
 });
 test('each code has an example', () => {
 	assert.deepEqual(new Set(everyFinding.map(({ code }) => code)), new Set(codes));
