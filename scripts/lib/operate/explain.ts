@@ -40,8 +40,7 @@ import type {
 	World,
 } from '../../../handlers/lib/decide/world.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
-import { readVmsOn } from '../../../handlers/lib/io/openstack/nova-client.ts';
-import { observeAll } from '../../../handlers/lib/observe.ts';
+import { observeAll, withVms } from '../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { codedText } from '../../../handlers/lib/words/findings.ts';
 import { holdText, openText, supposedText, wayOutOf } from '../../../handlers/lib/words/holds.ts';
@@ -252,13 +251,6 @@ export function outagesText(host: string, { history, held, incidents }: Stored):
 	return outages.join('\n');
 }
 
-/** The same world with the VMs of this host, where the gate `disks` rests on them. */
-async function withVmsOf(host: string, world: World, { nova }: Operator): Promise<World> {
-	const name = nameInNova(host, world);
-	if (!world.settings.holdsForDisks || !nova || !name || world.vms?.has(host)) return world;
-	return { ...world, vms: new Map(world.vms).set(host, await readVmsOn(name, nova)) };
-}
-
 /** What a recovery would do to a host's VMs. Once it has begun, the outage says what it did. */
 async function readFates(
 	host: string,
@@ -280,9 +272,9 @@ async function run(call: Call): Promise<CommandResult> {
 	const changes = parseVector(values.if ?? [], operator.settings);
 	const world = await observeAll(operator);
 	const faults = notifierFaults(findMasakari(world, operator));
-	const host = findHost(name, hostsIn(plan(world).world));
+	const host = findHost(name, hostsIn(world));
 	const [planned, fates] = await Promise.all([
-		withVmsOf(host, world, operator).then(plan),
+		withVms(world, operator, world.vms, [host]).then(plan),
 		readFates(host, world, operator),
 	]);
 	const outages = sectionText('Last outages:', outagesText(host, planned.world.stored));

@@ -57,18 +57,21 @@ function locate(cloud: Cloud, { catalog = [] }: Issued): string {
 	return endpoint;
 }
 
-/** Where Nova is; null if the catalog does not say. Only hosts that were powered off need it. */
-function locateNova(cloud: Cloud, { catalog = [] }: Issued): string | null {
+/** Where Nova or Placement is; null if the catalog does not say. Placement's address has no version. */
+function locateOther(
+	type: 'compute' | 'placement',
+	cloud: Cloud,
+	{ catalog = [] }: Issued,
+): string | null {
 	const { endpoint: _, ...likeMasakari } = cloud;
-	const found = decideEndpoint(catalog, cloud.nova ?? likeMasakari, 'compute');
-	return found.ok ? (endpointOf(found.url, 'v2.1') ?? null) : null;
-}
-
-/** The same of Placement, whose address has no version. */
-function locatePlacement(cloud: Cloud, { catalog = [] }: Issued): string | null {
-	const { endpoint: _, ...likeMasakari } = cloud;
-	const found = decideEndpoint(catalog, cloud.placement ?? likeMasakari, 'placement');
-	return found.ok ? (parseEndpoint(found.url) ?? null) : null;
+	const isNova = type === 'compute';
+	const found = decideEndpoint(
+		catalog,
+		(isNova ? cloud.nova : cloud.placement) ?? likeMasakari,
+		type,
+	);
+	if (!found.ok) return null;
+	return (isNova ? endpointOf(found.url, 'v2.1') : parseEndpoint(found.url)) ?? null;
 }
 
 /** A new token, and what Keystone says of it. */
@@ -102,7 +105,7 @@ export async function issueToken(cloud: Cloud, limits: Asking): Promise<KeptToke
 			expires_at: since === null ? until : now + (until - since),
 			offset_ms: since === null ? null : now - since,
 			endpoint: locate(cloud, issued),
-			nova: locateNova(cloud, issued),
+			nova: locateOther('compute', cloud, issued),
 		};
 	} catch (cause) {
 		throw keystoneError(cloud, cause);
@@ -134,8 +137,8 @@ export async function openSession(cloud: Cloud, limits: Asking): Promise<Session
 		const roles = (issued.roles ?? []).flatMap(({ name }) => name?.toLowerCase() ?? []);
 		const urls = {
 			'instance-ha': locate(cloud, issued),
-			compute: locateNova(cloud, issued),
-			placement: locatePlacement(cloud, issued),
+			compute: locateOther('compute', cloud, issued),
+			placement: locateOther('placement', cloud, issued),
 		};
 		return { token, roles, tls: cloud.tls, urls };
 	} catch (cause) {
