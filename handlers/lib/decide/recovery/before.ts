@@ -21,6 +21,8 @@ const freshMs = 60_000;
 
 /** Why Masakari says that it disables a host (`[host_failure] service_disable_reason`). */
 const masakarisReason = /^Masakari /;
+/** Its default. Before a recovery only this counts as left by an earlier one: operators write of Masakari, too. */
+const defaultReason = /^Masakari detected host fail/;
 
 /** Nova's statuses of a VM that ran when its host died. */
 const runs = ['ACTIVE', 'REBOOT', 'HARD_REBOOT', 'REBUILD', 'MIGRATING', 'PASSWORD'];
@@ -50,7 +52,9 @@ export function decideBefore(
 	last: Before | undefined,
 	at: number,
 ): Before {
-	const disabled = disabledByOperator(service, last);
+	const { isEnabled, disabledReason: reason } = service;
+	const isOperators = !isEnabled && !defaultReason.test(reason ?? '');
+	const disabled = isOperators ? { reason } : disabledByOperator(service, last);
 	const running = vms?.filter(hasRun).map(({ id }) => id);
 	return { version: 1, at, ...(disabled && { disabled }), ...(running && { running }) };
 }
