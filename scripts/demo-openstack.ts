@@ -11,10 +11,10 @@ import { playFireDrill } from '../test/stand/demo/fire-drill.ts';
 import { playWholeWay, setUpWholeWay } from '../test/stand/demo/openstack-story.ts';
 import { openTeller, runDemo } from '../test/stand/demo/terminal.ts';
 
-const usage = `usage: npm run demo:openstack -- [--json] [--fast] [--more N] | --drill
+const usage = `usage: npm run demo:openstack -- [--json] [--kept] [--more N] | --drill
 
   --json    one JSON object a line
-  --fast    the controllers' agents have consul.d/fast-gossip.json
+  --kept    as with agents that you keep: the controllers' lack consul.d/fast-gossip.json
   --more N  afterwards N more hosts lose their power or crash, in turn, and return
   --drill   only the fire drill of consul.d/ROOM.md`;
 
@@ -24,7 +24,7 @@ async function main(): Promise<number> {
 		options: {
 			json: boolean,
 			drill: boolean,
-			fast: boolean,
+			kept: boolean,
 			more: { type: 'string' },
 			help: boolean,
 		},
@@ -37,7 +37,7 @@ async function main(): Promise<number> {
 	if (!Number.isInteger(more) || more < 0)
 		throw new Error(`--more ${values.more}: expected a number`);
 	const way = await setUpWholeWay(openTeller(values.json ?? false), {
-		isFast: values.fast ?? false,
+		isKept: values.kept ?? false,
 	});
 	const isPassed = await (values.drill ? playFireDrill(way) : playWholeWay(way, more));
 	await way.close();

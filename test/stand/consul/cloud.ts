@@ -15,7 +15,7 @@ export interface CloudOptions {
 	readonly controllers?: number;
 	/** How many, or their names. */
 	readonly computes?: number | readonly string[];
-	/** With `fast` a dead host is noticed within 3 s instead of 8. `fast-controllers` have the guide's file for that. */
+	/** With `fast` a dead host is noticed within 3 s instead of 8. `fast-controllers` are as `render` writes them with fencing. */
 	readonly gossip?: 'default' | 'fast' | 'fast-controllers';
 	/** More `consul agent` flags for every agent. */
 	readonly args?: readonly string[];

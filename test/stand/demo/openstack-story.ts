@@ -14,6 +14,7 @@ import {
 	startOpenStackCloud,
 	textOfStored,
 } from '../openstack/with-consul.ts';
+import { type Seconds, tellSeconds, timed } from './seconds.ts';
 import {
 	configFileOf,
 	hostmonitor,
@@ -52,6 +53,7 @@ export async function playWholeWay(way: WholeWay, more: number): Promise<boolean
 		if (problems.length > 0) throw new Error(problems.join('; '));
 		await succeed(way, systemClock.uptime() - began);
 		if (more > 0) await playMore(way, more);
+		tellSeconds(way.teller, way.deaths);
 		return true;
 	} catch (error) {
 		const stored = await notificationsOf(way.openstack).catch(() => []);
@@ -59,12 +61,22 @@ export async function playWholeWay(way: WholeWay, more: number): Promise<boolean
 	}
 }
 
+/** Masakari takes no second death of a host within three minutes of the first, ms. */
+const duplicateMs = 182_000;
+
 async function playMore(way: WholeWay, more: number): Promise<void> {
 	await showReturn({ ...way, killed: way.cut });
-	// Masakari takes no second death of a host within three minutes: the one that has not died yet comes first.
+	// The one that has not died yet comes first.
 	const turns = [...computes.slice(2), ...computes.slice(0, 2)];
 	for (let round = 0; round < more; round++) {
 		const killed = turns[round % turns.length] ?? way.killed;
+		// Each host dies with one VM, so that the times compare.
+		await way.nova.deleteAll();
+		const { history } = await untilStored(way.cloud, 'the history', (stored) => stored);
+		const told = Object.values(history).map(({ value }) =>
+			value.name === killed ? (value.notified_at ?? 0) : 0,
+		);
+		await sleep(Math.max(0, Math.max(...told) + duplicateMs - Date.now()));
 		const vm = await way.nova.boot(`vm-of-round-${round + 1}`, killed);
 		await showDeath({ ...way, killed, vm }, round % 2 === 0 ? 'loses its power' : 'crashes');
 		await showReturn({ ...way, killed });
@@ -113,24 +125,21 @@ async function succeed(
 async function showDeath(way: WholeWay, how: 'crashes' | 'loses its power'): Promise<string> {
 	const { teller, killed } = way;
 	teller.heading(`${killed} ${how}. Its VM must run elsewhere, and nobody touches anything`);
-	const act = 'its three agents and its nova-compute are killed; + is the time since then';
-	const lane = teller.lane(killed, 'kill', act, { how });
+	const act = 'its three agents and its nova-compute fall silent; + is the time since then';
+	const stations: Seconds = new Map();
+	way.deaths.set(how, [...(way.deaths.get(how) ?? []), stations]);
+	const lane = timed(teller.lane(killed, 'kill', act, { how }), stations);
 	await way.kill(killed);
 	way.bmcs.get(killed)?.feed([]);
 	if (how === 'loses its power') way.bmcs.get(killed)?.setPower('off');
 	const [uuid, seconds] = await Promise.all([
-		tellFinished(way, lane),
+		tellReported(way, lane),
 		tellMoved(way, lane, way.vm),
 		tellDetected(way, lane),
 		tellAgreed(way, lane),
 		tellForcedDown(way, lane),
 	]);
 	if (seconds > mostSeconds) throw new Error(`the VM ran again after ${seconds.toFixed(0)} s`);
-	return uuid;
-}
-
-async function tellFinished(way: WholeWay, lane: Lane): Promise<string> {
-	const uuid = await tellReported(way, lane);
 	await tellEnd(way, lane, uuid);
 	return uuid;
 }
@@ -172,12 +181,7 @@ async function tellEnd(way: WholeWay, lane: Lane, uuid: string): Promise<void> {
 async function tellMoved({ nova }: WholeWay, lane: Lane, vm: string): Promise<number> {
 	await nova.untilEvacuated(vm);
 	lane.tell('evacuating', 'Nova evacuates the VM');
-	const elsewhere = `${vm} ACTIVE elsewhere than on ${lane.host}`;
-	const { host } = await nova.until(
-		vm,
-		elsewhere,
-		(now) => now.status === 'ACTIVE' && now.host !== lane.host,
-	);
+	const host = await nova.untilElsewhere(vm, lane.host);
 	const seconds = systemClock.uptime() - lane.began;
 	lane.tell('vm_active', `Nova: the VM is ACTIVE on ${host}`, { vm, to: host });
 	return seconds;
@@ -214,15 +218,15 @@ async function showStorage(way: WholeWay): Promise<string> {
 	teller.heading(
 		`${cut} loses its ${network} network; its nova-compute lives, until its power is cut`,
 	);
-	const lane = teller.lane(cut, 'cut', `its agent on ${network} is killed`, { network });
-	await cloud.host(cut).agent(network).kill();
-	way.bmcs.get(cut)?.feed(way.pids(cut));
+	const lane = teller.lane(cut, 'cut', `its agent on ${network} falls silent`, { network });
+	cloud.host(cut).agent(network).pause();
 	const [uuid] = await Promise.all([
-		tellFinished(way, lane),
+		tellReported(way, lane),
 		tellMoved(way, lane, cutVm),
 		tellDetected(way, lane, [network]),
 		tellForcedDown(way, lane),
 	]);
+	await tellEnd(way, lane, uuid);
 	return uuid;
 }
 
@@ -261,15 +265,17 @@ export interface WholeWay extends OpenStackCloud, Scene {
 	readonly cutVm: string;
 	/** By host: a real IPMI BMC, on whose power the host's processes live. */
 	readonly bmcs: ReadonlyMap<string, Bmc>;
+	/** By how they died, the times of the hosts that have died so far. */
+	readonly deaths: Map<string, readonly Seconds[]>;
 }
 
 const [killed, cut] = computes;
 
 /** Starts all there is, and two VMs; what it starts also ends with this process. */
-export async function setUpWholeWay(teller: Teller, { isFast = false } = {}): Promise<WholeWay> {
+export async function setUpWholeWay(teller: Teller, { isKept = false } = {}): Promise<WholeWay> {
 	const { tell } = teller;
 	teller.heading('Set-up. OpenStack takes about a minute');
-	const gossip = isFast ? 'fast-controllers' : 'default';
+	const gossip = isKept ? 'default' : 'fast-controllers';
 	const stage = await startOpenStackCloud({ gossip, waitSeconds: 0, novaDefaults: true });
 	const { openstack, cloud, nova } = stage;
 	const { address, dir } = openstack;
@@ -283,7 +289,7 @@ export async function setUpWholeWay(teller: Teller, { isFast = false } = {}): Pr
 	const file = join(dir, 'fencing.yaml');
 	const bmcs = new Map<string, Bmc>();
 	for (const host of computes) {
-		const bmc = await startBmc();
+		const bmc = await startBmc(undefined, 'STOP');
 		bmc.feed(stage.pids(host));
 		bmcs.set(host, bmc);
 	}
@@ -293,7 +299,7 @@ export async function setUpWholeWay(teller: Teller, { isFast = false } = {}): Pr
 	process.env['OS_CLIENT_CONFIG_FILE'] = openstack.cloudsFile;
 	// On a fast machine the second host falls within two minutes of the first, which is another story.
 	const storm = { at_once: 10, per_hour: 100 };
-	await stage.configure({ storm, fencing: { mode: 'off', file } });
+	await stage.configure({ storm, agent_probe: true, fencing: { mode: 'off', file } });
 	tell('plugins_installed', 'the plugin set on the controllers; they know Masakari by clouds.yaml');
 	const boots = [nova.boot('vm-1', killed), nova.boot('vm-2', cut)] as const;
 	const [vm, cutVm] = await Promise.all([...boots, untilReady({ cloud, teller })]);
@@ -305,5 +311,23 @@ export async function setUpWholeWay(teller: Teller, { isFast = false } = {}): Pr
 		await stage.close();
 		for (const bmc of bmcs.values()) await bmc.close();
 	};
-	return { ...stage, close, teller, killed, vm, cut, cutVm, bmcs, confirmSeconds };
+	// All hosts share one kernel, which would answer for a process that was killed. One that is stopped is silent.
+	const kill = async (host: string) => {
+		for (const pid of stage.pids(host)) process.kill(pid, 'SIGSTOP');
+	};
+	const start = (host: string) => stage.kill(host).then(() => stage.start(host));
+	return {
+		...stage,
+		kill,
+		start,
+		close,
+		deaths: new Map(),
+		teller,
+		killed,
+		vm,
+		cut,
+		cutVm,
+		bmcs,
+		confirmSeconds,
+	};
 }

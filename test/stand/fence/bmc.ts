@@ -76,8 +76,11 @@ chassis_control "${dir}/chassis"
 user 2 true "admin" "${password}" admin 10 none md2 md5 straight
 `;
 
-/** Starts one whose host is on, and waits until it answers. */
-export async function startBmc(address = '127.0.0.1'): Promise<Bmc> {
+/** Starts one whose host is on, and waits until it answers. Its power-off sends `signal` to what it feeds. */
+export async function startBmc(
+	address = '127.0.0.1',
+	signal: 'KILL' | 'STOP' = 'KILL',
+): Promise<Bmc> {
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-bmc-'));
 	const forget = atExit(() => rmSync(dir, { recursive: true, force: true }));
 	const port = await freePort(address);
@@ -90,6 +93,7 @@ export async function startBmc(address = '127.0.0.1'): Promise<Bmc> {
 		'mc_setbmc 0x20\nmc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 1 2\nmc_enable 0x20\n',
 	);
 	writeFileSync(path('power'), '1\n');
+	writeFileSync(path('signal'), signal);
 	const libraries = /LD_LIBRARY_PATH="([^"]+)"/.exec(readFileSync(agent, 'utf8'))?.[1] ?? '';
 	const files = ['-c', path('lan.conf'), '-f', path('cmd'), '-s', path('state')];
 	const simulator = [join(root, 'usr/bin/ipmi_sim'), '-n', ...files];

@@ -120,6 +120,10 @@ interface Nova {
 	until(id: string, what: string, probe: (vm: Vm) => boolean): Promise<Vm>;
 	/** Resolves when an evacuation of it has begun, by Nova's own record. */
 	untilEvacuated(id: string): Promise<void>;
+	/** Gives its new host, once Nova's own record has it running elsewhere than on this one. */
+	untilElsewhere(id: string, host: string): Promise<string>;
+	/** Resolves when all VMs are gone. */
+	deleteAll(): Promise<void>;
 	/** Resolves when Nova has a host's nova-compute so: may it have VMs, and is it there. */
 	untilService(host: string, status: 'enabled' | 'disabled', state: 'up' | 'down'): Promise<void>;
 	/** Lets a host have VMs again, as an operator does: Masakari's recovery has disabled it. */
@@ -129,7 +133,7 @@ interface Nova {
 const patience = { timeoutMs: 180_000, everyMs: 300 };
 
 /** Makes a flavor and an image, as small as they can be. */
-async function openNova({ rest, novaUrl: url, glanceUrl }: OpenStack): Promise<Nova> {
+async function openNova({ rest, sql, novaUrl: url, glanceUrl }: OpenStack): Promise<Nova> {
 	const images = `${glanceUrl}/v2/images`;
 	const format = { disk_format: 'raw', container_format: 'bare', visibility: 'public' };
 	const image = textAt(await rest('POST', images, { name: 'tiny', ...format }), 'id');
@@ -145,6 +149,9 @@ async function openNova({ rest, novaUrl: url, glanceUrl }: OpenStack): Promise<N
 	};
 	const servicesOf = async (host: string) =>
 		listAt(await rest('GET', `${url}/os-services?binary=nova-compute&host=${host}`), 'services');
+	// Each question to the API keeps its one worker for 0.2 s, and Masakari's recovery would wait for that.
+	const untilRow = (text: string, what: string) =>
+		eventually(async () => (await sql('nova', text))[0], { ...patience, everyMs: 150, what });
 	const nova: Nova = {
 		image,
 		vm,
@@ -167,9 +174,19 @@ async function openNova({ rest, novaUrl: url, glanceUrl }: OpenStack): Promise<N
 				{ ...patience, what },
 			),
 		untilEvacuated: async (id) => {
-			const found = `${url}/os-migrations?migration_type=evacuation&instance_uuid=${id}`;
-			const begun = async () => listAt(await rest('GET', found), 'migrations').length > 0;
-			await eventually(begun, { ...patience, what: `an evacuation of ${id}` });
+			const found = `select id from migrations where migration_type = 'evacuation' and instance_uuid = '${id}'`;
+			await untilRow(found, `an evacuation of ${id}`);
+		},
+		untilElsewhere: async (id, host) => {
+			const runs = `vm_state = 'active' and task_state is null and host <> '${host}'`;
+			const found = `select host from instances where uuid = '${id}' and ${runs}`;
+			const [to = ''] = await untilRow(found, `${id} ACTIVE elsewhere than on ${host}`);
+			return to;
+		},
+		deleteAll: async () => {
+			const listed = async () => listAt(await rest('GET', `${url}/servers`), 'servers');
+			for (const one of await listed()) await rest('DELETE', `${url}/servers/${textAt(one, 'id')}`);
+			await eventually(async () => (await listed()).length === 0, { ...patience, what: 'no VM' });
 		},
 		untilService: async (host, status, state) => {
 			const isSo = async () => {
