@@ -1,6 +1,7 @@
 /** Returns a host to service: undoes what its recovery has done in Nova and Masakari. */
 
 import type { Context } from '../context.ts';
+import { noteOf } from '../decide/recovery/before.ts';
 import { hostOfRecord } from '../decide/recovery/incident.ts';
 import type { SegmentHost } from '../decide/recovery/notification.ts';
 import {
@@ -39,18 +40,25 @@ async function decide(
 	return nextReturn({ ...known, service: service.value, evacuations: evacuations.value });
 }
 
+/** Whether it is known what Nova said of this host before its last recovery. */
+function isBeforeKnown({ name }: SegmentHost, stored: Stored): boolean {
+	const last = lastClosed(name.toLowerCase(), stored);
+	return !!last && !!noteOf(hostOfRecord(last.key, last.record), last.record, stored);
+}
+
 /** One change in Nova, then one in Masakari, and a look that finds both done. */
 const looks = 3;
 
 /**
  * Does what can be done now for a host that Consul has well, tells it, and returns what is next. All of it may be done
- * again: a host that is in service stays as it is.
+ * again: a host that is in service stays as it is. Only a person enables a host that an operator may have disabled.
  */
 export async function returnToService(
 	host: SegmentHost,
 	stored: Stored,
 	context: Context,
 	tell: (text: string) => void,
+	by: 'person' | 'itself',
 ): Promise<Extract<ReturnStep, { kind: 'done' | 'wait' | 'refuse' }>> {
 	let known = host;
 	for (let look = 0; look < looks; look++) {
@@ -60,10 +68,15 @@ export async function returnToService(
 			return step;
 		}
 		if (step.kind === 'wait' || step.kind === 'refuse') return step;
+		const isBlind =
+			step.kind === 'enable' && !step.service.isEnabled && !isBeforeKnown(host, stored);
+		if (isBlind && by === 'itself')
+			return { kind: 'refuse', why: reasons.beforeUnknown(host.name) };
 		const answer = await change(step, host, context);
 		if (!answer.ok) return unanswered(answer);
 		if (step.kind === 'end-maintenance') known = { ...host, on_maintenance: false };
 		tell(step.kind === 'enable' ? journal.enabled : journal.offMaintenance);
+		if (isBlind) tell(reasons.enabledBlindly(host.name));
 	}
 	return { kind: 'wait', why: reasons.changeNotShown };
 }
@@ -96,7 +109,7 @@ export async function returnQuietHosts(
 		const { name } = host;
 		if (!mayReturn(name.toLowerCase(), stored, context.clock.now())) continue;
 		const tell = (text: string) => context.log('info', text, { host: name });
-		const next = await returnToService(host, stored, context, tell);
+		const next = await returnToService(host, stored, context, tell, 'itself');
 		if (next.kind === 'done') continue;
 		found.push(finding('return-waits', 1, { name, error: next.why }));
 	}

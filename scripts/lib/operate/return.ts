@@ -27,7 +27,8 @@ async function tryOnce(host: string, world: World, operator: Operator): Promise<
 	const known = masakari.hosts.get(host);
 	if (known === undefined) throw new InputError(`${name} is in no failover segment of Masakari`);
 	if (stored.incidents[host]) return 'the controllers have to see it well for a while';
-	const next = await returnToService(known, stored, operator, (text) => tell(`${name}: ${text}`));
+	const tellOfHost = (text: string) => tell(`${name}: ${text}`);
+	const next = await returnToService(known, stored, operator, tellOfHost, 'person');
 	if (next.kind === 'refuse')
 		throw new InputError(`${name} is not returned to service: ${next.why}`);
 	return next.kind === 'wait' ? next.why : null;

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { returnQuietHosts } from '../../../handlers/lib/act/return-host.ts';
+import { returnQuietHosts, returnToService } from '../../../handlers/lib/act/return-host.ts';
 import { finding } from '../../../handlers/lib/decide/report/finding.ts';
 import { reasons } from '../../../handlers/lib/words/reasons.ts';
 import { literally } from '../../fixtures/findings.ts';
-import { incidentIn, storedIn } from '../../fixtures/memory/effects.ts';
+import { incidentIn, put, storedIn } from '../../fixtures/memory/effects.ts';
 import { createLab, type FenceLab, well } from '../../fixtures/memory/fencing.ts';
 import { operate } from '../../fixtures/memory/operator.ts';
-import { fencing } from '../../fixtures/memory/world.ts';
+import { fencing, now } from '../../fixtures/memory/world.ts';
 
 /** `n1` died, was powered off and recovered, and is back: Masakari has it out of service. */
 async function back(): Promise<FenceLab> {
@@ -104,3 +104,29 @@ test('with return_to_service: auto it returns by itself after ten quiet minutes,
 	lab.maintained.add('n1');
 	assert.deepEqual([await check(), lab.maintained.size], [[], 1], 'an operator did that');
 });
+
+for (const note of ['missing', 'of an earlier outage']) {
+	test(`only a person returns a host whose note of Nova's word is ${note}, and is told so`, async () => {
+		const lab = await back();
+		await lab.cycles(65);
+		report(lab);
+		put(lab, 'before/n1/', { version: 1, at: now - 3_600_000 });
+		const kept = storedIn(lab);
+		const stored = note === 'missing' ? { ...kept, notes: { ...kept.notes, before: {} } } : kept;
+		const host = {
+			uuid: 'u',
+			name: 'n1',
+			on_maintenance: true,
+			segment: 's',
+			segment_enabled: true,
+		};
+		assert.deepEqual(await returnQuietHosts([host], stored, lab.open()), [
+			finding('return-waits', 1, { name: 'n1', error: reasons.beforeUnknown('n1') }),
+		]);
+		assert.equal(lab.nova.service?.isEnabled, false);
+		const told: string[] = [];
+		await returnToService(host, stored, lab.open(), (text) => told.push(text), 'person');
+		assert.equal(lab.nova.service?.isEnabled, true);
+		assert.ok(told.includes(reasons.enabledBlindly('n1')), told.join());
+	});
+}

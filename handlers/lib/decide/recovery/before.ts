@@ -59,12 +59,16 @@ export function decideBefore(
 	return { version: 1, at, ...(disabled && { disabled }), ...(running && { running }) };
 }
 
-/** The VMs that ran before this incident; undefined if the note is missing, or of an earlier outage. */
-export function ranBefore(
+/** What Nova said before this incident; undefined if the note is missing, or of an earlier outage. */
+export function noteOf(
 	host: string,
 	{ opened_at }: Incident,
 	{ notes }: Stored,
-): Before['running'] {
+): Before | undefined {
 	const note = notes.before[host]?.value;
-	return note && opened_at - note.at < 2 * freshMs ? note.running : undefined;
+	return note && opened_at - note.at < 2 * freshMs ? note : undefined;
 }
+
+/** The VMs that ran before this incident; undefined if that is not known. */
+export const ranBefore = (host: string, incident: Incident, stored: Stored): Before['running'] =>
+	noteOf(host, incident, stored)?.running;
