@@ -130,3 +130,14 @@ for (const note of ['missing', 'of an earlier outage']) {
 		assert.ok(told.includes(reasons.enabledBlindly('n1')), told.join());
 	});
 }
+
+test('with an own service_disable_reason, the refusal names it, and all that returns the host', async () => {
+	const lab = await back();
+	lab.nova.service = lab.nova.service && { ...lab.nova.service, disabledReason: 'HA: host failed' };
+	const advice = /service_disable_reason.* --enable n1 nova-compute, and hostmonitor return n1$/;
+	await assert.rejects(operate(lab, 'return', 'n1'), advice);
+	lab.nova.service = lab.nova.service && { ...lab.nova.service, isEnabled: true };
+	report(lab);
+	await operate(lab, 'return', 'n1');
+	assert.deepEqual([lab.nova.service?.isForcedDown, lab.maintained.size], [false, 0]);
+});
