@@ -197,6 +197,12 @@ const renamed: Wording<Whose> = {
 		`somebody answers at its address: ${fix ? `if it was renamed or replaced, ${fix}` : 'see consul members'}`,
 };
 
+/** Without a name, `resume` refuses while there are several pauses. */
+const byItsName: Wording<Causes['paused']> = {
+	fix: ({ pause }) => `hostmonitor resume ${shellWord(pause)}`,
+	text: (_, fix) => fix,
+};
+
 /** Only the agent that began a `consul maint` ends it. */
 const byItsAgent: Wording<Whose> = {
 	fix: () => 'consul maint -disable',
@@ -219,6 +225,7 @@ export function wayOutOf(host: Whose, hold: Hold): Words {
 		};
 	}
 	if (host.answers && wayOut.fix === fixes.recover) return word(renamed, host);
+	if (hold.kind === 'paused') return word(byItsName, hold);
 	if (hold.kind === 'consul-maint') return word(byItsAgent, host);
 	const isBmcDead = hold.kind === 'fell-together' && hold.power === 'nothing';
 	return word(isBmcDead ? seenOff : wayOut, host);

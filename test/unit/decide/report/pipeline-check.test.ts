@@ -75,7 +75,7 @@ for (const { name, given, level, expected } of [
 		name: 'somebody paused recoveries',
 		given: { ...dead, kept: { pauses } },
 		level: 1,
-		expected: 'held-by-paused n1: hostmonitor resume',
+		expected: 'held-by-paused n1: hostmonitor resume deploy',
 	},
 	{
 		name: 'it is in maintenance',
