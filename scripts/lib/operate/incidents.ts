@@ -12,7 +12,11 @@ import {
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { stillReports } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import type { Incident, Statement } from '../../../handlers/lib/decide/recovery/incident.ts';
-import { returnedTroubles, troubleOf } from '../../../handlers/lib/decide/recovery/vms.ts';
+import {
+	returnedTroubles,
+	stoppedOutages,
+	troubleOf,
+} from '../../../handlers/lib/decide/recovery/vms.ts';
 import { findRepeated } from '../../../handlers/lib/decide/report/pipeline-check.ts';
 import { isSame, type Stored, type World } from '../../../handlers/lib/decide/world.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
@@ -197,16 +201,20 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 	const acknowledged = say(operator, call.env, why);
 	const [stored, now] = [await readStored(operator), acknowledged.at];
 	const host = findHost(name, hostsInKv(stored));
-	const back = returnedTroubles({ stored, now }).find((one) => one.host === host);
-	if (back) {
-		await updateClosed(operator.kv, back.key, (closed) => ({ ...closed, acknowledged }));
-		return { text: 'Acknowledged: the alert ends.' };
+	const stopped = stoppedOutages({ stored, now }).filter(({ needsPerson }) => needsPerson);
+	const over = [...returnedTroubles({ stored, now }), ...stopped].filter(
+		(one) => one.host === host,
+	);
+	for (const { key } of over) {
+		await updateClosed(operator.kv, key, (closed) => ({ ...closed, acknowledged }));
 	}
+	if (over.length > 0 && !stored.incidents[host]) return { text: 'Acknowledged: the alert ends.' };
 	const isRepeated = await mayHaveDiedAgain(host, operator);
 	const open = await change(operator, `hosts/${keyOf(host)}`, parseIncident, (incident) => {
 		if (!incident || isRepeated || troubleOf(incident, now) || stillReports(incident)) {
 			return incident && { ...incident, acknowledged };
 		}
+		if (over.length > 0) return incident;
 		const { state, masakari_status = state } = incident;
 		throw new InputError(`${host}: its recovery is ${masakari_status}: nothing to acknowledge`);
 	});
@@ -220,6 +228,7 @@ export const acknowledge: Command = {
 	summary: 'say that you take care of a recovery that did not work',
 	help: [
 		'For a recovery that has failed or stands still, also after its host is back, or may have died again.',
+		'Also for a host that we powered off, and that came back before its VMs were moved.',
 		'The check turns from critical to warning. The incident stays open until the host is back.',
 		'',
 		'  --reason "TEXT"  for the record',

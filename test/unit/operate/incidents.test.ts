@@ -11,8 +11,9 @@ import {
 	type Scene,
 	storedIn,
 } from '../../fixtures/memory/effects.ts';
+import { fencedOf } from '../../fixtures/memory/fencing.ts';
 import { operate } from '../../fixtures/memory/operator.ts';
-import { notifiedOf, quiet, wordOf } from '../../fixtures/memory/world.ts';
+import { notifiedOf, now, quiet, wordOf } from '../../fixtures/memory/world.ts';
 
 /** A cloud in which `storage` says this of n1, and no other network knows it. */
 function sceneWith(storage: Partial<Snapshot>): Scene {
@@ -111,4 +112,19 @@ test('a host that may have died again is acknowledged, although its recovery was
 	assert.deepEqual(await levels(), [2, 1]);
 	await operate(scene, 'acknowledge', 'n1');
 	assert.deepEqual(await levels(), [1, 1]);
+});
+
+test('VMs that our power-off has stopped wake somebody until that is acknowledged, unless none ran', async () => {
+	const scene = createScene(quiet);
+	const incident = fencedOf('n1', -600, { proven_at: now - 590_000 });
+	put(scene, 'history/x-n1', { ...incident, closed_at: now, reason: 'returned' });
+	const levelsWith = async (at: number, running: string[]) => {
+		put(scene, 'before/n1/', { version: 1, at, running });
+		return decideFindings((await run(scene)).planned).map(({ level }) => level);
+	};
+	assert.deepEqual(await levelsWith(incident.opened_at, []), [1]);
+	assert.deepEqual(await levelsWith(now, []), [2], 'they were stopped by then');
+	assert.deepEqual(await levelsWith(incident.opened_at, ['vm-1']), [2]);
+	await operate(scene, 'acknowledge', 'n1');
+	assert.deepEqual(await levelsWith(incident.opened_at, ['vm-1']), [1]);
 });

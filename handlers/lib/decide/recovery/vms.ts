@@ -3,7 +3,7 @@
 import { reasons } from '../../words/reasons.ts';
 import { shorten } from '../../words/text.ts';
 import type { World } from '../world.ts';
-import { hasRun, ranBefore } from './before.ts';
+import { hasRun, noteOf, ranBefore } from './before.ts';
 import { type Evacuation, isListened, stillReports, type Vm } from './compute-service.ts';
 import {
 	finalStatuses,
@@ -51,6 +51,25 @@ export const returnedTroubles = (world: Pick<World, 'stored' | 'now'>) =>
 	returnedRecoveries(world).filter(
 		({ record }) => !record.acknowledged && troubleOf(record, world.now),
 	);
+
+/**
+ * Hosts that we powered off, and that came back before Masakari was told: nobody has moved or started their VMs. That
+ * needs a person until it is acknowledged, unless no VM ran there, or an operator has forgotten the host.
+ */
+export function stoppedOutages({ stored, now }: Pick<World, 'stored' | 'now'>) {
+	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
+		const { state, reason, fencing, closed_at, acknowledged } = record;
+		const isOurs = fencing !== undefined && fencing.offs > 0 && fencing.proven_at !== undefined;
+		if (state === 'notified' || !isOurs || now - closed_at > returnedMs) return [];
+		const host = hostOfRecord(key, record);
+		// A note from after the power-off may have its VMs as stopped.
+		const note = noteOf(host, record, stored);
+		const wasEmpty = note?.running?.length === 0 && note.at <= (fencing.off_at ?? 0);
+		return [
+			{ host, key, record, needsPerson: reason === 'returned' && !acknowledged && !wasEmpty },
+		];
+	});
+}
 
 /** The incident with a new word of Masakari. Whoever acknowledged a standstill has not seen how the recovery ends. */
 export function withStatus(incident: Incident, status: NotificationStatus, now: number): Incident {

@@ -265,14 +265,14 @@ test('an incident with a power-off closes when the host is back, but not while g
 	assert.deepEqual([after(50), after(60)], [[], ['n1']]);
 });
 
-test('a host that was powered off and came back unreported is a warning for a day: its VMs are down', () => {
+test('a host that was powered off and came back unreported is critical for a day: its VMs are down', () => {
 	const findings = (was: Partial<Fencing>, hours: number) => {
 		const closed_at = now - hours * 3_600_000;
 		const incident = fencedOf('n1', -90_000, { ...proof, ...was });
 		const history = { x: closedIncident(incident, 'returned', closed_at) };
 		return decideFindings(planAfter(10, { kept: { history } })).map(brief);
 	};
-	assert.deepEqual(findings({}, 23), ['1 vms-stopped n1']);
+	assert.deepEqual(findings({}, 23), ['2 vms-stopped n1']);
 	assert.deepEqual([findings({}, 25), findings({ offs: 0 }, 1)], [[], []]);
 });
 
