@@ -126,6 +126,10 @@ export const controllerWords: Wordings<ControllerWhys> = {
 		text: ({ network, names }) =>
 			`${network}: no answer to a knock at ${firstNames(names)}: open the gossip port for TCP`,
 	},
+	'reaches-missing': {
+		text: ({ network, names }) =>
+			`${network}: no checks of reaches.json on ${firstNames(names)}, so a changed address may look like a lost network: run what installed the agents again`,
+	},
 	'event-unsent': {
 		fix: () => 'hostmonitor events --test',
 		text: ({ id, controller, error, lost }, fix) =>

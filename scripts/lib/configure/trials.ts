@@ -3,6 +3,7 @@
 import { BlockList, isIPv4 } from 'node:net';
 import { askBmcs } from '../../../handlers/lib/act/fence.ts';
 import type { Context } from '../../../handlers/lib/context.ts';
+import type { Reaches } from '../../../handlers/lib/decide/host/reach.ts';
 import { keyOf } from '../../../handlers/lib/decide/names.ts';
 import type { Readable } from '../../../handlers/lib/decide/networks/health.ts';
 import { parseDoor } from '../../../handlers/lib/decide/networks/network.ts';
@@ -20,6 +21,7 @@ import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import { openFence } from '../../../handlers/lib/io/fence-agents.ts';
 import type { Kv } from '../../../handlers/lib/io/kv.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import { renderReaches } from '../install/reaches-file.ts';
 
 /** What a look at something outside came to. */
 export interface Inspection {
@@ -131,6 +133,21 @@ export async function tryDoors(
 		await Promise.all(knocks);
 	}
 	return names.length > 0 ? [finding('doors-silent', 1, { network, names: names.sort() })] : [];
+}
+
+/** Living hosts whose agent lacks the checks that `render` would give it on this network. */
+export async function tryReaches(
+	network: string,
+	{ nodes }: Readable,
+	config: Parameters<typeof renderReaches>[0],
+	read: (hosts: readonly string[]) => Promise<Reaches | null>,
+): Promise<Finding[]> {
+	const living = [...nodes].filter(([, { health }]) => health === 'up');
+	if (living.length === 0 || renderReaches(config, network, 'compute').length === 0) return [];
+	const reaches = await read(living.map(([host]) => host));
+	if (reaches === null) return [];
+	const names = living.flatMap(([host, { name }]) => (reaches.has(host) ? [] : [name]));
+	return names.length > 0 ? [finding('reaches-missing', 1, { network, names: names.sort() })] : [];
 }
 
 /** After this long no further BMC is asked, seconds. */

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Readable } from '../../../handlers/lib/decide/networks/health.ts';
 import type { Knock } from '../../../handlers/lib/decide/world.ts';
-import { findStrayAddresses, tryDoors } from '../../../scripts/lib/configure/trials.ts';
+import { findStrayAddresses, tryDoors, tryReaches } from '../../../scripts/lib/configure/trials.ts';
 import { brief } from '../../fixtures/findings.ts';
-import { readingOf } from '../../fixtures/memory/world.ts';
+import { readingOf, settings } from '../../fixtures/memory/world.ts';
 
 const interfaces = {
 	bond0: [{ address: '10.0.0.1', cidr: '10.0.0.1/24' }],
@@ -38,4 +38,16 @@ test('a living host is named if it answers neither of two knocks', async () => {
 		tryDoors('storage', hostAt('10.0.0.5'), async () => answers.shift() ?? 'silent');
 	assert.deepEqual(await after('silent', 'answered'), []);
 	assert.deepEqual((await after()).map(brief), ['1 doors-silent']);
+});
+
+test('a living host is named if it lacks the checks of reaches.json, where render would write that file', async () => {
+	const named = async (join: string[], checked: string[] | null) => {
+		const config = { settings, agents: { networks: { storage: { join } } } };
+		const read = async () => checked && new Map(checked.map((host) => [host, []]));
+		return (await tryReaches('management', hostAt('10.0.0.5'), config, read)).map(brief);
+	};
+	assert.deepEqual(await named(['10.2.0.1'], ['n2']), ['1 reaches-missing']);
+	assert.deepEqual(await named(['10.2.0.1'], ['n1']), []);
+	assert.deepEqual(await named(['10.2.0.1'], null), [], 'Consul does not say');
+	assert.deepEqual(await named([], []), [], 'there is no such file');
 });
