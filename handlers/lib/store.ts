@@ -83,6 +83,12 @@ export async function updateKey<T>(
 /** The key of a host's open incident, as this release spells it. */
 export const incidentKey = (host: string) => `hosts/${keyOf(host)}`;
 
+/** Whether anybody has written a host's incident since this read of KV. */
+export async function hasMovedOn(kv: Kv, stored: Stored, host: string): Promise<boolean> {
+	const entry = await kv.read(keyIn(stored, incidentKey(host)));
+	return entry?.ModifyIndex !== stored.incidents[host]?.index;
+}
+
 /** Changes an open incident, and counts what has ended by that; null if there is none. */
 export async function updateIncident(
 	kv: Kv,

@@ -70,6 +70,13 @@ for (const { name, begin, events, reason } of [
 	});
 }
 
+test('a cycle leaves the lock alone if another controller has taken its step during the look', async () => {
+	const scene = await confirmed();
+	scene.after('knock', () => put(scene, 'hosts/n1', notifiedOf('n1', 16)));
+	const { done } = await runCycle(scene.open());
+	assert.deepEqual([done.elsewhere, scene.effects.includes('connect')], [true, false]);
+});
+
 // What a watch's handler does: it goes on while something is to come.
 
 /** What a handler of c1 comes to, how long it took, and when it looked, in seconds since it began. */

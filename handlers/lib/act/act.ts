@@ -10,7 +10,7 @@ import { type Recovery, recoveryIn, type StepOf, stepsOf } from '../decide/steps
 import type { World } from '../decide/world.ts';
 import { MasakariError, messageOf } from '../errors.ts';
 import { type Lock, takeLock } from '../lock.ts';
-import { putNote, recordOutcome } from '../store.ts';
+import { hasMovedOn, putNote, recordOutcome } from '../store.ts';
 import { closeIncident, recordHeldOutage, sendStarted, trimHistory } from './close.ts';
 import { beginRound } from './fence.ts';
 import { follow, noteBefore } from './follow.ts';
@@ -122,9 +122,11 @@ export async function act(planned: Planned, context: Context): Promise<Done> {
 	const learnt = await inBatches(stepsOf(steps, 'adopt', 'look-up'), (step) =>
 		learn(step, world, context),
 	);
-	const needsLock =
-		recoveryIn(steps) !== undefined || stepsOf(steps, 'close', 'record-held').length > 0;
-	const lock = needsLock ? await takeLock(context) : null;
+	const next = recoveryIn(steps);
+	const needsLock = next !== undefined || stepsOf(steps, 'close', 'record-held').length > 0;
+	// If another run has taken that step during this look, it needs the lock for the next one.
+	const isTaken = next && (await hasMovedOn(context.kv, world.stored, next.host.host));
+	const lock = needsLock && !isTaken ? await takeLock(context) : null;
 	const locked = lock ? await actLocked(planned, lock, context).finally(lock.release) : idle;
 	const told = await inBatches(stepsOf(steps, 'notify-up'), (step) =>
 		sendStarted(step, world.masakari, context),

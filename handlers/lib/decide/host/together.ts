@@ -45,8 +45,8 @@ const hasLostAll = (opinion: Opinion, { settings, uptime }: Seen): boolean =>
 	settings.networks.every((n) => hasFallenOn(n, opinion) && !hasLivedOn(opinion, n, uptime));
 
 /**
- * When it is clear whether a silent host fell alone, seconds since boot: neighbours that fell in the same moment have been
- * noticed by then, and their words have ended.
+ * When it is clear whether a silent host fell alone, seconds since boot: a neighbour that lost its link in the same moment
+ * has been noticed by then, and its word has ended. If it lost its link some seconds later, its word may still stand.
  */
 export const clearAt = ({ began }: Opinion): number => (began ?? 0) + sameMomentSeconds;
 
