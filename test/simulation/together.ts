@@ -60,6 +60,34 @@ const switches = [2, 3, 10].flatMap((count): Scene[] => {
 	];
 });
 
+/** Storage dies for these nodes at 100 s, and is repaired at 500 s. The port of the first host is back only then. */
+const storageDies =
+	(nodes: readonly string[], late: number): Script =>
+	({ networks }) => {
+		for (const node of nodes) networks.cut(node, 100, node === 'n01' ? late : 500, ['storage']);
+	};
+
+const wholeNetworks = (
+	[
+		['all hosts', hostNames(12)],
+		['hosts and controllers', [...hostNames(12), 'c1', 'c2', 'c3']],
+	] as const
+).flatMap(([who, nodes]): Scene[] => [
+	{
+		name: `${who} lose storage; one port is 120 s late`,
+		until: 1000,
+		expected: [],
+		play: storageDies(nodes, 620),
+		options: { settings: { fencing } },
+	},
+	{
+		name: `${who} lose storage; one port stays dead`,
+		until: 900,
+		expected: [['n01', 500, 300]],
+		play: storageDies(nodes, Infinity),
+	},
+]);
+
 const severalHosts: readonly Scene[] = [
 	{
 		name: 'two hosts crash within 10 s: held until recover',
@@ -266,6 +294,7 @@ const disagreeing: readonly Scene[] = [
 /** Several hosts fall, or one after the other. */
 export const together: readonly Scene[] = [
 	...switches,
+	...wholeNetworks,
 	...severalHosts,
 	...racks,
 	...power,

@@ -34,6 +34,7 @@ const causeWords: Wordings<Causes> = {
 	left: { text: ({ networks }) => `left ${networks.join(', ')}` },
 	'bmc-foreign': { text: () => reasons.bmcForeign },
 	'fell-together': { text: (cause) => `fell ${togetherText(cause)}` },
+	'fell-in-gap': { text: ({ network }) => `all of ${network} may have failed with it` },
 	'per-hour': {
 		text: ({ others }) => `${others.slice(0, 3).join(', ')} were reported within the hour`,
 	},

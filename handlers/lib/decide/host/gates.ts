@@ -59,6 +59,7 @@ export interface Causes {
 	'bmc-foreign': unknown;
 	/** `others` are the first few. */
 	'fell-together': { others: readonly string[]; power: Power['says'] | null };
+	'fell-in-gap': { network: string };
 	'per-hour': { others: readonly string[] };
 	outvoted: { controllers: readonly string[] };
 	answers: { controller: string };
@@ -155,7 +156,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		recover: true,
 	},
 	together: {
-		holds: ({ host }, seen) => together(host, seen),
+		holds: (facts, seen) => together(facts, seen),
 		recover: true,
 		powerOff: true,
 	},

@@ -4,11 +4,11 @@ import { isPoweredOff } from '../recovery/incident.ts';
 import { type HostFacts, isInForce, type Opinion, type World, wallTime } from '../world.ts';
 import { isAlive } from './knocks.ts';
 import { verdictIfUp } from './matrix.ts';
-import { blank, hasLivedOn, isBack, isDue, isUnreported } from './memory.ts';
+import { blank, calmSeconds, hasLivedOn, isBack, isDue, isUnreported } from './memory.ts';
 import { allRegained, hasSpoken, isNewOutage, outageOf, withUndated } from './outage.ts';
 import { vouchedSince } from './reach.ts';
 import { isBounded } from './recover-word.ts';
-import { calmSeconds, isFallen } from './together.ts';
+import { isFallen } from './together.ts';
 
 /** Within this time a host's word on a lost network has ended, and a look has seen that, seconds. */
 const wordEndsSeconds = 30;

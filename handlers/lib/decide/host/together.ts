@@ -1,15 +1,15 @@
+import { gapOf } from '../networks/gaps.ts';
+import { isSilent } from '../networks/health.ts';
 import { isProvenOff } from '../recovery/found-off.ts';
 import { hostOfRecord } from '../recovery/incident.ts';
-import type { Opinion, Seen } from '../world.ts';
+import type { HostFacts, Opinion, Seen } from '../world.ts';
 import type { Cause } from './gates.ts';
-import { hasLivedOn, isDue } from './memory.ts';
+import { calmSeconds, hasLivedOn, isDue } from './memory.ts';
 import { hasFallenOn } from './outage.ts';
 import { lacksWord, vouchedSince } from './reach.ts';
 
 /** Hosts that fall within this time of each other fell together, seconds. */
 const togetherSeconds = 120;
-/** They stay together until all others have been back for this time, however often they fall within it, seconds. */
-export const calmSeconds = 300;
 /** Gossip notices hosts that fall in the same moment within this time of each other, seconds. */
 const sameMomentSeconds = 15;
 /** A host's word on a network that it has lost ends at most this long after gossip has noticed, seconds. */
@@ -92,6 +92,22 @@ function fellWith(host: string, most: number, seen: Seen): string[] {
 }
 
 /**
+ * The network that a living host lost within two minutes of a gap there: all other hosts may have fallen with it, unseen.
+ * What fails on one network silences nobody, so a silent host does not wait.
+ */
+function lostInGap({ host, vector }: HostFacts, seen: Seen): string | undefined {
+	if (isSilent(vector)) return undefined;
+	const { settings, opinions, uptime } = seen;
+	const own = opinions.get(host);
+	const [ownFirst, ownLast] = [own?.first ?? uptime, own?.began ?? uptime];
+	return settings.networks.find((network) => {
+		const gap = vector[network] === 'down' ? gapOf(network, seen) : null;
+		if (gap === null) return false;
+		return Math.max(gap.began - ownLast, ownFirst - (gap.ended ?? uptime)) <= togetherSeconds;
+	});
+}
+
+/**
  * Other hosts that were reported, or powered off, within the last hour. Those that were off by themselves do not count:
  * a room without power must not hold the next crash.
  */
@@ -116,7 +132,8 @@ function reportedLately(host: string, { stored, now }: Seen): string[] {
 }
 
 /** Why a dead host is taken for a part of a failed network; null if it fell alone. */
-export function together(host: string, seen: Seen): Cause | null {
+export function together(facts: HostFacts, seen: Seen): Cause | null {
+	const { host } = facts;
 	const { settings, opinions } = seen;
 	const { atOnce, perHour } = settings.storm;
 	const near = fellWith(host, Math.max(atOnce, 4), seen);
@@ -125,6 +142,8 @@ export function together(host: string, seen: Seen): Cause | null {
 		if (isProvenOff(host, seen)) return null;
 		return { kind: 'fell-together', others: near, power: opinions.get(host)?.power?.says ?? null };
 	}
+	const network = lostInGap(facts, seen);
+	if (network !== undefined) return { kind: 'fell-in-gap', network };
 	const reported = reportedLately(host, seen);
 	if (reported.length < perHour) return null;
 	return { kind: 'per-hour', others: reported };

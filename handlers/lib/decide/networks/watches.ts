@@ -1,4 +1,5 @@
 import type { HandlerRuns, Snapshot, Stored, View, World } from '../world.ts';
+import { isGapKey } from './gaps.ts';
 
 // What a watch looks at is told in one number: the same number, the same state.
 
@@ -81,6 +82,7 @@ export function decideWatches(world: World): View['watches'] {
 export function deadWatches(watches: View['watches'], world: World): string[] {
 	const ran = runsOf(world);
 	return Object.entries(watches).flatMap(([watch, trigger]) => {
+		if (isGapKey(watch)) return [];
 		const patience = watch === aggregateWatch ? aggregateSeconds : snapshotSeconds;
 		const late = world.uptime - (trigger.changed ?? world.uptime) > patience;
 		return late && !isAnswered(trigger, ran[watch]) ? [watch] : [];

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { deadWatches } from '../../../../handlers/lib/decide/networks/watches.ts';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import {
 	all,
@@ -299,3 +300,39 @@ for (const host of ['n1', 'n2']) {
 		assert.deepEqual(gatesOf(planned), ['together']);
 	});
 }
+
+const unread = (network: string): Given => ({ ...well, unreadable: [network] });
+const late = but({ n1: noStorage });
+/** A network cannot be read from 0 until `end`. */
+const gap = (end: number, network = 'storage') =>
+	[
+		[0, unread(network)],
+		[end, well],
+	] as const;
+
+test('a living host that is down just after a network could not be read waits until that is back for five minutes (I6)', () => {
+	const { view } = play([...gap(400), [510, late]]);
+	assert.deepEqual(gatesOf(later(late, 699, view)), ['together']);
+	assert.deepEqual(notified(later(late, 700, view)), ['n1']);
+});
+
+for (const [what, looks] of [
+	['a silent host', [...gap(400), [410, dead]]],
+	['a host that falls more than two minutes later', [...gap(400), [521, late]]],
+	['a host that has that network', [...gap(400, 'tenant'), [410, late]]],
+	['anybody if it was only an election', [...gap(25), [30, late]]],
+] as const) {
+	test(`a network that could not be read does not hold ${what}`, () => {
+		assert.deepEqual(gatesOf(play(looks)), []);
+	});
+}
+
+test('a gap from before a reboot holds nobody', () => {
+	const { view } = play(gap(400));
+	assert.deepEqual(gatesOf(later(late, 410, { ...view, boot_id: 'boot-0' })), []);
+});
+
+test('a gap is not taken for a watch whose handler never ran', () => {
+	const { view, world } = play([...gap(400), [500, well]]);
+	assert.deepEqual(deadWatches(view.watches, world), []);
+});
