@@ -9,6 +9,7 @@ import { allRegained, hasSpoken, isNewOutage, outageOf, withUndated } from './ou
 import { vouchedSince } from './reach.ts';
 import { isBounded } from './recover-word.ts';
 import { isFallen } from './together.ts';
+import { vectorWithOthers } from './vote.ts';
 
 /** Within this time a host's word on a lost network has ended, and a look has seen that, seconds. */
 const wordEndsSeconds = 30;
@@ -66,7 +67,8 @@ function reportedBeginning(
 /** The opinion on a host that the matrix wants recovered; what holds it is added later. */
 function opinionOnDead(facts: HostFacts, world: World): Opinion {
 	const { now, uptime, lookedAt } = world;
-	const { last, vector, incident } = facts;
+	const { last, incident } = facts;
+	const vector = vectorWithOthers(facts, world);
 	const outage = outageOf(facts, world, last?.outage);
 	const isSame = last && isDue(last) && !isNewOutage(facts, outage, last.outage, world);
 	const isAsked = facts.maintenance !== null || facts.left.length > 0;

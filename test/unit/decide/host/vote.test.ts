@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
+import type { View } from '../../../../handlers/lib/decide/world.ts';
 import {
 	beside,
 	but,
@@ -65,4 +66,26 @@ test('a view that does not parse is a no while its controller lives, and nothing
 test('a controller that waits for the votes looks again within a second', () => {
 	const planned = planAfter(30, dead, { c2: no, c3: no });
 	assert.equal(planned.next, planned.world.uptime + 1);
+});
+
+const onTenant = but({ n1: 'down/up/down' });
+const withoutTenant = (given: Given): Given => ({ ...given, unreadable: ['tenant'] });
+
+test('a host that only the others see up is given the time of a living host (I1)', () => {
+	const others = { c2: viewOf(onTenant) };
+	assert.deepEqual(notified(planAfter(50, withoutTenant(onTenant), others)), []);
+	assert.deepEqual(notified(planAfter(60, withoutTenant(onTenant), others)), ['n1']);
+});
+
+test('its silence counts from when the others lose it, too', () => {
+	const silent = but({ n1: 'down/down/down' });
+	const look = (at: number, c1: View) =>
+		plan(beside(worldOf({ ...withoutTenant(silent), at }), { c1, c2: viewOf(silent) }));
+	const first = look(0, planAfter(30, withoutTenant(onTenant), { c2: viewOf(onTenant) }).view);
+	assert.deepEqual([notified(first), notified(look(15, first.view))], [[], ['n1']]);
+});
+
+test('a snapshot that no controller renews does not make a host living', () => {
+	const others = { c2: viewOf(withoutTenant(onTenant)) };
+	assert.deepEqual(notified(planAfter(20, withoutTenant(onTenant), others)), ['n1']);
 });
