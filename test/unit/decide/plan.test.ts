@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { couldAct, needsMasakari, plan } from '../../../handlers/lib/decide/plan.ts';
+import { fencedOf } from '../../fixtures/memory/fencing.ts';
 import {
 	beside,
 	but,
@@ -68,6 +69,29 @@ test('a host is powered off before Masakari is told, if hosts are fenced', () =>
 		steps.map((step) => (step.kind === 'fence' ? step.next : step.kind)),
 		['off'],
 	);
+});
+
+const day = 86_400;
+const tomorrow = now + day * 1000;
+const fenced = { settings: { fencing: { ...fencing, forceDown: true } } } as const;
+const unforced = fencedOf('n1', -200, { readings: 3, read_at: now }, { nova: { since: tomorrow } });
+
+for (const [what, given, n1, step] of [
+	['a refused attempt', dead, incidentOf('n1', day, { attempt: { outcome: 'refused' } }), 'notify'],
+	['a lost answer', dead, incidentOf('n1', day), 'look-up'],
+	['a BMC that failed', { ...dead, ...fenced }, fencedOf('n1', day, { failures: 1 }), 'fence'],
+	['a power-off', { ...but({ n1: 'up/up/down' }), ...fenced }, fencedOf('n1', day), 'fence'],
+	['Nova', { ...dead, ...fenced }, unforced, 'notify'],
+	['the end of an outage', {}, notifiedOf('n1', day), 'close'],
+	['the end of a power-off', fenced, fencedOf('n1', day), 'close'],
+] as const) {
+	test(`after all clocks were set back by a day, nobody waits that long for ${what}`, () => {
+		const { steps } = planAfter(60, { ...given, kept: { incidents: { n1 } } });
+		assert.equal(steps[0]?.kind, step);
+	});
+}
+test('the longest wait after a refusal is not taken for a wrong clock', () => {
+	assert.deepEqual(notified(planAfter(60, refused(-40, 310))), []);
 });
 
 // What the whole comes to

@@ -1,7 +1,14 @@
 import { isSilent } from '../networks/health.ts';
 import { lastPower } from '../recovery/found-off.ts';
 import { isPoweredOff } from '../recovery/incident.ts';
-import { type HostFacts, isInForce, type Opinion, type World, wallTime } from '../world.ts';
+import {
+	type HostFacts,
+	isInForce,
+	type Opinion,
+	unlessFarAhead,
+	type World,
+	wallTime,
+} from '../world.ts';
 import { isAlive } from './knocks.ts';
 import { verdictIfUp } from './matrix.ts';
 import { blank, calmSeconds, hasLivedOn, isBack, isDue, isUnreported } from './memory.ts';
@@ -18,8 +25,9 @@ const wordEndsSeconds = 30;
 function backSince({ host, last, incident }: HostFacts, world: World): number {
 	const { endedAt, uptime, now, masakari } = world;
 	if (last?.back == null || !isBack(last) || last.unsure !== null) return endedAt;
-	const backAt = wallTime(now, masakari) - (uptime - last.back) * 1000;
-	const reportedAt = incident?.attempt.committed_at ?? 0;
+	const wall = wallTime(now, masakari);
+	const backAt = wall - (uptime - last.back) * 1000;
+	const reportedAt = unlessFarAhead(incident?.attempt.committed_at ?? 0, wall);
 	if (backAt < reportedAt) return endedAt;
 	// A host that regains one network may still show its word from before the outage. That word ends no incident.
 	const vouched = incident ? vouchedSince(host, last, world) : null;

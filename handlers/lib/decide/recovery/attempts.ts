@@ -1,6 +1,6 @@
 /** One POST after another: when it is due, and what came of it. */
 
-import { type Beginning, type HostFacts, wallSlackMs } from '../world.ts';
+import { type Beginning, type HostFacts, unlessFarAhead, wallSlackMs } from '../world.ts';
 import type { Attempt, ClosedIncident, Incident } from './incident.ts';
 import { isOwn, type NotificationRow, type PostAnswer } from './notification.ts';
 
@@ -131,7 +131,7 @@ export function nextLookUp({ attempt }: Pick<Incident, 'attempt'>): number | nul
 /** Whether a look-up that begins now (wall ms) proves something new about the last attempt. */
 export function isLookUpDue(incident: Pick<Incident, 'state' | 'attempt'>, now: number): boolean {
 	const at = isUnresolved(incident) ? nextLookUp(incident) : null;
-	return at !== null && at <= now;
+	return at !== null && unlessFarAhead(at, now) <= now;
 }
 
 /** When a new attempt may begin as far as the incident goes (wall ms); null: not before a look-up. */

@@ -1,5 +1,12 @@
 import { againstClosing } from '../host/vote.ts';
-import type { HostFacts, Opinion, Stored, World } from '../world.ts';
+import {
+	type HostFacts,
+	type Opinion,
+	type Stored,
+	unlessFarAhead,
+	type World,
+	wallTime,
+} from '../world.ts';
 import { type AttemptOutcome, isUnresolved, nextLookUp, withOutcome } from './attempts.ts';
 import { type ClosedIncident, type HeldOutage, type Incident, isPoweredOff } from './incident.ts';
 import { generatedTimeAt, type PostAnswer } from './notification.ts';
@@ -27,7 +34,8 @@ export function mayClose(
 	const isPending = isUnresolved(incident) && nextLookUp(incident) !== null;
 	// The networks go on seeing a host up for a while after its power went off.
 	const offAt = isPoweredOff(incident) ? (incident.fencing?.off_at ?? 0) : 0;
-	if (isPending || world.now - offAt < noticedMs) return null;
+	const now = wallTime(world.now, world.masakari);
+	if (isPending || now - unlessFarAhead(offAt, now) < noticedMs) return null;
 	const isConfirmed = (world.uptime - back) * 1000 >= world.settings.confirmMs;
 	return isConfirmed && againstClosing(host, world) === null ? 'returned' : null;
 }

@@ -3,7 +3,7 @@
 import { reasons } from '../../words/reasons.ts';
 import { isSaidOff } from '../host/recover-word.ts';
 import type { Beginning, FencingSettings, HostFacts, Stored, World } from '../world.ts';
-import { wallSlackMs } from '../world.ts';
+import { unlessFarAhead, wallSlackMs } from '../world.ts';
 import { backOffMs } from './attempts.ts';
 import type { Fencing, Incident } from './incident.ts';
 
@@ -62,7 +62,7 @@ export function nextFencing(
 	const isOn = !fencing?.offs || fencing.power === 'on';
 	if (settings.mode === 'off' && isOn) return 'off';
 	if (networksUp(host).length > 0) {
-		const isNoticed = now - (fencing?.off_at ?? 0) >= noticedMs;
+		const isNoticed = now - unlessFarAhead(fencing?.off_at ?? 0, now) >= noticedMs;
 		return isNoticed ? 'read' : null;
 	}
 	const isProven = fencing && fencing.readings >= settings.readings && isRecent(fencing, now);
