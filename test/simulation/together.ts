@@ -90,6 +90,17 @@ const wholeNetworks = (
 
 const severalHosts: readonly Scene[] = [
 	{
+		// That is more hosts than are knocked at in one look.
+		name: 'a storage switch with 140 of 160 hosts dies, and another host crashes',
+		until: 260,
+		expected: [['n01', 200]],
+		play: ({ networks }) => {
+			for (const host of hostNames(160).slice(20)) networks.cut(host, 50, Infinity, ['storage']);
+			networks.cut('n01', 200);
+		},
+		options: { hosts: 160 },
+	},
+	{
 		name: 'two hosts crash within 10 s: held until recover',
 		until: 1300,
 		expected: [

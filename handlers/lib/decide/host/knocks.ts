@@ -12,7 +12,8 @@ export const isAlive = (knock: Knock | undefined) => knock === 'answered' || kno
 
 /**
  * Where to knock, by network: at dead hosts that still have to be reported, and at two hosts that are up. If nobody
- * answers, this controller itself may be cut off there. Planned work comes after those two, since knocks are limited.
+ * answers, this controller itself may be cut off there. Knocks are limited, so only silent hosts come before those two:
+ * a large switch on one network must not hide a crash. Planned work comes last.
  */
 export function hostsToKnock(
 	world: World,
@@ -35,10 +36,12 @@ export function hostsToKnock(
 		);
 		const first = Math.floor(uptime / 10) % Math.max(1, up.length);
 		const witnesses = [...up.slice(first), ...up].slice(0, 2);
-		const silent = wanted.filter(({ vector }) => vector[network] !== 'up');
-		const fallen = silent.filter((facts) => !isPlanned(facts)).map(({ host }) => host);
-		const planned = silent.filter(isPlanned).map(({ host }) => host);
-		return [network, [...fallen, ...witnesses, ...planned]] as const;
+		const away = wanted.filter(({ vector }) => vector[network] !== 'up');
+		const fallen = away.filter((facts) => !isPlanned(facts));
+		const silent = fallen.filter(({ vector }) => isSilent(vector)).map(({ host }) => host);
+		const living = fallen.filter(({ vector }) => !isSilent(vector)).map(({ host }) => host);
+		const planned = away.filter(isPlanned).map(({ host }) => host);
+		return [network, [...silent, ...witnesses, ...living, ...planned]] as const;
 	});
 	return Object.fromEntries(entries);
 }

@@ -3,6 +3,8 @@
  * back unseen, so a port that is late after the repair looks like a host that fell alone.
  */
 
+import { judgeOne } from '../host/judge.ts';
+import { doorOf, isPlanned } from '../host/knocks.ts';
 import { calmSeconds } from '../host/memory.ts';
 import type { View, World } from '../world.ts';
 
@@ -29,11 +31,20 @@ function lastGap(network: string, { stored, self, bootId, uptime }: World): Gap 
 	return { began: kept.saw, ended: kept.changed };
 }
 
+/** Whether more hosts have fallen than are knocked at. The rest is called down only when others are back. */
+function isCrowded(network: string, world: World): boolean {
+	return [...(world.knocks[network] ?? [])].some(([host, knock]) => {
+		if (knock !== 'none' || doorOf(host, network, world) === null) return false;
+		return !isPlanned(judgeOne(host, world));
+	});
+}
+
 /** The gap of this network that lasts, or that ended less than five minutes ago; null if there is none. */
 export function gapOf(network: string, world: World): Gap | null {
 	const { reads, uptime } = world;
 	const last = lastGap(network, world);
-	if (!reads[network]?.ok) return { began: last?.began ?? Math.floor(uptime), ended: null };
+	const isBlind = !reads[network]?.ok || isCrowded(network, world);
+	if (isBlind) return { began: last?.began ?? Math.floor(uptime), ended: null };
 	if (last === null) return null;
 	const ended = last.ended ?? uptime;
 	const isKept = ended - last.began >= shortestSeconds && uptime - ended < calmSeconds;

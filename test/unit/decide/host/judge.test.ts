@@ -169,7 +169,7 @@ test('a host that left and was forgotten stays so while one network after the ot
 test('a host that was reported and is back without its storage agent is not dead for ever', () => {
 	const incidents = { n1: notifiedOf('n1', -600) };
 	const world = worldOf({ ...storage, kept: { incidents } });
-	assert.equal(hostsToKnock(world, judge(world))['storage']?.[0], 'n1');
+	assert.equal(hostsToKnock(world, judge(world))['storage']?.at(-1), 'n1');
 });
 test('only controllers that Raft knows have a voice', () => {
 	const stranger = { x1: viewOf(quietly) };
@@ -192,4 +192,9 @@ test('a host whose clone has its place in the catalog is dead if gossip and its 
 	assert.equal(verdictOf({ knocks: { 'n1/storage': 'silent' } }), 'recovery');
 	assert.equal(verdictOf({ knocks: { 'n1/storage': 'refused' } }), 'none');
 	assert.equal(verdictOf({ settings: { agentProbe: false } }), 'undecided');
+});
+test('living hosts are knocked at after silent ones and two that are up: a large switch must not hide a crash', () => {
+	const world = worldOf({ hosts: { n1: 'up/up/down', n2: 'down/down/down', w1: 'up/up/up' } });
+	const doors = new Set(hostsToKnock(world, judge(world))['storage']);
+	assert.deepEqual([...doors], ['n2', 'w1', 'n1']);
 });

@@ -336,3 +336,20 @@ test('a gap is not taken for a watch whose handler never ran', () => {
 	const { view, world } = play([...gap(400), [500, well]]);
 	assert.deepEqual(deadWatches(view.watches, world), []);
 });
+
+/** So many hosts have lost storage that nobody knocks at `n1`. */
+const crowded: Given = { ...late, knocks: { 'n1/storage': 'none' } };
+
+test('a host that is knocked at only once its neighbours are back has not fallen alone (I6)', () => {
+	const looks = [
+		[0, crowded],
+		[400, late],
+	] as const;
+	assert.deepEqual(gatesOf(play(looks)), ['together']);
+});
+
+test('hosts in maintenance that nobody knocks at hold nobody', () => {
+	const kept = { maintenance: { n1: wordOf() } };
+	const given = { ...crowded, ...but({ n1: noStorage, n2: noStorage }), kept };
+	assert.deepEqual(notified(planAfter(60, given)), ['n2']);
+});
