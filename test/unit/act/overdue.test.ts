@@ -4,7 +4,7 @@ import { decideFindings } from '../../../handlers/lib/decide/report/pipeline-che
 import { put, run, viewIn } from '../../fixtures/memory/effects.ts';
 import { createLab, type FenceLab, well } from '../../fixtures/memory/fencing.ts';
 import { operate } from '../../fixtures/memory/operator.ts';
-import { but, notified, planAfter, wordOf } from '../../fixtures/memory/world.ts';
+import { but, gatesOf, notified, planAfter, wordOf } from '../../fixtures/memory/world.ts';
 
 const dead = but({ n1: 'down/down/down' });
 const post = 'POST n1 NORMAL';
@@ -56,6 +56,12 @@ test('to clear the maintenance of an overdue host needs --yes', async () => {
 	const lab = await overdue();
 	for (const self of ['c2', 'c3']) await lab.cycles(1, self);
 	await assert.rejects(operate(lab, 'maintenance', '--clear', 'n1'), /at once: n1/);
+});
+
+test('a host stays held that fell just before its maintenance ended, and that gossip noticed afterwards (I4)', () => {
+	// It is first seen down 15 s after the end.
+	const kept = { maintenance: { n1: wordOf(-75) } };
+	assert.deepEqual(gatesOf(planAfter(60, { ...dead, kept })), ['leaving']);
 });
 
 test('a maintenance that ended before the death holds nobody, nor does a pause that is over', () => {
