@@ -281,7 +281,8 @@ function masakariHolds({ host, name }: HostFacts, seen: Seen): Cause | null {
 		return { kind: 'told-by-others', name, uuid, generated_time, well: isWell };
 	}
 	if (known.on_maintenance) {
-		const isAlive = Object.values(seen.reads).some((r) => r.ok && r.nodes.get(host)?.alive);
+		// `return` takes only a host that the matrix leaves alone.
+		const isAlive = judgeOne(host, seen).verdict === 'none';
 		return { kind: 'out-of-service', name, segment, alive: isAlive };
 	}
 	const times = rows.map((row) => Date.parse(row.generated_time) + duplicateWindowMs + 1000);

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import { closedIncident } from '../../../../handlers/lib/decide/recovery/closing.ts';
 import type { Statement } from '../../../../handlers/lib/decide/recovery/incident.ts';
+import { suppose } from '../../../../handlers/lib/decide/suppose.ts';
 import { fencedOf } from '../../../fixtures/memory/fencing.ts';
 import {
 	beside,
@@ -238,4 +239,17 @@ test('hosts that were reported while all clocks were a day ahead hold nobody', (
 		closedIncident(notifiedOf(host, 86_400), 'returned', now + 87_000_000);
 	const history = { a: ahead('n2'), b: ahead('n3') };
 	assert.deepEqual(notified(planAfter(30, { ...dead, kept: { history } })), ['n1']);
+});
+test('a host that is out of service and has lost storage is not offered return, which would refuse it', () => {
+	const masakari = masakariOf(['n1'], [], { n1: { on_maintenance: true } });
+	assert.deepEqual(planAfter(60, { ...storage, masakari }).holds.get('n1'), [
+		{ gate: 'masakari', kind: 'out-of-service', name: 'n1', segment: 'rack-1', alive: false },
+	]);
+});
+test('a host that is out of service and well is offered return', () => {
+	const masakari = masakariOf(['n1'], [], { n1: { on_maintenance: true } });
+	const seen = { ...worldOf({ masakari }), opinions: new Map() };
+	assert.deepEqual(suppose('n1', { storage: 'down' }, seen).holds, [
+		{ gate: 'masakari', kind: 'out-of-service', name: 'n1', segment: 'rack-1', alive: true },
+	]);
 });
