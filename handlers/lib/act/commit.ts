@@ -2,6 +2,7 @@
 
 import type { Context } from '../context.ts';
 import { plan } from '../decide/plan.ts';
+import { isJustForcedDown } from '../decide/recovery/compute-service.ts';
 import type { Incident } from '../decide/recovery/incident.ts';
 import { generatedTimeAt } from '../decide/recovery/notification.ts';
 import { type Recovery, recoveryIn } from '../decide/steps.ts';
@@ -34,14 +35,17 @@ interface Dropped {
  * that was seen alive is confirmed anew. A controller that cannot see the host any more leaves it to others.
  */
 export async function lookAgain<S extends Recovery>(
-	{ kind, host: { host, name } }: S,
+	{ kind, host: { host, name, incident } }: S,
 	before: World,
 	context: Context,
 ): Promise<Standing<S> | Dropped> {
-	const { world, steps, view, hosts } = plan(await observe(context, before));
+	// This host is proven off, and its doors were silent a moment ago.
+	const knocks = isJustForcedDown(incident, context.clock.now()) ? before.knocks : undefined;
+	const { world, steps, view, hosts } = plan(await observe(context, before, knocks));
 	const isAsked = (step: Recovery): step is S => step.kind === kind && step.host.host === host;
 	const step = recoveryIn(steps);
 	if (step && isAsked(step)) return { step, world };
+	if (knocks) return { step: null, failure: null };
 	await putView(context, world, view);
 	if (hosts.get(host)?.verdict !== 'undecided') return { step: null, failure: null };
 	const failure = lostReason(name, world);

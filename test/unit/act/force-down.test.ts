@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { holdText } from '../../../handlers/lib/words/holds.ts';
 import { reasons } from '../../../handlers/lib/words/reasons.ts';
-import { incidentIn, put, stopHolder, viewIn } from '../../fixtures/memory/effects.ts';
+import { incidentIn, put, run, stopHolder, viewIn } from '../../fixtures/memory/effects.ts';
 import { createLab, type FenceLab, well } from '../../fixtures/memory/fencing.ts';
 import { all, fencing, wordOf } from '../../fixtures/memory/world.ts';
 
@@ -29,6 +29,20 @@ test('Nova is told between the proof of the power-off and the notification', asy
 	assert.ok(incidentIn(lab)?.nova?.down_at);
 	await lab.cycles(3);
 	assert.deepEqual(told(lab), [down, post]);
+});
+
+test('the last look before the POST knocks again, unless Nova was told a moment ago (I1)', async () => {
+	for (const [seconds, expected] of [
+		[1, [down, post]],
+		[3, [down]],
+	] as const) {
+		const lab = await proven();
+		await run(lab);
+		lab.pass(seconds);
+		lab.after('connect', () => Object.assign(lab, { door: 'answered' }));
+		await run(lab);
+		assert.deepEqual(told(lab), expected);
+	}
 });
 
 test('Nova is told nothing of a host that is not proven off (I10)', async () => {

@@ -16,12 +16,15 @@ import { lastClosed } from './returning.ts';
 
 /** How long VMs are counted after Masakari's last word, ms. */
 const longestMs = 7_200_000;
+/** Nobody asks this soon after the notification, ms: there is no news yet, and Nova has Masakari to answer. */
+const soonestMs = 4000;
 /** How many VMs are named that failed. */
 const mostNamed = 5;
 
 /** Whether Masakari or Nova may still have news of a recovery. `ran` are the VMs that ran before it. */
 export function isFollowed(incident: Incident, now: number, ran: readonly string[] = []): boolean {
 	const { masakari_status: status, notified_at = now, status_at = notified_at, vms } = incident;
+	if (Math.abs(now - (incident.notified_at ?? 0)) < soonestMs) return false;
 	if (status === undefined || !finalStatuses.includes(status)) return true;
 	if (isListened(incident, now)) return true;
 	// People move those that failed. Without a count, Nova has been away since the recovery began.
