@@ -2,7 +2,7 @@
 
 import { reasons } from '../../words/reasons.ts';
 import { shorten } from '../../words/text.ts';
-import type { World } from '../world.ts';
+import { unlessFarAhead, type World } from '../world.ts';
 import { hasRun, noteOf, ranBefore } from './before.ts';
 import { type Evacuation, isListened, stillReports, type Vm } from './compute-service.ts';
 import {
@@ -146,9 +146,10 @@ export function troubleOf(incident: Incident, now: number): 'failed' | 'stalled'
 	if (status === 'failed' || status === 'ignored') return 'failed';
 	if (status === 'finished') {
 		if (vms === undefined || vms.running === vms.total) return null;
-		return vms.failed > 0 || now - status_at >= startMs ? 'failed' : null;
+		return vms.failed > 0 || now - unlessFarAhead(status_at, now) >= startMs ? 'failed' : null;
 	}
-	const stillFor = now - Math.max(notified_at, vms?.last_at ?? 0);
+	const stillFor =
+		now - Math.max(...[notified_at, vms?.last_at ?? 0].map((at) => unlessFarAhead(at, now)));
 	return stillFor >= (status === 'new' ? newMs : stillMs) ? 'stalled' : null;
 }
 

@@ -12,7 +12,7 @@ import { stillReports } from '../recovery/compute-service.ts';
 import { type Incident, isPoweredOff } from '../recovery/incident.ts';
 import { needsWitness } from '../recovery/power-off.ts';
 import { troubleOf } from '../recovery/vms.ts';
-import { type HostFacts, isInForce, type Opinion, type World } from '../world.ts';
+import { type HostFacts, isInForce, type Opinion, unlessFarAhead, type World } from '../world.ts';
 import { type Finding, finding, type Held, type Progress, type Reported } from './finding.ts';
 
 /** After this long a host that left and did not return is a warning, and then critical, seconds. */
@@ -79,7 +79,7 @@ export function findIncident(host: string, incident: Incident, planned: Planned)
 	if (state === 'notified') return findRecovery(incident, isBack, world.now);
 	if (isBack) return finding('coming-back', 1, { name });
 	// It began when the host had been dead for `confirm`.
-	const isLate = world.now - opened_at >= world.settings.confirmMs;
+	const isLate = world.now - unlessFarAhead(opened_at, world.now) >= world.settings.confirmMs;
 	const loud = facts && opinion?.fell != null ? levelOf(opinion, facts, world) : isLate ? 2 : 1;
 	const holds = holdsOn(host, planned);
 	const silent = facts && holds.length === 0 && needsWitness(facts, incident, world.now);

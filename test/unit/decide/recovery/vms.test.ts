@@ -129,6 +129,9 @@ for (const [masakari_status, seconds, vms, expected] of [
 	['running', 900, missing, 'stalled'],
 	['running', 3000, { ...missing, last_at: now - 60_000 }, null],
 	['error', 900, missing, 'stalled'],
+	// All clocks were set back by a day since.
+	['new', -86_400, missing, 'stalled'],
+	['finished', -86_400, missing, 'failed'],
 	['finished', 59, missing, null],
 	['finished', 60, missing, 'failed'],
 	['finished', 3000, { ...missing, running: 3 }, null],
