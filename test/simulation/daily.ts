@@ -213,7 +213,7 @@ const beside: readonly Scene[] = [
 
 /** The defaults of a cloud with fencing. */
 const fenced = {
-	settings: { fencing: { ...fencing, forceDown: true }, silentMs: 12_000 },
+	settings: { fencing: { ...fencing, forceDown: true }, silentMs: 11_000 },
 } as const;
 
 /** A death that gossip notices after 2.5 s. The host has last reported to Nova at 100 s. */
@@ -227,18 +227,18 @@ const dies =
 
 const soon: readonly Scene[] = [
 	{
-		name: 'with fencing, a host crashes: told within 23 s',
-		until: 109 + 23,
-		expected: [['n01', 109, 2.5 + 12]],
+		name: 'with fencing, a host crashes: told within 22 s',
+		until: 109 + 22,
+		expected: [['n01', 109, 2.5 + 11]],
 		poweredOff: ['n01'],
 		forcedDown: ['n01'],
 		play: dies(109, 'on'),
 		options: fenced,
 	},
 	{
-		name: 'with fencing, a host loses its power: not powered off, told within 13 s',
-		until: 109 + 13,
-		expected: [['n01', 109, 2.5 + 5]],
+		name: 'with fencing, a host loses its power: not powered off, told within 12 s',
+		until: 109 + 12,
+		expected: [['n01', 109, 2.5 + 4]],
 		forcedDown: ['n01'],
 		play: dies(109, 'off'),
 		options: fenced,
@@ -252,12 +252,12 @@ const soon: readonly Scene[] = [
 		options: fenced,
 	},
 	{
-		name: 'with fencing, a host hangs for up to 14 s, and later a switch dies',
+		name: 'with fencing, a host hangs for up to 13 s, and later a switch dies',
 		until: 800,
 		expected: [],
 		play: (cloud) => {
 			watched(cloud);
-			cloud.networks.hang('n09', 100, 100 + cloud.time.between(8, 14));
+			cloud.networks.hang('n09', 100, 100 + cloud.time.between(8, 13));
 			for (const host of rack) cloud.networks.cut(host, 600);
 		},
 		options: fenced,

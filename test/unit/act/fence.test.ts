@@ -153,13 +153,13 @@ test('a host that was switched on and stays dead is powered off again if an oper
 	assert.deepEqual([offs(lab), posts(lab)], [['off n1', 'off n1'], ['POST n1 NORMAL']]);
 });
 
-test('a silent host whose BMC says off three times is reported after 5 s, and not switched off', async () => {
+test('a silent host whose BMC says off three times is reported after 4 s, and not switched off', async () => {
 	const lab = createLab();
 	lab.bmcs['n1'] = { power: 'off' };
 	await run(lab);
 	await run(lab);
 	assert.deepEqual(lab.said(), ['status n1', 'status n1', 'status n1']);
-	lab.pass(2.5);
+	lab.pass(1.5);
 	await run(lab);
 	assert.deepEqual(lab.said().slice(3), ['status n1', 'POST n1 NORMAL']);
 });

@@ -193,9 +193,9 @@ test('the configuration is where --config says, or else the environment, or else
 	assert.throws(() => configPath('', {}), UsageError);
 });
 
-test('a silent host that is powered off first waits 12 s, unless confirm is set; the digest is the same', async () => {
+test('a silent host that is powered off first waits 11 s, unless confirm is set; the digest is the same', async () => {
 	const fenced = await load(`${minimal}fencing: { mode: off }\n`);
 	const set = await load(`${minimal}fencing: { mode: off }\nconfirm: 15s\n`);
-	assert.deepEqual([fenced.settings.silentMs, set.settings.silentMs], [12_000, undefined]);
+	assert.deepEqual([fenced.settings.silentMs, set.settings.silentMs], [11_000, undefined]);
 	assert.equal(fenced.digest, set.digest);
 });

@@ -15,7 +15,7 @@ export const patienceMs = (
 
 /**
  * Whether the controllers' agents are set to notice a death in half the time. That goes with `silentMs`, which is chosen
- * for it: a host has to be gone for 14 s in all. An operator's own `confirm` counts on Consul's usual times.
+ * for it: a host has to be gone for 13 s in all. An operator's own `confirm` counts on Consul's usual times.
  */
 export const hasFastGossip = ({ silentMs }: Settings): boolean => silentMs !== undefined;
 

@@ -79,7 +79,7 @@ export function isProvenOff(host: string, seen: Seen): boolean {
 // A host that fell alone
 
 /** A host whose BMC says off waits only for this long after its fall, seconds: by then a second host of its rack is missed. */
-export const darkSeconds = 5;
+export const darkSeconds = 4;
 /** Its readings are a proof for this long, seconds. Afterwards it is powered off like any other host. */
 const proofSeconds = 15;
 
