@@ -179,12 +179,12 @@ async function tellEnd(way: WholeWay, lane: Lane, uuid: string): Promise<void> {
 
 /** Gives the seconds until the VM runs elsewhere. */
 async function tellMoved({ nova }: WholeWay, lane: Lane, vm: string): Promise<number> {
-	await nova.untilEvacuated(vm);
-	lane.tell('evacuating', 'Nova evacuates the VM');
-	const host = await nova.untilElsewhere(vm, lane.host);
-	const seconds = systemClock.uptime() - lane.began;
-	lane.tell('vm_active', `Nova: the VM is ACTIVE on ${host}`, { vm, to: host });
-	return seconds;
+	const { to, beganAt, endedAt } = await nova.untilEvacuated(vm);
+	lane.tell('evacuating', 'Nova evacuates the VM', {}, uptimeAt(beganAt));
+	const { status, host } = await nova.vm(vm);
+	if (status !== 'ACTIVE' || host !== to) throw new Error(`VM ${vm} is ${status} on ${host}`);
+	lane.tell('vm_active', `Nova: the VM is ACTIVE on ${to}`, { vm, to }, uptimeAt(endedAt));
+	return uptimeAt(endedAt) - lane.began;
 }
 
 /** Rounds of the check after `confirm` in which a host that was taken for a dead one would have been told. */

@@ -118,10 +118,8 @@ interface Nova {
 	vm(id: string): Promise<Vm>;
 	/** The VM, as soon as this is true of it. */
 	until(id: string, what: string, probe: (vm: Vm) => boolean): Promise<Vm>;
-	/** Resolves when an evacuation of it has begun, by Nova's own record. */
-	untilEvacuated(id: string): Promise<void>;
-	/** Gives its new host, once Nova's own record has it running elsewhere than on this one. */
-	untilElsewhere(id: string, host: string): Promise<string>;
+	/** Its evacuation by Nova's own record, once that is done: the VM runs at its new host. Times are wall ms. */
+	untilEvacuated(id: string): Promise<{ to: string; beganAt: number; endedAt: number }>;
 	/** Resolves when all VMs are gone. */
 	deleteAll(): Promise<void>;
 	/** Resolves when Nova has a host's nova-compute so: may it have VMs, and is it there. */
@@ -149,9 +147,6 @@ async function openNova({ rest, sql, novaUrl: url, glanceUrl }: OpenStack): Prom
 	};
 	const servicesOf = async (host: string) =>
 		listAt(await rest('GET', `${url}/os-services?binary=nova-compute&host=${host}`), 'services');
-	// Each question to the API keeps its one worker for 0.2 s, and Masakari's recovery would wait for that.
-	const untilRow = (text: string, what: string) =>
-		eventually(async () => (await sql('nova', text))[0], { ...patience, everyMs: 150, what });
 	const nova: Nova = {
 		image,
 		vm,
@@ -174,14 +169,16 @@ async function openNova({ rest, sql, novaUrl: url, glanceUrl }: OpenStack): Prom
 				{ ...patience, what },
 			),
 		untilEvacuated: async (id) => {
-			const found = `select id from migrations where migration_type = 'evacuation' and instance_uuid = '${id}'`;
-			await untilRow(found, `an evacuation of ${id}`);
-		},
-		untilElsewhere: async (id, host) => {
-			const runs = `vm_state = 'active' and task_state is null and host <> '${host}'`;
-			const found = `select host from instances where uuid = '${id}' and ${runs}`;
-			const [to = ''] = await untilRow(found, `${id} ACTIVE elsewhere than on ${host}`);
-			return to;
+			const times = ['created_at', 'updated_at'].map((at) => `extract(epoch from ${at}) * 1000`);
+			const found = `select dest_compute, ${times.join(', ')} from migrations
+				where migration_type = 'evacuation' and status = 'done' and instance_uuid = '${id}'`;
+			// Each question to the API would keep its one worker for 0.2 s, and Masakari would wait for that.
+			const [to = '', began, ended] = await eventually(async () => (await sql('nova', found))[0], {
+				...patience,
+				everyMs: 1000,
+				what: `an evacuation of ${id}`,
+			});
+			return { to, beganAt: Number(began), endedAt: Number(ended) };
 		},
 		deleteAll: async () => {
 			const listed = async () => listAt(await rest('GET', `${url}/servers`), 'servers');
