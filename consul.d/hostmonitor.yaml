@@ -22,7 +22,8 @@ mode: observe
 # matrix_file: matrix.yaml
 
 # A host has to be silent for this long before it is recovered. A host that is still up on any network waits four times
-# as long. Without this line, a silent host waits only 10 s where it is powered off first (fencing.mode: off).
+# as long. Without this line, a silent host waits only 11 s where it is powered off first (fencing.mode: off),
+# and the controllers' agents are then installed with faster gossip.
 # confirm: 15s
 
 # Hosts that fall together are taken for a broken network, and are not recovered. at_once: how many may fall together
