@@ -50,7 +50,9 @@ for (const knock of ['answered', 'refused', 'silent', 'none'] as const) {
 	test(`a host whose storage is down is ${knock === 'silent' ? '' : 'not '}dead if its door says: ${knock}`, () => {
 		const knocks = { 'n1/storage': knock, 'n2/storage': 'answered' as const };
 		const given = { ...storage, knocks };
-		assert.deepEqual(notified(planAfter(60, given)), knock === 'silent' ? ['n1'] : []);
+		const planned = planAfter(60, given);
+		assert.equal(planned.hosts.get('n1')?.verdict === 'recovery', knock === 'silent');
+		assert.deepEqual(notified(planned), knock === 'silent' ? ['n1'] : []);
 	});
 }
 
