@@ -1,20 +1,13 @@
 import { isSilent } from '../networks/health.ts';
 import { lastPower } from '../recovery/found-off.ts';
 import { isPoweredOff } from '../recovery/incident.ts';
-import {
-	type HostFacts,
-	isInForce,
-	type Opinion,
-	unlessFarAhead,
-	type World,
-	wallTime,
-} from '../world.ts';
+import { type HostFacts, type Opinion, unlessFarAhead, type World, wallTime } from '../world.ts';
 import { isAlive } from './knocks.ts';
 import { verdictIfUp } from './matrix.ts';
 import { blank, calmSeconds, hasLivedOn, isBack, isDue, isUnreported } from './memory.ts';
 import { allRegained, hasSpoken, isNewOutage, outageOf, withUndated } from './outage.ts';
 import { vouchedSince } from './reach.ts';
-import { isBounded } from './recover-word.ts';
+import { isStanding } from './recover-word.ts';
 import { isFallen } from './together.ts';
 import { vectorWithOthers } from './vote.ts';
 
@@ -149,8 +142,7 @@ export function nextOpinion(facts: HostFacts, world: World): Opinion | null {
 	const isWanted = incident !== undefined || isUnreported(world, host);
 	const isAgentless = agentless.length > 0 || Object.keys(opinion.lives_on).length > 0;
 	// An operator's `recover` ends with the host's return, and only this opinion knows of that.
-	const word = world.stored.recover[host]?.value;
-	const isSaid = word !== undefined && isBounded(word, world.now) && isInForce(word, world.now);
+	const isSaid = isStanding(world.stored.recover[host]?.value, world.now);
 	const isKept = isWanted || isAgentless || isSaid || opinion.unsure !== null;
 	return isKept || isFallen(opinion, world.uptime) ? opinion : null;
 }

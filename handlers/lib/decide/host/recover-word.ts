@@ -4,6 +4,7 @@ import { isSilent } from '../networks/health.ts';
 import {
 	type HostFacts,
 	type HostOverride,
+	isInForce,
 	type Stored,
 	type World,
 	wallSlackMs,
@@ -17,6 +18,10 @@ export const recoverMs = 900_000;
 export function isBounded({ at, until }: HostOverride, now: number): boolean {
 	return until !== undefined && until - at <= recoverMs && at <= now + wallSlackMs;
 }
+
+/** Whether a `recover` in KV still stands. Nobody deletes one that ended without a notification. */
+export const isStanding = (word: HostOverride | undefined, now: number): boolean =>
+	word !== undefined && isBounded(word, now) && isInForce(word, now);
 
 /** An operator's `recover` for this host. An attempt that Masakari did not take has not used it up. */
 function recoverOf(host: string, { recover, incidents }: Stored): HostOverride | undefined {

@@ -11,7 +11,7 @@ import { lacksWord, vouchedSince } from './reach.ts';
 /** Hosts that fall within this time of each other fell together, seconds. */
 const togetherSeconds = 120;
 /** Gossip notices hosts that fall in the same moment within this time of each other, seconds. */
-const sameMomentSeconds = 15;
+export const sameMomentSeconds = 15;
 /** A host's word on a network that it has lost ends at most this long after gossip has noticed, seconds. */
 const staleSeconds = 12;
 const hourMs = 3_600_000;
