@@ -3,10 +3,12 @@
     hostmonitor_own_settings: "{{ hostmonitor_settings | to_nice_yaml }}"
 
 # All by one task of one host: where another host's task is delegated, `ansible_host` may still be that host's.
+# The braces make sh read all of it first. Ansible reads no output until then, and both would wait for ever.
 - name: Write each host's installer
   ansible.builtin.command:
     cmd: sh
     stdin: |
+      {
       set -e
       umask 077
       cd {{ hostmonitor_work }}
@@ -18,6 +20,7 @@
         --config host.yaml {{ hostvars[host].hostmonitor_host }} >installer
       echo {{ host }} $(base64 -w 0 installer)
       {% endfor %}
+      }
   delegate_to: "{{ hostmonitor_first }}"
   run_once: true
   no_log: true

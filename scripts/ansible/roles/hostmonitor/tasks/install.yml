@@ -1,8 +1,11 @@
-# What it prints has no secrets; what it is has.
+# What it prints has no secrets; what it is has. The braces make sh read all of it, also if it ends early.
 - name: Run the installer
   ansible.builtin.command:
     cmd: sh
-    stdin: "{{ dict(hostmonitor_installers.stdout_lines | map('split'))[inventory_hostname] | b64decode }}"
+    stdin: |
+      {
+      {{ dict(hostmonitor_installers.stdout_lines | map('split'))[inventory_hostname] | b64decode }}
+      }
   environment:
     CHECK: "{{ 'yes' if ansible_check_mode else '' }}"
   throttle: "{{ 1 if hostmonitor_role == 'controller' else 0 }}"

@@ -5,7 +5,7 @@
       set -e
       umask 077
       keys={{ hostmonitor_keys | quote }}
-      trap 'rm -f "$keys.new"' EXIT
+      trap 'cat >/dev/null; rm -f "$keys.new"' EXIT # with stdin unread, Ansible would lose the cause
       {{ ansible_playbook_python | quote ~ ' -m ansible vault encrypt' if hostmonitor_vault_file else 'cat' }} >"$keys.new"
       {{ 'mv "$keys.new" "$keys"' if hostmonitor_to_keep else '' }}
     stdin: "{{ hostmonitor_to_keep or 'a trial' }}"

@@ -23,6 +23,7 @@ hostmonitor_told: |
   {{ lookup('ansible.builtin.file', hostmonitor_clouds) if hostmonitor_clouds else '' }}
 hostmonitor_begin: |
   set -e
+  trap 'cat >/dev/null' EXIT # with stdin unread, Ansible would lose the cause
   umask 077
   rm -rf {{ hostmonitor_work }}
   mkdir -p {{ hostmonitor_work }}/keys
