@@ -101,9 +101,13 @@ class Play {
 		if (this.#stored.maintenance[host]) return this.#isTold(host);
 		// Masakari keeps a host that it was told on maintenance, until an operator takes it off.
 		if (this.#rowsOf(host).length > 0 && !this.#freed.has(host)) return this.#isTold(host);
-		// An old KV may remember that it had left before.
-		const since = this.#story.restoredAt > 0 ? 0 : -2;
-		const hasLeft = lastFacts.some((facts) => isGone(facts) && facts.slice(since).includes('left'));
+		const hasLeft = names.some((network, i) => {
+			const facts = lastFacts[i] ?? [];
+			if (this.#story.restoredAt === 0) return isGone(facts) && facts.slice(-2).includes('left');
+			// An old KV may remember that it had left before, and only a clear word corrects that.
+			const isUnclear = truth.factOf(host, network).fact === 'unclear';
+			return (isGone(facts) || isUnclear) && facts.includes('left');
+		});
 		return !hasLeft && this.#schedule.kind !== 'together';
 	}
 
