@@ -1,6 +1,7 @@
 /**
- * From 0.2.0 to today and back, controller by controller, on real Consul. Hosts die and return on the way.
- * 0.2.0 is built from this repository's history.
+ * Upgrades a cloud from an earlier release and rolls it back, controller by controller, on real
+ * Consul, while hosts fail and return. `UPGRADE_FROM` names the release, by default the latest.
+ * It is built from this repository's history.
  */
 
 import assert from 'node:assert/strict';
@@ -20,12 +21,17 @@ import { consulGet, type NodeCheck } from '../stand/consul/api.ts';
 import { type Cloud, computeNames, type Host, startCloud } from '../stand/consul/cloud.ts';
 import { eventually } from '../stand/eventually.ts';
 import { type MasakariApi, startMasakariApi } from '../stand/masakari/api.ts';
-import { filesBelow, strictRelease } from './release.ts';
+import { filesBelow, upgradeSources } from './release.ts';
 
 interface Release {
 	readonly version: string;
 	readonly root: string;
 }
+
+const wanted = process.env['UPGRADE_FROM'];
+const source =
+	upgradeSources.findLast(({ version }) => wanted === undefined || version === wanted) ??
+	assert.fail(`UPGRADE_FROM=${wanted} is not a release that can be upgraded`);
 
 const today: Release = { version: manifest.version, root: resolve(import.meta.dirname, '../..') };
 let earlier: Release;
@@ -39,13 +45,13 @@ const said = new Set<string>();
 const controller = (number: number) => cloud.host(`controller-${number}`);
 
 async function buildEarlier(): Promise<Release> {
-	const root = await cached(`release-${strictRelease}`, async (cwd) => {
+	const root = await cached(`release-${source.commit}`, async (cwd) => {
 		const archive = join(cwd, 'source.tar');
-		await execa('git', ['archive', '--output', archive, strictRelease], { cwd: today.root });
+		await execa('git', ['archive', '--output', archive, source.commit], { cwd: today.root });
 		await execa('tar', ['-xf', archive], { cwd });
 		await execa('npm', ['run', 'build'], { cwd, timeout: 600_000 });
 	});
-	return { version: '0.2.0', root };
+	return { version: source.version, root };
 }
 
 /** As a package does it: each file is replaced at once, and no agent is touched. */
@@ -156,7 +162,7 @@ test('a host that dies while the last controller is upgraded is reported once (I
 	assertOne(masakari, 'compute-2', await cloud.until('reported', notified('compute-2')));
 });
 
-test('0.2.0 is installed again, and ends what this release has begun', async () => {
+test(`${source.version} is installed again, and ends what this release has begun`, async () => {
 	await operate(controller(1), 'pause', '--name', 'back', '--reason', 'the way back');
 	await operate(controller(1), 'maintenance', 'compute-3', '--reason', 'more disks', '--for', '1h');
 	const bringBack = (name: string) => {
@@ -179,9 +185,9 @@ test('0.2.0 is installed again, and ends what this release has begun', async () 
 	assert.deepEqual(told, ['compute-1', 'compute-2'], 'and not the host in maintenance');
 });
 
-test('0.2.0 reads every value that was stored on the way, and all controllers had one digest', async () => {
+test(`${source.version} reads every value that was stored on the way, and all controllers had one digest`, async () => {
 	const strict: { parseStored: typeof parseStored } = await import(
-		join(earlier.root, 'handlers/lib/schema/stored.ts')
+		join(earlier.root, source.kvParser)
 	);
 	const values = ((await endRecording?.()) ?? []).map((entry) => strict.parseStored([entry], 0));
 	assert.deepEqual(

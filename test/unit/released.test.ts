@@ -178,7 +178,9 @@ for (const release of readdirSync(released)) {
 	});
 
 	test(`${release}: every option in its help is still taken`, async () => {
-		const usages = textOf(release, 'help.txt').matchAll(/^usage: hostmonitor (\w+)(.*(\n .*)*)/gm);
+		const usages = textOf(release, 'help.txt').matchAll(
+			/^usage: hostmonitor ([\w-]+)(.*(\n .*)*)/gm,
+		);
 		for (const [, command = '', rest = ''] of usages) {
 			for (const option of [...(rest.match(/--[\w-]+/g) ?? []), '--config']) {
 				// The first unknown option is refused, so the command does not run.
