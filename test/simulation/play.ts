@@ -1,26 +1,11 @@
 /** Plays the scenes for `run.ts`, which says how. */
 
-import { createHash } from 'node:crypto';
-import { Cloud } from '../../scripts/lib/rehearsal/cloud.ts';
-import { settings } from '../fixtures/memory/world.ts';
-import { forgetAll } from '../fixtures/player/memo.ts';
-import { alone } from './alone.ts';
-import { daily } from './daily.ts';
-import { gossip } from './gossip.ts';
-import { hostNames, type Scene } from './scene.ts';
-import { together } from './together.ts';
+import { runScenario, scenarios } from './scenarios.ts';
+import type { Scene } from './scene.ts';
 
 /** Plays a scene once. Returns the seconds from each cut to its report, and what is not as the scene says. */
 async function play(scene: Scene, run: number): Promise<{ delays: number[]; wrong: string[] }> {
-	forgetAll();
-	const { hosts = 12, controllers, settings: changed } = scene.options ?? {};
-	const seed = createHash('sha256').update(`${scene.name} ${run}`).digest().readInt32BE();
-	const cloud = new Cloud(seed, hostNames(hosts), { ...settings, ...changed }, controllers);
-	// Each 20th run plays every look: no scene is green only because looks are left out.
-	cloud.skipsQuietLooks = run % 20 !== 0;
-	scene.play(cloud);
-	await cloud.time.play(scene.until);
-	if (cloud.bugs.length > 0) throw cloud.bugs[0];
+	const cloud = await runScenario(scene, run);
 	const delays: number[] = [];
 	const wrong: string[] = [];
 	const rest = cloud.masakari.told;
@@ -40,9 +25,7 @@ async function play(scene: Scene, run: number): Promise<{ delays: number[]; wron
 
 const runs = Number(process.env['RUNS'] ?? 20);
 const [, , word = ''] = process.argv;
-const scenes = [...alone, ...together, ...gossip, ...daily].filter(({ name }) =>
-	name.includes(word),
-);
+const scenes = scenarios.filter(({ name }) => name.includes(word));
 if (scenes.length === 0) {
 	console.error(`no scene has "${word}" in its name`);
 	process.exitCode = 64;

@@ -1,0 +1,22 @@
+/** The golden file of the simulator's trace, and how the current code's trace is made. */
+
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { bundlePlayer } from '../fixtures/player/bundle.ts';
+
+export const goldenFile = join(import.meta.dirname, 'golden-trace.txt');
+
+/** Returns the output of `trace.ts` for these arguments. */
+export async function runTrace(args: readonly string[] = []): Promise<string> {
+	const { file, remove } = await bundlePlayer('simulation/trace.ts');
+	try {
+		const { stdout } = await execa(process.execPath, ['--max-semi-space-size=32', file, ...args], {
+			stripFinalNewline: false,
+			maxBuffer: 500_000_000,
+			timeout: 1_200_000,
+		});
+		return stdout;
+	} finally {
+		await remove();
+	}
+}

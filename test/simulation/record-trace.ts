@@ -1,0 +1,13 @@
+/**
+ * `npm run trace` records the golden trace anew, after an intended change of behaviour.
+ * `npm run trace -- TEXT` records nothing, and prints every event of the scenarios that have TEXT
+ * in their names.
+ */
+
+import { writeFile } from 'node:fs/promises';
+import { goldenFile, runTrace } from './golden-trace.ts';
+
+const args = process.argv.slice(2);
+const trace = await runTrace(args);
+if (args.length > 0) process.stdout.write(trace);
+else await writeFile(goldenFile, trace);

@@ -1,0 +1,35 @@
+/** The list of all scenarios, and how one of them is run on the simulator. */
+
+import { createHash } from 'node:crypto';
+import { Cloud } from '../../scripts/lib/rehearsal/cloud.ts';
+import { settings } from '../fixtures/memory/world.ts';
+import { forgetAll } from '../fixtures/player/memo.ts';
+import { alone } from './alone.ts';
+import { daily } from './daily.ts';
+import { gossip } from './gossip.ts';
+import { hostNames, type Scene } from './scene.ts';
+import { together } from './together.ts';
+
+export const scenarios: readonly Scene[] = [...alone, ...together, ...gossip, ...daily];
+
+/**
+ * Runs a scenario to its end, and returns the cloud. The scenario's name and the number of the run
+ * seed the random numbers. `prepare` gets the cloud before anything happens in it.
+ */
+export async function runScenario(
+	scenario: Scene,
+	run: number,
+	prepare?: (cloud: Cloud) => void,
+): Promise<Cloud> {
+	forgetAll();
+	const { hosts = 12, controllers, settings: changed } = scenario.options ?? {};
+	const seed = createHash('sha256').update(`${scenario.name} ${run}`).digest().readInt32BE();
+	const cloud = new Cloud(seed, hostNames(hosts), { ...settings, ...changed }, controllers);
+	// Every 20th run skips no cycle, so that no scenario passes only because cycles are skipped.
+	cloud.skipsQuietLooks = run % 20 !== 0;
+	prepare?.(cloud);
+	scenario.play(cloud);
+	await cloud.time.play(scenario.until);
+	if (cloud.bugs.length > 0) throw cloud.bugs[0];
+	return cloud;
+}
