@@ -1,43 +1,46 @@
-#!/usr/bin/env tsx
 /**
- * `npm run test:defenceless`: plays the attacks of `attacks/attacks.test.ts` where nothing stops them. Each patch below
- * test/mutations that names an attack is applied to one copy of the tree. Every attack has to succeed there, so that
- * its test fails by an assertion. A test that stays green proves nothing.
+ * Runs the tests of `attacks.test.ts` on a copy of the tree whose defences are removed, by all
+ * mutants that name an attack. Every attack has to succeed there, so that its test fails by an
+ * assertion. A test that still passes proves nothing about the defence.
  */
+
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { execa } from 'execa';
-import { applyPatch, loadMutants, type Mutant, runTests, withCopy } from '../mutations/mutants.ts';
+import { messageOf } from '../../handlers/lib/errors.ts';
+import { type Mutant, mutate, readMutants, readSources } from '../mutations/table.ts';
+import { runTests, withCopy } from '../mutations/working-copy.ts';
 import { consulBinary } from '../stand/consul/agent.ts';
 
-const file = 'test/attacks/attacks.test.ts';
-const timeoutMs = 600_000;
-/** What is only named by a check, since nothing of ours stops it. */
+/** The titles of attacks that hostmonitor cannot stop, and only reports. */
 const unstoppable = /which nothing stops/;
 
-/** How the tests end on a copy of the tree that all of these are taken out of. */
-const playWithout = (defences: readonly Mutant[]) =>
+const runAttacksWith = (mutants: readonly Mutant[]) =>
 	withCopy(async (dir) => {
-		for (const { name, patch } of defences) {
-			const refused = await applyPatch(dir, patch);
-			if (refused) throw new Error(`${name}: its patch does not apply any more: ${refused}`);
+		const sources = new Map(readSources());
+		for (const mutant of mutants) {
+			const { file, text } = mutate(mutant, sources);
+			sources.set(file, text);
+			await writeFile(join(dir, file), text);
 		}
 		await execa(process.execPath, ['--import', 'tsx', 'scripts/build.ts'], { cwd: dir });
-		// The copy has none of its own, and much that is waited for will never come.
+		// The copy has no Consul binary. Many waits will time out, so their timeout is shortened.
 		Object.assign(process.env, { CONSUL_BIN: consulBinary(), PATIENCE: '45' });
-		return runTests(dir, file, [], timeoutMs);
+		return runTests(dir, 'test/attacks/attacks.test.ts', []);
 	});
 
 async function main(): Promise<void> {
-	const defences = (await loadMutants()).filter(({ attacks }) => attacks.length > 0);
-	const { ended, output } = await playWithout(defences);
-	const failures = defences
+	const mutants = readMutants().filter(({ attacks }) => attacks.length > 0);
+	const { results, output } = await runAttacksWith(mutants);
+	const failures = mutants
 		.flatMap(({ attacks }) => attacks)
-		.filter((attack) => !ended.some(({ title }) => title === attack))
+		.filter((attack) => !results.some(({ title }) => title === attack))
 		.map((attack) => `no test "${attack}" ran`);
-	for (const { title, end, error } of ended.filter((test) => !unstoppable.test(test.title))) {
-		const { what } = defences.find(({ attacks }) => attacks.includes(title)) ?? {};
-		if (what === undefined) failures.push(`no patch says what stops "${title}"`);
-		else if (end === 'asserted') console.log(`${title}\n\tsucceeds. ${what}`);
-		else failures.push(`"${title}" ${end}: ${error ?? 'its attack does not succeed'}`);
+	for (const { title, outcome, error } of results.filter((one) => !unstoppable.test(one.title))) {
+		const { breaks } = mutants.find(({ attacks }) => attacks.includes(title)) ?? {};
+		if (breaks === undefined) failures.push(`no mutant removes the defence against "${title}"`);
+		else if (outcome === 'assertion-failed') console.log(`${title}\n\tsucceeds. ${breaks}`);
+		else failures.push(`"${title}" ${outcome}: ${error ?? 'its attack does not succeed'}`);
 	}
 	if (failures.length > 0) throw new Error([output, ...failures].join('\n'));
 }
@@ -45,6 +48,6 @@ async function main(): Promise<void> {
 try {
 	await main();
 } catch (error) {
-	console.error(error instanceof Error ? error.message : error);
+	console.error(messageOf(error));
 	process.exitCode = 1;
 }

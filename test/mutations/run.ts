@@ -1,75 +1,98 @@
-#!/usr/bin/env tsx
 /**
- * `npm run test:mutations [-- NAME …]`: breaks the code in each of the ways that the patches here describe, in a copy of the
- * tree, and expects the tests that its patch names to go red by an assertion of theirs. `--list` says what there is. Exits
- * 1 if a mutant survives, or cannot be judged.
+ * `npm run test:mutations [-- NAME …]` applies each row of `mutants.yaml` to a copy of the tree, and
+ * expects the row's tests to fail by an assertion. `--list` prints the names. Exits with 1 if a
+ * mutant survives or cannot be judged.
  */
-import {
-	loadMutants,
-	type Mutant,
-	runTests,
-	titlesByFile,
-	tryMutant,
-	type Verdict,
-	withCopy,
-} from './mutants.ts';
 
-/** Each is a process or two on one core. */
-const atOnce = 2;
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { messageOf } from '../../handlers/lib/errors.ts';
+import type { TestResult } from './mutant-reporter.ts';
+import { type Mutant, mutate, readMutants, readSources } from './table.ts';
+import { runTests, withCopy } from './working-copy.ts';
 
-/** Does it for all in their order, two at a time. */
-async function each<T>(items: readonly T[], action: (item: T) => Promise<void>): Promise<void> {
-	const queue = [...items];
-	const work = async () => {
-		for (let item = queue.shift(); item !== undefined; item = queue.shift()) await action(item);
-	};
-	await Promise.all(Array.from({ length: atOnce }, work));
+/** The table names tests by title. These files run all tests that it may name. */
+const entryFiles = ['test/unit/all.ts', 'test/model/model.test.ts'];
+const workers = 2;
+
+const sources = readSources();
+
+const withTitle = (title: string, results: readonly TestResult[]): TestResult[] =>
+	results.filter((result) => result.title.includes(title));
+
+/** Runs the named tests without a mutant: they have to pass, and the results have their files. */
+async function runBaseline(titles: readonly string[]): Promise<TestResult[]> {
+	const runs = await withCopy((dir) =>
+		Promise.all(entryFiles.map((file) => runTests(dir, file, titles))),
+	);
+	const results = runs.flatMap((run) => run.results);
+	const problems = [
+		...titles
+			.filter((title) => withTitle(title, results).length === 0)
+			.map((title) => `no test has "${title}" in its title`),
+		...results
+			.filter(({ outcome }) => outcome !== 'passed')
+			.map(({ title, error }) => `"${title}" fails without a mutant: ${error}`),
+	];
+	if (problems.length > 0) {
+		throw new Error([...runs.map(({ output }) => output), ...problems].join('\n'));
+	}
+	return results;
 }
 
-/** Runs and says how long it took. */
-async function timed<T>(action: () => Promise<T>): Promise<[T, string]> {
-	const begin = performance.now();
-	const result = await action();
-	return [result, `${((performance.now() - begin) / 1000).toFixed(1)} s`];
+/** Returns why the tests with this title did not kill a mutant, or null if one of them did. */
+function whyNotKilled(title: string, results: readonly TestResult[]): string | null {
+	const named = withTitle(title, results);
+	if (named.some(({ outcome }) => outcome === 'assertion-failed')) return null;
+	if (named.length === 0) return `BROKEN: no test "${title}" ran`;
+	const crashed = named.find(({ outcome }) => outcome === 'crashed');
+	return crashed
+		? `BROKEN: "${crashed.title}" crashed: ${crashed.error}`
+		: `SURVIVED: "${title}" passes`;
 }
 
-/** Guards that are red without any patch, with what was said: they prove nothing. */
-const redGuards = (mutants: readonly Mutant[]): Promise<string[]> =>
-	withCopy(async (dir) => {
-		const red: string[] = [];
-		const files = titlesByFile(mutants.flatMap(({ guards }) => guards));
-		await each([...files], async ([file, titles]) => {
-			const { ended, output } = await runTests(dir, file, titles);
-			const isGreen = ended.length > 0 && ended.every(({ end }) => end === 'passed');
-			if (!isGreen) red.push(`${file} is red without a patch\n${output}`);
-		});
-		return red;
-	});
-
-function lineOf({ name }: Mutant, verdict: Verdict, took: string): string {
-	return verdict.kind === 'killed'
-		? `${name}: killed by "${verdict.by}" in ${took}`
-		: `${name}: ${verdict.kind.toUpperCase()} in ${took}: ${verdict.reason}`;
+/** Runs a mutant's tests in the copy `dir`, and restores it. Returns nothing if all of them fail. */
+async function tryMutant(
+	mutant: Mutant,
+	dir: string,
+	baseline: readonly TestResult[],
+): Promise<string[]> {
+	const { file, text } = mutate(mutant, sources);
+	const named = mutant.tests.flatMap((title) => withTitle(title, baseline));
+	const [results, outputs]: [TestResult[], string[]] = [[], []];
+	await writeFile(join(dir, file), text);
+	for (const testFile of new Set(named.map((result) => result.file))) {
+		const run = await runTests(dir, testFile, mutant.tests);
+		results.push(...run.results);
+		outputs.push(run.output);
+	}
+	await writeFile(join(dir, file), sources.get(file) ?? '');
+	const problems = mutant.tests.flatMap((title) => whyNotKilled(title, results) ?? []);
+	return problems.length > 0 ? [...problems, ...outputs] : [];
 }
 
-async function main(argv: readonly string[]): Promise<void> {
-	const all = await loadMutants();
-	const unknown = argv.filter((arg) => arg !== '--list' && !all.some(({ name }) => name === arg));
-	if (unknown.length > 0) throw new Error(`no mutant is called ${unknown.join(', ')}; try --list`);
-	if (argv.includes('--list')) {
-		for (const { name, what } of all) console.log(`${name.padEnd(28)}${what}`);
+async function main(args: readonly string[]): Promise<void> {
+	const all = readMutants();
+	if (args.includes('--list')) {
+		for (const { name, breaks } of all) console.log(`${name.padEnd(34)}${breaks}`);
 		return;
 	}
-	const chosen = argv.length === 0 ? all : all.filter(({ name }) => argv.includes(name));
-	const [red, tookGreen] = await timed(() => redGuards(chosen));
-	if (red.length > 0) throw new Error(red.join('\n'));
-	console.log(`the tests are green without a patch in ${tookGreen}`);
+	const unknown = args.filter((arg) => !all.some(({ name }) => name === arg));
+	if (unknown.length > 0) throw new Error(`no mutant is called ${unknown.join(', ')}; try --list`);
+	const chosen = all.filter(({ name }) => args.length === 0 || args.includes(name));
+	const baseline = await runBaseline([...new Set(chosen.flatMap(({ tests }) => tests))]);
+
+	const queue = [...chosen];
 	const failed: string[] = [];
-	await each(chosen, async (mutant) => {
-		const [verdict, took] = await timed(() => tryMutant(mutant));
-		if (verdict.kind !== 'killed') failed.push(`${mutant.name} (${verdict.kind})`);
-		console.log(lineOf(mutant, verdict, took));
-	});
+	// A worker keeps its copy, so that tsx compiles only the mutated file anew.
+	const work = async (dir: string) => {
+		for (let mutant = queue.shift(); mutant; mutant = queue.shift()) {
+			const problems = await tryMutant(mutant, dir, baseline);
+			if (problems.length > 0) failed.push(mutant.name);
+			console.log(`${mutant.name}: ${problems.join('\n').trim() || 'killed'}`);
+		}
+	};
+	await Promise.all(Array.from({ length: workers }, () => withCopy(work)));
 	if (failed.length > 0) console.log(`not killed: ${failed.sort().join(', ')}`);
 	console.log(`${chosen.length - failed.length} passed, ${failed.length} failed`);
 	if (failed.length > 0) process.exitCode = 1;
@@ -78,6 +101,6 @@ async function main(argv: readonly string[]): Promise<void> {
 try {
 	await main(process.argv.slice(2));
 } catch (error) {
-	console.error(error instanceof Error ? error.message : error);
+	console.error(messageOf(error));
 	process.exitCode = 1;
 }
