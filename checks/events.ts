@@ -6,22 +6,6 @@
  */
 
 import { hostname } from 'node:os';
-import { type Context, openContext } from '../handlers/lib/context.ts';
-import {
-	decideSight,
-	failingOccasion,
-	type Occasion,
-	type Sight,
-} from '../handlers/lib/decide/events/occasions.ts';
-import { eventLimits, findUnsent } from '../handlers/lib/decide/events/outbox.ts';
-import { plan } from '../handlers/lib/decide/plan.ts';
-import { type Finding, finding } from '../handlers/lib/decide/report/finding.ts';
-import { type World, wallTime } from '../handlers/lib/decide/world.ts';
-import { LaterReleaseError, messageOf, ValueError } from '../handlers/lib/errors.ts';
-import { runEventProgram } from '../handlers/lib/io/event-program.ts';
-import { configPath, loadConfig } from '../handlers/lib/io/load-config.ts';
-import { observe, observeAll } from '../handlers/lib/observe.ts';
-import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
 import {
 	lettersInKv,
 	lettersOnDisk,
@@ -29,10 +13,27 @@ import {
 	readEventVms,
 	type Sender,
 	sendEvents,
-} from '../handlers/lib/send-events.ts';
-import { eventInput } from '../handlers/lib/words/events.ts';
-import { journal } from '../handlers/lib/words/journal-lines.ts';
-import { reportText, wellTexts } from '../handlers/lib/words/report.ts';
+} from '../handlers/lib/act/send-events.ts';
+import { type Context, openContext } from '../handlers/lib/context.ts';
+import { plan } from '../handlers/lib/decide/plan.ts';
+import { LaterReleaseError, messageOf, ValueError } from '../handlers/lib/errors.ts';
+import { runEventProgram } from '../handlers/lib/io/event-program.ts';
+import { configPath, loadConfig } from '../handlers/lib/io/load-config.ts';
+import { eventInput } from '../handlers/lib/messages/events.ts';
+import type { Finding } from '../handlers/lib/model/finding.ts';
+import { type World, wallTime } from '../handlers/lib/model/world.ts';
+import { observe, observeAll } from '../handlers/lib/observe.ts';
+import { reportText, wellTexts } from '../handlers/lib/report/check-output.ts';
+import {
+	decideSight,
+	failingOccasion,
+	type Occasion,
+	type Sight,
+} from '../handlers/lib/report/event-triggers.ts';
+import { finding } from '../handlers/lib/report/findings.ts';
+import { journal } from '../handlers/lib/report/journal.ts';
+import { eventLimits, findUnsent } from '../handlers/lib/report/outbox.ts';
+import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
 
 const limits = { lastPostSeconds: 0, fenceSeconds: 0, masakariMs: 4000 };
 /** No program begins later than this after the start, so that the deadline cuts none. */

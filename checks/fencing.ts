@@ -8,7 +8,12 @@
 
 import { askBmcs, certainlyAsked } from '../handlers/lib/act/fence.ts';
 import { openContext } from '../handlers/lib/context.ts';
-import { currentSnapshots, vectorsOf } from '../handlers/lib/decide/networks/snapshot.ts';
+import { hostsOfConsul, underOwnNames } from '../handlers/lib/decide/network/host-match.ts';
+import { currentSnapshots, vectorsOf } from '../handlers/lib/decide/network/snapshot.ts';
+import { openFence } from '../handlers/lib/io/fence-agents.ts';
+import { loadFencing } from '../handlers/lib/io/load-config.ts';
+import { codedText } from '../handlers/lib/messages/findings.ts';
+import { reportText, wellTexts } from '../handlers/lib/report/check-output.ts';
 import {
 	addFaults,
 	askingOrder,
@@ -16,15 +21,10 @@ import {
 	decideBmcFindings,
 	findFaults,
 	isAnyDoubtful,
-} from '../handlers/lib/decide/report/fencing-check.ts';
-import { finding } from '../handlers/lib/decide/report/finding.ts';
-import { hostsOfConsul, underOwnNames } from '../handlers/lib/decide/spelling.ts';
-import { openFence } from '../handlers/lib/io/fence-agents.ts';
-import { loadFencing } from '../handlers/lib/io/load-config.ts';
+} from '../handlers/lib/report/fencing-check.ts';
+import { finding } from '../handlers/lib/report/findings.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
 import { readStored, recordBmcs } from '../handlers/lib/store.ts';
-import { codedText } from '../handlers/lib/words/findings.ts';
-import { reportText, wellTexts } from '../handlers/lib/words/report.ts';
 
 const limits = { lastPostSeconds: 0, fenceSeconds: 70, masakariMs: 0 };
 /** Of that, what is left for sure when the asking begins. */

@@ -1,4 +1,5 @@
 #!/usr/bin/env tsx
+
 /**
  * Script check of the service `hostmonitor`, every 60 s on each controller's hub agent: compares Masakari's segments with
  * what Consul sees, so that a host that nobody would recover is known before it dies. Once a day it also
@@ -8,9 +9,15 @@
  * `notifiers/<controller>`.
  */
 
+import { readRight } from '../handlers/lib/act/permission.ts';
 import { returnQuietHosts } from '../handlers/lib/act/return-host.ts';
 import { type Context, openContext } from '../handlers/lib/context.ts';
 import { plan } from '../handlers/lib/decide/plan.ts';
+import { requesterOf } from '../handlers/lib/io/openstack/keystone-client.ts';
+import { textForOthers } from '../handlers/lib/messages/findings.ts';
+import type { Stored } from '../handlers/lib/model/world.ts';
+import { observeAll } from '../handlers/lib/observe.ts';
+import { reportText, wellTexts } from '../handlers/lib/report/check-output.ts';
 import {
 	decideMasakariFindings,
 	findForged,
@@ -18,17 +25,11 @@ import {
 	notifierFaults,
 	reportedIncidents,
 	type Said,
-} from '../handlers/lib/decide/report/masakari-check.ts';
-import { masakariMetrics } from '../handlers/lib/decide/report/metrics.ts';
-import { decideProtection } from '../handlers/lib/decide/report/protection.ts';
-import type { Stored } from '../handlers/lib/decide/world.ts';
-import { requesterOf } from '../handlers/lib/io/openstack/keystone-client.ts';
-import { observeAll } from '../handlers/lib/observe.ts';
-import { readRight } from '../handlers/lib/right.ts';
+} from '../handlers/lib/report/masakari-check.ts';
+import { masakariMetrics } from '../handlers/lib/report/metrics.ts';
+import { decideProtection } from '../handlers/lib/report/protection.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
 import { recordNotifier } from '../handlers/lib/store.ts';
-import { textForOthers } from '../handlers/lib/words/findings.ts';
-import { reportText, wellTexts } from '../handlers/lib/words/report.ts';
 
 const limits = { lastPostSeconds: 0, fenceSeconds: 0, masakariMs: 10_000 };
 

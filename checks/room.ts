@@ -6,12 +6,12 @@
  */
 
 import { getPriority, setPriority } from 'node:os';
-import { findShortages, roomMetrics } from '../handlers/lib/decide/report/room-check.ts';
+import { patienceSeconds, renewRoomReport } from '../handlers/lib/act/capacity.ts';
 import { configPath, loadConfig } from '../handlers/lib/io/load-config.ts';
-import { patienceSeconds, renewRoomReport } from '../handlers/lib/room.ts';
+import { roomText } from '../handlers/lib/messages/capacity.ts';
+import { findShortages, roomMetrics } from '../handlers/lib/report/capacity-check.ts';
+import { reportText, wellTexts } from '../handlers/lib/report/check-output.ts';
 import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
-import { reportText, wellTexts } from '../handlers/lib/words/report.ts';
-import { roomText } from '../handlers/lib/words/room.ts';
 
 async function check(run: Run): Promise<CheckResult> {
 	// On a busy controller everything else comes first.

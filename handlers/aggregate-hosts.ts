@@ -6,7 +6,7 @@
  */
 import { openContext } from './lib/context.ts';
 import { runUntilQuiet } from './lib/cycle.ts';
-import { aggregateWatch } from './lib/decide/networks/watches.ts';
+import { aggregateWatch } from './lib/decide/watches.ts';
 import { drainStdin, runHandler } from './lib/run.ts';
 import { parseKv } from './lib/schema/answers/consul-answers.ts';
 import { recordHandlerRun } from './lib/store.ts';

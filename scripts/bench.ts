@@ -6,11 +6,11 @@
  * `-- reaches` only the hosts' own checks, and `-- room` only the forecast.
  */
 import { join } from 'node:path';
-import { measureController } from '../test/stand/bench/controller.ts';
-import { measureReaches } from '../test/stand/bench/reaches.ts';
-import { measureRoom } from '../test/stand/bench/room.ts';
-import { openSized } from '../test/stand/bench/size.ts';
-import { openTeller, runDemo, type Teller } from '../test/stand/demo/terminal.ts';
+import { measureRoom } from '../test/harness/bench/capacity.ts';
+import { measureController } from '../test/harness/bench/controller.ts';
+import { measureReaches } from '../test/harness/bench/reach-checks.ts';
+import { openSized } from '../test/harness/bench/size.ts';
+import { openTeller, runDemo, type Teller } from '../test/harness/demo/terminal.ts';
 import { fetchNode } from './lib/build/cached.ts';
 
 const median = (numbers: readonly number[]): number =>

@@ -9,7 +9,7 @@ import { dirname, join, resolve } from 'node:path';
 import { deflateSync } from 'node:zlib';
 import { build, type Metafile, type Plugin, transform } from 'esbuild';
 import { standaloneValidators } from './lib/build/standalone.ts';
-import { readAssets } from './lib/worst-day/page/assets.ts';
+import { readAssets } from './lib/rehearse/page/assets.ts';
 
 const root = resolve(import.meta.dirname, '..');
 const dist = join(root, 'dist');

@@ -7,9 +7,9 @@
  * Needs root on Debian 12. Leaves nothing behind, also on Ctrl-C.
  */
 import { parseArgs } from 'node:util';
-import { playFireDrill } from '../test/stand/demo/fire-drill.ts';
-import { playWholeWay, setUpWholeWay } from '../test/stand/demo/openstack-story.ts';
-import { openTeller, runDemo } from '../test/stand/demo/terminal.ts';
+import { playFireDrill } from '../test/harness/demo/fire-drill.ts';
+import { playWholeWay, setUpWholeWay } from '../test/harness/demo/openstack-story.ts';
+import { openTeller, runDemo } from '../test/harness/demo/terminal.ts';
 
 const usage = `usage: npm run demo:openstack -- [--json] [--kept] [--more N] | --drill
 

@@ -5,10 +5,10 @@
  * told. Leaves nothing behind, also on Ctrl-C.
  */
 import { parseArgs } from 'node:util';
-import { keep, playSettings } from '../test/stand/demo/keep.ts';
-import { setUp } from '../test/stand/demo/stage.ts';
-import { playStory } from '../test/stand/demo/story.ts';
-import { openTeller, runDemo } from '../test/stand/demo/terminal.ts';
+import { keep, playSettings } from '../test/harness/demo/keep.ts';
+import { playStory } from '../test/harness/demo/story.ts';
+import { openTeller, runDemo } from '../test/harness/demo/terminal.ts';
+import { setUp } from '../test/harness/demo/testbed.ts';
 
 const usage = `usage: npm run demo -- [--json] [--keep]
 

@@ -6,10 +6,10 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { runDemo } from '../test/stand/demo/terminal.ts';
-import { nights, pagerText } from '../test/stand/night/nights.ts';
-import { openShell, switchName } from '../test/stand/night/shell.ts';
-import { filesOf, openStage, type Stage } from '../test/stand/night/stage.ts';
+import { runDemo } from '../test/harness/demo/terminal.ts';
+import { nights, pagerText } from '../test/harness/night/nights.ts';
+import { openShell, switchName } from '../test/harness/night/shell.ts';
+import { filesOf, openStage, type Stage } from '../test/harness/night/testbed.ts';
 
 /** How long a recovery that was begun may take until its VMs run again. */
 const patienceMs = 60_000;

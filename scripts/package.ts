@@ -12,7 +12,7 @@ import { messageOf } from '../handlers/lib/errors.ts';
 import manifest from '../package.json' with { type: 'json' };
 import { cache, cached, fetchNode } from './lib/build/cached.ts';
 import { readPackageVersion } from './lib/build/package-version.ts';
-import { bashCompletion, manualPage } from './lib/cli/manual.ts';
+import { bashCompletion, manualPage } from './lib/manual.ts';
 
 const usage = `usage: npm run package -- [--arch amd64|arm64] [--out DIR] [--version VERSION] [--fast]
 

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
-import { openBrowser } from '../test/stand/page/browser.ts';
-import { writeInvented } from '../test/stand/page/invented-cloud.ts';
-import { linesText } from './lib/worst-day/card.ts';
-import type { Report } from './lib/worst-day/report.ts';
+import { openBrowser } from '../test/harness/page/browser.ts';
+import { writeInvented } from '../test/harness/page/invented-cloud.ts';
+import { linesText } from './lib/rehearse/card.ts';
+import type { Report } from './lib/rehearse/report.ts';
 
 const shown = ['crash', 'power', 'switch-restart', 'switch', 'three-crashes'];
 const root = resolve(import.meta.dirname, '..');

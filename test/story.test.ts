@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { linePattern } from '../handlers/lib/words/findings.ts';
+import { linePattern } from '../handlers/lib/messages/findings.ts';
 import { type InstalledCloud, startInstalled } from './fixtures/clusters/installed-cloud.ts';
 import { assertOne, notified, posted } from './fixtures/clusters/notified.ts';
 import { wellPattern } from './fixtures/findings.ts';

@@ -3,17 +3,18 @@
 import { act, type Done, takeStep } from './act/act.ts';
 import { readEarlyPowers, readHeldPowers } from './act/fence.ts';
 import type { Context } from './context.ts';
-import { currentSnapshots, emptySnapshot } from './decide/networks/snapshot.ts';
-import { sawOfNetwork, sawOfSnapshots, snapshotWatch } from './decide/networks/watches.ts';
+import { currentSnapshots, emptySnapshot } from './decide/network/snapshot.ts';
 import { couldAct, type Planned, plan } from './decide/plan.ts';
-import { isProving } from './decide/recovery/power-off.ts';
-import { countDead } from './decide/report/pipeline-check.ts';
+import { isProving } from './decide/recovery/fencing.ts';
 import { recoveryIn, stepsOf } from './decide/steps.ts';
-import type { World } from './decide/world.ts';
+import { sawOfNetwork, sawOfSnapshots, snapshotWatch } from './decide/watches.ts';
 import { ConsulError, messageOf, PartlyError } from './errors.ts';
+import { timers, timersMs } from './model/timers.ts';
+import type { World } from './model/world.ts';
 import { observe } from './observe.ts';
+import { cycleText } from './report/journal.ts';
+import { countDead } from './report/pipeline-check.ts';
 import { putSnapshot, putView, readStored, recordHandlerRun, renewView } from './store.ts';
-import { cycleText } from './words/journal-lines.ts';
 
 /** What one cycle came to. */
 export interface Cycle {
@@ -61,18 +62,15 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 	throw new PartlyError(`controllers/${context.self}: written ${conflicts} times by others`);
 }
 
-/** Cycles begin at least one second apart, and five after a failure or while another controller acts. */
-const [soonSeconds, againSeconds] = [1, 5];
-
 /** Seconds since boot at which a handler looks again; null if only a change can bring anything new. */
 function nextCycle({ planned, done, isFoundOff }: Cycle, uptime: number): number | null {
 	// After a report the next host's turn may have come.
 	if (done.notified.length + done.fenced.length > 0 || isFoundOff) return uptime;
-	if (recoveryIn(planned.steps)) return uptime + againSeconds;
-	const proving = isProving(planned.world.stored) ? uptime + againSeconds : Infinity;
+	if (recoveryIn(planned.steps)) return uptime + timers.cycleRetry;
+	const proving = isProving(planned.world.stored) ? uptime + timers.cycleRetry : Infinity;
 	const next = Math.min(planned.next ?? Infinity, proving);
 	if (next === Infinity) return null;
-	return planned.isTurnNext ? next : Math.max(next, uptime + soonSeconds);
+	return planned.isTurnNext ? next : Math.max(next, uptime + timers.minCycleInterval);
 }
 
 /**
@@ -125,7 +123,7 @@ export async function runUntilQuiet(context: Context, seconds: number): Promise<
 		const waitMs = (Math.min(next, end) - uptime) * 1000;
 		if (waitMs > 0 && (await kv.waitForChange(folderToWatch(cycle), stored.index, waitMs))) {
 			// KV may change again and again.
-			const early = Math.min(begun + soonSeconds, next) - clock.uptime();
+			const early = Math.min(begun + timers.minCycleInterval, next) - clock.uptime();
 			if (early > 0) await clock.sleep(early * 1000);
 			if (clock.uptime() < next) continue;
 		}
@@ -135,12 +133,6 @@ export async function runUntilQuiet(context: Context, seconds: number): Promise<
 		}
 	}
 }
-
-/** Gossip reaches this agent some seconds after the catalog, which alone fires the watch. */
-const unclearSeconds = 5;
-/** A leader that died is replaced within 11 s, and no watch fires for what it missed meanwhile. */
-const unreadableSeconds = 14;
-const againMs = 1000;
 
 /** What snapshot-network does: it reads one network until that is clear, and brings its snapshot up to it. */
 export async function refreshSnapshot(context: Context, network: string): Promise<void> {
@@ -155,13 +147,13 @@ export async function refreshSnapshot(context: Context, network: string): Promis
 			const snapshot = currentSnapshots(settings, reads, stored)[network] ?? emptySnapshot;
 			const isWritten = await putSnapshot(context, network, snapshot, stored);
 			const isUnclear = [...reading.nodes.values()].some(({ health }) => health === 'unknown');
-			if (isWritten && (!isUnclear || isOver(unclearSeconds))) {
+			if (isWritten && (!isUnclear || isOver(timers.gossipLag))) {
 				await recordHandlerRun(context, snapshotWatch(network), sawOfNetwork(snapshot));
 				return;
 			}
-		} else if (isOver(unreadableSeconds)) {
+		} else if (isOver(timers.leaderElection)) {
 			throw new ConsulError(`${network} cannot be read: ${reading?.error ?? 'not asked'}`);
 		}
-		await clock.sleep(againMs);
+		await clock.sleep(timersMs.snapshotRetry);
 	}
 }

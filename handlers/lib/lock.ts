@@ -1,14 +1,13 @@
 import type { Context } from './context.ts';
 import { messageOf } from './errors.ts';
-import { journal } from './words/journal-lines.ts';
+import { timers, timersMs } from './model/timers.ts';
+import { journal } from './report/journal.ts';
 
 /** A held lock: what its session is, and how to give it back. */
 export interface Lock {
 	readonly session: string;
 	release(): Promise<void>;
 }
-
-const renewEveryMs = 3000;
 
 /**
  * Takes the lock for this process, or null where somebody acts already. Renewed until released; one
@@ -18,7 +17,7 @@ export async function takeLock(context: Context): Promise<Lock | null> {
 	const { kv, finalKv, self, clock, log } = context;
 	const session = await kv.createSession({
 		name: `hostmonitor lock of ${self}`,
-		ttlSeconds: 10,
+		ttlSeconds: timers.lockTtl,
 		behavior: 'delete',
 	});
 	const value = JSON.stringify({ version: 1, controller: self, at: clock.now() });
@@ -35,7 +34,7 @@ export async function takeLock(context: Context): Promise<Lock | null> {
 			log('warn', journal.lockNotRenewed(messageOf(error)));
 		});
 	};
-	const stopRenewing = clock.every(renewEveryMs, renew);
+	const stopRenewing = clock.every(timersMs.lockRenewal, renew);
 	return {
 		session,
 		release: async () => {

@@ -1,30 +1,22 @@
 /** Every read and write of the hub's KV. */
 
 import type { Context } from './context.ts';
-import { keyOf } from './decide/names.ts';
-import { type NoteKind, type NoteValues, noteKey } from './decide/notes.ts';
+import { noteKey } from './decide/recovery/annotations.ts';
 import { type AttemptOutcome, withOutcome } from './decide/recovery/attempts.ts';
 import { recordLate } from './decide/recovery/closing.ts';
-import { type ClosedIncident, type Incident, recordsOf } from './decide/recovery/incident.ts';
-import { changesOf } from './decide/report/changes.ts';
-import { addEnded, type Ended, endedBy } from './decide/report/metrics.ts';
 import { isAlone, type Reason, standBack } from './decide/view.ts';
-import {
-	type BmcFaults,
-	type HandlerRuns,
-	isSame,
-	keyIn,
-	type Notifier,
-	type Snapshot,
-	type Stored,
-	type View,
-	type World,
-	wallTime,
-} from './decide/world.ts';
 import { InputError, PartlyError } from './errors.ts';
-import type { Kv, KvOperation } from './io/kv.ts';
-import type { Lock } from './lock.ts';
-import { parseEntry } from './schema/answers/consul-answers.ts';
+import type { Kv } from './io/kv.ts';
+import type { NoteKind, NoteValues } from './model/annotations.ts';
+import { type ClosedIncident, type Incident, recordsOf } from './model/incident.ts';
+import type { BmcFaults, HandlerRuns, Notifier, Snapshot, View } from './model/kv.ts';
+import { keyOf } from './model/names.ts';
+import { timers } from './model/timers.ts';
+import { isSame, keyIn, type Stored, type World, wallTime } from './model/world.ts';
+import { changesOf } from './report/changes.ts';
+import { changeText, journal } from './report/journal.ts';
+import { addEnded, type Ended, endedBy } from './report/metrics.ts';
+import { type KvEntry, parseEntry } from './schema/answers/consul-answers.ts';
 import {
 	parseBmcFaults,
 	parseClosedIncident,
@@ -37,7 +29,6 @@ import {
 } from './schema/kv/stored.ts';
 import { mayBeSpelledEarlier } from './schema/kv/stored-keys.ts';
 import type { ParseStored } from './schema/parse.ts';
-import { changeText, journal } from './words/journal-lines.ts';
 
 /** Everything in KV, parsed; what does not parse is listed, not acted on. */
 export async function readStored({ kv }: Pick<Context, 'kv'>): Promise<Stored> {
@@ -146,61 +137,6 @@ export async function recordOutcome(
 	if (key) await updateClosed(kv, key, (closed) => recordLate(closed, number, outcome, now));
 }
 
-/** The transaction's assertion that an operator's key is as the decision found it. */
-function unchanged(key: string, entry: { readonly index: number } | null | undefined): KvOperation {
-	return entry
-		? { verb: 'check-index', key, index: entry.index }
-		: { verb: 'check-not-exists', key };
-}
-
-/**
- * The one transaction that commits to an attempt or a round of fencing. It fails if the lock was lost, or if an
- * operator said something new meanwhile. An attempt uses the operator's `recover` up, a round of fencing keeps it.
- */
-export function commitTransaction(
-	{ stored }: World,
-	host: string,
-	next: Incident,
-	lock: Pick<Lock, 'session'>,
-): KvOperation[] {
-	const keyBelow = (folder: string) => keyIn(stored, `${folder}/${keyOf(host)}`);
-	const recover = stored.recover[host];
-	const operations: KvOperation[] = [
-		{ verb: 'check-session', key: 'lock', session: lock.session },
-		{
-			verb: 'cas',
-			key: keyBelow('hosts'),
-			value: JSON.stringify(next),
-			index: stored.incidents[host]?.index ?? 0,
-		},
-		unchanged('paused', stored.paused),
-		unchanged(keyBelow('maintenance'), stored.maintenance[host]),
-		// Asserted beside being deleted: a delete-cas of a key that was taken back succeeds.
-		unchanged(keyBelow('recover'), recover),
-	];
-	if (recover && next.state === 'notifying') {
-		operations.push({ verb: 'delete-cas', key: keyBelow('recover'), index: recover.index });
-	}
-	return operations;
-}
-
-/** The one transaction that ends an incident; of two that close it, only the first does. */
-export function closingTransaction(
-	key: string,
-	index: number,
-	historyKey: string,
-	closed: ClosedIncident,
-	lock: Pick<Lock, 'session'>,
-): KvOperation[] {
-	return [
-		{ verb: 'check-session', key: 'lock', session: lock.session },
-		// A delete-cas of a key that is gone succeeds.
-		{ verb: 'check-index', key, index },
-		{ verb: 'delete-cas', key, index },
-		{ verb: 'cas', key: historyKey, value: JSON.stringify(closed), index: 0 },
-	];
-}
-
 const viewKey = (self: string) => `controllers/${keyOf(self)}`;
 
 /**
@@ -231,7 +167,7 @@ async function writeView({ kv, self }: Context, stored: Stored, view: View): Pro
 	}
 	const session = await kv.createSession({
 		name: `hostmonitor view of ${self}`,
-		ttlSeconds: 60,
+		ttlSeconds: timers.viewTtl,
 		behavior: 'delete',
 	});
 	if (await kv.acquire(key, text, session)) return true;
@@ -325,3 +261,17 @@ export async function putNote<Kind extends NoteKind>(
 ): Promise<void> {
 	await kv.putCas(noteKey(kind, host), JSON.stringify(note), notes[kind][host]?.index ?? 0);
 }
+
+/** Deletes an annotation, unless it has changed since it was read at this index. */
+export const deleteNote = (kv: Kv, kind: NoteKind, host: string, index: number): Promise<boolean> =>
+	kv.deleteCas(noteKey(kind, host), index);
+
+/** Overwrites a value that does not parse. False if it has changed since it was read. */
+export const replaceMalformed = (kv: Kv, entry: KvEntry, value: unknown): Promise<boolean> =>
+	kv.putCas(entry.Key, JSON.stringify(value), entry.ModifyIndex);
+
+/** No key has this index. Consul looks at the right first, and then writes nothing. */
+const noIndex = Number.MAX_SAFE_INTEGER;
+
+/** Rejects if the token may not write this key. Nothing is written, because the index never matches. */
+export const checkWritable = (kv: Kv, key: string): Promise<unknown> => kv.putCas(key, '', noIndex);

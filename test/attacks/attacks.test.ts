@@ -10,9 +10,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
-import type { Member } from '../../handlers/lib/decide/networks/network.ts';
-import { failed } from '../../handlers/lib/decide/networks/network.ts';
-import { linePattern } from '../../handlers/lib/words/findings.ts';
+import type { Member } from '../../handlers/lib/decide/network/reading.ts';
+import { failed } from '../../handlers/lib/decide/network/reading.ts';
+import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import { notified, posted, postsOf } from '../fixtures/clusters/notified.ts';
 import {
@@ -22,8 +22,8 @@ import {
 	startRendered,
 } from '../fixtures/clusters/rendered-cloud.ts';
 import { notifiedOf } from '../fixtures/memory/world.ts';
-import { createAgent } from '../stand/consul/agent.ts';
-import { eventually } from '../stand/eventually.ts';
+import { createAgent } from '../harness/consul/agent.ts';
+import { eventually } from '../harness/eventually.ts';
 import { alive, dead, highest, insist, leaves } from './gossip.ts';
 import { isAnswered } from './rpc.ts';
 

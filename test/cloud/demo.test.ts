@@ -7,9 +7,9 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { test } from 'node:test';
-import { patienceMs } from '../stand/demo/stage.ts';
-import { eventually } from '../stand/eventually.ts';
-import { CLOUD_MARK } from '../stand/processes.ts';
+import { patienceMs } from '../harness/demo/testbed.ts';
+import { eventually } from '../harness/eventually.ts';
+import { CLOUD_MARK } from '../harness/processes.ts';
 
 /** All that a demo has started and that runs. */
 function startedBy({ pid }: ChildProcess): readonly string[] {

@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { linePattern } from '../../handlers/lib/words/findings.ts';
+import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { type InstalledCloud, startInstalled } from '../fixtures/clusters/installed-cloud.ts';
 import { assertOne, notified } from '../fixtures/clusters/notified.ts';
-import { consulGet } from '../stand/consul/api.ts';
-import type { Host } from '../stand/consul/cloud.ts';
-import { eventually } from '../stand/eventually.ts';
+import { consulGet } from '../harness/consul/api.ts';
+import type { Host } from '../harness/consul/cloud.ts';
+import { eventually } from '../harness/eventually.ts';
 
 let cloud: InstalledCloud;
 let controller: Host;

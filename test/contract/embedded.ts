@@ -1,10 +1,10 @@
 /** The embedded Masakari as the contract's tests want it, with as little of a Keystone as its tokens. */
 
 import { randomUUID } from 'node:crypto';
-import { type Answer, pageAnswer, unexpectedAnswer } from '../stand/masakari/answers.ts';
-import { type MasakariApi, startMasakariApi } from '../stand/masakari/api.ts';
-import type { Authenticate } from '../stand/masakari/server.ts';
-import type { Flavour } from '../stand/masakari/state.ts';
+import { type Answer, pageAnswer, unexpectedAnswer } from '../harness/masakari/answers.ts';
+import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
+import type { Authenticate } from '../harness/masakari/server.ts';
+import type { Flavour } from '../harness/masakari/state.ts';
 import type { Away, ContractServer } from './contract.ts';
 
 const longMs = 30_000;

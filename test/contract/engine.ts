@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { jsonOf } from '../fixtures/servers/raw-request.ts';
-import { eventually } from '../stand/eventually.ts';
+import { eventually } from '../harness/eventually.ts';
 import { type Contract, harmless, type Payload, started, stopped } from './contract.ts';
 
 /** Tests that need an engine. */

@@ -2,13 +2,13 @@
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { openStage, plain, stubborn } from '../openstack/stage.ts';
+import { eventually } from '../harness/eventually.ts';
+import type { OpenStack } from '../harness/openstack/openstack.ts';
+import { textAt } from '../harness/openstack/real-keystone.ts';
+import { masakariRelease } from '../harness/openstack/real-masakari.ts';
+import type { Service } from '../harness/openstack/service.ts';
+import { openStage, plain, stubborn } from '../openstack/testbed.ts';
 import { openTokens, showToken } from '../openstack/tokens.ts';
-import { eventually } from '../stand/eventually.ts';
-import type { OpenStack } from '../stand/openstack/openstack.ts';
-import { textAt } from '../stand/openstack/real-keystone.ts';
-import { masakariRelease } from '../stand/openstack/real-masakari.ts';
-import type { Service } from '../stand/openstack/service.ts';
 import type { Away, ContractServer } from './contract.ts';
 
 const ends = ['finished', 'failed', 'ignored'];

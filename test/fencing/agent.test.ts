@@ -13,7 +13,7 @@ import {
 	password,
 	startBmc,
 	writeFencing,
-} from '../stand/fence/bmc.ts';
+} from '../harness/fence/bmc.ts';
 
 let bmc: Bmc;
 let dir: string;

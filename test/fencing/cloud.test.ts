@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { linePattern } from '../../handlers/lib/words/findings.ts';
+import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import {
 	type InstalledCloud,
@@ -17,7 +17,7 @@ import {
 } from '../fixtures/clusters/installed-cloud.ts';
 import { assertOne, notified, postsOf } from '../fixtures/clusters/notified.ts';
 import { codesIn } from '../fixtures/findings.ts';
-import { type Bmc, password, startBmc, writeFencing } from '../stand/fence/bmc.ts';
+import { type Bmc, password, startBmc, writeFencing } from '../harness/fence/bmc.ts';
 
 const hosts = ['compute-1', 'compute-2', 'compute-3', 'compute-4'] as const;
 const [plain, denied, byHand, stuck] = hosts;

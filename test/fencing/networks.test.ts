@@ -8,10 +8,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import type { Opinion } from '../../handlers/lib/decide/world.ts';
+import type { Opinion } from '../../handlers/lib/model/kv.ts';
 import { heldFor } from '../fixtures/clusters/held.ts';
+import { type Bmc, startBmc, writeFencing } from '../harness/fence/bmc.ts';
 import { type PartitionCloud, startPartition } from '../partition/partition.ts';
-import { type Bmc, startBmc, writeFencing } from '../stand/fence/bmc.ts';
 
 const hosts = ['compute-1', 'compute-2', 'compute-3', 'compute-4'] as const;
 const dark = hosts.slice(0, 2);

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
-import { linePattern } from '../../handlers/lib/words/findings.ts';
-import { consulBinary } from '../stand/consul/agent.ts';
-import { eventually } from '../stand/eventually.ts';
+import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { consulBinary } from '../harness/consul/agent.ts';
+import { eventually } from '../harness/eventually.ts';
 import { type Hosts, sshKey, startHosts } from './hosts.ts';
 
 const root = resolve(import.meta.dirname, '../..');

@@ -3,7 +3,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { resolve } from 'node:path';
 import { execa, execaSync } from 'execa';
-import { atExit, dyingWithParent } from '../stand/processes.ts';
+import { atExit, dyingWithParent } from '../harness/processes.ts';
 
 const script = resolve(import.meta.dirname, '../../scripts/hosts');
 

@@ -7,8 +7,8 @@ import { randomUUID } from 'node:crypto';
 import { createServer, type IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { catalogOf } from '../fixtures/servers/keystone.ts';
-import { faultAnswer } from '../stand/masakari/answers.ts';
-import { startMasakariApi } from '../stand/masakari/api.ts';
+import { faultAnswer } from '../harness/masakari/answers.ts';
+import { startMasakariApi } from '../harness/masakari/api.ts';
 
 const [address = '', password = '', ...hosts] = process.argv.slice(2);
 /** What users may do, by name; all have the same password. */

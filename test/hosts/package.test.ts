@@ -6,11 +6,11 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
-import { changeText, journal as words } from '../../handlers/lib/words/journal-lines.ts';
+import { changeText, journal as words } from '../../handlers/lib/report/journal.ts';
 import manifest from '../../package.json' with { type: 'json' };
+import { consulBinary } from '../harness/consul/agent.ts';
+import { eventually } from '../harness/eventually.ts';
 import { inTurn } from '../partition/partition.ts';
-import { consulBinary } from '../stand/consul/agent.ts';
-import { eventually } from '../stand/eventually.ts';
 import { type Hosts, startHosts } from './hosts.ts';
 
 const packages = mkdtempSync(join(tmpdir(), 'hostmonitor-packages-'));

@@ -7,8 +7,8 @@ import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { execa } from 'execa';
 import { knock } from '../../handlers/lib/io/probe.ts';
-import { type Agent, consulBinary } from '../stand/consul/agent.ts';
-import { eventually } from '../stand/eventually.ts';
+import { type Agent, consulBinary } from '../harness/consul/agent.ts';
+import { eventually } from '../harness/eventually.ts';
 import { openSharedCloud } from './shared-cloud.ts';
 
 const consulD = resolve(import.meta.dirname, '../../consul.d');

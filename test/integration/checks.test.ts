@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { linePattern } from '../../handlers/lib/words/findings.ts';
-import { wellTexts } from '../../handlers/lib/words/report.ts';
+import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { wellTexts } from '../../handlers/lib/report/check-output.ts';
 import { wellText } from '../fixtures/findings.ts';
-import { type MasakariApi, startMasakariApi } from '../stand/masakari/api.ts';
+import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
 import { openSharedCloud, type SharedCloud, storedAt } from './shared-cloud.ts';
 
 describe('checks', () => {

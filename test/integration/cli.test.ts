@@ -4,12 +4,12 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
-import { reasons } from '../../handlers/lib/words/reasons.ts';
+import { reasons } from '../../handlers/lib/messages/reasons.ts';
 import { startGateProxy } from '../fixtures/clusters/gate-proxy.ts';
 import { manyHosts } from '../fixtures/clusters/many-hosts.ts';
 import { literally } from '../fixtures/findings.ts';
 import { hostNames } from '../fixtures/memory/world.ts';
-import { type MasakariApi, startMasakariApi } from '../stand/masakari/api.ts';
+import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
 import { openSharedCloud, type SharedCloud } from './shared-cloud.ts';
 
 describe('hostmonitor', () => {

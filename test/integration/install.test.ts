@@ -7,14 +7,14 @@ import { dirname, join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
 import { readLastLook } from '../../handlers/lib/io/clock.ts';
-import { linePattern } from '../../handlers/lib/words/findings.ts';
-import { reasons } from '../../handlers/lib/words/reasons.ts';
+import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { reasons } from '../../handlers/lib/messages/reasons.ts';
 import { lineOf, type Ran, runBundle } from '../fixtures/bundle.ts';
 import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
 import { literally } from '../fixtures/findings.ts';
-import { type Agent, consulBinary, createAgent } from '../stand/consul/agent.ts';
-import { eventually } from '../stand/eventually.ts';
-import { atExit, claimNumber, hostAddress, killMarked } from '../stand/processes.ts';
+import { type Agent, consulBinary, createAgent } from '../harness/consul/agent.ts';
+import { eventually } from '../harness/eventually.ts';
+import { atExit, claimNumber, hostAddress, killMarked } from '../harness/processes.ts';
 
 describe('an installation by hostmonitor render', () => {
 	const networks = ['management', 'storage'];

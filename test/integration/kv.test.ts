@@ -6,14 +6,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
 import { openConsul } from '../../handlers/lib/io/consul-client.ts';
 import { type Kv, type KvOperation, openKv } from '../../handlers/lib/io/kv.ts';
-import { Timeline } from '../../scripts/lib/rehearsal/timeline.ts';
+import { Timeline } from '../../scripts/lib/simulator/timeline.ts';
 
 import {
 	type AtOnce,
 	createExpiringKv,
 	createVirtualKv,
-} from '../../scripts/lib/rehearsal/virtual-kv.ts';
-import { eventually } from '../stand/eventually.ts';
+} from '../../scripts/lib/simulator/virtual-kv.ts';
+import { eventually } from '../harness/eventually.ts';
 import { openSharedCloud } from './shared-cloud.ts';
 
 let httpAddr = '';

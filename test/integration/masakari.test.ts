@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { linePattern } from '../../handlers/lib/words/findings.ts';
-import { type MasakariApi, startMasakariApi } from '../stand/masakari/api.ts';
-import { isProbe } from '../stand/masakari/faults.ts';
-import type { Caller } from '../stand/masakari/server.ts';
+import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
+import { isProbe } from '../harness/masakari/faults.ts';
+import type { Caller } from '../harness/masakari/server.ts';
 import { openSharedCloud } from './shared-cloud.ts';
 
 let caller: Caller = { project: 'service' };

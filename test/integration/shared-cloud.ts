@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { after } from 'node:test';
 import { type Ran, runBundle } from '../fixtures/bundle.ts';
 import { type HubKv, openHubKv } from '../fixtures/clusters/hub-kv.ts';
-import type { Agent } from '../stand/consul/agent.ts';
-import { consulUntil, type NodeCheck } from '../stand/consul/api.ts';
-import { type Cloud, type Host, startCloud } from '../stand/consul/cloud.ts';
+import type { Agent } from '../harness/consul/agent.ts';
+import { consulUntil, type NodeCheck } from '../harness/consul/api.ts';
+import { type Cloud, type Host, startCloud } from '../harness/consul/cloud.ts';
 
 /** Nothing listens there: for what needs no Masakari. */
 export const noMasakari = { endpoint: 'http://127.0.0.1:9/v1', auth: 'none' };

@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import type { Snapshot } from '../../handlers/lib/decide/world.ts';
+import type { Snapshot } from '../../handlers/lib/model/kv.ts';
 import { lineOf } from '../fixtures/bundle.ts';
 import { startGateProxy } from '../fixtures/clusters/gate-proxy.ts';
-import { eventually } from '../stand/eventually.ts';
+import { eventually } from '../harness/eventually.ts';
 import { openSharedCloud, type SharedCloud, serf, storedAt } from './shared-cloud.ts';
 
 describe('snapshot-network', () => {

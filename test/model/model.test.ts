@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { availableParallelism } from 'node:os';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
-import { type Bundled, bundlePlayer } from '../fixtures/player/bundle.ts';
+import { type Bundled, bundlePlayer } from '../fixtures/simulator/bundle.ts';
 import { type Coverage, isNoted, leastPerThousand } from './schedule.ts';
 
 const replay = process.env['REPLAY'];

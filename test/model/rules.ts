@@ -4,11 +4,11 @@
  * `handlers/README.md` numbers the rules.
  */
 
-import type { ClosedIncident, Incident } from '../../handlers/lib/decide/recovery/incident.ts';
 import type { Notification } from '../../handlers/lib/decide/recovery/notification.ts';
 import type { KvOperation } from '../../handlers/lib/io/kv.ts';
+import type { ClosedIncident, Incident } from '../../handlers/lib/model/incident.ts';
 import type { KvEntry } from '../../handlers/lib/schema/answers/consul-answers.ts';
-import type { Cloud } from '../../scripts/lib/rehearsal/cloud.ts';
+import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { networks as names } from '../fixtures/memory/world.ts';
 import type { Note } from './schedule.ts';
 import {

@@ -1,14 +1,14 @@
 /** What happens in a schedule, whatever the controllers do: to hosts, networks, machines, and by operators. */
 
-import { defaultMatrix } from '../../handlers/lib/decide/host/matrix.ts';
-import { forgetHost } from '../../handlers/lib/decide/networks/snapshot.ts';
-import type { Incident } from '../../handlers/lib/decide/recovery/incident.ts';
-import type { Snapshot } from '../../handlers/lib/decide/world.ts';
-import { Cloud } from '../../scripts/lib/rehearsal/cloud.ts';
-import { noFaults } from '../../scripts/lib/rehearsal/process.ts';
-import type { Timeline } from '../../scripts/lib/rehearsal/timeline.ts';
+import { forgetHost } from '../../handlers/lib/decide/network/snapshot.ts';
+import type { Incident } from '../../handlers/lib/model/incident.ts';
+import type { Snapshot } from '../../handlers/lib/model/kv.ts';
+import { defaultMatrix } from '../../handlers/lib/model/matrix.ts';
+import { Cloud } from '../../scripts/lib/simulator/cloud.ts';
+import { noFaults } from '../../scripts/lib/simulator/process.ts';
+import type { Timeline } from '../../scripts/lib/simulator/timeline.ts';
 import { networks, settings } from '../fixtures/memory/world.ts';
-import { type Audience, onlookerOf } from './onlooker.ts';
+import { type Audience, onlookerOf } from './observer.ts';
 import { jsonIn, junk, Rules } from './rules.ts';
 import type { Fate, Note, Schedule, Troubles, Word } from './schedule.ts';
 import { type Fact, Truth } from './truth.ts';

@@ -3,11 +3,11 @@
  * ask here: no code of the product has a say in it.
  */
 
-import type { Reaches } from '../../handlers/lib/decide/host/reach.ts';
-import { alive, failed, left } from '../../handlers/lib/decide/networks/network.ts';
-import type { Knock } from '../../handlers/lib/decide/world.ts';
-import { type Agent, doorOn } from '../../scripts/lib/rehearsal/agent.ts';
-import type { Cloud } from '../../scripts/lib/rehearsal/cloud.ts';
+import { alive, failed, left } from '../../handlers/lib/decide/network/reading.ts';
+import type { Reaches } from '../../handlers/lib/model/health.ts';
+import type { Knock } from '../../handlers/lib/model/world.ts';
+import { type Agent, doorOn } from '../../scripts/lib/simulator/agent.ts';
+import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { networks } from '../fixtures/memory/world.ts';
 
 /** What gossip, the catalog and its door say of a host on one network. */

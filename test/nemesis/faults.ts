@@ -12,10 +12,10 @@ import {
 } from '../fixtures/clusters/installed-cloud.ts';
 import { notified } from '../fixtures/clusters/notified.ts';
 import { fileOf, rowsOf } from '../fixtures/samples/matrix.ts';
-import type { Agent } from '../stand/consul/agent.ts';
-import { consulGet } from '../stand/consul/api.ts';
-import type { Host } from '../stand/consul/cloud.ts';
-import { eventually } from '../stand/eventually.ts';
+import type { Agent } from '../harness/consul/agent.ts';
+import { consulGet } from '../harness/consul/api.ts';
+import type { Host } from '../harness/consul/cloud.ts';
+import { eventually } from '../harness/eventually.ts';
 import type { Fault, Heal, Target } from './rounds.ts';
 
 /** What some faults last: shorter than any session, and than Consul's patience with a check. */

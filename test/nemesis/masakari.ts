@@ -2,8 +2,8 @@
 
 import { type InstalledCloud, patienceMs } from '../fixtures/clusters/installed-cloud.ts';
 import { isStopped } from '../fixtures/clusters/notified.ts';
-import { faultAnswer } from '../stand/masakari/answers.ts';
-import type { FaultAct, FaultPoint } from '../stand/masakari/faults.ts';
+import { faultAnswer } from '../harness/masakari/answers.ts';
+import type { FaultAct, FaultPoint } from '../harness/masakari/faults.ts';
 import { briefly, signalProcesses, untilMet } from './faults.ts';
 import type { Fault, Heal, Target } from './rounds.ts';
 

@@ -4,11 +4,12 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isDue } from '../../handlers/lib/decide/host/memory.ts';
-import { alive, type Member } from '../../handlers/lib/decide/networks/network.ts';
-import { finalStatuses } from '../../handlers/lib/decide/recovery/incident.ts';
-import type { Snapshot, Stored } from '../../handlers/lib/decide/world.ts';
-import { linePattern } from '../../handlers/lib/words/findings.ts';
+import { isDue } from '../../handlers/lib/decide/host/state.ts';
+import { alive, type Member } from '../../handlers/lib/decide/network/reading.ts';
+import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { finalStatuses } from '../../handlers/lib/model/incident.ts';
+import type { Snapshot } from '../../handlers/lib/model/kv.ts';
+import type { Stored } from '../../handlers/lib/model/world.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import { heldBy, heldFor, operate } from '../fixtures/clusters/held.ts';
 import {
@@ -19,9 +20,9 @@ import {
 	untilServersWell,
 } from '../fixtures/clusters/installed-cloud.ts';
 import { notified, rowsOf } from '../fixtures/clusters/notified.ts';
-import type { Agent } from '../stand/consul/agent.ts';
-import { consulGet } from '../stand/consul/api.ts';
-import { eventually } from '../stand/eventually.ts';
+import type { Agent } from '../harness/consul/agent.ts';
+import { consulGet } from '../harness/consul/api.ts';
+import { eventually } from '../harness/eventually.ts';
 import { controllerFaults } from './faults.ts';
 import type { Ledger } from './ledger.ts';
 import { masakariFaults } from './masakari.ts';

@@ -1,8 +1,8 @@
 /** What happens in a round of the nemesis, and what must come of it: by seed and number alone, without any effect. */
 
-import { Timeline } from '../../scripts/lib/rehearsal/timeline.ts';
+import { Timeline } from '../../scripts/lib/simulator/timeline.ts';
 import type { InstalledCloud } from '../fixtures/clusters/installed-cloud.ts';
-import type { Host } from '../stand/consul/cloud.ts';
+import type { Host } from '../harness/consul/cloud.ts';
 
 /** Dice that fall the same way for the same numbers: each use has numbers of its own. */
 interface Chance {

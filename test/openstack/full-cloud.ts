@@ -3,10 +3,10 @@
  * `east`. `n3` has plenty of room, but is outside.
  */
 
-import type { Host } from '../../handlers/lib/decide/room/cloud.ts';
-import { eventually } from '../stand/eventually.ts';
-import { listAt, textAt } from '../stand/openstack/real-keystone.ts';
-import { crowded, type Stage } from './stage.ts';
+import type { Host } from '../../handlers/lib/capacity/cloud.ts';
+import { eventually } from '../harness/eventually.ts';
+import { listAt, textAt } from '../harness/openstack/real-keystone.ts';
+import { crowded, type Stage } from './testbed.ts';
 
 /** The memory that stays free, MB: enough for two or three of the four rivals, by their order. */
 const gaps: Readonly<Record<string, number>> = { n1: 1100, n2: 600 };

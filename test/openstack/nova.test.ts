@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
 import { type Nova, openNova } from '../../handlers/lib/io/openstack/nova-client.ts';
-import { journal } from '../../handlers/lib/words/journal-lines.ts';
+import { journal } from '../../handlers/lib/report/journal.ts';
 import { operate } from '../fixtures/clusters/held.ts';
-import { computes } from '../stand/openstack/with-consul.ts';
-import { openStage, plain, type Stage } from './stage.ts';
+import { computes } from '../harness/openstack/with-consul.ts';
+import { openStage, plain, type Stage } from './testbed.ts';
 
 describe('the client of the real Nova', () => {
 	let stage: Stage;

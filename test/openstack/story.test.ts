@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import { wellPattern } from '../fixtures/findings.ts';
-import { computes } from '../stand/openstack/with-consul.ts';
-import { isElsewhere, openStage, type Stage } from './stage.ts';
+import { computes } from '../harness/openstack/with-consul.ts';
+import { isElsewhere, openStage, type Stage } from './testbed.ts';
 
 const [dying, lively] = computes;
 let stage: Stage;

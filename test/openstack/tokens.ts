@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict';
 import type { ContractTokens } from '../contract/contract.ts';
 import { jsonOf, send } from '../fixtures/servers/raw-request.ts';
-import { passwordOf } from '../stand/openstack/backends.ts';
-import type { OpenStack } from '../stand/openstack/openstack.ts';
-import { listAt, textAt } from '../stand/openstack/real-keystone.ts';
+import { passwordOf } from '../harness/openstack/backends.ts';
+import type { OpenStack } from '../harness/openstack/openstack.ts';
+import { listAt, textAt } from '../harness/openstack/real-keystone.ts';
 
 /** Makes a user who has only the role `member`, in the project `service`. */
 export async function addMember({ authUrl, rest }: OpenStack, userName: string): Promise<void> {

@@ -5,12 +5,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { linePattern } from '../../handlers/lib/words/findings.ts';
+import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { operate } from '../fixtures/clusters/held.ts';
 import { notified } from '../fixtures/clusters/notified.ts';
-import { type Bmc, startBmc, writeFencing } from '../stand/fence/bmc.ts';
-import { computes } from '../stand/openstack/with-consul.ts';
-import { isElsewhere, openStage, type Stage, settings } from './stage.ts';
+import { type Bmc, startBmc, writeFencing } from '../harness/fence/bmc.ts';
+import { computes } from '../harness/openstack/with-consul.ts';
+import { isElsewhere, openStage, type Stage, settings } from './testbed.ts';
 
 const [, lively, fenced] = computes;
 

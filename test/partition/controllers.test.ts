@@ -5,11 +5,11 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, afterEach, before, test } from 'node:test';
 import { setTimeout as pass } from 'node:timers/promises';
-import { linePattern } from '../../handlers/lib/words/findings.ts';
+import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { patienceMs, untilServersWell } from '../fixtures/clusters/installed-cloud.ts';
 import { about } from '../fixtures/clusters/notified.ts';
 import { fileOf, networks, rowsOf } from '../fixtures/samples/matrix.ts';
-import { eventually } from '../stand/eventually.ts';
+import { eventually } from '../harness/eventually.ts';
 import { inTurn, type PartitionCloud, startPartition } from './partition.ts';
 
 let cloud: PartitionCloud;

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { linePattern } from '../../handlers/lib/words/findings.ts';
-import { healthText } from '../../handlers/lib/words/text.ts';
+import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { healthText } from '../../handlers/lib/messages/text.ts';
 import { because, heldFor } from '../fixtures/clusters/held.ts';
 import { type PartitionCloud, startPartition } from './partition.ts';
 

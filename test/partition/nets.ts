@@ -6,8 +6,8 @@
 
 import assert from 'node:assert/strict';
 import { execa } from 'execa';
-import type { Place } from '../stand/consul/cloud.ts';
-import { claimNumber } from '../stand/processes.ts';
+import type { Place } from '../harness/consul/cloud.ts';
+import { claimNumber } from '../harness/processes.ts';
 
 /** What can be done to links, switches and single paths; hosts and networks are named. */
 export interface Nets extends Place {

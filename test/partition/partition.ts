@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { setTimeout as pass } from 'node:timers/promises';
-import { alive, type Member } from '../../handlers/lib/decide/networks/network.ts';
-import type { Incident } from '../../handlers/lib/decide/recovery/incident.ts';
-import type { Snapshot } from '../../handlers/lib/decide/world.ts';
-import { linePattern } from '../../handlers/lib/words/findings.ts';
+import { alive, type Member } from '../../handlers/lib/decide/network/reading.ts';
+import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import type { Incident } from '../../handlers/lib/model/incident.ts';
+import type { Snapshot } from '../../handlers/lib/model/kv.ts';
 import { heldFor } from '../fixtures/clusters/held.ts';
 import {
 	forgetThePast,
@@ -14,9 +14,9 @@ import {
 	startInstalled,
 } from '../fixtures/clusters/installed-cloud.ts';
 import { notified, posted, rowsOf } from '../fixtures/clusters/notified.ts';
-import { consulGet } from '../stand/consul/api.ts';
-import { computeNames } from '../stand/consul/cloud.ts';
-import { eventually } from '../stand/eventually.ts';
+import { consulGet } from '../harness/consul/api.ts';
+import { computeNames } from '../harness/consul/cloud.ts';
+import { eventually } from '../harness/eventually.ts';
 import { makeNets, type Nets } from './nets.ts';
 
 const networks = ['management', 'tenant', 'storage'];

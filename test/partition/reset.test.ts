@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
-import { eventually } from '../stand/eventually.ts';
+import { eventually } from '../harness/eventually.ts';
 import { makeNets, type Nets } from './nets.ts';
 
 const server = createServer();

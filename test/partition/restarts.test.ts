@@ -1,10 +1,10 @@
 /** Controllers that restart forget who is dead; a dead host is still reported, and a living one never is (I2, I5). */
 
 import { after, before, test } from 'node:test';
-import { linePattern } from '../../handlers/lib/words/findings.ts';
+import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { operate } from '../fixtures/clusters/held.ts';
 import { patienceMs, untilServersWell } from '../fixtures/clusters/installed-cloud.ts';
-import { eventually } from '../stand/eventually.ts';
+import { eventually } from '../harness/eventually.ts';
 import { inTurn, type PartitionCloud, startPartition } from './partition.ts';
 
 let cloud: PartitionCloud;

@@ -2,7 +2,7 @@
 
 import { after, before, test } from 'node:test';
 import { setTimeout as pass } from 'node:timers/promises';
-import { linePattern } from '../../handlers/lib/words/findings.ts';
+import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { heldBy, heldFor, operate } from '../fixtures/clusters/held.ts';
 import { notified } from '../fixtures/clusters/notified.ts';
 import { wellPattern } from '../fixtures/findings.ts';

@@ -8,8 +8,8 @@ import { after, before, type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
-import { openBrowser } from '../stand/page/browser.ts';
-import { inRacks, writeInvented } from '../stand/page/invented-cloud.ts';
+import { openBrowser } from '../harness/page/browser.ts';
+import { inRacks, writeInvented } from '../harness/page/invented-cloud.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-page-'));
 const markup = '</script></noscript><h1>$&<!--';

@@ -9,8 +9,8 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { after, before, type TestContext, test } from 'node:test';
-import type { Row } from '../../scripts/lib/worst-day/report.ts';
-import type { Story } from '../../scripts/lib/worst-day/story.ts';
+import type { Story } from '../../scripts/lib/rehearse/failure-report.ts';
+import type { Row } from '../../scripts/lib/rehearse/report.ts';
 import { heldFor, operate } from '../fixtures/clusters/held.ts';
 import { posted } from '../fixtures/clusters/notified.ts';
 import { inTurn, type PartitionCloud, startPartition } from '../partition/partition.ts';

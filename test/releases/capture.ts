@@ -19,16 +19,16 @@ import { execa } from 'execa';
 import { loadConfig } from '../../handlers/lib/io/load-config.ts';
 import { type KvEntry, textOf } from '../../handlers/lib/schema/answers/consul-answers.ts';
 import manifest from '../../package.json' with { type: 'json' };
-import { commands, generalHelp } from '../../scripts/lib/cli/cli.ts';
 import { helpOf } from '../../scripts/lib/cli/help.ts';
 import { loadSecrets } from '../../scripts/lib/install/secrets.ts';
+import { commands, generalHelp } from '../../scripts/lib/main.ts';
 import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
 import { eyesOn, liveHub } from '../fixtures/clusters/installed-cloud.ts';
 import { recordKv } from '../fixtures/clusters/kv-recorder.ts';
 import { notified } from '../fixtures/clusters/notified.ts';
-import { eventually } from '../stand/eventually.ts';
-import { filesOf, openStage, type Stage } from '../stand/night/stage.ts';
-import { atExit } from '../stand/processes.ts';
+import { eventually } from '../harness/eventually.ts';
+import { filesOf, openStage, type Stage } from '../harness/night/testbed.ts';
+import { atExit } from '../harness/processes.ts';
 import {
 	fileShapes,
 	filesBelow,

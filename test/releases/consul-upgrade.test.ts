@@ -11,8 +11,8 @@ import {
 } from '../fixtures/clusters/installed-cloud.ts';
 import { assertOne, notified, posted } from '../fixtures/clusters/notified.ts';
 import { wellPattern } from '../fixtures/findings.ts';
-import { consulGet } from '../stand/consul/api.ts';
-import type { Host } from '../stand/consul/cloud.ts';
+import { consulGet } from '../harness/consul/api.ts';
+import type { Host } from '../harness/consul/cloud.ts';
 
 const host = 'compute-1';
 let cloud: InstalledCloud;

@@ -9,18 +9,18 @@ import { copyFileSync, mkdirSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
+import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import type { parseStored } from '../../handlers/lib/schema/kv/stored.ts';
-import { linePattern } from '../../handlers/lib/words/findings.ts';
 import manifest from '../../package.json' with { type: 'json' };
 import { cached } from '../../scripts/lib/build/cached.ts';
 import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
 import { type Eyes, eyesOn, liveHub, patienceMs } from '../fixtures/clusters/installed-cloud.ts';
 import { recordKv } from '../fixtures/clusters/kv-recorder.ts';
 import { assertOne, notified, posted } from '../fixtures/clusters/notified.ts';
-import { consulGet, type NodeCheck } from '../stand/consul/api.ts';
-import { type Cloud, computeNames, type Host, startCloud } from '../stand/consul/cloud.ts';
-import { eventually } from '../stand/eventually.ts';
-import { type MasakariApi, startMasakariApi } from '../stand/masakari/api.ts';
+import { consulGet, type NodeCheck } from '../harness/consul/api.ts';
+import { type Cloud, computeNames, type Host, startCloud } from '../harness/consul/cloud.ts';
+import { eventually } from '../harness/eventually.ts';
+import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
 import { filesBelow, upgradeSources } from './release.ts';
 
 interface Release {

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { bundlePlayer } from '../fixtures/player/bundle.ts';
+import { bundlePlayer } from '../fixtures/simulator/bundle.ts';
 
 export const goldenFile = join(import.meta.dirname, 'golden-trace.txt');
 

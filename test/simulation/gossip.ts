@@ -1,6 +1,6 @@
 /** Scenes of agents that leave, change their address, or are lied about. */
 
-import { alive, failed } from '../../handlers/lib/decide/networks/network.ts';
+import { alive, failed } from '../../handlers/lib/decide/network/reading.ts';
 import {
 	crash,
 	hostNames,
@@ -10,7 +10,7 @@ import {
 	returnToService,
 	type Scene,
 	type Script,
-} from './scene.ts';
+} from './scenario.ts';
 
 const addresses: readonly Scene[] = [
 	{

@@ -5,9 +5,9 @@
  * report. Only scenes with this WORD in their names are played, RUNS times each (20). Exits 1 if a run is wrong.
  */
 import { spawnSync } from 'node:child_process';
-import { bundlePlayer } from '../fixtures/player/bundle.ts';
+import { bundlePlayer } from '../fixtures/simulator/bundle.ts';
 
-const { file, remove } = await bundlePlayer('simulation/play.ts');
+const { file, remove } = await bundlePlayer('simulation/check-scenarios.ts');
 // In a process without tsx, and with room for the garbage of many looks.
 const args = ['--max-semi-space-size=32', file, ...process.argv.slice(2)];
 process.exitCode = spawnSync(process.execPath, args, { stdio: 'inherit' }).status ?? 1;

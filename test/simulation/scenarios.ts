@@ -1,14 +1,14 @@
 /** The list of all scenarios, and how one of them is run on the simulator. */
 
 import { createHash } from 'node:crypto';
-import { Cloud } from '../../scripts/lib/rehearsal/cloud.ts';
+import { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { settings } from '../fixtures/memory/world.ts';
-import { forgetAll } from '../fixtures/player/memo.ts';
-import { alone } from './alone.ts';
-import { daily } from './daily.ts';
+import { forgetAll } from '../fixtures/simulator/memo.ts';
 import { gossip } from './gossip.ts';
-import { hostNames, type Scene } from './scene.ts';
-import { together } from './together.ts';
+import { daily } from './partial-failures.ts';
+import { hostNames, type Scene } from './scenario.ts';
+import { alone } from './single-host.ts';
+import { together } from './storms.ts';
 
 export const scenarios: readonly Scene[] = [...alone, ...together, ...gossip, ...daily];
 

@@ -7,7 +7,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import type { Cloud } from '../../scripts/lib/rehearsal/cloud.ts';
+import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { runScenario, scenarios } from './scenarios.ts';
 
 /** Run 20 skips no cycle. */

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Context } from '../../handlers/lib/context.ts';
 import { runCycle, runUntilQuiet } from '../../handlers/lib/cycle.ts';
-import { currentSnapshots } from '../../handlers/lib/decide/networks/snapshot.ts';
-import type { Settings } from '../../handlers/lib/decide/world.ts';
-import { cycleText } from '../../handlers/lib/words/journal-lines.ts';
+import { currentSnapshots } from '../../handlers/lib/decide/network/snapshot.ts';
+import type { Settings } from '../../handlers/lib/model/settings.ts';
+import { cycleText } from '../../handlers/lib/report/journal.ts';
 import {
 	confirmed,
 	createScene,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { takeLock } from '../../handlers/lib/lock.ts';
-import { journal } from '../../handlers/lib/words/journal-lines.ts';
+import { journal } from '../../handlers/lib/report/journal.ts';
 import {
 	confirmed,
 	createScene,

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Reads } from '../../handlers/lib/decide/networks/health.ts';
 import { plan } from '../../handlers/lib/decide/plan.ts';
+import { reasons } from '../../handlers/lib/messages/reasons.ts';
+import type { Reads } from '../../handlers/lib/model/health.ts';
 import { observe, observeAll } from '../../handlers/lib/observe.ts';
-import { reasons } from '../../handlers/lib/words/reasons.ts';
 import { createScene, put, run, type Scene, viewIn } from '../fixtures/memory/effects.ts';
 import { all, hostNames, quiet, readsOf, uptime, wordOf } from '../fixtures/memory/world.ts';
 

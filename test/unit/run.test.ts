@@ -72,7 +72,7 @@ test('a terminal has nothing to say', async () => {
 	assert.equal(await hear('x', true), null);
 });
 
-const frame = new URL('../fixtures/frame.ts', import.meta.url).pathname;
+const frame = new URL('../fixtures/executable.ts', import.meta.url).pathname;
 const handler = (level: string, message: string) =>
 	new RegExp(`^\\{"level":"${level}","message":"${message}"`);
 const frames: readonly (readonly [what: string, exit: number, out: RegExp, error: RegExp])[] = [

@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { closedIncident } from '../../handlers/lib/decide/recovery/closing.ts';
-import type { HostOverride } from '../../handlers/lib/decide/world.ts';
 import { InputError, PartlyError } from '../../handlers/lib/errors.ts';
+import type { HostOverride } from '../../handlers/lib/model/kv.ts';
 import { parseHostOverride } from '../../handlers/lib/schema/kv/stored.ts';
 import {
-	commitTransaction,
 	putSnapshot,
 	putStandBack,
 	putView,
@@ -14,6 +13,7 @@ import {
 	renewView,
 	updateKey,
 } from '../../handlers/lib/store.ts';
+import { commitTransaction } from '../../handlers/lib/transactions.ts';
 import {
 	createScene,
 	incidentIn,

@@ -1,15 +1,15 @@
 /** Carries out the steps of a plan, the urgent ones first. */
 
 import type { Context } from '../context.ts';
-import { missingRepairNote } from '../decide/notes.ts';
 import type { Planned } from '../decide/plan.ts';
+import { missingRepairNote } from '../decide/recovery/annotations.ts';
 import type { AttemptOutcome } from '../decide/recovery/attempts.ts';
-import type { Incident } from '../decide/recovery/incident.ts';
 import { isOwn } from '../decide/recovery/notification.ts';
 import { type Recovery, recoveryIn, type StepOf, stepsOf } from '../decide/steps.ts';
-import type { World } from '../decide/world.ts';
 import { MasakariError, messageOf } from '../errors.ts';
 import { type Lock, takeLock } from '../lock.ts';
+import type { Incident } from '../model/incident.ts';
+import type { World } from '../model/world.ts';
 import { hasMovedOn, putNote, recordOutcome } from '../store.ts';
 import { closeIncident, recordHeldOutage, sendStarted, trimHistory } from './close.ts';
 import { beginRound } from './fence.ts';

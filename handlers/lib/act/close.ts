@@ -2,20 +2,18 @@
 
 import type { Context } from '../context.ts';
 import { endedShutdown } from '../decide/host/shutdown.ts';
-import { keyOf } from '../decide/names.ts';
-import { outdatedNotes } from '../decide/notes.ts';
+import { outdatedNotes } from '../decide/recovery/annotations.ts';
 import { closedIncident, outdated, recordStarted } from '../decide/recovery/closing.ts';
-import type { ClosedIncident } from '../decide/recovery/incident.ts';
-import {
-	decideNotification,
-	generatedTimeAt,
-	type MasakariFacts,
-} from '../decide/recovery/notification.ts';
+import { decideNotification, generatedTimeAt } from '../decide/recovery/notification.ts';
 import type { StepOf } from '../decide/steps.ts';
-import { isClockRight, keyIn, type World, wallTime } from '../decide/world.ts';
 import type { Lock } from '../lock.ts';
-import { closingTransaction, incidentKey, updateClosed } from '../store.ts';
-import { journal } from '../words/journal-lines.ts';
+import type { ClosedIncident } from '../model/incident.ts';
+import { keyOf } from '../model/names.ts';
+import type { MasakariFacts } from '../model/openstack.ts';
+import { isClockRight, keyIn, type World, wallTime } from '../model/world.ts';
+import { journal } from '../report/journal.ts';
+import { incidentKey, updateClosed } from '../store.ts';
+import { addHeldOutage, deleteUnchanged, moveToHistory } from '../transactions.ts';
 
 /** Keys of the history sort by time: `20261122T120000Z-n1`. */
 const historyKey = (now: number, host: string) =>
@@ -34,7 +32,7 @@ export async function closeIncident(
 	const key = `history/${historyKey(now, host)}`;
 	const closed = closedIncident(entry.value, reason, now);
 	const open = keyIn(stored, incidentKey(host));
-	const committed = await kv.transact(closingTransaction(open, entry.index, key, closed, lock));
+	const committed = await moveToHistory(kv, open, entry.index, key, closed, lock);
 	if (committed.ok) log('info', journal.closed(reason), { host });
 	return committed.ok;
 }
@@ -46,15 +44,9 @@ export async function recordHeldOutage(
 	{ kv, log }: Context,
 ): Promise<void> {
 	const key = `history/${historyKey(outage.closed_at, host)}`;
-	const committed = await kv.transact([
-		{ verb: 'check-session', key: 'lock', session: lock.session },
-		{ verb: 'cas', key, value: JSON.stringify(outage), index: 0 },
-	]);
+	const committed = await addHeldOutage(kv, key, outage, lock);
 	if (committed.ok) log('info', journal.wasHeld(Object.keys(outage.held)), { host });
 }
-
-/** Consul takes this many operations in one transaction. */
-const mostDeleted = 64;
 
 /** Deletes history and notes that nothing needs any more, whoever holds the lock: a key that is gone stands against nobody. */
 export async function trimHistory(world: World, { kv }: Context): Promise<void> {
@@ -63,10 +55,8 @@ export async function trimHistory(world: World, { kv }: Context): Promise<void> 
 		const { index } = stored.history[key] ?? stored.held[key] ?? { index: 0 };
 		return { key: `history/${key}`, index };
 	});
-	const operations = [...records, ...outdatedNotes(world), ...endedShutdown(world)]
-		.slice(0, mostDeleted)
-		.map((entry) => ({ verb: 'delete-cas', ...entry }) as const);
-	if (operations.length > 0) await kv.transact(operations);
+	const entries = [...records, ...outdatedNotes(world), ...endedShutdown(world)];
+	if (entries.length > 0) await deleteUnchanged(kv, entries);
 }
 
 /** Counts a try of STARTED, the first of which dates it; null if another controller has tried meanwhile. */

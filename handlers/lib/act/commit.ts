@@ -3,20 +3,16 @@
 import type { Context } from '../context.ts';
 import { plan } from '../decide/plan.ts';
 import { isJustForcedDown } from '../decide/recovery/compute-service.ts';
-import type { Incident } from '../decide/recovery/incident.ts';
 import { generatedTimeAt } from '../decide/recovery/notification.ts';
 import { type Recovery, recoveryIn } from '../decide/steps.ts';
 import { lostReason } from '../decide/view.ts';
-import type { Beginning, World } from '../decide/world.ts';
 import type { Lock } from '../lock.ts';
+import type { Incident } from '../model/incident.ts';
+import { timers } from '../model/timers.ts';
+import type { Beginning, World } from '../model/world.ts';
 import { observe } from '../observe.ts';
-import { commitTransaction, leaveToOthers, putView } from '../store.ts';
-
-/** The reads that authorise a request began at most this long before the commit, seconds. */
-export const freshSeconds = 8;
-
-/** No request begins later than this after its transaction was sent, seconds. */
-export const writeWithinSeconds = 2;
+import { leaveToOthers, putView } from '../store.ts';
+import { commitIncident } from '../transactions.ts';
 
 /** A step that still stands, and the world that says so. */
 interface Standing<S> {
@@ -72,11 +68,11 @@ export async function commit(
 ): Promise<{ readonly until: number } | { readonly failure: string }> {
 	const { host, name } = step.host;
 	const sentAt = clock.uptime();
-	if (sentAt - world.readAt > freshSeconds) {
+	if (sentAt - world.readAt > timers.observationLifetime) {
 		return { failure: `${name}: the reads that authorise it are old` };
 	}
-	const committed = await kv.transact(commitTransaction(world, host, incident, lock));
+	const committed = await commitIncident(kv, world, host, incident, lock);
 	return committed.ok
-		? { until: sentAt + writeWithinSeconds }
+		? { until: sentAt + timers.commitLifetime }
 		: { failure: `${name}: not committed: ${committed.error}` };
 }

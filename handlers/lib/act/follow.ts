@@ -1,17 +1,17 @@
 /** Follows a recovery: how far Masakari is, and how many VMs run again. */
 
 import type { Context } from '../context.ts';
-import { decideBefore, needsBefore, ranBefore } from '../decide/recovery/before.ts';
+import { decideBefore, needsBefore, ranBefore } from '../decide/recovery/baseline.ts';
 import { isListened, recordHeard } from '../decide/recovery/compute-service.ts';
-import { finalStatuses, type Incident, type VmCount } from '../decide/recovery/incident.ts';
 import { countVms, movesIn, withStatus } from '../decide/recovery/vms.ts';
 import type { Recovery, StepOf } from '../decide/steps.ts';
-import { isSame, type World } from '../decide/world.ts';
 import { MasakariError } from '../errors.ts';
 import { readEvacuationsFrom, readVmsOn } from '../io/openstack/nova-client.ts';
+import { vmsText } from '../messages/hosts.ts';
+import { finalStatuses, type Incident, type VmCount } from '../model/incident.ts';
+import { isSame, type World } from '../model/world.ts';
+import { journal } from '../report/journal.ts';
 import { putNote, updateClosed, updateIncident } from '../store.ts';
-import { vmsText } from '../words/hosts.ts';
-import { journal } from '../words/journal-lines.ts';
 
 /** Notes what Nova says of a host that is about to be recovered. If Nova is silent, the recovery does without. */
 export async function noteBefore(

@@ -7,13 +7,13 @@ import {
 	recordForceDown,
 	whileHeard,
 } from '../decide/recovery/compute-service.ts';
-import type { Incident } from '../decide/recovery/incident.ts';
-import { withSaidOff } from '../decide/recovery/power-off.ts';
+import { withSaidOff } from '../decide/recovery/fencing.ts';
 import type { StepOf } from '../decide/steps.ts';
-import type { World } from '../decide/world.ts';
 import type { Lock } from '../lock.ts';
+import type { Incident } from '../model/incident.ts';
+import type { World } from '../model/world.ts';
+import { journal } from '../report/journal.ts';
 import { updateIncident } from '../store.ts';
-import { journal } from '../words/journal-lines.ts';
 import { beginNow, commit, lookAgain } from './commit.ts';
 import { type Begun, isOnAgain, notBegun } from './fence.ts';
 

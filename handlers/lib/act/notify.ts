@@ -4,17 +4,17 @@
  */
 
 import type { Context } from '../context.ts';
-import { blank } from '../decide/host/memory.ts';
 import { outageOf } from '../decide/host/outage.ts';
+import { blank } from '../decide/host/state.ts';
 import { type AttemptOutcome, beginAttempt, decideOutcome } from '../decide/recovery/attempts.ts';
-import type { Incident } from '../decide/recovery/incident.ts';
+import { foundOff, withSaidOff } from '../decide/recovery/fencing.ts';
 import { decideNotification, type PostAnswer } from '../decide/recovery/notification.ts';
-import { foundOff, withSaidOff } from '../decide/recovery/power-off.ts';
 import type { StepOf } from '../decide/steps.ts';
 import { reasonToStandBack } from '../decide/view.ts';
-import type { World } from '../decide/world.ts';
 import type { Connected, LookedUp } from '../io/openstack/masakari-client.ts';
 import type { Lock } from '../lock.ts';
+import type { Incident } from '../model/incident.ts';
+import type { World } from '../model/world.ts';
 import { leaveToOthers, putStandBack, recordOutcome } from '../store.ts';
 import { beginNow, commit, lookAgain } from './commit.ts';
 import { isOnAgain } from './fence.ts';

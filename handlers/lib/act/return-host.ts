@@ -1,21 +1,22 @@
 /** Returns a host to service: undoes what its recovery has done in Nova and Masakari. */
 
 import type { Context } from '../context.ts';
-import { noteOf } from '../decide/recovery/before.ts';
-import { hostOfRecord } from '../decide/recovery/incident.ts';
-import type { SegmentHost } from '../decide/recovery/notification.ts';
+import { noteOf } from '../decide/recovery/baseline.ts';
 import {
 	lastClosed,
 	mayReturn,
 	nextReturn,
 	type ReturnStep,
-} from '../decide/recovery/returning.ts';
-import { type Finding, finding } from '../decide/report/finding.ts';
-import type { Stored } from '../decide/world.ts';
+} from '../decide/recovery/return-to-service.ts';
 import type { Changed } from '../io/openstack/masakari-client.ts';
+import { reasons } from '../messages/reasons.ts';
+import type { Finding } from '../model/finding.ts';
+import { hostOfRecord } from '../model/incident.ts';
+import type { SegmentHost } from '../model/openstack.ts';
+import type { Stored } from '../model/world.ts';
+import { finding } from '../report/findings.ts';
+import { journal } from '../report/journal.ts';
 import { updateClosed } from '../store.ts';
-import { journal } from '../words/journal-lines.ts';
-import { reasons } from '../words/reasons.ts';
 
 /** Only a person can give a right that is missing, or say where Nova is; all else may come by itself. */
 function unanswered({ error, status = 500 }: { readonly error: string; readonly status?: number }) {

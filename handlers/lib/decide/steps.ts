@@ -1,11 +1,12 @@
-import { ownRow } from './host/gates.ts';
+import type { ClosedIncident, HeldOutage, Incident } from '../model/incident.ts';
+import type { Opinion } from '../model/kv.ts';
+import type { NotificationRow } from '../model/openstack.ts';
+import { type HostFacts, isClockRight, type World } from '../model/world.ts';
+import { ownRow } from './gates/gates.ts';
 import { isLookUpDue } from './recovery/attempts.ts';
-import { ranBefore } from './recovery/before.ts';
+import { ranBefore } from './recovery/baseline.ts';
 import { heldOutage, mayClose, pendingStarts } from './recovery/closing.ts';
-import type { ClosedIncident, HeldOutage, Incident } from './recovery/incident.ts';
-import type { NotificationRow } from './recovery/notification.ts';
 import { isFollowed, returnedRecoveries } from './recovery/vms.ts';
-import { type HostFacts, isClockRight, type Opinion, type World } from './world.ts';
 
 /** What may be done now. The first five need the lock. */
 export type Step =

@@ -1,8 +1,10 @@
-import { reasons } from '../words/reasons.ts';
-import { isDue } from './host/memory.ts';
+import { reasons } from '../messages/reasons.ts';
+import type { Opinion, StandBack, View } from '../model/kv.ts';
+import { timers } from '../model/timers.ts';
+import type { World } from '../model/world.ts';
+import { isDue } from './host/state.ts';
 import { otherViews } from './host/vote.ts';
 import type { PostAnswer } from './recovery/notification.ts';
-import type { Opinion, StandBack, View, World } from './world.ts';
 
 /** Consul takes 512 KiB a value; why a controller stands back is added later, and fits beside this. */
 const maxBytes = 480 * 1024;
@@ -38,15 +40,13 @@ export function readErrors({ settings, reads }: World): View['networks'] {
 	);
 }
 
-/** How long a controller stands back, so that another can try: longer if its POST has no known end, seconds. */
-const [shortSeconds, longSeconds] = [30, 90];
-
 /** Why a controller should leave acting to others. */
 export type Reason = Pick<StandBack, 'reason' | 'host'>;
 
 /** This controller's standing back from now on; `random` (0 to 1) spreads several that begin together. */
 export function standBack({ reason, host }: Reason, uptime: number, random: number): StandBack {
-	const seconds = host === undefined ? shortSeconds * (1 + random) : longSeconds;
+	const seconds =
+		host === undefined ? timers.yieldAfterFailure * (1 + random) : timers.yieldAfterLostAnswer;
 	return {
 		until: uptime + seconds,
 		reason: reason.slice(0, 200),
@@ -81,6 +81,6 @@ export function stillStandsBack({ self, bootId, stored, uptime }: World): StandB
 	const { until, host } = own.stands_back;
 	const isTaken = host !== undefined && stored.incidents[host]?.value.state === 'notified';
 	// A container that was restarted has its host's boot id, and an uptime that begins anew.
-	const isOver = until <= uptime || until - uptime > longSeconds;
+	const isOver = until <= uptime || until - uptime > timers.yieldAfterLostAnswer;
 	return isTaken || isOver ? null : own.stands_back;
 }

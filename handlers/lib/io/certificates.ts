@@ -2,8 +2,8 @@
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import type { AgentFacts } from '../decide/report/agents-check.ts';
 import { messageOf } from '../errors.ts';
+import type { AgentFacts } from '../report/agents-check.ts';
 import type { Config } from '../schema/files/config.ts';
 
 /** Where Debian, Red Hat and SUSE keep the authorities that the system trusts. */

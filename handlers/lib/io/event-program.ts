@@ -1,8 +1,8 @@
 /** Runs the operator's program for one event. */
 
 import { spawn } from 'node:child_process';
-import type { EventInput } from '../words/events.ts';
-import { shorten } from '../words/text.ts';
+import type { EventInput } from '../messages/events.ts';
+import { shorten } from '../messages/text.ts';
 import { codeOf } from './connection.ts';
 
 /** The agents' credentials are not for the program. */

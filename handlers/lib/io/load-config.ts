@@ -1,8 +1,8 @@
 /** Our configuration files, read from disk. */
 
 import { dirname, resolve } from 'node:path';
-import { defaultMatrix } from '../decide/host/matrix.ts';
 import { ConfigError, messageOf, UsageError } from '../errors.ts';
+import { defaultMatrix } from '../model/matrix.ts';
 import { type Config, parseConfigFile, toConfig } from '../schema/files/config.ts';
 import { configDialect } from '../schema/files/config-file.ts';
 import {

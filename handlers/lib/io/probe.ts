@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
-import { parseDoor } from '../decide/networks/network.ts';
-import type { Knock } from '../decide/world.ts';
+import { parseDoor } from '../decide/network/reading.ts';
+import type { Knock } from '../model/world.ts';
 
 /** How long a door may take to answer before it proves nothing, in ticks of 100 ms. A lost packet takes longer. */
 const [patience, tickMs] = [5, 100];

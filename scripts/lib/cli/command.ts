@@ -1,10 +1,11 @@
 /** What a command is, and how arguments are read that several have. */
 
 import { hostname, userInfo } from 'node:os';
-import { hostOf } from '../../../handlers/lib/decide/names.ts';
-import type { Override } from '../../../handlers/lib/decide/world.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { maxName, maxText } from '../../../handlers/lib/limits.ts';
+import { shellWord } from '../../../handlers/lib/messages/text.ts';
+import type { Override } from '../../../handlers/lib/model/kv.ts';
+import { hostOf } from '../../../handlers/lib/model/names.ts';
 import { type CommandResult, parseOptions, type Run } from '../../../handlers/lib/run.ts';
 import {
 	type Bounds,
@@ -12,7 +13,6 @@ import {
 	parseDuration,
 	within,
 } from '../../../handlers/lib/schema/parts.ts';
-import { shellWord } from '../../../handlers/lib/words/text.ts';
 import type { Operator } from './operator.ts';
 
 /** One subcommand; its name is its key in the table. */

@@ -1,7 +1,5 @@
 /** The hosts that an operator can mean. */
 
-import { hostOf, isNotifiable } from '../../../handlers/lib/decide/names.ts';
-import { states } from '../../../handlers/lib/decide/networks/snapshot.ts';
 import {
 	fitsOf,
 	hostsOfConsul,
@@ -11,11 +9,13 @@ import {
 	shortOf,
 	unfold,
 	withoutDot,
-} from '../../../handlers/lib/decide/spelling.ts';
-import type { Stored, World } from '../../../handlers/lib/decide/world.ts';
+} from '../../../handlers/lib/decide/network/host-match.ts';
+import { states } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
+import { firstNames } from '../../../handlers/lib/messages/text.ts';
+import { hostOf, isNotifiable } from '../../../handlers/lib/model/names.ts';
+import type { Stored, World } from '../../../handlers/lib/model/world.ts';
 import { quote } from '../../../handlers/lib/schema/validate.ts';
-import { firstNames } from '../../../handlers/lib/words/text.ts';
 
 /** Every host that KV names. */
 export function hostsInKv(stored: Stored): ReadonlySet<string> {

@@ -1,17 +1,17 @@
 /** An operator at work: reads what the controllers read, tries changes out, and makes them. */
 
 import { type Context, openContext } from '../../../handlers/lib/context.ts';
-import type { Finding } from '../../../handlers/lib/decide/report/finding.ts';
-import { decideMasakariFindings } from '../../../handlers/lib/decide/report/masakari-check.ts';
 import { InputError, LaterReleaseError, ValueError } from '../../../handlers/lib/errors.ts';
 import type { Kv } from '../../../handlers/lib/io/kv.ts';
 import { requesterOf } from '../../../handlers/lib/io/openstack/keystone-client.ts';
+import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { observeAll } from '../../../handlers/lib/observe.ts';
+import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
 import { type KvEntry, textOf } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import type { ParseStored } from '../../../handlers/lib/schema/parse.ts';
-import { readKey, updateKey } from '../../../handlers/lib/store.ts';
+import { readKey, replaceMalformed, updateKey } from '../../../handlers/lib/store.ts';
 import { openSurvey, type Survey } from './survey.ts';
 
 /** What a command touches, and where KV begins for people who look at it themselves. */
@@ -95,8 +95,7 @@ export async function hold<T>(
 	} catch (error) {
 		const { kv, log } = operator;
 		const entry = isMalformed(error) ? await kv.read(await readKey(kv, key)) : null;
-		if (!entry || !(await kv.putCas(entry.Key, JSON.stringify(next(null)), entry.ModifyIndex)))
-			throw error;
+		if (!entry || !(await replaceMalformed(kv, entry, next(null)))) throw error;
 		log('warn', `${key} did not parse, and is replaced: ${textOf(entry)}`);
 	}
 }

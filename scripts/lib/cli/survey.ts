@@ -1,14 +1,16 @@
 /** What commands ask in addition to what the controllers read. No decision rests on it. */
 
-import { hostNameOf, hostOf } from '../../../handlers/lib/decide/names.ts';
+import { type RoomReading, readRoom, readRoomReport } from '../../../handlers/lib/act/capacity.ts';
+import type { RoomReport } from '../../../handlers/lib/capacity/report.ts';
 import type { ComputeService } from '../../../handlers/lib/decide/recovery/compute-service.ts';
-import { type Finding, finding } from '../../../handlers/lib/decide/report/finding.ts';
-import type { RoomReport } from '../../../handlers/lib/decide/report/room-check.ts';
-import type { World } from '../../../handlers/lib/decide/world.ts';
 import { type Consul, readJson } from '../../../handlers/lib/io/consul-client.ts';
 import { authorizeBy } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import { openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
-import { type RoomReading, readRoom, readRoomReport } from '../../../handlers/lib/room.ts';
+import { levelNames } from '../../../handlers/lib/messages/findings.ts';
+import type { Finding } from '../../../handlers/lib/model/finding.ts';
+import { hostNameOf, hostOf } from '../../../handlers/lib/model/names.ts';
+import type { World } from '../../../handlers/lib/model/world.ts';
+import { finding } from '../../../handlers/lib/report/findings.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
 import {
 	parseOwnChecks,
@@ -17,7 +19,6 @@ import {
 } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import type { Parse } from '../../../handlers/lib/schema/parse.ts';
-import { levelNames } from '../../../handlers/lib/words/findings.ts';
 
 export interface Survey {
 	/** Nova's compute services; none where nobody says where Nova is. */

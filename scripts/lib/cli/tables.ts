@@ -1,6 +1,6 @@
 /** Tables and durations as people read them. */
 
-import { timeText } from '../../../handlers/lib/words/text.ts';
+import { timeText } from '../../../handlers/lib/messages/text.ts';
 
 /** Rows in columns, each as wide as its widest cell, two spaces apart; the last one is not padded. */
 export function tableText(rows: readonly (readonly string[])[], indent = '  '): string {

@@ -4,8 +4,7 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hostOf } from '../../../handlers/lib/decide/names.ts';
-import { fitsOf, searchIn } from '../../../handlers/lib/decide/spelling.ts';
+import { fitsOf, searchIn } from '../../../handlers/lib/decide/network/host-match.ts';
 import {
 	ConfigError,
 	InputError,
@@ -22,6 +21,8 @@ import {
 	readAll,
 	saidBy,
 } from '../../../handlers/lib/io/openstack/masakari-lists.ts';
+import { firstNames } from '../../../handlers/lib/messages/text.ts';
+import { hostOf } from '../../../handlers/lib/model/names.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import {
 	parseHosts,
@@ -30,7 +31,6 @@ import {
 import { parseServices } from '../../../handlers/lib/schema/answers/nova-answers.ts';
 import type { Cloud } from '../../../handlers/lib/schema/files/clouds-file.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
-import { firstNames } from '../../../handlers/lib/words/text.ts';
 import { atLeastOne, type Call, type Command } from '../cli/command.ts';
 import { findHost, findHosts, parseNewNames } from '../cli/host-arguments.ts';
 import { loadSecrets, type Secrets, tokens } from '../install/secrets.ts';

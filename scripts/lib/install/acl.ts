@@ -1,7 +1,7 @@
 /** The rights that agents and controllers need, and the commands that give them. */
 
-import { networksToReach, reachService } from '../../../handlers/lib/decide/host/reach.ts';
-import { keyOf } from '../../../handlers/lib/decide/names.ts';
+import { networksToReach, reachService } from '../../../handlers/lib/decide/host/reach-checks.ts';
+import { keyOf } from '../../../handlers/lib/model/names.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 
 /** Reads health, members and Raft's peers, and writes nothing: any local process may borrow it from the agent. */

@@ -12,7 +12,7 @@ import { parseNewNames } from '../cli/host-arguments.ts';
 import { firstPort, renderUnit, since } from './agent-config.ts';
 import { makeCertificates } from './authorities.ts';
 import { type InstalledAgent, type InstalledFile, installerText } from './installer-script.ts';
-import { readNpmPlace } from './own-place.ts';
+import { readNpmPlace } from './npm-location.ts';
 import { agentFiles, certificateFiles, forVersion, parseRole, type Role } from './render.ts';
 import { loadSecrets, type Secrets, tokens } from './secrets.ts';
 

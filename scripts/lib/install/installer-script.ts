@@ -1,6 +1,6 @@
 /** A shell script that installs the agents of one host: pure, the same input gives the same bytes. */
 
-import { shellWord } from '../../../handlers/lib/words/text.ts';
+import { shellWord } from '../../../handlers/lib/messages/text.ts';
 import type { ConsulVersion } from './agent-config.ts';
 import { installerSteps } from './installer-steps.ts';
 

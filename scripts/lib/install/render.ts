@@ -25,9 +25,9 @@ import {
 } from './agent-config.ts';
 import { makeCertificates, readCertificates } from './authorities.ts';
 import { readConsulVersion } from './consul-program.ts';
-import { readScriptChecks } from './kept-agent.ts';
-import { readNpmPlace } from './own-place.ts';
-import { renderReaches } from './reaches-file.ts';
+import { readScriptChecks } from './existing-agent.ts';
+import { readNpmPlace } from './npm-location.ts';
+import { renderReaches } from './reach-checks-file.ts';
 import { loadSecrets, readKeyFile, type Secrets, tokens } from './secrets.ts';
 import { writeFiles } from './write-files.ts';
 

@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ConfigError, InputError, UsageError } from '../../../handlers/lib/errors.ts';
 import { type Consul, openConsul, readJson } from '../../../handlers/lib/io/consul-client.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
+import { firstNames } from '../../../handlers/lib/messages/text.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import {
 	parseKeyrings,
@@ -15,7 +16,6 @@ import {
 	parseNodes,
 } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import { firstNames } from '../../../handlers/lib/words/text.ts';
 import { type Call, type Command, onlyOne } from '../cli/command.ts';
 import { marks } from './agent-config.ts';
 import { makeCertificates, nextCaStep, readCertificates, takeCaStep } from './authorities.ts';

@@ -2,7 +2,7 @@
 
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { eventLimits, type Letter, letterOf } from '../../../handlers/lib/decide/events/outbox.ts';
+import { lettersInKv } from '../../../handlers/lib/act/send-events.ts';
 import {
 	ConfigError,
 	DeadlineError,
@@ -12,10 +12,11 @@ import {
 } from '../../../handlers/lib/errors.ts';
 import { runEventProgram } from '../../../handlers/lib/io/event-program.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
+import { eventInput, eventWords } from '../../../handlers/lib/messages/events.ts';
+import { findingLine } from '../../../handlers/lib/messages/findings.ts';
+import type { Letter } from '../../../handlers/lib/model/event.ts';
+import { eventLimits, letterOf } from '../../../handlers/lib/report/outbox.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import { lettersInKv } from '../../../handlers/lib/send-events.ts';
-import { eventInput, eventWords } from '../../../handlers/lib/words/events.ts';
-import { findingLine } from '../../../handlers/lib/words/findings.ts';
 import { type Call, type Command, none, userName } from '../cli/command.ts';
 import type { Operator } from '../cli/operator.ts';
 

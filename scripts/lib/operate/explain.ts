@@ -1,56 +1,50 @@
 /** `hostmonitor explain`: why a host is recovered, or not, and what became of its last outages. */
 
+import { nameInNova } from '../../../handlers/lib/decide/gates/disks.ts';
+import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
 import { answeringAddress } from '../../../handlers/lib/decide/host/address.ts';
-import { nameInNova } from '../../../handlers/lib/decide/host/disks.ts';
-import { gateNames, gates } from '../../../handlers/lib/decide/host/gates.ts';
-import { judgeOne } from '../../../handlers/lib/decide/host/judge.ts';
-import { blank } from '../../../handlers/lib/decide/host/memory.ts';
+import { judgeOne } from '../../../handlers/lib/decide/host/evaluate.ts';
 import { patienceMs } from '../../../handlers/lib/decide/host/outage.ts';
-import { isToRecover } from '../../../handlers/lib/decide/host/recover-word.ts';
+import { isToRecover } from '../../../handlers/lib/decide/host/recover-override.ts';
+import { blank } from '../../../handlers/lib/decide/host/state.ts';
 import { otherViews, votesOnRecovery } from '../../../handlers/lib/decide/host/vote.ts';
-import {
-	type Health,
-	isSilent,
-	type Vector,
-} from '../../../handlers/lib/decide/networks/health.ts';
 import { holdsOn, type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
+import { enoughWaitSeconds } from '../../../handlers/lib/decide/recovery/vms.ts';
+import { death, type Supposed, suppose } from '../../../handlers/lib/decide/what-if.ts';
+import { UsageError } from '../../../handlers/lib/errors.ts';
+import { codedText } from '../../../handlers/lib/messages/findings.ts';
+import {
+	holdText,
+	openText,
+	supposedText,
+	wayOutOf,
+} from '../../../handlers/lib/messages/holds.ts';
+import { vmsText, waitAdvice } from '../../../handlers/lib/messages/hosts.ts';
+import { fixes, healthText, timeText } from '../../../handlers/lib/messages/text.ts';
+import type { Finding } from '../../../handlers/lib/model/finding.ts';
+import { type Health, isSilent, type Vector } from '../../../handlers/lib/model/health.ts';
+import { gateNames } from '../../../handlers/lib/model/hold.ts';
 import type {
 	ClosedIncident,
 	HeldOutage,
 	Incident,
 	Statement,
-} from '../../../handlers/lib/decide/recovery/incident.ts';
-import { hostOfRecord } from '../../../handlers/lib/decide/recovery/incident.ts';
-import { enoughWaitSeconds } from '../../../handlers/lib/decide/recovery/vms.ts';
-import type { Finding } from '../../../handlers/lib/decide/report/finding.ts';
-import { heldHost } from '../../../handlers/lib/decide/report/host-findings.ts';
-import { notifierFaults } from '../../../handlers/lib/decide/report/masakari-check.ts';
-import {
-	decideFindings,
-	isUnrecovered,
-} from '../../../handlers/lib/decide/report/pipeline-check.ts';
-import { decideProtection } from '../../../handlers/lib/decide/report/protection.ts';
-import { death, type Supposed, suppose } from '../../../handlers/lib/decide/suppose.ts';
-import type {
-	HostFacts,
-	Opinion,
-	Seen,
-	Settings,
-	Stored,
-	World,
-} from '../../../handlers/lib/decide/world.ts';
-import { UsageError } from '../../../handlers/lib/errors.ts';
+} from '../../../handlers/lib/model/incident.ts';
+import { hostOfRecord } from '../../../handlers/lib/model/incident.ts';
+import type { Opinion } from '../../../handlers/lib/model/kv.ts';
+import type { Settings } from '../../../handlers/lib/model/settings.ts';
+import type { HostFacts, Seen, Stored, World } from '../../../handlers/lib/model/world.ts';
 import { observeAll, withVms } from '../../../handlers/lib/observe.ts';
+import { heldHost } from '../../../handlers/lib/report/host-findings.ts';
+import { notifierFaults } from '../../../handlers/lib/report/masakari-check.ts';
+import { decideFindings, isUnrecovered } from '../../../handlers/lib/report/pipeline-check.ts';
+import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import { codedText } from '../../../handlers/lib/words/findings.ts';
-import { holdText, openText, supposedText, wayOutOf } from '../../../handlers/lib/words/holds.ts';
-import { vmsText, waitAdvice } from '../../../handlers/lib/words/hosts.ts';
-import { fixes, healthText, timeText } from '../../../handlers/lib/words/text.ts';
 import { type Call, type Command, onlyOne } from '../cli/command.ts';
 import { findHost, hostsIn } from '../cli/host-arguments.ts';
 import { findMasakari, type Operator } from '../cli/operator.ts';
 import { durationText, sectionText, tableText } from '../cli/tables.ts';
-import { fatesText } from './room.ts';
+import { fatesText } from './capacity.ts';
 
 const healths: readonly Health[] = ['up', 'down', 'left', 'unknown'];
 

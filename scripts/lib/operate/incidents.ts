@@ -1,26 +1,27 @@
 /** Commands that settle what a dead host has left behind: forget, acknowledge. */
 
 import { listedOn, partedOn } from '../../../handlers/lib/decide/host/address.ts';
-import { decideVerdict } from '../../../handlers/lib/decide/host/matrix.ts';
-import { keyOf } from '../../../handlers/lib/decide/names.ts';
 import {
 	currentSnapshots,
 	forgetDoor,
 	forgetHost,
 	vectorsOf,
-} from '../../../handlers/lib/decide/networks/snapshot.ts';
+} from '../../../handlers/lib/decide/network/snapshot.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { stillReports } from '../../../handlers/lib/decide/recovery/compute-service.ts';
-import type { Incident, Statement } from '../../../handlers/lib/decide/recovery/incident.ts';
 import {
 	returnedTroubles,
 	stoppedOutages,
 	troubleOf,
 } from '../../../handlers/lib/decide/recovery/vms.ts';
-import { findRepeated } from '../../../handlers/lib/decide/report/pipeline-check.ts';
-import { isSame, type Stored, type World } from '../../../handlers/lib/decide/world.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
+import { shellWord } from '../../../handlers/lib/messages/text.ts';
+import type { Incident, Statement } from '../../../handlers/lib/model/incident.ts';
+import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
+import { keyOf } from '../../../handlers/lib/model/names.ts';
+import { isSame, type Stored, type World } from '../../../handlers/lib/model/world.ts';
 import { observe } from '../../../handlers/lib/observe.ts';
+import { findRepeated } from '../../../handlers/lib/report/pipeline-check.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
 import {
 	parseHostOverride,
@@ -28,7 +29,6 @@ import {
 	parseSnapshot,
 } from '../../../handlers/lib/schema/kv/stored.ts';
 import { readStored, updateClosed } from '../../../handlers/lib/store.ts';
-import { shellWord } from '../../../handlers/lib/words/text.ts';
 import {
 	type Call,
 	type Command,

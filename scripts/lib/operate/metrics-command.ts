@@ -1,13 +1,13 @@
 /** `hostmonitor metrics`: what the checks leave in `metrics_dir`, for whoever collects it another way. */
 
 import { plan } from '../../../handlers/lib/decide/plan.ts';
-import { notifierFaults } from '../../../handlers/lib/decide/report/masakari-check.ts';
-import { decideMetrics, masakariMetrics } from '../../../handlers/lib/decide/report/metrics.ts';
-import { decideProtection } from '../../../handlers/lib/decide/report/protection.ts';
-import { roomMetrics } from '../../../handlers/lib/decide/report/room-check.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
+import { roomMetrics } from '../../../handlers/lib/report/capacity-check.ts';
+import { notifierFaults } from '../../../handlers/lib/report/masakari-check.ts';
+import { decideMetrics, masakariMetrics } from '../../../handlers/lib/report/metrics.ts';
+import { metricsText } from '../../../handlers/lib/report/prometheus.ts';
+import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import { metricsText } from '../../../handlers/lib/words/prometheus.ts';
 import manifest from '../../../package.json' with { type: 'json' };
 import { type Call, type Command, none } from '../cli/command.ts';
 import { findMasakari } from '../cli/operator.ts';

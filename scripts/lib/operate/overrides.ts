@@ -1,22 +1,17 @@
 /** Commands that hold recoveries, and that end it: pause, resume, maintenance. */
 
-import { isUnreported } from '../../../handlers/lib/decide/host/memory.ts';
-import { keyOf, pauseNameOf } from '../../../handlers/lib/decide/names.ts';
+import { isUnreported } from '../../../handlers/lib/decide/host/state.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
-import { recoveredAtOnce } from '../../../handlers/lib/decide/suppose.ts';
-import {
-	isInForce,
-	type Override,
-	type Pauses,
-	type Stored,
-	type World,
-} from '../../../handlers/lib/decide/world.ts';
+import { recoveredAtOnce } from '../../../handlers/lib/decide/what-if.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
+import { firstNames, overrideText, shellWord } from '../../../handlers/lib/messages/text.ts';
+import type { Override, Pauses } from '../../../handlers/lib/model/kv.ts';
+import { keyOf, pauseNameOf } from '../../../handlers/lib/model/names.ts';
+import { isInForce, type Stored, type World } from '../../../handlers/lib/model/world.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { parseHostOverride, parsePauses } from '../../../handlers/lib/schema/kv/stored.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
-import { firstNames, overrideText, shellWord } from '../../../handlers/lib/words/text.ts';
 import {
 	atLeastOne,
 	type Call,
@@ -32,7 +27,7 @@ import {
 import { findHosts, hostsIn, hostsInKv } from '../cli/host-arguments.ts';
 import { change, hold, type Operator, onTrial } from '../cli/operator.ts';
 import { untilText } from '../cli/tables.ts';
-import { awayLines } from './room.ts';
+import { awayLines } from './capacity.ts';
 
 /** Why this controller cannot tell who would be recovered; null if it can. */
 function doubtOf({ self, stored, reads, masakari }: World): string | null {

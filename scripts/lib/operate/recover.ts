@@ -1,25 +1,27 @@
 /** `hostmonitor recover`: an operator's word in KV that hosts are dead. For 15 minutes it opens some gates. */
 
+import { disksAtStake } from '../../../handlers/lib/decide/gates/disks.ts';
 import { answeringAddress } from '../../../handlers/lib/decide/host/address.ts';
-import { disksAtStake } from '../../../handlers/lib/decide/host/disks.ts';
-import { verdictIfUp } from '../../../handlers/lib/decide/host/matrix.ts';
-import { livingViews } from '../../../handlers/lib/decide/host/memory.ts';
 import { patienceMs } from '../../../handlers/lib/decide/host/outage.ts';
-import { isSaidOff, recoverMs } from '../../../handlers/lib/decide/host/recover-word.ts';
+import { isSaidOff } from '../../../handlers/lib/decide/host/recover-override.ts';
+import { livingViews } from '../../../handlers/lib/decide/host/state.ts';
 import { commonDigest, otherViews } from '../../../handlers/lib/decide/host/vote.ts';
-import { keyOf } from '../../../handlers/lib/decide/names.ts';
-import { noteKey } from '../../../handlers/lib/decide/notes.ts';
+import { isPattern } from '../../../handlers/lib/decide/network/host-match.ts';
 import { holdsOn, type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
-import { findParted } from '../../../handlers/lib/decide/report/host-findings.ts';
-import { isPattern } from '../../../handlers/lib/decide/spelling.ts';
-import type { HostFacts, Settings, World } from '../../../handlers/lib/decide/world.ts';
+import { noteKey } from '../../../handlers/lib/decide/recovery/annotations.ts';
 import { InputError } from '../../../handlers/lib/errors.ts';
+import { heldText, holdText } from '../../../handlers/lib/messages/holds.ts';
+import { healthText } from '../../../handlers/lib/messages/text.ts';
+import { verdictIfUp } from '../../../handlers/lib/model/matrix.ts';
+import { keyOf } from '../../../handlers/lib/model/names.ts';
+import type { Settings } from '../../../handlers/lib/model/settings.ts';
+import { timersMs } from '../../../handlers/lib/model/timers.ts';
+import type { HostFacts, World } from '../../../handlers/lib/model/world.ts';
 import { observe, observeAll } from '../../../handlers/lib/observe.ts';
+import { findParted } from '../../../handlers/lib/report/host-findings.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
-import { parseSaidOff } from '../../../handlers/lib/schema/kv/stored-notes.ts';
-import { heldText, holdText } from '../../../handlers/lib/words/holds.ts';
-import { healthText } from '../../../handlers/lib/words/text.ts';
+import { parseSaidOff } from '../../../handlers/lib/schema/kv/stored-annotations.ts';
 import {
 	atLeastOne,
 	type Call,
@@ -31,7 +33,7 @@ import {
 } from '../cli/command.ts';
 import { findHosts, hostsIn } from '../cli/host-arguments.ts';
 import { change, type Operator, onTrial } from '../cli/operator.ts';
-import { diskLines } from './room.ts';
+import { diskLines } from './capacity.ts';
 
 /** Networks on which this controller cannot see the host, and another one that can read them has it up. */
 function upElsewhere({ host, vector }: HostFacts, world: World): string[] {
@@ -136,7 +138,7 @@ export async function recoverHosts(
 	const operator = await call.open(call, values);
 	const before = await observeAll(operator);
 	const hosts = findHosts(words, hostsIn(before));
-	const said = say(operator, call.env, why, recoverMs);
+	const said = say(operator, call.env, why, timersMs.recoverLifetime);
 	const sayIt = async (one: Operator) => {
 		for (const host of hosts) {
 			if (values['is-off']) {

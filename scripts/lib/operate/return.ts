@@ -1,12 +1,12 @@
 /** `hostmonitor return`: a host that is back gets VMs again. */
 
 import { returnToService } from '../../../handlers/lib/act/return-host.ts';
-import { judgeOne } from '../../../handlers/lib/decide/host/judge.ts';
-import type { World } from '../../../handlers/lib/decide/world.ts';
+import { judgeOne } from '../../../handlers/lib/decide/host/evaluate.ts';
 import { InputError, PartlyError } from '../../../handlers/lib/errors.ts';
+import { healthText } from '../../../handlers/lib/messages/text.ts';
+import type { World } from '../../../handlers/lib/model/world.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import { healthText } from '../../../handlers/lib/words/text.ts';
 import { type Call, type Command, onlyOne } from '../cli/command.ts';
 import { findHost, hostsIn } from '../cli/host-arguments.ts';
 import type { Operator } from '../cli/operator.ts';

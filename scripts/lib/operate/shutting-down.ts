@@ -1,9 +1,9 @@
 /** `hostmonitor shutting-down`: what the agents' unit says while a controller shuts down. */
 
 import { withShutdown } from '../../../handlers/lib/decide/host/shutdown.ts';
-import { keyOf } from '../../../handlers/lib/decide/names.ts';
-import { isPoweredOff } from '../../../handlers/lib/decide/recovery/incident.ts';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
+import { isPoweredOff } from '../../../handlers/lib/model/incident.ts';
+import { keyOf } from '../../../handlers/lib/model/names.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { readStored } from '../../../handlers/lib/store.ts';

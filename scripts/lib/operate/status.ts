@@ -1,32 +1,29 @@
 /** `hostmonitor status`: who is protected, what is wrong, and what to type. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { decideVerdict, type Verdict } from '../../../handlers/lib/decide/host/matrix.ts';
-import { isDue } from '../../../handlers/lib/decide/host/memory.ts';
-import type { Vector } from '../../../handlers/lib/decide/networks/health.ts';
-import {
-	emptySnapshot,
-	states,
-	vectorsOf,
-} from '../../../handlers/lib/decide/networks/snapshot.ts';
+import { isDue } from '../../../handlers/lib/decide/host/state.ts';
+import { emptySnapshot, states, vectorsOf } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
-import type { Incident } from '../../../handlers/lib/decide/recovery/incident.ts';
-import { findUnmonitored } from '../../../handlers/lib/decide/report/coverage.ts';
-import type { Finding } from '../../../handlers/lib/decide/report/finding.ts';
-import { decideOverview, groupFindings } from '../../../handlers/lib/decide/report/overview.ts';
-import type { Lack } from '../../../handlers/lib/decide/report/protection.ts';
-import type { Opinion, Override, Stored, View } from '../../../handlers/lib/decide/world.ts';
 import { ConsulError, InputError, messageOf } from '../../../handlers/lib/errors.ts';
+import { findingLine } from '../../../handlers/lib/messages/findings.ts';
+import { vmsText } from '../../../handlers/lib/messages/hosts.ts';
+import { firstNames, timeText } from '../../../handlers/lib/messages/text.ts';
+import type { Finding } from '../../../handlers/lib/model/finding.ts';
+import type { Vector } from '../../../handlers/lib/model/health.ts';
+import type { Incident } from '../../../handlers/lib/model/incident.ts';
+import type { Opinion, Override, View } from '../../../handlers/lib/model/kv.ts';
+import { decideVerdict, type Verdict } from '../../../handlers/lib/model/matrix.ts';
+import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
+import { findUnmonitored } from '../../../handlers/lib/report/coverage.ts';
+import { decideOverview, groupFindings } from '../../../handlers/lib/report/overview.ts';
+import type { Lack } from '../../../handlers/lib/report/protection.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import { findingLine } from '../../../handlers/lib/words/findings.ts';
-import { vmsText } from '../../../handlers/lib/words/hosts.ts';
-import { firstNames, timeText } from '../../../handlers/lib/words/text.ts';
 import { type Call, type Command, none } from '../cli/command.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
 import { findMasakari, type Operator } from '../cli/operator.ts';
 import { tableText } from '../cli/tables.ts';
-import { roomLines } from './room.ts';
+import { roomLines } from './capacity.ts';
 
 /** One network's hosts by what it last said of them. */
 type NetworkStatus = Readonly<

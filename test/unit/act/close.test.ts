@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sendStarted } from '../../../handlers/lib/act/close.ts';
 import { closedIncident } from '../../../handlers/lib/decide/recovery/closing.ts';
-import type { HeldOutage } from '../../../handlers/lib/decide/recovery/incident.ts';
 import { generatedTimeAt } from '../../../handlers/lib/decide/recovery/notification.ts';
-import { holdText } from '../../../handlers/lib/words/holds.ts';
+import { holdText } from '../../../handlers/lib/messages/holds.ts';
+import type { HeldOutage } from '../../../handlers/lib/model/incident.ts';
 import {
 	createScene,
 	holderOf,

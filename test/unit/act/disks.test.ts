@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
-import type { Vm } from '../../../handlers/lib/decide/recovery/compute-service.ts';
-import { decideFindings } from '../../../handlers/lib/decide/report/pipeline-check.ts';
-import { decideProtection } from '../../../handlers/lib/decide/report/protection.ts';
+import type { Vm } from '../../../handlers/lib/model/openstack.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
+import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import { run, viewIn } from '../../fixtures/memory/effects.ts';
 import { createLab, type FenceLab, well } from '../../fixtures/memory/fencing.ts';
 import { operate } from '../../fixtures/memory/operator.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { holdText } from '../../../handlers/lib/words/holds.ts';
-import { reasons } from '../../../handlers/lib/words/reasons.ts';
+import { holdText } from '../../../handlers/lib/messages/holds.ts';
+import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import { incidentIn, put, run, viewIn } from '../../fixtures/memory/effects.ts';
 import { createLab, type FenceLab, well } from '../../fixtures/memory/fencing.ts';
 import { all, fencing, wordOf } from '../../fixtures/memory/world.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { NotificationStatus } from '../../../handlers/lib/decide/recovery/incident.ts';
-import { decideMetrics } from '../../../handlers/lib/decide/report/metrics.ts';
-import { decideFindings } from '../../../handlers/lib/decide/report/pipeline-check.ts';
-import { reasons } from '../../../handlers/lib/words/reasons.ts';
+import { reasons } from '../../../handlers/lib/messages/reasons.ts';
+import type { NotificationStatus } from '../../../handlers/lib/model/incident.ts';
+import { decideMetrics } from '../../../handlers/lib/report/metrics.ts';
+import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { brief } from '../../fixtures/findings.ts';
 import { incidentIn, run, storedIn } from '../../fixtures/memory/effects.ts';
 import { createLab, well } from '../../fixtures/memory/fencing.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { freshSeconds, writeWithinSeconds } from '../../../handlers/lib/act/commit.ts';
-import type { Incident } from '../../../handlers/lib/decide/recovery/incident.ts';
 import type { PostAnswer } from '../../../handlers/lib/decide/recovery/notification.ts';
-import { reasons } from '../../../handlers/lib/words/reasons.ts';
+import { reasons } from '../../../handlers/lib/messages/reasons.ts';
+import type { Incident } from '../../../handlers/lib/model/incident.ts';
+import { timers } from '../../../handlers/lib/model/timers.ts';
 import { literally } from '../../fixtures/findings.ts';
 import {
 	confirmed,
@@ -216,18 +216,18 @@ test("the commit uses an operator's recover up, and keeps who said it", async ()
 
 // Time
 
-test(`reads that are older than ${freshSeconds} s authorise no commit (I1)`, async () => {
+test(`reads that are older than ${timers.observationLifetime} s authorise no commit (I1)`, async () => {
 	const scene = await confirmed();
 	scene.after('connect', () => {
-		scene.before('knock', () => scene.pass(freshSeconds + 1));
+		scene.before('knock', () => scene.pass(timers.observationLifetime + 1));
 	});
 	const { done } = await run(scene);
 	isUntouched(scene);
 	assert.deepEqual(done.failures, ['n1: the reads that authorise it are old']);
 });
-test(`a process that is stopped for more than ${writeWithinSeconds} s after the commit writes nothing (I1)`, async () => {
+test(`a process that is stopped for more than ${timers.commitLifetime} s after the commit writes nothing (I1)`, async () => {
 	const scene = await confirmed();
-	scene.after('transact', () => scene.pass(writeWithinSeconds + 1));
+	scene.after('transact', () => scene.pass(timers.commitLifetime + 1));
 	await run(scene);
 	assert.equal(scene.posts.length, 0);
 	assert.equal(incidentIn(scene)?.attempt.outcome, 'unsent', 'everybody can know');

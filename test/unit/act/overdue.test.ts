@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decideFindings } from '../../../handlers/lib/decide/report/pipeline-check.ts';
+import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { put, run, viewIn } from '../../fixtures/memory/effects.ts';
 import { createLab, type FenceLab, well } from '../../fixtures/memory/fencing.ts';
 import { operate } from '../../fixtures/memory/operator.ts';

@@ -2,14 +2,14 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decideMasakariFindings } from '../../../handlers/lib/decide/report/masakari-check.ts';
-import { decideFindings } from '../../../handlers/lib/decide/report/pipeline-check.ts';
-import { pairHosts } from '../../../handlers/lib/decide/spelling.ts';
+import { pairHosts } from '../../../handlers/lib/decide/network/host-match.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
-import { reportText } from '../../../handlers/lib/words/report.ts';
-import { dispatch } from '../../../scripts/lib/cli/cli.ts';
+import { reportText } from '../../../handlers/lib/report/check-output.ts';
+import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
+import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { findHost, hostsIn } from '../../../scripts/lib/cli/host-arguments.ts';
 import { findEntries } from '../../../scripts/lib/configure/inspect.ts';
+import { dispatch } from '../../../scripts/lib/main.ts';
 import { createScene, put, run, storedIn } from '../../fixtures/memory/effects.ts';
 import { operate, operatorOf } from '../../fixtures/memory/operator.ts';
 import {

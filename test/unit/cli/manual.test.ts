@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
-import { commands } from '../../../scripts/lib/cli/cli.ts';
-import { bashCompletion, manualPage } from '../../../scripts/lib/cli/manual.ts';
+import { commands } from '../../../scripts/lib/main.ts';
+import { bashCompletion, manualPage } from '../../../scripts/lib/manual.ts';
 
 /** What bash offers at the end of this line. */
 function offered(line: string): string[] {

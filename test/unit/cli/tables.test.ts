@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { timeText } from '../../../handlers/lib/words/text.ts';
+import { timeText } from '../../../handlers/lib/messages/text.ts';
 import { durationText, tableText } from '../../../scripts/lib/cli/tables.ts';
 
 test('columns are as wide as their widest cell', () => {

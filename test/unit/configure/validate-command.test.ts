@@ -3,8 +3,8 @@ import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ConfigError } from '../../../handlers/lib/errors.ts';
-import { dispatch } from '../../../scripts/lib/cli/cli.ts';
 import { judgeForceDown } from '../../../scripts/lib/configure/inspect.ts';
+import { dispatch } from '../../../scripts/lib/main.ts';
 import { complaints, directory, env, put, secret } from '../../fixtures/samples/clouds.ts';
 import { inDirectory, minimal } from '../../fixtures/samples/config.ts';
 

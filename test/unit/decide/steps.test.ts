@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { closedIncident } from '../../../handlers/lib/decide/recovery/closing.ts';
-import type { Incident } from '../../../handlers/lib/decide/recovery/incident.ts';
 import { stepsOf } from '../../../handlers/lib/decide/steps.ts';
+import type { Incident } from '../../../handlers/lib/model/incident.ts';
 import {
 	but,
 	type Given,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { fittingOpinions, stillStandsBack } from '../../../handlers/lib/decide/view.ts';
-import type { Opinion, StandBack } from '../../../handlers/lib/decide/world.ts';
+import type { Opinion, StandBack } from '../../../handlers/lib/model/kv.ts';
 import { parseView } from '../../../handlers/lib/schema/kv/stored.ts';
 import {
 	all,

@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { execa } from 'execa';
 import { ConfigError } from '../../../handlers/lib/errors.ts';
-import { dispatch } from '../../../scripts/lib/cli/cli.ts';
 import { renderSite } from '../../../scripts/lib/install/agent-config.ts';
 import { nextCaStep } from '../../../scripts/lib/install/authorities.ts';
-import { consulBinary } from '../../stand/consul/agent.ts';
+import { dispatch } from '../../../scripts/lib/main.ts';
+import { consulBinary } from '../../harness/consul/agent.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-commands-'));
 after(() => rmSync(dir, { recursive: true, force: true }));

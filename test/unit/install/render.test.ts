@@ -26,7 +26,7 @@ import {
 } from '../../../scripts/lib/install/agent-config.ts';
 import { render } from '../../../scripts/lib/install/render.ts';
 import { loadSecrets, tokens } from '../../../scripts/lib/install/secrets.ts';
-import { consulBinary } from '../../stand/consul/agent.ts';
+import { consulBinary } from '../../harness/consul/agent.ts';
 
 const consulD = resolve(import.meta.dirname, '../../../consul.d');
 const networks = ['management', 'tenant', 'storage'];

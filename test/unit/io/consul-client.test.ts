@@ -4,7 +4,7 @@ import { createServer, type IncomingHttpHeaders } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { emptySnapshot } from '../../../handlers/lib/decide/networks/snapshot.ts';
+import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
 import {
 	type ConsulCall,

@@ -4,7 +4,7 @@ import { resolve } from 'node:path';
 import { test } from 'node:test';
 import { openFence } from '../../../handlers/lib/io/fence-agents.ts';
 import { inDirectory } from '../../fixtures/samples/config.ts';
-import { eventually } from '../../stand/eventually.ts';
+import { eventually } from '../../harness/eventually.ts';
 
 const secret = 'hunter2';
 const never = new AbortController().signal;

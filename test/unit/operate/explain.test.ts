@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { gates } from '../../../handlers/lib/decide/host/gates.ts';
-import { holdText, supposedText } from '../../../handlers/lib/words/holds.ts';
-import { vmsText, waitAdvice } from '../../../handlers/lib/words/hosts.ts';
+import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
+import { holdText, supposedText } from '../../../handlers/lib/messages/holds.ts';
+import { vmsText, waitAdvice } from '../../../handlers/lib/messages/hosts.ts';
 import { decisionText, outagesText, parseVector } from '../../../scripts/lib/operate/explain.ts';
 import { createScene, run } from '../../fixtures/memory/effects.ts';
 import { fencedOf } from '../../fixtures/memory/fencing.ts';

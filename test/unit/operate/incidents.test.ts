@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { emptySnapshot } from '../../../handlers/lib/decide/networks/snapshot.ts';
-import { decideFindings } from '../../../handlers/lib/decide/report/pipeline-check.ts';
-import type { Snapshot } from '../../../handlers/lib/decide/world.ts';
+import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
+import type { Snapshot } from '../../../handlers/lib/model/kv.ts';
+import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import {
 	createScene,
 	incidentIn,

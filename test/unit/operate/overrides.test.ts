@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { emptySnapshot } from '../../../handlers/lib/decide/networks/snapshot.ts';
-import type { Override } from '../../../handlers/lib/decide/world.ts';
-import { linePattern } from '../../../handlers/lib/words/findings.ts';
-import { firstNames } from '../../../handlers/lib/words/text.ts';
+import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
+import { linePattern } from '../../../handlers/lib/messages/findings.ts';
+import { firstNames } from '../../../handlers/lib/messages/text.ts';
+import type { Override } from '../../../handlers/lib/model/kv.ts';
 import { createScene, put, run, type Scene, storedIn } from '../../fixtures/memory/effects.ts';
 import { operate } from '../../fixtures/memory/operator.ts';
 import { networks, now, quiet, readsOf, snapshotsOf, wordOf } from '../../fixtures/memory/world.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { healthText } from '../../../handlers/lib/words/text.ts';
+import { healthText } from '../../../handlers/lib/messages/text.ts';
 import { literally } from '../../fixtures/findings.ts';
 import {
 	createScene,

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { returnQuietHosts, returnToService } from '../../../handlers/lib/act/return-host.ts';
-import { finding } from '../../../handlers/lib/decide/report/finding.ts';
-import { reasons } from '../../../handlers/lib/words/reasons.ts';
+import { reasons } from '../../../handlers/lib/messages/reasons.ts';
+import { finding } from '../../../handlers/lib/report/findings.ts';
 import { literally } from '../../fixtures/findings.ts';
 import { incidentIn, put, storedIn } from '../../fixtures/memory/effects.ts';
 import { createLab, type FenceLab, well } from '../../fixtures/memory/fencing.ts';

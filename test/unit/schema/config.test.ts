@@ -3,9 +3,9 @@ import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { defaultMatrix } from '../../../handlers/lib/decide/host/matrix.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { configPath } from '../../../handlers/lib/io/load-config.ts';
+import { defaultMatrix } from '../../../handlers/lib/model/matrix.ts';
 import { inDirectory, load, minimal, sharing } from '../../fixtures/samples/config.ts';
 
 const full = `networks:

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import type { Action } from '../../../handlers/lib/decide/host/matrix.ts';
 import { ConfigError } from '../../../handlers/lib/errors.ts';
+import type { Action } from '../../../handlers/lib/model/matrix.ts';
 import { file, fileOf, matrices, parse, rowOf, rowsOf } from '../../fixtures/samples/matrix.ts';
 
 const two = rowsOf(2, ['none', 'none', 'recovery', 'recovery']);

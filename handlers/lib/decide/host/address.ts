@@ -1,17 +1,9 @@
+import type { Parted } from '../../model/health.ts';
+
 /** A name is not a machine, and neither is an address: what it means when the two part. */
 
-import { doorIn } from '../networks/snapshot.ts';
-import type { HostFacts, World } from '../world.ts';
-
-/** On one network, the address at which a host was last up is no longer its own. */
-export interface Parted {
-	readonly network: string;
-	readonly address: string;
-	/** Where gossip has the host now. Null: at that same address, where a member of another name lives. */
-	readonly moved_to: string | null;
-	/** Whether anybody answers at the old address. */
-	readonly answers: boolean;
-}
+import type { HostFacts, World } from '../../model/world.ts';
+import { doorIn } from '../network/snapshot.ts';
 
 /** Every network on which no knock would count if the host fell silent, since its address has changed hands. */
 export function partedOn(host: string, { settings, reads, snapshots }: World): Parted[] {

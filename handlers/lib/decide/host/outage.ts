@@ -1,8 +1,10 @@
 /** Which outage a host is in, network by network, and how long it has to last before the host is recovered. */
 
-import { isSilent, type Vector } from '../networks/health.ts';
-import type { HostFacts, Opinion, Settings, World } from '../world.ts';
-import { verdictIfUp } from './matrix.ts';
+import { isSilent, type Vector } from '../../model/health.ts';
+import type { Opinion } from '../../model/kv.ts';
+import { verdictIfUp } from '../../model/matrix.ts';
+import type { Settings } from '../../model/settings.ts';
+import type { HostFacts, World } from '../../model/world.ts';
 
 /** A port that starts anew, a moved cable or a NIC that resets takes up to 50 s: four times the default of `confirm`. */
 const livingTimes = 4;

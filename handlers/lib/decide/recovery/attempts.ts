@@ -1,8 +1,10 @@
 /** One POST after another: when it is due, and what came of it. */
 
-import { type Beginning, type HostFacts, unlessFarAhead, wallSlackMs } from '../world.ts';
-import type { Attempt, ClosedIncident, Incident } from './incident.ts';
-import { isOwn, type NotificationRow, type PostAnswer } from './notification.ts';
+import type { Attempt, ClosedIncident, Incident } from '../../model/incident.ts';
+import type { NotificationRow } from '../../model/openstack.ts';
+import { timersMs } from '../../model/timers.ts';
+import { type Beginning, type HostFacts, unlessFarAhead } from '../../model/world.ts';
+import { isOwn, type PostAnswer } from './notification.ts';
 
 /** What one POST or look-up taught us about an incident. */
 export type AttemptOutcome =
@@ -15,12 +17,9 @@ export type AttemptOutcome =
 	/** A look-up that began at `lookedAt` (wall ms) found no row of ours. */
 	| { readonly kind: 'nothing-there'; readonly lookedAt: number };
 
-/** The first wait after a refusal, and the longest, ms. */
-export const [firstWaitMs, longestWaitMs] = [10_000, 300_000];
-
 /** Exponential, capped, and spread by `random` (0 to 1) so that controllers do not march in step. */
 export function backOffMs(attempt: number, random: number): number {
-	const full = Math.min(longestWaitMs, firstWaitMs * 2 ** Math.min(attempt - 1, 10));
+	const full = Math.min(timersMs.maxRetry, timersMs.firstRetry * 2 ** Math.min(attempt - 1, 10));
 	return Math.round(full * (0.5 + random / 2));
 }
 
@@ -40,7 +39,7 @@ export function decideOutcome(
 	const own = rows?.find((row) => isOwn(row, incident));
 	if (own) return { kind: 'accepted', uuid: own.uuid, status: own.status };
 	if (answer.kind === 'conflict') return { kind: 'refused', error, waitMs };
-	const everywhereMs = answer.rarely ? longestWaitMs : waitMs;
+	const everywhereMs = answer.rarely ? timersMs.maxRetry : waitMs;
 	return {
 		// Without a look-up the next attempt keeps its time, as if nothing had been sent.
 		kind: rows === null ? 'unsent' : 'refused',
@@ -108,12 +107,9 @@ export function beginAttempt(
 		state: 'notifying',
 		generated_times: [...new Set([...(before?.generated_times ?? []), generated_time])],
 		attempt,
-		next_try: now + firstWaitMs,
+		next_try: now + timersMs.firstRetry,
 	};
 }
-
-/** How long after the commit, and after the first look-up, an empty look-up proves something: 30 s with the clocks' slack. */
-const lookUpAfterMs = 20_000;
 
 /** Whether the last attempt may have reached Masakari without anybody knowing. */
 export function isUnresolved({ state, attempt }: Pick<Incident, 'state' | 'attempt'>): boolean {
@@ -125,7 +121,7 @@ export function isUnresolved({ state, attempt }: Pick<Incident, 'state' | 'attem
 export function nextLookUp({ attempt }: Pick<Incident, 'attempt'>): number | null {
 	if (attempt.look_ups.length >= 2) return null;
 	const from = attempt.look_ups.at(-1) ?? attempt.committed_at;
-	return from + lookUpAfterMs + wallSlackMs;
+	return from + timersMs.lookUpDelay + timersMs.clockSkew;
 }
 
 /** Whether a look-up that begins now (wall ms) proves something new about the last attempt. */

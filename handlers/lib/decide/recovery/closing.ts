@@ -1,16 +1,21 @@
-import { againstClosing } from '../host/vote.ts';
+import {
+	type ClosedIncident,
+	type HeldOutage,
+	type Incident,
+	isPoweredOff,
+} from '../../model/incident.ts';
+import type { Opinion } from '../../model/kv.ts';
+import { timersMs } from '../../model/timers.ts';
 import {
 	type HostFacts,
-	type Opinion,
 	type Stored,
 	unlessFarAhead,
 	type World,
 	wallTime,
-} from '../world.ts';
+} from '../../model/world.ts';
+import { againstClosing } from '../host/vote.ts';
 import { type AttemptOutcome, isUnresolved, nextLookUp, withOutcome } from './attempts.ts';
-import { type ClosedIncident, type HeldOutage, type Incident, isPoweredOff } from './incident.ts';
 import { generatedTimeAt, type PostAnswer } from './notification.ts';
-import { noticedMs } from './power-off.ts';
 
 /** Closed incidents kept at least, and at most however young they are. */
 const [historyLength, longestHistory] = [200, 2000];
@@ -35,7 +40,7 @@ export function mayClose(
 	// The networks go on seeing a host up for a while after its power went off.
 	const offAt = isPoweredOff(incident) ? (incident.fencing?.off_at ?? 0) : 0;
 	const now = wallTime(world.now, world.masakari);
-	if (isPending || now - unlessFarAhead(offAt, now) < noticedMs) return null;
+	if (isPending || now - unlessFarAhead(offAt, now) < timersMs.powerOffDetection) return null;
 	const isConfirmed = (world.uptime - back) * 1000 >= world.settings.confirmMs;
 	return isConfirmed && againstClosing(host, world) === null ? 'returned' : null;
 }
@@ -99,7 +104,8 @@ export function pendingStarts({
 	if (settings.mode === 'observe') return [];
 	return Object.entries(stored.history).flatMap(([key, { value }]) => {
 		const { state, tries = 0 } = value.started ?? {};
-		const isWanted = state === 'pending' && tries < mostStarts && now - value.closed_at < 600_000;
+		const isWanted =
+			state === 'pending' && tries < mostStarts && now - value.closed_at < timersMs.startedDeadline;
 		return isWanted ? [{ key, tries }] : [];
 	});
 }

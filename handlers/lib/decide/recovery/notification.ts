@@ -1,51 +1,9 @@
+import type { HostEvent, KnownRight, NotificationRow, Refusal } from '../../model/openstack.ts';
 /** What Masakari is told, and what its answers prove. */
 
-import * as is from '../../shape.ts';
-import { reasons } from '../../words/reasons.ts';
-import { shorten } from '../../words/text.ts';
-import type { Incident, NotificationStatus } from './incident.ts';
-
-/** A COMPUTE_HOST event as Masakari's payload spells it. */
-export type HostEvent = 'STOPPED' | 'STARTED';
-
-/** One row of `GET /v1/notifications`, only what decisions need. */
-export interface NotificationRow {
-	readonly uuid: string;
-	readonly source_host_uuid: string;
-	/** Whole seconds, UTC, `YYYY-MM-DDTHH:MM:SSZ`, whatever spelling Masakari used. */
-	readonly generated_time: string;
-	readonly event: HostEvent | null;
-	readonly host_status: string | null;
-	readonly status: NotificationStatus;
-}
-
-/** A host of a failover segment. */
-export interface SegmentHost {
-	readonly uuid: string;
-	/** As Masakari spells it; it is compared with case. */
-	readonly name: string;
-	readonly on_maintenance: boolean;
-	readonly segment: string;
-	readonly segment_enabled: boolean;
-}
-
-/** What Masakari knew when it was read, or why it could not be. */
-export type MasakariFacts =
-	| {
-			readonly ok: true;
-			/** Its wall clock at the last answer, or ours if nothing tells it, ms since the epoch. */
-			readonly date: number;
-			/**
-			 * By how much our wall clock is ahead of its, ms, by the median of its answers; they tell whole seconds. Null if
-			 * nothing tells it.
-			 */
-			readonly offsetMs: number | null;
-			/** By lower-cased name. */
-			readonly hosts: ReadonlyMap<string, SegmentHost>;
-			/** COMPUTE_HOST rows generated in the last hour, and all that the engine has yet to take; newest first. */
-			readonly rows: readonly NotificationRow[];
-	  }
-	| { readonly ok: false; readonly error: string };
+import { reasons } from '../../messages/reasons.ts';
+import { shorten } from '../../messages/text.ts';
+import type { Incident, NotificationStatus } from '../../model/incident.ts';
 
 /** How Masakari answered one POST. */
 export type PostAnswer =
@@ -224,10 +182,6 @@ function conflictOf(text: string): 'duplicate' | 'maintenance' | null {
 	return / already under maintenance\.?\s*$/.test(text) ? 'maintenance' : null;
 }
 
-/** Why Masakari takes no notification from us. Without `status` nobody answered. */
-export type Refusal = is.TypeOf<typeof refusalShape>;
-const refusalShape = is.object({ status: is.optional(is.count), error: is.text });
-
 /** Whether Masakari would take a notification from us, or what it said instead. */
 export type NotifyRight = { readonly ok: true } | ({ readonly ok: false } & Refusal);
 
@@ -253,21 +207,6 @@ export function decideRight(answered: Answered): NotifyRight {
 		faultText(answered.json)?.startsWith(`Host with name ${noHost} could not be found`);
 	return isProof ? { ok: true } : { ok: false, status, error };
 }
-
-/** What is remembered of one question for the right to notify. */
-export type KnownRight = is.TypeOf<typeof knownRightShape>;
-const knownRightShape = is.object({
-	/** Wall ms. */
-	asked_at: is.time,
-	/** Null: Masakari takes notifications. Absent while a controller of release 0.2.0 asks. */
-	refusal: is.optional(is.orNull(refusalShape)),
-	/** When the credentials end, wall ms; null: never, or Keystone does not say. */
-	ends_at: is.orNull(is.time),
-});
-
-/** KV `right-to-notify`: by a digest of who asks which Masakari, what the last answer was. */
-export type RightToNotify = is.TypeOf<typeof rightToNotifyShape>;
-export const rightToNotifyShape = is.kvValue({ answers: is.recordOf(knownRightShape) });
 
 const [minuteMs, dayMs] = [60_000, 86_400_000];
 

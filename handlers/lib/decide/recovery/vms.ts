@@ -1,18 +1,19 @@
 /** What became of a dead host's VMs, by Nova's word: Masakari calls a recovery finished all the same. */
 
-import { reasons } from '../../words/reasons.ts';
-import { shorten } from '../../words/text.ts';
-import { unlessFarAhead, type World } from '../world.ts';
-import { hasRun, noteOf, ranBefore } from './before.ts';
-import { type Evacuation, isListened, stillReports, type Vm } from './compute-service.ts';
+import { reasons } from '../../messages/reasons.ts';
+import { shorten } from '../../messages/text.ts';
 import {
 	finalStatuses,
 	hostOfRecord,
 	type Incident,
 	type NotificationStatus,
 	type VmCount,
-} from './incident.ts';
-import { lastClosed } from './returning.ts';
+} from '../../model/incident.ts';
+import type { Vm } from '../../model/openstack.ts';
+import { unlessFarAhead, type World } from '../../model/world.ts';
+import { hasRun, noteOf, ranBefore } from './baseline.ts';
+import { type Evacuation, isListened, stillReports } from './compute-service.ts';
+import { lastClosed } from './return-to-service.ts';
 
 /** How long VMs are counted after Masakari's last word, ms. */
 const longestMs = 7_200_000;

@@ -1,8 +1,8 @@
 /** Tokens of Keystone, and when they are renewed. */
 
 import { answerText } from '../../decide/recovery/notification.ts';
-import { isNear } from '../../decide/world.ts';
 import { MasakariError, messageOf } from '../../errors.ts';
+import { isNear } from '../../model/world.ts';
 import {
 	decideEndpoint,
 	endpointOf,

@@ -3,16 +3,14 @@
 import {
 	decideAnswer,
 	decideRight,
-	type MasakariFacts,
 	type Notification,
-	type NotificationRow,
 	type NotifyRight,
 	type PostAnswer,
 	type PostEnd,
 	rightProbe,
-	type SegmentHost,
 } from '../../decide/recovery/notification.ts';
 import { ConfigError, messageOf } from '../../errors.ts';
+import type { MasakariFacts, NotificationRow, SegmentHost } from '../../model/openstack.ts';
 import {
 	type NotificationState,
 	parseNotification,

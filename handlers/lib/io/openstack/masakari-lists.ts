@@ -1,12 +1,8 @@
 /** Masakari's lists page by page, and its clock. */
 
-import {
-	answerText,
-	generatedTimeAt,
-	type MasakariFacts,
-	type SegmentHost,
-} from '../../decide/recovery/notification.ts';
+import { answerText, generatedTimeAt } from '../../decide/recovery/notification.ts';
 import { MasakariError, messageOf } from '../../errors.ts';
+import type { MasakariFacts, SegmentHost } from '../../model/openstack.ts';
 import {
 	type Page,
 	parseHosts,

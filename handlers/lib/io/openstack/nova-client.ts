@@ -1,7 +1,8 @@
 /** Nova's API as far as it concerns dead hosts. */
 
-import type { ComputeService, Evacuation, Vm } from '../../decide/recovery/compute-service.ts';
+import type { ComputeService, Evacuation } from '../../decide/recovery/compute-service.ts';
 import { messageOf } from '../../errors.ts';
+import type { Vm } from '../../model/openstack.ts';
 import { parseEvacuations, parseServices, parseVms } from '../../schema/answers/nova-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
 import { type HttpResponse, request } from '../http.ts';

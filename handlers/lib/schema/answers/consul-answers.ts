@@ -1,7 +1,7 @@
 /** What Consul's API answers. */
 
 import { isUtf8 } from 'node:buffer';
-import { catalogCheckShape, memberShape, type Peer } from '../../decide/networks/network.ts';
+import { catalogCheckShape, memberShape, type Peer } from '../../decide/network/reading.ts';
 import * as is from '../../shape.ts';
 import { inputError, type Parse, parseJson, parserOf } from '../parse.ts';
 import { uuid } from '../parts.ts';

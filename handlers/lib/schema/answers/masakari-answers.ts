@@ -1,5 +1,5 @@
-import { type NotificationStatus, statusShape } from '../../decide/recovery/incident.ts';
-import type { HostEvent, NotificationRow } from '../../decide/recovery/notification.ts';
+import { type NotificationStatus, statusShape } from '../../model/incident.ts';
+import type { HostEvent, NotificationRow } from '../../model/openstack.ts';
 import * as is from '../../shape.ts';
 import { inputError, type Parse, parserOf } from '../parse.ts';
 import { openstackTime, parseTime, uuid } from '../parts.ts';

@@ -1,6 +1,7 @@
 /** What Nova answers, as far as it concerns dead hosts. */
 
-import type { ComputeService, Evacuation, Vm } from '../../decide/recovery/compute-service.ts';
+import type { ComputeService, Evacuation } from '../../decide/recovery/compute-service.ts';
+import type { Vm } from '../../model/openstack.ts';
 import * as is from '../../shape.ts';
 import { type Parse, parserOf } from '../parse.ts';
 import { openstackTime, parseTime, uuid } from '../parts.ts';

@@ -1,7 +1,7 @@
 /** The file with the operators' own matrix. */
 
-import { type Action, defaultMatrix, type Matrix } from '../../decide/host/matrix.ts';
 import { maxNetworks, maxRows } from '../../limits.ts';
+import { type Action, defaultMatrix, type Matrix } from '../../model/matrix.ts';
 import { listOf, name, object } from '../../shape.ts';
 import { compile } from '../compile.ts';
 import { cut, type Problem, pointerTo, quote, valueAt } from '../validate.ts';

@@ -1,10 +1,11 @@
 /** What each key below our KV prefix stands for. `stored.ts` has their values, and the rule for new keys. */
 
-import { keyOf, nameOfKey } from '../../decide/names.ts';
-import { doorIn } from '../../decide/networks/snapshot.ts';
-import type { Stored, Unreadable } from '../../decide/world.ts';
+import { doorIn } from '../../decide/network/snapshot.ts';
+import type { Unreadable } from '../../model/kv.ts';
+import { keyOf, nameOfKey } from '../../model/names.ts';
+import type { Stored } from '../../model/world.ts';
 import type { KvEntry } from '../answers/consul-answers.ts';
-import { earlierNameOfKey } from './earlier-values.ts';
+import { earlierNameOfKey } from './legacy.ts';
 
 /** Keys that stand in no folder. */
 const singles = ['paused', 'right-to-notify', 'totals', 'lock'];

@@ -7,14 +7,14 @@
  * `test/unit/released.test.ts` compares these schemas with those of 0.2.0.
  */
 
+import { LaterReleaseError, messageOf, ValueError } from '../../errors.ts';
 import {
 	type ClosedIncident,
 	closedIncidentShape,
 	type HeldOutage,
 	heldOutageShape,
 	incidentShape,
-} from '../../decide/recovery/incident.ts';
-import { rightToNotifyShape } from '../../decide/recovery/notification.ts';
+} from '../../model/incident.ts';
 import {
 	bmcFaultsShape,
 	type Entry,
@@ -22,13 +22,13 @@ import {
 	hostOverrideShape,
 	notifierShape,
 	pausesShape,
-	type Stored,
 	snapshotShape,
 	totalsShape,
 	type Unreadable,
 	viewShape,
-} from '../../decide/world.ts';
-import { LaterReleaseError, messageOf, ValueError } from '../../errors.ts';
+} from '../../model/kv.ts';
+import { rightToNotifyShape } from '../../model/openstack.ts';
+import type { Stored } from '../../model/world.ts';
 import * as is from '../../shape.ts';
 import { type KvEntry, parseEntry } from '../answers/consul-answers.ts';
 import { type Parse, versioned } from '../parse.ts';
@@ -40,9 +40,9 @@ import {
 	earlierPauses,
 	earlierSnapshot,
 	earlierView,
-} from './earlier-values.ts';
+} from './legacy.ts';
+import { parseNotes } from './stored-annotations.ts';
 import { sortEntries } from './stored-keys.ts';
-import { parseNotes } from './stored-notes.ts';
 
 type Folder<T> = Record<string, Entry<T>>;
 

@@ -3,17 +3,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runCycle } from '../../../../handlers/lib/cycle.ts';
-import { judgeOne } from '../../../../handlers/lib/decide/host/judge.ts';
+import { judgeOne } from '../../../../handlers/lib/decide/host/evaluate.ts';
 import {
 	alive,
 	decideReading,
 	failed,
 	left,
-} from '../../../../handlers/lib/decide/networks/network.ts';
-import { emptySnapshot } from '../../../../handlers/lib/decide/networks/snapshot.ts';
-import { decideFindings } from '../../../../handlers/lib/decide/report/pipeline-check.ts';
-import { decideProtection } from '../../../../handlers/lib/decide/report/protection.ts';
-import type { Snapshot } from '../../../../handlers/lib/decide/world.ts';
+} from '../../../../handlers/lib/decide/network/reading.ts';
+import { emptySnapshot } from '../../../../handlers/lib/decide/network/snapshot.ts';
+import type { Snapshot } from '../../../../handlers/lib/model/kv.ts';
+import { decideFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
+import { decideProtection } from '../../../../handlers/lib/report/protection.ts';
 import { createScene, run } from '../../../fixtures/memory/effects.ts';
 import { operate } from '../../../fixtures/memory/operator.ts';
 import {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
-import type { View } from '../../../../handlers/lib/decide/world.ts';
+import type { View } from '../../../../handlers/lib/model/kv.ts';
 import {
 	beside,
 	but,

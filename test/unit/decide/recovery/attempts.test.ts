@@ -10,11 +10,9 @@ import {
 	nextAttempt,
 	withOutcome,
 } from '../../../../handlers/lib/decide/recovery/attempts.ts';
-import type { Incident, Outcome } from '../../../../handlers/lib/decide/recovery/incident.ts';
-import type {
-	NotificationRow,
-	PostAnswer,
-} from '../../../../handlers/lib/decide/recovery/notification.ts';
+import type { PostAnswer } from '../../../../handlers/lib/decide/recovery/notification.ts';
+import type { Incident, Outcome } from '../../../../handlers/lib/model/incident.ts';
+import type { NotificationRow } from '../../../../handlers/lib/model/openstack.ts';
 import { parseIncident } from '../../../../handlers/lib/schema/kv/stored.ts';
 import {
 	frozen,

@@ -7,7 +7,7 @@ import {
 	recordLate,
 	recordStarted,
 } from '../../../../handlers/lib/decide/recovery/closing.ts';
-import { holdText } from '../../../../handlers/lib/words/holds.ts';
+import { holdText } from '../../../../handlers/lib/messages/holds.ts';
 import {
 	but,
 	closed,

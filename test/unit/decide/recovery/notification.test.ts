@@ -8,12 +8,11 @@ import {
 	generatedTimeAt,
 	isOwn,
 	isRightDue,
-	type KnownRight,
-	type NotificationRow,
 	type PostAnswer,
 	type PostEnd,
 } from '../../../../handlers/lib/decide/recovery/notification.ts';
-import { reasons } from '../../../../handlers/lib/words/reasons.ts';
+import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
+import type { KnownRight, NotificationRow } from '../../../../handlers/lib/model/openstack.ts';
 import { now, rowOf, timeAt } from '../../../fixtures/memory/world.ts';
 
 test('a stopped host is OFFLINE, a started one ONLINE, in exactly the keys that Masakari allows', () => {

@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Evacuation, Vm } from '../../../../handlers/lib/decide/recovery/compute-service.ts';
-import type { VmCount } from '../../../../handlers/lib/decide/recovery/incident.ts';
+import type { Evacuation } from '../../../../handlers/lib/decide/recovery/compute-service.ts';
 import {
 	countVms,
 	enoughWaitSeconds,
 	isFollowed,
 	troubleOf,
 } from '../../../../handlers/lib/decide/recovery/vms.ts';
-import { reasons } from '../../../../handlers/lib/words/reasons.ts';
+import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
+import type { VmCount } from '../../../../handlers/lib/model/incident.ts';
+import type { Vm } from '../../../../handlers/lib/model/openstack.ts';
 import { notifiedOf, now } from '../../../fixtures/memory/world.ts';
 
 const vm = (name: string, status = 'ACTIVE', fault: string | null = null): Vm => {

@@ -1,0 +1,38 @@
+/** From a finding's facts to its sentence, and to the line that people read. */
+
+import type { Code, Finding, Level, Whys } from '../model/finding.ts';
+import { controllerWords } from './controllers.ts';
+import { hostWords } from './hosts.ts';
+import { clockText, openStackWords } from './openstack.ts';
+import { shorten, shortenWords, type Wordings, type Words, word } from './text.ts';
+
+const wordings: Wordings<Whys> = { ...hostWords, ...controllerWords, ...openStackWords };
+
+/** Every code. Each has a heading in checks/README.md. */
+export const codes: readonly string[] = Object.keys(wordings);
+
+/** The command and the sentence for these facts. */
+export const wordsOf = <C extends Code>(code: C, why: Whys[C]): Words => word(wordings[code], why);
+
+/** Consul's names of the levels. */
+export const levelNames = { 1: 'warning', 2: 'critical' } as const;
+
+/** The sentence, and the code by which the runbook and other programs know it. */
+export const codedText = ({ text, code }: Finding): string => `${text} [${code}]`;
+
+/** `critical: SENTENCE [code]`. Only the sentence is cut to `length`. */
+export const findingLine = (found: Finding, length = Infinity): string =>
+	`${levelNames[found.level]}: ${codedText({ ...found, text: shortenWords(found, length) })}`;
+
+/** Finds the line of a finding in what a check or `status` printed, whatever its words are. `naming` is a host, say. */
+export function linePattern(code: Code, level?: Level, naming?: string): RegExp {
+	const name = naming?.replace(/[^\w -]/g, '\\$&');
+	const named = name === undefined ? '' : `(?=.*(?<![\\w-])${name}(?![\\w-]))`;
+	return new RegExp(`^${level ? levelNames[level] : '\\w+'}: ${named}(.*) \\[${code}\\]$`, 'm');
+}
+
+/** A controller's finding as KV has it for the other controllers, who show it after that controller's name. */
+export function textForOthers(found: Finding): string {
+	const isClock = found.code === 'clock-wrong';
+	return shorten(isClock ? clockText('its', found.why.seconds, found.fix) : found.text, 300);
+}

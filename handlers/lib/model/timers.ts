@@ -1,0 +1,204 @@
+/**
+ * Every fixed duration that can delay or allow a recovery, in seconds, with its reason.
+ *
+ * A single failed host waits for gossip to detect it, then for its grace period, then for fencing
+ * and Nova's heartbeat timeout if those are configured. The grace period is a setting, not a fixed
+ * duration: see `gracePeriodMs` in `decide/host/outage.ts`. The other timers apply to special cases.
+ *
+ * Equal values with different reasons are separate entries. The timeouts of I/O stay with their
+ * clients, and durations that only affect findings or events stay with those.
+ */
+
+export const timers = {
+	// Detection
+
+	/** Gossip detects simultaneous failures at most this far apart. */
+	detectionSkew: 15,
+	/** A reach check can still pass this long after gossip has reported its link down. */
+	reachCheckLag: 12,
+	/**
+	 * Within this time a stale reach check has failed and a cycle has observed that, so it exceeds
+	 * `reachCheckLag` plus the 10 s between cycles. A check that passes for longer is genuine.
+	 */
+	reachCheckSettle: 30,
+	/**
+	 * A host that stays up elsewhere for this long after it lost or left one network is not shutting
+	 * down. Otherwise an agent that left for good would make its next crash look planned.
+	 */
+	longLost: 300,
+	/**
+	 * Probes follow a host to a new address once the old one has not answered for this long. Until
+	 * then the new address may belong to an impostor or a clone.
+	 */
+	addressChange: 300,
+	/** The control hosts change this often, so that one that drops probes does not distort all cycles. */
+	controlHostRotation: 10,
+	/**
+	 * A snapshot handler waits this long for gossip to agree with the catalog. Only the catalog fires
+	 * the watch, and gossip can reach the local agent some seconds later.
+	 */
+	gossipLag: 5,
+	/**
+	 * A snapshot handler retries an unreadable network for this long. Consul replaces a dead leader
+	 * within 11 s, and no watch fires for the changes in between.
+	 */
+	leaderElection: 14,
+	/** The pause between those retries, which keeps the handler from spinning. */
+	snapshotRetry: 1,
+
+	// Storms
+
+	/** Failures at most this far apart are correlated: they may have one cause, such as a switch. */
+	stormWindow: 120,
+	/**
+	 * A host that is back still counts as failed for this long, because the ports of a repaired
+	 * switch come back one by one.
+	 */
+	stormCooldown: 300,
+	/**
+	 * A shorter observation gap is ignored once it ends. An ordinary leader election takes up to 11 s
+	 * and cycles are 10 s apart, so this must exceed their sum.
+	 */
+	minObservationGap: 30,
+	/** The period in which at most `storm.per_hour` hosts are recovered. */
+	rateLimitPeriod: 3600,
+
+	// Votes and coordination between controllers
+
+	/** A host that lacks only votes or Masakari's lists is evaluated again this soon: both come fast. */
+	votePoll: 1,
+	/**
+	 * All controllers detect an outage within this time. Votes that are still missing this long after
+	 * the grace period will not come, so the polling stops.
+	 */
+	voteSkew: 30,
+	/** Cycles of one process begin at least this far apart, so that a busy KV does not make it spin. */
+	minCycleInterval: 1,
+	/** The pause after a step that failed, or while another controller holds the lock. */
+	cycleRetry: 5,
+	/** The TTL of the lock's session, and Consul's minimum. A dead holder blocks for up to twice this. */
+	lockTtl: 10,
+	/** Short enough that the lock survives two lost renewals. */
+	lockRenewal: 3,
+	/**
+	 * The TTL of a view's session. A dead controller keeps its vote for up to twice this. It must
+	 * exceed the time between two cycles, or a live controller would lose its state.
+	 */
+	viewTtl: 60,
+	/** A request is committed only on reads that began at most this long ago: the host may be back. */
+	observationLifetime: 8,
+	/**
+	 * A committed request must begin within this time. A process that was stopped for longer may have
+	 * lost the lock to another controller.
+	 */
+	commitLifetime: 2,
+	/** A controller that could not act lets the others try, for one to two times this long. */
+	yieldAfterFailure: 30,
+	/** The same after a POST without an answer. It covers the two look-ups that settle the POST. */
+	yieldAfterLostAnswer: 90,
+
+	// Fencing
+
+	/**
+	 * Replaces the grace period of a host whose BMC reports it off. By then gossip has detected a
+	 * second host of the same rack, so a power outage is still recognised as a storm.
+	 */
+	powerLossGrace: 4,
+	/** Those readings are a proof for this long. Later the host may have booted, and is powered off. */
+	powerLossProofLifetime: 15,
+	/**
+	 * A host that failed in a storm is proven off once its BMC has reported off for this long. When
+	 * power returns, hosts are switched on one after the other, which takes less time.
+	 */
+	stormPowerOffProof: 300,
+	/**
+	 * A host's last power reading is dropped at this age. A BMC that has not answered for so long may
+	 * have lost power itself, and its host may have been on meanwhile.
+	 */
+	powerReadingLifetime: 60,
+	/** Readings begin this far apart, because a BMC can report off once during a reset. */
+	powerReadingInterval: 1,
+	/** An older reading of a fencing round proves nothing: the host may have been switched on again. */
+	fencingProofLifetime: 60,
+	/** The BMC is read once more before the notification, unless its last reading is newer than this. */
+	powerRecheck: 10,
+	/** Most BMCs answer within this time. It limits optional readings, so a dead BMC costs little. */
+	bmcResponse: 3,
+	/** Every network detects a power-off within this time. Until then `up` does not contradict it. */
+	powerOffDetection: 60,
+	/** A controller whose fencing failed retries this much later than others, which may reach the BMC. */
+	fencingHandover: 15,
+
+	// Nova
+
+	/**
+	 * A host is forced down only once Nova has had no heartbeat for this long. nova-compute sends one
+	 * every 10 s, and the rest allows for clock skew.
+	 */
+	heartbeatTimeout: 20,
+	/** One missed heartbeat is enough if the BMC reported off without a power-off of ours. */
+	heartbeatTimeoutAfterPowerLoss: 12,
+	/** The pause before another attempt to force a host down, short because the recovery waits for it. */
+	forceDownRetry: 5,
+	/**
+	 * Masakari is notified without `forced_down` after this time. It must exceed the 60 s after
+	 * which Nova marks the service down by itself: an earlier recovery can fail for good.
+	 */
+	forceDownTimeout: 90,
+	/** A notification this soon after the force-down reuses its probes, since the host is proven off. */
+	probeReuseAfterForceDown: 2,
+	/** Heartbeats are watched for this long after a force-down. They would show that the proof is false. */
+	heartbeatWatch: 60,
+	/** Until Masakari is notified, the baseline is read again this often, because VMs can change. */
+	baselineRefresh: 60,
+
+	// Masakari
+
+	/** The first pause after a refused notification. It doubles each time, to spare Masakari. */
+	firstRetry: 10,
+	/** The longest such pause, which bounds the delay after Masakari is repaired. */
+	maxRetry: 300,
+	/**
+	 * After a POST without an answer, each of two look-ups waits this long plus `clockSkew`. An earlier
+	 * look-up could miss a request that Masakari is still processing.
+	 */
+	lookUpDelay: 20,
+	/** Masakari refuses a host's second STOPPED notification that is dated this close to the first. */
+	duplicateWindow: 180,
+	/** STARTED is sent only this long after a host's return. It moves no VM, so it is best effort. */
+	startedDeadline: 600,
+
+	// Operators, shutdowns and the return to service
+
+	/** A `recover` override expires after this time, so that it acts while the operator is present. */
+	recoverLifetime: 900,
+	/** The maintenance that a controller's shutdown sets. A host that is not back by then is critical. */
+	shutdownMaintenance: 7200,
+	/** A shutdown has stopped the agents within this time, so a later cycle belongs to the next boot. */
+	shutdownAgentsStopped: 60,
+	/** A host returns to service only on a heartbeat newer than this: nova-compute may be dead. */
+	returnHeartbeatAge: 120,
+	/** A host returns to service automatically after this long without a failure, in case it flaps. */
+	autoReturnDelay: 600,
+	/** After this time only an operator returns it, who may have had a reason to leave it out. */
+	autoReturnDeadline: 86_400,
+
+	// Clocks
+
+	/** Our wall clock may be this far behind Masakari's. Beyond that, the `clock` gate closes. */
+	maxClockBehind: 5,
+	/** It may be one second more ahead, because Masakari's `Date` header is rounded down. */
+	maxClockAhead: 6,
+	/** The skew that these two limits allow between the wall clocks of two controllers. */
+	clockSkew: 10,
+	/**
+	 * A time in KV that is further ahead was written before a clock was set back, and is ignored. It
+	 * must exceed `maxRetry`, the longest wait that is stored.
+	 */
+	maxFutureTime: 600,
+} as const;
+
+/** The same table in milliseconds, for comparisons with wall times. */
+export const timersMs = Object.fromEntries(
+	Object.entries(timers).map(([name, seconds]) => [name, seconds * 1000]),
+) as Readonly<Record<keyof typeof timers, number>>;

@@ -1,0 +1,44 @@
+/** What a controller has changed its mind about: the journal keeps it. */
+
+import { holdsIn } from '../decide/gates/gates.ts';
+import { blank, isDue } from '../decide/host/state.ts';
+import type { Hold } from '../model/hold.ts';
+import type { Opinion, View } from '../model/kv.ts';
+
+/** One change of mind. */
+export type Change = { readonly level: 'info' | 'warn' } & (
+	| { readonly kind: 'dead'; readonly host: string; readonly networks: readonly string[] }
+	| { readonly kind: 'held'; readonly host: string; readonly holds: readonly Hold[] }
+	| { readonly kind: 'alive' | 'released'; readonly host: string }
+	| { readonly kind: 'unreadable'; readonly network: string; readonly error: string }
+	| { readonly kind: 'readable'; readonly network: string }
+);
+
+function hostChange(host: string, before: Opinion, after: Opinion): Change[] {
+	if (!isDue(after)) return isDue(before) ? [{ level: 'info', kind: 'alive', host }] : [];
+	const networks = Object.keys(after.outage).filter((network) => after.outage[network]);
+	const dead: Change[] = isDue(before) ? [] : [{ level: 'warn', kind: 'dead', host, networks }];
+	// Only the gates are compared: their causes hold numbers, which may change with every look.
+	if (Object.keys(after.held).join() === Object.keys(before.held).join()) return dead;
+	const holds = holdsIn(after.held);
+	if (holds.length === 0) return [...dead, { level: 'warn', kind: 'released', host }];
+	return [...dead, { level: 'warn', kind: 'held', host, holds }];
+}
+
+/** What differs between a controller's last view and the next: nothing while all is well. */
+export function changesOf(before: View | undefined, after: View): Change[] {
+	const networks = Object.entries(after.networks).flatMap(([network, error]): Change[] => {
+		const wasReadable = (before?.networks[network] ?? null) === null;
+		if (wasReadable === (error === null)) return [];
+		return error === null
+			? [{ level: 'info', kind: 'readable', network }]
+			: [{ level: 'warn', kind: 'unreadable', network, error }];
+	});
+	const hosts = new Set([...Object.keys(before?.hosts ?? {}), ...Object.keys(after.hosts)]);
+	return [
+		...networks,
+		...[...hosts].flatMap((host) =>
+			hostChange(host, before?.hosts[host] ?? blank, after.hosts[host] ?? blank),
+		),
+	];
+}

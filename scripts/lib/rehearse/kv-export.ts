@@ -1,0 +1,61 @@
+/** What `consul kv export` wrote, read as KV itself would be. With it a rehearsal needs no Consul. */
+
+import { createReadStream } from 'node:fs';
+import { addAbortSignal } from 'node:stream';
+import { InputError, messageOf } from '../../../handlers/lib/errors.ts';
+import type { Stored } from '../../../handlers/lib/model/world.ts';
+import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
+import { valueAt } from '../../../handlers/lib/schema/validate.ts';
+
+const mostMiB = 256;
+
+async function readJson(file: string, signal: AbortSignal): Promise<unknown> {
+	const chunks: Buffer[] = [];
+	let size = 0;
+	try {
+		for await (const chunk of addAbortSignal(
+			signal,
+			file === '-' ? process.stdin : createReadStream(file),
+		)) {
+			size += chunk.length;
+			if (size > mostMiB * 2 ** 20) throw new Error(`it is larger than ${mostMiB} MiB`);
+			chunks.push(chunk);
+		}
+	} catch (cause) {
+		throw new InputError(`--kv ${file}: cannot be read: ${messageOf(cause).split(', ')[0]}`, {
+			cause,
+		});
+	}
+	const bytes = Buffer.concat(chunks);
+	try {
+		// PowerShell's `>` writes UTF-16.
+		return JSON.parse(new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : 'utf-8').decode(bytes));
+	} catch {
+		// The parser's error would quote the file, which may be one with secrets (I7).
+		return null;
+	}
+}
+
+/** Our keys in an export, or in an answer of `/v1/kv/?recurse`. The file `-` is stdin. */
+export async function readExport(
+	file: string,
+	prefix: string,
+	signal: AbortSignal,
+): Promise<Stored> {
+	const rows = await readJson(file, signal);
+	const wrong = new InputError(
+		`--kv ${file}: expected the JSON that consul kv export ${prefix}/ writes`,
+	);
+	if (!Array.isArray(rows)) throw wrong;
+	const entries = rows.flatMap((row: unknown) => {
+		const key = valueAt(row, '/key') ?? valueAt(row, '/Key');
+		const Value = valueAt(row, '/value') ?? valueAt(row, '/Value') ?? '';
+		if (typeof key !== 'string' || typeof Value !== 'string') throw wrong;
+		const Key = key.slice(prefix.length + 1);
+		return key.startsWith(`${prefix}/`) ? [{ Key, Value, ModifyIndex: 1, Flags: 0 }] : [];
+	});
+	if (entries.length > 0) return parseStored(entries, 1);
+	throw new InputError(
+		`--kv ${file}: has no key below ${prefix}/: export the hub's KV, and see kv_prefix`,
+	);
+}

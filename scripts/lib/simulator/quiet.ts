@@ -1,0 +1,34 @@
+/** Most looks of a long scene come to the same as the last one. The product's own plan says which need not be played. */
+
+import { type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
+import { bmcsToRead } from '../../../handlers/lib/decide/recovery/power-loss.ts';
+import { isSame } from '../../../handlers/lib/model/world.ts';
+import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+
+/** The same look this many seconds later. */
+export function later({ world }: Planned, seconds: number): Planned {
+	const { readAt, endedAt, uptime, now, masakari } = world;
+	return plan({
+		...world,
+		readAt: readAt + seconds,
+		endedAt: endedAt + seconds,
+		uptime: uptime + seconds,
+		now: now + seconds * 1000,
+		masakari: masakari?.ok ? { ...masakari, date: masakari.date + seconds * 1000 } : masakari,
+	});
+}
+
+/** For how many seconds after this look time alone brings nothing new. */
+export function quietSeconds(planned: Planned): number {
+	const { view, world, steps } = planned;
+	// BMCs, and the old doors of hosts that move, are asked outside of the plan.
+	const isMoving = Object.values(world.snapshots).some((one) => Object.keys(one.moving).length > 0);
+	if (steps.length > 0 || isMoving || bmcsToRead(view, world).length > 0) return 0;
+	const loudness = (one: Planned) =>
+		decideFindings(one)
+			.map(({ level }) => level)
+			.join();
+	const isQuiet = (then: Planned) =>
+		then.steps.length === 0 && isSame(then.view, view) && loudness(then) === loudness(planned);
+	return [280, 40].find((seconds) => isQuiet(later(planned, seconds))) ?? 0;
+}

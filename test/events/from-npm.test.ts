@@ -1,0 +1,174 @@
+/** From `npm install` to an alarm, on three controllers whose Consul wants long sessions. */
+
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { after, before, describe, test } from 'node:test';
+import { execa } from 'execa';
+import { eyesOn } from '../fixtures/clusters/installed-cloud.ts';
+import { wellPattern } from '../fixtures/findings.ts';
+import { type Cloud, startCloud } from '../harness/consul/cloud.ts';
+import { eventually } from '../harness/eventually.ts';
+import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
+
+const root = resolve(import.meta.dirname, '../..');
+const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-npm-'));
+after(() => rmSync(dir, { recursive: true, force: true }));
+
+const npm = (...args: readonly string[]) =>
+	execa('npm', [...args, '--prefer-offline', '--no-audit'], { cwd: dir });
+const url = `git+file://${dir}/repository`;
+const tarball = async () => join(dir, (await npm('pack', root)).stdout.split('\n').at(-1) ?? '');
+
+// A repository of the files as they are now, committed or not.
+before(async () => {
+	await execa('git', ['init', '--bare', `${dir}/repository`]);
+	const git = (...args: readonly string[]) =>
+		execa('git', [`--git-dir=${dir}/repository`, `--work-tree=${root}`, ...args], { cwd: root });
+	writeFileSync(`${dir}/repository/info/exclude`, '.cache\nnode_modules\n');
+	await git('add', '--all');
+	await git(
+		'-c',
+		'user.name=test',
+		'-c',
+		'user.email=test@example.org',
+		'commit',
+		'--no-verify',
+		'-m',
+		'now',
+	);
+});
+
+for (const [place, source, flags, bin] of [
+	['git', async () => url, [], 'node_modules/.bin'],
+	['tarball', tarball, [], 'node_modules/.bin'],
+	['git-global', async () => url, ['-g'], 'bin'],
+] as const) {
+	test(`npm install (${place}) gives a command that renders its own place`, async () => {
+		const prefix = join(dir, place);
+		await npm('install', ...flags, '--prefix', prefix, await source());
+		const config = join(root, 'consul.d/hostmonitor.yaml');
+		await execa(join(prefix, bin, 'hostmonitor'), [
+			'render',
+			'--config',
+			config,
+			'--role',
+			'controller',
+			'--out',
+			prefix,
+		]);
+		const [node, handler] = JSON.parse(
+			readFileSync(join(prefix, 'storage/hostmonitor.json'), 'utf8'),
+		).watches[0].args;
+		assert.ok(handler.startsWith(prefix), handler);
+		assert.equal(
+			(await execa(node, [handler, '--what'], { reject: false, input: '' })).exitCode,
+			64,
+		);
+	});
+}
+
+describe('on agents that run what npm has installed', () => {
+	type Event = Readonly<Record<'id' | 'kind' | 'host' | 'fix' | 'controller', string>>;
+	const arrived: Event[] = [];
+	/** The first `host-recovered` gets no answer, so its program hangs. */
+	let hanging: Event | undefined;
+	const receiver = createServer(async (request, response) => {
+		const event = (await json(request)) as Event;
+		if (event.kind === 'host-recovered' && !hanging) hanging = event;
+		else response.end(String(arrived.push(event)));
+	});
+	const soon = <T>(what: string, probe: () => T) => eventually(probe, { what, timeoutMs: 180_000 });
+	const arrival = (kind: string, host: string) =>
+		soon(`${kind} of ${host}`, () => arrived.find((one) => one.kind === kind && one.host === host));
+	let cloud: Cloud;
+	let masakari: MasakariApi;
+	const on = async (controller: string, ...args: readonly string[]) => {
+		const env = { HOSTMONITOR_CONFIG: join(cloud.host(controller).dir, 'hostmonitor.yaml') };
+		return (await execa(join(dir, 'git-global/bin/hostmonitor'), args, { env })).stdout;
+	};
+	const hostmonitor = (...args: readonly string[]) => on('controller-1', ...args);
+
+	before(async () => {
+		await once(receiver.listen(0, '127.0.0.1'), 'listening');
+		const options = join(dir, 'events.curl');
+		writeFileSync(
+			options,
+			`url = "http://127.0.0.1:${(receiver.address() as AddressInfo).port}"\n`,
+		);
+		masakari = await startMasakariApi({ hosts: ['compute-1', 'compute-2'] });
+		cloud = await startCloud({ computes: 2, args: ['-hcl', 'session_ttl_min = "30s"'] });
+		for (const controller of cloud.controllers) {
+			controller.configure({
+				masakari: { endpoint: masakari.url, auth: 'none' },
+				confirm: '3s',
+				storm: { per_hour: 1 },
+				cache_dir: join(controller.dir, 'cache'),
+				events: {
+					run: [
+						join(dir, 'git-global/lib/node_modules/hostmonitor/consul.d/events/webhook'),
+						options,
+					],
+				},
+			});
+			for (const agent of controller.agents) {
+				await on(controller.name, 'render', '--network', agent.network, '--out', agent.configDir);
+				await agent.reload();
+			}
+		}
+		for (const controller of cloud.controllers)
+			await eyesOn(cloud).says(controller, wellPattern(2));
+	});
+	after(async () => {
+		receiver.close().closeAllConnections();
+		await cloud?.close();
+		await masakari?.close();
+	});
+
+	test("validate is content, and a test alarm arrives from this controller's agent", async () => {
+		assert.match(await hostmonitor('validate', '--online'), /gives a session/);
+		await hostmonitor('events', '--test');
+		assert.deepEqual(
+			arrived.map(({ kind, controller }) => [kind, controller]),
+			[['test', 'controller-1']],
+		);
+	});
+
+	test('a host dies, and Masakari is told', async () => {
+		await cloud.host('compute-1').kill();
+		await soon('a notification', () => masakari.notifications.length > 0);
+	});
+
+	test('a second host waits for a person, who is told what to type', async () => {
+		await cloud.host('compute-2').kill();
+		assert.match((await arrival('host-waits', 'compute-2')).fix, /^hostmonitor recover /);
+	});
+
+	test('its return is told, too', async () => {
+		await cloud.host('compute-2').start();
+		await arrival('host-back', 'compute-2');
+	});
+
+	test('the event whose program hung has come again, with the same id', async () => {
+		assert.equal((await arrival('host-recovered', 'compute-1')).id, hanging?.id);
+	});
+
+	test('once it is taken from all controllers, status says so before Consul drops their views', async () => {
+		for (const agent of cloud.controllers.flatMap(({ agents }) => agents)) {
+			rmSync(join(agent.configDir, 'hostmonitor.json'));
+			await agent.reload();
+		}
+		const isTold = async () => (await hostmonitor('status')).includes('[no-controller-works]');
+		await eventually(isTold, { everyMs: 2000, timeoutMs: 180_000 });
+		const hub = cloud.host('controller-1').agent(cloud.hub);
+		assert.match(
+			await hub.consul('kv', 'get', '-keys', 'hostmonitor/controllers/'),
+			/controller-1/,
+		);
+	});
+});

@@ -1,0 +1,93 @@
+/** The two programs that come with it, and the alarm of a controller that has no hub. */
+
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer as createHttpServer } from 'node:http';
+import { type AddressInfo, createServer, type Server } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { createInterface } from 'node:readline';
+import { after, test } from 'node:test';
+import { lettersOnDisk } from '../../handlers/lib/act/send-events.ts';
+import { runBundle } from '../fixtures/bundle.ts';
+
+const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-events-'));
+after(() => rmSync(dir, { recursive: true }));
+
+function configure(...run: readonly string[]): string[] {
+	const file = join(dir, 'hostmonitor.yaml');
+	const networks = { storage: { http_addr: `unix://${dir}/no.sock` } };
+	writeFileSync(
+		file,
+		JSON.stringify({ networks, masakari: { cloud: 'none' }, cache_dir: dir, events: { run } }),
+	);
+	return ['--config', file];
+}
+
+async function sendTest(
+	server: Server,
+	scheme: string,
+	program: string,
+	...args: readonly string[]
+) {
+	await once(server.listen(0, '127.0.0.1'), 'listening');
+	const options = join(dir, 'events.curl');
+	writeFileSync(
+		options,
+		`url = "${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}"\n`,
+	);
+	const config = configure(
+		resolve(import.meta.dirname, '../../consul.d/events', program),
+		options,
+		...args,
+	);
+	return await runBundle('scripts/hostmonitor', ['events', '--test', ...config]).finally(() =>
+		server.close(),
+	);
+}
+
+test('a mail reaches all its recipients', async () => {
+	const lines: string[] = [];
+	const server = createServer((socket) => {
+		let isData = false;
+		socket.write('220 ready\r\n');
+		createInterface({ input: socket, crlfDelay: Infinity }).on('line', (line) => {
+			lines.push(line);
+			if (isData && line !== '.') return;
+			isData = line === 'DATA';
+			socket.write(isData ? '354 go on\r\n' : '250 ok\r\n');
+		});
+	});
+	const ran = await sendTest(
+		server,
+		'smtp',
+		'mail',
+		'c1@example.org',
+		'ann@example.org',
+		'bo@example.org',
+	);
+	assert.equal(ran.exitCode, 0, ran.all);
+	assert.match(
+		lines.join('\n'),
+		/RCPT TO:<ann@.*RCPT TO:<bo@.*\nSubject: [^\n]*test.*\n\na test alarm/s,
+	);
+});
+
+test('a webhook that only redirects has not got the event', async () => {
+	const server = createHttpServer((_, response) => response.writeHead(302).end());
+	const ran = await sendTest(server, 'http', 'webhook');
+	assert.equal(ran.exitCode, 78, ran.all);
+	assert.match(ran.stderr, /302/);
+});
+
+test('a controller that has had no hub for a minute says so, once', async () => {
+	const config = configure('tee', '-a', join(dir, 'arrived'));
+	const check = async () => assert.equal((await runBundle('checks/events', config)).exitCode, 2);
+	await check();
+	await lettersOnDisk(dir)((letters) => letters.map((one) => ({ ...one, at: one.at - 60_000 })));
+	await check();
+	await check();
+	const { kind, code, level } = JSON.parse(readFileSync(join(dir, 'arrived'), 'utf8'));
+	assert.deepEqual([kind, code, level], ['controller-fails', 'hub-unreadable', 'critical']);
+});

@@ -1,0 +1,66 @@
+/** `validate --online` finds beforehand what would fail at night, on real agents. */
+
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import {
+	decideNotification,
+	generatedTimeAt,
+} from '../../handlers/lib/decide/recovery/notification.ts';
+import { runBundle } from '../fixtures/bundle.ts';
+import { codesIn } from '../fixtures/findings.ts';
+import { startCloud } from '../harness/consul/cloud.ts';
+import { startMasakariApi } from '../harness/masakari/api.ts';
+
+test('sessions, BMCs, patterns, forgotten hosts, events and another monitor are all named at once', async (t) => {
+	const masakari = await startMasakariApi({ hosts: ['compute-1', 'gpu-1'] });
+	t.after(() => masakari.close());
+	const cloud = await startCloud({
+		controllers: 1,
+		computes: 1,
+		gossip: 'fast',
+		args: ['-hcl', 'session_ttl_min = "5m"'],
+	});
+	t.after(() => cloud.close());
+	const yesterday = generatedTimeAt(Date.now() - 86_400_000);
+	await fetch(`${masakari.url}/notifications`, {
+		method: 'POST',
+		headers: { 'Content-Type': 'application/json' },
+		body: JSON.stringify(decideNotification('compute-1', 'STARTED', yesterday)),
+	});
+	const controller = cloud.host('controller-1');
+	writeFileSync(
+		join(controller.dir, 'fencing.yaml'),
+		'hosts: { compute-1: { agent: /bin/false } }',
+		{ mode: 0o600 },
+	);
+	const config = controller.configure({
+		masakari: { endpoint: masakari.url, auth: 'none' },
+		hosts: { include: ['compute-*', 'rack-*'] },
+		agent_probe: true,
+		fencing: { mode: 'off' },
+		events: { run: ['/bin/true'] },
+	});
+	const { exitCode, stdout, stderr, all } = await runBundle('scripts/hostmonitor', [
+		'validate',
+		'--online',
+		'--config',
+		config,
+	]);
+	assert.equal(exitCode, 69, all);
+	assert.deepEqual(codesIn(stderr).sort(), ['bmc-unreadable', 'session-refused']);
+	assert.match(stderr, /session_ttl_min is 5m/);
+	for (const code of [
+		'entry-fits-nobody',
+		'events-not-loaded',
+		'host-unmonitored',
+		'other-monitor',
+	])
+		assert.ok(codesIn(stdout).includes(code), all);
+	assert.equal(
+		await controller.agent(cloud.hub).consul('kv', 'get', '-recurse', ''),
+		'',
+		'nothing was written',
+	);
+});

@@ -1,0 +1,201 @@
+/** What somebody can type in a staged night, as on the first controller. */
+
+import { once } from 'node:events';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { join, resolve } from 'node:path';
+import { tableText } from '../../../scripts/lib/cli/tables.ts';
+import { consulBinary } from '../consul/agent.ts';
+import type { Host } from '../consul/cloud.ts';
+import { binOf, filesOf, isAlive, passwordOf, type Stage } from './testbed.ts';
+
+/** The rack's storage switch, as `ssh` knows it. */
+export const switchName = 'storage-switch';
+
+/** A shell's environment. */
+export interface Shell {
+	readonly env: Readonly<Record<string, string>>;
+	close(): Promise<void>;
+}
+
+/** Commands that stand for the machines around hostmonitor: it and Consul are real. */
+const standIns = ['openstack', 'chronyc', 'ipmitool', 'systemctl', 'journalctl', 'remote'];
+
+const dist = resolve(import.meta.dirname, '../../../dist');
+
+/** A stand-in: asks for a password as the real command does, unseen, and has this process answer the rest. */
+const standIn = (name: string, port: number | undefined) => `#!${process.execPath}
+const argv = process.argv.slice(2);
+const at = argv.indexOf('--os-cloud');
+const cloud = at < 0 ? process.env.OS_CLOUD ?? '' : argv.splice(at, 2)[1];
+const prompt = argv.indexOf('${name}' === 'ipmitool' ? '-a' : '--password-prompt');
+const ask = (label) => {
+	const script = 'read -rsp "$0: " word; [ ! -t 0 ] || echo >&2; printf %s "$word"';
+	const stdio = ['inherit', 'pipe', 'inherit'];
+	return require('node:child_process').execFileSync('bash', ['-c', script, label], { stdio }) + '';
+};
+if (prompt >= 0) {
+	const password = ask('Password');
+	const isNew = '${name}' === 'openstack' && process.stdin.isTTY;
+	if (isNew && ask('Repeat Password') !== password) {
+		console.error('The passwords entered were not the same');
+		process.exit(1);
+	}
+	argv.splice(prompt, 1, '--password', password);
+}
+const body = JSON.stringify([process.env.NIGHT_HOST, cloud, '${name}', ...argv]);
+fetch('http://127.0.0.1:${port}', { method: 'POST', body }).then(async (answer) => {
+	const text = await answer.text();
+	if (text) (answer.ok ? console.log : console.error)(text);
+	process.exitCode = answer.ok ? 0 : 1;
+});
+`;
+
+/** Consul listens on sockets where `render` wrote its configuration, and here on addresses. */
+const consul = () => `#!/bin/sh
+case $CONSUL_HTTP_ADDR in unix:///run/consul/*.sock)
+	network=\${CONSUL_HTTP_ADDR#unix:///run/consul/}
+	eval "export CONSUL_HTTP_ADDR=\\$AGENT_\${network%.sock}"
+esac
+[ -e "$CONSUL_HTTP_TOKEN_FILE" ] || unset CONSUL_HTTP_TOKEN_FILE
+exec '${consulBinary()}' "$@"
+`;
+
+const ssh = ({ dir }: Stage['cloud']) => `#!/bin/sh
+host=\${1#*@}
+shift
+cd "${dir}/$host" 2>/dev/null && [ -e environment ] || exec remote "$host" "$@"
+. ./environment
+[ $# -gt 0 ] || exec bash --norc
+exec sh -c "$*"
+`;
+
+/** Makes a directory of commands, and answers them until it is closed. */
+export async function openShell(stage: Stage): Promise<Shell> {
+	const { cloud } = stage;
+	const server = createServer(async (request, response) => {
+		const chunks: Buffer[] = [];
+		for await (const chunk of request) chunks.push(chunk);
+		const [host = '', cloudName, ...argv] = JSON.parse(
+			Buffer.concat(chunks).toString(),
+		) as string[];
+		const answered = act(stage, host, argv, cloudName === 'monitor');
+		await answered.then(
+			(text) => response.end(text),
+			(error: Error) => response.writeHead(400).end(error.message),
+		);
+	});
+	server.listen(0, '127.0.0.1');
+	await once(server, 'listening');
+	const address = server.address();
+	const port = typeof address === 'object' ? address?.port : undefined;
+
+	const bin = binOf(cloud);
+	mkdirSync(bin);
+	const hostmonitor = `#!/bin/sh
+exec "${cloud.dir}/$NIGHT_HOST/node" '${dist}/scripts/hostmonitor.js' "$@"
+`;
+	const scripts = {
+		...Object.fromEntries(standIns.map((name) => [name, standIn(name, port)])),
+		...{ consul: consul(), ssh: ssh(cloud), hostmonitor },
+	};
+	for (const [name, text] of Object.entries(scripts)) {
+		writeFileSync(join(bin, name), text, { mode: 0o755 });
+	}
+	const [first] = cloud.controllers;
+	return {
+		env: { BASH_ENV: first ? filesOf(first).environment : '' },
+		close: async () => {
+			server.close();
+			server.closeAllConnections();
+		},
+	};
+}
+
+/** Does what a stand-in was asked for on this host. What it cannot do is an error, as of the command itself. */
+async function act(
+	stage: Stage,
+	name: string,
+	[command = '', ...argv]: readonly string[],
+	isMonitor: boolean,
+): Promise<string> {
+	const { cloud, openstack } = stage;
+	if (command === 'remote') return await remote(stage, argv);
+	if (command === 'openstack') {
+		return openstack.command(argv, isMonitor ? passwordOf(cloud.host(name)) : null);
+	}
+	if (command === 'ipmitool') return await power(stage, argv.join(' '));
+	if (command === 'chronyc') {
+		if (argv[0] === 'makestep') stage.setClock(name, 0);
+		else if (argv[0] !== 'tracking') throw new Error('Unrecognized command');
+		const seconds = stage.clockOf(name);
+		const way = seconds < 0 ? 'slow' : 'fast';
+		return argv[0] === 'makestep'
+			? '200 OK'
+			: `System time     : ${Math.abs(seconds)}.000 seconds ${way} of NTP time`;
+	}
+	if (command === 'systemctl') return await systemctl(stage, cloud.host(name), argv.join(' '));
+	if (command === 'journalctl') return stage.journalOf(name);
+	if (command === 'virsh') {
+		const running = openstack.nova.servers.filter(({ hosts }) => hosts.includes(name));
+		return tableText([['Name', 'State'], ...running.map((vm) => [vm.name, 'running'])], ' ');
+	}
+	if (command === 'uptime') return 'up 41 days';
+	throw new Error(`This night's ${name} knows only: virsh list, systemctl, uptime`);
+}
+
+/** A host's BMC is called `HOST-bmc`. */
+async function power(stage: Stage, line: string): Promise<string> {
+	const [, bmc] = /-H (\S+)-bmc\b/.exec(line) ?? [];
+	const [, verb] = /power (status|off|on)$/.exec(line) ?? [];
+	const host = stage.cloud.computes.find(({ name }) => name === bmc);
+	if (!host || !verb) {
+		const names = stage.cloud.computes.map(({ name }) => `${name}-bmc`).join(', ');
+		throw new Error(`usage: ipmitool -I lanplus -U USER -a -H BMC power status|off|on (${names})`);
+	}
+	if (verb === 'off' && isAlive(host)) await host.kill();
+	if (verb === 'on' && !isAlive(host)) await stage.powerOn(host);
+	return verb === 'status'
+		? `Chassis Power is ${isAlive(host) ? 'on' : 'off'}`
+		: `Chassis Power Control: ${verb === 'on' ? 'Up/On' : 'Down/Off'}`;
+}
+
+/** `ssh` to what is no controller. */
+async function remote(stage: Stage, [name = '', ...argv]: readonly string[]): Promise<string> {
+	if (name === switchName) return atSwitch(stage, argv.join(' '));
+	const host = stage.cloud.computes.find((one) => one.name === name);
+	if (!host) throw new Error(`ssh: Could not resolve hostname ${name}: Name or service not known`);
+	if (!isAlive(host)) throw new Error(`ssh: connect to host ${name} port 22: No route to host`);
+	return await act(stage, name, argv.join(' ').split(' '), false);
+}
+
+/** The switch answers by its management port, whatever it forwards. */
+function atSwitch({ rack, isSwitchAlive, setSwitch }: Stage, line: string): string {
+	if (/^re(load|boot)/.test(line)) {
+		setSwitch(true);
+		return 'Reloading. All ports are up.';
+	}
+	const state = isSwitchAlive() ? 'up' : 'down (forwarding engine failed)';
+	const ports = rack.map(({ name }, i) => [`port ${i + 1}`, name, state]);
+	return `${tableText(ports, '')}\ncommands: ssh ${switchName} show, ssh ${switchName} reload`;
+}
+
+async function systemctl(stage: Stage, host: Host, line: string): Promise<string> {
+	if (host.role === 'compute' && line === 'restart nova-compute') {
+		stage.openstack.nova.welcome(host.name);
+		return '';
+	}
+	const [, verb, network = ''] = /^(status|restart) '?consul@([\w*]+)'?$/.exec(line) ?? [];
+	const agents = host.agents.filter((agent) => network === '*' || agent.network === network);
+	if (!verb || agents.length === 0) throw new Error(`Unit ${line} could not be found.`);
+	if (verb === 'restart') {
+		const networks = agents.map((agent) => agent.network);
+		await stage.restartAgents(host, networks);
+		return '';
+	}
+	const rows = agents.map((agent) => [
+		`consul@${agent.network}.service`,
+		agent.pid === undefined ? 'inactive (dead)' : 'active (running)',
+	]);
+	return tableText(rows, '');
+}

@@ -1,0 +1,176 @@
+import assert from 'node:assert/strict';
+import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { readRoom, readRoomReport, renewRoomReport } from '../../../handlers/lib/act/capacity.ts';
+import { defaultRoomSettings } from '../../../handlers/lib/capacity/cloud.ts';
+import { findShortages } from '../../../handlers/lib/report/capacity-check.ts';
+import { guestOf } from '../../../handlers/lib/schema/answers/capacity-answers.ts';
+import { parseVms } from '../../../handlers/lib/schema/answers/nova-answers.ts';
+import { type Listed, listedVm, serveCloud } from '../../fixtures/servers/listed-cloud.ts';
+
+/** `n1` is full with three VMs, and `n2` has room for two. A page has two rows. */
+async function open(t: TestContext, changes: Partial<Listed> = {}) {
+	const vms = [3, 2, 1].map((number) => listedVm(number, 'n1', 1024));
+	const { listed, env, close } = await serveCloud({
+		hosts: { n1: 3072, n2: 2048 },
+		vms,
+		pageSize: 2,
+		...changes,
+	});
+	const cacheDir = mkdtempSync(join(tmpdir(), 'hostmonitor-room-'));
+	t.after(close);
+	t.after(() => rmSync(cacheDir, { recursive: true }));
+	const file = join(cacheDir, 'hostmonitor.yaml');
+	const config = {
+		masakari: { auth: 'keystone' },
+		file,
+		cacheDir,
+		room: defaultRoomSettings,
+	} as const;
+	const run = { env, signal: t.signal };
+	const read = async (host?: string) => {
+		const reading = await readRoom(config, run, host);
+		return reading.ok ? reading.cloud : assert.fail(JSON.stringify(reading));
+	};
+	return { listed, config, read, check: () => renewRoomReport(config, run) };
+}
+
+test('the check keeps its report, which is believed for 40 minutes', async (t) => {
+	const { config, check } = await open(t);
+	assert.equal(readRoomReport(config, 0)?.doubt?.kind, 'not-read');
+	const report = await check();
+	const [found] = findShortages(report);
+	assert.deepEqual([found?.code, found?.level, found?.host], ['no-room', 1, 'n1']);
+	const after = (minutes: number) =>
+		readRoomReport(config, (report.read_at ?? 0) + minutes * 60_000);
+	assert.deepEqual(after(40), report);
+	assert.deepEqual([after(41)?.outlook, after(41)?.doubt?.kind], [null, 'outdated']);
+});
+
+test('a later reading gets only the VMs that are new, moved or deleted', async (t) => {
+	const { listed, check, read } = await open(t);
+	await check();
+	const updated = new Date().toISOString();
+	listed.rows = 0;
+	listed.vms = [
+		listedVm(4, 'n1', 512, { updated }),
+		listedVm(3, 'n1', 0, { updated, status: 'DELETED' }),
+		listedVm(2, 'n1', 1024),
+		listedVm(1, 'n2', 1024, { updated }),
+	];
+	listed.hosts['n1'] = 1536;
+	const places = (await read()).vms.map(({ name, host }) => `${name} on ${host}`);
+	assert.deepEqual([places, listed.rows], [['vm-1 on n2', 'vm-2 on n1', 'vm-4 on n1'], 3]);
+});
+
+test('a new host is seen by the next reading', async (t) => {
+	const { listed, check } = await open(t);
+	await check();
+	listed.hosts['n3'] = 1024;
+	assert.deepEqual((await check()).outlook?.short, []);
+});
+
+for (const [what, change] of [
+	['old', { listedAt: 0 }],
+	['broken', { vms: 7 }],
+	['of another Nova', { source: 'other' }],
+] as const) {
+	test(`all VMs are listed anew if the inventory is ${what}`, async (t) => {
+		const { listed, config, check } = await open(t);
+		await check();
+		const file = join(config.cacheDir, 'room-inventory.json');
+		writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), ...change }));
+		listed.vms.pop();
+		assert.equal((await check()).outlook?.vms, 2);
+	});
+}
+
+test('a command writes nothing, and sees new metadata on the host that it asks about', async (t) => {
+	const { listed, config, check, read } = await open(t);
+	await read();
+	assert.deepEqual(readdirSync(config.cacheDir), []);
+	await check();
+	listed.vms[2] = listedVm(1, 'n1', 1024, { metadata: { HA_Enabled: 'yes', '': null } });
+	assert.equal((await read('n1')).vms[0]?.isMarked, true);
+});
+
+test('a command does not see a VM that is gone without a trace from its host', async (t) => {
+	const { listed, check, read } = await open(t);
+	await check();
+	listed.vms.pop();
+	assert.deepEqual(
+		(await read('n1')).vms.map(({ name }) => name),
+		['vm-2', 'vm-3'],
+	);
+});
+
+test('in a large cloud only the check has Nova list all VMs', async (t) => {
+	const hosts = Object.fromEntries(Array.from({ length: 51 }, (_, i) => [`n${i + 1}`, 4096]));
+	const { listed, read } = await open(t, { hosts });
+	await assert.rejects(read(), /not-read/);
+	assert.equal(listed.rows, 0);
+});
+
+test('server groups are read beyond the first page', async (t) => {
+	const groups = ['1', 2, 3].map((most) => ({
+		policy: 'anti-affinity',
+		members: [],
+		rules: { max_server_per_host: most },
+	}));
+	const { read } = await open(t, { groups });
+	assert.deepEqual(
+		(await read()).groups.map(({ mostPerHost }) => mostPerHost),
+		[1, 2, 3],
+	);
+});
+
+for (const [kind, changes] of [
+	['not-admin', { role: 'reader' }],
+	['left-out', { instead: { '/allocation_candidates': { json: { provider_summaries: {} } } } }],
+	['unreadable', { instead: { '/v2.1/servers/detail': { json: { servers: [{}] } } } }],
+] as const) {
+	test(`half an answer gives no forecast: ${kind}`, async (t) => {
+		const { outlook, doubt } = await (await open(t, changes)).check();
+		assert.deepEqual([outlook, doubt?.kind], [null, kind]);
+	});
+}
+
+test('a silent cell is named, also if Nova fails on its VMs', async (t) => {
+	const { listed, check } = await open(t);
+	await check();
+	listed.instead = {
+		'/v2.1/servers/detail': { status: 500 },
+		'/v2.1/os-services': { json: { services: [{ host: 'n2', status: 'UNKNOWN' }] } },
+	};
+	assert.deepEqual((await check()).doubt, { kind: 'silent-cell', about: ['n2'] });
+});
+
+test('Nova lists no VM if a right is missing, or if nothing can be kept', async (t) => {
+	const { listed, config, check } = await open(t, {
+		instead: { '/allocation_candidates': { status: 401 } },
+	});
+	assert.equal((await check()).doubt?.kind, 'refused');
+	listed.instead = {};
+	chmodSync(config.cacheDir, 0o777);
+	assert.deepEqual([(await check()).doubt?.kind, listed.rows], ['unreadable', 0]);
+});
+
+test('a VM from a volume needs no root disk, and extra specs count', () => {
+	const extra_specs = {
+		'hw:cpu_policy': 'dedicated',
+		'resources:CUSTOM_LICENCE': '2',
+		'trait:CUSTOM_OLD': 'forbidden',
+	};
+	const flavor = { vcpus: 4, ram: 512, disk: 10, ephemeral: 0, swap: 1025, extra_specs };
+	const listed = listedVm(1, 'n1', 0, { image: '', flavor, pinned_availability_zone: 'east' });
+	const { needs, traits, zone, hasOwnDisk } = guestOf(listed, 'HA_Enabled') ?? {};
+	assert.deepEqual(needs, { MEMORY_MB: 512, PCPU: 4, DISK_GB: 2, CUSTOM_LICENCE: 2 });
+	assert.deepEqual([traits, zone, hasOwnDisk], [{ CUSTOM_OLD: false }, 'east', false]);
+	const vms = parseVms({ servers: [listed, listedVm(2, 'n1', 0)] }, 'servers');
+	assert.deepEqual(
+		vms.map(({ bootsFromVolume }) => bootsFromVolume),
+		[true, undefined],
+	);
+});

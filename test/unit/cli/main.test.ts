@@ -1,0 +1,106 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { UsageError } from '../../../handlers/lib/errors.ts';
+import { commands, dispatch } from '../../../scripts/lib/main.ts';
+import { createScene } from '../../fixtures/memory/effects.ts';
+import { operatorOf } from '../../fixtures/memory/operator.ts';
+import { quiet } from '../../fixtures/memory/world.ts';
+
+const run = (...argv: string[]) => {
+	const { signal } = new AbortController();
+	const call = { argv, env: {}, signal, log: () => assert.fail('a command logs nothing') };
+	return dispatch(call, () => assert.fail('nothing is read'));
+};
+
+const refused: readonly (readonly [command: string, because: RegExp])[] = [
+	['', /^a command is missing\nsee: hostmonitor --help$/],
+	['evacuate', /^there is no command "evacuate": did you mean recover\?\nsee/],
+	['staus', /did you mean status/],
+	['STATUS', /did you mean status/],
+	['ack n1', /did you mean acknowledge/],
+	['unpause', /did you mean resume/],
+	['maintainance n1 --reason pause', /did you mean maintenance/],
+	['help recovr', /did you mean recover/],
+	['pause --reason x --for 90', /say its unit, as in 90m/],
+	['installer --role compute --keys k root@n1', /leave out the user/],
+	['tokens --role compute --keys k n[0:99999]', /more than 10000 hosts/],
+	['constructor', /no command "constructor"/],
+	['status --yaml', /^Unknown option '--yaml'\nusage: hostmonitor status \[--all\]/],
+	['status n1', /unexpected argument "n1"/],
+	['status --config', /--config needs a value/],
+	['explain', /HOST is missing\nusage: hostmonitor explain HOST/],
+	['explain n1 n2', /one HOST, not also "n2"/],
+	['recover --reason x', /HOST is missing/],
+	['recover n1', /--reason "TEXT" is missing/],
+	['recover n1 --reason unlike n2', /^put the reason in quotes.*: --reason 'unlike n2'\nusage/],
+	['recover n1 --reason fans --yes n2', /quotes.* --reason 'fans n2'/],
+	['maintenance n1 --force --reason new switch', /quotes.* --reason 'new switch'/],
+	['forget n1 --reason sold to n2', /quotes.* --reason 'sold to n2'/],
+	['acknowledge n1 --reason on my way', /quotes.* --reason 'on my way'/],
+	['pause --reason new switch --for 1h', /quotes.* --reason 'new switch'/],
+	['recover n1 --reason x --for 1h', /Unknown option '--for'/],
+	['return', /HOST is missing/],
+	['return n1 --dry-run', /Unknown option '--dry-run'/],
+	['pause', /--reason "TEXT" is missing/],
+	['pause --reason x --for 0s', /--for 0s: expected a duration/],
+	['pause --reason x --name a/b', /--name a\/b: expected/],
+	['resume a b', /unexpected argument "b"/],
+	['retire n1', /did you mean forget/],
+	['maintenance end n1', /by --clear/],
+	['pause 30m new switch', /--for 30m --reason/],
+	['validate new.yaml', /by --config FILE/],
+	['approve n? --reason x', /no pattern/],
+	[
+		'maintenance',
+		/^HOST is missing: hostmonitor status.*\nusage: hostmonitor maintenance HOST\.\.\. --reason/,
+	],
+	['maintenance n1', /--reason "TEXT" is missing/],
+	['maintenance n1 --reason x --for 2moons', /--for 2moons: expected/],
+	['maintenance n1 --reason x --yes', /only --clear takes --yes/],
+	['maintenance --clear n1 --for 1h', /--clear takes no --for/],
+	['forget', /HOST is missing/],
+	['acknowledge', /HOST is missing/],
+];
+for (const [command, because] of refused) {
+	test(`I8: hostmonitor ${command} is a usage error before anything is read`, async () => {
+		await assert.rejects(run(...command.split(' ').filter(Boolean)), (error) => {
+			assert.ok(error instanceof UsageError);
+			assert.match(error.message, because);
+			return true;
+		});
+	});
+}
+
+for (const [name, { usage }] of Object.entries(commands)) {
+	test(`${name} --help shows each of its forms within 80 columns`, async () => {
+		const { text } = await run(name, '--help');
+		for (const form of usage)
+			assert.ok(text.replace(/\n +/g, ' ').includes(`hostmonitor ${name} ${form}`.trimEnd()));
+		for (const line of text.split('\n')) assert.ok(line.length <= 80, line);
+		assert.equal((await run('help', name)).text, text);
+	});
+}
+
+test('the help lists every command, and --version is a version', async () => {
+	const { text } = await run('--help');
+	for (const name of Object.keys(commands)) assert.match(text, new RegExp(`^  ${name} +\\w`, 'm'));
+	assert.match((await run('--version')).text, /^\d+\.\d+\.\d+$/);
+	assert.deepEqual(await run('version'), await run('--version'));
+	assert.equal((await run('help')).text, text);
+	assert.equal((await run('--config', 'status', '--help')).text, text);
+});
+
+test('the journal keeps who typed a command that holds or releases somebody', async () => {
+	const kept: string[] = [];
+	const scene = createScene(quiet);
+	const type = (...argv: string[]) => {
+		const { signal } = new AbortController();
+		const log = (_: string, text: string) => kept.push(text);
+		const call = { argv, env: { SUDO_USER: 'ann' }, signal, log };
+		return dispatch(call, async () => operatorOf(scene));
+	};
+	await type('status');
+	await type('pause', '--reason', 'new switch');
+	await type('resume', '--dry-run');
+	assert.deepEqual(kept, ["ann: hostmonitor pause --reason 'new switch'"]);
+});

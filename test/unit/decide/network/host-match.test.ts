@@ -1,0 +1,117 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import {
+	fitsOf,
+	includedOf,
+	mostUnfolded,
+	searchIn,
+	underOwnNames,
+	unfold,
+} from '../../../../handlers/lib/decide/network/host-match.ts';
+
+const seeded = { seed: 26, numRuns: 300 };
+
+for (const [word, names] of [
+	['n1, n2,', 'n1 n2'],
+	['n[8:10]', 'n8 n9 n10'],
+	['n[08:10].lab', 'n08.lab n09.lab n10.lab'],
+	['n[1:5:2]', 'n1 n3 n5'],
+	['r[1:2]-[a:b],gpu', 'r1-a r1-b r2-a r2-b gpu'],
+	['n[1-2,7]', 'n1 n2 n7'],
+	['n{1..3}', 'n1 n2 n3'],
+	['r{1-2,a}', 'r1-2 ra'],
+	['n[3:3]', 'n3'],
+	// No ranges: they fit no host, and are refused for that.
+	['n[12]', 'n[12]'],
+	['n[3:1]', 'n[3:1]'],
+	['n[1:3', 'n[1:3'],
+] as const) {
+	test(`${word} stands for ${names}`, () => {
+		assert.deepEqual(unfold(word), names.split(' '));
+	});
+}
+
+test('a word that stands for too many names is not unfolded', () => {
+	assert.equal(unfold(`n[1:${mostUnfolded}]`)?.length, mostUnfolded);
+	for (const word of ['n[0:999999999]', 'n[1:999][1:999][1:999]', 'a[1:9000],b[1:9000]']) {
+		assert.equal(unfold(word), null, word);
+	}
+});
+
+const known = new Set(['n1', 'n1.lab', 'n2.example.org', 'n3', 'n5.east', 'n5.west', 'a-gpu.lab']);
+
+for (const [name, hosts] of [
+	['N1', ['n1']],
+	['n1.lab.', ['n1.lab']],
+	['n2', ['n2.example.org']],
+	['n2.example', ['n2.example.org']],
+	['n2.other.org', []],
+	['n3.example.org', ['n3']],
+	['n5', ['n5.east', 'n5.west']],
+	['n', []],
+	['?1', ['n1', 'n1.lab']],
+	['*-GPU', ['a-gpu.lab']],
+	['n.*', []],
+] as const) {
+	test(`${name} fits ${hosts.join(' and ') || 'no host'}`, () => {
+		assert.deepEqual(searchIn(known)(name), hosts);
+	});
+}
+
+test('an ambiguous name includes nobody, and excludes all that it fits', () => {
+	const included = (include: string[], exclude: string[]) => [
+		...includedOf(known, { include, exclude, servers: false }),
+	];
+	assert.deepEqual(included(['n[2:5]'], []), ['n2.example.org', 'n3']);
+	assert.deepEqual(included(['n*'], ['n5', 'N1', 'n2,n3.example.org']), ['n1.lab']);
+});
+
+test('a name that KV could not hold is no host', () => {
+	const names = new Set(['__proto__', 'constructor', 'n'.repeat(256)]);
+	assert.equal(includedOf(names, { include: ['*'], exclude: [], servers: false }).size, 0);
+});
+
+for (const [what, names, hosts] of [
+	['a short or a whole name is the one host that it fits', 'n2 n3.lab.', 'n2.example.org n3'],
+	['a name that fits two hosts is neither', 'n5', 'n5'],
+	['two names that fit one host are not that host', 'n3.east n3.west', 'n3.east n3.west'],
+	['an exact name keeps its host', 'n3.east n3', 'n3.east n3'],
+	['a pattern is no host', 'a-*', 'a-*'],
+] as const) {
+	test(`in Masakari and fencing.yaml, ${what}`, () => {
+		const entries = new Map(names.split(' ').map((name) => [name, name]));
+		assert.equal([...underOwnNames(entries, known).keys()].join(' '), hosts);
+	});
+}
+
+const textOf = (letters: string) => fc.string({ unit: fc.constantFrom(...letters), minLength: 1 });
+
+test('any word is taken without an error, and an exact name is that host alone', () => {
+	const property = fc.property(textOf('a1:.,-[]{}'), textOf('a1:.,-[]{}*? '), (host, word) => {
+		const hosts = new Set([host, `${host}.a`, 'a']);
+		assert.deepEqual(
+			fitsOf([host.toUpperCase()], hosts).map((fit) => fit.hosts),
+			[[host]],
+		);
+		assert.ok(fitsOf([word], hosts).every((fit) => fit.hosts.every((one) => hosts.has(one))));
+	});
+	fc.assert(property, seeded);
+});
+
+test('a pattern matches what a regular expression of it matches', () => {
+	const property = fc.property(textOf('ab**?'), textOf('ab'), (pattern, host) => {
+		const expression = new RegExp(`^${pattern.replaceAll('?', '.').replaceAll('*', '.*')}$`);
+		assert.equal(searchIn(new Set([host]))(pattern).length === 1, expression.test(host));
+	});
+	fc.assert(property, seeded);
+});
+
+test('no entry is lost when it moves to its host', () => {
+	const names = fc.array(fc.constantFrom('a', 'a.', 'a.b', 'a.c', 'a.b.c', 'b'));
+	const property = fc.property(names, names, (theirs, ours) => {
+		const entries = new Map(theirs.map((name) => [name, name]));
+		assert.deepEqual([...underOwnNames(entries, new Set(ours)).values()], [...entries.keys()]);
+	});
+	fc.assert(property, seeded);
+});

@@ -1,0 +1,195 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+	type Answers,
+	alive,
+	checkAgents,
+	decideReading,
+	doorAt,
+	failed,
+	leaving,
+	left,
+	parseDoor,
+	sharedDatacenters,
+} from '../../../../handlers/lib/decide/network/reading.ts';
+import { decideSnapshot, emptySnapshot } from '../../../../handlers/lib/decide/network/snapshot.ts';
+import { settings } from '../../../fixtures/memory/world.ts';
+
+const member = (Name: string, Status: number, role = 'node') => {
+	return { Name, Status, Addr: Name, Port: 8301, Tags: { role } };
+};
+const check = (Node: string, Status: string, CheckID = 'serfHealth') => ({ Node, CheckID, Status });
+const peer = (node: string, address = node) => ({ node, address: `${address}:8300` });
+const answersOf = (answers: Partial<Answers>): Answers => ({
+	checks: [check('c1', 'passing'), ...(answers.checks ?? [])],
+	members: [member('c1', alive, 'consul'), ...(answers.members ?? [])],
+	peers: answers.peers ?? [peer('c1')],
+	filtered: answers.filtered ?? false,
+});
+const read = (answers: Partial<Answers>, previous = emptySnapshot, rule?: string) => {
+	const reading = decideReading(answersOf(answers), 'c1', settings.hosts, previous, rule);
+	assert.ok(reading.ok);
+	return reading;
+};
+
+for (const [status, serf, health] of [
+	['passing', alive, 'up'],
+	['critical', failed, 'down'],
+	['critical', alive, 'unknown'],
+	['passing', failed, 'unknown'],
+	['passing', leaving, 'left'],
+	['critical', left, 'left'],
+	[undefined, alive, 'unknown'],
+	[undefined, failed, 'unknown'],
+] as const) {
+	test(`catalog ${status}, gossip ${serf}: ${health}`, () => {
+		const checks = status ? [check('n1', status)] : [];
+		const reading = read({ checks, members: [member('n1', serf)] });
+		assert.equal(reading.nodes.get('n1')?.health, health);
+	});
+}
+
+for (const [node, twin, status, rule] of [
+	['n1', 'N1', alive, undefined],
+	['n1', 'N1', left, undefined],
+	['n1-stor', 'n1', left, '*-stor'],
+] as const) {
+	const counts = status === alive ? 'the living one counts' : 'the one in the catalog counts';
+	test(`${node} is dead, and ${twin} is the same host: ${counts}`, () => {
+		const members = [member(node, failed), member(twin, status)];
+		for (const order of [members, members.toReversed()]) {
+			const reading = read(
+				{ checks: [check(node, 'critical')], members: order },
+				emptySnapshot,
+				rule,
+			);
+			const { health, alive: isAlive } = reading.nodes.get('n1') ?? {};
+			assert.deepEqual([health, isAlive], status === alive ? ['unknown', true] : ['down', false]);
+			assert.equal(reading.twins.length, 1);
+		}
+	});
+}
+
+test('a dead host is where it was last up, though its name in capitals died elsewhere', () => {
+	const previous = { ...emptySnapshot, up: { n1: 'n1' } };
+	const members = [member('n1', failed), member('N1', failed)];
+	for (const order of [members, members.toReversed()]) {
+		const reading = read({ checks: [check('N1', 'critical')], members: order }, previous);
+		assert.equal(reading.nodes.get('n1')?.door, 'n1');
+	}
+});
+
+test('a node that left as N1, came back as n1 and died is dead, not left', () => {
+	const checks = [check('n1', 'critical')];
+	const before = { ...emptySnapshot, left: { n1: 'n1' } };
+	const back = read(
+		{ checks: [check('n1', 'passing')], members: [member('N1', left), member('n1', alive)] },
+		before,
+	);
+	assert.equal(decideSnapshot(before, back).left['n1'], undefined);
+	const died = read({ checks, members: [member('N1', left), member('n1', failed)] });
+	assert.equal(died.nodes.get('n1')?.health, 'down');
+});
+
+test('a controller that died and left Raft is no dead compute host, until it has lived as one', () => {
+	let previous = emptySnapshot;
+	const look = (peers: readonly string[], status: number, role: string) => {
+		const checks = [check('c3', status === alive ? 'passing' : 'critical')];
+		const reading = read(
+			{ checks, members: [member('c3', status, role)], peers: peers.map((node) => peer(node)) },
+			previous,
+		);
+		previous = { ...previous, servers: [...reading.servers] };
+		return reading.nodes.get('c3')?.health;
+	};
+	const [three, replaced] = [
+		['c1', 'c2', 'c3'],
+		['c1', 'c2', 'c4'],
+	];
+	assert.equal(look(three, alive, 'consul'), undefined);
+	assert.equal(look(three, failed, 'consul'), undefined);
+	assert.equal(look(replaced, failed, 'consul'), undefined);
+	assert.equal(look(replaced, failed, 'node'), undefined);
+	assert.equal(look(replaced, alive, 'node'), 'up');
+	assert.equal(look(replaced, failed, 'consul'), 'down');
+});
+test('a host is no server because gossip calls a server’s address by its name', () => {
+	const previous = { ...emptySnapshot, up: { n1: '10.0.0.5' }, servers: ['c1'] };
+	const look = (address: string) => {
+		const members = [member('n1', failed), member('N1', alive, 'consul')];
+		return read({ members, peers: [peer('N1', address)] }, previous).servers;
+	};
+	assert.deepEqual([...look('10.0.0.1')], ['c1']);
+	assert.deepEqual([...look('10.0.0.5')], ['n1', 'c1'], 'it became a controller where it was');
+});
+
+test('a host that calls itself a server is monitored all the same: Raft does not know it', () => {
+	const reading = read({
+		checks: [check('n1', 'critical')],
+		members: [member('n1', failed, 'consul')],
+	});
+	assert.equal(reading.nodes.get('n1')?.health, 'down');
+});
+test('an answer that an ACL trimmed makes the network unreadable', () => {
+	const { hosts } = settings;
+	const without = { ...answersOf({}), members: [] };
+	assert.equal(decideReading(without, 'c1', hosts, emptySnapshot).ok, false);
+	const filtered = answersOf({ filtered: true });
+	assert.equal(decideReading(filtered, 'c1', hosts, emptySnapshot).ok, false);
+});
+test('consul maint counts also for a host whose serfHealth is gone', () => {
+	const reading = read({ checks: [check('n1', 'critical', '_node_maintenance')] });
+	assert.deepEqual([...reading.maintenance], ['n1']);
+});
+test('a door is an address, with its port if that is not 8301', () => {
+	for (const [Addr, Port, door] of [
+		['10.0.0.5', 8301, '10.0.0.5'],
+		['10.0.0.5', 8311, '10.0.0.5:8311'],
+		['fd00::5', 8301, 'fd00::5'],
+		['fd00::5', 8311, '[fd00::5]:8311'],
+	] as const) {
+		assert.equal(doorAt({ Addr, Port }), door);
+		assert.deepEqual(parseDoor(door), { address: Addr, port: Port });
+	}
+});
+
+const agents = (own: Readonly<Record<string, { id?: string; dc?: string }>>) =>
+	Object.fromEntries(
+		Object.entries(own).map(([network, agent]) => [network, { ...read({}), agent }]),
+	);
+test('one agent for two networks makes both unreadable', () => {
+	const reads = agents({ management: { id: 'a', dc: 'one' }, storage: { id: 'a', dc: 'one' } });
+	const checked = checkAgents(reads, ['management', 'storage']);
+	assert.deepEqual(
+		Object.values(checked).map(({ ok }) => ok),
+		[false, false],
+	);
+	assert.deepEqual([...sharedDatacenters(reads)], [['one', ['management', 'storage']]]);
+});
+test('an agent that belongs to the datacenter of another network is refused', () => {
+	const reads = agents({
+		management: { id: 'a', dc: 'storage' },
+		storage: { id: 'b', dc: 'storage' },
+	});
+	const checked = checkAgents(reads, ['management', 'storage']);
+	assert.equal(checked['management']?.ok, false);
+	assert.equal(checked['storage']?.ok, true);
+});
+
+test('a former controller that gossip has lost is missed until another one has taken its place', () => {
+	const serversWith = (...names: string[]) => {
+		const members = names.map((Name) => ({ Name, Addr: Name, Port: 8301, Status: 1, Tags: null }));
+		const checks = names.map((Node) => ({ Node, CheckID: 'serfHealth', Status: 'passing' }));
+		const peers = names.map((node) => ({ node, address: node }));
+		const before = { ...emptySnapshot, servers: ['c1', 'c2', 'c3'] };
+		const read = decideReading(
+			{ members, checks, peers, filtered: false },
+			'c1',
+			settings.hosts,
+			before,
+		);
+		return read.ok && [...read.servers].sort();
+	};
+	assert.deepEqual(serversWith('c1', 'c3'), ['c1', 'c2', 'c3']);
+	assert.deepEqual(serversWith('c1', 'c3', 'c4'), ['c1', 'c3', 'c4']);
+});

@@ -1,0 +1,150 @@
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { harmless, type Payload, stopped } from '../../contract/contract.ts';
+import { jsonOf, type Reply, send } from '../../fixtures/servers/raw-request.ts';
+import {
+	type MasakariApi,
+	type MasakariOptions,
+	startMasakariApi,
+} from '../../harness/masakari/api.ts';
+
+const longMs = 30_000;
+const generated_time = '2026-01-02T03:04:00Z';
+
+async function start(t: TestContext, options: Partial<MasakariOptions> = {}): Promise<MasakariApi> {
+	const api = await startMasakariApi({
+		hosts: ['n1', { name: 'rack-2', hosts: ['n2'] }],
+		engine: { pickupMs: 0, recoveryMs: 0 },
+		...options,
+	});
+	t.after(api.close);
+	return api;
+}
+
+function post(
+	api: MasakariApi,
+	payload: Payload = harmless,
+	hostname = 'n1',
+	signal?: AbortSignal,
+): Promise<Reply> {
+	const body = { notification: { type: 'COMPUTE_HOST', hostname, generated_time, payload } };
+	return send(`${api.url}/notifications`, { method: 'POST', body, ...(signal && { signal }) });
+}
+
+const cutOff = { code: /^ECONN(RESET|REFUSED)$/ };
+
+test('a fault meets the requests that it is for, as often as it says, until it is cleared', async (t) => {
+	const api = await start(t);
+	const fault = api.fault({
+		at: 'before',
+		act: { status: 503, headers: { 'retry-after': '7' }, body: '<html>' },
+		method: 'GET',
+		target: /^\/v1\/segments/,
+		times: 2,
+	});
+	const reply = await send(`${api.url}/segments`);
+	assert.deepEqual([reply.status, reply.text, reply.headers['retry-after']], [503, '<html>', '7']);
+	assert.equal((await send(`${api.url}/notifications`)).status, 200);
+	assert.deepEqual(fault.met, api.calls.slice(0, 1));
+	fault.clear();
+	assert.equal((await send(`${api.url}/segments`)).status, 200);
+});
+
+for (const act of ['reset', 'close'] as const) {
+	for (const [at, hasBody, rows] of [
+		['arrival', false, 0],
+		['before', true, 0],
+		['after', true, 1],
+	] as const) {
+		test(`${act} at ${at} ends the connection with ${rows} rows made`, async (t) => {
+			const api = await start(t);
+			api.fault({ at, act });
+			await assert.rejects(post(api), cutOff);
+			const [call] = api.calls;
+			assert.deepEqual([call?.status, call?.body !== null], [null, hasBody]);
+			assert.equal(api.notifications.length, rows);
+		});
+	}
+}
+
+test('an answer can end in the middle, and be no HTTP at all', async (t) => {
+	const api = await start(t);
+	api.fault({ at: 'after', act: { status: 202, body: '{"notification": {}}', cut: true } });
+	await assert.rejects(post(api), cutOff);
+	api.fault({ at: 'after', act: { raw: 'this is no HTTP\r\n\r\n' } });
+	await assert.rejects(post(api), { code: /^HPE_/ });
+});
+
+test('a request that is held goes on without its client when it is let go, and close ends it', async (t) => {
+	const api = await start(t);
+	const fault = api.fault({ at: 'before', act: 'hang', times: 2 });
+	const client = new AbortController();
+	const hanging = post(api, harmless, 'n1', client.signal);
+	await api.waitFor(() => fault.met.length === 1, longMs);
+	client.abort();
+	await assert.rejects(hanging, { name: 'AbortError' });
+	await api.waitFor(() => api.calls[0]?.gone, longMs);
+	assert.equal(api.notifications.length, 0);
+	fault.release();
+	await api.waitFor(() => api.notifications.length === 1, longMs);
+	api.fault({ at: 'before', act: 'hang' });
+	const ended = assert.rejects(post(api), cutOff);
+	await api.waitFor(() => api.calls.length === 2, longMs);
+	await api.close();
+	await ended;
+});
+
+test('a recovery ends as it was told to, and its host is on maintenance from its beginning', async (t) => {
+	const api = await start(t, {
+		engine: { pickupMs: 0, recoveryMs: 0, outcomes: { n1: 'failed' } },
+	});
+	api.setOutcome('n2', 'error');
+	const seen: Record<string, string[]> = { n1: [], n2: [] };
+	api.on('notification', ({ host, status }) => seen[host.name]?.push(status));
+	for (const host of ['n1', 'n2']) await post(api, stopped, host);
+	await api.waitFor(
+		() => seen['n1']?.at(-1) === 'failed' && seen['n2']?.at(-1) === 'error',
+		longMs,
+	);
+	assert.deepEqual(seen, {
+		n1: ['new', 'running', 'error', 'running', 'failed'],
+		n2: ['new', 'running', 'error'],
+	});
+	assert.ok(api.notifications.every(({ host }) => host.onMaintenance));
+});
+
+test('stopped, it refuses connections, and has its rows when it listens again', async (t) => {
+	const api = await start(t);
+	await post(api);
+	await api.stopListening();
+	await assert.rejects(post(api), { code: 'ECONNREFUSED' });
+	await api.listenAgain();
+	assert.equal(jsonOf(await send(`${api.url}/notifications`), 'notifications', 0, 'id'), 1);
+});
+
+test('its Date goes by the clock, plus what it is skewed by', async (t) => {
+	const api = await start(t, { now: () => Date.parse('2026-01-02T03:04:05Z') });
+	api.skewDate(-60_000);
+	assert.equal((await send(`${api.url}/segments`)).headers.date, 'Fri, 02 Jan 2026 03:03:05 GMT');
+});
+
+test('release 22 waits before it takes a POST, and says what became of each VM', async (t) => {
+	t.mock.timers.enable({ apis: ['setTimeout'] });
+	const api = await start(t, { release: 22, postDelayMs: 5000, vms: { n1: ['web', 'db'] } });
+	const posting = post(api, stopped);
+	await api.waitFor(() => api.calls[0]?.body, longMs);
+	assert.equal(api.notifications.length, 0);
+	t.mock.timers.tick(5000);
+	const uuid = jsonOf(await posting, 'notification', 'notification_uuid');
+	t.mock.timers.tick(0);
+	api.setStatus(String(uuid), 'finished');
+	const headers = { 'OpenStack-API-Version': 'instance-ha 1.3' };
+	const { vmoves } = JSON.parse(
+		(await send(`${api.url}/notifications/${uuid}/vmoves`, { headers })).text,
+	);
+	const shown = vmoves.map((vm: Payload) => [vm['instance_name'], vm['source_host'], vm['status']]);
+	assert.deepEqual(shown, [
+		['web', 'n1', 'succeeded'],
+		['db', 'n1', 'succeeded'],
+	]);
+});

@@ -1,0 +1,70 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import {
+	hostNameOf,
+	hostOf,
+	isNotifiable,
+	keyOf,
+	nameOfKey,
+} from '../../../handlers/lib/model/names.ts';
+import { sortEntries } from '../../../handlers/lib/schema/kv/stored-keys.ts';
+
+const rules: readonly (readonly [node: string, rule: string | undefined, host: string])[] = [
+	['Compute-1', undefined, 'Compute-1'],
+	['compute-1-stor', '*-stor', 'compute-1'],
+	['Compute-1-STOR', '*-stor', 'Compute-1'],
+	['stor.compute-1.example', 'stor.*.example', 'compute-1'],
+	['compute-1', '*-stor', 'compute-1'],
+	['-stor', '*-stor', '-stor'],
+	['aba', 'ab*ba', 'aba'],
+];
+for (const [node, rule, host] of rules) {
+	test(`the node ${node} is the host ${host} if the network's rule is ${rule ?? 'not given'}`, () => {
+		assert.equal(hostNameOf(node, rule), host);
+	});
+}
+
+test('Masakari takes a host of 1 to 255 plain letters', () => {
+	for (const name of ['n', 'Compute-1.rack_2.example', '-._', 'n'.repeat(255)]) {
+		assert.ok(isNotifiable(name), name);
+	}
+	for (const name of ['', 'n'.repeat(256), 'rack 1', 'n1\n', 'n/1', 'n:1', 'ñ1', '\u212a1']) {
+		assert.ok(!isNotifiable(name), name);
+	}
+});
+
+const keys: readonly (readonly [name: string, key: string])[] = [
+	['Compute-1.example', 'compute-1.example'],
+	['a_b', 'a__b'],
+	['a:b', 'a_3a_b'],
+	['a/b', 'a_2f_b'],
+	['.hidden', '_2e_hidden'],
+	['ñ', '_f1_'],
+	['😀', '_1f600_'],
+];
+for (const [name, key] of keys) {
+	test(`the host ${name} has the key ${key}`, () => {
+		assert.equal(keyOf(name), key);
+		assert.equal(nameOfKey(key), name.toLowerCase());
+	});
+}
+test('a key holds only what Consul takes, and names its host', () => {
+	fc.assert(
+		fc.property(fc.string({ unit: 'binary' }), (name) => {
+			const host = hostOf(name);
+			assert.match(keyOf(host), /^([a-z0-9_-][a-z0-9._-]*)?$/);
+			assert.equal(nameOfKey(keyOf(host)), host);
+			assert.ok(
+				host === '' ||
+					sortEntries([
+						{ Key: `hosts/${keyOf(host)}`, Value: null, ModifyIndex: 1, Flags: 0 },
+					]).below.has('hosts'),
+			);
+		}),
+		{ seed: 26 },
+	);
+});
+test('a key that somebody wrote by hand is no error', () => {
+	for (const key of ['_ffffff_', '_', '__proto__', 'a_zz_b']) assert.ok(nameOfKey(key).length > 0);
+});

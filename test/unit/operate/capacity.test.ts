@@ -1,0 +1,77 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Cloud } from '../../../handlers/lib/capacity/cloud.ts';
+import { forecastCloud } from '../../../handlers/lib/capacity/forecast.ts';
+import { awayLines, fatesText, roomLines } from '../../../scripts/lib/operate/capacity.ts';
+import { cloudOf, group, host, set, vm } from '../../fixtures/memory/capacity.ts';
+
+const withRoom = (...gbs: number[]) =>
+	cloudOf(
+		gbs.map((gb, i) => host(`n${i + 2}`, gb)),
+		[vm('a', 2), vm('b', 2), vm('c', 4)],
+	);
+const read = (cloud: Cloud) => ({ ok: true, cloud }) as const;
+
+for (const [cloud, line] of [
+	[withRoom(8, 8), 'any host may die, and any two'],
+	[withRoom(8, 0), 'any host may die, but not n1 with n2'],
+	[
+		withRoom(4),
+		'if n1 died now, 1 of its 3 VMs would find no room (1 to 2); any other host may die',
+	],
+] as const) {
+	test(`status says in one line: ${line}`, () => {
+		const report = { read_at: 0, outlook: forecastCloud(cloud), doubt: null };
+		assert.deepEqual(roomLines(report, 'shared', 240_000), [`room: ${line} (read 4 min ago)`]);
+	});
+}
+
+test('without Nova, status speaks only of disks that are said to be local', () => {
+	assert.deepEqual(roomLines(null, undefined, 0), []);
+	assert.match(roomLines(null, 'local', 0).join(), /what they had written is lost/);
+});
+
+test('explain names each VM that would not run again, and the setting that changes it', () => {
+	const marked = [
+		vm('big', 32),
+		vm('tied', 1),
+		vm('web', 1),
+		vm('db', 1, { hasOwnDisk: false, hasVolumes: true }),
+		vm('idle', 1, { status: 'PAUSED' }),
+	];
+	const vms = [vm('plain', 1), ...marked.map((one) => ({ ...one, isMarked: true }))].map((one) => ({
+		...one,
+		id: `ID${one.name[0]}`,
+	}));
+	const cloud = cloudOf([host('n2', 8)], vms, {
+		...group('affinity', ['IDt']),
+		...set({ evacuate_all_instances: false, host_failure_recovery_threads: 2 }),
+	});
+	assert.deepEqual(fatesText('n1', read(cloud), 'local').split('\n').slice(0, -1), [
+		'In a recovery now, 2 of 6 VMs would run again.',
+		'  plain  IDp  left alone: it lacks HA_Enabled=True, and evacuate_all_instances is false',
+		'  big    IDb  room: no host that may take it has 32768 MB of memory left',
+		'  tied   IDt  affinity: Nova evacuates no server group of that policy; soft-affinity would move',
+		'  idle   IDi  moved, and then off: it is PAUSED now',
+		'Lose what they wrote to local disks (vm_disks: local): web, idle',
+		"Fail if a volume is encrypted, unless Barbican's policy gives Masakari the key: db",
+		'Wait, since Masakari moves 2 at a time (host_failure_recovery_threads; since release 15, HA_Enabled last): idle',
+	]);
+});
+
+test("a VM's name stays text on its own line", () => {
+	const cloud = cloudOf([], [vm('a', 1, { name: 'Bücher\n\u001b[2J\u202ex' })]);
+	assert.match(fatesText('n1', read(cloud), 'shared'), /^ {2}Bücher \[2Jx {2}a {2}room: /m);
+});
+
+test('maintenance says what is left, also where Nova spells the host in another way', () => {
+	const cloud = cloudOf([host('N2.example.org', 8), host('n3', 0)], [vm('a', 4)]);
+	assert.deepEqual(awayLines(['n2'], read(cloud)), [
+		'With N2.example.org away, no further host may die: room is short for the VMs of n1.',
+	]);
+	assert.deepEqual(awayLines(['controller'], read(cloud)), []);
+});
+
+test('a host that Nova does not know is not taken for an empty one', () => {
+	assert.match(fatesText('n9', read(withRoom(8)), 'shared'), /^Nova has no host called n9/);
+});

@@ -1,0 +1,216 @@
+/** `hostmonitor rehearse` on small invented clouds. How soon a host is reported is for the scenes to say. */
+
+import assert from 'node:assert/strict';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, describe, test } from 'node:test';
+import { dispatch } from '../../../scripts/lib/main.ts';
+import { racksOf } from '../../../scripts/lib/rehearse/input.ts';
+import type { Report } from '../../../scripts/lib/rehearse/report.ts';
+import { incident } from '../../fixtures/samples/values.ts';
+import { type Invented, inRacks, writeInvented } from '../../harness/page/invented-cloud.ts';
+
+describe('rehearse', () => {
+	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-rehearse-'));
+	after(() => rmSync(dir, { recursive: true }));
+	const filesOf = (cloud: Invented) => writeInvented(dir, { hosts: inRacks(3, 2), ...cloud });
+
+	async function run(
+		argv: readonly string[],
+		signal = new AbortController().signal,
+	): Promise<string> {
+		const call = { argv: ['rehearse', ...argv], env: {}, signal, log: () => {} };
+		const { text, error } = await dispatch(
+			call,
+			() => assert.fail('Consul is asked'),
+			() => {},
+		);
+		if (error) throw error;
+		return text;
+	}
+	const card = (cloud: Invented, ...argv: string[]) => run([...filesOf(cloud), ...argv]);
+	const report = async (cloud: Invented, ...argv: string[]): Promise<Report> =>
+		JSON.parse(await card(cloud, ...argv, '--json'));
+	const story = async (cloud: Invented, id: string, ...argv: string[]) =>
+		(await report(cloud, '--failure', id, ...argv)).failures[0]?.now ?? assert.fail(id);
+
+	test('each failure has its result, and what the person does leaves no host waiting', async () => {
+		const { failures, advice } = await report({ settings: { mode: 'observe' } });
+		const results = failures.map(({ id, now }) => [
+			id,
+			now.fates.map(({ kind }) => kind).join(' '),
+		]);
+		assert.deepEqual(Object.fromEntries(results), {
+			crash: 'reported',
+			power: 'waits',
+			link: 'reported',
+			'other-link': 'alone',
+			shutdown: 'alone',
+			'switch-restart': 'back back',
+			switch: 'repair repair',
+			network: 'waits repair repair repair repair repair',
+			overheat: 'reported reported',
+			'rack-power': 'waits waits',
+			'three-crashes': 'reported reported reported',
+			'deadly-vm': 'reported reported back',
+			'switch-and-crash': 'repair repair reported',
+			'crash-behind-switch': 'waits repair',
+			'masakari-away': 'reported',
+			'controllers-off': 'waits',
+		});
+		for (const { id, now } of failures) {
+			const helped = now.attempts.flatMap(({ reported }) => reported.map(({ host }) => host));
+			const waiting = now.fates.flatMap(({ host, kind }) => (kind === 'waits' ? [host] : []));
+			assert.deepEqual(helped.sort(), waiting, id);
+			assert.notEqual(now.attempts.at(-1)?.calm_after, null, id);
+			assert.notDeepEqual(now.why, [], id);
+		}
+		assert.match(
+			failures.find(({ id }) => id === 'crash-behind-switch')?.now.why.join(' ') ?? '',
+			/All networks of r1-n1 are down.* type nothing: 1 reported/,
+		);
+		assert.match(advice[0]?.why ?? '', /WAITS FOR YOU in 5 failures, .* repair in 2 more/);
+		assert.deepEqual(
+			advice.map(({ code }) => code),
+			['pager', 'fallback', 'per-hour', 'observe'],
+		);
+	});
+
+	test("one failure is told by the second, with the check's words, the command, and what comes of it", async () => {
+		const text = await card({}, '--failure', 'Host POWER');
+		assert.match(text, /^ +0 s +r1-n1: loses its power/m);
+		assert.match(
+			text,
+			/\[not-reported-yet\]\n.*\n +hostmonitor recover r1-n1 --is-off --reason "TEXT"\n +Then: 1 reported/,
+		);
+	});
+
+	test('--set shows both columns, and names a setting that evacuates healthy hosts', async () => {
+		const text = await card({}, '--failure', 'switch-restart', '--set', 'storm.at_once=5');
+		assert.match(text, /2 back by themselves +2 REPORTED NEEDLESSLY/);
+	});
+
+	test('with vm_disks: ask a host waits for a person, who switches it off and has it reported', async () => {
+		const { fates, attempts } = await story({ settings: { vm_disks: 'ask' } }, 'link');
+		assert.deepEqual(fates, [{ host: 'r1-n1', kind: 'waits', cause: 'local-disks', after: null }]);
+		assert.deepEqual(
+			attempts.map(({ command, reported }) => [command, reported.length]),
+			[
+				[null, 0],
+				['hostmonitor recover r1-n1 --reason "TEXT" --yes', 1],
+			],
+		);
+	});
+
+	const said = { who: 'ann', why: 'work', at: Date.now() };
+	const paused = (more = {}) => ({
+		kv: { paused: { version: 1, pauses: { ann: { ...said, ...more } } } },
+	});
+	const reported = (name: string) => ({ ...incident, name, notified_at: Date.now() });
+	const today: [string, Invented, kind: string, cause: string | null][] = [
+		['during a pause', paused(), 'alone', 'paused'],
+		[
+			'during a pause that ends within the hour',
+			paused({ until: Date.now() + 3e6 }),
+			'reported',
+			'paused',
+		],
+		[
+			'in maintenance',
+			{ kv: { 'maintenance/r2-n1': { version: 1, ...said } } },
+			'alone',
+			'maintenance',
+		],
+		['in consul maint', { snapshot: { maintenance: ['r2-n1'] } }, 'alone', 'consul-maint'],
+		[
+			'with a broken BMC',
+			{ kv: { 'bmcs/ctl1': { version: 1, faults: { 'r2-n1': 'silent' } } } },
+			'waits',
+			'unproven',
+		],
+		[
+			'beside two open incidents',
+			{ kv: { 'hosts/r1-n1': reported('r1-n1'), 'hosts/r1-n2': reported('r1-n2') } },
+			'reported',
+			'per-hour',
+		],
+		['and is excluded', { settings: { hosts: { exclude: ['r2-*'] } } }, 'alone', 'unmonitored'],
+		[
+			'and is a controller',
+			{
+				settings: { hosts: { servers: true } },
+				snapshot: { servers: ['r1-n1', 'r2-n1', 'r3-n1'] },
+			},
+			'reported',
+			null,
+		],
+	];
+	for (const [when, cloud, kind, cause] of today) {
+		test(`a host that crashes ${when}: ${kind}`, async () => {
+			const [fate] = (await story(cloud, 'crash', '--host', 'R2-N1')).fates;
+			assert.deepEqual([fate?.host, fate?.kind, fate?.cause], ['r2-n1', kind, cause]);
+		});
+	}
+
+	test("--all-well leaves out today's pause", async () => {
+		assert.equal((await story(paused(), 'crash', '--all-well')).fates[0]?.kind, 'reported');
+	});
+
+	test('where fencing only verifies, the person switches a crashed host off', async () => {
+		const last = (await story({ settings: { fencing: { mode: 'verify' } } }, 'crash')).attempts.at(
+			-1,
+		);
+		assert.deepEqual([last?.kind, last?.reported.length], ['switchOff', 1]);
+	});
+
+	test('invented hosts are monitored, whatever the configuration includes', async () => {
+		const config = filesOf({ settings: { hosts: { include: ['r1-*'] } } }).slice(0, 2);
+		assert.match(await run([...config, '--hosts', '4', '--failure', 'crash']), /1 reported/);
+	});
+
+	test('an export that PowerShell wrote is read', async () => {
+		const [argv, file] = [filesOf({}), join(dir, 'kv.json')];
+		writeFileSync(file, `\ufeff${readFileSync(file)}`, 'utf16le');
+		assert.match(await run([...argv, '--failure', 'other-link']), /^6 hosts in 3 racks/);
+	});
+
+	test('Ctrl-C is heard while failures are played', async () => {
+		const ending = new AbortController();
+		setImmediate(() => ending.abort(new Error('ended')));
+		await assert.rejects(run([...filesOf({}).slice(0, 2), '--hosts', '4'], ending.signal), /ended/);
+	});
+
+	const refused: [Invented, string[], RegExp][] = [
+		[{}, ['--set', 'confirm'], /expected KEY=VALUE/],
+		[{}, ['--set', 'confirm=soon'], /--set: confirm: /],
+		[{}, ['--set', 'storm.atonce=2'], /--set: .*at_once/],
+		[{}, ['--failure', 'flood'], /\n +crash +a host crashes\n/],
+		[{}, ['--rack', '0'], /expected a number/],
+		[{}, ['--hosts', '4'], /either --kv/],
+		[{}, ['--failure', 'other-link', '--html', '.'], /cannot be written/],
+		[{ settings: { kv_prefix: 'other' } }, [], /no key below other\//],
+		[{ kv: { 'networks/storage': 'torn' } }, [], /KV networks\/storage: /],
+		[{ hosts: [] }, [], /no host/],
+	];
+	for (const [cloud, argv, error] of refused) {
+		test(`it refuses with ${error}`, () => assert.rejects(card(cloud, ...argv), error));
+	}
+
+	for (const [hosts, racks] of [
+		['r2-n1 r2-n2 r10-n1 r10-n2', 'r2, r10'],
+		['r1n1.dc1.org r1n2.dc1.org r2n1.dc1.org r2n2.dc1.org', 'r1, r2'],
+		['cmp-a-01 cmp-a-02 cmp-b-01 cmp-b-02', 'cmp-a, cmp-b'],
+		['compute1 compute2 compute3 compute4 gpu1', 'rack 1'],
+		['ash birch cedar', 'rack 1'],
+	] as const) {
+		test(`${hosts} stand in ${racks}`, () => {
+			assert.equal(
+				racksOf(hosts.split(' '))
+					.racks.map(({ name }) => name)
+					.join(', '),
+				racks,
+			);
+		});
+	}
+});

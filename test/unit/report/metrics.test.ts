@@ -1,0 +1,197 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Incident } from '../../../handlers/lib/model/incident.ts';
+import { finding } from '../../../handlers/lib/report/findings.ts';
+import {
+	addEnded,
+	checkMetrics,
+	decideMetrics,
+	endedBy,
+	masakariMetrics,
+} from '../../../handlers/lib/report/metrics.ts';
+import { metricsText } from '../../../handlers/lib/report/prometheus.ts';
+import { decideProtection } from '../../../handlers/lib/report/protection.ts';
+import {
+	but,
+	type Given,
+	incidentOf,
+	masakariOf,
+	notifiedOf,
+	now,
+	planAfter,
+	quiet,
+	viewOf,
+	wordOf,
+} from '../../fixtures/memory/world.ts';
+
+const well = viewOf({ hosts: quiet });
+const dead = but({ n1: 'down/down/down' });
+
+/** The numbers of one name, as Prometheus reads them. */
+function numbers(name: string, given: Given): string[] {
+	const planned = planAfter(30, given, { c2: well, c3: well });
+	const protection = decideProtection(planned, []);
+	const metrics = [
+		...decideMetrics(planned, '0.1.0'),
+		...masakariMetrics(masakariOf([]), protection),
+	];
+	const lines = metricsText(metrics).split('\n');
+	return lines.flatMap((line) => {
+		return line.startsWith(`hostmonitor_${name}`) ? [line.slice('hostmonitor_'.length)] : [];
+	});
+}
+
+const at = now / 1000;
+const cases: readonly (readonly [name: string, given: Given, expected: readonly string[]])[] = [
+	['build_info', {}, ['build_info{version="0.1.0",configuration="same"} 1']],
+	['paused', {}, ['paused 0']],
+	['paused', { kept: { pauses: { night: wordOf() } } }, ['paused 1']],
+	['paused', { kept: { pauses: { night: wordOf(-60) } } }, ['paused 0']],
+	['hosts_protected', {}, ['hosts_protected 23']],
+	['hosts_unprotected', {}, []],
+	['hosts_unprotected', but({ n1: 'up/up/absent' }), ['hosts_unprotected{reason="unseen"} 1']],
+	['hosts_held', {}, []],
+	['fencing_total', {}, ['fencing_total{result="proven"} 0', 'fencing_total{result="failed"} 0']],
+	['hosts_held', dead, ['hosts_held{gate="outvoted"} 1']],
+	['hosts_unrecovered', {}, ['hosts_unrecovered 0']],
+	['hosts_unrecovered', dead, ['hosts_unrecovered 1']],
+	[
+		'network_readable',
+		{ unreadable: ['storage'] },
+		[
+			'network_readable{network="management"} 1',
+			'network_readable{network="tenant"} 1',
+			'network_readable{network="storage"} 0',
+		],
+	],
+	[
+		'hosts{network="storage"',
+		dead,
+		[
+			'hosts{network="storage",state="up"} 22',
+			'hosts{network="storage",state="down"} 1',
+			'hosts{network="storage",state="left"} 0',
+			'hosts{network="storage",state="vanished"} 0',
+			'hosts{network="storage",state="unknown"} 0',
+		],
+	],
+	[
+		'incident',
+		{ ...dead, kept: { incidents: { n1: incidentOf('n1', -60) } } },
+		[`incident_opened_timestamp_seconds{host="n1",state="notifying"} ${at - 60}`],
+	],
+	[
+		'incident',
+		{ ...dead, kept: { incidents: { n1: notifiedOf('n1', -60, { masakari_status: 'failed' }) } } },
+		[`incident_opened_timestamp_seconds{host="n1",state="failed"} ${at - 60}`],
+	],
+	...(
+		[
+			['failed', { vms: { total: 2, running: 1, failed: 1, why: ['vm-1'] } }],
+			['alive', { nova: { since: now, down_at: now, reports: 2 } }],
+		] as const
+	).map(([state, more]) => {
+		const incident = notifiedOf('n1', -60, { masakari_status: 'finished', ...more });
+		const given = { ...dead, kept: { incidents: { n1: incident } } };
+		const told = `incident_opened_timestamp_seconds{host="n1",state="${state}"} ${at - 60}`;
+		return ['incident', given, [told]] as const;
+	}),
+];
+for (const [name, given, expected] of cases) {
+	test(`metrics: ${expected[0] ?? `no ${name}`}`, () =>
+		assert.deepEqual(numbers(name, given), expected));
+}
+
+test('metrics: Masakari and the clock beside it', () => {
+	const text = (offsetMs: number | null) =>
+		metricsText(masakariMetrics({ ...masakariOf([]), offsetMs }, new Map())).split('\n');
+	assert.deepEqual(
+		text(1500).filter((line) => !line.startsWith('#')),
+		[
+			'hostmonitor_masakari_up 1',
+			'hostmonitor_clock_offset_seconds 1.5',
+			'hostmonitor_hosts_protected 0',
+		],
+	);
+	assert.ok(!text(null).join().includes('clock_offset'));
+	const down = metricsText(masakariMetrics({ ok: false, error: 'refused' }, new Map()));
+	assert.match(down, /^hostmonitor_masakari_up 0$/m);
+});
+
+test('metrics: a check counts its findings by code and level', () => {
+	const lost = ['n1', 'n2'].map((name) => finding('host-lost', 2, { gone: true, name, ill: {} }));
+	const findings = [finding('no-tls', 1, {}), ...lost];
+	const text = metricsText(checkMetrics('x', { exit: 2, findings, startedAt: 0, endedAt: 0 }));
+	assert.deepEqual(text.match(/^hostmonitor_check_findings.*/gm), [
+		'hostmonitor_check_findings{check="x",level="critical",code="host-lost"} 2',
+		'hostmonitor_check_findings{check="x",level="warning",code="no-tls"} 1',
+	]);
+});
+
+test('metrics: labels are escaped, and a check tells of its own run', () => {
+	const text = metricsText(checkMetrics('a"b\\c\n', { exit: 2, startedAt: 5000, endedAt: 5250 }));
+	assert.equal(
+		text.replace(/^(# HELP \w+) .+/gm, '$1'),
+		[
+			'# HELP hostmonitor_check_last_run_timestamp_seconds',
+			'# TYPE hostmonitor_check_last_run_timestamp_seconds gauge',
+			'hostmonitor_check_last_run_timestamp_seconds{check="a\\"b\\\\c\\n"} 5',
+			'# HELP hostmonitor_check_duration_seconds',
+			'# TYPE hostmonitor_check_duration_seconds gauge',
+			'hostmonitor_check_duration_seconds{check="a\\"b\\\\c\\n"} 0.25',
+			'# HELP hostmonitor_check_status',
+			'# TYPE hostmonitor_check_status gauge',
+			'hostmonitor_check_status{check="a\\"b\\\\c\\n"} 2',
+		].join('\n'),
+	);
+});
+
+const open = incidentOf('n1', -60);
+const taken = notifiedOf('n1', -60);
+const proving = {
+	mode: 'off',
+	round: 1,
+	controller: 'c1',
+	offs: 1,
+	readings: 2,
+	failures: 0,
+	next_try: now,
+} as const;
+const endings: readonly (readonly [Incident, Incident, readonly string[]])[] = [
+	[open, open, []],
+	[open, taken, ['notifications accepted']],
+	[taken, { ...taken, masakari_status: 'running' }, []],
+	[taken, { ...taken, masakari_status: 'finished' }, ['recoveries finished']],
+	[{ ...open, fencing: proving }, { ...open, fencing: { ...proving, readings: 3 } }, []],
+	[
+		{ ...open, fencing: proving },
+		{ ...open, fencing: { ...proving, proven_at: now } },
+		['fencing proven'],
+	],
+	[
+		{ ...open, fencing: proving },
+		{ ...open, fencing: { ...proving, failures: 1 } },
+		['fencing failed'],
+	],
+];
+for (const [before, after, expected] of endings) {
+	test(`metrics: ${expected[0] ?? 'nothing'} is counted when it ends`, () =>
+		assert.deepEqual(
+			endedBy(before, after).map((one) => one.join(' ')),
+			expected,
+		));
+}
+
+test('metrics: totals add up', () => {
+	const first = addEnded(null, [['recoveries', 'failed']]);
+	const second = addEnded(first, [
+		['recoveries', 'failed'],
+		['fencing', 'proven'],
+	]);
+	assert.deepEqual(second, {
+		version: 1,
+		notifications: {},
+		recoveries: { failed: 2 },
+		fencing: { proven: 1 },
+	});
+});

@@ -1,0 +1,139 @@
+/** Guards the layout that `handlers/README.md` describes: the direction of imports, and who writes KV. */
+
+import assert from 'node:assert/strict';
+import { dirname, join } from 'node:path';
+import { test } from 'node:test';
+import { readSources, type Sources } from '../../mutations/table.ts';
+
+const below = (folder: string, ...paths: string[]) => paths.map((path) => folder + path);
+
+/**
+ * From the top to the bottom. A file belongs to the entry with the longest matching path, and may
+ * import only from its own entry and from lower rows. Entries of one row do not import each other.
+ */
+const layers: readonly (readonly string[])[] = [
+	['scripts/', 'checks/', 'handlers/'],
+	below('scripts/lib/', 'manual.ts', 'build/'),
+	below('scripts/lib/', 'main.ts'),
+	below('scripts/lib/', 'rehearse/', 'configure/'),
+	below('scripts/lib/', 'install/', 'operate/'),
+	below('scripts/lib/', 'simulator/', 'cli/'),
+	['handlers/lib/'],
+	below('handlers/lib/', 'io/'),
+	below('handlers/lib/', 'schema/'),
+	below('handlers/lib/', 'report/'),
+	below('handlers/lib/', 'decide/'),
+	below('handlers/lib/decide/', 'gates/'),
+	below('handlers/lib/decide/', 'recovery/'),
+	below('handlers/lib/decide/', 'host/'),
+	below('handlers/lib/decide/', 'network/'),
+	below('handlers/lib/', 'messages/'),
+	below('handlers/lib/', 'model/'),
+	below('handlers/lib/', 'capacity/'),
+	below('handlers/lib/', 'shape.ts', 'errors.ts'),
+	below('handlers/lib/', 'limits.ts'),
+];
+
+/** These folders are pure: they get time as an argument, and do no I/O. */
+const pureFolders = below(
+	'handlers/lib/',
+	'report/',
+	'decide/',
+	'messages/',
+	'model/',
+	'capacity/',
+);
+
+/** The only files that write to KV. `io/kv.ts` is the client, and `simulator/` has a KV of its own. */
+const kvWriters = below('handlers/lib/', 'store.ts', 'transactions.ts', 'lock.ts');
+
+const sources = readSources();
+
+const specifiersIn = (text: string): string[] =>
+	[...text.matchAll(/(?:\bfrom |^import |\bimport\()'([^'\s]+)'/gm)].map(([, path = '']) => path);
+
+/** By file, the project's TypeScript files that it imports. Imports of types count. */
+function importsOf(files: Sources): Map<string, string[]> {
+	const resolved = (file: string, text: string) =>
+		specifiersIn(text)
+			.filter((path) => path.startsWith('.') && path.endsWith('.ts'))
+			.map((path) => join(dirname(file), path));
+	return new Map([...files].map(([file, text]) => [file, resolved(file, text)]));
+}
+
+function layerOf(file: string): { readonly path: string; readonly row: number } {
+	const entries = layers.flatMap((paths, row) => paths.map((path) => ({ path, row })));
+	const matching = entries.filter(({ path }) => file.startsWith(path));
+	// The tests are above everything.
+	return matching.sort((a, b) => b.path.length - a.path.length)[0] ?? { path: 'test/', row: -1 };
+}
+
+function upwardImports(files: Sources): string[] {
+	return [...importsOf(files)].flatMap(([file, targets]) => {
+		const from = layerOf(file);
+		const isAllowed = (target: string) => {
+			const to = layerOf(target);
+			// The demos and the benchmark are not shipped, and run on the tests' harness.
+			const isDevTool = /^scripts\/(demo[\w-]*|night|bench|picture)\.ts$/.test(file);
+			return to.path === from.path || to.row > from.row || (isDevTool && to.path === 'test/');
+		};
+		return targets.filter((target) => !isAllowed(target)).map((target) => `${file} -> ${target}`);
+	});
+}
+
+/** Returns the files of one cycle, the first of them again at the end, or null if there is none. */
+function findCycle(files: Sources): string[] | null {
+	const imports = importsOf(files);
+	const cleared = new Set<string>();
+	const visit = (file: string, path: readonly string[]): string[] | null => {
+		if (path.includes(file)) return [...path.slice(path.indexOf(file)), file];
+		if (cleared.has(file)) return null;
+		for (const target of imports.get(file) ?? []) {
+			const cycle = visit(target, [...path, file]);
+			if (cycle) return cycle;
+		}
+		cleared.add(file);
+		return null;
+	};
+	return [...imports.keys()].map((file) => visit(file, [])).find(Boolean) ?? null;
+}
+
+const filesThat = (matches: (file: string, text: string) => boolean): string[] =>
+	[...sources].flatMap(([file, text]) => (matches(file, text) ? [file] : [])).sort();
+
+test('no file imports from a higher layer, or from a neighbour in its own', () => {
+	assert.deepEqual(upwardImports(sources), []);
+});
+
+test('no files import each other in a cycle', () => {
+	assert.equal(findCycle(sources), null);
+});
+
+test('an upward import and a cycle are found, also if only types are imported', () => {
+	const [low, high] = ['handlers/lib/model/a.ts', 'handlers/lib/decide/b.ts'];
+	const files = new Map([
+		[low, "import type { B } from '../decide/b.ts';"],
+		[high, "import {\n\ttype A,\n} from '../model/a.ts';"],
+	]);
+	assert.deepEqual(upwardImports(files), [`${low} -> ${high}`]);
+	assert.deepEqual(findCycle(files), [low, high, low]);
+});
+
+test('the pure folders import no package, and read neither the clock nor the process', () => {
+	const impure = filesThat(
+		(file, text) =>
+			pureFolders.some((folder) => file.startsWith(folder)) &&
+			(specifiersIn(text).some((path) => !path.startsWith('.')) ||
+				/\b(Date\.now|new Date\(\)|Math\.random|process\.\w|console\.\w)/.test(text)),
+	);
+	assert.deepEqual(impure, []);
+});
+
+test('only the store, the transactions and the lock write to KV', () => {
+	const writers = filesThat(
+		(file, text) =>
+			!file.startsWith('scripts/lib/simulator/') &&
+			/kv\.(putCas|deleteCas|transact|acquire|release)\(/i.test(text),
+	);
+	assert.deepEqual(writers, kvWriters.toSorted());
+});
