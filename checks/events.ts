@@ -7,9 +7,9 @@
 
 import { hostname } from 'node:os';
 import {
-	lettersInKv,
-	lettersOnDisk,
 	outboxKey,
+	queueInKv,
+	queueOnDisk,
 	readEventVms,
 	type Sender,
 	sendEvents,
@@ -26,8 +26,8 @@ import { observe, observeAll } from '../handlers/lib/observe.ts';
 import { reportText, wellTexts } from '../handlers/lib/report/check-output.ts';
 import {
 	decideSight,
-	failingOccasion,
-	type Occasion,
+	type EventTrigger,
+	monitorFailingTrigger,
 	type Sight,
 } from '../handlers/lib/report/event-triggers.ts';
 import { finding } from '../handlers/lib/report/findings.ts';
@@ -39,7 +39,7 @@ const limits = { lastPostSeconds: 0, fenceSeconds: 0, masakariMs: 4000 };
 /** No program begins later than this after the start, so that the deadline cuts none. */
 const lastStartSeconds = 40;
 
-const only = (...occasions: Occasion[]): Sight => ({ occasions, isBack: () => false });
+const only = (...occasions: EventTrigger[]): Sight => ({ occasions, isBack: () => false });
 
 interface Look {
 	readonly context: Context;
@@ -80,9 +80,7 @@ async function check(run: Run): Promise<CheckResult> {
 		const seen = await look(run);
 		sender = senderOf(eventProgram, run, seen);
 		sight = decideSight(plan(seen.world), kvPrefix);
-		findings.push(
-			...findUnsent(await sendEvents(lettersInKv(seen.context.finalKv), sight, sender)),
-		);
+		findings.push(...findUnsent(await sendEvents(queueInKv(seen.context.finalKv), sight, sender)));
 		sight = only();
 	} catch (error) {
 		if (error instanceof ValueError && error.key === outboxKey) {
@@ -94,10 +92,10 @@ async function check(run: Run): Promise<CheckResult> {
 		} else {
 			const failed = finding('hub-unreadable', 2, { error: messageOf(error) });
 			findings.push(failed);
-			sight = only(failingOccasion(failed));
+			sight = only(monitorFailingTrigger(failed));
 		}
 	}
-	findings.push(...findUnsent(await sendEvents(lettersOnDisk(cacheDir), sight, sender)));
+	findings.push(...findUnsent(await sendEvents(queueOnDisk(cacheDir), sight, sender)));
 	return { findings, ...reportText(findings, wellTexts.events, 'journalctl -t hostmonitor') };
 }
 

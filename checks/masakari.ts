@@ -9,7 +9,7 @@
  * `notifiers/<controller>`.
  */
 
-import { readRight } from '../handlers/lib/act/permission.ts';
+import { readPermission } from '../handlers/lib/act/permission.ts';
 import { returnQuietHosts } from '../handlers/lib/act/return-host.ts';
 import { type Context, openContext } from '../handlers/lib/context.ts';
 import { plan } from '../handlers/lib/decide/plan.ts';
@@ -48,7 +48,7 @@ async function check(run: Run): Promise<CheckResult> {
 	const { stored, masakari: facts } = world;
 	const isActing = settings.mode === 'act'; // in mode observe nothing is posted, whatever comes of it
 	const requester = isActing && facts.ok ? requesterOf(config, run.env, run.signal) : null;
-	const right = requester && (await readRight(context, stored, requester));
+	const right = requester && (await readPermission(context, stored, requester));
 	const found = decideMasakariFindings(world, facts, right);
 	const faults = notifierFaults(found);
 	await recordNotifier(context, faults.map(textForOthers));

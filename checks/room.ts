@@ -6,10 +6,10 @@
  */
 
 import { getPriority, setPriority } from 'node:os';
-import { patienceSeconds, renewRoomReport } from '../handlers/lib/act/capacity.ts';
+import { patienceSeconds, renewCapacityReport } from '../handlers/lib/act/capacity.ts';
 import { configPath, loadConfig } from '../handlers/lib/io/load-config.ts';
-import { roomText } from '../handlers/lib/messages/capacity.ts';
-import { findShortages, roomMetrics } from '../handlers/lib/report/capacity-check.ts';
+import { capacityText } from '../handlers/lib/messages/capacity.ts';
+import { capacityMetrics, findShortages } from '../handlers/lib/report/capacity-check.ts';
 import { reportText, wellTexts } from '../handlers/lib/report/check-output.ts';
 import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
 
@@ -17,14 +17,17 @@ async function check(run: Run): Promise<CheckResult> {
 	// On a busy controller everything else comes first.
 	setPriority(Math.max(getPriority(), 10));
 	const { values } = parseOptions(run.argv, {});
-	const report = await renewRoomReport(await loadConfig(configPath(values.config, run.env)), run);
+	const report = await renewCapacityReport(
+		await loadConfig(configPath(values.config, run.env)),
+		run,
+	);
 	const findings = findShortages(report);
 	const { exit, text } = reportText(findings, wellTexts.room(report), 'hostmonitor status --json');
 	return {
 		exit,
-		text: findings.length > 0 ? text : `${text}\n${roomText(report)}`,
+		text: findings.length > 0 ? text : `${text}\n${capacityText(report)}`,
 		findings,
-		metrics: () => roomMetrics(report),
+		metrics: () => capacityMetrics(report),
 	};
 }
 

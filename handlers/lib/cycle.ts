@@ -1,10 +1,10 @@
 /** One cycle is: look, decide, store the decision, act on it. The check runs one, the watch repeats it. */
 
-import { act, type Done, takeStep } from './act/act.ts';
+import { type ActResult, act, takeStep } from './act/act.ts';
 import { readEarlyPowers, readHeldPowers } from './act/fence.ts';
 import type { Context } from './context.ts';
 import { currentSnapshots, emptySnapshot } from './decide/network/snapshot.ts';
-import { couldAct, type Planned, plan } from './decide/plan.ts';
+import { couldAct, type Plan, plan } from './decide/plan.ts';
 import { isProving } from './decide/recovery/fencing.ts';
 import { recoveryIn, stepsOf } from './decide/steps.ts';
 import { sawOfNetwork, sawOfSnapshots, snapshotWatch } from './decide/watches.ts';
@@ -18,8 +18,8 @@ import { putSnapshot, putView, readStored, recordHandlerRun, renewView } from '.
 
 /** What one cycle came to. */
 export interface Cycle {
-	readonly planned: Planned;
-	readonly done: Done;
+	readonly planned: Plan;
+	readonly done: ActResult;
 	/** A BMC has said since that a silent host is off. */
 	readonly isFoundOff: boolean;
 }
@@ -77,9 +77,9 @@ function nextCycle({ planned, done, isFoundOff }: Cycle, uptime: number): number
  * Takes a host's steps one after the other, while one is due. Each step knocks at the host's doors itself, under the lock.
  * A whole cycle before each would wait at those silent doors a second time.
  */
-async function takeDueSteps(context: Context, { knocks }: World): Promise<void> {
+async function takeDueSteps(context: Context, { probes }: World): Promise<void> {
 	for (;;) {
-		const { steps, world } = plan(await observe(context, undefined, knocks));
+		const { steps, world } = plan(await observe(context, undefined, probes));
 		const step = recoveryIn(steps);
 		if (step === undefined || !(await takeStep(step, world, context))) return;
 	}

@@ -23,8 +23,8 @@ export const number: Shape<number> = { type: 'number' };
 export const integer: Shape<number> = { type: 'integer' };
 export const boolean: Shape<boolean> = { type: 'boolean' };
 
-export const filled = { ...string, minLength: 1 };
-export const name = { ...filled, maxLength: maxName, description: 'a name' };
+export const nonEmpty = { ...string, minLength: 1 };
+export const name = { ...nonEmpty, maxLength: maxName, description: 'a name' };
 export const text = { ...string, maxLength: maxText };
 export const count = { ...integer, minimum: 0 };
 
@@ -42,7 +42,7 @@ export const matching = (pattern: string, description: string) => ({
 export const exactly = <const T>(value: T): Shape<T> => ({ const: value });
 
 /** One of these words. */
-export const among = <const T extends string>(...words: T[]): Shape<T> => ({
+export const oneOf = <const T extends string>(...words: T[]): Shape<T> => ({
 	type: 'string',
 	enum: words,
 });

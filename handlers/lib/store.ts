@@ -1,13 +1,13 @@
 /** Every read and write of the hub's KV. */
 
 import type { Context } from './context.ts';
-import { noteKey } from './decide/recovery/annotations.ts';
+import { annotationKey } from './decide/recovery/annotations.ts';
 import { type AttemptOutcome, withOutcome } from './decide/recovery/attempts.ts';
 import { recordLate } from './decide/recovery/closing.ts';
-import { isAlone, type Reason, standBack } from './decide/view.ts';
+import { beginYield, isAlone, type Reason } from './decide/view.ts';
 import { InputError, PartlyError } from './errors.ts';
 import type { Kv } from './io/kv.ts';
-import type { NoteKind, NoteValues } from './model/annotations.ts';
+import type { AnnotationKind, AnnotationValues } from './model/annotations.ts';
 import { type ClosedIncident, type Incident, recordsOf } from './model/incident.ts';
 import type { BmcFaults, HandlerRuns, Notifier, Snapshot, View } from './model/kv.ts';
 import { keyOf } from './model/names.ts';
@@ -27,7 +27,7 @@ import {
 	parseTotals,
 	parseView,
 } from './schema/kv/stored.ts';
-import { mayBeSpelledEarlier } from './schema/kv/stored-keys.ts';
+import { mayHaveLegacyKey } from './schema/kv/stored-keys.ts';
 import type { ParseStored } from './schema/parse.ts';
 
 /** Everything in KV, parsed; what does not parse is listed, not acted on. */
@@ -38,7 +38,7 @@ export async function readStored({ kv }: Pick<Context, 'kv'>): Promise<Stored> {
 
 /** Where the value of this key is, or will be. */
 export const readKey = async (kv: Kv, key: string): Promise<string> =>
-	mayBeSpelledEarlier(key) ? keyIn(await readStored({ kv }), key) : key;
+	mayHaveLegacyKey(key) ? keyIn(await readStored({ kv }), key) : key;
 
 /** How often a `cas` is tried again: each conflict means that somebody else got on. */
 const conflicts = 8;
@@ -190,15 +190,15 @@ export async function updateView(
 }
 
 /** Makes this controller leave acting to others for a while, and say why. */
-export async function putStandBack(context: Context, reason: Reason): Promise<void> {
-	const stands_back = standBack(reason, context.clock.uptime(), context.clock.random());
+export async function putYield(context: Context, reason: Reason): Promise<void> {
+	const stands_back = beginYield(reason, context.clock.uptime(), context.clock.random());
 	context.log('warn', journal.standsBack, { reason: stands_back.reason });
 	await updateView(context, (view) => ({ ...view, stands_back }));
 }
 
 /** The same, unless no other controller could act: then this one tries again soon. */
-export async function leaveToOthers(context: Context, world: World, reason: string): Promise<void> {
-	if (!isAlone(world)) await putStandBack(context, { reason });
+export async function yieldToPeers(context: Context, world: World, reason: string): Promise<void> {
+	if (!isAlone(world)) await putYield(context, { reason });
 }
 
 /**
@@ -252,19 +252,23 @@ export async function recordNotifier(
 }
 
 /** Writes a note, unless another controller has done so since this read. */
-export async function putNote<Kind extends NoteKind>(
+export async function putAnnotation<Kind extends AnnotationKind>(
 	{ kv }: Pick<Context, 'kv'>,
-	{ notes }: Stored,
+	{ annotations: notes }: Stored,
 	kind: Kind,
 	host: string,
-	note: NoteValues[Kind],
+	note: AnnotationValues[Kind],
 ): Promise<void> {
-	await kv.putCas(noteKey(kind, host), JSON.stringify(note), notes[kind][host]?.index ?? 0);
+	await kv.putCas(annotationKey(kind, host), JSON.stringify(note), notes[kind][host]?.index ?? 0);
 }
 
 /** Deletes an annotation, unless it has changed since it was read at this index. */
-export const deleteNote = (kv: Kv, kind: NoteKind, host: string, index: number): Promise<boolean> =>
-	kv.deleteCas(noteKey(kind, host), index);
+export const deleteAnnotation = (
+	kv: Kv,
+	kind: AnnotationKind,
+	host: string,
+	index: number,
+): Promise<boolean> => kv.deleteCas(annotationKey(kind, host), index);
 
 /** Overwrites a value that does not parse. False if it has changed since it was read. */
 export const replaceMalformed = (kv: Kv, entry: KvEntry, value: unknown): Promise<boolean> =>

@@ -62,7 +62,7 @@ const tagsOf = (dc: string) => {
 	const versions = { vsn: '2', vsn_min: '2', vsn_max: '3', build: '1.8.7:' };
 	return { role: 'node', dc, id: randomUUID(), segment: '', ...versions };
 };
-const doorOf = (name: string) =>
+const probeAddress = (name: string) =>
 	cloud.members('storage')[cloud.host(name).number - 1] ?? assert.fail();
 
 /** Waits until storage's gossip has a member in this state. */
@@ -151,7 +151,10 @@ test('a neighbour is called dead so that it cannot refute it: its door answers',
 
 test('a made-up member has the neighbour’s address: no knock counts', async () => {
 	const tags = tagsOf('storage');
-	lie('storage', () => [dead('compute-2'), alive('mallet', doorOf('compute-2'), tags, number())]);
+	lie('storage', () => [
+		dead('compute-2'),
+		alive('mallet', probeAddress('compute-2'), tags, number()),
+	]);
 	await seen('compute-2', failed);
 	await spared('compute-2', linePattern('address-taken', 2, 'compute-2'));
 });
@@ -176,7 +179,9 @@ test('a host takes itself out of the catalog, joins in capitals and dies: its li
 	};
 	await leaveCatalog();
 	const tags = tagsOf('storage');
-	const live = lie('storage', () => [alive('COMPUTE-4', doorOf('compute-4'), tags, number())]);
+	const live = lie('storage', () => [
+		alive('COMPUTE-4', probeAddress('compute-4'), tags, number()),
+	]);
 	await seen('COMPUTE-4', 1);
 	live();
 	lie('storage', () => [dead('COMPUTE-4')]);
@@ -201,7 +206,7 @@ test('a neighbour is called a server, and Raft’s leader adds it: it is monitor
 	const members = JSON.parse(await ask('GET /v1/agent/members')) as Member[];
 	const { Tags } = members.find(({ Name }) => Name === 'controller-1') ?? assert.fail();
 	const tags = { ...Tags, id: randomUUID() };
-	lie('storage', () => [alive('compute-7', doorOf('compute-7'), tags, highest)]);
+	lie('storage', () => [alive('compute-7', probeAddress('compute-7'), tags, highest)]);
 	const isPeer = async () =>
 		(await ask('GET /v1/operator/raft/configuration')).includes('"compute-7"');
 	await eventually(isPeer, { what: 'compute-7 among the peers of Raft' });

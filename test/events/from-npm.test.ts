@@ -10,7 +10,7 @@ import { join, resolve } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
-import { eyesOn } from '../fixtures/clusters/installed-cloud.ts';
+import { observeCloud } from '../fixtures/clusters/installed-cloud.ts';
 import { wellPattern } from '../fixtures/findings.ts';
 import { type Cloud, startCloud } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -122,7 +122,7 @@ describe('on agents that run what npm has installed', () => {
 			}
 		}
 		for (const controller of cloud.controllers)
-			await eyesOn(cloud).says(controller, wellPattern(2));
+			await observeCloud(cloud).says(controller, wellPattern(2));
 	});
 	after(async () => {
 		receiver.close().closeAllConnections();

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, test } from 'node:test';
-import { lettersOnDisk } from '../../handlers/lib/act/send-events.ts';
+import { queueOnDisk } from '../../handlers/lib/act/send-events.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-events-'));
@@ -85,7 +85,7 @@ test('a controller that has had no hub for a minute says so, once', async () => 
 	const config = configure('tee', '-a', join(dir, 'arrived'));
 	const check = async () => assert.equal((await runBundle('checks/events', config)).exitCode, 2);
 	await check();
-	await lettersOnDisk(dir)((letters) => letters.map((one) => ({ ...one, at: one.at - 60_000 })));
+	await queueOnDisk(dir)((letters) => letters.map((one) => ({ ...one, at: one.at - 60_000 })));
 	await check();
 	await check();
 	const { kind, code, level } = JSON.parse(readFileSync(join(dir, 'arrived'), 'utf8'));

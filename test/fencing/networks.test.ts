@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import type { Opinion } from '../../handlers/lib/model/kv.ts';
+import type { HostState } from '../../handlers/lib/model/kv.ts';
 import { heldFor } from '../fixtures/clusters/held.ts';
 import { type Bmc, startBmc, writeFencing } from '../harness/fence/bmc.ts';
 import { type PartitionCloud, startPartition } from '../partition/partition.ts';
@@ -39,7 +39,7 @@ test('of four hosts that fall together, exactly the two without power are report
 		...dark.map((host) => cloud.powerOff(host)),
 		...unreachable.map((host) => cloud.nets.cut(host)),
 	]);
-	const says = (power: string) => (opinion: Opinion) => opinion.power?.says === power;
+	const says = (power: string) => (opinion: HostState) => opinion.power?.says === power;
 	await cloud.until('all held for three minutes', (stored) => {
 		const areDark = dark.every((host) => heldFor(180, host, 'together', says('off'))(stored));
 		return (

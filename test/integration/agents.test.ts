@@ -6,7 +6,7 @@ import { resolve } from 'node:path';
 import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { execa } from 'execa';
-import { knock } from '../../handlers/lib/io/probe.ts';
+import { probe } from '../../handlers/lib/io/probe.ts';
 import { type Agent, consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
 import { openSharedCloud } from './shared-cloud.ts';
@@ -18,10 +18,10 @@ test('a living agent answers a knock, a hung one is silent, a dead one is refuse
 	const agents = cloud.computes.map((host) => host.agent('tenant'));
 	const [first = assert.fail(), second = assert.fail()] = agents;
 	const { signal } = new AbortController();
-	const knocks = () => Promise.all(agents.map(({ address }) => knock(`${address}:8311`, signal)));
+	const probes = () => Promise.all(agents.map(({ address }) => probe(`${address}:8311`, signal)));
 	// An agent that gets no processor for half a second is silent, too.
 	const untilKnocks = (expected: readonly string[]) =>
-		eventually(async () => isDeepStrictEqual(await knocks(), expected), { what: `${expected}` });
+		eventually(async () => isDeepStrictEqual(await probes(), expected), { what: `${expected}` });
 	await untilKnocks(['answered', 'answered']);
 	first.pause();
 	await second.kill();

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
-import { readLastLook } from '../../handlers/lib/io/clock.ts';
+import { readLastObservation } from '../../handlers/lib/io/clock.ts';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { reasons } from '../../handlers/lib/messages/reasons.ts';
 import { lineOf, type Ran, runBundle } from '../fixtures/bundle.ts';
@@ -201,11 +201,11 @@ describe('an installation by hostmonitor render', () => {
 		});
 		const kv = openHubKv(agentOf('management').http, () => tokenOf('management', 'root'));
 		const snapshot = (await kv.get('networks/management'))?.text ?? assert.fail();
-		const looks = new Set([readLastLook(own)]);
+		const looks = new Set([readLastObservation(own)]);
 		// The same value is no change to Consul.
 		for (let i = 0; !isOver; i++) {
 			await kv.put('networks/management', snapshot + ' '.repeat(i % 2));
-			looks.add(readLastLook(own));
+			looks.add(readLastObservation(own));
 		}
 		assert.equal((await ended).stdout, stdout);
 		assert.ok(performance.now() - begun > 2000, 'it ended before its time');
@@ -223,9 +223,9 @@ describe('an installation by hostmonitor render', () => {
 		const config = configure('own.yaml', tokenFiles, { cache_dir: own, kv_prefix: 'own' });
 		// What the first runs write are changes, too.
 		for (let i = 0; i < 2; i++) await run('checks/pipeline', config);
-		const before = readLastLook(own);
+		const before = readLastObservation(own);
 		const ended = run('checks/pipeline', config, '--for', '100s');
-		await eventually(() => readLastLook(own) !== before);
+		await eventually(() => readLastObservation(own) !== before);
 		// Only a look reads the configuration, and time alone brings no look while all is quiet.
 		rmSync(config);
 		const Check = { CheckID: 'serfHealth', Name: 'gossip', Status: 'critical' };

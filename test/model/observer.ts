@@ -1,7 +1,7 @@
 /** Tells the model's rules what one process of the cloud does. */
 
 import { decideAnswer } from '../../handlers/lib/decide/recovery/notification.ts';
-import type { Machine, Onlooker } from '../../scripts/lib/simulator/context.ts';
+import type { Machine, Observer } from '../../scripts/lib/simulator/context.ts';
 import type { Timeline } from '../../scripts/lib/simulator/timeline.ts';
 import type { Actor, Rules } from './rules.ts';
 import type { Note } from './schedule.ts';
@@ -22,14 +22,14 @@ const offLimitMs = 7500;
 /** What KV says of a transaction that an operator's word has undone. */
 const isWord = /^(paused|maintenance|recover)\b/;
 
-export function onlookerOf(machine: Machine, audience: Audience): Onlooker {
+export function onlookerOf(machine: Machine, audience: Audience): Observer {
 	const { time, rules, note, tell, betweenLookAndCommit } = audience;
 	const actor: Actor = {
 		controller: machine.name,
 		configuration: machine.digest,
 		isClockOff: () => Math.abs(machine.offsetMs) > offLimitMs,
 		heard: { entries: [], published: new Map() },
-		look: { at: -1, answers: new Map(), knocks: new Map(), words: new Map() },
+		look: { at: -1, answers: new Map(), probes: new Map(), words: new Map() },
 		session: null,
 		waitedUntil: 0,
 	};
@@ -59,10 +59,10 @@ export function onlookerOf(machine: Machine, audience: Audience): Onlooker {
 		looked: (agents) => {
 			if (actor.session !== null) for (const act of betweenLookAndCommit) act();
 			const answers = new Map(agents.map((agent) => [agent.network, { ...agent }]));
-			actor.look = { at: time.time, answers, knocks: new Map(), words: new Map() };
+			actor.look = { at: time.time, answers, probes: new Map(), words: new Map() };
 		},
 		asked: (network, reaches) => actor.look.words.set(network, reaches),
-		knocked: (door, answer) => actor.look.knocks.set(door, answer),
+		probed: (door, answer) => actor.look.probes.set(door, answer),
 		waited: () => Object.assign(actor, { waitedUntil: time.time }),
 		lookedUp: (uuid) => rules.lookedUp(uuid),
 		posted: (body) => {

@@ -7,7 +7,7 @@
 
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import type { Planned } from '../../handlers/lib/decide/plan.ts';
+import type { Plan } from '../../handlers/lib/decide/plan.ts';
 import { holdsOn } from '../../handlers/lib/decide/plan.ts';
 import { isUnresolved, nextLookUp } from '../../handlers/lib/decide/recovery/attempts.ts';
 import type { Stored } from '../../handlers/lib/model/world.ts';
@@ -130,7 +130,7 @@ class Play {
 	}
 
 	/** Whether a controller's last check is critical about a host, and names a command that helps. */
-	#isLoud(host: string, planned: Planned): boolean {
+	#isLoud(host: string, planned: Plan): boolean {
 		const held = holdsOn(host, planned).map(({ gate }) => gate);
 		// After half an hour: it may be a reboot.
 		if (held.includes('leaving')) return true;

@@ -10,7 +10,7 @@ import type { Timeline } from '../../scripts/lib/simulator/timeline.ts';
 import { networks, settings } from '../fixtures/memory/world.ts';
 import { type Audience, onlookerOf } from './observer.ts';
 import { jsonIn, junk, Rules } from './rules.ts';
-import type { Fate, Note, Schedule, Troubles, Word } from './schedule.ts';
+import type { Note, Placement, Schedule, Troubles, Word } from './schedule.ts';
 import { type Fact, Truth } from './truth.ts';
 
 /** A schedule that has begun. */
@@ -53,7 +53,7 @@ function randomHistory(time: Timeline, begin: number) {
 }
 
 /** Lets one host have its fate. What is down stays down unless the fate says otherwise. */
-function begin(fate: Fate, name: string, at: number, { truth, time }: Story) {
+function begin(fate: Placement, name: string, at: number, { truth, time }: Story) {
 	// A dying host is noticed network by network.
 	const all = (fact: Fact, when: number, spread = 3) => {
 		for (const network of networks)
@@ -247,7 +247,7 @@ export function beginStory(schedule: Schedule, note: Note, print: (text: string)
 	const noisyUntil = troubles?.quietAt ?? 0;
 	const story: Story = { ...audience, cloud, truth, hosts, restoredAt: 0, noisyUntil };
 	cloud.faults = () => (troubles && isNoisy() ? troubles : noFaults);
-	cloud.onlookerOf = (machine) => onlookerOf(machine, audience);
+	cloud.observerOf = (machine) => onlookerOf(machine, audience);
 	beginControllers(schedule, story);
 	const firstAt = time.between(4, 12);
 	for (const [i, fate] of fates.entries()) {

@@ -4,9 +4,9 @@
  */
 
 import { alive, failed, left } from '../../handlers/lib/decide/network/reading.ts';
-import type { Reaches } from '../../handlers/lib/model/health.ts';
-import type { Knock } from '../../handlers/lib/model/world.ts';
-import { type Agent, doorOn } from '../../scripts/lib/simulator/agent.ts';
+import type { ReachChecks } from '../../handlers/lib/model/health.ts';
+import type { ProbeResult } from '../../handlers/lib/model/world.ts';
+import { type Agent, addressOn } from '../../scripts/lib/simulator/agent.ts';
 import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { networks } from '../fixtures/memory/world.ts';
 
@@ -185,17 +185,17 @@ export type Seen = 'dead' | 'alive' | 'unclear';
 export interface Look {
 	readonly at: number;
 	readonly answers: ReadonlyMap<string, Pick<Agent, 'members' | 'checks'>>;
-	readonly knocks: Map<string, Knock>;
+	readonly probes: Map<string, ProbeResult>;
 	/** By the network on which hosts said it. */
-	readonly words: Map<string, Reaches | null>;
+	readonly words: Map<string, ReachChecks | null>;
 }
 
 export const hasLeft = ({ answers }: Look, host: string, network: string): boolean =>
 	answers.get(network)?.members.get(host)?.Status === left;
 
 /** What gossip says of a host in a look. A controller that nobody answers is cut off, and sees nothing. */
-function statusOn(network: string, { answers, knocks }: Look, host: string): number | undefined {
-	const heard = [...knocks].filter(([name]) => name.endsWith(`.${network}`));
+function statusOn(network: string, { answers, probes }: Look, host: string): number | undefined {
+	const heard = [...probes].filter(([name]) => name.endsWith(`.${network}`));
 	const isCutOff = heard.length > 1 && heard.every(([, answer]) => answer === 'silent');
 	return isCutOff ? undefined : answers.get(network)?.members.get(host)?.Status;
 }
@@ -206,7 +206,7 @@ export const speaksOn = (look: Look, host: string): string[] =>
 
 /** What a look shows of a host on one network. */
 function seesOn(network: string, look: Look, host: string): Seen {
-	const door = look.knocks.get(doorOn(network, host));
+	const door = look.probes.get(addressOn(network, host));
 	const status = statusOn(network, look, host);
 	if (door === 'answered' || door === 'refused' || status === alive) return 'alive';
 	const isAsked = look.words.size > 0 && status !== left;

@@ -7,8 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
 	type InstalledCloud,
 	liveHub,
-	patienceMs,
 	untilServersWell,
+	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
 import { notified } from '../fixtures/clusters/notified.ts';
 import { fileOf, rowsOf } from '../fixtures/samples/matrix.ts';
@@ -92,7 +92,7 @@ async function stopHolder({ cloud, reported }: Target): Promise<Host | null> {
 		signalProcesses(holder, 'SIGCONT');
 		return over && 'nobody';
 	};
-	const patience = { timeoutMs: patienceMs, everyMs: 50, what: 'a holder that was stopped' };
+	const patience = { timeoutMs: waitTimeoutMs, everyMs: 50, what: 'a holder that was stopped' };
 	const stopped = await eventually(stop, patience);
 	return stopped === 'nobody' ? null : stopped;
 }
@@ -290,7 +290,7 @@ const recordFaults: readonly Fault[] = [
 				const agent = (await cloud.leader()).agent(cloud.hub);
 				return await agent.consul('snapshot', verb, file);
 			};
-			const patience = { timeoutMs: patienceMs, what: 'a snapshot of the hub' };
+			const patience = { timeoutMs: waitTimeoutMs, what: 'a snapshot of the hub' };
 			await eventually(() => run('save'), patience);
 			await told;
 			await eventually(() => run('restore'), patience);

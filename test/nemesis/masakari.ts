@@ -1,6 +1,6 @@
 /** What goes wrong with Masakari: one answer, or the whole of it. */
 
-import { type InstalledCloud, patienceMs } from '../fixtures/clusters/installed-cloud.ts';
+import { type InstalledCloud, waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
 import { isStopped } from '../fixtures/clusters/notified.ts';
 import { faultAnswer } from '../harness/masakari/answers.ts';
 import type { FaultAct, FaultPoint } from '../harness/masakari/faults.ts';
@@ -48,7 +48,7 @@ async function killSender({ cloud }: Target, at: 'arrival' | 'after'): Promise<H
 		act: 'hang',
 		...(at === 'after' && { when: isStopped }),
 	});
-	await cloud.masakari.waitFor(() => fault.met.length > 0, patienceMs);
+	await cloud.masakari.waitFor(() => fault.met.length > 0, waitTimeoutMs);
 	for (const one of cloud.controllers) signalProcesses(one, 'SIGKILL');
 	return fault.clear;
 }
@@ -65,7 +65,7 @@ const answerFaults: readonly Fault[] = [
 			do: async ({ cloud: { masakari } }) => {
 				// Before it was read, a request says nothing of itself.
 				const fault = masakari.fault({ at, act, ...(at !== 'arrival' && { when: isStopped }) });
-				await masakari.waitFor(() => fault.met.length > 0, patienceMs);
+				await masakari.waitFor(() => fault.met.length > 0, waitTimeoutMs);
 				return fault.clear;
 			},
 		}),
@@ -96,7 +96,7 @@ const answerFaults: readonly Fault[] = [
 		waits: true,
 		do: async ({ cloud: { masakari } }) => {
 			const fault = masakari.fault({ at: 'before', act: 'hang', when: isStopped });
-			await masakari.waitFor(() => fault.met.some(({ gone }) => gone), patienceMs);
+			await masakari.waitFor(() => fault.met.some(({ gone }) => gone), waitTimeoutMs);
 			return fault.release;
 		},
 	},

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isDue } from '../../handlers/lib/decide/host/state.ts';
+import { isFailed } from '../../handlers/lib/decide/host/state.ts';
 import { alive, type Member } from '../../handlers/lib/decide/network/reading.ts';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { finalStatuses } from '../../handlers/lib/model/incident.ts';
@@ -15,9 +15,9 @@ import { heldBy, heldFor, operate } from '../fixtures/clusters/held.ts';
 import {
 	forgetThePast,
 	type InstalledCloud,
-	patienceMs,
 	startInstalled,
 	untilServersWell,
+	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
 import { notified, rowsOf } from '../fixtures/clusters/notified.ts';
 import type { Agent } from '../harness/consul/agent.ts';
@@ -30,10 +30,10 @@ import {
 	type Chosen,
 	chanceOf,
 	type Death,
-	type Fate,
 	fatesOf,
 	hostsOf,
 	type Means,
+	type Placement,
 	type Round,
 } from './rounds.ts';
 
@@ -72,11 +72,11 @@ const isTold = ({ masakari }: InstalledCloud, stored: Stored, host: string): boo
 };
 
 /** Whether every controller leaves the host alone, or holds it for the right reason (I4, I6). */
-const isLeft = (stored: Stored, host: string, fate: Fate): boolean => {
+const isLeft = (stored: Stored, host: string, fate: Placement): boolean => {
 	if (stored.incidents[host]) return false;
 	if (fate !== 'none') return heldBy(host, fate)(stored);
 	return Object.values(stored.views).every(({ value: { hosts } }) => {
-		return hosts[host] === undefined || !isDue(hosts[host]);
+		return hosts[host] === undefined || !isFailed(hosts[host]);
 	});
 };
 
@@ -116,7 +116,7 @@ async function sayWhoIsDead(cloud: InstalledCloud, round: Round, ledger: Ledger)
 		fell.every((host) => heldFor(3 * confirmSeconds, host, 'together')(stored)),
 	);
 	ledger.assertExactly([]);
-	const patience = { timeoutMs: patienceMs, what: 'a critical line for each' };
+	const patience = { timeoutMs: waitTimeoutMs, what: 'a critical line for each' };
 	await eventually(async () => {
 		// A controller whose agent was restarted has lost sight of them, and says that.
 		const codes = ['held-by-together', 'host-lost', 'host-undecided'] as const;
@@ -128,7 +128,7 @@ async function sayWhoIsDead(cloud: InstalledCloud, round: Round, ledger: Ledger)
 	// Some of them lost only their storage.
 	const word = ['recover', ...round.named, '--reason', 'their PDU burns', '--yes'];
 	const recover = () => operate(cloud, ...word);
-	await eventually(recover, { timeoutMs: patienceMs, what: 'a hub that takes the word' });
+	await eventually(recover, { timeoutMs: waitTimeoutMs, what: 'a hub that takes the word' });
 }
 
 /** Resolves when the cloud is as it was before: no incident, nothing to be sent, every host up. */
@@ -147,7 +147,7 @@ async function untilQuiet(cloud: InstalledCloud): Promise<void> {
 			Object.values(history).every(({ value }) => value.started?.state !== 'pending') &&
 			controllers.length === cloud.controllers.length &&
 			controllers.every((view) => Object.values(view.networks).every((error) => error === null)) &&
-			controllers.every((view) => !Object.values(view.hosts).some(isDue)) &&
+			controllers.every((view) => !Object.values(view.hosts).some(isFailed)) &&
 			cloud.networks.every((network) => isWell(snapshots[network]?.value))
 		);
 	});
@@ -192,14 +192,14 @@ async function untilMember(agent: Agent, server: Agent): Promise<void> {
 		return isUp;
 	};
 	const what = `${agent.node} to be a member of ${agent.network} for ${server.node}`;
-	await eventually(isAlive, { timeoutMs: patienceMs, everyMs: 1000, what });
+	await eventually(isAlive, { timeoutMs: waitTimeoutMs, everyMs: 1000, what });
 }
 
 /** What an operator does after a recovery: the host is off maintenance, and runs, and is seen by all. */
 async function bringBack({ masakari, host, controllers }: InstalledCloud, { deaths }: Round) {
 	// Masakari sets maintenance only when it begins.
 	const ended = () => masakari.notifications.every(({ status }) => finalStatuses.includes(status));
-	await masakari.waitFor(ended, patienceMs);
+	await masakari.waitFor(ended, waitTimeoutMs);
 	for (const death of deaths) masakari.clearMaintenance(death.host);
 	const agents = deaths.flatMap((death) => host(death.host).agents);
 	await Promise.all(agents.filter(({ pid }) => pid === undefined).map((agent) => agent.start()));

@@ -112,15 +112,15 @@ export interface Means {
 }
 
 /** What must become of a host: reported once, held by a gate, or left alone by the matrix. */
-export type Fate = 'reported' | 'together' | 'leaving' | 'none';
+export type Placement = 'reported' | 'together' | 'leaving' | 'none';
 
 /**
  * What must become of everybody who goes down, whatever else goes wrong. By default a host is to be recovered when
  * storage is down. One that left waits for an operator. So do hosts that fall within a round: they fall together.
  */
-export function fatesOf({ deaths, named }: Round): ReadonlyMap<string, Fate> {
+export function fatesOf({ deaths, named }: Round): ReadonlyMap<string, Placement> {
 	const fell = deaths.filter((one) => one.how === 'killed' && one.networks.includes('storage'));
-	const fateOf = (death: Death): Fate => {
+	const fateOf = (death: Death): Placement => {
 		if (death.how === 'left') return 'leaving';
 		if (!fell.includes(death)) return 'none';
 		return fell.length === 1 || named.includes(death.host) ? 'reported' : 'together';
@@ -129,7 +129,7 @@ export function fatesOf({ deaths, named }: Round): ReadonlyMap<string, Fate> {
 }
 
 /** Hosts with this fate, sorted. */
-export function hostsOf(round: Round, fate: Fate): string[] {
+export function hostsOf(round: Round, fate: Placement): string[] {
 	return [...fatesOf(round)].flatMap(([host, its]) => (its === fate ? [host] : [])).sort();
 }
 

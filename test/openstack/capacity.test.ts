@@ -4,9 +4,9 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { readRoom } from '../../handlers/lib/act/capacity.ts';
+import { readCapacity } from '../../handlers/lib/act/capacity.ts';
 import { forecastHost } from '../../handlers/lib/capacity/forecast.ts';
-import type { RoomReport } from '../../handlers/lib/capacity/report.ts';
+import type { CapacityReport } from '../../handlers/lib/capacity/report.ts';
 import { loadConfig } from '../../handlers/lib/io/load-config.ts';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { finalStatuses } from '../../handlers/lib/model/incident.ts';
@@ -44,7 +44,7 @@ describe('the forecast on a nearly full cloud', () => {
 				env: { OS_CLIENT_CONFIG_FILE: clouds },
 				signal: AbortSignal.timeout(60_000),
 			};
-			const reading = await readRoom(await loadConfig(config), caller);
+			const reading = await readCapacity(await loadConfig(config), caller);
 			return reading.ok ? reading.cloud : assert.fail(JSON.stringify(reading));
 		}, patience);
 	const untilAllAreUp = () =>
@@ -106,7 +106,7 @@ describe('the forecast on a nearly full cloud', () => {
 		const { exitCode, stdout } = await run('checks/room', [], env);
 		assert.equal(exitCode, 0, stdout);
 		assert.match(stdout, /^cannot tell: /m);
-		const status: { room: RoomReport; protection: Record<string, unknown> } = JSON.parse(
+		const status: { room: CapacityReport; protection: Record<string, unknown> } = JSON.parse(
 			await hostmonitor(['status', '--json']),
 		);
 		assert.deepEqual([status.room.outlook, status.protection[crowded]], [null, null]);

@@ -10,7 +10,7 @@ import { openMasakari } from '../../handlers/lib/io/openstack/masakari-client.ts
 import { finalStatuses } from '../../handlers/lib/model/incident.ts';
 import { type Ran, runBundle } from '../fixtures/bundle.ts';
 import { heldBy } from '../fixtures/clusters/held.ts';
-import { patienceMs } from '../fixtures/clusters/installed-cloud.ts';
+import { waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
 import { notified } from '../fixtures/clusters/notified.ts';
 import { send } from '../fixtures/servers/raw-request.ts';
 import type { Host } from '../harness/consul/cloud.ts';
@@ -134,7 +134,7 @@ describe('the client of the real Masakari', () => {
 		const { cloud, openstack } = stage;
 		await cloud.host(unanswered).kill();
 		const isMade = async () => (await uuidsOf(unanswered)).length > 0;
-		await eventually(isMade, { timeoutMs: patienceMs, everyMs: 20, what: 'a row' });
+		await eventually(isMade, { timeoutMs: waitTimeoutMs, everyMs: 20, what: 'a row' });
 		await openstack.service('masakari-api').kill();
 		await openstack.service('masakari-api').start();
 		const { uuid, attempt } = await stage.until('adopted', notified(unanswered));

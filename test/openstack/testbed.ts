@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
-import { type Eyes, eyesOn } from '../fixtures/clusters/installed-cloud.ts';
+import { type CloudObserver, observeCloud } from '../fixtures/clusters/installed-cloud.ts';
 import { notified } from '../fixtures/clusters/notified.ts';
 import { wellPattern } from '../fixtures/findings.ts';
 import {
@@ -23,7 +23,7 @@ export const plain = Array.from({ length: 40 }, (_, i) => `plain-${i + 1}`);
 export const stubborn = 'stubborn';
 
 /** An OpenStack whose hosts die, and what a test asks of both ends of the way. */
-export interface Stage extends OpenStackCloud, Eyes {
+export interface Stage extends OpenStackCloud, CloudObserver {
 	/** Waits until every controller's check says all of this, in one run of it. */
 	allSay(...said: readonly RegExp[]): Promise<void>;
 	/** What Masakari's database has of a host, the oldest first. */
@@ -65,7 +65,7 @@ async function start(): Promise<Stage> {
 		waitSeconds: 1,
 	});
 	const { cloud, openstack } = stage;
-	const eyes = eyesOn(cloud);
+	const eyes = observeCloud(cloud);
 	const allSay: Stage['allSay'] = async (...said) => {
 		await Promise.all(cloud.controllers.map((one) => eyes.says(one, ...said)));
 	};

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, afterEach, before, test } from 'node:test';
 import { setTimeout as pass } from 'node:timers/promises';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
-import { patienceMs, untilServersWell } from '../fixtures/clusters/installed-cloud.ts';
+import { untilServersWell, waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
 import { about } from '../fixtures/clusters/notified.ts';
 import { fileOf, networks, rowsOf } from '../fixtures/samples/matrix.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -116,7 +116,7 @@ test('one is cut off while it reports a host: once (I2)', inTurn(2, 4), async ()
 	const { masakari } = cloud;
 	const made = masakari.fault({ at: 'after', act: 'hang', when: about('compute-7') });
 	await powerOff('compute-7');
-	await masakari.waitFor(() => made.met.length > 0, patienceMs);
+	await masakari.waitFor(() => made.met.length > 0, waitTimeoutMs);
 	const { incidents } = await cloud.until('KV', (stored) => stored);
 	const holder = incidents['compute-7']?.value.attempt.controller ?? assert.fail('committed');
 	await cloud.nets.cut(holder);

@@ -9,9 +9,9 @@ import { heldFor } from '../fixtures/clusters/held.ts';
 import {
 	forgetThePast,
 	type InstalledCloud,
-	patienceMs,
 	type Size,
 	startInstalled,
+	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
 import { notified, posted, rowsOf } from '../fixtures/clusters/notified.ts';
 import { consulGet } from '../harness/consul/api.ts';
@@ -92,7 +92,7 @@ export async function startPartition(
 				return isRight(lost.map(({ Name }) => Name));
 			};
 			const what = `gossip of ${network} at ${name}`;
-			await eventually(look, { timeoutMs: patienceMs, everyMs: 500, what });
+			await eventually(look, { timeoutMs: waitTimeoutMs, everyMs: 500, what });
 		}
 	};
 	return {

@@ -3,7 +3,7 @@
 import { after, before, test } from 'node:test';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { operate } from '../fixtures/clusters/held.ts';
-import { patienceMs, untilServersWell } from '../fixtures/clusters/installed-cloud.ts';
+import { untilServersWell, waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
 import { eventually } from '../harness/eventually.ts';
 import { inTurn, type PartitionCloud, startPartition } from './partition.ts';
 
@@ -41,7 +41,7 @@ test('a site loses its power, and one host stays dead: named', inTurn(1, 2), asy
 	await Promise.all([...controllers, ...computes].map(({ name }) => cloud.powerOff(name)));
 	await Promise.all(controllers.map(({ name }) => cloud.powerOn(name)));
 	for (const network of cloud.networks) {
-		await eventually(() => cloud.leader(network), { timeoutMs: patienceMs });
+		await eventually(() => cloud.leader(network), { timeoutMs: waitTimeoutMs });
 	}
 	const [lost, ...back] = computes.map(({ name }) => name);
 	for (const name of back) await cloud.powerOn(name);

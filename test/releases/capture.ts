@@ -23,7 +23,7 @@ import { helpOf } from '../../scripts/lib/cli/help.ts';
 import { loadSecrets } from '../../scripts/lib/install/secrets.ts';
 import { commands, generalHelp } from '../../scripts/lib/main.ts';
 import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
-import { eyesOn, liveHub } from '../fixtures/clusters/installed-cloud.ts';
+import { liveHub, observeCloud } from '../fixtures/clusters/installed-cloud.ts';
 import { recordKv } from '../fixtures/clusters/kv-recorder.ts';
 import { notified } from '../fixtures/clusters/notified.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -63,7 +63,7 @@ async function operate({ cloud }: Stage, ...args: readonly string[]): Promise<st
 /** A host is recovered and returns. Another one is held until it is back. The recovery of a third fails. */
 async function playBadDay(stage: Stage): Promise<void> {
 	const { cloud, openstack } = stage;
-	const { until } = eyesOn(cloud);
+	const { until } = observeCloud(cloud);
 	await operate(stage, 'maintenance', 'compute-3', '--for', '2h', '--reason', 'new disks');
 	await Promise.all(['compute-1', 'compute-3'].map((host) => cloud.host(host).kill()));
 	await until('a recovery', notified('compute-1', 'finished'));

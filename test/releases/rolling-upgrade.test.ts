@@ -14,7 +14,12 @@ import type { parseStored } from '../../handlers/lib/schema/kv/stored.ts';
 import manifest from '../../package.json' with { type: 'json' };
 import { cached } from '../../scripts/lib/build/cached.ts';
 import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
-import { type Eyes, eyesOn, liveHub, patienceMs } from '../fixtures/clusters/installed-cloud.ts';
+import {
+	type CloudObserver,
+	liveHub,
+	observeCloud,
+	waitTimeoutMs,
+} from '../fixtures/clusters/installed-cloud.ts';
 import { recordKv } from '../fixtures/clusters/kv-recorder.ts';
 import { assertOne, notified, posted } from '../fixtures/clusters/notified.ts';
 import { consulGet, type NodeCheck } from '../harness/consul/api.ts';
@@ -35,7 +40,7 @@ const source =
 
 const today: Release = { version: manifest.version, root: resolve(import.meta.dirname, '../..') };
 let earlier: Release;
-let cloud: Cloud & Eyes;
+let cloud: Cloud & CloudObserver;
 let masakari: MasakariApi;
 let endRecording: ReturnType<typeof recordKv> | undefined;
 let listening: NodeJS.Timeout | undefined;
@@ -72,7 +77,7 @@ async function install(release: Release, ...numbers: readonly number[]): Promise
 		readFileSync(join(dir, 'hostmonitor-pipeline.prom'), 'utf8').includes(
 			`version="${release.version}"`,
 		);
-	await eventually(() => hosts.every(runsIt), { timeoutMs: patienceMs, what: release.version });
+	await eventually(() => hosts.every(runsIt), { timeoutMs: waitTimeoutMs, what: release.version });
 }
 
 /** Runs the command that is installed on a controller. */
@@ -93,7 +98,7 @@ async function readChecks(): Promise<NodeCheck[]> {
 
 const untilAllPass = () =>
 	eventually(async () => (await readChecks()).every(({ Status }) => Status === 'passing'), {
-		timeoutMs: patienceMs,
+		timeoutMs: waitTimeoutMs,
 		everyMs: 500,
 		what: 'checks that pass',
 	});
@@ -102,7 +107,7 @@ before(async () => {
 	earlier = await buildEarlier();
 	masakari = await startMasakariApi({ hosts: computeNames(4) });
 	const started = await startCloud({ computes: 4 });
-	cloud = { ...started, ...eyesOn(started) };
+	cloud = { ...started, ...observeCloud(started) };
 	for (const one of cloud.controllers) {
 		const own = { cache_dir: one.dir, metrics_dir: one.dir };
 		// Two hosts die within minutes here.

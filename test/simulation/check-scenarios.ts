@@ -1,10 +1,10 @@
 /** Plays the scenes for `run.ts`, which says how. */
 
-import type { Scene } from './scenario.ts';
+import type { Scenario } from './scenario.ts';
 import { runScenario, scenarios } from './scenarios.ts';
 
 /** Plays a scene once. Returns the seconds from each cut to its report, and what is not as the scene says. */
-async function play(scene: Scene, run: number): Promise<{ delays: number[]; wrong: string[] }> {
+async function play(scene: Scenario, run: number): Promise<{ delays: number[]; wrong: string[] }> {
 	const cloud = await runScenario(scene, run);
 	const delays: number[] = [];
 	const wrong: string[] = [];

@@ -8,11 +8,11 @@ import {
 	only,
 	rack,
 	returnToService,
-	type Scene,
+	type Scenario,
 	type Script,
 } from './scenario.ts';
 
-const addresses: readonly Scene[] = [
+const addresses: readonly Scenario[] = [
 	{
 		name: 'reinstalled with a new address, it dies',
 		until: 1300,
@@ -81,7 +81,7 @@ const addresses: readonly Scene[] = [
 	},
 ];
 
-const leaving: readonly Scene[] = [
+const leaving: readonly Scenario[] = [
 	{
 		name: 'a rack reboots, one of its hosts never returns, another crashes',
 		until: 8000,
@@ -158,7 +158,7 @@ const lies: Readonly<Record<string, Script>> = {
 	},
 };
 const forged = Object.entries(lies).map(
-	([what, lie]): Scene => ({
+	([what, lie]): Scenario => ({
 		name: `forged: a host ${what}; another dies`,
 		until: 4000,
 		expected: [['n02', 2000]],
@@ -171,4 +171,4 @@ const forged = Object.entries(lies).map(
 );
 
 /** What gossip says is true but old, or false. */
-export const gossip: readonly Scene[] = [...addresses, ...leaving, ...forged];
+export const gossipScenarios: readonly Scenario[] = [...addresses, ...leaving, ...forged];

@@ -8,7 +8,7 @@ import {
 	only,
 	rack,
 	returnToService,
-	type Scene,
+	type Scenario,
 	type Script,
 } from './scenario.ts';
 
@@ -24,7 +24,7 @@ const watched: Script = (cloud) => {
 	for (const one of cloud.controllers) one.hasWatches = true;
 };
 
-const living: readonly Scene[] = [
+const living: readonly Scenario[] = [
 	{
 		name: 'its storage agent hangs, or its new address is refused, for half an hour',
 		until: 2200,
@@ -67,7 +67,7 @@ const living: readonly Scene[] = [
 		play: (cloud) => cloud.networks.hang('n01', 100),
 	},
 	...[silently, (play: Script) => play].map(
-		(said, i): Scene => ({
+		(said, i): Scenario => ({
 			name: `its storage link is away for 20 to 50 s, ${i ? 'with' : 'without'} words`,
 			until: 400,
 			expected: [],
@@ -94,9 +94,9 @@ const living: readonly Scene[] = [
 	},
 ];
 
-const beside: readonly Scene[] = [
+const beside: readonly Scenario[] = [
 	...[450, 10].map(
-		(since): Scene => ({
+		(since): Scenario => ({
 			name: `a host crashes, a neighbour's storage port has flapped since ${since}`,
 			until: 700,
 			expected: [['n01', 500]],
@@ -225,7 +225,7 @@ const dies =
 		cloud.power.says = (host) => (host === 'n01' ? power : 'on');
 	};
 
-const soon: readonly Scene[] = [
+const soon: readonly Scenario[] = [
 	{
 		name: 'with fencing, a host crashes: told within 22 s',
 		until: 109 + 22,
@@ -278,7 +278,7 @@ const soon: readonly Scene[] = [
 
 const vm = { id: 'db', name: 'db', status: 'ACTIVE', fault: null };
 
-const disks: Scene = {
+const disks: Scenario = {
 	name: 'vm_disks: ask. A host with a local disk crashes, later one with volumes',
 	until: 700,
 	expected: [['n02', 500]],
@@ -293,4 +293,4 @@ const disks: Scene = {
 };
 
 /** What happens in any week. */
-export const daily: readonly Scene[] = [...living, ...beside, ...soon, disks];
+export const partialFailureScenarios: readonly Scenario[] = [...living, ...beside, ...soon, disks];

@@ -9,7 +9,7 @@ export type Expected = readonly [host: string, since: number, soonest?: number];
 /** What happens to a cloud that is well. */
 export type Script = (cloud: Cloud) => void;
 
-export interface Scene {
+export interface Scenario {
 	readonly name: string;
 	/** Seconds. */
 	readonly until: number;

@@ -4,20 +4,25 @@ import { createHash } from 'node:crypto';
 import { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { settings } from '../fixtures/memory/world.ts';
 import { forgetAll } from '../fixtures/simulator/memo.ts';
-import { gossip } from './gossip.ts';
-import { daily } from './partial-failures.ts';
-import { hostNames, type Scene } from './scenario.ts';
-import { alone } from './single-host.ts';
-import { together } from './storms.ts';
+import { gossipScenarios } from './gossip.ts';
+import { partialFailureScenarios } from './partial-failures.ts';
+import { hostNames, type Scenario } from './scenario.ts';
+import { singleHostScenarios } from './single-host.ts';
+import { stormScenarios } from './storms.ts';
 
-export const scenarios: readonly Scene[] = [...alone, ...together, ...gossip, ...daily];
+export const scenarios: readonly Scenario[] = [
+	...singleHostScenarios,
+	...stormScenarios,
+	...gossipScenarios,
+	...partialFailureScenarios,
+];
 
 /**
  * Runs a scenario to its end, and returns the cloud. The scenario's name and the number of the run
  * seed the random numbers. `prepare` gets the cloud before anything happens in it.
  */
 export async function runScenario(
-	scenario: Scene,
+	scenario: Scenario,
 	run: number,
 	prepare?: (cloud: Cloud) => void,
 ): Promise<Cloud> {
@@ -26,7 +31,7 @@ export async function runScenario(
 	const seed = createHash('sha256').update(`${scenario.name} ${run}`).digest().readInt32BE();
 	const cloud = new Cloud(seed, hostNames(hosts), { ...settings, ...changed }, controllers);
 	// Every 20th run skips no cycle, so that no scenario passes only because cycles are skipped.
-	cloud.skipsQuietLooks = run % 20 !== 0;
+	cloud.skipsIdleCycles = run % 20 !== 0;
 	prepare?.(cloud);
 	scenario.play(cloud);
 	await cloud.time.play(scenario.until);

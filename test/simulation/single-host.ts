@@ -10,13 +10,13 @@ import {
 	only,
 	rack,
 	returnToService,
-	type Scene,
+	type Scenario,
 	type Script,
 } from './scenario.ts';
 
-const oneHost: readonly Scene[] = [
+const oneHost: readonly Scenario[] = [
 	...[1, 2, 3, 5].map(
-		(controllers): Scene => ({
+		(controllers): Scenario => ({
 			name: `a host crashes, ${controllers} controllers`,
 			until: 300,
 			expected: n01,
@@ -25,7 +25,7 @@ const oneHost: readonly Scene[] = [
 		}),
 	),
 	...[1, 2, 3].map(
-		(controllers): Scene => ({
+		(controllers): Scenario => ({
 			name: `the same with watches on ${controllers} of ${controllers}: at most 3 s more than gossip and confirm`,
 			until: 100 + 13 + 15 + 3,
 			expected: n01,
@@ -120,9 +120,9 @@ const anything: Script = (cloud) => {
 	}
 };
 
-const controllers: readonly Scene[] = [
+const controllers: readonly Scenario[] = [
 	...[1, 2, 3, 5].map(
-		(count): Scene => ({
+		(count): Scenario => ({
 			name: `a controller of ${count} loses storage until 700, a host crashes at 300`,
 			until: 1300,
 			expected: [['n01', 300]],
@@ -144,7 +144,7 @@ const controllers: readonly Scene[] = [
 		},
 	},
 	...[3, 5].map(
-		(count): Scene => ({
+		(count): Scenario => ({
 			name: `a controller of ${count} dies with the host`,
 			until: 400,
 			expected: n01,
@@ -247,7 +247,7 @@ const matrices = (
 		[1, 2],
 	] as const
 ).map(
-	([count, all]): Scene => ({
+	([count, all]): Scenario => ({
 		name: `a stricter matrix on ${count} of ${all} until 600; a storage dies, then a host`,
 		until: 900,
 		// Without most controllers on the old matrix, a host whose storage alone is dead is no longer to be recovered.
@@ -263,7 +263,7 @@ const matrices = (
 );
 
 /** The host loses its storage, and its VMs run on until its power is cut. Only then may Nova and Masakari hear of it. */
-const fenced = (what: string, poweredOff: string[], isProven: boolean, harm: Script): Scene => ({
+const fenced = (what: string, poweredOff: string[], isProven: boolean, harm: Script): Scenario => ({
 	name: `its storage dies, its BMC ${what}`,
 	until: 600,
 	expected: isProven ? n01 : [],
@@ -276,7 +276,7 @@ const fenced = (what: string, poweredOff: string[], isProven: boolean, harm: Scr
 	options: { settings: { fencing: { ...fencing, forceDown: true } } },
 });
 
-const bmcs: readonly Scene[] = [
+const bmcs: readonly Scenario[] = [
 	fenced('works', ['n01'], true, () => {}),
 	fenced('is dead', [], false, ({ power }) => {
 		power.says = () => 'nothing';
@@ -292,4 +292,9 @@ const bmcs: readonly Scene[] = [
 ];
 
 /** One host falls, whatever is wrong with the controllers or its BMC. */
-export const alone: readonly Scene[] = [...oneHost, ...controllers, ...matrices, ...bmcs];
+export const singleHostScenarios: readonly Scenario[] = [
+	...oneHost,
+	...controllers,
+	...matrices,
+	...bmcs,
+];

@@ -2,7 +2,15 @@
 
 import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { fencing, networks } from '../fixtures/memory/world.ts';
-import { crash, type Expected, hostNames, n01, rack, type Scene, type Script } from './scenario.ts';
+import {
+	crash,
+	type Expected,
+	hostNames,
+	n01,
+	rack,
+	type Scenario,
+	type Script,
+} from './scenario.ts';
 
 /** A switch of all networks, or only of storage, is dead in these spans. */
 const switchDies =
@@ -13,7 +21,7 @@ const switchDies =
 			for (const host of hosts) cloud.networks.cut(host, from, to, on);
 	};
 
-const switches = [2, 3, 10].flatMap((count): Scene[] => {
+const switches = [2, 3, 10].flatMap((count): Scenario[] => {
 	const hosts = hostNames(count);
 	const rest = { expected: [], options: { hosts: 40 } };
 	const flaps = [
@@ -72,7 +80,7 @@ const wholeNetworks = (
 		['all hosts', hostNames(12)],
 		['hosts and controllers', [...hostNames(12), 'c1', 'c2', 'c3']],
 	] as const
-).flatMap(([who, nodes]): Scene[] => [
+).flatMap(([who, nodes]): Scenario[] => [
 	{
 		name: `${who} lose storage; one port is 120 s late`,
 		until: 1000,
@@ -88,7 +96,7 @@ const wholeNetworks = (
 	},
 ]);
 
-const severalHosts: readonly Scene[] = [
+const severalHosts: readonly Scenario[] = [
 	{
 		// That is more hosts than are knocked at in one look.
 		name: 'a storage switch with 140 of 160 hosts dies, and another host crashes',
@@ -120,7 +128,7 @@ const severalHosts: readonly Scene[] = [
 			[450, 'begins to flap'],
 		] as const
 	).map(
-		([since, what]): Scene => ({
+		([since, what]): Scenario => ({
 			name: `a host crashes beside one that ${what}`,
 			until: 2000,
 			expected: [['n01', 500]],
@@ -169,7 +177,7 @@ const racks = (
 		[4, 16],
 		[10, 40],
 	] as const
-).flatMap(([count, all]): Scene[] => {
+).flatMap(([count, all]): Scenario[] => {
 	const hosts = hostNames(count);
 	const name = `${count} of ${all} hosts`;
 	const options = fenced(all);
@@ -214,7 +222,7 @@ const darkRoom =
 		};
 	};
 
-const power: readonly Scene[] = [
+const power: readonly Scenario[] = [
 	{
 		name: '4 of 16 hosts lose power, another crashes half an hour later',
 		until: 2200,
@@ -248,7 +256,7 @@ const power: readonly Scene[] = [
 		options: fenced(12),
 	},
 	...[60, 600].map(
-		(boot): Scene => ({
+		(boot): Scenario => ({
 			name: `a room is dark for 3 min, hosts are on 30 to 240 s later, boot ${boot} s`,
 			until: 1300,
 			expected: [],
@@ -270,14 +278,14 @@ const power: readonly Scene[] = [
 type Says = readonly ReturnType<Cloud['power']['says']>[];
 const saying = (says: Says, controller: string) => says[Number(controller.slice(1)) - 1] ?? 'on';
 
-const disagreeing: readonly Scene[] = [
+const disagreeing: readonly Scenario[] = [
 	...(
 		[
 			['off', 'off', 'nothing'],
 			['off', 'nothing', 'nothing'],
 		] as const
 	).map(
-		(says): Scene => ({
+		(says): Scenario => ({
 			name: `4 of 16 hosts lose power, BMCs say ${says.join(', ')}`,
 			until: 600,
 			expected: proven(rack),
@@ -292,7 +300,7 @@ const disagreeing: readonly Scene[] = [
 			[['off', 'off', 'on'], true],
 		] as const
 	).map(
-		([says, isReported]): Scene => ({
+		([says, isReported]): Scenario => ({
 			name: `a dead switch, a living host's BMC says ${says.join(', ')}`,
 			until: 1000,
 			expected: isReported ? proven(['n01']) : [],
@@ -303,7 +311,7 @@ const disagreeing: readonly Scene[] = [
 ];
 
 /** Several hosts fall, or one after the other. */
-export const together: readonly Scene[] = [
+export const stormScenarios: readonly Scenario[] = [
 	...switches,
 	...wholeNetworks,
 	...severalHosts,

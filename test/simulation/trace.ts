@@ -49,9 +49,9 @@ function record(cloud: Cloud, events: TraceEvent[]): void {
 	spyOn(cloud.power.poweredOff, 'add', ([host]) => add('power-off', String(host)));
 	spyOn(cloud.power.forcedDown, 'add', ([host]) => add('force-down', String(host)));
 	spyOn(cloud.power.forcedDown, 'delete', ([host]) => add('force-up', String(host)));
-	cloud.onlookerOf = ({ name }) => ({
+	cloud.observerOf = ({ name }) => ({
 		log: (...line) => add('log', name, line),
-		knocked: (address, result) => add('probe', name, address, result),
+		probed: (address, result) => add('probe', name, address, result),
 		posted: (body) => {
 			add('post', body.notification.hostname, name, body);
 			return () => {};

@@ -7,21 +7,21 @@ import type { Settings } from '../../handlers/lib/model/settings.ts';
 import { cycleText } from '../../handlers/lib/report/journal.ts';
 import {
 	confirmed,
-	createScene,
+	createSandbox,
 	holderOf,
 	incidentIn,
 	lockBy,
 	publish,
 	put,
-	type Scene,
+	type Sandbox,
 	storedIn,
 } from '../fixtures/memory/effects.ts';
 import { fencing, notifiedOf, quiet, readsOf, settings, viewOf } from '../fixtures/memory/world.ts';
 
-const check = (scene: Scene, self = 'c1') => runCycle(scene.open(self), { isCheck: true });
+const check = (scene: Sandbox, self = 'c1') => runCycle(scene.open(self), { isCheck: true });
 
 /** Two controllers look at the cloud every 10 s. */
-async function goOn(scene: Scene, seconds: number): Promise<void> {
+async function goOn(scene: Sandbox, seconds: number): Promise<void> {
 	for (let at = 0; at < seconds; at += 10) {
 		for (const self of ['c1', 'c2']) await check(scene, self);
 		scene.pass(10);
@@ -29,7 +29,7 @@ async function goOn(scene: Scene, seconds: number): Promise<void> {
 }
 
 /** The process dies after so many effects, and its session with it. False if it had fewer. */
-async function dieAfter(scene: Scene, effects: number): Promise<boolean> {
+async function dieAfter(scene: Sandbox, effects: number): Promise<boolean> {
 	scene.diesAfter = scene.effects.length + effects;
 	await check(scene).catch(() => {});
 	const isDead = scene.effects.length === scene.diesAfter;
@@ -41,7 +41,7 @@ async function dieAfter(scene: Scene, effects: number): Promise<boolean> {
 }
 
 const returned = async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	put(scene, 'hosts/n1', notifiedOf('n1', -600, { masakari_status: 'finished' }));
 	await goOn(scene, 20);
 	return scene;
@@ -72,7 +72,7 @@ for (const { name, begin, events, reason } of [
 
 test('a cycle leaves the lock alone if another controller has taken its step during the look', async () => {
 	const scene = await confirmed();
-	scene.after('knock', () => put(scene, 'hosts/n1', notifiedOf('n1', 16)));
+	scene.after('probe', () => put(scene, 'hosts/n1', notifiedOf('n1', 16)));
 	const { done } = await runCycle(scene.open());
 	assert.deepEqual([done.elsewhere, scene.effects.includes('connect')], [true, false]);
 });
@@ -80,7 +80,7 @@ test('a cycle leaves the lock alone if another controller has taken its step dur
 // What a watch's handler does: it goes on while something is to come.
 
 /** What a handler of c1 comes to, how long it took, and when it looked, in seconds since it began. */
-async function handle(scene: Scene, changes: Partial<Context> = {}) {
+async function handle(scene: Sandbox, changes: Partial<Context> = {}) {
 	const looks: number[] = [];
 	const { clock, readNetworks, ...others } = scene.open('c1', changes);
 	const begun = clock.uptime();
@@ -94,15 +94,15 @@ async function handle(scene: Scene, changes: Partial<Context> = {}) {
 
 const dead = { ...quiet, n1: 'down/down/down' };
 /** What the watch fires for: the network's snapshot says that n1 is down. */
-async function fallen(changes: Partial<Settings> = {}): Promise<Scene> {
-	const scene = createScene(dead, changes);
+async function fallen(changes: Partial<Settings> = {}): Promise<Sandbox> {
+	const scene = createSandbox(dead, changes);
 	const { storage } = currentSnapshots(settings, readsOf(dead), storedIn(scene));
 	put(scene, 'networks/storage', storage);
 	return scene;
 }
 
 test('a handler reads KV and nothing else if nobody could be recovered', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	assert.deepEqual(await handle(scene), { said: 'nothing is due', looks: [], took: 0 });
 	assert.deepEqual(scene.effects, ['readAll']);
 });
@@ -120,7 +120,7 @@ test('when its turn has come, a handler knocks once, and that knock decides (I1)
 		await handle(scene);
 		assert.equal(scene.posts.length, door === 'silent' ? 1 : 0);
 		const turn = scene.effects.slice(scene.effects.lastIndexOf('waitForChange'));
-		assert.ok(turn.indexOf('connect') < turn.indexOf('knock'), turn.join());
+		assert.ok(turn.indexOf('connect') < turn.indexOf('probe'), turn.join());
 	}
 });
 test('a handler reacts to a snapshot that changes while it waits', async () => {
@@ -139,7 +139,7 @@ const against = viewOf({ hosts: quiet });
 const troubles: readonly {
 	readonly name: string;
 	readonly settings?: Partial<Settings>;
-	readonly change: (scene: Scene) => Partial<Context>;
+	readonly change: (scene: Sandbox) => Partial<Context>;
 	readonly most: number;
 }[] = [
 	{

@@ -4,19 +4,19 @@ import { takeLock } from '../../handlers/lib/lock.ts';
 import { journal } from '../../handlers/lib/report/journal.ts';
 import {
 	confirmed,
-	createScene,
+	createSandbox,
 	type Effect,
 	holderOf,
 	incidentIn,
 	lockBy,
 	noAnswer,
 	run,
-	type Scene,
+	type Sandbox,
 } from '../fixtures/memory/effects.ts';
 import { quiet } from '../fixtures/memory/world.ts';
 
 /** Nobody has the lock, and nobody renews it. */
-function isFree(scene: Scene, sessions = 1): void {
+function isFree(scene: Sandbox, sessions = 1): void {
 	assert.equal(holderOf(scene), undefined);
 	assert.equal(scene.timers.size, 0);
 	assert.equal(scene.kv.sessions().length, sessions, "only the view's session is left");
@@ -24,7 +24,7 @@ function isFree(scene: Scene, sessions = 1): void {
 
 /** Everything that a holder does between taking the lock and giving it back. */
 const locked: readonly Effect[] = [
-	...(['connect', 'readAll', 'readNetworks', 'knock', 'transact'] as const),
+	...(['connect', 'readAll', 'readNetworks', 'probe', 'transact'] as const),
 	...(['post', 'read', 'putCas', 'lookUp'] as const),
 ];
 for (const effect of locked) {
@@ -59,7 +59,7 @@ test('a run that is ended while it holds the lock gives it back', async () => {
 	isFree(scene);
 });
 test('a lock is released before its session ends, which would begin its lock-delay', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	const lock = await takeLock(scene.open());
 	assert.equal(holderOf(scene), lock?.session);
 	const holders: (string | undefined)[] = [];
@@ -69,7 +69,7 @@ test('a lock is released before its session ends, which would begin its lock-del
 	isFree(scene, 0);
 });
 test('a lock that cannot be given back ends with its session, and nobody renews it', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	const said: string[] = [];
 	const lock = await takeLock(scene.open('c1', { log: (_, message) => void said.push(message) }));
 	scene.before('release', noAnswer);
@@ -94,7 +94,7 @@ test('if another controller holds the lock nothing is done, and the run says so 
 	assert.equal(scene.kv.sessions().length, 2, "the view's session, and the other's");
 });
 test('nobody takes the lock who has nothing to do with it', async () => {
-	const scene = createScene({ ...quiet, n1: 'up/up/down' });
+	const scene = createSandbox({ ...quiet, n1: 'up/up/down' });
 	await run(scene);
 	assert.equal(scene.kv.sessions().length, 1);
 	assert.equal(scene.kv.read('lock'), null);

@@ -22,7 +22,7 @@ import { loadConfig } from '../../handlers/lib/io/load-config.ts';
 import { ownKeys } from '../../handlers/lib/schema/kv/stored-keys.ts';
 import { pointerTo, valueAt } from '../../handlers/lib/schema/validate.ts';
 import manifest from '../../package.json' with { type: 'json' };
-import { createScene, put, type Scene, storedIn } from '../fixtures/memory/effects.ts';
+import { createSandbox, put, type Sandbox, storedIn } from '../fixtures/memory/effects.ts';
 import { operate } from '../fixtures/memory/operator.ts';
 import { quiet } from '../fixtures/memory/world.ts';
 import {
@@ -53,8 +53,8 @@ const linesOf = (...path: string[]) =>
 const kvOf = (...path: string[]): KvLine[] => linesOf(...path).map((line) => JSON.parse(line));
 const keyOf = ({ key }: KvLine) => key.replace('hostmonitor/', '');
 
-function sceneOf(lines: readonly KvLine[]): Scene {
-	const scene = createScene({});
+function sceneOf(lines: readonly KvLine[]): Sandbox {
+	const scene = createSandbox({});
 	for (const line of lines) put(scene, keyOf(line), line.value);
 	return scene;
 }
@@ -144,7 +144,7 @@ for (const release of readdirSync(released)) {
 
 	test(`${release}: its configuration with every key is valid`, async () => {
 		await assert.doesNotReject(
-			operate(createScene({}), 'validate', '--config', path('etc/hostmonitor.yaml')),
+			operate(createSandbox({}), 'validate', '--config', path('etc/hostmonitor.yaml')),
 		);
 	});
 
@@ -184,7 +184,7 @@ for (const release of readdirSync(released)) {
 		for (const [, command = '', rest = ''] of usages) {
 			for (const option of [...(rest.match(/--[\w-]+/g) ?? []), '--config']) {
 				// The first unknown option is refused, so the command does not run.
-				const said = await operate(createScene({}), command, option, 'x', '--last').catch(
+				const said = await operate(createSandbox({}), command, option, 'x', '--last').catch(
 					messageOf,
 				);
 				assert.match(said, /--last/, `hostmonitor ${command} ${option}: ${said}`);
@@ -203,7 +203,7 @@ for (const release of readdirSync(released)) {
 			const words = line
 				.split(' ')
 				.map((word) => word.replaceAll("'", '').replace('OUT', path('out')));
-			await operate(createScene(quiet), ...words, '--config', config).catch((error: unknown) => {
+			await operate(createSandbox(quiet), ...words, '--config', config).catch((error: unknown) => {
 				// All hosts are well here, so none can be recovered or forgotten.
 				assert.ok(error instanceof InputError, `hostmonitor ${line}: ${messageOf(error)}`);
 			});

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { parserOf } from '../../handlers/lib/schema/parse.ts';
 import * as is from '../../handlers/lib/shape.ts';
 
-const shape = is.object({ power: is.orNull(is.among('on', 'off')), at: is.optional(is.time) });
+const shape = is.object({ power: is.orNull(is.oneOf('on', 'off')), at: is.optional(is.time) });
 const parser = parserOf('unit-shape', shape);
 const parse = (value: is.TypeOf<typeof shape>) => parser(value, 'key');
 

@@ -6,8 +6,8 @@ import type { HostOverride } from '../../handlers/lib/model/kv.ts';
 import { parseHostOverride } from '../../handlers/lib/schema/kv/stored.ts';
 import {
 	putSnapshot,
-	putStandBack,
 	putView,
+	putYield,
 	recordHandlerRun,
 	recordOutcome,
 	renewView,
@@ -15,11 +15,11 @@ import {
 } from '../../handlers/lib/store.ts';
 import { commitTransaction } from '../../handlers/lib/transactions.ts';
 import {
-	createScene,
+	createSandbox,
 	incidentIn,
 	put,
 	run,
-	type Scene,
+	type Sandbox,
 	storedIn,
 	viewIn,
 } from '../fixtures/memory/effects.ts';
@@ -40,7 +40,7 @@ import {
 const key = 'maintenance/n1';
 const longer = (word: HostOverride | null) => word && { ...word, why: `${word.why}, again` };
 test('a value is changed on top of what others write meanwhile', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	put(scene, key, wordOf());
 	scene.after('read', () => put(scene, key, wordOf(60, 'new disks')));
 	const changed = await updateKey(scene.open().kv, key, parseHostOverride, longer);
@@ -48,7 +48,7 @@ test('a value is changed on top of what others write meanwhile', async () => {
 	assert.equal(storedIn(scene).maintenance['n1']?.value.why, 'new disks, again');
 });
 test('a value that others write again and again is left to the next run', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	put(scene, key, wordOf());
 	const { kv } = scene.open();
 	let reads = 0;
@@ -65,7 +65,7 @@ test('a value that others write again and again is left to the next run', async 
 	assert.equal(reads, 8);
 });
 test('a value is created, left alone, or deleted as the change says', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	const { kv } = scene.open();
 	assert.equal(await updateKey(kv, key, parseHostOverride, (word) => word), null);
 	assert.equal(scene.kv.read(key), null);
@@ -84,13 +84,13 @@ for (const { name, at, write } of [
 	{
 		name: 'an incident',
 		at: 'hosts/n1',
-		write: (scene: Scene) =>
+		write: (scene: Sandbox) =>
 			recordOutcome('n1', incidentOf('n1', -60), accepted, worldOf(), scene.open()),
 	},
 	{
 		name: 'a snapshot',
 		at: 'networks/storage',
-		write: (scene: Scene) => {
+		write: (scene: Sandbox) => {
 			const stored = storedIn(scene);
 			const { storage } = worldOf().snapshots;
 			return storage ? putSnapshot(scene.open(), 'storage', storage, stored) : assert.fail();
@@ -99,17 +99,17 @@ for (const { name, at, write } of [
 	{
 		name: "a controller's reason to stand back",
 		at: 'controllers/c1',
-		write: (scene: Scene) => putStandBack(scene.open(), { reason: 'connection refused' }),
+		write: (scene: Sandbox) => putYield(scene.open(), { reason: 'connection refused' }),
 	},
 	{
 		name: 'a run of a handler',
 		at: 'handlers/c1',
-		write: (scene: Scene) => recordHandlerRun(scene.open(), 'aggregate-hosts', 7),
+		write: (scene: Sandbox) => recordHandlerRun(scene.open(), 'aggregate-hosts', 7),
 	},
 ]) {
 	test(`${name} is not written over a value that does not parse (I8)`, async () => {
 		for (const value of ['rubbish', '{"version":2}', '']) {
-			const scene = createScene(quiet);
+			const scene = createSandbox(quiet);
 			put(scene, at, value);
 			const before = scene.kv.read(at);
 			await assert.rejects(write(scene), InputError);
@@ -118,7 +118,7 @@ for (const { name, at, write } of [
 	});
 }
 test('a view of this controller that does not parse is left as it is, and nobody is reported (I8)', async () => {
-	const scene = createScene({ ...quiet, n1: 'up/up/down' });
+	const scene = createSandbox({ ...quiet, n1: 'up/up/down' });
 	put(scene, 'controllers/c1', 'rubbish');
 	const before = scene.kv.read('controllers/c1');
 	for (let cycles = 0; cycles < 4; cycles++) {
@@ -132,12 +132,12 @@ test('a view of this controller that does not parse is left as it is, and nobody
 // The view
 
 const { view } = await (async () => {
-	const scene = createScene({ ...quiet, n1: 'up/up/down' });
+	const scene = createSandbox({ ...quiet, n1: 'up/up/down' });
 	const { planned } = await run(scene);
 	return planned;
 })();
 test('a view is held by a session of its own, which the check keeps alive', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	assert.ok(await putView(scene.open(), { stored: storedIn(scene) }, view));
 	const session = scene.kv.read('controllers/c1')?.Session;
 	assert.deepEqual(scene.kv.sessions(), [session]);
@@ -149,14 +149,14 @@ test('a view is held by a session of its own, which the check keeps alive', asyn
 	assert.ok(await putView(scene.open(), { stored: storedIn(scene) }, view), 'and is written anew');
 });
 test('a view that says the same is not written again', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	await putView(scene.open(), { stored: storedIn(scene) }, view);
 	const { index } = scene.kv.readAll();
 	assert.ok(await putView(scene.open(), { stored: storedIn(scene) }, view));
 	assert.equal(scene.kv.readAll().index, index);
 });
 test('of two processes of one controller, the second to write its view has to look again', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	const first = storedIn(scene);
 	assert.ok(await putView(scene.open(), { stored: first }, view));
 	const observes = { ...view, mode: 'observe' } as const;
@@ -169,7 +169,7 @@ test('of two processes of one controller, the second to write its view has to lo
 	assert.equal(viewIn(scene)?.mode, 'observe');
 });
 test('a view that another process of this controller writes meanwhile makes the cycle start over', async () => {
-	const scene = createScene({ ...quiet, n1: 'up/up/down' });
+	const scene = createSandbox({ ...quiet, n1: 'up/up/down' });
 	await run(scene);
 	scene.pass(16);
 	scene.after('readNetworks', () => {
@@ -181,7 +181,7 @@ test('a view that another process of this controller writes meanwhile makes the 
 	assert.equal(viewIn(scene)?.stands_back?.reason, 'connection refused');
 });
 test('a cycle gives up if others write its view again and again', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	await run(scene);
 	scene.hosts = { ...quiet, n1: 'up/up/down' };
 	const context = scene.open();
@@ -198,7 +198,7 @@ test('a cycle gives up if others write its view again and again', async () => {
 
 /** What is learnt late of an attempt that began ten minutes ago, if KV holds this value. */
 async function learn(at: string, value: unknown) {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	put(scene, at, value);
 	await recordOutcome('n1', incidentOf('n1', -600), accepted, worldOf(), scene.open());
 	return scene;
@@ -245,7 +245,7 @@ test('a commit asserts the lock, and every word of an operator as it was read (I
 });
 
 test('a run of a handler replaces the last one, and all of another life of the machine', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	const ran = () => storedIn(scene).runs['c1']?.value.ran;
 	await recordHandlerRun(scene.open('c1', { bootId: 'boot-0' }), 'snapshot-network storage', 1);
 	await recordHandlerRun(scene.open(), 'aggregate-hosts', 7);
@@ -255,7 +255,7 @@ test('a run of a handler replaces the last one, and all of another life of the m
 });
 
 test('a controller whose clock is a day ahead dates an acceptance by Masakari', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	put(scene, 'hosts/n1', incidentOf('n1', -60));
 	const ahead = 86_400_000;
 	const { clock, ...context } = scene.open();

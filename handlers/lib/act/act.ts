@@ -1,8 +1,8 @@
 /** Carries out the steps of a plan, the urgent ones first. */
 
 import type { Context } from '../context.ts';
-import type { Planned } from '../decide/plan.ts';
-import { missingRepairNote } from '../decide/recovery/annotations.ts';
+import type { Plan } from '../decide/plan.ts';
+import { missingRepairAnnotation } from '../decide/recovery/annotations.ts';
 import type { AttemptOutcome } from '../decide/recovery/attempts.ts';
 import { isOwn } from '../decide/recovery/notification.ts';
 import { type Recovery, recoveryIn, type StepOf, stepsOf } from '../decide/steps.ts';
@@ -10,15 +10,15 @@ import { MasakariError, messageOf } from '../errors.ts';
 import { type Lock, takeLock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
-import { hasMovedOn, putNote, recordOutcome } from '../store.ts';
+import { hasMovedOn, putAnnotation, recordOutcome } from '../store.ts';
 import { closeIncident, recordHeldOutage, sendStarted, trimHistory } from './close.ts';
 import { beginRound } from './fence.ts';
-import { follow, noteBefore } from './follow.ts';
+import { follow, recordBaseline } from './follow.ts';
 import { forceDown } from './force-down.ts';
 import { findRows, notify } from './notify.ts';
 
 /** What a cycle did. */
-export interface Done {
+export interface ActResult {
 	readonly notified: readonly string[];
 	readonly closed: readonly string[];
 	/** Hosts whose fence agents ran, or that Nova was told of. */
@@ -54,7 +54,7 @@ interface Locked {
 
 /** Everything that only the lock's holder may do. One host is reported, or fenced, in a cycle. */
 async function actLocked(
-	{ steps, world }: Pick<Planned, 'steps' | 'world'>,
+	{ steps, world }: Pick<Plan, 'steps' | 'world'>,
 	lock: Lock,
 	context: Context,
 ): Promise<Locked> {
@@ -100,7 +100,7 @@ const idle: Locked = {
  * may be due at once. What goes wrong is met again by the next cycle.
  */
 export async function takeStep(step: Recovery, world: World, context: Context): Promise<boolean> {
-	const asking = inBatches([step], (one) => noteBefore(one, world, context));
+	const asking = inBatches([step], (one) => recordBaseline(one, world, context));
 	const lock = await takeLock(context);
 	const { round, fenced } = lock
 		? await actLocked({ steps: [step], world }, lock, context).finally(lock.release)
@@ -113,11 +113,11 @@ export async function takeStep(step: Recovery, world: World, context: Context): 
  * Does what the plan allows; whatever is left over belongs to the next cycle. What decides about a POST comes first.
  * What only tells somebody comes last, and needs no lock.
  */
-export async function act(planned: Planned, context: Context): Promise<Done> {
+export async function act(planned: Plan, context: Context): Promise<ActResult> {
 	const { steps, world } = planned;
 	// It runs beside the recovery, which never waits for it.
 	const asking = inBatches(stepsOf(steps, 'fence', 'force-down', 'notify'), (step) =>
-		noteBefore(step, world, context),
+		recordBaseline(step, world, context),
 	);
 	const learnt = await inBatches(stepsOf(steps, 'adopt', 'look-up'), (step) =>
 		learn(step, world, context),
@@ -135,8 +135,8 @@ export async function act(planned: Planned, context: Context): Promise<Done> {
 		follow(step, world, context),
 	);
 	const noted = await inBatches([...planned.hosts.values()], async (facts) => {
-		const note = missingRepairNote(facts, planned.view.hosts[facts.host], world);
-		if (note) await putNote(context, world.stored, 'in-repair', facts.host, note);
+		const note = missingRepairAnnotation(facts, planned.view.hosts[facts.host], world);
+		if (note) await putAnnotation(context, world.stored, 'in-repair', facts.host, note);
 	});
 	const trimmed = await inBatches([world], (seen) => trimHistory(seen, context));
 	const rounds = [...(await locked.round), ...(await asking)];
@@ -157,13 +157,13 @@ async function lookUp(
 	world: World,
 	context: Context,
 ): Promise<AttemptOutcome> {
-	const lookedAt = context.clock.now();
+	const observedAt = context.clock.now();
 	const found = await findRows(host, incident, world, context);
 	if (!found.ok) throw new MasakariError(`${host}: look-up failed: ${found.error}`);
 	const own = found.rows.find((row) => isOwn(row, incident));
 	return own
 		? { kind: 'accepted', uuid: own.uuid, status: own.status }
-		: { kind: 'nothing-there', lookedAt };
+		: { kind: 'nothing-there', observedAt };
 }
 
 /** Writes down what became of an attempt. */

@@ -7,10 +7,10 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Cloud, hostsLeftOut } from '../capacity/cloud.ts';
 import { forecastCloud } from '../capacity/forecast.ts';
-import type { Doubt, RoomReport } from '../capacity/report.ts';
+import type { CapacityReport, UnknownReason } from '../capacity/report.ts';
 import { messageOf } from '../errors.ts';
 import { codeOf } from '../io/connection.ts';
-import { doubtOf, readCloud, type Start } from '../io/openstack/capacity-client.ts';
+import { readCloud, type Start, unknownReasonOf } from '../io/openstack/capacity-client.ts';
 import { loadCloud } from '../io/openstack/credentials.ts';
 import { openSession } from '../io/openstack/keystone-client.ts';
 import { cacheProblem, replaceFile } from '../io/openstack/token-file.ts';
@@ -18,8 +18,8 @@ import { currentReport, inDoubt } from '../report/capacity-check.ts';
 import type { Run } from '../run.ts';
 import {
 	type Inventory,
+	parseCapacityReport,
 	parseInventory,
-	parseRoomReport,
 } from '../schema/answers/capacity-answers.ts';
 import type { Config } from '../schema/files/config.ts';
 import { type Parse, parseJson } from '../schema/parse.ts';
@@ -28,9 +28,9 @@ import { type Parse, parseJson } from '../schema/parse.ts';
 type RoomConfig = Pick<Config, 'masakari' | 'file' | 'cacheDir' | 'room'>;
 type Caller = Pick<Run, 'env' | 'signal'>;
 
-export type RoomReading =
+export type CapacityReading =
 	| { readonly ok: true; readonly cloud: Cloud }
-	| { readonly ok: false; readonly doubt: Doubt };
+	| { readonly ok: false; readonly doubt: UnknownReason };
 
 const files = { report: 'room.json', inventory: 'room-inventory.json' };
 
@@ -55,7 +55,7 @@ async function readWithin(
 	config: RoomConfig,
 	{ env, signal }: Caller,
 	start: Pick<Start, 'mayRelist' | 'host'>,
-): Promise<RoomReading & { readonly inventory?: Inventory }> {
+): Promise<CapacityReading & { readonly inventory?: Inventory }> {
 	const { masakari, file, room: settings } = config;
 	if (masakari.auth === 'none') return { ok: false, doubt: { kind: 'unlisted', about: ['Nova'] } };
 	const late = AbortSignal.timeout(seconds * 1000);
@@ -68,17 +68,24 @@ async function readWithin(
 		if (about.length > 0) return { ok: false, doubt: { kind: 'left-out', about }, inventory };
 		return { ok: true, cloud, inventory };
 	} catch (error) {
-		const doubt = doubtOf(error);
+		const doubt = unknownReasonOf(error);
 		return { ok: false, doubt: late.aborted ? { ...doubt, kind: 'slow' } : doubt };
 	}
 }
 
 /** The cloud now, for a command. Nothing is written: the check could not read a file of root's. */
-export const readRoom = (config: RoomConfig, run: Caller, host?: string): Promise<RoomReading> =>
+export const readCapacity = (
+	config: RoomConfig,
+	run: Caller,
+	host?: string,
+): Promise<CapacityReading> =>
 	readWithin(patienceSeconds.command, config, run, { mayRelist: false, host });
 
 /** What the check does: it reads, forecasts, and keeps both. What goes wrong is a doubt in the report. */
-export async function renewRoomReport(config: RoomConfig, run: Caller): Promise<RoomReport> {
+export async function renewCapacityReport(
+	config: RoomConfig,
+	run: Caller,
+): Promise<CapacityReport> {
 	const { cacheDir } = config;
 	const keep = (name: string, value: unknown) =>
 		replaceFile(join(cacheDir, name), JSON.stringify(value));
@@ -97,15 +104,15 @@ export async function renewRoomReport(config: RoomConfig, run: Caller): Promise<
 		if (!run.signal.aborted) keep(files.report, report);
 		return report;
 	} catch (error) {
-		return inDoubt(doubtOf(error), Date.now());
+		return inDoubt(unknownReasonOf(error), Date.now());
 	}
 }
 
 /** What this controller's check last found; null without Keystone, where nobody says where Nova is. */
-export function readRoomReport(config: RoomConfig, now: number): RoomReport | null {
+export function readCapacityReport(config: RoomConfig, now: number): CapacityReport | null {
 	if (config.masakari.auth === 'none') return null;
 	try {
-		return currentReport(readKept(config, files.report, parseRoomReport), now);
+		return currentReport(readKept(config, files.report, parseCapacityReport), now);
 	} catch (error) {
 		if (codeOf(error) === 'ENOENT') return inDoubt({ kind: 'not-read', about: [] }, null);
 		return inDoubt({ kind: 'unreadable', about: [messageOf(error)] }, null);

@@ -2,7 +2,7 @@
 
 import type { Context } from '../context.ts';
 import { endedShutdown } from '../decide/host/shutdown.ts';
-import { outdatedNotes } from '../decide/recovery/annotations.ts';
+import { outdatedAnnotations } from '../decide/recovery/annotations.ts';
 import { closedIncident, outdated, recordStarted } from '../decide/recovery/closing.ts';
 import { decideNotification, generatedTimeAt } from '../decide/recovery/notification.ts';
 import type { StepOf } from '../decide/steps.ts';
@@ -10,7 +10,7 @@ import type { Lock } from '../lock.ts';
 import type { ClosedIncident } from '../model/incident.ts';
 import { keyOf } from '../model/names.ts';
 import type { MasakariFacts } from '../model/openstack.ts';
-import { isClockRight, keyIn, type World, wallTime } from '../model/world.ts';
+import { isClockInSync, keyIn, type World, wallTime } from '../model/world.ts';
 import { journal } from '../report/journal.ts';
 import { incidentKey, updateClosed } from '../store.ts';
 import { addHeldOutage, deleteUnchanged, moveToHistory } from '../transactions.ts';
@@ -55,7 +55,7 @@ export async function trimHistory(world: World, { kv }: Context): Promise<void> 
 		const { index } = stored.history[key] ?? stored.held[key] ?? { index: 0 };
 		return { key: `history/${key}`, index };
 	});
-	const entries = [...records, ...outdatedNotes(world), ...endedShutdown(world)];
+	const entries = [...records, ...outdatedAnnotations(world), ...endedShutdown(world)];
 	if (entries.length > 0) await deleteUnchanged(kv, entries);
 }
 
@@ -86,7 +86,7 @@ export async function sendStarted(
 	context: Context,
 ): Promise<void> {
 	const { clock, postUntil, finalKv, masakari, log } = context;
-	if (clock.uptime() > postUntil || !facts?.ok || !isClockRight(facts)) return;
+	if (clock.uptime() > postUntil || !facts?.ok || !isClockInSync(facts)) return;
 	const connection = await masakari.connect();
 	if (!connection.ok) return;
 	try {

@@ -9,9 +9,9 @@ import { lostReason } from '../decide/view.ts';
 import type { Lock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
 import { timers } from '../model/timers.ts';
-import type { Beginning, World } from '../model/world.ts';
+import type { AttemptStart, World } from '../model/world.ts';
 import { observe } from '../observe.ts';
-import { leaveToOthers, putView } from '../store.ts';
+import { putView, yieldToPeers } from '../store.ts';
 import { commitIncident } from '../transactions.ts';
 
 /** A step that still stands, and the world that says so. */
@@ -30,27 +30,27 @@ interface Dropped {
  * Looks at everything once more, under the lock. If the step does not stand any more, the view is stored, so that a host
  * that was seen alive is confirmed anew. A controller that cannot see the host any more leaves it to others.
  */
-export async function lookAgain<S extends Recovery>(
+export async function revalidate<S extends Recovery>(
 	{ kind, host: { host, name, incident } }: S,
 	before: World,
 	context: Context,
 ): Promise<Standing<S> | Dropped> {
 	// This host is proven off, and its doors were silent a moment ago.
-	const knocks = isJustForcedDown(incident, context.clock.now()) ? before.knocks : undefined;
-	const { world, steps, view, hosts } = plan(await observe(context, before, knocks));
+	const probes = isJustForcedDown(incident, context.clock.now()) ? before.probes : undefined;
+	const { world, steps, view, hosts } = plan(await observe(context, before, probes));
 	const isAsked = (step: Recovery): step is S => step.kind === kind && step.host.host === host;
 	const step = recoveryIn(steps);
 	if (step && isAsked(step)) return { step, world };
-	if (knocks) return { step: null, failure: null };
+	if (probes) return { step: null, failure: null };
 	await putView(context, world, view);
 	if (hosts.get(host)?.verdict !== 'undecided') return { step: null, failure: null };
 	const failure = lostReason(name, world);
-	await leaveToOthers(context, world, failure);
+	await yieldToPeers(context, world, failure);
 	return { step: null, failure };
 }
 
 /** Who promises something, and when. By a clock that is ahead, Masakari would refuse the next notifications for longer. */
-export function beginNow({ masakari }: World, { self, clock }: Context): Beginning {
+export function beginNow({ masakari }: World, { self, clock }: Context): AttemptStart {
 	const now = clock.now();
 	const time = masakari?.ok ? Math.min(now, masakari.date) : now;
 	return { controller: self, now, generatedTime: generatedTimeAt(time) };

@@ -1,8 +1,8 @@
 /** Follows a recovery: how far Masakari is, and how many VMs run again. */
 
 import type { Context } from '../context.ts';
-import { decideBefore, needsBefore, ranBefore } from '../decide/recovery/baseline.ts';
-import { isListened, recordHeard } from '../decide/recovery/compute-service.ts';
+import { decideBaseline, needsBaseline, ranBefore } from '../decide/recovery/baseline.ts';
+import { isWatchingHeartbeat, recordHeartbeat } from '../decide/recovery/compute-service.ts';
 import { countVms, movesIn, withStatus } from '../decide/recovery/vms.ts';
 import type { Recovery, StepOf } from '../decide/steps.ts';
 import { MasakariError } from '../errors.ts';
@@ -11,26 +11,26 @@ import { vmsText } from '../messages/hosts.ts';
 import { finalStatuses, type Incident, type VmCount } from '../model/incident.ts';
 import { isSame, type World } from '../model/world.ts';
 import { journal } from '../report/journal.ts';
-import { putNote, updateClosed, updateIncident } from '../store.ts';
+import { putAnnotation, updateClosed, updateIncident } from '../store.ts';
 
 /** Notes what Nova says of a host that is about to be recovered. If Nova is silent, the recovery does without. */
-export async function noteBefore(
+export async function recordBaseline(
 	{ host: { host, name } }: Recovery,
 	world: World,
 	context: Context,
 ): Promise<void> {
 	const { nova } = context;
-	if (nova === null || !needsBefore(host, world)) return;
+	if (nova === null || !needsBaseline(host, world)) return;
 	const [service, vms] = await Promise.all([nova.readService(name), nova.readVms(name)]);
 	if (!service.ok || service.value === null) return;
 	const { stored, now } = world;
-	const note = decideBefore(
+	const note = decideBaseline(
 		service.value,
 		vms.ok ? vms.value : null,
-		stored.notes.before[host]?.value,
+		stored.annotations.before[host]?.value,
 		now,
 	);
-	await putNote(context, stored, 'before', host, note);
+	await putAnnotation(context, stored, 'before', host, note);
 }
 
 /** The VMs of a dead host as Nova has them; null if it does not say, which is no reason to complain. */
@@ -70,11 +70,13 @@ export async function follow(
 	const { status } = found;
 	const vms = await readVms(incident, ranBefore(host, incident, stored), context);
 	const service =
-		!key && isListened(incident, clock.now()) ? await nova?.readService(incident.name) : null;
+		!key && isWatchingHeartbeat(incident, clock.now())
+			? await nova?.readService(incident.name)
+			: null;
 	let [isNews, isCounted] = [false, false];
 	const withNews = (last: Incident): Incident => {
 		if (last.uuid !== uuid) return last;
-		const current = service?.ok && service.value ? recordHeard(last, service.value) : last;
+		const current = service?.ok && service.value ? recordHeartbeat(last, service.value) : last;
 		isNews = current.masakari_status !== status;
 		isCounted = vms !== null && !isSame(vms, current.vms);
 		if (!isNews && !isCounted) return current;

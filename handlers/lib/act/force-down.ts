@@ -4,17 +4,17 @@ import type { Context } from '../context.ts';
 import {
 	beginForceDown,
 	type ForceDownOutcome,
+	forceDownObjection,
 	recordForceDown,
-	whileHeard,
 } from '../decide/recovery/compute-service.ts';
-import { withSaidOff } from '../decide/recovery/fencing.ts';
+import { withDeclaredOff } from '../decide/recovery/fencing.ts';
 import type { StepOf } from '../decide/steps.ts';
 import type { Lock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
 import { journal } from '../report/journal.ts';
 import { updateIncident } from '../store.ts';
-import { beginNow, commit, lookAgain } from './commit.ts';
+import { beginNow, commit, revalidate } from './commit.ts';
 import { type Begun, isOnAgain, notBegun } from './fence.ts';
 
 const notYet = (error: string) => ({ kind: 'not-yet', error }) as const;
@@ -27,7 +27,7 @@ async function tellNova(incident: Incident, { nova, clock }: Context): Promise<F
 	const service = found.value;
 	if (service === null) return notYet(`Nova knows no nova-compute of ${incident.name}`);
 	if (service.isForcedDown) return { kind: 'down' };
-	const heard = whileHeard(service, incident, clock.now());
+	const heard = forceDownObjection(service, incident, clock.now());
 	if (heard) return heard;
 	const forced = await nova.forceDown(service);
 	return forced.ok || !service.isUp ? { kind: 'down' } : notYet(forced.error);
@@ -61,14 +61,14 @@ export async function forceDown(
 ): Promise<Begun> {
 	const { fencing: settings } = context.settings;
 	if (settings.mode === 'none' || context.clock.uptime() > context.postUntil) return notBegun(null);
-	const again = await lookAgain(asked, earlier, context);
+	const again = await revalidate(asked, earlier, context);
 	if (again.step === null) return notBegun(again.failure);
 	const { step, world } = again;
 	const { host, name, incident: before } = step.host;
 	if (await isOnAgain(step, world, context)) return notBegun(`${name}: its BMC says on`);
 	const begin = beginNow(world, context);
 	const begun = beginForceDown(before, step.host, step.isFoundOff, settings, begin);
-	const incident = withSaidOff(begun, step.host, world);
+	const incident = withDeclaredOff(begun, step.host, world);
 	const committed = await commit(incident, again, lock, context);
 	if ('failure' in committed) return notBegun(committed.failure);
 	return { round: tellAndRecord(context, host, incident, committed.until), failure: null };

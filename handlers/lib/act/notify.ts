@@ -5,18 +5,18 @@
 
 import type { Context } from '../context.ts';
 import { outageOf } from '../decide/host/outage.ts';
-import { blank } from '../decide/host/state.ts';
+import { emptyState } from '../decide/host/state.ts';
 import { type AttemptOutcome, beginAttempt, decideOutcome } from '../decide/recovery/attempts.ts';
-import { foundOff, withSaidOff } from '../decide/recovery/fencing.ts';
+import { foundOff, withDeclaredOff } from '../decide/recovery/fencing.ts';
 import { decideNotification, type PostAnswer } from '../decide/recovery/notification.ts';
 import type { StepOf } from '../decide/steps.ts';
-import { reasonToStandBack } from '../decide/view.ts';
+import { reasonToYield } from '../decide/view.ts';
 import type { Connected, LookedUp } from '../io/openstack/masakari-client.ts';
 import type { Lock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
-import { leaveToOthers, putStandBack, recordOutcome } from '../store.ts';
-import { beginNow, commit, lookAgain } from './commit.ts';
+import { putYield, recordOutcome, yieldToPeers } from '../store.ts';
+import { beginNow, commit, revalidate } from './commit.ts';
 import { isOnAgain } from './fence.ts';
 
 type NotifyStep = StepOf<'notify'>;
@@ -45,11 +45,11 @@ function openAttempt(
 	const word = stored.recover[facts.host]?.value;
 	const begin = beginNow(world, context);
 	const incident = beginAttempt(before, facts, begin);
-	const { fell_at, seen_at } = facts.last ?? blank;
+	const { fell_at, seen_at } = facts.last ?? emptyState;
 	return {
 		...(fell_at !== null && { fell_at }),
 		...(seen_at !== null && { seen_at }),
-		...withSaidOff(incident, facts, world),
+		...withDeclaredOff(incident, facts, world),
 		outages: outageOf(facts, world),
 		...(word && { recover: { who: word.who, why: word.why, at: word.at } }),
 		...(isFoundOff && fencing.mode !== 'none' && { fencing: foundOff(fencing, begin) }),
@@ -111,8 +111,8 @@ async function commitAndPost(
 	const outcome = await judgeAnswer(answer, host, incident, world, context);
 	await recordOutcome(host, incident, outcome, world, context);
 	const isAccepted = outcome.kind === 'accepted';
-	const reason = isAccepted ? null : reasonToStandBack(answer, host, world);
-	if (reason) await putStandBack(context, reason);
+	const reason = isAccepted ? null : reasonToYield(answer, host, world);
+	if (reason) await putYield(context, reason);
 	return { isAccepted, failure: reason?.reason ?? null };
 }
 
@@ -129,11 +129,11 @@ export async function notify(
 	if (isTooLate(context)) return unsent(noTime(asked.host.name));
 	const connection = await context.masakari.connect();
 	if (!connection.ok) {
-		await leaveToOthers(context, earlier, connection.error);
+		await yieldToPeers(context, earlier, connection.error);
 		return unsent(connection.error);
 	}
 	try {
-		const again = await lookAgain(asked, earlier, context);
+		const again = await revalidate(asked, earlier, context);
 		if (again.step === null) return unsent(again.failure);
 		return await commitAndPost(again, connection, lock, context);
 	} finally {

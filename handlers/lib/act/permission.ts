@@ -4,11 +4,11 @@
  */
 
 import type { Context } from '../context.ts';
-import { isRightDue } from '../decide/recovery/notification.ts';
+import { isPermissionCheckDue } from '../decide/recovery/notification.ts';
 import type { Requester } from '../io/openstack/keystone-client.ts';
-import type { KnownRight } from '../model/openstack.ts';
+import type { KnownPermission } from '../model/openstack.ts';
 import type { Stored } from '../model/world.ts';
-import { parseRightToNotify } from '../schema/kv/stored.ts';
+import { parseNotifyPermissions } from '../schema/kv/stored.ts';
 import { updateKey } from '../store.ts';
 
 const key = 'right-to-notify';
@@ -17,10 +17,10 @@ const key = 'right-to-notify';
 const staleMs = 7 * 86_400_000;
 
 /** Asks Masakari now, and Keystone how long the credentials last. */
-export async function askRight(
+export async function checkPermission(
 	{ masakari, clock }: Pick<Context, 'masakari' | 'clock'>,
 	{ credentialsEnd }: Requester,
-): Promise<KnownRight> {
+): Promise<KnownPermission> {
 	const asked_at = clock.now();
 	const [right, ends_at] = await Promise.all([masakari.mayNotify(clock.now), credentialsEnd()]);
 	if (right.ok) return { asked_at, refusal: null, ends_at };
@@ -29,19 +29,19 @@ export async function askRight(
 }
 
 /** The answer that is kept, or a new one if that is due; null if what is kept cannot be read. */
-export async function readRight(
+export async function readPermission(
 	context: Pick<Context, 'masakari' | 'clock' | 'kv'>,
-	{ rightToNotify, unreadable }: Stored,
+	{ notifyPermissions: rightToNotify, unreadable }: Stored,
 	requester: Requester,
-): Promise<KnownRight | null> {
+): Promise<KnownPermission | null> {
 	// checks/pipeline says so, and nobody overwrites it.
 	if (unreadable.some((value) => value.key === key)) return null;
 	const now = context.clock.now();
 	const { digest } = requester;
 	const known = rightToNotify?.value.answers[digest];
-	if (known && !isRightDue(known, now)) return known;
-	const answer = await askRight(context, requester);
-	await updateKey(context.kv, key, parseRightToNotify, (before) => {
+	if (known && !isPermissionCheckDue(known, now)) return known;
+	const answer = await checkPermission(context, requester);
+	await updateKey(context.kv, key, parseNotifyPermissions, (before) => {
 		const fresh = Object.entries(before?.answers ?? {}).filter(
 			([, one]) => now - one.asked_at < staleMs,
 		);

@@ -1,7 +1,7 @@
 /** Returns a host to service: undoes what its recovery has done in Nova and Masakari. */
 
 import type { Context } from '../context.ts';
-import { noteOf } from '../decide/recovery/baseline.ts';
+import { baselineOf } from '../decide/recovery/baseline.ts';
 import {
 	lastClosed,
 	mayReturn,
@@ -31,7 +31,8 @@ async function decide(
 	const name = host.name.toLowerCase();
 	const last = lastClosed(name, stored);
 	const backAt = last?.record.closed_at ?? 0;
-	const before = stored.notes.before[last ? hostOfRecord(last.key, last.record) : name]?.value;
+	const before =
+		stored.annotations.before[last ? hostOfRecord(last.key, last.record) : name]?.value;
 	const known = { host, before, backAt, now: clock.now() };
 	if (nova === null) return nextReturn({ ...known, evacuations: [] });
 	const service = await nova.readService(host.name);
@@ -44,7 +45,7 @@ async function decide(
 /** Whether it is known what Nova said of this host before its last recovery. */
 function isBeforeKnown({ name }: SegmentHost, stored: Stored): boolean {
 	const last = lastClosed(name.toLowerCase(), stored);
-	return !!last && !!noteOf(hostOfRecord(last.key, last.record), last.record, stored);
+	return !!last && !!baselineOf(hostOfRecord(last.key, last.record), last.record, stored);
 }
 
 /** One change in Nova, then one in Masakari, and a look that finds both done. */

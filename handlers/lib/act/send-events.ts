@@ -8,10 +8,10 @@ import { movesIn } from '../decide/recovery/vms.ts';
 import type { Kv } from '../io/kv.ts';
 import type { Nova } from '../io/openstack/nova-client.ts';
 import type { EventVm } from '../messages/events.ts';
-import type { Letter } from '../model/event.ts';
+import type { QueuedEvent } from '../model/event.ts';
 import { isSame, type World } from '../model/world.ts';
 import type { Sight } from '../report/event-triggers.ts';
-import { afterTry, decideLetters, nextLetter, type Outbox } from '../report/outbox.ts';
+import { afterTry, decideQueue, nextQueuedEvent, type Outbox } from '../report/outbox.ts';
 import { parseOutbox } from '../schema/kv/stored-annotations.ts';
 import { parseJson } from '../schema/parse.ts';
 import { updateKey } from '../store.ts';
@@ -19,14 +19,14 @@ import { updateKey } from '../store.ts';
 type Letters = Outbox['letters'];
 
 /** Changes the letters where they are kept, and returns them. `next` may be called again. */
-export type UpdateLetters = (next: (letters: Letters) => Letters) => Promise<Letters>;
+export type UpdateQueue = (next: (letters: Letters) => Letters) => Promise<Letters>;
 
 /** 0.2.0 takes a key that ends with `/` for a folder, and passes it over. */
 export const outboxKey = 'events/';
 
 /** The outbox that all controllers share. */
-export const lettersInKv =
-	(kv: Kv): UpdateLetters =>
+export const queueInKv =
+	(kv: Kv): UpdateQueue =>
 	async (next) => {
 		const outbox = await updateKey<Outbox>(kv, outboxKey, parseOutbox, (before) => {
 			const letters = next(before?.letters ?? []);
@@ -37,8 +37,8 @@ export const lettersInKv =
 	};
 
 /** A controller's own outbox, for when KV cannot be used. If the file is lost, events are sent again. */
-export const lettersOnDisk =
-	(directory: string): UpdateLetters =>
+export const queueOnDisk =
+	(directory: string): UpdateQueue =>
 	async (next) => {
 		const file = join(directory, 'events.json');
 		const before = await readFile(file, 'utf8')
@@ -62,20 +62,20 @@ export interface Sender {
 	/** Whether another program may begin in this run. */
 	readonly hasTime: () => boolean;
 	/** Null if the event has arrived, or else why not. */
-	readonly send: (letter: Letter) => Promise<string | null>;
+	readonly send: (letter: QueuedEvent) => Promise<string | null>;
 }
 
 /** Writes down what is new, and sends one event after the other. Returns the letters as they are then. */
 export async function sendEvents(
-	update: UpdateLetters,
+	update: UpdateQueue,
 	sight: Sight,
 	{ self, now, hasTime, send }: Sender,
 ): Promise<Letters> {
-	let letters = await update((before) => decideLetters(before, sight, { self, now: now() }));
-	while (hasTime() && nextLetter(letters, { self, now: now() })) {
-		let next: Letter | null = null;
+	let letters = await update((before) => decideQueue(before, sight, { self, now: now() }));
+	while (hasTime() && nextQueuedEvent(letters, { self, now: now() })) {
+		let next: QueuedEvent | null = null;
 		letters = await update((before) => {
-			next = nextLetter(before, { self, now: now() });
+			next = nextQueuedEvent(before, { self, now: now() });
 			return before.map((one) => (one.id === next?.id ? next : one));
 		});
 		const taken = letters.find((one) => one === next);
@@ -92,7 +92,7 @@ export async function sendEvents(
 
 /** The VMs on a host, and those that its recovery has moved away. Null if Nova does not say: the event goes without. */
 export async function readEventVms(
-	{ host, kind }: Pick<Letter, 'host' | 'kind'>,
+	{ host, kind }: Pick<QueuedEvent, 'host' | 'kind'>,
 	{ stored, masakari }: World,
 	nova: Pick<Nova, 'readVms' | 'readEvacuations'> | null,
 ): Promise<EventVm[] | null> {

@@ -1,27 +1,27 @@
 /** A cloud as far as it decides whether the VMs of a dead host run again. Hosts are spelled as Nova spells them. */
 
-import * as is from '../shape.ts';
+import * as shape from '../shape.ts';
 
 /** By Placement's resource classes: VCPU, MEMORY_MB, DISK_GB, and whatever else a flavor asks for. */
 export type Amounts = Readonly<Record<string, number>>;
 
 /** A VM that is on a host. */
-export type Guest = is.TypeOf<typeof guestShape>;
-export const guestShape = is.object({
-	id: is.string,
-	name: is.string,
-	host: is.string,
-	status: is.string,
-	needs: is.recordOf(is.number),
+export type PlacedVm = shape.TypeOf<typeof placedVmShape>;
+export const placedVmShape = shape.object({
+	id: shape.string,
+	name: shape.string,
+	host: shape.string,
+	status: shape.string,
+	needs: shape.recordOf(shape.number),
 	/** By trait, whether a host must have it, or must not. */
-	traits: is.recordOf(is.boolean),
+	traits: shape.recordOf(shape.boolean),
 	/** The zone that its owner asked for; null if any will do. Absent where Nova does not tell: before 2024.1. */
-	zone: is.optional(is.orNull(is.string)),
+	zone: shape.optional(shape.orNull(shape.string)),
 	/** It boots from an image, or has an ephemeral disk. */
-	hasOwnDisk: is.boolean,
-	hasVolumes: is.boolean,
+	hasOwnDisk: shape.boolean,
+	hasVolumes: shape.boolean,
 	/** Its metadata says `HA_Enabled: True`. */
-	isMarked: is.boolean,
+	isMarked: shape.boolean,
 });
 
 /** A compute host. */
@@ -54,7 +54,7 @@ export interface Segment {
 }
 
 /** What no API tells. The settings of masakari.conf keep their names. */
-export interface RoomSettings {
+export interface CapacitySettings {
 	readonly evacuate_all_instances: boolean;
 	readonly ignore_instances_in_error_state: boolean;
 	readonly ha_enabled_instance_metadata_key: string;
@@ -63,7 +63,7 @@ export interface RoomSettings {
 	readonly zones: 'pinned' | 'free' | 'unknown';
 }
 
-export const defaultRoomSettings: RoomSettings = {
+export const defaultCapacitySettings: CapacitySettings = {
 	evacuate_all_instances: true,
 	ignore_instances_in_error_state: false,
 	ha_enabled_instance_metadata_key: 'HA_Enabled',
@@ -74,29 +74,32 @@ export const defaultRoomSettings: RoomSettings = {
 export interface Cloud {
 	readonly hosts: readonly Host[];
 	/** The oldest first. */
-	readonly vms: readonly Guest[];
+	readonly vms: readonly PlacedVm[];
 	readonly groups: readonly Group[];
 	readonly segments: readonly Segment[];
 	/** Masakari 15 and later. */
 	readonly movesMarkedLast: boolean;
-	readonly settings: RoomSettings;
+	readonly settings: CapacitySettings;
 }
 
 /** These VMs in the order in which Masakari moves them. Up to 14 marked VMs come first, and the newest. Since 15 it is the reverse. */
-export function inMasakarisOrder(vms: readonly Guest[], { movesMarkedLast }: Cloud): Guest[] {
+export function inMasakarisOrder(vms: readonly PlacedVm[], { movesMarkedLast }: Cloud): PlacedVm[] {
 	const markedLast = vms.toSorted((a, b) => Number(a.isMarked) - Number(b.isMarked));
 	return movesMarkedLast ? markedLast : markedLast.reverse();
 }
 
 /** Why Masakari does not touch a VM; null if it moves the VM. */
-export function whyLeftAlone(vm: Guest, settings: RoomSettings): 'in-error' | 'unmarked' | null {
+export function whyLeftAlone(
+	vm: PlacedVm,
+	settings: CapacitySettings,
+): 'in-error' | 'unmarked' | null {
 	if (settings.ignore_instances_in_error_state && vm.status === 'ERROR') return 'in-error';
 	return settings.evacuate_all_instances || vm.isMarked ? null : 'unmarked';
 }
 
 /** The VMs of each host that has any. */
-export function vmsByHost(vms: readonly Guest[]): ReadonlyMap<string, readonly Guest[]> {
-	const byHost = new Map<string, Guest[]>();
+export function vmsByHost(vms: readonly PlacedVm[]): ReadonlyMap<string, readonly PlacedVm[]> {
+	const byHost = new Map<string, PlacedVm[]>();
 	for (const vm of vms) {
 		const list = byHost.get(vm.host) ?? [];
 		list.push(vm);

@@ -1,12 +1,12 @@
 /** If a host died now, would its VMs run again? It is only told to people: no recovery rests on it. */
 
-import * as is from '../shape.ts';
+import * as shape from '../shape.ts';
 import {
 	type Amounts,
 	type Cloud,
-	type Guest,
 	type Host,
 	inMasakarisOrder,
+	type PlacedVm,
 	sumOf,
 	vmsByHost,
 	whyLeftAlone,
@@ -17,35 +17,35 @@ import { type Move, type Refusal, Scheduler } from './scheduler.ts';
 export type Stay = 'affinity' | 'in-error' | 'unmarked';
 
 /** What would become of one VM. */
-export type Fate = { readonly vm: Guest } & (
+export type Placement = { readonly vm: PlacedVm } & (
 	| { readonly kind: 'moves'; readonly to: string }
 	| { readonly kind: 'stays'; readonly why: Stay }
 	| { readonly kind: 'refused'; readonly why: Refusal }
 );
 
 /** How many of a host's `vms` would find no room: in Masakari's order, and in the best and the worst order that was tried. */
-export type Shortage = is.TypeOf<typeof shortageShape>;
-const shortageShape = is.object({
-	host: is.name,
-	vms: is.count,
-	without_room: is.count,
-	at_least: is.count,
-	at_most: is.count,
+export type Shortage = shape.TypeOf<typeof shortageShape>;
+const shortageShape = shape.object({
+	host: shape.name,
+	vms: shape.count,
+	without_room: shape.count,
+	at_least: shape.count,
+	at_most: shape.count,
 });
 
 /** The forecast for all hosts that Masakari would recover. `status --json` shows it, so its keys stay. */
-export type Outlook = is.TypeOf<typeof outlookShape>;
-export const outlookShape = is.object({
+export type Outlook = shape.TypeOf<typeof outlookShape>;
+export const outlookShape = shape.object({
 	/** How many hosts may die, whichever they are. Nobody counts further than 2. */
-	hosts_to_spare: is.count,
+	hosts_to_spare: shape.count,
 	/** The hosts that must not die, the worst first. */
-	short: is.listOf(shortageShape),
+	short: shape.listOf(shortageShape),
 	/** Where any one host may die: the first few pairs that must not. Empty, too, if there were too many to try. */
-	pairs: is.listOf(is.listOf(is.name)),
-	hosts: is.count,
-	vms: is.count,
-	vms_never_moved: is.count,
-	vms_with_own_disk: is.count,
+	pairs: shape.listOf(shape.listOf(shape.name)),
+	hosts: shape.count,
+	vms: shape.count,
+	vms_never_moved: shape.count,
+	vms_with_own_disk: shape.count,
 });
 
 /** Who gets the last gap hangs on a second. So the VMs are also tried in this many random orders. */
@@ -76,7 +76,7 @@ export const isZoneInDoubt = ({ hosts, vms, settings }: Cloud): boolean =>
 	new Set(hosts.map(({ zone }) => zone)).size > 1 &&
 	vms.some(({ zone }) => zone === undefined);
 
-const whyStays = (vm: Guest, { cloud, scheduler }: Prepared): Stay | null =>
+const whyStays = (vm: PlacedVm, { cloud, scheduler }: Prepared): Stay | null =>
 	whyLeftAlone(vm, cloud.settings) ?? (scheduler.isTiedToHost(vm) ? 'affinity' : null);
 
 /**
@@ -109,7 +109,7 @@ function movesOf(dead: readonly string[], prepared: Prepared): Move[] {
 }
 
 /** Of each resource, the most that one of these VMs needs. */
-function largestOf(vms: readonly Guest[]): Amounts {
+function largestOf(vms: readonly PlacedVm[]): Amounts {
 	const largest: Record<string, number> = {};
 	for (const [resource, amount] of vms.flatMap(({ needs }) => Object.entries(needs))) {
 		largest[resource] = Math.max(largest[resource] ?? 0, amount);
@@ -159,13 +159,13 @@ function shortageOf(host: string, prepared: Prepared, random = shuffles.ofHost):
 }
 
 /** One host's VMs in Masakari's order, each with its fate, and how many of them find no room. */
-export function forecastHost(host: string, cloud: Cloud): Shortage & { fates: Fate[] } {
+export function forecastHost(host: string, cloud: Cloud): Shortage & { fates: Placement[] } {
 	const prepared = prepare(cloud);
-	const refusals = new Map<Guest, Refusal>();
+	const refusals = new Map<PlacedVm, Refusal>();
 	const placed = prepared.scheduler.place(movesOf([host], prepared), new Set([host]), (vm, why) =>
 		refusals.set(vm, why),
 	);
-	const fates = inMasakarisOrder(prepared.vmsOn.get(host) ?? [], cloud).map((vm): Fate => {
+	const fates = inMasakarisOrder(prepared.vmsOn.get(host) ?? [], cloud).map((vm): Placement => {
 		const [stay, refusal] = [whyStays(vm, prepared), refusals.get(vm)];
 		if (stay) return { vm, kind: 'stays', why: stay };
 		if (refusal) return { vm, kind: 'refused', why: refusal };

@@ -1,10 +1,10 @@
-import * as is from '../shape.ts';
+import * as shape from '../shape.ts';
 import { outlookShape } from './forecast.ts';
 
 /** Why nobody can tell whether VMs would find room. */
-export type Doubt = is.TypeOf<typeof doubtShape>;
-const doubtShape = is.object({
-	kind: is.among(
+export type UnknownReason = shape.TypeOf<typeof unknownReasonShape>;
+const unknownReasonShape = shape.object({
+	kind: shape.oneOf(
 		'not-read',
 		'outdated',
 		'unlisted',
@@ -16,15 +16,15 @@ const doubtShape = is.object({
 		'left-out',
 	),
 	/** A service, a request with its error, or hosts. */
-	about: is.listOf(is.string),
+	about: shape.listOf(shape.string),
 });
 
 /** The end of one reading: either an `outlook` or a `doubt`. This is `room` of `status --json`. */
-export type RoomReport = is.TypeOf<typeof roomReportShape>;
+export type CapacityReport = shape.TypeOf<typeof capacityReportShape>;
 
-export const roomReportShape = is.object({
+export const capacityReportShape = shape.object({
 	/** Wall ms; null before the first reading. */
-	read_at: is.orNull(is.time),
-	outlook: is.orNull(outlookShape),
-	doubt: is.orNull(doubtShape),
+	read_at: shape.orNull(shape.time),
+	outlook: shape.orNull(outlookShape),
+	doubt: shape.orNull(unknownReasonShape),
 });

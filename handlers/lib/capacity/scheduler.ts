@@ -1,17 +1,17 @@
 /** Where Nova's scheduler would put VMs, with its default filters and weights. */
 
-import { type Amounts, type Cloud, type Group, type Guest, type Host, sumOf } from './cloud.ts';
+import { type Amounts, type Cloud, type Group, type Host, type PlacedVm, sumOf } from './cloud.ts';
 
 /** Why Nova takes no host for a VM. */
 export type Refusal =
 	| { readonly kind: 'no-host' | 'no-reserved-host' | 'group' }
 	| { readonly kind: 'zone'; readonly zone: string }
-	| { readonly kind: 'trait'; readonly traits: Guest['traits'] }
+	| { readonly kind: 'trait'; readonly traits: PlacedVm['traits'] }
 	| { readonly kind: 'room'; readonly resource: string; readonly amount: number };
 
 /** A VM that has to leave its host. With `only`, Masakari names a reserved host for it, or has none. */
 export interface Move {
-	readonly vm: Guest;
+	readonly vm: PlacedVm;
 	readonly only?: readonly Host[];
 }
 
@@ -30,7 +30,7 @@ const freeOf = (resource: string, host: Host, used = host.used) =>
 const hasRoomFor = (resource: string, amount: number, host: Host, used?: Amounts) =>
 	amount <= freeOf(resource, host, used) && amount <= (host.size[resource] ?? amount);
 
-const hasTraits = ({ traits }: Guest, host: Host) =>
+const hasTraits = ({ traits }: PlacedVm, host: Host) =>
 	Object.entries(traits).every(([trait, isWanted]) => host.traits.includes(trait) === isWanted);
 
 /** Nova's weights of these hosts: free memory, vCPUs and disk count for a host, VMs that are just arriving against it. */
@@ -66,9 +66,9 @@ export class Scheduler {
 	readonly #atOnce: number;
 	readonly #groupOf: ReadonlyMap<string, Group>;
 	readonly #hostOf: ReadonlyMap<string, string>;
-	readonly #zoneOf: (vm: Guest) => string | null;
+	readonly #zoneOf: (vm: PlacedVm) => string | null;
 	readonly #counted: ReadonlySet<string>;
-	readonly #demands = new Map<string | Guest, Demand>();
+	readonly #demands = new Map<string | PlacedVm, Demand>();
 
 	/** With `isPinned`, a VM stays in its zone where Nova does not tell whether it has to. */
 	constructor({ hosts, vms, groups, settings }: Cloud, isPinned: boolean) {
@@ -95,7 +95,7 @@ export class Scheduler {
 	}
 
 	/** Nova allows a VM of an affinity group only where that group is, and that may be on the dead host alone. */
-	isTiedToHost(vm: Guest): boolean {
+	isTiedToHost(vm: PlacedVm): boolean {
 		const group = this.#groupOf.get(vm.id);
 		const isHere = (id: string) => (this.#hostOf.get(id) ?? vm.host) === vm.host;
 		return group?.policy === 'affinity' && group.members.every(isHere);
@@ -129,7 +129,7 @@ export class Scheduler {
 	place(
 		moves: readonly Move[],
 		dead: ReadonlySet<string>,
-		onRefused?: (vm: Guest, why: Refusal) => void,
+		onRefused?: (vm: PlacedVm, why: Refusal) => void,
 	): ReadonlyMap<string, string> {
 		const progress = begin();
 		const busy: Host[] = [];
@@ -150,7 +150,7 @@ export class Scheduler {
 		return progress.hostOf;
 	}
 
-	#demandOf(vm: Guest): Demand {
+	#demandOf(vm: PlacedVm): Demand {
 		const known = this.#demands.get(vm);
 		if (known) return known;
 		const zone = this.#zoneOf(vm);
@@ -160,7 +160,7 @@ export class Scheduler {
 		return demand;
 	}
 
-	#newDemand(vm: Guest, zone: string | null): Demand {
+	#newDemand(vm: PlacedVm, zone: string | null): Demand {
 		const needs = Object.entries(vm.needs).filter(
 			([resource, amount]) => amount > 0 && this.#counted.has(resource),
 		);
@@ -172,7 +172,7 @@ export class Scheduler {
 	}
 
 	/** Whether a VM's server group allows it on a host. */
-	#groupRule(vm: Guest, progress: Progress): (host: Host) => boolean {
+	#groupRule(vm: PlacedVm, progress: Progress): (host: Host) => boolean {
 		const group = this.#groupOf.get(vm.id);
 		if (group === undefined) return () => true;
 		const counts = new Map<string | undefined, number>();

@@ -1,7 +1,7 @@
 import type { ClosedIncident, HeldOutage, Incident } from '../model/incident.ts';
-import type { Opinion } from '../model/kv.ts';
+import type { HostState } from '../model/kv.ts';
 import type { NotificationRow } from '../model/openstack.ts';
-import { type HostFacts, isClockRight, type World } from '../model/world.ts';
+import { type HostFacts, isClockInSync, type World } from '../model/world.ts';
 import { ownRow } from './gates/gates.ts';
 import { isLookUpDue } from './recovery/attempts.ts';
 import { ranBefore } from './recovery/baseline.ts';
@@ -59,12 +59,12 @@ function followUp(host: string, incident: Incident, world: World): Step | null {
 	const row = ownRow(world, host);
 	if (row) return { kind: 'adopt', host, row };
 	// By a wrong clock a look-up would count that comes too early.
-	const isWanted = isClockRight(world.masakari) && isLookUpDue(incident, world.now);
+	const isWanted = isClockInSync(world.masakari) && isLookUpDue(incident, world.now);
 	return isWanted ? { kind: 'look-up', host } : null;
 }
 
 /** Everything that can be done for one host without telling Masakari that it is dead. */
-export function stepsFor(facts: HostFacts, opinion: Opinion | undefined, world: World): Step[] {
+export function stepsFor(facts: HostFacts, opinion: HostState | undefined, world: World): Step[] {
 	const { host, incident } = facts;
 	if (incident === undefined) {
 		const outage = heldOutage(facts, world);
@@ -79,7 +79,7 @@ export function stepsFor(facts: HostFacts, opinion: Opinion | undefined, world: 
 
 /** STARTED for hosts that are back, unless a wrong clock would date it wrongly. */
 export const startedSteps = (world: World): Step[] =>
-	isClockRight(world.masakari)
+	isClockInSync(world.masakari)
 		? pendingStarts(world).map((start) => ({ kind: 'notify-up', ...start }))
 		: [];
 

@@ -1,8 +1,8 @@
 import { reasons } from '../messages/reasons.ts';
-import type { Opinion, StandBack, View } from '../model/kv.ts';
+import type { HostState, View, Yield } from '../model/kv.ts';
 import { timers } from '../model/timers.ts';
 import type { World } from '../model/world.ts';
-import { isDue } from './host/state.ts';
+import { isFailed } from './host/state.ts';
 import { otherViews } from './host/vote.ts';
 import type { PostAnswer } from './recovery/notification.ts';
 
@@ -13,13 +13,13 @@ const maxBytes = 480 * 1024;
  * As many opinions as fit into one KV value, however many hosts fall: those that matter first. At such a time
  * `together` holds everybody, so nobody is missed who could be recovered now.
  */
-export function fittingOpinions(
-	opinions: ReadonlyMap<string, Opinion>,
+export function statesThatFit(
+	opinions: ReadonlyMap<string, HostState>,
 	{ stored }: Pick<World, 'stored'>,
-): Readonly<Record<string, Opinion>> {
-	const rank = (host: string, opinion: Opinion) => {
+): Readonly<Record<string, HostState>> {
+	const rank = (host: string, opinion: HostState) => {
 		if (stored.recover[host] || stored.incidents[host]) return 0;
-		return isDue(opinion) ? 1 : 2;
+		return isFailed(opinion) ? 1 : 2;
 	};
 	const ranked = [...opinions].sort(([a, x], [b, y]) => rank(a, x) - rank(b, y));
 	let bytes = 0;
@@ -41,10 +41,10 @@ export function readErrors({ settings, reads }: World): View['networks'] {
 }
 
 /** Why a controller should leave acting to others. */
-export type Reason = Pick<StandBack, 'reason' | 'host'>;
+export type Reason = Pick<Yield, 'reason' | 'host'>;
 
 /** This controller's standing back from now on; `random` (0 to 1) spreads several that begin together. */
-export function standBack({ reason, host }: Reason, uptime: number, random: number): StandBack {
+export function beginYield({ reason, host }: Reason, uptime: number, random: number): Yield {
 	const seconds =
 		host === undefined ? timers.yieldAfterFailure * (1 + random) : timers.yieldAfterLostAnswer;
 	return {
@@ -67,7 +67,7 @@ export const isAlone = (world: World): boolean =>
 	otherViews(world).every(([, { stands_back }]) => stands_back !== null);
 
 /** Whether another controller may fare better after this answer about a host, and why. */
-export function reasonToStandBack(answer: PostAnswer, host: string, world: World): Reason | null {
+export function reasonToYield(answer: PostAnswer, host: string, world: World): Reason | null {
 	if (answer.kind === 'unsent') return { reason: answer.error };
 	if (!('scope' in answer) || answer.scope !== 'controller') return null;
 	if (answer.kind === 'refused') return { reason: answer.error };
@@ -75,7 +75,7 @@ export function reasonToStandBack(answer: PostAnswer, host: string, world: World
 }
 
 /** What is left of this controller's standing back: nothing once Masakari turns out to have its POST. */
-export function stillStandsBack({ self, bootId, stored, uptime }: World): StandBack | null {
+export function activeYield({ self, bootId, stored, uptime }: World): Yield | null {
 	const own = stored.views[self]?.value;
 	if (own?.boot_id !== bootId || own.stands_back === null) return null;
 	const { until, host } = own.stands_back;

@@ -3,13 +3,13 @@
 import type { Health, Vector } from '../model/health.ts';
 import type { Hold } from '../model/hold.ts';
 import type { Incident } from '../model/incident.ts';
-import type { Opinion, View } from '../model/kv.ts';
+import type { View } from '../model/kv.ts';
 import { decideVerdict } from '../model/matrix.ts';
-import type { HostFacts, Knock, Seen, Stored, World } from '../model/world.ts';
+import type { HostFacts, PlanContext, ProbeResult, Stored, World } from '../model/world.ts';
 import { heldBy } from './gates/gates.ts';
-import { partedOn } from './host/address.ts';
-import { healthOn, judgeOne, verdictOn } from './host/evaluate.ts';
-import { blank, lastOpinion } from './host/state.ts';
+import { addressChanges } from './host/address.ts';
+import { evaluateHost, healthOn, verdictOn } from './host/evaluate.ts';
+import { emptyState, lastState, stateSinceBoot } from './host/state.ts';
 import { commonDigest, otherViews } from './host/vote.ts';
 import { plan } from './plan.ts';
 import { beginAttempt, withOutcome } from './recovery/attempts.ts';
@@ -18,11 +18,13 @@ import { generatedTimeAt } from './recovery/notification.ts';
 import { type Recovery, recoveryIn } from './steps.ts';
 
 /** A host as it would be judged, what would hold it, and the world that says so. */
-export interface Supposed {
+export interface WhatIf {
 	readonly facts: HostFacts;
 	readonly holds: readonly Hold[];
-	readonly seen: Seen;
+	readonly seen: PlanContext;
 }
+
+const phaseAfter = { none: 'healthy', recovery: 'failed', undecided: 'unknown' } as const;
 
 /** The view of a controller that has seen the host like this for long enough, as far as it can read. */
 function viewOn(host: string, vector: Vector, view: View, { settings }: World): View {
@@ -31,11 +33,7 @@ function viewOn(host: string, vector: Vector, view: View, { settings }: World): 
 		view.networks[network] ? 'unknown' : health,
 	]);
 	const verdict = decideVerdict(settings.matrix, Object.fromEntries(read));
-	const opinion: Opinion = {
-		...blank,
-		fell: verdict === 'none' ? null : 0,
-		unsure: verdict === 'undecided' ? 0 : null,
-	};
+	const opinion = stateSinceBoot(phaseAfter[verdict]);
 	return { ...view, hosts: { [host]: opinion } };
 }
 
@@ -43,10 +41,10 @@ function viewOn(host: string, vector: Vector, view: View, { settings }: World): 
  * What each network would show if a host died now: gossip and the catalog call it failed if they know it, and its door is
  * silent if it has one. Where this controller cannot read a network, the others' snapshot tells.
  */
-export function death(host: string, world: World): Vector {
+export function vectorAfterCrash(host: string, world: World): Vector {
 	const { settings, snapshots } = world;
-	const known = { host, incident: undefined, last: lastOpinion(world, host) };
-	const parted = settings.agentProbe ? partedOn(host, world) : [];
+	const known = { host, incident: undefined, last: lastState(world, host) };
+	const parted = settings.agentProbe ? addressChanges(host, world) : [];
 	const healths = settings.networks.map((network): [string, Health] => {
 		const [reading, snapshot] = [world.reads[network], snapshots[network]];
 		const node = reading?.ok ? reading.nodes.get(host) : undefined;
@@ -57,19 +55,21 @@ export function death(host: string, world: World): Vector {
 		const health = reading.registered.has(host) ? 'down' : 'unknown';
 		const nodes = new Map([[host, { ...node, health, alive: false, suspect: true } as const]]);
 		const isParted = parted.some((one) => one.network === network);
-		const knocks = { [network]: new Map<string, Knock>([[host, isParted ? 'none' : 'silent']]) };
+		const probes = {
+			[network]: new Map<string, ProbeResult>([[host, isParted ? 'none' : 'silent']]),
+		};
 		return [
 			network,
-			healthOn(network, known, { ...world, knocks, reads: { [network]: { ...reading, nodes } } }),
+			healthOn(network, known, { ...world, probes, reads: { [network]: { ...reading, nodes } } }),
 		];
 	});
 	return Object.fromEntries(healths);
 }
 
 /** What would be decided of a host if every controller saw these networks like this. */
-export function suppose(host: string, changes: Vector, seen: Seen): Supposed {
+export function whatIf(host: string, changes: Vector, seen: PlanContext): WhatIf {
 	const { settings, stored } = seen;
-	const now = judgeOne(host, seen);
+	const now = evaluateHost(host, seen);
 	const vector = { ...now.vector, ...changes };
 	const left = settings.networks.filter((network) => vector[network] === 'left');
 	const verdict = verdictOn({ host, vector, left }, seen);
@@ -82,11 +82,11 @@ export function suppose(host: string, changes: Vector, seen: Seen): Supposed {
 	);
 	const down = settings.networks.filter((network) => vector[network] === 'down');
 	const outage = Object.fromEntries(down.map((network) => [network, Infinity]));
-	const { lives_on } = now.last ?? blank;
-	const opinions = new Map(seen.opinions).set(host, { ...blank, outage, lives_on });
+	const { lives_on } = now.last ?? emptyState;
+	const opinions = new Map(seen.states).set(host, { ...emptyState, outage, lives_on });
 	// Nobody asks Nova for the VMs of every living host.
 	const vms = new Map([[host, seen.vms?.get(host) ?? { ok: true as const, value: [] }]]);
-	const supposed = { ...seen, opinions, vms, stored: { ...stored, views } };
+	const supposed = { ...seen, states: opinions, vms, stored: { ...stored, views } };
 	return { facts, holds: heldBy(facts, supposed), seen: supposed };
 }
 

@@ -38,7 +38,7 @@ const { O_CREAT, O_NOFOLLOW, O_WRONLY } = constants;
 const lookIn = (directory: string) => join(directory, 'last-look');
 
 /** When this controller's check last saw all hosts (wall ms); null if nobody knows. Only people are told. */
-export function readLastLook(directory: string): number | null {
+export function readLastObservation(directory: string): number | null {
 	try {
 		return Math.round(statSync(lookIn(directory)).mtimeMs);
 	} catch {
@@ -47,7 +47,7 @@ export function readLastLook(directory: string): number | null {
 }
 
 /** Keeps that time as a file's own, since nothing is written to KV at rest. */
-export function keepLastLook(directory: string, at: number): void {
+export function saveLastObservation(directory: string, at: number): void {
 	try {
 		const file = openSync(lookIn(directory), O_WRONLY | O_CREAT | O_NOFOLLOW, 0o600);
 		futimesSync(file, at / 1000, at / 1000);

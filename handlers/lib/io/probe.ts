@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
-import { parseDoor } from '../decide/network/reading.ts';
-import type { Knock } from '../model/world.ts';
+import { parseAddress } from '../decide/network/reading.ts';
+import type { ProbeResult } from '../model/world.ts';
 
 /** How long a door may take to answer before it proves nothing, in ticks of 100 ms. A lost packet takes longer. */
 const [patience, tickMs] = [5, 100];
@@ -13,18 +13,18 @@ const silent = ['ETIMEDOUT', 'EHOSTUNREACH', 'EHOSTDOWN', 'ENETUNREACH', 'ECONNR
  * ends the other: it neither speaks nor ends first. Whoever does, or resets, may be anything that answers for a dead
  * host. Time is counted in ticks: a process that was stopped has not waited.
  */
-export function knock(door: string, signal: AbortSignal): Promise<Knock> {
-	const { address, port } = parseDoor(door);
+export function probe(door: string, signal: AbortSignal): Promise<ProbeResult> {
+	const { address, port } = parseAddress(door);
 	return new Promise((resolve) => {
 		// Somebody wrote it by hand: Node would throw.
 		if (port > 65_535) return resolve('none');
 		let [left, quiet] = [patience, 0];
 		const socket = connect({ host: address, port, allowHalfOpen: true });
-		const end = (knock: Knock) => {
+		const end = (probe: ProbeResult) => {
 			clearInterval(timer);
 			signal.removeEventListener('abort', onAbort);
 			socket.destroy();
-			resolve(knock);
+			resolve(probe);
 		};
 		const onAbort = () => end('silent');
 		const timer = setInterval(() => {

@@ -1,13 +1,13 @@
 /** What is said of room for VMs, and of their disks. */
 
 import type { Outlook, Shortage } from '../capacity/forecast.ts';
-import type { Doubt, RoomReport } from '../capacity/report.ts';
+import type { CapacityReport, UnknownReason } from '../capacity/report.ts';
 import { firstNames, shellWord, shorten } from './text.ts';
 
 /** `1 VM`, `2 VMs` */
 export const vmCount = (count: number): string => `${count} VM${count === 1 ? '' : 's'}`;
 
-const doubtWords: Readonly<Record<Doubt['kind'], (about: readonly string[]) => string>> = {
+const doubtWords: Readonly<Record<UnknownReason['kind'], (about: readonly string[]) => string>> = {
 	'not-read': () => 'the check hostmonitor-room has left no answer here yet; it runs every 10 min',
 	outdated: () => 'the check hostmonitor-room has stopped on this controller',
 	unlisted: ([service]) => `the catalog does not say where ${service} is`,
@@ -23,7 +23,7 @@ const doubtWords: Readonly<Record<Doubt['kind'], (about: readonly string[]) => s
 };
 
 /** That nobody can tell, and why. */
-export const doubtText = ({ kind, about }: Doubt): string =>
+export const unknownReasonText = ({ kind, about }: UnknownReason): string =>
 	shorten(`cannot tell: ${doubtWords[kind](about)}`, 300);
 
 /** What one host's death would come to. */
@@ -58,8 +58,8 @@ function outlookText(outlook: Outlook): string {
 }
 
 /** The answer in one line. */
-export const roomText = ({ outlook, doubt }: RoomReport): string =>
-	outlook ? outlookText(outlook) : doubtText(doubt ?? { kind: 'not-read', about: [] });
+export const capacityText = ({ outlook, doubt }: CapacityReport): string =>
+	outlook ? outlookText(outlook) : unknownReasonText(doubt ?? { kind: 'not-read', about: [] });
 
 /** What is left during planned work on these hosts. */
 export function awayText(away: readonly string[], outlook: Outlook & { stranded: number }): string {

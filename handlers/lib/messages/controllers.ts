@@ -1,10 +1,10 @@
 /** What is said of controllers, their agents and KV. */
 
-import type { ControllerWhys } from '../model/finding.ts';
+import type { ControllerFindingFacts } from '../model/finding.ts';
 import { firstNames, fixes, overrideText, shellPath, shellWord, type Wordings } from './text.ts';
 
 /** By code. */
-export const controllerWords: Wordings<ControllerWhys> = {
+export const controllerMessages: Wordings<ControllerFindingFacts> = {
 	'no-controller-works': {
 		fix: () => 'hostmonitor status',
 		text: (_, fix) => `no controller works: type ${fix} on each`,

@@ -1,7 +1,7 @@
 /** An event as its program gets it. Receivers read these keys, so they stay. */
 
-import type { Letter } from '../model/event.ts';
-import { fixes, shorten, type Words } from './text.ts';
+import type { QueuedEvent } from '../model/event.ts';
+import { fixes, type Message, shorten } from './text.ts';
 
 /** A VM that is or was on the dead host. `host` is where Nova has it now. */
 export interface EventVm {
@@ -13,12 +13,12 @@ export interface EventVm {
 }
 
 /** The events that no finding has words for. */
-export const eventWords = {
-	back: (name: string, needsReturn: boolean): Words => {
+export const eventMessages = {
+	back: (name: string, needsReturn: boolean): Message => {
 		const fix = needsReturn ? fixes.return({ name }) : null;
 		return { fix, text: `${name} is back${fix ? `: to give it VMs again, ${fix}` : ''}` };
 	},
-	test: (who: string): Words => ({ fix: null, text: `a test alarm by ${who}: nothing is wrong` }),
+	test: (who: string): Message => ({ fix: null, text: `a test alarm by ${who}: nothing is wrong` }),
 };
 
 /** What a program is given. */
@@ -34,7 +34,7 @@ const mostListed = 50;
 const oneLine = (line: string) => shorten(line.replace(/\p{Cc}/gu, ' '), 500);
 
 /** The event as one line of JSON, and as text for programs that cannot read JSON. `vms` is null if Nova did not say. */
-export function eventInput(letter: Letter, vms: readonly EventVm[] | null): EventInput {
+export function eventInput(letter: QueuedEvent, vms: readonly EventVm[] | null): EventInput {
 	const { id, kind, level, host, code, text, fix, sender: controller } = letter;
 	const at = new Date(letter.at).toISOString();
 	const listed = (vms ?? []).map(

@@ -1,18 +1,23 @@
 /** From a finding's facts to its sentence, and to the line that people read. */
 
-import type { Code, Finding, Level, Whys } from '../model/finding.ts';
-import { controllerWords } from './controllers.ts';
-import { hostWords } from './hosts.ts';
-import { clockText, openStackWords } from './openstack.ts';
-import { shorten, shortenWords, type Wordings, type Words, word } from './text.ts';
+import type { Code, Finding, FindingFacts, Level } from '../model/finding.ts';
+import { controllerMessages } from './controllers.ts';
+import { hostMessages } from './hosts.ts';
+import { clockText, openStackMessages } from './openstack.ts';
+import { type Message, shorten, shortenMessage, type Wordings, word } from './text.ts';
 
-const wordings: Wordings<Whys> = { ...hostWords, ...controllerWords, ...openStackWords };
+const wordings: Wordings<FindingFacts> = {
+	...hostMessages,
+	...controllerMessages,
+	...openStackMessages,
+};
 
 /** Every code. Each has a heading in checks/README.md. */
 export const codes: readonly string[] = Object.keys(wordings);
 
 /** The command and the sentence for these facts. */
-export const wordsOf = <C extends Code>(code: C, why: Whys[C]): Words => word(wordings[code], why);
+export const messageFor = <C extends Code>(code: C, why: FindingFacts[C]): Message =>
+	word(wordings[code], why);
 
 /** Consul's names of the levels. */
 export const levelNames = { 1: 'warning', 2: 'critical' } as const;
@@ -22,7 +27,7 @@ export const codedText = ({ text, code }: Finding): string => `${text} [${code}]
 
 /** `critical: SENTENCE [code]`. Only the sentence is cut to `length`. */
 export const findingLine = (found: Finding, length = Infinity): string =>
-	`${levelNames[found.level]}: ${codedText({ ...found, text: shortenWords(found, length) })}`;
+	`${levelNames[found.level]}: ${codedText({ ...found, text: shortenMessage(found, length) })}`;
 
 /** Finds the line of a finding in what a check or `status` printed, whatever its words are. `naming` is a host, say. */
 export function linePattern(code: Code, level?: Level, naming?: string): RegExp {

@@ -7,14 +7,14 @@ import {
 	ambiguousText,
 	fixes,
 	healthText,
+	type Message,
 	notifiable,
 	overrideText,
 	shellWord,
-	shortenWords,
+	shortenMessage,
 	timeText,
 	type Wording,
 	type Wordings,
-	type Words,
 	word,
 } from './text.ts';
 
@@ -73,14 +73,14 @@ const causeWords: Wordings<Causes> = {
 	observing: { text: () => 'only observing' },
 };
 
-const wordsOfCause = <K extends keyof Causes>(cause: Cause<K>): Words =>
+const wordsOfCause = <K extends keyof Causes>(cause: Cause<K>): Message =>
 	word<Causes[K]>(causeWords[cause.kind], cause);
 
 /** Why a gate holds a host, short enough for a view in KV. */
-export const holdText = (cause: Cause): string => shortenWords(wordsOfCause(cause), 200);
+export const holdText = (cause: Cause): string => shortenMessage(wordsOfCause(cause), 200);
 
 /** The same of a host that is only supposed to be dead. */
-export const supposedText = (cause: Cause): string =>
+export const whatIfText = (cause: Cause): string =>
 	cause.kind === 'fell-together' ? `would fall ${togetherText(cause)}` : holdText(cause);
 
 /** The facts behind open gates. */
@@ -214,7 +214,7 @@ const byItsAgent: Wording<Whose> = {
 const leading = (holds: readonly Hold[]) => holds.find(({ gate }) => gate === 'alive') ?? holds[0];
 
 /** What ends a hold. The text is empty if the cause has said it. */
-export function wayOutOf(host: Whose, hold: Hold): Words {
+export function wayOutOf(host: Whose, hold: Hold): Message {
 	// Nobody is told to delete what a later release wrote.
 	const wayOut = hold.kind !== 'key-too-new' && gateWords[hold.gate].wayOut;
 	if (!wayOut) return { fix: wordsOfCause(hold).fix, text: '' };

@@ -1,6 +1,6 @@
 /** What is said of hosts that are dead or ill, of their VMs, and of their BMCs. */
 
-import type { HostWhys, Progress, Reported } from '../model/finding.ts';
+import type { HostFindingFacts, Progress, Reported } from '../model/finding.ts';
 import type { VmCount } from '../model/incident.ts';
 import { heldWording as held, holdText } from './holds.ts';
 import { reasons } from './reasons.ts';
@@ -34,7 +34,7 @@ function progressText(progress: Progress): string {
 }
 
 /** By code. */
-export const hostWords: Wordings<HostWhys> = {
+export const hostMessages: Wordings<HostFindingFacts> = {
 	'held-by-unreadable': held,
 	'held-by-paused': held,
 	'held-by-maintenance': held,

@@ -1,6 +1,6 @@
 /** What is said of Masakari and Nova. */
 
-import type { OpenStackWhys } from '../model/finding.ts';
+import type { OpenStackFindingFacts } from '../model/finding.ts';
 import { explainFix, shortageText } from './capacity.ts';
 import {
 	ambiguousText,
@@ -38,7 +38,7 @@ const remedies = {
 };
 
 /** By code. */
-export const openStackWords: Wordings<OpenStackWhys> = {
+export const openStackMessages: Wordings<OpenStackFindingFacts> = {
 	'masakari-unreadable': {
 		text: ({ error }) => `Masakari cannot be read, so nobody is notified: ${error}`,
 	},

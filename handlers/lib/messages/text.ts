@@ -10,16 +10,18 @@ export interface Wording<Why> {
 }
 
 /** A wording for each kind of facts. */
-export type Wordings<Whys> = { readonly [Kind in keyof Whys]: Wording<Whys[Kind]> };
+export type Wordings<FindingFacts> = {
+	readonly [Kind in keyof FindingFacts]: Wording<FindingFacts[Kind]>;
+};
 
 /** What a wording makes of facts. */
-export interface Words {
+export interface Message {
 	readonly fix: string | null;
 	readonly text: string;
 }
 
 /** Puts facts into words. */
-export function word<Why>(wording: Wording<Why>, why: Why): Words {
+export function word<Why>(wording: Wording<Why>, why: Why): Message {
 	const fix = wording.fix?.(why) ?? null;
 	return { fix, text: wording.text(why, fix ?? '') };
 }
@@ -34,7 +36,7 @@ export function shorten(text: string, length: number): string {
 }
 
 /** The sentence within `length`. What stands before its command is cut, and the command never is. */
-export function shortenWords({ text, fix }: Words, length: number): string {
+export function shortenMessage({ text, fix }: Message, length: number): string {
 	const at = fix === null ? -1 : text.lastIndexOf(fix);
 	if (at < 0 || text.length <= length) return shorten(text, length);
 	// With the condition under which to type it, where that is short.

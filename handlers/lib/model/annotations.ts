@@ -1,33 +1,35 @@
-import * as is from '../shape.ts';
+import * as shape from '../shape.ts';
 import { statementShape } from './incident.ts';
 import type { Entry } from './kv.ts';
 
 /** KV `before/<host>/`. */
-export type Before = is.TypeOf<typeof beforeShape>;
+export type Baseline = shape.TypeOf<typeof baselineShape>;
 
-export const beforeShape = is.kvValue({
+export const baselineShape = shape.kvValue({
 	/** Wall ms. */
-	at: is.time,
+	at: shape.time,
 	/** Absent unless an operator had disabled the host. */
-	disabled: is.optional(is.object({ reason: is.orNull(is.string) })),
+	disabled: shape.optional(shape.object({ reason: shape.orNull(shape.string) })),
 	/** The ids of the VMs that ran; absent if Nova did not say. */
-	running: is.optional(is.listOf(is.name)),
+	running: shape.optional(shape.listOf(shape.name)),
 });
 
 /** By kind, what a note says. */
-export const noteShapes = {
+export const annotationShapes = {
 	/** The operator's `recover` of the same moment also says that the host has no power. */
-	'said-off': is.kvValue(statementShape.properties),
+	'said-off': shape.kvValue(statementShape.properties),
 	/** The host was down in the maintenance that ends at `until`, and is not back. A view forgets that in a reboot. */
-	'in-repair': is.kvValue({ until: is.time }),
-	before: beforeShape,
+	'in-repair': shape.kvValue({ until: shape.time }),
+	before: baselineShape,
 };
 
-export type NoteKind = keyof typeof noteShapes;
+export type AnnotationKind = keyof typeof annotationShapes;
 
-export type NoteValues = { [Kind in NoteKind]: is.TypeOf<(typeof noteShapes)[Kind]> };
+export type AnnotationValues = {
+	[Kind in AnnotationKind]: shape.TypeOf<(typeof annotationShapes)[Kind]>;
+};
 
 /** All notes, by kind and host. */
-export type Notes = {
-	readonly [Kind in NoteKind]: Readonly<Record<string, Entry<NoteValues[Kind]>>>;
+export type Annotations = {
+	readonly [Kind in AnnotationKind]: Readonly<Record<string, Entry<AnnotationValues[Kind]>>>;
 };

@@ -1,7 +1,7 @@
 /** What people should know, as facts with names. `status --json` shows them to other tools, so codes and keys stay. */
 
 import type { Shortage } from '../capacity/forecast.ts';
-import type { Parted, Vector } from './health.ts';
+import type { AddressChange, Vector } from './health.ts';
 import type { GateName, Hold } from './hold.ts';
 import type { Attempt, Fencing, NotificationStatus, VmCount } from './incident.ts';
 import type { Override } from './kv.ts';
@@ -45,7 +45,7 @@ export type Progress =
 	  });
 
 /** By code, the facts of hosts that are dead or ill. `ill` has the networks on which a host is not up. */
-export interface HostWhys extends Record<`held-by-${GateName}`, Held> {
+export interface HostFindingFacts extends Record<`held-by-${GateName}`, Held> {
 	'maintenance-ends': OfHost<{ until: number }>;
 	'pause-ends': OfHost<{ until: number }>;
 	'to-be-reported': OfHost<{ ill: Vector }>;
@@ -53,7 +53,7 @@ export interface HostWhys extends Record<`held-by-${GateName}`, Held> {
 	'not-reported-yet': Omit<Held, 'dead'> & { progress: Progress; silent?: true };
 	'host-lost': OfHost<{ ill: Vector; gone: boolean }>;
 	'address-taken': OfHost<{ network: string; address: string; gone: boolean }>;
-	'address-changed': OfHost<Parted>;
+	'address-changed': OfHost<AddressChange>;
 	'host-undecided': OfHost<{ ill: Vector }>;
 	'host-dead': OfHost;
 	/** `lives`: a network has it up. */
@@ -78,7 +78,7 @@ export interface HostWhys extends Record<`held-by-${GateName}`, Held> {
 }
 
 /** The same of controllers, their agents and KV. Without a `controller`, this one is meant. */
-export interface ControllerWhys {
+export interface ControllerFindingFacts {
 	'no-controller-works': Nothing;
 	'controller-silent': { controller: string };
 	'controller-cannot-notify': { controller: string; error: string };
@@ -127,7 +127,7 @@ export interface ControllerWhys {
 }
 
 /** The same of Masakari and Nova. */
-export interface OpenStackWhys {
+export interface OpenStackFindingFacts {
 	'masakari-unreadable': { error: string };
 	'masakari-refuses': Refusal;
 	'credentials-end': { ends_at: number };
@@ -154,10 +154,13 @@ export interface OpenStackWhys {
 }
 
 /** The facts of every finding, by its code. */
-export interface Whys extends HostWhys, ControllerWhys, OpenStackWhys {}
+export interface FindingFacts
+	extends HostFindingFacts,
+		ControllerFindingFacts,
+		OpenStackFindingFacts {}
 
 /** What a finding is called in a check's line, in the runbook, in metrics and in JSON. */
-export type Code = keyof Whys;
+export type Code = keyof FindingFacts;
 
 /** How loud a finding is: 1 is a warning, 2 critical. */
 export type Level = 1 | 2;
@@ -169,7 +172,7 @@ export type Finding<Of extends Code = Code> = {
 		readonly level: Level;
 		/** Lower-cased; null unless it is about one host. */
 		readonly host: string | null;
-		readonly why: Readonly<Whys[C]>;
+		readonly why: Readonly<FindingFacts[C]>;
 		/** The command to type, where there is one. The text says what has to be true first. */
 		readonly fix: string | null;
 		/** For people only: no code reads it. */

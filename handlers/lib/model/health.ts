@@ -1,14 +1,14 @@
-import * as is from '../shape.ts';
+import * as shape from '../shape.ts';
 
 /** One network's word on one node. Absent is `unknown`, never `down`. */
-export type Health = is.TypeOf<typeof healthShape>;
-export const healthShape = is.among('up', 'down', 'left', 'unknown');
+export type Health = shape.TypeOf<typeof healthShape>;
+export const healthShape = shape.oneOf('up', 'down', 'left', 'unknown');
 
 /** A host's health by network name. */
 export type Vector = Readonly<Record<string, Health>>;
 
 /** Whether no network has a host up. A host that speaks on any network is living. */
-export const isSilent = (vector: Vector): boolean => !Object.values(vector).includes('up');
+export const isUnreachable = (vector: Vector): boolean => !Object.values(vector).includes('up');
 
 /** One node as a network shows it right now, catalog and gossip put together. */
 export interface NodeReading {
@@ -69,10 +69,10 @@ export type Readable = Extract<Reading, { ok: true }>;
 export type Reads = Readonly<Record<string, Reading>>;
 
 /** By host that has such checks, the ids of its checks that pass. */
-export type Reaches = ReadonlyMap<string, readonly string[]>;
+export type ReachChecks = ReadonlyMap<string, readonly string[]>;
 
 /** On one network, the address at which a host was last up is no longer its own. */
-export interface Parted {
+export interface AddressChange {
 	readonly network: string;
 	readonly address: string;
 	/** Where gossip has the host now. Null: at that same address, where a member of another name lives. */

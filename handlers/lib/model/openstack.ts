@@ -1,4 +1,4 @@
-import * as is from '../shape.ts';
+import * as shape from '../shape.ts';
 import type { NotificationStatus } from './incident.ts';
 
 /** The VMs that Nova has on a host. */
@@ -63,22 +63,27 @@ export type MasakariFacts =
 	| { readonly ok: false; readonly error: string };
 
 /** Why Masakari takes no notification from us. Without `status` nobody answered. */
-export type Refusal = is.TypeOf<typeof refusalShape>;
+export type Refusal = shape.TypeOf<typeof refusalShape>;
 
-export const refusalShape = is.object({ status: is.optional(is.count), error: is.text });
+export const refusalShape = shape.object({
+	status: shape.optional(shape.count),
+	error: shape.text,
+});
 
 /** What is remembered of one question for the right to notify. */
-export type KnownRight = is.TypeOf<typeof knownRightShape>;
-const knownRightShape = is.object({
+export type KnownPermission = shape.TypeOf<typeof knownPermissionShape>;
+const knownPermissionShape = shape.object({
 	/** Wall ms. */
-	asked_at: is.time,
+	asked_at: shape.time,
 	/** Null: Masakari takes notifications. Absent while a controller of release 0.2.0 asks. */
-	refusal: is.optional(is.orNull(refusalShape)),
+	refusal: shape.optional(shape.orNull(refusalShape)),
 	/** When the credentials end, wall ms; null: never, or Keystone does not say. */
-	ends_at: is.orNull(is.time),
+	ends_at: shape.orNull(shape.time),
 });
 
 /** KV `right-to-notify`: by a digest of who asks which Masakari, what the last answer was. */
-export type RightToNotify = is.TypeOf<typeof rightToNotifyShape>;
+export type NotifyPermissions = shape.TypeOf<typeof notifyPermissionsShape>;
 
-export const rightToNotifyShape = is.kvValue({ answers: is.recordOf(knownRightShape) });
+export const notifyPermissionsShape = shape.kvValue({
+	answers: shape.recordOf(knownPermissionShape),
+});

@@ -1,5 +1,5 @@
-import type { Notes } from './annotations.ts';
-import type { Reaches, Reads, Vector } from './health.ts';
+import type { Annotations } from './annotations.ts';
+import type { ReachChecks, Reads, Vector } from './health.ts';
 import type { Cause } from './hold.ts';
 import type { ClosedIncident, HeldOutage, Incident } from './incident.ts';
 import type {
@@ -7,8 +7,8 @@ import type {
 	Entry,
 	HandlerRuns,
 	HostOverride,
+	HostState,
 	Notifier,
-	Opinion,
 	Override,
 	Pauses,
 	Snapshot,
@@ -17,7 +17,7 @@ import type {
 	View,
 } from './kv.ts';
 import type { Verdict } from './matrix.ts';
-import type { MasakariFacts, RightToNotify, VmsOnHost } from './openstack.ts';
+import type { MasakariFacts, NotifyPermissions, VmsOnHost } from './openstack.ts';
 import type { Settings } from './settings.ts';
 import { timersMs } from './timers.ts';
 
@@ -39,25 +39,26 @@ export interface Stored {
 	readonly held: Readonly<Record<string, Entry<HeldOutage>>>;
 	readonly maintenance: Readonly<Record<string, Entry<HostOverride>>>;
 	readonly recover: Readonly<Record<string, Entry<HostOverride>>>;
-	readonly notes: Notes;
+	readonly annotations: Annotations;
 	readonly paused: Entry<Pauses> | null;
-	readonly rightToNotify: Entry<RightToNotify> | null;
+	readonly notifyPermissions: Entry<NotifyPermissions> | null;
 	readonly totals: Entry<Totals> | null;
 	/** When whoever acts now took the lock (wall ms), by its own word; null if nobody has it. */
 	readonly lockedAt: number | null;
 	readonly unreadable: readonly Unreadable[];
 	/** By today's key, the key under which 0.1.0 stored a host's value. Absent if none differs. */
-	readonly earlierKeys?: ReadonlyMap<string, string>;
+	readonly legacyKeys?: ReadonlyMap<string, string>;
 }
 
 /** Where the value of this key is. A value stays under the key that it was first written to. */
-export const keyIn = ({ earlierKeys }: Stored, key: string): string => earlierKeys?.get(key) ?? key;
+export const keyIn = ({ legacyKeys: earlierKeys }: Stored, key: string): string =>
+	earlierKeys?.get(key) ?? key;
 
 /**
  * What came of knocking at a host's door. `refused`: a living kernel with a dead agent. `silent` proves nothing.
  * `none`: no knock counts, since the dead host's address changed, or another has it, or too many hosts fell at once.
  */
-export type Knock = 'answered' | 'refused' | 'silent' | 'none';
+export type ProbeResult = 'answered' | 'refused' | 'silent' | 'none';
 
 /** Everything that one decision is made of: nothing else may influence it. */
 export interface World {
@@ -74,7 +75,7 @@ export interface World {
 	/** Seconds since boot when the last knock was over: a process may have been stopped meanwhile. */
 	readonly endedAt: number;
 	/** When this controller's check last saw all hosts, wall ms. Only people are told. */
-	readonly lookedAt: number | null;
+	readonly observedAt: number | null;
 	/** Wall time, ms since the epoch: only for what operators, Masakari or other controllers stamped. */
 	readonly now: number;
 	readonly stored: Stored;
@@ -82,9 +83,9 @@ export interface World {
 	/** By network, the snapshot as it stands after these reads. */
 	readonly snapshots: Readonly<Record<string, Snapshot>>;
 	/** By network and host; absent where nobody knocked. */
-	readonly knocks: Readonly<Record<string, ReadonlyMap<string, Knock>>>;
+	readonly probes: Readonly<Record<string, ReadonlyMap<string, ProbeResult>>>;
 	/** By the network on which hosts said it; absent where nobody was asked, null if it cannot be read. */
-	readonly reaches: Readonly<Record<string, Reaches | null>>;
+	readonly reachChecks: Readonly<Record<string, ReachChecks | null>>;
 	/** Null where Masakari was not asked. */
 	readonly masakari: MasakariFacts | null;
 	/** By dead host. Nova is asked only with `vm_disks: ask`. */
@@ -92,7 +93,7 @@ export interface World {
 }
 
 /** The world, and what this controller thinks of every host that fell. */
-export type Seen = World & { readonly opinions: ReadonlyMap<string, Opinion> };
+export type PlanContext = World & { readonly states: ReadonlyMap<string, HostState> };
 
 /** One host over all networks, as this controller sees it now. */
 export interface HostFacts {
@@ -107,7 +108,7 @@ export interface HostFacts {
 	/** Its open incident. */
 	readonly incident: Incident | undefined;
 	/** What this controller thought of it at the last look. */
-	readonly last: Opinion | undefined;
+	readonly last: HostState | undefined;
 	/** Networks that it left. */
 	readonly left: readonly string[];
 	/** Who has it in maintenance, and why; null where nobody does. */
@@ -115,7 +116,7 @@ export interface HostFacts {
 }
 
 /** Who begins an attempt or a round of fencing, and when. */
-export interface Beginning {
+export interface AttemptStart {
 	readonly controller: string;
 	/** Wall ms. */
 	readonly now: number;
@@ -132,7 +133,7 @@ export function isInForce({ until }: Override, now: number): boolean {
 }
 
 /** Whether our clock is near enough to another, which tells whole seconds. Null: nothing tells it, and it counts as near. */
-export function isNear(offsetMs: number | null): boolean {
+export function isClockOffsetAllowed(offsetMs: number | null): boolean {
 	return (
 		offsetMs === null ||
 		(offsetMs >= -timersMs.maxClockBehind && offsetMs <= timersMs.maxClockAhead)
@@ -140,12 +141,12 @@ export function isNear(offsetMs: number | null): boolean {
 }
 
 /** Whether this controller's clock agrees with Masakari's. */
-export function isClockRight(masakari: MasakariFacts | null): boolean {
-	return masakari?.ok === true && isNear(masakari.offsetMs);
+export function isClockInSync(masakari: MasakariFacts | null): boolean {
+	return masakari?.ok === true && isClockOffsetAllowed(masakari.offsetMs);
 }
 
 /** This controller's wall clock (ms), or Masakari's where that shows that ours is wrong. */
 export function wallTime(now: number, masakari: MasakariFacts | null): number {
-	if (!masakari?.ok || isClockRight(masakari)) return now;
+	if (!masakari?.ok || isClockInSync(masakari)) return now;
 	return now - (masakari.offsetMs ?? 0);
 }

@@ -1,4 +1,4 @@
-import type { Doubt, RoomReport } from '../capacity/report.ts';
+import type { CapacityReport, UnknownReason } from '../capacity/report.ts';
 
 /** What the check `room` keeps and finds. It is never critical: nothing is broken while no host dies. */
 
@@ -9,7 +9,7 @@ import { gauge } from './metrics.ts';
 import type { Metric } from './prometheus.ts';
 
 /** The report that nobody can tell. */
-export const inDoubt = (doubt: Doubt, read_at: number | null): RoomReport => ({
+export const inDoubt = (doubt: UnknownReason, read_at: number | null): CapacityReport => ({
 	read_at,
 	outlook: null,
 	doubt,
@@ -19,20 +19,20 @@ export const inDoubt = (doubt: Doubt, read_at: number | null): RoomReport => ({
 const believedMs = 40 * 60_000;
 
 /** What a kept report is worth now. */
-export function currentReport(kept: RoomReport, now: number): RoomReport {
+export function currentReport(kept: CapacityReport, now: number): CapacityReport {
 	const { read_at } = kept;
 	const isOld = read_at !== null && Math.abs(now - read_at) > believedMs;
 	return isOld ? inDoubt({ kind: 'outdated', about: [] }, read_at) : kept;
 }
 
 /** Hosts whose VMs would most likely find no room. A doubt is no finding: recoveries work without the forecast. */
-export const findShortages = ({ outlook }: RoomReport): Finding[] =>
+export const findShortages = ({ outlook }: CapacityReport): Finding[] =>
 	(outlook?.short ?? [])
 		.filter(({ without_room }) => without_room > 0)
 		.map(({ host: name, ...counts }) => finding('no-room', 1, { name, ...counts }));
 
 /** The report in numbers. Only hosts that lack room have a series. */
-export function roomMetrics({ read_at, outlook }: RoomReport): Metric[] {
+export function capacityMetrics({ read_at, outlook }: CapacityReport): Metric[] {
 	const one = (value: number | undefined) => (value === undefined ? [] : [{ value }]);
 	const short = (outlook?.short ?? []).map(({ host, without_room }) => {
 		return { labels: { host: hostOf(host) }, value: without_room };

@@ -1,9 +1,9 @@
 /** What a controller has changed its mind about: the journal keeps it. */
 
 import { holdsIn } from '../decide/gates/gates.ts';
-import { blank, isDue } from '../decide/host/state.ts';
+import { emptyState, isFailed } from '../decide/host/state.ts';
 import type { Hold } from '../model/hold.ts';
-import type { Opinion, View } from '../model/kv.ts';
+import type { HostState, View } from '../model/kv.ts';
 
 /** One change of mind. */
 export type Change = { readonly level: 'info' | 'warn' } & (
@@ -14,10 +14,10 @@ export type Change = { readonly level: 'info' | 'warn' } & (
 	| { readonly kind: 'readable'; readonly network: string }
 );
 
-function hostChange(host: string, before: Opinion, after: Opinion): Change[] {
-	if (!isDue(after)) return isDue(before) ? [{ level: 'info', kind: 'alive', host }] : [];
+function hostChange(host: string, before: HostState, after: HostState): Change[] {
+	if (!isFailed(after)) return isFailed(before) ? [{ level: 'info', kind: 'alive', host }] : [];
 	const networks = Object.keys(after.outage).filter((network) => after.outage[network]);
-	const dead: Change[] = isDue(before) ? [] : [{ level: 'warn', kind: 'dead', host, networks }];
+	const dead: Change[] = isFailed(before) ? [] : [{ level: 'warn', kind: 'dead', host, networks }];
 	// Only the gates are compared: their causes hold numbers, which may change with every look.
 	if (Object.keys(after.held).join() === Object.keys(before.held).join()) return dead;
 	const holds = holdsIn(after.held);
@@ -38,7 +38,7 @@ export function changesOf(before: View | undefined, after: View): Change[] {
 	return [
 		...networks,
 		...[...hosts].flatMap((host) =>
-			hostChange(host, before?.hosts[host] ?? blank, after.hosts[host] ?? blank),
+			hostChange(host, before?.hosts[host] ?? emptyState, after.hosts[host] ?? emptyState),
 		),
 	];
 }

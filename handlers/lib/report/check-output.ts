@@ -3,7 +3,7 @@
  * codes in hosts.ts, controllers.ts and openstack.ts.
  */
 
-import type { RoomReport } from '../capacity/report.ts';
+import type { CapacityReport } from '../capacity/report.ts';
 import { findingLine, levelNames } from '../messages/findings.ts';
 import type { Finding } from '../model/finding.ts';
 import type { Watched } from './pipeline-check.ts';
@@ -52,7 +52,7 @@ export const wellTexts = {
 		`${hosts} hosts in ${segments} segments${isActing ? '' : ' (mode: observe, no POST tried)'}`,
 	fencing: ({ total, left }: { readonly total: number; readonly left: number }) =>
 		`${total - left} BMCs answer${left > 0 ? `, ${left} left to later runs` : ''}`,
-	room: ({ outlook }: RoomReport) =>
+	room: ({ outlook }: CapacityReport) =>
 		outlook ? `${outlook.vms} VMs on ${outlook.hosts} hosts` : 'no forecast; recoveries need none',
 	events: 'no event has failed',
 	noEvents: 'events are off',

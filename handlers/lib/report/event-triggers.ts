@@ -1,14 +1,14 @@
 /** What people are woken for, or told of, as one controller sees it now. `outbox.ts` makes one event of each. */
 
-import { judgeOne } from '../decide/host/evaluate.ts';
-import { livingViews } from '../decide/host/state.ts';
+import { evaluateHost } from '../decide/host/evaluate.ts';
+import { liveViews, returnedAt } from '../decide/host/state.ts';
 import { silentControllers } from '../decide/host/vote.ts';
-import type { Planned } from '../decide/plan.ts';
-import { stillReports } from '../decide/recovery/compute-service.ts';
+import type { Plan } from '../decide/plan.ts';
+import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import { lastClosed } from '../decide/recovery/return-to-service.ts';
-import { eventWords } from '../messages/events.ts';
+import { eventMessages } from '../messages/events.ts';
 import { levelNames } from '../messages/findings.ts';
-import type { Words } from '../messages/text.ts';
+import type { Message } from '../messages/text.ts';
 import type { Code, Finding, Level } from '../model/finding.ts';
 import { type ClosedIncident, hostOfRecord, type Incident } from '../model/incident.ts';
 import type { View } from '../model/kv.ts';
@@ -26,7 +26,7 @@ export type EventKind =
 	| 'test';
 
 /** A reason for an event. */
-export interface Occasion extends Words {
+export interface EventTrigger extends Message {
 	readonly kind: EventKind;
 	/** Tells it from others of its kind. All controllers come to the same words. */
 	readonly about: readonly (string | number)[];
@@ -46,7 +46,7 @@ const [powerOffMs, restartMs, masakariMs] = [30_000, 60_000, 120_000];
 /** An outage that ended earlier than this is no news, ms. */
 const newsMs = 3_600_000;
 
-function occasionOf(kind: EventKind, about: Occasion['about'], found: Finding): Occasion {
+function occasionOf(kind: EventKind, about: EventTrigger['about'], found: Finding): EventTrigger {
 	const { level, code, host, text, fix } = found;
 	return { kind, about, level: levelNames[level], code, host, text, fix };
 }
@@ -58,7 +58,7 @@ function isHeldQuietly({ why }: Finding): boolean {
 	return gates.includes('paused') || gates.includes('mode');
 }
 
-function ofWaitingHost(found: Finding): Occasion[] {
+function ofWaitingHost(found: Finding): EventTrigger[] {
 	const { host, level, code } = found;
 	if (host === null || !isUnrecovered(found) || (level === 1 && !isHeldQuietly(found))) return [];
 	const patienceMs = level === 2 && code.startsWith('held-by-') ? 0 : powerOffMs;
@@ -67,7 +67,7 @@ function ofWaitingHost(found: Finding): Occasion[] {
 
 const failures: readonly Code[] = ['recovery-failed', 'recovery-stalled', 'vms-run-twice'];
 
-function ofFailedRecovery(found: Finding, stored: Stored): Occasion[] {
+function ofFailedRecovery(found: Finding, stored: Stored): EventTrigger[] {
 	const { host, code } = found;
 	if (host === null || !failures.includes(code)) return [];
 	const incident = stored.incidents[host]?.value ?? lastClosed(host, stored)?.record;
@@ -76,23 +76,28 @@ function ofFailedRecovery(found: Finding, stored: Stored): Occasion[] {
 	return [{ ...occasion, actor: incident.attempt.controller }];
 }
 
-function ofRecovery(host: string, incident: Incident): Occasion[] {
+function ofRecovery(host: string, incident: Incident): EventTrigger[] {
 	const { name, masakari_status: status, uuid = null, vms = null, opened_at, attempt } = incident;
-	if (status !== 'finished' || vms?.running !== vms?.total || stillReports(incident)) return [];
+	if (status !== 'finished' || vms?.running !== vms?.total || stillSendsHeartbeats(incident))
+		return [];
 	const found = finding('host-reported', 1, { name, uuid, status, vms });
 	const occasion = occasionOf('host-recovered', [host, opened_at], found);
 	return [{ ...occasion, host, level: 'info', actor: attempt.controller }];
 }
 
 /** The end of the outage that began at `since`. A host that was reported gets no VMs until it is returned. */
-export function backOccasion(host: string, since: number, needsReturn = false): Occasion {
-	const words = eventWords.back(host, needsReturn);
+export function hostBackTrigger(host: string, since: number, needsReturn = false): EventTrigger {
+	const words = eventMessages.back(host, needsReturn);
 	return { kind: 'host-back', about: [host, since], level: 'info', code: null, host, ...words };
 }
 
-function ofReturn(host: string, record: ClosedIncident, findings: readonly Finding[]): Occasion {
+function ofReturn(
+	host: string,
+	record: ClosedIncident,
+	findings: readonly Finding[],
+): EventTrigger {
 	const { name, state, opened_at, served_at, attempt } = record;
-	const back = backOccasion(host, opened_at, state === 'notified' && served_at === undefined);
+	const back = hostBackTrigger(host, opened_at, state === 'notified' && served_at === undefined);
 	const stopped = findings.find(({ code, why }) => code === 'vms-stopped' && why.name === name);
 	const occasion =
 		stopped && state !== 'notified' ? occasionOf(back.kind, back.about, stopped) : back;
@@ -100,16 +105,19 @@ function ofReturn(host: string, record: ClosedIncident, findings: readonly Findi
 }
 
 /** A controller that cannot work. */
-export const failingOccasion = (found: Finding, ...about: readonly string[]): Occasion => ({
+export const monitorFailingTrigger = (
+	found: Finding,
+	...about: readonly string[]
+): EventTrigger => ({
 	...occasionOf('controller-fails', [found.code, ...about, found.level], found),
 	patienceMs: found.code === 'controller-cannot-notify' ? masakariMs : restartMs,
 });
 
 /** A trouble that several controllers have is one occasion. It is critical if all have it. */
-function ofControllers(world: World): Occasion[] {
+function ofControllers(world: World): EventTrigger[] {
 	const { settings, stored } = world;
-	const views = livingViews(world);
-	if (views.length === 0) return [failingOccasion(finding('no-controller-works', 2, {}))];
+	const views = liveViews(world);
+	if (views.length === 0) return [monitorFailingTrigger(finding('no-controller-works', 2, {}))];
 	const firstWith = (errorOf: (name: string, view: View) => string | null | undefined) => {
 		const ill = views.flatMap(([controller, view]) => {
 			const error = errorOf(controller, view);
@@ -120,14 +128,14 @@ function ofControllers(world: World): Occasion[] {
 	};
 	return [
 		...silentControllers(world).map((controller) =>
-			failingOccasion(finding('controller-silent', 1, { controller }), controller),
+			monitorFailingTrigger(finding('controller-silent', 1, { controller }), controller),
 		),
 		...firstWith((name) => stored.notifiers[name]?.value.faults[0]).map(({ level, why }) =>
-			failingOccasion(finding('controller-cannot-notify', level, why)),
+			monitorFailingTrigger(finding('controller-cannot-notify', level, why)),
 		),
 		...settings.networks.flatMap((network) =>
 			firstWith((_, view) => view.networks[network]).map(({ level, why }) =>
-				failingOccasion(finding('network-unreadable', level, { ...why, network }), network),
+				monitorFailingTrigger(finding('network-unreadable', level, { ...why, network }), network),
 			),
 		),
 	];
@@ -138,13 +146,13 @@ const blocking: readonly Code[] = ['lock-stuck', 'key-unreadable', 'key-too-new'
 
 /** What one look means for the events. */
 export interface Sight {
-	readonly occasions: readonly Occasion[];
+	readonly occasions: readonly EventTrigger[];
 	/** Whether a host lives again that this `witness` had seen dead. */
 	readonly isBack: (host: string, witness: string) => boolean;
 }
 
 /** All that people should hear of now. */
-export function decideSight(planned: Planned, kvPrefix?: string): Sight {
+export function decideSight(planned: Plan, kvPrefix?: string): Sight {
 	const { world, view } = planned;
 	const { stored, self, settings, uptime } = world;
 	const now = wallTime(world.now, world.masakari);
@@ -157,7 +165,9 @@ export function decideSight(planned: Planned, kvPrefix?: string): Sight {
 	return {
 		occasions: [
 			...ofControllers(world),
-			...findings.filter(({ code }) => blocking.includes(code)).map((one) => failingOccasion(one)),
+			...findings
+				.filter(({ code }) => blocking.includes(code))
+				.map((one) => monitorFailingTrigger(one)),
 			...ended,
 			...findings.flatMap((found) => ofFailedRecovery(found, stored)),
 			...Object.entries(stored.incidents).flatMap(([host, { value }]) => ofRecovery(host, value)),
@@ -166,8 +176,8 @@ export function decideSight(planned: Planned, kvPrefix?: string): Sight {
 		isBack: (host, witness) => {
 			// Controllers that see a host differently would call it dead and back in turns.
 			if (witness !== self && stored.views[witness]) return false;
-			if (stored.incidents[host] || judgeOne(host, world).verdict !== 'none') return false;
-			return (uptime - (view.hosts[host]?.back ?? -Infinity)) * 1000 >= settings.confirmMs;
+			if (stored.incidents[host] || evaluateHost(host, world).verdict !== 'none') return false;
+			return (uptime - (returnedAt(view.hosts[host]) ?? -Infinity)) * 1000 >= settings.confirmMs;
 		},
 	};
 }

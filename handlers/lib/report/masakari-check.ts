@@ -15,12 +15,12 @@ import type { Snapshot } from '../model/kv.ts';
 import { decideVerdict } from '../model/matrix.ts';
 import { isNotifiable, keyOf } from '../model/names.ts';
 import type {
-	KnownRight,
+	KnownPermission,
 	MasakariFacts,
 	NotificationRow,
 	SegmentHost,
 } from '../model/openstack.ts';
-import { isInForce, isNear, type Stored, type World } from '../model/world.ts';
+import { isClockOffsetAllowed, isInForce, type Stored, type World } from '../model/world.ts';
 import { finding } from './findings.ts';
 
 /** What of the world Masakari is compared with. */
@@ -34,7 +34,7 @@ type Seen = Pick<World, 'settings' | 'reads' | 'stored' | 'now'>;
 export function decideMasakariFindings(
 	seen: Seen,
 	facts: MasakariFacts,
-	right: KnownRight | null,
+	right: KnownPermission | null,
 ): Finding[] {
 	if (!facts.ok) return [finding('masakari-unreadable', 2, { error: facts.error })];
 	const comparison = compare(seen, facts);
@@ -91,7 +91,7 @@ export function findForged(
 	});
 }
 
-function findRight(right: KnownRight | null, now: number): Finding[] {
+function findRight(right: KnownPermission | null, now: number): Finding[] {
 	const found: Finding[] = [];
 	if (right?.refusal) found.push(finding('masakari-refuses', 2, right.refusal));
 	if (right?.ends_at && endsSoon(right, now)) {
@@ -102,7 +102,7 @@ function findRight(right: KnownRight | null, now: number): Finding[] {
 
 function findClock({ offsetMs }: Extract<MasakariFacts, { ok: true }>): Finding[] {
 	if (offsetMs === null) return [finding('clock-unknown', 1, {})];
-	if (isNear(offsetMs)) return [];
+	if (isClockOffsetAllowed(offsetMs)) return [];
 	return [finding('clock-wrong', 2, { seconds: Math.round(offsetMs / 1000) })];
 }
 

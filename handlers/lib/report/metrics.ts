@@ -4,9 +4,9 @@ import type { Metric, Sample } from './prometheus.ts';
 
 import { gates } from '../decide/gates/gates.ts';
 import { states } from '../decide/network/snapshot.ts';
-import { holdsOn, type Planned } from '../decide/plan.ts';
-import { stillReports } from '../decide/recovery/compute-service.ts';
-import { returnedTroubles, troubleOf } from '../decide/recovery/vms.ts';
+import { holdsOn, type Plan } from '../decide/plan.ts';
+import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
+import { recoveryProblem, returnedProblems } from '../decide/recovery/vms.ts';
 import { levelNames } from '../messages/findings.ts';
 import type { Finding } from '../model/finding.ts';
 import { finalStatuses, type Incident } from '../model/incident.ts';
@@ -36,13 +36,13 @@ function stateOf(incident: Incident, now: number): string {
 	const { state, masakari_status = 'new', acknowledged } = incident;
 	if (state !== 'notified') return state;
 	if (acknowledged) return 'acknowledged';
-	if (stillReports(incident)) return 'alive';
+	if (stillSendsHeartbeats(incident)) return 'alive';
 	return masakari_status === 'ignored'
 		? masakari_status
-		: (troubleOf(incident, now) ?? masakari_status);
+		: (recoveryProblem(incident, now) ?? masakari_status);
 }
 
-function hostMetrics(planned: Planned): Metric[] {
+function hostMetrics(planned: Plan): Metric[] {
 	const { view, world } = planned;
 	const listed = Object.entries(world.snapshots).flatMap(([network, snapshot]) =>
 		states.map((state) => {
@@ -60,7 +60,7 @@ function hostMetrics(planned: Planned): Metric[] {
 		host,
 		record: value,
 	}));
-	const opened = [...open, ...returnedTroubles(world)].map(({ host, record }) => {
+	const opened = [...open, ...returnedProblems(world)].map(({ host, record }) => {
 		return {
 			labels: { host, state: stateOf(record, world.now) },
 			value: Math.round(record.opened_at / 1000),
@@ -74,7 +74,7 @@ function hostMetrics(planned: Planned): Metric[] {
 	];
 }
 
-function controllerMetrics({ view, world }: Planned, version: string): Metric[] {
+function controllerMetrics({ view, world }: Plan, version: string): Metric[] {
 	const { digest, stored, now } = world;
 	const pauses = Object.values(stored.paused?.value.pauses ?? {});
 	const isPaused = pauses.some((pause) => isInForce(pause, now));
@@ -107,7 +107,7 @@ function totalMetrics({ stored }: World): Metric[] {
 }
 
 /** Everything that one look of a controller tells in numbers, Masakari aside. */
-export const decideMetrics = (planned: Planned, version: string): Metric[] => [
+export const decideMetrics = (planned: Plan, version: string): Metric[] => [
 	...controllerMetrics(planned, version),
 	...hostMetrics(planned),
 	...totalMetrics(planned.world),

@@ -1,20 +1,20 @@
-import type { Letter } from '../model/event.ts';
-import { letterShape } from '../model/event.ts';
+import type { QueuedEvent } from '../model/event.ts';
+import { queuedEventShape } from '../model/event.ts';
 
 /**
  * Which events are sent, by whom and when. An event is written down before its program starts, and counts as sent once
  * that has ended well: so it arrives at least once, whichever controller dies. No recovery reads any of this.
  */
 
-import { shortenWords } from '../messages/text.ts';
+import { shortenMessage } from '../messages/text.ts';
 import type { Finding } from '../model/finding.ts';
-import * as is from '../shape.ts';
-import { backOccasion, type Occasion, type Sight } from './event-triggers.ts';
+import * as shape from '../shape.ts';
+import { type EventTrigger, hostBackTrigger, type Sight } from './event-triggers.ts';
 import { finding } from './findings.ts';
 
 /** KV `events/`, and `events.json` in `cache_dir`. */
-export type Outbox = is.TypeOf<typeof outboxShape>;
-export const outboxShape = is.kvValue({ letters: is.listOf(letterShape) });
+export type Outbox = shape.TypeOf<typeof outboxShape>;
+export const outboxShape = shape.kvValue({ letters: shape.listOf(queuedEventShape) });
 
 type Letters = Outbox['letters'];
 
@@ -43,10 +43,10 @@ export const eventLimits = {
 	letters: 100,
 };
 
-const keyOfOccasion = ({ kind, about }: Occasion) => [kind, ...about].join(':');
+const keyOfOccasion = ({ kind, about }: EventTrigger) => [kind, ...about].join(':');
 
 /** The letter for an occasion that is new. */
-export function letterOf(occasion: Occasion, { self, now }: Moment): Letter {
+export function queuedEventOf(occasion: EventTrigger, { self, now }: Moment): QueuedEvent {
 	const { kind, host, level, code, fix, patienceMs, actor = self } = occasion;
 	const key = keyOfOccasion(occasion);
 	return {
@@ -57,7 +57,7 @@ export function letterOf(occasion: Occasion, { self, now }: Moment): Letter {
 		host,
 		level,
 		code,
-		text: shortenWords(occasion, 400),
+		text: shortenMessage(occasion, 400),
 		fix,
 		state: patienceMs ? 'young' : 'due',
 		at: now,
@@ -71,10 +71,10 @@ export function letterOf(occasion: Occasion, { self, now }: Moment): Letter {
 }
 
 /** A letter whose occasion still stands. That is not written down at every look. */
-function seenAgain(letter: Letter, occasion: Occasion, moment: Moment): Letter {
+function seenAgain(letter: QueuedEvent, occasion: EventTrigger, moment: Moment): QueuedEvent {
 	const { self, now } = moment;
 	if (letter.state === 'young' && now - letter.at >= (occasion.patienceMs ?? 0)) {
-		return { ...letterOf(occasion, moment), state: 'due' };
+		return { ...queuedEventOf(occasion, moment), state: 'due' };
 	}
 	const isFresh = Math.abs(now - letter.seen_at) < eventLimits.sameMs / 5;
 	return isFresh ? letter : { ...letter, seen_at: now, seen_by: self };
@@ -82,7 +82,7 @@ function seenAgain(letter: Letter, occasion: Occasion, moment: Moment): Letter {
 
 /** Whether a letter stays although this controller does not see its occasion. */
 function isKept(
-	{ state, kind, seen_at, seen_by, next_try }: Letter,
+	{ state, kind, seen_at, seen_by, next_try }: QueuedEvent,
 	{ self, now }: Moment,
 ): boolean {
 	if (state === 'young' && seen_by === self) return false;
@@ -92,10 +92,10 @@ function isKept(
 }
 
 /** The letters after one look. */
-export function decideLetters(before: Letters, sight: Sight, moment: Moment): Letters {
+export function decideQueue(before: Letters, sight: Sight, moment: Moment): Letters {
 	const fresh = new Map(sight.occasions.map((one) => [keyOfOccasion(one), one]));
 	const returned = new Map<string, number>();
-	const letters = before.flatMap((letter): Letter[] => {
+	const letters = before.flatMap((letter): QueuedEvent[] => {
 		const { id, key, kind, host, state, seen_at, seen_by, at } = letter;
 		const occasion = fresh.get(key);
 		fresh.delete(key);
@@ -109,22 +109,25 @@ export function decideLetters(before: Letters, sight: Sight, moment: Moment): Le
 			? [{ ...letter, key: id }]
 			: [letter];
 	});
-	const add = (occasion: Occasion) => {
+	const add = (occasion: EventTrigger) => {
 		const count = letters.filter(({ kind }) => kind === occasion.kind).length;
-		if (count < eventLimits.letters) letters.push(letterOf(occasion, moment));
+		if (count < eventLimits.letters) letters.push(queuedEventOf(occasion, moment));
 	};
 	for (const occasion of fresh.values()) add(occasion);
 	for (const [host, since] of returned) {
 		const isTold = letters.some(
 			(one) => one.kind === 'host-back' && one.host === host && one.at > since,
 		);
-		if (!isTold) add(backOccasion(host, since));
+		if (!isTold) add(hostBackTrigger(host, since));
 	}
 	return letters;
 }
 
 /** The controller that has acted tries first. After a failure the others do: their way out may work. */
-function maySend({ state, kind, sender, tries, next_try }: Letter, { self, now }: Moment): boolean {
+function maySend(
+	{ state, kind, sender, tries, next_try }: QueuedEvent,
+	{ self, now }: Moment,
+): boolean {
 	if (state !== 'due') return false;
 	if (kind === 'test') return sender === self && tries === 0;
 	const hasTurn = (sender === self) === (tries === 0);
@@ -133,7 +136,7 @@ function maySend({ state, kind, sender, tries, next_try }: Letter, { self, now }
 }
 
 /** The letter that this controller sends next, as it is written down first. One that fails keeps no other waiting. */
-export function nextLetter(letters: Letters, moment: Moment): Letter | null {
+export function nextQueuedEvent(letters: Letters, moment: Moment): QueuedEvent | null {
 	const [next] = letters.filter((one) => maySend(one, moment)).sort((a, b) => a.tries - b.tries);
 	if (!next) return null;
 	return {
@@ -145,7 +148,7 @@ export function nextLetter(letters: Letters, moment: Moment): Letter | null {
 }
 
 /** A letter after its program has ended: with this error, or with null. */
-export function afterTry(letter: Letter, error: string | null, now: number): Letter {
+export function afterTry(letter: QueuedEvent, error: string | null, now: number): QueuedEvent {
 	if (error === null) return { ...letter, state: 'sent', text: '', fix: null, error };
 	const { tries, firstPauseMs, longestPauseMs } = eventLimits;
 	const state = letter.tries >= tries || letter.kind === 'test' ? 'lost' : 'due';

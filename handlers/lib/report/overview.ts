@@ -1,27 +1,27 @@
 /** What `hostmonitor status` tells: the findings of the whole cloud, and each of them once. */
 
-import { livingViews } from '../decide/host/state.ts';
+import { liveViews } from '../decide/host/state.ts';
 import { otherViews, silentControllers } from '../decide/host/vote.ts';
-import type { Planned } from '../decide/plan.ts';
+import type { Plan } from '../decide/plan.ts';
 import { textForOthers } from '../messages/findings.ts';
 import type { Code, Finding } from '../model/finding.ts';
 import { hostOf } from '../model/names.ts';
 import { finding, worstFirst } from './findings.ts';
 import { notifierFaults } from './masakari-check.ts';
 import { decideFindings } from './pipeline-check.ts';
-import { decideProtection, type Lack } from './protection.ts';
+import { decideProtection, type Unprotected } from './protection.ts';
 
 /** Who is protected, and all that is wrong, the worst first. */
 interface Overview {
-	readonly protection: ReadonlyMap<string, Lack | null>;
+	readonly protection: ReadonlyMap<string, Unprotected | null>;
 	readonly findings: readonly Finding[];
 }
 
 /** What is wrong with the other controllers. */
-function findControllers({ world }: Planned): Finding[] {
+function findControllers({ world }: Plan): Finding[] {
 	const { stored } = world;
 	// Then nobody is protected, and that is told.
-	if (livingViews(world).length === 0) return [];
+	if (liveViews(world).length === 0) return [];
 	const found: Finding[] = silentControllers(world).map((controller) =>
 		finding('controller-silent', 1, { controller }),
 	);
@@ -53,11 +53,17 @@ function hostsOf({ code, host, why }: Finding): string[] {
 }
 
 /** Reasons why no host is protected that the checks' own findings always tell. */
-const told: readonly Lack['reason'][] = ['paused', 'unreadable', 'lock', 'notifiers', 'networks'];
+const told: readonly Unprotected['reason'][] = [
+	'paused',
+	'unreadable',
+	'lock',
+	'notifiers',
+	'networks',
+];
 
 /** What the checks find, what the other controllers say, and why any other host is not protected. */
 export function decideOverview(
-	planned: Planned,
+	planned: Plan,
 	masakari: readonly Finding[],
 	kvPrefix?: string,
 ): Overview {
@@ -83,7 +89,7 @@ export function decideOverview(
 const particular = ['name', 'uuid', 'key', 'others', 'at', 'first_at', 'last_at'];
 
 /** The same for hosts that may share a line. An error of Masakari or of a BMC may name its host. */
-const troubleOf = ({ code, level, why }: Finding, name: string): string =>
+const recoveryProblem = ({ code, level, why }: Finding, name: string): string =>
 	JSON.stringify([code, level, why], (key, value: unknown) => {
 		if (particular.includes(key)) return undefined;
 		return key === 'error' && typeof value === 'string' ? value.replaceAll(name, '') : value;
@@ -112,7 +118,7 @@ export function groupFindings(findings: readonly Finding[]): Group[] {
 			if (shown.has(host)) continue;
 			shown.add(host);
 		}
-		const trouble = troubleOf(found, why.name);
+		const trouble = recoveryProblem(found, why.name);
 		const group = groups.get(trouble);
 		if (group) group.others.push(why.name);
 		else groups.set(trouble, { first: found, others: [] });

@@ -1,12 +1,12 @@
 import { isNewOutage, outageOf } from '../decide/host/outage.ts';
 import { isBounded } from '../decide/host/recover-override.ts';
-import { isDue } from '../decide/host/state.ts';
+import { isFailed } from '../decide/host/state.ts';
 import { otherViews } from '../decide/host/vote.ts';
-import type { Planned } from '../decide/plan.ts';
-import { returnedTroubles, stoppedOutages } from '../decide/recovery/vms.ts';
+import type { Plan } from '../decide/plan.ts';
+import { returnedProblems, stoppedOutages } from '../decide/recovery/vms.ts';
 import { deadWatches } from '../decide/watches.ts';
 import type { Code, Finding } from '../model/finding.ts';
-import { isSilent } from '../model/health.ts';
+import { isUnreachable } from '../model/health.ts';
 import { gateNames } from '../model/hold.ts';
 import { keyOf } from '../model/names.ts';
 import { isInForce, type Stored, type World } from '../model/world.ts';
@@ -20,7 +20,7 @@ const longestLockMs = 120_000;
  * Reported hosts that are down by another write of their serfHealth than when they were reported: the host was up for
  * a moment, and is dead a second time, or that network's Consul was restored and wrote the old outage anew.
  */
-export function findRepeated({ hosts, world }: Planned, kvPrefix: string): Finding[] {
+export function findRepeated({ hosts, world }: Plan, kvPrefix: string): Finding[] {
 	return Object.entries(world.stored.incidents).flatMap(([host, { value }]): Finding[] => {
 		const facts = hosts.get(host);
 		if (facts?.verdict !== 'recovery' || value.state !== 'notified') return [];
@@ -29,7 +29,7 @@ export function findRepeated({ hosts, world }: Planned, kvPrefix: string): Findi
 		const known = Object.fromEntries(Object.entries(now).filter(([n]) => outages[n] !== undefined));
 		if (!isNewOutage(facts, known, outages, world)) return [];
 		const key = `${kvPrefix}/hosts/${keyOf(host)}`;
-		const why = { name, uuid, key, ...(!isSilent(facts.vector) && { lives: true as const }) };
+		const why = { name, uuid, key, ...(!isUnreachable(facts.vector) && { lives: true as const }) };
 		return [{ ...finding('died-again', acknowledged ? 1 : 2, why), host }];
 	});
 }
@@ -46,12 +46,12 @@ function findStopped(world: World): Finding[] {
 const noticeMs = 1_800_000;
 
 /** Hosts that are down, and whose maintenance ends soon, or the last pause that holds them. */
-function findEnding({ hosts, world: { stored, now } }: Planned): Finding[] {
+function findEnding({ hosts, world: { stored, now } }: Plan): Finding[] {
 	const pauses = Object.values(stored.paused?.value.pauses ?? {}).filter((said) =>
 		isInForce(said, now),
 	);
 	return [...hosts.values()].flatMap(({ name, verdict, vector, maintenance, incident }) => {
-		const isDown = verdict === 'recovery' || isSilent(vector);
+		const isDown = verdict === 'recovery' || isUnreachable(vector);
 		const isReported = incident?.state === 'notified';
 		if (!isDown || isReported || maintenance?.kind === 'consul-maint') return [];
 		const holding = maintenance ? [maintenance.said] : pauses;
@@ -78,7 +78,7 @@ export const findUnreadable = ({ unreadable }: Stored, prefix: string): Finding[
 	);
 
 /** What is wrong with the controllers, their networks and their watches. */
-function findPipeline({ view, world }: Planned, kvPrefix: string): Finding[] {
+function findPipeline({ view, world }: Plan, kvPrefix: string): Finding[] {
 	const { stored, reads, now, digest } = world;
 	const found: Finding[] = [];
 	for (const [network, error] of Object.entries(view.networks)) {
@@ -107,7 +107,7 @@ function findPipeline({ view, world }: Planned, kvPrefix: string): Finding[] {
 }
 
 /** Everything that an operator should know, the worst first. */
-export function decideFindings(planned: Planned, kvPrefix = 'hostmonitor'): Finding[] {
+export function decideFindings(planned: Plan, kvPrefix = 'hostmonitor'): Finding[] {
 	const { hosts, world } = planned;
 	const { incidents } = world.stored;
 	const found = [
@@ -121,7 +121,7 @@ export function decideFindings(planned: Planned, kvPrefix = 'hostmonitor'): Find
 	for (const [host, { value }] of Object.entries(incidents)) {
 		found.push({ ...findIncident(host, value, planned), host });
 	}
-	for (const { host, record } of returnedTroubles(world)) {
+	for (const { host, record } of returnedProblems(world)) {
 		found.push({ ...findRecovery(record, true, world.now), host });
 	}
 	for (const facts of hosts.values()) {
@@ -155,7 +155,7 @@ export interface Watched {
 }
 
 /** What the check tells of a cloud that is well. */
-export function countWatched({ world }: Planned): Watched {
+export function countWatched({ world }: Plan): Watched {
 	const { settings, snapshots, stored, now } = world;
 	const listed = Object.values(snapshots);
 	const hosts = new Set(
@@ -169,10 +169,10 @@ export function countWatched({ world }: Planned): Watched {
 }
 
 /** How many hosts are due after a cycle, and how many are held. */
-export function countDead({ view }: Planned): { due: number; held: number } {
+export function countDead({ view }: Plan): { due: number; held: number } {
 	const opinions = Object.values(view.hosts);
 	return {
-		due: opinions.filter(isDue).length,
+		due: opinions.filter(isFailed).length,
 		held: opinions.filter(({ held }) => Object.keys(held).length > 0).length,
 	};
 }

@@ -1,17 +1,17 @@
 /** Which hosts Masakari would be told of if they died now, and why not of the others. */
 
-import { partedOn } from '../decide/host/address.ts';
-import { livingViews } from '../decide/host/state.ts';
+import { addressChanges } from '../decide/host/address.ts';
+import { liveViews } from '../decide/host/state.ts';
 import { otherViews } from '../decide/host/vote.ts';
 import { vectorsOf } from '../decide/network/snapshot.ts';
-import { holdsOn, type Planned } from '../decide/plan.ts';
-import { death, forActing, suppose } from '../decide/what-if.ts';
+import { holdsOn, type Plan } from '../decide/plan.ts';
+import { forActing, vectorAfterCrash, whatIf } from '../decide/what-if.ts';
 import type { Finding } from '../model/finding.ts';
 import type { GateName } from '../model/hold.ts';
-import type { Seen, World } from '../model/world.ts';
+import type { PlanContext, World } from '../model/world.ts';
 import { findBmcFault } from './fencing-check.ts';
 import { finding } from './findings.ts';
-import { findParted, heldHost } from './host-findings.ts';
+import { findAddressChange, heldHost } from './host-findings.ts';
 import { findLock } from './pipeline-check.ts';
 
 /** In one word, what keeps a host from being protected: a label of a metric. The last four concern all hosts. */
@@ -28,15 +28,15 @@ type Reason =
 	| 'networks';
 
 /** What keeps a host from being protected. */
-export type Lack = Finding & { readonly reason: Reason };
+export type Unprotected = Finding & { readonly reason: Reason };
 
 /**
  * What keeps every host from being protected; null if nothing does. `faults` are what keeps this controller from telling
  * Masakari.
  */
-function lackOfAll(world: World, faults: readonly Finding[], kvPrefix: string): Lack | null {
+function lackOfAll(world: World, faults: readonly Finding[], kvPrefix: string): Unprotected | null {
 	const { stored } = world;
-	if (livingViews(world).length === 0) {
+	if (liveViews(world).length === 0) {
 		return { reason: 'controllers', ...finding('no-controller-works', 1, {}) };
 	}
 	const [stuck] = findLock(world, kvPrefix);
@@ -51,7 +51,7 @@ function lackOfAll(world: World, faults: readonly Finding[], kvPrefix: string): 
 function bmcFault(host: string, world: World): string | null {
 	const { settings, stored } = world;
 	if (settings.fencing.mode === 'none') return null;
-	const known = livingViews(world).flatMap(([name]) => stored.bmcs[name]?.value ?? []);
+	const known = liveViews(world).flatMap(([name]) => stored.bmcs[name]?.value ?? []);
 	const found = known.flatMap(({ faults }) => faults[host] ?? []);
 	return found.length === known.length ? (found[0] ?? null) : null;
 }
@@ -60,18 +60,18 @@ function bmcFault(host: string, world: World): string | null {
  * What keeps one living host from being protected: all that would hold it if it died now, and alone. On a network that no
  * controller can read, nobody would see that it is down.
  */
-function lackOf(host: string, unread: readonly string[], seen: Seen): Lack | null {
+function lackOf(host: string, unread: readonly string[], seen: PlanContext): Unprotected | null {
 	const lost = Object.fromEntries(unread.map((network) => [network, 'unknown' as const]));
-	const { facts, holds } = suppose(host, { ...death(host, seen), ...lost }, seen);
+	const { facts, holds } = whatIf(host, { ...vectorAfterCrash(host, seen), ...lost }, seen);
 	const { name, vector, verdict } = facts;
 	if (verdict === 'undecided' && unread.length > 0) {
 		return { reason: 'networks', ...finding('networks-lost', 1, { networks: unread }) };
 	}
 	if (verdict === 'undecided') {
-		const parted = partedOn(host, seen).find(
+		const parted = addressChanges(host, seen).find(
 			({ network, moved_to }) => moved_to === null || vector[network] === 'unknown',
 		);
-		if (parted) return { reason: 'moved', ...findParted(facts, parted, seen) };
+		if (parted) return { reason: 'moved', ...findAddressChange(facts, parted, seen) };
 		const unseen = Object.keys(vector).filter((network) => vector[network] === 'unknown');
 		return { reason: 'unseen', ...finding('host-unseen', 1, { name, networks: unseen }) };
 	}
@@ -87,7 +87,7 @@ function lackOf(host: string, unread: readonly string[], seen: Seen): Lack | nul
 }
 
 /** A host that is down, or has an open incident: it would not be told of again. */
-function lackOfDead(host: string, planned: Planned): Lack | null {
+function lackOfDead(host: string, planned: Plan): Unprotected | null {
 	const facts = planned.hosts.get(host);
 	if (facts?.verdict !== 'recovery' && !facts?.incident) return null;
 	const { name } = facts;
@@ -105,15 +105,15 @@ function lackOfDead(host: string, planned: Planned): Lack | null {
  * Masakari, and what it has not asked Masakari does not count.
  */
 export function decideProtection(
-	planned: Planned,
+	planned: Plan,
 	faults: readonly Finding[],
 	kvPrefix = 'hostmonitor',
-): ReadonlyMap<string, Lack | null> {
+): ReadonlyMap<string, Unprotected | null> {
 	const { world, view } = planned;
 	const { settings, snapshots } = world;
 	const everybody = lackOfAll(world, faults, kvPrefix);
 	// Without other opinions nobody else falls at the same time.
-	const seen: Seen = { ...forActing(world), opinions: new Map() };
+	const seen: PlanContext = { ...forActing(world), states: new Map() };
 	const views = [view, ...otherViews(world).map(([, other]) => other)];
 	const unread = settings.networks.filter((n) => views.every(({ networks }) => networks[n]));
 	return new Map(

@@ -1,13 +1,13 @@
 /** The hosts that an operator can mean. */
 
 import {
-	fitsOf,
+	expandRanges,
 	hostsOfConsul,
 	isPattern,
-	mostUnfolded,
+	matchesOf,
+	maxExpandedNames,
 	searchIn,
 	shortOf,
-	unfold,
 	withoutDot,
 } from '../../../handlers/lib/decide/network/host-match.ts';
 import { states } from '../../../handlers/lib/decide/network/snapshot.ts';
@@ -71,9 +71,9 @@ export function nearNames(word: string, known: Iterable<string>): string[] {
 /** The names in these words, with lists and ranges unfolded. */
 function namesIn(words: readonly string[], known?: ReadonlySet<string>): string[] {
 	const names = words.flatMap((word) => {
-		const unfolded = known?.has(hostOf(word)) ? [word] : unfold(word);
+		const unfolded = known?.has(hostOf(word)) ? [word] : expandRanges(word);
 		if (unfolded) return unfolded;
-		throw new UsageError(`${quote(word)} stands for more than ${mostUnfolded} hosts`);
+		throw new UsageError(`${quote(word)} stands for more than ${maxExpandedNames} hosts`);
 	});
 	if (names.length === 0) throw new UsageError('HOST is missing');
 	return names;
@@ -108,7 +108,7 @@ export function findHosts(
 	known: ReadonlySet<string>,
 	{ mayBeNew = false } = {},
 ): string[] {
-	const found = fitsOf(namesIn(words, known), known).flatMap(({ name, hosts, isAmbiguous }) => {
+	const found = matchesOf(namesIn(words, known), known).flatMap(({ name, hosts, isAmbiguous }) => {
 		if (isAmbiguous)
 			throw new InputError(`${name} fits several hosts, say which: ${firstNames(hosts)}`);
 		const [first = name] = hosts;

@@ -50,7 +50,7 @@ export function findMasakari(
 	world: Awaited<ReturnType<typeof observeAll>>,
 	{ requester }: Operator,
 ): Finding[] {
-	const right = world.stored.rightToNotify?.value.answers[requester ?? ''] ?? null;
+	const right = world.stored.notifyPermissions?.value.answers[requester ?? ''] ?? null;
 	return decideMasakariFindings(world, world.masakari, right);
 }
 

@@ -1,7 +1,11 @@
 /** What commands ask in addition to what the controllers read. No decision rests on it. */
 
-import { type RoomReading, readRoom, readRoomReport } from '../../../handlers/lib/act/capacity.ts';
-import type { RoomReport } from '../../../handlers/lib/capacity/report.ts';
+import {
+	type CapacityReading,
+	readCapacity,
+	readCapacityReport,
+} from '../../../handlers/lib/act/capacity.ts';
+import type { CapacityReport } from '../../../handlers/lib/capacity/report.ts';
 import type { ComputeService } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import { type Consul, readJson } from '../../../handlers/lib/io/consul-client.ts';
 import { authorizeBy } from '../../../handlers/lib/io/openstack/keystone-client.ts';
@@ -24,9 +28,9 @@ export interface Survey {
 	/** Nova's compute services; none where nobody says where Nova is. */
 	readServices(): Promise<{ services: readonly ComputeService[]; findings: readonly Finding[] }>;
 	/** What the check `room` last found. Null without Keystone. */
-	readRoomReport(): RoomReport | null;
+	readRoomReport(): CapacityReport | null;
 	/** The room that there is now; `host` is Nova's name of the host that matters most. Null without Keystone. */
-	readRoom(host?: string): Promise<RoomReading | null>;
+	readRoom(host?: string): Promise<CapacityReading | null>;
 	/** Whether `events` is set in vain. */
 	findEventsCheck(): Promise<Finding[]>;
 	/** The same world without the views of controllers that have stopped. Consul keeps a view for two minutes more. */
@@ -61,17 +65,17 @@ export function openSurvey(config: Config, hub: Consul, { env, signal }: Run): S
 			if (!answer || answer.status === 0) return { services: [], findings: [] };
 			return { services: [], findings: [finding('nova-unlisted', 1, { error: answer.error })] };
 		},
-		readRoomReport: () => readRoomReport(config, Date.now()),
+		readRoomReport: () => readCapacityReport(config, Date.now()),
 		readRoom: async (host) =>
-			config.masakari.auth === 'none' ? null : await readRoom(config, { env, signal }, host),
+			config.masakari.auth === 'none' ? null : await readCapacity(config, { env, signal }, host),
 		findEventsCheck: async () =>
 			!config.eventProgram || 'hostmonitor-events' in (await readOwnChecks())
 				? []
 				: [finding('events-not-loaded', 1, {})],
 		withoutStopped: async (world) => {
-			const { stored, self, now, lookedAt } = world;
+			const { stored, self, now, observedAt } = world;
 			// While this controller works, somebody does. Its own signs are newer than the catalog's.
-			if (lookedAt !== null && Math.abs(now - lookedAt) < lookMs) return world;
+			if (observedAt !== null && Math.abs(now - observedAt) < lookMs) return world;
 			if (isWorking(Object.values(await readOwnChecks()))) return world;
 			const rule = config.settings.nodeNames[config.settings.hub];
 			const working = (await get('/v1/health/service/hostmonitor', parseServiceHealth))

@@ -4,14 +4,14 @@ import { BlockList, isIPv4 } from 'node:net';
 import { askBmcs } from '../../../handlers/lib/act/fence.ts';
 import type { Context } from '../../../handlers/lib/context.ts';
 import { hostsOfConsul } from '../../../handlers/lib/decide/network/host-match.ts';
-import { parseDoor } from '../../../handlers/lib/decide/network/reading.ts';
+import { parseAddress } from '../../../handlers/lib/decide/network/reading.ts';
 import { currentSnapshots, vectorsOf } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { messageOf } from '../../../handlers/lib/errors.ts';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import { openFence } from '../../../handlers/lib/io/fence-agents.ts';
 import type { Kv } from '../../../handlers/lib/io/kv.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import type { Reaches, Readable } from '../../../handlers/lib/model/health.ts';
+import type { ReachChecks, Readable } from '../../../handlers/lib/model/health.ts';
 import { keyOf } from '../../../handlers/lib/model/names.ts';
 import type { World } from '../../../handlers/lib/model/world.ts';
 import {
@@ -105,7 +105,7 @@ export function findStrayAddresses(
 		finding('address-stray', 1, { name, network, address, expected, found });
 	if (!interfaces[expected]) return [finding('interface-missing', 1, { network, expected })];
 	const others = livingDoors(reading).flatMap(({ name, door }) => {
-		const { address } = parseDoor(door);
+		const { address } = parseAddress(door);
 		const near = all.filter(({ cidr }) => isWithin(address, cidr)).map(({ on }) => on);
 		return near[0] && !near.includes(expected) && address !== own.address
 			? [stray(name, address, near[0])]
@@ -120,15 +120,15 @@ const knocksAtOnce = 200;
 export async function tryDoors(
 	network: string,
 	reading: Readable,
-	knock: Context['knock'],
+	probe: Context['probe'],
 ): Promise<Finding[]> {
 	const doors = livingDoors(reading);
 	const names: string[] = [];
 	while (doors.length > 0) {
-		const knocks = doors.splice(0, knocksAtOnce).map(async ({ name, door }) => {
-			if ((await knock(door)) === 'silent' && (await knock(door)) === 'silent') names.push(name);
+		const probes = doors.splice(0, knocksAtOnce).map(async ({ name, door }) => {
+			if ((await probe(door)) === 'silent' && (await probe(door)) === 'silent') names.push(name);
 		});
-		await Promise.all(knocks);
+		await Promise.all(probes);
 	}
 	return names.length > 0 ? [finding('doors-silent', 1, { network, names: names.sort() })] : [];
 }
@@ -138,7 +138,7 @@ export async function tryReaches(
 	network: string,
 	{ nodes }: Readable,
 	config: Parameters<typeof renderReaches>[0],
-	read: (hosts: readonly string[]) => Promise<Reaches | null>,
+	read: (hosts: readonly string[]) => Promise<ReachChecks | null>,
 ): Promise<Finding[]> {
 	const living = [...nodes].filter(([, { health }]) => health === 'up');
 	if (living.length === 0 || renderReaches(config, network, 'compute').length === 0) return [];

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fitsOf, searchIn } from '../../../handlers/lib/decide/network/host-match.ts';
+import { matchesOf, searchIn } from '../../../handlers/lib/decide/network/host-match.ts';
 import {
 	ConfigError,
 	InputError,
@@ -246,7 +246,9 @@ async function findInNova(
 	const names = parseServices(await ask('GET', url), url).map(({ host }) => host);
 	const known = new Map([...inSegments, ...names].map((name) => [hostOf(name), name]));
 	const all = new Set(known.keys());
-	const unknown = fitsOf(words, all).flatMap(({ name, hosts }) => (hosts.length > 0 ? [] : [name]));
+	const unknown = matchesOf(words, all).flatMap(({ name, hosts }) =>
+		hosts.length > 0 ? [] : [name],
+	);
 	if (unknown.length === 0) return findHosts(words, all).map((host) => known.get(host) ?? host);
 	throw new InputError(
 		`Nova has no compute host ${firstNames(unknown)}: it has ${firstNames(names) || 'none'}`,

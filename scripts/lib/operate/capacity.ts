@@ -1,23 +1,23 @@
 /** What `status`, `explain` and `maintenance` say of room for VMs. */
 
-import type { RoomReading } from '../../../handlers/lib/act/capacity.ts';
-import type { Cloud, Guest } from '../../../handlers/lib/capacity/cloud.ts';
+import type { CapacityReading } from '../../../handlers/lib/act/capacity.ts';
+import type { Cloud, PlacedVm } from '../../../handlers/lib/capacity/cloud.ts';
 import {
-	type Fate,
 	forecastHost,
 	forecastWithout,
 	isZoneInDoubt,
+	type Placement,
 	type Stay,
 } from '../../../handlers/lib/capacity/forecast.ts';
-import type { RoomReport } from '../../../handlers/lib/capacity/report.ts';
+import type { CapacityReport } from '../../../handlers/lib/capacity/report.ts';
 import type { Refusal } from '../../../handlers/lib/capacity/scheduler.ts';
 import { searchIn } from '../../../handlers/lib/decide/network/host-match.ts';
 import { hasRun } from '../../../handlers/lib/decide/recovery/baseline.ts';
 import {
 	awayText,
+	capacityText,
 	diskTexts,
-	doubtText,
-	roomText,
+	unknownReasonText,
 	vmCount,
 } from '../../../handlers/lib/messages/capacity.ts';
 import { firstNames, shorten } from '../../../handlers/lib/messages/text.ts';
@@ -32,14 +32,14 @@ export const diskLines = (disks: Disks): string[] =>
 	disks === 'local' || disks === 'ask' ? [`vm_disks: ${diskTexts[disks]}`] : [];
 
 /** The lines of `status`. */
-export function roomLines(report: RoomReport | null, disks: Disks, now: number): string[] {
+export function roomLines(report: CapacityReport | null, disks: Disks, now: number): string[] {
 	if (report === null) return diskLines(disks);
 	const { read_at, outlook } = report;
 	const age =
 		read_at === null ? '' : ` (read ${Math.max(0, Math.round((now - read_at) / 60_000))} min ago)`;
 	const unmoved = outlook?.vms_never_moved;
 	return [
-		`room: ${roomText(report)}${age}`,
+		`room: ${capacityText(report)}${age}`,
 		...(unmoved
 			? [`never moved, whatever the room: ${vmCount(unmoved)}; hostmonitor explain HOST says why`]
 			: []),
@@ -48,7 +48,7 @@ export function roomLines(report: RoomReport | null, disks: Disks, now: number):
 }
 
 /** An owner chose this name. It must not move the cursor, begin a line, or turn the direction of writing. */
-const nameOf = ({ name }: Guest) => shorten(name.replace(/\p{Bidi_Control}/gu, ''), 40);
+const nameOf = ({ name }: PlacedVm) => shorten(name.replace(/\p{Bidi_Control}/gu, ''), 40);
 
 const units: Readonly<Record<string, string>> = {
 	MEMORY_MB: 'MB of memory',
@@ -85,7 +85,7 @@ const stayTexts = ({ settings }: Cloud): Record<Stay, string> => ({
 });
 
 /** Why a VM would not run again; null if it would. */
-function fateText(fate: Fate, cloud: Cloud): string | null {
+function fateText(fate: Placement, cloud: Cloud): string | null {
 	if (fate.kind === 'refused') return refusalText(fate.why);
 	if (fate.kind === 'stays') return stayTexts(cloud)[fate.why];
 	const { status } = fate.vm;
@@ -95,10 +95,10 @@ function fateText(fate: Fate, cloud: Cloud): string | null {
 }
 
 /** What else an operator should know of the VMs that are moved. */
-function remarksOn(moved: readonly Guest[], cloud: Cloud, disks: Disks): string[] {
+function remarksOn(moved: readonly PlacedVm[], cloud: Cloud, disks: Disks): string[] {
 	const { host_failure_recovery_threads: atOnce, ha_enabled_instance_metadata_key: key } =
 		cloud.settings;
-	const about = (vms: readonly Guest[], text: string) =>
+	const about = (vms: readonly PlacedVm[], text: string) =>
 		vms.length > 0 ? [`${text}: ${firstNames(vms.map(nameOf))}`] : [];
 	const order = cloud.movesMarkedLast
 		? `since release 15, ${key} last`
@@ -120,8 +120,9 @@ function remarksOn(moved: readonly Guest[], cloud: Cloud, disks: Disks): string[
 }
 
 /** What a recovery would do to the VMs of a host, for `explain`. Each VM that would not run again has a line. */
-export function fatesText(host: string, reading: RoomReading, disks: Disks): string {
-	if (!reading.ok) return [`Its VMs: ${doubtText(reading.doubt)}`, ...diskLines(disks)].join('\n');
+export function fatesText(host: string, reading: CapacityReading, disks: Disks): string {
+	if (!reading.ok)
+		return [`Its VMs: ${unknownReasonText(reading.doubt)}`, ...diskLines(disks)].join('\n');
 	const { cloud } = reading;
 	if (!cloud.hosts.some(({ name }) => name === host))
 		return `Nova has no host called ${host}, so Masakari would move none of its VMs.`;
@@ -145,8 +146,8 @@ export function fatesText(host: string, reading: RoomReading, disks: Disks): str
 }
 
 /** What is left while these hosts are away, for `maintenance`. They are spelled as Consul spells them. */
-export function awayLines(hosts: readonly string[], reading: RoomReading): string[] {
-	if (!reading.ok) return [`Room meanwhile: ${doubtText(reading.doubt)}`];
+export function awayLines(hosts: readonly string[], reading: CapacityReading): string[] {
+	if (!reading.ok) return [`Room meanwhile: ${unknownReasonText(reading.doubt)}`];
 	const names = reading.cloud.hosts.map(({ name }) => name);
 	const meant = new Set(hosts.flatMap(searchIn(new Set(names.map(hostOf)))));
 	const away = names.filter((name) => meant.has(hostOf(name))).sort();

@@ -2,7 +2,7 @@
 
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { lettersInKv } from '../../../handlers/lib/act/send-events.ts';
+import { queueInKv } from '../../../handlers/lib/act/send-events.ts';
 import {
 	ConfigError,
 	DeadlineError,
@@ -12,10 +12,10 @@ import {
 } from '../../../handlers/lib/errors.ts';
 import { runEventProgram } from '../../../handlers/lib/io/event-program.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
-import { eventInput, eventWords } from '../../../handlers/lib/messages/events.ts';
+import { eventInput, eventMessages } from '../../../handlers/lib/messages/events.ts';
 import { findingLine } from '../../../handlers/lib/messages/findings.ts';
-import type { Letter } from '../../../handlers/lib/model/event.ts';
-import { eventLimits, letterOf } from '../../../handlers/lib/report/outbox.ts';
+import type { QueuedEvent } from '../../../handlers/lib/model/event.ts';
+import { eventLimits, queuedEventOf } from '../../../handlers/lib/report/outbox.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { type Call, type Command, none, userName } from '../cli/command.ts';
 import type { Operator } from '../cli/operator.ts';
@@ -23,10 +23,10 @@ import type { Operator } from '../cli/operator.ts';
 /** The check may be busy with other events for a whole run, ms. */
 const patienceMs = 120_000;
 
-function testLetter(self: string, { env }: Call): Letter {
+function testLetter(self: string, { env }: Call): QueuedEvent {
 	const now = Date.now();
-	const words = eventWords.test(userName(env));
-	return letterOf(
+	const words = eventMessages.test(userName(env));
+	return queuedEventOf(
 		{ kind: 'test', about: [self, now], level: 'info', code: null, host: null, ...words },
 		{ self, now },
 	);
@@ -35,7 +35,7 @@ function testLetter(self: string, { env }: Call): Letter {
 /** Leaves the alarm for this controller's check, and waits for what comes of it. */
 async function sendByCheck({ finalKv, self }: Operator, call: Call): Promise<string> {
 	const letter = testLetter(self, call);
-	const update = lettersInKv(finalKv);
+	const update = queueInKv(finalKv);
 	await update((letters) => [...letters, letter]);
 	call.tell(`Waiting for the check hostmonitor-events of ${self}, which runs every 10 s.`);
 	try {

@@ -3,26 +3,21 @@
 import { nameInNova } from '../../../handlers/lib/decide/gates/disks.ts';
 import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
 import { answeringAddress } from '../../../handlers/lib/decide/host/address.ts';
-import { judgeOne } from '../../../handlers/lib/decide/host/evaluate.ts';
-import { patienceMs } from '../../../handlers/lib/decide/host/outage.ts';
-import { isToRecover } from '../../../handlers/lib/decide/host/recover-override.ts';
-import { blank } from '../../../handlers/lib/decide/host/state.ts';
+import { evaluateHost } from '../../../handlers/lib/decide/host/evaluate.ts';
+import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
+import { hasRecoverOverride } from '../../../handlers/lib/decide/host/recover-override.ts';
+import { emptyState, lastOutageStart } from '../../../handlers/lib/decide/host/state.ts';
 import { otherViews, votesOnRecovery } from '../../../handlers/lib/decide/host/vote.ts';
-import { holdsOn, type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
+import { holdsOn, type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { enoughWaitSeconds } from '../../../handlers/lib/decide/recovery/vms.ts';
-import { death, type Supposed, suppose } from '../../../handlers/lib/decide/what-if.ts';
+import { vectorAfterCrash, type WhatIf, whatIf } from '../../../handlers/lib/decide/what-if.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { codedText } from '../../../handlers/lib/messages/findings.ts';
-import {
-	holdText,
-	openText,
-	supposedText,
-	wayOutOf,
-} from '../../../handlers/lib/messages/holds.ts';
+import { holdText, openText, wayOutOf, whatIfText } from '../../../handlers/lib/messages/holds.ts';
 import { vmsText, waitAdvice } from '../../../handlers/lib/messages/hosts.ts';
 import { fixes, healthText, timeText } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import { type Health, isSilent, type Vector } from '../../../handlers/lib/model/health.ts';
+import { type Health, isUnreachable, type Vector } from '../../../handlers/lib/model/health.ts';
 import { gateNames } from '../../../handlers/lib/model/hold.ts';
 import type {
 	ClosedIncident,
@@ -31,9 +26,9 @@ import type {
 	Statement,
 } from '../../../handlers/lib/model/incident.ts';
 import { hostOfRecord } from '../../../handlers/lib/model/incident.ts';
-import type { Opinion } from '../../../handlers/lib/model/kv.ts';
+import type { HostState } from '../../../handlers/lib/model/kv.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import type { HostFacts, Seen, Stored, World } from '../../../handlers/lib/model/world.ts';
+import type { HostFacts, PlanContext, Stored, World } from '../../../handlers/lib/model/world.ts';
 import { observeAll, withVms } from '../../../handlers/lib/observe.ts';
 import { heldHost } from '../../../handlers/lib/report/host-findings.ts';
 import { notifierFaults } from '../../../handlers/lib/report/masakari-check.ts';
@@ -66,15 +61,15 @@ export function parseVector(words: readonly string[], { networks }: Settings): V
 }
 
 /** Why the other controllers vote against a host that another gate holds here: most often it holds the host there, too. */
-function outvotedText(host: string, why: string, first: string, seen: Seen): string {
+function outvotedText(host: string, why: string, first: string, seen: PlanContext): string {
 	const isSame = otherViews(seen).every(([, { hosts }]) => hosts[host]?.held[first] !== undefined);
 	return isSame ? `the other controllers hold it for the same reason: ${first}` : why;
 }
 
 /** Every gate in its order, and the reason why it is open or closed. */
-function gatesText({ facts, holds, seen }: Supposed, isSupposed: boolean): string {
+function gatesText({ facts, holds, seen }: WhatIf, isSupposed: boolean): string {
 	const { host } = facts;
-	const isRecovered = isToRecover(seen, host);
+	const isRecovered = hasRecoverOverride(seen, host);
 	const closed = isSupposed ? 'WOULD HOLD' : 'HOLDS';
 	const first = holds[0]?.gate ?? '';
 	const masakari = seen.masakari?.ok ? seen.masakari : null;
@@ -95,7 +90,7 @@ function gatesText({ facts, holds, seen }: Supposed, isSupposed: boolean): strin
 		if (gate === 'outvoted' && first !== gate) {
 			return [[gate, closed, outvotedText(host, holdText(hold), first, seen)]];
 		}
-		if (isSupposed && recover) return [[gate, closed, supposedText(hold)]];
+		if (isSupposed && recover) return [[gate, closed, whatIfText(hold)]];
 		const { text } = wayOutOf(heldHost(facts, seen), hold);
 		return [[gate, closed, holdText(hold)], ...(text ? [['', '', text]] : [])];
 	});
@@ -106,7 +101,7 @@ function gatesText({ facts, holds, seen }: Supposed, isSupposed: boolean): strin
  * What comes of a host, and by which gates; `soon` says what comes of it if none holds it. Of a host that is only supposed
  * to be dead nobody is told to say `recover`.
  */
-function outcomeText(supposed: Supposed, soon: string, isSupposed = true): string {
+function outcomeText(supposed: WhatIf, soon: string, isSupposed = true): string {
 	const { name, verdict, vector } = supposed.facts;
 	if (verdict === 'none') return 'left alone, so says the matrix.';
 	if (verdict === 'undecided') {
@@ -115,7 +110,7 @@ function outcomeText(supposed: Supposed, soon: string, isSupposed = true): strin
 			unknown.length > 0
 				? `nobody can tell while ${unknown.join(', ')} is unknown`
 				: 'a node of another name has its address';
-		const mayLive = !isSilent(vector) || answeringAddress(supposed.facts, supposed.seen);
+		const mayLive = !isUnreachable(vector) || answeringAddress(supposed.facts, supposed.seen);
 		const wayOut = isSupposed || mayLive ? '' : ` If it is dead: ${fixes.recover({ name })}`;
 		return `left alone, since ${why}.${wayOut}`;
 	}
@@ -126,9 +121,10 @@ function outcomeText(supposed: Supposed, soon: string, isSupposed = true): strin
 /** The host as it is now. */
 function nowText(
 	{ name, vector, agentless, verdict }: HostFacts,
-	{ began }: Opinion,
+	state: HostState,
 	{ uptime }: World,
 ) {
+	const began = lastOutageStart(state);
 	const isDead = verdict === 'recovery' && began !== null;
 	const since = isDead ? ` It has been so for ${Math.round(uptime - began)} s.` : '';
 	return `${name}: ${healthText(vector, agentless)}.${since}`;
@@ -141,20 +137,20 @@ function nowText(
 export function decisionText(
 	host: string,
 	changes: Vector,
-	planned: Planned,
+	planned: Plan,
 	faults: readonly Finding[] = [],
 	kvPrefix?: string,
 ): string {
 	const { world, view } = planned;
-	const facts = judgeOne(host, world);
-	const opinion = view.hosts[host] ?? blank;
-	const seen = { ...world, opinions: new Map(Object.entries(view.hosts)) };
+	const facts = evaluateHost(host, world);
+	const opinion = view.hosts[host] ?? emptyState;
+	const seen = { ...world, states: new Map(Object.entries(view.hosts)) };
 	const now = nowText(facts, opinion, world);
 	const { incident } = facts;
 	const soon = (supposed: Vector) =>
-		`recovered after ${durationText(patienceMs({ ...facts.vector, ...supposed }, world.settings))}.`;
+		`recovered after ${durationText(gracePeriodMs({ ...facts.vector, ...supposed }, world.settings))}.`;
 	if (Object.keys(changes).length > 0) {
-		const outcome = outcomeText(suppose(host, changes, seen), soon(changes));
+		const outcome = outcomeText(whatIf(host, changes, seen), soon(changes));
 		return `${now}\nWith ${healthText(changes)}: ${outcome}`;
 	}
 	if (incident?.state === 'notified') {
@@ -162,10 +158,10 @@ export function decisionText(
 		return `${now}\nMasakari has been told. Status of the recovery: ${masakari_status} (${uuid}).`;
 	}
 	if (facts.verdict === 'none') {
-		const died = death(host, world);
+		const died = vectorAfterCrash(host, world);
 		const lack = decideProtection(planned, faults, kvPrefix).get(host);
 		const outcome = lack ? `not recovered: ${codedText(lack)}` : soon(died);
-		return `${now}\nIf it died now: ${outcomeText(suppose(host, died, seen), outcome)}`;
+		return `${now}\nIf it died now: ${outcomeText(whatIf(host, died, seen), outcome)}`;
 	}
 	const finding = decideFindings(planned).find(
 		(found) => found.host === host && isUnrecovered(found),

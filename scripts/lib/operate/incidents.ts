@@ -1,18 +1,18 @@
 /** Commands that settle what a dead host has left behind: forget, acknowledge. */
 
-import { listedOn, partedOn } from '../../../handlers/lib/decide/host/address.ts';
+import { addressChanges, listedOn } from '../../../handlers/lib/decide/host/address.ts';
 import {
 	currentSnapshots,
-	forgetDoor,
 	forgetHost,
 	vectorsOf,
+	withoutOldAddress,
 } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
-import { stillReports } from '../../../handlers/lib/decide/recovery/compute-service.ts';
+import { stillSendsHeartbeats } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import {
-	returnedTroubles,
+	recoveryProblem,
+	returnedProblems,
 	stoppedOutages,
-	troubleOf,
 } from '../../../handlers/lib/decide/recovery/vms.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
 import { shellWord } from '../../../handlers/lib/messages/text.ts';
@@ -130,10 +130,10 @@ async function forgetAddress(
 	operator: Operator,
 ): Promise<string> {
 	const lines: string[] = [];
-	for (const { network, address, moved_to } of partedOn(host, world)) {
+	for (const { network, address, moved_to } of addressChanges(host, world)) {
 		if (moved_to === null || network !== (only ?? network)) continue;
 		await change(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
-			return snapshot && forgetDoor(snapshot, host, moved_to);
+			return snapshot && withoutOldAddress(snapshot, host, moved_to);
 		});
 		lines.push(`${network}: ${host} is at ${moved_to}, and ${address} is forgotten.`);
 	}
@@ -202,7 +202,7 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 	const [stored, now] = [await readStored(operator), acknowledged.at];
 	const host = findHost(name, hostsInKv(stored));
 	const stopped = stoppedOutages({ stored, now }).filter(({ needsPerson }) => needsPerson);
-	const over = [...returnedTroubles({ stored, now }), ...stopped].filter(
+	const over = [...returnedProblems({ stored, now }), ...stopped].filter(
 		(one) => one.host === host,
 	);
 	for (const { key } of over) {
@@ -211,7 +211,12 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 	if (over.length > 0 && !stored.incidents[host]) return { text: 'Acknowledged: the alert ends.' };
 	const isRepeated = await mayHaveDiedAgain(host, operator);
 	const open = await change(operator, `hosts/${keyOf(host)}`, parseIncident, (incident) => {
-		if (!incident || isRepeated || troubleOf(incident, now) || stillReports(incident)) {
+		if (
+			!incident ||
+			isRepeated ||
+			recoveryProblem(incident, now) ||
+			stillSendsHeartbeats(incident)
+		) {
 			return incident && { ...incident, acknowledged };
 		}
 		if (over.length > 0) return incident;

@@ -1,8 +1,8 @@
 /** Commands of 0.1.0 that have another name today: approve, simulate. Each says today's word in its last line. */
 
-import { livingViews } from '../../../handlers/lib/decide/host/state.ts';
+import { liveViews } from '../../../handlers/lib/decide/host/state.ts';
 import { isPattern } from '../../../handlers/lib/decide/network/host-match.ts';
-import { type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
+import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { healthText } from '../../../handlers/lib/messages/text.ts';
@@ -18,14 +18,14 @@ import { recoverHosts } from './recover.ts';
  * Whether an approval is good for this host. It never reached further than to hosts that fell together, while `recover`
  * also has hosts recovered that left, that Consul lost, or whose BMC is in doubt.
  */
-function mayApprove(host: string, { hosts, view }: Planned): boolean {
+function mayApprove(host: string, { hosts, view }: Plan): boolean {
 	const held = view.hosts[host]?.held ?? {};
 	return hosts.get(host)?.verdict === 'recovery' && !('leaving' in held || 'power' in held);
 }
 
 /** Hosts that any living controller holds because they fell together. */
-function heldTogether({ world, hosts }: Planned): string[] {
-	const views = livingViews(world);
+function heldTogether({ world, hosts }: Plan): string[] {
+	const views = liveViews(world);
 	return [...hosts.keys()].filter((host) =>
 		views.some(([, view]) => view.hosts[host]?.held['together'] !== undefined),
 	);

@@ -2,7 +2,7 @@
 
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
-import { roomMetrics } from '../../../handlers/lib/report/capacity-check.ts';
+import { capacityMetrics } from '../../../handlers/lib/report/capacity-check.ts';
 import { notifierFaults } from '../../../handlers/lib/report/masakari-check.ts';
 import { decideMetrics, masakariMetrics } from '../../../handlers/lib/report/metrics.ts';
 import { metricsText } from '../../../handlers/lib/report/prometheus.ts';
@@ -24,7 +24,7 @@ async function run(call: Call): Promise<CommandResult> {
 	const numbers = [
 		...decideMetrics(planned, manifest.version),
 		...masakariMetrics(world.masakari, protection),
-		...(room ? roomMetrics(room) : []),
+		...(room ? capacityMetrics(room) : []),
 	];
 	return { text: metricsText(numbers) };
 }

@@ -1,6 +1,6 @@
 /** Commands that hold recoveries, and that end it: pause, resume, maintenance. */
 
-import { isUnreported } from '../../../handlers/lib/decide/host/state.ts';
+import { awaitsNotification } from '../../../handlers/lib/decide/host/state.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { recoveredAtOnce } from '../../../handlers/lib/decide/what-if.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
@@ -30,7 +30,7 @@ import { untilText } from '../cli/tables.ts';
 import { awayLines } from './capacity.ts';
 
 /** Why this controller cannot tell who would be recovered; null if it can. */
-function doubtOf({ self, stored, reads, masakari }: World): string | null {
+function unknownReasonOf({ self, stored, reads, masakari }: World): string | null {
 	if (stored.views[self] === undefined) return `the check of ${self} does not run`;
 	for (const [network, reading] of Object.entries(reads)) {
 		if (!reading.ok) return `${network} cannot be read: ${reading.error}`;
@@ -44,9 +44,11 @@ function atOnceText(world: World): string | null {
 	if (atOnce.length > 0)
 		return `Dead hosts that are then recovered at once: ${firstNames(atOnce)}.`;
 	const dead = [...plan(world).hosts.values()].filter(({ host, verdict }) => {
-		return isUnreported(world, host) || (verdict === 'recovery' && !world.stored.incidents[host]);
+		return (
+			awaitsNotification(world, host) || (verdict === 'recovery' && !world.stored.incidents[host])
+		);
 	});
-	const doubt = dead.length > 0 ? doubtOf(world) : null;
+	const doubt = dead.length > 0 ? unknownReasonOf(world) : null;
 	const names = firstNames(dead.map(({ name }) => name));
 	return (
 		doubt && `Hosts that may then be recovered at once: ${names}. Nobody can tell here: ${doubt}.`

@@ -2,13 +2,13 @@
 
 import { disksAtStake } from '../../../handlers/lib/decide/gates/disks.ts';
 import { answeringAddress } from '../../../handlers/lib/decide/host/address.ts';
-import { patienceMs } from '../../../handlers/lib/decide/host/outage.ts';
-import { isSaidOff } from '../../../handlers/lib/decide/host/recover-override.ts';
-import { livingViews } from '../../../handlers/lib/decide/host/state.ts';
+import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
+import { isDeclaredOff } from '../../../handlers/lib/decide/host/recover-override.ts';
+import { liveViews } from '../../../handlers/lib/decide/host/state.ts';
 import { commonDigest, otherViews } from '../../../handlers/lib/decide/host/vote.ts';
 import { isPattern } from '../../../handlers/lib/decide/network/host-match.ts';
-import { holdsOn, type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
-import { noteKey } from '../../../handlers/lib/decide/recovery/annotations.ts';
+import { holdsOn, type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
+import { annotationKey } from '../../../handlers/lib/decide/recovery/annotations.ts';
 import { InputError } from '../../../handlers/lib/errors.ts';
 import { heldText, holdText } from '../../../handlers/lib/messages/holds.ts';
 import { healthText } from '../../../handlers/lib/messages/text.ts';
@@ -18,10 +18,10 @@ import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { timersMs } from '../../../handlers/lib/model/timers.ts';
 import type { HostFacts, World } from '../../../handlers/lib/model/world.ts';
 import { observe, observeAll } from '../../../handlers/lib/observe.ts';
-import { findParted } from '../../../handlers/lib/report/host-findings.ts';
+import { findAddressChange } from '../../../handlers/lib/report/host-findings.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
-import { parseSaidOff } from '../../../handlers/lib/schema/kv/stored-annotations.ts';
+import { parseDeclaredOff } from '../../../handlers/lib/schema/kv/stored-annotations.ts';
 import {
 	atLeastOne,
 	type Call,
@@ -47,7 +47,7 @@ function upElsewhere({ host, vector }: HostFacts, world: World): string[] {
 }
 
 /** Why a host is not to be recovered, although an operator says so; null if it may be. */
-function refusalOf(facts: HostFacts, { view, world }: Planned, isOff = false): string | null {
+function refusalOf(facts: HostFacts, { view, world }: Plan, isOff = false): string | null {
 	const { host, name, vector, verdict, agentless, incident } = facts;
 	if (incident?.state === 'notified') {
 		const { masakari_status = 'new', uuid } = incident;
@@ -61,7 +61,7 @@ function refusalOf(facts: HostFacts, { view, world }: Planned, isOff = false): s
 	}
 	const parted = isOff ? undefined : answeringAddress(facts, world);
 	if (parted) {
-		const { text } = findParted(facts, parted, world);
+		const { text } = findAddressChange(facts, parted, world);
 		return `${text}. If you have seen that ${name} has no power, add --is-off`;
 	}
 	const up = upElsewhere(facts, world);
@@ -107,21 +107,21 @@ function soonText({ vector }: HostFacts, settings: Settings, isOff: boolean): st
 		verify: 'its BMC is read, and then Masakari is told,',
 		off: 'it is powered off, and then Masakari is told,',
 	};
-	return `${steps[isOff ? 'none' : settings.fencing.mode]} within ${Math.ceil(patienceMs(vector, settings) / 1000) + 15} s`;
+	return `${steps[isOff ? 'none' : settings.fencing.mode]} within ${Math.ceil(gracePeriodMs(vector, settings) / 1000) + 15} s`;
 }
 
 /** What comes next for a host that an operator wants recovered. */
-function nextText(facts: HostFacts, planned: Planned): string {
+function nextText(facts: HostFacts, planned: Plan): string {
 	const { host, name } = facts;
 	const { world } = planned;
 	// The others have yet to hear of it.
 	const holds = holdsOn(host, planned).filter(({ gate }) => gate !== 'outvoted');
 	if (holds.length > 0) return `Not yet: ${heldText(name, holds)}`;
-	if (livingViews(world).length === 0) return `${name}: nobody acts: no controller's check runs`;
+	if (liveViews(world).length === 0) return `${name}: nobody acts: no controller's check runs`;
 	if (commonDigest(world) !== world.digest) {
 		return `${name}: most controllers have another configuration than this one, and decide by theirs: compare what hostmonitor validate prints`;
 	}
-	return `${name}: ${soonText(facts, world.settings, isSaidOff(facts, world))}`;
+	return `${name}: ${soonText(facts, world.settings, isDeclaredOff(facts, world))}`;
 }
 
 /** Says `recover` of all these hosts or of none, and returns what comes next for each. */
@@ -143,7 +143,7 @@ export async function recoverHosts(
 		for (const host of hosts) {
 			if (values['is-off']) {
 				const note = { version: 1, who: said.who, why, at: said.at } as const;
-				await change(one, noteKey('said-off', host), parseSaidOff, () => note);
+				await change(one, annotationKey('said-off', host), parseDeclaredOff, () => note);
 			}
 			await change(one, `recover/${keyOf(host)}`, parseHostOverride, () => ({
 				version: 1,

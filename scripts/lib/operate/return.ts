@@ -1,7 +1,7 @@
 /** `hostmonitor return`: a host that is back gets VMs again. */
 
 import { returnToService } from '../../../handlers/lib/act/return-host.ts';
-import { judgeOne } from '../../../handlers/lib/decide/host/evaluate.ts';
+import { evaluateHost } from '../../../handlers/lib/decide/host/evaluate.ts';
 import { InputError, PartlyError } from '../../../handlers/lib/errors.ts';
 import { healthText } from '../../../handlers/lib/messages/text.ts';
 import type { World } from '../../../handlers/lib/model/world.ts';
@@ -18,7 +18,7 @@ const tell = (text: string) => void process.stdout.write(`${text}\n`);
 
 /** Goes as far as it can; null if the host is in service, or what it waits for. An InputError is a refusal. */
 async function tryOnce(host: string, world: World, operator: Operator): Promise<string | null> {
-	const { name, vector, verdict, agentless } = judgeOne(host, world);
+	const { name, vector, verdict, agentless } = evaluateHost(host, world);
 	if (verdict !== 'none') {
 		throw new InputError(`${name} is not back: ${healthText(vector, agentless)}. Start it first`);
 	}

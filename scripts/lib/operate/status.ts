@@ -1,9 +1,9 @@
 /** `hostmonitor status`: who is protected, what is wrong, and what to type. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isDue } from '../../../handlers/lib/decide/host/state.ts';
+import { isFailed } from '../../../handlers/lib/decide/host/state.ts';
 import { emptySnapshot, states, vectorsOf } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
+import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { ConsulError, InputError, messageOf } from '../../../handlers/lib/errors.ts';
 import { findingLine } from '../../../handlers/lib/messages/findings.ts';
 import { vmsText } from '../../../handlers/lib/messages/hosts.ts';
@@ -11,13 +11,13 @@ import { firstNames, timeText } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Vector } from '../../../handlers/lib/model/health.ts';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
-import type { Opinion, Override, View } from '../../../handlers/lib/model/kv.ts';
+import type { HostState, Override, View } from '../../../handlers/lib/model/kv.ts';
 import { decideVerdict, type Verdict } from '../../../handlers/lib/model/matrix.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
 import { findUnmonitored } from '../../../handlers/lib/report/coverage.ts';
 import { decideOverview, groupFindings } from '../../../handlers/lib/report/overview.ts';
-import type { Lack } from '../../../handlers/lib/report/protection.ts';
+import type { Unprotected } from '../../../handlers/lib/report/protection.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { type Call, type Command, none } from '../cli/command.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
@@ -37,14 +37,14 @@ interface HostStatus {
 	/** Whether any live controller has it due. */
 	readonly due: boolean;
 	/** By gate, why any live controller holds it. */
-	readonly held: Opinion['held'];
+	readonly held: HostState['held'];
 	readonly incident: Incident | null;
 }
 
 /** `hostmonitor status --json`: who is protected, and what KV says, for other tools. */
 interface Status {
 	/** By host that is monitored: null if it is protected, or else why not. */
-	readonly protection: Readonly<Record<string, Lack | null>>;
+	readonly protection: Readonly<Record<string, Unprotected | null>>;
 	/** All that is wrong, the worst first. */
 	readonly findings: readonly Finding[];
 	readonly controllers: Readonly<Record<string, View>>;
@@ -59,7 +59,7 @@ interface Status {
  * finds wrong with Masakari.
  */
 export function composeStatus(
-	planned: Planned,
+	planned: Plan,
 	masakari: readonly Finding[],
 	kvPrefix?: string,
 ): Status {
@@ -83,7 +83,7 @@ export function composeStatus(
 			{
 				vector,
 				verdict: decideVerdict(settings.matrix, vector),
-				due: opinions.some(isDue),
+				due: opinions.some(isFailed),
 				held: Object.assign({}, ...opinions.map(({ held }) => held)),
 				incident: stored.incidents[host]?.value ?? null,
 			},
@@ -109,7 +109,7 @@ export const problemLines = (findings: readonly Finding[]): string[] =>
 /** Lines of problems that leave room for the rest on a screen. */
 const mostLines = 12;
 
-function networksText({ settings, snapshots }: Planned['world']): string {
+function networksText({ settings, snapshots }: Plan['world']): string {
 	const rows = settings.networks.map((network) => {
 		const snapshot = snapshots[network] ?? emptySnapshot;
 		const counts = states.map((state) => `${Object.keys(snapshot[state]).length}`);
@@ -119,7 +119,7 @@ function networksText({ settings, snapshots }: Planned['world']): string {
 }
 
 /** Whether this command cannot read what its controller's checks last could: its user may lack a right, or a variable. */
-function seesLess({ self, stored, reads, masakari }: Planned['world']): boolean {
+function seesLess({ self, stored, reads, masakari }: Plan['world']): boolean {
 	const own = stored.views[self]?.value;
 	if (own === undefined) return false;
 	const isBlind = Object.entries(reads).some(([n, { ok }]) => !ok && own.networks[n] === null);
@@ -139,7 +139,7 @@ function lastText({ history, held }: Stored): string[] {
 
 /** What people read: the answer in the first line, then what is wrong, then how much there is. */
 export function statusText(
-	planned: Planned,
+	planned: Plan,
 	masakari: readonly Finding[] = [],
 	isWhole = false,
 	kvPrefix?: string,

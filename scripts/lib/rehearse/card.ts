@@ -16,8 +16,8 @@ const listText = (items: readonly string[]): string =>
 /** One line for each failure, with a second column for `--set`. */
 export function linesText({ failures, set }: Pick<Report, 'failures' | 'set'>): string {
 	const rows = failures.map(({ name, now, changed }) => {
-		const [is, becomes] = [resultText(now), changed ? resultText(changed) : ''];
-		return [name, is, is === becomes ? 'the same' : becomes];
+		const [shape, becomes] = [resultText(now), changed ? resultText(changed) : ''];
+		return [name, shape, shape === becomes ? 'the same' : becomes];
 	});
 	return tableText(set.length > 0 ? [['', 'now', `with ${set.join(', ')}`], ...rows] : rows, '');
 }

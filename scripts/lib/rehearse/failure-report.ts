@@ -7,7 +7,7 @@ import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { problemLines } from '../operate/status.ts';
 import { byNumber } from './input.ts';
 import type { Change, State } from './recorder.ts';
-import type { Attempt, Fate, Played } from './run-failure.ts';
+import type { Attempt, Placement, Played } from './run-failure.ts';
 
 /** A sentence of the story. */
 interface Line {
@@ -19,10 +19,10 @@ interface Line {
 /** Times are seconds since the failure began. */
 export interface Story {
 	/** The line of the card, in parts. */
-	readonly result: readonly { readonly kind: Fate['kind']; readonly text: string }[];
+	readonly result: readonly { readonly kind: Placement['kind']; readonly text: string }[];
 	readonly why: readonly string[];
 	readonly needs_person: boolean;
-	readonly fates: readonly Fate[];
+	readonly fates: readonly Placement[];
 	/** The longest time for which the check is critical. Without `seconds` it lasts until a person acts. */
 	readonly alarm: {
 		readonly at: number;
@@ -64,7 +64,7 @@ function between(times: readonly number[]): string {
 }
 
 /** When hosts were reported. Those that came after a long gap are told apart. */
-function reportedText(reports: readonly Pick<Fate, 'after'>[], how = 'reported'): string {
+function reportedText(reports: readonly Pick<Placement, 'after'>[], how = 'reported'): string {
 	const times = reports.map(({ after }) => after ?? 0).sort((a, b) => a - b);
 	const gap = times.findIndex((after, i) => after - (times[i - 1] ?? after) > 180);
 	const late = gap < 0 ? [] : times.splice(gap);
@@ -72,7 +72,7 @@ function reportedText(reports: readonly Pick<Fate, 'after'>[], how = 'reported')
 	return gap < 0 ? text : `${text}, ${late.length} after ${between(late)}`;
 }
 
-type ByCause = Partial<Record<NonNullable<Fate['cause']>, string>>;
+type ByCause = Partial<Record<NonNullable<Placement['cause']>, string>>;
 
 const aloneWords: ByCause = {
 	matrix: 'not dead by your matrix',
@@ -81,7 +81,7 @@ const aloneWords: ByCause = {
 	'consul-maint': 'maintenance',
 };
 
-const fateWords: Readonly<Record<Fate['kind'], (all: readonly Fate[]) => string>> = {
+const fateWords: Readonly<Record<Placement['kind'], (all: readonly Placement[]) => string>> = {
 	needless: (all) => reportedText(all, 'REPORTED NEEDLESSLY'),
 	reported: reportedText,
 	waits: ({ length }) => `${countText(length, 'WAITS', 'WAIT')} FOR YOU`,
@@ -195,12 +195,12 @@ const atOnceSeconds = 150;
 function sentencesOf<T>(
 	changes: readonly Change<T>[],
 	by: Line['by'],
-	word: (is: T, host: string) => string | null,
+	word: (shape: T, host: string) => string | null,
 ): Line[] {
 	const groups: { first: number; at: number; text: string; hosts: Set<string> }[] = [];
-	for (const { at, is, hosts } of changes) {
+	for (const { at, is: shape, hosts } of changes) {
 		for (const host of hosts) {
-			const text = word(is, host);
+			const text = word(shape, host);
 			if (text === null) continue;
 			const same = groups.findLast((one) => one.text === text && at - one.at <= atOnceSeconds);
 			if (same) Object.assign(same, { at }).hosts.add(host);
@@ -249,8 +249,8 @@ function linesOf({ stage, chronicle }: Played, attempts: Story['attempts']): Lin
 		...sentencesOf(links.changes, 'cloud', (lost) =>
 			lost.length === 0 ? 'back on all networks' : null,
 		),
-		...sentencesOf(states.changes, 'hostmonitor', (is, host) =>
-			is === 'held' ? heldText(host) : stateWords[is],
+		...sentencesOf(states.changes, 'hostmonitor', (shape, host) =>
+			shape === 'held' ? heldText(host) : stateWords[shape],
 		),
 		...alarms.map(
 			({ at, level }): Line => ({

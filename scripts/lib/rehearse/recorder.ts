@@ -1,7 +1,7 @@
 /** Writes down each second of one failure: which links are down, what the controllers make of it, and what the check says. */
 
-import { isDue } from '../../../handlers/lib/decide/host/state.ts';
-import type { Planned } from '../../../handlers/lib/decide/plan.ts';
+import { isFailed } from '../../../handlers/lib/decide/host/state.ts';
+import type { Plan } from '../../../handlers/lib/decide/plan.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Hold } from '../../../handlers/lib/model/hold.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
@@ -41,12 +41,12 @@ class Track<T extends string | readonly string[]> {
 		return this.#now.get(host) ?? this.#first;
 	}
 
-	set(at: number, host: string, is: T): void {
-		if (`${this.of(host)}` === `${is}`) return;
-		this.#now.set(host, is);
-		const same = this.changes.findLast((one) => one.at === at && `${one.is}` === `${is}`);
+	set(at: number, host: string, shape: T): void {
+		if (`${this.of(host)}` === `${shape}`) return;
+		this.#now.set(host, shape);
+		const same = this.changes.findLast((one) => one.at === at && `${one.is}` === `${shape}`);
 		if (same) same.hosts.push(host);
-		else this.changes.push({ at, is, hosts: [host] });
+		else this.changes.push({ at, is: shape, hosts: [host] });
 	}
 }
 
@@ -54,7 +54,7 @@ function stateOf(host: string, { incidents, views }: Stored, last: State): State
 	const fencing = incidents[host]?.value.fencing;
 	if (fencing) return fencing.failures > 0 || last === 'unproven' ? 'unproven' : 'fencing';
 	const opinions = Object.values(views).map(({ value }) => value.hosts[host]);
-	const due = opinions.flatMap((opinion) => (opinion && isDue(opinion) ? [opinion] : []));
+	const due = opinions.flatMap((opinion) => (opinion && isFailed(opinion) ? [opinion] : []));
 	if (due.length * 2 <= opinions.length) return 'calm';
 	// Whoever sees a death first is outvoted for a moment.
 	const holding = due.filter(({ held }) => Object.keys(held).some((gate) => gate !== 'outvoted'));
@@ -75,7 +75,7 @@ export class Chronicle {
 	/** What the check says now. */
 	findings: readonly Finding[] = [];
 	readonly #stage: Stage;
-	#seen: { links?: number; states?: string; planned?: Planned | null } = {};
+	#seen: { links?: number; states?: string; planned?: Plan | null } = {};
 
 	constructor(stage: Stage) {
 		this.#stage = stage;
@@ -119,7 +119,7 @@ export class Chronicle {
 			);
 	}
 
-	#writeCheck(at: number, planned: Planned | null): void {
+	#writeCheck(at: number, planned: Plan | null): void {
 		for (const [host, [hold]] of planned?.holds ?? []) {
 			if (hold && hold.gate !== 'outvoted') this.holds.set(host, hold);
 		}

@@ -110,9 +110,11 @@ function findWell(word: string, { hosts, unwell }: Subject): string {
 
 /** The failure of this id or name, or else all that have these words. */
 function findFailures(typed: string, all: readonly Failure[]): readonly Failure[] {
-	const wordsOf = (text: string): string[] => text.toLowerCase().match(/[\p{L}\d]+/gu) ?? [];
-	const words = wordsOf(typed);
-	const exact = all.filter(({ id, name }) => [id, name].some((one) => isSame(wordsOf(one), words)));
+	const messageFor = (text: string): string[] => text.toLowerCase().match(/[\p{L}\d]+/gu) ?? [];
+	const words = messageFor(typed);
+	const exact = all.filter(({ id, name }) =>
+		[id, name].some((one) => isSame(messageFor(one), words)),
+	);
 	const near = all.filter(({ name }) => words.every((word) => name.toLowerCase().includes(word)));
 	if (exact.length > 0) return exact;
 	if (near.length > 0 && words.length > 0) return near;

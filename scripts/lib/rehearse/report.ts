@@ -6,7 +6,7 @@ import { durationText } from '../cli/tables.ts';
 import { assumed } from '../simulator/times.ts';
 import { about, countText, type Story } from './failure-report.ts';
 import type { Subject } from './input.ts';
-import type { Fate } from './run-failure.ts';
+import type { Placement } from './run-failure.ts';
 
 /** One failure with today's settings, and with those of `--set`. */
 export interface Row {
@@ -24,7 +24,7 @@ interface Advice {
 
 export type Report = ReturnType<typeof reportOf>;
 
-const meanings: Readonly<Record<Fate['kind'], readonly [word: string, meaning: string]>> = {
+const meanings: Readonly<Record<Placement['kind'], readonly [word: string, meaning: string]>> = {
 	reported: [
 		'reported',
 		'Masakari is told. The VMs are down for longer: by default it waits 3 min, then moves them.',
@@ -89,7 +89,7 @@ function todayOf(subject: Subject): string[] {
 function adviceOf(subject: Subject, rows: readonly Row[]): Advice[] {
 	const { settings, brokenBmcs, controllers } = subject;
 	const { fencing, storm, mode } = settings;
-	const fateIn = (id: string, cause: Fate['cause']) =>
+	const fateIn = (id: string, cause: Placement['cause']) =>
 		rows.find((row) => row.id === id)?.now.fates.find((fate) => fate.cause === cause);
 	const needing = rows.filter(({ now }) => now.needs_person).length;
 	const waiting = rows.filter(({ now }) => now.fates.some(({ kind }) => kind === 'waits')).length;

@@ -12,7 +12,7 @@ import { Chronicle } from './recorder.ts';
 import { Stage } from './testbed.ts';
 
 /** What has become of a host when the person comes. */
-export interface Fate {
+export interface Placement {
 	readonly host: string;
 	readonly kind: 'needless' | 'reported' | 'waits' | 'repair' | 'alone' | 'back';
 	/** Seconds from its own failure to its report. */
@@ -38,7 +38,7 @@ export interface Played {
 	readonly failure: Failure;
 	readonly stage: Stage;
 	readonly chronicle: Chronicle;
-	readonly fates: readonly Fate[];
+	readonly fates: readonly Placement[];
 	readonly attempts: readonly Attempt[];
 	/** If the person types a command before the repair: what the repair would have done without it. */
 	readonly repairAlone?: Attempt | undefined;
@@ -69,7 +69,7 @@ async function playUntil(play: Play, isOver: () => boolean): Promise<void> {
 	const { stage, chronicle, signal } = play;
 	const { time, bugs } = stage.cloud;
 	while (!isOver()) {
-		stage.cloud.isDrowsy = stage.cloud.skipsQuietLooks && isStill(play);
+		stage.cloud.isDrowsy = stage.cloud.skipsIdleCycles && isStill(play);
 		await time.play(time.time + 1);
 		if (bugs.length > 0) throw bugs[0];
 		if (stage.now >= 0) chronicle.write();
@@ -90,13 +90,13 @@ function isUnsettled({ stage, chronicle: { states } }: Play): boolean {
 }
 
 const reportsIn = ({ states }: Chronicle) =>
-	states.changes.flatMap(({ at, is, hosts }) =>
-		is === 'reported' ? hosts.map((host) => ({ host, at })) : [],
+	states.changes.flatMap(({ at, is: shape, hosts }) =>
+		shape === 'reported' ? hosts.map((host) => ({ host, at })) : [],
 	);
 
-function fateOf(host: string, { failure, stage, chronicle }: Play): Fate {
+function fateOf(host: string, { failure, stage, chronicle }: Play): Placement {
 	const hold = chronicle.holds.get(host);
-	const fate = (kind: Fate['kind'], cause: Fate['cause'] = hold?.kind ?? null) => ({
+	const fate = (kind: Placement['kind'], cause: Placement['cause'] = hold?.kind ?? null) => ({
 		host,
 		kind,
 		after: null,
@@ -183,7 +183,7 @@ async function attempt(
 }
 
 /** The person repairs what is broken, and then types what the check says, for all hosts that still wait. */
-async function help(fates: readonly Fate[], play: Play): Promise<Attempt[]> {
+async function help(fates: readonly Placement[], play: Play): Promise<Attempt[]> {
 	const { failure, stage, chronicle } = play;
 	const { repairSeconds = 0 } = failure;
 	const isOpen = (host: string) =>

@@ -57,7 +57,7 @@ export class Stage {
 		this.cloud = cloud;
 		this.subject = subject;
 		this.comes = comes;
-		cloud.skipsQuietLooks = true;
+		cloud.skipsIdleCycles = true;
 		cloud.masakari.succeeds = 1;
 		// Watches only bring news some seconds sooner than checks do. Where all hosts fall, they would take most of the time.
 		const hasWatches = bystanders.length > 0 || hosts.length <= 20;
@@ -171,7 +171,7 @@ export class Stage {
 		const { cloud, witness: machine } = this;
 		if (!machine) return;
 		const process = new Process(cloud.time, cloud.faults);
-		const context = openContext({ outside: cloud, machine, process, onlooker: {} }, 0, 0);
+		const context = openContext({ outside: cloud, machine, process, observer: {} }, 0, 0);
 		const open = async () => ({ ...context, config: { kvPrefix: 'hostmonitor' }, requester: null });
 		const call = { argv, env: { SUDO_USER: 'you' }, signal, open, log: () => {}, tell: () => {} };
 		process

@@ -11,7 +11,7 @@ import type { Snapshot } from '../../../handlers/lib/model/kv.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 
 /** An address says on which network it is. A node's first address is its name. */
-export const doorOn = (network: string, address: string): string => `${address}.${network}`;
+export const addressOn = (network: string, address: string): string => `${address}.${network}`;
 
 export class Agent {
 	readonly controller: string;
@@ -30,7 +30,7 @@ export class Agent {
 	constructor(controller: string, network: string, servers: readonly string[]) {
 		this.controller = controller;
 		this.network = network;
-		this.#peers = servers.map((node) => ({ node, address: doorOn(network, node) }));
+		this.#peers = servers.map((node) => ({ node, address: addressOn(network, node) }));
 	}
 
 	/** Gossip gives these nodes a status, or forgets them (null). Without an address they keep theirs. */
@@ -38,7 +38,8 @@ export class Agent {
 		const members = new Map(this.members);
 		for (const Name of nodes) {
 			const role = this.#peers.some(({ node }) => node === Name) ? 'consul' : 'node';
-			const Addr = (!address && members.get(Name)?.Addr) || doorOn(this.network, address ?? Name);
+			const Addr =
+				(!address && members.get(Name)?.Addr) || addressOn(this.network, address ?? Name);
 			if (Status === null) members.delete(Name);
 			else members.set(Name, { Name, Addr, Port: 8301, Status, Tags: { role } });
 		}

@@ -4,13 +4,13 @@ import type { Context } from '../../../handlers/lib/context.ts';
 import { refreshSnapshot, runCycle, runUntilQuiet } from '../../../handlers/lib/cycle.ts';
 import { hasFastGossip } from '../../../handlers/lib/decide/host/outage.ts';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
-import type { Planned } from '../../../handlers/lib/decide/plan.ts';
+import type { Plan } from '../../../handlers/lib/decide/plan.ts';
 import { aggregateWatch } from '../../../handlers/lib/decide/watches.ts';
 import type { Override } from '../../../handlers/lib/model/kv.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { recordHandlerRun } from '../../../handlers/lib/store.ts';
-import { doorOn } from './agent.ts';
-import { type Machine, type Onlooker, type Outside, openContext } from './context.ts';
+import { addressOn } from './agent.ts';
+import { type Machine, type Observer, type Outside, openContext } from './context.ts';
 import { Networks } from './networks.ts';
 import { VirtualPower } from './power.ts';
 import { noFaults, Process } from './process.ts';
@@ -28,7 +28,7 @@ export interface Controller extends Machine {
 	readonly handlers: Map<string, { readonly process: Process; isLate: boolean }>;
 	readonly running: Set<Process>;
 	/** What its last check came to. */
-	planned: Planned | null;
+	planned: Plan | null;
 	/** While the cloud is in this state, its checks come to the same until then. */
 	quiet: { readonly state: string; readonly until: number } | null;
 }
@@ -56,12 +56,12 @@ export class Cloud implements Outside {
 	/** Errors that only a bug can throw. */
 	readonly bugs: unknown[] = [];
 	/** Whether checks are left out that would come to the same as the last one. */
-	skipsQuietLooks = false;
+	skipsIdleCycles = false;
 	/** While this is set, a controller looks only as often as keeps its view and its readings of BMCs alive. */
 	isDrowsy = false;
 	faults = () => noFaults;
 	/** Gives each new process somebody who watches it. */
-	onlookerOf: (machine: Machine) => Onlooker = () => ({});
+	observerOf: (machine: Machine) => Observer = () => ({});
 
 	constructor(
 		seed: number,
@@ -99,7 +99,7 @@ export class Cloud implements Outside {
 			quiet: null,
 		}));
 		for (const network of settings.networks) {
-			const up = Object.fromEntries(hosts.map((host) => [host, doorOn(network, host)]));
+			const up = Object.fromEntries(hosts.map((host) => [host, addressOn(network, host)]));
 			this.put(`${snapshots}${network}`, { ...emptySnapshot, up, servers });
 			for (const one of this.controllers) {
 				networks.agentOf(one.name, network).onRecord = () => this.#fire(one, network);
@@ -164,7 +164,7 @@ export class Cloud implements Outside {
 	#run(one: Controller, what: keyof typeof limits, body: (context: Context) => Promise<void>) {
 		const { own, killed, lastPost, fence } = limits[what];
 		const process = new Process(this.time, this.faults);
-		const run = { outside: this, machine: one, process, onlooker: this.onlookerOf(one) };
+		const run = { outside: this, machine: one, process, observer: this.observerOf(one) };
 		one.running.add(process);
 		process.onEnd(() => one.running.delete(process));
 		process.after(own, () => process.end('exit'));
@@ -184,7 +184,7 @@ export class Cloud implements Outside {
 		const look = async (context: Context) => {
 			const [state, begun] = [this.#stateFor(one), this.time.time];
 			const { planned } = await runCycle(context, { isCheck: true });
-			const isStill = this.skipsQuietLooks && state === this.#stateFor(one);
+			const isStill = this.skipsIdleCycles && state === this.#stateFor(one);
 			one.planned = planned;
 			one.quiet = isStill ? { state, until: begun + quietSeconds(planned) } : null;
 		};

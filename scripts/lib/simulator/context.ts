@@ -10,9 +10,9 @@ import {
 import { ConsulError } from '../../../handlers/lib/errors.ts';
 import type { Kv, KvCommitted, KvOperation } from '../../../handlers/lib/io/kv.ts';
 import type { Masakari } from '../../../handlers/lib/io/openstack/masakari-client.ts';
-import type { Reaches, Reading } from '../../../handlers/lib/model/health.ts';
+import type { ReachChecks, Reading } from '../../../handlers/lib/model/health.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import type { Knock, Stored } from '../../../handlers/lib/model/world.ts';
+import type { ProbeResult, Stored } from '../../../handlers/lib/model/world.ts';
 import type { Agent } from './agent.ts';
 import type { Networks } from './networks.ts';
 import type { VirtualPower } from './power.ts';
@@ -55,7 +55,7 @@ type Mishap =
 	| 'POSTs refused';
 
 /** Somebody who sees the effects of one process as they happen, also those whose answers are lost. */
-export interface Onlooker {
+export interface Observer {
 	readonly log?: Context['log'];
 	readAll?(): void;
 	read?(key: string): void;
@@ -64,8 +64,8 @@ export interface Onlooker {
 	transacted?(operations: readonly KvOperation[], committed: KvCommitted): void;
 	/** Networks are read, and these agents answer. */
 	looked?(agents: readonly Agent[]): void;
-	asked?(network: string, reaches: Reaches | null): void;
-	knocked?(door: string, answer: Knock): void;
+	asked?(network: string, reaches: ReachChecks | null): void;
+	probed?(door: string, answer: ProbeResult): void;
 	/** The process has waited for KV or for a connection. */
 	waited?(): void;
 	lookedUp?(hostUuid: string): void;
@@ -79,7 +79,7 @@ interface Run {
 	readonly outside: Outside;
 	readonly machine: Machine;
 	readonly process: Process;
-	readonly onlooker: Onlooker;
+	readonly observer: Observer;
 }
 
 /** Our client's patience with Masakari, and the longest that a request is on its way, seconds. */
@@ -89,30 +89,30 @@ const knockSeconds = 0.4;
 const unanswered = { ok: false, error: 'no answer' } as const;
 const leaderless: Reading = { ok: false, error: 'no leader' };
 
-function openKv({ outside, machine, process, onlooker }: Run): Kv {
+function openKv({ outside, machine, process, observer }: Run): Kv {
 	const { kv, networks, waiting } = outside;
 	const ask = <T>(apply: () => T, onBehind?: () => void): Promise<T> =>
 		process.effect(() => {
 			if (networks.reachesLeader(machine.name, machine.settings.hub)) return apply();
-			onlooker.met?.('requests to a hub without a leader');
+			observer.met?.('requests to a hub without a leader');
 			throw new ConsulError('no leader');
 		}, onBehind);
 	const write = <T>(apply: () => T) =>
-		ask(apply, () => onlooker.met?.('KV writes applied after their timeout'));
+		ask(apply, () => observer.met?.('KV writes applied after their timeout'));
 	const announce = (isWritten: boolean, key: string, session?: string) => {
 		if (!isWritten) return false;
 		outside.written(key);
-		onlooker.wrote?.(key, session);
+		observer.wrote?.(key, session);
 		return true;
 	};
 	return {
 		readAll: () =>
 			ask(() => {
-				onlooker.readAll?.();
+				observer.readAll?.();
 				return kv.readAll();
 			}),
 		read: (key) => {
-			onlooker.read?.(key);
+			observer.read?.(key);
 			return ask(() => kv.read(key));
 		},
 		putCas: (key, value, index) => write(() => announce(kv.putCas(key, value, index), key)),
@@ -129,7 +129,7 @@ function openKv({ outside, machine, process, onlooker }: Run): Kv {
 		transact: (operations) =>
 			write(() => {
 				const committed = kv.transact(operations);
-				onlooker.transacted?.(operations, committed);
+				observer.transacted?.(operations, committed);
 				return committed;
 			}),
 		waitForChange: async (folder, index, waitMs) => {
@@ -138,7 +138,7 @@ function openKv({ outside, machine, process, onlooker }: Run): Kv {
 				waiting.set(() => process.after(0, resolve), folder);
 				process.after(waitMs / 1000, resolve);
 			});
-			onlooker.waited?.();
+			observer.waited?.();
 			return kv.indexOf(folder) > index;
 		},
 	};
@@ -153,7 +153,7 @@ const isConnected = ({ machine, outside }: Run) =>
  * partition-reset shows it on a broken link, and the tests of HTTP that ours are reset.
  */
 function post(run: Run, body: Notification): Promise<PostEnd> {
-	const { outside, machine, process, onlooker } = run;
+	const { outside, machine, process, observer } = run;
 	const { time, masakari } = outside;
 	return new Promise((resolve) => {
 		if (!process.isAlive) return;
@@ -164,7 +164,7 @@ function post(run: Run, body: Notification): Promise<PostEnd> {
 			process.after(0.01, () => resolve({ kind: 'failed', phase: 'connect', error }));
 			return;
 		}
-		const ended = onlooker.posted?.(body);
+		const ended = observer.posted?.(body);
 		let [isOver, isReset] = [false, false];
 		const finish = (end: PostEnd) => {
 			if (isOver) return;
@@ -174,7 +174,7 @@ function post(run: Run, body: Notification): Promise<PostEnd> {
 		};
 		const reset = () => {
 			if (isOver) return;
-			onlooker.met?.('POSTs reset');
+			observer.met?.('POSTs reset');
 			isReset = true;
 		};
 		process.after(timeoutSeconds, () => {
@@ -187,9 +187,9 @@ function post(run: Run, body: Notification): Promise<PostEnd> {
 		time.after(time.chance(late) ? time.between(0.05, longestWay) : 0.02, () => {
 			// What a reset has overtaken never arrives; what finds nobody is lost.
 			if (isReset || !isConnected(run)) return;
-			if (!process.isAlive) onlooker.met?.('POSTs that arrived when their sender was dead');
+			if (!process.isAlive) observer.met?.('POSTs that arrived when their sender was dead');
 			const isRefused = time.chance(refusals);
-			if (isRefused) onlooker.met?.('POSTs refused');
+			if (isRefused) observer.met?.('POSTs refused');
 			const end = masakari[isRefused ? 'refuse' : 'post'](body, machine.name);
 			if (end === null || time.chance(lost)) return;
 			process.after(0.02, () => finish(end));
@@ -198,7 +198,7 @@ function post(run: Run, body: Notification): Promise<PostEnd> {
 }
 
 function openMasakari(run: Run): Masakari {
-	const { outside, process, onlooker } = run;
+	const { outside, process, observer } = run;
 	const { masakari } = outside;
 	const ask = <T>(apply: () => T): Promise<T | null> =>
 		process.effect(isConnected(run) ? apply : () => null).catch(() => null);
@@ -206,7 +206,7 @@ function openMasakari(run: Run): Masakari {
 		readFacts: async (now) => (await ask(() => masakari.facts(now))) ?? unanswered,
 		lookUp: async (uuid = '', since) => {
 			const rows = await ask(() => {
-				onlooker.lookedUp?.(uuid);
+				observer.lookedUp?.(uuid);
 				return masakari.lookUp(uuid, since);
 			});
 			return rows ? { ok: true, rows } : unanswered;
@@ -219,7 +219,7 @@ function openMasakari(run: Run): Masakari {
 		endMaintenance: async () => unanswered,
 		connect: async () => {
 			if (!(await ask(() => true))) return unanswered;
-			onlooker.waited?.();
+			observer.waited?.();
 			return {
 				ok: true,
 				post: async (body) => decideAnswer(await post(run, body)),
@@ -230,7 +230,7 @@ function openMasakari(run: Run): Masakari {
 }
 
 function readNetworks(
-	{ outside, machine, onlooker }: Run,
+	{ outside, machine, observer }: Run,
 	stored: Stored,
 	only: readonly string[],
 ) {
@@ -240,7 +240,7 @@ function readNetworks(
 		.filter((network) => outside.networks.reachesLeader(name, network))
 		.map((network) => outside.networks.agentOf(name, network))
 		.filter(({ faults }) => faults.blind === 0);
-	onlooker.looked?.(agents);
+	observer.looked?.(agents);
 	for (const agent of agents) {
 		const before = stored.snapshots[agent.network]?.value ?? emptySnapshot;
 		reads[agent.network] = agent.read(settings.hosts, before);
@@ -250,7 +250,7 @@ function readNetworks(
 
 /** Everything that a run touches. It knows nothing of the runs before it, except what KV says (I3). */
 export function openContext(run: Run, lastPostSeconds: number, fenceSeconds: number): Context {
-	const { outside, machine, process, onlooker } = run;
+	const { outside, machine, process, observer } = run;
 	const { time, networks, power } = outside;
 	const { name, bootedAt, settings, digest } = machine;
 	const uptime = () => time.time - bootedAt;
@@ -262,7 +262,7 @@ export function openContext(run: Run, lastPostSeconds: number, fenceSeconds: num
 		digest,
 		self: name,
 		bootId: `boot-${name}-${bootedAt}`,
-		lookedAt: null,
+		observedAt: null,
 		clock: {
 			uptime,
 			now: () => time.now + machine.offsetMs,
@@ -275,19 +275,19 @@ export function openContext(run: Run, lastPostSeconds: number, fenceSeconds: num
 		masakari: openMasakari(run),
 		readNetworks: (stored, { only = settings.networks } = {}) =>
 			process.effect(() => readNetworks(run, stored, only)),
-		readReaches: async (network, hosts) => {
+		readReachChecks: async (network, hosts) => {
 			const reaches = await process
 				.effect(() => networks.reaches(network, hosts))
 				.catch(() => null);
-			onlooker.asked?.(network, reaches);
+			observer.asked?.(network, reaches);
 			return reaches;
 		},
-		knock: async (door) => {
+		probe: async (door) => {
 			const at = time.time;
 			if (knocking.at !== at) knocking = { at, done: process.sleep(knockSeconds) };
 			await knocking.done;
-			const answer = time.chance(outside.faults().lost) ? 'silent' : networks.knock(name, door);
-			onlooker.knocked?.(door, answer);
+			const answer = time.chance(outside.faults().lost) ? 'silent' : networks.probe(name, door);
+			observer.probed?.(door, answer);
 			return answer;
 		},
 		postUntil: uptime() + lastPostSeconds,
@@ -297,6 +297,6 @@ export function openContext(run: Run, lastPostSeconds: number, fenceSeconds: num
 				: power.openNova(process, settings),
 		fence: power.openFence(process, name, settings),
 		fenceUntil: uptime() + fenceSeconds,
-		log: onlooker.log ?? (() => {}),
+		log: observer.log ?? (() => {}),
 	};
 }

@@ -2,9 +2,9 @@
 
 import { reachCheckId } from '../../../handlers/lib/decide/host/reach-checks.ts';
 import { alive, failed, left } from '../../../handlers/lib/decide/network/reading.ts';
-import type { Reaches } from '../../../handlers/lib/model/health.ts';
-import type { Knock } from '../../../handlers/lib/model/world.ts';
-import { Agent, doorOn } from './agent.ts';
+import type { ReachChecks } from '../../../handlers/lib/model/health.ts';
+import type { ProbeResult } from '../../../handlers/lib/model/world.ts';
+import { Agent, addressOn } from './agent.ts';
 import type { Timeline } from './timeline.ts';
 
 /** One network, and its Consul cluster. Each controller's agent is a server. */
@@ -41,7 +41,7 @@ export class Networks {
 	readonly #names: readonly string[];
 	readonly #hosts: readonly string[];
 	readonly #clusters = new Map<string, Cluster>();
-	readonly #answers = new Map<string, Knock | null>();
+	readonly #answers = new Map<string, ProbeResult | null>();
 
 	constructor(
 		time: Timeline,
@@ -141,9 +141,9 @@ export class Networks {
 	}
 
 	/** From then on an address says this to a knock, whatever gossip thinks. Null: it answers while a host is there. */
-	answer(address: string, at: number, knock: Knock | null, on = this.#names): void {
+	answer(address: string, at: number, probe: ProbeResult | null, on = this.#names): void {
 		this.#time.at(at, () => {
-			for (const network of on) this.#answers.set(doorOn(network, address), knock);
+			for (const network of on) this.#answers.set(addressOn(network, address), probe);
 			this.changes++;
 		});
 	}
@@ -214,7 +214,7 @@ export class Networks {
 	}
 
 	/** A controller knocks at whoever is at this door. */
-	knock(name: string, door: string): Knock {
+	probe(name: string, door: string): ProbeResult {
 		const dot = door.lastIndexOf('.');
 		const [address, network] = [door.slice(0, dot), door.slice(dot + 1)];
 		const isDeaf = this.#isCut(name, network) || this.agentOf(name, network).faults.deaf > 0;
@@ -228,7 +228,7 @@ export class Networks {
 	}
 
 	/** What a catalog has of these hosts' own words. */
-	reaches(network: string, hosts: readonly string[]): Reaches {
+	reaches(network: string, hosts: readonly string[]): ReachChecks {
 		const { said } = this.#cluster(network);
 		const passing = (host: string) =>
 			(said.get(host) ?? this.#names).map((n) => reachCheckId(n, 1));

@@ -1,6 +1,6 @@
 /** What a host goes through in both demos, told when it is seen. */
 
-import { isDue } from '../../../handlers/lib/decide/host/state.ts';
+import { isFailed } from '../../../handlers/lib/decide/host/state.ts';
 import { messageOf } from '../../../handlers/lib/errors.ts';
 import { linePattern } from '../../../handlers/lib/messages/findings.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
@@ -49,7 +49,7 @@ export async function tellAgreed({ cloud }: Scene, lane: Lane): Promise<void> {
 	const names = cloud.controllers.map(({ name }) => name);
 	await untilStored(cloud, `${lane.host} due for every controller`, ({ views }) => {
 		const opinions = names.map((name) => views[name]?.value.hosts[lane.host]);
-		return opinions.every((opinion) => opinion && isDue(opinion)) || undefined;
+		return opinions.every((opinion) => opinion && isFailed(opinion)) || undefined;
 	});
 	lane.tell('agreed', `all controllers agree: it is dead`, { controllers: names });
 }
@@ -93,7 +93,7 @@ export async function tellReturning(scene: Scene, lane: Lane): Promise<void> {
 	const controller = await untilStored(cloud, `${host} back in a view`, ({ views }) =>
 		Object.keys(views).find((name) => {
 			const opinion = views[name]?.value.hosts[host];
-			return opinion && opinion.back !== null && !isDue(opinion);
+			return opinion && opinion.back !== null && !isFailed(opinion);
 		}),
 	);
 	const text = `${controller} sees it back; that has to last for ${confirmSeconds} s, too`;

@@ -206,15 +206,15 @@ export function filtered(
 	rows: readonly NotificationRow[],
 	query: URLSearchParams,
 ): readonly NotificationRow[] | string {
-	const is = (name: string, value: string) => !query.has(name) || query.get(name) === value;
+	const shape = (name: string, value: string) => !query.has(name) || query.get(name) === value;
 	const sinceText = query.get('generated-since');
 	const since = sinceText === null ? 0 : parseTime(sinceText);
 	if (since === null) return 'Invalid generated-since value';
 	return rows.filter(
 		(row) =>
-			is('source_host_uuid', row.host.uuid) &&
-			is('type', row.type) &&
-			is('status', row.status) &&
+			shape('source_host_uuid', row.host.uuid) &&
+			shape('type', row.type) &&
+			shape('status', row.status) &&
 			row.generatedAt >= since,
 	);
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StatusRead } from '../../../handlers/lib/io/openstack/masakari-client.ts';
 import {
-	createScene,
+	createSandbox,
 	incidentIn,
 	lockBy,
 	noAnswer,
@@ -14,7 +14,7 @@ import { all, incidentOf, notifiedOf, quiet, rowOf, timeAt } from '../../fixture
 const both = { ...quiet, ...all(['n1', 'n2'], 'down/down/down') };
 
 test('what Masakari says of a recovery is written down, also if another controller has the lock', async () => {
-	const scene = createScene({ ...quiet, n1: 'down/down/down' });
+	const scene = createSandbox({ ...quiet, n1: 'down/down/down' });
 	put(scene, 'hosts/n1', notifiedOf('n1', -60));
 	lockBy(scene);
 	const { done } = await run(scene);
@@ -25,7 +25,7 @@ test('what Masakari says of a recovery is written down, also if another controll
 	assert.equal(effects.filter((effect) => effect === 'readStatus').length, 1, 'that was final');
 });
 test('a host of which Masakari says nothing stops nobody else', async () => {
-	const scene = createScene(both);
+	const scene = createSandbox(both);
 	for (const host of ['n1', 'n2']) put(scene, `hosts/${host}`, notifiedOf(host, -60));
 	const { masakari } = scene.open();
 	const readStatus = async (uuid: string): Promise<StatusRead> =>
@@ -35,7 +35,7 @@ test('a host of which Masakari says nothing stops nobody else', async () => {
 	assert.equal(incidentIn(scene, 'n2')?.masakari_status, 'running');
 });
 test('a status that comes late does not land in the next incident of the host (I2)', async () => {
-	const scene = createScene({ ...quiet, n1: 'down/down/down' });
+	const scene = createSandbox({ ...quiet, n1: 'down/down/down' });
 	put(scene, 'hosts/n1', notifiedOf('n1', -600));
 	const next = notifiedOf('n1', -20);
 	scene.after('readStatus', () => put(scene, 'hosts/n1', next));
@@ -44,7 +44,7 @@ test('a status that comes late does not land in the next incident of the host (I
 });
 
 test('a row that the POST of a dead process left in Masakari is adopted, not sent again (I2)', async () => {
-	const scene = createScene({ ...quiet, n1: 'down/down/down' });
+	const scene = createSandbox({ ...quiet, n1: 'down/down/down' });
 	put(scene, 'hosts/n1', incidentOf('n1', -5));
 	const { masakari } = scene.open();
 	const readFacts: typeof masakari.readFacts = async (now) => {
@@ -58,7 +58,7 @@ test('a row that the POST of a dead process left in Masakari is adopted, not sen
 });
 
 test('of two dead hosts that may be reported, one is in each cycle', async () => {
-	const scene = createScene(both, { storm: { atOnce: 2, perHour: 2 } });
+	const scene = createSandbox(both, { storm: { atOnce: 2, perHour: 2 } });
 	await run(scene);
 	scene.pass(16);
 	const { done } = await run(scene);
@@ -70,7 +70,7 @@ test('of two dead hosts that may be reported, one is in each cycle', async () =>
 	);
 });
 test('what fails beside the lock is said, and is no reason to keep it', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	put(scene, 'hosts/n1', notifiedOf('n1', -600, { masakari_status: 'finished' }));
 	await run(scene);
 	scene.pass(16);

@@ -3,10 +3,14 @@ import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { readRoom, readRoomReport, renewRoomReport } from '../../../handlers/lib/act/capacity.ts';
-import { defaultRoomSettings } from '../../../handlers/lib/capacity/cloud.ts';
+import {
+	readCapacity,
+	readCapacityReport,
+	renewCapacityReport,
+} from '../../../handlers/lib/act/capacity.ts';
+import { defaultCapacitySettings } from '../../../handlers/lib/capacity/cloud.ts';
 import { findShortages } from '../../../handlers/lib/report/capacity-check.ts';
-import { guestOf } from '../../../handlers/lib/schema/answers/capacity-answers.ts';
+import { placedVmOf } from '../../../handlers/lib/schema/answers/capacity-answers.ts';
 import { parseVms } from '../../../handlers/lib/schema/answers/nova-answers.ts';
 import { type Listed, listedVm, serveCloud } from '../../fixtures/servers/listed-cloud.ts';
 
@@ -27,24 +31,24 @@ async function open(t: TestContext, changes: Partial<Listed> = {}) {
 		masakari: { auth: 'keystone' },
 		file,
 		cacheDir,
-		room: defaultRoomSettings,
+		room: defaultCapacitySettings,
 	} as const;
 	const run = { env, signal: t.signal };
 	const read = async (host?: string) => {
-		const reading = await readRoom(config, run, host);
+		const reading = await readCapacity(config, run, host);
 		return reading.ok ? reading.cloud : assert.fail(JSON.stringify(reading));
 	};
-	return { listed, config, read, check: () => renewRoomReport(config, run) };
+	return { listed, config, read, check: () => renewCapacityReport(config, run) };
 }
 
 test('the check keeps its report, which is believed for 40 minutes', async (t) => {
 	const { config, check } = await open(t);
-	assert.equal(readRoomReport(config, 0)?.doubt?.kind, 'not-read');
+	assert.equal(readCapacityReport(config, 0)?.doubt?.kind, 'not-read');
 	const report = await check();
 	const [found] = findShortages(report);
 	assert.deepEqual([found?.code, found?.level, found?.host], ['no-room', 1, 'n1']);
 	const after = (minutes: number) =>
-		readRoomReport(config, (report.read_at ?? 0) + minutes * 60_000);
+		readCapacityReport(config, (report.read_at ?? 0) + minutes * 60_000);
 	assert.deepEqual(after(40), report);
 	assert.deepEqual([after(41)?.outlook, after(41)?.doubt?.kind], [null, 'outdated']);
 });
@@ -165,7 +169,7 @@ test('a VM from a volume needs no root disk, and extra specs count', () => {
 	};
 	const flavor = { vcpus: 4, ram: 512, disk: 10, ephemeral: 0, swap: 1025, extra_specs };
 	const listed = listedVm(1, 'n1', 0, { image: '', flavor, pinned_availability_zone: 'east' });
-	const { needs, traits, zone, hasOwnDisk } = guestOf(listed, 'HA_Enabled') ?? {};
+	const { needs, traits, zone, hasOwnDisk } = placedVmOf(listed, 'HA_Enabled') ?? {};
 	assert.deepEqual(needs, { MEMORY_MB: 512, PCPU: 4, DISK_GB: 2, CUSTOM_LICENCE: 2 });
 	assert.deepEqual([traits, zone, hasOwnDisk], [{ CUSTOM_OLD: false }, 'east', false]);
 	const vms = parseVms({ servers: [listed, listedVm(2, 'n1', 0)] }, 'servers');

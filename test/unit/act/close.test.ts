@@ -6,34 +6,34 @@ import { generatedTimeAt } from '../../../handlers/lib/decide/recovery/notificat
 import { holdText } from '../../../handlers/lib/messages/holds.ts';
 import type { HeldOutage } from '../../../handlers/lib/model/incident.ts';
 import {
-	createScene,
+	createSandbox,
 	holderOf,
 	incidentIn,
 	noAnswer,
 	put,
 	run,
-	type Scene,
+	type Sandbox,
 	stopHolder,
 	storedIn,
 } from '../../fixtures/memory/effects.ts';
 import { all, masakariOf, notifiedOf, now, quiet, wordOf } from '../../fixtures/memory/world.ts';
 
 /** A cloud in which n1, long reported, has been back for longer than `confirm`: the next cycle ends its incident. */
-async function returned(): Promise<Scene> {
-	const scene = createScene(quiet);
+async function returned(): Promise<Sandbox> {
+	const scene = createSandbox(quiet);
 	put(scene, 'hosts/n1', notifiedOf('n1', -600, { masakari_status: 'finished' }));
 	await run(scene);
 	scene.pass(16);
 	return scene;
 }
 /** The only record in the history. */
-function recordIn(scene: Scene) {
+function recordIn(scene: Sandbox) {
 	const records = Object.entries(storedIn(scene).history);
 	assert.equal(records.length, 1);
 	const [[key, { value }] = assert.fail()] = records;
 	return { key, closed: value, started: value.started };
 }
-const events = ({ posts }: Scene) => posts.map(({ payload }) => payload.event);
+const events = ({ posts }: Sandbox) => posts.map(({ payload }) => payload.event);
 
 test('an incident ends in one transaction, and the next cycle tells Masakari (I2)', async () => {
 	const scene = await returned();
@@ -65,7 +65,7 @@ test('an incident that has moved on meanwhile stays open', async () => {
 // STARTED
 
 /** What c1 is given whose clock is an hour ahead of Masakari's. */
-function ahead(scene: Scene) {
+function ahead(scene: Sandbox) {
 	const { clock, masakari } = scene.open();
 	const offsetMs = 3_600_000;
 	return {
@@ -135,8 +135,8 @@ test('an observer ends incidents, and tells nobody', async () => {
 // Hosts that gates held until they came back
 
 /** A pause held n1 for 30 s, at two controllers, and n1 is back. */
-async function spared(): Promise<Scene> {
-	const scene = createScene({ ...quiet, n1: 'up/up/down' });
+async function spared(): Promise<Sandbox> {
+	const scene = createSandbox({ ...quiet, n1: 'up/up/down' });
 	const { version, ...deploy } = wordOf();
 	put(scene, 'paused', { version, pauses: { deploy } });
 	for (let cycles = 0; cycles < 3; cycles++) {
@@ -146,7 +146,7 @@ async function spared(): Promise<Scene> {
 	scene.hosts = quiet;
 	return scene;
 }
-const heldIn = (scene: Scene) => Object.values(storedIn(scene).held).map(({ value }) => value);
+const heldIn = (scene: Sandbox) => Object.values(storedIn(scene).held).map(({ value }) => value);
 
 test('a host that a gate held until it came back is recorded once, whoever notices it', async () => {
 	const scene = await spared();
@@ -174,7 +174,7 @@ test('a controller that lost the lock records nothing', async () => {
 
 const key = (n: number) => `history/20240101T00${String(n).padStart(4, '0')}Z`;
 test('600 hosts that a switch held at once do not fill the history, nor push incidents out', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	const held: HeldOutage = {
 		version: 1,
 		name: 'n1',
@@ -192,7 +192,7 @@ test('600 hosts that a switch held at once do not fill the history, nor push inc
 	assert.equal(Object.keys(rest)[0], `${key(400)}-held`.slice('history/'.length), 'the newest');
 });
 test('history that cannot be deleted stops nobody', async () => {
-	const scene = createScene({ ...quiet, ...all(['n1'], 'up/up/down') });
+	const scene = createSandbox({ ...quiet, ...all(['n1'], 'up/up/down') });
 	for (let n = 0; n < 210; n++)
 		put(scene, `${key(n)}-n1`, closedIncident(notifiedOf('n1', -90_000), 'forgotten', 0));
 	scene.before('transact', noAnswer);

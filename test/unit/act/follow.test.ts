@@ -108,7 +108,7 @@ test('Nova is asked about a host without power before anything is sent to Masaka
 	lab.nova.vms = { n1: [vm('a', 'ACTIVE')] };
 	await lab.cycles(2);
 	assert.deepEqual([lab.said().at(-1), lab.posts], ['Nova: n1 down', []]);
-	assert.deepEqual(storedIn(lab).notes.before['n1']?.value.running, ['a']);
+	assert.deepEqual(storedIn(lab).annotations.before['n1']?.value.running, ['a']);
 });
 
 test('a host that an operator had disabled is not returned, whatever Masakari wrote over that', async () => {

@@ -13,14 +13,14 @@ import {
 	publish,
 	put,
 	run,
-	type Scene,
+	type Sandbox,
 	stopHolder,
 	viewIn,
 } from '../../fixtures/memory/effects.ts';
 import { all, quiet, timeAt, viewOf, wordOf } from '../../fixtures/memory/world.ts';
 
 /** Cycles every 5 s, each in a new process, until this many POSTs were written. */
-async function untilPosts(scene: Scene, count: number): Promise<void> {
+async function untilPosts(scene: Sandbox, count: number): Promise<void> {
 	for (let cycles = 0; scene.posts.length < count; cycles++) {
 		assert.ok(cycles < 60, `${scene.posts.length} POSTs within 300 s`);
 		scene.pass(5);
@@ -28,7 +28,7 @@ async function untilPosts(scene: Scene, count: number): Promise<void> {
 	}
 }
 
-function isUntouched(scene: Scene): void {
+function isUntouched(scene: Sandbox): void {
 	assert.equal(scene.posts.length, 0, 'nothing is written');
 	assert.equal(incidentIn(scene), undefined, 'nothing is committed to');
 }
@@ -37,12 +37,12 @@ function isUntouched(scene: Scene): void {
 
 const yes = viewOf({ hosts: { ...quiet, n1: 'up/up/down' } });
 
-const hurt = (n1: string) => (scene: Scene) => {
+const hurt = (n1: string) => (scene: Sandbox) => {
 	scene.hosts = { ...quiet, n1 };
 };
 const meanwhile: readonly {
 	readonly name: string;
-	readonly change: (scene: Scene) => void;
+	readonly change: (scene: Sandbox) => void;
 	/** Why the controller leaves it to others; none: they see the same. */
 	readonly standsBack?: RegExp;
 }[] = [
@@ -116,7 +116,7 @@ test('a host that was alive at the last look is confirmed anew (I1)', async () =
 });
 
 /** A cycle of c1 that cannot connect to Masakari. */
-async function runWithoutMasakari(scene: Scene): Promise<void> {
+async function runWithoutMasakari(scene: Sandbox): Promise<void> {
 	const { masakari } = scene.open();
 	const connect = async () => ({ ok: false as const, error: 'connection refused' });
 	const { done } = await run(scene, 'c1', { masakari: { ...masakari, connect } });
@@ -166,7 +166,7 @@ test('an attempt is in KV, with its time, before its request is written (I2)', a
 	);
 });
 
-const between: readonly (readonly [name: string, change: (scene: Scene) => void])[] = [
+const between: readonly (readonly [name: string, change: (scene: Sandbox) => void])[] = [
 	['the lock was lost (I2)', stopHolder],
 	['another controller has begun the incident (I2)', (scene) => put(scene, 'hosts/n1', '{}')],
 	['somebody pauses (I4)', (scene) => put(scene, 'paused', { version: 1, pauses: {} })],
@@ -219,7 +219,7 @@ test("the commit uses an operator's recover up, and keeps who said it", async ()
 test(`reads that are older than ${timers.observationLifetime} s authorise no commit (I1)`, async () => {
 	const scene = await confirmed();
 	scene.after('connect', () => {
-		scene.before('knock', () => scene.pass(timers.observationLifetime + 1));
+		scene.before('probe', () => scene.pass(timers.observationLifetime + 1));
 	});
 	const { done } = await run(scene);
 	isUntouched(scene);

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readRight } from '../../../handlers/lib/act/permission.ts';
-import type { NotifyRight } from '../../../handlers/lib/decide/recovery/notification.ts';
-import { createScene, put, storedIn } from '../../fixtures/memory/effects.ts';
+import { readPermission } from '../../../handlers/lib/act/permission.ts';
+import type { PermissionResult } from '../../../handlers/lib/decide/recovery/notification.ts';
+import { createSandbox, put, storedIn } from '../../fixtures/memory/effects.ts';
 import { now, quiet } from '../../fixtures/memory/world.ts';
 
 const day = 86_400;
@@ -13,9 +13,9 @@ const granted = (seconds: number) => {
 
 /** A cloud whose controllers ask whether they may notify; `asked` has each one that asked Masakari. */
 function open() {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	const asked: string[] = [];
-	let answer: () => Promise<NotifyRight> = async () => ({ ok: true });
+	let answer: () => Promise<PermissionResult> = async () => ({ ok: true });
 	return {
 		scene,
 		asked,
@@ -30,7 +30,7 @@ function open() {
 			};
 			const masakari = { ...context.masakari, mayNotify };
 			const requester = { digest, credentialsEnd: async () => endsAt };
-			return readRight({ ...context, masakari }, storedIn(scene), requester);
+			return readPermission({ ...context, masakari }, storedIn(scene), requester);
 		},
 	};
 }
@@ -52,7 +52,9 @@ test('other credentials are asked for at once, and those that nobody uses are fo
 	assert.deepEqual([await ask('c1', 'another'), asked.length], [granted(0), 2]);
 	scene.pass(7 * day);
 	await ask('c1');
-	assert.deepEqual(Object.keys(storedIn(scene).rightToNotify?.value.answers ?? {}), ['monitor']);
+	assert.deepEqual(Object.keys(storedIn(scene).notifyPermissions?.value.answers ?? {}), [
+		'monitor',
+	]);
 });
 
 test('a refusal is asked again after 10 minutes, so that a repair shows', async () => {

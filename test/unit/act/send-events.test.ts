@@ -5,9 +5,9 @@ import { test } from 'node:test';
 import {
 	readEventVms,
 	sendEvents,
-	type UpdateLetters,
+	type UpdateQueue,
 } from '../../../handlers/lib/act/send-events.ts';
-import type { Letter } from '../../../handlers/lib/model/event.ts';
+import type { QueuedEvent } from '../../../handlers/lib/model/event.ts';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
 import { decideSight, type Sight } from '../../../handlers/lib/report/event-triggers.ts';
 import { eventLimits, findUnsent } from '../../../handlers/lib/report/outbox.ts';
@@ -94,15 +94,15 @@ test('each silent controller is an event', () => {
 });
 
 /** Two controllers that share an outbox, and look every 10 s. */
-function openPost(answer: (letter: Letter) => string | null = () => null) {
-	let letters: readonly Letter[] = [];
+function openPost(answer: (letter: QueuedEvent) => string | null = () => null) {
+	let letters: readonly QueuedEvent[] = [];
 	let time = now;
-	const tried: Letter[] = [];
-	const update: UpdateLetters = async (next) => {
+	const tried: QueuedEvent[] = [];
+	const update: UpdateQueue = async (next) => {
 		({ letters } = parseOutbox({ version: 1, letters: next(letters) }, 'events/'));
 		return letters;
 	};
-	const send = async (letter: Letter) => {
+	const send = async (letter: QueuedEvent) => {
 		tried.push(letter);
 		return answer(letter);
 	};

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import type { Cloud, Guest, Host } from '../../../handlers/lib/capacity/cloud.ts';
+import type { Cloud, Host, PlacedVm } from '../../../handlers/lib/capacity/cloud.ts';
 import { forecastCloud, forecastHost } from '../../../handlers/lib/capacity/forecast.ts';
 import { Scheduler } from '../../../handlers/lib/capacity/scheduler.ts';
 import { cloudOf, group, host, vm } from '../../fixtures/memory/capacity.ts';
@@ -51,12 +51,12 @@ const mb = (amounts: Host['used']) => amounts['MEMORY_MB'] ?? 0;
 /** Nova's rules once more, without the product's code. */
 function takes(
 	target: Host,
-	guest: Guest,
-	arrived: readonly Guest[],
+	guest: PlacedVm,
+	arrived: readonly PlacedVm[],
 	{ vms, groups }: Cloud,
 ): boolean {
-	const isHere = (one: Guest) => one.host === target.name;
-	const isApart = ({ id }: Guest) => groups[0]?.members.includes(id);
+	const isHere = (one: PlacedVm) => one.host === target.name;
+	const isApart = ({ id }: PlacedVm) => groups[0]?.members.includes(id);
 	const wanted = [guest, ...arrived.filter(isHere)].reduce((sum, one) => sum + mb(one.needs), 0);
 	return (
 		target.name !== guest.host &&
@@ -71,7 +71,7 @@ function takes(
 test(
 	'no VM is put where Nova would refuse it, and none is refused that a host would take',
 	holds((cloud) => {
-		const arrived: Guest[] = [];
+		const arrived: PlacedVm[] = [];
 		const { fates, without_room } = forecastHost('n1', cloud);
 		for (const fate of fates) {
 			const possible = cloud.hosts.filter((one) => takes(one, fate.vm, arrived, cloud));

@@ -10,7 +10,7 @@ import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { findHost, hostsIn } from '../../../scripts/lib/cli/host-arguments.ts';
 import { findEntries } from '../../../scripts/lib/configure/inspect.ts';
 import { dispatch } from '../../../scripts/lib/main.ts';
-import { createScene, put, run, storedIn } from '../../fixtures/memory/effects.ts';
+import { createSandbox, put, run, storedIn } from '../../fixtures/memory/effects.ts';
 import { operate, operatorOf } from '../../fixtures/memory/operator.ts';
 import {
 	all,
@@ -28,7 +28,7 @@ const hosts = { ...quiet, ...living, n1: 'down/down/down' };
 
 /** Types a command. Gives the hosts that KV has of it, and what it said before it acted. */
 async function type(command: string) {
-	const scene = createScene(hosts);
+	const scene = createSandbox(hosts);
 	const told: string[] = [];
 	const { signal } = new AbortController();
 	const call = { argv: command.split(' '), env: {}, signal, log: () => {} };
@@ -82,7 +82,7 @@ test('the words of a duration without quotes are no hosts', async () => {
 });
 
 test('a maintenance of a short name that holds nobody does not hide the host', async () => {
-	const scene = createScene(hosts);
+	const scene = createSandbox(hosts);
 	put(scene, 'maintenance/a2', wordOf());
 	await operate(scene, 'maintenance', 'a2', '--reason', 'x');
 	await operate(scene, 'maintenance', '--clear', 'a2', '--yes');
@@ -90,7 +90,7 @@ test('a maintenance of a short name that holds nobody does not hide the host', a
 });
 
 test('Masakari is told of a host by its own name for it, and the history is that of the host', async () => {
-	const scene = createScene(hosts);
+	const scene = createSandbox(hosts);
 	const { masakari } = scene.open();
 	const names = Object.keys(hosts).map((host) => (host === 'n1' ? 'N1.example.org' : host));
 	const readFacts: typeof masakari.readFacts = async (clock) => {
@@ -132,7 +132,7 @@ test('validate names entries that fit no host, or several', () => {
 });
 
 test('a long reason is cut in a check, and the command that ends the hold is not', async () => {
-	const scene = createScene(hosts);
+	const scene = createSandbox(hosts);
 	const reason = ['--reason', 'ticket: new fans, '.repeat(200)];
 	await operate(scene, 'maintenance', 'n1', ...reason);
 	await operate(scene, 'pause', '--name', 'night', ...reason);
@@ -145,7 +145,7 @@ test('a long reason is cut in a check, and the command that ends the hold is not
 });
 
 test('status counts no hosts where it cannot read what the only controller can', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	await run(scene);
 	scene.unreadable = ['storage'];
 	assert.doesNotMatch(await operate(scene, 'status'), /^0 of/);

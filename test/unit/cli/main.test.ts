@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { commands, dispatch } from '../../../scripts/lib/main.ts';
-import { createScene } from '../../fixtures/memory/effects.ts';
+import { createSandbox } from '../../fixtures/memory/effects.ts';
 import { operatorOf } from '../../fixtures/memory/operator.ts';
 import { quiet } from '../../fixtures/memory/world.ts';
 
@@ -92,7 +92,7 @@ test('the help lists every command, and --version is a version', async () => {
 
 test('the journal keeps who typed a command that holds or releases somebody', async () => {
 	const kept: string[] = [];
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	const type = (...argv: string[]) => {
 		const { signal } = new AbortController();
 		const log = (_: string, text: string) => kept.push(text);

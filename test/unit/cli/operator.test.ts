@@ -3,12 +3,12 @@ import { test } from 'node:test';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
 import { change, onTrial } from '../../../scripts/lib/cli/operator.ts';
-import { createScene, put } from '../../fixtures/memory/effects.ts';
+import { createSandbox, put } from '../../fixtures/memory/effects.ts';
 import { operatorOf } from '../../fixtures/memory/operator.ts';
 import { quiet, wordOf } from '../../fixtures/memory/world.ts';
 
 test('what is changed on trial can be read there, and nowhere else', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	put(scene, 'maintenance/n1', wordOf());
 	const before = scene.kv.readAll();
 	const trial = onTrial(operatorOf(scene));

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Readable } from '../../../handlers/lib/model/health.ts';
-import type { Knock } from '../../../handlers/lib/model/world.ts';
+import type { ProbeResult } from '../../../handlers/lib/model/world.ts';
 import {
 	findStrayAddresses,
 	tryDoors,
@@ -38,7 +38,7 @@ for (const [what, wanted, address, door, expected] of [
 }
 
 test('a living host is named if it answers neither of two knocks', async () => {
-	const after = (...answers: Knock[]) =>
+	const after = (...answers: ProbeResult[]) =>
 		tryDoors('storage', hostAt('10.0.0.5'), async () => answers.shift() ?? 'silent');
 	assert.deepEqual(await after('silent', 'answered'), []);
 	assert.deepEqual((await after()).map(brief), ['1 doors-silent']);

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
-import { fittingOpinions, stillStandsBack } from '../../../handlers/lib/decide/view.ts';
-import type { Opinion, StandBack } from '../../../handlers/lib/model/kv.ts';
+import { activeYield, statesThatFit } from '../../../handlers/lib/decide/view.ts';
+import type { HostState, Yield } from '../../../handlers/lib/model/kv.ts';
 import { parseView } from '../../../handlers/lib/schema/kv/stored.ts';
 import {
 	all,
@@ -32,7 +32,7 @@ test('10,000 dead hosts: nobody is reported, and Consul takes the view (I6)', ()
 });
 
 /** Opinions that take 700 bytes each. */
-const long = (changes: Partial<Opinion> = {}) =>
+const long = (changes: Partial<HostState> = {}) =>
 	fallen(600, { held: { together: 'x'.repeat(250), masakari: 'y'.repeat(250) }, ...changes });
 test('if more opinions are formed than fit, those go first that matter least', () => {
 	const living = Object.fromEntries(
@@ -44,7 +44,7 @@ test('if more opinions are formed than fit, those go first that matter least', (
 	const kept = { incidents: { c1: incidentOf('c1', -60) }, recover: { c2: wordOf(600) } };
 	const urgent = { c1: long({ back: uptime - 9 }), c2: long({ back: uptime - 9 }) };
 	const opinions = new Map(Object.entries({ ...living, ...dead, ...again, ...urgent }));
-	const fitting = fittingOpinions(opinions, { stored: storedOf(kept) });
+	const fitting = statesThatFit(opinions, { stored: storedOf(kept) });
 	const text = JSON.stringify(fitting);
 	assert.ok(text.length < 512 * 1024 && text.length > 400 * 1024, `${text.length} bytes`);
 	const names = Object.keys(fitting);
@@ -53,8 +53,8 @@ test('if more opinions are formed than fit, those go first that matter least', (
 });
 
 const view = planAfter(30, { hosts: { ...quiet, n1: 'down/down/down' } }).view;
-const standsBack = (stands_back: StandBack, incidents = {}) =>
-	stillStandsBack(beside(worldOf({ kept: { incidents } }), { c1: { ...view, stands_back } }));
+const standsBack = (stands_back: Yield, incidents = {}) =>
+	activeYield(beside(worldOf({ kept: { incidents } }), { c1: { ...view, stands_back } }));
 const reason = 'Masakari resets its connections';
 for (const { name, given, incidents, isOver } of [
 	{ name: 'until its time is over', given: { until: uptime + 1, reason }, isOver: false },
@@ -77,7 +77,7 @@ for (const { name, given, incidents, isOver } of [
 }
 test('what a controller stood back for in another life of the machine is over', () => {
 	const old = { ...view, boot_id: 'boot-0', stands_back: { until: uptime + 40, reason } };
-	assert.equal(stillStandsBack(beside(worldOf(), { c1: old })), null);
+	assert.equal(activeYield(beside(worldOf(), { c1: old })), null);
 });
 test('a controller that stands back leaves a dead host to the others until then', () => {
 	const dead = { hosts: { ...quiet, n1: 'down/down/down' } };

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { death, recoveredAtOnce, suppose } from '../../../handlers/lib/decide/what-if.ts';
+import { recoveredAtOnce, vectorAfterCrash, whatIf } from '../../../handlers/lib/decide/what-if.ts';
 import { wayOutOf } from '../../../handlers/lib/messages/holds.ts';
 import type { Vector } from '../../../handlers/lib/model/health.ts';
 import type { View } from '../../../handlers/lib/model/kv.ts';
@@ -26,8 +26,8 @@ const well = viewOf({ hosts: quiet });
 /** What is supposed of n1, and what would hold it. */
 function supposed(changes: Vector, given: Given = {}, others: Readonly<Record<string, View>> = {}) {
 	const { world, view } = planAfter(30, given, others);
-	const seen = { ...world, opinions: new Map(Object.entries(view.hosts)) };
-	const { facts, holds } = suppose('n1', changes, seen);
+	const seen = { ...world, states: new Map(Object.entries(view.hosts)) };
+	const { facts, holds } = whatIf('n1', changes, seen);
 	return [facts.verdict, ...holds.map(({ gate }) => gate)];
 }
 
@@ -56,8 +56,8 @@ for (const [what, changes, given, expected] of [
 
 test('a living host whose records were lost is held for an hour, and nobody is told to recover it', () => {
 	const { world, view } = planAfter(30, { masakari: masakariOf(['n1'], [rowOf('n1', -600)]) });
-	const seen = { ...world, opinions: new Map(Object.entries(view.hosts)) };
-	const { holds } = suppose('n1', { storage: 'down' }, seen);
+	const seen = { ...world, states: new Map(Object.entries(view.hosts)) };
+	const { holds } = whatIf('n1', { storage: 'down' }, seen);
 	assert.deepEqual(
 		holds.map((hold) => [hold.kind, wayOutOf({ name: 'n1' }, hold).fix]),
 		[['told-by-others', null]],
@@ -74,7 +74,11 @@ test('controllers that cannot read the network that matters do not vote on what 
 
 test('a host that dies is down wherever it was seen, and nothing else changes', () => {
 	const world = worldOf(but({ n1: 'up/left/absent' }));
-	assert.deepEqual(death('n1', world), { management: 'down', tenant: 'left', storage: 'unknown' });
+	assert.deepEqual(vectorAfterCrash('n1', world), {
+		management: 'down',
+		tenant: 'left',
+		storage: 'unknown',
+	});
 });
 
 const atOnce = (given: Given) =>

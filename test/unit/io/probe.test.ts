@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import { knock } from '../../../handlers/lib/io/probe.ts';
+import { probe } from '../../../handlers/lib/io/probe.ts';
 
 const never = new AbortController().signal;
 
@@ -26,7 +26,7 @@ async function serve(t: TestContext, meet: (socket: Socket) => void): Promise<st
 const wait = (socket: Socket) => void socket.on('end', () => socket.end()).resume();
 
 test('an agent that ends its side after ours, and says nothing, answers', async (t) => {
-	assert.equal(await knock(await serve(t, wait), never), 'answered');
+	assert.equal(await probe(await serve(t, wait), never), 'answered');
 });
 
 const others: readonly { name: string; meet: (socket: Socket) => void }[] = [
@@ -49,7 +49,7 @@ const others: readonly { name: string; meet: (socket: Socket) => void }[] = [
 ];
 for (const { name, meet } of others) {
 	test(`a server that ${name} proves nothing`, async (t) => {
-		assert.equal(await knock(await serve(t, meet), never), 'silent');
+		assert.equal(await probe(await serve(t, meet), never), 'silent');
 	});
 }
 
@@ -60,17 +60,17 @@ test('a door that refuses belongs to a living kernel', async () => {
 	assert.ok(address !== null && typeof address === 'object');
 	server.close();
 	await once(server, 'close');
-	assert.equal(await knock(`127.0.0.1:${address.port}`, never), 'refused');
+	assert.equal(await probe(`127.0.0.1:${address.port}`, never), 'refused');
 });
 test('no knock counts at a door that cannot be', async () => {
-	assert.equal(await knock('127.0.0.1:99999', never), 'none');
+	assert.equal(await probe('127.0.0.1:99999', never), 'none');
 });
 test('a run that ends, or has ended, waits for nobody', async (t) => {
 	// Whoever waited would get an answer.
 	const door = await serve(t, wait);
-	assert.equal(await knock(door, AbortSignal.abort()), 'silent');
+	assert.equal(await probe(door, AbortSignal.abort()), 'silent');
 	const ending = new AbortController();
-	const knocked = knock(door, ending.signal);
+	const knocked = probe(door, ending.signal);
 	ending.abort();
 	assert.equal(await knocked, 'silent');
 });

@@ -10,7 +10,7 @@ import {
 	linePattern,
 	textForOthers,
 } from '../../../handlers/lib/messages/findings.ts';
-import { supposedText } from '../../../handlers/lib/messages/holds.ts';
+import { whatIfText } from '../../../handlers/lib/messages/holds.ts';
 import {
 	firstNames,
 	healthText,
@@ -112,7 +112,7 @@ test("other controllers do not call a wrong clock this controller's", () => {
 	assert.match(textForOthers(finding('clock-wrong', 2, { seconds: 95 })), /^its clock is 95 s/);
 });
 test('a living host is not said to have fallen', () => {
-	const text = supposedText({ kind: 'fell-together', others: ['n2'], power: null });
+	const text = whatIfText({ kind: 'fell-together', others: ['n2'], power: null });
 	assert.equal(text, 'would fall together with n2');
 });
 test('a check that passes says how much it watches, and what it leaves out', () => {

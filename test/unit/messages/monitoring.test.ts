@@ -7,7 +7,7 @@ import { execa } from 'execa';
 import { textForOthers } from '../../../handlers/lib/messages/findings.ts';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
 import type { View } from '../../../handlers/lib/model/kv.ts';
-import { roomMetrics } from '../../../handlers/lib/report/capacity-check.ts';
+import { capacityMetrics } from '../../../handlers/lib/report/capacity-check.ts';
 import {
 	decideMasakariFindings,
 	notifierFaults,
@@ -332,7 +332,7 @@ test('alerts and dashboard ask only for what the checks tell', () => {
 	const told = [
 		...decideMetrics({ ...planned, world: { ...planned.world, stored } }, '0.2.0'),
 		...masakariMetrics(masakariOf([]), decideProtection(planned, [])),
-		...roomMetrics({ read_at: 0, outlook: null, doubt: null }),
+		...capacityMetrics({ read_at: 0, outlook: null, doubt: null }),
 		...checkMetrics('pipeline', { exit: 0, startedAt: 0, endedAt: 0 }),
 	].map(({ name }) => `hostmonitor_${name}`);
 	const asked = new Set(text.match(/hostmonitor_\w+/g));

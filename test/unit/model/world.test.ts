@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { isClockRight, isInForce, wallTime } from '../../../handlers/lib/model/world.ts';
+import { isClockInSync, isInForce, wallTime } from '../../../handlers/lib/model/world.ts';
 import { masakariOf, now, wordOf } from '../../fixtures/memory/world.ts';
 
 test('an override ends 10 s late rather than early: clocks differ', () => {
@@ -22,11 +22,11 @@ for (const [offsetMs, isRight, time] of [
 ] as const) {
 	test(`a clock that is ${offsetMs} ms ahead of Masakari's is ${isRight ? 'right' : 'wrong'}`, () => {
 		const facts = { ...masakari, offsetMs };
-		assert.deepEqual([isClockRight(facts), wallTime(now, facts)], [isRight, time]);
+		assert.deepEqual([isClockInSync(facts), wallTime(now, facts)], [isRight, time]);
 	});
 }
 test('without Masakari nobody knows whether a clock is right', () => {
 	for (const facts of [null, { ok: false, error: 'refused' } as const]) {
-		assert.deepEqual([isClockRight(facts), wallTime(now, facts)], [false, now]);
+		assert.deepEqual([isClockInSync(facts), wallTime(now, facts)], [false, now]);
 	}
 });

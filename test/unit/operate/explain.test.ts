@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
-import { holdText, supposedText } from '../../../handlers/lib/messages/holds.ts';
+import { holdText, whatIfText } from '../../../handlers/lib/messages/holds.ts';
 import { vmsText, waitAdvice } from '../../../handlers/lib/messages/hosts.ts';
 import { decisionText, outagesText, parseVector } from '../../../scripts/lib/operate/explain.ts';
-import { createScene, run } from '../../fixtures/memory/effects.ts';
+import { createSandbox, run } from '../../fixtures/memory/effects.ts';
 import { fencedOf } from '../../fixtures/memory/fencing.ts';
 import { operate } from '../../fixtures/memory/operator.ts';
 import {
@@ -20,7 +20,7 @@ import {
 } from '../../fixtures/memory/world.ts';
 
 test('explain shows every gate in its order, of a living host as if it died now', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	await run(scene);
 	const said = await operate(scene, 'explain', 'N1');
 	assert.match(
@@ -32,7 +32,7 @@ test('explain shows every gate in its order, of a living host as if it died now'
 });
 
 test('explain says what holds a dead host, since when it is dead, and what to type', async () => {
-	const scene = createScene({ ...quiet, n1: 'down/down/down', n2: 'down/down/down' });
+	const scene = createSandbox({ ...quiet, n1: 'down/down/down', n2: 'down/down/down' });
 	await run(scene);
 	scene.pass(60);
 	await run(scene);
@@ -43,13 +43,13 @@ test('explain says what holds a dead host, since when it is dead, and what to ty
 });
 
 test('explain does not call a living host fallen, and does not tell to recover it', async () => {
-	const scene = createScene({ ...quiet, n2: 'down/down/down' });
+	const scene = createSandbox({ ...quiet, n2: 'down/down/down' });
 	await run(scene);
 	const said = await operate(scene, 'explain', 'n1');
 	assert.match(said, /^If it died now: held\.$/m);
 	assert.match(said, /^ {2}together +WOULD HOLD /m);
 	assert.ok(
-		said.includes(supposedText({ kind: 'fell-together', others: ['n2'], power: null })),
+		said.includes(whatIfText({ kind: 'fell-together', others: ['n2'], power: null })),
 		said,
 	);
 	assert.doesNotMatch(said, /hostmonitor recover/);
@@ -76,7 +76,7 @@ for (const [change, outcome] of [
 	],
 ] as const) {
 	test(`explain --if ${change}: ${outcome}`, async () => {
-		const scene = createScene(quiet);
+		const scene = createSandbox(quiet);
 		await run(scene);
 		const before = scene.kv.readAll();
 		const said = await operate(scene, 'explain', 'n1', '--if', change);

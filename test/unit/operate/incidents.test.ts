@@ -4,11 +4,11 @@ import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts'
 import type { Snapshot } from '../../../handlers/lib/model/kv.ts';
 import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import {
-	createScene,
+	createSandbox,
 	incidentIn,
 	put,
 	run,
-	type Scene,
+	type Sandbox,
 	storedIn,
 } from '../../fixtures/memory/effects.ts';
 import { fencedOf } from '../../fixtures/memory/fencing.ts';
@@ -16,8 +16,8 @@ import { operate } from '../../fixtures/memory/operator.ts';
 import { notifiedOf, now, quiet, wordOf } from '../../fixtures/memory/world.ts';
 
 /** A cloud in which `storage` says this of n1, and no other network knows it. */
-function sceneWith(storage: Partial<Snapshot>): Scene {
-	const scene = createScene(quiet);
+function sceneWith(storage: Partial<Snapshot>): Sandbox {
+	const scene = createSandbox(quiet);
 	scene.unreadable = ['management', 'tenant', 'storage'];
 	put(scene, 'networks/management', emptySnapshot);
 	put(scene, 'networks/tenant', emptySnapshot);
@@ -50,7 +50,7 @@ for (const state of ['left', 'vanished'] as const) {
 }
 
 test('a host that was forgotten has no open incident any more after the next look', async () => {
-	const scene = createScene({ ...quiet, n1: 'absent/absent/absent' });
+	const scene = createSandbox({ ...quiet, n1: 'absent/absent/absent' });
 	const { n1: _, ...others } = quiet;
 	for (const network of ['management', 'tenant', 'storage']) {
 		put(scene, `networks/${network}`, { ...emptySnapshot, up: others, vanished: { n1: '' } });
@@ -62,7 +62,7 @@ test('a host that was forgotten has no open incident any more after the next loo
 });
 
 test('only a recovery that people have to end is acknowledged', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	await assert.rejects(operate(scene, 'acknowledge', 'n1'), /n1 has no open incident/);
 	put(scene, 'hosts/n1', notifiedOf('n1', -60));
 	await assert.rejects(operate(scene, 'acknowledge', 'n1'), /is new: nothing to acknowledge/);
@@ -80,7 +80,7 @@ test('only a recovery that people have to end is acknowledged', async () => {
 });
 
 test('a host is forgotten on one network alone, keeps its maintenance, and its incident ends', async () => {
-	const scene = createScene({ ...quiet, n1: 'up/up/absent' });
+	const scene = createSandbox({ ...quiet, n1: 'up/up/absent' });
 	put(scene, 'networks/storage', { ...emptySnapshot, vanished: { n1: '' }, maintenance: ['n1'] });
 	put(scene, 'hosts/n1', notifiedOf('n1', -60));
 	put(scene, 'maintenance/n1', wordOf());
@@ -105,7 +105,7 @@ test('a host that is forgotten on one network keeps its incident while it is not
 });
 
 test('a host that may have died again is acknowledged, although its recovery was good', async () => {
-	const scene = createScene({ ...quiet, n1: 'down/down/down' });
+	const scene = createSandbox({ ...quiet, n1: 'down/down/down' });
 	const good = { masakari_status: 'finished', outages: { storage: 50 } } as const;
 	put(scene, 'hosts/n1', notifiedOf('n1', -600, good));
 	const levels = async () => decideFindings((await run(scene)).planned).map(({ level }) => level);
@@ -115,7 +115,7 @@ test('a host that may have died again is acknowledged, although its recovery was
 });
 
 test('VMs that our power-off has stopped wake somebody until that is acknowledged, unless none ran', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	const incident = fencedOf('n1', -600, { proven_at: now - 590_000 });
 	put(scene, 'history/x-n1', { ...incident, closed_at: now, reason: 'returned' });
 	const levelsWith = async (at: number, running: string[]) => {

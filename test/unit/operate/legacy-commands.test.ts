@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { loadCloud } from '../../../handlers/lib/io/openstack/credentials.ts';
-import { createScene, run, storedIn } from '../../fixtures/memory/effects.ts';
+import { createSandbox, run, storedIn } from '../../fixtures/memory/effects.ts';
 import { operate } from '../../fixtures/memory/operator.ts';
 import { quiet } from '../../fixtures/memory/world.ts';
 
@@ -34,7 +34,7 @@ for (const [words, recovered] of [
 	['n2 n3 w1', ['n2']],
 ] as const) {
 	test(`approve ${words} frees hosts that fell together, and none that left or lives (I4)`, async () => {
-		const scene = createScene({ ...rack, w1: 'up/up/up' });
+		const scene = createSandbox({ ...rack, w1: 'up/up/up' });
 		await run(scene);
 		const said = await operate(scene, 'approve', ...words.split(' '), '--reason', 'burnt');
 		assert.deepEqual(Object.keys(storedIn(scene).recover), recovered);
@@ -43,7 +43,7 @@ for (const [words, recovered] of [
 }
 
 test('approve --all wants --yes for a rack that has only lost its storage switch (I6)', async () => {
-	const scene = createScene({ ...quiet, n1: 'up/up/down', n2: 'up/up/down' });
+	const scene = createSandbox({ ...quiet, n1: 'up/up/down', n2: 'up/up/down' });
 	await run(scene);
 	await assert.rejects(operate(scene, 'approve', '--all', '--reason', 'x'), /add --yes/);
 	await assert.rejects(operate(scene, 'approve', '--all', '--reason', 'not', 'n1'), /in quotes/);
@@ -51,7 +51,7 @@ test('approve --all wants --yes for a rack that has only lost its storage switch
 });
 
 test('simulate explains a host, and without one asks the matrix', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	const explained = await operate(scene, 'explain', 'n1', '--if', 'storage=down');
 	const lines = (await operate(scene, 'simulate', 'storage=down', 'n1')).split('\n');
 	assert.match(lines.pop() ?? '', /now called: hostmonitor explain/);
@@ -67,7 +67,7 @@ test('the limits of 0.1.0 raise none of today, and validate names each (I6)', as
 	const storm = { max_hosts: 10, max_fraction: 0.25, calm: '60s' };
 	const file = configWith({ storm, fencing: { unproven: 'unknown' } });
 	assert.equal((await loadConfig(file)).digest, plain.digest);
-	const said = await operate(createScene(quiet), 'validate', '--config', file);
+	const said = await operate(createSandbox(quiet), 'validate', '--config', file);
 	for (const key of [...Object.keys(storm), 'unproven']) assert.ok(said.includes(`.${key}: `), key);
 	const strict = await loadConfig(configWith({ storm: { max_hosts: 1 } }));
 	assert.deepEqual(strict.settings.storm, { atOnce: 1, perHour: 1 });

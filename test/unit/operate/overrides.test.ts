@@ -4,7 +4,7 @@ import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts'
 import { linePattern } from '../../../handlers/lib/messages/findings.ts';
 import { firstNames } from '../../../handlers/lib/messages/text.ts';
 import type { Override } from '../../../handlers/lib/model/kv.ts';
-import { createScene, put, run, type Scene, storedIn } from '../../fixtures/memory/effects.ts';
+import { createSandbox, put, run, type Sandbox, storedIn } from '../../fixtures/memory/effects.ts';
 import { operate } from '../../fixtures/memory/operator.ts';
 import { networks, now, quiet, readsOf, snapshotsOf, wordOf } from '../../fixtures/memory/world.ts';
 
@@ -14,11 +14,11 @@ function pauseOf(until?: number): Override {
 	const { version: _, ...said } = wordOf(until);
 	return said;
 }
-const pausesIn = (scene: Scene) => storedIn(scene).paused?.value.pauses ?? {};
-const maintenanceIn = (scene: Scene) => Object.keys(storedIn(scene).maintenance);
+const pausesIn = (scene: Sandbox) => storedIn(scene).paused?.value.pauses ?? {};
+const maintenanceIn = (scene: Sandbox) => Object.keys(storedIn(scene).maintenance);
 
 test('pauses of two names stand beside each other, and end one by one', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	assert.match(await operate(scene, 'pause', ...why), /hostmonitor resume ann$/);
 	const more = ['--name', 'deploy', '--for', '30m'];
 	assert.match(await operate(scene, 'pause', ...why, ...more), /^Also paused: ann, by ann@/m);
@@ -33,7 +33,7 @@ test('pauses of two names stand beside each other, and end one by one', async ()
 });
 
 test('a pause that is said again is renewed, and one that has ended is dropped', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	put(scene, 'paused', { version: 1, pauses: { old: pauseOf(-60), night: pauseOf(60) } });
 	assert.match(await operate(scene, 'pause', ...why, '--name', 'night'), /^Still paused: /);
 	assert.deepEqual(Object.keys(pausesIn(scene)), ['night']);
@@ -41,7 +41,7 @@ test('a pause that is said again is renewed, and one that has ended is dropped',
 });
 
 test('a pause that another operator says at the same moment is kept', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	const other = { version: 1, pauses: { bob: pauseOf() } };
 	scene.before('putCas', () => put(scene, 'paused', other));
 	await operate(scene, 'pause', ...why);
@@ -49,8 +49,8 @@ test('a pause that another operator says at the same moment is kept', async () =
 });
 
 /** A host that has been dead for a minute, and that this key alone holds. */
-async function deadUnder(key: string, value: unknown): Promise<Scene> {
-	const scene = createScene({ ...quiet, n1: 'down/down/down' });
+async function deadUnder(key: string, value: unknown): Promise<Sandbox> {
+	const scene = createSandbox({ ...quiet, n1: 'down/down/down' });
 	put(scene, key, value);
 	await run(scene);
 	scene.pass(60);
@@ -93,7 +93,7 @@ for (const [command, key, value] of holds) {
 }
 
 test('maintenance takes names and patterns, says the end once, and is renewed', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	put(scene, 'maintenance/n1', wordOf());
 	const said = await operate(scene, 'maintenance', 'N1', 'w00?', ...why, '--for', '2h');
 	assert.equal(
@@ -109,7 +109,7 @@ test('maintenance takes names and patterns, says the end once, and is renewed', 
 });
 
 test('a host that nobody knows yet is put in maintenance only by force', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	await assert.rejects(operate(scene, 'maintenance', 'new-1', ...why), /nobody knows a host new-1/);
 	await assert.rejects(operate(scene, 'maintenance', 'x*', ...why), /x\* matches no host/);
 	await operate(scene, 'maintenance', 'new-1', ...why, '--force');
@@ -117,7 +117,7 @@ test('a host that nobody knows yet is put in maintenance only by force', async (
 });
 
 test('clearing says that Consul itself still has the host in maintenance', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	const snapshot = snapshotsOf(readsOf(quiet))['storage'];
 	put(scene, 'networks/storage', { ...snapshot, maintenance: ['n1'] });
 	const said = await operate(scene, 'maintenance', '--clear', 'n1');
@@ -132,7 +132,7 @@ for (const [argv, key] of [
 	[['acknowledge', 'n1'], 'hosts/n1'],
 ] as const) {
 	test(`I8: ${argv[0]} leaves a value alone that does not parse, and says how to see it`, async () => {
-		const scene = createScene({ ...quiet, n1: 'absent/absent/absent' });
+		const scene = createSandbox({ ...quiet, n1: 'absent/absent/absent' });
 		for (const network of networks) {
 			put(scene, `networks/${network}`, { ...emptySnapshot, vanished: { n1: '' } });
 		}

@@ -3,11 +3,11 @@ import { test } from 'node:test';
 import { healthText } from '../../../handlers/lib/messages/text.ts';
 import { literally } from '../../fixtures/findings.ts';
 import {
-	createScene,
+	createSandbox,
 	incidentIn,
 	put,
 	run,
-	type Scene,
+	type Sandbox,
 	storedIn,
 } from '../../fixtures/memory/effects.ts';
 import { operate } from '../../fixtures/memory/operator.ts';
@@ -17,8 +17,8 @@ const why = ['--reason', 'no power'];
 const dead = 'down/down/down';
 
 /** Two hosts fell together, and `together` has held them for a minute. */
-async function held(): Promise<Scene> {
-	const scene = createScene({ ...quiet, n1: dead, n2: dead });
+async function held(): Promise<Sandbox> {
+	const scene = createSandbox({ ...quiet, n1: dead, n2: dead });
 	await run(scene);
 	scene.pass(60);
 	await run(scene);
@@ -46,7 +46,7 @@ test('a host that fell together with another is recovered by an operator, and th
 });
 
 test('a host that Consul has never known is recovered by the name that Masakari has', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	await run(scene);
 	scene.hosts = { ...quiet, N9: 'absent/absent/absent' };
 	assert.match(await operate(scene, 'recover', 'n9', ...why), /^N9: Masakari is told/);
@@ -57,15 +57,19 @@ test('a host that Consul has never known is recovered by the name that Masakari 
 });
 
 const knocked = literally(healthText({ storage: 'up' }, ['storage']));
-const refusals: readonly (readonly [what: string, healths: string, door: Scene['door'], RegExp])[] =
-	[
-		['is up on storage', 'down/down/up', 'silent', /^HostmonitorError: n1 lives: .* storage up, /],
-		['answers a knock on storage', 'up/up/down', 'answered', knocked],
-		['is lost to Consul, and answers a knock', 'absent/absent/absent', 'refused', knocked],
-	];
+const refusals: readonly (readonly [
+	what: string,
+	healths: string,
+	door: Sandbox['door'],
+	RegExp,
+])[] = [
+	['is up on storage', 'down/down/up', 'silent', /^HostmonitorError: n1 lives: .* storage up, /],
+	['answers a knock on storage', 'up/up/down', 'answered', knocked],
+	['is lost to Consul, and answers a knock', 'absent/absent/absent', 'refused', knocked],
+];
 for (const [what, healths, door, because] of refusals) {
 	test(`I1: recover is refused while the host ${what}, and nothing is written for any host`, async () => {
-		const scene = createScene({ ...quiet, n1: healths, n2: dead });
+		const scene = createSandbox({ ...quiet, n1: healths, n2: dead });
 		scene.door = door;
 		const before = scene.kv.readAll();
 		const recovering = operate(scene, 'recover', 'n2', 'n1', ...why);
@@ -76,7 +80,7 @@ for (const [what, healths, door, because] of refusals) {
 }
 
 test('recover wants --yes for a host that is still up on a network', async () => {
-	const scene = createScene({ ...quiet, n1: 'up/up/down', n2: 'up/up/down' });
+	const scene = createSandbox({ ...quiet, n1: 'up/up/down', n2: 'up/up/down' });
 	await run(scene);
 	const risk =
 		/^HostmonitorError: n1 is up on management, tenant: .* run twice\. Power it off first\nNothing was changed\./;
@@ -86,7 +90,7 @@ test('recover wants --yes for a host that is still up on a network', async () =>
 });
 
 test('I5: recover is refused where this controller is blind, and others see the host up', async () => {
-	const scene = createScene(quiet, { agentProbe: false });
+	const scene = createSandbox(quiet, { agentProbe: false });
 	for (const self of ['c1', 'c2', 'c3']) await run(scene, self);
 	scene.unreadable = ['storage'];
 	const recovering = operate(scene, 'recover', 'n1', ...why);
@@ -94,7 +98,7 @@ test('I5: recover is refused where this controller is blind, and others see the 
 });
 
 test('a host that nobody knows is refused, with the names that it resembles', async () => {
-	const recovering = operate(createScene(quiet), 'recover', 'w01', ...why);
+	const recovering = operate(createSandbox(quiet), 'recover', 'w01', ...why);
 	await assert.rejects(
 		recovering,
 		/^HostmonitorError: nobody knows a host w01: did you mean w001,/,

@@ -112,7 +112,8 @@ for (const note of ['missing', 'of an earlier outage']) {
 		report(lab);
 		put(lab, 'before/n1/', { version: 1, at: now - 3_600_000 });
 		const kept = storedIn(lab);
-		const stored = note === 'missing' ? { ...kept, notes: { ...kept.notes, before: {} } } : kept;
+		const stored =
+			note === 'missing' ? { ...kept, annotations: { ...kept.annotations, before: {} } } : kept;
 		const host = {
 			uuid: 'u',
 			name: 'n1',

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createScene, noAnswer, put, run, storedIn } from '../../fixtures/memory/effects.ts';
+import { createSandbox, noAnswer, put, run, storedIn } from '../../fixtures/memory/effects.ts';
 import { fencedOf } from '../../fixtures/memory/fencing.ts';
 import { operate } from '../../fixtures/memory/operator.ts';
 import { quiet, settings, wordOf } from '../../fixtures/memory/world.ts';
 
 const converged = () =>
-	createScene({ ...quiet, c1: 'up/up/up' }, { hosts: { ...settings.hosts, servers: true } });
+	createSandbox({ ...quiet, c1: 'up/up/up' }, { hosts: { ...settings.hosts, servers: true } });
 
 test('a converged host is held during its reboot, and recovered if it crashes later (I4)', async () => {
 	const scene = converged();
@@ -35,7 +35,7 @@ test("an operator's maintenance outlasts a reboot", async () => {
 });
 
 test('a controller that is no compute host writes nothing', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	await operate(scene, 'shutting-down');
 	assert.deepEqual(Object.keys(storedIn(scene).maintenance), []);
 });

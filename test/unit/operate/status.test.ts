@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
+import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { InputError, MasakariError } from '../../../handlers/lib/errors.ts';
 import { linePattern } from '../../../handlers/lib/messages/findings.ts';
 import { firstNames } from '../../../handlers/lib/messages/text.ts';
@@ -10,7 +10,7 @@ import { finding } from '../../../handlers/lib/report/findings.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
 import { composeStatus, statusText } from '../../../scripts/lib/operate/status.ts';
 import { literally } from '../../fixtures/findings.ts';
-import { confirmed, createScene, noAnswer, put } from '../../fixtures/memory/effects.ts';
+import { confirmed, createSandbox, noAnswer, put } from '../../fixtures/memory/effects.ts';
 import { operate } from '../../fixtures/memory/operator.ts';
 import {
 	all,
@@ -79,7 +79,7 @@ test('status --json has exactly the shape that other tools rely on', () => {
 });
 
 test('I8: status --json names what it cannot read, after the rest', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	put(scene, 'paused', 'oops');
 	await assert.rejects(operate(scene, 'status', '--json'), (error) => {
 		assert.ok(error instanceof InputError);
@@ -92,7 +92,7 @@ test('I8: status --json names what it cannot read, after the rest', async () => 
 const well = viewOf({ hosts: quiet });
 const controllers = Object.fromEntries(servers.map((name) => [name, well]));
 /** What `status` says, and what is wrong with Masakari in it. */
-function textOf(planned: Planned, isWhole = false): string {
+function textOf(planned: Plan, isWhole = false): string {
 	const { world } = planned;
 	const found = world.masakari ? decideMasakariFindings(world, world.masakari, null) : [];
 	return statusText(planned, found, isWhole);
@@ -179,7 +179,7 @@ test('what does not fit is counted, and --all shows it', () => {
 });
 
 test('without the hub the first line says that nobody is protected', async () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	scene.before('readAll', noAnswer);
 	await assert.rejects(
 		operate(scene, 'status'),

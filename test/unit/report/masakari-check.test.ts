@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type {
-	KnownRight,
+	KnownPermission,
 	MasakariFacts,
 	SegmentHost,
 } from '../../../handlers/lib/model/openstack.ts';
@@ -44,10 +44,10 @@ interface Given {
 	readonly facts?: Partial<Extract<MasakariFacts, { ok: true }>>;
 	/** Why Masakari could not be read. */
 	readonly error?: string;
-	readonly right?: Partial<KnownRight> | null;
+	readonly right?: Partial<KnownPermission> | null;
 }
 
-const well: KnownRight = { asked_at: now, refusal: null, ends_at: null };
+const well: KnownPermission = { asked_at: now, refusal: null, ends_at: null };
 
 function findings(given: Given): Finding[] {
 	const { hosts = {}, kept, unreadable = [], exclude = [], servers, entries = {} } = given;

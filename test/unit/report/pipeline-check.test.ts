@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Planned, plan } from '../../../handlers/lib/decide/plan.ts';
+import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import {
 	countDead,
 	countWatched,
@@ -28,9 +28,9 @@ import {
 	worldOf,
 } from '../../fixtures/memory/world.ts';
 
-const said = (planned: Planned) => decideFindings(planned).map(brief);
-const whys = (planned: Planned) => decideFindings(planned).map(({ why }) => why);
-const levels = (planned: Planned) => decideFindings(planned).map(({ level }) => level);
+const said = (planned: Plan) => decideFindings(planned).map(brief);
+const whys = (planned: Plan) => decideFindings(planned).map(({ why }) => why);
+const levels = (planned: Plan) => decideFindings(planned).map(({ level }) => level);
 
 const dead = but({ n1: 'down/down/down' });
 const both = but({ n1: 'down/down/down', n2: 'down/down/down' });
@@ -159,12 +159,12 @@ test('a dead host whose storage cannot be read is critical', () => {
 	]);
 });
 test('a dead host whose address another one has is critical', () => {
-	assert.deepEqual(levels(planAfter(60, { ...storage, knocks: { 'n1/storage': 'none' } })), [2]);
+	assert.deepEqual(levels(planAfter(60, { ...storage, probes: { 'n1/storage': 'none' } })), [2]);
 });
 
 // Living hosts
 
-const answered: Given = { ...storage, knocks: { 'n1/storage': 'answered' } };
+const answered: Given = { ...storage, probes: { 'n1/storage': 'answered' } };
 test('a dead agent on a living host warns; if its link may be dead, too, it is critical after 30 s', () => {
 	assert.deepEqual(said(planAfter(20, answered)), ['1 agent-dead n1']);
 	assert.deepEqual(said(planAfter(40, answered)), ['2 agent-dead n1']);
@@ -180,7 +180,7 @@ for (const { name, given } of [
 	},
 	{
 		name: 'the matrix leaves it alone anyway',
-		given: { ...but({ n1: 'up/down/up' }), knocks: { 'n1/tenant': 'refused' } },
+		given: { ...but({ n1: 'up/down/up' }), probes: { 'n1/tenant': 'refused' } },
 	},
 ] as const) {
 	test(`a dead agent on a living host stays a warning if ${name}`, () => {
@@ -200,7 +200,7 @@ test('a living host whose storage agent left, and does not answer there, is not 
 	assert.deepEqual(after, [[], [1], [2]]);
 });
 test('a host that dies after its storage agent had left for good is critical', () => {
-	const alone = { ...but({ n1: 'up/up/left' }), knocks: { 'n1/storage': 'answered' } } as const;
+	const alone = { ...but({ n1: 'up/up/left' }), probes: { 'n1/storage': 'answered' } } as const;
 	const died = but({ n1: 'down/down/left' });
 	const planned = play([
 		[0, alone],
@@ -372,7 +372,7 @@ test('a host whose power we have cut is critical during a pause, and not in its 
 });
 
 test('a host that speaks elsewhere, and whose kernel refuses a knock, wakes nobody for five minutes', () => {
-	const given = { ...but({ n1: 'up/up/down' }), knocks: { 'n1/storage': 'refused' } } as const;
+	const given = { ...but({ n1: 'up/up/down' }), probes: { 'n1/storage': 'refused' } } as const;
 	const after = (seconds: number) => decideFindings(planAfter(seconds, given)).map(brief);
 	assert.deepEqual([after(290), after(300)], [['1 agent-dead n1'], ['2 agent-dead n1']]);
 });

@@ -129,6 +129,11 @@ test('the pure folders import no package, and read neither the clock nor the pro
 	assert.deepEqual(impure, []);
 });
 
+test("only `state.ts` and `transition.ts` read the times from which a host's phase is derived", () => {
+	const readers = filesThat((_, text) => /\w\??\.(fell|unsure)\b/.test(text));
+	assert.deepEqual(readers, below('handlers/lib/decide/host/', 'state.ts', 'transition.ts'));
+});
+
 test('only the store, the transactions and the lock write to KV', () => {
 	const writers = filesThat(
 		(file, text) =>

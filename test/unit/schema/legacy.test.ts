@@ -7,11 +7,11 @@ import { mayReturn } from '../../../handlers/lib/decide/recovery/return-to-servi
 import { LaterReleaseError } from '../../../handlers/lib/errors.ts';
 import { textOf } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import {
-	createScene,
+	createSandbox,
 	incidentIn,
 	put,
 	run,
-	type Scene,
+	type Sandbox,
 	storedIn,
 	viewIn,
 } from '../../fixtures/memory/effects.ts';
@@ -20,13 +20,13 @@ import { networks, notifiedOf, now, quiet } from '../../fixtures/memory/world.ts
 
 const said = { who: 'ann@c1', why: 'new disks', at: now - 60_000 };
 const word = { version: 1, ...said };
-const told = ({ posts }: Scene) => posts.map((one) => `${one.payload.event} ${one.hostname}`);
-const valueIn = ({ kv }: Scene, key: string) =>
+const told = ({ posts }: Sandbox) => posts.map((one) => `${one.payload.event} ${one.hostname}`);
+const valueIn = ({ kv }: Sandbox, key: string) =>
 	JSON.parse(textOf(kv.read(key) ?? assert.fail(key)));
 
 /** A cloud with one dead host, and the snapshots as 0.1.0 has left them. */
-function upgradedWith(dead: string): Scene {
-	const scene = createScene({ ...quiet, [dead]: 'down/down/down' });
+function upgradedWith(dead: string): Sandbox {
+	const scene = createSandbox({ ...quiet, [dead]: 'down/down/down' });
 	const up = Object.keys(quiet).filter((host) => host !== dead);
 	const lists = { up, down: [dead], left: [], vanished: [], unknown: [], maintenance: [] };
 	for (const network of networks) put(scene, `networks/${network}`, { version: 1, ...lists });
@@ -34,7 +34,7 @@ function upgradedWith(dead: string): Scene {
 }
 
 /** The check of c1 runs for a minute. */
-async function aMinute(scene: Scene): Promise<void> {
+async function aMinute(scene: Sandbox): Promise<void> {
 	for (let i = 0; i < 6; i++) {
 		await runCycle(scene.open(), { isCheck: true });
 		scene.pass(10);
@@ -96,7 +96,7 @@ test('an incident of 0.1.0 closes when its host is back without the network that
 });
 
 test('the history of 0.1.0 keeps who was held, observed, or left', () => {
-	const scene = createScene(quiet);
+	const scene = createSandbox(quiet);
 	const past = { version: 1, name: 'n1', vector: {}, first_seen: 5, closed_at: now - 700_000 };
 	const gates = [{ gate: 'storm', reason: '12 hosts' }];
 	put(scene, 'history/1-n1', { ...past, reason: 'held', gates });
@@ -133,7 +133,7 @@ test('controllers of 0.1.0 vote against a recovery, until most are upgraded', as
 });
 
 test('what a later release has added holds nobody, and is still there when the value has changed', async () => {
-	const scene = createScene({ ...quiet, n1: 'down/down/down' });
+	const scene = createSandbox({ ...quiet, n1: 'down/down/down' });
 	const values = {
 		'networks/storage': valueIn(scene, 'networks/storage'),
 		paused: { version: 1, pauses: {} },
@@ -152,7 +152,7 @@ test('what a later release has added holds nobody, and is still there when the v
 });
 
 test('a pause of a higher version holds, and no command replaces it', async () => {
-	const scene = createScene({ ...quiet, n1: 'down/down/down' });
+	const scene = createSandbox({ ...quiet, n1: 'down/down/down' });
 	put(scene, 'paused', { version: 2 });
 	await assert.rejects(operate(scene, 'pause', '--reason', 'x'), LaterReleaseError);
 	await aMinute(scene);

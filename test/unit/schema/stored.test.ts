@@ -9,8 +9,8 @@ import {
 	parseHistory,
 	parseHostOverride,
 	parseIncident,
+	parseNotifyPermissions,
 	parsePauses,
-	parseRightToNotify,
 	parseSnapshot,
 	parseStored,
 	parseTotals,
@@ -115,7 +115,7 @@ const kinds: readonly Kind[] = [
 	{
 		name: 'the right to notify',
 		sample: rightToNotify,
-		parse: parseRightToNotify,
+		parse: parseNotifyPermissions,
 		optional: ['answers/0a1b/refusal', 'answers/0a1b/refusal/status'],
 		records: ['answers'],
 	},

@@ -1,35 +1,35 @@
 import { holdText } from '../../messages/holds.ts';
-import { isSilent } from '../../model/health.ts';
+import { isUnreachable } from '../../model/health.ts';
 import type { Cause, GateName, Hold } from '../../model/hold.ts';
 import { gateNames } from '../../model/hold.ts';
 import { isPoweredOff, recordsOf } from '../../model/incident.ts';
-import { foreignBmc, type Opinion } from '../../model/kv.ts';
+import { foreignBmc, type HostState } from '../../model/kv.ts';
 import { decideVerdict } from '../../model/matrix.ts';
 import { isNotifiable, keyOf } from '../../model/names.ts';
 import type { NotificationRow } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
 	type HostFacts,
-	isClockRight,
+	isClockInSync,
 	isInForce,
 	keyIn,
-	type Seen,
+	type PlanContext,
 	type Stored,
 	type World,
 } from '../../model/world.ts';
-import { judgeOne } from '../host/evaluate.ts';
-import { isToRecover } from '../host/recover-override.ts';
+import { evaluateHost } from '../host/evaluate.ts';
+import { hasRecoverOverride } from '../host/recover-override.ts';
 import { againstRecovery, commonDigest, otherViews } from '../host/vote.ts';
 import { doubtfulNames } from '../network/host-match.ts';
 import { isInRepair } from '../recovery/annotations.ts';
 import { isOwn } from '../recovery/notification.ts';
 import { isProvenOff } from '../recovery/power-loss.ts';
 import { disksAtStake } from './disks.ts';
-import { together } from './storm.ts';
+import { stormHold } from './storm.ts';
 
 interface Gate {
 	/** Why it holds a host that is due; null while it is open. */
-	readonly holds: (facts: HostFacts, seen: Seen) => Cause | null;
+	readonly holds: (facts: HostFacts, seen: PlanContext) => Cause | null;
 	/** An operator's `recover` opens it. */
 	readonly recover?: true;
 	/** A power-off opens it: the host is dead, whatever the networks say. */
@@ -74,7 +74,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		holds: ({ host }, seen) => {
 			const said = seen.stored.maintenance[host]?.value;
 			if (said === undefined || isInForce(said, seen.now)) return null;
-			return isInRepair(host, seen.opinions.get(host), seen) ? { kind: 'overdue', said } : null;
+			return isInRepair(host, seen.states.get(host), seen) ? { kind: 'overdue', said } : null;
 		},
 		recover: true,
 		// Every release counts that as a vote against the recovery.
@@ -95,7 +95,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		recover: true,
 	},
 	together: {
-		holds: (facts, seen) => together(facts, seen),
+		holds: (facts, seen) => stormHold(facts, seen),
 		recover: true,
 		powerOff: true,
 	},
@@ -116,7 +116,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 	},
 	clock: {
 		holds: (_, { masakari }) => {
-			if (!masakari?.ok || isClockRight(masakari)) return null;
+			if (!masakari?.ok || isClockInSync(masakari)) return null;
 			return { kind: 'clock-wrong', seconds: Math.round((masakari.offsetMs ?? 0) / 1000) };
 		},
 		asks: true,
@@ -139,8 +139,8 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 };
 
 /** The gates that hold a host, in their order. */
-export function heldBy(facts: HostFacts, seen: Seen): Hold[] {
-	const isRecovered = isToRecover(seen, facts.host);
+export function heldBy(facts: HostFacts, seen: PlanContext): Hold[] {
+	const isRecovered = hasRecoverOverride(seen, facts.host);
 	// An operator's word does not outvote those who see what this controller cannot, or have the right matrix.
 	const isSeenDead =
 		decideVerdict(seen.settings.matrix, facts.vector) === 'recovery' &&
@@ -158,11 +158,11 @@ export function heldBy(facts: HostFacts, seen: Seen): Hold[] {
 }
 
 /** Holds as a view in KV has them: by gate, a sentence. */
-export const storedHolds = (holds: readonly Hold[]): Opinion['held'] =>
+export const storedHolds = (holds: readonly Hold[]): HostState['held'] =>
 	Object.fromEntries(holds.map((hold) => [gates[hold.gate].storedAs ?? hold.gate, holdText(hold)]));
 
 /** What is still known of holds that were stored. */
-export const holdsIn = (held: Opinion['held']): Hold[] =>
+export const holdsIn = (held: HostState['held']): Hold[] =>
 	gateNames.flatMap((gate) => {
 		const text = held[gate];
 		return text === undefined ? [] : [{ gate, kind: 'stored', text }];
@@ -194,7 +194,7 @@ function isRecorded(stored: Stored, host: string, row: NotificationRow): boolean
 }
 
 /** Why Masakari would refuse or ignore a notification of this host. */
-function masakariHolds({ host, name }: HostFacts, seen: Seen): Cause | null {
+function masakariHolds({ host, name }: HostFacts, seen: PlanContext): Cause | null {
 	const { masakari, stored, now } = seen;
 	if (masakari === null) return null;
 	if (!masakari.ok) return { kind: 'masakari-unreadable', error: masakari.error };
@@ -208,17 +208,17 @@ function masakariHolds({ host, name }: HostFacts, seen: Seen): Cause | null {
 	if (!known.segment_enabled) return { kind: 'segment-disabled', segment };
 	if (ownRow(seen, host)) return { kind: 'told-already' };
 	const rows = stoppedRows(seen, host);
-	const foreign = isToRecover(seen, host)
+	const foreign = hasRecoverOverride(seen, host)
 		? undefined
 		: rows.find((row) => !isRecorded(stored, host, row));
 	if (foreign) {
-		const isWell = !isSilent(judgeOne(host, seen).vector);
+		const isWell = !isUnreachable(evaluateHost(host, seen).vector);
 		const { uuid, generated_time } = foreign;
 		return { kind: 'told-by-others', name, uuid, generated_time, well: isWell };
 	}
 	if (known.on_maintenance) {
 		// `return` takes only a host that the matrix leaves alone.
-		const isAlive = judgeOne(host, seen).verdict === 'none';
+		const isAlive = evaluateHost(host, seen).verdict === 'none';
 		return { kind: 'out-of-service', name, segment, alive: isAlive };
 	}
 	const times = rows.map((row) => Date.parse(row.generated_time) + timersMs.duplicateWindow + 1000);

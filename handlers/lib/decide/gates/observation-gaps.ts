@@ -6,11 +6,11 @@
 import type { View } from '../../model/kv.ts';
 import { timers } from '../../model/timers.ts';
 import type { World } from '../../model/world.ts';
-import { judgeOne } from '../host/evaluate.ts';
-import { doorOf, isPlanned } from '../host/probes.ts';
+import { evaluateHost } from '../host/evaluate.ts';
+import { isPlanned, probeAddress } from '../host/probes.ts';
 
 /** Seconds since boot. `ended` is null while the gap lasts. */
-export interface Gap {
+export interface ObservationGap {
 	readonly began: number;
 	readonly ended: number | null;
 }
@@ -21,7 +21,7 @@ const gapKey = (network: string): string => `gap ${network}`;
 /** Whether this name among a view's watches stands for a gap. */
 export const isGapKey = (name: string): boolean => name.startsWith(gapKey(''));
 
-function lastGap(network: string, { stored, self, bootId, uptime }: World): Gap | null {
+function lastGap(network: string, { stored, self, bootId, uptime }: World): ObservationGap | null {
 	const view = stored.views[self]?.value;
 	const kept = view?.boot_id === bootId ? view.watches[gapKey(network)] : undefined;
 	// A container that was restarted has its host's boot id, and an uptime that begins anew.
@@ -31,14 +31,14 @@ function lastGap(network: string, { stored, self, bootId, uptime }: World): Gap 
 
 /** Whether more hosts have fallen than are knocked at. The rest is called down only when others are back. */
 function isCrowded(network: string, world: World): boolean {
-	return [...(world.knocks[network] ?? [])].some(([host, knock]) => {
-		if (knock !== 'none' || doorOf(host, network, world) === null) return false;
-		return !isPlanned(judgeOne(host, world));
+	return [...(world.probes[network] ?? [])].some(([host, probe]) => {
+		if (probe !== 'none' || probeAddress(host, network, world) === null) return false;
+		return !isPlanned(evaluateHost(host, world));
 	});
 }
 
 /** The gap of this network that lasts, or that ended less than five minutes ago; null if there is none. */
-export function gapOf(network: string, world: World): Gap | null {
+export function observationGap(network: string, world: World): ObservationGap | null {
 	const { reads, uptime } = world;
 	const last = lastGap(network, world);
 	const isBlind = !reads[network]?.ok || isCrowded(network, world);
@@ -53,7 +53,7 @@ export function gapOf(network: string, world: World): Gap | null {
 /** The gaps of all networks, as a view has them. */
 export function storedGaps(world: World): View['watches'] {
 	const gaps = world.settings.networks.flatMap((network) => {
-		const gap = gapOf(network, world);
+		const gap = observationGap(network, world);
 		return gap ? [[gapKey(network), { saw: gap.began, changed: gap.ended }] as const] : [];
 	});
 	return Object.fromEntries(gaps);

@@ -1,139 +1,223 @@
-import { isSilent } from '../../model/health.ts';
+/**
+ * The storm gate (invariant I6). To Consul a dead switch looks like several dead hosts, and
+ * evacuating them would restart VMs that still run. So a failed host is held if:
+ *
+ * 1. at least `storm.at_once` other hosts failed at about the same time,
+ * 2. it lost a network that this controller could not observe at about that time, or
+ * 3. `storm.per_hour` other hosts were recovered within the last hour.
+ *
+ * In KV and in finding codes this gate is called `together`. Times are seconds since this
+ * controller booted, because the wall clock can be stepped.
+ */
+
+import { isUnreachable } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
-import { hostOfRecord } from '../../model/incident.ts';
-import type { Opinion } from '../../model/kv.ts';
+import { hostOfRecord, type Incident } from '../../model/incident.ts';
+import type { HostState } from '../../model/kv.ts';
 import { timers, timersMs } from '../../model/timers.ts';
-import type { HostFacts, Seen } from '../../model/world.ts';
-import { hasFallenOn } from '../host/outage.ts';
-import { lacksWord, vouchedSince } from '../host/reach-checks.ts';
-import { hasLivedOn, isDue, isFallen } from '../host/state.ts';
+import type { HostFacts, PlanContext } from '../../model/world.ts';
+import { hasFailedOn } from '../host/outage.ts';
+import { lacksReachChecks, maskedSince } from '../host/reach-checks.ts';
+import {
+	firstOutageStart,
+	isFailed,
+	isFailedOrCoolingDown,
+	isLongLost,
+	lastOutageStart,
+	phaseOf,
+} from '../host/state.ts';
 import { isProvenOff } from '../recovery/power-loss.ts';
-import { gapOf } from './observation-gaps.ts';
+import { observationGap } from './observation-gaps.ts';
 
-/**
- * When the first and the last outage began of a host that is down, or was a moment ago, in seconds since boot: a wall clock
- * may be set in between. Consul may have forgotten one that was reported: until it is back, only its incident knows.
- */
-function outagesOf(
-	host: string,
-	opinion: Opinion,
-	{ stored, uptime, now }: Seen,
-): Pick<Opinion, 'first' | 'began'> {
-	if (isFallen(opinion, uptime)) return opinion;
-	const { fell_at, forgotten } = stored.incidents[host]?.value ?? {};
-	const isLost = opinion.unsure !== null && fell_at !== undefined && !forgotten;
-	const began = isLost ? uptime - (now - fell_at) / 1000 : null;
-	return { first: began, began };
+/** When the first and the latest failure of a host began. They differ if the host flaps. */
+interface Span {
+	readonly first: number;
+	readonly latest: number;
 }
 
-const isAtOnce = (a: number, b: number): boolean => Math.abs(a - b) <= timers.detectionSkew;
-
-/** Whether a host has lost all networks, and none of them long before the others. */
-const hasLostAll = (opinion: Opinion, { settings, uptime }: Seen): boolean =>
-	settings.networks.every((n) => hasFallenOn(n, opinion) && !hasLivedOn(opinion, n, uptime));
-
-/**
- * When it is clear whether a silent host fell alone, seconds since boot: a neighbour that lost its link in the same moment
- * has been noticed by then, and its word has ended. If it lost its link some seconds later, its word may still stand.
- */
-export const clearAt = ({ began }: Opinion): number => (began ?? 0) + timers.detectionSkew;
-
-/** Whether a host has had one network through all of its outages. */
-function hasKeptOne(host: string, { outage, unsure }: Opinion, { reads }: Seen): boolean {
-	const kept = Object.entries(reads).filter(([network]) => outage[network] === undefined);
-	return (
-		unsure === null && kept.some(([, read]) => read.ok && read.nodes.get(host)?.health === 'up')
-	);
+/** The host whose recovery is in question. */
+interface Candidate extends Span {
+	/** It lost all networks, and none of them long before the others. */
+	readonly hasCrashed: boolean;
+	/** For how long the passing reach checks of other hosts are not believed. */
+	readonly distrustSeconds: number;
 }
 
-/**
- * Other hosts that fell within two minutes of this one, and are down, or were a moment ago; at most `most`. A silent host
- * did not fall with a neighbour that kept a network, and fell in another moment: what hit that neighbour silences nobody.
- */
-function fellWith(host: string, most: number, seen: Seen): string[] {
-	const { opinions, uptime } = seen;
-	const own = opinions.get(host);
-	const [ownFirst, ownLast] = [own?.first ?? uptime, own?.began ?? uptime];
-	const isCrash = own !== undefined && hasLostAll(own, seen);
-	const isWordless = lacksWord(host, seen);
-	// An agent at a new address comes and goes in gossip, and must not hold a crash each time.
-	const oldWordSeconds = isCrash && uptime >= clearAt(own) ? 0 : timers.reachCheckLag;
-	const near: string[] = [];
-	for (const [name, other] of opinions) {
-		if (name === host || other.planned) continue;
-		// A neighbour that only its word saves counts while that word may be old, and for a host that has no word.
-		const vouched = vouchedSince(name, other, seen);
-		const isDoubted = vouched !== null && (isWordless || uptime - vouched < oldWordSeconds);
-		const fallen = outagesOf(name, other, seen);
-		const [first, began] = isDoubted
-			? [fallen.first ?? vouched, vouched]
-			: [fallen.first, fallen.began];
-		if (first === null || began === null) continue;
-		// A port that flaps falls in the same moment by chance: it holds this host only until it is back.
-		const hasFlapped = !isAtOnce(first, ownFirst) && !isAtOnce(first, ownLast);
-		const isApart = !isAtOnce(began, ownLast) || (hasFlapped && !isDoubted && !isDue(other));
-		if (isCrash && isApart && hasKeptOne(name, other, seen)) continue;
-		if (Math.max(first - ownLast, ownFirst - began) <= timers.stormWindow) near.push(name);
-		if (near.length === most) break;
+/** Another host, which may have failed for the same reason as the candidate. */
+interface Neighbour extends Span {
+	/** It is failed now, or only reach checks that are not believed say otherwise. */
+	readonly isDown: boolean;
+}
+
+/** Up to this many correlated hosts are named in a hold, also if fewer would close the gate. */
+const namedHosts = 4;
+
+/** Returns why the storm gate holds a failed host, or null if it is open. */
+export function stormHold(facts: HostFacts, context: PlanContext): Cause | null {
+	const { host } = facts;
+	const { atOnce, perHour } = context.settings.storm;
+
+	const correlated = correlatedHosts(host, Math.max(atOnce, namedHosts), context);
+	if (correlated.length >= atOnce) {
+		// A host that is proven off runs no VMs. The rate limit is skipped too, so that a rack
+		// without power is recovered as a whole.
+		if (isProvenOff(host, context)) return null;
+		const power = context.states.get(host)?.power?.says ?? null;
+		return { kind: 'fell-together', others: correlated, power };
 	}
-	return near;
+
+	const network = unobservedNetwork(facts, context);
+	if (network !== undefined) return { kind: 'fell-in-gap', network };
+
+	const recovered = recentlyRecovered(host, context);
+	return recovered.length >= perHour ? { kind: 'per-hour', others: recovered } : null;
+}
+
+/** The time by which gossip has detected every host that failed simultaneously with this one. */
+export const settledAt = (state: HostState): number =>
+	(lastOutageStart(state) ?? 0) + timers.detectionSkew;
+
+// Rule 1: correlated failures
+
+/** Returns up to `limit` other hosts whose failures are correlated with that of `host`. */
+function correlatedHosts(host: string, limit: number, context: PlanContext): string[] {
+	const candidate = candidateOf(host, context);
+	const correlated: string[] = [];
+	for (const [name, state] of context.states) {
+		if (name === host || state.planned) continue;
+		const neighbour = neighbourOf(name, state, candidate, context);
+		if (neighbour === null || !isWithinWindow(neighbour, candidate)) continue;
+		// A fault that left the neighbour one network cannot have cut the candidate off from all.
+		// Only the same moment speaks against that: a switch may carry more networks of one host.
+		const isOtherFault = candidate.hasCrashed && !isSameEvent(neighbour, candidate);
+		if (isOtherFault && keptOneNetwork(name, state, context)) continue;
+		correlated.push(name);
+		if (correlated.length === limit) break;
+	}
+	return correlated;
+}
+
+function candidateOf(host: string, context: PlanContext): Candidate {
+	const { states, settings, uptime } = context;
+	const state = states.get(host);
+	const hasCrashed =
+		state !== undefined &&
+		settings.networks.every((n) => hasFailedOn(n, state) && !isLongLost(state, n, uptime));
+	const candidate = { ...ownSpan(host, context), hasCrashed };
+	// The candidate may be as healthy as its neighbours, and only lack the checks to show it.
+	if (lacksReachChecks(host, context)) return { ...candidate, distrustSeconds: Infinity };
+	// Gossip loses an agent with a new address again and again. Each time would delay the recovery.
+	if (hasCrashed && uptime >= settledAt(state)) return { ...candidate, distrustSeconds: 0 };
+	return { ...candidate, distrustSeconds: timers.reachCheckLag };
+}
+
+/** Returns null if the host has not failed lately. */
+function neighbourOf(
+	host: string,
+	state: HostState,
+	{ distrustSeconds }: Candidate,
+	context: PlanContext,
+): Neighbour | null {
+	const { first, latest } = recordedFailures(host, state, context);
+	// A host is masked if Consul has it down, and only its own reach checks keep it from failing.
+	const masked = maskedSince(host, state, context);
+	if (masked !== null && context.uptime - masked < distrustSeconds) {
+		return { first: first ?? masked, latest: masked, isDown: true };
+	}
+	return first === null || latest === null ? null : { first, latest, isDown: isFailed(state) };
+}
+
+function recordedFailures(
+	host: string,
+	state: HostState,
+	{ stored, uptime, now }: PlanContext,
+): Record<keyof Span, number | null> {
+	if (isFailedOrCoolingDown(state, uptime)) {
+		return { first: firstOutageStart(state), latest: lastOutageStart(state) };
+	}
+	// Restarted Consul servers forget dead members. Then only the incident dates the failure.
+	const { fell_at, forgotten } = stored.incidents[host]?.value ?? {};
+	const isUnknownToConsul = phaseOf(state) === 'unknown' && fell_at !== undefined && !forgotten;
+	const began = isUnknownToConsul ? uptime - (now - fell_at) / 1000 : null;
+	return { first: began, latest: began };
 }
 
 /**
- * The network that a living host lost within two minutes of a gap there: all other hosts may have fallen with it, unseen.
- * What fails on one network silences nobody, so a silent host does not wait.
+ * Whether both latest failures were simultaneous. A flapping port can match by chance, so a
+ * neighbour that is up again counts only if its first failure matches too.
  */
-function lostInGap({ host, vector }: HostFacts, seen: Seen): string | undefined {
-	if (isSilent(vector)) return undefined;
-	const { settings, opinions, uptime } = seen;
-	const own = opinions.get(host);
-	const [ownFirst, ownLast] = [own?.first ?? uptime, own?.began ?? uptime];
-	return settings.networks.find((network) => {
-		const gap = vector[network] === 'down' ? gapOf(network, seen) : null;
-		if (gap === null) return false;
-		return Math.max(gap.began - ownLast, ownFirst - (gap.ended ?? uptime)) <= timers.stormWindow;
+function isSameEvent(neighbour: Neighbour, candidate: Candidate): boolean {
+	if (!isSimultaneous(neighbour.latest, candidate.latest)) return false;
+	if (neighbour.isDown) return true;
+	return [candidate.first, candidate.latest].some((at) => isSimultaneous(neighbour.first, at));
+}
+
+/** Whether some network has had the host up through all of its recent failures. */
+function keptOneNetwork(host: string, state: HostState, { reads }: PlanContext): boolean {
+	if (phaseOf(state) === 'unknown') return false;
+	return Object.entries(reads).some(([network, read]) => {
+		const wasLost = state.outage[network] !== undefined;
+		return !wasLost && read.ok && read.nodes.get(host)?.health === 'up';
 	});
 }
 
+// Rule 2: observation gaps
+
 /**
- * Other hosts that were reported, or powered off, within the last hour. Those that were off by themselves do not count:
- * a room without power must not hold the next crash.
+ * Returns a network that the host lost during or near an observation gap. All other hosts may have
+ * lost it too and come back unobserved, so this one may only be the last port of a repaired switch.
  */
-function reportedLately(host: string, { stored, now }: Seen): string[] {
+function unobservedNetwork({ host, vector }: HostFacts, context: PlanContext): string | undefined {
+	// A fault of one network does not make a host unreachable on all of them.
+	if (isUnreachable(vector)) return undefined;
+	const own = ownSpan(host, context);
+	return context.settings.networks.find((network) => {
+		const gap = vector[network] === 'down' ? observationGap(network, context) : null;
+		return gap && isWithinWindow({ first: gap.began, latest: gap.ended ?? context.uptime }, own);
+	});
+}
+
+// Rule 3: the rate limit
+
+/** Returns the other hosts that count towards `storm.per_hour`. */
+function recentlyRecovered(host: string, { stored, now }: PlanContext): string[] {
 	const closed = Object.entries(stored.history).map(
 		([key, entry]) => [hostOfRecord(key, entry.value), entry] as const,
 	);
-	const records = [...Object.entries(stored.incidents), ...closed];
-	const recent = records.filter(([, { value }]) => {
-		const { fencing, notified_at, fell_at = -Infinity } = value;
-		const at = notified_at ?? fencing?.off_at ?? 0;
-		// A lone host is found off within seconds. It counts: a VM may switch off every host that it is moved to.
-		const isLone =
-			fencing?.mode === 'off' &&
-			(fencing.read_at ?? Infinity) - fell_at < timers.stormWindow * 1000;
-		const wasOff = fencing?.proven_at !== undefined && fencing.offs === 0 && !isLone;
-		// A record from the far future was dated by a clock that has been set since.
-		return !wasOff && Math.abs(now - at) < timersMs.rateLimitPeriod;
-	});
-	const names = new Set(recent.map(([name]) => name));
-	names.delete(host);
-	return [...names];
+	const counted = [...Object.entries(stored.incidents), ...closed].filter(
+		([name, { value }]) => name !== host && isInRatePeriod(value, now) && !isPowerOutage(value),
+	);
+	return [...new Set(counted.map(([name]) => name))];
 }
 
-/** Why a dead host is taken for a part of a failed network; null if it fell alone. */
-export function together(facts: HostFacts, seen: Seen): Cause | null {
-	const { host } = facts;
-	const { settings, opinions } = seen;
-	const { atOnce, perHour } = settings.storm;
-	const near = fellWith(host, Math.max(atOnce, 4), seen);
-	if (near.length >= atOnce) {
-		// In a rack without power the tenth host is as dead as the first: no limit holds it.
-		if (isProvenOff(host, seen)) return null;
-		return { kind: 'fell-together', others: near, power: opinions.get(host)?.power?.says ?? null };
-	}
-	const network = lostInGap(facts, seen);
-	if (network !== undefined) return { kind: 'fell-in-gap', network };
-	const reported = reportedLately(host, seen);
-	if (reported.length < perHour) return null;
-	return { kind: 'per-hour', others: reported };
+/** Whether the host was reported or powered off within the period. `now` is wall time in ms. */
+function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolean {
+	// The absolute value drops a record from the far future, dated before the clock was set back.
+	return Math.abs(now - (notified_at ?? fencing?.off_at ?? 0)) < timersMs.rateLimitPeriod;
 }
+
+/**
+ * Whether the host lost its power with others. These do not count, or a power outage would block
+ * the next real crash. A single host that is found off does count: a VM may be switching off every
+ * host that it is moved to. It is recognised by a BMC reading that came soon after its failure.
+ */
+function isPowerOutage({ fencing, fell_at = -Infinity }: Incident): boolean {
+	if (fencing?.proven_at === undefined || fencing.offs > 0) return false;
+	const readAfterMs = (fencing.read_at ?? Infinity) - fell_at;
+	const wasAlone = fencing.mode === 'off' && readAfterMs < timersMs.stormWindow;
+	return !wasAlone;
+}
+
+// Comparing times
+
+/** A failure that is not dated yet began now. */
+function ownSpan(host: string, { states, uptime }: PlanContext): Span {
+	const state = states.get(host);
+	return { first: firstOutageStart(state) ?? uptime, latest: lastOutageStart(state) ?? uptime };
+}
+
+const isSimultaneous = (a: number, b: number): boolean => Math.abs(a - b) <= timers.detectionSkew;
+
+/** Whether two spans overlap, or are at most `stormWindow` apart. */
+const isWithinWindow = (a: Span, b: Span): boolean =>
+	Math.max(a.first - b.latest, b.first - a.latest) <= timers.stormWindow;

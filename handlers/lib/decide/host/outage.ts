@@ -1,7 +1,7 @@
 /** Which outage a host is in, network by network, and how long it has to last before the host is recovered. */
 
-import { isSilent, type Vector } from '../../model/health.ts';
-import type { Opinion } from '../../model/kv.ts';
+import { isUnreachable, type Vector } from '../../model/health.ts';
+import type { HostState } from '../../model/kv.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
 import type { Settings } from '../../model/settings.ts';
 import type { HostFacts, World } from '../../model/world.ts';
@@ -10,10 +10,10 @@ import type { HostFacts, World } from '../../model/world.ts';
 const livingTimes = 4;
 
 /** How long the matrix has to want a host recovered, ms. A living host is given more time than a silent one. */
-export const patienceMs = (
+export const gracePeriodMs = (
 	vector: Vector,
 	{ confirmMs, silentMs = confirmMs }: Settings,
-): number => (isSilent(vector) ? silentMs : livingTimes * confirmMs);
+): number => (isUnreachable(vector) ? silentMs : livingTimes * confirmMs);
 
 /**
  * Whether the controllers' agents are set to notice a death in half the time. That goes with `silentMs`, which is chosen
@@ -28,21 +28,21 @@ export const hasFastGossip = ({ silentMs }: Settings): boolean => silentMs !== u
 const [regained, undated] = [0, 1];
 
 /** Whether the catalog of this network has called the host dead, and has not taken that back. */
-export const hasFallenOn = (network: string, { outage }: Pick<Opinion, 'outage'>): boolean =>
+export const hasFailedOn = (network: string, { outage }: Pick<HostState, 'outage'>): boolean =>
 	(outage[network] ?? regained) > undated;
 
 /** The networks of an earlier outage, all marked as regained. */
-export const allRegained = (before: Opinion['outage']): Opinion['outage'] =>
+export const allRegained = (before: HostState['outage']): HostState['outage'] =>
 	Object.fromEntries(Object.keys(before).map((network) => [network, regained]));
 
 /** The outage with a mark for each other network on which the host is not up. */
-export function withUndated(outage: Opinion['outage'], vector: Vector): Opinion['outage'] {
+export function withUndated(outage: HostState['outage'], vector: Vector): HostState['outage'] {
 	const away = Object.keys(vector).filter((network) => vector[network] !== 'up');
 	return Object.fromEntries(away.map((network) => [network, outage[network] || undated]));
 }
 
 /** Whether a host has spoken on any of these networks since the last look, or at that look. */
-export const hasSpoken = (now: Opinion['outage'], last: Opinion): boolean =>
+export const wasReachable = (now: HostState['outage'], last: HostState): boolean =>
 	Object.keys(now).some((n) => last.outage[n] !== undated && last.outage[n] !== now[n]);
 
 /**
@@ -53,8 +53,8 @@ export const hasSpoken = (now: Opinion['outage'], last: Opinion): boolean =>
 export function outageOf(
 	{ host, vector }: Pick<HostFacts, 'host' | 'vector'>,
 	{ reads }: Pick<World, 'reads'>,
-	before: Opinion['outage'] = {},
-): Opinion['outage'] {
+	before: HostState['outage'] = {},
+): HostState['outage'] {
 	const indexes: Record<string, number> = {};
 	for (const [network, health] of Object.entries(vector)) {
 		const reading = reads[network];
@@ -68,8 +68,8 @@ export function outageOf(
 /** Whether the outages that began since then are what the verdict rests on: the host was up in between. */
 export function isNewOutage(
 	{ vector }: Pick<HostFacts, 'vector'>,
-	now: Opinion['outage'],
-	before: Opinion['outage'],
+	now: HostState['outage'],
+	before: HostState['outage'],
 	{ settings }: Pick<World, 'settings'>,
 ): boolean {
 	const fresh = Object.keys(now).filter((network) => now[network] !== before[network]);

@@ -1,4 +1,4 @@
-import type { Reaches } from '../../model/health.ts';
+import type { ReachChecks } from '../../model/health.ts';
 
 /**
  * A host's own word on its networks. Each of its agents connects to controllers on the other networks, by Consul's TCP
@@ -6,12 +6,12 @@ import type { Reaches } from '../../model/health.ts';
  */
 
 import type { Vector } from '../../model/health.ts';
-import type { Opinion } from '../../model/kv.ts';
+import type { HostState } from '../../model/kv.ts';
 import { type Matrix, verdictIfUp } from '../../model/matrix.ts';
 import { hostNameOf, hostOf } from '../../model/names.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import type { CatalogCheck } from '../network/reading.ts';
-import { isDue } from './state.ts';
+import { isFailed } from './state.ts';
 
 /** The service that these checks belong to. While a check of the node is critical, no service there is discovered. */
 export const reachService = 'hostmonitor-reaches';
@@ -21,7 +21,7 @@ export const reachCheckId = (network: string, number: number): string =>
 	`${reachService}-${network}-${number}`;
 
 /** What these checks of one network's catalog say. `rule` is how that network calls its nodes. */
-export function decideReaches(checks: readonly CatalogCheck[], rule?: string): Reaches {
+export function passingReachChecks(checks: readonly CatalogCheck[], rule?: string): ReachChecks {
 	const reaches = new Map<string, string[]>();
 	for (const { Node, CheckID, Status } of checks) {
 		const host = hostOf(hostNameOf(Node, rule));
@@ -42,7 +42,7 @@ export function networksToReach({ sequence, actions }: Matrix, own: string): str
 }
 
 /** By network, the hosts whose word is read there: Consul has them up, and the matrix does not leave them alone. */
-export function hostsToAsk(
+export function hostsNeedingReachChecks(
 	hosts: ReadonlyMap<string, HostFacts>,
 	{ settings }: World,
 ): [string, string[]][] {
@@ -57,11 +57,11 @@ export function hostsToAsk(
  * Whether a host says that it reaches this network; null if its word cannot be read. The word counts only where Consul has
  * the host up, since the catalog keeps the last word of a dead host.
  */
-export function saysItReaches(
+export function reachCheckPasses(
 	host: string,
 	network: string,
 	consul: Vector,
-	{ reaches, snapshots }: World,
+	{ reachChecks: reaches, snapshots }: World,
 ): boolean | null {
 	const heard = Object.keys(reaches).filter((other) => consul[other] === 'up');
 	// A controller reaches its own address without any cable.
@@ -75,18 +75,18 @@ export function saysItReaches(
 }
 
 /** Whether a host could speak for itself, and has no such checks yet. */
-export function lacksWord(host: string, { reaches, reads }: World): boolean {
+export function lacksReachChecks(host: string, { reachChecks: reaches, reads }: World): boolean {
 	const speaks = Object.values(reads).some((read) => read.ok && read.nodes.get(host)?.alive);
 	return speaks && !Object.values(reaches).some((said) => said?.has(host));
 }
 
 /** Since when only its own word keeps a host from being due, seconds since boot; null if that is not so. */
-export function vouchedSince(
+export function maskedSince(
 	host: string,
-	opinion: Opinion,
+	opinion: HostState,
 	{ settings, snapshots }: World,
 ): number | null {
-	if (isDue(opinion)) return null;
+	if (isFailed(opinion)) return null;
 	const lost = Object.entries(opinion.lives_on).filter(
 		([n]) => snapshots[n]?.left[host] === undefined,
 	);

@@ -1,10 +1,10 @@
 /** When an operator's `recover` is in force. */
 
-import { isSilent } from '../../model/health.ts';
+import { isUnreachable } from '../../model/health.ts';
 import type { HostOverride } from '../../model/kv.ts';
 import { timersMs } from '../../model/timers.ts';
 import { type HostFacts, isInForce, type Stored, type World } from '../../model/world.ts';
-import { lastOpinion } from './state.ts';
+import { lastState, returnedAt } from './state.ts';
 
 /** Whether an operator's `recover` ends within 15 minutes, as the command writes it: no other may open gates. */
 export function isBounded({ at, until }: HostOverride, now: number): boolean {
@@ -14,7 +14,7 @@ export function isBounded({ at, until }: HostOverride, now: number): boolean {
 }
 
 /** Whether a `recover` in KV still stands. Nobody deletes one that ended without a notification. */
-export const isStanding = (word: HostOverride | undefined, now: number): boolean =>
+export const isRecoverActive = (word: HostOverride | undefined, now: number): boolean =>
 	word !== undefined && isBounded(word, now) && isInForce(word, now);
 
 /** An operator's `recover` for this host. An attempt that Masakari did not take has not used it up. */
@@ -28,18 +28,18 @@ function recoverOf(host: string, { recover, incidents }: Stored): HostOverride |
 }
 
 /** Whether an operator's `recover` is in force for this host: it ends with the host's return. */
-export function isToRecover(world: World, host: string): boolean {
+export function hasRecoverOverride(world: World, host: string): boolean {
 	const { stored, now, uptime } = world;
 	const word = recoverOf(host, stored);
 	if (word?.until === undefined || !isBounded(word, now)) return false;
 	if (now + timersMs.clockSkew >= word.until) return false;
-	const back = lastOpinion(world, host)?.back;
-	return back == null || now - (uptime - back) * 1000 <= word.at + timersMs.clockSkew;
+	const back = returnedAt(lastState(world, host));
+	return back === null || now - (uptime - back) * 1000 <= word.at + timersMs.clockSkew;
 }
 
 /** Whether an operator's `recover --is-off` is the proof that a host is off. It never is while a network has the host up. */
-export function isSaidOff({ host, vector }: HostFacts, world: World): boolean {
-	const note = world.stored.notes['said-off'][host]?.value;
+export function isDeclaredOff({ host, vector }: HostFacts, world: World): boolean {
+	const note = world.stored.annotations['said-off'][host]?.value;
 	if (note === undefined || note.at !== recoverOf(host, world.stored)?.at) return false;
-	return isToRecover(world, host) && isSilent(vector);
+	return hasRecoverOverride(world, host) && isUnreachable(vector);
 }

@@ -7,8 +7,8 @@ import type { HostOverride } from '../../model/kv.ts';
 import { keyOf } from '../../model/names.ts';
 import { timersMs } from '../../model/timers.ts';
 import { isInForce, keyIn, type World } from '../../model/world.ts';
-import { judgeOne } from './evaluate.ts';
-import { isUnreported } from './state.ts';
+import { evaluateHost } from './evaluate.ts';
+import { awaitsNotification } from './state.ts';
 
 /** Who says such a maintenance. An operator's name always has an `@`. */
 const who = 'shutdown';
@@ -31,6 +31,6 @@ export function endedShutdown(world: World): { key: string; index: number }[] {
 	const { self, stored, now } = world;
 	const { value, index = 0 } = stored.maintenance[self] ?? {};
 	if (value?.who !== who || Math.abs(now - value.at) < timersMs.shutdownAgentsStopped) return [];
-	const isBack = !isUnreported(world, self) && judgeOne(self, world).verdict === 'none';
+	const isBack = !awaitsNotification(world, self) && evaluateHost(self, world).verdict === 'none';
 	return isBack ? [{ key: keyIn(stored, `maintenance/${keyOf(self)}`), index }] : [];
 }

@@ -1,12 +1,72 @@
-import type { Power } from '../../model/kv.ts';
-import { timers } from '../../model/timers.ts';
-/** What controllers remember of hosts: their opinions at the last look. */
+/**
+ * Reads a controller's state of a host. The state is stored as timestamps; this file derives the
+ * phase from them, and gives their stored names (`fell`, `back`, `unsure`) their meaning.
+ * `transition.ts` computes the next state. No other file reads those fields.
+ *
+ * All times are seconds since the boot of the controller that owns the state.
+ */
 
-import type { Opinion, View } from '../../model/kv.ts';
+import type { HostState, Power, View } from '../../model/kv.ts';
+import { timers } from '../../model/timers.ts';
 import type { World } from '../../model/world.ts';
 
-/** An opinion that says nothing. */
-export const blank: Opinion = {
+/**
+ * The phase is derived and never stored, so that earlier releases can read the same state. Any
+ * phase can follow any other.
+ *
+ * - `failed`: the matrix's verdict is `recovery`. The grace period runs from the start of this
+ *   phase. After it, and once all gates are open, the host gets an incident.
+ * - `cooldown`: the host is back from an unplanned failure. For `timers.stormCooldown` it still
+ *   counts as a failed neighbour of other hosts.
+ * - `unknown`: the verdict is `undecided`. The state keeps the last known phase meanwhile.
+ * - `healthy`: anything else, and any host without a state.
+ */
+export type Phase = 'healthy' | 'failed' | 'cooldown' | 'unknown';
+
+/**
+ * Returns the host's phase. Only `uptime`, the clock of the state's owner, can end a cooldown.
+ * Leave it out for another controller's state, or if cooldown and healthy need not be told apart.
+ */
+export function phaseOf(state: HostState | undefined, uptime?: number): Phase {
+	if (state === undefined) return 'healthy';
+	return state.unsure === null ? lastKnownPhase(state, uptime) : 'unknown';
+}
+
+function lastKnownPhase({ fell, back }: HostState, uptime?: number): Exclude<Phase, 'unknown'> {
+	if (fell === null) return 'healthy';
+	if (back === null || back < fell) return 'failed';
+	return uptime !== undefined && uptime - back >= timers.stormCooldown ? 'healthy' : 'cooldown';
+}
+
+/** Whether the last known phase is `failed`. It can be true while the phase is `unknown`. */
+export const isFailed = (state: HostState): boolean => lastKnownPhase(state) === 'failed';
+
+/** Whether the last known phase is `failed` or `cooldown`. */
+export const isFailedOrCoolingDown = (state: HostState, uptime: number): boolean =>
+	lastKnownPhase(state, uptime) !== 'healthy';
+
+/** Whether the controller has observed the host alive, and no failure since. */
+export const isSeenAlive = (state: HostState): boolean => state.back !== null && !isFailed(state);
+
+/** When the grace period of the host's last failure started; null if no failure is recorded. */
+export const failedAt = (state: HostState | undefined): number | null => state?.fell ?? null;
+
+/** When the controller last saw the host come back; null if it has not. */
+export const returnedAt = (state: HostState | undefined): number | null => state?.back ?? null;
+
+/** When the phase became `unknown`; null in any other phase. */
+export const unknownSince = (state: HostState | undefined): number | null => state?.unsure ?? null;
+
+/** When the last outage began. That can be before `failedAt`, and even before the boot. */
+export const lastOutageStart = (state: HostState | undefined): number | null =>
+	state?.began ?? null;
+
+/** When the first outage of a flapping host began. Without flaps it equals `lastOutageStart`. */
+export const firstOutageStart = (state: HostState | undefined): number | null =>
+	state?.first ?? null;
+
+/** The state of a healthy host of which nothing is recorded. */
+export const emptyState: HostState = {
 	fell: null,
 	began: null,
 	first: null,
@@ -22,66 +82,63 @@ export const blank: Opinion = {
 	held: {},
 };
 
-/** Whether the matrix wants the host recovered, as far as this controller could last tell. */
-export const isDue = ({ fell, back }: Opinion): boolean =>
-	fell !== null && (back === null || back < fell);
-
-/** Whether a controller has seen the host alive since it last fell. */
-export const isBack = (opinion: Opinion): boolean => opinion.back !== null && !isDue(opinion);
-
-/**
- * The views of all controllers that live, this one included. Only Raft's peers of the hub are controllers. Until the hub
- * has been read for the first time nobody knows them, and every live view counts.
- */
-export function livingViews({ settings, stored, snapshots }: World): readonly [string, View][] {
-	const peers = snapshots[settings.hub]?.servers ?? [];
-	const living: [string, View][] = [];
-	for (const name of Object.keys(stored.views)) {
-		const view = stored.views[name];
-		if (view?.session !== undefined && (peers.length === 0 || peers.includes(name))) {
-			living.push([name, view.value]);
-		}
-	}
-	return living;
-}
+/** The state of a host that has been in this phase since the boot, for what-if evaluations. */
+export const stateSinceBoot = (phase: Exclude<Phase, 'cooldown'>): HostState => ({
+	...emptyState,
+	fell: phase === 'healthy' ? null : 0,
+	unsure: phase === 'unknown' ? 0 : null,
+});
 
 /**
- * What this controller thought of a host when it last looked. After a reboot it still knows whether the host was dead,
- * and where, but not since when: the time is 0.
+ * Returns the state that this controller stored in its last cycle. After a reboot the stored times
+ * are meaningless: they become 0 and the phase `unknown`, but the last known phase is kept.
  */
-export function lastOpinion(world: World, host: string): Opinion | undefined {
+export function lastState(world: World, host: string): HostState | undefined {
 	const { self, bootId, uptime, stored } = world;
 	const view = stored.views[self]?.value;
 	const last = view?.hosts[host];
 	if (last === undefined) return undefined;
-	// A container that was restarted has its host's boot id, and an uptime that begins anew.
+	// A restarted container keeps its host's boot id, but its uptime starts again at 0.
 	const isSameBoot = view?.boot_id === bootId && Math.max(last.fell ?? 0, last.back ?? 0) <= uptime;
 	if (isSameBoot) return last;
 	const { outage, planned, fell_at, seen_at } = last;
-	const [fell, back] = isDue(last) ? [0, null] : [null, isBack(last) ? 0 : null];
-	return { ...blank, fell, fell_at, seen_at, back, outage, planned, unsure: 0 };
+	const [fell, back] = isFailed(last) ? [0, null] : [null, isSeenAlive(last) ? 0 : null];
+	return { ...emptyState, fell, fell_at, seen_at, back, outage, planned, unsure: 0 };
 }
 
-/** Whether the host left this network and lived on for five minutes: its agent there never came back. */
-export function hasLivedOn(last: Opinion | undefined, network: string, uptime: number): boolean {
+/** Whether the host has been up elsewhere for `timers.longLost` since it lost or left a network. */
+export function isLongLost(last: HostState | undefined, network: string, uptime: number): boolean {
 	return uptime - (last?.lives_on[network] ?? uptime) >= timers.longLost;
 }
 
-/** Whether Masakari still has to be told of a host: its incident says so, or without one any living controller. */
-export function isUnreported(world: World, host: string): boolean {
-	const incident = world.stored.incidents[host]?.value;
-	if (incident) return incident.state !== 'notified' && !incident.forgotten;
-	return livingViews(world).some(([, { hosts }]) => hosts[host] && isDue(hosts[host]));
-}
-
-/** What is still known of a host's power after this time (seconds since boot) without an answer. */
-export function lastPower(last: Opinion | undefined, uptime: number): Power | null {
+/** Returns the host's last power reading, or null if there is none or it has expired. */
+export function lastPower(last: HostState | undefined, uptime: number): Power | null {
 	const power = last?.power ?? null;
 	return power && uptime - power.read <= timers.powerReadingLifetime ? power : null;
 }
 
-/** Whether a host is down, or has been back for less than five minutes. */
-export function isFallen(opinion: Opinion, uptime: number): boolean {
-	if (isDue(opinion)) return true;
-	return opinion.fell !== null && uptime - (opinion.back ?? uptime) < timers.stormCooldown;
+/**
+ * Returns the views of all live controllers, including this one. A view counts if a session holds
+ * it and its controller is a Raft peer of the hub. While the peers are unknown, a session is enough.
+ */
+export function liveViews({ settings, stored, snapshots }: World): readonly [string, View][] {
+	const peers = snapshots[settings.hub]?.servers ?? [];
+	const live: [string, View][] = [];
+	for (const name of Object.keys(stored.views)) {
+		const view = stored.views[name];
+		if (view?.session !== undefined && (peers.length === 0 || peers.includes(name))) {
+			live.push([name, view.value]);
+		}
+	}
+	return live;
+}
+
+/**
+ * Whether Masakari has yet to be notified of a host. Its incident decides that. Without an incident
+ * it is enough that the host is failed for any live controller.
+ */
+export function awaitsNotification(world: World, host: string): boolean {
+	const incident = world.stored.incidents[host]?.value;
+	if (incident) return incident.state !== 'notified' && !incident.forgotten;
+	return liveViews(world).some(([, { hosts }]) => hosts[host] && isFailed(hosts[host]));
 }

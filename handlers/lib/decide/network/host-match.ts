@@ -8,10 +8,10 @@ import { hostOf, mayBeOneHost } from '../../model/names.ts';
 import type { MasakariFacts } from '../../model/openstack.ts';
 import type { Settings } from '../../model/settings.ts';
 import type { World } from '../../model/world.ts';
-import { doorIn, states } from './snapshot.ts';
+import { addressIn, states } from './snapshot.ts';
 
 /** A word stands for this many names at most. */
-export const mostUnfolded = 10_000;
+export const maxExpandedNames = 10_000;
 
 /** The members of `01:10`, `1:9:2`, `a:c`, `1..3` or `1-3`, or the text itself if it is no range. Null if they are too many. */
 function membersOf(text: string, dash: '-' | ''): string[] | null {
@@ -25,7 +25,7 @@ function membersOf(text: string, dash: '-' | ''): string[] | null {
 	const [from, end] = [Number.parseInt(low || first, base), Number.parseInt(high || last, base)];
 	if (whole === undefined || end < from) return [text];
 	const length = Math.floor((end - from) / Number(step)) + 1;
-	if (length > mostUnfolded) return null;
+	if (length > maxExpandedNames) return null;
 	return Array.from({ length }, (_, i) =>
 		(from + i * Number(step)).toString(base).padStart(low.length, '0'),
 	);
@@ -35,7 +35,7 @@ function membersOf(text: string, dash: '-' | ''): string[] | null {
  * The names in one word: lists with commas, ranges as Ansible writes them (`n[01:12]`), and as shells do (`n{1..3}`,
  * `n{a,b}`). Null if they are more than `mostUnfolded`.
  */
-export function unfold(word: string): string[] | null {
+export function expandRanges(word: string): string[] | null {
 	const done: string[] = [];
 	let names = [''];
 	for (const [part, square, curly] of word.matchAll(/\[([^[\]]+)\]|\{([^{}]+)\}|[^,[{]+|./gs)) {
@@ -48,11 +48,11 @@ export function unfold(word: string): string[] | null {
 		const ends: string[] = inner === undefined ? [part] : [];
 		for (const text of inner?.split(',') ?? []) {
 			const members = membersOf(text.trim(), square ? '-' : '');
-			if (members === null || ends.push(...members) > mostUnfolded) return null;
+			if (members === null || ends.push(...members) > maxExpandedNames) return null;
 		}
 		// Brackets around one text are no range: `n[12]` may mean n1 and n2, and must not become n12.
 		if (ends.length === 1 && ends[0] === inner) ends[0] = part;
-		if (done.length + names.length * ends.length > mostUnfolded) return null;
+		if (done.length + names.length * ends.length > maxExpandedNames) return null;
 		names = names.flatMap((name) => ends.map((end) => name + end));
 	}
 	return [...done, ...names].map((name) => name.trim()).filter(Boolean);
@@ -155,22 +155,22 @@ export function doubtfulNames(
 	snapshots: World['snapshots'],
 ): string[] {
 	const isPaired = (name: string) =>
-		Object.values(snapshots).some((one) => doorIn(one, name) !== undefined);
+		Object.values(snapshots).some((one) => addressIn(one, name) !== undefined);
 	return [...paired.keys()].filter((name) => mayBeOneHost(name, host) && !isPaired(name));
 }
 
 /** One name or pattern of a list, and the hosts that it fits. */
-export interface Fit {
+export interface Match {
 	readonly name: string;
 	readonly hosts: readonly string[];
 	readonly isAmbiguous: boolean;
 }
 
 /** What each name in these words fits. A word that is a host's exact name is not taken apart. */
-export function fitsOf(words: readonly string[], known: ReadonlySet<string>): Fit[] {
+export function matchesOf(words: readonly string[], known: ReadonlySet<string>): Match[] {
 	const search = searchIn(known);
 	return words
-		.flatMap((word) => (known.has(hostOf(word)) ? [word] : (unfold(word) ?? [word])))
+		.flatMap((word) => (known.has(hostOf(word)) ? [word] : (expandRanges(word) ?? [word])))
 		.map((name) => {
 			const hosts = search(name);
 			return { name, hosts, isAmbiguous: hosts.length > 1 && !isPattern(name) };
@@ -191,10 +191,10 @@ export function includedOf(
 	{ include, exclude }: Settings['hosts'],
 ): ReadonlySet<string> {
 	const included = new Set<string>();
-	for (const { hosts, isAmbiguous } of fitsOf(include, known)) {
+	for (const { hosts, isAmbiguous } of matchesOf(include, known)) {
 		for (const host of isAmbiguous ? [] : hosts) if (host.length <= longestName) included.add(host);
 	}
-	const excluded = fitsOf(exclude, known).flatMap(({ hosts }) => hosts);
+	const excluded = matchesOf(exclude, known).flatMap(({ hosts }) => hosts);
 	for (const host of [...impossible, ...excluded]) included.delete(host);
 	return included;
 }

@@ -3,35 +3,35 @@ import type { Health, NodeReading, OwnAgent, Reading, Reads } from '../../model/
 import type { Snapshot } from '../../model/kv.ts';
 import { hostNameOf, hostOf } from '../../model/names.ts';
 import type { Settings } from '../../model/settings.ts';
-import * as is from '../../shape.ts';
+import * as shape from '../../shape.ts';
 import { includedOf } from './host-match.ts';
-import { doorIn } from './snapshot.ts';
+import { addressIn } from './snapshot.ts';
 
 /** One entry of the catalog's `/v1/health/state/any`: only serfHealth and _node_maintenance matter. */
-export type CatalogCheck = is.TypeOf<typeof catalogCheckShape>;
-export const catalogCheckShape = is.object({
-	Node: is.filled,
-	CheckID: is.string,
+export type CatalogCheck = shape.TypeOf<typeof catalogCheckShape>;
+export const catalogCheckShape = shape.object({
+	Node: shape.nonEmpty,
+	CheckID: shape.string,
 	/** `passing`, `warning` or `critical`; what else Consul may say one day proves nothing. */
-	Status: is.string,
+	Status: shape.string,
 	/** Of `_node_maintenance`: the reason. */
-	Notes: is.optional(is.string),
+	Notes: shape.optional(shape.string),
 	/** Of the last write of it. */
-	ModifyIndex: is.optional(is.count),
+	ModifyIndex: shape.optional(shape.count),
 });
 
-const tag = is.optional(is.string);
+const tag = shape.optional(shape.string);
 
 /** One entry of `/v1/agent/members`. */
-export type Member = is.TypeOf<typeof memberShape>;
-export const memberShape = is.object({
-	Name: is.filled,
-	Addr: is.string,
-	Port: { ...is.count, maximum: 65_535 },
+export type Member = shape.TypeOf<typeof memberShape>;
+export const memberShape = shape.object({
+	Name: shape.nonEmpty,
+	Addr: shape.string,
+	Port: { ...shape.count, maximum: 65_535 },
 	/** serf.MemberStatus: 1 alive, 2 leaving, 3 left, 4 failed. */
-	Status: { ...is.count, maximum: 4 },
+	Status: { ...shape.count, maximum: 4 },
 	/** Only those that we read. */
-	Tags: is.orNull(is.object({ id: tag, dc: tag, build: tag, role: tag })),
+	Tags: shape.orNull(shape.object({ id: tag, dc: tag, build: tag, role: tag })),
 });
 
 /** One of Raft's peers. Raft knows its address; the name is what gossip calls whoever is there. */
@@ -56,13 +56,13 @@ export const [alive, leaving, left, failed] = [1, 2, 3, 4];
 const defaultPort = 8301;
 
 /** An agent's address in one word: `10.0.0.5`, or `10.0.0.5:8311` where the port is not 8301. */
-export function doorAt({ Addr, Port }: Pick<Member, 'Addr' | 'Port'>): string {
+export function memberAddress({ Addr, Port }: Pick<Member, 'Addr' | 'Port'>): string {
 	if (Port === defaultPort) return Addr;
 	return Addr.includes(':') ? `[${Addr}]:${Port}` : `${Addr}:${Port}`;
 }
 
 /** Address and port of a door. */
-export function parseDoor(door: string): { readonly address: string; readonly port: number } {
+export function parseAddress(door: string): { readonly address: string; readonly port: number } {
 	const [, six, four, port] = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(door) ?? [];
 	return { address: six ?? four ?? door, port: Number(port ?? defaultPort) };
 }
@@ -103,7 +103,8 @@ function membersOf(answers: Answers, nameOf: (node: string) => string, previous:
 	const listed = new Set(answers.checks.map(({ Node }) => Node));
 	const rank = (host: string, member: Member) => {
 		if (member.Status === alive) return 0;
-		const isAtHome = member.Status === failed && doorIn(previous, host) === doorAt(member);
+		const isAtHome =
+			member.Status === failed && addressIn(previous, host) === memberAddress(member);
 		return isAtHome ? 1 : listed.has(member.Name) ? 2 : 3;
 	};
 	const members = new Map<string, Member>();
@@ -123,8 +124,8 @@ function membersOf(answers: Answers, nameOf: (node: string) => string, previous:
  * is no peer.
  */
 function isAtHome(host: string, { address }: Peer, previous: Snapshot): boolean {
-	const door = doorIn(previous, host);
-	return !door || parseDoor(door).address === parseDoor(address).address;
+	const door = addressIn(previous, host);
+	return !door || parseAddress(door).address === parseAddress(address).address;
 }
 
 /**
@@ -179,11 +180,14 @@ export function decideReading(
 	const unmonitored = new Set<string>();
 	const all = new Set([...members.keys(), ...serfHealth.keys(), ...known]);
 	const included = includedOf(new Set([...all, ...maintenance]), hosts);
-	const livingAt = new Set(answers.members.filter(({ Status }) => Status === alive).map(doorAt));
+	const livingAt = new Set(
+		answers.members.filter(({ Status }) => Status === alive).map(memberAddress),
+	);
 	for (const host of all) {
 		const member = members.get(host);
 		// Gossip keeps the old name of a renamed host for days, also after an operator has said `forget`.
-		if (member?.Status === failed && !known.has(host) && livingAt.has(doorAt(member))) continue;
+		if (member?.Status === failed && !known.has(host) && livingAt.has(memberAddress(member)))
+			continue;
 		const isServer = servers.has(host) && !hosts.servers;
 		if (isServer || !included.has(host)) unmonitored.add(host);
 		else if (member !== undefined || (known.has(host) && serfHealth.has(host))) {
@@ -196,7 +200,7 @@ export function decideReading(
 				suspect: health === 'unknown' && isAccused,
 				alive: member?.Status === alive,
 				checkIndex: indexes.get(host),
-				door: member && doorAt(member),
+				door: member && memberAddress(member),
 			});
 		}
 	}

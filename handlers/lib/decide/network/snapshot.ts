@@ -2,7 +2,7 @@ import type { Readable, Reading, Reads, Vector } from '../../model/health.ts';
 import type { Snapshot } from '../../model/kv.ts';
 import type { Settings } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
-import type { Knock, Stored } from '../../model/world.ts';
+import type { ProbeResult, Stored } from '../../model/world.ts';
 
 type State = 'up' | 'down' | 'left' | 'vanished' | 'unknown';
 export const states: readonly State[] = ['up', 'down', 'left', 'vanished', 'unknown'];
@@ -21,12 +21,12 @@ export const emptySnapshot: Snapshot = {
 
 /** What came of knocking at old doors, by network and host, and when (wall ms). */
 interface OldDoors {
-	readonly knocks: Readonly<Record<string, ReadonlyMap<string, Knock>>>;
+	readonly probes: Readonly<Record<string, ReadonlyMap<string, ProbeResult>>>;
 	readonly now: number;
 }
 
 /** Where the host's agent was last up; undefined or empty if nobody knows. */
-export function doorIn(snapshot: Snapshot | undefined, host: string): string | undefined {
+export function addressIn(snapshot: Snapshot | undefined, host: string): string | undefined {
 	const state = states.find((one) => snapshot?.[one][host] !== undefined);
 	return state && snapshot?.[state][host];
 }
@@ -38,7 +38,7 @@ export function movedHosts(
 ): ReadonlyMap<string, string> {
 	const moved = new Map<string, string>();
 	for (const [host, { door }] of reading?.ok ? reading.nodes : []) {
-		const before = doorIn(snapshot, host);
+		const before = addressIn(snapshot, host);
 		if (before && door !== undefined && door !== before) moved.set(host, before);
 	}
 	return moved;
@@ -51,7 +51,7 @@ export function movedHosts(
 function decideDoors(
 	previous: Snapshot,
 	reading: Readable,
-	knocks: ReadonlyMap<string, Knock> | undefined,
+	probes: ReadonlyMap<string, ProbeResult> | undefined,
 	now: number,
 ) {
 	const doors: Record<string, string> = Object.assign({}, ...states.map((s) => previous[s]));
@@ -64,9 +64,9 @@ function decideDoors(
 			continue;
 		}
 		const since = previous.moving[host] ?? now;
-		const knock = knocks?.get(host);
-		if (knock === 'silent' && now - since >= timersMs.addressChange) doors[host] = door;
-		else if (knock === 'silent' || (knock === undefined && host in previous.moving)) {
+		const probe = probes?.get(host);
+		if (probe === 'silent' && now - since >= timersMs.addressChange) doors[host] = door;
+		else if (probe === 'silent' || (probe === undefined && host in previous.moving)) {
 			moving[host] = since;
 		}
 	}
@@ -81,7 +81,7 @@ function decideDoors(
 export function decideSnapshot(
 	previous: Snapshot,
 	reading: Readable,
-	knocks?: ReadonlyMap<string, Knock>,
+	probes?: ReadonlyMap<string, ProbeResult>,
 	now = 0,
 ): Snapshot {
 	const before = new Map<string, State>();
@@ -97,7 +97,7 @@ export function decideSnapshot(
 		const isGone = !reading.nodes.has(host) && !reading.unmonitored.has(host);
 		if (isGone) after.set(host, state === 'left' ? 'left' : 'vanished');
 	}
-	const { doors, moving } = decideDoors(previous, reading, knocks, now);
+	const { doors, moving } = decideDoors(previous, reading, probes, now);
 	const hosts: Record<State, Record<string, string>> = {
 		up: {},
 		down: {},
@@ -130,7 +130,7 @@ export function currentSnapshots(
 			const before = stored.snapshots[network]?.value ?? emptySnapshot;
 			const reading = reads[network];
 			if (!reading?.ok) return [network, before];
-			return [network, decideSnapshot(before, reading, old?.knocks[network], old?.now)];
+			return [network, decideSnapshot(before, reading, old?.probes[network], old?.now)];
 		}),
 	);
 }
@@ -155,7 +155,7 @@ export function vectorsOf(
 }
 
 /** A snapshot that takes the address which gossip has of a host for its own, since an operator says so. */
-export function forgetDoor(snapshot: Snapshot, host: string, door: string): Snapshot {
+export function withoutOldAddress(snapshot: Snapshot, host: string, door: string): Snapshot {
 	const state = states.find((one) => snapshot[one][host] !== undefined);
 	const { [host]: _, ...moving } = snapshot.moving;
 	return state ? { ...snapshot, moving, [state]: { ...snapshot[state], [host]: door } } : snapshot;

@@ -3,7 +3,7 @@
 import type { Attempt, ClosedIncident, Incident } from '../../model/incident.ts';
 import type { NotificationRow } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
-import { type Beginning, type HostFacts, unlessFarAhead } from '../../model/world.ts';
+import { type AttemptStart, type HostFacts, unlessFarAhead } from '../../model/world.ts';
 import { isOwn, type PostAnswer } from './notification.ts';
 
 /** What one POST or look-up taught us about an incident. */
@@ -15,7 +15,7 @@ export type AttemptOutcome =
 			readonly waitMs: number;
 	  }
 	/** A look-up that began at `lookedAt` (wall ms) found no row of ours. */
-	| { readonly kind: 'nothing-there'; readonly lookedAt: number };
+	| { readonly kind: 'nothing-there'; readonly observedAt: number };
 
 /** Exponential, capped, and spread by `random` (0 to 1) so that controllers do not march in step. */
 export function backOffMs(attempt: number, random: number): number {
@@ -74,9 +74,9 @@ export function withOutcome<T extends Incident | ClosedIncident>(
 	if (attempt.number !== number) return incident;
 	if (outcome.kind === 'nothing-there') {
 		// Two controllers that look at the same moment prove no more than one.
-		const { lookedAt } = outcome;
-		if (!isLookUpDue(incident, lookedAt)) return incident;
-		return { ...incident, attempt: { ...attempt, look_ups: [...attempt.look_ups, lookedAt] } };
+		const { observedAt } = outcome;
+		if (!isLookUpDue(incident, observedAt)) return incident;
+		return { ...incident, attempt: { ...attempt, look_ups: [...attempt.look_ups, observedAt] } };
 	}
 	const { kind, error } = outcome;
 	const soonest = kind === 'ambiguous' ? incident.next_try : 0;
@@ -88,7 +88,7 @@ export function withOutcome<T extends Incident | ClosedIncident>(
 export function beginAttempt(
 	before: Incident | undefined,
 	host: Pick<HostFacts, 'name' | 'vector'>,
-	{ controller, now, generatedTime }: Beginning,
+	{ controller, now, generatedTime }: AttemptStart,
 ): Incident {
 	// A new time only after a definite refusal: the old row may still turn up under the old one.
 	const isFirst = before === undefined || before.attempt.number === 0;

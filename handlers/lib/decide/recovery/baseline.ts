@@ -1,4 +1,4 @@
-import type { Before } from '../../model/annotations.ts';
+import type { Baseline } from '../../model/annotations.ts';
 import { timersMs } from '../../model/timers.ts';
 
 /** What Nova said of a dead host before its recovery. Masakari writes over all of it. */
@@ -22,27 +22,27 @@ export const hasRun = ({ status }: Pick<Vm, 'status'>): boolean => runs.includes
 /** Why an operator has disabled a host, also if Masakari has written its own reason over that. */
 export function disabledByOperator(
 	{ isEnabled, disabledReason: reason }: ComputeService,
-	before: Before | undefined,
-): Before['disabled'] {
+	before: Baseline | undefined,
+): Baseline['disabled'] {
 	if (isEnabled) return undefined;
 	return masakarisReason.test(reason ?? '') ? before?.disabled : { reason };
 }
 
 /** Whether Nova has to be asked. After the first POST its answer may be Masakari's work. */
-export function needsBefore(host: string, { stored, now }: World): boolean {
-	const at = stored.notes.before[host]?.value.at ?? 0;
+export function needsBaseline(host: string, { stored, now }: World): boolean {
+	const at = stored.annotations.before[host]?.value.at ?? 0;
 	return (
 		!stored.incidents[host]?.value.attempt.number && Math.abs(now - at) >= timersMs.baselineRefresh
 	);
 }
 
 /** The note of Nova's answers. `last` is the note that it replaces. */
-export function decideBefore(
+export function decideBaseline(
 	service: ComputeService,
 	vms: readonly Vm[] | null,
-	last: Before | undefined,
+	last: Baseline | undefined,
 	at: number,
-): Before {
+): Baseline {
 	const { isEnabled, disabledReason: reason } = service;
 	const isOperators = !isEnabled && !defaultReason.test(reason ?? '');
 	const disabled = isOperators ? { reason } : disabledByOperator(service, last);
@@ -51,15 +51,15 @@ export function decideBefore(
 }
 
 /** What Nova said before this incident; undefined if the note is missing, or of an earlier outage. */
-export function noteOf(
+export function baselineOf(
 	host: string,
 	{ opened_at }: Incident,
-	{ notes }: Stored,
-): Before | undefined {
+	{ annotations: notes }: Stored,
+): Baseline | undefined {
 	const note = notes.before[host]?.value;
 	return note && opened_at - note.at < 2 * timersMs.baselineRefresh ? note : undefined;
 }
 
 /** The VMs that ran before this incident; undefined if that is not known. */
-export const ranBefore = (host: string, incident: Incident, stored: Stored): Before['running'] =>
-	noteOf(host, incident, stored)?.running;
+export const ranBefore = (host: string, incident: Incident, stored: Stored): Baseline['running'] =>
+	baselineOf(host, incident, stored)?.running;

@@ -4,7 +4,7 @@ import {
 	type Incident,
 	isPoweredOff,
 } from '../../model/incident.ts';
-import type { Opinion } from '../../model/kv.ts';
+import type { HostState } from '../../model/kv.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
 	type HostFacts,
@@ -13,6 +13,7 @@ import {
 	type World,
 	wallTime,
 } from '../../model/world.ts';
+import { failedAt, returnedAt } from '../host/state.ts';
 import { againstClosing } from '../host/vote.ts';
 import { type AttemptOutcome, isUnresolved, nextLookUp, withOutcome } from './attempts.ts';
 import { generatedTimeAt, type PostAnswer } from './notification.ts';
@@ -31,10 +32,11 @@ const sameReturnMs = 120_000;
 export function mayClose(
 	incident: Incident,
 	{ host, verdict }: HostFacts,
-	{ back }: Opinion,
+	state: HostState,
 	world: World,
 ): ClosedIncident['reason'] | null {
 	if (incident.forgotten && verdict !== 'recovery') return 'forgotten';
+	const back = returnedAt(state);
 	if (verdict !== 'none' || back === null) return null;
 	const isPending = isUnresolved(incident) && nextLookUp(incident) !== null;
 	// The networks go on seeing a host up for a while after its power went off.
@@ -54,8 +56,9 @@ export function heldOutage(
 	world: World,
 ): HeldOutage | null {
 	const { stored, now, uptime } = world;
-	if (verdict !== 'none' || incident || last?.fell == null) return null;
-	const isLong = (uptime - last.fell) * 1000 >= world.settings.confirmMs;
+	const since = failedAt(last);
+	if (verdict !== 'none' || incident || last === undefined || since === null) return null;
+	const isLong = (uptime - since) * 1000 >= world.settings.confirmMs;
 	if (!isLong || Object.keys(last.held).length === 0) return null;
 	const isRecorded = Object.values(stored.held).some(
 		({ value }) => value.name === name && Math.abs(now - value.closed_at) < sameReturnMs,

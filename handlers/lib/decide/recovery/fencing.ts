@@ -4,9 +4,9 @@ import { reasons } from '../../messages/reasons.ts';
 import type { Fencing, Incident } from '../../model/incident.ts';
 import type { FencingSettings } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
-import type { Beginning, HostFacts, Stored, World } from '../../model/world.ts';
+import type { AttemptStart, HostFacts, Stored, World } from '../../model/world.ts';
 import { unlessFarAhead } from '../../model/world.ts';
-import { isSaidOff } from '../host/recover-override.ts';
+import { isDeclaredOff } from '../host/recover-override.ts';
 import { backOffMs } from './attempts.ts';
 
 /** What a BMC said of a host's power. */
@@ -16,7 +16,7 @@ export type PowerReading =
 	| { readonly kind: 'error'; readonly error: string };
 
 /** How a power-off ended; it proves nothing, only a reading does. */
-export type Offed = { readonly ok: true } | { readonly ok: false; readonly error: string };
+export type PowerOffResult = { readonly ok: true } | { readonly ok: false; readonly error: string };
 
 /** Fencing that is switched on. */
 export type FencingOn = Exclude<FencingSettings, { mode: 'none' }>;
@@ -72,7 +72,7 @@ const leaseMs = ({ timeoutMs }: FencingOn) =>
 /** An incident that begins with fencing: nothing has been sent. */
 export function openFencing(
 	{ name, vector }: HostFacts,
-	{ controller, now, generatedTime }: Beginning,
+	{ controller, now, generatedTime }: AttemptStart,
 ): Omit<Incident, 'state'> {
 	return {
 		version: 1,
@@ -98,7 +98,7 @@ export function beginRound(
 	host: HostFacts,
 	next: 'off' | 'read',
 	settings: FencingOn,
-	begin: Beginning,
+	begin: AttemptStart,
 ): Incident {
 	const { controller, now } = begin;
 	const { doubt: _, ...last } = before?.fencing ?? unfenced;
@@ -116,7 +116,10 @@ export function beginRound(
 }
 
 /** The proof of a host that was off before anybody powered it off, like the others that fell with it. */
-export function foundOff({ mode, readings }: FencingOn, { controller, now }: Beginning): Fencing {
+export function foundOff(
+	{ mode, readings }: FencingOn,
+	{ controller, now }: AttemptStart,
+): Fencing {
 	return {
 		mode,
 		round: 1,
@@ -132,17 +135,17 @@ export function foundOff({ mode, readings }: FencingOn, { controller, now }: Beg
 }
 
 /** The incident of a host that an operator says is off: proven without a reading. Any other incident stays as it is. */
-export function withSaidOff(incident: Incident, host: HostFacts, world: World): Incident {
+export function withDeclaredOff(incident: Incident, host: HostFacts, world: World): Incident {
 	const { settings, self: controller, now } = world;
 	const { mode } = settings.fencing;
-	if (mode === 'none' || !isSaidOff(host, world)) return incident;
+	if (mode === 'none' || !isDeclaredOff(host, world)) return incident;
 	const { error: _, ...last } = incident.fencing ?? unfenced;
 	const fencing = { mode, controller, proven_at: now, ...last, failures: 0, next_try: now };
 	return { ...incident, fencing };
 }
 
 /** Whether only a person can prove a host off: it is up nowhere, and its BMC does not answer. */
-export function needsWitness(host: HostFacts, { fencing }: Incident, now: number): boolean {
+export function needsOperator(host: HostFacts, { fencing }: Incident, now: number): boolean {
 	return !!fencing?.failures && !isRecent(fencing, now) && networksUp(host).length === 0;
 }
 
@@ -182,7 +185,7 @@ function failed(fencing: Fencing, error: string, { now, random }: RoundOutcome):
 /** The incident after a power-off; one that failed may have worked, which the next reading tells. */
 export function recordOff(
 	incident: Incident,
-	offed: Offed,
+	offed: PowerOffResult,
 	outcome: RoundOutcome,
 	settings: FencingOn,
 ): Incident {

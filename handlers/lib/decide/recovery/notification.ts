@@ -1,4 +1,9 @@
-import type { HostEvent, KnownRight, NotificationRow, Refusal } from '../../model/openstack.ts';
+import type {
+	HostEvent,
+	KnownPermission,
+	NotificationRow,
+	Refusal,
+} from '../../model/openstack.ts';
 /** What Masakari is told, and what its answers prove. */
 
 import { reasons } from '../../messages/reasons.ts';
@@ -183,7 +188,7 @@ function conflictOf(text: string): 'duplicate' | 'maintenance' | null {
 }
 
 /** Whether Masakari would take a notification from us, or what it said instead. */
-export type NotifyRight = { readonly ok: true } | ({ readonly ok: false } & Refusal);
+export type PermissionResult = { readonly ok: true } | ({ readonly ok: false } & Refusal);
 
 /** Masakari takes this for a name, and nobody calls a host so. */
 const noHost = '-.hostmonitor-check.-';
@@ -194,12 +199,12 @@ const noHost = '-.hostmonitor-check.-';
  * about the host proves the right; without it the answer is 403, or 401 if an application credential's access rules
  * leave out the POST. Measured on 14.0.2 and 22.0.0.
  */
-export function rightProbe(now: number): Notification {
+export function permissionProbe(now: number): Notification {
 	return decideNotification(noHost, 'STARTED', generatedTimeAt(now), 'UNKNOWN');
 }
 
 /** What the answer to the probe proves. */
-export function decideRight(answered: Answered): NotifyRight {
+export function decidePermission(answered: Answered): PermissionResult {
 	const { status } = answered;
 	const error = answerText(answered);
 	const isProof =
@@ -211,7 +216,7 @@ export function decideRight(answered: Answered): NotifyRight {
 const [minuteMs, dayMs] = [60_000, 86_400_000];
 
 /** Whether credentials end within two weeks. */
-export function endsSoon({ ends_at }: KnownRight, now: number): boolean {
+export function endsSoon({ ends_at }: KnownPermission, now: number): boolean {
 	return ends_at !== null && ends_at - now < 14 * dayMs;
 }
 
@@ -220,7 +225,7 @@ export function endsSoon({ ends_at }: KnownRight, now: number): boolean {
  * enough while all is well. What is wrong is asked again after 10 minutes, so that a repair shows, and after one if the
  * answer proved nothing.
  */
-export function isRightDue(known: KnownRight | undefined, now: number): boolean {
+export function isPermissionCheckDue(known: KnownPermission | undefined, now: number): boolean {
 	if (known === undefined) return true;
 	const { refusal, asked_at } = known;
 	const isAnswered = refusal === null || (refusal?.status ?? 500) < 500;

@@ -1,20 +1,20 @@
 import { timers, timersMs } from '../../model/timers.ts';
-import { lastPower } from '../host/state.ts';
+import { failedAt, lastOutageStart, lastPower, phaseOf } from '../host/state.ts';
 
 /** Hosts that lost their power by themselves: their BMCs are read, and nobody is switched off. */
 
-import { isSilent } from '../../model/health.ts';
-import type { Opinion, Power, View } from '../../model/kv.ts';
-import type { HostFacts, Seen, World } from '../../model/world.ts';
-import { patienceMs } from '../host/outage.ts';
-import { isToRecover } from '../host/recover-override.ts';
-import { blank, isDue, isUnreported } from '../host/state.ts';
+import { isUnreachable } from '../../model/health.ts';
+import type { HostState, Power, View } from '../../model/kv.ts';
+import type { HostFacts, PlanContext, World } from '../../model/world.ts';
+import { gracePeriodMs } from '../host/outage.ts';
+import { hasRecoverOverride } from '../host/recover-override.ts';
+import { awaitsNotification, emptyState } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
 import type { PowerReading } from './fencing.ts';
 
 // Hosts that fell together
 
-const isDead = (opinion: Opinion): boolean => opinion.unsure !== null || isDue(opinion);
+const isDead = (opinion: HostState): boolean => ['failed', 'unknown'].includes(phaseOf(opinion));
 
 /** Hosts whose BMCs are read: `together` holds them, or did until they were off. First the one read longest ago. */
 export function bmcsToRead({ hosts }: Pick<View, 'hosts'>, world: World): readonly string[] {
@@ -24,13 +24,13 @@ export function bmcsToRead({ hosts }: Pick<View, 'hosts'>, world: World): readon
 		// An early reading of a lone host is forgotten by then.
 		const wasHeld =
 			opinion.power !== null &&
-			world.uptime - (opinion.began ?? 0) > 2 * timers.powerReadingLifetime;
+			world.uptime - (lastOutageStart(opinion) ?? 0) > 2 * timers.powerReadingLifetime;
 		const isAsked = 'together' in opinion.held || wasHeld;
 		// Dead BMCs would keep every check waiting, while a rack is to be recovered.
-		if (world.stored.notes['said-off'][host] && isToRecover(world, host)) return false;
-		return isAsked && isDead(opinion) && isUnreported(world, host);
+		if (world.stored.annotations['said-off'][host] && hasRecoverOverride(world, host)) return false;
+		return isAsked && isDead(opinion) && awaitsNotification(world, host);
 	});
-	const readAt = ({ power }: Opinion) => power?.read ?? 0;
+	const readAt = ({ power }: HostState) => power?.read ?? 0;
 	return held.sort(([, a], [, b]) => readAt(a) - readAt(b)).map(([host]) => host);
 }
 
@@ -40,7 +40,7 @@ export function withPowers(
 	readings: ReadonlyMap<string, PowerReading | null>,
 	{ from, to }: { readonly from: number; readonly to: number },
 ): View {
-	const hosts = Object.entries(view.hosts).map(([host, opinion]): [string, Opinion] => {
+	const hosts = Object.entries(view.hosts).map(([host, opinion]): [string, HostState] => {
 		const reading = readings.get(host);
 		const last = lastPower(opinion, from);
 		// A BMC that has just answered may miss a question.
@@ -54,7 +54,7 @@ export function withPowers(
 }
 
 /** How a controller votes on whether a host is off; null if it cannot tell. */
-function votesOff(opinion: Opinion | undefined): boolean | null {
+function votesOff(opinion: HostState | undefined): boolean | null {
 	// It sees the host alive.
 	if (opinion === undefined || !isDead(opinion)) return false;
 	const { power } = opinion;
@@ -63,9 +63,9 @@ function votesOff(opinion: Opinion | undefined): boolean | null {
 }
 
 /** Whether most controllers that can tell have read a host off for five minutes. */
-export function isProvenOff(host: string, seen: Seen): boolean {
+export function isProvenOff(host: string, seen: PlanContext): boolean {
 	const others = otherViews(seen).map(([, { hosts }]) => hosts[host]);
-	const votes = [seen.opinions.get(host), ...others].map(votesOff);
+	const votes = [seen.states.get(host), ...others].map(votesOff);
 	const count = (wanted: boolean) => votes.filter((vote) => vote === wanted).length;
 	return count(true) > count(false);
 }
@@ -81,10 +81,11 @@ export function bmcsToReadEarly(
 	const { settings, uptime } = world;
 	if (settings.fencing.mode === 'none') return [];
 	return [...hosts.values()].flatMap(({ host, vector, verdict, incident }) => {
-		const { fell, power, held } = view.hosts[host] ?? blank;
-		if (verdict !== 'recovery' || !isSilent(vector) || incident || fell === null) return [];
+		const { power, held } = view.hosts[host] ?? emptyState;
+		const fell = failedAt(view.hosts[host]);
+		if (verdict !== 'recovery' || !isUnreachable(vector) || incident || fell === null) return [];
 		const isFree = Object.keys(held).every((gate) => gate === 'outvoted');
-		const isEarly = uptime - fell < patienceMs(vector, settings) / 1000 - timers.powerLossGrace;
+		const isEarly = uptime - fell < gracePeriodMs(vector, settings) / 1000 - timers.powerLossGrace;
 		return isFree && isEarly && (power === null || power.read < fell) ? [host] : [];
 	});
 }
@@ -92,10 +93,12 @@ export function bmcsToReadEarly(
 /** Whether this controller has just read a host off, for as long as `readings` take, and since it fell silent. */
 export function hasLostPower(
 	{ vector }: HostFacts,
-	{ power, fell }: Opinion,
+	state: HostState,
 	{ settings: { fencing }, uptime }: World,
 ): boolean {
-	if (fencing.mode === 'none' || power?.says !== 'off' || !isSilent(vector)) return false;
+	const { power } = state;
+	const fell = failedAt(state);
+	if (fencing.mode === 'none' || power?.says !== 'off' || !isUnreachable(vector)) return false;
 	const isFresh =
 		fell !== null && power.since >= fell && uptime - power.since <= timers.powerLossProofLifetime;
 	// The clock counts in steps of 10 ms.

@@ -1,7 +1,7 @@
 /** How a host that is back gets VMs again: exactly what its recovery has done is undone, in an order that Nova takes. */
 
 import { reasons } from '../../messages/reasons.ts';
-import type { Before } from '../../model/annotations.ts';
+import type { Baseline } from '../../model/annotations.ts';
 import { type ClosedIncident, hostOfRecord, recordsOf } from '../../model/incident.ts';
 import type { SegmentHost } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
@@ -14,7 +14,7 @@ interface Returning {
 	readonly host: SegmentHost;
 	/** Absent if Nova is not asked. Null if it does not list the host, as while its cell is silent. */
 	readonly service?: ComputeService | null;
-	readonly before?: Before | undefined;
+	readonly before?: Baseline | undefined;
 	readonly evacuations: readonly Evacuation[];
 	/** When its incident was closed (wall ms); 0 if nobody knows. */
 	readonly backAt: number;

@@ -11,8 +11,8 @@ import {
 } from '../../model/incident.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { unlessFarAhead, type World } from '../../model/world.ts';
-import { hasRun, noteOf, ranBefore } from './baseline.ts';
-import { type Evacuation, isListened, stillReports } from './compute-service.ts';
+import { baselineOf, hasRun, ranBefore } from './baseline.ts';
+import { type Evacuation, isWatchingHeartbeat, stillSendsHeartbeats } from './compute-service.ts';
 import { lastClosed } from './return-to-service.ts';
 
 /** How long VMs are counted after Masakari's last word, ms. */
@@ -27,7 +27,7 @@ export function isFollowed(incident: Incident, now: number, ran: readonly string
 	const { masakari_status: status, notified_at = now, status_at = notified_at, vms } = incident;
 	if (Math.abs(now - (incident.notified_at ?? 0)) < soonestMs) return false;
 	if (status === undefined || !finalStatuses.includes(status)) return true;
-	if (isListened(incident, now)) return true;
+	if (isWatchingHeartbeat(incident, now)) return true;
 	// People move those that failed. Without a count, Nova has been away since the recovery began.
 	const isOpen = vms ? vms.running < vms.total : ran.length > 0;
 	return isOpen && now - status_at < longestMs;
@@ -44,16 +44,16 @@ export function returnedRecoveries({ stored, now }: Pick<World, 'stored' | 'now'
 		if (now - closed_at >= returnedMs) return [];
 		const host = hostOfRecord(key, record);
 		const ran = ranBefore(host, record, stored);
-		if (!isFollowed(record, now, ran) && !troubleOf(record, now)) return [];
+		if (!isFollowed(record, now, ran) && !recoveryProblem(record, now)) return [];
 		const isLast = !stored.incidents[host] && lastClosed(host, stored)?.key === key;
 		return isLast ? [{ host, key, record }] : [];
 	});
 }
 
 /** Those of them that need a person, and that nobody has acknowledged. */
-export const returnedTroubles = (world: Pick<World, 'stored' | 'now'>) =>
+export const returnedProblems = (world: Pick<World, 'stored' | 'now'>) =>
 	returnedRecoveries(world).filter(
-		({ record }) => !record.acknowledged && troubleOf(record, world.now),
+		({ record }) => !record.acknowledged && recoveryProblem(record, world.now),
 	);
 
 /**
@@ -67,7 +67,7 @@ export function stoppedOutages({ stored, now }: Pick<World, 'stored' | 'now'>) {
 		if (state === 'notified' || !isOurs || now - closed_at > returnedMs) return [];
 		const host = hostOfRecord(key, record);
 		// A note from after the power-off may have its VMs as stopped.
-		const note = noteOf(host, record, stored);
+		const note = baselineOf(host, record, stored);
 		const wasEmpty = note?.running?.length === 0 && note.at <= (fencing.off_at ?? 0);
 		return [
 			{ host, key, record, needsPerson: reason === 'returned' && !acknowledged && !wasEmpty },
@@ -78,7 +78,7 @@ export function stoppedOutages({ stored, now }: Pick<World, 'stored' | 'now'>) {
 /** The incident with a new word of Masakari. Whoever acknowledged a standstill has not seen how the recovery ends. */
 export function withStatus(incident: Incident, status: NotificationStatus, now: number): Incident {
 	const { acknowledged: _, ...unseen } = incident;
-	const isUnseen = finalStatuses.includes(status) && !stillReports(incident);
+	const isUnseen = finalStatuses.includes(status) && !stillSendsHeartbeats(incident);
 	return { ...(isUnseen ? unseen : incident), masakari_status: status, status_at: now };
 }
 
@@ -135,7 +135,7 @@ export function countVms(
 const [newMs, stillMs, startMs] = [300_000, 900_000, 60_000];
 
 /** Why a recovery needs a person; null if it does not. `failed`: Masakari has ended, and does not try again. */
-export function troubleOf(incident: Incident, now: number): 'failed' | 'stalled' | null {
+export function recoveryProblem(incident: Incident, now: number): 'failed' | 'stalled' | null {
 	const {
 		state,
 		masakari_status: status = 'new',

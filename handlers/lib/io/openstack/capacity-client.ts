@@ -1,10 +1,16 @@
 /** Reads from Nova, Placement and Masakari what the forecast needs. It only sends GET requests, one at a time. */
 
-import type { Cloud, Group, Guest, Host, RoomSettings, Segment } from '../../capacity/cloud.ts';
-import type { Doubt } from '../../capacity/report.ts';
+import type {
+	CapacitySettings,
+	Cloud,
+	Group,
+	Host,
+	PlacedVm,
+	Segment,
+} from '../../capacity/cloud.ts';
+import type { UnknownReason } from '../../capacity/report.ts';
 import { messageOf } from '../../errors.ts';
 import {
-	guestOf,
 	type Inventory,
 	parseAggregates,
 	parseGroupPage,
@@ -12,6 +18,7 @@ import {
 	parseProviders,
 	parseServerPage,
 	parseServiceStates,
+	placedVmOf,
 } from '../../schema/answers/capacity-answers.ts';
 import { parseHosts, parseSegments } from '../../schema/answers/masakari-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
@@ -29,15 +36,15 @@ const [pageSize, mostPages] = [1000, 500];
 
 /** Ends a reading: half of the answers would give a wrong forecast. */
 class CannotTell extends Error {
-	readonly doubt: Doubt;
-	constructor(kind: Doubt['kind'], about: readonly string[] = []) {
+	readonly doubt: UnknownReason;
+	constructor(kind: UnknownReason['kind'], about: readonly string[] = []) {
 		super(kind);
 		this.doubt = { kind, about };
 	}
 }
 
 /** Why nobody can tell after this error. */
-export const doubtOf = (error: unknown): Doubt =>
+export const unknownReasonOf = (error: unknown): UnknownReason =>
 	error instanceof CannotTell ? error.doubt : { kind: 'unreadable', about: [messageOf(error)] };
 
 type Client = Session & { readonly asking: Asking };
@@ -117,12 +124,17 @@ const hasNext = (links: readonly { readonly rel: string }[] = []) =>
 	links.some(({ rel }) => rel === 'next');
 
 /** The `known` VMs, brought up to date by those that Nova lists for this query. */
-async function updateVms(client: Client, known: readonly Guest[], query: Query, markKey: string) {
-	const rows = await readPages<{ id: string; vm: Guest | null }>(async (before) => {
+async function updateVms(
+	client: Client,
+	known: readonly PlacedVm[],
+	query: Query,
+	markKey: string,
+) {
+	const rows = await readPages<{ id: string; vm: PlacedVm | null }>(async (before) => {
 		const asked = { all_tenants: '1', ...query, ...pageAfter(before) };
 		const { servers, servers_links } = await get(client, calls.servers, asked, parseServerPage);
 		return [
-			servers.map((one) => ({ id: one.id, vm: guestOf(one, markKey) })),
+			servers.map((one) => ({ id: one.id, vm: placedVmOf(one, markKey) })),
 			hasNext(servers_links),
 		];
 	});
@@ -240,7 +252,7 @@ const mostHostsAtOnce = 50;
 
 /** What a reading starts from. */
 export interface Start {
-	readonly settings: RoomSettings;
+	readonly settings: CapacitySettings;
 	readonly kept: Inventory | null;
 	/** Whether there is time to list all VMs again, where the kept list is old. */
 	readonly mayRelist: boolean;

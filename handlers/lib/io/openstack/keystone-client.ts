@@ -2,7 +2,7 @@
 
 import { answerText } from '../../decide/recovery/notification.ts';
 import { MasakariError, messageOf } from '../../errors.ts';
-import { isNear } from '../../model/world.ts';
+import { isClockOffsetAllowed } from '../../model/world.ts';
 import {
 	decideEndpoint,
 	endpointOf,
@@ -204,7 +204,7 @@ export function openAuthorize(cloud: Cloud, file: TokenFile, limits: Asking): Au
 		// Another process may have renewed it meanwhile.
 		const kept = file.read();
 		// If our clock was wrong then, it may have been set since: only a new token can tell.
-		if (lives(kept, earlyMs) && isNear(kept.offset_ms)) return kept;
+		if (lives(kept, earlyMs) && isClockOffsetAllowed(kept.offset_ms)) return kept;
 		try {
 			return await issue(limits);
 		} catch (error) {

@@ -2,12 +2,12 @@
 
 import {
 	decideAnswer,
-	decideRight,
+	decidePermission,
 	type Notification,
-	type NotifyRight,
+	type PermissionResult,
 	type PostAnswer,
 	type PostEnd,
-	rightProbe,
+	permissionProbe,
 } from '../../decide/recovery/notification.ts';
 import { ConfigError, messageOf } from '../../errors.ts';
 import type { MasakariFacts, NotificationRow, SegmentHost } from '../../model/openstack.ts';
@@ -53,7 +53,7 @@ export interface Masakari {
 	lookUp(hostUuid: string | undefined, since: string): Promise<LookedUp>;
 	readStatus(uuid: string): Promise<StatusRead>;
 	/** Whether a notification would be taken; none is made. It costs Masakari a POST. */
-	mayNotify(now: () => number): Promise<NotifyRight>;
+	mayNotify(now: () => number): Promise<PermissionResult>;
 	/** Refused with 409 while any host of the segment is being recovered. */
 	endMaintenance(host: SegmentHost): Promise<Changed>;
 	/** Token, name, TCP and TLS, so that a POST is one write. */
@@ -127,7 +127,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 			}
 		},
 		mayNotify: async (now) => {
-			const body = JSON.stringify(rightProbe(now()));
+			const body = JSON.stringify(permissionProbe(now()));
 			try {
 				const response = await withToken(authorize, (authorization) =>
 					request({
@@ -144,7 +144,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 					}),
 				);
 				const { status, statusText } = response;
-				return decideRight({ status, statusText, json: jsonBody(response) });
+				return decidePermission({ status, statusText, json: jsonBody(response) });
 			} catch (error) {
 				return { ok: false, error: messageOf(error) };
 			}

@@ -1,43 +1,43 @@
 /** What Nova, Placement and Masakari answer about room for VMs, and what is kept of it between two readings. */
 
-import { type Amounts, type Guest, guestShape } from '../../capacity/cloud.ts';
-import { roomReportShape } from '../../capacity/report.ts';
-import * as is from '../../shape.ts';
+import { type Amounts, type PlacedVm, placedVmShape } from '../../capacity/cloud.ts';
+import { capacityReportShape } from '../../capacity/report.ts';
+import * as shape from '../../shape.ts';
 import { parserOf } from '../parse.ts';
 import { uuid } from '../parts.ts';
 import { imageShape } from './nova-answers.ts';
 
 /** Owners choose these keys and values: none of them may make a list unreadable. */
-const freeKeys: is.Shape<Readonly<Record<string, unknown>>> = { type: 'object' };
-const links = is.optional(is.listOf(is.object({ rel: is.string })));
-const amount = is.optional(is.orNull(is.number));
-const numberOrText: is.Shape<number | string> = { anyOf: [is.number, is.string] };
+const freeKeys: shape.Shape<Readonly<Record<string, unknown>>> = { type: 'object' };
+const links = shape.optional(shape.listOf(shape.object({ rel: shape.string })));
+const amount = shape.optional(shape.orNull(shape.number));
+const numberOrText: shape.Shape<number | string> = { anyOf: [shape.number, shape.string] };
 
-type Server = is.TypeOf<typeof server>;
-const server = is.object({
+type Server = shape.TypeOf<typeof server>;
+const server = shape.object({
 	id: uuid,
-	name: is.orNull(is.string),
-	status: is.string,
+	name: shape.orNull(shape.string),
+	status: shape.string,
 	image: imageShape,
 	metadata: freeKeys,
-	'OS-EXT-SRV-ATTR:host': is.orNull(is.string),
-	'os-extended-volumes:volumes_attached': is.optional(is.listOf(freeKeys)),
-	pinned_availability_zone: is.optional(is.orNull(is.string)),
+	'OS-EXT-SRV-ATTR:host': shape.orNull(shape.string),
+	'os-extended-volumes:volumes_attached': shape.optional(shape.listOf(freeKeys)),
+	pinned_availability_zone: shape.optional(shape.orNull(shape.string)),
 	/** A deleted VM may have an empty one. */
-	flavor: is.object({
+	flavor: shape.object({
 		vcpus: amount,
 		ram: amount,
 		disk: amount,
 		ephemeral: amount,
-		swap: is.optional(numberOrText),
-		extra_specs: is.optional(freeKeys),
+		swap: shape.optional(numberOrText),
+		extra_specs: shape.optional(freeKeys),
 	}),
 });
 
 /** `GET /servers/detail`, from 2.47 on. */
 export const parseServerPage = parserOf(
 	'room-servers',
-	is.object({ servers: is.listOf(server), servers_links: links }),
+	shape.object({ servers: shape.listOf(server), servers_links: links }),
 );
 
 /** The extra specs `PREFIX:NAME` of a VM's flavor, by that name. */
@@ -62,7 +62,7 @@ function needsOf(vm: Server): Amounts {
 }
 
 /** A VM as the forecast needs it; null if it is deleted, or on no host. `markKey` is Masakari's `HA_Enabled`. */
-export function guestOf(vm: Server, markKey: string): Guest | null {
+export function placedVmOf(vm: Server, markKey: string): PlacedVm | null {
 	const { id, status, 'OS-EXT-SRV-ATTR:host': host, pinned_availability_zone: zone } = vm;
 	if (!host || status === 'DELETED' || status === 'SOFT_DELETED') return null;
 	return {
@@ -81,80 +81,84 @@ export function guestOf(vm: Server, markKey: string): Guest | null {
 	};
 }
 
-const service = is.object({ host: is.name, status: is.string, state: is.optional(is.string) });
+const service = shape.object({
+	host: shape.name,
+	status: shape.string,
+	state: shape.optional(shape.string),
+});
 
 /** `GET /os-services`, from 2.69 on: a service of a silent cell has the status UNKNOWN, and no state. */
 export const parseServiceStates = parserOf(
 	'room-services',
-	is.object({ services: is.listOf(service) }),
+	shape.object({ services: shape.listOf(service) }),
 );
 
-const hypervisor = is.object({
+const hypervisor = shape.object({
 	id: uuid,
-	hypervisor_type: is.string,
-	service: is.object({ host: is.name }),
-	vcpus: is.number,
-	memory_mb: is.number,
-	local_gb: is.number,
+	hypervisor_type: shape.string,
+	service: shape.object({ host: shape.name }),
+	vcpus: shape.number,
+	memory_mb: shape.number,
+	local_gb: shape.number,
 });
 
 /** `GET /os-hypervisors/detail` at 2.53, where `id` is Placement's. From 2.88 on the sizes are gone. */
 export const parseHypervisorPage = parserOf(
 	'room-hypervisors',
-	is.object({ hypervisors: is.listOf(hypervisor), hypervisors_links: links }),
+	shape.object({ hypervisors: shape.listOf(hypervisor), hypervisors_links: links }),
 );
 
-const aggregate = is.object({
-	availability_zone: is.orNull(is.string),
-	hosts: is.listOf(is.string),
+const aggregate = shape.object({
+	availability_zone: shape.orNull(shape.string),
+	hosts: shape.listOf(shape.string),
 });
 
 /** `GET /os-aggregates` */
 export const parseAggregates = parserOf(
 	'room-aggregates',
-	is.object({ aggregates: is.listOf(aggregate) }),
+	shape.object({ aggregates: shape.listOf(aggregate) }),
 );
 
-const group = is.object({
-	policy: is.orNull(is.string),
-	members: is.listOf(is.string),
-	rules: is.object({ max_server_per_host: is.optional(numberOrText) }),
+const group = shape.object({
+	policy: shape.orNull(shape.string),
+	members: shape.listOf(shape.string),
+	rules: shape.object({ max_server_per_host: shape.optional(numberOrText) }),
 });
 
 /** `GET /os-server-groups`, from 2.64 on. */
 export const parseGroupPage = parserOf(
 	'room-groups',
-	is.object({ server_groups: is.listOf(group) }),
+	shape.object({ server_groups: shape.listOf(group) }),
 );
 
-const provider = is.object({
-	resources: is.recordOf(is.object({ capacity: is.number, used: is.number })),
-	traits: is.listOf(is.string),
+const provider = shape.object({
+	resources: shape.recordOf(shape.object({ capacity: shape.number, used: shape.number })),
+	traits: shape.listOf(shape.string),
 });
 
 /** Placement's `GET /allocation_candidates`, from 1.29 on. */
 export const parseProviders = parserOf(
 	'room-providers',
-	is.object({ provider_summaries: is.recordOf(provider) }),
+	shape.object({ provider_summaries: shape.recordOf(provider) }),
 );
 
 /** What takes long to read, and so is kept. It only saves time: without it, everything is read anew. */
-export type Inventory = is.TypeOf<typeof inventoryShape>;
-const inventoryShape = is.object({
-	version: is.exactly(1),
+export type Inventory = shape.TypeOf<typeof inventoryShape>;
+const inventoryShape = shape.object({
+	version: shape.exactly(1),
 	/** Which Nova said it, and by which key VMs were taken for marked. */
-	source: is.string,
+	source: shape.string,
 	/** When all VMs were last listed, and when Nova was last asked what has changed, wall ms. */
-	listedAt: is.time,
-	updatedAt: is.time,
+	listedAt: shape.time,
+	updatedAt: shape.time,
 	/** The oldest first. */
-	vms: is.listOf(guestShape),
-	hypervisors: is.listOf(
-		is.object({ id: is.string, host: is.string, size: is.recordOf(is.number) }),
+	vms: shape.listOf(placedVmShape),
+	hypervisors: shape.listOf(
+		shape.object({ id: shape.string, host: shape.string, size: shape.recordOf(shape.number) }),
 	),
 	/** Placement's providers when the hypervisors were read. A new provider may be a new hypervisor. */
-	providers: is.listOf(is.string),
+	providers: shape.listOf(shape.string),
 });
 
 export const parseInventory = parserOf('room-inventory', inventoryShape);
-export const parseRoomReport = parserOf('room-report', roomReportShape);
+export const parseCapacityReport = parserOf('room-report', capacityReportShape);

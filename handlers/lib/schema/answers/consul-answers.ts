@@ -2,25 +2,25 @@
 
 import { isUtf8 } from 'node:buffer';
 import { catalogCheckShape, memberShape, type Peer } from '../../decide/network/reading.ts';
-import * as is from '../../shape.ts';
+import * as shape from '../../shape.ts';
 import { inputError, type Parse, parseJson, parserOf } from '../parse.ts';
 import { uuid } from '../parts.ts';
 
 /** A row of `/v1/kv/...`. */
-export type KvEntry = is.TypeOf<typeof kvEntryShape>;
-const kvEntryShape = is.object({
-	Key: is.filled,
+export type KvEntry = shape.TypeOf<typeof kvEntryShape>;
+const kvEntryShape = shape.object({
+	Key: shape.nonEmpty,
 	/** Base64; null is an empty value. */
-	Value: is.orNull(is.string),
-	ModifyIndex: is.count,
-	Flags: is.count,
+	Value: shape.orNull(shape.string),
+	ModifyIndex: shape.count,
+	Flags: shape.count,
 	/** Session that holds the key; a watch's stdin has an empty one where there is none. */
-	Session: is.optional(is.string),
+	Session: shape.optional(shape.string),
 });
 
 /** Takes a list; Consul says `null` for an empty one. */
-function listParser<T>(name: string, items: is.Shape<T>): Parse<readonly T[]> {
-	const parse = parserOf(name, is.orNull(is.listOf(items)));
+function listParser<T>(name: string, items: shape.Shape<T>): Parse<readonly T[]> {
+	const parse = parserOf(name, shape.orNull(shape.listOf(items)));
 	return (value, key) => parse(value, key) ?? [];
 }
 
@@ -49,13 +49,13 @@ export function parseEntry<T>(entry: KvEntry, parse: Parse<T>): T {
 /** `/v1/agent/self`: who the local agent is. */
 export const parseAgentSelf = parserOf(
 	'agent-self',
-	is.object({ Config: is.object({ NodeName: is.filled, Version: is.filled }) }),
+	shape.object({ Config: shape.object({ NodeName: shape.nonEmpty, Version: shape.nonEmpty }) }),
 );
 
 /** `/v1/agent/checks`: the local agent's own, by their ids. */
 export const parseAgentChecks = parserOf(
 	'agent-checks',
-	is.recordOf(is.object({ Output: is.string })),
+	shape.recordOf(shape.object({ Output: shape.string })),
 );
 
 /** The catalog's checks, from the API or a watch's stdin. */
@@ -65,12 +65,12 @@ export const parseChecks = listParser('checks', catalogCheckShape);
 export const parseMembers = listParser('members', memberShape);
 
 /** `/v1/status/peers`: where Raft's peers are. */
-export const parseAddresses = listParser('addresses', is.string);
+export const parseAddresses = listParser('addresses', shape.string);
 
-const server = is.object({ Node: is.string, Address: is.string, Voter: is.boolean });
+const server = shape.object({ Node: shape.string, Address: shape.string, Voter: shape.boolean });
 
 /** `/v1/operator/raft/configuration`, as far as we read it. */
-const parseRaft = parserOf('raft', is.object({ Servers: is.listOf(server) }));
+const parseRaft = parserOf('raft', shape.object({ Servers: shape.listOf(server) }));
 
 /**
  * Raft's peers that vote; one that gossip has lost is called `(unknown)`. The leader adds whoever gossip calls a server,
@@ -84,58 +84,60 @@ export const parsePeers: Parse<readonly Peer[]> = (value, key) =>
 /** A row of `/v1/acl/policies`; those of `/v1/acl/tokens` have an AccessorID instead. */
 export const parseAclRows = listParser(
 	'acl',
-	is.object({
-		ID: is.optional(is.string),
-		AccessorID: is.optional(is.string),
-		Name: is.optional(is.string),
-		Description: is.string,
-		Policies: is.optional(is.orNull(is.listOf(is.object({ Name: is.string })))),
+	shape.object({
+		ID: shape.optional(shape.string),
+		AccessorID: shape.optional(shape.string),
+		Name: shape.optional(shape.string),
+		Description: shape.string,
+		Policies: shape.optional(shape.orNull(shape.listOf(shape.object({ Name: shape.string })))),
 	}),
 );
 
 /** `/v1/catalog/nodes`. */
 export const parseNodes = listParser(
 	'nodes',
-	is.object({ Node: is.string, Meta: is.orNull(is.recordOf(is.string)) }),
+	shape.object({ Node: shape.string, Meta: shape.orNull(shape.recordOf(shape.string)) }),
 );
 
 /** `/v1/operator/keyring`. The gossip keys are the names in `Keys`, so no error looks into it (I7). */
-export const parseKeyrings = listParser('keyrings', is.object({ Keys: is.object({}) }));
+export const parseKeyrings = listParser('keyrings', shape.object({ Keys: shape.object({}) }));
 
 /** The answer of `/v1/session/create`; the ID is one path segment. */
-export const parseSession = parserOf('session', is.object({ ID: uuid }));
+export const parseSession = parserOf('session', shape.object({ ID: uuid }));
 
-const result = is.object({ KV: is.optional(is.object({ Key: is.string, ModifyIndex: is.count })) });
+const result = shape.object({
+	KV: shape.optional(shape.object({ Key: shape.string, ModifyIndex: shape.count })),
+});
 
 /** The answer of `/v1/txn`: what was done, or (409) what stood against it. */
 export const parseCommitted = parserOf(
 	'txn',
-	is.object({
-		Results: is.optional(is.orNull(is.listOf(result))),
-		Errors: is.optional(is.orNull(is.listOf(is.object({ What: is.string })))),
+	shape.object({
+		Results: shape.optional(shape.orNull(shape.listOf(result))),
+		Errors: shape.optional(shape.orNull(shape.listOf(shape.object({ What: shape.string })))),
 	}),
 );
 
 /** A check with what it last said. */
-export type ServiceCheck = is.TypeOf<typeof serviceCheck>;
-const serviceCheck = is.object({
-	Node: is.string,
-	CheckID: is.string,
-	Status: is.string,
-	Output: is.string,
+export type ServiceCheck = shape.TypeOf<typeof serviceCheck>;
+const serviceCheck = shape.object({
+	Node: shape.string,
+	CheckID: shape.string,
+	Status: shape.string,
+	Output: shape.string,
 });
 
 /** `/v1/agent/checks`, as far as commands read it. */
-export const parseOwnChecks = parserOf('own-checks', is.recordOf(serviceCheck));
+export const parseOwnChecks = parserOf('own-checks', shape.recordOf(serviceCheck));
 
 /** `/v1/health/service/NAME`: of each node, its own checks and those of the service. */
 export const parseServiceHealth = listParser(
 	'service-health',
-	is.object({ Checks: is.listOf(serviceCheck) }),
+	shape.object({ Checks: shape.listOf(serviceCheck) }),
 );
 
 /** `/v1/agent/self`: the address by which others know the agent. */
 export const parseOwnAddress = parserOf(
 	'own-address',
-	is.object({ Member: is.object({ Addr: is.string }) }),
+	shape.object({ Member: shape.object({ Addr: shape.string }) }),
 );

@@ -1,59 +1,63 @@
 /** What Keystone answers, and the service catalog in it. */
 
-import * as is from '../../shape.ts';
+import * as shape from '../../shape.ts';
 import { compile } from '../compile.ts';
 import { parserOf } from '../parse.ts';
 import { openstackTime, parseEndpoint } from '../parts.ts';
 
 /** Keystone's catalog, as far as it concerns addresses. */
-export type CatalogService = is.TypeOf<typeof serviceShape>;
-const serviceShape = is.object({
-	type: is.text,
-	endpoints: is.listOf(
-		is.object({ interface: is.text, region: is.optional(is.orNull(is.text)), url: is.text }),
+export type CatalogService = shape.TypeOf<typeof serviceShape>;
+const serviceShape = shape.object({
+	type: shape.text,
+	endpoints: shape.listOf(
+		shape.object({
+			interface: shape.text,
+			region: shape.optional(shape.orNull(shape.text)),
+			url: shape.text,
+		}),
 	),
 });
 
 /** What Keystone says of a token. */
-export type Issued = is.TypeOf<typeof issuedShape>;
-const issuedShape = is.object({
+export type Issued = shape.TypeOf<typeof issuedShape>;
+const issuedShape = shape.object({
 	expires_at: openstackTime,
-	issued_at: is.optional(openstackTime),
+	issued_at: shape.optional(openstackTime),
 	/** Absent where it was not asked for, or the token has no project. */
-	catalog: is.optional(is.listOf(serviceShape)),
-	user: is.optional(
-		is.object({ id: is.text, password_expires_at: is.optional(is.orNull(is.text)) }),
+	catalog: shape.optional(shape.listOf(serviceShape)),
+	user: shape.optional(
+		shape.object({ id: shape.text, password_expires_at: shape.optional(shape.orNull(shape.text)) }),
 	),
-	roles: is.optional(is.listOf(is.object({ name: is.optional(is.text) }))),
+	roles: shape.optional(shape.listOf(shape.object({ name: shape.optional(shape.text) }))),
 	/** Of the token's own, where it was got by one. */
-	application_credential: is.optional(is.object({ id: is.text })),
+	application_credential: shape.optional(shape.object({ id: shape.text })),
 });
 
 /** What can be sent in a header as it is. */
 const header = '^[\\x21-\\x7e]{1,65536}$';
 
 /** A token as it is kept between runs. */
-export type KeptToken = is.TypeOf<typeof keptTokenShape>;
-const keptTokenShape = is.object({
-	version: is.exactly(1),
-	token: is.matching(header, 'a token'),
+export type KeptToken = shape.TypeOf<typeof keptTokenShape>;
+const keptTokenShape = shape.object({
+	version: shape.exactly(1),
+	token: shape.matching(header, 'a token'),
 	/** When it must not be used any more, ms since the epoch, by this host's clock. */
-	expires_at: { ...is.number, minimum: 0 },
+	expires_at: { ...shape.number, minimum: 0 },
 	/** By how much this host's clock was ahead of Keystone's when it was issued, ms; null if Keystone did not tell. */
-	offset_ms: is.orNull(is.number),
+	offset_ms: shape.orNull(shape.number),
 	/** Masakari's address, with its version. */
-	endpoint: { ...is.text, minLength: 1 },
+	endpoint: { ...shape.text, minLength: 1 },
 	/** Nova's, too; null if the catalog has none that fits. */
-	nova: is.orNull({ ...is.text, minLength: 1 }),
+	nova: shape.orNull({ ...shape.text, minLength: 1 }),
 });
 
 /** An answer to `POST /v3/auth/tokens`; the token itself is in a header. */
-export const parseIssued = parserOf('keystone-token', is.object({ token: issuedShape }));
+export const parseIssued = parserOf('keystone-token', shape.object({ token: issuedShape }));
 
 /** An answer to `GET /v3/users/{user}/application_credentials/{id}`. */
 export const parseCredential = parserOf(
 	'application-credential',
-	is.object({ application_credential: is.object({ expires_at: is.orNull(is.text) }) }),
+	shape.object({ application_credential: shape.object({ expires_at: shape.orNull(shape.text) }) }),
 );
 
 /** Whether a header holds something that a token can be. */

@@ -1,6 +1,6 @@
 import { type NotificationStatus, statusShape } from '../../model/incident.ts';
 import type { HostEvent, NotificationRow } from '../../model/openstack.ts';
-import * as is from '../../shape.ts';
+import * as shape from '../../shape.ts';
 import { inputError, type Parse, parserOf } from '../parse.ts';
 import { openstackTime, parseTime, uuid } from '../parts.ts';
 
@@ -37,32 +37,38 @@ export interface NotificationState {
 }
 
 const state = { notification_uuid: uuid, status: statusShape };
-const payload: is.Shape<Readonly<Record<string, unknown>>> = { type: 'object' };
-const row = is.object({
+const payload: shape.Shape<Readonly<Record<string, unknown>>> = { type: 'object' };
+const row = shape.object({
 	...state,
-	id: is.count,
+	id: shape.count,
 	source_host_uuid: uuid,
 	generated_time: openstackTime,
-	payload: is.orNull(payload),
+	payload: shape.orNull(payload),
 });
-const listed = { id: is.count, uuid, name: is.filled };
+const listed = { id: shape.count, uuid, name: shape.nonEmpty };
 /** An older Masakari cannot disable segments. */
-const segment = is.object({
+const segment = shape.object({
 	...listed,
-	enabled: is.optional(is.boolean),
-	recovery_method: is.optional(is.string),
+	enabled: shape.optional(shape.boolean),
+	recovery_method: shape.optional(shape.string),
 });
-const host = is.object({
+const host = shape.object({
 	...listed,
-	on_maintenance: is.boolean,
-	reserved: is.optional(is.orNull(is.boolean)),
+	on_maintenance: shape.boolean,
+	reserved: shape.optional(shape.orNull(shape.boolean)),
 });
-const notification = is.object({ ...state, source_host_uuid: is.optional(uuid) });
+const notification = shape.object({ ...state, source_host_uuid: shape.optional(uuid) });
 
-const parseState = parserOf('masakari-notification', is.object({ notification }));
-const parseRows = parserOf('masakari-notifications', is.object({ notifications: is.listOf(row) }));
-const parseSegmentList = parserOf('masakari-segments', is.object({ segments: is.listOf(segment) }));
-const parseHostList = parserOf('masakari-hosts', is.object({ hosts: is.listOf(host) }));
+const parseState = parserOf('masakari-notification', shape.object({ notification }));
+const parseRows = parserOf(
+	'masakari-notifications',
+	shape.object({ notifications: shape.listOf(row) }),
+);
+const parseSegmentList = parserOf(
+	'masakari-segments',
+	shape.object({ segments: shape.listOf(segment) }),
+);
+const parseHostList = parserOf('masakari-hosts', shape.object({ hosts: shape.listOf(host) }));
 
 /** `{"notification": {…}}`, from a POST or from one row. */
 export const parseNotification: Parse<NotificationState> = (value, key) => {
@@ -96,7 +102,7 @@ function pageOf<R extends { readonly id: number }, T>(
 	return { items: raw.map(to), marker: raw.at(-1)?.id ?? null };
 }
 
-function toRow(raw: is.TypeOf<typeof row>, key: string): NotificationRow {
+function toRow(raw: shape.TypeOf<typeof row>, key: string): NotificationRow {
 	const { event, host_status } = raw.payload ?? {};
 	const at = parseTime(raw.generated_time);
 	if (at === null) throw inputError(key, 'generated_time is no time that exists');

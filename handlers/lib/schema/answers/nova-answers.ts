@@ -2,44 +2,47 @@
 
 import type { ComputeService, Evacuation } from '../../decide/recovery/compute-service.ts';
 import type { Vm } from '../../model/openstack.ts';
-import * as is from '../../shape.ts';
+import * as shape from '../../shape.ts';
 import { type Parse, parserOf } from '../parse.ts';
 import { openstackTime, parseTime, uuid } from '../parts.ts';
 
 /** Before release 16 (Pike) a number. */
-const serviceId: is.Shape<string | number> = { anyOf: [uuid, is.integer] };
-const service = is.object({
+const serviceId: shape.Shape<string | number> = { anyOf: [uuid, shape.integer] };
+const service = shape.object({
 	id: serviceId,
-	host: is.text,
-	status: is.among('enabled', 'disabled'),
-	state: is.among('up', 'down'),
-	forced_down: is.boolean,
-	disabled_reason: is.orNull(is.text),
-	updated_at: is.orNull(openstackTime),
+	host: shape.text,
+	status: shape.oneOf('enabled', 'disabled'),
+	state: shape.oneOf('up', 'down'),
+	forced_down: shape.boolean,
+	disabled_reason: shape.orNull(shape.text),
+	updated_at: shape.orNull(openstackTime),
 });
-const fault = is.object({ message: is.string });
+const fault = shape.object({ message: shape.string });
 /** The empty text if a VM boots from a volume. */
-export const imageShape: is.Shape<string | object> = { anyOf: [is.string, is.object({})] };
-const vm = is.object({
+export const imageShape: shape.Shape<string | object> = { anyOf: [shape.string, shape.object({})] };
+const vm = shape.object({
 	id: uuid,
-	name: is.text,
-	status: is.text,
-	tenant_id: is.optional(is.text),
-	fault: is.optional(fault),
-	image: is.optional(imageShape),
+	name: shape.text,
+	status: shape.text,
+	tenant_id: shape.optional(shape.text),
+	fault: shape.optional(fault),
+	image: shape.optional(imageShape),
 });
-const migration = is.object({
-	id: is.integer,
+const migration = shape.object({
+	id: shape.integer,
 	instance_uuid: uuid,
-	status: is.text,
-	dest_compute: is.orNull(is.text),
+	status: shape.text,
+	dest_compute: shape.orNull(shape.text),
 });
 
-const parseServiceList = parserOf('nova-services', is.object({ services: is.listOf(service) }));
-const parseVmList = parserOf('nova-servers', is.object({ servers: is.listOf(vm) }));
+const parseServiceList = parserOf(
+	'nova-services',
+	shape.object({ services: shape.listOf(service) }),
+);
+const parseVmList = parserOf('nova-servers', shape.object({ servers: shape.listOf(vm) }));
 const parseMigrationList = parserOf(
 	'nova-migrations',
-	is.object({ migrations: is.listOf(migration) }),
+	shape.object({ migrations: shape.listOf(migration) }),
 );
 
 /** `GET /os-services` */

@@ -9,7 +9,7 @@ import { isObject, type Upgrade } from '../parse.ts';
 import { valueAt } from '../validate.ts';
 
 /** 0.1.0 had one pause without a name. It gets its user's name, like a pause of today. */
-export const earlierPauses: Upgrade = (value) => {
+export const legacyPauses: Upgrade = (value) => {
 	const { version, ...pause } = value;
 	const { who } = pause;
 	if ('pauses' in value || typeof who !== 'string') return value;
@@ -17,7 +17,7 @@ export const earlierPauses: Upgrade = (value) => {
 };
 
 /** 0.1.0 listed hosts without their doors, and no servers. The next read of the network tells both. */
-export const earlierSnapshot: Upgrade = (value) => {
+export const legacySnapshot: Upgrade = (value) => {
 	if ('servers' in value || !Array.isArray(value['up'])) return value;
 	const doors = states.map((state) => {
 		const hosts = value[state];
@@ -32,7 +32,7 @@ export const earlierSnapshot: Upgrade = (value) => {
  * A controller of 0.1.0 judges by other rules. So it counts as a controller with another configuration, and votes against
  * every recovery. Once it is upgraded, it writes over this view.
  */
-export const earlierView: Upgrade = (value) => {
+export const legacyView: Upgrade = (value) => {
 	if ('hosts' in value || !('due' in value)) return value;
 	const { version, boot_id, mode, networks } = value;
 	const blank = { hosts: {}, stands_back: null, watches: {} };
@@ -46,18 +46,18 @@ const withRecover: Upgrade = (value) => {
 };
 
 /** `without` is what `forget --network` said. It ends a reported outage as `forgotten` does: once the host is not due. */
-export const earlierIncident: Upgrade = (value) => {
+export const legacyIncident: Upgrade = (value) => {
 	const { without, state } = value;
 	const [forgotten] = state === 'notified' && isObject(without) ? Object.values(without) : [];
 	return withRecover(forgotten === undefined ? value : { forgotten, ...value });
 };
 
 /** 0.1.0 also closed the incident of a host that left. That host is not back, and must not return to service by itself. */
-export const earlierClosedIncident: Upgrade = (value) =>
+export const legacyClosedIncident: Upgrade = (value) =>
 	withRecover(value['reason'] === 'left' ? { ...value, reason: 'forgotten' } : value);
 
 /** 0.1.0 kept gates in a list, and had a `reason` of its own for a host that `mode: observe` held. */
-export const earlierHeldOutage: Upgrade = (value) => {
+export const legacyHeldOutage: Upgrade = (value) => {
 	const { gates, first_seen, ...rest } = value;
 	if ('held' in value || !Array.isArray(gates)) return value;
 	const held = gates.map((one) => [valueAt(one, '/gate'), valueAt(one, '/reason')]);
@@ -66,7 +66,7 @@ export const earlierHeldOutage: Upgrade = (value) => {
 };
 
 /** The name that 0.1.0 meant by a key's segment: it wrote `_` once, and `~hex~` for `_hex_`. Null if it wrote no such key. */
-export function earlierNameOfKey(segment: string): string | null {
+export function legacyNameOfKey(segment: string): string | null {
 	if (!/^([a-z0-9._-]|~[0-9a-f]{1,5}~)+$/.test(segment)) return null;
 	return segment.replace(/~(\w+)~/g, (_, hex: string) =>
 		String.fromCodePoint(Number.parseInt(hex, 16)),

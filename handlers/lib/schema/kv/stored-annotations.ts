@@ -1,32 +1,36 @@
 /** The notes in KV. Release 0.2.0 never reads them, so their schemas may grow. */
 
-import { noteKey } from '../../decide/recovery/annotations.ts';
-import { type NoteKind, type Notes, noteShapes } from '../../model/annotations.ts';
+import { annotationKey } from '../../decide/recovery/annotations.ts';
+import {
+	type AnnotationKind,
+	type Annotations,
+	annotationShapes,
+} from '../../model/annotations.ts';
 import type { Entry } from '../../model/kv.ts';
 import { nameOfKey } from '../../model/names.ts';
 import { outboxShape } from '../../report/outbox.ts';
 import type { KvEntry } from '../answers/consul-answers.ts';
 import { type Parse, versioned } from '../parse.ts';
 
-export const parseSaidOff = versioned('said-off-note', noteShapes['said-off']);
-const parseInRepair = versioned('in-repair-note', noteShapes['in-repair']);
-const parseBefore = versioned('before-note', noteShapes.before);
+export const parseDeclaredOff = versioned('said-off-note', annotationShapes['said-off']);
+const parseInRepair = versioned('in-repair-note', annotationShapes['in-repair']);
+const parseBefore = versioned('before-note', annotationShapes.before);
 
 /** The notes among these entries. `readAll` parses entries by host, and reports those that do not parse. */
-export function parseNotes(
+export function parseAnnotations(
 	entries: readonly KvEntry[],
 	readAll: <T>(named: ReadonlyMap<string, KvEntry>, parse: Parse<T>) => Record<string, Entry<T>>,
-): Notes {
-	const byHost = (kind: NoteKind) => {
+): Annotations {
+	const byHost = (kind: AnnotationKind) => {
 		const named = new Map<string, KvEntry>();
 		for (const entry of entries.filter(({ Key }) => Key.startsWith(`${kind}/`))) {
 			const host = nameOfKey(entry.Key.slice(kind.length + 1, -1));
-			if (entry.Key === noteKey(kind, host)) named.set(host, entry);
+			if (entry.Key === annotationKey(kind, host)) named.set(host, entry);
 		}
 		return named;
 	};
 	return {
-		'said-off': readAll(byHost('said-off'), parseSaidOff),
+		'said-off': readAll(byHost('said-off'), parseDeclaredOff),
 		'in-repair': readAll(byHost('in-repair'), parseInRepair),
 		before: readAll(byHost('before'), parseBefore),
 	};

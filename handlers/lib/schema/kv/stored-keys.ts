@@ -1,11 +1,11 @@
 /** What each key below our KV prefix stands for. `stored.ts` has their values, and the rule for new keys. */
 
-import { doorIn } from '../../decide/network/snapshot.ts';
+import { addressIn } from '../../decide/network/snapshot.ts';
 import type { Unreadable } from '../../model/kv.ts';
 import { keyOf, nameOfKey } from '../../model/names.ts';
 import type { Stored } from '../../model/world.ts';
 import type { KvEntry } from '../answers/consul-answers.ts';
-import { earlierNameOfKey } from './legacy.ts';
+import { legacyNameOfKey } from './legacy.ts';
 
 /** Keys that stand in no folder. */
 const singles = ['paused', 'right-to-notify', 'totals', 'lock'];
@@ -38,11 +38,11 @@ type Meaning =
  */
 function nameIn(segment: string, snapshots: Stored['snapshots']): string {
 	const name = nameOfKey(segment);
-	const earlier = earlierNameOfKey(segment) ?? name;
+	const earlier = legacyNameOfKey(segment) ?? name;
 	if (earlier === name || keyOf(name) !== segment) return earlier;
 	const isListed = (host: string) =>
 		Object.values(snapshots).some(
-			({ value }) => doorIn(value, host) !== undefined || value.servers.includes(host),
+			({ value }) => addressIn(value, host) !== undefined || value.servers.includes(host),
 		);
 	if (isListed(name)) return name;
 	return isListed(earlier) || /\p{Cc}/u.test(name) ? earlier : name;
@@ -63,8 +63,7 @@ function meaningOf(key: string, snapshots: Stored['snapshots']): Meaning {
 	const name = nameIn(segment, snapshots);
 	const spelled = `${folder}/${keyOf(name)}`;
 	if (spelled === key) return { kind: 'ours', folder, name, spelled };
-	if (folder !== first || earlierNameOfKey(segment) === null)
-		return { kind: 'misspelled', spelled };
+	if (folder !== first || legacyNameOfKey(segment) === null) return { kind: 'misspelled', spelled };
 	// A controller says all of it anew, under today's key.
 	return byHost.includes(folder) ? { kind: 'ours', folder, name, spelled } : { kind: 'unknown' };
 }
@@ -95,5 +94,5 @@ export function sortEntries(entries: readonly KvEntry[], snapshots: Stored['snap
 }
 
 /** Whether 0.1.0 may have stored this key's value under another key. */
-export const mayBeSpelledEarlier = (key: string): boolean =>
+export const mayHaveLegacyKey = (key: string): boolean =>
 	key.includes('_') && byHost.some((folder) => key.startsWith(`${folder}/`));

@@ -27,21 +27,21 @@ import {
 	type Unreadable,
 	viewShape,
 } from '../../model/kv.ts';
-import { rightToNotifyShape } from '../../model/openstack.ts';
+import { notifyPermissionsShape } from '../../model/openstack.ts';
 import type { Stored } from '../../model/world.ts';
-import * as is from '../../shape.ts';
+import * as shape from '../../shape.ts';
 import { type KvEntry, parseEntry } from '../answers/consul-answers.ts';
 import { type Parse, versioned } from '../parse.ts';
 import { valueAt } from '../validate.ts';
 import {
-	earlierClosedIncident,
-	earlierHeldOutage,
-	earlierIncident,
-	earlierPauses,
-	earlierSnapshot,
-	earlierView,
+	legacyClosedIncident,
+	legacyHeldOutage,
+	legacyIncident,
+	legacyPauses,
+	legacySnapshot,
+	legacyView,
 } from './legacy.ts';
-import { parseNotes } from './stored-annotations.ts';
+import { parseAnnotations } from './stored-annotations.ts';
 import { sortEntries } from './stored-keys.ts';
 
 type Folder<T> = Record<string, Entry<T>>;
@@ -104,31 +104,31 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		held,
 		maintenance: folder('maintenance', parseHostOverride),
 		recover: folder('recover', parseHostOverride),
-		notes: parseNotes(entries, readAll),
+		annotations: parseAnnotations(entries, readAll),
 		paused: single('paused', parsePauses),
-		rightToNotify: single('right-to-notify', parseRightToNotify),
+		notifyPermissions: single('right-to-notify', parseNotifyPermissions),
 		totals: single('totals', parseTotals),
 		lockedAt: lockedAt(entries.find(({ Key }) => Key === 'lock')),
 		unreadable,
-		...(earlierKeys.size > 0 && { earlierKeys }),
+		...(earlierKeys.size > 0 && { legacyKeys: earlierKeys }),
 	};
 }
 
-export const parseSnapshot = versioned('snapshot-1', snapshotShape, earlierSnapshot);
-export const parseView = versioned('view-1', viewShape, earlierView);
-export const parseIncident = versioned('incident-1', incidentShape, earlierIncident);
+export const parseSnapshot = versioned('snapshot-1', snapshotShape, legacySnapshot);
+export const parseView = versioned('view-1', viewShape, legacyView);
+export const parseIncident = versioned('incident-1', incidentShape, legacyIncident);
 export const parseClosedIncident = versioned(
 	'closed-incident-1',
 	closedIncidentShape,
-	earlierClosedIncident,
+	legacyClosedIncident,
 );
-const parseHeldOutage = versioned('held-outage-1', heldOutageShape, earlierHeldOutage);
-export const parsePauses = versioned('pauses-1', pausesShape, earlierPauses);
+const parseHeldOutage = versioned('held-outage-1', heldOutageShape, legacyHeldOutage);
+export const parsePauses = versioned('pauses-1', pausesShape, legacyPauses);
 export const parseHostOverride = versioned('host-override-1', hostOverrideShape);
 export const parseHandlerRuns = versioned('handler-runs-1', handlerRunsShape);
 export const parseBmcFaults = versioned('bmc-faults-1', bmcFaultsShape);
 export const parseNotifier = versioned('notifier-1', notifierShape);
-export const parseRightToNotify = versioned('right-to-notify-1', rightToNotifyShape);
+export const parseNotifyPermissions = versioned('right-to-notify-1', notifyPermissionsShape);
 export const parseTotals = versioned('totals-1', totalsShape);
 
 /** KV `history/<time>-<host>`: an incident, or a host that gates held. */
@@ -138,4 +138,4 @@ export const parseHistory: Parse<ClosedIncident | HeldOutage> = (value, key) =>
 		: parseClosedIncident(value, key);
 
 /** KV `lock`: who acts, and since when. */
-const parseLock = versioned('lock-1', is.kvValue({ controller: is.name, at: is.time }));
+const parseLock = versioned('lock-1', shape.kvValue({ controller: shape.name, at: shape.time }));

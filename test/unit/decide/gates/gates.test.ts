@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import { closedIncident } from '../../../../handlers/lib/decide/recovery/closing.ts';
-import { suppose } from '../../../../handlers/lib/decide/what-if.ts';
+import { whatIf } from '../../../../handlers/lib/decide/what-if.ts';
 import type { Statement } from '../../../../handlers/lib/model/incident.ts';
 import { fencedOf } from '../../../fixtures/memory/fencing.ts';
 import {
@@ -34,7 +34,7 @@ const yes = viewOf(dead);
 const no = viewOf({ hosts: quiet });
 /** What a live controller says that was asked about c1's host. */
 const answered = plan(
-	beside(worldOf({ ...storage, self: 'c9', knocks: { 'n1/storage': 'answered' } }), { c1: yes }),
+	beside(worldOf({ ...storage, self: 'c9', probes: { 'n1/storage': 'answered' } }), { c1: yes }),
 ).view;
 
 const holds: readonly (readonly [gate: string, why: string, given: Given])[] = [
@@ -63,7 +63,7 @@ const holds: readonly (readonly [gate: string, why: string, given: Given])[] = [
 	[
 		'leaving',
 		'its kernel still answers where its agent left',
-		{ ...but({ n1: 'left/down/down' }), knocks: { 'n1/management': 'refused' } },
+		{ ...but({ n1: 'left/down/down' }), probes: { 'n1/management': 'refused' } },
 	],
 	[
 		'power',
@@ -154,7 +154,7 @@ for (const [what, given, others] of [
 }
 test('recover does nothing while the matrix leaves the host alone, or after 15 minutes', () => {
 	assert.deepEqual(notified(planAfter(60, { ...but({ n1: 'down/down/up' }), kept: recover })), []);
-	const alive: Given = { ...storage, knocks: { 'n1/storage': 'answered' }, kept: recover };
+	const alive: Given = { ...storage, probes: { 'n1/storage': 'answered' }, kept: recover };
 	assert.deepEqual(notified(planAfter(60, alive)), []);
 	const old = { recover: { n1: { ...wordOf(-60), at: now - 960_000 } } };
 	assert.deepEqual(gatesOf(planAfter(60, { ...left, kept: old })), ['leaving']);
@@ -248,8 +248,8 @@ test('a host that is out of service and has lost storage is not offered return, 
 });
 test('a host that is out of service and well is offered return', () => {
 	const masakari = masakariOf(['n1'], [], { n1: { on_maintenance: true } });
-	const seen = { ...worldOf({ masakari }), opinions: new Map() };
-	assert.deepEqual(suppose('n1', { storage: 'down' }, seen).holds, [
+	const seen = { ...worldOf({ masakari }), states: new Map() };
+	assert.deepEqual(whatIf('n1', { storage: 'down' }, seen).holds, [
 		{ gate: 'masakari', kind: 'out-of-service', name: 'n1', segment: 'rack-1', alive: true },
 	]);
 });

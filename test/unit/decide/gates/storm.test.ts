@@ -260,7 +260,7 @@ const vouched = (n1: string, ...own: string[][]) => {
 		['n2', ['hostmonitor-reaches-storage-1']],
 		...own.map((ids): [string, string[]] => ['n1', ids]),
 	]);
-	return { ...but({ n1, n2: noStorage }), reaches: { management: said } };
+	return { ...but({ n1, n2: noStorage }), reachChecks: { management: said } };
 };
 
 test("a neighbour's word that is some seconds old does not hide their switch (I6)", () => {
@@ -338,7 +338,7 @@ test('a gap is not taken for a watch whose handler never ran', () => {
 });
 
 /** So many hosts have lost storage that nobody knocks at `n1`. */
-const crowded: Given = { ...late, knocks: { 'n1/storage': 'none' } };
+const crowded: Given = { ...late, probes: { 'n1/storage': 'none' } };
 
 test('a host that is knocked at only once its neighbours are back has not fallen alone (I6)', () => {
 	const looks = [

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runCycle } from '../../../../handlers/lib/cycle.ts';
-import { judgeOne } from '../../../../handlers/lib/decide/host/evaluate.ts';
+import { evaluateHost } from '../../../../handlers/lib/decide/host/evaluate.ts';
 import {
 	alive,
 	decideReading,
@@ -14,7 +14,7 @@ import { emptySnapshot } from '../../../../handlers/lib/decide/network/snapshot.
 import type { Snapshot } from '../../../../handlers/lib/model/kv.ts';
 import { decideFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
 import { decideProtection } from '../../../../handlers/lib/report/protection.ts';
-import { createScene, run } from '../../../fixtures/memory/effects.ts';
+import { createSandbox, run } from '../../../fixtures/memory/effects.ts';
 import { operate } from '../../../fixtures/memory/operator.ts';
 import {
 	all,
@@ -29,7 +29,7 @@ type Node = readonly [name: string, address: string, status: number];
 
 /** A cloud in which n1 and n2 were up at the addresses `n1` and `n2`. Now every network has n2, and these nodes. */
 function cloudWith(nodes: Node[]) {
-	const scene = createScene(all(['n1', 'n2'], 'up/up/up'));
+	const scene = createSandbox(all(['n1', 'n2'], 'up/up/up'));
 	const { open } = scene;
 	const everybody = (): Node[] => [['c1', 'c1', alive], ['n2', 'n2', alive], ...nodes];
 	const read = (before: Snapshot = emptySnapshot) => {
@@ -55,7 +55,7 @@ function cloudWith(nodes: Node[]) {
 		open(self, {
 			readNetworks: async ({ snapshots }) =>
 				Object.fromEntries(networks.map((n) => [n, read(snapshots[n]?.value)])),
-			knock: async (door) =>
+			probe: async (door) =>
 				everybody().some(([, at, status]) => at === door && status === alive)
 					? 'answered'
 					: 'silent',
@@ -132,7 +132,7 @@ test('no line offers recover for a host that is up somewhere, nor forget where i
 test('a silent host is not dead while another name lives at any of its addresses (I1)', () => {
 	const down = readingOf({ n1: 'down', n2: 'up' });
 	const reads = { management: { ...down, livingAt: new Set(['n1']) }, tenant: down, storage: down };
-	assert.equal(judgeOne('n1', worldOf({ reads })).verdict, 'undecided');
+	assert.equal(evaluateHost('n1', worldOf({ reads })).verdict, 'undecided');
 });
 
 for (const agentProbe of [true, false]) {

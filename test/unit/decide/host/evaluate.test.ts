@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { judge } from '../../../../handlers/lib/decide/host/evaluate.ts';
-import { doorOf, hostsToKnock } from '../../../../handlers/lib/decide/host/probes.ts';
+import { evaluateHosts } from '../../../../handlers/lib/decide/host/evaluate.ts';
+import { hostsToProbe, probeAddress } from '../../../../handlers/lib/decide/host/probes.ts';
 import {
 	currentSnapshots,
 	emptySnapshot,
@@ -42,34 +42,34 @@ for (const [healths, verdict] of [
 ] as const) {
 	test(`${healths}: ${verdict}`, () => {
 		const world = beside(worldOf(but({ n1: healths })), { c2: viewOf(dead) });
-		assert.equal(judge(world).get('n1')?.verdict, verdict);
+		assert.equal(evaluateHosts(world).get('n1')?.verdict, verdict);
 	});
 }
 
-for (const knock of ['answered', 'refused', 'silent', 'none'] as const) {
-	test(`a host whose storage is down is ${knock === 'silent' ? '' : 'not '}dead if its door says: ${knock}`, () => {
-		const knocks = { 'n1/storage': knock, 'n2/storage': 'answered' as const };
-		const given = { ...storage, knocks };
+for (const probe of ['answered', 'refused', 'silent', 'none'] as const) {
+	test(`a host whose storage is down is ${probe === 'silent' ? '' : 'not '}dead if its door says: ${probe}`, () => {
+		const probes = { 'n1/storage': probe, 'n2/storage': 'answered' as const };
+		const given = { ...storage, probes: probes };
 		const planned = planAfter(60, given);
-		assert.equal(planned.hosts.get('n1')?.verdict === 'recovery', knock === 'silent');
-		assert.deepEqual(notified(planned), knock === 'silent' ? ['n1'] : []);
+		assert.equal(planned.hosts.get('n1')?.verdict === 'recovery', probe === 'silent');
+		assert.deepEqual(notified(planned), probe === 'silent' ? ['n1'] : []);
 	});
 }
 
 test('the only host that is watched is dead if its door is silent', () => {
-	const given = { hosts: { n1: 'up/up/down' }, knocks: { 'n1/storage': 'silent' as const } };
+	const given = { hosts: { n1: 'up/up/down' }, probes: { 'n1/storage': 'silent' as const } };
 	assert.deepEqual(notified(planAfter(60, given)), ['n1']);
 });
 test('a controller knocks at who is due for another, also where it cannot read, and at two who are up', () => {
 	const world = beside(worldOf({ ...dead, unreadable: ['storage'] }), { c2: viewOf(dead) });
-	const doors = hostsToKnock(world, judge(world));
+	const doors = hostsToProbe(world, evaluateHosts(world));
 	assert.deepEqual(doors['storage'], ['n1']);
 	assert.equal(doors['tenant']?.length, 3);
 	assert.equal(doors['tenant']?.[0], 'n1');
 });
 test('at rest two hosts that are up are knocked at on each network: a firewall shows before anybody dies', () => {
 	const well = worldOf();
-	const doors = Object.values(hostsToKnock(well, judge(well)));
+	const doors = Object.values(hostsToProbe(well, evaluateHosts(well)));
 	assert.deepEqual(
 		doors.map((hosts) => hosts.length),
 		[2, 2, 2],
@@ -83,19 +83,19 @@ test('hosts that are off on purpose are knocked at last: the limit of knocks mus
 		w1: 'up/up/up',
 	};
 	const world = worldOf({ hosts, kept: { maintenance: { n1: wordOf() } } });
-	const doors = new Set(hostsToKnock(world, judge(world))['storage']);
+	const doors = new Set(hostsToProbe(world, evaluateHosts(world))['storage']);
 	assert.deepEqual([...doors], ['n3', 'w1', 'n1', 'n2']);
 });
 test('nobody knocks where agent_probe is off', () => {
 	const world = beside(worldOf({ ...dead, settings: { agentProbe: false } }), { c2: viewOf(dead) });
-	assert.deepEqual(hostsToKnock(world, judge(world)), {});
+	assert.deepEqual(hostsToProbe(world, evaluateHosts(world)), {});
 });
 test('if nobody who is up answers, the controller itself is cut off (I5)', () => {
-	const knocks = { 'n1/storage': 'silent', 'w001/storage': 'silent' } as const;
-	const mute = { ...knocks, 'w002/storage': 'silent' } as const;
-	assert.deepEqual(notified(planAfter(60, { ...storage, knocks: mute })), []);
-	const answered = { ...knocks, 'w002/storage': 'answered' } as const;
-	assert.deepEqual(notified(planAfter(60, { ...storage, knocks: answered })), ['n1']);
+	const probes = { 'n1/storage': 'silent', 'w001/storage': 'silent' } as const;
+	const mute = { ...probes, 'w002/storage': 'silent' } as const;
+	assert.deepEqual(notified(planAfter(60, { ...storage, probes: mute })), []);
+	const answered = { ...probes, 'w002/storage': 'answered' } as const;
+	assert.deepEqual(notified(planAfter(60, { ...storage, probes: answered })), ['n1']);
 });
 
 test('the door of a dead host is where it was last up; nobody knocks at a new address, or at a taken one', () => {
@@ -103,12 +103,12 @@ test('the door of a dead host is where it was last up; nobody knocks at a new ad
 	const reading = world.reads['storage'];
 	const node = reading?.ok && reading.nodes.get('n1');
 	assert.ok(reading?.ok && node);
-	assert.equal(doorOf('n1', 'storage', world), 'n1');
+	assert.equal(probeAddress('n1', 'storage', world), 'n1');
 	const moved = { ...reading, nodes: new Map([...reading.nodes, ['n1', { ...node, door: 'x' }]]) };
-	assert.equal(doorOf('n1', 'storage', { ...world, reads: { storage: moved } }), null);
+	assert.equal(probeAddress('n1', 'storage', { ...world, reads: { storage: moved } }), null);
 	const taken = { ...reading, livingAt: new Set([...reading.livingAt, 'n1']) };
-	assert.equal(doorOf('n1', 'storage', { ...world, reads: { storage: taken } }), null);
-	assert.equal(doorOf('n2', 'storage', { ...world, reads: { storage: taken } }), 'n2');
+	assert.equal(probeAddress('n1', 'storage', { ...world, reads: { storage: taken } }), null);
+	assert.equal(probeAddress('n2', 'storage', { ...world, reads: { storage: taken } }), 'n2');
 });
 
 const forgotten = but({ n1: 'absent/absent/absent' });
@@ -141,12 +141,12 @@ test('a host that vanishes is dead for whoever had it due there, unless anybody 
 		[{ c1: elsewhere }, 'undecided'],
 	] as const) {
 		const world = beside(worldOf({ ...forgotten, kept: { snapshots } }), views);
-		assert.equal(judge(world).get('n1')?.verdict, verdict, JSON.stringify(views));
+		assert.equal(evaluateHosts(world).get('n1')?.verdict, verdict, JSON.stringify(views));
 	}
 	const incidents = { n1: incidentOf('n1', -600, { next_try: 0 }) };
 	const returned = worldOf({ ...forgotten, kept: { snapshots, incidents } });
-	assert.equal(judge(returned).get('n1')?.verdict, 'recovery');
-	assert.equal(judge(beside(returned, { c3: sawAlive })).get('n1')?.verdict, 'undecided');
+	assert.equal(evaluateHosts(returned).get('n1')?.verdict, 'recovery');
+	assert.equal(evaluateHosts(beside(returned, { c3: sawAlive })).get('n1')?.verdict, 'undecided');
 });
 test('once it is reported, an operator can forget it, too', () => {
 	const incidents = { n1: notifiedOf('n1', -600) };
@@ -171,7 +171,7 @@ test('a host that left and was forgotten stays so while one network after the ot
 test('a host that was reported and is back without its storage agent is not dead for ever', () => {
 	const incidents = { n1: notifiedOf('n1', -600) };
 	const world = worldOf({ ...storage, kept: { incidents } });
-	assert.equal(hostsToKnock(world, judge(world))['storage']?.at(-1), 'n1');
+	assert.equal(hostsToProbe(world, evaluateHosts(world))['storage']?.at(-1), 'n1');
 });
 test('only controllers that Raft knows have a voice', () => {
 	const stranger = { x1: viewOf(quietly) };
@@ -190,13 +190,14 @@ const quietly: Given = { hosts: quiet };
 test('a host whose clone has its place in the catalog is dead if gossip and its door say so', () => {
 	const lost = { ...readingOf({ n1: 'suspect', n2: 'up' }), registered: new Set(['n2']) };
 	const reads = { management: lost, tenant: lost, storage: lost };
-	const verdictOf = (given: Given) => judge(worldOf({ reads, ...given })).get('n1')?.verdict;
-	assert.equal(verdictOf({ knocks: { 'n1/storage': 'silent' } }), 'recovery');
-	assert.equal(verdictOf({ knocks: { 'n1/storage': 'refused' } }), 'none');
+	const verdictOf = (given: Given) =>
+		evaluateHosts(worldOf({ reads, ...given })).get('n1')?.verdict;
+	assert.equal(verdictOf({ probes: { 'n1/storage': 'silent' } }), 'recovery');
+	assert.equal(verdictOf({ probes: { 'n1/storage': 'refused' } }), 'none');
 	assert.equal(verdictOf({ settings: { agentProbe: false } }), 'undecided');
 });
 test('living hosts are knocked at after silent ones and two that are up: a large switch must not hide a crash', () => {
 	const world = worldOf({ hosts: { n1: 'up/up/down', n2: 'down/down/down', w1: 'up/up/up' } });
-	const doors = new Set(hostsToKnock(world, judge(world))['storage']);
+	const doors = new Set(hostsToProbe(world, evaluateHosts(world))['storage']);
 	assert.deepEqual([...doors], ['n2', 'w1', 'n1']);
 });

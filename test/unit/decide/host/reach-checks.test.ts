@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { judge, judgeOne } from '../../../../handlers/lib/decide/host/evaluate.ts';
+import { evaluateHost, evaluateHosts } from '../../../../handlers/lib/decide/host/evaluate.ts';
 import {
-	decideReaches,
-	hostsToAsk,
+	hostsNeedingReachChecks,
 	networksToReach,
+	passingReachChecks,
 } from '../../../../handlers/lib/decide/host/reach-checks.ts';
-import { nextOpinion } from '../../../../handlers/lib/decide/host/transition.ts';
+import { nextState } from '../../../../handlers/lib/decide/host/transition.ts';
 import { emptySnapshot } from '../../../../handlers/lib/decide/network/snapshot.ts';
-import type { Reaches } from '../../../../handlers/lib/model/health.ts';
+import type { ReachChecks } from '../../../../handlers/lib/model/health.ts';
 import { defaultMatrix } from '../../../../handlers/lib/model/matrix.ts';
 import { decideFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
 import { brief } from '../../../fixtures/findings.ts';
@@ -17,7 +17,7 @@ import { incident } from '../../../fixtures/samples/values.ts';
 
 /** What one catalog has of n1: these checks pass, and one more does not. */
 const says = (...passing: readonly string[]) =>
-	decideReaches([
+	passingReachChecks([
 		...passing.map((id) => ({
 			Node: 'N1',
 			CheckID: `hostmonitor-reaches-${id}`,
@@ -40,29 +40,32 @@ for (const [what, healths, reaches, storage] of [
 		{ management: says('tenant-1', 'storage-2-1') },
 		'down',
 	],
-	['has no such checks', 'up/up/down', { management: decideReaches([]) }, 'down'],
+	['has no such checks', 'up/up/down', { management: passingReachChecks([]) }, 'down'],
 	['said so where it is silent now', 'down/up/down', { management: says('storage-1') }, 'down'],
 	['cannot be asked', 'up/up/down', { management: null, tenant: says() }, 'unknown'],
 	['has left storage', 'up/up/left', { management: says('storage-1') }, 'left'],
 ] as const) {
 	test(`storage is ${storage} for a host that ${what}`, () => {
-		const world = worldOf({ ...but({ n1: healths }), reaches });
-		assert.equal(judgeOne('n1', world).vector['storage'], storage);
+		const world = worldOf({ ...but({ n1: healths }), reachChecks: reaches });
+		assert.equal(evaluateHost('n1', world).vector['storage'], storage);
 	});
 }
 
 test('a controller has to reach two controllers, since one may be itself', () => {
 	const snapshots = { storage: { ...emptySnapshot, servers: ['n1'] } };
-	const verdictOf = (management: Reaches) =>
-		judgeOne('n1', { ...worldOf(but({ n1: 'up/up/down' })), snapshots, reaches: { management } })
-			.verdict;
+	const verdictOf = (management: ReachChecks) =>
+		evaluateHost('n1', {
+			...worldOf(but({ n1: 'up/up/down' })),
+			snapshots,
+			reachChecks: { management },
+		}).verdict;
 	assert.equal(verdictOf(says('storage-1')), 'recovery');
 	assert.equal(verdictOf(says('storage-1', 'storage-2')), 'none');
 });
 
 test('only hosts that the matrix accuses are asked, and only where they are up', () => {
 	const world = worldOf(but({ n1: 'up/down/down', n2: 'down/down/down', n3: 'down/up/up' }));
-	assert.deepEqual(hostsToAsk(judge(world), world), [['management', ['n1']]]);
+	assert.deepEqual(hostsNeedingReachChecks(evaluateHosts(world), world), [['management', ['n1']]]);
 });
 
 test('an agent looks only at networks whose loss can have its living host recovered', () => {
@@ -78,7 +81,7 @@ test('an agent looks only at networks whose loss can have its living host recove
 });
 
 test('a host whose word cannot be read becomes critical (I9)', () => {
-	const planned = planAfter(30, { ...but({ n1: 'up/up/down' }), reaches: { tenant: null } });
+	const planned = planAfter(30, { ...but({ n1: 'up/up/down' }), reachChecks: { tenant: null } });
 	assert.deepEqual(decideFindings(planned).map(brief), ['2 host-undecided n1']);
 });
 
@@ -86,14 +89,14 @@ test('a reported host is back by its word only once that word cannot be an old o
 	const reported = { ...incident, attempt: { ...incident.attempt, committed_at: 0 } };
 	const given = {
 		...but({ n1: 'down/up/down' }),
-		reaches: { tenant: says('storage-1') },
+		reachChecks: { tenant: says('storage-1') },
 		kept: { incidents: { n1: reported } },
 	};
 	const first = worldOf(given);
-	const last = nextOpinion(judgeOne('n1', first), first) ?? undefined;
+	const last = nextState(evaluateHost('n1', first), first) ?? undefined;
 	const secondsBack = (at: number) => {
 		const world = worldOf({ ...given, at });
-		return world.uptime - (nextOpinion({ ...judgeOne('n1', world), last }, world)?.back ?? 0);
+		return world.uptime - (nextState({ ...evaluateHost('n1', world), last }, world)?.back ?? 0);
 	};
 	assert.deepEqual([secondsBack(20), secondsBack(45)], [0, 15]);
 });

@@ -107,13 +107,13 @@ test('who is back is confirmed anew by a controller that could not see it meanwh
 	assert.equal(play(steps).view.hosts['n1']?.back, uptime + 90);
 });
 test('who was reported since this controller last looked is back only now (I2)', () => {
-	const { view } = planAfter(0, { ...storage, knocks: { 'n1/storage': 'answered' } });
+	const { view } = planAfter(0, { ...storage, probes: { 'n1/storage': 'answered' } });
 	assert.equal(view.hosts['n1']?.back, uptime);
 	const told = { ...but({}), kept: { incidents: { n1: notifiedOf('n1', 40) } } };
 	assert.equal(later(told, 50, view).view.hosts['n1']?.back, uptime + 50);
 });
 test('a host whose door a stopped process found alive minutes later is back since then', () => {
-	const world = worldOf({ ...storage, knocks: { 'n1/storage': 'answered' } });
+	const world = worldOf({ ...storage, probes: { 'n1/storage': 'answered' } });
 	const { view } = plan({ ...world, endedAt: uptime + 63 });
 	assert.equal(view.hosts['n1']?.back, uptime + 63);
 });
@@ -133,7 +133,7 @@ test('a tenant cluster without a leader keeps nobody from being reported', () =>
 	assert.deepEqual(notified(planAfter(30, { ...dead, unreadable: ['tenant'] })), ['n1']);
 });
 
-const living = (n1: string): Given => ({ ...but({ n1 }), knocks: { 'n1/storage': 'answered' } });
+const living = (n1: string): Given => ({ ...but({ n1 }), probes: { 'n1/storage': 'answered' } });
 for (const [what, alone, healths, isReported] of [
 	['management', 'left/up/up', 'left/down/down', true],
 	['storage', 'up/up/left', 'down/down/left', false],
@@ -160,7 +160,7 @@ test('a host that leaves management as its storage dies shuts down, for as long 
 });
 
 test('an answer that is old does not hold the host for the other controllers', () => {
-	const answered = { ...storage, knocks: { 'n1/storage': 'answered' } } as const;
+	const answered = { ...storage, probes: { 'n1/storage': 'answered' } } as const;
 	const view = play([
 		[0, dead],
 		[10, answered],

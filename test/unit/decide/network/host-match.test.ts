@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import {
-	fitsOf,
+	expandRanges,
 	includedOf,
-	mostUnfolded,
+	matchesOf,
+	maxExpandedNames,
 	searchIn,
 	underOwnNames,
-	unfold,
 } from '../../../../handlers/lib/decide/network/host-match.ts';
 
 const seeded = { seed: 26, numRuns: 300 };
@@ -28,14 +28,14 @@ for (const [word, names] of [
 	['n[1:3', 'n[1:3'],
 ] as const) {
 	test(`${word} stands for ${names}`, () => {
-		assert.deepEqual(unfold(word), names.split(' '));
+		assert.deepEqual(expandRanges(word), names.split(' '));
 	});
 }
 
 test('a word that stands for too many names is not unfolded', () => {
-	assert.equal(unfold(`n[1:${mostUnfolded}]`)?.length, mostUnfolded);
+	assert.equal(expandRanges(`n[1:${maxExpandedNames}]`)?.length, maxExpandedNames);
 	for (const word of ['n[0:999999999]', 'n[1:999][1:999][1:999]', 'a[1:9000],b[1:9000]']) {
-		assert.equal(unfold(word), null, word);
+		assert.equal(expandRanges(word), null, word);
 	}
 });
 
@@ -91,10 +91,10 @@ test('any word is taken without an error, and an exact name is that host alone',
 	const property = fc.property(textOf('a1:.,-[]{}'), textOf('a1:.,-[]{}*? '), (host, word) => {
 		const hosts = new Set([host, `${host}.a`, 'a']);
 		assert.deepEqual(
-			fitsOf([host.toUpperCase()], hosts).map((fit) => fit.hosts),
+			matchesOf([host.toUpperCase()], hosts).map((fit) => fit.hosts),
 			[[host]],
 		);
-		assert.ok(fitsOf([word], hosts).every((fit) => fit.hosts.every((one) => hosts.has(one))));
+		assert.ok(matchesOf([word], hosts).every((fit) => fit.hosts.every((one) => hosts.has(one))));
 	});
 	fc.assert(property, seeded);
 });

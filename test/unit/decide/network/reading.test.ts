@@ -5,11 +5,11 @@ import {
 	alive,
 	checkAgents,
 	decideReading,
-	doorAt,
 	failed,
 	leaving,
 	left,
-	parseDoor,
+	memberAddress,
+	parseAddress,
 	sharedDatacenters,
 } from '../../../../handlers/lib/decide/network/reading.ts';
 import { decideSnapshot, emptySnapshot } from '../../../../handlers/lib/decide/network/snapshot.ts';
@@ -148,8 +148,8 @@ test('a door is an address, with its port if that is not 8301', () => {
 		['fd00::5', 8301, 'fd00::5'],
 		['fd00::5', 8311, '[fd00::5]:8311'],
 	] as const) {
-		assert.equal(doorAt({ Addr, Port }), door);
-		assert.deepEqual(parseDoor(door), { address: Addr, port: Port });
+		assert.equal(memberAddress({ Addr, Port }), door);
+		assert.deepEqual(parseAddress(door), { address: Addr, port: Port });
 	}
 });
 

@@ -8,7 +8,7 @@ import {
 	vectorsOf,
 } from '../../../../handlers/lib/decide/network/snapshot.ts';
 import type { Snapshot } from '../../../../handlers/lib/model/kv.ts';
-import { isSame, type Knock } from '../../../../handlers/lib/model/world.ts';
+import { isSame, type ProbeResult } from '../../../../handlers/lib/model/world.ts';
 import { all, hostNames, now, readingOf, settings } from '../../../fixtures/memory/world.ts';
 
 const states = ['up', 'down', 'left', 'vanished', 'unknown'] as const;
@@ -60,11 +60,11 @@ test('`consul maint` stays until a read shows the host without it', () => {
 // Doors
 
 /** The snapshot after looks at a host that gossip has at another address: seconds, and what its old door says. */
-function moved(...looks: readonly (readonly [at: number, knock?: Knock])[]): Snapshot {
+function moved(...looks: readonly (readonly [at: number, knock?: ProbeResult])[]): Snapshot {
 	let snapshot = before('up', 'old');
-	for (const [at, knock] of looks) {
-		const knocks = new Map(knock ? [['n1', knock]] : []);
-		snapshot = decideSnapshot(snapshot, readingOf({ n1: 'up' }), knocks, now + at * 1000);
+	for (const [at, probe] of looks) {
+		const probes = new Map(probe ? [['n1', probe]] : []);
+		snapshot = decideSnapshot(snapshot, readingOf({ n1: 'up' }), probes, now + at * 1000);
 	}
 	return snapshot;
 }

@@ -182,7 +182,7 @@ const records: readonly (readonly [
 	[
 		"an earlier attempt's empty look-up does not count for this one (I2)",
 		open,
-		{ kind: 'nothing-there', lookedAt: now },
+		{ kind: 'nothing-there', observedAt: now },
 		{},
 		7,
 	],
@@ -197,8 +197,8 @@ for (const [name, incident, outcome, changes, number = 1] of records) {
 test('two empty look-ups, each 20 s and our clocks’ slack after the last, allow another attempt (I2)', () => {
 	let incident = incidentOf('n1', 0, { attempt: { outcome: 'ambiguous' } });
 	const lookAt = (seconds: number) => {
-		const lookedAt = now + seconds * 1000;
-		incident = withOutcome(incident, 1, { kind: 'nothing-there', lookedAt }, lookedAt);
+		const observedAt = now + seconds * 1000;
+		incident = withOutcome(incident, 1, { kind: 'nothing-there', observedAt }, observedAt);
 		return incident.attempt.look_ups.length;
 	};
 	assert.deepEqual([lookAt(29), lookAt(30), lookAt(31), lookAt(59)], [0, 1, 1, 1]);
@@ -213,7 +213,7 @@ test('two empty look-ups, each 20 s and our clocks’ slack after the last, allo
 const anyOutcome = fc.oneof(
 	fc.constantFrom<AttemptOutcome>(
 		found,
-		{ kind: 'nothing-there', lookedAt: now },
+		{ kind: 'nothing-there', observedAt: now },
 		no('ambiguous', 9),
 	),
 	fc.record({

@@ -50,8 +50,8 @@ test('a reported host that was back for a moment is not closed the moment that i
 });
 test('a host whose storage agent never returned is back if its door answers', () => {
 	const returned = { ...but({ n1: 'up/up/down' }), kept: { incidents } };
-	const knocks = { 'n1/storage': 'refused' } as const;
-	assert.deepEqual(closed(planAfter(20, { ...returned, knocks })), ['n1']);
+	const probes = { 'n1/storage': 'refused' } as const;
+	assert.deepEqual(closed(planAfter(20, { ...returned, probes })), ['n1']);
 	assert.deepEqual(closed(planAfter(20, returned)), []);
 });
 test('none is closed while a look-up is pending', () => {

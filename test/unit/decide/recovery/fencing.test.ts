@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import type { Planned } from '../../../../handlers/lib/decide/plan.ts';
+import type { Plan } from '../../../../handlers/lib/decide/plan.ts';
 import { beginAttempt } from '../../../../handlers/lib/decide/recovery/attempts.ts';
 import { closedIncident } from '../../../../handlers/lib/decide/recovery/closing.ts';
 import {
@@ -104,7 +104,7 @@ for (const [what, own, others, isReported] of [
 }
 
 test('only BMCs of dead hosts that fell together are read, the one first that was read longest ago', () => {
-	const asked = ({ view, world }: Planned) => bmcsToRead(view, world);
+	const asked = ({ view, world }: Plan) => bmcsToRead(view, world);
 	assert.deepEqual(asked(planAfter(30, pair)), ['n1', 'n2']);
 	const { view, world } = planAfter(30, pair);
 	const read = viewAfter({ ...planAfter(30, pair), world: { ...world, uptime: 9000 } }, pair);

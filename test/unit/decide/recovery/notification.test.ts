@@ -4,15 +4,15 @@ import {
 	type Answered,
 	decideAnswer,
 	decideNotification,
-	decideRight,
+	decidePermission,
 	generatedTimeAt,
 	isOwn,
-	isRightDue,
+	isPermissionCheckDue,
 	type PostAnswer,
 	type PostEnd,
 } from '../../../../handlers/lib/decide/recovery/notification.ts';
 import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
-import type { KnownRight, NotificationRow } from '../../../../handlers/lib/model/openstack.ts';
+import type { KnownPermission, NotificationRow } from '../../../../handlers/lib/model/openstack.ts';
 import { now, rowOf, timeAt } from '../../../fixtures/memory/world.ts';
 
 test('a stopped host is OFFLINE, a started one ONLINE, in exactly the keys that Masakari allows', () => {
@@ -177,18 +177,18 @@ const proofs: readonly (readonly [string, number, string, boolean])[] = [
 for (const [name, status, message, isProof] of proofs) {
 	test(`${name} ${isProof ? 'proves' : 'does not prove'} the right to notify`, () => {
 		const answer: Answered = { status, statusText: '', json: { fault: { message } } };
-		assert.equal(decideRight(answer).ok, isProof);
+		assert.equal(decidePermission(answer).ok, isProof);
 	});
 }
 
 const minute = 60_000;
 const day = 1440 * minute;
-const well: KnownRight = { asked_at: now, refusal: null, ends_at: null };
-const refused = (status?: number): KnownRight => {
+const well: KnownPermission = { asked_at: now, refusal: null, ends_at: null };
+const refused = (status?: number): KnownPermission => {
 	return { ...well, refusal: { error: 'x', ...(status && { status }) } };
 };
 const { refusal: _, ...asking } = well;
-const standing: readonly (readonly [string, KnownRight, number])[] = [
+const standing: readonly (readonly [string, KnownPermission, number])[] = [
 	['that we may notify stands for a day', well, day],
 	['that credentials end in 20 days stands for a day', { ...well, ends_at: now + 20 * day }, day],
 	[
@@ -203,10 +203,13 @@ const standing: readonly (readonly [string, KnownRight, number])[] = [
 ];
 for (const [name, known, ms] of standing) {
 	test(`${name}`, () => {
-		assert.deepEqual([isRightDue(known, now + ms - 1), isRightDue(known, now + ms)], [false, true]);
+		assert.deepEqual(
+			[isPermissionCheckDue(known, now + ms - 1), isPermissionCheckDue(known, now + ms)],
+			[false, true],
+		);
 	});
 }
 
 test('an answer by a clock that was a year ahead does not stand for a year', () => {
-	assert.equal(isRightDue({ ...well, asked_at: now + 365 * day }, now), true);
+	assert.equal(isPermissionCheckDue({ ...well, asked_at: now + 365 * day }, now), true);
 });

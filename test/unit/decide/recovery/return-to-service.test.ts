@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decideBefore } from '../../../../handlers/lib/decide/recovery/baseline.ts';
+import { decideBaseline } from '../../../../handlers/lib/decide/recovery/baseline.ts';
 import type {
 	ComputeService,
 	Evacuation,
@@ -125,7 +125,7 @@ test('a host that was disabled before its recovery is refused', () => {
 
 test("before a recovery, a reason that only names Masakari is an operator's", () => {
 	const noted = (disabledReason: string | null) =>
-		decideBefore({ ...disabled, disabledReason }, null, undefined, now).disabled;
+		decideBaseline({ ...disabled, disabledReason }, null, undefined, now).disabled;
 	assert.deepEqual(noted('Masakari test, keep out'), { reason: 'Masakari test, keep out' });
 	assert.equal(noted(disabled.disabledReason), undefined);
 });

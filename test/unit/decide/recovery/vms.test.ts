@@ -5,7 +5,7 @@ import {
 	countVms,
 	enoughWaitSeconds,
 	isFollowed,
-	troubleOf,
+	recoveryProblem,
 } from '../../../../handlers/lib/decide/recovery/vms.ts';
 import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
 import type { VmCount } from '../../../../handlers/lib/model/incident.ts';
@@ -138,6 +138,9 @@ for (const [masakari_status, seconds, vms, expected] of [
 	['finished', 3000, { ...missing, running: 3 }, null],
 ] as const) {
 	test(`the trouble of a recovery that is ${masakari_status} after ${seconds} s is ${expected}`, () => {
-		assert.equal(troubleOf(notifiedOf('n1', -seconds, { masakari_status, vms }), now), expected);
+		assert.equal(
+			recoveryProblem(notifiedOf('n1', -seconds, { masakari_status, vms }), now),
+			expected,
+		);
 	});
 }
