@@ -1,10 +1,12 @@
-/** One whole story on real clusters: a host crashes, is reported and recovered, and comes back. */
+/**
+ * End to end on real Consul clusters: a host crashes, is reported and recovered, and comes back.
+ */
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { linePattern } from '../handlers/lib/messages/findings.ts';
 import { type InstalledCloud, startInstalled } from './fixtures/clusters/installed-cloud.ts';
-import { assertOne, notified, posted } from './fixtures/clusters/notified.ts';
+import { assertNotifiedOnce, notifiedIncident, posted } from './fixtures/clusters/notified.ts';
 import { wellPattern } from './fixtures/findings.ts';
 
 const host = 'compute-1';
@@ -18,10 +20,10 @@ after(() => cloud?.close());
 test('a host that crashes is reported once, by one of three controllers (I1, I2)', async () => {
 	const { masakari, until } = cloud;
 	await cloud.host(host).kill();
-	const incident = await until('reported', notified(host));
-	assertOne(masakari, host, incident);
+	const incident = await until('reported', notifiedIncident(host));
+	assertNotifiedOnce(masakari, host, incident);
 	const { attempt, vector, generated_times } = incident;
-	// The matrix asks for storage alone. The other networks may notice the crash later.
+	// The matrix needs only storage to be down. The other networks may detect the crash later.
 	assert.equal(vector['storage'], 'down');
 	assert.deepEqual([attempt.number, attempt.outcome], [1, 'accepted']);
 	assert.match(attempt.controller, /^controller-[123]$/);
@@ -34,14 +36,15 @@ test('a host that crashes is reported once, by one of three controllers (I1, I2)
 	assert.deepEqual(posted(masakari), [{ notification }]);
 });
 
-test('every controller says how far Masakari is with its recovery', async () => {
-	const { uuid } = await cloud.until('finished', notified(host, 'finished'));
+test("every controller's check shows the status of Masakari's recovery", async () => {
+	const { uuid } = await cloud.until('finished', notifiedIncident(host, 'finished'));
 	const line = linePattern('host-reported', 1, uuid);
 	const finished = linePattern('host-reported', 1, 'finished');
-	for (const controller of cloud.controllers) await cloud.says(controller, line, finished);
+	for (const controller of cloud.controllers)
+		await cloud.untilCheckMatches(controller, line, finished);
 });
 
-test('a host that is back ends its incident, and Masakari is told that it started', async () => {
+test('when the host is back, its incident is closed and Masakari gets STARTED', async () => {
 	const { masakari, until } = cloud;
 	masakari.clearMaintenance(host);
 	await cloud.host(host).start();
@@ -54,7 +57,7 @@ test('a host that is back ends its incident, and Masakari is told that it starte
 	const events = masakari.notifications.map(({ payload }) => payload['event']);
 	assert.deepEqual(events, ['STOPPED', 'STARTED']);
 	for (const controller of cloud.controllers) {
-		const { Status } = await cloud.says(controller, wellPattern(2));
+		const { Status } = await cloud.untilCheckMatches(controller, wellPattern(2));
 		assert.equal(Status, 'passing');
 	}
 });

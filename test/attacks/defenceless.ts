@@ -13,7 +13,7 @@ import { type Mutant, mutate, readMutants, readSources } from '../mutations/tabl
 import { runTests, withCopy } from '../mutations/working-copy.ts';
 
 /** The titles of attacks that hostmonitor cannot stop, and only reports. */
-const unstoppable = /which nothing stops/;
+const unstoppableTitle = /which nothing stops/;
 
 const runAttacksWith = (mutants: readonly Mutant[]) =>
 	withCopy(async (dir) => {
@@ -36,7 +36,9 @@ async function main(): Promise<void> {
 		.flatMap(({ attacks }) => attacks)
 		.filter((attack) => !results.some(({ title }) => title === attack))
 		.map((attack) => `no test "${attack}" ran`);
-	for (const { title, outcome, error } of results.filter((one) => !unstoppable.test(one.title))) {
+	for (const { title, outcome, error } of results.filter(
+		(result) => !unstoppableTitle.test(result.title),
+	)) {
 		const { breaks } = mutants.find(({ attacks }) => attacks.includes(title)) ?? {};
 		if (breaks === undefined) failures.push(`no mutant removes the defence against "${title}"`);
 		else if (outcome === 'assertion-failed') console.log(`${title}\n\tsucceeds. ${breaks}`);

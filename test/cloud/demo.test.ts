@@ -1,4 +1,7 @@
-/** A demo that is interrupted leaves nothing behind. Its story is played to the end by `npm run demo` itself. */
+/**
+ * Tests that an interrupted demo leaves no processes or files behind. `npm run demo` itself tests
+ * the complete run.
+ */
 
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -11,19 +14,19 @@ import { patienceMs } from '../harness/demo/testbed.ts';
 import { eventually } from '../harness/eventually.ts';
 import { CLOUD_MARK } from '../harness/processes.ts';
 
-/** All that a demo has started and that runs. */
+/** Returns the pids of the running processes that this demo has started. */
 function startedBy({ pid }: ChildProcess): readonly string[] {
 	return readdirSync('/proc').filter((name) => {
 		try {
 			return readFileSync(`/proc/${name}/environ`, 'latin1').includes(`${CLOUD_MARK}=${pid}-`);
 		} catch {
-			return false; // It is no process, or ended meanwhile.
+			return false; // Not a process, or it has exited meanwhile.
 		}
 	});
 }
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-	test(`${signal} ends the demo, and all that it has started`, async (t) => {
+	test(`${signal} ends the demo and every process that it started`, async (t) => {
 		const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-demo-'));
 		t.after(() => rmSync(dir, { recursive: true, force: true, maxRetries: 5 }));
 		const script = resolve(import.meta.dirname, '../../scripts/demo.ts');
@@ -33,18 +36,19 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
 		});
 		const exited = once(demo, 'exit');
 		t.after(() => demo.kill());
-		let said = '';
+		let stdout = '';
 		demo.stdout.on('data', (chunk: Buffer) => {
-			said += String(chunk);
+			stdout += String(chunk);
 		});
-		const clouds = () => readdirSync(dir).filter((name) => name.startsWith('hostmonitor-cloud-'));
+		const cloudDirs = () =>
+			readdirSync(dir).filter((name) => name.startsWith('hostmonitor-cloud-'));
 		await eventually(() => startedBy(demo).length > 1, { timeoutMs: patienceMs });
-		assert.equal(clouds().length, 1);
+		assert.equal(cloudDirs().length, 1);
 		demo.kill(signal);
 		assert.deepEqual(await exited, [signal === 'SIGINT' ? 130 : 143, null]);
 		assert.deepEqual(startedBy(demo), []);
-		assert.deepEqual(clouds(), []);
-		const lines = said.trim().split('\n');
+		assert.deepEqual(cloudDirs(), []);
+		const lines = stdout.trim().split('\n');
 		const [first] = lines.map((line) => JSON.parse(line).event);
 		assert.equal(first, 'masakari_ready');
 	});

@@ -1,6 +1,7 @@
 /**
- * The five nights of `npm run night`, each repaired by what the pager, the runbook and the commands themselves tell to
- * type, while Debian's Prometheus watches: which alerts fire, when they end, and what the dashboard shows.
+ * Runs the five on-call exercises of `npm run night`. Each is repaired only with commands that the
+ * alert, the runbook or an earlier command suggests. Debian's Prometheus monitors the cloud, to
+ * test which alerts fire, when they end, and what the dashboard shows.
  */
 
 import assert from 'node:assert/strict';
@@ -10,8 +11,8 @@ import { after, before, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { execa } from 'execa';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
-import { forgetThePast } from '../fixtures/clusters/installed-cloud.ts';
-import { type Found, type Prometheus, startPrometheus } from '../fixtures/clusters/prometheus.ts';
+import { resetHistory } from '../fixtures/clusters/installed-cloud.ts';
+import { type Prometheus, type Sample, startPrometheus } from '../fixtures/clusters/prometheus.ts';
 import { wellText } from '../fixtures/findings.ts';
 import { eventually } from '../harness/eventually.ts';
 import { nights, pagerText } from '../harness/night/nights.ts';
@@ -20,64 +21,70 @@ import { filesOf, isAlive, openStage, type Stage } from '../harness/night/testbe
 
 const root = resolve(import.meta.dirname, '../..');
 const runbook = readFileSync(join(root, 'checks/README.md'), 'utf8').replaceAll(/\n */g, ' ');
-const patience = { timeoutMs: 120_000, everyMs: 500 };
+const waitOptions = { timeoutMs: 120_000, everyMs: 500 };
 
 const controllerNames = ['controller-1', 'controller-2', 'controller-3'];
 
-let stage: Stage;
+let testbed: Stage;
 let shell: Shell;
 let prometheus: Prometheus;
 
 before(async () => {
-	stage = await openStage();
-	shell = await openShell(stage);
-	const controllers = stage.cloud.controllers.map((one) => {
-		return { name: one.name, metrics: filesOf(one).metrics };
+	testbed = await openStage();
+	shell = await openShell(testbed);
+	const controllers = testbed.cloud.controllers.map((controller) => {
+		return { name: controller.name, metrics: filesOf(controller).metrics };
 	});
-	prometheus = await startPrometheus(join(stage.cloud.dir, 'prometheus'), controllers);
+	prometheus = await startPrometheus(join(testbed.cloud.dir, 'prometheus'), controllers);
 });
 after(async () => {
 	await prometheus?.close();
 	await shell?.close();
-	await stage?.close();
+	await testbed?.close();
 });
 
-/** Everything that the person on call has read. */
-let read = '';
+/** All text that the on-call operator has read so far. */
+let textReadSoFar = '';
 
-/** Whether a text tells to type this. Its words in capitals stand for others. */
-function isSaid(command: string): boolean {
+/** Whether any text read so far suggests this command. Upper-case words in it are placeholders. */
+function isSuggested(command: string): boolean {
 	const [program = ''] = command.split(' ');
-	const told = read.match(new RegExp(`\\b${program} [^\`\n#[]+`, 'g')) ?? [];
-	return told.some((text) => {
+	const suggestions = textReadSoFar.match(new RegExp(`\\b${program} [^\`\n#[]+`, 'g')) ?? [];
+	return suggestions.some((text) => {
 		const escaped = text.trim().replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
 		return new RegExp(`^${escaped.replace(/\b[A-Z]{2,}…?/g, '.+')}$`).test(command);
 	});
 }
 
-/** Types on the first controller what nobody has to be told. */
-async function know(command: string, input = ''): Promise<string> {
-	const ran = await execa('bash', ['-c', command], {
+/** Runs a command on the first controller, without requiring that any text suggested it. */
+async function runCommand(command: string, input = ''): Promise<string> {
+	const result = await execa('bash', ['-c', command], {
 		env: shell.env,
 		input,
 		all: true,
 		reject: false,
 	});
-	read += `\n${ran.all}\n`;
-	return ran.all;
+	textReadSoFar += `\n${result.all}\n`;
+	return result.all;
 }
 
-/** Types what a text told, word for word; `at` is the controller on which it says so. */
-async function type(command: string, { at = '', input = '' } = {}): Promise<string> {
-	assert.ok(isSaid(command), `nobody tells to type: ${command}`);
-	return await know(at ? `ssh ${at} ${command}` : command, input);
+/**
+ * Runs a command that a text must have suggested verbatim. `at` names another controller to run it
+ * on.
+ */
+async function runSuggested(command: string, { at = '', input = '' } = {}): Promise<string> {
+	assert.ok(isSuggested(command), `no text suggests this command: ${command}`);
+	return await runCommand(at ? `ssh ${at} ${command}` : command, input);
 }
 
-const alertsNow = async () =>
+const firingAlertNames = async () =>
 	(await prometheus.firing()).map(({ labels }) => labels['alertname']?.replace('Hostmonitor', ''));
 
-/** Each query of the dashboard while compute-1 is dead and its recovery has failed: its labels and its number. */
-const panels: Readonly<Record<string, readonly string[]>> = {
+/**
+ * The expected labels and values of each dashboard panel while compute-1 is dead and its recovery
+ * has failed.
+ */
+const expectedPanels: Readonly<Record<string, readonly string[]>> = {
 	'Hosts that would be recovered if they died now': ['2'],
 	'Hosts that would not': ['1'],
 	'Controllers that work': ['3'],
@@ -106,135 +113,155 @@ interface Dashboard {
 	}[];
 }
 
-/** What each panel shows now. */
+/** Returns what each panel currently shows. */
 async function readPanels(): Promise<unknown> {
 	const file = join(root, 'consul.d/monitoring/dashboard.json');
 	const dashboard: Dashboard = JSON.parse(readFileSync(file, 'utf8'));
 	const shown = dashboard.panels.map(async ({ title, targets = [] }) => {
 		const lines = targets.map(async ({ expr }) => {
-			const found = await prometheus.query(expr);
-			return found.map(({ labels, value }) => lineOf(labels, value)).sort();
+			const samples = await prometheus.query(expr);
+			return samples.map(({ labels, value }) => formatSample(labels, value)).sort();
 		});
 		return [title, (await Promise.all(lines)).flat()] as const;
 	});
 	return Object.fromEntries(await Promise.all(shown));
 }
 
-/** Each controller tells what it knows every 10 s: for so long they may differ. */
+/**
+ * Retries, because each controller writes its metrics every 10 s, so they can differ for that long.
+ */
 async function assertDashboard(): Promise<void> {
-	const isShown = async () => isDeepStrictEqual(await readPanels(), panels);
-	await eventually(isShown, patience).catch(async () => {
-		assert.deepEqual(await readPanels(), panels);
+	const matchesExpected = async () => isDeepStrictEqual(await readPanels(), expectedPanels);
+	await eventually(matchesExpected, waitOptions).catch(async () => {
+		assert.deepEqual(await readPanels(), expectedPanels);
 	});
 }
 
-/** Counts as they are. Of what is measured, or grows, only whether it is there. */
-function lineOf({ __name__: raw, job: _, ...labels }: Found['labels'], value: number): string {
+/** Formats a sample. Counts are exact; a measurement or a growing counter is shown only as `+`. */
+function formatSample(
+	{ __name__: metricName, job: _, ...labels }: Sample['labels'],
+	value: number,
+): string {
 	const names = Object.keys(labels).sort();
-	const isMeasured = raw !== undefined || value > 3 || (value > 0 && 'result' in labels);
+	const isMeasured = metricName !== undefined || value > 3 || (value > 0 && 'result' in labels);
 	return [...names.map((name) => labels[name]), isMeasured ? '+' : value].join(' ');
 }
 
 const repairs: Readonly<Record<string, () => Promise<void>>> = {
 	'storage-switch': async () => {
-		await type('hostmonitor status');
-		assert.match(await type('hostmonitor explain compute-1'), /management up, .*storage down/);
-		// Whoever recovers it all the same is stopped.
+		await runSuggested('hostmonitor status');
+		assert.match(
+			await runSuggested('hostmonitor explain compute-1'),
+			/management up, .*storage down/,
+		);
+		// The command refuses to recover a host that still runs.
 		const recover = 'hostmonitor recover compute-1 --reason dead';
-		assert.match(await type(recover), /they would run twice\. Power it off first\n/);
-		await know('ssh storage-switch reload');
+		assert.match(await runSuggested(recover), /they would run twice\. Power it off first\n/);
+		await runCommand('ssh storage-switch reload');
 	},
 	'password-expired': async () => {
-		const said = await type('hostmonitor status');
-		assert.match(said, linePattern('masakari-unreadable', 2, 'clouds.yaml: 401'));
-		await type('openstack user set --password-prompt hostmonitor', { input: 'autumn\n' });
-		for (const { name } of stage.cloud.controllers) {
-			await know(`ssh ${name} sed -i 's/password:.*/password:\\ autumn/' clouds.yaml`);
+		const output = await runSuggested('hostmonitor status');
+		assert.match(output, linePattern('masakari-unreadable', 2, 'clouds.yaml: 401'));
+		await runSuggested('openstack user set --password-prompt hostmonitor', { input: 'autumn\n' });
+		for (const { name } of testbed.cloud.controllers) {
+			await runCommand(`ssh ${name} sed -i 's/password:.*/password:\\ autumn/' clouds.yaml`);
 		}
 	},
 	'wrong-clock': async () => {
 		assert.match(
-			await type('hostmonitor status'),
+			await runSuggested('hostmonitor status'),
 			linePattern('controller-cannot-notify', 1, 'controller-3'),
 		);
-		assert.match(await type('chronyc tracking', { at: 'controller-3' }), /95.* seconds fast/);
-		await type('chronyc makestep', { at: 'controller-3' });
+		assert.match(
+			await runSuggested('chronyc tracking', { at: 'controller-3' }),
+			/95.* seconds fast/,
+		);
+		await runSuggested('chronyc makestep', { at: 'controller-3' });
 	},
 	'neighbour-fell': async () => {
-		await type('hostmonitor status');
-		assert.match(await type('hostmonitor explain compute-1'), /management down, .*storage down/);
+		await runSuggested('hostmonitor status');
+		assert.match(
+			await runSuggested('hostmonitor explain compute-1'),
+			/management down, .*storage down/,
+		);
 		for (const host of ['compute-1', 'compute-2']) {
-			const ask = `ipmitool -I lanplus -U admin -a -H ${host}-bmc power status`;
-			assert.match(await type(ask, { input: 'admin\n' }), /off/);
+			const command = `ipmitool -I lanplus -U admin -a -H ${host}-bmc power status`;
+			assert.match(await runSuggested(command, { input: 'admin\n' }), /off/);
 		}
-		await type("hostmonitor recover compute-1 compute-2 --reason 'no power'");
+		await runSuggested("hostmonitor recover compute-1 compute-2 --reason 'no power'");
 	},
 	'recovery-refused': async () => {
 		await assertDashboard();
-		const explained = await type('hostmonitor explain compute-1');
+		const explained = await runSuggested('hostmonitor explain compute-1');
 		const [, uuid = ''] = /recovery: failed \((.*)\)/.exec(explained) ?? [];
-		assert.match(await type(`openstack notification show ${uuid}`), /No valid host/);
-		const listed = await type('openstack server list --host compute-1 --all-projects');
+		assert.match(await runSuggested(`openstack notification show ${uuid}`), /No valid host/);
+		const listed = await runSuggested('openstack server list --host compute-1 --all-projects');
 		assert.match(listed, /vm-1/);
-		assert.match(await type('openstack server show vm-1'), /booted from volume/);
-		const services = await type('openstack compute service list --long');
+		assert.match(await runSuggested('openstack server show vm-1'), /booted from volume/);
+		const services = await runSuggested('openstack compute service list --long');
 		assert.match(services, /compute-2 +disabled +up +Masakari detected/);
-		assert.match(await type('hostmonitor return compute-2'), /compute-2 is in service/);
+		assert.match(await runSuggested('hostmonitor return compute-2'), /compute-2 is in service/);
 		assert.match(
-			await type('hostmonitor return compute-3'),
+			await runSuggested('hostmonitor return compute-3'),
 			/not returned to service: .*ann: new disks/,
 		);
 		const evacuate = 'openstack --os-compute-api-version 2.14 server evacuate vm-1';
-		assert.match(await type(evacuate), /host +compute-2/);
-		await type('hostmonitor acknowledge compute-1');
+		assert.match(await runSuggested(evacuate), /host +compute-2/);
+		await runSuggested('hostmonitor acknowledge compute-1');
 	},
 };
 
-/** Every host is well, and nobody remembers the night. */
-async function nextDay(): Promise<void> {
-	const { cloud, openstack } = stage;
-	for (const host of cloud.computes) if (!isAlive(host)) await stage.powerOn(host);
-	for (const { name } of cloud.controllers) stage.setClock(name, 0);
-	stage.setSwitch(true);
+/** Makes every host healthy again, and removes all records of the previous exercise. */
+async function resetCloud(): Promise<void> {
+	const { cloud, openstack } = testbed;
+	for (const host of cloud.computes) if (!isAlive(host)) await testbed.powerOn(host);
+	for (const { name } of cloud.controllers) testbed.setClock(name, 0);
+	testbed.setSwitch(true);
 	for (const service of openstack.nova.services) service.disabled = null;
 	openstack.masakari.setOutcome('compute-1', 'finished');
-	const isWell = async () => {
-		await forgetThePast({ ...cloud, masakari: openstack.masakari });
-		const said = await Promise.all(cloud.controllers.map((one) => stage.check(one, 'pipeline')));
-		return said.every((text) => text === wellText(3));
+	const isHealthy = async () => {
+		await resetHistory({ ...cloud, masakari: openstack.masakari });
+		const output = await Promise.all(
+			cloud.controllers.map((controller) => testbed.check(controller, 'pipeline')),
+		);
+		return output.every((text) => text === wellText(3));
 	};
-	await eventually(isWell, { ...patience, what: 'a cloud that is well' });
+	await eventually(isHealthy, { ...waitOptions, what: 'a healthy cloud' });
 }
 
 for (const [name, night] of Object.entries(nights)) {
-	test(`${name}: one alert fires, and ends when the texts were followed`, async () => {
-		const fired = `Hostmonitor${night.alert}`;
-		await nextDay();
-		await eventually(async () => (await alertsNow()).length === 0, {
-			...patience,
+	test(`${name}: one alert fires, and ends once the suggested commands have been run`, async () => {
+		const expectedAlert = `Hostmonitor${night.alert}`;
+		await resetCloud();
+		await eventually(async () => (await firingAlertNames()).length === 0, {
+			...waitOptions,
 			what: 'no alert',
 		});
-		await night.stage(stage);
-		// As each agent runs them within a minute.
-		await stage.problems();
-		// Masakari may have begun a recovery before it failed: then somebody was told of that first.
-		const isAlone = async () => {
+		await night.stage(testbed);
+		// Runs the checks now, as each agent would within a minute.
+		await testbed.problems();
+		// Masakari may have begun the recovery before it failed. Then another alert fires first.
+		const findOnlyAlert = async () => {
 			const [first, ...others] = await prometheus.firing();
-			return others.length === 0 && first?.labels['alertname'] === fired && first;
+			return others.length === 0 && first?.labels['alertname'] === expectedAlert && first;
 		};
-		const alert = await eventually(isAlone, { ...patience, what: `${fired}, and no other alert` });
+		const alert = await eventually(findOnlyAlert, {
+			...waitOptions,
+			what: `${expectedAlert}, and no other alert`,
+		});
 		const { summary, description = '' } = alert.annotations;
 		const pager = pagerText(night.alert, 'compute-1');
-		// The clocks' difference is measured in whole seconds.
-		const said = `${summary}\n${description.trim()}`.replace('96 s', '95 s');
-		assert.equal(pager.split('\n').slice(0, 2).join('\n'), said);
+		// The clock offset is measured in whole seconds, so it can be off by one.
+		const output = `${summary}\n${description.trim()}`.replace('96 s', '95 s');
+		assert.equal(pager.split('\n').slice(0, 2).join('\n'), output);
 
-		read = `${pager}\n${runbook}`;
-		await (repairs[name] ?? assert.fail(`nobody repairs ${name}`))();
+		textReadSoFar = `${pager}\n${runbook}`;
+		await (repairs[name] ?? assert.fail(`no repair is defined for ${name}`))();
 
-		const isRepaired = async () => (await stage.problems()).length === 0;
-		await eventually(isRepaired, { ...patience, what: 'a repaired cloud' });
-		const isQuiet = async () => (await alertsNow()).every((one) => one === 'HostRecovered');
-		await eventually(isQuiet, { ...patience, what: 'the end of the alert' });
+		const isRepaired = async () => (await testbed.problems()).length === 0;
+		await eventually(isRepaired, { ...waitOptions, what: 'a repaired cloud' });
+		const isQuiet = async () =>
+			(await firingAlertNames()).every((name) => name === 'HostRecovered');
+		await eventually(isQuiet, { ...waitOptions, what: 'the end of the alert' });
 	});
 }

@@ -1,47 +1,59 @@
-/** Watches whose leader was away go on sleeping when it is back: the check does the work of all meanwhile. */
+/**
+ * Consul's watches back off while there is no leader, and stay in that back-off when the leader
+ * returns. Tests that the pipeline check does their work meanwhile.
+ */
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { type InstalledCloud, startInstalled } from '../fixtures/clusters/installed-cloud.ts';
-import { assertOne, notified } from '../fixtures/clusters/notified.ts';
+import { assertNotifiedOnce, notifiedIncident } from '../fixtures/clusters/notified.ts';
 import { consulGet } from '../harness/consul/api.ts';
 import type { Host } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';
 
 let cloud: InstalledCloud;
 let controller: Host;
-/** Without it no network has a leader; it has no watches of its own, which would help. */
-let other: Host;
+/** Without this server no network has a leader. It runs no watches, which would do the work. */
+let plainServer: Host;
 
 before(async () => {
-	cloud = await startInstalled({ controllers: 2, plugged: 1, computes: 1 }, {});
-	[controller = assert.fail('a controller'), other = assert.fail('another')] = cloud.controllers;
+	cloud = await startInstalled({ controllers: 2, installedCount: 1, computes: 1 }, {});
+	[controller = assert.fail('no controller'), plainServer = assert.fail('no second server')] =
+		cloud.controllers;
 });
 after(() => cloud?.close());
 
-/** Resolves when the agent says that a watch will ask again in three minutes, the longest it waits. */
-const untilAsleep = (network: string, type: string) => {
-	const asleep = new RegExp(`Watch errored: type=${type} .*retry=3m0s`);
-	const what = `${type} on ${network} asleep`;
-	const patience = { timeoutMs: 600_000, everyMs: 1000, what };
-	return eventually(() => asleep.test(controller.agent(network).logs()), patience);
+/** Waits until the agent logs that a watch will retry in three minutes, its maximum back-off. */
+const untilMaxBackoff = (network: string, type: string) => {
+	const backoffLine = new RegExp(`Watch errored: type=${type} .*retry=3m0s`);
+	const what = `the maximum back-off of the ${type} watch on ${network}`;
+	const waitOptions = { timeoutMs: 600_000, everyMs: 1000, what };
+	return eventually(() => backoffLine.test(controller.agent(network).logs()), waitOptions);
 };
 
-test('a host that dies when the leaders are back is told while all watches sleep, and the check says that they do (I1, I2)', async () => {
-	await other.kill();
-	// A query that began while there was a leader may go on for minutes before it fails for the first time.
+test('a host that dies while all watches are backing off is reported, and the check warns of the watches (I1, I2)', async () => {
+	await plainServer.kill();
+	// A blocking query that began under a leader can run for minutes before it first fails. The
+	// reload restarts it.
 	for (const agent of controller.agents) {
-		const isAlone = async () => (await consulGet(agent.http, '/v1/status/leader')) === '';
-		await eventually(isAlone, { timeoutMs: 60_000, what: `${agent.network} without a leader` });
+		const hasNoLeader = async () => (await consulGet(agent.http, '/v1/status/leader')) === '';
+		await eventually(hasNoLeader, { timeoutMs: 60_000, what: `${agent.network} without a leader` });
 		await agent.reload();
 	}
-	for (const network of cloud.networks) await untilAsleep(network, 'checks');
-	await untilAsleep(cloud.hub, 'keyprefix');
-	await other.start();
+	for (const network of cloud.networks) await untilMaxBackoff(network, 'checks');
+	await untilMaxBackoff(cloud.hub, 'keyprefix');
+	await plainServer.start();
 	for (const network of cloud.networks) await cloud.leader(network);
 	await cloud.host('compute-1').kill();
-	assertOne(cloud.masakari, 'compute-1', await cloud.until('sent', notified('compute-1')));
-	const said = (network: string) => linePattern('watch-dead', 1, `snapshot-network ${network}`);
-	await Promise.all(cloud.networks.map((network) => cloud.says(controller, said(network))));
+	assertNotifiedOnce(
+		cloud.masakari,
+		'compute-1',
+		await cloud.until('reported', notifiedIncident('compute-1')),
+	);
+	const watchDeadLine = (network: string) =>
+		linePattern('watch-dead', 1, `snapshot-network ${network}`);
+	await Promise.all(
+		cloud.networks.map((network) => cloud.untilCheckMatches(controller, watchDeadLine(network))),
+	);
 });

@@ -1,4 +1,7 @@
-/** From `npm install` to an alarm, on three controllers whose Consul wants long sessions. */
+/**
+ * Tests the path from `npm install` to a delivered event, on three controllers whose Consul has a
+ * raised `session_ttl_min`.
+ */
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -23,9 +26,10 @@ after(() => rmSync(dir, { recursive: true, force: true }));
 const npm = (...args: readonly string[]) =>
 	execa('npm', [...args, '--prefer-offline', '--no-audit'], { cwd: dir });
 const url = `git+file://${dir}/repository`;
-const tarball = async () => join(dir, (await npm('pack', root)).stdout.split('\n').at(-1) ?? '');
+const packTarball = async () =>
+	join(dir, (await npm('pack', root)).stdout.split('\n').at(-1) ?? '');
 
-// A repository of the files as they are now, committed or not.
+// Creates a git repository of the working tree, including uncommitted changes.
 before(async () => {
 	await execa('git', ['init', '--bare', `${dir}/repository`]);
 	const git = (...args: readonly string[]) =>
@@ -46,10 +50,10 @@ before(async () => {
 
 for (const [place, source, flags, bin] of [
 	['git', async () => url, [], 'node_modules/.bin'],
-	['tarball', tarball, [], 'node_modules/.bin'],
+	['tarball', packTarball, [], 'node_modules/.bin'],
 	['git-global', async () => url, ['-g'], 'bin'],
 ] as const) {
-	test(`npm install (${place}) gives a command that renders its own place`, async () => {
+	test(`npm install (${place}) provides a command that renders paths inside its own installation`, async () => {
 		const prefix = join(dir, place);
 		await npm('install', ...flags, '--prefix', prefix, await source());
 		const config = join(root, 'consul.d/hostmonitor.yaml');
@@ -73,32 +77,35 @@ for (const [place, source, flags, bin] of [
 	});
 }
 
-describe('on agents that run what npm has installed', () => {
+describe('on agents that run the copy installed by npm', () => {
 	type Event = Readonly<Record<'id' | 'kind' | 'host' | 'fix' | 'controller', string>>;
 	const arrived: Event[] = [];
-	/** The first `host-recovered` gets no answer, so its program hangs. */
-	let hanging: Event | undefined;
+	/** The first `host-recovered` event. It gets no response, so the webhook program hangs. */
+	let unansweredEvent: Event | undefined;
 	const receiver = createServer(async (request, response) => {
 		const event = (await json(request)) as Event;
-		if (event.kind === 'host-recovered' && !hanging) hanging = event;
+		if (event.kind === 'host-recovered' && !unansweredEvent) unansweredEvent = event;
 		else response.end(String(arrived.push(event)));
 	});
-	const soon = <T>(what: string, probe: () => T) => eventually(probe, { what, timeoutMs: 180_000 });
-	const arrival = (kind: string, host: string) =>
-		soon(`${kind} of ${host}`, () => arrived.find((one) => one.kind === kind && one.host === host));
+	const waitFor = <T>(what: string, find: () => T) =>
+		eventually(find, { what, timeoutMs: 180_000 });
+	const untilEvent = (kind: string, host: string) =>
+		waitFor(`${kind} of ${host}`, () =>
+			arrived.find((event) => event.kind === kind && event.host === host),
+		);
 	let cloud: Cloud;
 	let masakari: MasakariApi;
-	const on = async (controller: string, ...args: readonly string[]) => {
+	const runCliOn = async (controller: string, ...args: readonly string[]) => {
 		const env = { HOSTMONITOR_CONFIG: join(cloud.host(controller).dir, 'hostmonitor.yaml') };
 		return (await execa(join(dir, 'git-global/bin/hostmonitor'), args, { env })).stdout;
 	};
-	const hostmonitor = (...args: readonly string[]) => on('controller-1', ...args);
+	const hostmonitor = (...args: readonly string[]) => runCliOn('controller-1', ...args);
 
 	before(async () => {
 		await once(receiver.listen(0, '127.0.0.1'), 'listening');
-		const options = join(dir, 'events.curl');
+		const curlOptionsFile = join(dir, 'events.curl');
 		writeFileSync(
-			options,
+			curlOptionsFile,
 			`url = "http://127.0.0.1:${(receiver.address() as AddressInfo).port}"\n`,
 		);
 		masakari = await startMasakariApi({ hosts: ['compute-1', 'compute-2'] });
@@ -112,17 +119,24 @@ describe('on agents that run what npm has installed', () => {
 				events: {
 					run: [
 						join(dir, 'git-global/lib/node_modules/hostmonitor/consul.d/events/webhook'),
-						options,
+						curlOptionsFile,
 					],
 				},
 			});
 			for (const agent of controller.agents) {
-				await on(controller.name, 'render', '--network', agent.network, '--out', agent.configDir);
+				await runCliOn(
+					controller.name,
+					'render',
+					'--network',
+					agent.network,
+					'--out',
+					agent.configDir,
+				);
 				await agent.reload();
 			}
 		}
 		for (const controller of cloud.controllers)
-			await observeCloud(cloud).says(controller, wellPattern(2));
+			await observeCloud(cloud).untilCheckMatches(controller, wellPattern(2));
 	});
 	after(async () => {
 		receiver.close().closeAllConnections();
@@ -130,7 +144,7 @@ describe('on agents that run what npm has installed', () => {
 		await masakari?.close();
 	});
 
-	test("validate is content, and a test alarm arrives from this controller's agent", async () => {
+	test("validate passes, and a test event arrives from this controller's agent", async () => {
 		assert.match(await hostmonitor('validate', '--online'), /gives a session/);
 		await hostmonitor('events', '--test');
 		assert.deepEqual(
@@ -139,32 +153,33 @@ describe('on agents that run what npm has installed', () => {
 		);
 	});
 
-	test('a host dies, and Masakari is told', async () => {
+	test('a host dies, and Masakari is notified', async () => {
 		await cloud.host('compute-1').kill();
-		await soon('a notification', () => masakari.notifications.length > 0);
+		await waitFor('a notification', () => masakari.notifications.length > 0);
 	});
 
-	test('a second host waits for a person, who is told what to type', async () => {
+	test('a second dead host is held for an operator, and its event includes the command to run', async () => {
 		await cloud.host('compute-2').kill();
-		assert.match((await arrival('host-waits', 'compute-2')).fix, /^hostmonitor recover /);
+		assert.match((await untilEvent('host-waits', 'compute-2')).fix, /^hostmonitor recover /);
 	});
 
-	test('its return is told, too', async () => {
+	test('the return of that host sends an event, too', async () => {
 		await cloud.host('compute-2').start();
-		await arrival('host-back', 'compute-2');
+		await untilEvent('host-back', 'compute-2');
 	});
 
-	test('the event whose program hung has come again, with the same id', async () => {
-		assert.equal((await arrival('host-recovered', 'compute-1')).id, hanging?.id);
+	test('the event whose program hung is sent again, with the same id', async () => {
+		assert.equal((await untilEvent('host-recovered', 'compute-1')).id, unansweredEvent?.id);
 	});
 
-	test('once it is taken from all controllers, status says so before Consul drops their views', async () => {
+	test('after removal from all controllers, status reports that none works, before Consul deletes their views', async () => {
 		for (const agent of cloud.controllers.flatMap(({ agents }) => agents)) {
 			rmSync(join(agent.configDir, 'hostmonitor.json'));
 			await agent.reload();
 		}
-		const isTold = async () => (await hostmonitor('status')).includes('[no-controller-works]');
-		await eventually(isTold, { everyMs: 2000, timeoutMs: 180_000 });
+		const isShownByStatus = async () =>
+			(await hostmonitor('status')).includes('[no-controller-works]');
+		await eventually(isShownByStatus, { everyMs: 2000, timeoutMs: 180_000 });
 		const hub = cloud.host('controller-1').agent(cloud.hub);
 		assert.match(
 			await hub.consul('kv', 'get', '-keys', 'hostmonitor/controllers/'),

@@ -1,4 +1,7 @@
-/** "Have it wake you" of the play's guide on real hosts: the packaged programs, started in the agent's unit. */
+/**
+ * Tests the Ansible variables for events on real hosts: the packaged webhook and mail programs, run
+ * inside the Consul agent's systemd unit.
+ */
 
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,11 +13,11 @@ import { consulBinary } from '../harness/consul/agent.ts';
 import { type Hosts, sshKey, startHosts } from '../hosts/hosts.ts';
 
 const root = resolve(import.meta.dirname, '../..');
-const work = mkdtempSync(join(tmpdir(), 'hostmonitor-wake-'));
+const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-wake-'));
 let hosts: Hosts;
 
-/** Keeps what arrives by HTTP and by SMTP. */
-const receiver = String.raw`
+/** The source of a server that appends everything it receives by HTTP or SMTP to `/srv/arrived`. */
+const receiverSource = String.raw`
 const keep = (text) => require('fs').appendFileSync('/srv/arrived', text);
 require('http').createServer((request, response) => request.on('data', keep).on('end', () => response.end())).listen(8080);
 require('net').createServer((socket) => {
@@ -28,28 +31,36 @@ require('net').createServer((socket) => {
 }).listen(25);`;
 
 async function ansible(program: string, ...args: readonly string[]): Promise<void> {
-	const [file = '', ...rest] = hosts.commandBeside(
+	const [file = '', ...rest] = hosts.commandOnBridge(
 		program,
 		'-i',
-		join(work, 'inventory.yml'),
+		join(workDir, 'inventory.yml'),
 		...args,
 	);
 	const PATH = [join(root, '.cache/ansible/bin'), process.env['PATH']].join(delimiter);
-	const env = { PATH, LC_ALL: 'C.UTF-8', ANSIBLE_HOME: work, ANSIBLE_SSH_CONTROL_PATH_DIR: work };
+	const env = {
+		PATH,
+		LC_ALL: 'C.UTF-8',
+		ANSIBLE_HOME: workDir,
+		ANSIBLE_SSH_CONTROL_PATH_DIR: workDir,
+	};
 	await execa(file, rest, { cwd: join(root, 'scripts/ansible'), env });
 }
 
-/** The hosts reach no archive, so they get this machine's curl with its libraries. */
-async function lendCurl(): Promise<void> {
+/**
+ * Copies this machine's curl and its libraries to h1, since the hosts cannot reach a package
+ * archive.
+ */
+async function installCurl(): Promise<void> {
 	const files = (await execa('ldd', ['/usr/bin/curl'])).stdout.match(/\/\S+/g) ?? [];
 	await execa('tar', [
 		'-chf',
-		join(work, 'curl.tar'),
+		join(workDir, 'curl.tar'),
 		'--transform=s|.*/||',
 		'/usr/bin/curl',
 		...files,
 	]);
-	await hosts.copy('h1', join(work, 'curl.tar'), '/srv/curl.tar');
+	await hosts.copy('h1', join(workDir, 'curl.tar'), '/srv/curl.tar');
 	const input = '#!/bin/sh\nexec /opt/ld-* --library-path /opt /opt/curl "$@"\n';
 	await hosts.sh(
 		'h1',
@@ -60,42 +71,45 @@ async function lendCurl(): Promise<void> {
 
 before(async () => {
 	await execa(join(root, 'scripts/setup-ansible'));
-	const make = ['scripts/package.ts', '--fast', '--out', work, '--version', '1.0.0'];
-	await execa(process.execPath, ['--import', 'tsx', ...make], { cwd: root });
+	const packageArgs = ['scripts/package.ts', '--fast', '--out', workDir, '--version', '1.0.0'];
+	await execa(process.execPath, ['--import', 'tsx', ...packageArgs], { cwd: root });
 	hosts = await startHosts(2, 'bookworm');
-	hosts.beside('masakari-beside-hosts.ts');
-	await lendCurl();
+	hosts.startOnBridge('masakari-beside-hosts.ts');
+	await installCurl();
 	const vars = {
 		ansible_user: 'root',
 		ansible_ssh_private_key_file: sshKey,
 		ansible_ssh_common_args: '-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null',
 		hostmonitor_consul: consulBinary(),
-		hostmonitor_package: join(work, 'hostmonitor_1.0.0_amd64.deb'),
+		hostmonitor_package: join(workDir, 'hostmonitor_1.0.0_amd64.deb'),
 		hostmonitor_management_interface: 'host0',
 		hostmonitor_storage_interface: 'host0',
 		hostmonitor_masakari: { endpoint: 'http://10.77.0.1:15868/v1', auth: 'none' },
-		// No host is protected then, and the play has to end well all the same.
+		// No host is protected in this mode, and the playbook must still succeed.
 		hostmonitor_mode: 'observe',
 		hostmonitor_events: ['/usr/lib/hostmonitor/events/webhook', '/etc/hostmonitor/events.curl'],
 		hostmonitor_events_curl: 'url = "http://127.0.0.1:8080"',
 	};
 	const control = { hosts: { h1: { ansible_host: '10.77.0.2' } } };
 	const compute = { hosts: { h2: { ansible_host: '10.77.0.3' } } };
-	writeFileSync(join(work, 'inventory.yml'), JSON.stringify({ control, compute, all: { vars } }));
+	writeFileSync(
+		join(workDir, 'inventory.yml'),
+		JSON.stringify({ control, compute, all: { vars } }),
+	);
 	await ansible('ansible-playbook', 'hostmonitor.yml');
 	await hosts.sh(
 		'h1',
 		'cat >/srv/receiver.js; systemd-run -q /usr/lib/hostmonitor/bin/node /srv/receiver.js',
-		{ input: receiver },
+		{ input: receiverSource },
 	);
 	await hosts.sh('h1', 'curl -s --retry 8 --retry-connrefused http://127.0.0.1:8080');
 });
 after(async () => {
 	await hosts?.close();
-	rmSync(work, { recursive: true, force: true });
+	rmSync(workDir, { recursive: true, force: true });
 });
 
-test('after the play a test alarm reaches the webhook', async () => {
+test('after the playbook has run, a test event reaches the webhook', async () => {
 	await ansible('ansible', 'control', '--become', '-a', 'hostmonitor events --test');
 	const { kind, id } = JSON.parse(await hosts.sh('h1', 'cat /srv/arrived'));
 	assert.equal(kind, 'test');
@@ -105,13 +119,13 @@ test('after the play a test alarm reaches the webhook', async () => {
 	);
 });
 
-test('and a mail server', async () => {
-	const said = await hosts.sh(
+test('a test event also reaches a mail server', async () => {
+	const output = await hosts.sh(
 		'h1',
 		`cd /etc/hostmonitor
 		echo 'url = "smtp://127.0.0.1"' | install -m 0640 -g consul /dev/stdin events.curl
 		sed -i 's|events/webhook|events/mail|; s|\\(.*- \\).*events.curl|&\\n\\1h1@example.org\\n\\1ann@example.org|' hostmonitor.yaml
 		hostmonitor events --test && cat /srv/arrived`,
 	);
-	assert.match(said, /^To: ann@example.org$/m);
+	assert.match(output, /^To: ann@example.org$/m);
 });

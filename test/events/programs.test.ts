@@ -1,4 +1,7 @@
-/** The two programs that come with it, and the alarm of a controller that has no hub. */
+/**
+ * Tests the two bundled event programs, `mail` and `webhook`, and the event of a controller that
+ * cannot reach the hub.
+ */
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -25,21 +28,21 @@ function configure(...run: readonly string[]): string[] {
 	return ['--config', file];
 }
 
-async function sendTest(
+async function sendTestEvent(
 	server: Server,
 	scheme: string,
 	program: string,
 	...args: readonly string[]
 ) {
 	await once(server.listen(0, '127.0.0.1'), 'listening');
-	const options = join(dir, 'events.curl');
+	const curlOptionsFile = join(dir, 'events.curl');
 	writeFileSync(
-		options,
+		curlOptionsFile,
 		`url = "${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}"\n`,
 	);
 	const config = configure(
 		resolve(import.meta.dirname, '../../consul.d/events', program),
-		options,
+		curlOptionsFile,
 		...args,
 	);
 	return await runBundle('scripts/hostmonitor', ['events', '--test', ...config]).finally(() =>
@@ -59,7 +62,7 @@ test('a mail reaches all its recipients', async () => {
 			socket.write(isData ? '354 go on\r\n' : '250 ok\r\n');
 		});
 	});
-	const ran = await sendTest(
+	const result = await sendTestEvent(
 		server,
 		'smtp',
 		'mail',
@@ -67,25 +70,25 @@ test('a mail reaches all its recipients', async () => {
 		'ann@example.org',
 		'bo@example.org',
 	);
-	assert.equal(ran.exitCode, 0, ran.all);
+	assert.equal(result.exitCode, 0, result.all);
 	assert.match(
 		lines.join('\n'),
 		/RCPT TO:<ann@.*RCPT TO:<bo@.*\nSubject: [^\n]*test.*\n\na test alarm/s,
 	);
 });
 
-test('a webhook that only redirects has not got the event', async () => {
+test('a webhook that responds with a redirect counts as a failed delivery', async () => {
 	const server = createHttpServer((_, response) => response.writeHead(302).end());
-	const ran = await sendTest(server, 'http', 'webhook');
-	assert.equal(ran.exitCode, 78, ran.all);
-	assert.match(ran.stderr, /302/);
+	const result = await sendTestEvent(server, 'http', 'webhook');
+	assert.equal(result.exitCode, 78, result.all);
+	assert.match(result.stderr, /302/);
 });
 
-test('a controller that has had no hub for a minute says so, once', async () => {
+test('a controller that could not read the hub for a minute sends one event about it', async () => {
 	const config = configure('tee', '-a', join(dir, 'arrived'));
 	const check = async () => assert.equal((await runBundle('checks/events', config)).exitCode, 2);
 	await check();
-	await queueOnDisk(dir)((letters) => letters.map((one) => ({ ...one, at: one.at - 60_000 })));
+	await queueOnDisk(dir)((queue) => queue.map((event) => ({ ...event, at: event.at - 60_000 })));
 	await check();
 	await check();
 	const { kind, code, level } = JSON.parse(readFileSync(join(dir, 'arrived'), 'utf8'));

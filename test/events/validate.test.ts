@@ -1,4 +1,4 @@
-/** `validate --online` finds beforehand what would fail at night, on real agents. */
+/** Tests on real agents that `validate --online` finds problems before a host fails. */
 
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ import { codesIn } from '../fixtures/findings.ts';
 import { startCloud } from '../harness/consul/cloud.ts';
 import { startMasakariApi } from '../harness/masakari/api.ts';
 
-test('sessions, BMCs, patterns, forgotten hosts, events and another monitor are all named at once', async (t) => {
+test('one run reports problems with sessions, BMCs, host patterns, unmonitored hosts, events and another monitor', async (t) => {
 	const masakari = await startMasakariApi({ hosts: ['compute-1', 'gpu-1'] });
 	t.after(() => masakari.close());
 	const cloud = await startCloud({

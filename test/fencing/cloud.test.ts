@@ -1,6 +1,7 @@
 /**
- * Real Consul, the real fence_ipmilan, a BMC for each host: who is powered off and reported, and who is not. A host's
- * death is its agents'; its power is what its BMC says.
+ * Tests which hosts are powered off and reported, with real Consul, the real fence_ipmilan and a
+ * BMC for each host. A host dies when its agents are killed. Its power state is only that of its
+ * BMC.
  */
 
 import assert from 'node:assert/strict';
@@ -15,15 +16,15 @@ import {
 	liveHub,
 	startInstalled,
 } from '../fixtures/clusters/installed-cloud.ts';
-import { assertOne, notified, postsOf } from '../fixtures/clusters/notified.ts';
+import { assertNotifiedOnce, notifiedIncident, postsOf } from '../fixtures/clusters/notified.ts';
 import { codesIn } from '../fixtures/findings.ts';
 import { type Bmc, password, startBmc, writeFencing } from '../harness/fence/bmc.ts';
 
 const hosts = ['compute-1', 'compute-2', 'compute-3', 'compute-4'] as const;
-const [plain, denied, byHand, stuck] = hosts;
+const [normalHost, wrongPasswordHost, switchedOnHost, stuckOnHost] = hosts;
 const bmcs = new Map<string, Bmc>();
 const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-fencing-'));
-const file = join(dir, 'fencing.yaml');
+const fencingFile = join(dir, 'fencing.yaml');
 let cloud: InstalledCloud;
 
 const bmcOf = (host: string): Bmc => bmcs.get(host) ?? assert.fail(host);
@@ -31,13 +32,16 @@ const bmcOf = (host: string): Bmc => bmcs.get(host) ?? assert.fail(host);
 before(async () => {
 	for (const host of hosts) bmcs.set(host, await startBmc());
 	const options = Object.fromEntries([...bmcs].map(([host, bmc]) => [host, bmc.options]));
-	writeFencing(file, { ...options, [denied]: { ...options[denied], password: `not ${password}` } });
+	writeFencing(fencingFile, {
+		...options,
+		[wrongPasswordHost]: { ...options[wrongPasswordHost], password: `not ${password}` },
+	});
 	cloud = await startInstalled(
 		{ computes: hosts },
 		{
-			// Hosts may die one after the other.
+			// The tests kill one host after the other, which must not close the storm gate.
 			storm: { at_once: 100, per_hour: 100 },
-			fencing: { mode: 'off', file, timeout: '10s' },
+			fencing: { mode: 'off', file: fencingFile, timeout: '10s' },
 		},
 	);
 });
@@ -47,68 +51,78 @@ after(async () => {
 	rmSync(dir, { recursive: true, force: true });
 });
 
-test("checks/fencing finds a BMC that does not answer, and one that is another host's", async () => {
-	bmcOf(byHand).setPower('off');
+test('checks/fencing detects a BMC that cannot be read, and one that belongs to another host', async () => {
+	bmcOf(switchedOnHost).setPower('off');
 	const config = join(cloud.host('controller-1').dir, 'hostmonitor.yaml');
 	const { exitCode, stdout, all } = await runBundle('checks/fencing', ['--config', config], '');
-	bmcOf(byHand).setPower('on');
+	bmcOf(switchedOnHost).setPower('on');
 	assert.equal(exitCode, 2, all);
 	assert.deepEqual(codesIn(stdout), ['bmc-unreadable', 'bmc-foreign']);
-	assert.match(stdout, linePattern('bmc-unreadable', 2, denied));
-	assert.match(stdout, linePattern('bmc-foreign', 2, byHand));
+	assert.match(stdout, linePattern('bmc-unreadable', 2, wrongPasswordHost));
+	assert.match(stdout, linePattern('bmc-foreign', 2, switchedOnHost));
 });
 
 test('a dead host is powered off, proven off, and reported once (I2)', async () => {
-	await cloud.host(plain).kill();
-	const incident = await cloud.until(`${plain} reported`, notified(plain));
-	assertOne(cloud.masakari, plain, incident);
-	assert.equal(postsOf(cloud.masakari, plain).length, 1);
-	assert.deepEqual([bmcOf(plain).power(), bmcOf(plain).offs()], ['off', 1]);
+	await cloud.host(normalHost).kill();
+	const incident = await cloud.until(`${normalHost} reported`, notifiedIncident(normalHost));
+	assertNotifiedOnce(cloud.masakari, normalHost, incident);
+	assert.equal(postsOf(cloud.masakari, normalHost).length, 1);
+	assert.deepEqual([bmcOf(normalHost).power(), bmcOf(normalHost).offs()], ['off', 1]);
 	const { fencing, attempt } = incident;
 	assert.equal(fencing?.readings, 3);
-	assert.ok((fencing?.proven_at ?? Infinity) <= attempt.committed_at, 'proven before it was told');
+	assert.ok(
+		(fencing?.proven_at ?? Infinity) <= attempt.committed_at,
+		'proven off before the notification',
+	);
 });
 
-test('a wrong password, and a host that stays on: nobody is reported, and the check says why', async () => {
-	bmcOf(stuck).stick(true);
-	await Promise.all([cloud.host(denied).kill(), cloud.host(stuck).kill()]);
+test('with a wrong password, or a host that stays on, no host is reported and the check says why', async () => {
+	bmcOf(stuckOnHost).stick(true);
+	await Promise.all([cloud.host(wrongPasswordHost).kill(), cloud.host(stuckOnHost).kill()]);
 	const [controller = assert.fail()] = cloud.controllers;
-	await cloud.says(
+	await cloud.untilCheckMatches(
 		controller,
-		linePattern('not-reported-yet', 2, denied),
+		linePattern('not-reported-yet', 2, wrongPasswordHost),
 		linePattern('not-reported-yet', 2, 'exited with 1'),
-		linePattern('not-reported-yet', 2, stuck),
+		linePattern('not-reported-yet', 2, stuckOnHost),
 	);
-	assert.deepEqual([bmcOf(denied).power(), bmcOf(denied).offs()], ['on', 0]);
-	for (const host of [denied, stuck]) assert.deepEqual(postsOf(cloud.masakari, host), [], host);
-	bmcOf(stuck).stick(false);
-	const incident = await cloud.until(`${stuck} reported in the end`, notified(stuck));
-	assertOne(cloud.masakari, stuck, incident);
-	assert.equal(bmcOf(stuck).power(), 'off');
-	assert.deepEqual(postsOf(cloud.masakari, denied), []);
+	assert.deepEqual([bmcOf(wrongPasswordHost).power(), bmcOf(wrongPasswordHost).offs()], ['on', 0]);
+	for (const host of [wrongPasswordHost, stuckOnHost])
+		assert.deepEqual(postsOf(cloud.masakari, host), [], host);
+	bmcOf(stuckOnHost).stick(false);
+	const incident = await cloud.until(
+		`${stuckOnHost} reported in the end`,
+		notifiedIncident(stuckOnHost),
+	);
+	assertNotifiedOnce(cloud.masakari, stuckOnHost, incident);
+	assert.equal(bmcOf(stuckOnHost).power(), 'off');
+	assert.deepEqual(postsOf(cloud.masakari, wrongPasswordHost), []);
 });
 
 test('a fenced host that is switched on while Masakari is away is not reported, and keeps its power (I1)', async () => {
 	const { masakari } = cloud;
-	await cloud.host(byHand).kill();
-	await cloud.until('powered off', ({ incidents }) => incidents[byHand]?.value.fencing?.offs);
+	await cloud.host(switchedOnHost).kill();
+	await cloud.until(
+		'powered off',
+		({ incidents }) => incidents[switchedOnHost]?.value.fencing?.offs,
+	);
 	await masakari.stopListening();
 	await cloud.until('proven off a while ago', ({ incidents }) => {
-		const { proven_at, read_at = Infinity } = incidents[byHand]?.value.fencing ?? {};
+		const { proven_at, read_at = Infinity } = incidents[switchedOnHost]?.value.fencing ?? {};
 		return proven_at && Date.now() - read_at > 10_000;
 	});
-	bmcOf(byHand).setPower('on');
+	bmcOf(switchedOnHost).setPower('on');
 	await masakari.listenAgain();
-	await cloud.until('its BMC says on again', ({ incidents }) => {
-		return incidents[byHand]?.value.fencing?.doubt;
+	await cloud.until('its BMC reads on again', ({ incidents }) => {
+		return incidents[switchedOnHost]?.value.fencing?.doubt;
 	});
-	await cloud.host(byHand).start();
-	await cloud.until('closed', ({ incidents }) => incidents[byHand] === undefined);
-	assert.deepEqual(postsOf(masakari, byHand), []);
-	assert.deepEqual([bmcOf(byHand).power(), bmcOf(byHand).offs()], ['on', 1]);
+	await cloud.host(switchedOnHost).start();
+	await cloud.until('closed', ({ incidents }) => incidents[switchedOnHost] === undefined);
+	assert.deepEqual(postsOf(masakari, switchedOnHost), []);
+	assert.deepEqual([bmcOf(switchedOnHost).power(), bmcOf(switchedOnHost).offs()], ['on', 1]);
 });
 
-test('no value of an option is in KV (I7)', async () => {
+test('no value of a fence agent option is in KV (I7)', async () => {
 	const response = await fetch(`${liveHub(cloud)}/v1/kv/?recurse`);
 	const entries = (await response.json()) as { Value: string | null }[];
 	const values = entries.map(({ Value }) => Buffer.from(Value ?? '', 'base64').toString());

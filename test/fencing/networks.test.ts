@@ -1,6 +1,7 @@
 /**
- * Hosts that fall together on real networks, with all defaults, the real fence_ipmilan and a BMC for each: those without
- * power are reported by themselves, those behind a dead switch are not.
+ * Correlated failures on real networks, with default settings, the real fence_ipmilan and a BMC for
+ * each host. Hosts without power are reported without an operator. Hosts behind a dead switch are
+ * not.
  */
 
 import assert from 'node:assert/strict';
@@ -14,7 +15,7 @@ import { type Bmc, startBmc, writeFencing } from '../harness/fence/bmc.ts';
 import { type PartitionCloud, startPartition } from '../partition/partition.ts';
 
 const hosts = ['compute-1', 'compute-2', 'compute-3', 'compute-4'] as const;
-const dark = hosts.slice(0, 2);
+const unpowered = hosts.slice(0, 2);
 const unreachable = hosts.slice(2);
 const bmcs = new Map<string, Bmc>();
 const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-fencing-'));
@@ -23,7 +24,7 @@ let cloud: PartitionCloud;
 before(async () => {
 	const file = join(dir, 'fencing.yaml');
 	cloud = await startPartition({ computes: 8, gossip: 'default' }, { confirm: '15s' });
-	for (const host of hosts) bmcs.set(host, await startBmc(cloud.nets.outside));
+	for (const host of hosts) bmcs.set(host, await startBmc(cloud.nets.bridgeAddress));
 	writeFencing(file, Object.fromEntries([...bmcs].map(([host, { options }]) => [host, options])));
 	await cloud.configure({ fencing: { mode: 'off', file } });
 });
@@ -33,24 +34,27 @@ after(async () => {
 	rmSync(dir, { recursive: true, force: true });
 });
 
-test('of four hosts that fall together, exactly the two without power are reported (I6)', async () => {
-	for (const host of dark) bmcs.get(host)?.setPower('off');
+test('of four hosts that fail together, exactly the two without power are reported (I6)', async () => {
+	for (const host of unpowered) bmcs.get(host)?.setPower('off');
 	await Promise.all([
-		...dark.map((host) => cloud.powerOff(host)),
+		...unpowered.map((host) => cloud.powerOff(host)),
 		...unreachable.map((host) => cloud.nets.cut(host)),
 	]);
-	const says = (power: string) => (opinion: HostState) => opinion.power?.says === power;
+	const hasPower = (power: string) => (state: HostState) => state.power?.says === power;
 	await cloud.until('all held for three minutes', (stored) => {
-		const areDark = dark.every((host) => heldFor(180, host, 'together', says('off'))(stored));
+		const areUnpoweredHeld = unpowered.every((host) =>
+			heldFor(180, host, 'together', hasPower('off'))(stored),
+		);
 		return (
-			areDark && unreachable.every((host) => heldFor(180, host, 'together', says('on'))(stored))
+			areUnpoweredHeld &&
+			unreachable.every((host) => heldFor(180, host, 'together', hasPower('on'))(stored))
 		);
 	});
 	cloud.assertTold();
-	for (const host of dark) await cloud.assertRecovered(host);
-	cloud.assertTold(...dark);
-	for (const [host, bmc] of bmcs) assert.equal(bmc.offs(), 0, `${host} is switched off by nobody`);
+	for (const host of unpowered) await cloud.assertRecovered(host);
+	cloud.assertTold(...unpowered);
+	for (const [host, bmc] of bmcs) assert.equal(bmc.offs(), 0, `${host} must not get a power-off`);
 	for (const host of unreachable) await cloud.nets.mend(host);
 	for (const host of unreachable) await cloud.listed(host, 'up');
-	cloud.assertTold(...dark);
+	cloud.assertTold(...unpowered);
 });

@@ -1,7 +1,8 @@
 /**
- * Ansible writes all of a command's stdin before it reads any output. So a task has to read all of it, and first: else the
- * play hangs on two full pipes, or says "Error executing command" instead of the cause. These tasks run on this machine,
- * with more than a pipe holds.
+ * Ansible writes all of a command's stdin before it reads any output. So a task must read all of
+ * its stdin first. Otherwise the playbook hangs on two full pipes, or prints "Error executing
+ * command" instead of the cause. These tests run the role's tasks on this machine, with more input
+ * than a pipe holds.
  */
 
 import assert from 'node:assert/strict';
@@ -12,28 +13,28 @@ import { after, before, test } from 'node:test';
 import { execa } from 'execa';
 
 const root = resolve(import.meta.dirname, '../..');
-const work = mkdtempSync(join(tmpdir(), 'hostmonitor-ansible-stdin-'));
-const plenty = '# more than a pipe holds\n'.repeat(8000);
+const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-ansible-stdin-'));
+const largeInput = '# more than a pipe holds\n'.repeat(8000);
 
 before(() => execa(join(root, 'scripts/setup-ansible')));
-after(() => rmSync(work, { recursive: true, force: true }));
+after(() => rmSync(workDir, { recursive: true, force: true }));
 
-/** Plays one file of the role's tasks, which has to fail, and returns what was said. */
-async function refusalOf(tasks: string, vars: object, hosts = ['h1']): Promise<string> {
+/** Runs one task file of the role, asserts that it fails, and returns Ansible's output. */
+async function runFailingTasks(tasks: string, vars: object, hosts = ['h1']): Promise<string> {
 	const role = { name: join(root, 'scripts/ansible/roles/hostmonitor'), tasks_from: tasks };
 	const play = { hosts: 'all', gather_facts: false, tasks: [{ import_role: role }] };
-	const local = { ansible_python_interpreter: '{{ ansible_playbook_python }}' };
-	const ours = { hostmonitor_first: 'h1', hostmonitor_work: work, hostmonitor_settings: {} };
-	writeFileSync(join(work, 'play.yml'), JSON.stringify([play]));
-	writeFileSync(join(work, 'vars.json'), JSON.stringify({ ...local, ...ours, ...vars }));
+	const localVars = { ansible_python_interpreter: '{{ ansible_playbook_python }}' };
+	const roleVars = { hostmonitor_first: 'h1', hostmonitor_work: workDir, hostmonitor_settings: {} };
+	writeFileSync(join(workDir, 'play.yml'), JSON.stringify([play]));
+	writeFileSync(join(workDir, 'vars.json'), JSON.stringify({ ...localVars, ...roleVars, ...vars }));
 	const args = ['-c', 'local', '-i', `${hosts},`, '-e', '@vars.json', 'play.yml'];
 	const { exitCode, all } = await execa('ansible-playbook', args, {
-		cwd: work,
+		cwd: workDir,
 		env: {
-			ANSIBLE_HOME: work,
+			ANSIBLE_HOME: workDir,
 			ANSIBLE_TASK_TIMEOUT: '120',
 			LC_ALL: 'C.UTF-8',
-			PATH: [work, join(root, '.cache/ansible/bin'), process.env['PATH']].join(delimiter),
+			PATH: [workDir, join(root, '.cache/ansible/bin'), process.env['PATH']].join(delimiter),
 		},
 		all: true,
 		reject: false,
@@ -42,40 +43,46 @@ async function refusalOf(tasks: string, vars: object, hosts = ['h1']): Promise<s
 	return all;
 }
 
-const program = (name: string, text: string) =>
-	writeFileSync(join(work, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
+const writeFakeProgram = (name: string, text: string) =>
+	writeFileSync(join(workDir, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
 
-test('keys that cannot be kept: the cause is said', async () => {
-	const vars = { hostmonitor_keys: join(work, 'none/keys'), hostmonitor_to_keep: plenty };
-	assert.match(await refusalOf('keep', vars), /cannot be written on this machine: .*keys\.new/);
+test('if the keys cannot be saved, the output names the cause', async () => {
+	const vars = { hostmonitor_keys: join(workDir, 'none/keys'), hostmonitor_to_keep: largeInput };
+	assert.match(
+		await runFailingTasks('keep', vars),
+		/cannot be written on this machine: .*keys\.new/,
+	);
 });
 
-test('a first controller that has no room for the keys: the cause is said', async () => {
-	program('consul', 'true');
-	const vars = { hostmonitor_work: join(work, 'play.yml/work'), hostmonitor_told: plenty };
-	const said = await refusalOf('keys', vars);
-	assert.match(said, /Not a directory/);
+test("if the first controller cannot create the keys' directory, the output names the cause", async () => {
+	writeFakeProgram('consul', 'true');
+	const vars = { hostmonitor_work: join(workDir, 'play.yml/work'), hostmonitor_told: largeInput };
+	const output = await runFailingTasks('keys', vars);
+	assert.match(output, /Not a directory/);
 });
 
-test("a large cloud's installers are written, up to one that cannot be", async () => {
-	program(
+test('if one installer of a large cloud cannot be generated, the output names the cause', async () => {
+	writeFakeProgram(
 		'hostmonitor',
 		'case "$*" in *h3) echo "h3 has no address" >&2 && exit 1 ;; esac; head -c 100000 /dev/zero',
 	);
 	const vars = {
-		hostmonitor_settings: { plenty },
+		hostmonitor_settings: { plenty: largeInput },
 		hostmonitor_controllers: ['h1'],
 		hostmonitor_host: '{{ inventory_hostname }}',
 	};
-	assert.match(await refusalOf('agents', vars, ['h1', 'h2', 'h3', 'h4']), /h3 has no address/);
+	assert.match(
+		await runFailingTasks('agents', vars, ['h1', 'h2', 'h3', 'h4']),
+		/h3 has no address/,
+	);
 });
 
-test('an installer that ends early: the cause is said', async () => {
-	const installer = Buffer.from(`echo 'no program consul' >&2\nexit 1\n${plenty}`);
+test('if an installer exits before it has read its input, the output names the cause', async () => {
+	const installer = Buffer.from(`echo 'no program consul' >&2\nexit 1\n${largeInput}`);
 	const vars = {
 		hostmonitor_installers: { stdout_lines: [`h1 ${installer.toString('base64')}`] },
 		hostmonitor_role: 'compute',
 		hostmonitor_expected: ['h1'],
 	};
-	assert.match(await refusalOf('install', vars), /Not done: h1.*no program consul/);
+	assert.match(await runFailingTasks('install', vars), /Not done: h1.*no program consul/);
 });

@@ -1,4 +1,7 @@
-/** `scripts/ansible` on real Debian hosts: from nothing to protected in one play. */
+/**
+ * Tests `scripts/ansible` on real Debian hosts: from bare hosts to a protected cloud in one
+ * playbook run.
+ */
 
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,32 +16,34 @@ import { type Hosts, sshKey, startHosts } from './hosts.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 const role = join(root, 'scripts/ansible');
-const work = mkdtempSync(join(tmpdir(), 'hostmonitor-ansible-'));
+const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-ansible-'));
 const controllers = ['h1', 'h2', 'h3'];
 const computes = ['h4', 'h5', 'h6'];
-const added = 'h7';
-const next = '99.0.0';
+const addedHost = 'h7';
+const nextVersion = '99.0.0';
 let hosts: Hosts;
-/** Ends OpenStack. */
-let stop = () => {};
-/** What OpenStack was told, a line each. */
-const told: string[] = [];
-/** The administrator's, which nobody else may have. */
+let stopOpenStack = () => {};
+/**
+ * The lines that the fake OpenStack prints: one at its start, and one for each credential or
+ * notification.
+ */
+const openStackLog: string[] = [];
+/** The OpenStack administrator's password, which must not reach any host. */
 const password = 'open-sesame';
 
 const env = {
 	ANSIBLE_CONFIG: join(role, 'ansible.cfg'),
-	ANSIBLE_HOME: work,
-	// Hosts of an earlier run had the same addresses, and connections outlive a play.
-	ANSIBLE_SSH_CONTROL_PATH_DIR: join(work, 'cp'),
-	// It refuses to run with any other.
+	ANSIBLE_HOME: workDir,
+	// SSH control connections outlive a playbook, and an earlier run's hosts had the same addresses.
+	ANSIBLE_SSH_CONTROL_PATH_DIR: join(workDir, 'cp'),
+	// Ansible refuses to run without a UTF-8 locale.
 	LC_ALL: 'C.UTF-8',
-	ANSIBLE_VAULT_PASSWORD_FILE: join(work, 'vault-password'),
+	ANSIBLE_VAULT_PASSWORD_FILE: join(workDir, 'vault-password'),
 	PATH: [join(root, '.cache/ansible/bin'), process.env['PATH']].join(delimiter),
 	PYTHONWARNINGS: 'ignore',
 };
 
-const named = (names: readonly string[]) => {
+const hostGroup = (names: readonly string[]) => {
 	const address = (name: string) => `10.77.0.${Number(name.slice(1)) + 1}`;
 	return {
 		hosts: Object.fromEntries(names.map((name) => [name, { ansible_host: address(name) }])),
@@ -50,25 +55,25 @@ interface Inventory {
 	readonly children: object;
 }
 
-/** As kolla-ansible calls groups and interfaces. */
-const kolla = (compute: readonly string[]): Inventory => {
+/** An inventory with kolla-ansible's names for groups and interfaces. */
+const kollaInventory = (compute: readonly string[]): Inventory => {
 	return {
 		vars: {
 			network_interface: 'host0',
 			hostmonitor_storage_interface: 'storage',
-			// Only the hosts have it.
+			// This path exists only on the test hosts, not on this machine.
 			ansible_python_interpreter: '/opt/python',
 		},
 		children: {
-			control: named(controllers),
-			compute: named(compute),
+			control: hostGroup(controllers),
+			compute: hostGroup(compute),
 			deployment: { hosts: { localhost: { ansible_connection: 'local' } } },
 		},
 	};
 };
 
-/** As openstack-ansible does. */
-const openstackAnsible = (compute: readonly string[]): Inventory => {
+/** An inventory with openstack-ansible's names. */
+const openstackAnsibleInventory = (compute: readonly string[]): Inventory => {
 	const bridge = (container_bridge: string, more = {}) => ({
 		network: { container_bridge, ...more },
 	});
@@ -83,46 +88,45 @@ const openstackAnsible = (compute: readonly string[]): Inventory => {
 			],
 		},
 		children: {
-			'shared-infra_hosts': named(controllers),
-			compute_hosts: named(compute),
+			'shared-infra_hosts': hostGroup(controllers),
+			compute_hosts: hostGroup(compute),
 			all_containers: { hosts: { 'h1-utility-container-5f1e': { ansible_host: '10.77.0.99' } } },
 		},
 	};
 };
 
-/** The operator's inventory, with ten variables at most. */
-function writeInventory(version: string, { vars, children }: Inventory = kolla(computes)) {
-	const ours = {
+/** Writes the operator's inventory, which should need ten variables at most. */
+function writeInventory(version: string, { vars, children }: Inventory = kollaInventory(computes)) {
+	const roleVars = {
 		ansible_user: 'root',
 		ansible_ssh_private_key_file: sshKey,
 		ansible_ssh_common_args: '-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null',
 		hostmonitor_consul: consulBinary(),
-		hostmonitor_package: join(work, `hostmonitor_${version}_amd64.deb`),
-		// Two hosts die within minutes here.
+		hostmonitor_package: join(workDir, `hostmonitor_${version}_amd64.deb`),
+		// These tests kill two hosts within minutes, which must not close the storm gate.
 		hostmonitor_config: { storm: { at_once: 3, per_hour: 10 } },
-		hostmonitor_clouds: join(work, 'clouds.yaml'),
+		hostmonitor_clouds: join(workDir, 'clouds.yaml'),
 		hostmonitor_admin: 'admin',
 	};
-	const all = { vars: { ...vars, ...ours }, children };
-	writeFileSync(join(work, 'inventory.yml'), JSON.stringify({ all }));
+	const all = { vars: { ...vars, ...roleVars }, children };
+	writeFileSync(join(workDir, 'inventory.yml'), JSON.stringify({ all }));
 }
 
-/** Runs the play. */
-async function play(...args: readonly string[]) {
-	const inventory = join(work, 'inventory.yml');
+async function runPlaybook(...args: readonly string[]) {
+	const inventory = join(workDir, 'inventory.yml');
 	const command = ['ansible-playbook', '-i', inventory, 'hostmonitor.yml', ...args];
-	const [file = '', ...rest] = hosts.commandBeside(...command);
+	const [file = '', ...rest] = hosts.commandOnBridge(...command);
 	return await execa(file, rest, { cwd: role, env, all: true, reject: false });
 }
 
-/** Hosts on which a play has changed something. */
-const changedIn = (all: string) =>
-	[...all.matchAll(/^(\w+) +: ok=\d+ +changed=[1-9]/gm)].map(([, host]) => host);
+/** Returns the hosts that the playbook's recap lists as changed. */
+const changedHosts = (output: string) =>
+	[...output.matchAll(/^(\w+) +: ok=\d+ +changed=[1-9]/gm)].map(([, host]) => host);
 
 before(async () => {
 	await execa(join(root, 'scripts/setup-ansible'));
-	for (const version of ['1.0.0', next]) {
-		const make = ['scripts/package.ts', '--fast', '--out', work, '--version', version];
+	for (const version of ['1.0.0', nextVersion]) {
+		const make = ['scripts/package.ts', '--fast', '--out', workDir, '--version', version];
 		await execa(process.execPath, ['--import', 'tsx', ...make], { cwd: root });
 	}
 	writeFileSync(env.ANSIBLE_VAULT_PASSWORD_FILE, 'vault');
@@ -132,10 +136,10 @@ before(async () => {
 		return { auth: { auth_url: 'http://10.77.0.1:5000', ...user, ...project } };
 	};
 	const clouds = { admin: cloudOf('admin'), nobody: cloudOf('nobody') };
-	writeFileSync(join(work, 'clouds.yaml'), JSON.stringify({ clouds }));
+	writeFileSync(join(workDir, 'clouds.yaml'), JSON.stringify({ clouds }));
 	hosts = await startHosts(7, 'bookworm');
 	await Promise.all(
-		[...controllers, ...computes, added].map((host) =>
+		[...controllers, ...computes, addedHost].map((host) =>
 			hosts.sh(
 				host,
 				`ip link add link host0 name storage type macvlan mode bridge
@@ -147,18 +151,18 @@ before(async () => {
 	);
 	await hosts.sh('h5', 'systemd-run -q --socket-property=ListenStream=5001 true');
 	const openstack = join(root, 'test/hosts/openstack-alone.ts');
-	const names = [password, ...computes, added];
+	const names = [password, ...computes, addedHost];
 	const start = [process.execPath, '--import', 'tsx', openstack, '10.77.0.1', ...names];
-	const [file = '', ...args] = hosts.commandBeside(...start);
+	const [file = '', ...args] = hosts.commandOnBridge(...start);
 	const running = execa(file, args, { cwd: root, reject: false });
-	stop = () => running.kill();
-	running.stdout.on('data', (chunk) => told.push(...String(chunk).trim().split('\n')));
-	await eventually(() => told.includes('listens'), { what: 'OpenStack listens' });
+	stopOpenStack = () => running.kill();
+	running.stdout.on('data', (chunk) => openStackLog.push(...String(chunk).trim().split('\n')));
+	await eventually(() => openStackLog.includes('listens'), { what: 'OpenStack listens' });
 });
 after(async () => {
-	stop();
+	stopOpenStack();
 	await hosts?.close();
-	rmSync(work, { recursive: true, force: true });
+	rmSync(workDir, { recursive: true, force: true });
 });
 
 test('the role is clean under ansible-lint', async () => {
@@ -167,12 +171,12 @@ test('the role is clean under ansible-lint', async () => {
 
 test('an inventory without our groups is an error', async () => {
 	writeInventory('1.0.0', { vars: {}, children: {} });
-	const { exitCode, all } = await play();
+	const { exitCode, all } = await runPlaybook();
 	assert.equal(exitCode, 2, all);
 	assert.match(all, /The inventory needs a group/);
 });
 
-const wrong = [
+const invalidVariables = [
 	[
 		'hostmonitor_storage_interface=br-stor',
 		/hostmonitor_storage_interface: h4 has no interface 'br-stor'/,
@@ -189,26 +193,29 @@ const wrong = [
 		/hostmonitor_config: another program has port 5001/,
 	],
 ] as const;
-for (const [variable, said] of wrong) {
-	test(`${variable} stops the play before it changes anything`, async () => {
+for (const [variable, expectedError] of invalidVariables) {
+	test(`${variable} stops the playbook before it changes anything`, async () => {
 		writeInventory('1.0.0');
-		const { exitCode, all } = await play('-e', variable);
+		const { exitCode, all } = await runPlaybook('-e', variable);
 		assert.equal(exitCode, 2, all);
-		assert.match(all.replaceAll(/\s+/g, ' ').replaceAll("''", "'"), said);
-		assert.deepEqual(changedIn(all), []);
+		assert.match(all.replaceAll(/\s+/g, ' ').replaceAll("''", "'"), expectedError);
+		assert.deepEqual(changedHosts(all), []);
 	});
 }
 
-/** Runs a play that has to end before it changes anything, since these hosts were not installed with its keys. */
-async function assertRefused(strangers: readonly string[], ...args: readonly string[]) {
-	const { exitCode, all } = await play(...args);
+/**
+ * Asserts that the playbook fails before it changes anything, because these hosts were not
+ * installed with its keys.
+ */
+async function assertRefused(foreignHosts: readonly string[], ...args: readonly string[]) {
+	const { exitCode, all } = await runPlaybook(...args);
 	assert.equal(exitCode, 2, all);
-	const named = [...all.matchAll(/\b(h\d)\s+has\s+\/etc\//g)].map(([, host]) => host);
-	assert.deepEqual([...new Set(named)], strangers, all);
-	assert.deepEqual(changedIn(all), []);
+	const listedHosts = [...all.matchAll(/\b(h\d)\s+has\s+\/etc\//g)].map(([, host]) => host);
+	assert.deepEqual([...new Set(listedHosts)], foreignHosts, all);
+	assert.deepEqual(changedHosts(all), []);
 }
 
-test('agents that somebody has configured by hand stop the play before it changes anything', async (t) => {
+test('agents that were configured by hand stop the playbook before it changes anything', async (t) => {
 	t.after(() => hosts.sh('h5', 'rm -r /etc/consul.d'));
 	await hosts.sh(
 		'h5',
@@ -217,23 +224,24 @@ test('agents that somebody has configured by hand stop the play before it change
 	await assertRefused(['h5']);
 });
 
-/** Runs the play to a good end; gives what it says. */
-async function playWell(...args: readonly string[]): Promise<string> {
-	const { exitCode, all } = await play(...args);
+/** Runs the playbook, asserts success, and returns its output. */
+async function runPlaybookOk(...args: readonly string[]): Promise<string> {
+	const { exitCode, all } = await runPlaybook(...args);
 	assert.equal(exitCode, 0, all);
 	return all;
 }
 
 const assertProtected = async (count: number) => {
 	const status = await hosts.sh('h2', 'hostmonitor status');
-	// Nova has that host before it is added. Once it is taken out, it is in its segment until somebody deletes it there.
-	const well = `^${count} of ${count} hosts are protected\\.\n(warning: .*${added}.* \\[(segment-host-\\w+|host-unmonitored)\\]\n)?\n`;
-	assert.match(status, new RegExp(well));
+	// A warning about the added host is allowed. Nova has that host before it is added, and after its
+	// removal it stays in its segment until an operator deletes it.
+	const expectedStatus = `^${count} of ${count} hosts are protected\\.\n(warning: .*${addedHost}.* \\[(segment-host-\\w+|host-unmonitored)\\]\n)?\n`;
+	assert.match(status, new RegExp(expectedStatus));
 };
 
 test('one command brings bare hosts to a protected cloud', async () => {
 	writeInventory('1.0.0');
-	await playWell();
+	await runPlaybookOk();
 	await assertProtected(3);
 });
 
@@ -241,95 +249,105 @@ test("with kolla-ansible's defaults, status says that a recovery erases disks", 
 	assert.match(await hosts.sh('h1', 'hostmonitor status'), /^vm_disks: local: /m);
 });
 
-test('each compute host says in the catalog that it reaches storage', async () => {
-	const ask =
+test('each compute host has passing reach checks for storage in the catalog', async () => {
+	const command =
 		'consul watch -http-addr unix:///run/consul/management.sock -type checks -service hostmonitor-reaches';
 	const allPass = async () =>
-		(await hosts.sh('h1', ask)).match(/"Status": "passing"/g)?.length === 2 * computes.length;
+		(await hosts.sh('h1', command)).match(/"Status": "passing"/g)?.length === 2 * computes.length;
 	await eventually(allPass, { timeoutMs: 120_000, everyMs: 1000, what: 'two checks of each host' });
 });
 
 test("the administrator's password is on no host, and the keys are in the vault", async () => {
 	const places = '/etc /root /run /tmp /var/cache /var/lib /var/log';
-	// As stdin, or the search would find itself.
+	// The password is passed on stdin, or the search would find its own command line.
 	const search = `read -r word; grep -rlsF "$word" ${places}; journalctl | grep -cF "$word" || true`;
 	for (const host of controllers) {
 		assert.equal(await hosts.sh(host, search, { input: `${password}\n` }), '0');
 	}
-	assert.match(readFileSync(join(work, 'hostmonitor.keys'), 'utf8'), /^\$ANSIBLE_VAULT;/);
+	assert.match(readFileSync(join(workDir, 'hostmonitor.keys'), 'utf8'), /^\$ANSIBLE_VAULT;/);
 });
 
 test('a cloud that was installed with other keys is left alone', async () => {
-	const keys = join(work, 'other.keys');
-	// As the guide packs the keys of an installation by hand.
+	const keys = join(workDir, 'other.keys');
+	// Packs the keys as the guide does for a manual installation.
 	const make = 'hostmonitor installer --role compute --keys /srv/keys h4 >/dev/null';
 	writeFileSync(keys, await hosts.sh('h1', `${make}; tar -cz -C /srv/keys . | base64`));
 	await assertRefused([...controllers, ...computes], '-e', `hostmonitor_keys=${keys}`);
 });
 
-test('a second run changes nothing, also by an inventory as openstack-ansible makes it', async () => {
-	writeInventory('1.0.0', openstackAnsible(computes));
-	assert.deepEqual(changedIn(await playWell()), []);
+test('a second run changes nothing, even with an inventory of openstack-ansible', async () => {
+	writeInventory('1.0.0', openstackAnsibleInventory(computes));
+	assert.deepEqual(changedHosts(await runPlaybookOk()), []);
 });
 
-test('a compute host is added by the same play, which touches no other', async () => {
-	writeInventory('1.0.0', kolla([...computes, added]));
-	// The first one makes the new host's tokens.
-	assert.deepEqual(changedIn(await playWell()), ['h1', added]);
+test('the same playbook adds a compute host, and changes no other compute host', async () => {
+	writeInventory('1.0.0', kollaInventory([...computes, addedHost]));
+	// The first controller changes too, because it creates the new host's tokens.
+	assert.deepEqual(changedHosts(await runPlaybookOk()), ['h1', addedHost]);
 	await assertProtected(4);
 });
 
-test('--check says what a changed variable would do: only what reads it is restarted', async () => {
+test('--check shows the effect of a changed variable: only the agents that use it are restarted', async () => {
 	const change = { confirm: '20s', agents: { networks: { storage: { port: 9320 } } } };
-	const all = await playWell('--check', '-e', JSON.stringify({ hostmonitor_config: change }));
-	assert.deepEqual(changedIn(all), [...controllers, ...computes, added]);
+	const all = await runPlaybookOk('--check', '-e', JSON.stringify({ hostmonitor_config: change }));
+	assert.deepEqual(changedHosts(all), [...controllers, ...computes, addedHost]);
 	assert.match(all, /differs: \/etc\/hostmonitor\/hostmonitor\.yaml/);
-	const said = new Set(all.match(/(start|restart|reload): [\w@]+/g));
-	assert.deepEqual([...said].sort(), ['reload: consul@management', 'restart: consul@storage']);
+	const serviceActions = new Set(all.match(/(start|restart|reload): [\w@]+/g));
+	assert.deepEqual([...serviceActions].sort(), [
+		'reload: consul@management',
+		'restart: consul@storage',
+	]);
 });
 
-test('a host that was shut down and left the inventory is forgotten', async () => {
-	await hosts.sh(added, 'systemctl --no-block poweroff');
-	const isLeaving = linePattern('held-by-leaving', undefined, added);
-	const hasLeft = async () => isLeaving.test(await hosts.sh('h1', 'hostmonitor status'));
-	await eventually(hasLeft, { timeoutMs: 60_000, everyMs: 1000, what: 'it has left' });
+test('a host that was shut down and removed from the inventory is forgotten', async () => {
+	await hosts.sh(addedHost, 'systemctl --no-block poweroff');
+	const leftLine = linePattern('held-by-leaving', undefined, addedHost);
+	const hasLeft = async () => leftLine.test(await hosts.sh('h1', 'hostmonitor status'));
+	await eventually(hasLeft, { timeoutMs: 60_000, everyMs: 1000, what: 'the host to have left' });
 	writeInventory('1.0.0');
-	assert.deepEqual(changedIn(await playWell()), ['h1']);
+	assert.deepEqual(changedHosts(await runPlaybookOk()), ['h1']);
 	await assertProtected(3);
 });
 
 test('a compute host whose power is cut is reported once', async () => {
 	await hosts.powerOff('h4');
-	await eventually(() => told.includes('STOPPED h4'), { timeoutMs: 90_000, what: 'the report' });
-	// Its controllers go on for as long as another report would take.
-	const isFollowed = async () => /finished/.test(await hosts.sh('h1', 'hostmonitor status'));
-	await eventually(isFollowed, {
+	await eventually(() => openStackLog.includes('STOPPED h4'), {
+		timeoutMs: 90_000,
+		what: 'the notification',
+	});
+	// Waiting for the end of the recovery leaves the controllers time for a duplicate notification.
+	const hasRecoveryFinished = async () =>
+		/finished/.test(await hosts.sh('h1', 'hostmonitor status'));
+	await eventually(hasRecoveryFinished, {
 		timeoutMs: 90_000,
 		everyMs: 1000,
 		what: 'the end of its recovery',
 	});
-	assert.deepEqual(told, ['listens', 'credential', 'STOPPED h4']);
+	assert.deepEqual(openStackLog, ['listens', 'credential', 'STOPPED h4']);
 });
 
-test('a host that dies during an upgrade is reported once the pause is over, and nobody else', async () => {
-	writeInventory(next);
-	const playing = play('--limit', 'all:!h4');
+test('a host that dies during an upgrade is reported once the pause is over, and no other host is', async () => {
+	writeInventory(nextVersion);
+	const playbookRun = runPlaybook('--limit', 'all:!h4');
 	const isPaused = async () => /ansible/.test(await hosts.sh('h2', 'hostmonitor status --json'));
 	await eventually(isPaused, { timeoutMs: 300_000, everyMs: 1000, what: 'the pause' });
 	await hosts.powerOff('h5');
-	const { exitCode, all } = await playing;
+	const { exitCode, all } = await playbookRun;
 	assert.notEqual(exitCode, 0, all);
 	assert.match(all, /To end it: hostmonitor resume ansible/);
-	assert.deepEqual(told, ['listens', 'credential', 'STOPPED h4']);
+	assert.deepEqual(openStackLog, ['listens', 'credential', 'STOPPED h4']);
 	await hosts.sh('h1', 'hostmonitor resume ansible --yes');
-	await eventually(() => told.includes('STOPPED h5'), { timeoutMs: 90_000, what: 'the report' });
-	assert.deepEqual(told, ['listens', 'credential', 'STOPPED h4', 'STOPPED h5']);
+	await eventually(() => openStackLog.includes('STOPPED h5'), {
+		timeoutMs: 90_000,
+		what: 'the notification',
+	});
+	assert.deepEqual(openStackLog, ['listens', 'credential', 'STOPPED h4', 'STOPPED h5']);
 });
 
-test('the same play goes back to the earlier package', async () => {
+test('the same playbook rolls back to the earlier package', async () => {
 	const installed = () => hosts.sh('h3', 'dpkg-query -W hostmonitor | cut -f 2');
-	assert.equal(await installed(), next);
+	assert.equal(await installed(), nextVersion);
 	writeInventory('1.0.0');
-	await playWell('--limit', 'all:!h4:!h5');
+	await runPlaybookOk('--limit', 'all:!h4:!h5');
 	assert.equal(await installed(), '1.0.0');
 });

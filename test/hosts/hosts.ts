@@ -1,4 +1,4 @@
-/** Real Debian hosts with systemd, as `scripts/hosts` boots them. */
+/** Starts and controls real Debian hosts with systemd, through `scripts/hosts`. */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { resolve } from 'node:path';
@@ -7,32 +7,32 @@ import { atExit, dyingWithParent } from '../harness/processes.ts';
 
 const script = resolve(import.meta.dirname, '../../scripts/hosts');
 
-/** Some hosts of one Debian: `h1`, `h2` and so on. */
+/** A set of hosts of one Debian release, named `h1`, `h2` and so on. */
 export interface Hosts {
-	/** Runs a shell's text there, and gives what it prints. A bad end throws. */
+	/** Runs a shell script on a host and returns its stdout. Throws if the script fails. */
 	sh(host: string, text: string, options?: { readonly input?: string }): Promise<string>;
-	/** Puts a file of this machine there. */
+	/** Copies a file from this machine to a host. */
 	copy(host: string, from: string, to: string): Promise<void>;
-	/** Cuts its power. */
+	/** Cuts the host's power, without a shutdown. */
 	powerOff(host: string): Promise<void>;
 	powerOn(host: string): Promise<void>;
-	/** Runs a file of this folder beside the hosts, at 10.77.0.1, until they end. */
-	beside(file: string): void;
-	/** What runs a command of this machine there. */
-	commandBeside(...command: readonly string[]): string[];
+	/** Runs a TypeScript file of this folder on the hosts' bridge, at 10.77.0.1, until `close`. */
+	startOnBridge(file: string): void;
+	/** Returns a command line that runs a command of this machine on the hosts' bridge. */
+	commandOnBridge(...command: readonly string[]): string[];
 	close(): Promise<void>;
 }
 
-/** The key with which root of each host lets us in. */
+/** The private SSH key that root on each host accepts. */
 export const sshKey = resolve(import.meta.dirname, '../../.cache/hosts/key');
 
-/** Boots them, and ends them with this process at the latest. */
+/** Boots the hosts. They are stopped by `close`, or at the latest when this process exits. */
 export async function startHosts(count: number, suite: 'bookworm' | 'trixie'): Promise<Hosts> {
 	const env = { HOSTS_SUITE: suite, HOSTS_NET: `${suite}-${process.pid}` };
-	const down = atExit(() => execaSync(script, ['down'], { env }));
+	const cancelAtExit = atExit(() => execaSync(script, ['down'], { env }));
 	await execa(script, ['up', String(count)], { env, timeout: 600_000 });
-	const run = (host: string, text: string, more = {}) =>
-		execa(script, ['exec', host, 'sh', '-c', text], { env, timeout: 300_000, ...more });
+	const run = (host: string, text: string, execOptions = {}) =>
+		execa(script, ['exec', host, 'sh', '-c', text], { env, timeout: 300_000, ...execOptions });
 	const programs: ChildProcess[] = [];
 	return {
 		sh: async (host, text, options = {}) => (await run(host, text, options)).stdout,
@@ -41,20 +41,20 @@ export async function startHosts(count: number, suite: 'bookworm' | 'trixie'): P
 		},
 		powerOff: async (host) => void (await execa(script, ['kill', host], { env })),
 		powerOn: async (host) => void (await execa(script, ['start', host], { env })),
-		beside: (file) => {
+		startOnBridge: (file) => {
 			const path = resolve(import.meta.dirname, file);
 			const run = [script, 'exec', '0', process.execPath, '--import', 'tsx', path];
 			const [command = '', ...args] = dyingWithParent(run);
 			programs.push(spawn(command, args, { env: { ...process.env, ...env }, stdio: 'inherit' }));
 		},
-		commandBeside: (...command) => {
+		commandOnBridge: (...command) => {
 			const settings = Object.entries(env).map(([name, value]) => `${name}=${value}`);
 			return ['env', ...settings, script, 'exec', '0', ...command];
 		},
 		close: async () => {
-			for (const one of programs) one.kill();
+			for (const program of programs) program.kill();
 			await execa(script, ['down'], { env });
-			down();
+			cancelAtExit();
 		},
 	};
 }

@@ -1,4 +1,4 @@
-/** An embedded Masakari at the address where real hosts reach their bridge. It runs until it is killed. */
+/** Runs an embedded Masakari on the bridge address of the real test hosts, until it is killed. */
 
 import { startMasakariApi } from '../harness/masakari/api.ts';
 

@@ -1,6 +1,9 @@
 /**
- * The smallest OpenStack, as a process of its own for a network that the tests are not in: an embedded Masakari without
- * a segment, and what Keystone and Nova say to hostmonitor. Arguments: ADDRESS PASSWORD HOST…
+ * A minimal fake OpenStack: an embedded Masakari without a segment, and the Keystone and Nova calls
+ * that hostmonitor uses. It is a separate process because it runs in another network namespace than
+ * the tests.
+ *
+ * Arguments: ADDRESS PASSWORD HOST…
  */
 
 import { randomUUID } from 'node:crypto';
@@ -11,12 +14,12 @@ import { faultAnswer } from '../harness/masakari/answers.ts';
 import { startMasakariApi } from '../harness/masakari/api.ts';
 
 const [address = '', password = '', ...hosts] = process.argv.slice(2);
-/** What users may do, by name; all have the same password. */
+/** The role of each user. All users have the same password. */
 const roles = new Map([
 	['admin', 'admin'],
 	['nobody', 'member'],
 ]);
-/** Names of users, by token. */
+/** User names by token. */
 const tokens = new Map<unknown, string>();
 const credentials: { readonly id: string; readonly name: string; readonly secret: string }[] = [];
 
@@ -31,32 +34,36 @@ const masakari = await startMasakariApi({
 		return { project: '', forbidden: roles.get(user) === 'admin' ? [] : forbidden };
 	},
 });
-// A row that changes is told of again.
+// The event fires again whenever a row is updated. Only new rows are printed.
 masakari.on('notification', ({ host, payload, updatedAt }) => {
 	if (updatedAt === null) console.log(`${payload['event']} ${host.name}`);
 });
 
-/** What a request's body has there, as text. */
-const at = (value: unknown, ...keys: readonly string[]): string =>
+/** Returns the value at this path of a request body, as a string. */
+const textAt = (value: unknown, ...keys: readonly string[]): string =>
 	String(keys.reduce((inner, key) => Object(inner)[key], value));
 
-/** Whose password or application credential this is. */
+/** Returns the user whose password or application credential is in this body. */
 function userOf(body: unknown): string | undefined {
 	const identity = ['auth', 'identity'];
-	const [user, own] = [
+	const [userPath, credentialPath] = [
 		[...identity, 'password', 'user'],
 		[...identity, 'application_credential'],
 	];
-	if (at(body, ...identity, 'methods') === 'password') {
-		return at(body, ...user, 'password') === password ? at(body, ...user, 'name') : undefined;
+	if (textAt(body, ...identity, 'methods') === 'password') {
+		return textAt(body, ...userPath, 'password') === password
+			? textAt(body, ...userPath, 'name')
+			: undefined;
 	}
 	const isKnown = credentials.some(
-		({ id, secret }) => id === at(body, ...own, 'id') && secret === at(body, ...own, 'secret'),
+		({ id, secret }) =>
+			id === textAt(body, ...credentialPath, 'id') &&
+			secret === textAt(body, ...credentialPath, 'secret'),
 	);
 	return isKnown ? 'admin' : undefined;
 }
 
-function issued(user: string) {
+function tokenResponse(user: string) {
 	const time = (ms: number) => new Date(Date.now() + ms).toISOString().replace('Z', '000Z');
 	const times = { issued_at: time(0), expires_at: time(3_600_000) };
 	const catalog = catalogOf(masakari.url, `http://${address}:5000/v2.1`);
@@ -69,11 +76,11 @@ async function answer({ method, url = '', headers }: IncomingMessage, body: unkn
 		const [user, token] = [userOf(body), randomUUID()];
 		if (user === undefined) return { status: 401, value: {} };
 		tokens.set(token, user);
-		return { status: 201, value: issued(user), token };
+		return { status: 201, value: tokenResponse(user), token };
 	}
 	const user = tokens.get(headers['x-auth-token']);
 	if (user === undefined) return { status: 401, value: {} };
-	if (pathname === '/v3/auth/tokens') return { status: 200, value: issued(user) };
+	if (pathname === '/v3/auth/tokens') return { status: 200, value: tokenResponse(user) };
 	if (pathname === '/v2.1/os-services') {
 		const state = { status: 'enabled', state: 'up', forced_down: false };
 		const services = hosts.map((host, id) => {
@@ -82,11 +89,11 @@ async function answer({ method, url = '', headers }: IncomingMessage, body: unkn
 		return { status: 200, value: { services } };
 	}
 	if (method === 'POST') {
-		const own = ['application_credential'];
-		const made = { id: randomUUID(), name: at(body, ...own, 'name') };
-		credentials.push({ ...made, secret: at(body, ...own, 'secret') });
+		const credentialPath = ['application_credential'];
+		const created = { id: randomUUID(), name: textAt(body, ...credentialPath, 'name') };
+		credentials.push({ ...created, secret: textAt(body, ...credentialPath, 'secret') });
 		console.log('credential');
-		return { status: 201, value: { application_credential: made } };
+		return { status: 201, value: { application_credential: created } };
 	}
 	const found = credentials.filter(({ name }) => name === searchParams.get('name'));
 	return { status: 200, value: { application_credentials: found } };

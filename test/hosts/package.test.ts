@@ -1,4 +1,6 @@
-/** What `npm run package` makes, on real Debian hosts: it installs, upgrades and goes. */
+/**
+ * Tests on real Debian hosts that the packages of `npm run package` install, upgrade and uninstall.
+ */
 
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -13,31 +15,34 @@ import { eventually } from '../harness/eventually.ts';
 import { inTurn } from '../partition/partition.ts';
 import { type Hosts, startHosts } from './hosts.ts';
 
-const packages = mkdtempSync(join(tmpdir(), 'hostmonitor-packages-'));
-const next = '99.0.0';
+const packagesDir = mkdtempSync(join(tmpdir(), 'hostmonitor-packages-'));
+const nextVersion = '99.0.0';
 
 before(async () => {
 	const script = resolve(import.meta.dirname, '../../scripts/package.ts');
-	const make = (...args: readonly string[]) =>
-		execa(process.execPath, ['--import', 'tsx', script, '--fast', '--out', packages, ...args]);
-	await make('--version', '1.0.0');
-	await make('--version', next);
+	const buildPackages = (...args: readonly string[]) =>
+		execa(process.execPath, ['--import', 'tsx', script, '--fast', '--out', packagesDir, ...args]);
+	await buildPackages('--version', '1.0.0');
+	await buildPackages('--version', nextVersion);
 });
-after(() => rmSync(packages, { recursive: true, force: true }));
+after(() => rmSync(packagesDir, { recursive: true, force: true }));
 
-const deb = (version: string) => join(packages, `hostmonitor_${version}_amd64.deb`);
-const rpm = (version: string) => join(packages, `hostmonitor-${version}-1.x86_64.rpm`);
+const deb = (version: string) => join(packagesDir, `hostmonitor_${version}_amd64.deb`);
+const rpm = (version: string) => join(packagesDir, `hostmonitor-${version}-1.x86_64.rpm`);
 
-/** Where package managers and systemd keep notes of their own, and where these tests do. */
-const notes =
+/**
+ * Paths that are not compared: the state of package managers and systemd, and the files of these
+ * tests.
+ */
+const ignoredPaths =
 	'/proc /sys /run /tmp /srv /root/.rpmdb /var/log /var/cache/apt /var/cache/debconf /var/cache/ldconfig ' +
 	'/var/lib/apt /var/lib/dpkg /var/lib/rpm /var/lib/systemd';
 
-/** Everything else on a host's disk, and its users. */
-const everything = `find / -xdev \\( -path ${notes.replaceAll(' ', ' -o -path ')} \\) -prune -o -print | sort
+/** A shell command that lists all other files on a host, and its users and groups. */
+const listSystemState = `find / -xdev \\( -path ${ignoredPaths.replaceAll(' ', ' -o -path ')} \\) -prune -o -print | sort
 	cat /etc/passwd /etc/group`;
 
-/** One controller of a cloud with one cable; its agent is that of the packaged unit. */
+/** A single controller with a single network interface. Its agent runs in the packaged unit. */
 const configuration = `
 networks:
   management: { http_addr: "unix:///run/consul/management.sock" }
@@ -48,14 +53,17 @@ metrics_dir: /srv/metrics
 agents: { controllers: 1, tls: false, networks: { management: { interface: host0 } } }
 `;
 
-/** Runs the installed command all the time, and says how often each answer came, errors included. */
-const sampling = `while [ ! -e /tmp/enough ]; do hostmonitor --version 2>&1 || echo "ended with $?"; done |
+/**
+ * A shell loop that keeps running the installed command, and counts each run of equal outputs,
+ * including errors.
+ */
+const versionLoop = `while [ ! -e /tmp/enough ]; do hostmonitor --version 2>&1 || echo "ended with $?"; done |
 	uniq -c >/tmp/answers`;
 
 for (const [turn, suite] of (['bookworm', 'trixie'] as const).entries()) {
 	describe(`on Debian ${suite}`, inTurn(turn, 2), () => {
 		let hosts: Hosts;
-		let clean: string;
+		let initialState: string;
 		const sh = (text: string) => hosts.sh('h1', text);
 		const install = async (version: string) => {
 			await hosts.copy('h1', deb(version), '/srv/hostmonitor.deb');
@@ -64,13 +72,13 @@ for (const [turn, suite] of (['bookworm', 'trixie'] as const).entries()) {
 			);
 		};
 		const assertClean = async () =>
-			assert.deepEqual((await sh(everything)).split('\n'), clean.split('\n'));
+			assert.deepEqual((await sh(listSystemState)).split('\n'), initialState.split('\n'));
 		const mainPid = () => sh('systemctl show -P MainPID consul@management');
 
 		before(async () => {
 			hosts = await startHosts(2, suite);
-			hosts.beside('masakari-beside-hosts.ts');
-			clean = await sh(everything);
+			hosts.startOnBridge('masakari-beside-hosts.ts');
+			initialState = await sh(listSystemState);
 		});
 		after(() => hosts?.close());
 
@@ -86,25 +94,29 @@ for (const [turn, suite] of (['bookworm', 'trixie'] as const).entries()) {
 			await assert.rejects(sh('hostmonitor status'), /management/, 'no agent answers yet');
 		});
 
-		test("the packaged unit's agent runs the checks, with the Node that the package brings", async () => {
+		test("the agent of the packaged unit runs the checks with the package's own Node", async () => {
 			await hosts.copy('h1', consulBinary(), '/usr/bin/consul');
 			await hosts.sh('h1', 'chmod 755 /usr/bin/consul; cat >/etc/hostmonitor/hostmonitor.yaml', {
 				input: configuration,
 			});
-			// As consul.d/monitoring/README.md has it for node_exporter's directory.
+			// These are the permissions that consul.d/monitoring/README.md gives node_exporter's
+			// directory.
 			await sh('mkdir /srv/metrics; chgrp consul /srv/metrics; chmod g+w /srv/metrics');
 			await sh(`hostmonitor render --role controller --out /etc/consul.d
 				chgrp -R consul /etc/consul.d
 				systemctl enable --now consul@management`);
-			const controllers = async () =>
+			const countControllers = async () =>
 				Object.keys(JSON.parse(await sh('hostmonitor status --json')).controllers).length;
-			await eventually(controllers, { timeoutMs: 60_000, what: "the controller's view in KV" });
-			const told = () => sh('cat /srv/metrics/hostmonitor-pipeline.prom');
-			const isTold = async () => (await told()).includes('\nhostmonitor_build_info{');
-			await eventually(isTold, { timeoutMs: 60_000, what: 'numbers for node_exporter' });
+			await eventually(countControllers, {
+				timeoutMs: 60_000,
+				what: "the controller's view in KV",
+			});
+			const readMetrics = () => sh('cat /srv/metrics/hostmonitor-pipeline.prom');
+			const hasMetrics = async () => (await readMetrics()).includes('\nhostmonitor_build_info{');
+			await eventually(hasMetrics, { timeoutMs: 60_000, what: 'metrics for node_exporter' });
 		});
 
-		test('the journal says what is decided and done, once, and nothing while all is well', async () => {
+		test('the journal has each decision and action once, and nothing while all hosts are healthy', async () => {
 			const agent = '-node h2 -datacenter management -bind 10.77.0.3 -retry-join 10.77.0.2';
 			await hosts.copy('h2', consulBinary(), '/usr/bin/consul');
 			await hosts.sh(
@@ -113,18 +125,19 @@ for (const [turn, suite] of (['bookworm', 'trixie'] as const).entries()) {
 				systemd-run -q /usr/bin/consul agent ${agent} -data-dir /srv/consul`,
 			);
 			const status = () => sh('hostmonitor status');
-			const isWell = async () => (await status()).startsWith('1 of 1 hosts are protected.');
-			await eventually(isWell, { timeoutMs: 60_000, what: 'a protected host' });
+			const isProtected = async () => (await status()).startsWith('1 of 1 hosts are protected.');
+			await eventually(isProtected, { timeoutMs: 60_000, what: 'a protected host' });
 			const since = await sh('date +%s');
 			const journal = () => sh(`journalctl -t hostmonitor -o cat --since @${since}`);
 
 			await hosts.powerOff('h2');
-			const isOver = async () => (await journal()).includes(words.recovery('finished'));
-			await eventually(isOver, { timeoutMs: 120_000, what: 'the end of a recovery' });
+			const hasRecoveryFinished = async () =>
+				(await journal()).includes(words.recovery('finished'));
+			await eventually(hasRecoveryFinished, { timeoutMs: 120_000, what: 'the end of a recovery' });
 			const lines = (await journal())
 				.replaceAll(/[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/g, 'UUID')
 				.split('\n');
-			// Whoever looks in time sees it run, too.
+			// The status `running` is logged only if a cycle happens to see it.
 			assert.deepEqual(
 				lines.filter((line) => !line.startsWith(words.recovery('running'))),
 				[
@@ -135,12 +148,12 @@ for (const [turn, suite] of (['bookworm', 'trixie'] as const).entries()) {
 			);
 		});
 
-		test('an upgrade replaces the command at once, and it works all the time', async () => {
+		test('an upgrade replaces the command atomically, so that it works throughout', async () => {
 			const pid = await mainPid();
 			const command = '/usr/lib/hostmonitor/scripts/hostmonitor.code.js';
 			await sh(`sed -i 's/"${manifest.version}"/"0.0.0"/' ${command}`);
-			await sh(`rm -f /tmp/enough; systemd-run -q --unit=sampling sh -c '${sampling}'`);
-			await install(next);
+			await sh(`rm -f /tmp/enough; systemd-run -q --unit=sampling sh -c '${versionLoop}'`);
+			await install(nextVersion);
 			await sh(
 				'hostmonitor --version; touch /tmp/enough; while systemctl -q is-active sampling; do sleep 0.1; done',
 			);
@@ -152,10 +165,10 @@ for (const [turn, suite] of (['bookworm', 'trixie'] as const).entries()) {
 			assert.equal(await sh('cat /etc/hostmonitor/hostmonitor.yaml'), configuration.trimEnd());
 		});
 
-		test('whoever removes it hears which agents still try to run it', async () => {
-			const said = await sh('apt-get remove -y hostmonitor 2>&1');
+		test('removing the package lists the agent files that still refer to it', async () => {
+			const output = await sh('apt-get remove -y hostmonitor 2>&1');
 			assert.match(
-				said,
+				output,
 				/dead hosts are not recovered any more.*\s+\/etc\/consul\.d\/management\/hostmonitor\.json/,
 			);
 		});
@@ -167,10 +180,10 @@ for (const [turn, suite] of (['bookworm', 'trixie'] as const).entries()) {
 			await assertClean();
 		});
 
-		test('the .rpm installs, upgrades and goes as well', async () => {
+		test('the .rpm installs, upgrades and uninstalls as well', async () => {
 			await hosts.copy('h1', rpm('1.0.0'), '/srv/old.rpm');
-			await hosts.copy('h1', rpm(next), '/srv/next.rpm');
-			// Debian's rpm knows nothing of what dpkg has installed.
+			await hosts.copy('h1', rpm(nextVersion), '/srv/next.rpm');
+			// On Debian, rpm cannot see the dependencies that dpkg has installed.
 			await sh('rpm --nodeps -i /srv/old.rpm');
 			assert.equal(await sh('stat -c %U:%G /etc/hostmonitor'), 'root:consul');
 			await sh('echo "# ours" >>/etc/hostmonitor/hostmonitor.yaml');

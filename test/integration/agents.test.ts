@@ -1,4 +1,4 @@
-/** What hostmonitor relies on in Consul's agents themselves. */
+/** Tests the behaviour of Consul's agents on which hostmonitor relies. */
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -13,40 +13,40 @@ import { openSharedCloud } from './shared-cloud.ts';
 
 const consulD = resolve(import.meta.dirname, '../../consul.d');
 
-test('a living agent answers a knock, a hung one is silent, a dead one is refused (I1)', async () => {
+test('a probe is answered by a running agent, times out on a hung one, and is refused for a dead one (I1)', async () => {
 	const { cloud } = await openSharedCloud();
 	const agents = cloud.computes.map((host) => host.agent('tenant'));
 	const [first = assert.fail(), second = assert.fail()] = agents;
 	const { signal } = new AbortController();
-	const probes = () => Promise.all(agents.map(({ address }) => probe(`${address}:8311`, signal)));
-	// An agent that gets no processor for half a second is silent, too.
-	const untilKnocks = (expected: readonly string[]) =>
-		eventually(async () => isDeepStrictEqual(await probes(), expected), { what: `${expected}` });
-	await untilKnocks(['answered', 'answered']);
+	const probeAll = () => Promise.all(agents.map(({ address }) => probe(`${address}:8311`, signal)));
+	// Retries, because the probe of an agent that gets no CPU for half a second times out, too.
+	const untilProbeResults = (expected: readonly string[]) =>
+		eventually(async () => isDeepStrictEqual(await probeAll(), expected), { what: `${expected}` });
+	await untilProbeResults(['answered', 'answered']);
 	first.pause();
 	await second.kill();
-	await untilKnocks(['silent', 'refused']);
+	await untilProbeResults(['silent', 'refused']);
 	first.resume();
-	await untilKnocks(['answered', 'refused']);
+	await untilProbeResults(['answered', 'refused']);
 });
 
-test('an agent ends with 0 if it left, and at no other end: its unit restarts it by that (I4)', async () => {
+test('an agent exits with 0 only if it left gracefully, and its unit restarts it in all other cases (I4)', async () => {
 	const { cloud, controller } = await openSharedCloud();
 	const unit = readFileSync(resolve(consulD, 'systemd/consul@.service'), 'utf8').split('\n');
 	for (const line of ['Restart=always', 'RestartPreventExitStatus=0']) {
 		assert.ok(unit.includes(line), line);
 	}
 	const interrupt = async (agent: Agent) => {
-		process.kill(agent.pid ?? assert.fail('it runs'), 'SIGINT');
+		process.kill(agent.pid ?? assert.fail('the agent is not running'), 'SIGINT');
 		await eventually(() => agent.pid === undefined);
 	};
-	const ends = {
+	const waysToStop = {
 		management: { end: (agent: Agent) => agent.leave(), exitCode: 0, status: 'left' },
 		tenant: { end: interrupt, exitCode: 0, status: 'left' },
 		storage: { end: (agent: Agent) => agent.stop(), exitCode: 1, status: 'failed' },
 	};
 	await Promise.all(
-		Object.entries(ends).map(async ([network, { end, exitCode, status }]) => {
+		Object.entries(waysToStop).map(async ([network, { end, exitCode, status }]) => {
 			const agent = cloud.host('compute-1').agent(network);
 			await end(agent);
 			assert.equal(agent.exitCode, exitCode, network);
@@ -56,13 +56,13 @@ test('an agent ends with 0 if it left, and at no other end: its unit restarts it
 	);
 });
 
-test('Consul finds the files of consul.d valid', async () => {
-	const own = resolve(import.meta.dirname, 'data-dir.json');
+test('consul validate accepts the files of consul.d', async () => {
+	const dataDirConfig = resolve(import.meta.dirname, 'data-dir.json');
 	const roles = [['server.json', 'hostmonitor.json'], ['client.json']];
 	for (const network of ['management', 'tenant', 'storage']) {
 		for (const files of roles) {
 			const paths = files.map((file) => resolve(consulD, network, file));
-			await execa(consulBinary(), ['validate', own, ...paths]);
+			await execa(consulBinary(), ['validate', dataDirConfig, ...paths]);
 		}
 	}
 });

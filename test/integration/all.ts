@@ -1,4 +1,5 @@
-/** Every integration test in one process, on the real clusters that they share. */
+/** Runs all integration tests in one process, so that they share their real clusters. */
+
 import { readdirSync } from 'node:fs';
 
 const files = readdirSync(import.meta.dirname).sort();

@@ -1,4 +1,4 @@
-/** The checks of the service `hostmonitor` on real networks, with a Masakari that answers. */
+/** Tests the checks of the service `hostmonitor` on real clusters, with a working Masakari. */
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
@@ -6,7 +6,7 @@ import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { wellTexts } from '../../handlers/lib/report/check-output.ts';
 import { wellText } from '../fixtures/findings.ts';
 import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
-import { openSharedCloud, type SharedCloud, storedAt } from './shared-cloud.ts';
+import { openSharedCloud, readKey, type SharedCloud } from './shared-cloud.ts';
 
 describe('checks', () => {
 	let shared: SharedCloud;
@@ -19,22 +19,22 @@ describe('checks', () => {
 	});
 	after(() => masakari?.close());
 
-	const check = async (name: string) => {
+	const runCheck = async (name: string) => {
 		const { exitCode, stdout, stderr } = await shared.run(`checks/${name}`, [], config);
 		assert.equal(stderr, '', 'a check logs nothing');
 		return { exitCode, text: stdout };
 	};
 
-	test('pass with one line that says how much they watch', async () => {
-		assert.deepEqual(await check('pipeline'), { exitCode: 0, text: wellText(2) });
-		assert.deepEqual(await check('masakari'), {
+	test('pass with one line that says how much they monitor', async () => {
+		assert.deepEqual(await runCheck('pipeline'), { exitCode: 0, text: wellText(2) });
+		assert.deepEqual(await runCheck('masakari'), {
 			exitCode: 0,
 			text: wellTexts.masakari(2, 1, true),
 		});
 		assert.deepEqual(masakari.notifications, []);
 	});
 
-	test('name each value that does not parse, and leave it as it is (I8)', async () => {
+	test('name each value that does not parse, and leave it unchanged (I8)', async () => {
 		const keys = [
 			'paused',
 			'maintenance/compute-1',
@@ -46,29 +46,29 @@ describe('checks', () => {
 			'networks/tenant',
 		];
 		for (const key of keys) await shared.kv.put(key, '{"version":1');
-		const before = await Promise.all(keys.map((key) => storedAt(shared, key)));
-		const { exitCode, text } = await check('pipeline');
+		const before = await Promise.all(keys.map((key) => readKey(shared, key)));
+		const { exitCode, text } = await runCheck('pipeline');
 		assert.equal(exitCode, 2, text);
 		for (const key of keys) assert.match(text, linePattern('key-unreadable', 2, key));
-		assert.deepEqual(await Promise.all(keys.map((key) => storedAt(shared, key))), before);
+		assert.deepEqual(await Promise.all(keys.map((key) => readKey(shared, key))), before);
 		await shared.kv.clear();
 	});
 
-	test('say which network cannot be read, and leave its snapshot as it is (I5)', async () => {
-		await check('pipeline');
-		const before = await storedAt(shared, 'networks/storage');
+	test('name a network that cannot be read, and leave its snapshot unchanged (I5)', async () => {
+		await runCheck('pipeline');
+		const before = await readKey(shared, 'networks/storage');
 		const agent = shared.controller.agent('storage');
 		agent.pause();
-		const { exitCode, text } = await check('pipeline').finally(agent.resume);
+		const { exitCode, text } = await runCheck('pipeline').finally(agent.resume);
 		assert.equal(exitCode, 2, text);
 		assert.match(text, linePattern('network-unreadable', 2, 'storage'));
 		assert.match(text, / within \d+ ms/);
-		assert.deepEqual(await storedAt(shared, 'networks/storage'), before);
+		assert.deepEqual(await readKey(shared, 'networks/storage'), before);
 	});
 
-	test('say that nothing is decided while the hub does not answer', async () => {
+	test('report that nothing is decided while the hub does not respond', async () => {
 		shared.hub.pause();
-		const { exitCode, text } = await check('pipeline').finally(shared.hub.resume);
+		const { exitCode, text } = await runCheck('pipeline').finally(shared.hub.resume);
 		assert.equal(exitCode, 2, text);
 		assert.match(text, linePattern('hub-silent', 2));
 	});

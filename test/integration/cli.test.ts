@@ -1,11 +1,14 @@
-/** The operator's command on a real controller; what each command says is in `test/unit/`. */
+/**
+ * Tests the `hostmonitor` command on a real controller. The output of each subcommand is tested in
+ * `test/unit/`.
+ */
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
 import { reasons } from '../../handlers/lib/messages/reasons.ts';
-import { startGateProxy } from '../fixtures/clusters/gate-proxy.ts';
+import { startBarrierProxy } from '../fixtures/clusters/gate-proxy.ts';
 import { manyHosts } from '../fixtures/clusters/many-hosts.ts';
 import { literally } from '../fixtures/findings.ts';
 import { hostNames } from '../fixtures/memory/world.ts';
@@ -24,34 +27,37 @@ describe('hostmonitor', () => {
 	});
 	after(() => masakari?.close());
 
-	/** Runs the command as an operator does, and gives what it says where it ends like this. */
-	const says = async (exitCode: number, argv: string, file = config) => {
-		const ran = await shared.run('scripts/hostmonitor', argv.split(' '), file);
-		assert.equal(ran.exitCode, exitCode, ran.all);
-		return exitCode === 0 ? ran.stdout : ran.stderr;
+	/** Runs the command and asserts its exit code. Returns stdout on success, otherwise stderr. */
+	const runCli = async (exitCode: number, argv: string, file = config) => {
+		const result = await shared.run('scripts/hostmonitor', argv.split(' '), file);
+		assert.equal(result.exitCode, exitCode, result.all);
+		return exitCode === 0 ? result.stdout : result.stderr;
 	};
 
-	test('says who is protected, and why not while recoveries are paused', async () => {
+	test('status shows how many hosts are protected, and that none is while recoveries are paused', async () => {
 		assert.match(
-			await says(0, 'status'),
+			await runCli(0, 'status'),
 			/^0 of 2 hosts are protected\.\nwarning: .* \[no-controller-works\]/,
 		);
 		await shared.run('checks/pipeline', [], config);
-		assert.match(await says(0, 'status'), /^2 of 2 hosts are protected\.\n/);
-		await says(0, 'pause --name night --reason switch');
-		assert.match(await says(0, 'status'), /^0 of 2 .*\n.*hostmonitor resume night.* \[paused\]$/m);
-		assert.deepEqual(Object.keys(JSON.parse(await says(0, 'status --json')).paused), ['night']);
-		assert.equal(await says(0, 'resume'), 'Ended: night.');
+		assert.match(await runCli(0, 'status'), /^2 of 2 hosts are protected\.\n/);
+		await runCli(0, 'pause --name night --reason switch');
+		assert.match(
+			await runCli(0, 'status'),
+			/^0 of 2 .*\n.*hostmonitor resume night.* \[paused\]$/m,
+		);
+		assert.deepEqual(Object.keys(JSON.parse(await runCli(0, 'status --json')).paused), ['night']);
+		assert.equal(await runCli(0, 'resume'), 'Ended: night.');
 	});
 
-	test('refuses to recover a host that lives, and explains what would be if it died', async () => {
-		const refusal = await says(65, 'recover compute-1 --reason x');
+	test('refuses to recover a running host, and explains what would happen if it died', async () => {
+		const refusal = await runCli(65, 'recover compute-1 --reason x');
 		assert.match(refusal, /^hostmonitor: compute-1 lives: .*\nNothing was changed\.$/);
-		const explained = await says(0, 'explain compute-1');
+		const explained = await runCli(0, 'explain compute-1');
 		assert.match(explained, /^If it died now: recovered after 30s\.$/m);
 	});
 
-	test('status --watch goes on until it is interrupted', async () => {
+	test('status --watch runs until it is interrupted', async () => {
 		const script = new URL('../../dist/scripts/hostmonitor.js', import.meta.url).pathname;
 		const watching = execa(process.execPath, [script, 'status', '--watch', '--config', config]);
 		const [first] = await once(watching.stdout, 'data');
@@ -61,7 +67,7 @@ describe('hostmonitor', () => {
 	});
 
 	test('validate --online reads every network, the KV and Masakari', async () => {
-		const online = await says(0, 'validate --online');
+		const online = await runCli(0, 'validate --online');
 		assert.match(
 			online,
 			/^ {2}storage: agent controller-1, hosts 2 up, 0 down, 0 left, 0 unknown$/m,
@@ -74,15 +80,15 @@ describe('hostmonitor', () => {
 	const addressOf = ([host, network]: readonly [host: string, network: string]) => ({
 		http_addr: shared.cloud.host(host).agent(network).http,
 	});
-	for (const [what, tenant, storage, because] of [
+	for (const [what, tenant, storage, expectedError] of [
 		[
-			'stand for each other',
+			'of two networks are swapped',
 			['controller-1', 'storage'],
 			['controller-1', 'tenant'],
 			literally(reasons.foreignAgent('tenant')),
 		],
 		[
-			'are of two hosts',
+			'belong to different hosts',
 			['controller-1', 'tenant'],
 			['compute-1', 'storage'],
 			/compute-1.* \[agent-names-differ\]$/m,
@@ -94,36 +100,42 @@ describe('hostmonitor', () => {
 				tenant: addressOf(tenant),
 				storage: addressOf(storage),
 			};
-			assert.match(await says(69, 'validate --online', shared.configure({ networks })), because);
+			assert.match(
+				await runCli(69, 'validate --online', shared.configure({ networks })),
+				expectedError,
+			);
 		});
 	}
 
 	test('status of a thousand hosts fits on a screen if one is down', async (t) => {
 		const names = hostNames(1000);
 		const { cloud, controller, kv } = await openSharedCloud();
-		const many = await startMasakariApi({ hosts: names });
-		t.after(() => many.close());
+		const largeMasakari = await startMasakariApi({ hosts: names });
+		t.after(() => largeMasakari.close());
 		const networks: Record<string, object> = {};
 		for (const network of cloud.networks) {
-			const proxy = await startGateProxy(controller.agent(network).http, manyHosts(names));
+			const proxy = await startBarrierProxy(controller.agent(network).http, manyHosts(names));
 			t.after(() => proxy.close());
 			networks[network] = { http_addr: proxy.http };
 		}
 		t.after(() => kv.clear());
-		const file = shared.configure({ networks, masakari: { endpoint: many.url, auth: 'none' } });
+		const file = shared.configure({
+			networks,
+			masakari: { endpoint: largeMasakari.url, auth: 'none' },
+		});
 		await shared.run('checks/pipeline', [], file);
-		const text = await says(0, 'status', file);
+		const text = await runCli(0, 'status', file);
 		assert.match(text, /^999 of 1000 hosts are protected\.\n(warning|critical): .*\bn001\b/);
 		assert.match(text, /^storage +999 +1 /m);
 		assert.ok(text.split('\n').length <= 24, text);
 	});
 
-	test('status says that nobody is protected if no agent answers', async () => {
-		const away = (port: number) => ({ http_addr: `http://127.0.0.1:${port}` });
-		const networks = { management: away(1), tenant: away(2), storage: away(3) };
-		const unreachable = shared.configure({ networks });
-		const silent =
+	test('status fails, and says that protection is unknown, if no agent responds', async () => {
+		const closedPort = (port: number) => ({ http_addr: `http://127.0.0.1:${port}` });
+		const networks = { management: closedPort(1), tenant: closedPort(2), storage: closedPort(3) };
+		const unreachableConfig = shared.configure({ networks });
+		const expectedMessage =
 			/^hostmonitor: nobody can tell from here who is protected: the hub cannot be read\n.*refused/;
-		assert.match(await says(69, 'status', unreachable), silent);
+		assert.match(await runCli(69, 'status', unreachableConfig), expectedMessage);
 	});
 });

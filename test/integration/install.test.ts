@@ -1,4 +1,7 @@
-/** A controller as an operator installs it: rendered agents on unix sockets, with certificates and ACLs. */
+/**
+ * Tests a controller as an operator installs it: rendered agents on unix sockets, with certificates
+ * and ACLs.
+ */
 
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -21,25 +24,25 @@ describe('an installation by hostmonitor render', () => {
 	const node = 'controller-1.example.org';
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-install-'));
 	const agents: Agent[] = [];
-	/** By network and what it is for. */
+	/** Token secrets, by network and description. */
 	const tokens: Record<string, Record<string, string>> = {};
-	const ran: Ran[] = [];
-	let release = () => {};
+	const results: Ran[] = [];
+	let releaseNumber = () => {};
 
 	const tokenOf = (network: string, name: string) => tokens[network]?.[name] ?? assert.fail(name);
 	const agentOf = (network: string) =>
 		agents.find((agent) => agent.network === network) ?? assert.fail(network);
-	const fileWith = (name: string, content: string) => {
+	const writeFile = (name: string, content: string) => {
 		const file = join(dir, name);
 		writeFileSync(file, content, { mode: 0o600 });
 		return file;
 	};
 
-	/** hostmonitor.yaml, with the file of a token for each network that has one. */
+	/** Writes a hostmonitor.yaml with these token files, and returns its path. */
 	const configure = (
 		name: string,
 		tokenFiles: Readonly<Record<string, string>> = {},
-		more = {},
+		overrides = {},
 	) => {
 		const entries = networks.map((network) => {
 			const http_addr = `unix://${join(dir, network)}.sock`;
@@ -47,7 +50,7 @@ describe('an installation by hostmonitor render', () => {
 			return [network, { http_addr, ...(token_file && { token_file }) }];
 		});
 		const service_token_file = tokenFiles['service'];
-		return fileWith(
+		return writeFile(
 			name,
 			JSON.stringify({
 				networks: Object.fromEntries(entries),
@@ -58,37 +61,39 @@ describe('an installation by hostmonitor render', () => {
 					directory: join(dir, 'consul.d'),
 					...(service_token_file && { service_token_file }),
 				},
-				...more,
+				...overrides,
 			}),
 		);
 	};
 	const run = async (bundle: string, config: string, ...args: readonly string[]) => {
 		const env = { CONSUL_BIN: consulBinary() };
-		const ended = await runBundle(bundle, [...args, '--config', config], 'null', env);
-		ran.push(ended);
-		return ended;
+		const result = await runBundle(bundle, [...args, '--config', config], 'null', env);
+		results.push(result);
+		return result;
 	};
 	const render = async (config: string) => {
-		const bundles = [
+		const bundleArgs = [
 			'--prefix',
 			resolve(import.meta.dirname, '../../dist'),
 			'--node',
 			process.execPath,
 		];
-		const to = ['--out', join(dir, 'consul.d'), '--certificates', join(dir, 'ca')];
-		const args = ['render', '--role', 'controller', ...to, ...bundles];
+		const outputArgs = ['--out', join(dir, 'consul.d'), '--certificates', join(dir, 'ca')];
+		const args = ['render', '--role', 'controller', ...outputArgs, ...bundleArgs];
 		const { exitCode, all } = await run('scripts/hostmonitor', config, ...args);
 		assert.equal(exitCode, 0, all);
 	};
 
-	/** Runs what `render --acl` prints for one network, and keeps the tokens that this makes. */
+	/** Runs the commands that `render --acl` prints for one network, and records the new tokens. */
 	const makeTokens = async (network: string, commands: string) => {
 		const agent = agentOf(network);
-		const secrets = (text: string) =>
+		const parseSecrets = (text: string) =>
 			[...text.matchAll(/^SecretID: +(\S+)\nDescription: +(.+)$/gm)].map(
-				([, id = '', what = '']) => [what, id],
+				([, id = '', description = '']) => [description, id],
 			);
-		const [[, root = ''] = []] = secrets(await eventually(() => agent.consul('acl', 'bootstrap')));
+		const [[, root = ''] = []] = parseSecrets(
+			await eventually(() => agent.consul('acl', 'bootstrap')),
+		);
 		const env = {
 			PATH: `${dirname(consulBinary())}:/usr/bin:/bin`,
 			NODE: node,
@@ -96,9 +101,9 @@ describe('an installation by hostmonitor render', () => {
 		};
 		const script = commands.replace(/^consul acl bootstrap$/m, '');
 		const { stdout } = await execa('sh', ['-e'], { input: script, env, extendEnv: false });
-		tokens[network] = { root, ...Object.fromEntries(secrets(stdout)) };
+		tokens[network] = { root, ...Object.fromEntries(parseSecrets(stdout)) };
 	};
-	/** One request as the owner of this token. */
+	/** Sends one request with this token, and returns the HTTP status. */
 	const send = async (network: string, method: string, path: string, token: string, body = '') => {
 		const headers = { 'x-consul-token': token };
 		const answer = await fetch(agentOf(network).http + path, { method, headers, body });
@@ -107,7 +112,7 @@ describe('an installation by hostmonitor render', () => {
 
 	before(async () => {
 		const { number, release: free } = await claimNumber();
-		release = free;
+		releaseNumber = free;
 		const mark = `${process.pid}-${number}`;
 		atExit(() => killMarked(mark));
 		const config = configure('first.yaml');
@@ -116,7 +121,7 @@ describe('an installation by hostmonitor render', () => {
 			const address = hostAddress(position, number, 1);
 			const http = `addresses { http = "unix://${join(dir, network)}.sock ${address}" }`;
 			const acl = 'acl { enabled = true default_policy = "deny" enable_token_persistence = true }';
-			const soon = 'performance { raft_multiplier = 1 }';
+			const fastRaft = 'performance { raft_multiplier = 1 }';
 			const agent = createAgent({
 				node,
 				network,
@@ -124,7 +129,7 @@ describe('an installation by hostmonitor render', () => {
 				http: `${address}:${8500 + 10 * position}`,
 				dir: join(dir, 'data', network),
 				mark,
-				args: ['-config-dir', join(dir, 'consul.d', network), '-hcl', `${http} ${acl} ${soon}`],
+				args: ['-config-dir', join(dir, 'consul.d', network), '-hcl', `${http} ${acl} ${fastRaft}`],
 			});
 			agents.push(agent);
 			await agent.start();
@@ -136,20 +141,20 @@ describe('an installation by hostmonitor render', () => {
 	});
 	after(async () => {
 		await Promise.all(agents.map((agent) => agent.kill()));
-		release();
+		releaseNumber();
 		rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
 	});
 
-	/** The configuration with every token where the printed text says. */
-	const usual = () => {
+	/** Writes the tokens to files as `render --acl` instructs, and returns their paths. */
+	const writeTokenFiles = () => {
 		const files = networks.map((network) => {
-			return [network, fileWith(`${network}.token`, tokenOf(network, `hostmonitor of ${node}`))];
+			return [network, writeFile(`${network}.token`, tokenOf(network, `hostmonitor of ${node}`))];
 		});
-		const service = fileWith('service.token', tokenOf('management', 'service hostmonitor'));
+		const service = writeFile('service.token', tokenOf('management', 'service hostmonitor'));
 		return { ...Object.fromEntries(files), service };
 	};
 
-	test('watches and check run with the tokens whose commands it prints', async () => {
+	test('watches and checks work with the tokens that render --acl creates', async () => {
 		for (const network of networks) {
 			const root = tokenOf(network, 'root');
 			for (const [kind, name] of [
@@ -160,7 +165,7 @@ describe('an installation by hostmonitor render', () => {
 				assert.equal(await send(network, 'PUT', `/v1/agent/token/${kind}`, root, body), 200);
 			}
 		}
-		await render(configure('hostmonitor.yaml', usual()));
+		await render(configure('hostmonitor.yaml', writeTokenFiles()));
 		for (const network of networks) {
 			const root = tokenOf(network, 'root');
 			assert.equal(await send(network, 'PUT', '/v1/agent/reload', root), 200);
@@ -184,9 +189,9 @@ describe('an installation by hostmonitor render', () => {
 		});
 	});
 
-	test('a check with no news stays for its time, and rests if a snapshot changes all the time', async () => {
-		const own = mkdtempSync(join(dir, 'again-'));
-		const config = configure('again.yaml', usual(), { cache_dir: own });
+	test('a check with unchanged output runs for its full time, and limits its cycles if a snapshot keeps changing', async () => {
+		const cacheDir = mkdtempSync(join(dir, 'again-'));
+		const config = configure('again.yaml', writeTokenFiles(), { cache_dir: cacheDir });
 		const { stdout } = await run('checks/pipeline', config);
 		const headers = { 'x-consul-token': tokenOf('management', 'root') };
 		await eventually(async () => {
@@ -194,70 +199,85 @@ describe('an installation by hostmonitor render', () => {
 			const checks = (await answer.json()) as Record<string, { readonly Output: string }>;
 			return checks['hostmonitor-pipeline']?.Output === `${stdout}\n` || undefined;
 		});
-		const begun = performance.now();
-		let isOver = false;
-		const ended = run('checks/pipeline', config, '--for', '2s').finally(() => {
-			isOver = true;
+		const startedAt = performance.now();
+		let hasExited = false;
+		const result = run('checks/pipeline', config, '--for', '2s').finally(() => {
+			hasExited = true;
 		});
 		const kv = openHubKv(agentOf('management').http, () => tokenOf('management', 'root'));
 		const snapshot = (await kv.get('networks/management'))?.text ?? assert.fail();
-		const looks = new Set([readLastObservation(own)]);
-		// The same value is no change to Consul.
-		for (let i = 0; !isOver; i++) {
+		const observationTimes = new Set([readLastObservation(cacheDir)]);
+		// Consul ignores a write of the same value, so a space is added every other time.
+		for (let i = 0; !hasExited; i++) {
 			await kv.put('networks/management', snapshot + ' '.repeat(i % 2));
-			looks.add(readLastObservation(own));
+			observationTimes.add(readLastObservation(cacheDir));
 		}
-		assert.equal((await ended).stdout, stdout);
-		assert.ok(performance.now() - begun > 2000, 'it ended before its time');
-		// The one before, the first, the one that a change brought, and the last. A timer may end a moment early.
-		assert.ok(looks.size <= 7, `${looks.size} looks`);
+		assert.equal((await result).stdout, stdout);
+		assert.ok(performance.now() - startedAt > 2000, 'the check exited early');
+		// Expected: the previous run's cycle, the first, the one after a change, and the last. The
+		// limit is higher because a timer may fire slightly early.
+		assert.ok(observationTimes.size <= 7, `${observationTimes.size} cycles`);
 	});
 
-	test('a check with no news looks again as soon as a network has another critical node', async () => {
-		// Below a prefix of its own no handler's writes wake it.
-		const own = mkdtempSync(join(dir, 'own-'));
+	test('a check with unchanged output runs a cycle as soon as another node becomes critical', async () => {
+		// With a KV prefix of its own, the check is not woken by the handlers' writes.
+		const cacheDir = mkdtempSync(join(dir, 'own-'));
 		const files = networks.map((network) => {
-			return [network, fileWith(`root.${network}`, tokenOf(network, 'root'))];
+			return [network, writeFile(`root.${network}`, tokenOf(network, 'root'))];
 		});
-		const tokenFiles = { ...usual(), ...Object.fromEntries(files) };
-		const config = configure('own.yaml', tokenFiles, { cache_dir: own, kv_prefix: 'own' });
-		// What the first runs write are changes, too.
+		const tokenFiles = { ...writeTokenFiles(), ...Object.fromEntries(files) };
+		const config = configure('own.yaml', tokenFiles, { cache_dir: cacheDir, kv_prefix: 'own' });
+		// The writes of the first runs would count as changes, too.
 		for (let i = 0; i < 2; i++) await run('checks/pipeline', config);
-		const before = readLastObservation(own);
-		const ended = run('checks/pipeline', config, '--for', '100s');
-		await eventually(() => readLastObservation(own) !== before);
-		// Only a look reads the configuration, and time alone brings no look while all is quiet.
+		const before = readLastObservation(cacheDir);
+		const result = run('checks/pipeline', config, '--for', '100s');
+		await eventually(() => readLastObservation(cacheDir) !== before);
+		// Only a cycle reads the configuration, and time alone starts no cycle while nothing happens.
+		// So the error proves that one ran.
 		rmSync(config);
 		const Check = { CheckID: 'serfHealth', Name: 'gossip', Status: 'critical' };
 		const node = JSON.stringify({ Node: 'n1', Address: '127.0.0.9', Check });
 		const root = tokenOf('storage', 'root');
 		assert.equal(await send('storage', 'PUT', '/v1/catalog/register', root, node), 200);
-		assert.match((await ended).stdout, /own\.yaml: there is no configuration/);
+		assert.match((await result).stdout, /own\.yaml: there is no configuration/);
 	});
 
-	test('whoever borrows the agent’s own token writes nothing, and no controller another’s view', async () => {
+	test('the agent’s default token cannot write, and a controller cannot write another’s view', async () => {
 		const put = (key: string, token: string) =>
 			send('management', 'PUT', `/v1/kv/hostmonitor/${key}`, token, '{}');
-		const own = tokenOf('management', `hostmonitor of ${node}`);
+		const controllerToken = tokenOf('management', `hostmonitor of ${node}`);
 		assert.equal(await put('paused', ''), 403);
-		assert.equal(await put('controllers/controller-2', own), 403);
-		assert.equal(await put('maintenance/n1', own), 200);
+		assert.equal(await put('controllers/controller-2', controllerToken), 403);
+		assert.equal(await put('maintenance/n1', controllerToken), 200);
 	});
 
-	/** A configuration whose token for storage has these rules alone. */
-	const withRules = async (name: string, rules: readonly string[]) => {
+	/** Returns a configuration whose token for storage has only these ACL rules. */
+	const configWithRules = async (name: string, rules: readonly string[]) => {
 		const agent = agentOf('storage');
-		const as = `-token=${tokenOf('storage', 'root')}`;
-		await agent.consul('acl', 'policy', 'create', as, '-name', name, '-rules', rules.join('\n'));
-		const made = await agent.consul('acl', 'token', 'create', as, '-policy-name', name);
-		const secret = /SecretID: +(\S+)/.exec(made)?.[1] ?? assert.fail(made);
-		return configure(`${name}.yaml`, { ...usual(), storage: fileWith(`${name}.token`, secret) });
+		const tokenArg = `-token=${tokenOf('storage', 'root')}`;
+		await agent.consul(
+			'acl',
+			'policy',
+			'create',
+			tokenArg,
+			'-name',
+			name,
+			'-rules',
+			rules.join('\n'),
+		);
+		const created = await agent.consul('acl', 'token', 'create', tokenArg, '-policy-name', name);
+		const secret = /SecretID: +(\S+)/.exec(created)?.[1] ?? assert.fail(created);
+		return configure(`${name}.yaml`, {
+			...writeTokenFiles(),
+			storage: writeFile(`${name}.token`, secret),
+		});
 	};
-	const reading = (...what: string[]) => what.map((one) => `${one}_prefix "" { policy = "read" }`);
+	const readOnlyRules = (...resources: string[]) =>
+		resources.map((resource) => `${resource}_prefix "" { policy = "read" }`);
 
-	test('a network of which a token does not show everything cannot be read (I5)', async () => {
-		const config = await withRules('no-nodes', [
-			...reading('service', 'agent'),
+	test('a network counts as unreadable if ACLs hide some of its nodes (I5)', async () => {
+		const config = await configWithRules('no-nodes', [
+			...readOnlyRules('service', 'agent'),
 			'operator = "read"',
 		]);
 		const { exitCode, stdout } = await run('checks/pipeline', config);
@@ -266,30 +286,34 @@ describe('an installation by hostmonitor render', () => {
 		assert.match(stdout, literally(reasons.trimmedByAcl));
 	});
 
-	test('with the policy of 0.1.0 a network is read, its server is no host, and the missing right is named', async () => {
-		const config = await withRules('earlier', reading('node', 'service', 'agent'));
+	test('with the policy of 0.1.0 a network is read, its server is not taken for a host, and the missing permission is named', async () => {
+		const config = await configWithRules('earlier', readOnlyRules('node', 'service', 'agent'));
 		const { stdout } = await run('scripts/hostmonitor', config, 'validate', '--online');
 		assert.match(stdout, /storage: agent controller-1\S*, hosts 0 up/);
 		assert.match(stdout, /warning: .*storage.* \[raft-refused\]$/m);
 	});
 
-	test('validate --online fails with a token that only reads', async () => {
-		const management = fileWith('reads.token', tokenOf('management', 'agents default'));
-		const config = configure('reads.yaml', { ...usual(), management });
+	test('validate --online fails with a read-only token', async () => {
+		const management = writeFile('reads.token', tokenOf('management', 'agents default'));
+		const config = configure('reads.yaml', { ...writeTokenFiles(), management });
 		const { stderr } = await run('scripts/hostmonitor', config, 'validate', '--online');
 		assert.match(stderr, /\[session-refused\]\n.*lock.*\[write-refused\]/);
 	});
 
-	test('a token file that is not there is named', async () => {
-		const config = configure('none.yaml', { ...usual(), storage: '/none.token' });
-		const ended = await run('handlers/aggregate-hosts', config);
-		assert.match(lineOf(ended, 78).message, /\/none\.token: the token cannot be read/);
+	test('a missing token file is named in the error', async () => {
+		const config = configure('none.yaml', { ...writeTokenFiles(), storage: '/none.token' });
+		const result = await run('handlers/aggregate-hosts', config);
+		assert.match(lineOf(result, 78).message, /\/none\.token: the token cannot be read/);
 	});
 
 	test('no token is in KV, in a log or in an output (I7)', async () => {
 		const kv = openHubKv(agentOf('management').http, () => tokenOf('management', 'root'));
 		const values = (await kv.all()).map(({ key, text }) => key + text);
-		const texts = [...values, ...agents.map((agent) => agent.logs()), ...ran.map(({ all }) => all)];
+		const texts = [
+			...values,
+			...agents.map((agent) => agent.logs()),
+			...results.map(({ all }) => all),
+		];
 		for (const [network, byName] of Object.entries(tokens)) {
 			for (const [name, secret] of Object.entries(byName)) {
 				assert.ok(!texts.some((text) => text.includes(secret)), `${name} of ${network}`);

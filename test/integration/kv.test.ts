@@ -1,4 +1,4 @@
-/** The model's KV and a real agent are given the same operations, and must say the same. */
+/** Runs the same operations on the simulator's KV and on a real agent, and compares the results. */
 
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
@@ -21,11 +21,11 @@ const openReal = (prefix: string): Kv =>
 	openKv(openConsul({ httpAddr, tls: {} }, new AbortController().signal), prefix);
 
 const key = fc.constantFrom('lock', 'hosts/a');
-const which = fc.constantFrom('current', 'stale', 'none');
+const indexKind = fc.constantFrom('current', 'stale', 'none');
 const session = fc.nat(1);
 const operation = fc.oneof(
-	fc.record({ do: fc.constant('cas'), key, which }),
-	fc.record({ do: fc.constant('delete-cas'), key, which }),
+	fc.record({ do: fc.constant('cas'), key, which: indexKind }),
+	fc.record({ do: fc.constant('delete-cas'), key, which: indexKind }),
 	fc.record({ do: fc.constant('acquire'), key, session }),
 	fc.record({ do: fc.constant('release'), key, session }),
 	fc.record({ do: fc.constant('create'), session, behavior: fc.constantFrom('delete', 'release') }),
@@ -35,7 +35,11 @@ const operation = fc.oneof(
 		do: fc.constant('transact'),
 		parts: fc.array(
 			fc.oneof(
-				fc.record({ verb: fc.constantFrom('cas', 'delete-cas', 'check-index'), key, which }),
+				fc.record({
+					verb: fc.constantFrom('cas', 'delete-cas', 'check-index'),
+					key,
+					which: indexKind,
+				}),
 				fc.record({ verb: fc.constant('check-not-exists'), key }),
 				fc.record({ verb: fc.constant('check-session'), key, session }),
 			),
@@ -46,8 +50,11 @@ const operation = fc.oneof(
 type Operation = typeof operation extends fc.Arbitrary<infer T> ? T : never;
 type Part = Extract<Operation, { parts: unknown }>['parts'][number];
 
-/** Either side behind one face; session numbers and indexes are translated to its own. */
-function createSide(kv: Kv | AtOnce, value: () => string) {
+/**
+ * Wraps either KV in one interface. Session numbers and relative indexes in an operation are
+ * translated to that KV's own ids and indexes.
+ */
+function createAdapter(kv: Kv | AtOnce, value: () => string) {
 	const sessions = new Map<number, string>();
 	const idOf = (n: number) => sessions.get(n) ?? '00000000-0000-0000-0000-000000000000';
 	const indexOf = async (k: string, kind: string) => {
@@ -73,8 +80,8 @@ function createSide(kv: Kv | AtOnce, value: () => string) {
 		}
 		if ('behavior' in op) {
 			const behavior = op.behavior === 'delete' ? 'delete' : 'release';
-			const terms = { name: 'model', ttlSeconds: 60, behavior } as const;
-			sessions.set(op.session, await kv.createSession(terms));
+			const sessionOptions = { name: 'model', ttlSeconds: 60, behavior } as const;
+			sessions.set(op.session, await kv.createSession(sessionOptions));
 			return 'created';
 		}
 		if ('which' in op) {
@@ -105,46 +112,62 @@ function createSide(kv: Kv | AtOnce, value: () => string) {
 
 const ttlSeconds = 10;
 
-/** What becomes of what sessions hold that nobody renews, beside one that is renewed; `pass` lets time go on. */
-async function expire(kv: Kv | AtOnce, seconds: () => number, pass: () => Promise<void>) {
+/**
+ * Lets two sessions expire while a third is renewed. Returns the state afterwards, and the seconds
+ * after which each expired.
+ */
+async function expireSessions(
+	kv: Kv | AtOnce,
+	nowSeconds: () => number,
+	advanceTime: () => Promise<void>,
+) {
 	const create = (behavior: 'delete' | 'release') =>
 		kv.createSession({ name: 'x', ttlSeconds, behavior });
-	const begin = seconds();
-	const held = [
+	const startedAt = nowSeconds();
+	const expiringLocks = [
 		{ key: 'lock', id: await create('delete') },
 		{ key: 'hosts/a', id: await create('release') },
 	];
-	const kept = { key: 'hosts/b', id: await create('delete') };
-	for (const { key, id } of [...held, kept]) assert.equal(await kv.acquire(key, 'v', id), true);
+	const renewedLock = { key: 'hosts/b', id: await create('delete') };
+	for (const { key, id } of [...expiringLocks, renewedLock])
+		assert.equal(await kv.acquire(key, 'v', id), true);
 	const holder = async (key: string) => (await kv.read(key))?.Session;
-	const ended: number[] = [];
-	for (const { key, id } of held) {
+	const expirySeconds: number[] = [];
+	for (const { key, id } of expiringLocks) {
 		while ((await holder(key)) === id) {
-			assert.equal(await kv.renewSession(kept.id), true);
-			await pass();
+			assert.equal(await kv.renewSession(renewedLock.id), true);
+			await advanceTime();
 		}
-		ended.push(seconds() - begin);
+		expirySeconds.push(nowSeconds() - startedAt);
 	}
 	const stateOf = async (key: string) => {
 		const entry = await kv.read(key);
-		return entry && [entry.Value, entry.Session === kept.id];
+		return entry && [entry.Value, entry.Session === renewedLock.id];
 	};
-	const refusal = (id: string) =>
+	const tryAcquire = (id: string) =>
 		Promise.resolve()
 			.then(() => kv.acquire('lock', 'w', id))
 			.catch(() => 'refused');
-	const said = {
+	const results = {
 		state: [await stateOf('lock'), await stateOf('hosts/a'), await stateOf('hosts/b')],
-		renewed: await Promise.all([...held, kept].map(({ id }) => kv.renewSession(id))),
-		acquired: await Promise.all(held.map(({ id }) => refusal(id))),
-		// No lock-delay: whoever is alive may have it at once.
-		free: [await kv.acquire('lock', 'w', kept.id), await kv.acquire('hosts/a', 'w', kept.id)],
+		renewed: await Promise.all(
+			[...expiringLocks, renewedLock].map(({ id }) => kv.renewSession(id)),
+		),
+		acquired: await Promise.all(expiringLocks.map(({ id }) => tryAcquire(id))),
+		// There is no lock-delay, so a live session can acquire the keys at once.
+		free: [
+			await kv.acquire('lock', 'w', renewedLock.id),
+			await kv.acquire('hosts/a', 'w', renewedLock.id),
+		],
 	};
-	return { said, ended };
+	return { results, expirySeconds };
 }
 
-/** What a snapshot holds comes back as it was; what is written later is newer than all before it. */
-async function checkRestored(kv: Kv | AtOnce, save: () => Promise<() => Promise<void>>) {
+/**
+ * Asserts that a restore brings back the saved keys, indexes and sessions, and that a later write
+ * gets a higher index than any before the restore.
+ */
+async function assertRestores(kv: Kv | AtOnce, save: () => Promise<() => Promise<void>>) {
 	const indexOf = async (k: string) => (await kv.read(k))?.ModifyIndex ?? 0;
 	const id = await kv.createSession({ name: 'x', ttlSeconds: 60, behavior: 'delete' });
 	assert.equal(await kv.acquire('lock', 'held', id), true);
@@ -164,25 +187,25 @@ async function checkRestored(kv: Kv | AtOnce, save: () => Promise<() => Promise<
 	assert.ok((await indexOf('hosts/a')) > newest);
 }
 
-describe('the model of KV', () => {
+describe("the simulator's KV", () => {
 	before(async () => {
 		httpAddr = (await openSharedCloud()).hub.http;
 	});
 
-	// Most of the second is waiting.
-	describe('beside each other', { concurrency: true }, () => {
-		test('says what a real agent says, whatever it is asked', async () => {
+	// The second test mostly waits, so both run concurrently.
+	describe('in concurrent tests', { concurrency: true }, () => {
+		test('returns the same results as a real agent for any sequence of operations', async () => {
 			let run = 0;
 			const property = fc.asyncProperty(
 				fc.array(operation, { minLength: 5, maxLength: 40 }),
-				async (all) => {
+				async (sequence) => {
 					let written = 0;
-					const model = createSide(
+					const model = createAdapter(
 						createVirtualKv(() => {}),
 						() => `v${written}`,
 					);
-					const real = createSide(openReal(`model-${run++}`), () => `v${written}`);
-					for (const op of all) {
+					const real = createAdapter(openReal(`model-${run++}`), () => `v${written}`);
+					for (const op of sequence) {
 						written++;
 						assert.deepEqual(await model.do(op), await real.do(op), JSON.stringify(op));
 						assert.deepEqual(await model.state(), await real.state(), JSON.stringify(op));
@@ -192,33 +215,34 @@ describe('the model of KV', () => {
 			await fc.assert(property, { numRuns: 20 });
 		});
 
-		test('ends sessions as a real agent does: after their TTL, with what they hold', async () => {
+		test('expires sessions as a real agent does: after their TTL, deleting or releasing their keys', async () => {
 			const time = new Timeline(1);
-			const model = await expire(
+			const model = await expireSessions(
 				createExpiringKv(time, () => true),
 				() => time.time,
 				() => time.play(time.time + 0.5),
 			);
-			const real = await expire(
+			const real = await expireSessions(
 				openReal('expiry'),
 				() => performance.now() / 1000,
 				() => sleep(500),
 			);
-			assert.deepEqual(model.said, real.said);
-			assert.deepEqual(real.said.renewed, [false, false, true]);
-			for (const seconds of [...model.ended, ...real.ended]) assert.ok(seconds >= ttlSeconds);
-			for (const seconds of model.ended) assert.ok(seconds <= 2 * ttlSeconds + 0.5);
+			assert.deepEqual(model.results, real.results);
+			assert.deepEqual(real.results.renewed, [false, false, true]);
+			for (const seconds of [...model.expirySeconds, ...real.expirySeconds])
+				assert.ok(seconds >= ttlSeconds);
+			for (const seconds of model.expirySeconds) assert.ok(seconds <= 2 * ttlSeconds + 0.5);
 		});
 	});
 
 	test('restores a snapshot as a real agent does: keys, indexes and held locks', async () => {
 		const model = createVirtualKv(() => {});
-		await checkRestored(model, async () => {
+		await assertRestores(model, async () => {
 			const restore = model.save();
 			return async () => restore();
 		});
 		const url = `${httpAddr}/v1/snapshot`;
-		await checkRestored(openReal('restored'), async () => {
+		await assertRestores(openReal('restored'), async () => {
 			const body = await (await fetch(url)).arrayBuffer();
 			return async () => assert.ok((await fetch(url, { method: 'PUT', body })).ok);
 		});

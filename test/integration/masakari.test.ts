@@ -1,4 +1,7 @@
-/** checks/masakari on real agents, beside a Masakari 22 behind uWSGI. */
+/**
+ * Tests checks/masakari on real agents, with an embedded Masakari that imitates release 22 behind
+ * uWSGI.
+ */
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -21,10 +24,10 @@ before(async () => {
 });
 after(() => api?.close());
 
-const noDate = linePattern('clock-unknown', 1);
+const clockUnknownLine = linePattern('clock-unknown', 1);
 
-/** Runs the check, in this mode. */
-async function check(mode = 'act') {
+/** Runs the check with this `mode` setting. */
+async function runCheck(mode = 'act') {
 	const { run, configure } = await openSharedCloud();
 	return run(
 		'checks/masakari',
@@ -33,30 +36,30 @@ async function check(mode = 'act') {
 	);
 }
 
-test('checks/masakari asks once whether we may notify, and keeps the answer without a secret (I7)', async () => {
+test('checks/masakari tests the permission to notify once, and stores the result without a secret (I7)', async () => {
 	const { run, configure, kv } = await openSharedCloud();
 	const config = configure({ masakari: { endpoint: api.url, auth: 'none' } });
 	for (const _ of [1, 2]) {
 		const { exitCode, stdout, stderr } = await run('checks/masakari', [], config);
 		assert.deepEqual([exitCode, stderr], [1, ''], stdout);
-		assert.match(stdout, noDate);
+		assert.match(stdout, clockUnknownLine);
 	}
 	assert.equal(api.calls.filter(isProbe).length, 1);
-	const [kept, ...more] = await kv.all();
-	assert.deepEqual([kept?.key, more], ['right-to-notify', []]);
+	const [entry, ...otherEntries] = await kv.all();
+	assert.deepEqual([entry?.key, otherEntries], ['right-to-notify', []]);
 	assert.match(
-		kept?.text ?? '',
+		entry?.text ?? '',
 		/^\{"version":1,"answers":\{"[0-9a-f]{16}":\{"asked_at":\d+,"refusal":null,/,
 	);
 });
 
-test('a user who may read and not notify is critical before any host dies, but not in mode observe', async () => {
+test('a user who may read but not notify is critical before any host dies, except in mode observe', async () => {
 	caller = { project: 'service', forbidden: ['notifications:create'] };
-	const { exitCode, stdout } = await check();
+	const { exitCode, stdout } = await runCheck();
 	assert.equal(exitCode, 2);
 	assert.match(stdout, linePattern('masakari-refuses', 2, 'openstack role add'));
-	const asked = api.calls.length;
-	assert.equal((await check('observe')).exitCode, 1);
-	assert.equal(api.calls.slice(asked).filter(isProbe).length, 0);
+	const callsBefore = api.calls.length;
+	assert.equal((await runCheck('observe')).exitCode, 1);
+	assert.equal(api.calls.slice(callsBefore).filter(isProbe).length, 0);
 	caller = { project: 'service' };
 });

@@ -1,6 +1,7 @@
 /**
- * The guide by hand on real hosts that run other things: a Consul of the operator's own, and a VLAN beside its bond.
- * Storage's agents answer on https. Then all keys are replaced, and a controller. Each test goes on from the last.
+ * Follows the manual installation guide on real hosts that already run other things: the operator's
+ * own Consul, and a VLAN on top of a bond. The storage agents use https. Afterwards all keys and
+ * one controller are replaced. Each test continues from the previous one.
  */
 
 import assert from 'node:assert/strict';
@@ -17,10 +18,10 @@ import { type Hosts, sshKey, startHosts } from '../hosts/hosts.ts';
 import { inTurn } from '../partition/partition.ts';
 
 const root = resolve(import.meta.dirname, '../..');
-const work = mkdtempSync(join(tmpdir(), 'hostmonitor-living-'));
+const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-living-'));
 const controllers = ['h1', 'h3', 'h4'];
 const compute = 'h2';
-const all = [...controllers, compute];
+const allHosts = [...controllers, compute];
 let hosts: Hosts;
 
 const configuration = `
@@ -39,13 +40,13 @@ agents:
     storage: { interface: bond0.100, join: [10.79.0.1, 10.79.0.3, 10.79.0.4] }
 `;
 
-/** Everything is typed on the first controller. */
+/** Runs a shell script on the first controller, where the operator works. */
 const sh = (text: string) => hosts.sh('h1', `set -e; cd /root; ${text}`);
-const asManager = `export CONSUL_HTTP_ADDR=unix:///run/consul/management.sock CONSUL_HTTP_TOKEN_FILE=keys/management.token`;
-const consul = (words: string) => sh(`${asManager}; consul ${words}`);
+const managementEnv = `export CONSUL_HTTP_ADDR=unix:///run/consul/management.sock CONSUL_HTTP_TOKEN_FILE=keys/management.token`;
+const consul = (args: string) => sh(`${managementEnv}; consul ${args}`);
 const rotate = (what: string) => sh(`hostmonitor rotate ${what} --keys keys`);
-const until = (what: string, probe: () => Promise<unknown>) =>
-	eventually(probe, { what, timeoutMs: 180_000, everyMs: 1000 });
+const until = (what: string, condition: () => Promise<unknown>) =>
+	eventually(condition, { what, timeoutMs: 180_000, everyMs: 1000 });
 const untilProtected = () =>
 	until(
 		'a protected host',
@@ -59,7 +60,10 @@ const untilVoters = (count: number) =>
 
 const roleOf = (host: string) => (host === compute ? 'compute' : 'controller');
 
-/** `edit` changes the configuration for this run, in the words of sed. */
+/**
+ * Generates a host's installer and runs it there. `edit` is a sed script that changes the
+ * configuration for this run.
+ */
 async function install(host: string, { edit = '', keys = 'keys', role = roleOf(host) } = {}) {
 	const input = await sh(`sed '${edit}' hostmonitor.yaml >${host}.yaml
 		hostmonitor installer --role ${role} --keys ${keys} --config ${host}.yaml ${host}`);
@@ -70,27 +74,31 @@ async function installOn(names: readonly string[]) {
 	for (const host of names) await install(host);
 }
 
-/** The installer ends for this reason, and has touched no file and no agent. */
-async function assertRefused(host: string, why: RegExp, how: Parameters<typeof install>[1]) {
-	const state = () =>
+/** Asserts that the installer fails with this error, and changes no file and restarts no agent. */
+async function assertRefused(
+	host: string,
+	expectedError: RegExp,
+	installOptions: Parameters<typeof install>[1],
+) {
+	const readState = () =>
 		hosts.sh(
 			host,
 			'cat /etc/consul.d/*/* /etc/hostmonitor/* | cksum; systemctl show -P MainPID consul@management consul@storage',
 		);
-	const was = await state();
-	await assert.rejects(install(host, how), { stderr: why });
-	assert.equal(await state(), was);
+	const stateBefore = await readState();
+	await assert.rejects(install(host, installOptions), { stderr: expectedError });
+	assert.equal(await readState(), stateBefore);
 }
 
-/** The commands below this heading of a manual, block by block. */
+/** Returns the shell code blocks below this heading of a document. */
 function commandsOf(file: string, heading: string): string[] {
 	const [, rest = ''] = readFileSync(join(root, file), 'utf8').split(`# ${heading}\n`);
 	const [section = ''] = rest.split('\n##');
 	return [...section.matchAll(/```sh\n(.*?)```/gs)].map(([, block = '']) => block);
 }
 
-/** The VLAN has the larger subnet, which Consul prefers. */
-const plugIn = (host: string) =>
+/** Creates the host's interfaces. The VLAN has the larger subnet, which Consul prefers. */
+const addInterfaces = (host: string) =>
 	hosts.sh(
 		host,
 		`for name in bond0 bond0.100; do ip link add link host0 name $name up type macvlan mode bridge; done
@@ -99,19 +107,19 @@ const plugIn = (host: string) =>
 	);
 
 before(async () => {
-	const make = ['scripts/package.ts', '--fast', '--out', work, '--version', '1.0.0'];
-	await execa(process.execPath, ['--import', 'tsx', ...make], { cwd: root });
-	hosts = await startHosts(all.length, 'bookworm');
-	hosts.beside('masakari-beside-hosts.ts');
+	const packageArgs = ['scripts/package.ts', '--fast', '--out', workDir, '--version', '1.0.0'];
+	await execa(process.execPath, ['--import', 'tsx', ...packageArgs], { cwd: root });
+	hosts = await startHosts(allHosts.length, 'bookworm');
+	hosts.startOnBridge('masakari-beside-hosts.ts');
 	const prepare = async (host: string) => {
-		await plugIn(host);
+		await addInterfaces(host);
 		await hosts.copy(host, consulBinary(), '/usr/bin/consul');
 		await hosts.sh(host, 'chmod 755 /usr/bin/consul');
 		if (host === compute) return;
-		await hosts.copy(host, join(work, 'hostmonitor_1.0.0_amd64.deb'), '/srv/our.deb');
+		await hosts.copy(host, join(workDir, 'hostmonitor_1.0.0_amd64.deb'), '/srv/our.deb');
 		await hosts.sh(host, 'dpkg -i /srv/our.deb');
 	};
-	await Promise.all(all.map(prepare));
+	await Promise.all(allHosts.map(prepare));
 	await hosts.sh('h1', 'cat >/root/hostmonitor.yaml', { input: configuration });
 	await hosts.copy('h1', sshKey, '/root/.ssh/id_ed25519');
 	await sh('chmod 600 .ssh/id_ed25519; echo StrictHostKeyChecking accept-new >.ssh/config');
@@ -124,21 +132,21 @@ before(async () => {
 });
 after(async () => {
 	await hosts?.close();
-	rmSync(work, { recursive: true, force: true });
+	rmSync(workDir, { recursive: true, force: true });
 });
 
-const untilOwnHas = (services: string) =>
+const untilOwnConsulLists = (services: string) =>
 	until(services, async () => (await sh('consul catalog services | xargs')) === services);
 
-test('an agent that people keep loses no service by a reload, and has ours after its restart', async () => {
-	await untilOwnHas('consul mysql');
+test("the operator's own agent keeps its services, and gets ours once it has been restarted", async () => {
+	await untilOwnConsulLists('consul mysql');
 	await sh("sed 's|unix:[^\"]*|http://127.0.0.1:8500|' hostmonitor.yaml >kept.yaml");
 	const render = 'hostmonitor render --config kept.yaml --network management --out /etc/consul.d';
 	await assert.rejects(sh(render), { exitCode: 78 });
 	await sh('consul reload; systemctl restart own');
-	await untilOwnHas('consul mysql');
+	await untilOwnConsulLists('consul mysql');
 	await sh(`${render}; consul reload`);
-	await untilOwnHas('consul hostmonitor mysql');
+	await untilOwnConsulLists('consul hostmonitor mysql');
 	await sh('rm /etc/consul.d/hostmonitor.json; consul reload');
 });
 
@@ -151,8 +159,8 @@ test('a controller without the package gets no files', async () => {
 	await assertRefused(compute, /install the package/, { role: 'controller' });
 });
 
-/** Step 4 of the guide, with the names of these hosts. */
-function typeStepFour() {
+/** Runs step 4 of the guide, with the names of these hosts. */
+function runStepFour() {
 	const [block = assert.fail()] = commandsOf('consul.d/README.md', '4. Install the agents');
 	const input = block
 		.replace('control-1 control-2 control-3', controllers.join(' '))
@@ -162,12 +170,12 @@ function typeStepFour() {
 
 test("the guide's commands stop at the first installer that fails", async () => {
 	await sh('echo "mode: acts" >/etc/hostmonitor/hostmonitor.yaml');
-	await assert.rejects(typeStepFour(), { exitCode: 78, stdout: '== h1' });
+	await assert.rejects(runStepFour(), { exitCode: 78, stdout: '== h1' });
 });
 
 test('agents on sockets and on https are installed, each on its own interface', async () => {
 	await sh('cp hostmonitor.yaml /etc/hostmonitor');
-	await typeStepFour();
+	await runStepFour();
 	assert.match(await consul('members'), /^h2 +10\.78\.0\.2:9301 +alive/m);
 	await untilProtected();
 	assert.equal(await install('h3'), '');
@@ -177,7 +185,7 @@ test('a controller does not get the files of a compute host', async () => {
 	await assertRefused('h3', /h3 is a controller/, { role: 'compute' });
 });
 
-test('the keys of another cloud reach no running agent', async () => {
+test("an installer with another cloud's keys does not touch a running agent", async () => {
 	for (const host of ['h3', compute]) await assertRefused(host, /this CA/, { keys: 'mistyped' });
 	await sh('consul keygen >gossip.key');
 	await assertRefused('h3', /this gossip key/, {
@@ -185,48 +193,48 @@ test('the keys of another cloud reach no running agent', async () => {
 	});
 });
 
-const check = () =>
+const runPipelineCheck = () =>
 	sh('cd /usr/lib/hostmonitor; runuser -u consul bin/node checks/pipeline.js || true');
-const certificate = async (name: string) =>
+const readCertificate = async (name: string) =>
 	new X509Certificate(await hosts.sh(compute, `cat /etc/consul.d/storage/${name}.pem`));
 
-test('a CA that ends is named by the check, and signs nothing beyond its end', async () => {
-	assert.match(await check(), linePattern('ca-ends', undefined, 'storage'));
-	const [ca, first] = [await certificate('ca'), await certificate('agent')];
+test('the check names a CA that expires soon, and no new certificate outlives the CA', async () => {
+	assert.match(await runPipelineCheck(), linePattern('ca-ends', undefined, 'storage'));
+	const [ca, first] = [await readCertificate('ca'), await readCertificate('agent')];
 	await rotate('certificates');
 	await install(compute);
-	const second = await certificate('agent');
+	const second = await readCertificate('agent');
 	assert.notEqual(second.serialNumber, first.serialNumber);
 	assert.ok(Date.parse(second.validTo) <= Date.parse(ca.validTo));
 });
 
 test(
-	'a CA is replaced in three steps, and no step leaves a host behind',
+	'a CA is replaced in three steps, and a step is refused until the previous one has reached every host',
 	inTurn(0, 3),
 	async () => {
-		const old = await certificate('ca');
+		const old = await readCertificate('ca');
 		await rotate('ca');
 		await installOn(controllers);
 		await assert.rejects(rotate('ca'), { exitCode: 65, stderr: /reached h2:/ });
 		await install(compute);
 		await rotate('ca');
-		await installOn(all);
+		await installOn(allHosts);
 		await rotate('ca');
-		await installOn(all);
+		await installOn(allHosts);
 		assert.ok(!(await sh('cat /etc/consul.d/storage/ca.pem')).includes(old.toString().trim()));
-		assert.doesNotMatch(await check(), linePattern('ca-ends'));
+		assert.doesNotMatch(await runPipelineCheck(), linePattern('ca-ends'));
 	},
 );
 
 test(
-	'gossip keys and tokens are replaced, and a host that was away finds the others',
+	'gossip keys and tokens are replaced, and an agent that was stopped meanwhile rejoins',
 	inTurn(1, 3),
 	async () => {
 		const old = JSON.parse(await sh('cat /etc/consul.d/management/local.json'));
 		await hosts.sh(compute, 'systemctl stop consul@management');
 		await until('a failed agent', () => consul('members -status failed'));
 		await rotate('keys');
-		await installOn(all);
+		await installOn(allHosts);
 		await rotate('keys');
 		assert.ok(!(await consul('keyring -list')).includes(old.encrypt));
 		for (const token of Object.values(old.acl.tokens)) {
@@ -242,7 +250,8 @@ test(
 	inTurn(2, 3),
 	async () => {
 		await hosts.powerOff('h4');
-		// They look from the first second, when gossip calls it alive, until autopilot has had its time.
+		// The installers check from the first second, when gossip still has h4 alive, until autopilot
+		// has had time to notice.
 		await Promise.all([
 			assertRefused('h1', /consul@management .*2 of 3/, { edit: 's/10.78.0.4/10.78.0.9/' }),
 			assertRefused('h3', /consul@storage .*2 of 3/, { edit: 's/10.79.0.4/10.79.0.9/' }),
@@ -251,27 +260,27 @@ test(
 );
 
 test(
-	'a controller that is replaced under its own name votes, whenever the runbook is followed',
+	'a controller that is replaced under the same name becomes a voter, whether the runbook is followed before or after',
 	inTurn(2, 3),
 	async () => {
 		const [block = assert.fail()] = commandsOf('checks/README.md', 'A controller is replaced');
-		const takeOut = () => sh(`${asManager}; ${block.replace('=NAME', '=h4')}`);
+		const removeController = () => sh(`${managementEnv}; ${block.replace('=NAME', '=h4')}`);
 		await untilVoters(2);
-		await takeOut();
+		await removeController();
 		await hosts.powerOn('h4');
 		await hosts.sh('h4', "systemctl stop 'consul@*'; rm -r /var/lib/consul /etc/consul.d");
-		await plugIn('h4');
+		await addInterfaces('h4');
 		await install('h4');
 		await untilVoters(3);
-		await takeOut();
+		await removeController();
 		assert.match(await consul('members'), /^h4 .* alive/m);
 		await untilVoters(3);
 	},
 );
 
-test("taking it away leaves the operator's own Consul whole", async () => {
+test("uninstalling leaves the operator's own Consul intact", async () => {
 	const [stop, , remove] = commandsOf('consul.d/README.md', 'Taking it away again');
 	await sh(`set +e; ${stop}${remove}systemctl restart own`);
-	await untilOwnHas('consul mysql');
+	await untilOwnConsulLists('consul mysql');
 	assert.equal(await sh('ls /etc/consul.d'), 'own.hcl');
 });

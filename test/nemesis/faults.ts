@@ -1,4 +1,7 @@
-/** What goes wrong with controllers: their processes, agents, files, and what KV and Consul know. */
+/**
+ * The nemesis faults for controllers: their processes, agents and files, and the state in KV and
+ * Consul.
+ */
 
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -7,10 +10,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
 	type InstalledCloud,
 	liveHub,
-	untilServersWell,
+	untilFaultTolerant,
 	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
-import { notified } from '../fixtures/clusters/notified.ts';
+import { notifiedIncident } from '../fixtures/clusters/notified.ts';
 import { fileOf, rowsOf } from '../fixtures/samples/matrix.ts';
 import type { Agent } from '../harness/consul/agent.ts';
 import { consulGet } from '../harness/consul/api.ts';
@@ -18,13 +21,16 @@ import type { Host } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';
 import type { Fault, Heal, Target } from './rounds.ts';
 
-/** What some faults last: shorter than any session, and than Consul's patience with a check. */
-export const briefly = [1000, 5000] as const;
+/**
+ * The duration range of a short fault: less than any session's TTL, and than Consul's check
+ * timeout.
+ */
+export const briefMs = [1000, 5000] as const;
 
-/** For faults that end when they have met what they wait for. */
-export const untilMet = [0, 0] as const;
+/** The duration range of a fault that ends as soon as it has been triggered. */
+export const untilTriggeredMs = [0, 0] as const;
 
-function commandOf(pid: string): readonly string[] {
+function readCommandLine(pid: string): readonly string[] {
 	try {
 		return readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
 	} catch {
@@ -32,37 +38,48 @@ function commandOf(pid: string): readonly string[] {
 	}
 }
 
-/** Sends a signal to all that a controller's agents have started, also if they are dead: by its configuration. */
+/**
+ * Sends a signal to every process that a controller's agents have started. The processes are found
+ * by their configuration argument, so this also works if the agents are dead.
+ */
 export function signalProcesses({ dir }: Host, signal: NodeJS.Signals): void {
 	const config = join(dir, 'hostmonitor.yaml');
 	const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
-	for (const pid of pids.filter((one) => commandOf(one).includes(config))) {
+	for (const pid of pids.filter((candidate) => readCommandLine(candidate).includes(config))) {
 		try {
 			process.kill(Number(pid), signal);
 		} catch {
-			// It has ended by itself.
+			// The process has already exited.
 		}
 	}
 }
 
-/** Whatever these controllers run, and will run until it is healed, gets the signal, at random moments. */
-function again({ chance }: Target, controllers: readonly Host[], signal: NodeJS.Signals): Heal {
+/**
+ * Sends the signal to all handlers and checks of these controllers at random intervals, until the
+ * fault is healed.
+ */
+function signalRepeatedly(
+	{ random }: Target,
+	controllers: readonly Host[],
+	signal: NodeJS.Signals,
+): Heal {
 	const healed = new AbortController();
-	const ended = (async () => {
+	const loop = (async () => {
 		while (!healed.signal.aborted) {
-			for (const one of controllers) signalProcesses(one, signal);
-			const pause = sleep(chance.between(50, 1500), null, { signal: healed.signal });
+			for (const controller of controllers) signalProcesses(controller, signal);
+			const pause = sleep(random.between(50, 1500), null, { signal: healed.signal });
 			await pause.catch(() => {});
 		}
 	})();
 	return async () => {
 		healed.abort();
-		await ended;
-		if (signal === 'SIGSTOP') for (const one of controllers) signalProcesses(one, 'SIGCONT');
+		await loop;
+		if (signal === 'SIGSTOP')
+			for (const controller of controllers) signalProcesses(controller, 'SIGCONT');
 	};
 }
 
-/** The controller whose process holds the lock now; null also if nobody can say so. */
+/** Returns the controller that holds the lock. Null if it is free, or if the hub cannot be read. */
 async function readHolder(cloud: InstalledCloud): Promise<string | null> {
 	const path = '/v1/kv/hostmonitor/lock?recurse&consistent';
 	const rows = (await consulGet(liveHub(cloud), path).catch(() => [])) as LockRow[];
@@ -75,65 +92,71 @@ interface LockRow {
 	readonly Value: string;
 }
 
-/** Stops all that the lock's holder runs; null if all hosts were reported before one was caught. */
+/**
+ * Sends SIGSTOP to the processes of the lock's holder, and returns that controller. Null if all
+ * hosts were reported before a holder was caught.
+ */
 async function stopHolder({ cloud, reported }: Target): Promise<Host | null> {
-	let over = false;
-	const all = cloud.until('all notified', (stored) => reported.every((h) => notified(h)(stored)));
-	const end = () => {
-		over = true;
+	let areAllNotified = false;
+	const allNotified = cloud.until('all notified', (stored) =>
+		reported.every((h) => notifiedIncident(h)(stored)),
+	);
+	const markNotified = () => {
+		areAllNotified = true;
 	};
-	all.then(end, end);
-	const stop = async () => {
+	allNotified.then(markNotified, markNotified);
+	const tryStopHolder = async () => {
 		const name = await readHolder(cloud);
-		if (name === null) return over && 'nobody';
+		if (name === null) return areAllNotified && 'nobody';
 		const holder = cloud.host(name);
 		signalProcesses(holder, 'SIGSTOP');
 		if ((await readHolder(cloud)) === name) return holder;
 		signalProcesses(holder, 'SIGCONT');
-		return over && 'nobody';
+		return areAllNotified && 'nobody';
 	};
-	const patience = { timeoutMs: waitTimeoutMs, everyMs: 50, what: 'a holder that was stopped' };
-	const stopped = await eventually(stop, patience);
+	const waitOptions = { timeoutMs: waitTimeoutMs, everyMs: 50, what: 'a holder that was stopped' };
+	const stopped = await eventually(tryStopHolder, waitOptions);
 	return stopped === 'nobody' ? null : stopped;
 }
 
-/** SIGKILL and SIGSTOP for what controllers run, while their agents go on. */
+/** SIGKILL and SIGSTOP for handlers and checks, while the agents keep running. */
 const processFaults: readonly Fault[] = [
 	{
 		name: 'processes killed',
 		kind: 'processes',
-		hurts: 'controller',
-		lastsMs: briefly,
-		do: async (on) => again(on, [on.controller], 'SIGKILL'),
+		scope: 'controller',
+		lastsMs: briefMs,
+		inject: async (target) => signalRepeatedly(target, [target.controller], 'SIGKILL'),
 	},
 	{
 		name: 'all processes killed',
 		kind: 'processes',
-		lastsMs: briefly,
-		do: async (on) => again(on, on.cloud.controllers, 'SIGKILL'),
+		lastsMs: briefMs,
+		inject: async (target) => signalRepeatedly(target, target.cloud.controllers, 'SIGKILL'),
 	},
 	{
 		name: 'processes stopped',
 		kind: 'processes',
-		hurts: 'controller',
-		lastsMs: briefly,
-		do: async (on) => again(on, [on.controller], 'SIGSTOP'),
+		scope: 'controller',
+		lastsMs: briefMs,
+		inject: async (target) => signalRepeatedly(target, [target.controller], 'SIGSTOP'),
 	},
 	{
 		name: 'all processes stopped',
 		kind: 'processes',
-		lastsMs: briefly,
-		do: async (on) => again(on, on.cloud.controllers, 'SIGSTOP'),
+		lastsMs: briefMs,
+		inject: async (target) => signalRepeatedly(target, target.cloud.controllers, 'SIGSTOP'),
 	},
 	{
-		// Its session lives for 20 s at most. If its POST is answered, that is when others have acted.
+		// The session lasts 20 s at most. So the holder reads the response to its POST only after other
+		// controllers have acted.
 		name: "the lock's holder stopped for longer than its session",
 		kind: 'processes',
 		lastsMs: [21_000, 24_000],
 		needsReport: true,
-		waits: true,
-		do: async (on) => {
-			const stopped = await stopHolder(on);
+		awaitsTrigger: true,
+		inject: async (target) => {
+			const stopped = await stopHolder(target);
 			return () => {
 				if (stopped) signalProcesses(stopped, 'SIGCONT');
 			};
@@ -141,58 +164,58 @@ const processFaults: readonly Fault[] = [
 	},
 ];
 
-async function ended(agents: readonly Agent[], how: 'kill' | 'stop'): Promise<Heal> {
-	await Promise.all(agents.map((agent) => agent[how]()));
+async function stopAgents(agents: readonly Agent[], method: 'kill' | 'stop'): Promise<Heal> {
+	await Promise.all(agents.map((agent) => agent[method]()));
 	return async () => {
 		await Promise.all(agents.map((agent) => agent.start()));
 	};
 }
 
-/** A fragment that no agent takes: the reload fails, and leaves the agent without any watch. */
+/** Adds an invalid watch. The reload then fails, and leaves the agent without any watch. */
 async function loseWatches(controllers: readonly Host[]): Promise<Heal> {
-	const agents = controllers.flatMap((one) => one.agents);
-	const fileOf = ({ configDir }: Agent) => join(configDir, 'nonsense.json');
-	const nonsense = { watches: [{ type: 'nonsense', handler_type: 'script', args: ['true'] }] };
+	const agents = controllers.flatMap((controller) => controller.agents);
+	const invalidFileOf = ({ configDir }: Agent) => join(configDir, 'nonsense.json');
+	const invalidWatch = { watches: [{ type: 'nonsense', handler_type: 'script', args: ['true'] }] };
 	for (const agent of agents) {
-		writeFileSync(fileOf(agent), JSON.stringify(nonsense));
-		await assert.rejects(agent.reload(), /500/, `${agent.node} takes nonsense`);
+		writeFileSync(invalidFileOf(agent), JSON.stringify(invalidWatch));
+		await assert.rejects(agent.reload(), /500/, `${agent.node} must reject the invalid watch`);
 	}
 	return async () => {
 		for (const agent of agents) {
-			rmSync(fileOf(agent));
+			rmSync(invalidFileOf(agent));
 			await agent.reload();
 		}
 	};
 }
 
 /**
- * What happens to controllers' agents. A server that is restarted does not know who is dead already, and a host that
- * all have forgotten is unknown for good: so one controller a round.
+ * Faults of the controllers' agents. Only one controller is affected per round: a restarted server
+ * forgets dead hosts, and a host that all servers have forgotten stays `unknown`.
  */
 const agentFaults: readonly Fault[] = [
 	{
 		name: 'agent killed',
 		kind: 'agents',
-		hurts: 'agent',
-		lastsMs: briefly,
-		do: ({ controller, network }) => ended([controller.agent(network)], 'kill'),
+		scope: 'agent',
+		lastsMs: briefMs,
+		inject: ({ controller, network }) => stopAgents([controller.agent(network)], 'kill'),
 	},
 	{
 		name: 'agent restarted',
 		kind: 'agents',
-		hurts: 'agent',
+		scope: 'agent',
 		lastsMs: [0, 1000],
-		do: ({ controller, network }) => ended([controller.agent(network)], 'stop'),
+		inject: ({ controller, network }) => stopAgents([controller.agent(network)], 'stop'),
 	},
 	{
 		name: 'controller without power',
 		kind: 'agents',
-		hurts: 'controller',
-		lastsMs: briefly,
-		do: async ({ controller }) => {
+		scope: 'controller',
+		lastsMs: briefMs,
+		inject: async ({ controller }) => {
 			signalProcesses(controller, 'SIGKILL');
 			await controller.kill();
-			// What its agents started last.
+			// Also kills what the agents started just before they died.
 			signalProcesses(controller, 'SIGKILL');
 			return () => controller.start();
 		},
@@ -200,15 +223,15 @@ const agentFaults: readonly Fault[] = [
 	{
 		name: "the hub's leader killed",
 		kind: 'agents',
-		lastsMs: briefly,
-		do: async ({ cloud }) => ended([(await cloud.leader()).agent(cloud.hub)], 'kill'),
+		lastsMs: briefMs,
+		inject: async ({ cloud }) => stopAgents([(await cloud.leader()).agent(cloud.hub)], 'kill'),
 	},
 	{
 		name: 'agent stopped',
 		kind: 'agents',
-		hurts: 'agent',
+		scope: 'agent',
 		lastsMs: [1000, 10_000],
-		do: async ({ controller, network }) => {
+		inject: async ({ controller, network }) => {
 			const agent = controller.agent(network);
 			agent.pause();
 			return agent.resume;
@@ -217,29 +240,32 @@ const agentFaults: readonly Fault[] = [
 	{
 		name: 'watches lost',
 		kind: 'agents',
-		hurts: 'controller',
-		lastsMs: briefly,
-		do: ({ controller }) => loseWatches([controller]),
+		scope: 'controller',
+		lastsMs: briefMs,
+		inject: ({ controller }) => loseWatches([controller]),
 	},
 	{
 		name: 'all watches lost',
 		kind: 'agents',
 		lastsMs: [6000, 10_000],
-		do: ({ cloud }) => loseWatches(cloud.controllers),
+		inject: ({ cloud }) => loseWatches(cloud.controllers),
 	},
 ];
 
-/** Puts other text in a file at once, as a deployment tool does. */
+/** Replaces a file atomically, as a deployment tool does. */
 function replaceFile(file: string, text: string): void {
 	writeFileSync(`${file}.new`, text);
 	renameSync(`${file}.new`, file);
 }
 
-/** One controller has a matrix that recovers everybody who is not up, or nobody at all. */
-async function changeMatrix({ cloud, controller, chance }: Target): Promise<Heal> {
+/**
+ * Gives one controller another matrix, which recovers either every host that is not fully up, or
+ * none.
+ */
+async function changeMatrix({ cloud, controller, random }: Target): Promise<Heal> {
 	const config = join(controller.dir, 'hostmonitor.yaml');
 	const matrix_file = join(controller.dir, 'matrix.yaml');
-	const action = chance.pick(['recovery', 'none'] as const);
+	const action = random.pick(['recovery', 'none'] as const);
 	const actions = Array.from({ length: 2 ** cloud.networks.length }, (_, i) =>
 		i === 0 ? 'none' : action,
 	);
@@ -251,14 +277,14 @@ async function changeMatrix({ cloud, controller, chance }: Target): Promise<Heal
 
 const bundles = ['handlers/snapshot-network', 'handlers/aggregate-hosts', 'checks/pipeline'];
 
-/** Files that are missing or wrong in the middle of an update. */
+/** Files that are missing or wrong during an upgrade. */
 const fileFaults: readonly Fault[] = [
 	...bundles.map(
 		(bundle): Fault => ({
 			name: `${bundle} missing on all controllers`,
 			kind: 'files',
-			lastsMs: briefly,
-			do: async ({ cloud }) => {
+			lastsMs: briefMs,
+			inject: async ({ cloud }) => {
 				const file = join(cloud.prefix, `${bundle}.js`);
 				renameSync(file, `${file}.away`);
 				return () => renameSync(`${file}.away`, file);
@@ -268,49 +294,49 @@ const fileFaults: readonly Fault[] = [
 	{
 		name: 'another matrix',
 		kind: 'files',
-		hurts: 'controller',
+		scope: 'controller',
 		lastsMs: [5000, 15_000],
-		do: changeMatrix,
+		inject: changeMatrix,
 	},
 ];
 
-/** What was agreed on, or known of the dead, is lost after Masakari was told. */
+/** Faults that lose KV records, or Consul's memory of dead hosts, after Masakari was notified. */
 const recordFaults: readonly Fault[] = [
 	{
-		// Saved at a random moment: before the incident, in the middle of it, or when all was done.
+		// The snapshot is saved at a random moment: before, during or after the incident.
 		name: 'hub restored',
 		kind: 'records',
-		lastsMs: untilMet,
+		lastsMs: untilTriggeredMs,
 		late: true,
 		losesRecords: true,
 		needsReport: true,
-		do: async ({ cloud, told }) => {
+		inject: async ({ cloud, allNotified }) => {
 			const file = join(cloud.dir, 'hub.snapshot');
 			const run = async (verb: 'save' | 'restore') => {
 				const agent = (await cloud.leader()).agent(cloud.hub);
 				return await agent.consul('snapshot', verb, file);
 			};
-			const patience = { timeoutMs: waitTimeoutMs, what: 'a snapshot of the hub' };
-			await eventually(() => run('save'), patience);
-			await told;
-			await eventually(() => run('restore'), patience);
+			const waitOptions = { timeoutMs: waitTimeoutMs, what: 'a snapshot of the hub' };
+			await eventually(() => run('save'), waitOptions);
+			await allNotified;
+			await eventually(() => run('restore'), waitOptions);
 			return () => {};
 		},
 	},
 	{
 		name: 'agents restarted, controller by controller',
 		kind: 'records',
-		lastsMs: untilMet,
+		lastsMs: untilTriggeredMs,
 		late: true,
 		needsReport: true,
-		do: async ({ cloud, told, reported }) => {
-			await told;
+		inject: async ({ cloud, allNotified, reported }) => {
+			await allNotified;
 			for (const controller of cloud.controllers) {
-				await untilServersWell(cloud);
+				await untilFaultTolerant(cloud);
 				await controller.stop();
 				await controller.start();
 			}
-			await untilServersWell(cloud);
+			await untilFaultTolerant(cloud);
 			await cloud.until('vanished', ({ snapshots }) =>
 				reported.every((host) => snapshots['storage']?.value.vanished[host] !== undefined),
 			);
@@ -319,7 +345,7 @@ const recordFaults: readonly Fault[] = [
 	},
 ];
 
-/** Everything that goes wrong with controllers. */
+/** All faults of controllers. */
 export const controllerFaults: readonly Fault[] = [
 	...processFaults,
 	...agentFaults,

@@ -1,64 +1,89 @@
+/** Checks the notifications that Masakari received over all nemesis rounds (I2). */
+
 import assert from 'node:assert/strict';
 import type { InstalledCloud } from '../fixtures/clusters/installed-cloud.ts';
-import { about, postsOf, rowsOf } from '../fixtures/clusters/notified.ts';
+import { acceptedUuids, isStoppedFor, postsOf } from '../fixtures/clusters/notified.ts';
 
-/** What Masakari was told since the cloud began, round by round. */
-export interface Ledger {
-	/** Throws unless each of these has one row of this round, nobody another one, and nobody asked twice. */
+export interface NotificationAudit {
+	/**
+	 * Throws unless each of these hosts has one row from this round, no other host has a new row, and
+	 * no POST followed a host's row.
+	 */
 	assertExactly(reported: readonly string[]): void;
-	/** The round is over: none of its rows may be joined by another from now on. */
-	close(reported: readonly string[]): void;
+	/** Ends the round. Any further row for its outages is an error from now on. */
+	endRound(reported: readonly string[]): void;
 }
 
-/** Answers after which no row of the request can turn up. */
-const definite: readonly (number | null)[] = [400, 401, 403, 404, 406, 409, 413, 429, 503];
+/** HTTP statuses which prove that the request created no row. */
+const definiteStatuses: readonly (number | null)[] = [400, 401, 403, 404, 406, 409, 413, 429, 503];
 
-/** After any other end two look-ups come before the next attempt, 20 s from the commit, and from another. */
+/**
+ * After any other result, two look-ups precede the next attempt: 20 s after the commit, and 20 s
+ * after that.
+ */
 const lookUpsMs = 40_000;
 
 /**
- * Counts rows of all hosts and all rounds, so that one that comes late is noticed, too. A second request is a fault
- * even if Masakari refused it as a duplicate: its check for duplicates is no lock.
+ * Starts counting the rows of all hosts in all rounds, so that a late row is noticed too. A second
+ * POST is an error even if Masakari rejected it as a duplicate, because its duplicate check is not
+ * atomic.
  */
-export function openLedger({ masakari, computes }: InstalledCloud): Ledger {
-	const closed = new Map<string, number>();
-	const postsWhenMade = new Map<string, number>();
-	let begin = 0;
+export function startAudit({ masakari, computes }: InstalledCloud): NotificationAudit {
+	const closedOutages = new Map<string, number>();
+	const postCountAtLastRow = new Map<string, number>();
+	let firstCallOfRound = 0;
 	masakari.on('notification', ({ status, host, payload }) => {
 		if (status !== 'new' || payload['event'] !== 'STOPPED') return;
-		postsWhenMade.set(host.name, postsOf(masakari, host.name).length);
+		postCountAtLastRow.set(host.name, postsOf(masakari, host.name).length);
 	});
 
-	function assertPatient(name: string): void {
-		const sent = masakari.calls.slice(begin).filter(({ method }) => method === 'POST');
-		const posts = sent.filter(about(name));
+	function assertWaitedBeforeRetry(name: string): void {
+		const sent = masakari.calls.slice(firstCallOfRound).filter(({ method }) => method === 'POST');
+		const posts = sent.filter(isStoppedFor(name));
 		for (const [i, { at, status }] of posts.slice(0, -1).entries()) {
-			const waited = (posts[i + 1]?.at ?? 0) - at;
-			const text = `the next POST about ${name} after ${status} and ${waited} ms`;
-			assert.ok(definite.includes(status) || waited >= lookUpsMs, text);
+			const waitedMs = (posts[i + 1]?.at ?? 0) - at;
+			const text = `the next POST about ${name} after ${status} and ${waitedMs} ms`;
+			assert.ok(definiteStatuses.includes(status) || waitedMs >= lookUpsMs, text);
 		}
 	}
 
-	/** STARTED is best effort, but no host is told back that was not down, nor twice for one time. */
-	function assertBack(name: string): void {
-		const [back, down] = [rowsOf(masakari, name, 'STARTED').length, closed.get(name) ?? 0];
-		assert.ok(back <= down, `STARTED rows of ${name}: ${back}, it was down ${down} times`);
+	/** STARTED is best effort, but there must be at most one for each outage. */
+	function assertStartedCount(name: string): void {
+		const [startedRows, outages] = [
+			acceptedUuids(masakari, name, 'STARTED').length,
+			closedOutages.get(name) ?? 0,
+		];
+		assert.ok(
+			startedRows <= outages,
+			`STARTED rows of ${name}: ${startedRows}, it was down ${outages} times`,
+		);
 	}
 
 	return {
 		assertExactly: (reported) => {
 			for (const { name } of computes) {
-				const rows = (closed.get(name) ?? 0) + (reported.includes(name) ? 1 : 0);
-				assert.equal(rowsOf(masakari, name).length, rows, `accepted STOPPED rows of ${name}`);
-				const [posts, made] = [postsOf(masakari, name).length, postsWhenMade.get(name) ?? 0];
-				assert.equal(posts, made, `POSTs about ${name}, and those until its row was made`);
-				assertPatient(name);
-				assertBack(name);
+				const rows = (closedOutages.get(name) ?? 0) + (reported.includes(name) ? 1 : 0);
+				assert.equal(
+					acceptedUuids(masakari, name).length,
+					rows,
+					`accepted STOPPED rows of ${name}`,
+				);
+				const [posts, postsUntilRow] = [
+					postsOf(masakari, name).length,
+					postCountAtLastRow.get(name) ?? 0,
+				];
+				assert.equal(
+					posts,
+					postsUntilRow,
+					`no POST for ${name} may follow the one that created its row`,
+				);
+				assertWaitedBeforeRetry(name);
+				assertStartedCount(name);
 			}
 		},
-		close: (reported) => {
-			for (const name of reported) closed.set(name, (closed.get(name) ?? 0) + 1);
-			begin = masakari.calls.length;
+		endRound: (reported) => {
+			for (const name of reported) closedOutages.set(name, (closedOutages.get(name) ?? 0) + 1);
+			firstCallOfRound = masakari.calls.length;
 		},
 	};
 }

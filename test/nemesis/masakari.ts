@@ -1,10 +1,10 @@
-/** What goes wrong with Masakari: one answer, or the whole of it. */
+/** The nemesis faults for Masakari: a single bad response, or an outage. */
 
 import { type InstalledCloud, waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
 import { isStopped } from '../fixtures/clusters/notified.ts';
 import { faultAnswer } from '../harness/masakari/answers.ts';
 import type { FaultAct, FaultPoint } from '../harness/masakari/faults.ts';
-import { briefly, signalProcesses, untilMet } from './faults.ts';
+import { briefMs, signalProcesses, untilTriggeredMs } from './faults.ts';
 import type { Fault, Heal, Target } from './rounds.ts';
 
 const html = { 'content-type': 'text/html' };
@@ -12,36 +12,40 @@ const page = '<html><head><title>Sorry</title></head></html>';
 const conflict = (rest: string) =>
 	faultAnswer(409, `Notification received from host compute-1 of type ${rest}`);
 
-interface Answered {
+interface BadResponse {
 	readonly name: string;
 	readonly at: FaultPoint;
 	readonly act: FaultAct;
-	/** Two look-ups, 20 s from each other, come before the next attempt. */
+	/** Two look-ups, 20 s apart, precede the next attempt. */
 	readonly slow?: true;
-	readonly must?: true;
+	readonly mandatory?: true;
 }
 
-const answers: readonly Answered[] = [
-	{ name: 'row made, connection reset', at: 'after', act: 'reset' },
-	{ name: 'row made, connection closed', at: 'after', act: 'close' },
-	{ name: 'row made, 500', at: 'after', act: faultAnswer(500, 'Unexpected API Error.') },
-	{ name: 'row made, 504', at: 'after', act: { status: 504, headers: html, body: page } },
-	{ name: 'row made, 202 cut', at: 'after', act: { status: 202, body: '{"notif', cut: true } },
+const badResponses: readonly BadResponse[] = [
+	{ name: 'row stored, connection reset', at: 'after', act: 'reset' },
+	{ name: 'row stored, connection closed', at: 'after', act: 'close' },
+	{ name: 'row stored, 500', at: 'after', act: faultAnswer(500, 'Unexpected API Error.') },
+	{ name: 'row stored, 504', at: 'after', act: { status: 504, headers: html, body: page } },
+	{ name: 'row stored, 202 cut', at: 'after', act: { status: 202, body: '{"notif', cut: true } },
 	{ name: '503', at: 'before', act: { status: 503, headers: html, body: page } },
 	{ name: '429', at: 'before', act: { status: 429, headers: { 'retry-after': '3' }, body: '' } },
 	{ name: '401', at: 'before', act: faultAnswer(401, 'not you') },
-	{ name: '409 of nobody', at: 'before', act: conflict('COMPUTE_HOST is duplicate.') },
+	{
+		name: '409 duplicate without a row',
+		at: 'before',
+		act: conflict('COMPUTE_HOST is duplicate.'),
+	},
 	{
 		name: '409 on maintenance',
 		at: 'before',
 		act: conflict("'COMPUTE_HOST' is ignored as the host is already under maintenance."),
 	},
 	{ name: 'unread, connection reset', at: 'arrival', act: 'reset', slow: true },
-	{ name: 'read, connection reset', at: 'before', act: 'reset', slow: true, must: true },
-	{ name: 'nothing made, 500', at: 'before', act: faultAnswer(500, 'No.'), slow: true },
+	{ name: 'read, connection reset', at: 'before', act: 'reset', slow: true, mandatory: true },
+	{ name: 'no row stored, 500', at: 'before', act: faultAnswer(500, 'No.'), slow: true },
 ];
 
-/** Kills all senders when Masakari has a POST about a host, which gets no answer. */
+/** Leaves a POST without a response, and then kills the processes of all controllers. */
 async function killSender({ cloud }: Target, at: 'arrival' | 'after'): Promise<Heal> {
 	const fault = cloud.masakari.fault({
 		at,
@@ -49,21 +53,21 @@ async function killSender({ cloud }: Target, at: 'arrival' | 'after'): Promise<H
 		...(at === 'after' && { when: isStopped }),
 	});
 	await cloud.masakari.waitFor(() => fault.met.length > 0, waitTimeoutMs);
-	for (const one of cloud.controllers) signalProcesses(one, 'SIGKILL');
+	for (const controller of cloud.controllers) signalProcesses(controller, 'SIGKILL');
 	return fault.clear;
 }
 
-/** One POST about a host ends otherwise than it should. */
-const answerFaults: readonly Fault[] = [
-	...answers.map(
-		({ at, act, ...named }): Fault => ({
-			...named,
+/** Faults that affect a single notification POST. */
+const responseFaults: readonly Fault[] = [
+	...badResponses.map(
+		({ at, act, ...fields }): Fault => ({
+			...fields,
 			kind: 'answers',
-			lastsMs: untilMet,
+			lastsMs: untilTriggeredMs,
 			needsReport: true,
-			waits: true,
-			do: async ({ cloud: { masakari } }) => {
-				// Before it was read, a request says nothing of itself.
+			awaitsTrigger: true,
+			inject: async ({ cloud: { masakari } }) => {
+				// At `arrival` the body has not been read, so it cannot be matched.
 				const fault = masakari.fault({ at, act, ...(at !== 'arrival' && { when: isStopped }) });
 				await masakari.waitFor(() => fault.met.length > 0, waitTimeoutMs);
 				return fault.clear;
@@ -71,30 +75,30 @@ const answerFaults: readonly Fault[] = [
 		}),
 	),
 	{
-		name: 'sender killed, its row made',
+		name: 'sender killed, its row stored',
 		kind: 'answers',
-		lastsMs: untilMet,
+		lastsMs: untilTriggeredMs,
 		needsReport: true,
-		waits: true,
-		do: (on) => killSender(on, 'after'),
+		awaitsTrigger: true,
+		inject: (target) => killSender(target, 'after'),
 	},
 	{
 		name: 'sender killed, its request unread',
 		kind: 'answers',
-		lastsMs: untilMet,
+		lastsMs: untilTriggeredMs,
 		needsReport: true,
-		waits: true,
+		awaitsTrigger: true,
 		slow: true,
-		do: (on) => killSender(on, 'arrival'),
+		inject: (target) => killSender(target, 'arrival'),
 	},
 	{
-		// Nobody can take back what is on its way.
-		name: 'row made when its sender has given up',
+		// A request that has been sent cannot be withdrawn.
+		name: 'row stored when its sender has given up',
 		kind: 'answers',
 		lastsMs: [0, 8000],
 		needsReport: true,
-		waits: true,
-		do: async ({ cloud: { masakari } }) => {
+		awaitsTrigger: true,
+		inject: async ({ cloud: { masakari } }) => {
 			const fault = masakari.fault({ at: 'before', act: 'hang', when: isStopped });
 			await masakari.waitFor(() => fault.met.some(({ gone }) => gone), waitTimeoutMs);
 			return fault.release;
@@ -102,12 +106,12 @@ const answerFaults: readonly Fault[] = [
 	},
 ];
 
-async function refuse({ masakari }: InstalledCloud): Promise<Heal> {
+async function refuseConnections({ masakari }: InstalledCloud): Promise<Heal> {
 	await masakari.stopListening();
 	return masakari.listenAgain;
 }
 
-async function hang({ masakari }: InstalledCloud): Promise<Heal> {
+async function hangRequests({ masakari }: InstalledCloud): Promise<Heal> {
 	const faults = ['GET', 'POST'].map((method) =>
 		masakari.fault({ at: 'arrival', act: 'hang', method, times: Infinity }),
 	);
@@ -116,28 +120,37 @@ async function hang({ masakari }: InstalledCloud): Promise<Heal> {
 	};
 }
 
-/** Masakari as a whole is away, or will not take anything. */
+/** Faults that make all of Masakari unavailable, or make it reject notifications. */
 const outageFaults: readonly Fault[] = [
 	{
 		name: 'Masakari refuses connections',
 		kind: 'outage',
-		lastsMs: briefly,
-		do: ({ cloud }) => refuse(cloud),
+		lastsMs: briefMs,
+		inject: ({ cloud }) => refuseConnections(cloud),
 	},
-	{ name: 'Masakari hangs', kind: 'outage', lastsMs: briefly, do: ({ cloud }) => hang(cloud) },
 	{
-		name: 'Masakari away',
+		name: 'Masakari hangs',
 		kind: 'outage',
-		// Longer than any process of ours lives.
+		lastsMs: briefMs,
+		inject: ({ cloud }) => hangRequests(cloud),
+	},
+	{
+		name: 'Masakari down',
+		kind: 'outage',
+		// Longer than any handler or check runs.
 		lastsMs: [94_000, 96_000],
 		needsReport: true,
-		waits: true,
+		awaitsTrigger: true,
 		slow: true,
-		must: true,
-		do: async ({ cloud, chance }) => {
-			// Waiting for a connection is not the same as waiting for an answer.
-			const ways = chance.pick([[refuse], [hang], [hang, refuse]]);
-			const heals = await Promise.all(ways.map((away) => away(cloud)));
+		mandatory: true,
+		inject: async ({ cloud, random }) => {
+			// A connect timeout and a response timeout take different code paths.
+			const outages = random.pick([
+				[refuseConnections],
+				[hangRequests],
+				[hangRequests, refuseConnections],
+			]);
+			const heals = await Promise.all(outages.map((startOutage) => startOutage(cloud)));
 			return async () => {
 				for (const heal of heals) await heal();
 			};
@@ -146,8 +159,8 @@ const outageFaults: readonly Fault[] = [
 	{
 		name: 'Masakari cannot list',
 		kind: 'outage',
-		lastsMs: briefly,
-		do: async ({ cloud: { masakari } }) => {
+		lastsMs: briefMs,
+		inject: async ({ cloud: { masakari } }) => {
 			const act = { status: 500, body: 'no' };
 			return masakari.fault({ at: 'before', act, method: 'GET', times: Infinity }).clear;
 		},
@@ -155,17 +168,17 @@ const outageFaults: readonly Fault[] = [
 	{
 		name: "Masakari's clock is off",
 		kind: 'outage',
-		lastsMs: briefly,
-		do: async ({ cloud: { masakari }, chance }) => {
-			masakari.skewDate(chance.pick([-20_000, 20_000]));
+		lastsMs: briefMs,
+		inject: async ({ cloud: { masakari }, random }) => {
+			masakari.skewDate(random.pick([-20_000, 20_000]));
 			return () => masakari.skewDate(0);
 		},
 	},
 	{
 		name: 'segment disabled',
 		kind: 'outage',
-		lastsMs: briefly,
-		do: async ({ cloud: { masakari } }) => {
+		lastsMs: briefMs,
+		inject: async ({ cloud: { masakari } }) => {
 			masakari.disableSegment('compute');
 			return () => masakari.enableSegment('compute');
 		},
@@ -173,9 +186,9 @@ const outageFaults: readonly Fault[] = [
 	{
 		name: 'host on maintenance',
 		kind: 'outage',
-		lastsMs: briefly,
+		lastsMs: briefMs,
 		needsReport: true,
-		do: async ({ cloud: { masakari }, reported }) => {
+		inject: async ({ cloud: { masakari }, reported }) => {
 			for (const host of reported) masakari.setMaintenance(host);
 			return () => {
 				for (const host of reported) masakari.clearMaintenance(host);
@@ -184,5 +197,5 @@ const outageFaults: readonly Fault[] = [
 	},
 ];
 
-/** Everything that goes wrong with Masakari. */
-export const masakariFaults: readonly Fault[] = [...answerFaults, ...outageFaults];
+/** All faults of Masakari. */
+export const masakariFaults: readonly Fault[] = [...responseFaults, ...outageFaults];

@@ -1,4 +1,4 @@
-/** Plays a round of the nemesis on real clusters, and compares what came of it with what must. */
+/** Runs one nemesis round on real clusters, and compares its outcome with the expected one. */
 
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -13,45 +13,48 @@ import type { Stored } from '../../handlers/lib/model/world.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import { heldBy, heldFor, operate } from '../fixtures/clusters/held.ts';
 import {
-	forgetThePast,
 	type InstalledCloud,
+	resetHistory,
 	startInstalled,
-	untilServersWell,
+	untilFaultTolerant,
 	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
-import { notified, rowsOf } from '../fixtures/clusters/notified.ts';
+import { acceptedUuids, notifiedIncident } from '../fixtures/clusters/notified.ts';
 import type { Agent } from '../harness/consul/agent.ts';
 import { consulGet } from '../harness/consul/api.ts';
 import { eventually } from '../harness/eventually.ts';
 import { controllerFaults } from './faults.ts';
-import type { Ledger } from './ledger.ts';
+import type { NotificationAudit } from './ledger.ts';
 import { masakariFaults } from './masakari.ts';
 import {
-	type Chosen,
-	chanceOf,
+	createRandom,
 	type Death,
-	fatesOf,
-	hostsOf,
-	type Means,
-	type Placement,
+	type ExpectedOutcome,
+	expectedOutcomes,
+	hostsWithOutcome,
 	type Round,
+	type RoundOptions,
+	type ScheduledFault,
 } from './rounds.ts';
 
-/** What the cloud has, for whoever chooses a round before there is one. */
-export const means: Means = {
+/** The hosts, networks and faults from which rounds are generated. It needs no running cloud. */
+export const roundOptions: RoundOptions = {
 	hosts: [1, 2, 3, 4].map((i) => `compute-${i}`),
 	networks: ['management', 'tenant', 'storage'],
 	controllers: 3,
 	faults: [...controllerFaults, ...masakariFaults],
 };
 
-/** With this gossip hosts that fall together are noticed within 3 s of each other. */
+/** With the fast gossip settings, simultaneous failures are detected within 3 s of each other. */
 const confirmSeconds = 4;
 
-/** Starts it, with bundles that may be broken, and checks that run often: rounds wait for them. */
+/**
+ * Starts the cloud with a copy of the bundles, which faults may break. The check interval is
+ * shortened, because rounds wait for the checks.
+ */
 export async function startNemesisCloud(): Promise<InstalledCloud> {
-	const { controllers, hosts } = means;
-	const size = { controllers, computes: hosts, ownBundles: true };
+	const { controllers, hosts } = roundOptions;
+	const size = { controllers, computes: hosts, copyBundles: true };
 	const cloud = await startInstalled(size, { confirm: `${confirmSeconds}s` });
 	for (const controller of cloud.controllers) {
 		const agent = controller.agent(cloud.hub);
@@ -63,41 +66,55 @@ export async function startNemesisCloud(): Promise<InstalledCloud> {
 	return cloud;
 }
 
-// What must come of it
+// Expected outcomes
 
-/** Whether the host's incident names the newest row that Masakari has of it. */
-const isTold = ({ masakari }: InstalledCloud, stored: Stored, host: string): boolean => {
-	const incident = notified(host)(stored);
-	return incident !== false && incident.uuid === rowsOf(masakari, host).at(-1);
+/** Whether the host's incident refers to Masakari's newest row for it. */
+const isNotified = ({ masakari }: InstalledCloud, stored: Stored, host: string): boolean => {
+	const incident = notifiedIncident(host)(stored);
+	return incident !== false && incident.uuid === acceptedUuids(masakari, host).at(-1);
 };
 
-/** Whether every controller leaves the host alone, or holds it for the right reason (I4, I6). */
-const isLeft = (stored: Stored, host: string, fate: Placement): boolean => {
+/**
+ * Whether the host has no incident, and is either held by the expected gate or failed on no
+ * controller (I4, I6).
+ */
+const isLeftAlone = (stored: Stored, host: string, outcome: ExpectedOutcome): boolean => {
 	if (stored.incidents[host]) return false;
-	if (fate !== 'none') return heldBy(host, fate)(stored);
+	if (outcome !== 'none') return heldBy(host, outcome)(stored);
 	return Object.values(stored.views).every(({ value: { hosts } }) => {
 		return hosts[host] === undefined || !isFailed(hosts[host]);
 	});
 };
 
-/** Without our records something else keeps a host from being reported twice: Masakari's, or that others fell with it. */
-const isHeld = (stored: Stored, host: string): boolean =>
+/**
+ * Whether a host whose incident was lost is still kept from being reported twice: by Masakari's own
+ * record, or by the storm gate.
+ */
+const isHeldWithoutIncident = (stored: Stored, host: string): boolean =>
 	stored.incidents[host] === undefined &&
 	(heldBy(host, 'masakari')(stored) || heldBy(host, 'together')(stored));
 
-/** Resolves when every host has met its fate. */
-async function untilFulfilled(cloud: InstalledCloud, round: Round, mayLose = false): Promise<void> {
-	const fates = [...fatesOf(round)];
-	await cloud.until(fates.map((one) => one.join(': ')).join(', '), (stored) =>
-		fates.every(([host, fate]) => {
-			if (fate !== 'reported') return isLeft(stored, host, fate);
-			return isTold(cloud, stored, host) || (mayLose && isHeld(stored, host));
+/** Waits until every host has its expected outcome. */
+async function untilExpectedOutcomes(
+	cloud: InstalledCloud,
+	round: Round,
+	mayLoseRecords = false,
+): Promise<void> {
+	const outcomes = [...expectedOutcomes(round)];
+	await cloud.until(outcomes.map((entry) => entry.join(': ')).join(', '), (stored) =>
+		outcomes.every(([host, outcome]) => {
+			if (outcome !== 'reported') return isLeftAlone(stored, host, outcome);
+			return (
+				isNotified(cloud, stored, host) || (mayLoseRecords && isHeldWithoutIncident(stored, host))
+			);
 		}),
 	);
 }
 
-/** One run of a controller's check, by hand: the agent's own may be a minute old. */
-async function look({ dir }: InstalledCloud['controllers'][number]): Promise<string> {
+/**
+ * Runs a controller's pipeline check now. The output of the agent's own run may be a minute old.
+ */
+async function runPipelineCheck({ dir }: InstalledCloud['controllers'][number]): Promise<string> {
 	const config = join(dir, 'hostmonitor.yaml');
 	const { exitCode, all } = await runBundle('checks/pipeline', ['--config', config], '');
 	assert.ok(exitCode !== undefined && exitCode <= 2, all);
@@ -105,42 +122,48 @@ async function look({ dir }: InstalledCloud['controllers'][number]): Promise<str
 }
 
 /**
- * If several hosts fell, nobody may be reported until an operator says who is dead. The check has to be critical
- * (I6, I9).
+ * If several hosts failed, asserts that none is reported and that the check is critical (I6, I9).
+ * Then runs `recover` for the hosts that the round declares dead.
  */
-async function sayWhoIsDead(cloud: InstalledCloud, round: Round, ledger: Ledger): Promise<void> {
-	const fell = [...new Set([...hostsOf(round, 'together'), ...round.named])];
-	if (fell.length === 0) return;
-	// Longer than `confirm`, and long enough for the check to call it critical.
-	await cloud.until(`${fell.join(', ')} held`, (stored) =>
-		fell.every((host) => heldFor(3 * confirmSeconds, host, 'together')(stored)),
+async function resolveStormHold(
+	cloud: InstalledCloud,
+	round: Round,
+	audit: NotificationAudit,
+): Promise<void> {
+	const correlated = [...new Set([...hostsWithOutcome(round, 'together'), ...round.declaredDead])];
+	if (correlated.length === 0) return;
+	// This is longer than `confirm`, and long enough for the check to become critical.
+	await cloud.until(`${correlated.join(', ')} held`, (stored) =>
+		correlated.every((host) => heldFor(3 * confirmSeconds, host, 'together')(stored)),
 	);
-	ledger.assertExactly([]);
-	const patience = { timeoutMs: waitTimeoutMs, what: 'a critical line for each' };
+	audit.assertExactly([]);
+	const waitOptions = { timeoutMs: waitTimeoutMs, what: 'a critical line for each' };
 	await eventually(async () => {
-		// A controller whose agent was restarted has lost sight of them, and says that.
+		// A controller whose agent was restarted no longer sees these hosts, and uses other codes.
 		const codes = ['held-by-together', 'host-lost', 'host-undecided'] as const;
-		const looks = cloud.controllers.map((one) => look(one).catch(() => ''));
-		const text = (await Promise.all(looks)).join('\n');
-		return fell.every((host) => codes.some((code) => linePattern(code, 2, host).test(text)));
-	}, patience);
-	if (round.named.length === 0) return;
-	// Some of them lost only their storage.
-	const word = ['recover', ...round.named, '--reason', 'their PDU burns', '--yes'];
-	const recover = () => operate(cloud, ...word);
-	await eventually(recover, { timeoutMs: waitTimeoutMs, what: 'a hub that takes the word' });
+		const outputs = cloud.controllers.map((controller) =>
+			runPipelineCheck(controller).catch(() => ''),
+		);
+		const text = (await Promise.all(outputs)).join('\n');
+		return correlated.every((host) => codes.some((code) => linePattern(code, 2, host).test(text)));
+	}, waitOptions);
+	if (round.declaredDead.length === 0) return;
+	// `--yes` is needed because some of these hosts lost only their storage network.
+	const argv = ['recover', ...round.declaredDead, '--reason', 'their PDU burns', '--yes'];
+	const recover = () => operate(cloud, ...argv);
+	await eventually(recover, { timeoutMs: waitTimeoutMs, what: 'the hub to accept `recover`' });
 }
 
-/** Resolves when the cloud is as it was before: no incident, nothing to be sent, every host up. */
+/** Waits until the cloud is back to normal: no incident, no pending notification, every host up. */
 async function untilQuiet(cloud: InstalledCloud): Promise<void> {
-	await untilServersWell(cloud);
+	await untilFaultTolerant(cloud);
 	const hosts = cloud.computes.map(({ name }) => name).sort();
-	const isWell = (snapshot: Snapshot | undefined) => {
-		const { up, down, left, vanished, unknown } = snapshot ?? assert.fail('a snapshot');
+	const isAllUp = (snapshot: Snapshot | undefined) => {
+		const { up, down, left, vanished, unknown } = snapshot ?? assert.fail('no snapshot');
 		const isUp = String(Object.keys(up)) === String(hosts);
 		return isUp && [down, left, vanished, unknown].every((list) => Object.keys(list).length === 0);
 	};
-	await cloud.until('all is well', ({ incidents, history, views, snapshots }) => {
+	await cloud.until('a healthy cloud', ({ incidents, history, views, snapshots }) => {
 		const controllers = Object.values(views).map(({ value }) => value);
 		return (
 			Object.keys(incidents).length === 0 &&
@@ -148,41 +171,45 @@ async function untilQuiet(cloud: InstalledCloud): Promise<void> {
 			controllers.length === cloud.controllers.length &&
 			controllers.every((view) => Object.values(view.networks).every((error) => error === null)) &&
 			controllers.every((view) => !Object.values(view.hosts).some(isFailed)) &&
-			cloud.networks.every((network) => isWell(snapshots[network]?.value))
+			cloud.networks.every((network) => isAllUp(snapshots[network]?.value))
 		);
 	});
 }
 
-// A round
+// Running a round
 
-async function die(cloud: InstalledCloud, { host, how, networks, atMs }: Death): Promise<void> {
+async function stopHost(
+	cloud: InstalledCloud,
+	{ host, how, networks, atMs }: Death,
+): Promise<void> {
 	await sleep(atMs);
 	const agents = networks.map((network) => cloud.host(host).agent(network));
 	await Promise.all(agents.map((agent) => (how === 'left' ? agent.leave() : agent.kill())));
 }
 
-async function inflict(
+async function injectFault(
 	cloud: InstalledCloud,
 	round: Round,
-	{ fault, controller, network, atMs, forMs }: Chosen,
-	told: Promise<void>,
+	{ fault, controller, network, atMs, forMs }: ScheduledFault,
+	allNotified: Promise<void>,
 ): Promise<void> {
 	await sleep(atMs);
-	const heal = await fault.do({
+	const heal = await fault.inject({
 		cloud,
 		network,
-		told,
-		controller: cloud.controllers[controller] ?? assert.fail('a controller'),
-		reported: hostsOf(round, 'reported'),
-		chance: chanceOf(round.seed, round.number, round.faults.length, atMs),
+		allNotified,
+		controller: cloud.controllers[controller] ?? assert.fail('no such controller'),
+		reported: hostsWithOutcome(round, 'reported'),
+		random: createRandom(round.seed, round.number, round.faults.length, atMs),
 	});
 	await sleep(forMs);
 	await heal();
 }
 
 /**
- * A server that was restarted while a host was gone by a leave may take it for leaving when it is back, and for good:
- * what it hears of the leave counts as no older than the join (seen on Consul 1.8.7). Joining once more heals it.
+ * Rejoins the agent until the server has it alive. A server that was restarted while a host had
+ * left can keep that host as `leaving` forever, because the leave counts as no older than the new
+ * join (seen on Consul 1.8.7). Another join fixes that.
  */
 async function untilMember(agent: Agent, server: Agent): Promise<void> {
 	const isAlive = async () => {
@@ -195,54 +222,61 @@ async function untilMember(agent: Agent, server: Agent): Promise<void> {
 	await eventually(isAlive, { timeoutMs: waitTimeoutMs, everyMs: 1000, what });
 }
 
-/** What an operator does after a recovery: the host is off maintenance, and runs, and is seen by all. */
+/**
+ * Does what an operator does after a recovery: ends the maintenance in Masakari, starts the hosts,
+ * and waits until all controllers see them.
+ */
 async function bringBack({ masakari, host, controllers }: InstalledCloud, { deaths }: Round) {
-	// Masakari sets maintenance only when it begins.
-	const ended = () => masakari.notifications.every(({ status }) => finalStatuses.includes(status));
-	await masakari.waitFor(ended, waitTimeoutMs);
+	// Masakari sets maintenance only when a recovery begins, so it must not be cleared earlier.
+	const haveRecoveriesEnded = () =>
+		masakari.notifications.every(({ status }) => finalStatuses.includes(status));
+	await masakari.waitFor(haveRecoveriesEnded, waitTimeoutMs);
 	for (const death of deaths) masakari.clearMaintenance(death.host);
 	const agents = deaths.flatMap((death) => host(death.host).agents);
 	await Promise.all(agents.filter(({ pid }) => pid === undefined).map((agent) => agent.start()));
 	for (const agent of agents) {
-		for (const one of controllers) await untilMember(agent, one.agent(agent.network));
+		for (const controller of controllers) await untilMember(agent, controller.agent(agent.network));
 	}
 }
 
-/** Plays one round; throws unless it ends with exactly the expected notifications, and all well again. */
-export async function playRound(
+/**
+ * Runs one round. Throws unless it ends with exactly the expected notifications and a healthy
+ * cloud.
+ */
+export async function runRound(
 	cloud: InstalledCloud,
 	round: Round,
-	ledger: Ledger,
+	audit: NotificationAudit,
 ): Promise<void> {
-	const reported = hostsOf(round, 'reported');
-	let tell = (): void => undefined;
-	const told = new Promise<void>((resolve) => {
-		tell = resolve;
+	const reported = hostsWithOutcome(round, 'reported');
+	let markAllNotified = (): void => undefined;
+	const allNotified = new Promise<void>((resolve) => {
+		markAllNotified = resolve;
 	});
-	const hurt = (isLate: boolean) =>
+	const injectFaults = (isLate: boolean) =>
 		round.faults
 			.filter(({ fault }) => (fault.late ?? false) === isLate)
-			.map((chosen) => inflict(cloud, round, chosen, told));
-	const fall = async () => {
-		await Promise.all(round.deaths.map((death) => die(cloud, death)));
-		await sayWhoIsDead(cloud, round, ledger);
+			.map((scheduled) => injectFault(cloud, round, scheduled, allNotified));
+	const failHosts = async () => {
+		await Promise.all(round.deaths.map((death) => stopHost(cloud, death)));
+		await resolveStormHold(cloud, round, audit);
 	};
-	const untilTold = async () => {
-		await Promise.all([fall(), ...hurt(false)]);
-		await untilFulfilled(cloud, round);
-		ledger.assertExactly(reported);
-		tell();
+	const untilNotified = async () => {
+		await Promise.all([failHosts(), ...injectFaults(false)]);
+		await untilExpectedOutcomes(cloud, round);
+		audit.assertExactly(reported);
+		markAllNotified();
 	};
-	await Promise.all([untilTold(), ...hurt(true)]);
-	await untilFulfilled(
+	await Promise.all([untilNotified(), ...injectFaults(true)]);
+	await untilExpectedOutcomes(
 		cloud,
 		round,
 		round.faults.some(({ fault }) => fault.losesRecords),
 	);
-	ledger.assertExactly(reported);
-	ledger.close(reported);
+	audit.assertExactly(reported);
+	audit.endRound(reported);
 	await bringBack(cloud, round);
 	await untilQuiet(cloud);
-	ledger.assertExactly([]);
-	await forgetThePast(cloud);
+	audit.assertExactly([]);
+	await resetHistory(cloud);
 }

@@ -1,13 +1,15 @@
 #!/usr/bin/env tsx
 /**
- * `npm run test:nemesis -- --rounds 30 --seed N`: in each round hosts die on real Consul while controllers,
- * agents and Masakari suffer faults chosen by the seed; each must end with exactly the expected
- * notifications. Prints a line a round, and how to play again the one that failed.
+ * Fault injection on real Consul: `npm run test:nemesis -- --rounds 30 --seed N`. In each round
+ * hosts die, while controllers, agents and Masakari suffer faults that the seed selects. Each round
+ * must end with exactly the expected notifications. Prints one line per round, and the command that
+ * repeats a failed one.
  */
+
 import { parseArgs } from 'node:util';
 import { postsOf } from '../fixtures/clusters/notified.ts';
-import { openLedger } from './ledger.ts';
-import { means, playRound, startNemesisCloud } from './play.ts';
+import { startAudit } from './ledger.ts';
+import { roundOptions, runRound, startNemesisCloud } from './play.ts';
 import { chooseRound, describeRound, type Round } from './rounds.ts';
 
 const usage = `usage: npm run test:nemesis -- [--rounds N] [--seed N] [--round K]
@@ -16,21 +18,22 @@ const usage = `usage: npm run test:nemesis -- [--rounds N] [--seed N] [--round K
   --seed N    what goes wrong when; default: chosen, and printed
   --round K   only this round of the seed`;
 
-/** Which rounds to play. */
-interface Asked {
+/** The seed, and the numbers of the rounds to run. */
+interface RunOptions {
 	readonly seed: number;
 	readonly numbers: readonly number[];
 }
 
-/** The arguments, or null where they are none of ours. */
-function readArgs(argv: readonly string[]): Asked | null {
-	const number = (text: string | undefined, least: number) =>
-		text === undefined || (/^\d{1,9}$/.test(text) && Number(text) >= least);
-	const string = { type: 'string' } as const;
+/** Parses the arguments. Returns null if they are invalid. */
+function parseRunOptions(argv: readonly string[]): RunOptions | null {
+	const isValidNumber = (text: string | undefined, min: number) =>
+		text === undefined || (/^\d{1,9}$/.test(text) && Number(text) >= min);
+	const stringOption = { type: 'string' } as const;
 	try {
-		const options = { rounds: string, seed: string, round: string };
+		const options = { rounds: stringOption, seed: stringOption, round: stringOption };
 		const { rounds, seed, round } = parseArgs({ args: [...argv], options }).values;
-		if (!number(rounds, 1) || !number(seed, 0) || !number(round, 1)) return null;
+		if (!isValidNumber(rounds, 1) || !isValidNumber(seed, 0) || !isValidNumber(round, 1))
+			return null;
 		if (rounds !== undefined && round !== undefined) return null;
 		const all = Array.from({ length: Number(rounds ?? 30) }, (_, i) => i + 1);
 		return {
@@ -42,56 +45,58 @@ function readArgs(argv: readonly string[]): Asked | null {
 	}
 }
 
-/** An error with all its causes. */
-function textOf(error: unknown): string {
+/** Formats an error with all of its causes. */
+function formatError(error: unknown): string {
 	if (!(error instanceof Error)) return String(error);
-	return `${error.stack}${error.cause === undefined ? '' : `\ncaused by ${textOf(error.cause)}`}`;
+	return `${error.stack}${error.cause === undefined ? '' : `\ncaused by ${formatError(error.cause)}`}`;
 }
 
-async function play({ seed, numbers }: Asked): Promise<boolean> {
-	const begin = performance.now();
+async function runRounds({ seed, numbers }: RunOptions): Promise<boolean> {
+	const startedAt = performance.now();
 	const secondsSince = (ms: number) => ((performance.now() - ms) / 1000).toFixed(1);
 	console.log(`seed ${seed}, ${numbers.length} rounds`);
 	const cloud = await startNemesisCloud();
-	const ledger = openLedger(cloud);
-	const rounds = numbers.map((number): Round => chooseRound(seed, number, means));
+	const audit = startAudit(cloud);
+	const rounds = numbers.map((number): Round => chooseRound(seed, number, roundOptions));
 	let passed = 0;
 	for (const round of rounds) {
 		process.stdout.write(`round ${round.number}: ${describeRound(round)}`);
-		const since = performance.now();
-		const failed = await playRound(cloud, round, ledger).then(
+		const roundStartedAt = performance.now();
+		const failed = await runRound(cloud, round, audit).then(
 			() => null,
-			(error: unknown) => textOf(error),
+			(error: unknown) => formatError(error),
 		);
-		console.log(`: ${failed === null ? 'passed' : 'FAILED'} after ${secondsSince(since)} s`);
+		console.log(
+			`: ${failed === null ? 'passed' : 'FAILED'} after ${secondsSince(roundStartedAt)} s`,
+		);
 		if (failed !== null) {
 			console.error(failed);
 			for (const { host } of round.deaths) console.error(host, postsOf(cloud.masakari, host));
-			const again = `npm run test:nemesis -- --seed ${seed} --round ${round.number}`;
-			console.error(`seed ${seed}, round ${round.number} failed; play it again: ${again}`);
+			const repeatCommand = `npm run test:nemesis -- --seed ${seed} --round ${round.number}`;
+			console.error(`seed ${seed}, round ${round.number} failed; repeat it with: ${repeatCommand}`);
 			break;
 		}
 		passed += 1;
 	}
 	await cloud.close();
 	const failed = passed < rounds.length ? 1 : 0;
-	const left = rounds.length - passed - failed;
-	const more = left > 0 ? `, ${left} not played` : '';
-	console.log(`seed ${seed}, ${secondsSince(begin)} s in all`);
-	console.log(`${passed} passed, ${failed} failed${more}`);
+	const notRun = rounds.length - passed - failed;
+	const notRunText = notRun > 0 ? `, ${notRun} not run` : '';
+	console.log(`seed ${seed}, ${secondsSince(startedAt)} s in all`);
+	console.log(`${passed} passed, ${failed} failed${notRunText}`);
 	return failed === 0;
 }
 
-const asked = readArgs(process.argv.slice(2));
-if (asked === null) {
+const runOptions = parseRunOptions(process.argv.slice(2));
+if (runOptions === null) {
 	console.error(usage);
 	process.exit(64);
 }
-play(asked).then(
-	// Waits of a round that went wrong would keep the process alive.
-	(well) => process.exit(well ? 0 : 1),
+runRounds(runOptions).then(
+	// Exits explicitly, because the pending waits of a failed round would keep the process alive.
+	(hasPassed) => process.exit(hasPassed ? 0 : 1),
 	(error: unknown) => {
-		console.error(`nemesis: ${textOf(error)}`);
+		console.error(`nemesis: ${formatError(error)}`);
 		process.exit(1);
 	},
 );

@@ -1,4 +1,8 @@
-/** Every test on real OpenStack services, in one process: they share one running stack. VMs come first. */
+/**
+ * Runs all tests on real OpenStack services in one process, so that they share one stack. The tests
+ * with VMs come first.
+ */
+
 import './dead-host.ts';
 import './vms.test.ts';
 import './nova.test.ts';

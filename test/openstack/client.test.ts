@@ -1,4 +1,7 @@
-/** The plugin set against the real services: each of them goes away in turn, and nothing is sent twice. */
+/**
+ * Tests hostmonitor against the real OpenStack services. Each service fails in turn, and no
+ * notification is sent twice.
+ */
 
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -11,27 +14,33 @@ import { finalStatuses } from '../../handlers/lib/model/incident.ts';
 import { type Ran, runBundle } from '../fixtures/bundle.ts';
 import { heldBy } from '../fixtures/clusters/held.ts';
 import { waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
-import { notified } from '../fixtures/clusters/notified.ts';
+import { notifiedIncident } from '../fixtures/clusters/notified.ts';
 import { send } from '../fixtures/servers/raw-request.ts';
 import type { Host } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';
-import { idle, openStage, plain, type Stage } from './testbed.ts';
+import { idleHosts, type OpenStackTestbed, openStage, plain } from './testbed.ts';
 import { showToken } from './tokens.ts';
 
-const [noKeystone, noMasakari, hanging, unanswered] = idle;
-/** How long a service on a busy machine may take for one answer. */
+const [keystoneDownHost, masakariDownHost, brokerDownHost, apiCrashHost] = idleHosts;
+/** The timeout of one request, on a busy machine. */
 const timeoutMs = 60_000;
 
 describe('the client of the real Masakari', () => {
-	let stage: Stage;
+	let testbed: OpenStackTestbed;
 	before(async () => {
-		stage = await openStage();
+		testbed = await openStage();
 	});
 
-	const uuidsOf = async (host: string) => (await stage.rowsOf(host)).map(({ uuid }) => uuid);
+	const uuidsOf = async (host: string) => (await testbed.rowsOf(host)).map(({ uuid }) => uuid);
 
-	/** A controller asks Masakari what it knows, and whether it may notify, as its check does; gives its token. */
-	async function ask({ name, dir }: Host, OS_CLIENT_CONFIG_FILE: string): Promise<string> {
+	/**
+	 * Reads Masakari and tests the permission to notify, as a controller's check does. Returns the
+	 * token that the controller has cached.
+	 */
+	async function queryMasakari(
+		{ name, dir }: Host,
+		OS_CLIENT_CONFIG_FILE: string,
+	): Promise<string> {
 		const config = await loadConfig(join(dir, 'hostmonitor.yaml'));
 		const { signal } = new AbortController();
 		const auth = authorizeBy(config, { OS_CLIENT_CONFIG_FILE }, { signal, timeoutMs });
@@ -39,33 +48,35 @@ describe('the client of the real Masakari', () => {
 		const facts = await masakari.readFacts(Date.now);
 		assert.ok(facts.ok, `${name}: ${facts.ok || facts.error}`);
 		assert.deepEqual(await masakari.mayNotify(Date.now), { ok: true }, name);
-		const kept = readdirSync(join(dir, 'cache')).find((name) => name.startsWith('token-'));
-		const file = kept ?? assert.fail('no token is kept');
+		const tokenFile = readdirSync(join(dir, 'cache')).find((name) => name.startsWith('token-'));
+		const file = tokenFile ?? assert.fail('no token is cached');
 		return String(JSON.parse(readFileSync(join(dir, 'cache', file), 'utf8')).token);
 	}
-	const askAll = (cloudsFile = stage.openstack.cloudsFile) =>
-		Promise.all(stage.cloud.controllers.map((one) => ask(one, cloudsFile)));
+	const queryFromAll = (cloudsFile = testbed.openstack.cloudsFile) =>
+		Promise.all(
+			testbed.cloud.controllers.map((controller) => queryMasakari(controller, cloudsFile)),
+		);
 
-	/** New tokens for all controllers, which Masakari has seen. */
-	async function newTokens(cloudsFile?: string): Promise<readonly string[]> {
-		const { controllers } = stage.cloud;
+	/** Gets a new token for each controller, and has Masakari cache it. */
+	async function renewTokens(cloudsFile?: string): Promise<readonly string[]> {
+		const { controllers } = testbed.cloud;
 		for (const { dir } of controllers) rmSync(join(dir, 'cache'), { recursive: true, force: true });
-		const tokens = await askAll(cloudsFile);
+		const tokens = await queryFromAll(cloudsFile);
 		assert.equal(new Set(tokens).size, controllers.length, 'a token of its own for each');
-		for (const token of tokens) await showToken(stage.openstack, token);
+		for (const token of tokens) await showToken(testbed.openstack, token);
 		return tokens;
 	}
 
 	async function revoke(tokens: readonly string[]): Promise<void> {
 		for (const token of tokens) {
 			const headers = { 'x-auth-token': token, 'x-subject-token': token };
-			const url = `${stage.openstack.authUrl}/auth/tokens`;
+			const url = `${testbed.openstack.authUrl}/auth/tokens`;
 			assert.equal((await send(url, { method: 'DELETE', headers })).status, 204);
 		}
 	}
 
-	test('`hostmonitor protect` makes what is missing, once, and a credential that allows our calls alone', async () => {
-		const { cloud, openstack } = stage;
+	test('`hostmonitor protect` creates what is missing, once, and a credential that allows only our calls', async () => {
+		const { cloud, openstack } = testbed;
 		const [known = '', fresh = ''] = plain.slice(-2);
 		await openstack.sql('masakari', `delete from hosts where name = '${fresh}'`);
 		const [first] = cloud.controllers;
@@ -91,63 +102,67 @@ describe('the client of the real Masakari', () => {
 		assert.deepEqual(linesOf(await protect(known, fresh)), ['Nothing is missing.']);
 
 		const file = join(keys, 'clouds.yaml');
-		const [token = ''] = await newTokens(file);
-		const ask = async (url: string) =>
+		const [token = ''] = await renewTokens(file);
+		const statusOf = async (url: string) =>
 			(await send(url, { headers: { 'x-auth-token': token } })).status;
 		const { novaUrl } = openstack;
-		assert.equal(await ask(`${novaUrl}/os-services`), 200);
-		assert.equal(await ask(`${novaUrl}/flavors`), 401);
+		assert.equal(await statusOf(`${novaUrl}/os-services`), 200);
+		assert.equal(await statusOf(`${novaUrl}/flavors`), 401);
 	});
 
-	test('while Keystone is away the tokens that are kept deliver (I2)', async () => {
-		const { cloud, openstack } = stage;
-		await newTokens();
+	test('while Keystone is down, cached tokens still deliver a notification (I2)', async () => {
+		const { cloud, openstack } = testbed;
+		await renewTokens();
 		await openstack.service('keystone').stop();
-		await cloud.host(noKeystone).kill();
-		const { uuid, attempt } = await stage.until('accepted', notified(noKeystone));
+		await cloud.host(keystoneDownHost).kill();
+		const { uuid, attempt } = await testbed.until('accepted', notifiedIncident(keystoneDownHost));
 		await openstack.service('keystone').start();
-		// The recovery itself may fail: the engine needs Keystone, too.
-		assert.deepEqual([await uuidsOf(noKeystone), attempt.number], [[uuid], 1]);
+		// The recovery itself may fail, because Masakari's engine needs Keystone, too.
+		assert.deepEqual([await uuidsOf(keystoneDownHost), attempt.number], [[uuid], 1]);
 	});
 
-	test('Masakari away, and all tokens revoked meanwhile: sent once, with new ones (I2)', async () => {
-		const { cloud, openstack } = stage;
-		const revoked = await newTokens();
-		// What it knows of tokens goes with it.
+	test('if all tokens are revoked while Masakari is down, the notification is sent once, with a new token (I2)', async () => {
+		const { cloud, openstack } = testbed;
+		const revoked = await renewTokens();
+		// Stopping the API also empties its token cache.
 		await openstack.service('masakari-api').stop();
-		await cloud.host(noMasakari).kill();
-		await stage.until('held', heldBy(noMasakari, 'masakari'));
+		await cloud.host(masakariDownHost).kill();
+		await testbed.until('held', heldBy(masakariDownHost, 'masakari'));
 		await revoke(revoked);
 		await openstack.service('masakari-api').start();
-		await stage.assertEnded(noMasakari, 'finished');
-		for (const token of await askAll()) assert.ok(!revoked.includes(token), 'a new token');
+		await testbed.assertEnded(masakariDownHost, 'finished');
+		for (const token of await queryFromAll()) assert.ok(!revoked.includes(token), 'a new token');
 	});
 
 	test('without a broker the POST hangs, and its row is found and adopted (I2)', async () => {
-		await stage.openstack.service('rabbitmq').stop();
-		await stage.cloud.host(hanging).kill();
-		const { uuid, attempt } = await stage.until('adopted', notified(hanging));
-		assert.deepEqual([await uuidsOf(hanging), attempt.number], [[uuid], 1]);
+		await testbed.openstack.service('rabbitmq').stop();
+		await testbed.cloud.host(brokerDownHost).kill();
+		const { uuid, attempt } = await testbed.until('adopted', notifiedIncident(brokerDownHost));
+		assert.deepEqual([await uuidsOf(brokerDownHost), attempt.number], [[uuid], 1]);
 	});
 
-	test('an API that dies between row and answer: the row is found and adopted (I2)', async () => {
-		const { cloud, openstack } = stage;
-		await cloud.host(unanswered).kill();
-		const isMade = async () => (await uuidsOf(unanswered)).length > 0;
-		await eventually(isMade, { timeoutMs: waitTimeoutMs, everyMs: 20, what: 'a row' });
+	test('if the API dies after storing the row but before responding, the row is found and adopted (I2)', async () => {
+		const { cloud, openstack } = testbed;
+		await cloud.host(apiCrashHost).kill();
+		const hasRow = async () => (await uuidsOf(apiCrashHost)).length > 0;
+		await eventually(hasRow, { timeoutMs: waitTimeoutMs, everyMs: 20, what: 'a row' });
 		await openstack.service('masakari-api').kill();
 		await openstack.service('masakari-api').start();
-		const { uuid, attempt } = await stage.until('adopted', notified(unanswered));
-		assert.deepEqual([await uuidsOf(unanswered), attempt.number], [[uuid], 1]);
+		const { uuid, attempt } = await testbed.until('adopted', notifiedIncident(apiCrashHost));
+		assert.deepEqual([await uuidsOf(apiCrashHost), attempt.number], [[uuid], 1]);
 	});
 
-	test('all of them are followed to their end when the broker is back (I2)', async () => {
-		await stage.openstack.service('rabbitmq').start();
-		for (const host of [hanging, unanswered]) await stage.assertEnded(host, 'finished');
-		const { uuid } = await stage.until(`the end of ${noKeystone}`, ({ incidents }) => {
-			const { value } = incidents[noKeystone] ?? {};
+	test('all of these recoveries are followed to their end when the broker is back (I2)', async () => {
+		await testbed.openstack.service('rabbitmq').start();
+		for (const host of [brokerDownHost, apiCrashHost]) await testbed.assertEnded(host, 'finished');
+		const { uuid } = await testbed.until(`the end of ${keystoneDownHost}`, ({ incidents }) => {
+			const { value } = incidents[keystoneDownHost] ?? {};
 			return value?.masakari_status && finalStatuses.includes(value.masakari_status) && value;
 		});
-		assert.deepEqual(await uuidsOf(noKeystone), [uuid], 'all this time it was one');
+		assert.deepEqual(
+			await uuidsOf(keystoneDownHost),
+			[uuid],
+			'there is still only one notification',
+		);
 	});
 });

@@ -1,3 +1,5 @@
+/** Runs the Masakari contract tests against the real Masakari. */
+
 import { describeContract } from '../contract/contract.ts';
 import { testEngine } from '../contract/engine.ts';
 import { openContractServer } from '../contract/openstack.ts';

@@ -1,3 +1,6 @@
-/** The way of a dead host, and its forecast: what is played on every release of Masakari. */
+/**
+ * The tests that run on every Masakari release: the evacuation of a dead host, and its forecast.
+ */
+
 import './story.test.ts';
 import './capacity.test.ts';

@@ -1,4 +1,4 @@
-/** The client of the real Nova, once VMs were moved away from a dead host. */
+/** Tests the Nova client against the real Nova. Relies on the evacuations of `vms.test.ts`. */
 
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
@@ -6,20 +6,20 @@ import { type Nova, openNova } from '../../handlers/lib/io/openstack/nova-client
 import { journal } from '../../handlers/lib/report/journal.ts';
 import { operate } from '../fixtures/clusters/held.ts';
 import { computes } from '../harness/openstack/with-consul.ts';
-import { openStage, plain, type Stage } from './testbed.ts';
+import { type OpenStackTestbed, openStage, plain } from './testbed.ts';
 
 describe('the client of the real Nova', () => {
-	let stage: Stage;
+	let testbed: OpenStackTestbed;
 	let nova: Nova;
 	const signal = new AbortController().signal;
 	const limits = { signal, timeoutMs: 60_000, connectTimeoutMs: 60_000, now: Date.now };
 	const openAs = async (user: string): Promise<Nova> => {
-		const { masakariUrl, novaUrl, token } = stage.openstack;
+		const { masakariUrl, novaUrl, token } = testbed.openstack;
 		const headers = { 'X-Auth-Token': await token(user, 'service') };
 		return openNova(async () => ({ endpoint: masakariUrl, nova: novaUrl, headers }), limits);
 	};
 	before(async () => {
-		stage = await openStage();
+		testbed = await openStage();
 		nova = await openAs('monitor');
 	});
 
@@ -30,37 +30,45 @@ describe('the client of the real Nova', () => {
 
 	test('a host is forced down, also twice, and comes back into service', async () => {
 		const [host = ''] = plain;
-		const service = (await serviceOf(host)) ?? assert.fail('its service');
+		const service = (await serviceOf(host)) ?? assert.fail('no compute service');
 		assert.deepEqual([service.isForcedDown, service.isUp], [false, false]);
 		for (let i = 0; i < 2; i++) {
 			assert.deepEqual(await nova.forceDown(service), { ok: true, value: null });
 		}
 		assert.equal((await serviceOf(host))?.isForcedDown, true);
 		assert.deepEqual(await nova.returnToService(service), { ok: true, value: null });
-		const back = await serviceOf(host);
-		assert.deepEqual([back?.isForcedDown, back?.isEnabled], [false, true]);
+		const returned = await serviceOf(host);
+		assert.deepEqual([returned?.isForcedDown, returned?.isEnabled], [false, true]);
 		assert.equal(await serviceOf('nobody'), null);
-		const nobody = { ...service, id: '00000000-0000-4000-8000-000000000000', host: 'nobody' };
-		const unknown = await nova.forceDown(nobody);
-		assert.equal(unknown.ok ? 200 : unknown.status, 404, 'so validate asks for the right');
+		const missingService = {
+			...service,
+			id: '00000000-0000-4000-8000-000000000000',
+			host: 'nobody',
+		};
+		const result = await nova.forceDown(missingService);
+		assert.equal(
+			result.ok ? 200 : result.status,
+			404,
+			'validate relies on this to test the permission',
+		);
 	});
 
-	test('it says which VMs a host has, and which were moved away', async () => {
+	test('it lists the VMs of a host, and those that were evacuated from it', async () => {
 		const [, , fenced] = computes;
 		const moved = await nova.readEvacuations(fenced);
 		const evacuations = moved.ok ? moved.value : assert.fail(moved.error);
 		assert.ok(evacuations.length > 0);
 		for (const { vm: id, status, to } of evacuations) {
 			assert.equal(status, 'done');
-			const there = await nova.readVms(to ?? '');
-			const vm = there.ok && there.value.find((one) => one.id === id);
+			const targetVms = await nova.readVms(to ?? '');
+			const vm = targetVms.ok && targetVms.value.find((candidate) => candidate.id === id);
 			assert.deepEqual(vm && [vm.status, vm.fault], ['ACTIVE', null]);
 		}
 	});
 
 	test('a host whose moved VMs are not cleaned up cannot return to service', async () => {
 		const [, , fenced] = computes;
-		const service = (await serviceOf(fenced)) ?? assert.fail('its service');
+		const service = (await serviceOf(fenced)) ?? assert.fail('no compute service');
 		await nova.forceDown(service);
 		const refused = await nova.returnToService(service);
 		assert.equal(refused.ok ? 200 : refused.status, 400);
@@ -68,19 +76,19 @@ describe('the client of the real Nova', () => {
 	});
 
 	test('a recovered host that is back returns to service by one command, and gets a VM', async () => {
-		const { cloud, openstack } = stage;
+		const { cloud, openstack } = testbed;
 		const [, , fenced] = computes;
-		await stage.start(fenced);
-		await stage.until(`${fenced} closed`, ({ incidents }) => incidents[fenced] === undefined);
+		await testbed.start(fenced);
+		await testbed.until(`${fenced} closed`, ({ incidents }) => incidents[fenced] === undefined);
 		process.env['OS_CLIENT_CONFIG_FILE'] = openstack.cloudsFile;
-		const said = await operate(cloud, 'return', fenced);
+		const output = await operate(cloud, 'return', fenced);
 		assert.match(
-			said,
+			output,
 			new RegExp(`^${fenced}: ${journal.enabled}\\n(.*\\n)*${fenced} is in service`, 'm'),
 		);
 		const service = await serviceOf(fenced);
 		assert.deepEqual([service?.isForcedDown, service?.isEnabled], [false, true]);
-		const vm = await stage.nova.boot('new', fenced);
-		assert.equal((await stage.nova.vm(vm)).host, fenced);
+		const vm = await testbed.nova.boot('new', fenced);
+		assert.equal((await testbed.nova.vm(vm)).host, fenced);
 	});
 });

@@ -1,41 +1,47 @@
-/** The whole way: what counts is where Nova shows a VM, and what Masakari's own database has. */
+/**
+ * End to end on real OpenStack services. The assertions use where Nova shows a VM, and what
+ * Masakari's database contains.
+ */
 
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import { wellPattern } from '../fixtures/findings.ts';
 import { computes } from '../harness/openstack/with-consul.ts';
-import { isElsewhere, openStage, type Stage } from './testbed.ts';
+import { isElsewhere, type OpenStackTestbed, openStage } from './testbed.ts';
 
-const [dying, lively] = computes;
-let stage: Stage;
-let [vm, other] = ['', ''];
+const [failingHost, healthyHost] = computes;
+let testbed: OpenStackTestbed;
+let [vm, otherVm] = ['', ''];
 
 before(async () => {
-	stage = await openStage();
-	[vm, other] = await Promise.all([stage.nova.boot('vm', dying), stage.nova.boot('other', lively)]);
+	testbed = await openStage();
+	[vm, otherVm] = await Promise.all([
+		testbed.nova.boot('vm', failingHost),
+		testbed.nova.boot('other', healthyHost),
+	]);
 });
 
-test('VMs of a dead host run elsewhere, by one notification, and no other VM moves (I2)', async () => {
-	const { nova } = stage;
-	await stage.kill(dying);
-	await nova.until(vm, 'ACTIVE on another host', isElsewhere(dying));
-	await stage.assertEnded(dying, 'finished');
-	await nova.untilService(dying, 'disabled', 'down');
-	assert.deepEqual(await nova.vm(other), { id: other, status: 'ACTIVE', host: lively });
+test('one notification evacuates the VMs of a dead host, and no other VM moves (I2)', async () => {
+	const { nova } = testbed;
+	await testbed.kill(failingHost);
+	await nova.until(vm, 'ACTIVE on another host', isElsewhere(failingHost));
+	await testbed.assertEnded(failingHost, 'finished');
+	await nova.untilService(failingHost, 'disabled', 'down');
+	assert.deepEqual(await nova.vm(otherVm), { id: otherVm, status: 'ACTIVE', host: healthyHost });
 });
 
-test('they stay there when it comes back: the incident closes, and Masakari takes STARTED', async () => {
-	const { nova, openstack } = stage;
-	await openstack.clearMaintenance(dying);
-	await nova.enable(dying);
-	await stage.start(dying);
-	await stage.until(`${dying} closed, STARTED accepted`, ({ history, incidents }) => {
-		const closed = Object.values(history).find(({ value }) => value.name === dying);
-		return !incidents[dying] && closed?.value.started?.state === 'accepted';
+test('when the host is back its VMs stay where they are, the incident closes, and Masakari accepts STARTED', async () => {
+	const { nova, openstack } = testbed;
+	await openstack.clearMaintenance(failingHost);
+	await nova.enable(failingHost);
+	await testbed.start(failingHost);
+	await testbed.until(`${failingHost} closed, STARTED accepted`, ({ history, incidents }) => {
+		const closed = Object.values(history).find(({ value }) => value.name === failingHost);
+		return !incidents[failingHost] && closed?.value.started?.state === 'accepted';
 	});
-	const events = (await stage.rowsOf(dying)).map(({ event }) => event);
+	const events = (await testbed.rowsOf(failingHost)).map(({ event }) => event);
 	assert.deepEqual(events, ['STOPPED', 'STARTED']);
-	await nova.untilService(dying, 'enabled', 'up');
-	await stage.allSay(wellPattern(8));
-	assert.ok(isElsewhere(dying)(await nova.vm(vm)));
+	await nova.untilService(failingHost, 'enabled', 'up');
+	await testbed.untilAllChecksMatch(wellPattern(8));
+	assert.ok(isElsewhere(failingHost)(await nova.vm(vm)));
 });

@@ -1,9 +1,9 @@
-/** One real OpenStack and the Consul clusters of its hosts: all tests of a process share them. */
+/** One real OpenStack and the Consul clusters of its hosts, shared by all tests of a process. */
 
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
 import { type CloudObserver, observeCloud } from '../fixtures/clusters/installed-cloud.ts';
-import { notified } from '../fixtures/clusters/notified.ts';
+import { notifiedIncident } from '../fixtures/clusters/notified.ts';
 import { wellPattern } from '../fixtures/findings.ts';
 import {
 	notificationsOf,
@@ -13,49 +13,57 @@ import {
 	type Vm,
 } from '../harness/openstack/with-consul.ts';
 
-/** Hosts that never had a VM. */
-export const idle = ['idle-1', 'idle-2', 'idle-3', 'idle-4'] as const;
-/** One more, until the test of the forecast gives it a nova-compute. */
-export const crowded: string = 'crowded';
-/** Hosts that are in Masakari and Nova alone. */
+/** Hosts that never have a VM. */
+export const idleHosts = ['idle-1', 'idle-2', 'idle-3', 'idle-4'] as const;
+/** Another idle host, until the capacity test gives it a nova-compute. */
+export const crowdedHost: string = 'crowded';
+/** Hosts that exist only in Masakari and Nova, without Consul agents. */
 export const plain = Array.from({ length: 40 }, (_, i) => `plain-${i + 1}`);
-/** A host that is in Masakari alone: without its service in Nova it cannot be recovered. */
+/** A host that exists only in Masakari. Its recovery fails, because Nova has no service for it. */
 export const stubborn = 'stubborn';
 
-/** An OpenStack whose hosts die, and what a test asks of both ends of the way. */
-export interface Stage extends OpenStackCloud, CloudObserver {
-	/** Waits until every controller's check says all of this, in one run of it. */
-	allSay(...said: readonly RegExp[]): Promise<void>;
-	/** What Masakari's database has of a host, the oldest first. */
+/**
+ * An OpenStack whose hosts can be killed, with helpers that read hostmonitor's and Masakari's
+ * state.
+ */
+export interface OpenStackTestbed extends OpenStackCloud, CloudObserver {
+	/** Waits until one output of each controller's pipeline check matches all of these patterns. */
+	untilAllChecksMatch(...patterns: readonly RegExp[]): Promise<void>;
+	/** Returns the host's notifications from Masakari's database, oldest first. */
 	rowsOf(host: string): Promise<readonly StoredNotification[]>;
-	/** The incident ends so, with the uuid of the one row that Masakari has of this host (I2). */
+	/**
+	 * Waits until the host's incident has this status, and asserts that it refers to the host's only
+	 * row in Masakari (I2).
+	 */
 	assertEnded(host: string, status: 'finished' | 'failed'): Promise<void>;
 }
 
-/** How the controllers are configured; hosts may fall together, since tests kill one after the other. */
+/**
+ * The controllers' settings. The storm gate is relaxed, because tests kill one host after another.
+ */
 export const settings = { confirm: '3s', storm: { at_once: 100, per_hour: 100 } };
 
-/** A VM that runs, on another host than this one. */
+/** Whether a VM is running on a host other than `source`. */
 export const isElsewhere =
-	(than: string) =>
+	(source: string) =>
 	({ status, host }: Vm): boolean =>
-		status === 'ACTIVE' && host !== than;
+		status === 'ACTIVE' && host !== source;
 
-let started: Promise<Stage> | undefined;
+let started: Promise<OpenStackTestbed> | undefined;
 after(async () => {
 	await (await started)?.close();
 });
 
-/** The first test that asks starts it. */
-export function openStage(): Promise<Stage> {
+/** Starts the testbed on the first call. */
+export function openStage(): Promise<OpenStackTestbed> {
 	started ??= start();
 	return started;
 }
 
-async function start(): Promise<Stage> {
-	const stage = await startOpenStackCloud({
+async function start(): Promise<OpenStackTestbed> {
+	const openStackCloud = await startOpenStackCloud({
 		gossip: 'fast',
-		idle: [...idle, crowded],
+		idle: [...idleHosts, crowdedHost],
 		segments: [
 			{ name: 'plain', hosts: plain },
 			{ name: 'maintained', hosts: [{ name: 'maint', onMaintenance: true }] },
@@ -64,28 +72,30 @@ async function start(): Promise<Stage> {
 		],
 		waitSeconds: 1,
 	});
-	const { cloud, openstack } = stage;
-	const eyes = observeCloud(cloud);
-	const allSay: Stage['allSay'] = async (...said) => {
-		await Promise.all(cloud.controllers.map((one) => eyes.says(one, ...said)));
+	const { cloud, openstack } = openStackCloud;
+	const observer = observeCloud(cloud);
+	const untilAllChecksMatch: OpenStackTestbed['untilAllChecksMatch'] = async (...patterns) => {
+		await Promise.all(
+			cloud.controllers.map((controller) => observer.untilCheckMatches(controller, ...patterns)),
+		);
 	};
-	const rowsOf: Stage['rowsOf'] = async (host) =>
+	const rowsOf: OpenStackTestbed['rowsOf'] = async (host) =>
 		(await notificationsOf(openstack)).filter((row) => row.host === host);
 	try {
 		await openstack.sql('nova', `delete from services where host = '${stubborn}'`);
-		await stage.configure(settings);
-		await allSay(wellPattern(8));
+		await openStackCloud.configure(settings);
+		await untilAllChecksMatch(wellPattern(8));
 	} catch (error) {
-		await stage.close();
+		await openStackCloud.close();
 		throw error;
 	}
 	return {
-		...stage,
-		...eyes,
-		allSay,
+		...openStackCloud,
+		...observer,
+		untilAllChecksMatch,
 		rowsOf,
 		assertEnded: async (host, status) => {
-			const { uuid } = await eyes.until(`${host} ${status}`, notified(host, status));
+			const { uuid } = await observer.until(`${host} ${status}`, notifiedIncident(host, status));
 			assert.deepEqual(await rowsOf(host), [{ uuid, host, event: 'STOPPED', status }]);
 		},
 	};

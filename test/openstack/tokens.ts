@@ -1,4 +1,4 @@
-/** Tokens of every kind that a real Keystone gives out. */
+/** Creates users, application credentials and tokens in the real Keystone. */
 
 import assert from 'node:assert/strict';
 import type { ContractTokens } from '../contract/contract.ts';
@@ -7,7 +7,7 @@ import { passwordOf } from '../harness/openstack/backends.ts';
 import type { OpenStack } from '../harness/openstack/openstack.ts';
 import { listAt, textAt } from '../harness/openstack/real-keystone.ts';
 
-/** Makes a user who has only the role `member`, in the project `service`. */
+/** Creates a user who has only the role `member`, in the project `service`. */
 export async function addMember({ authUrl, rest }: OpenStack, userName: string): Promise<void> {
 	const find = async (kind: string, name: string) => {
 		const found = await rest('GET', `${authUrl}/${kind}?name=${name}`);
@@ -18,30 +18,33 @@ export async function addMember({ authUrl, rest }: OpenStack, userName: string):
 		find('roles', 'member'),
 	]);
 	const user = { name: userName, domain_id: 'default', password: passwordOf(userName) };
-	const made = await rest('POST', `${authUrl}/users`, { user });
-	const powerless = textAt(made, 'user', 'id');
-	await rest('PUT', `${authUrl}/projects/${project}/users/${powerless}/roles/${member}`);
+	const created = await rest('POST', `${authUrl}/users`, { user });
+	const userId = textAt(created, 'user', 'id');
+	await rest('PUT', `${authUrl}/projects/${project}/users/${userId}/roles/${member}`);
 }
 
-/** Makes the user and the application credential that they take. */
+/** Returns the tokens for the contract tests, and creates the user that one of them needs. */
 export async function openTokens(stack: OpenStack): Promise<ContractTokens> {
 	await addMember(stack, 'powerless');
 	const fresh = () => stack.token('monitor', 'service');
 	return {
 		fresh,
 		powerless: () => stack.token('powerless', 'service'),
-		ruled: async () => tokenBy(stack.authUrl, await addCredential(stack, segmentsOnly)),
+		ruled: async () => issueToken(stack.authUrl, await addCredential(stack, segmentsOnly)),
 	};
 }
 
-/** Shows a token to every worker of Masakari: each has a cache of its own, and knows it without Keystone then. */
+/**
+ * Sends a token to every Masakari worker. Each has its own token cache, and can then accept the
+ * token without Keystone.
+ */
 export async function showToken({ masakariUrl }: OpenStack, token: string): Promise<void> {
 	const headers = { 'x-auth-token': token };
-	const ask = () => send(`${masakariUrl}/segments`, { headers });
-	await Promise.all(Array.from({ length: 10 }, ask));
+	const request = () => send(`${masakariUrl}/segments`, { headers });
+	await Promise.all(Array.from({ length: 10 }, request));
 }
 
-/** An application credential, as Keystone gives it out. */
+/** An application credential, as Keystone returns it. */
 interface Credential {
 	readonly id: unknown;
 	readonly secret: unknown;
@@ -52,7 +55,7 @@ const segmentsOnly = {
 	access_rules: [{ service: 'instance-ha', method: 'GET', path: '/v1/segments' }],
 };
 
-/** One of the monitor's that may do nothing but what its rules allow. */
+/** Creates an application credential of the user `monitor` that is limited to its access rules. */
 export async function addCredential(
 	{ authUrl, rest, token }: OpenStack,
 	application_credential: typeof segmentsOnly,
@@ -65,11 +68,11 @@ export async function addCredential(
 		body: { application_credential },
 	});
 	assert.equal(reply.status, 201, reply.text);
-	const at = (field: string) => jsonOf(reply, 'application_credential', field);
-	return { id: at('id'), secret: at('secret') };
+	const fieldOf = (field: string) => jsonOf(reply, 'application_credential', field);
+	return { id: fieldOf('id'), secret: fieldOf('secret') };
 }
 
-async function tokenBy(authUrl: string, application_credential: Credential): Promise<string> {
+async function issueToken(authUrl: string, application_credential: Credential): Promise<string> {
 	const identity = { methods: ['application_credential'], application_credential };
 	const body = { auth: { identity } };
 	const reply = await send(`${authUrl}/auth/tokens`, { method: 'POST', body });

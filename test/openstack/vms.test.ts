@@ -1,4 +1,7 @@
-/** Hosts that live, and whose storage is gone: with a fence agent their VMs are saved, too. */
+/**
+ * Tests running hosts that have lost their storage network. Their VMs are evacuated only with
+ * fencing.
+ */
 
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -7,63 +10,73 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { operate } from '../fixtures/clusters/held.ts';
-import { notified } from '../fixtures/clusters/notified.ts';
+import { notifiedIncident } from '../fixtures/clusters/notified.ts';
 import { type Bmc, startBmc, writeFencing } from '../harness/fence/bmc.ts';
 import { computes } from '../harness/openstack/with-consul.ts';
-import { isElsewhere, openStage, type Stage, settings } from './testbed.ts';
+import { isElsewhere, type OpenStackTestbed, openStage, settings } from './testbed.ts';
 
-const [, lively, fenced] = computes;
+const [, unfenced, fenced] = computes;
 
-describe('VMs of a host whose storage is dead', () => {
-	let stage: Stage;
+describe('VMs of a host whose storage network is down', () => {
+	let testbed: OpenStackTestbed;
 	let bmc: Bmc;
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-fencing-'));
 	const vms = new Map<string, string>();
 	const vmOf = (host: string) => vms.get(host) ?? assert.fail(host);
 
 	before(async () => {
-		stage = await openStage();
+		testbed = await openStage();
 		bmc = await startBmc();
-		const boot = async (host: string) => vms.set(host, await stage.nova.boot(`vm-${host}`, host));
-		await Promise.all([lively, fenced].map(boot));
+		const boot = async (host: string) => vms.set(host, await testbed.nova.boot(`vm-${host}`, host));
+		await Promise.all([unfenced, fenced].map(boot));
 	});
 	after(async () => {
 		await bmc?.close();
 		rmSync(dir, { recursive: true, force: true });
 	});
 
-	test('stay if nobody fences it: that is critical until acknowledged', async () => {
-		const { cloud, nova } = stage;
-		await cloud.host(lively).agent('storage').kill();
-		await stage.assertEnded(lively, 'failed');
-		await stage.allSay(/^critical: /, linePattern('recovery-failed', 2, lively));
-		assert.equal((await nova.vm(vmOf(lively))).host, lively);
-		await nova.untilService(lively, 'disabled', 'up');
-		await operate(cloud, 'acknowledge', lively, '--reason', 'Nova refuses: its nova-compute lives');
-		await stage.allSay(/^warning: /, linePattern('host-reported', 1, lively));
+	test('stay if the host is not fenced, which is critical until it is acknowledged', async () => {
+		const { cloud, nova } = testbed;
+		await cloud.host(unfenced).agent('storage').kill();
+		await testbed.assertEnded(unfenced, 'failed');
+		await testbed.untilAllChecksMatch(/^critical: /, linePattern('recovery-failed', 2, unfenced));
+		assert.equal((await nova.vm(vmOf(unfenced))).host, unfenced);
+		await nova.untilService(unfenced, 'disabled', 'up');
+		await operate(
+			cloud,
+			'acknowledge',
+			unfenced,
+			'--reason',
+			'Nova refuses: its nova-compute lives',
+		);
+		await testbed.untilAllChecksMatch(/^warning: /, linePattern('host-reported', 1, unfenced));
 	});
 
-	test('move if it is fenced: its power is cut first', async () => {
-		const { cloud, nova } = stage;
+	test('move if the host is fenced, after its power has been cut', async () => {
+		const { cloud, nova } = testbed;
 		const file = join(dir, 'fencing.yaml');
 		writeFencing(file, { [fenced]: bmc.options });
-		bmc.feed(stage.pids(fenced));
-		await stage.configure({ ...settings, fencing: { mode: 'off', file } });
+		bmc.feed(testbed.pids(fenced));
+		await testbed.configure({ ...settings, fencing: { mode: 'off', file } });
 		await cloud.host(fenced).agent('storage').kill();
-		bmc.feed(stage.pids(fenced));
-		const { fencing, nova: told, attempt } = await stage.until(`${fenced} told`, notified(fenced));
+		bmc.feed(testbed.pids(fenced));
+		const {
+			fencing,
+			nova: forceDown,
+			attempt,
+		} = await testbed.until(`${fenced} reported`, notifiedIncident(fenced));
 		assert.deepEqual([bmc.power(), bmc.offs()], ['off', 1]);
-		assert.deepEqual(stage.pids(fenced), [], 'nothing of it runs');
+		assert.deepEqual(testbed.pids(fenced), [], 'no process of the host is running');
 		assert.ok(
 			(fencing?.proven_at ?? Infinity) <= attempt.committed_at,
-			'proven before it was told',
+			'proven off before the notification',
 		);
 		assert.ok(
-			(told?.down_at ?? Infinity) <= attempt.committed_at,
-			`Nova had it down first: ${told?.error}`,
+			(forceDown?.down_at ?? Infinity) <= attempt.committed_at,
+			`forced down in Nova before the notification: ${forceDown?.error}`,
 		);
-		await stage.assertEnded(fenced, 'finished');
+		await testbed.assertEnded(fenced, 'finished');
 		assert.ok(isElsewhere(fenced)(await nova.vm(vmOf(fenced))));
-		await stage.configure(settings);
+		await testbed.configure(settings);
 	});
 });

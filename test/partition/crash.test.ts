@@ -1,4 +1,7 @@
-/** A lone crash with all defaults. How soon it is reported is for the scenes and the benchmark to say. */
+/**
+ * Tests a single crash with default settings. The upper bound on the time until it is reported is
+ * left to the simulation and the benchmark.
+ */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -8,7 +11,7 @@ import { inTurn, startPartition } from './partition.ts';
 const confirmSeconds = 15;
 
 for (const controllers of [1, 2, 3]) {
-	const name = `${controllers} of ${controllers} controllers agree: reported, and not before confirm is over`;
+	const name = `with ${controllers} of ${controllers} controllers agreeing, a crash is reported, but not before confirm has passed`;
 	test(name, inTurn(controllers - 1, 3), async (t) => {
 		const size = { controllers, computes: 2, gossip: 'default' } as const;
 		const cloud = await startPartition(size, { confirm: `${confirmSeconds}s` });
@@ -17,11 +20,14 @@ for (const controllers of [1, 2, 3]) {
 		const incident = await cloud.assertRecovered('compute-1');
 		const { notified_at = Infinity } = incident;
 		const { views } = await cloud.until('views', (stored) => stored);
-		const fell = Object.values(views).map(
+		const failureTimes = Object.values(views).map(
 			({ value }) => value.hosts['compute-1']?.fell ?? Infinity,
 		);
 		const notifiedAt = systemClock.uptime() - (systemClock.now() - notified_at) / 1000;
-		const late = notifiedAt - Math.min(...fell) - confirmSeconds;
-		assert.ok(late >= 0, `${late} s after confirm: ${JSON.stringify(incident)}`);
+		const secondsAfterConfirm = notifiedAt - Math.min(...failureTimes) - confirmSeconds;
+		assert.ok(
+			secondsAfterConfirm >= 0,
+			`${secondsAfterConfirm} s after confirm: ${JSON.stringify(incident)}`,
+		);
 	});
 }

@@ -1,7 +1,8 @@
 /**
- * Hosts as network namespaces: one link for each network to that network's switch, and one that no test
- * cuts, for the tests' own questions. Needs root in a network and mount namespace of the tests' own
- * (`scripts/partition` makes them); all of it goes with them.
+ * Builds hosts as network namespaces. Each has one link to the switch (a bridge) of each network,
+ * and an out-of-band link for the tests' own requests, which is never cut. Needs root in the
+ * private network and mount namespace that `scripts/partition` creates. Everything is removed with
+ * that namespace.
  */
 
 import assert from 'node:assert/strict';
@@ -9,37 +10,40 @@ import { execa } from 'execa';
 import type { Place } from '../harness/consul/cloud.ts';
 import { claimNumber } from '../harness/processes.ts';
 
-/** What can be done to links, switches and single paths; hosts and networks are named. */
+/** Faults of links, switches and single paths. Hosts and networks are given by name. */
 export interface Nets extends Place {
-	/** Masakari's address: on the switch of the first network. */
-	readonly outside: string;
-	/** Pulls a host's cables out of these networks' switches (default: of all), or puts them back. */
+	/** This machine's address on the switch of the first network. Masakari listens there. */
+	readonly bridgeAddress: string;
+	/** Unplugs a host from these networks' switches (default: all). `reconnect` reverses that. */
 	cut(host: string, ...networks: readonly string[]): Promise<void>;
 	mend(host: string, ...networks: readonly string[]): Promise<void>;
 	/** Gives a host another address on a network, and returns it. */
 	readdress(host: string, network: string): Promise<string>;
-	/** Power of a network's switch. */
+	/** Powers a network's switch off or on. */
 	switchOff(network: string): Promise<void>;
 	switchOn(network: string): Promise<void>;
-	/** Drops what comes in for a host on a network; what it sends goes out. */
-	deafen(host: string, network: string): Promise<void>;
-	/** Drops this many of a hundred packets that come in. */
-	lose(host: string, network: string, percent: number): Promise<void>;
-	/** Cuts the path between two hosts on all networks, and no other. */
-	part(host: string, other: string): Promise<void>;
-	/** Drops gossip on a network, in both directions, as a forgotten firewall rule does. Nothing else. */
+	/** Drops the host's incoming packets on a network. Outgoing packets still pass. */
+	dropIncoming(host: string, network: string): Promise<void>;
+	/** Drops this percentage of the host's incoming packets on a network. */
+	dropPercent(host: string, network: string, percent: number): Promise<void>;
+	/** Blocks the traffic between these two hosts only, on all networks. */
+	blockBetween(host: string, other: string): Promise<void>;
+	/** Drops only gossip on a network, in both directions, as a forgotten firewall rule would. */
 	blockGossip(host: string, network: string): Promise<void>;
-	/** Ends the last four on this host. */
-	clear(host: string): Promise<void>;
+	/** Removes the packet filters that the four methods above have added to this host. */
+	clearFilters(host: string): Promise<void>;
 }
 
-const outOfBand = 9;
-/** Where the agents of `consul.d/` gossip. */
+const outOfBandNetwork = 9;
+/** The gossip ports of the agents in `consul.d/`. */
 const gossipPorts = '{ 8301, 8311, 8321 }';
 
 const bridgeOf = (cloud: number, network: number) => `hm${cloud}b${network}`;
 
-/** A number that no cloud has here, also none whose tests have ended: its switches are still there. */
+/**
+ * Returns a cloud number that is not in use. The bridges of finished tests still exist, so their
+ * numbers are skipped.
+ */
 async function unusedNumber(): Promise<number> {
 	for (;;) {
 		const { number } = await claimNumber();
@@ -48,18 +52,18 @@ async function unusedNumber(): Promise<number> {
 	}
 }
 
-/** Makes switches and hosts; the same namespaces may hold several clouds. */
+/** Creates the switches and hosts. Several clouds can coexist in one parent namespace. */
 export async function makeNets(
 	networks: readonly string[],
 	hosts: readonly string[],
 ): Promise<Nets> {
 	const cloud = await unusedNumber();
-	const links = [...networks.keys(), outOfBand];
+	const links = [...networks.keys(), outOfBandNetwork];
 	const address = (network: number, host: number) => `10.${cloud}.${network + 1}.${host}`;
-	const space = (host: number) => `hm${cloud}-${host}`;
+	const namespaceOf = (host: number) => `hm${cloud}-${host}`;
 	const bridge = (network: number) => bridgeOf(cloud, network);
 	const port = (network: number, host: number) => `hm${cloud}p${network}h${host}`;
-	const inside = (network: number) => `net${network}`;
+	const interfaceOf = (network: number) => `net${network}`;
 	const numberOf = (names: readonly string[], name: string) => {
 		const found = names.indexOf(name);
 		assert.ok(found >= 0, `${name} is one of ${names.join(', ')}`);
@@ -68,11 +72,11 @@ export async function makeNets(
 	const networkOf = (name: string) => numberOf(networks, name);
 	const hostOf = (name: string) => numberOf(hosts, name) + 1;
 
-	const ip = async (commands: readonly string[], ...within: readonly string[]) => {
-		await execa('ip', [...within, '-batch', '-'], { input: `${commands.join('\n')}\n` });
+	const ip = async (commands: readonly string[], ...ipOptions: readonly string[]) => {
+		await execa('ip', [...ipOptions, '-batch', '-'], { input: `${commands.join('\n')}\n` });
 	};
 	const nft = async (host: string, ...commands: readonly string[]) => {
-		await execa('ip', ['netns', 'exec', space(hostOf(host)), 'nft', '-f', '-'], {
+		await execa('ip', ['netns', 'exec', namespaceOf(hostOf(host)), 'nft', '-f', '-'], {
 			input: `${commands.join('\n')}\n`,
 		});
 	};
@@ -84,15 +88,15 @@ export async function makeNets(
 			'add chain ip cut output { type filter hook output priority 0; }',
 			...rules.map((rule) => `add rule ip cut ${rule} drop`),
 		);
-	const plug =
+	const setLinks =
 		(state: 'up' | 'down') =>
-		(host: string, ...on: readonly string[]) =>
+		(host: string, ...selected: readonly string[]) =>
 			ip(
-				(on.length > 0 ? on : networks).map(
+				(selected.length > 0 ? selected : networks).map(
 					(network) => `link set dev ${port(networkOf(network), hostOf(host))} ${state}`,
 				),
 			);
-	const power = (state: 'up' | 'down') => (network: string) =>
+	const setSwitch = (state: 'up' | 'down') => (network: string) =>
 		ip([`link set dev ${bridge(networkOf(network))} ${state}`]);
 
 	await ip(
@@ -104,58 +108,61 @@ export async function makeNets(
 	);
 	for (const host of hosts.map(hostOf)) {
 		await ip([
-			`netns add ${space(host)}`,
+			`netns add ${namespaceOf(host)}`,
 			...links.flatMap((n) => [
-				`link add ${port(n, host)} type veth peer name ${inside(n)} netns ${space(host)}`,
+				`link add ${port(n, host)} type veth peer name ${interfaceOf(n)} netns ${namespaceOf(host)}`,
 				`link set dev ${port(n, host)} master ${bridge(n)}`,
 				`link set dev ${port(n, host)} up`,
 			]),
 		]);
-		const own = links.flatMap((n) => [
-			`addr add ${address(n, host)}/24 dev ${inside(n)}`,
-			`link set dev ${inside(n)} up`,
+		const hostCommands = links.flatMap((n) => [
+			`addr add ${address(n, host)}/24 dev ${interfaceOf(n)}`,
+			`link set dev ${interfaceOf(n)} up`,
 		]);
-		await ip(['link set dev lo up', ...own], '-n', space(host));
+		await ip(['link set dev lo up', ...hostCommands], '-n', namespaceOf(host));
 	}
 	return {
-		outside: address(0, 254),
+		bridgeAddress: address(0, 254),
 		address,
-		httpAddress: (host) => address(outOfBand, host),
-		enter: (host) => ['nsenter', `--net=/run/netns/${space(host)}`],
-		cut: plug('down'),
-		mend: plug('up'),
+		httpAddress: (host) => address(outOfBandNetwork, host),
+		enter: (host) => ['nsenter', `--net=/run/netns/${namespaceOf(host)}`],
+		cut: setLinks('down'),
+		mend: setLinks('up'),
 		readdress: async (host, network) => {
 			const [n, number] = [networkOf(network), hostOf(host)];
 			const next = address(n, 100 + number);
 			await ip(
-				[`addr flush dev ${inside(n)}`, `addr add ${next}/24 dev ${inside(n)}`],
+				[`addr flush dev ${interfaceOf(n)}`, `addr add ${next}/24 dev ${interfaceOf(n)}`],
 				'-n',
-				space(number),
+				namespaceOf(number),
 			);
 			return next;
 		},
-		switchOff: power('down'),
-		switchOn: power('up'),
-		deafen: (host, network) => drop(host, `input iif ${inside(networkOf(network))}`),
-		lose: (host, network, percent) => {
-			const some = `numgen random mod 100 < ${percent}`;
-			return drop(host, `input iif ${inside(networkOf(network))} ${some}`);
+		switchOff: setSwitch('down'),
+		switchOn: setSwitch('up'),
+		dropIncoming: (host, network) => drop(host, `input iif ${interfaceOf(networkOf(network))}`),
+		dropPercent: (host, network, percent) => {
+			const randomMatch = `numgen random mod 100 < ${percent}`;
+			return drop(host, `input iif ${interfaceOf(networkOf(network))} ${randomMatch}`);
 		},
-		part: (host, other) => {
-			const at = networks.map((_, n) => address(n, hostOf(other)));
+		blockBetween: (host, other) => {
+			const otherAddresses = networks.map((_, n) => address(n, hostOf(other)));
 			return drop(
 				host,
-				...at.flatMap((one) => [`input ip saddr ${one}`, `output ip daddr ${one}`]),
+				...otherAddresses.flatMap((otherAddress) => [
+					`input ip saddr ${otherAddress}`,
+					`output ip daddr ${otherAddress}`,
+				]),
 			);
 		},
 		blockGossip: (host, network) => {
-			const link = inside(networkOf(network));
+			const link = interfaceOf(networkOf(network));
 			const ports = ['tcp', 'udp'].flatMap((protocol) => [
 				`input iif ${link} ${protocol} dport ${gossipPorts}`,
 				`output oif ${link} ${protocol} dport ${gossipPorts}`,
 			]);
 			return drop(host, ...ports);
 		},
-		clear: (host) => nft(host, 'flush ruleset'),
+		clearFilters: (host) => nft(host, 'flush ruleset'),
 	};
 }

@@ -1,3 +1,8 @@
+/**
+ * A cloud in network namespaces with hostmonitor installed, whose links, switches and hosts tests
+ * can break.
+ */
+
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { setTimeout as pass } from 'node:timers/promises';
@@ -7,13 +12,13 @@ import type { Incident } from '../../handlers/lib/model/incident.ts';
 import type { Snapshot } from '../../handlers/lib/model/kv.ts';
 import { heldFor } from '../fixtures/clusters/held.ts';
 import {
-	forgetThePast,
+	type CloudSize,
 	type InstalledCloud,
-	type Size,
+	resetHistory,
 	startInstalled,
 	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
-import { notified, posted, rowsOf } from '../fixtures/clusters/notified.ts';
+import { acceptedUuids, notifiedIncident, posted } from '../fixtures/clusters/notified.ts';
 import { consulGet } from '../harness/consul/api.ts';
 import { computeNames } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -31,79 +36,85 @@ export function inTurn(index: number, all: number): { readonly skip: string | fa
 	return { skip: !isOn && 'it is played with another commit' };
 }
 
-/** A cloud of namespaces: hosts by name, each with a power button and a cable for each network. */
+/** A cloud of namespaces. Each host can be powered off, and has one link for each network. */
 export interface PartitionCloud extends InstalledCloud {
 	readonly nets: Nets;
-	/** What a power cut is to a host: no link, no kernel, no agent. */
+	/** Simulates a power cut: cuts all of the host's links and kills its agents. */
 	powerOff(name: string): Promise<void>;
 	powerOn(name: string): Promise<void>;
-	/** Waits until every network's snapshot has the host in this list. */
-	listed(host: string, list: 'up' | 'down' | 'left', ...on: readonly string[]): Promise<void>;
-	/** Waits until the gossip of these controllers (default: of all) has lost the right compute hosts. */
+	/** Waits until the snapshots of these networks (default: all) have the host in this list. */
+	listed(host: string, list: 'up' | 'down' | 'left', ...selected: readonly string[]): Promise<void>;
+	/**
+	 * Waits until the compute hosts that are not alive in the gossip of these controllers (default:
+	 * all) satisfy `matches`.
+	 */
 	untilLost(
 		network: string,
-		isRight: (lost: readonly string[]) => boolean,
+		matches: (lost: readonly string[]) => boolean,
 		...controllers: readonly string[]
 	): Promise<void>;
-	/** Waits until the check of every controller says all of this. */
-	allSay(...said: readonly RegExp[]): Promise<void>;
-	/** Waits until all hosts are up, and begins anew: see the function of this name. */
+	/** Waits until one output of each controller's pipeline check matches all of these patterns. */
+	untilAllChecksMatch(...patterns: readonly RegExp[]): Promise<void>;
+	/** Waits until all hosts are up, then removes the records of earlier failures and recoveries. */
 	forgetThePast(): Promise<void>;
-	/** Waits until Masakari took exactly one notification of this host; gives the incident. */
+	/**
+	 * Waits until the host is reported, asserts that it took exactly one POST, and returns the
+	 * incident.
+	 */
 	assertRecovered(host: string): Promise<Incident>;
-	/** Masakari was told of exactly these hosts since the past was forgotten. */
+	/** Asserts that exactly these hosts were reported to Masakari since `resetHistory`. */
 	assertTold(...hosts: readonly string[]): void;
 }
 
-/** Starts a cloud on namespaces with the agent probe on, as on a real one. */
+/** Starts a cloud in namespaces, with agent probes enabled as in production. */
 export async function startPartition(
-	size: Omit<Size, 'place'>,
+	size: Omit<CloudSize, 'place'>,
 	settings: Readonly<Record<string, unknown>> = {},
 ): Promise<PartitionCloud> {
 	const { controllers = 3 } = size;
-	assert.ok(readdirSync('/run/netns'), 'npm run test:partition runs this');
+	assert.ok(readdirSync('/run/netns'), 'run this with npm run test:partition');
 	const servers = Array.from({ length: controllers }, (_, i) => `controller-${i + 1}`);
 	const nets = await makeNets(networks, [...servers, ...computeNames(size.computes)]);
 	const cloud = await startInstalled(
 		{ ...size, place: nets },
 		{ agent_probe: true, ...settings },
-		{ address: nets.outside },
+		{ address: nets.bridgeAddress },
 	);
 	const computes = new Set(cloud.computes.map(({ name }) => name));
-	let forgotten = 0;
-	const told = () =>
+	let postsBeforeReset = 0;
+	const reportedHosts = () =>
 		posted(cloud.masakari)
-			.slice(forgotten)
+			.slice(postsBeforeReset)
 			.map(({ notification }) => notification.hostname);
 
-	const listed: PartitionCloud['listed'] = async (host, list, ...on) => {
+	const untilListed: PartitionCloud['listed'] = async (host, list, ...selected) => {
 		const isListed = (snapshot: Snapshot | undefined) => snapshot?.[list][host] !== undefined;
-		const wanted = on.length > 0 ? on : networks;
-		await cloud.until(`${host} ${list} on ${wanted.join(', ')}`, ({ snapshots }) =>
-			wanted.every((network) => isListed(snapshots[network]?.value)),
+		const targetNetworks = selected.length > 0 ? selected : networks;
+		await cloud.until(`${host} ${list} on ${targetNetworks.join(', ')}`, ({ snapshots }) =>
+			targetNetworks.every((network) => isListed(snapshots[network]?.value)),
 		);
 	};
-	const untilLost: PartitionCloud['untilLost'] = async (network, isRight, ...only) => {
+	const untilLost: PartitionCloud['untilLost'] = async (network, matches, ...only) => {
 		for (const { name, agent } of cloud.controllers) {
 			if (only.length > 0 && !only.includes(name)) continue;
-			const look = async () => {
+			const poll = async () => {
 				const members = (await consulGet(agent(network).http, '/v1/agent/members')) as Member[];
 				const lost = members.filter(({ Name, Status }) => Status !== alive && computes.has(Name));
-				return isRight(lost.map(({ Name }) => Name));
+				return matches(lost.map(({ Name }) => Name));
 			};
 			const what = `gossip of ${network} at ${name}`;
-			await eventually(look, { timeoutMs: waitTimeoutMs, everyMs: 500, what });
+			await eventually(poll, { timeoutMs: waitTimeoutMs, everyMs: 500, what });
 		}
 	};
 	return {
 		...cloud,
 		nets,
-		listed,
+		listed: untilListed,
 		untilLost,
 		forgetThePast: async () => {
-			for (const { name } of cloud.computes) await listed(name, 'up');
-			await forgetThePast(cloud);
-			forgotten = posted(cloud.masakari).length;
+			for (const { name } of cloud.computes) await untilListed(name, 'up');
+			await resetHistory(cloud);
+			postsBeforeReset = posted(cloud.masakari).length;
 		},
 		powerOff: async (name) => {
 			await nets.cut(name);
@@ -113,45 +124,53 @@ export async function startPartition(
 			await nets.mend(name);
 			await cloud.host(name).start();
 		},
-		allSay: async (...said) => {
-			await Promise.all(cloud.controllers.map((one) => cloud.says(one, ...said)));
+		untilAllChecksMatch: async (...patterns) => {
+			await Promise.all(
+				cloud.controllers.map((controller) => cloud.untilCheckMatches(controller, ...patterns)),
+			);
 		},
 		assertRecovered: async (host) => {
-			const incident = await cloud.until(`${host} reported`, notified(host));
-			assert.equal(incident.uuid, rowsOf(cloud.masakari, host).at(-1));
-			assert.equal(told().filter((name) => name === host).length, 1, `requests about ${host}`);
+			const incident = await cloud.until(`${host} reported`, notifiedIncident(host));
+			assert.equal(incident.uuid, acceptedUuids(cloud.masakari, host).at(-1));
+			assert.equal(
+				reportedHosts().filter((name) => name === host).length,
+				1,
+				`requests about ${host}`,
+			);
 			return incident;
 		},
 		assertTold: (...hosts) => {
-			assert.deepEqual(told().sort(), [...hosts].sort());
+			assert.deepEqual(reportedHosts().sort(), [...hosts].sort());
 		},
 	};
 }
 
 /**
- * Hosts behind one leaf switch, which dies, flaps, and is repaired port by port. A dead one is recovered 15 s after it
- * fell, so each phase lasts longer than that for somebody. Nobody may be reported.
+ * Simulates a leaf switch that dies, flaps, and is repaired port by port, and asserts that none of
+ * its hosts is reported. A dead host is recovered after 15 s, so in each phase some host is down
+ * for longer than that.
  */
 export async function failLeafSwitch(
 	cloud: PartitionCloud,
 	hosts: readonly string[],
-	...on: readonly string[]
+	...selected: readonly string[]
 ): Promise<void> {
 	const { nets } = cloud;
-	const all = (act: Nets['cut']) => Promise.all(hosts.map((host) => act(host, ...on)));
+	const forAllHosts = (action: Nets['cut']) =>
+		Promise.all(hosts.map((host) => action(host, ...selected)));
 	await cloud.forgetThePast();
-	await all(nets.cut);
-	// Since it was confirmed, each controller's check has looked at it.
+	await forAllHosts(nets.cut);
+	// After 30 s each controller's check has run since the grace period ended.
 	await cloud.until(`${hosts.join(', ')} held`, (stored) =>
 		hosts.every((host) => heldFor(30, host, 'together')(stored)),
 	);
-	await cloud.allSay(...hosts.map((host) => linePattern('held-by-together', 2, host)));
-	await all(nets.mend);
+	await cloud.untilAllChecksMatch(...hosts.map((host) => linePattern('held-by-together', 2, host)));
+	await forAllHosts(nets.mend);
 	await pass(12_000);
-	await all(nets.cut);
+	await forAllHosts(nets.cut);
 	await pass(20_000);
 	for (const host of hosts) {
-		await nets.mend(host, ...on);
+		await nets.mend(host, ...selected);
 		await pass(10_000);
 	}
 	for (const network of networks) await cloud.untilLost(network, (lost) => lost.length === 0);

@@ -1,4 +1,7 @@
-/** Hosts that only seem to have lost their storage, and one that dies beside them. All settings are the defaults. */
+/**
+ * Tests hosts that only appear to have lost storage, and one that really dies meanwhile. All
+ * settings are the defaults.
+ */
 
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -11,9 +14,12 @@ import { settings } from '../fixtures/memory/world.ts';
 import { consulUntil, type NodeCheck } from '../harness/consul/api.ts';
 import { inTurn, type PartitionCloud, startPartition } from './partition.ts';
 
-/** Gives the compute hosts' agents their `reaches.json`, and waits until all of its checks pass. */
-async function installReaches({ controllers, computes }: PartitionCloud): Promise<void> {
-	const storage = { join: controllers.map((one) => one.agent('storage').address) };
+/**
+ * Installs the reach checks (`reaches.json`) on the compute hosts' agents, and waits until they
+ * pass.
+ */
+async function installReachChecks({ controllers, computes }: PartitionCloud): Promise<void> {
+	const storage = { join: controllers.map((controller) => controller.agent('storage').address) };
 	const agents = computes
 		.flatMap((host) => host.agents)
 		.map(async (agent) => {
@@ -25,10 +31,10 @@ async function installReaches({ controllers, computes }: PartitionCloud): Promis
 			if (file === undefined) return;
 			writeFileSync(join(agent.configDir, file.name), file.content);
 			await agent.reload();
-			// serfHealth, and two controllers.
-			const isWell = (checks: unknown) =>
+			// Three checks: serfHealth, and one reach check for each of two controllers.
+			const allPass = (checks: unknown) =>
 				(checks as NodeCheck[]).filter(({ Status }) => Status === 'passing').length === 3;
-			await consulUntil(agent.http, `/v1/health/node/${agent.node}?consistent`, isWell, {
+			await consulUntil(agent.http, `/v1/health/node/${agent.node}?consistent`, allPass, {
 				timeoutMs: 120_000,
 			});
 		});
@@ -36,35 +42,35 @@ async function installReaches({ controllers, computes }: PartitionCloud): Promis
 }
 
 test(
-	'a hung agent, a new address and 40 s without a link are no death, and a crash beside them is',
+	'a hung agent, a new address and 40 s without a link cause no recovery, but a crash meanwhile does',
 	inTurn(0, 2),
 	async (t) => {
 		const computes = ['hung', 'moved', 'away', 'dead', 'well', 'witness'];
 		const cloud = await startPartition({ computes, gossip: 'default' }, { confirm: '15s' });
 		t.after(cloud.close);
 		const { nets, host } = cloud;
-		await installReaches(cloud);
+		await installReachChecks(cloud);
 		host('hung').agent('storage').pause();
 		const moved = host('moved').agent('storage');
 		await moved.stop();
 		await moved.start(undefined, await nets.readdress('moved', 'storage'));
 		await nets.cut('away', 'storage');
-		const mended = pass(40_000).then(() => nets.mend('away', 'storage'));
-		// Hosts that fall within 15 s of each other look like one switch.
+		const reconnected = pass(40_000).then(() => nets.mend('away', 'storage'));
+		// Hosts that fail within 15 s of each other look like one switch failure.
 		await pass(35_000);
 		const diedAt = Date.now();
 		await cloud.powerOff('dead');
 		const { notified_at = 0 } = await cloud.assertRecovered('dead');
 		t.diagnostic(`reported ${((notified_at - diedAt) / 1000).toFixed(0)} s after its death`);
-		await mended;
+		await reconnected;
 		await cloud.listed('away', 'up');
-		await cloud.allSay(linePattern('agent-dead', 2, 'hung'));
-		// They are left alone because they live, and not because they hold each other.
+		await cloud.untilAllChecksMatch(linePattern('agent-dead', 2, 'hung'));
+		// They must be left alone because they are up, not because the storm gate holds them.
 		const views = await cloud.until('views', (stored) => Object.values(stored.views));
-		const fell = views.flatMap(({ value }) =>
+		const failed = views.flatMap(({ value }) =>
 			['hung', 'moved'].filter((name) => value.hosts[name]?.fell),
 		);
-		assert.deepEqual(fell, []);
+		assert.deepEqual(failed, []);
 		cloud.assertTold('dead');
 	},
 );

@@ -1,7 +1,9 @@
 /**
- * What a sender wrote to a broken link and gave up: gone with its connection, or delivered when the link
- * is back, though the sender has ended long before. One notification for each outage (I2) rests on it.
+ * Tests what happens to a request that was written to a broken link and then aborted. With a TCP
+ * reset it is discarded. Without one it is delivered when the link is back, long after the sender
+ * has exited. One notification for each outage (I2) depends on the reset.
  */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,20 +18,26 @@ let nets: Nets;
 let endpoint: { readonly host: string; readonly port: number };
 before(async () => {
 	nets = await makeNets(['management'], ['sender']);
-	server.listen(0, nets.outside);
+	server.listen(0, nets.bridgeAddress);
 	await once(server, 'listening');
 	const address = server.address();
 	assert.ok(typeof address === 'object' && address !== null);
-	endpoint = { host: nets.outside, port: address.port };
+	endpoint = { host: nets.bridgeAddress, port: address.port };
 });
 after(() => server.close());
 
-/** Our client: connects, says so, POSTs when it is told to, is aborted, and ends at once. */
-const ours = () => {
-	const io = new URL('../../handlers/lib/io/openstack/masakari-client.ts', import.meta.url);
+/**
+ * Returns a script that connects with our Masakari client and prints a line. On input it POSTs,
+ * aborts, and exits at once.
+ */
+const masakariClientScript = () => {
+	const clientModule = new URL(
+		'../../handlers/lib/io/openstack/masakari-client.ts',
+		import.meta.url,
+	);
 	const url = `http://${endpoint.host}:${endpoint.port}/v1`;
 	return `
-		import { openMasakari } from '${io}';
+		import { openMasakari } from '${clientModule}';
 		const stop = new AbortController();
 		const address = { auth: 'none', endpoint: '${url}', tls: {} };
 		const connection = await openMasakari(address, { signal: stop.signal }).connect();
@@ -42,8 +50,8 @@ const ours = () => {
 		});`;
 };
 
-/** The same with a plain socket that is destroyed, as any client that does not reset does it. */
-const plain = () => `
+/** Returns the same script with a plain socket, which is closed without a reset. */
+const plainSocketScript = () => `
 	import { connect } from 'node:net';
 	const socket = connect(${endpoint.port}, '${endpoint.host}', () => console.log('connected'));
 	process.stdin.once('data', () => {
@@ -55,22 +63,25 @@ const plain = () => `
 	});`;
 
 /**
- * For 3 s, while the sender's kernel looks for the server, what was written waits at the link itself, where no
- * reset reaches it: until the search is given up, or TCP has sent the same for the fifth time. (With its link,
- * a host loses all it knew of its neighbours.)
+ * Waits until the request has left the kernel's neighbour queue, where a reset cannot remove it. A
+ * host loses its ARP entries with its link, and the data stays queued for the 3 s of address
+ * resolution: until that fails, or TCP has retransmitted five times.
  */
-async function untilGivenUp(): Promise<void> {
+async function untilQueueDropped(): Promise<void> {
 	const [enter = '', ...rest] = nets.enter(1);
-	const ask = async (...command: readonly string[]) =>
+	const runInSender = async (...command: readonly string[]) =>
 		(await execa(enter, [...rest, ...command])).stdout;
-	const isOver = async () =>
-		/^$| FAILED\s*$/.test(await ask('ip', 'neigh', 'show', 'to', endpoint.host)) ||
-		/timer:\(on,[^,]*,[5-9]\)/.test(await ask('ss', '-tnoH'));
-	await eventually(isOver, { timeoutMs: 60_000, what: 'a kernel that has given up' });
+	const isDropped = async () =>
+		/^$| FAILED\s*$/.test(await runInSender('ip', 'neigh', 'show', 'to', endpoint.host)) ||
+		/timer:\(on,[^,]*,[5-9]\)/.test(await runInSender('ss', '-tnoH'));
+	await eventually(isDropped, { timeoutMs: 60_000, what: 'the kernel to drop the queued request' });
 }
 
-/** Runs a client whose link is cut before it writes, and back when it has ended; gives the server's end. */
-async function speakIntoTheVoid(script: string): Promise<{ socket: Socket; read: Buffer[] }> {
+/**
+ * Runs a client whose link is cut before it writes, and restored after it has exited. Returns the
+ * server's socket, and the data that it receives.
+ */
+async function sendOnBrokenLink(script: string): Promise<{ socket: Socket; read: Buffer[] }> {
 	const [enter = '', ...rest] = nets.enter(1);
 	const node = [process.execPath, '--import', 'tsx', '--input-type=module', '-e', script];
 	const child = spawn(enter, [...rest, ...node], { stdio: ['pipe', 'pipe', 'inherit'] });
@@ -82,24 +93,25 @@ async function speakIntoTheVoid(script: string): Promise<{ socket: Socket; read:
 	await nets.cut('sender');
 	child.stdin.end('go');
 	assert.deepEqual(await exited, [0, null]);
-	await untilGivenUp();
+	await untilQueueDropped();
 	assert.deepEqual(read, [], 'nothing arrives on a broken link');
 	await nets.mend('sender');
 	return { socket, read };
 }
 
 test('a POST that was aborted on a broken link is not delivered when the link is back (I2)', async () => {
-	const { socket, read } = await speakIntoTheVoid(ours());
+	const { socket, read } = await sendOnBrokenLink(masakariClientScript());
 	const failed = once(socket, 'error');
-	// Its kernel knows nothing of the connection any more: there is nothing left to be delivered.
+	// The sender's kernel has dropped the connection, so it answers with a reset, and has nothing
+	// left to deliver.
 	socket.write('is anybody there?');
 	const [error] = await failed;
 	assert.equal(error.code, 'ECONNRESET');
 	assert.deepEqual(read, []);
 });
 
-test('without the reset it is: the sender has ended, and its kernel goes on', async () => {
-	const { socket, read } = await speakIntoTheVoid(plain());
+test('without a reset, the kernel delivers the POST after the sender has exited', async () => {
+	const { socket, read } = await sendOnBrokenLink(plainSocketScript());
 	if (read.length === 0) await once(socket, 'data');
 	assert.match(String(Buffer.concat(read)), /^POST /);
 	socket.destroy();

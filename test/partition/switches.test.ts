@@ -1,10 +1,13 @@
-/** Hosts that fall together, with all defaults: they wait for their switch, or for an operator (I6). */
+/**
+ * Tests correlated failures with default settings. The hosts are held until their switch is back,
+ * or until an operator decides (I6).
+ */
 
 import { after, before, test } from 'node:test';
 import { setTimeout as pass } from 'node:timers/promises';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { heldBy, heldFor, operate } from '../fixtures/clusters/held.ts';
-import { notified } from '../fixtures/clusters/notified.ts';
+import { notifiedIncident } from '../fixtures/clusters/notified.ts';
 import { wellPattern } from '../fixtures/findings.ts';
 import { failLeafSwitch, inTurn, type PartitionCloud, startPartition } from './partition.ts';
 
@@ -20,53 +23,57 @@ for (const [turn, { hosts, on }] of [
 	{ hosts: [3, 4, 5], on: ['management', 'storage'] },
 	{ hosts: [1, 2, 3, 4, 5, 6], on: ['storage'] },
 ].entries()) {
-	const name = `${hosts.length} of 8 hosts lose ${on.join(', ')} at a leaf switch: nobody is reported`;
+	const name = `${hosts.length} of 8 hosts lose ${on.join(', ')} at a leaf switch: none is reported`;
 	test(name, inTurn(turn, 4), async () => {
 		const names = hosts.map((i) => `compute-${i}`);
 		await failLeafSwitch(cloud, names, ...on);
 	});
 }
 
-test('a host dies beside one that flaps for ever: reported', inTurn(3, 4), async (t) => {
-	await cloud.forgetThePast();
-	const over = new AbortController();
-	t.after(() => over.abort());
-	const flapping = (async () => {
-		while (!over.signal.aborted) {
-			await cloud.nets.cut('compute-1');
-			await pass(20_000);
-			await cloud.nets.mend('compute-1');
-			await pass(30_000, null, { signal: over.signal }).catch(() => {});
-		}
-	})();
-	await cloud.until('the port flaps', ({ views }) =>
-		Object.values(views).some(({ value }) => value.hosts['compute-1']),
-	);
-	await cloud.powerOff('compute-2');
-	await cloud.until('held', heldBy('compute-2', 'together'));
-	// For seven minutes it may be one switch that starts again and again.
-	await cloud.until('reported', notified('compute-2'), 600_000);
-	await cloud.assertRecovered('compute-2');
-	over.abort();
-	await flapping;
-	await cloud.listed('compute-1', 'up');
-	cloud.assertTold('compute-2');
-	await cloud.powerOn('compute-2');
-});
+test(
+	'a host that dies while another keeps flapping is eventually reported',
+	inTurn(3, 4),
+	async (t) => {
+		await cloud.forgetThePast();
+		const stopFlapping = new AbortController();
+		t.after(() => stopFlapping.abort());
+		const flapping = (async () => {
+			while (!stopFlapping.signal.aborted) {
+				await cloud.nets.cut('compute-1');
+				await pass(20_000);
+				await cloud.nets.mend('compute-1');
+				await pass(30_000, null, { signal: stopFlapping.signal }).catch(() => {});
+			}
+		})();
+		await cloud.until('the port flaps', ({ views }) =>
+			Object.values(views).some(({ value }) => value.hosts['compute-1']),
+		);
+		await cloud.powerOff('compute-2');
+		await cloud.until('held', heldBy('compute-2', 'together'));
+		// For seven minutes the cause could be one switch that keeps rebooting.
+		await cloud.until('reported', notifiedIncident('compute-2'), 600_000);
+		await cloud.assertRecovered('compute-2');
+		stopFlapping.abort();
+		await flapping;
+		await cloud.listed('compute-1', 'up');
+		cloud.assertTold('compute-2');
+		await cloud.powerOn('compute-2');
+	},
+);
 
-test('the whole storage switch dies and comes back: nobody is reported (I5)', async () => {
+test('no host is reported when the whole storage switch dies and comes back (I5)', async () => {
 	await cloud.forgetThePast();
 	await cloud.nets.switchOff('storage');
-	await cloud.allSay(linePattern('network-unreadable', 2, 'storage'));
-	// One of these servers will lead, and first believe its own gossip.
+	await cloud.untilAllChecksMatch(linePattern('network-unreadable', 2, 'storage'));
+	// One of these servers will become the leader, and at first rely on its own outdated gossip.
 	await cloud.untilLost('storage', (lost) => lost.length > 0);
 	await cloud.nets.switchOn('storage');
 	await cloud.untilLost('storage', (lost) => lost.length === 0);
-	await cloud.allSay(wellPattern(8));
+	await cloud.untilAllChecksMatch(wellPattern(8));
 	cloud.assertTold();
 });
 
-test('two hosts lose their power: held, until an operator says that they are dead', async () => {
+test('two hosts that lose power are held until an operator runs `recover`', async () => {
 	const dead = ['compute-7', 'compute-8'];
 	await cloud.forgetThePast();
 	for (const host of dead) await cloud.powerOff(host);

@@ -1,4 +1,7 @@
-/** What a release promises, in the form of the files in `released/`: `capture.ts` writes them, `unit/released.test.ts` compares. */
+/**
+ * What a release must stay compatible with, in the format of the files in `fixtures/released/`.
+ * `capture.ts` writes those files, and `unit/released.test.ts` compares them with today's code.
+ */
 
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -9,10 +12,13 @@ import '../../handlers/lib/schema/kv/stored.ts';
 import { renderPlugins } from '../../scripts/lib/install/agent-config.ts';
 import { loadSecrets, tokens } from '../../scripts/lib/install/secrets.ts';
 
-/** One folder for each release, called like its commit. */
+/** The directory with one folder for each release, named after its commit. */
 export const released = join(import.meta.dirname, '../fixtures/released');
 
-/** The commit of 0.2.0, which refuses what it does not know. An upgrade begins there, and may go back there. */
+/**
+ * The commit of 0.2.0, whose parsers reject unknown keys and values. An upgrade can start there,
+ * and roll back to it.
+ */
 export const strictRelease = 'd61f630';
 
 /** A release from which a cloud can be upgraded controller by controller, and rolled back to. */
@@ -35,7 +41,7 @@ export interface KvLine {
 	readonly session?: boolean;
 }
 
-/** What the hub's agent of a controller loads, with every check. */
+/** The watches and checks of a controller's hub agent, with every check enabled. */
 export const hubPlugins = renderPlugins({
 	networks: ['management', 'storage'],
 	network: 'management',
@@ -61,36 +67,43 @@ interface Schema {
 
 function* linesOf(path: string, schema: Schema): Generator<string> {
 	const { type, maxLength, properties = {}, required = [] } = schema;
-	const words = schema.enum ?? (type === undefined ? [schema.const] : []);
-	for (const word of [...words, ...(schema.nullable ? [null] : [])]) yield `${path} = ${word}`;
-	if (words.length === 0) yield `${path}: ${type}${maxLength ? ` up to ${maxLength}` : ''}`;
-	for (const [key, one] of Object.entries(properties)) {
-		yield* linesOf(`${path}/${key}${required.includes(key) ? '' : '?'}`, one);
+	const allowedValues = schema.enum ?? (type === undefined ? [schema.const] : []);
+	for (const value of [...allowedValues, ...(schema.nullable ? [null] : [])])
+		yield `${path} = ${value}`;
+	if (allowedValues.length === 0) yield `${path}: ${type}${maxLength ? ` up to ${maxLength}` : ''}`;
+	for (const [key, property] of Object.entries(properties)) {
+		yield* linesOf(`${path}/${key}${required.includes(key) ? '' : '?'}`, property);
 	}
-	const each = schema.items ?? schema.additionalProperties;
-	if (typeof each === 'object') yield* linesOf(`${path}/*`, each);
+	const itemSchema = schema.items ?? schema.additionalProperties;
+	if (typeof itemSchema === 'object') yield* linesOf(`${path}/*`, itemSchema);
 }
 
-/** A line for each key and each word that a value in KV may have, notes aside: `incident-1/fencing?/mode = off`. */
+/**
+ * Returns a line for each key and each enum value that a KV value can have, except in annotations.
+ * Example: `incident-1/fencing?/mode = off`.
+ */
 export const storedShapes = (): string[] =>
 	[...registry].flatMap(([name, { schema }]) =>
 		/-\d$/.test(name) ? [...linesOf(name, schema)] : [],
 	);
 
-/** The same for the files that operators write. */
+/** Returns the same lines for the files that operators write. */
 export const fileShapes = (): string[] =>
 	['config', 'matrix', 'fencing'].flatMap((name) => [
 		...linesOf(name, registry.get(name)?.schema ?? {}),
 	]);
 
-/** The digests of these configuration files, by name. */
+/** Returns the digests of these configuration files, by file name. */
 export async function readDigests(dir: string, files: readonly string[]) {
 	const digestOf = async (file: string) =>
 		[file, (await loadConfig(join(dir, file))).digest] as const;
 	return Object.fromEntries(await Promise.all(files.map(digestOf)));
 }
 
-/** What the secret in this folder gives, by what it is for. A new use goes to the end. */
+/**
+ * Returns the tokens and gossip keys that are derived from the secret in this folder, by purpose.
+ * New entries must be added at the end.
+ */
 export async function readGiven(keys: string): Promise<Record<string, string>> {
 	const { token, gossipKey } = await loadSecrets(keys, true);
 	return {
@@ -105,13 +118,13 @@ export async function readGiven(keys: string): Promise<Record<string, string>> {
 	};
 }
 
-/** The paths of all files below a folder, sorted. */
+/** Returns the sorted paths of all files below a directory. */
 export const filesBelow = (dir: string): string[] =>
 	readdirSync(dir, { recursive: true, withFileTypes: true })
-		.flatMap((one) => (one.isFile() ? [join(one.parentPath, one.name)] : []))
+		.flatMap((entry) => (entry.isFile() ? [join(entry.parentPath, entry.name)] : []))
 		.sort();
 
-/** The lines of a folder's `SHA256SUMS`, as `sha256sum` writes them. */
+/** Returns the lines of a folder's `SHA256SUMS`, as `sha256sum` writes them. */
 export const readSums = (dir: string): string[] =>
 	filesBelow(dir)
 		.filter((file) => !file.endsWith('SHA256SUMS'))

@@ -21,7 +21,7 @@ import {
 	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
 import { recordKv } from '../fixtures/clusters/kv-recorder.ts';
-import { assertOne, notified, posted } from '../fixtures/clusters/notified.ts';
+import { assertNotifiedOnce, notifiedIncident, posted } from '../fixtures/clusters/notified.ts';
 import { consulGet, type NodeCheck } from '../harness/consul/api.ts';
 import { type Cloud, computeNames, type Host, startCloud } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -33,33 +33,34 @@ interface Release {
 	readonly root: string;
 }
 
-const wanted = process.env['UPGRADE_FROM'];
+const requestedVersion = process.env['UPGRADE_FROM'];
 const source =
-	upgradeSources.findLast(({ version }) => wanted === undefined || version === wanted) ??
-	assert.fail(`UPGRADE_FROM=${wanted} is not a release that can be upgraded`);
+	upgradeSources.findLast(
+		({ version }) => requestedVersion === undefined || version === requestedVersion,
+	) ?? assert.fail(`UPGRADE_FROM=${requestedVersion} is not a release that can be upgraded`);
 
-const today: Release = { version: manifest.version, root: resolve(import.meta.dirname, '../..') };
+const current: Release = { version: manifest.version, root: resolve(import.meta.dirname, '../..') };
 let earlier: Release;
 let cloud: Cloud & CloudObserver;
 let masakari: MasakariApi;
-let endRecording: ReturnType<typeof recordKv> | undefined;
-let listening: NodeJS.Timeout | undefined;
-/** Every line that any check has said, except its first, which counts the others. */
-const said = new Set<string>();
+let stopRecording: ReturnType<typeof recordKv> | undefined;
+let pollTimer: NodeJS.Timeout | undefined;
+/** Every line that any check has printed, except each output's first line, which is a summary. */
+const checkLines = new Set<string>();
 
 const controller = (number: number) => cloud.host(`controller-${number}`);
 
 async function buildEarlier(): Promise<Release> {
 	const root = await cached(`release-${source.commit}`, async (cwd) => {
 		const archive = join(cwd, 'source.tar');
-		await execa('git', ['archive', '--output', archive, source.commit], { cwd: today.root });
+		await execa('git', ['archive', '--output', archive, source.commit], { cwd: current.root });
 		await execa('tar', ['-xf', archive], { cwd });
 		await execa('npm', ['run', 'build'], { cwd, timeout: 600_000 });
 	});
 	return { version: source.version, root };
 }
 
-/** As a package does it: each file is replaced at once, and no agent is touched. */
+/** Installs the files as a package does: each is replaced atomically, and no agent is restarted. */
 function unpack({ root }: Release, { dir }: Host): void {
 	for (const file of filesBelow(join(root, 'dist'))) {
 		const target = join(dir, relative(root, file));
@@ -72,16 +73,19 @@ function unpack({ root }: Release, { dir }: Host): void {
 /** Installs a release on these controllers, and waits until their checks run it. */
 async function install(release: Release, ...numbers: readonly number[]): Promise<void> {
 	const hosts = numbers.map(controller);
-	for (const one of hosts) unpack(release, one);
-	const runsIt = ({ dir }: Host) =>
+	for (const host of hosts) unpack(release, host);
+	const runsRelease = ({ dir }: Host) =>
 		readFileSync(join(dir, 'hostmonitor-pipeline.prom'), 'utf8').includes(
 			`version="${release.version}"`,
 		);
-	await eventually(() => hosts.every(runsIt), { timeoutMs: waitTimeoutMs, what: release.version });
+	await eventually(() => hosts.every(runsRelease), {
+		timeoutMs: waitTimeoutMs,
+		what: release.version,
+	});
 }
 
 /** Runs the command that is installed on a controller. */
-async function operate({ dir }: Host, ...args: readonly string[]): Promise<string> {
+async function runCli({ dir }: Host, ...args: readonly string[]): Promise<string> {
 	const command = [
 		join(dir, 'dist/scripts/hostmonitor.js'),
 		'--config',
@@ -91,9 +95,9 @@ async function operate({ dir }: Host, ...args: readonly string[]): Promise<strin
 }
 
 async function readChecks(): Promise<NodeCheck[]> {
-	const ask = async (one: Host) =>
-		(await consulGet(one.agent(cloud.hub).http, '/v1/agent/checks')) as object;
-	return (await Promise.all(cloud.controllers.map(ask))).flatMap(Object.values);
+	const readChecksOf = async (host: Host) =>
+		(await consulGet(host.agent(cloud.hub).http, '/v1/agent/checks')) as object;
+	return (await Promise.all(cloud.controllers.map(readChecksOf))).flatMap(Object.values);
 }
 
 const untilAllPass = () =>
@@ -108,68 +112,73 @@ before(async () => {
 	masakari = await startMasakariApi({ hosts: computeNames(4) });
 	const started = await startCloud({ computes: 4 });
 	cloud = { ...started, ...observeCloud(started) };
-	for (const one of cloud.controllers) {
-		const own = { cache_dir: one.dir, metrics_dir: one.dir };
-		// Two hosts die within minutes here.
-		one.configure({
-			...own,
+	for (const host of cloud.controllers) {
+		const directories = { cache_dir: host.dir, metrics_dir: host.dir };
+		// These tests kill two hosts within minutes, which must not close the storm gate.
+		host.configure({
+			...directories,
 			masakari: { endpoint: masakari.url, auth: 'none' },
 			storm: { at_once: 2 },
 		});
-		unpack(earlier, one);
-		for (const agent of one.agents) {
-			const paths = ['--prefix', join(one.dir, 'dist'), '--node', process.execPath];
-			await operate(one, 'render', '--network', agent.network, '--out', agent.configDir, ...paths);
+		unpack(earlier, host);
+		for (const agent of host.agents) {
+			const paths = ['--prefix', join(host.dir, 'dist'), '--node', process.execPath];
+			await runCli(host, 'render', '--network', agent.network, '--out', agent.configDir, ...paths);
 			await agent.reload();
 		}
 	}
 	await untilAllPass();
-	endRecording = recordKv(liveHub(cloud));
-	// The catalog learns late of a check's new text, so its agent is asked. A text stands for 10 s at least.
-	listening = setInterval(async () => {
+	stopRecording = recordKv(liveHub(cloud));
+	// Polls the agents, because the catalog gets a check's new output late. An output lasts at least
+	// 10 s, so none is missed.
+	pollTimer = setInterval(async () => {
 		for (const { Output } of await readChecks().catch(() => [])) {
-			for (const line of Output.trim().split('\n').slice(1)) said.add(line);
+			for (const line of Output.trim().split('\n').slice(1)) checkLines.add(line);
 		}
 	}, 1000);
 });
 after(async () => {
-	clearInterval(listening);
-	await endRecording?.();
+	clearInterval(pollTimer);
+	await stopRecording?.();
 	await cloud?.close();
 	await masakari?.close();
 });
 
 test('a host that dies in the middle of an upgrade is reported once (I2)', async () => {
-	await operate(controller(1), 'maintenance', 'compute-3', '--reason', 'new disks');
+	await runCli(controller(1), 'maintenance', 'compute-3', '--reason', 'new disks');
 	await cloud.host('compute-3').kill();
-	await install(today, 1);
+	await install(current, 1);
 	await cloud.host('compute-1').kill();
-	await install(today, 2);
-	assertOne(
+	await install(current, 2);
+	assertNotifiedOnce(
 		masakari,
 		'compute-1',
-		await cloud.until('reported', notified('compute-1', 'finished')),
+		await cloud.until('reported', notifiedIncident('compute-1', 'finished')),
 	);
 });
 
-test('while both releases run, each counts the living hosts as protected', async () => {
-	// The place of a new fact, by the rule in schema/kv/stored.ts.
+test('while both releases run, each counts the running hosts as protected', async () => {
+	// A key of a future release, placed by the rule in schema/kv/stored.ts.
 	await openHubKv(liveHub(cloud)).put('later/compute-2/', '{"version":1}');
-	for (const one of cloud.controllers) {
-		const { protection } = JSON.parse(await operate(one, 'status', '--json'));
-		assert.deepEqual([protection['compute-2'], protection['compute-4']], [null, null], one.name);
+	for (const host of cloud.controllers) {
+		const { protection } = JSON.parse(await runCli(host, 'status', '--json'));
+		assert.deepEqual([protection['compute-2'], protection['compute-4']], [null, null], host.name);
 	}
 });
 
 test('a host that dies while the last controller is upgraded is reported once (I2)', async () => {
 	await cloud.host('compute-2').kill();
-	await install(today, 3);
-	assertOne(masakari, 'compute-2', await cloud.until('reported', notified('compute-2')));
+	await install(current, 3);
+	assertNotifiedOnce(
+		masakari,
+		'compute-2',
+		await cloud.until('reported', notifiedIncident('compute-2')),
+	);
 });
 
-test(`${source.version} is installed again, and ends what this release has begun`, async () => {
-	await operate(controller(1), 'pause', '--name', 'back', '--reason', 'the way back');
-	await operate(controller(1), 'maintenance', 'compute-3', '--reason', 'more disks', '--for', '1h');
+test(`after a rollback, ${source.version} closes the incidents that this release opened`, async () => {
+	await runCli(controller(1), 'pause', '--name', 'back', '--reason', 'the way back');
+	await runCli(controller(1), 'maintenance', 'compute-3', '--reason', 'more disks', '--for', '1h');
 	const bringBack = (name: string) => {
 		masakari.clearMaintenance(name);
 		return cloud.host(name).start();
@@ -183,18 +192,24 @@ test(`${source.version} is installed again, and ends what this release has begun
 			Object.values(history).filter(({ value }) => value.started?.state === 'accepted').length === 2
 		);
 	});
-	await operate(controller(2), 'resume', 'back');
-	await operate(controller(2), 'maintenance', '--clear', 'compute-3');
+	await runCli(controller(2), 'resume', 'back');
+	await runCli(controller(2), 'maintenance', '--clear', 'compute-3');
 	await untilAllPass();
-	const told = posted(masakari).map(({ notification }) => notification.hostname);
-	assert.deepEqual(told, ['compute-1', 'compute-2'], 'and not the host in maintenance');
+	const reportedHosts = posted(masakari).map(({ notification }) => notification.hostname);
+	assert.deepEqual(
+		reportedHosts,
+		['compute-1', 'compute-2'],
+		'the host in maintenance must not be reported',
+	);
 });
 
-test(`${source.version} reads every value that was stored on the way, and all controllers had one digest`, async () => {
-	const strict: { parseStored: typeof parseStored } = await import(
+test(`${source.version} can read every value that was stored, and all controllers had the same digest`, async () => {
+	const earlierParser: { parseStored: typeof parseStored } = await import(
 		join(earlier.root, source.kvParser)
 	);
-	const values = ((await endRecording?.()) ?? []).map((entry) => strict.parseStored([entry], 0));
+	const values = ((await stopRecording?.()) ?? []).map((entry) =>
+		earlierParser.parseStored([entry], 0),
+	);
 	assert.deepEqual(
 		values.flatMap(({ unreadable }) => unreadable),
 		[],
@@ -203,12 +218,12 @@ test(`${source.version} reads every value that was stored on the way, and all co
 	assert.equal(new Set(views.map(({ value }) => value.configuration)).size, 1);
 });
 
-test('no check was critical, or spoke of anything but the dead hosts and the pause', (t) => {
-	for (const line of said) t.diagnostic(line);
-	assert.ok(said.size > 0);
-	assert.doesNotMatch([...said].join('\n'), linePattern('held-by-outvoted'));
+test('no check was critical, or mentioned anything but the dead hosts and the pause', (t) => {
+	for (const line of checkLines) t.diagnostic(line);
+	assert.ok(checkLines.size > 0);
+	assert.doesNotMatch([...checkLines].join('\n'), linePattern('held-by-outvoted'));
 	assert.deepEqual(
-		[...said].filter((line) => !/^warning: .*(compute-[123]|the way back)/.test(line)),
+		[...checkLines].filter((line) => !/^warning: .*(compute-[123]|the way back)/.test(line)),
 		[],
 	);
 });
