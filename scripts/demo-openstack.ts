@@ -1,15 +1,17 @@
 #!/usr/bin/env tsx
 /**
- * `npm run demo:openstack`: the whole way on real OpenStack services, with a BMC for each host. A VM runs on a host, the
- * host dies, and its VM has to run elsewhere within a minute. The host returns to service. Then another one, whose
- * nova-compute lives, loses a network, and another.
- * Exits 0 only if Nova shows each VM where it must be, and Masakari was told exactly what it should.
- * Needs root on Debian 12. Leaves nothing behind, also on Ctrl-C.
+ * `npm run demo:openstack` shows a complete recovery on real OpenStack services, with a BMC for
+ * each host. A host crashes, and its VM has to run elsewhere within a minute. The host returns to
+ * service. Then a second host, whose nova-compute keeps running, loses first one network and then
+ * another.
+ *
+ * Exits with 0 only if Nova shows each VM on the right host, and Masakari received exactly the
+ * expected notifications. Needs root on Debian 12. Cleans up after itself, also on Ctrl-C.
  */
 import { parseArgs } from 'node:util';
-import { playFireDrill } from '../test/harness/demo/fire-drill.ts';
-import { playWholeWay, setUpWholeWay } from '../test/harness/demo/openstack-story.ts';
-import { openTeller, runDemo } from '../test/harness/demo/terminal.ts';
+import { runFireDrill } from '../test/harness/demo/fire-drill.ts';
+import { runOpenStackScenario, setUpOpenStackDemo } from '../test/harness/demo/openstack-story.ts';
+import { openPrinter, runDemo } from '../test/harness/demo/terminal.ts';
 
 const usage = `usage: npm run demo:openstack -- [--json] [--kept] [--more N] | --drill
 
@@ -33,14 +35,16 @@ async function main(): Promise<number> {
 		console.log(usage);
 		return 0;
 	}
-	const more = Number(values.more ?? 0);
-	if (!Number.isInteger(more) || more < 0)
+	const extraFailures = Number(values.more ?? 0);
+	if (!Number.isInteger(extraFailures) || extraFailures < 0)
 		throw new Error(`--more ${values.more}: expected a number`);
-	const way = await setUpWholeWay(openTeller(values.json ?? false), {
-		isKept: values.kept ?? false,
+	const demo = await setUpOpenStackDemo(openPrinter(values.json ?? false), {
+		hasDefaultGossip: values.kept ?? false,
 	});
-	const isPassed = await (values.drill ? playFireDrill(way) : playWholeWay(way, more));
-	await way.close();
+	const isPassed = await (values.drill
+		? runFireDrill(demo)
+		: runOpenStackScenario(demo, extraFailures));
+	await demo.close();
 	return isPassed ? 0 : 1;
 }
 

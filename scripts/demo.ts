@@ -1,14 +1,17 @@
 #!/usr/bin/env tsx
 /**
- * `npm run demo`: real Consul clusters on loopback with the plugin set of `dist/`, and a Masakari API. Hosts lose a
- * network, die, fall together, come back and are shut down. Exits 0 only if Masakari was told exactly what it should be
- * told. Leaves nothing behind, also on Ctrl-C.
+ * `npm run demo` starts real Consul clusters on loopback addresses, with the plugin set of `dist/`
+ * and an embedded Masakari API. Hosts lose a network, crash alone and at the same time, come back
+ * and are shut down.
+ *
+ * Exits with 0 only if Masakari received exactly the expected notifications. Cleans up after
+ * itself, also on Ctrl-C.
  */
 import { parseArgs } from 'node:util';
-import { keep, playSettings } from '../test/harness/demo/keep.ts';
-import { playStory } from '../test/harness/demo/story.ts';
-import { openTeller, runDemo } from '../test/harness/demo/terminal.ts';
-import { setUp } from '../test/harness/demo/testbed.ts';
+import { interactiveSettings, runInteractively } from '../test/harness/demo/keep.ts';
+import { runScenario } from '../test/harness/demo/story.ts';
+import { openPrinter, runDemo } from '../test/harness/demo/terminal.ts';
+import { setUpDemo } from '../test/harness/demo/testbed.ts';
 
 const usage = `usage: npm run demo -- [--json] [--keep]
 
@@ -22,14 +25,14 @@ async function main(): Promise<number> {
 		console.log(usage);
 		return 0;
 	}
-	const teller = openTeller(values.json ?? false);
-	teller.heading(`hostmonitor tells OpenStack that a compute host is dead: quickly, and never by mistake.
+	const printer = openPrinter(values.json ?? false);
+	printer.heading(`hostmonitor tells OpenStack that a compute host is dead: quickly, and never by mistake.
 A small cloud starts on this machine, which takes half a minute:`);
-	const demo = await setUp(teller, values.keep ? playSettings : {});
-	const code = (await playStory(demo)) ? 0 : 1;
-	if (values.keep) await keep(demo, code);
+	const demo = await setUpDemo(printer, values.keep ? interactiveSettings : {});
+	const exitCode = (await runScenario(demo)) ? 0 : 1;
+	if (values.keep) await runInteractively(demo, exitCode);
 	await demo.close();
-	return code;
+	return exitCode;
 }
 
 runDemo('demo', main);

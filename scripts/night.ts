@@ -1,7 +1,8 @@
 #!/usr/bin/env tsx
 /**
- * `npm run night -- NIGHT`: a small cloud on this machine goes wrong, and you are on call. You get what your pager would
- * say, the runbook, and a shell. When you leave the shell, it says whether all is repaired.
+ * `npm run night -- NIGHT` is an on-call exercise. It starts a small cloud on this machine and
+ * breaks it. You get the pager's alert, the runbook and a shell. When you leave the shell, it
+ * checks whether the cloud is repaired.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,15 +12,15 @@ import { nights, pagerText } from '../test/harness/night/nights.ts';
 import { openShell, switchName } from '../test/harness/night/shell.ts';
 import { filesOf, openStage, type Stage } from '../test/harness/night/testbed.ts';
 
-/** How long a recovery that was begun may take until its VMs run again. */
-const patienceMs = 60_000;
+/** How long a recovery in progress may take until its VMs run again. */
+const recoveryTimeoutMs = 60_000;
 
-/** What is not repaired yet, once nothing changes that any more. */
-async function lastProblems(stage: Stage): Promise<string[]> {
-	const until = performance.now() + patienceMs;
+/** Waits until the cloud is repaired or the timeout has passed. Returns the remaining problems. */
+async function remainingProblems(testbed: Stage): Promise<string[]> {
+	const deadline = performance.now() + recoveryTimeoutMs;
 	for (;;) {
-		const problems = await stage.problems();
-		if (problems.length === 0 || performance.now() > until) return problems;
+		const problems = await testbed.problems();
+		if (problems.length === 0 || performance.now() > deadline) return problems;
 		await sleep(2000);
 	}
 }
@@ -32,34 +33,34 @@ async function main(): Promise<number> {
 		return 64;
 	}
 	console.log('You are asleep. This takes a minute or two.');
-	const stage = await openStage();
-	const shell = await openShell(stage);
-	await night.stage(stage);
-	const [first, ...others] = [...stage.cloud.controllers, ...stage.cloud.computes];
-	if (!first) throw new Error('a cloud without controllers');
-	const { environment } = filesOf(first);
+	const testbed = await openStage();
+	const shell = await openShell(testbed);
+	await night.stage(testbed);
+	const [controller, ...otherHosts] = [...testbed.cloud.controllers, ...testbed.cloud.computes];
+	if (!controller) throw new Error('a cloud without controllers');
+	const { environment } = filesOf(controller);
 	console.log(`
 Your pager:
-${pagerText(night.alert, stage.rack[0]?.name ?? '')}
+${pagerText(night.alert, testbed.rack[0]?.name ?? '')}
 
-You are root on ${first.name}. From there, ssh goes to ${others.map((host) => host.name).join(', ')} and ${switchName}.
+You are root on ${controller.name}. From there, ssh goes to ${otherHosts.map((host) => host.name).join(', ')} and ${switchName}.
 Your shell has an administrator's credentials for openstack.
 The BMC of compute-1 is compute-1-bmc, its user admin, its password admin, and so on.
-Another terminal becomes ${first.name}, too, by: . ${environment}
+Another terminal becomes ${controller.name}, too, by: . ${environment}
 When you have repaired it, or want to go to sleep again: exit
 `);
 	const env = { ...process.env, ...shell.env };
-	const typing = spawn('bash', ['--rcfile', environment, '-i'], {
-		cwd: first.dir,
+	const bash = spawn('bash', ['--rcfile', environment, '-i'], {
+		cwd: controller.dir,
 		env,
 		stdio: 'inherit',
 	});
-	await once(typing, 'exit');
+	await once(bash, 'exit');
 	console.log('Is it repaired? The checks run once more.');
-	const problems = await lastProblems(stage);
+	const problems = await remainingProblems(testbed);
 	console.log(problems.length === 0 ? 'Yes. Good night.' : `No:\n${problems.join('\n')}`);
 	await shell.close();
-	await stage.close();
+	await testbed.close();
 	return problems.length === 0 ? 0 : 1;
 }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env tsx
 /**
- * `npm run package`: makes a .deb and an .rpm of what `dist/` has, with a Node of their own, by the one description in
- * `scripts/package/`. Needs Go for nfpm, which packs them; root is not needed.
+ * `npm run package` builds a .deb and an .rpm from `dist/`, with a bundled Node. Both come from the
+ * one nfpm configuration in `scripts/package/`. Needs Go to build nfpm, but not root.
  */
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -21,7 +21,7 @@ const usage = `usage: npm run package -- [--arch amd64|arm64] [--out DIR] [--ver
   --version  default: that of package.json, the commit's time and the commit, so that each build has its own
   --fast     for tests: packed in seconds, and a third larger`;
 
-/** What packs it: the newest that Debian 13's Go can build. */
+/** The newest nfpm that Debian 13's Go can build. */
 const nfpmVersion = '2.43.0';
 
 const root = resolve(import.meta.dirname, '..');
@@ -40,8 +40,8 @@ async function buildNfpm(): Promise<string> {
 	return join(folder, 'nfpm');
 }
 
-/** The description with its values. One that nobody gives is a mistake in it. */
-async function describe(values: Readonly<Record<string, string>>): Promise<string> {
+/** Returns nfpm.yaml with its `${NAME}` placeholders filled in. Throws if one has no value. */
+async function renderNfpmConfig(values: Readonly<Record<string, string>>): Promise<string> {
 	const text = await readFile(join(root, 'scripts/package/nfpm.yaml'), 'utf8');
 	return text.replaceAll(/\$\{(\w+)\}/g, (_, name: string) => {
 		const value = values[name];
@@ -59,33 +59,41 @@ async function main(): Promise<void> {
 	if (values.help) return console.log(usage);
 	const { arch = process.arch === 'x64' ? 'amd64' : process.arch, fast = false } = values;
 	if (!['amd64', 'arm64'].includes(arch)) throw new Error(`--arch ${arch}: amd64 or arm64`);
-	const out = resolve(values.out ?? join(cache, 'packages'));
+	const outDir = resolve(values.out ?? join(cache, 'packages'));
 	const [node, nfpm] = await Promise.all([fetchNode(arch), buildNfpm()]);
-	await mkdir(out, { recursive: true });
-	const work = await mkdtemp(join(cache, 'package-'));
+	await mkdir(outDir, { recursive: true });
+	const workDir = await mkdtemp(join(cache, 'package-'));
 	try {
-		await writeFile(join(work, 'completion'), bashCompletion());
-		await writeFile(join(work, 'hostmonitor.8.gz'), gzipSync(manualPage(), { level: 9 }));
-		const description = await describe({
+		await writeFile(join(workDir, 'completion'), bashCompletion());
+		await writeFile(join(workDir, 'hostmonitor.8.gz'), gzipSync(manualPage(), { level: 9 }));
+		const configText = await renderNfpmConfig({
 			VERSION: values.version ?? (await readPackageVersion(root, manifest.version)),
 			ARCH: arch,
 			DESCRIPTION: manifest.description,
 			NODE: node,
-			MADE: work,
+			MADE: workDir,
 			COMPRESSION: fast ? 'zstd' : 'xz',
 		});
-		const config = join(work, 'nfpm.yaml');
-		await writeFile(config, description);
+		const configFile = join(workDir, 'nfpm.yaml');
+		await writeFile(configFile, configText);
 		if (!fast) console.error('package: packing, which takes a minute or two');
 		await Promise.all(
 			['deb', 'rpm'].map(async (packager) => {
-				const args = ['package', '--config', config, '--packager', packager, '--target', out];
+				const args = [
+					'package',
+					'--config',
+					configFile,
+					'--packager',
+					packager,
+					'--target',
+					outDir,
+				];
 				const { stdout } = await execa(nfpm, args, { cwd: root });
 				console.log(stdout.split('\n').at(-1)?.replace(/^.*: /, ''));
 			}),
 		);
 	} finally {
-		await rm(work, { recursive: true, force: true });
+		await rm(workDir, { recursive: true, force: true });
 	}
 }
 

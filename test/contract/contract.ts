@@ -1,115 +1,120 @@
-/** What the client relies on, asked of every Masakari that it may meet: the embedded one and the real one alike. */
+/**
+ * The frame of the contract tests. They check the behaviour of Masakari that our client relies on,
+ * and run against both the embedded Masakari and the real one.
+ */
 
 import assert from 'node:assert/strict';
 import { after, before, describe } from 'node:test';
 import { jsonOf, type Reply, type Sending, send } from '../fixtures/servers/raw-request.ts';
 
-/** A Masakari to hold to the contract; only the tests use it while it runs. */
+/** A Masakari under test. Nothing but the contract tests uses it while it runs. */
 export interface ContractServer {
 	/** Ends in `/v1`. */
 	readonly url: string;
 	readonly release: 14 | 22;
-	/** Whether its answers have a `Date`; behind uWSGI they have none. */
+	/** Whether its responses have a `Date` header. Behind uWSGI they have none. */
 	readonly hasDate: boolean;
-	/** Sent with every request, as a token is. */
+	/** Headers for every request, such as the token. */
 	readonly headers: Readonly<Record<string, string>>;
-	/** At least 30 hosts in an enabled segment that have no notification and are not on maintenance. */
-	readonly plain: readonly string[];
+	/**
+	 * At least 30 hosts in an enabled segment that have no notification and are not on maintenance.
+	 */
+	readonly ordinaryHosts: readonly string[];
 	/** A host on maintenance. */
-	readonly maintenance: string;
+	readonly maintenanceHost: string;
 	/** A host in a disabled segment, without a notification. */
-	readonly disabled: string;
-	/** A host whose recovery fails, and fails again. */
-	readonly stubborn: string;
-	/** Resolves once the notification has come to its end. */
-	settled(uuid: string): Promise<void>;
+	readonly disabledHost: string;
+	/** A host whose recovery fails, also when it is retried. */
+	readonly failingHost: string;
+	/** Resolves once the notification has a final status. */
+	untilFinal(uuid: string): Promise<void>;
 	readonly tokens: ContractTokens;
-	/** Each keeps something away until called back. */
-	readonly away: Readonly<Record<'engine' | 'broker' | 'database' | 'keystone', Away>>;
+	/** Simulates an outage of a service that Masakari's API depends on. */
+	readonly outages: Readonly<Record<'engine' | 'broker' | 'database' | 'keystone', BeginOutage>>;
 	close(): Promise<void>;
 }
 
-/** Takes something away, and gives what brings it back. */
-export type Away = () => Promise<() => Promise<void>>;
+/** Makes a service unavailable. Returns a function that restores it. */
+export type BeginOutage = () => Promise<() => Promise<void>>;
 
-/** Tokens beside that of the monitor; each call issues one that no request has shown yet. */
+/** Tokens other than hostmonitor's. Each call issues a token that no request has used yet. */
 export interface ContractTokens {
-	/** As good as the one in `headers`. */
+	/** A token with the same permissions as the one in `headers`. */
 	fresh(): Promise<string>;
-	/** Of a user without any role that the policy asks for. */
+	/** A token of a user who has none of the roles that the policy requires. */
 	powerless(): Promise<string>;
-	/** Of an application credential whose access rules name the list of segments alone. */
+	/** A token of an application credential whose access rules allow only the list of segments. */
 	ruled(): Promise<string>;
 }
 
-/** What the contract's tests work with. */
+/** The helpers that the contract tests use to call the server. */
 export interface Contract {
 	server(): ContractServer;
-	/** A plain host that no test has had. */
-	plain(): string;
-	/** A request below `url`, as the client sends it. */
-	ask(path: string, sending?: Sending): Promise<Reply>;
+	/** Returns one of the ordinary hosts that no test has used yet. */
+	unusedHost(): string;
+	/** Sends a request to a path below `url`, with the client's headers. */
+	request(path: string, options?: Sending): Promise<Reply>;
 	post(notification: unknown): Promise<Reply>;
-	/** A well-formed notification, generated so many seconds from now. */
-	of(hostname: string, payload?: Payload, seconds?: number): Sent;
-	/** Posts one that must be accepted, and gives its uuid. */
-	accept(notification: Sent): Promise<string>;
-	statusOf(uuid: string): Promise<unknown>;
-	/** Fields of a host, by its name. */
-	host(name: string): Promise<Readonly<Record<string, unknown>>>;
+	/** Builds a valid notification whose `generated_time` is `offsetSeconds` from now. */
+	notificationFor(hostname: string, payload?: Payload, offsetSeconds?: number): NotificationBody;
+	/** Posts a notification, asserts that it is accepted, and returns its uuid. */
+	postAccepted(notification: NotificationBody): Promise<string>;
+	readStatus(uuid: string): Promise<unknown>;
+	/** Reads the fields of the host with this name. */
+	readHost(name: string): Promise<Readonly<Record<string, unknown>>>;
 }
 
 /** The payload of a COMPUTE_HOST notification. */
 export type Payload = Readonly<Record<string, unknown>>;
 
-/** A notification as it is sent. */
-interface Sent {
+/** A notification as the client sends it. */
+interface NotificationBody {
 	readonly type: string;
 	readonly hostname: string;
 	readonly generated_time: string;
 	readonly payload: Payload;
 }
 
-/** What makes Masakari recover a host. */
+/** The payload that makes Masakari recover a host. */
 export const stopped: Payload = {
 	event: 'STOPPED',
 	cluster_status: 'OFFLINE',
 	host_status: 'NORMAL',
 };
 
-/** The host is back. */
+/** The payload which reports that a host is back. */
 export const started: Payload = { ...stopped, event: 'STARTED', cluster_status: 'ONLINE' };
 
-/** Accepted, and then ignored: the host stays as it is. */
+/** A payload that Masakari accepts and then ignores, so the host is not changed. */
 export const harmless: Payload = { ...stopped, host_status: 'UNKNOWN' };
 
 function openContract(server: () => ContractServer): Contract {
-	let used = 0;
+	let usedHosts = 0;
 	const contract: Contract = {
 		server,
-		plain: () => server().plain[used++] ?? assert.fail('no plain host is left'),
-		ask: (path, sending = {}) => {
-			const headers = { accept: 'application/json', ...server().headers, ...sending.headers };
-			return send(`${server().url}${path}`, { ...sending, headers });
+		unusedHost: () => server().ordinaryHosts[usedHosts++] ?? assert.fail('no unused host is left'),
+		request: (path, options = {}) => {
+			const headers = { accept: 'application/json', ...server().headers, ...options.headers };
+			return send(`${server().url}${path}`, { ...options, headers });
 		},
 		post: (notification) =>
-			contract.ask('/notifications', { method: 'POST', body: { notification } }),
-		of: (hostname, payload = harmless, seconds = 0) => {
-			const time = new Date(Date.now() + seconds * 1000).toISOString();
+			contract.request('/notifications', { method: 'POST', body: { notification } }),
+		notificationFor: (hostname, payload = harmless, offsetSeconds = 0) => {
+			const time = new Date(Date.now() + offsetSeconds * 1000).toISOString();
 			const generated_time = `${time.slice(0, 19)}Z`;
 			return { type: 'COMPUTE_HOST', hostname, generated_time, payload };
 		},
-		accept: async (notification) => {
+		postAccepted: async (notification) => {
 			const reply = await contract.post(notification);
 			assert.equal(reply.status, 202, reply.text);
 			return String(jsonOf(reply, 'notification', 'notification_uuid'));
 		},
-		statusOf: async (uuid) =>
-			jsonOf(await contract.ask(`/notifications/${uuid}`), 'notification', 'status'),
-		host: async (name) => {
-			const { segments } = JSON.parse((await contract.ask('/segments')).text);
+		readStatus: async (uuid) =>
+			jsonOf(await contract.request(`/notifications/${uuid}`), 'notification', 'status'),
+		readHost: async (name) => {
+			const { segments } = JSON.parse((await contract.request('/segments')).text);
 			for (const { uuid } of segments) {
-				const { hosts } = JSON.parse((await contract.ask(`/segments/${uuid}/hosts`)).text);
+				const { hosts } = JSON.parse((await contract.request(`/segments/${uuid}/hosts`)).text);
 				for (const host of hosts) if (host.name === name) return host;
 			}
 			return assert.fail(`no host ${name}`);
@@ -118,11 +123,11 @@ function openContract(server: () => ContractServer): Contract {
 	return contract;
 }
 
-/** Holds the server that `start` gives to these parts of the contract. */
+/** Registers these groups of contract tests for the server that `start` returns. */
 export function describeContract(
 	name: string,
 	start: () => Promise<ContractServer>,
-	...parts: readonly ((contract: Contract) => void)[]
+	...testGroups: readonly ((contract: Contract) => void)[]
 ): void {
 	describe(name, () => {
 		let running: ContractServer | undefined;
@@ -131,6 +136,6 @@ export function describeContract(
 		});
 		after(() => running?.close());
 		const contract = openContract(() => running ?? assert.fail('the server has not started'));
-		for (const part of parts) part(contract);
+		for (const registerTests of testGroups) registerTests(contract);
 	});
 }

@@ -1,42 +1,47 @@
-/** The embedded Masakari as the contract's tests want it, with as little of a Keystone as its tokens. */
+/** Adapts the embedded Masakari to the contract tests. A map of tokens replaces Keystone. */
 
 import { randomUUID } from 'node:crypto';
 import { type Answer, pageAnswer, unexpectedAnswer } from '../harness/masakari/answers.ts';
 import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
 import type { Authenticate } from '../harness/masakari/server.ts';
 import type { Flavour } from '../harness/masakari/state.ts';
-import type { Away, ContractServer } from './contract.ts';
+import type { BeginOutage, ContractServer } from './contract.ts';
 
-const longMs = 30_000;
-const ends = ['finished', 'failed', 'ignored'];
-const rules = ['notifications:create', 'notifications:index', 'segments:index', 'os-hosts:index'];
+const timeoutMs = 30_000;
+const finalStatuses = ['finished', 'failed', 'ignored'];
+const policyRules = [
+	'notifications:create',
+	'notifications:index',
+	'segments:index',
+	'os-hosts:index',
+];
 
 interface Token {
 	readonly forbidden?: readonly string[];
-	/** The only path that its access rules name. */
+	/** The only path that the token's access rules allow. */
 	readonly path?: string;
 }
 
-/** Starts it as this release, behind this server. */
+/** Starts an embedded Masakari that imitates the given release and web server. */
 export async function startEmbedded(flavour: Flavour): Promise<ContractServer> {
-	const plain = Array.from({ length: 60 }, (_, index) => `n${index + 1}`);
+	const ordinaryHosts = Array.from({ length: 60 }, (_, index) => `n${index + 1}`);
 	const issued = new Map<string, Token>();
-	let isKeystoneAway = false;
-	const issue = async (token: Token = {}) => {
+	let isKeystoneDown = false;
+	const issueToken = async (token: Token = {}) => {
 		const id = randomUUID();
 		issued.set(id, token);
 		return id;
 	};
 	const authenticate: Authenticate = ({ url, headers }) => {
 		const token = issued.get(String(headers['x-auth-token']));
-		if (token && isKeystoneAway) return pageAnswer(503, '', headers.accept);
+		if (token && isKeystoneDown) return pageAnswer(503, '', headers.accept);
 		if (!token || (token.path ?? url) !== url) return unauthorized;
 		return { project: 'p', forbidden: token.forbidden ?? [] };
 	};
 	const api = await startMasakariApi({
 		...flavour,
 		hosts: [
-			{ name: 'compute', hosts: [...plain, { name: 'maint', onMaintenance: true }] },
+			{ name: 'compute', hosts: [...ordinaryHosts, { name: 'maint', onMaintenance: true }] },
 			{ name: 'off', enabled: false, hosts: ['off1'] },
 			{ name: 'failing', hosts: ['stubborn'] },
 		],
@@ -47,29 +52,29 @@ export async function startEmbedded(flavour: Flavour): Promise<ContractServer> {
 		url: api.url,
 		release: flavour.release ?? 14,
 		hasDate: !flavour.withoutDate,
-		headers: { 'x-auth-token': await issue() },
-		plain,
-		maintenance: 'maint',
-		disabled: 'off1',
-		stubborn: 'stubborn',
-		settled: async (uuid) => {
-			const isOver = () =>
-				api.notifications.some((row) => row.uuid === uuid && ends.includes(row.status));
-			await api.waitFor(isOver, longMs);
+		headers: { 'x-auth-token': await issueToken() },
+		ordinaryHosts,
+		maintenanceHost: 'maint',
+		disabledHost: 'off1',
+		failingHost: 'stubborn',
+		untilFinal: async (uuid) => {
+			const isFinal = () =>
+				api.notifications.some((row) => row.uuid === uuid && finalStatuses.includes(row.status));
+			await api.waitFor(isFinal, timeoutMs);
 		},
 		tokens: {
-			fresh: issue,
-			powerless: () => issue({ forbidden: rules }),
-			ruled: () => issue({ path: '/v1/segments' }),
+			fresh: issueToken,
+			powerless: () => issueToken({ forbidden: policyRules }),
+			ruled: () => issueToken({ path: '/v1/segments' }),
 		},
-		away: {
-			engine: engineAway(api),
-			broker: brokerAway(api),
-			database: databaseAway(api),
+		outages: {
+			engine: engineOutage(api),
+			broker: brokerOutage(api),
+			database: databaseOutage(api),
 			keystone: async () => {
-				isKeystoneAway = true;
+				isKeystoneDown = true;
 				return async () => {
-					isKeystoneAway = false;
+					isKeystoneDown = false;
 				};
 			},
 		},
@@ -83,26 +88,29 @@ const unauthorized: Answer = {
 	body: '{"error": {"code": 401, "title": "Unauthorized", "message": "No token."}}',
 };
 
-function engineAway(api: MasakariApi): Away {
+function engineOutage(api: MasakariApi): BeginOutage {
 	return async () => {
 		api.setEngineAway(true);
 		return async () => api.setEngineAway(false);
 	};
 }
 
-/** The row is made, and then the API waits for the broker; the engine hears of nothing meanwhile. */
-function brokerAway(api: MasakariApi): Away {
+/**
+ * Without a broker the API stores the notification and then hangs. The engine gets nothing
+ * meanwhile.
+ */
+function brokerOutage(api: MasakariApi): BeginOutage {
 	return async () => {
-		const engineBack = await engineAway(api)();
+		const restoreEngine = await engineOutage(api)();
 		const hang = api.fault({ at: 'after', act: 'hang' });
 		return async () => {
 			hang.release();
-			await engineBack();
+			await restoreEngine();
 		};
 	};
 }
 
-function databaseAway(api: MasakariApi): Away {
+function databaseOutage(api: MasakariApi): BeginOutage {
 	return async () => {
 		const act = unexpectedAnswer('oslo_db.exception.DBConnectionError');
 		const faults = ['GET', 'POST'].map((method) =>

@@ -1,4 +1,7 @@
-/** Contract: what becomes of an accepted notification and its host, also while something behind Masakari is away. */
+/**
+ * Contract tests of what happens to an accepted notification and its host, also while Masakari's
+ * engine, broker or database is down.
+ */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -6,98 +9,109 @@ import { jsonOf } from '../fixtures/servers/raw-request.ts';
 import { eventually } from '../harness/eventually.ts';
 import { type Contract, harmless, type Payload, started, stopped } from './contract.ts';
 
-/** Tests that need an engine. */
+/** Registers the tests that need Masakari's engine. */
 export function testEngine(contract: Contract): void {
-	const { plain, post, of, accept, ask, server, statusOf, host } = contract;
+	const { unusedHost, post, notificationFor, postAccepted, request, server, readStatus, readHost } =
+		contract;
 
-	/** Its last status, and whether its host is on maintenance then. */
-	async function endOf(hostname: string, payload: Payload, seconds = 0) {
-		const uuid = await accept(of(hostname, payload, seconds));
-		await server().settled(uuid);
-		return [await statusOf(uuid), (await host(hostname))['on_maintenance']];
+	/**
+	 * Posts a notification. Returns its final status, and whether its host is then on maintenance.
+	 */
+	async function postUntilFinal(hostname: string, payload: Payload, offsetSeconds = 0) {
+		const uuid = await postAccepted(notificationFor(hostname, payload, offsetSeconds));
+		await server().untilFinal(uuid);
+		return [await readStatus(uuid), (await readHost(hostname))['on_maintenance']];
 	}
 
-	const messageOf = async (notification: object) =>
+	const conflictMessage = async (notification: object) =>
 		String(jsonOf(await post(notification), 'conflictingRequest', 'message'));
 
-	const clear = async (hostname: string) => {
-		const { uuid, failover_segment_id: segment } = await host(hostname);
+	const clearMaintenance = async (hostname: string) => {
+		const { uuid, failover_segment_id: segment } = await readHost(hostname);
 		const body = { host: { on_maintenance: false } };
-		return (await ask(`/segments/${segment}/hosts/${uuid}`, { method: 'PUT', body })).status;
+		return (await request(`/segments/${segment}/hosts/${uuid}`, { method: 'PUT', body })).status;
 	};
 
-	test('recovers a host once, and takes the next outage when its maintenance was cleared', async () => {
-		const hostname = plain();
-		assert.deepEqual(await endOf(hostname, stopped, -200), ['finished', true]);
-		assert.match(await messageOf(of(hostname, stopped)), /already under maintenance\.$/);
-		// Other hosts of its segment may still be under recovery.
-		await eventually(async () => (await clear(hostname)) === 200 || undefined);
-		assert.match(await messageOf(of(hostname, stopped, -200)), /is duplicate\.$/);
-		assert.deepEqual(await endOf(hostname, stopped), ['finished', true]);
+	test('recovers a host once, and accepts its next outage after its maintenance is cleared', async () => {
+		const hostname = unusedHost();
+		assert.deepEqual(await postUntilFinal(hostname, stopped, -200), ['finished', true]);
+		assert.match(
+			await conflictMessage(notificationFor(hostname, stopped)),
+			/already under maintenance\.$/,
+		);
+		// Masakari refuses this while another host of the segment is being recovered.
+		await eventually(async () => (await clearMaintenance(hostname)) === 200 || undefined);
+		assert.match(
+			await conflictMessage(notificationFor(hostname, stopped, -200)),
+			/is duplicate\.$/,
+		);
+		assert.deepEqual(await postUntilFinal(hostname, stopped), ['finished', true]);
 	});
 
-	test('a recovery that fails twice is failed, and leaves the host on maintenance', async () => {
-		assert.deepEqual(await endOf(server().stubborn, stopped), ['failed', true]);
+	test('a recovery that fails twice ends as failed, and leaves the host on maintenance', async () => {
+		assert.deepEqual(await postUntilFinal(server().failingHost, stopped), ['failed', true]);
 	});
 
-	test('STARTED, host_status UNKNOWN and a disabled segment leave the host as it is', async () => {
-		assert.deepEqual(await endOf(plain(), started), ['finished', false]);
-		assert.deepEqual(await endOf(plain(), harmless), ['ignored', false]);
-		assert.deepEqual(await endOf(server().disabled, stopped), ['ignored', false]);
+	test('STARTED, host_status UNKNOWN and a disabled segment do not put the host on maintenance', async () => {
+		assert.deepEqual(await postUntilFinal(unusedHost(), started), ['finished', false]);
+		assert.deepEqual(await postUntilFinal(unusedHost(), harmless), ['ignored', false]);
+		assert.deepEqual(await postUntilFinal(server().disabledHost, stopped), ['ignored', false]);
 	});
 
-	test('without an engine a notification stays new, nobody changes its host, and it is done later', async () => {
-		const hostname = plain();
-		const back = await server().away.engine();
+	test('while the engine is down a notification stays new and locks its host; it finishes later', async () => {
+		const hostname = unusedHost();
+		const restore = await server().outages.engine();
 		let uuid: string;
 		try {
-			uuid = await accept(of(hostname, stopped));
-			assert.equal(await clear(hostname), 409);
-			assert.equal(await statusOf(uuid), 'new');
+			uuid = await postAccepted(notificationFor(hostname, stopped));
+			assert.equal(await clearMaintenance(hostname), 409);
+			assert.equal(await readStatus(uuid), 'new');
 		} finally {
-			await back();
+			await restore();
 		}
-		await server().settled(uuid);
-		assert.equal(await statusOf(uuid), 'finished');
+		await server().untilFinal(uuid);
+		assert.equal(await readStatus(uuid), 'finished');
 	});
 
-	test('without a broker the row is made at once and the POST hangs; the row is done later', async () => {
-		const notification = of(plain());
-		const { uuid: source } = await host(notification.hostname);
-		const rows = async () =>
-			JSON.parse((await ask(`/notifications?source_host_uuid=${source}`)).text).notifications;
-		const back = await server().away.broker();
-		const patience = new AbortController();
-		let isOver = false;
-		const sending = { method: 'POST', body: { notification }, signal: patience.signal };
-		const hanging = ask('/notifications', sending)
+	test('while the broker is down the POST hangs but the notification is stored; it is processed later', async () => {
+		const notification = notificationFor(unusedHost());
+		const { uuid: source } = await readHost(notification.hostname);
+		const readRows = async () =>
+			JSON.parse((await request(`/notifications?source_host_uuid=${source}`)).text).notifications;
+		const restore = await server().outages.broker();
+		const abortPost = new AbortController();
+		let hasPostEnded = false;
+		const options = { method: 'POST', body: { notification }, signal: abortPost.signal };
+		const hanging = request('/notifications', options)
 			.catch(() => undefined)
 			.finally(() => {
-				isOver = true;
+				hasPostEnded = true;
 			});
 		try {
-			await eventually(async () => (await rows())[0], { what: 'a row of the POST that hangs' });
-			assert.match(await messageOf(notification), /is duplicate\.$/);
-			assert.equal(isOver, false);
+			await eventually(async () => (await readRows())[0], {
+				what: 'a stored notification for the hanging POST',
+			});
+			assert.match(await conflictMessage(notification), /is duplicate\.$/);
+			assert.equal(hasPostEnded, false);
 		} finally {
-			patience.abort();
+			abortPost.abort();
 			await hanging;
-			await back();
+			await restore();
 		}
-		const [row, ...others] = await rows();
+		const [row, ...others] = await readRows();
 		assert.deepEqual(others, []);
-		await server().settled(row.notification_uuid);
+		await server().untilFinal(row.notification_uuid);
 	});
 
-	test('without a database every request is a 500 in JSON', async () => {
-		const notification = of(plain());
-		const back = await server().away.database();
+	test('while the database is down every request gets a 500 in JSON', async () => {
+		const notification = notificationFor(unusedHost());
+		const restore = await server().outages.database();
 		try {
-			for (const reply of [await ask('/segments'), await post(notification)]) {
+			for (const reply of [await request('/segments'), await post(notification)]) {
 				assert.equal(jsonOf(reply, 'masakariFault', 'code'), 500, reply.text);
 			}
 		} finally {
-			await back();
+			await restore();
 		}
 		assert.equal((await post(notification)).status, 202);
 	});

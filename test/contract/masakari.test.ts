@@ -1,3 +1,5 @@
+/** Runs the contract tests against the embedded Masakari, as release 14 and as release 22. */
+
 import { describeContract } from './contract.ts';
 import { startEmbedded } from './embedded.ts';
 import { testEngine } from './engine.ts';

@@ -1,4 +1,4 @@
-/** The real Masakari as the contract's tests want it. */
+/** Adapts the real Masakari to the contract tests. */
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,50 +9,50 @@ import { masakariRelease } from '../harness/openstack/real-masakari.ts';
 import type { Service } from '../harness/openstack/service.ts';
 import { openStage, plain, stubborn } from '../openstack/testbed.ts';
 import { openTokens, showToken } from '../openstack/tokens.ts';
-import type { Away, ContractServer } from './contract.ts';
+import type { BeginOutage, ContractServer } from './contract.ts';
 
-const ends = ['finished', 'failed', 'ignored'];
+const finalStatuses = ['finished', 'failed', 'ignored'];
 
-/** The Masakari that all tests of this process share. */
+/** Returns the real Masakari that all tests of this process share. */
 export async function openContractServer(): Promise<ContractServer> {
 	const { openstack } = await openStage();
 	const { masakariUrl, rest, service, token } = openstack;
 	const release = masakariRelease();
-	if (release === 22) await answerAtOnce(openstack);
-	const known = await token('monitor', 'service');
+	if (release === 22) await disablePostDelay(openstack);
+	const cachedToken = await token('monitor', 'service');
 	return {
 		url: masakariUrl,
 		release,
 		hasDate: release === 14,
-		headers: { 'x-auth-token': known },
-		plain,
-		maintenance: 'maint',
-		disabled: 'off1',
-		stubborn,
-		settled: async (uuid) => {
-			const isOver = async () => {
+		headers: { 'x-auth-token': cachedToken },
+		ordinaryHosts: plain,
+		maintenanceHost: 'maint',
+		disabledHost: 'off1',
+		failingHost: stubborn,
+		untilFinal: async (uuid) => {
+			const isFinal = async () => {
 				const found = await rest('GET', `${masakariUrl}/notifications/${uuid}`);
-				return ends.includes(textAt(found, 'notification', 'status'));
+				return finalStatuses.includes(textAt(found, 'notification', 'status'));
 			};
-			await eventually(isOver, { timeoutMs: 60_000, what: `the end of ${uuid}` });
+			await eventually(isFinal, { timeoutMs: 60_000, what: `the end of ${uuid}` });
 		},
 		tokens: await openTokens(openstack),
-		away: {
-			engine: () => pause(service('masakari-engine')),
-			broker: awayBy(service('rabbitmq')),
-			keystone: awayBy(service('keystone')),
-			// Keystone's is the same, but a token that is known needs none.
+		outages: {
+			engine: () => pauseEngine(service('masakari-engine')),
+			broker: outageOf(service('rabbitmq')),
+			keystone: outageOf(service('keystone')),
+			// Keystone uses the same database server. A token that Masakari has cached works without it.
 			database: async () => {
-				await showToken(openstack, known);
-				return awayBy(service('postgres'))();
+				await showToken(openstack, cachedToken);
+				return outageOf(service('postgres'))();
 			},
 		},
 		close: async () => {},
 	};
 }
 
-// By default each POST waits for up to 5 s, and here are dozens.
-async function answerAtOnce({ dir, service }: OpenStack): Promise<void> {
+// Release 22 delays each POST by up to 5 s by default, and these tests send dozens.
+async function disablePostDelay({ dir, service }: OpenStack): Promise<void> {
 	const file = join(dir, 'conf/masakari/masakari.conf');
 	const text = readFileSync(file, 'utf8');
 	writeFileSync(file, text.replace('[DEFAULT]', '$&\nnotification_delay_max = 0'));
@@ -60,14 +60,14 @@ async function answerAtOnce({ dir, service }: OpenStack): Promise<void> {
 	await service('masakari-api').start();
 }
 
-// What is meant for it waits in the broker.
-async function pause({ pid }: Service): Promise<() => Promise<void>> {
+// Messages for the paused engine wait in the broker.
+async function pauseEngine({ pid }: Service): Promise<() => Promise<void>> {
 	if (pid === undefined) throw new Error('the engine does not run');
 	process.kill(pid, 'SIGSTOP');
 	return async () => void process.kill(pid, 'SIGCONT');
 }
 
-function awayBy(service: Service): Away {
+function outageOf(service: Service): BeginOutage {
 	return async () => {
 		await service.stop();
 		return () => service.start();

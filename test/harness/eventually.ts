@@ -1,23 +1,28 @@
+/** Polls a condition until it holds, for tests and demos that have no event to wait for. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** How long to try, how often, and what the error calls it. */
-export interface Patience {
+/** The timeout, the polling interval, and the name of the condition for the error message. */
+export interface WaitOptions {
 	readonly timeoutMs?: number;
 	readonly everyMs?: number;
 	readonly what?: string;
 }
 
-/** Whatever throws, or is undefined, null or false, is tried again until time is up. */
+/**
+ * Returns the first result of `attempt` that is not undefined, null or false. An attempt that
+ * throws is retried too. Throws after the timeout, with the error of the last attempt as its cause.
+ */
 export async function eventually<T>(
 	attempt: () => T | Promise<T>,
-	{ timeoutMs = 30_000, everyMs = 100, what = 'the condition' }: Patience = {},
+	{ timeoutMs = 30_000, everyMs = 100, what = 'the condition' }: WaitOptions = {},
 ): Promise<Exclude<T, undefined | null | false>> {
 	const deadline = performance.now() + timeoutMs;
 	let cause: unknown;
 	do {
 		try {
 			const value = await attempt();
-			if (isThere(value)) return value;
+			if (isResult(value)) return value;
 			cause = undefined;
 		} catch (error) {
 			cause = error;
@@ -27,6 +32,6 @@ export async function eventually<T>(
 	throw new Error(`${what} did not come true within ${timeoutMs} ms`, { cause });
 }
 
-function isThere<T>(value: T): value is Exclude<T, undefined | null | false> {
+function isResult<T>(value: T): value is Exclude<T, undefined | null | false> {
 	return value !== undefined && value !== null && value !== false;
 }

@@ -1,33 +1,39 @@
-/** Processes and addresses of a cloud on this machine: nothing outlives whoever started it. */
+/**
+ * Process cleanup, loopback addresses and CPU times for test clouds on this machine. No process of
+ * a cloud may outlive the test that started it.
+ */
 
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 
-/** The environment variable that marks all a cloud has started: its agents, and what they run. */
+/** The environment variable that marks every process of a cloud: its agents and their children. */
 export const CLOUD_MARK = 'HOSTMONITOR_CLOUD';
 
-const pending = new Set<() => void>();
-let watching = false;
+const cleanups = new Set<() => void>();
+let hasExitHandlers = false;
 
-/** Runs when this process ends for whatever reason but SIGKILL, unless it is taken back before. */
+/** Runs `cleanup` when this process ends, except by SIGKILL. Returns a function that cancels it. */
 export function atExit(cleanup: () => void): () => void {
-	if (!watching) watchProcess();
-	watching = true;
-	pending.add(cleanup);
-	return () => pending.delete(cleanup);
+	if (!hasExitHandlers) installExitHandlers();
+	hasExitHandlers = true;
+	cleanups.add(cleanup);
+	return () => cleanups.delete(cleanup);
 }
 
-/** What forks faster than this is nothing that a cloud starts. */
-const passes = 20;
+/**
+ * Enough for anything that a cloud starts: none of it forks fast enough to escape so many passes.
+ */
+const maxKillPasses = 20;
 
 /**
- * Handlers outlive a killed agent as orphans: only the mark finds them. What was started while /proc was
- * being read is found by the next pass.
+ * Kills every process that has this mark in its environment. Handlers outlive a killed agent as
+ * orphans, and only the mark identifies them. A process that starts while /proc is being read is
+ * found by the next pass.
  */
-export function killMarked(mark: string, list = processes): void {
-	for (let pass = 0; pass < passes; pass++) {
-		const found = list().filter((pid) => pid !== process.pid && isMarked(pid, mark));
+export function killMarked(mark: string, listPids = readPids): void {
+	for (let pass = 0; pass < maxKillPasses; pass++) {
+		const found = listPids().filter((pid) => pid !== process.pid && isMarked(pid, mark));
 		if (found.length === 0) return;
 		for (const pid of found) kill(pid);
 	}
@@ -37,17 +43,17 @@ function kill(pid: number): void {
 	try {
 		process.kill(pid, 'SIGKILL');
 	} catch {
-		// It ended by itself.
+		// The process has already ended.
 	}
 }
 
-function processes(): number[] {
+function readPids(): number[] {
 	try {
 		return readdirSync('/proc')
 			.filter((name) => /^\d+$/.test(name))
 			.map(Number);
 	} catch {
-		return []; // no /proc: agents are killed by pid, handlers end by themselves within a minute
+		return []; // Without /proc, agents are killed by pid and handlers end within a minute.
 	}
 }
 
@@ -60,9 +66,9 @@ function isMarked(pid: number, mark: string): boolean {
 	}
 }
 
-function watchProcess(): void {
+function installExitHandlers(): void {
 	process.on('exit', () => {
-		for (const cleanup of pending) cleanup();
+		for (const cleanup of cleanups) cleanup();
 	});
 	for (const [signal, number] of [
 		['SIGHUP', 1],
@@ -73,34 +79,39 @@ function watchProcess(): void {
 	}
 }
 
-/** A command whose process dies with this one, even where that is killed itself. */
+/** Wraps a command so that its process gets `signal` when this one ends, even by SIGKILL. */
 export function dyingWithParent(
 	command: readonly string[],
 	signal = 'KILL',
 	user?: string,
 ): readonly string[] {
-	const as = user === undefined ? [] : [`--reuid=${user}`, `--regid=${user}`, '--init-groups'];
-	return ['setpriv', ...as, '--pdeathsig', signal, ...command];
+	const userOptions =
+		user === undefined ? [] : [`--reuid=${user}`, `--regid=${user}`, '--init-groups'];
+	return ['setpriv', ...userOptions, '--pdeathsig', signal, ...command];
 }
 
-// All of 127/8 is this machine's: a network is its second octet, a cloud its third, a host its last.
+// All of 127/8 is local. The second octet selects the network, the third the cloud, the last the
+// host.
 const LOCK_OCTET = 20;
 const FIRST_NETWORK_OCTET = 21;
 const LOCK_PORT = 8300;
 
-/** Which third octet a cloud has for itself, and how to give it back. */
+/** The third address octet, reserved for one cloud until it is released. */
 interface CloudNumber {
 	readonly number: number;
 	release(): void;
 }
 
-/** An open socket holds the number: clouds of any process exclude each other, and none outlives one. */
+/**
+ * Reserves a cloud number by listening on a socket. This excludes the clouds of other processes
+ * too, and the reservation ends with this process.
+ */
 export async function claimNumber(): Promise<CloudNumber> {
 	for (let step = 0; step < 254; step += 1) {
 		const number = ((process.pid + step) % 254) + 1;
-		const lock = await listen(`127.${LOCK_OCTET}.${number}.1`);
+		const lock = await tryListen(`127.${LOCK_OCTET}.${number}.1`);
 		if (lock === undefined) continue;
-		const unused = await listen(hostAddress(0, number, 1));
+		const unused = await tryListen(hostAddress(0, number, 1));
 		if (unused !== undefined) {
 			unused.close();
 			return { number, release: () => lock.close() };
@@ -110,13 +121,13 @@ export async function claimNumber(): Promise<CloudNumber> {
 	throw new Error('254 clouds are running already');
 }
 
-/** The address of a host on a network, both counted (hosts from 1). */
+/** Returns the address of a host (counted from 1) on a network (counted from 0). */
 export function hostAddress(network: number, cloud: number, host: number): string {
 	if (host < 1 || host > 254) throw new Error(`no address for host ${host}`);
 	return `127.${FIRST_NETWORK_OCTET + network}.${cloud}.${host}`;
 }
 
-async function listen(host: string): Promise<Server | undefined> {
+async function tryListen(host: string): Promise<Server | undefined> {
 	const server = createServer().unref();
 	try {
 		server.listen({ host, port: LOCK_PORT, exclusive: true });
@@ -127,20 +138,23 @@ async function listen(host: string): Promise<Server | undefined> {
 	}
 }
 
-/** What Linux counts processor time in, on every machine that Node runs on. */
+/** Linux's unit of CPU time in /proc. It is the same on every architecture that Node runs on. */
 const ticksPerSecond = 100;
 
-/** A process' parent, and the processor time that it and its ended children have had, in ticks; null if it is gone. */
-function timesOf(pid: number | undefined) {
+/**
+ * Returns the parent of a process, its own CPU time, and that of its ended children, in ticks.
+ * Returns null if the process is gone.
+ */
+function readCpuTicks(pid: number | undefined) {
 	try {
 		const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-		// The command stands in parentheses, and may hold anything.
+		// The command name is in parentheses, and may contain spaces and parentheses.
 		const fields = stat
 			.slice(stat.lastIndexOf(')') + 2)
 			.split(' ')
 			.map(Number);
 		const [parent = 0, own = 0, system = 0, ended = 0, endedSystem = 0] = [1, 11, 12, 13, 14].map(
-			(place) => fields[place],
+			(index) => fields[index],
 		);
 		return { parent, own: own + system, ended: ended + endedSystem };
 	} catch {
@@ -148,8 +162,8 @@ function timesOf(pid: number | undefined) {
 	}
 }
 
-/** Seconds of processor time that a running process itself has had, finer than ticks. */
-export function ownSeconds(pid: number | undefined): number {
+/** Returns the CPU time of a running process without its children, more precisely than ticks. */
+export function ownCpuSeconds(pid: number | undefined): number {
 	const threads = readdirSync(`/proc/${pid}/task`);
 	const times = threads.map((thread) => {
 		const [nanoseconds] = readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8').split(' ');
@@ -158,10 +172,10 @@ export function ownSeconds(pid: number | undefined): number {
 	return times.reduce((sum, time) => sum + time, 0);
 }
 
-/** Seconds of processor time that a process' children have had, those that still run included. */
-export function childrenSeconds(pid: number | undefined): number {
-	let ticks = timesOf(pid)?.ended ?? 0;
-	for (const times of processes().map(timesOf)) {
+/** Returns the CPU time of a process's children, including those that still run. */
+export function childrenCpuSeconds(pid: number | undefined): number {
+	let ticks = readCpuTicks(pid)?.ended ?? 0;
+	for (const times of readPids().map(readCpuTicks)) {
 		if (times?.parent === pid) ticks += (times?.own ?? 0) + (times?.ended ?? 0);
 	}
 	return ticks / ticksPerSecond;

@@ -1,4 +1,7 @@
-/** The check `room` on 1,000 hosts with 20,000 VMs. The services answer at once, so the seconds are hostmonitor's own. */
+/**
+ * Benchmarks the capacity check (`room`) on 1,000 hosts with 20,000 VMs. The fake services answer
+ * at once, so the measured time is hostmonitor's own.
+ */
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,13 +11,16 @@ import { listedVm, serveCloud } from '../../fixtures/servers/listed-cloud.ts';
 
 const check = resolve(import.meta.dirname, '../../../dist/checks/room.js');
 const sizesMb = [1024, 2048, 4096, 8192, 16_384];
-/** The twenty VMs of each host. */
+/** The memory of the twenty VMs on each host. */
 const usedMb = 4 * sizesMb.reduce((a, b) => a + b);
-/** What else Nova says of a VM, so that a page is as long as a real one. */
+/** Padding for Nova's other fields of a VM, so that a page is as long as a real one. */
 const description = 'x'.repeat(1500);
 
-/** The first run, and a later one after 100 VMs have changed. `freeMb` says how much room each host has. */
-export async function measureRoom(node: string, freeMb: (host: number) => number) {
+/**
+ * Measures the first run, and a later one after 100 VMs have changed. `freeMb` returns the free
+ * memory of each host.
+ */
+export async function measureCapacityCheck(node: string, freeMb: (host: number) => number) {
 	const hosts = Object.fromEntries(
 		Array.from({ length: 1000 }, (_, i) => [`n${i}`, usedMb + freeMb(i)]),
 	);
@@ -32,8 +38,16 @@ export async function measureRoom(node: string, freeMb: (host: number) => number
 	writeFileSync(config, JSON.stringify({ networks, masakari: {}, cache_dir: dir }));
 	const run = async () => {
 		listed.rows = 0;
-		const timed = ['-c', 'TIMEFORMAT="%U %S"; time "$@"', '-', node, check, '--config', config];
-		const { stdout, stderr } = await execa('bash', timed, {
+		const timedCommand = [
+			'-c',
+			'TIMEFORMAT="%U %S"; time "$@"',
+			'-',
+			node,
+			check,
+			'--config',
+			config,
+		];
+		const { stdout, stderr } = await execa('bash', timedCommand, {
 			env,
 			extendEnv: false,
 			stdin: 'ignore',
@@ -42,7 +56,7 @@ export async function measureRoom(node: string, freeMb: (host: number) => number
 		});
 		if (listed.rows === 0) throw new Error(`the check has read nothing: ${stdout}${stderr}`);
 		const seconds = stderr.split(' ').reduce((sum, part) => sum + Number(part), 0);
-		return { seconds, rows: listed.rows, said: stdout.split('\n')[1] ?? '' };
+		return { seconds, rows: listed.rows, summary: stdout.split('\n')[1] ?? '' };
 	};
 	try {
 		const first = await run();

@@ -1,4 +1,6 @@
-// The least that tells Masakari of the nodes in that key.
+// The benchmark's baseline for notifying: a minimal handler for a key watch. It notifies Masakari
+// of each node that minimal-snapshot.cjs has written to that key.
+
 const { request } = require('node:http');
 
 let text = '';

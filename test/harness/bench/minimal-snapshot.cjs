@@ -1,4 +1,6 @@
-// The least that a watch's handler can do: it notes in the hub's KV which nodes are critical.
+// The benchmark's baseline for a snapshot: a minimal watch handler that writes the names of the
+// critical nodes to the hub's KV.
+
 const { request } = require('node:http');
 
 let text = '';

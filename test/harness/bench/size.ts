@@ -1,4 +1,7 @@
-/** What a quiet run of checks/pipeline takes, and `hostmonitor status`, in a small cloud and in a large one. */
+/**
+ * Benchmarks the CPU time of checks/pipeline and `hostmonitor status` in a healthy cloud of any
+ * size.
+ */
 
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';
@@ -10,42 +13,52 @@ import type { Agent } from '../consul/agent.ts';
 import { consulGet } from '../consul/api.ts';
 import { startCloud } from '../consul/cloud.ts';
 import { startMasakariApi } from '../masakari/api.ts';
-import { childrenSeconds, ownSeconds } from '../processes.ts';
+import { childrenCpuSeconds, ownCpuSeconds } from '../processes.ts';
 
 const pipeline = resolve(import.meta.dirname, '../../../dist/checks/pipeline.js');
 const command = resolve(import.meta.dirname, '../../../dist/scripts/hostmonitor.js');
-/** Consul takes this many operations in one transaction. */
-const mostOperations = 64;
-/** How often a run is repeated that was not quiet, since a busy Consul answers too late. */
-const tries = 3;
-/** A run that stays begins one cycle every 10 s while nothing changes. By the first of these times it has looked. */
-const [staysSeconds, lookedMs, cyclesMs] = [50, 15_000, 30_000];
-const cycles = 3;
+/** Consul's limit of operations in one transaction. */
+const maxOperations = 64;
+/** How often a disturbed run is tried. A busy Consul may answer too late. */
+const maxAttempts = 3;
+/**
+ * With `--for`, the check keeps running and starts a cycle every 10 s while nothing changes. Its
+ * first, full observation is over after `warmUpMs`.
+ */
+const [runSeconds, warmUpMs, measuredMs] = [50, 15_000, 30_000];
+const measuredCycles = 3;
 
-interface HostAt {
+interface CatalogNode {
 	readonly Node: string;
 	readonly Address: string;
 }
 
-/** Enters hosts in the catalog, as their agents would. */
-async function register({ http }: Agent, hosts: readonly HostAt[]): Promise<void> {
+/** Registers hosts in the catalog, as their agents would. */
+async function register({ http }: Agent, hosts: readonly CatalogNode[]): Promise<void> {
 	const serfHealth = { CheckID: 'serfHealth', Name: 'Serf Health Status', Status: 'passing' };
 	const operations = hosts.flatMap((host) => [
 		{ Node: { Verb: 'set', Node: host } },
 		{ Check: { Verb: 'set', Check: { ...serfHealth, Node: host.Node } } },
 	]);
-	for (let i = 0; i < operations.length; i += mostOperations) {
-		const body = JSON.stringify(operations.slice(i, i + mostOperations));
+	for (let i = 0; i < operations.length; i += maxOperations) {
+		const body = JSON.stringify(operations.slice(i, i + maxOperations));
 		const { ok, status } = await fetch(`${http}/v1/txn`, { method: 'PUT', body });
 		if (!ok) throw new Error(`/v1/txn: ${status}`);
 	}
 }
 
-/** The agent's API, but all these hosts are in its gossip, too: each is like the one that runs. */
-async function startProxy({ http }: Agent, one: string, hosts: readonly HostAt[]): Promise<string> {
+/**
+ * Starts a proxy for the agent's API that adds `hosts` to its gossip members, each as a copy of
+ * `realHost`. Returns the proxy's URL.
+ */
+async function startProxy(
+	{ http }: Agent,
+	realHost: string,
+	hosts: readonly CatalogNode[],
+): Promise<string> {
 	const members = (await consulGet(http, '/v1/agent/members')) as readonly { Name: string }[];
-	const running = members.find(({ Name }) => Name === one);
-	const others = hosts.map(({ Node, Address }) => ({ ...running, Name: Node, Addr: Address }));
+	const realMember = members.find(({ Name }) => Name === realHost);
+	const others = hosts.map(({ Node, Address }) => ({ ...realMember, Name: Node, Addr: Address }));
 	const gossip = JSON.stringify([...members, ...others]);
 	const proxy = createServer((incoming, outgoing) => {
 		const { method, url, headers } = incoming;
@@ -53,40 +66,46 @@ async function startProxy({ http }: Agent, one: string, hosts: readonly HostAt[]
 			outgoing.writeHead(200, { 'Content-Type': 'application/json' }).end(gossip);
 			return;
 		}
-		const onward = request(`${http}${url}`, { method, headers }, (answer) => {
+		const upstream = request(`${http}${url}`, { method, headers }, (answer) => {
 			answer.pipe(outgoing.writeHead(answer.statusCode ?? 502, answer.headers));
 		});
-		onward.on('error', () => outgoing.destroy());
-		// Whoever waits for a change may have enough of it.
-		outgoing.on('close', () => onward.destroy());
-		incoming.pipe(onward);
+		upstream.on('error', () => outgoing.destroy());
+		// The client may abort a blocking query.
+		outgoing.on('close', () => upstream.destroy());
+		incoming.pipe(upstream);
 	});
 	await once(proxy.unref().listen(0, '127.0.0.1'), 'listening');
 	return `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
 }
 
-/** A cloud whose catalog and KV are real. One of its hosts runs, and the others are only entered. */
-export async function openSized(count: number, node: string) {
-	const one = 'host-0';
+/**
+ * Starts a cloud with a real catalog and KV. Only one host runs agents: the others are just
+ * registered.
+ */
+export async function startSizedCloud(count: number, node: string) {
+	const realHost = 'host-0';
 	const hosts = Array.from({ length: count - 1 }, (_, i) => {
 		return { Node: `host-${i + 1}`, Address: `10.1.${i >> 8}.${i & 255}` };
 	});
-	const cloud = await startCloud({ controllers: 1, computes: [one] });
+	const cloud = await startCloud({ controllers: 1, computes: [realHost] });
 	const [controller] = cloud.controllers;
 	if (!controller) throw new Error('a cloud without controllers');
 	const { agents } = controller;
 	const proxies = agents.map(async (agent) => {
-		return [agent.network, { http_addr: await startProxy(agent, one, hosts) }] as const;
+		return [agent.network, { http_addr: await startProxy(agent, realHost, hosts) }] as const;
 	});
 	const networks = Object.fromEntries(await Promise.all(proxies));
-	const api = await startMasakariApi({ hosts: [one, ...hosts.map(({ Node }) => Node)] });
+	const api = await startMasakariApi({ hosts: [realHost, ...hosts.map(({ Node }) => Node)] });
 	const masakari = { endpoint: api.url, auth: 'none' };
 	const config = controller.configure({ networks, masakari });
 	const env = { CACHE_DIRECTORY: cloud.dir };
 	const run = (...args: string[]) =>
 		execa(node, [pipeline, '--config', config, ...args], { env, reject: false });
-	/** The hub's agent says that this is what the check told it: whoever has nothing new to tell stays. */
-	const told = async (text: string) => {
+	/**
+	 * Sets the check's last output on the hub's agent. The check keeps running only while its output
+	 * is unchanged.
+	 */
+	const setLastOutput = async (text: string) => {
 		const id = 'hostmonitor-pipeline';
 		const put = async (path: string, body: unknown) => {
 			const url = `${controller.agent(cloud.hub).http}/v1/agent/check/${path}`;
@@ -96,50 +115,52 @@ export async function openSized(count: number, node: string) {
 		await put('register', { ID: id, Name: id, TTL: '10m' });
 		await put(`update/${id}`, { Status: 'passing', Output: `${text}\n` });
 	};
-	const tooBusy = (said: string) =>
-		new Error(`no quiet run in a cloud of ${count} hosts, this machine may be too busy: ${said}`);
-	/** What a quiet run says, and the seconds of processor time that it takes. */
-	const runQuiet = async () => {
-		let said = '';
-		for (let i = 0; i < tries; i++) {
-			const before = childrenSeconds(process.pid);
-			({ stdout: said } = await run());
-			const seconds = childrenSeconds(process.pid) - before;
-			if (Number.parseInt(said, 10) === count) return { said, seconds };
-			// At first, and once a minute, when Consul's leader removes whoever is not in its own gossip.
+	const tooBusyError = (output: string) =>
+		new Error(`no quiet run in a cloud of ${count} hosts, this machine may be too busy: ${output}`);
+	/** Returns the output and the CPU seconds of a run that found all hosts up. */
+	const runUndisturbed = async () => {
+		let output = '';
+		for (let i = 0; i < maxAttempts; i++) {
+			const before = childrenCpuSeconds(process.pid);
+			({ stdout: output } = await run());
+			const seconds = childrenCpuSeconds(process.pid) - before;
+			if (Number.parseInt(output, 10) === count) return { output, seconds };
+			// Needed at first, and once a minute, when Consul's leader removes the nodes that are not in
+			// its own gossip.
 			await Promise.all(agents.map((agent) => register(agent, hosts)));
-			await run(); // writes the snapshots
+			await run(); // This run writes the snapshots.
 		}
-		throw tooBusy(said);
+		throw tooBusyError(output);
 	};
 	return {
 		close: () => Promise.all([cloud.close(), api.close()]),
-		/** Seconds of processor time that one look takes while nothing happens. */
-		measureLook: async (): Promise<number> => (await runQuiet()).seconds,
-		/** The same for `hostmonitor status`. */
+		/** Returns the CPU seconds of one run with a full observation, while nothing changes. */
+		measureObservation: async (): Promise<number> => (await runUndisturbed()).seconds,
+		/** Returns the CPU seconds of `hostmonitor status`. */
 		measureStatus: async (): Promise<number> => {
-			let said = '';
-			for (let i = 0; i < tries; i++) {
-				await runQuiet();
-				const before = childrenSeconds(process.pid);
-				({ stdout: said } = await execa(node, [command, 'status', '--config', config], { env }));
-				if (said.startsWith(`${count} of ${count} `)) return childrenSeconds(process.pid) - before;
+			let output = '';
+			for (let i = 0; i < maxAttempts; i++) {
+				await runUndisturbed();
+				const before = childrenCpuSeconds(process.pid);
+				({ stdout: output } = await execa(node, [command, 'status', '--config', config], { env }));
+				if (output.startsWith(`${count} of ${count} `))
+					return childrenCpuSeconds(process.pid) - before;
 			}
-			throw tooBusy(said);
+			throw tooBusyError(output);
 		},
-		/** The same for one cycle of a run that has looked, and stays. */
+		/** Returns the CPU seconds of one later cycle of a check that keeps running. */
 		measureCycle: async (): Promise<number> => {
-			for (let i = 0; i < tries; i++) {
-				const { said } = await runQuiet();
-				await told(said);
-				const staying = run('--for', `${staysSeconds}s`);
-				await sleep(lookedMs);
-				const before = ownSeconds(staying.pid);
-				await sleep(cyclesMs);
-				const seconds = (ownSeconds(staying.pid) - before) / cycles;
-				if ((await staying).stdout === said) return seconds;
+			for (let i = 0; i < maxAttempts; i++) {
+				const { output } = await runUndisturbed();
+				await setLastOutput(output);
+				const longRun = run('--for', `${runSeconds}s`);
+				await sleep(warmUpMs);
+				const before = ownCpuSeconds(longRun.pid);
+				await sleep(measuredMs);
+				const seconds = (ownCpuSeconds(longRun.pid) - before) / measuredCycles;
+				if ((await longRun).stdout === output) return seconds;
 			}
-			throw tooBusy('it did not stay');
+			throw tooBusyError('it did not stay');
 		},
 	};
 }

@@ -1,4 +1,4 @@
-/** One real Consul agent: its files, its process. */
+/** Starts, stops and inspects one real Consul agent. */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,38 +18,45 @@ import { eventually } from '../eventually.ts';
 import { CLOUD_MARK, dyingWithParent } from '../processes.ts';
 import { consulGet } from './api.ts';
 
-/** One Consul agent: a process that can be hurt in every way a host can, and started again. */
+/**
+ * One Consul agent. It can be stopped, killed or paused to simulate a host's faults, and restarted.
+ */
 export interface Agent {
 	readonly node: string;
 	readonly network: string;
 	readonly address: string;
-	/** Where its HTTP API is: `http://127.21.7.1:8500`. */
+	/** The URL of its HTTP API, such as `http://127.21.7.1:8500`. */
 	readonly http: string;
-	/** Its configuration directory: what is put there works after a start or a reload. */
+	/** Its configuration directory. A new file takes effect after a start or a reload. */
 	readonly configDir: string;
 	/** Undefined while it is not running. */
 	readonly pid: number | undefined;
-	/** How it last ended, which is what its unit goes by; null after a signal that it did not take. */
+	/** Its last exit code, by which systemd would decide on a restart. Null if a signal killed it. */
 	readonly exitCode: number | null;
-	/** All it has logged since the cloud began. */
+	/** Returns all that it has logged since the cloud was started. */
 	logs(): string;
-	/** Resolves when the agent answers; its data directory is the one it had before. Its version and its address may be others. */
+	/**
+	 * Starts the agent with its previous data directory, and resolves when it answers. The binary and
+	 * the address may differ from the last start.
+	 */
 	start(binary?: string, address?: string): Promise<void>;
-	/** SIGTERM, as its unit's restart does: no leave. */
+	/** Sends SIGTERM, like a restart of its systemd unit. The agent does not leave the cluster. */
 	stop(): Promise<void>;
-	/** SIGKILL, as a power cut does. */
+	/** Sends SIGKILL, to simulate a power cut. */
 	kill(): Promise<void>;
-	/** SIGSTOP: the kernel still accepts connections, and nobody answers. */
+	/** Sends SIGSTOP. The kernel still accepts connections, but the agent does not answer. */
 	pause(): void;
 	resume(): void;
-	/** `consul leave`, as a host that shuts down does. */
+	/** Runs `consul leave`, like a host that shuts down. */
 	leave(): Promise<void>;
 	reload(): Promise<void>;
-	/** Runs `consul ARGS` against this agent and gives its output; a non-zero exit throws. */
+	/**
+	 * Runs `consul ARGS` against this agent and returns its stdout. Throws on a non-zero exit code.
+	 */
 	consul(...args: string[]): Promise<string>;
 }
 
-/** The agent is not started yet; its directories exist. */
+/** Creates the agent's directories, but does not start it. */
 export function createAgent(options: AgentOptions): Agent {
 	const { node, network, address, dir } = options;
 	const http = `http://${options.http}`;
@@ -61,9 +68,9 @@ export function createAgent(options: AgentOptions): Agent {
 	let child: ChildProcess | undefined;
 	let exitCode: number | null = null;
 
-	const start = async (binary = consulBinary(), at = address) => {
+	const start = async (binary = consulBinary(), bindAddress = address) => {
 		if (child !== undefined) throw new Error(`${node} already runs on ${network}`);
-		const started = spawnAgent({ ...options, address: at }, binary, configDir, logFile);
+		const started = spawnAgent({ ...options, address: bindAddress }, binary, configDir, logFile);
 		child = started;
 		started.once('exit', (code) => {
 			exitCode = code;
@@ -71,15 +78,19 @@ export function createAgent(options: AgentOptions): Agent {
 		});
 		const outcome = () =>
 			child === started ? consulGet(http, '/v1/agent/members', 2_000) : 'ended';
-		const patience = { timeoutMs: 60_000, everyMs: 50, what: `an answer from ${node} at ${http}` };
-		if ((await eventually(outcome, patience)) !== 'ended') return;
+		const waitOptions = {
+			timeoutMs: 60_000,
+			everyMs: 50,
+			what: `an answer from ${node} at ${http}`,
+		};
+		if ((await eventually(outcome, waitOptions)) !== 'ended') return;
 		throw new Error(`${node} ended on ${network}: ${logs().slice(-2_000)}`);
 	};
 	const signal = (name: NodeJS.Signals) => {
 		if (child === undefined) throw new Error(`${node} does not run on ${network}`);
 		child.kill(name);
 	};
-	const end = async (name: NodeJS.Signals) => {
+	const signalAndWait = async (name: NodeJS.Signals) => {
 		const ending = child;
 		if (ending === undefined) return;
 		const ended = once(ending, 'exit');
@@ -105,8 +116,8 @@ export function createAgent(options: AgentOptions): Agent {
 		},
 		logs,
 		start,
-		stop: () => end('SIGTERM'),
-		kill: () => end('SIGKILL'),
+		stop: () => signalAndWait('SIGTERM'),
+		kill: () => signalAndWait('SIGKILL'),
 		pause: () => signal('SIGSTOP'),
 		resume: () => signal('SIGCONT'),
 		leave: async () => {
@@ -119,14 +130,14 @@ export function createAgent(options: AgentOptions): Agent {
 	};
 }
 
-/** What one agent is started with, besides its own directory. */
+/** The settings that one agent is started with. */
 interface AgentOptions {
 	readonly node: string;
 	readonly network: string;
 	readonly address: string;
 	/** Address and port of its HTTP API. */
 	readonly http: string;
-	/** What its command begins with: how to get to where it runs. */
+	/** A prefix for its command, such as one that enters a network namespace. */
 	readonly enter?: readonly string[];
 	readonly dir: string;
 	readonly mark: string;
@@ -134,15 +145,16 @@ interface AgentOptions {
 	readonly args: readonly string[];
 }
 
-// Not everywhere is util-linux' setpriv.
-const [setpriv = '', ...trial] = dyingWithParent(['true']);
-const mayOrphan = execaSync(setpriv, trial, { reject: false }).failed;
+// util-linux's setpriv is not installed everywhere. Without it an agent can outlive this process.
+const [setpriv = '', ...trialArgs] = dyingWithParent(['true']);
+const lacksSetpriv = execaSync(setpriv, trialArgs, { reject: false }).failed;
 
-// Dozens of agents on a few cores: a third less work for the same gossip.
-const sparing = { GOMAXPROCS: '1', GOGC: '400' };
+// Dozens of agents share a few cores. These settings save a third of their CPU time.
+const lowCpuEnv = { GOMAXPROCS: '1', GOGC: '400' };
 
-// Not execa: an agent must log without this process reading pipes for it.
-// The environment is bare but for what its unit sets, and the mark that finds whatever the agent runs.
+// Does not use execa, because an agent must be able to log without this process reading its pipes.
+// The environment has only what the systemd unit sets, and the mark that identifies the agent's
+// children.
 function spawnAgent(
 	options: AgentOptions,
 	binary: string,
@@ -150,14 +162,23 @@ function spawnAgent(
 	logFile: string,
 ): ChildProcess {
 	const { node, address, dir, mark, enter = [] } = options;
-	const own = ['-node', node, '-bind', address, '-client', address, '-data-dir', join(dir, 'data')];
-	const agent = [binary, 'agent', ...own, ...options.args];
-	const [command = '', ...args] = [...enter, ...(mayOrphan ? agent : dyingWithParent(agent))];
+	const identityArgs = [
+		'-node',
+		node,
+		'-bind',
+		address,
+		'-client',
+		address,
+		'-data-dir',
+		join(dir, 'data'),
+	];
+	const agent = [binary, 'agent', ...identityArgs, ...options.args];
+	const [command = '', ...args] = [...enter, ...(lacksSetpriv ? agent : dyingWithParent(agent))];
 	const log = openSync(logFile, 'a');
 	try {
 		return spawn(command, [...args, '-config-dir', configDir], {
 			cwd: '/',
-			env: { PATH: '/usr/bin:/bin', ...sparing, ...options.env, [CLOUD_MARK]: mark },
+			env: { PATH: '/usr/bin:/bin', ...lowCpuEnv, ...options.env, [CLOUD_MARK]: mark },
 			stdio: ['ignore', log, log],
 		});
 	} finally {
@@ -165,9 +186,11 @@ function spawnAgent(
 	}
 }
 
-const CACHED = resolve(import.meta.dirname, '../../../.cache/consul/consul');
+const CACHED_BINARY = resolve(import.meta.dirname, '../../../.cache/consul/consul');
 
-/** Consul's binary is where `scripts/setup` looks: CONSUL_BIN, then PATH, then .cache. */
+/**
+ * Finds Consul's binary in the same order as `scripts/setup`: CONSUL_BIN, then PATH, then .cache.
+ */
 export function consulBinary(): string {
 	const { env } = process;
 	if (env['CONSUL_BIN']) {
@@ -175,7 +198,7 @@ export function consulBinary(): string {
 		throw new Error(`CONSUL_BIN=${env['CONSUL_BIN']} is not an executable file`);
 	}
 	const onPath = (env['PATH'] ?? '').split(delimiter).filter((directory) => directory !== '');
-	const candidates = [...onPath.map((directory) => resolve(directory, 'consul')), CACHED];
+	const candidates = [...onPath.map((directory) => resolve(directory, 'consul')), CACHED_BINARY];
 	const found = candidates.find(isExecutable);
 	if (found === undefined) throw new Error('no Consul binary: run scripts/setup');
 	return found;

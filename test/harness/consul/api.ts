@@ -1,11 +1,11 @@
-/** Consul's HTTP API as tests and demos ask it. */
+/** Helpers with which tests and demos read Consul's HTTP API. */
 
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { parseKv } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
-import { eventually, type Patience } from '../eventually.ts';
+import { eventually, type WaitOptions } from '../eventually.ts';
 
-/** A node and what its cluster says of it. */
+/** One health check of a node, as Consul's API returns it. */
 export interface NodeCheck {
 	readonly Node: string;
 	readonly CheckID: string;
@@ -13,45 +13,51 @@ export interface NodeCheck {
 	readonly Output: string;
 }
 
-/** One GET of an agent's HTTP API, parsed; it never waits longer than `timeoutMs`. */
+/** Sends one GET to an agent, and returns the parsed JSON. Throws after `timeoutMs`. */
 export async function consulGet(http: string, path: string, timeoutMs = 5_000): Promise<unknown> {
 	const { body } = await get(http, path, timeoutMs);
 	return body;
 }
 
-/** What hostmonitor has in KV, from an answer to `GET /v1/kv/hostmonitor/?recurse`; null is a 404. */
+/**
+ * Parses hostmonitor's keys from the response to `GET /v1/kv/hostmonitor/?recurse`. Pass null for a
+ * 404.
+ */
 export function storedIn(answer: unknown, index = 0): Stored {
 	const entries = parseKv(answer, 'hostmonitor/');
-	const below = entries.map((entry) => ({ ...entry, Key: entry.Key.slice('hostmonitor/'.length) }));
-	return parseStored(below, index);
+	const relativeEntries = entries.map((entry) => ({
+		...entry,
+		Key: entry.Key.slice('hostmonitor/'.length),
+	}));
+	return parseStored(relativeEntries, index);
 }
 
-/** Asks with blocking queries until `done` says so of the answer, then gives the answer. */
+/** Repeats a blocking query until `isDone` accepts the response body, and returns that body. */
 export async function consulUntil(
 	http: string,
 	path: string,
-	done: (body: unknown) => boolean,
-	{ timeoutMs = 30_000, what = path }: Patience,
+	isDone: (body: unknown) => boolean,
+	{ timeoutMs = 30_000, what = path }: WaitOptions,
 ): Promise<unknown> {
 	const deadline = performance.now() + timeoutMs;
 	let index = '0';
-	const ask = async () => {
-		const left = Math.ceil(Math.max(1_000, deadline - performance.now()));
+	const query = async () => {
+		const remainingMs = Math.ceil(Math.max(1_000, deadline - performance.now()));
 		const separator = path.includes('?') ? '&' : '?';
-		const wait = `${separator}index=${index}&wait=${Math.ceil(left / 1_000)}s`;
-		const answer = await get(http, path + wait, left + 1_000);
-		// An index that goes backwards means the cluster began anew: so does the query.
+		const wait = `${separator}index=${index}&wait=${Math.ceil(remainingMs / 1_000)}s`;
+		const answer = await get(http, path + wait, remainingMs + 1_000);
+		// An index that goes backwards means that the cluster was reset, so the query starts over.
 		index = Number(answer.index) < Number(index) ? '0' : answer.index;
-		return done(answer.body) ? { body: answer.body } : undefined;
+		return isDone(answer.body) ? { body: answer.body } : undefined;
 	};
-	return (await eventually(ask, { timeoutMs, everyMs: 20, what: `${what} at ${http}` })).body;
+	return (await eventually(query, { timeoutMs, everyMs: 20, what: `${what} at ${http}` })).body;
 }
 
-/** The node names whose serfHealth this cluster calls passing or critical. */
-export async function serfHealth(
+/** Waits until `isDone` accepts the serfHealth status of the nodes, and returns it by node name. */
+export async function untilSerfHealth(
 	http: string,
-	done: (byNode: ReadonlyMap<string, string>) => boolean,
-	patience: Patience = {},
+	isDone: (byNode: ReadonlyMap<string, string>) => boolean,
+	waitOptions: WaitOptions = {},
 ): Promise<ReadonlyMap<string, string>> {
 	const byNode = (body: unknown) =>
 		new Map(
@@ -60,7 +66,7 @@ export async function serfHealth(
 				.map(({ Node, Status }) => [Node, Status]),
 		);
 	const path = '/v1/health/state/any?consistent';
-	return byNode(await consulUntil(http, path, (body) => done(byNode(body)), patience));
+	return byNode(await consulUntil(http, path, (body) => isDone(byNode(body)), waitOptions));
 }
 
 async function get(http: string, path: string, timeoutMs: number) {

@@ -1,4 +1,7 @@
-/** Real Consul clusters on loopback addresses, one per network, with the files of `consul.d/`. */
+/**
+ * Starts a test cloud: one real Consul cluster per network, on loopback addresses, configured with
+ * the files of `consul.d/`.
+ */
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,24 +11,27 @@ import { renderPlugins } from '../../../scripts/lib/install/agent-config.ts';
 import { eventually } from '../eventually.ts';
 import { atExit, claimNumber, hostAddress, killMarked } from '../processes.ts';
 import { type Agent, createAgent } from './agent.ts';
-import { consulGet, serfHealth } from './api.ts';
+import { consulGet, untilSerfHealth } from './api.ts';
 
-/** How large a cloud is and how it behaves. */
+/** The size and the settings of a test cloud. */
 export interface CloudOptions {
 	readonly controllers?: number;
-	/** How many, or their names. */
+	/** The number of compute hosts, or their names. */
 	readonly computes?: number | readonly string[];
-	/** With `fast` a dead host is noticed within 3 s instead of 8. `fast-controllers` are as `render` writes them with fencing. */
+	/**
+	 * `fast` detects a dead host within 3 s instead of 8. `fast-controllers` gives only the
+	 * controllers the gossip settings that `render` writes when fencing is on.
+	 */
 	readonly gossip?: 'default' | 'fast' | 'fast-controllers';
 	/** More `consul agent` flags for every agent. */
 	readonly args?: readonly string[];
-	/** Default: loopback addresses of this machine. */
+	/** Where the hosts run. Default: on loopback addresses of this machine. */
 	readonly place?: Place;
-	/** What the agents' units set, for all that they run. */
+	/** Environment variables for the agents and their children, as a systemd unit would set them. */
 	readonly env?: Readonly<Record<string, string>>;
 }
 
-/** Real Consul clusters on loopback addresses, one per network, with the files of `consul.d/`. */
+/** A running test cloud. */
 export interface Cloud {
 	readonly dir: string;
 	readonly networks: readonly string[];
@@ -37,11 +43,11 @@ export interface Cloud {
 	leader(network?: string): Promise<Host>;
 	/** Renders the plugin set for a controller's agents, and reloads them. */
 	install(controller: Host, plugins: Plugins): Promise<void>;
-	/** Kills all that the cloud started, also what its agents run. */
+	/** Kills every process of the cloud, including the agents' children. */
 	close(): Promise<void>;
 }
 
-/** Names of folders in `consul.d/`; the first is the hub. */
+/** Names of folders in `consul.d/`. The first network is the hub. */
 const networks = ['management', 'tenant', 'storage'] as const;
 
 /** Resolves when every cluster has a leader and every host is passing in all of them. */
@@ -52,25 +58,27 @@ export async function startCloud(options: CloudOptions): Promise<Cloud> {
 	const hosts = createHosts({ ...options, cloud: claim.number, dir, mark });
 	const controllers = hosts.filter(({ role }) => role === 'controller');
 	const computes = hosts.filter(({ role }) => role === 'compute');
-	const host = (name: string) => found(hosts, (one) => one.name === name, `host ${name}`);
+	const hostByName = (name: string) =>
+		findHost(hosts, (member) => member.name === name, `host ${name}`);
 
-	const clear = () => {
+	const cleanUp = () => {
 		killMarked(mark);
 		rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
 	};
-	const forget = atExit(clear);
+	const cancelCleanup = atExit(cleanUp);
 	const close = async () => {
-		await Promise.all(hosts.map((one) => one.kill()));
-		clear();
-		forget();
+		await Promise.all(hosts.map((member) => member.kill()));
+		cleanUp();
+		cancelCleanup();
 		claim.release();
 	};
 	const leader = (network: string = networks[0]) =>
 		eventually(() => currentLeader(controllers, network), { what: `a leader of ${network}` });
 	try {
-		// Not all at once: that starves every cloud on this machine, until its own gossip calls hosts dead.
-		for (const one of hosts) await one.start();
-		await Promise.all(networks.map((network) => allPassing(hosts, network)));
+		// One host at a time. Starting all at once starves every cloud on this machine of CPU, until
+		// gossip declares hosts dead.
+		for (const member of hosts) await member.start();
+		await Promise.all(networks.map((network) => untilAllPassing(hosts, network)));
 	} catch (error) {
 		await close();
 		throw error;
@@ -81,85 +89,99 @@ export async function startCloud(options: CloudOptions): Promise<Cloud> {
 		hub: networks[0],
 		controllers,
 		computes,
-		host,
+		host: hostByName,
 		leader,
 		install: installPlugins,
 		close,
 	};
 }
 
-// A follower names a leader that died for some seconds more; one that is paused does not answer.
+// A follower names a dead leader for some more seconds, and a paused agent does not answer. So this
+// queries all running controllers, and accepts only a leader that runs.
 async function currentLeader(controllers: readonly Host[], network: string) {
-	const live = controllers.filter((one) => one.agent(network).pid !== undefined);
-	const ask = ({ http }: Agent) => consulGet(http, '/v1/status/leader', 2_000);
-	const rpc = String(await Promise.any(live.map((one) => ask(one.agent(network)))));
-	return live.find((one) => rpc.startsWith(`${one.agent(network).address}:`));
+	const running = controllers.filter((controller) => controller.agent(network).pid !== undefined);
+	const readLeader = ({ http }: Agent) => consulGet(http, '/v1/status/leader', 2_000);
+	const leaderAddress = String(
+		await Promise.any(running.map((controller) => readLeader(controller.agent(network)))),
+	);
+	return running.find((controller) =>
+		leaderAddress.startsWith(`${controller.agent(network).address}:`),
+	);
 }
 
-async function allPassing(hosts: readonly Host[], network: string): Promise<void> {
-	const { http } = found(hosts, () => true, 'controller').agent(network);
-	await serfHealth(http, (byNode) => hosts.every(({ name }) => byNode.get(name) === 'passing'), {
-		timeoutMs: 60_000,
-		what: `${hosts.length} hosts passing on ${network}`,
-	});
+async function untilAllPassing(hosts: readonly Host[], network: string): Promise<void> {
+	const { http } = findHost(hosts, () => true, 'controller').agent(network);
+	await untilSerfHealth(
+		http,
+		(byNode) => hosts.every(({ name }) => byNode.get(name) === 'passing'),
+		{
+			timeoutMs: 60_000,
+			what: `${hosts.length} hosts passing on ${network}`,
+		},
+	);
 }
 
-function found(hosts: readonly Host[], wanted: (host: Host) => boolean, what: string): Host {
-	const host = hosts.find(wanted);
-	if (host === undefined) throw new Error(`no ${what} in this cloud`);
+function findHost(hosts: readonly Host[], matches: (host: Host) => boolean, kind: string): Host {
+	const host = hosts.find(matches);
+	if (host === undefined) throw new Error(`no ${kind} in this cloud`);
 	return host;
 }
 
 const CONSUL_D = resolve(import.meta.dirname, '../../../consul.d');
 
-// A crash is noticed within 3 s instead of 8; gossiping oftener costs a core for 36 agents.
-const FAST = {
+// Detects a crash within 3 s instead of 8. More frequent gossip would cost a core for 36 agents.
+const FAST_GOSSIP = {
 	gossip_lan: { probe_interval: '500ms', probe_timeout: '400ms', suspicion_mult: 3 },
 	performance: { raft_multiplier: 1 },
 };
 
-/** Where hosts are when not on loopback: each in a network namespace of its own. */
+/**
+ * The location of hosts that are not on loopback addresses, but each in its own network namespace.
+ */
 export interface Place {
-	/** The address of a host (counted from 1) on a network (from 0). */
+	/** Returns the address of a host (counted from 1) on a network (counted from 0). */
 	address(network: number, host: number): string;
-	/** Where its agents' HTTP API is, whatever becomes of its networks. */
+	/**
+	 * Returns the address of the HTTP API of the host's agents. It stays reachable when the host's
+	 * networks fail.
+	 */
 	httpAddress(host: number): string;
-	/** What a command that is to run on it begins with. */
+	/** Returns the prefix that makes a command run on the host. */
 	enter(host: number): readonly string[];
 }
 
-/** Which hosts there are, and where. */
+/** The options, with the number, the directory and the process mark of this cloud. */
 interface HostsOptions extends CloudOptions {
 	readonly cloud: number;
 	readonly dir: string;
 	readonly mark: string;
 }
 
-/** Compute hosts are called as somebody says, or counted; four by default. */
+/** Returns the given names of compute hosts, or that many numbered names. */
 export function computeNames(computes: number | readonly string[] = 4): readonly string[] {
-	return typeof computes === 'number' ? counted('compute', computes) : computes;
+	return typeof computes === 'number' ? numberedNames('compute', computes) : computes;
 }
 
-/** Controllers first; nothing is started yet. */
+/** Creates the hosts, controllers first, without starting them. */
 function createHosts(options: HostsOptions): Host[] {
 	const { controllers = 3, place } = options;
-	const common = join(options.dir, 'common.json');
-	writeFileSync(common, JSON.stringify(options.gossip === 'fast' ? FAST : {}));
-	const names = [...counted('controller', controllers), ...computeNames(options.computes)];
+	const commonConfig = join(options.dir, 'common.json');
+	writeFileSync(commonConfig, JSON.stringify(options.gossip === 'fast' ? FAST_GOSSIP : {}));
+	const names = [...numberedNames('controller', controllers), ...computeNames(options.computes)];
 	return names.map((name, index) => {
 		const isController = index < controllers;
 		const role = isController ? 'controller' : 'compute';
 		const dir = join(options.dir, name);
 		const isFast = isController && options.gossip === 'fast-controllers';
-		const agents = networks.map((network, position) => {
-			const at = (host: number) =>
-				place?.address(position, host) ?? hostAddress(position, options.cloud, host);
+		const agents = networks.map((network, networkIndex) => {
+			const addressOf = (host: number) =>
+				place?.address(networkIndex, host) ?? hostAddress(networkIndex, options.cloud, host);
 			const file = join(CONSUL_D, network, isController ? 'server.json' : 'client.json');
-			const address = at(index + 1);
+			const address = addressOf(index + 1);
 			const httpAddress = place?.httpAddress(index + 1) ?? address;
-			const join_ = Array.from({ length: controllers }, (_, other) => [
+			const joinArgs = Array.from({ length: controllers }, (_, other) => [
 				'-retry-join',
-				at(other + 1),
+				addressOf(other + 1),
 			]);
 			return createAgent({
 				node: name,
@@ -169,14 +191,14 @@ function createHosts(options: HostsOptions): Host[] {
 				enter: place?.enter(index + 1) ?? [],
 				dir: join(dir, network),
 				mark: options.mark,
-				// As systemd does by the agents' unit.
+				// systemd sets this variable for the agents' unit.
 				env: { CACHE_DIRECTORY: dir, ...options.env },
 				args: [
-					...['-config-file', file, '-config-file', common, '-retry-interval', '500ms'],
+					...['-config-file', file, '-config-file', commonConfig, '-retry-interval', '500ms'],
 					...(isFast ? ['-config-file', join(CONSUL_D, 'fast-gossip.json')] : []),
-					...join_.flat(),
+					...joinArgs.flat(),
 					...(isController ? ['-bootstrap-expect', String(controllers)] : []),
-					// The examples bind HTTP to 127.0.0.1, which every host would share here.
+					// The example files bind HTTP to 127.0.0.1, which all hosts would share here.
 					...['-hcl', `addresses { http = "${httpAddress}" }`],
 					...(options.args ?? []),
 				],
@@ -186,8 +208,8 @@ function createHosts(options: HostsOptions): Host[] {
 	});
 }
 
-function counted(what: string, length: number): readonly string[] {
-	return Array.from({ length }, (_, index) => `${what}-${index + 1}`);
+function numberedNames(kind: string, length: number): readonly string[] {
+	return Array.from({ length }, (_, index) => `${kind}-${index + 1}`);
 }
 
 function httpPortOf(file: string): number {
@@ -197,25 +219,28 @@ function httpPortOf(file: string): number {
 
 const DIST = resolve(import.meta.dirname, '../../../dist');
 
-/** What the controllers run: `prefix` is a copy of `dist/`, `settings` go into hostmonitor.yaml. */
+/**
+ * What to install on a controller: `prefix` is a copy of `dist/`, and `settings` go into
+ * hostmonitor.yaml.
+ */
 interface Plugins {
 	readonly prefix?: string;
 	readonly node?: string;
 	readonly settings?: Readonly<Record<string, unknown>>;
 }
 
-/** Installing is what an operator does: copy the files, then reload each agent once. */
+/** Installs as an operator would: writes the files, then reloads each agent once. */
 async function installPlugins(
 	controller: Host,
 	{ prefix = DIST, node = process.execPath, settings = {} }: Plugins,
 ): Promise<void> {
 	const configFile = controller.configure(settings);
-	const usual = { networks, hub: networks[0], kvPrefix: 'hostmonitor' };
+	const defaults = { networks, hub: networks[0], kvPrefix: 'hostmonitor' };
 	const fencing = (valueAt(settings, '/fencing/mode') ?? 'none') !== 'none';
 	for (const network of networks) {
 		const { configDir } = controller.agent(network);
 		const input = {
-			...usual,
+			...defaults,
 			configFile,
 			network,
 			prefix,
@@ -230,30 +255,33 @@ async function installPlugins(
 	await Promise.all(controller.agents.map((agent) => agent.reload()));
 }
 
-/** A controller runs servers, a compute host clients: one agent per network, all of one name. */
+/**
+ * A host has one agent per network, all with the same node name. A controller runs Consul servers,
+ * and a compute host runs clients.
+ */
 export interface Host {
 	readonly name: string;
 	readonly role: 'controller' | 'compute';
 	readonly dir: string;
-	/** In the networks' order. */
+	/** In the order of the cloud's networks. */
 	readonly agents: readonly Agent[];
-	/** Throws where the host has no such network. */
+	/** Throws if the host is not on this network. */
 	agent(network: string): Agent;
-	/** Each of these does it to all agents at once. */
+	/** This method and the following five act on all of the host's agents at once. */
 	start(): Promise<void>;
 	stop(): Promise<void>;
 	kill(): Promise<void>;
 	leave(): Promise<void>;
 	pause(): void;
 	resume(): void;
-	/** Writes the host's own hostmonitor.yaml: its networks, then `settings`; gives its path. */
+	/** Writes the host's hostmonitor.yaml with its networks and `settings`, and returns the path. */
 	configure(settings?: Readonly<Record<string, unknown>>): string;
 }
 
-/** The host's agents are not started yet. */
+/** Groups agents into a host, without starting them. */
 function createHost(name: string, role: Host['role'], dir: string, agents: readonly Agent[]): Host {
-	const all = async (act: (agent: Agent) => Promise<void>) => {
-		await Promise.all(agents.map(act));
+	const onAllAgents = async (action: (agent: Agent) => Promise<void>) => {
+		await Promise.all(agents.map(action));
 	};
 	return {
 		name,
@@ -265,10 +293,10 @@ function createHost(name: string, role: Host['role'], dir: string, agents: reado
 			if (found === undefined) throw new Error(`${name} has no network ${network}`);
 			return found;
 		},
-		start: () => all((agent) => agent.start()),
-		stop: () => all((agent) => agent.stop()),
-		kill: () => all((agent) => agent.kill()),
-		leave: () => all((agent) => agent.leave()),
+		start: () => onAllAgents((agent) => agent.start()),
+		stop: () => onAllAgents((agent) => agent.stop()),
+		kill: () => onAllAgents((agent) => agent.kill()),
+		leave: () => onAllAgents((agent) => agent.leave()),
 		pause: () => {
 			for (const agent of agents) agent.pause();
 		},
@@ -280,7 +308,7 @@ function createHost(name: string, role: Host['role'], dir: string, agents: reado
 				agents.map(({ network, http }) => [network, { http_addr: http }]),
 			);
 			const file = join(dir, 'hostmonitor.yaml');
-			// All hosts share one kernel here: a refused connection proves nothing.
+			// Probes are off: all hosts share one kernel here, so a refused connection proves nothing.
 			const content = { networks, agent_probe: false, ...settings };
 			writeFileSync(file, `${JSON.stringify(content, null, '\t')}\n`);
 			return file;

@@ -1,18 +1,26 @@
-/** `npm run demo:openstack -- --drill`: the fire drill of consul.d/ROOM.md, word by word, on the demo's empty host. */
+/**
+ * `npm run demo:openstack -- --drill` runs the fire drill exactly as consul.d/ROOM.md prints it, on
+ * the demo's empty host.
+ */
 
 import { readFileSync } from 'node:fs';
 import { execa } from 'execa';
 import { shellWord } from '../../../handlers/lib/messages/text.ts';
 import { eventually } from '../eventually.ts';
 import { computes } from '../openstack/with-consul.ts';
-import type { WholeWay } from './openstack-story.ts';
-import { commandOf } from './testbed.ts';
+import type { OpenStackDemo } from './openstack-story.ts';
+import { hostmonitorCommand } from './testbed.ts';
 
 const [, , host] = computes;
 const timeoutMs = 900_000;
 
-/** Gives whether all of its lines have worked. */
-export async function playFireDrill({ bmcs, cloud, teller, start }: WholeWay): Promise<boolean> {
+/** Returns whether every command of the drill succeeded. */
+export async function runFireDrill({
+	bmcs,
+	cloud,
+	printer,
+	start,
+}: OpenStackDemo): Promise<boolean> {
 	const guide = readFileSync(new URL('../../../consul.d/ROOM.md', import.meta.url), 'utf8');
 	const [, drill] = /```sh\n(\( set -e.*?)```/s.exec(guide) ?? [];
 	const bmc = bmcs.get(host);
@@ -20,10 +28,10 @@ export async function playFireDrill({ bmcs, cloud, teller, start }: WholeWay): P
 	const script = [
 		`host=${host} image=tiny flavor=tiny`,
 		`bmc() { ${bmc.ipmitool.map(shellWord).join(' ')} "$@"; }`,
-		`hostmonitor() { ${commandOf(cloud).map(shellWord).join(' ')} "$@"; }`,
+		`hostmonitor() { ${hostmonitorCommand(cloud).map(shellWord).join(' ')} "$@"; }`,
 		drill,
 	];
-	teller.heading(`The fire drill, on ${host}`);
+	printer.heading(`The fire drill, on ${host}`);
 	const env = { OS_CLOUD: 'admin', IPMI_PASSWORD: String(bmc.options['password']) };
 	const shell = execa('bash', ['-c', script.join('\n')], {
 		env,
@@ -31,7 +39,7 @@ export async function playFireDrill({ bmcs, cloud, teller, start }: WholeWay): P
 		reject: false,
 		timeout: timeoutMs,
 	});
-	// A real host boots when it gets its power back.
+	// A real host boots when it is powered on. Here its processes have to be started.
 	const isOnAgain = () => bmc.offs() > 0 && bmc.power() === 'on';
 	await eventually(() => isOnAgain() || shell.exitCode !== null, { timeoutMs, what: 'power' });
 	if (isOnAgain()) await start(host);

@@ -1,24 +1,29 @@
-/** `--keep`: the demo's cloud to play with. */
+/**
+ * `npm run demo -- --keep` leaves the demo's cloud running, and lets the user break it with typed
+ * commands.
+ */
 
 import { createInterface } from 'node:readline';
 import { messageOf } from '../../../handlers/lib/errors.ts';
 import { tableText } from '../../../scripts/lib/cli/tables.ts';
 import { type Agent, consulBinary } from '../consul/agent.ts';
-import { textOf } from './ledger.ts';
-import { agentOf, commandOf, type Demo, hostmonitor } from './testbed.ts';
+import { notificationText } from './ledger.ts';
+import { agentUrlOf, type Demo, hostmonitorCommand, runHostmonitor } from './testbed.ts';
 
-/** Many hosts may be reported within an hour: whoever plays would wait for the next hour otherwise. */
-export const playSettings = { storm: { per_hour: 1000 } };
+/**
+ * Raises the rate limit of recoveries, so that the user does not have to wait for the next hour.
+ */
+export const interactiveSettings = { storm: { per_hour: 1000 } };
 
-/** What may be typed; whatever comes of it is told. */
-const orders = {
+/** The commands that the user can type, with their help texts. */
+const commandHelp = {
 	'kill HOST [NETWORK]': 'its agents die, or the one on this network',
 	'leave HOST [NETWORK]': 'they leave, as in a planned shutdown',
 	'start HOST [NETWORK]': 'it is repaired, and those that do not run are started',
 	'hostmonitor status': "the operator's command; without arguments it lists all that it can do",
 };
 
-const acts: Readonly<Record<string, (agent: Agent) => Promise<void>>> = {
+const agentActions: Readonly<Record<string, (agent: Agent) => Promise<void>>> = {
 	kill: (agent) => agent.kill(),
 	leave: (agent) => agent.leave(),
 	start: async (agent) => {
@@ -26,43 +31,46 @@ const acts: Readonly<Record<string, (agent: Agent) => Promise<void>>> = {
 	},
 };
 
-/** Says how to look at the cloud and how to break it, and obeys until a signal ends this process. */
-export async function keep(demo: Demo, exitCode: number): Promise<never> {
-	const { cloud, masakari, teller } = demo;
-	// Before the other listeners, to whom Ctrl-C is a failure.
+/**
+ * Prints how to inspect the cloud and how to break it. Then runs typed commands until a signal ends
+ * this process.
+ */
+export async function runInteractively(demo: Demo, exitCode: number): Promise<never> {
+	const { cloud, masakari, printer } = demo;
+	// This listener runs before the others, which treat Ctrl-C as a failure.
 	process.prependListener('SIGINT', () => process.exit(exitCode));
-	const http = agentOf(cloud, cloud.hub);
-	const places = {
+	const http = agentUrlOf(cloud, cloud.hub);
+	const inspectWith = {
 		ui: `${http}/ui`,
 		kv: `${consulBinary()} kv get -http-addr=${http} -recurse hostmonitor/`,
 		masakari: `curl -s ${masakari.url}/notifications`,
-		hostmonitor: commandOf(cloud).join(' '),
+		hostmonitor: hostmonitorCommand(cloud).join(' '),
 	};
-	teller.heading('The cloud lives on until Ctrl-C. To look at it, from another terminal:');
-	teller.note('kept', tableText(Object.entries(places)), places);
-	teller.heading('To break it, type here:');
-	teller.note('orders', tableText(Object.entries(orders)), orders);
+	printer.heading('The cloud lives on until Ctrl-C. To look at it, from another terminal:');
+	printer.logUntimed('kept', tableText(Object.entries(inspectWith)), inspectWith);
+	printer.heading('To break it, type here:');
+	printer.logUntimed('orders', tableText(Object.entries(commandHelp)), commandHelp);
 	masakari.on('notification', (row) => {
-		const fields = { notification: textOf(row), status: row.status };
-		teller.tell('notification', `Masakari: ${textOf(row)}: ${row.status}`, fields);
+		const fields = { notification: notificationText(row), status: row.status };
+		printer.log('notification', `Masakari: ${notificationText(row)}: ${row.status}`, fields);
 	});
 	for await (const line of createInterface({ input: process.stdin })) {
-		const words = (line.match(/"[^"]*"|\S+/g) ?? []).map((word) => word.replaceAll('"', ''));
-		if (words.length === 0) continue;
-		teller.tell('obeyed', await obey(demo, words).catch(messageOf), { line });
+		const args = (line.match(/"[^"]*"|\S+/g) ?? []).map((arg) => arg.replaceAll('"', ''));
+		if (args.length === 0) continue;
+		printer.log('obeyed', await runCommand(demo, args).catch(messageOf), { line });
 	}
 	return new Promise(() => {});
 }
 
-/** Does what was typed, and gives what there is to say of it. */
-async function obey({ cloud, masakari }: Demo, words: readonly string[]): Promise<string> {
-	const [order = '', name = '', network] = words;
-	if (order === 'hostmonitor') return await hostmonitor(cloud, ...words.slice(1));
-	const act = Object.hasOwn(acts, order) ? acts[order] : undefined;
-	if (act === undefined) throw new Error(`there is no order "${order}"`);
-	const host = cloud.host(name);
+/** Runs one typed command, and returns the text to print. */
+async function runCommand({ cloud, masakari }: Demo, args: readonly string[]): Promise<string> {
+	const [command = '', hostName = '', network] = args;
+	if (command === 'hostmonitor') return await runHostmonitor(cloud, ...args.slice(1));
+	const action = Object.hasOwn(agentActions, command) ? agentActions[command] : undefined;
+	if (action === undefined) throw new Error(`there is no order "${command}"`);
+	const host = cloud.host(hostName);
 	// Masakari leaves a recovered host on maintenance until an operator clears that.
-	if (order === 'start') masakari.clearMaintenance(name);
-	await Promise.all((network ? [host.agent(network)] : host.agents).map(act));
-	return `done: ${words.join(' ')}`;
+	if (command === 'start') masakari.clearMaintenance(hostName);
+	await Promise.all((network ? [host.agent(network)] : host.agents).map(action));
+	return `done: ${args.join(' ')}`;
 }

@@ -1,4 +1,7 @@
-/** What happens in `npm run demo:openstack`: from a dead host to its VM elsewhere, and back into service. */
+/**
+ * The scenario of `npm run demo:openstack`: a host crashes, its VM is evacuated, and the host
+ * returns to service. Then a second host loses networks.
+ */
 
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -14,153 +17,193 @@ import {
 	startOpenStackCloud,
 	textOfStored,
 } from '../openstack/with-consul.ts';
-import { type Seconds, tellSeconds, timed } from './seconds.ts';
+import { type MilestoneTimes, printTimings, withRecordedTimes } from './seconds.ts';
 import {
+	awaitAgreement,
+	awaitDetection,
+	awaitIncidentClosed,
+	awaitNotification,
+	awaitReturn,
 	cutNetwork,
-	type Scene,
-	tellAgreed,
-	tellClosed,
-	tellDetected,
-	tellFailure,
-	tellReported,
-	tellReturning,
+	type DemoContext,
+	printFailure,
 } from './stations.ts';
-import type { Lane, Teller } from './terminal.ts';
+import type { Printer, Timeline } from './terminal.ts';
 import {
 	configFileOf,
-	hostmonitor,
 	patienceMs,
+	runHostmonitor,
 	untilReady,
-	untilSerf,
+	untilSerfStatus,
 	untilStored,
 	uptimeAt,
 } from './testbed.ts';
 
-/** A VM has to run again within this time after its host was killed, `confirm` included, seconds. */
-const mostSeconds = 60;
+/** A VM has to run again within this time after its host was killed, including `confirm`. */
+const maxRecoverySeconds = 60;
 
 /**
- * Plays all of it, and says whether each VM is where it must be, by exactly these notifications. Afterwards so many `more`
- * hosts die and return, one after the other.
+ * Runs the scenario. Returns whether each VM ends on the right host, by exactly the expected
+ * notifications. After the scenario, `extraFailures` more hosts fail and return, one at a time.
  */
-export async function playWholeWay(way: WholeWay, more: number): Promise<boolean> {
+export async function runOpenStackScenario(
+	demo: OpenStackDemo,
+	extraFailures: number,
+): Promise<boolean> {
 	try {
 		const began = systemClock.uptime();
-		const uuid = await showDeath(way, 'crashes');
-		await showReturn(way);
-		const other = await showLinks(way);
-		const problems = await problemsOf(way, uuid, other);
+		const uuid = await showHostFailure(demo, 'crashes');
+		await showReturn(demo);
+		const storageUuid = await showNetworkLosses(demo);
+		const problems = await findProblems(demo, uuid, storageUuid);
 		if (problems.length > 0) throw new Error(problems.join('; '));
-		await succeed(way, systemClock.uptime() - began);
-		if (more > 0) await playMore(way, more);
-		tellSeconds(way.teller, way.deaths);
+		await printSuccess(demo, systemClock.uptime() - began);
+		if (extraFailures > 0) await runExtraFailures(demo, extraFailures);
+		printTimings(demo.printer, demo.failureTimes);
 		return true;
 	} catch (error) {
-		const stored = await notificationsOf(way.openstack).catch(() => []);
-		return await tellFailure(way, error, stored.map(textOfStored));
+		const stored = await notificationsOf(demo.openstack).catch(() => []);
+		return await printFailure(demo, error, stored.map(textOfStored));
 	}
 }
 
-/** Masakari takes no second death of a host within three minutes of the first, ms. */
-const duplicateMs = 182_000;
+/** Masakari refuses a second failure of a host within three minutes of the first as a duplicate. */
+const duplicateWindowMs = 182_000;
 
-async function playMore(way: WholeWay, more: number): Promise<void> {
-	await showReturn({ ...way, killed: way.cut });
-	// The one that has not died yet comes first.
-	const turns = [...computes.slice(2), ...computes.slice(0, 2)];
-	for (let round = 0; round < more; round++) {
-		const killed = turns[round % turns.length] ?? way.killed;
-		// Each host dies with one VM, so that the times compare.
-		await way.nova.deleteAll();
-		const { history } = await untilStored(way.cloud, 'the history', (stored) => stored);
-		const told = Object.values(history).map(({ value }) =>
-			value.name === killed ? (value.notified_at ?? 0) : 0,
+async function runExtraFailures(demo: OpenStackDemo, extraFailures: number): Promise<void> {
+	await showReturn({ ...demo, crashedHost: demo.cutOffHost });
+	// The host that has not failed yet comes first.
+	const failureOrder = [...computes.slice(2), ...computes.slice(0, 2)];
+	for (let round = 0; round < extraFailures; round++) {
+		const crashedHost = failureOrder[round % failureOrder.length] ?? demo.crashedHost;
+		// Each host fails with exactly one VM, so that the times are comparable.
+		await demo.nova.deleteAll();
+		const { history } = await untilStored(demo.cloud, 'the history', (stored) => stored);
+		const notifiedTimes = Object.values(history).map(({ value }) =>
+			value.name === crashedHost ? (value.notified_at ?? 0) : 0,
 		);
-		await sleep(Math.max(0, Math.max(...told) + duplicateMs - Date.now()));
-		const vm = await way.nova.boot(`vm-of-round-${round + 1}`, killed);
-		await showDeath({ ...way, killed, vm }, round % 2 === 0 ? 'loses its power' : 'crashes');
-		await showReturn({ ...way, killed });
+		await sleep(Math.max(0, Math.max(...notifiedTimes) + duplicateWindowMs - Date.now()));
+		const vm = await demo.nova.boot(`vm-of-round-${round + 1}`, crashedHost);
+		await showHostFailure(
+			{ ...demo, crashedHost, vm },
+			round % 2 === 0 ? 'loses its power' : 'crashes',
+		);
+		await showReturn({ ...demo, crashedHost });
 	}
-	const told = (await notificationsOf(way.openstack)).filter(({ event }) => event === 'STOPPED');
-	if (told.length !== more + 2) throw new Error(`Masakari was told ${told.length} times`);
-	const text = `Passed: ${more} more VMs ran again within ${mostSeconds} s each.`;
-	way.teller.note('result', text, { passed: true, more });
+	const stopped = (await notificationsOf(demo.openstack)).filter(
+		({ event }) => event === 'STOPPED',
+	);
+	if (stopped.length !== extraFailures + 2)
+		throw new Error(`Masakari was told ${stopped.length} times`);
+	const text = `Passed: ${extraFailures} more VMs ran again within ${maxRecoverySeconds} s each.`;
+	demo.printer.logUntimed('result', text, { passed: true, more: extraFailures });
 }
 
-/** What Nova and Masakari's database have is what counts, not what hostmonitor says of it. */
-async function problemsOf(
-	{ nova, vm, cutVm, killed, cut, openstack }: WholeWay,
+/**
+ * Checks the result against Nova and Masakari's database, not against hostmonitor's own records.
+ */
+async function findProblems(
+	{ nova, vm, cutOffVm, crashedHost, cutOffHost, openstack }: OpenStackDemo,
 	...uuids: readonly string[]
 ): Promise<string[]> {
-	const moved = [await nova.vm(vm), await nova.vm(cutVm)];
-	const misplaced = moved.filter(({ status, host }) => status !== 'ACTIVE' || host === cut);
+	const moved = [await nova.vm(vm), await nova.vm(cutOffVm)];
+	const misplaced = moved.filter(({ status, host }) => status !== 'ACTIVE' || host === cutOffHost);
 	const stored = await notificationsOf(openstack);
-	const expected = [`STOPPED ${killed}: finished`, `STOPPED ${cut}: finished`];
+	const expected = [`STOPPED ${crashedHost}: finished`, `STOPPED ${cutOffHost}: finished`];
 	const stopped = stored.filter(({ event }) => event === 'STOPPED');
-	const isOurs = stopped.map(({ uuid }) => uuid).join() === uuids.join();
-	const isKnown = stopped.map(textOfStored).join() === expected.join();
+	const hasExpectedUuids = stopped.map(({ uuid }) => uuid).join() === uuids.join();
+	const hasExpectedTexts = stopped.map(textOfStored).join() === expected.join();
 	return [
 		...misplaced.map(({ id, status, host }) => `VM ${id} is ${status} on ${host}`),
-		...(isOurs && isKnown ? [] : [`Masakari has ${stopped.map(textOfStored).join(', ')}`]),
+		...(hasExpectedUuids && hasExpectedTexts
+			? []
+			: [`Masakari has ${stopped.map(textOfStored).join(', ')}`]),
 	];
 }
 
-async function succeed(
-	{ teller, openstack, vm, cutVm, nova }: WholeWay,
+async function printSuccess(
+	{ printer, openstack, vm, cutOffVm, nova }: OpenStackDemo,
 	seconds: number,
 ): Promise<void> {
 	const notifications = (await notificationsOf(openstack)).map(textOfStored);
-	const [{ host }, other] = await Promise.all([nova.vm(vm), nova.vm(cutVm)]);
-	teller.heading("All that Masakari's database has:");
+	const [{ host }, otherVm] = await Promise.all([nova.vm(vm), nova.vm(cutOffVm)]);
+	printer.heading("All that Masakari's database has:");
 	const lines = [
 		...notifications.map((text) => `  ${text}`),
-		`vm-1 runs on ${host}, vm-2 on ${other.host}.`,
+		`vm-1 runs on ${host}, vm-2 on ${otherVm.host}.`,
 		`Passed in ${seconds.toFixed(0)} s.`,
 	];
 	const fields = { passed: true, notifications, host, seconds: Math.round(seconds) };
-	teller.note('result', lines.join('\n'), fields);
+	printer.logUntimed('result', lines.join('\n'), fields);
 }
 
-/** Kills the host, and tells every station from there to its VM on another one; gives the notification. */
-async function showDeath(way: WholeWay, how: 'crashes' | 'loses its power'): Promise<string> {
-	const { teller, killed } = way;
-	teller.heading(`${killed} ${how}. Its VM must run elsewhere, and nobody touches anything`);
-	const act = 'its three agents and its nova-compute fall silent; + is the time since then';
-	const stations: Seconds = new Map();
-	way.deaths.set(how, [...(way.deaths.get(how) ?? []), stations]);
-	const lane = timed(teller.lane(killed, 'kill', act, { how }), stations);
-	await way.kill(killed);
-	way.bmcs.get(killed)?.feed([]);
-	if (how === 'loses its power') way.bmcs.get(killed)?.setPower('off');
+/**
+ * Kills the host, and prints each milestone until its VM runs elsewhere. Returns the notification's
+ * uuid.
+ */
+async function showHostFailure(
+	demo: OpenStackDemo,
+	how: 'crashes' | 'loses its power',
+): Promise<string> {
+	const { printer, crashedHost } = demo;
+	printer.heading(`${crashedHost} ${how}. Its VM must run elsewhere, and nobody touches anything`);
+	const description = 'its three agents and its nova-compute fall silent; + is the time since then';
+	const milestones: MilestoneTimes = new Map();
+	demo.failureTimes.set(how, [...(demo.failureTimes.get(how) ?? []), milestones]);
+	const timeline = withRecordedTimes(
+		printer.startTimeline(crashedHost, 'kill', description, { how }),
+		milestones,
+	);
+	await demo.kill(crashedHost);
+	demo.bmcs.get(crashedHost)?.feed([]);
+	if (how === 'loses its power') demo.bmcs.get(crashedHost)?.setPower('off');
 	const [uuid, seconds] = await Promise.all([
-		tellReported(way, lane),
-		tellMoved(way, lane, way.vm),
-		tellDetected(way, lane),
-		tellAgreed(way, lane),
-		tellForcedDown(way, lane),
+		awaitNotification(demo, timeline),
+		awaitEvacuation(demo, timeline, demo.vm),
+		awaitDetection(demo, timeline),
+		awaitAgreement(demo, timeline),
+		awaitForcedDown(demo, timeline),
 	]);
-	if (seconds > mostSeconds) throw new Error(`the VM ran again after ${seconds.toFixed(0)} s`);
-	await tellEnd(way, lane, uuid);
+	if (seconds > maxRecoverySeconds)
+		throw new Error(`the VM ran again after ${seconds.toFixed(0)} s`);
+	await awaitRecoveryEnd(demo, timeline, uuid);
 	return uuid;
 }
 
-/** Its power is off, and Nova knows: both are in KV before Masakari is told. */
-async function tellForcedDown({ cloud, bmcs }: WholeWay, lane: Lane): Promise<void> {
-	const { host } = lane;
-	const told = await untilStored(cloud, `${host} forced down`, ({ incidents }) => {
+/**
+ * Waits until the host is proven off and forced down in Nova. Both are in KV before Masakari is
+ * notified.
+ */
+async function awaitForcedDown({ cloud, bmcs }: OpenStackDemo, timeline: Timeline): Promise<void> {
+	const { host } = timeline;
+	const times = await untilStored(cloud, `${host} forced down`, ({ incidents }) => {
 		const { fencing, nova } = incidents[host]?.value ?? {};
 		const [proven, down] = [fencing?.proven_at, nova?.down_at];
 		return proven === undefined || down === undefined ? undefined : { proven, down };
 	});
 	if (bmcs.get(host)?.power() !== 'off') throw new Error(`${host} was not powered off`);
-	lane.tell('proven_off', 'its BMC has said three times that it is off', {}, uptimeAt(told.proven));
-	lane.tell('forced_down', 'Nova is told that it is down (forced_down)', {}, uptimeAt(told.down));
+	timeline.log(
+		'proven_off',
+		'its BMC has said three times that it is off',
+		{},
+		uptimeAt(times.proven),
+	);
+	timeline.log(
+		'forced_down',
+		'Nova is told that it is down (forced_down)',
+		{},
+		uptimeAt(times.down),
+	);
 }
 
-/** Masakari's recovery is finished, and hostmonitor knows. */
-async function tellEnd(way: WholeWay, lane: Lane, uuid: string): Promise<void> {
-	const { rest, masakariUrl } = way.openstack;
-	const last = await eventually(
+/** Waits until Masakari has finished the recovery, and hostmonitor has recorded that. */
+async function awaitRecoveryEnd(
+	demo: OpenStackDemo,
+	timeline: Timeline,
+	uuid: string,
+): Promise<void> {
+	const { rest, masakariUrl } = demo.openstack;
+	const finalStatus = await eventually(
 		async () => {
 			const answer = await rest('GET', `${masakariUrl}/notifications/${uuid}`);
 			const status = textAt(answer, 'notification', 'status');
@@ -168,121 +211,150 @@ async function tellEnd(way: WholeWay, lane: Lane, uuid: string): Promise<void> {
 		},
 		{ timeoutMs: patienceMs, everyMs: 300, what: `the end of ${uuid}` },
 	);
-	if (last !== 'finished') throw new Error(`Masakari's recovery ended ${last}`);
-	lane.tell('ended', 'Masakari: finished, and the host is left on maintenance', { status: last });
-	const { total } = await untilStored(way.cloud, 'all VMs in the incident', ({ incidents }) => {
-		const { masakari_status, vms } = incidents[lane.host]?.value ?? {};
-		return masakari_status === last && vms?.running === vms?.total ? vms : undefined;
+	if (finalStatus !== 'finished') throw new Error(`Masakari's recovery ended ${finalStatus}`);
+	timeline.log('ended', 'Masakari: finished, and the host is left on maintenance', {
+		status: finalStatus,
 	});
-	lane.tell('followed', `hostmonitor: ${total} of ${total} VMs run again`, { uuid });
+	const { total } = await untilStored(demo.cloud, 'all VMs in the incident', ({ incidents }) => {
+		const { masakari_status, vms } = incidents[timeline.host]?.value ?? {};
+		return masakari_status === finalStatus && vms?.running === vms?.total ? vms : undefined;
+	});
+	timeline.log('followed', `hostmonitor: ${total} of ${total} VMs run again`, { uuid });
 }
 
-/** Gives the seconds until the VM runs elsewhere. */
-async function tellMoved({ nova }: WholeWay, lane: Lane, vm: string): Promise<number> {
+/** Waits until the VM runs on another host. Returns the seconds since the fault. */
+async function awaitEvacuation(
+	{ nova }: OpenStackDemo,
+	timeline: Timeline,
+	vm: string,
+): Promise<number> {
 	const { to, beganAt, endedAt } = await nova.untilEvacuated(vm);
-	lane.tell('evacuating', 'Nova evacuates the VM', {}, uptimeAt(beganAt));
+	timeline.log('evacuating', 'Nova evacuates the VM', {}, uptimeAt(beganAt));
 	const { status, host } = await nova.vm(vm);
 	if (status !== 'ACTIVE' || host !== to) throw new Error(`VM ${vm} is ${status} on ${host}`);
-	lane.tell('vm_active', `Nova: the VM is ACTIVE on ${to}`, { vm, to }, uptimeAt(endedAt));
-	return uptimeAt(endedAt) - lane.began;
+	timeline.log('vm_active', `Nova: the VM is ACTIVE on ${to}`, { vm, to }, uptimeAt(endedAt));
+	return uptimeAt(endedAt) - timeline.began;
 }
 
-/** Rounds of the check after `confirm` in which a host that was taken for a dead one would have been told. */
-const roundsSeconds = 20;
+/**
+ * An extra wait after `confirm`, for several runs of the check. A host that was mistaken for dead
+ * would be reported within this time.
+ */
+const extraWaitSeconds = 20;
 
-/** A host whose nova-compute lives loses one network after the other; gives the notification of the second. */
-async function showLinks(way: WholeWay): Promise<string> {
-	await showManagement(way);
-	return await showStorage(way);
+/**
+ * A host whose nova-compute keeps running loses one network, and later another. Returns the uuid of
+ * the notification for the second loss.
+ */
+async function showNetworkLosses(demo: OpenStackDemo): Promise<string> {
+	await showManagementLoss(demo);
+	return await showStorageLoss(demo);
 }
 
-async function showManagement(way: WholeWay): Promise<void> {
-	const { cloud, teller, cut, confirmSeconds, openstack } = way;
-	teller.heading(`${cut} loses its ${cloud.hub} network. Nothing may happen`);
-	const lane = await cutNetwork(way, cut);
-	// Nothing happens: there is no event to wait for.
-	await sleep((confirmSeconds + roundsSeconds) * 1000);
-	const told = (await notificationsOf(openstack)).filter(({ host }) => host === cut);
-	if (told.length > 0) throw new Error(`Masakari was told ${told.map(textOfStored).join(', ')}`);
-	lane.tell('not_told', 'Masakari was told nothing of it');
-	await tellThere(way, lane);
-	await cloud.host(cut).agent(cloud.hub).start();
-	way.bmcs.get(cut)?.feed(way.pids(cut));
-	await untilSerf(cloud, cloud.hub, cut, 'passing');
-	lane.tell('serf_passing', 'its agent is started again');
-}
-
-async function showStorage(way: WholeWay): Promise<string> {
-	const { cloud, teller, cut, cutVm } = way;
-	const network = cloud.networks.at(-1) ?? cloud.hub;
-	teller.heading(
-		`${cut} loses its ${network} network; its nova-compute lives, until its power is cut`,
+async function showManagementLoss(demo: OpenStackDemo): Promise<void> {
+	const { cloud, printer, cutOffHost, confirmSeconds, openstack } = demo;
+	printer.heading(`${cutOffHost} loses its ${cloud.hub} network. Nothing may happen`);
+	const timeline = await cutNetwork(demo, cutOffHost);
+	// Nothing should happen, so there is no event to wait for.
+	await sleep((confirmSeconds + extraWaitSeconds) * 1000);
+	const notifications = (await notificationsOf(openstack)).filter(
+		({ host }) => host === cutOffHost,
 	);
-	const lane = teller.lane(cut, 'cut', `its agent on ${network} falls silent`, { network });
-	cloud.host(cut).agent(network).pause();
+	if (notifications.length > 0)
+		throw new Error(`Masakari was told ${notifications.map(textOfStored).join(', ')}`);
+	timeline.log('not_told', 'Masakari was told nothing of it');
+	await verifyVmStayed(demo, timeline);
+	await cloud.host(cutOffHost).agent(cloud.hub).start();
+	demo.bmcs.get(cutOffHost)?.feed(demo.pids(cutOffHost));
+	await untilSerfStatus(cloud, cloud.hub, cutOffHost, 'passing');
+	timeline.log('serf_passing', 'its agent is started again');
+}
+
+async function showStorageLoss(demo: OpenStackDemo): Promise<string> {
+	const { cloud, printer, cutOffHost, cutOffVm } = demo;
+	const network = cloud.networks.at(-1) ?? cloud.hub;
+	printer.heading(
+		`${cutOffHost} loses its ${network} network; its nova-compute lives, until its power is cut`,
+	);
+	const timeline = printer.startTimeline(
+		cutOffHost,
+		'cut',
+		`its agent on ${network} falls silent`,
+		{ network },
+	);
+	cloud.host(cutOffHost).agent(network).pause();
 	const [uuid] = await Promise.all([
-		tellReported(way, lane),
-		tellMoved(way, lane, cutVm),
-		tellDetected(way, lane, [network]),
-		tellForcedDown(way, lane),
+		awaitNotification(demo, timeline),
+		awaitEvacuation(demo, timeline, cutOffVm),
+		awaitDetection(demo, timeline, [network]),
+		awaitForcedDown(demo, timeline),
 	]);
-	await tellEnd(way, lane, uuid);
+	await awaitRecoveryEnd(demo, timeline, uuid);
 	return uuid;
 }
 
-async function tellThere({ nova, cutVm, cut }: WholeWay, { tell }: Lane): Promise<void> {
-	const { status, host } = await nova.vm(cutVm);
-	if (status !== 'ACTIVE' || host !== cut) throw new Error(`vm-2 is ${status} on ${host}`);
-	tell('vm_stays', `Nova: vm-2 is ACTIVE on ${host}, where it was`);
+async function verifyVmStayed(
+	{ nova, cutOffVm, cutOffHost }: OpenStackDemo,
+	{ log }: Timeline,
+): Promise<void> {
+	const { status, host } = await nova.vm(cutOffVm);
+	if (status !== 'ACTIVE' || host !== cutOffHost) throw new Error(`vm-2 is ${status} on ${host}`);
+	log('vm_stays', `Nova: vm-2 is ACTIVE on ${host}, where it was`);
 }
 
-/** Starts the host again, and returns it to service as an operator does. */
-async function showReturn(way: WholeWay): Promise<void> {
-	const { cloud, teller, killed, nova, bmcs } = way;
-	teller.heading(`${killed} is repaired, and comes back`);
-	const act = 'its power is on, its agents and its nova-compute run; + is the time since then';
-	const lane = teller.lane(killed, 'start', act);
-	bmcs.get(killed)?.setPower('on');
-	await way.start(killed);
-	bmcs.get(killed)?.feed(way.pids(killed));
-	await tellReturning(way, lane);
-	await tellClosed(way, lane);
-	const said = await hostmonitor(cloud, 'return', killed);
-	lane.tell('returned', `hostmonitor return ${killed}\n${said}`, { said: said.split('\n') });
-	await nova.untilService(killed, 'enabled', 'up');
-	const vm = await nova.boot(`new-on-${killed}`, killed);
-	lane.tell('new_vm', 'Nova: a new VM is ACTIVE on it', { vm });
+/** Starts the host again, and returns it to service as an operator would. */
+async function showReturn(demo: OpenStackDemo): Promise<void> {
+	const { cloud, printer, crashedHost, nova, bmcs } = demo;
+	printer.heading(`${crashedHost} is repaired, and comes back`);
+	const description =
+		'its power is on, its agents and its nova-compute run; + is the time since then';
+	const timeline = printer.startTimeline(crashedHost, 'start', description);
+	bmcs.get(crashedHost)?.setPower('on');
+	await demo.start(crashedHost);
+	bmcs.get(crashedHost)?.feed(demo.pids(crashedHost));
+	await awaitReturn(demo, timeline);
+	await awaitIncidentClosed(demo, timeline);
+	const output = await runHostmonitor(cloud, 'return', crashedHost);
+	timeline.log('returned', `hostmonitor return ${crashedHost}\n${output}`, {
+		said: output.split('\n'),
+	});
+	await nova.untilService(crashedHost, 'enabled', 'up');
+	const vm = await nova.boot(`new-on-${crashedHost}`, crashedHost);
+	timeline.log('new_vm', 'Nova: a new VM is ACTIVE on it', { vm });
 }
 
-/** Where the whole way is shown, and whose. */
-export interface WholeWay extends OpenStackCloud, Scene {
-	/** The host that dies. */
-	readonly killed: string;
-	/** The VM that runs on it. */
+/** The testbed of the OpenStack demo, and the hosts and VMs that its scenario uses. */
+export interface OpenStackDemo extends OpenStackCloud, DemoContext {
+	/** The host that crashes. */
+	readonly crashedHost: string;
+	/** The VM on the host that crashes. */
 	readonly vm: string;
 	/** The host that loses networks, and its VM. */
-	readonly cut: string;
-	readonly cutVm: string;
-	/** By host: a real IPMI BMC, on whose power the host's processes live. */
+	readonly cutOffHost: string;
+	readonly cutOffVm: string;
+	/** The simulated IPMI BMC of each host. Powering it off stops the host's processes. */
 	readonly bmcs: ReadonlyMap<string, Bmc>;
-	/** By how they died, the times of the hosts that have died so far. */
-	readonly deaths: Map<string, readonly Seconds[]>;
+	/** The milestone times of the host failures so far, by kind of failure. */
+	readonly failureTimes: Map<string, readonly MilestoneTimes[]>;
 }
 
-const [killed, cut] = computes;
+const [crashedHost, cutOffHost] = computes;
 
-/** Starts all there is, and two VMs; what it starts also ends with this process. */
-export async function setUpWholeWay(teller: Teller, { isKept = false } = {}): Promise<WholeWay> {
-	const { tell } = teller;
-	teller.heading('Set-up. OpenStack takes about a minute');
-	const gossip = isKept ? 'default' : 'fast-controllers';
-	const stage = await startOpenStackCloud({ gossip, waitSeconds: 0, novaDefaults: true });
-	const { openstack, cloud, nova } = stage;
+/** Starts OpenStack, Consul, the BMCs and two VMs. All of it ends with this process. */
+export async function setUpOpenStackDemo(
+	printer: Printer,
+	{ hasDefaultGossip = false } = {},
+): Promise<OpenStackDemo> {
+	const { log } = printer;
+	printer.heading('Set-up. OpenStack takes about a minute');
+	const gossip = hasDefaultGossip ? 'default' : 'fast-controllers';
+	const testbed = await startOpenStackCloud({ gossip, waitSeconds: 0, novaDefaults: true });
+	const { openstack, cloud, nova } = testbed;
 	const { address, dir } = openstack;
 	const services = 'Keystone, Masakari, Nova, Placement, Glance, Neutron, RabbitMQ, PostgreSQL';
 	const text = `real OpenStack at ${address}: ${services}\nlogs: ${dir}/log`;
-	tell('openstack_ready', text, { address, directory: dir });
-	tell('clusters_ready', `three Consul clusters: 3 controllers, and ${computes.join(', ')}`, {
+	log('openstack_ready', text, { address, directory: dir });
+	log('clusters_ready', `three Consul clusters: 3 controllers, and ${computes.join(', ')}`, {
 		networks: cloud.networks,
 		directory: cloud.dir,
 	});
@@ -290,43 +362,45 @@ export async function setUpWholeWay(teller: Teller, { isKept = false } = {}): Pr
 	const bmcs = new Map<string, Bmc>();
 	for (const host of computes) {
 		const bmc = await startBmc(undefined, 'STOP');
-		bmc.feed(stage.pids(host));
+		bmc.feed(testbed.pids(host));
 		bmcs.set(host, bmc);
 	}
 	writeFencing(file, Object.fromEntries([...bmcs].map(([host, { options }]) => [host, options])));
-	tell('bmcs_ready', 'a BMC for each host, which fence_ipmilan powers off');
-	// The operator's command finds its cloud there, as the agents do.
+	log('bmcs_ready', 'a BMC for each host, which fence_ipmilan powers off');
+	// The `hostmonitor` command finds clouds.yaml by this variable, as the agents do.
 	process.env['OS_CLIENT_CONFIG_FILE'] = openstack.cloudsFile;
-	// On a fast machine the second host falls within two minutes of the first, which is another story.
+	// On a fast machine the second host fails within two minutes of the first. The storm gate must
+	// not hold it.
 	const storm = { at_once: 10, per_hour: 100 };
-	await stage.configure({ storm, agent_probe: true, fencing: { mode: 'off', file } });
-	tell('plugins_installed', 'the plugin set on the controllers; they know Masakari by clouds.yaml');
-	const boots = [nova.boot('vm-1', killed), nova.boot('vm-2', cut)] as const;
-	const [vm, cutVm] = await Promise.all([...boots, untilReady({ cloud, teller })]);
-	const where = `vm-1 is ACTIVE on ${killed}, vm-2 on ${cut}`;
-	tell('vms_active', `Nova: ${where}`, { vms: { [killed]: vm, [cut]: cutVm } });
+	await testbed.configure({ storm, agent_probe: true, fencing: { mode: 'off', file } });
+	log('plugins_installed', 'the plugin set on the controllers; they know Masakari by clouds.yaml');
+	const boots = [nova.boot('vm-1', crashedHost), nova.boot('vm-2', cutOffHost)] as const;
+	const [vm, cutOffVm] = await Promise.all([...boots, untilReady({ cloud, printer })]);
+	const where = `vm-1 is ACTIVE on ${crashedHost}, vm-2 on ${cutOffHost}`;
+	log('vms_active', `Nova: ${where}`, { vms: { [crashedHost]: vm, [cutOffHost]: cutOffVm } });
 	const config = await loadConfig(configFileOf(cloud));
 	const confirmSeconds = config.settings.confirmMs / 1000;
 	const close = async () => {
-		await stage.close();
+		await testbed.close();
 		for (const bmc of bmcs.values()) await bmc.close();
 	};
-	// All hosts share one kernel, which would answer for a process that was killed. One that is stopped is silent.
+	// All hosts share one kernel, which would refuse the probes of a killed process, and so prove the
+	// host alive. A stopped process leaves them unanswered.
 	const kill = async (host: string) => {
-		for (const pid of stage.pids(host)) process.kill(pid, 'SIGSTOP');
+		for (const pid of testbed.pids(host)) process.kill(pid, 'SIGSTOP');
 	};
-	const start = (host: string) => stage.kill(host).then(() => stage.start(host));
+	const start = (host: string) => testbed.kill(host).then(() => testbed.start(host));
 	return {
-		...stage,
+		...testbed,
 		kill,
 		start,
 		close,
-		deaths: new Map(),
-		teller,
-		killed,
+		failureTimes: new Map(),
+		printer,
+		crashedHost,
 		vm,
-		cut,
-		cutVm,
+		cutOffHost,
+		cutOffVm,
 		bmcs,
 		confirmSeconds,
 	};

@@ -1,9 +1,12 @@
-/** Where the seconds between a host's death and its VM's new start went, over all deaths of one demo. */
+/**
+ * Summarises how long each step took from a host's failure to the restart of its VM, over all
+ * failures of one demo.
+ */
 
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
-import type { Lane, Teller } from './terminal.ts';
+import type { Printer, Timeline } from './terminal.ts';
 
-/** By event of a lane, the heading of its column. */
+/** The column heading for each event of a timeline. */
 const columns = {
 	detected: 'Consul has noticed',
 	proven_off: 'proven off',
@@ -11,36 +14,44 @@ const columns = {
 	vm_active: 'the VM is ACTIVE',
 };
 
-/** By event, the seconds since one death. */
-export type Seconds = Map<string, number>;
+/** For each event, the seconds since one host failed. */
+export type MilestoneTimes = Map<string, number>;
 
-/** The same lane, which also writes down when it told what. */
-export function timed(lane: Lane, seconds: Seconds): Lane {
-	const tell: Lane['tell'] = (event, text, fields, at = systemClock.uptime()) => {
-		seconds.set(event, at - lane.began);
-		lane.tell(event, text, fields, at);
+/** Wraps a timeline so that it also records the time of each event in `seconds`. */
+export function withRecordedTimes(timeline: Timeline, seconds: MilestoneTimes): Timeline {
+	const log: Timeline['log'] = (event, text, fields, at = systemClock.uptime()) => {
+		seconds.set(event, at - timeline.began);
+		timeline.log(event, text, fields, at);
 	};
-	return { ...lane, tell };
+	return { ...timeline, log };
 }
 
-function spreadOf(deaths: readonly Seconds[], event: string) {
-	const all = deaths.flatMap((seconds) => seconds.get(event) ?? []).sort((a, b) => a - b);
-	const at = (index: number) => all.at(index) ?? Number.NaN;
-	const median = (at((all.length - 1) >> 1) + at(all.length >> 1)) / 2;
+function minMedianMax(failures: readonly MilestoneTimes[], event: string) {
+	const sorted = failures.flatMap((seconds) => seconds.get(event) ?? []).sort((a, b) => a - b);
+	const at = (index: number) => sorted.at(index) ?? Number.NaN;
+	const median = (at((sorted.length - 1) >> 1) + at(sorted.length >> 1)) / 2;
 	return [at(0), median, at(-1)].map((seconds) => seconds.toFixed(1));
 }
 
-/** One line for each way to die: the shortest, the median and the longest time until each station. */
-export function tellSeconds(teller: Teller, deaths: ReadonlyMap<string, readonly Seconds[]>): void {
+/**
+ * Prints one line for each kind of failure, with the shortest, the median and the longest time
+ * until each milestone.
+ */
+export function printTimings(
+	printer: Printer,
+	failures: ReadonlyMap<string, readonly MilestoneTimes[]>,
+): void {
 	const lineOf = (cells: readonly string[]) =>
 		`  ${cells.map((cell) => cell.padEnd(21)).join('')}`.trimEnd();
-	teller.heading('Seconds since the death: shortest / median / longest');
-	teller.heading(lineOf(['', ...Object.values(columns)]));
-	for (const [how, all] of deaths) {
-		const spreads = Object.keys(columns).map((event) => [event, spreadOf(all, event)] as const);
+	printer.heading('Seconds since the death: shortest / median / longest');
+	printer.heading(lineOf(['', ...Object.values(columns)]));
+	for (const [how, samples] of failures) {
+		const spreads = Object.keys(columns).map(
+			(event) => [event, minMedianMax(samples, event)] as const,
+		);
 		const cells = spreads.map(([, spread]) => spread.join(' / '));
 		const numbers = spreads.map(([event, spread]) => [event, spread.map(Number)]);
-		const fields = { how, deaths: all.length, ...Object.fromEntries(numbers) };
-		teller.note('seconds', lineOf([`${how} (${all.length})`, ...cells]), fields);
+		const fields = { how, deaths: samples.length, ...Object.fromEntries(numbers) };
+		printer.logUntimed('seconds', lineOf([`${how} (${samples.length})`, ...cells]), fields);
 	}
 }

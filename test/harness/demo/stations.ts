@@ -1,76 +1,87 @@
-/** What a host goes through in both demos, told when it is seen. */
+/**
+ * The milestones of a host's failure and return, shared by both demos. Each `await…` function waits
+ * for one milestone and prints it.
+ */
 
 import { isFailed } from '../../../handlers/lib/decide/host/state.ts';
 import { messageOf } from '../../../handlers/lib/errors.ts';
 import { linePattern } from '../../../handlers/lib/messages/findings.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import type { Cloud } from '../consul/cloud.ts';
-import type { Fields, Lane, Teller } from './terminal.ts';
+import type { Fields, Printer, Timeline } from './terminal.ts';
 import {
-	checkOf,
-	hostmonitor,
-	untilCheckSays,
-	untilSerf,
+	readPipelineCheck,
+	runHostmonitor,
+	untilCheckMatches,
+	untilSerfStatus,
 	untilStored,
 	uptimeAt,
 } from './testbed.ts';
 
-/** What the stations on a host's way are read from. */
-export interface Scene {
+/** What the functions in this file need of a demo. */
+export interface DemoContext {
 	readonly cloud: Cloud;
-	readonly teller: Teller;
+	readonly printer: Printer;
 	readonly confirmSeconds: number;
 }
 
-/** Takes a host's first network away; resolves when a controller says why it leaves that host alone. */
-export async function cutNetwork({ cloud, teller }: Scene, host: string): Promise<Lane> {
+/**
+ * Cuts a host off from the hub network. Resolves when a controller's check explains why the host is
+ * not recovered.
+ */
+export async function cutNetwork({ cloud, printer }: DemoContext, host: string): Promise<Timeline> {
 	const { hub: network } = cloud;
 	const text = `loses its ${network} network: its agent there is killed`;
-	const lane = teller.lane(host, 'cut', text, { network });
+	const timeline = printer.startTimeline(host, 'cut', text, { network });
 	await cloud.host(host).agent(network).kill();
-	await tellDetected({ cloud }, lane, [network]);
-	const { controller, line } = await untilCheckSays(cloud, linePattern('left-alone', 1, host));
-	lane.tell('left_alone', `${controller}: ${line}`, { controller, line });
-	return lane;
+	await awaitDetection({ cloud }, timeline, [network]);
+	const { controller, line } = await untilCheckMatches(cloud, linePattern('left-alone', 1, host));
+	timeline.log('left_alone', `${controller}: ${line}`, { controller, line });
+	return timeline;
 }
 
-/** Consul has called it critical on each of these networks. */
-export async function tellDetected(
-	{ cloud }: Pick<Scene, 'cloud'>,
-	lane: Lane,
+/** Waits until Consul has the host critical on each of these networks. */
+export async function awaitDetection(
+	{ cloud }: Pick<DemoContext, 'cloud'>,
+	timeline: Timeline,
 	networks = cloud.networks,
 ): Promise<void> {
-	await Promise.all(networks.map((one) => untilSerf(cloud, one, lane.host, 'critical')));
-	lane.tell('detected', `Consul has noticed: down on ${networks.join(', ')}`, { networks });
+	await Promise.all(
+		networks.map((network) => untilSerfStatus(cloud, network, timeline.host, 'critical')),
+	);
+	timeline.log('detected', `Consul has noticed: down on ${networks.join(', ')}`, { networks });
 }
 
-/** Every controller would recover it, by what it sees itself. */
-export async function tellAgreed({ cloud }: Scene, lane: Lane): Promise<void> {
+/** Waits until every controller's own view has the host failed. */
+export async function awaitAgreement({ cloud }: DemoContext, timeline: Timeline): Promise<void> {
 	const names = cloud.controllers.map(({ name }) => name);
-	await untilStored(cloud, `${lane.host} due for every controller`, ({ views }) => {
-		const opinions = names.map((name) => views[name]?.value.hosts[lane.host]);
-		return opinions.every((opinion) => opinion && isFailed(opinion)) || undefined;
+	await untilStored(cloud, `${timeline.host} due for every controller`, ({ views }) => {
+		const states = names.map((name) => views[name]?.value.hosts[timeline.host]);
+		return states.every((state) => state && isFailed(state)) || undefined;
 	});
-	lane.tell('agreed', `all controllers agree: it is dead`, { controllers: names });
+	timeline.log('agreed', `all controllers agree: it is dead`, { controllers: names });
 }
 
 /**
- * Committed, then accepted by Masakari; gives the notification's id. The times are the controllers' own records: all
- * hosts share one clock here.
+ * Waits until a notification is committed to KV, and then accepted by Masakari. Returns its uuid.
+ * The printed times are from the controllers' records, since all hosts share one clock here.
  */
-export async function tellReported({ cloud }: Scene, lane: Lane): Promise<string> {
-	const { host } = lane;
+export async function awaitNotification(
+	{ cloud }: DemoContext,
+	timeline: Timeline,
+): Promise<string> {
+	const { host } = timeline;
 	const { controller, committed_at } = await untilStored(
 		cloud,
 		`an incident of ${host}`,
 		({ incidents }) => {
 			const attempt = incidents[host]?.value.attempt;
-			// Until then it is being fenced.
+			// The number is 0 while the host is being fenced.
 			return attempt && attempt.number > 0 ? attempt : undefined;
 		},
 	);
 	const committed = `it has stayed dead: ${controller} notes in KV that it tells Masakari`;
-	lane.tell('committed', committed, { controller }, uptimeAt(committed_at));
+	timeline.log('committed', committed, { controller }, uptimeAt(committed_at));
 	const { uuid, notified_at } = await untilStored(
 		cloud,
 		`a notification in the incident of ${host}`,
@@ -80,88 +91,103 @@ export async function tellReported({ cloud }: Scene, lane: Lane): Promise<string
 		},
 	);
 	const accepted = `Masakari has it: notification ${uuid}`;
-	lane.tell('accepted', accepted, { uuid }, uptimeAt(notified_at));
+	timeline.log('accepted', accepted, { uuid }, uptimeAt(notified_at));
 	return uuid;
 }
 
-/** Every network has it back, and a controller has begun to wait for that to stand. */
-export async function tellReturning(scene: Scene, lane: Lane): Promise<void> {
-	const { cloud, confirmSeconds } = scene;
-	const { host } = lane;
-	await Promise.all(cloud.networks.map((one) => untilSerf(cloud, one, host, 'passing')));
-	lane.tell('serf_passing', 'Consul has noticed: up on all networks');
+/**
+ * Waits until the host is up on every network, and a controller has started to confirm its return.
+ */
+export async function awaitReturn(context: DemoContext, timeline: Timeline): Promise<void> {
+	const { cloud, confirmSeconds } = context;
+	const { host } = timeline;
+	await Promise.all(
+		cloud.networks.map((network) => untilSerfStatus(cloud, network, host, 'passing')),
+	);
+	timeline.log('serf_passing', 'Consul has noticed: up on all networks');
 	const controller = await untilStored(cloud, `${host} back in a view`, ({ views }) =>
 		Object.keys(views).find((name) => {
-			const opinion = views[name]?.value.hosts[host];
-			return opinion && opinion.back !== null && !isFailed(opinion);
+			const state = views[name]?.value.hosts[host];
+			return state && state.back !== null && !isFailed(state);
 		}),
 	);
 	const text = `${controller} sees it back; that has to last for ${confirmSeconds} s, too`;
-	lane.tell('returning', text, { controller });
+	timeline.log('returning', text, { controller });
 }
 
-const recordOf = ({ history }: Stored, host: string) =>
+const lastClosedIncident = ({ history }: Stored, host: string) =>
 	Object.entries(history)
 		.filter(([, { value }]) => value.name === host)
 		.sort(([, a], [, b]) => b.value.closed_at - a.value.closed_at)[0];
 
-/** Its incident is closed. */
-export async function tellClosed({ cloud }: Scene, lane: Lane): Promise<void> {
-	const { host } = lane;
+/** Waits until the host's incident is closed. */
+export async function awaitIncidentClosed(
+	{ cloud }: DemoContext,
+	timeline: Timeline,
+): Promise<void> {
+	const { host } = timeline;
 	const { key, at } = await untilStored(cloud, `a closed incident of ${host}`, (stored) => {
-		const [key, closed] = recordOf(stored, host) ?? [];
+		const [key, closed] = lastClosedIncident(stored, host) ?? [];
 		if (!closed || stored.incidents[host]) return undefined;
 		return { key, at: uptimeAt(closed.value.closed_at) };
 	});
-	lane.tell('closed', `its incident is closed, and in the history`, { key }, at);
+	timeline.log('closed', `its incident is closed, and in the history`, { key }, at);
 }
 
-/** Masakari has taken its STARTED, which it does only of a host that is off maintenance. */
-export async function tellStarted({ cloud }: Scene, lane: Lane): Promise<void> {
+/**
+ * Waits until Masakari has accepted the host's STARTED. It does so only if the host is off
+ * maintenance.
+ */
+export async function awaitStartedAccepted(
+	{ cloud }: DemoContext,
+	timeline: Timeline,
+): Promise<void> {
 	await untilStored(cloud, 'STARTED accepted in the history', (stored) => {
-		const [, closed] = recordOf(stored, lane.host) ?? [];
+		const [, closed] = lastClosedIncident(stored, timeline.host) ?? [];
 		return closed?.value.started?.state === 'accepted' || undefined;
 	});
-	lane.tell('started', 'Masakari knows that it is back');
+	timeline.log('started', 'Masakari knows that it is back');
 }
 
-/** Tells what went wrong, what the controllers say of it, and all that Masakari was told. */
-export async function tellFailure(
-	{ cloud, teller }: Pick<Scene, 'cloud' | 'teller'>,
+/** Prints the error, the controllers' diagnostics, and all notifications that Masakari received. */
+export async function printFailure(
+	{ cloud, printer }: Pick<DemoContext, 'cloud' | 'printer'>,
 	error: unknown,
 	notifications: readonly string[],
 ): Promise<false> {
 	const causes = error instanceof Error && error.cause ? [messageOf(error.cause)] : [];
 	const problems = [messageOf(error), ...causes];
 	const facts = await diagnose(cloud);
-	teller.heading('What the controllers say');
-	teller.note('diagnostics', JSON.stringify(facts, null, 2), facts);
-	teller.heading('FAILED');
-	const told = `Masakari was told: ${notifications.join(', ') || 'nothing'}`;
-	const text = [...problems, told].map((line) => `  ${line}`).join('\n');
-	teller.note('result', text, { passed: false, problems, notifications });
+	printer.heading('What the controllers say');
+	printer.logUntimed('diagnostics', JSON.stringify(facts, null, 2), facts);
+	printer.heading('FAILED');
+	const received = `Masakari was told: ${notifications.join(', ') || 'nothing'}`;
+	const text = [...problems, received].map((line) => `  ${line}`).join('\n');
+	printer.logUntimed('result', text, { passed: false, problems, notifications });
 	return false;
 }
 
 async function diagnose(cloud: Cloud): Promise<Fields> {
 	const names = cloud.controllers.map(({ name }) => name);
 	const checks = names.map(async (name) => {
-		const said = checkOf(cloud, name).then(
+		const result = readPipelineCheck(cloud, name).then(
 			({ Status, Output }) => `${Status}: ${Output}`,
 			messageOf,
 		);
-		return [name, await said] as const;
+		return [name, await result] as const;
 	});
-	const status = await hostmonitor(cloud, 'status').catch(messageOf);
+	const status = await runHostmonitor(cloud, 'status').catch(messageOf);
 	return {
 		checks: Object.fromEntries(await Promise.all(checks)),
 		status: status.split('\n'),
-		agents: Object.fromEntries(names.map((name) => [name, errorsOf(cloud, name)])),
+		agents: Object.fromEntries(names.map((name) => [name, lastAgentErrors(cloud, name)])),
 	};
 }
 
-/** An agent logs a handler's bad end as an error; the last ones are enough. */
-function errorsOf(cloud: Cloud, controller: string): string[] {
+/**
+ * Returns the last errors in the log of a controller's hub agent. A failed handler is logged there.
+ */
+function lastAgentErrors(cloud: Cloud, controller: string): string[] {
 	const lines = cloud.host(controller).agent(cloud.hub).logs().split('\n');
 	return lines.filter((line) => line.includes('[ERROR]')).slice(-5);
 }

@@ -1,169 +1,190 @@
-/** What happens in `npm run demo`, act by act. */
+/**
+ * The scenario of `npm run demo`: one crash, two correlated crashes, then a repair and a planned
+ * shutdown.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import { linePattern } from '../../../handlers/lib/messages/findings.ts';
 import { fixes } from '../../../handlers/lib/messages/text.ts';
-import { textOf } from './ledger.ts';
+import { notificationText } from './ledger.ts';
 import {
+	awaitAgreement,
+	awaitDetection,
+	awaitIncidentClosed,
+	awaitNotification,
+	awaitReturn,
+	awaitStartedAccepted,
 	cutNetwork,
-	tellAgreed,
-	tellClosed,
-	tellDetected,
-	tellFailure,
-	tellReported,
-	tellReturning,
-	tellStarted,
+	printFailure,
 } from './stations.ts';
-import type { Lane } from './terminal.ts';
+import type { Timeline } from './terminal.ts';
 import {
 	type Demo,
-	hostmonitor,
 	patienceMs,
-	untilCheckSays,
+	runHostmonitor,
+	untilCheckMatches,
 	untilReady,
-	untilSerf,
+	untilSerfStatus,
 	untilStored,
 } from './testbed.ts';
 
-/** Plays all of it, and says whether Masakari was told exactly what it should be told. */
-export async function playStory(demo: Demo): Promise<boolean> {
-	const { ledger, masakari } = demo;
-	const play = async () => {
+/** Runs the scenario. Returns whether Masakari received exactly the expected notifications. */
+export async function runScenario(demo: Demo): Promise<boolean> {
+	const { expectations, masakari } = demo;
+	const run = async () => {
 		await untilReady(demo);
 		const began = systemClock.uptime();
-		await showOneDeath(demo);
-		await showTwoDeaths(demo);
+		await showSingleFailure(demo);
+		await showCorrelatedFailures(demo);
 		await showReturn(demo);
 		return systemClock.uptime() - began;
 	};
 	try {
-		const seconds = await Promise.race([play(), ledger.broken]);
-		const problems = ledger.problems();
+		const seconds = await Promise.race([run(), expectations.violation]);
+		const problems = expectations.problems();
 		if (problems.length > 0) throw new Error(problems.join('; '));
-		succeed(demo, seconds);
+		printSuccess(demo, seconds);
 		return true;
 	} catch (error) {
-		return await tellFailure(demo, error, masakari.notifications.map(textOf));
+		return await printFailure(demo, error, masakari.notifications.map(notificationText));
 	}
 }
 
-function succeed({ teller, masakari, cut }: Demo, seconds: number): void {
-	const notifications = masakari.notifications.map(textOf);
-	teller.heading('All that Masakari was told:');
+function printSuccess({ printer, masakari, cutOffHost }: Demo, seconds: number): void {
+	const notifications = masakari.notifications.map(notificationText);
+	printer.heading('All that Masakari was told:');
 	const lines = [
 		...notifications.map((text) => `  ${text}`),
-		`Nothing about ${cut}, which lost a network and was shut down as planned.`,
+		`Nothing about ${cutOffHost}, which lost a network and was shut down as planned.`,
 		`Passed in ${seconds.toFixed(0)} s. To break such a cloud yourself: npm run demo -- --keep`,
 	];
 	const fields = { passed: true, notifications, seconds: Math.round(seconds) };
-	teller.note('result', lines.join('\n'), fields);
+	printer.logUntimed('result', lines.join('\n'), fields);
 }
 
-/** One host loses a network that its VMs do not need; another one dies. */
-async function showOneDeath(demo: Demo): Promise<void> {
-	const { teller, cut, killed } = demo;
-	teller.heading(
-		`1. Two hosts are in trouble. Only ${killed} is dead, and only it may be recovered`,
+/** One host loses a network that its VMs do not need, while another host crashes. */
+async function showSingleFailure(demo: Demo): Promise<void> {
+	const { printer, cutOffHost, crashedHost } = demo;
+	printer.heading(
+		`1. Two hosts are in trouble. Only ${crashedHost} is dead, and only it may be recovered`,
 	);
-	await Promise.all([cutNetwork(demo, cut), showDeath(demo)]);
+	await Promise.all([cutNetwork(demo, cutOffHost), showCrash(demo)]);
 }
 
-async function showDeath(demo: Demo): Promise<void> {
-	const { cloud, teller, ledger, killed } = demo;
-	ledger.expect(`STOPPED ${killed}`);
-	const lane = teller.lane(killed, 'kill', 'dies: its three agents are killed');
-	await cloud.host(killed).kill();
-	await Promise.all([tellDetected(demo, lane), tellAgreed(demo, lane), tellReported(demo, lane)]);
-	await tellRecovered(demo, lane);
+async function showCrash(demo: Demo): Promise<void> {
+	const { cloud, printer, expectations, crashedHost } = demo;
+	expectations.expect(`STOPPED ${crashedHost}`);
+	const timeline = printer.startTimeline(crashedHost, 'kill', 'dies: its three agents are killed');
+	await cloud.host(crashedHost).kill();
+	await Promise.all([
+		awaitDetection(demo, timeline),
+		awaitAgreement(demo, timeline),
+		awaitNotification(demo, timeline),
+	]);
+	await awaitRecovery(demo, timeline);
 }
 
-async function tellRecovered({ masakari }: Demo, lane: Lane): Promise<void> {
-	const isOver = () =>
+async function awaitRecovery({ masakari }: Demo, timeline: Timeline): Promise<void> {
+	const isFinished = () =>
 		masakari.notifications.some(({ host, status }) => {
-			return host.name === lane.host && status === 'finished';
+			return host.name === timeline.host && status === 'finished';
 		});
-	await masakari.waitFor(isOver, patienceMs);
-	lane.tell('recovered', 'Masakari: finished. In a real cloud its VMs run elsewhere now');
+	await masakari.waitFor(isFinished, patienceMs);
+	timeline.log('recovered', 'Masakari: finished. In a real cloud its VMs run elsewhere now');
 }
 
-/** Within this time after `confirm` a host is reported that nothing holds, seconds. */
-const surelySeconds = 5;
+/** A failed host that no gate holds is reported within this time after `confirm`. */
+const reportMarginSeconds = 5;
 
-/** Two hosts fall together. That may be their switch, so they are held until an operator has looked. */
-async function showTwoDeaths(demo: Demo): Promise<void> {
-	const { cloud, teller, ledger, pair, confirmSeconds } = demo;
-	const names = pair.join(' and ');
-	teller.heading(`2. ${names} fall, too. Are they dead, or is it a switch, and their VMs run on?`);
-	const lanes = pair.map((host) => teller.lane(host, 'kill', 'its three agents are killed'));
-	await Promise.all(pair.map((host) => cloud.host(host).kill()));
-	const fell = await Promise.all(lanes.map((lane) => tellHeld(demo, lane)));
-	const end = Math.max(...fell) + confirmSeconds + surelySeconds;
-	// Nothing happens: there is no event to wait for.
+/**
+ * Two hosts fail at the same time. The cause may be their switch, so they are held until an
+ * operator runs `recover`.
+ */
+async function showCorrelatedFailures(demo: Demo): Promise<void> {
+	const { cloud, printer, expectations, correlatedHosts, confirmSeconds } = demo;
+	const names = correlatedHosts.join(' and ');
+	printer.heading(`2. ${names} fall, too. Are they dead, or is it a switch, and their VMs run on?`);
+	const timelines = correlatedHosts.map((host) =>
+		printer.startTimeline(host, 'kill', 'its three agents are killed'),
+	);
+	await Promise.all(correlatedHosts.map((host) => cloud.host(host).kill()));
+	const failedAt = await Promise.all(timelines.map((timeline) => awaitStormHold(demo, timeline)));
+	const end = Math.max(...failedAt) + confirmSeconds + reportMarginSeconds;
+	// Nothing should happen, so there is no event to wait for.
 	await sleep(Math.max(0, end - systemClock.uptime()) * 1000);
-	const seconds = Math.floor(systemClock.uptime() - Math.min(...fell));
-	teller.heading(
+	const seconds = Math.floor(systemClock.uptime() - Math.min(...failedAt));
+	printer.heading(
 		`${seconds} s later nobody has told Masakari. An operator looks, and says: they are dead`,
 	);
-	ledger.expect(...pair.map((host) => `STOPPED ${host}`));
-	const why = 'no power in their rack';
-	const said = await hostmonitor(cloud, 'recover', ...pair, '--reason', why);
-	const text = `$ hostmonitor recover ${pair.join(' ')} --reason "${why}"\n${said}`;
-	teller.note('recover', text, { hosts: pair, said });
+	expectations.expect(...correlatedHosts.map((host) => `STOPPED ${host}`));
+	const reason = 'no power in their rack';
+	const output = await runHostmonitor(cloud, 'recover', ...correlatedHosts, '--reason', reason);
+	const text = `$ hostmonitor recover ${correlatedHosts.join(' ')} --reason "${reason}"\n${output}`;
+	printer.logUntimed('recover', text, { hosts: correlatedHosts, said: output });
 	await Promise.all(
-		lanes.map(async (lane) => {
-			await tellReported(demo, lane);
-			await tellRecovered(demo, lane);
+		timelines.map(async (timeline) => {
+			await awaitNotification(demo, timeline);
+			await awaitRecovery(demo, timeline);
 		}),
 	);
 }
 
-/** Consul has noticed, and a controller's check says what holds it; gives the uptime at which it fell. */
-async function tellHeld(demo: Demo, lane: Lane): Promise<number> {
+/**
+ * Waits until a controller's check reports that the storm gate holds the host. Returns the uptime
+ * at which the host failed.
+ */
+async function awaitStormHold(demo: Demo, timeline: Timeline): Promise<number> {
 	const { cloud } = demo;
-	const { host } = lane;
-	await tellDetected(demo, lane);
-	const fell = await untilStored(cloud, `${host} held in a view`, ({ views }) => {
-		const opinions = Object.values(views).map(({ value }) => value.hosts[host]);
-		return opinions.find((opinion) => opinion && 'together' in opinion.held)?.fell ?? undefined;
+	const { host } = timeline;
+	await awaitDetection(demo, timeline);
+	const failedAt = await untilStored(cloud, `${host} held in a view`, ({ views }) => {
+		const states = Object.values(views).map(({ value }) => value.hosts[host]);
+		return states.find((state) => state && 'together' in state.held)?.fell ?? undefined;
 	});
-	// The lines of its neighbours name it, too. Only its own line has this command.
-	const held = linePattern('held-by-together', undefined, fixes.recover({ name: host }));
-	const { controller, line } = await untilCheckSays(cloud, held);
-	lane.tell('held', `${controller}: ${line}`, { controller, line });
-	return fell;
+	// The lines about its neighbours name this host too. Only its own line has this command.
+	const heldPattern = linePattern('held-by-together', undefined, fixes.recover({ name: host }));
+	const { controller, line } = await untilCheckMatches(cloud, heldPattern);
+	timeline.log('held', `${controller}: ${line}`, { controller, line });
+	return failedAt;
 }
 
-/** The dead host comes back while another one is shut down as planned. */
+/** The crashed host comes back while another host is shut down as planned. */
 async function showReturn(demo: Demo): Promise<void> {
-	const { teller, killed, cut } = demo;
-	teller.heading(`3. ${killed} is repaired. ${cut} is shut down, and nothing may come of that`);
-	await Promise.all([leave(demo), comeBack(demo)]);
+	const { printer, crashedHost, cutOffHost } = demo;
+	printer.heading(
+		`3. ${crashedHost} is repaired. ${cutOffHost} is shut down, and nothing may come of that`,
+	);
+	await Promise.all([showShutdown(demo), showRepair(demo)]);
 }
 
-async function leave({ cloud, teller, cut, confirmSeconds }: Demo): Promise<void> {
-	await cloud.host(cut).agent(cloud.hub).start();
-	await untilSerf(cloud, cloud.hub, cut, 'passing');
-	const lane = teller.lane(cut, 'leave', 'is shut down: `consul leave` on its three agents');
-	await cloud.host(cut).leave();
-	await untilStored(cloud, `${cut} left in every snapshot`, ({ snapshots }) => {
-		const has = (network: string) => snapshots[network]?.value.left[cut] !== undefined;
-		return cloud.networks.every(has) || undefined;
+async function showShutdown({ cloud, printer, cutOffHost, confirmSeconds }: Demo): Promise<void> {
+	await cloud.host(cutOffHost).agent(cloud.hub).start();
+	await untilSerfStatus(cloud, cloud.hub, cutOffHost, 'passing');
+	const timeline = printer.startTimeline(
+		cutOffHost,
+		'leave',
+		'is shut down: `consul leave` on its three agents',
+	);
+	await cloud.host(cutOffHost).leave();
+	await untilStored(cloud, `${cutOffHost} left in every snapshot`, ({ snapshots }) => {
+		const hasLeft = (network: string) => snapshots[network]?.value.left[cutOffHost] !== undefined;
+		return cloud.networks.every(hasLeft) || undefined;
 	});
-	lane.tell('left', 'every network knows that it left, and did not die');
-	const seconds = lane.began + confirmSeconds + 2 * surelySeconds - systemClock.uptime();
+	timeline.log('left', 'every network knows that it left, and did not die');
+	const seconds = timeline.began + confirmSeconds + 2 * reportMarginSeconds - systemClock.uptime();
 	await sleep(Math.max(0, seconds) * 1000);
 }
 
-async function comeBack(demo: Demo): Promise<void> {
-	const { cloud, masakari, teller, ledger, killed } = demo;
-	ledger.expect(`STARTED ${killed}`);
-	masakari.clearMaintenance(killed);
-	const update = `openstack segment host update SEGMENT ${killed} --on_maintenance False`;
+async function showRepair(demo: Demo): Promise<void> {
+	const { cloud, masakari, printer, expectations, crashedHost } = demo;
+	expectations.expect(`STARTED ${crashedHost}`);
+	masakari.clearMaintenance(crashedHost);
+	const update = `openstack segment host update SEGMENT ${crashedHost} --on_maintenance False`;
 	const text = `comes back: its agents are started. An operator has run\n${update}`;
-	const lane = teller.lane(killed, 'start', text);
-	await cloud.host(killed).start();
-	await tellReturning(demo, lane);
-	await tellClosed(demo, lane);
-	await tellStarted(demo, lane);
+	const timeline = printer.startTimeline(crashedHost, 'start', text);
+	await cloud.host(crashedHost).start();
+	await awaitReturn(demo, timeline);
+	await awaitIncidentClosed(demo, timeline);
+	await awaitStartedAccepted(demo, timeline);
 }

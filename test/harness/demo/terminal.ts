@@ -1,14 +1,20 @@
-/** A demo's side of the terminal: lines for people or JSON for machines, and Ctrl-C. */
+/**
+ * The terminal handling of the demos: output as text or as JSON lines, Ctrl-C, and the exit code.
+ */
 
 import { messageOf } from '../../../handlers/lib/errors.ts';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 
-/** Runs a demo, whose exit code is what `main` gives. A first Ctrl-C ends it, and all that it has started. */
+/**
+ * Runs a demo, and exits with the code that `main` returns. The first Ctrl-C ends the demo and all
+ * that it has started.
+ */
 export function runDemo(name: string, main: () => Promise<number>): void {
-	// npm passes on what the terminal has sent to all: a second Ctrl-C must not cut the cleanup short.
+	// npm forwards the SIGINT that the terminal has already sent here. That second signal must not
+	// interrupt the cleanup.
 	process.on('SIGINT', () => process.exit(130));
 	main().then(
-		// Blocking queries of a story that went wrong would keep the process alive.
+		// Pending blocking queries of a failed scenario would keep the process alive.
 		(code) => process.exit(code),
 		(error: unknown) => {
 			console.error(`${name}: ${messageOf(error)}`);
@@ -17,72 +23,78 @@ export function runDemo(name: string, main: () => Promise<number>): void {
 	);
 }
 
-/** What machines are told besides when and what. */
+/** The fields of a JSON line besides the time and the event. */
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** Tells one thing that happened: for machines by its name, for people in a line; `at` is an uptime. */
-type Tell = (event: string, text: string, fields?: Fields, at?: number) => void;
+/**
+ * Prints an event: `event` and `fields` in JSON mode, otherwise `text`. `at` is an uptime in
+ * seconds.
+ */
+type LogEvent = (event: string, text: string, fields?: Fields, at?: number) => void;
 
-/** What follows from one act: every line has the host's name and the time since the act. */
-export interface Lane {
+/**
+ * Prints the consequences of one action on a host. Each line has the host's name and the time since
+ * the action.
+ */
+export interface Timeline {
 	readonly host: string;
-	/** The act's uptime. */
+	/** The uptime at the action, in seconds. */
 	readonly began: number;
-	readonly tell: Tell;
+	readonly log: LogEvent;
 }
 
-/** Tells the demo as it goes, in lines for people or as one JSON object a line. */
-export interface Teller {
-	/** For people only. */
+/** Prints a demo's progress, as text or as one JSON object per line. */
+export interface Printer {
+	/** Prints a heading, except in JSON mode. */
 	heading(text: string): void;
-	/** Lines without a time. */
-	note(event: string, text: string, fields: Fields): void;
-	/** The time is counted from the demo's begin. */
-	readonly tell: Tell;
-	/** Tells an act, and begins to count from it. */
-	lane(host: string, act: string, text: string, fields?: Fields): Lane;
+	/** Prints an event whose text has no time column. */
+	logUntimed(event: string, text: string, fields: Fields): void;
+	/** Prints an event with the time since the demo began. */
+	readonly log: LogEvent;
+	/** Prints an action on a host, and returns a timeline that counts from now. */
+	startTimeline(host: string, action: string, text: string, fields?: Fields): Timeline;
 }
 
-/** Breaks long lines between words. */
+/** Wraps long lines at spaces. */
 const wrap = (text: string, width: number) =>
 	text.replace(new RegExp(`(?![^\\n]{1,${width}}$)([^\\n]{1,${width}}) `, 'gm'), '$1\n');
 
-const tenths = (seconds: number) => Math.round(seconds * 10) / 10;
+const roundToTenths = (seconds: number) => Math.round(seconds * 10) / 10;
 
-/** All clocks are this machine's uptime, as in the controllers' views. */
-export function openTeller(json: boolean): Teller {
-	const begin = systemClock.uptime();
+/** All times are this machine's uptime, as in the controllers' views. */
+export function openPrinter(isJson: boolean): Printer {
+	const startedAt = systemClock.uptime();
 	const isColored = process.stdout.isTTY && !process.env['NO_COLOR'];
-	const sayJson = (event: string, at: number, fields: Fields) =>
-		console.log(JSON.stringify({ at: tenths(at - begin), event, ...fields }));
-	const sayText = (time: string, host: string, text: string) => {
-		const left = `${time.padStart(9)}  ${host === '' ? '' : host.padEnd(11)}`;
-		const lines = wrap(text, (process.stdout.columns ?? 100) - left.length);
-		console.log(left + lines.replaceAll('\n', `\n${' '.repeat(left.length)}`));
+	const printJson = (event: string, at: number, fields: Fields) =>
+		console.log(JSON.stringify({ at: roundToTenths(at - startedAt), event, ...fields }));
+	const printText = (time: string, host: string, text: string) => {
+		const prefix = `${time.padStart(9)}  ${host === '' ? '' : host.padEnd(11)}`;
+		const lines = wrap(text, (process.stdout.columns ?? 100) - prefix.length);
+		console.log(prefix + lines.replaceAll('\n', `\n${' '.repeat(prefix.length)}`));
 	};
 	return {
 		heading: (text) => {
-			if (!json) console.log(isColored ? `\n\x1b[1m${text}\x1b[0m` : `\n${text}`);
+			if (!isJson) console.log(isColored ? `\n\x1b[1m${text}\x1b[0m` : `\n${text}`);
 		},
-		note: (event, text, fields) => {
-			if (json) sayJson(event, systemClock.uptime(), fields);
+		logUntimed: (event, text, fields) => {
+			if (isJson) printJson(event, systemClock.uptime(), fields);
 			else console.log(text);
 		},
-		tell: (event, text, fields = {}, at = systemClock.uptime()) => {
-			if (json) sayJson(event, at, fields);
-			else sayText(`${(at - begin).toFixed(1)} s`, '', text);
+		log: (event, text, fields = {}, at = systemClock.uptime()) => {
+			if (isJson) printJson(event, at, fields);
+			else printText(`${(at - startedAt).toFixed(1)} s`, '', text);
 		},
-		lane: (host, act, text, fields = {}) => {
+		startTimeline: (host, action, text, fields = {}) => {
 			const began = systemClock.uptime();
-			if (json) sayJson(act, began, { host, ...fields });
-			else sayText('', host, text);
+			if (isJson) printJson(action, began, { host, ...fields });
+			else printText('', host, text);
 			return {
 				host,
 				began,
-				tell: (event, line, facts = {}, at = systemClock.uptime()) => {
-					const since = { [`since_${act}`]: tenths(at - began) };
-					if (json) sayJson(event, at, { host, ...since, ...facts });
-					else sayText(`+${(at - began).toFixed(1)} s`, host, line);
+				log: (event, line, facts = {}, at = systemClock.uptime()) => {
+					const since = { [`since_${action}`]: roundToTenths(at - began) };
+					if (isJson) printJson(event, at, { host, ...since, ...facts });
+					else printText(`+${(at - began).toFixed(1)} s`, host, line);
 				},
 			};
 		},

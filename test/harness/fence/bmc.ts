@@ -1,3 +1,5 @@
+/** A simulated IPMI BMC for tests and demos, which the real `fence_ipmilan` can power off. */
+
 import { spawn } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -16,33 +18,38 @@ import { eventually } from '../eventually.ts';
 import { atExit, dyingWithParent } from '../processes.ts';
 
 const root = resolve(import.meta.dirname, '../../../.cache/fencing');
-/** The real one, with the libraries that `npm run test:fencing` has fetched. */
-const agent = join(root, 'fence_ipmilan');
-/** No error, log, KV value or argument list of ours may hold it. */
+/** The real fence agent, with the libraries that `npm run test:fencing` has fetched. */
+const fenceAgent = join(root, 'fence_ipmilan');
+/**
+ * The password of every BMC. It must not appear in our errors, logs, KV values or argument lists.
+ */
 export const password = 's3cr3t-of-a-bmc';
 
-/** A real IPMI BMC, simulated by OpenIPMI's ipmi_sim, whose chassis is a file. */
+/** An IPMI BMC, simulated by OpenIPMI's ipmi_sim. Its power state is kept in a file. */
 export interface Bmc {
-	/** What fencing.yaml says of it. */
+	/** Its options in fencing.yaml. */
 	readonly options: Readonly<Record<string, string | number | boolean>>;
-	/** The command by which an operator reaches it. It takes the password from IPMI_PASSWORD. */
+	/** The command that an operator uses for this BMC. It takes the password from IPMI_PASSWORD. */
 	readonly ipmitool: readonly string[];
 	power(): 'on' | 'off';
-	/** By hand, at the machine. */
+	/** Sets the power directly, like the button on the machine. */
 	setPower(power: 'on' | 'off'): void;
-	/** Takes the command to power off, and stays on. */
+	/** While stuck, the BMC accepts the command to power off, but the host stays on. */
 	stick(stuck: boolean): void;
-	/** These processes live on its power: to power off kills them. The numbers of dead ones may be others' by then. */
+	/**
+	 * Sets the processes that a power-off kills. Remove those that have ended: their pids may be
+	 * reused.
+	 */
 	feed(pids: readonly (number | undefined)[]): void;
-	/** How often it was told to power off. */
+	/** Returns how many commands to power off it has received. */
 	offs(): number;
-	/** Answers nothing any more, or again. */
+	/** Stops answering until `resume` is called. */
 	pause(): void;
 	resume(): void;
 	close(): Promise<void>;
 }
 
-/** A UDP port that nobody has; nobody answers there. */
+/** Returns a UDP port on which nothing listens. */
 export async function freePort(address = '127.0.0.1'): Promise<number> {
 	const socket = createSocket('udp4').bind(0, address);
 	await once(socket, 'listening');
@@ -52,14 +59,14 @@ export async function freePort(address = '127.0.0.1'): Promise<number> {
 	return port;
 }
 
-/** How `fence_ipmilan` reaches a BMC there. */
+/** Returns the options with which `fence_ipmilan` reaches a BMC at this port. */
 export const optionsFor = (port: number, address = '127.0.0.1'): Bmc['options'] => ({
 	ip: address,
 	ipport: port,
 	username: 'admin',
 	password,
 	lanplus: true,
-	// ipmi_sim does not say which cipher suites it knows, and ipmitool asks for 10 s.
+	// ipmi_sim does not list its cipher suites, and ipmitool would query them for 10 s.
 	cipher: 3,
 	ipmitool_path: join(root, 'usr/bin/ipmitool'),
 });
@@ -76,13 +83,16 @@ chassis_control "${dir}/chassis"
 user 2 true "admin" "${password}" admin 10 none md2 md5 straight
 `;
 
-/** Starts one whose host is on, and waits until it answers. Its power-off sends `signal` to what it feeds. */
+/**
+ * Starts a BMC whose host is on, and waits until it listens. A power-off sends `signal` to the
+ * host's processes.
+ */
 export async function startBmc(
 	address = '127.0.0.1',
 	signal: 'KILL' | 'STOP' = 'KILL',
 ): Promise<Bmc> {
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-bmc-'));
-	const forget = atExit(() => rmSync(dir, { recursive: true, force: true }));
+	const cancelCleanup = atExit(() => rmSync(dir, { recursive: true, force: true }));
 	const port = await freePort(address);
 	const path = (name: string) => join(dir, name);
 	mkdirSync(path('state'));
@@ -94,7 +104,7 @@ export async function startBmc(
 	);
 	writeFileSync(path('power'), '1\n');
 	writeFileSync(path('signal'), signal);
-	const libraries = /LD_LIBRARY_PATH="([^"]+)"/.exec(readFileSync(agent, 'utf8'))?.[1] ?? '';
+	const libraries = /LD_LIBRARY_PATH="([^"]+)"/.exec(readFileSync(fenceAgent, 'utf8'))?.[1] ?? '';
 	const files = ['-c', path('lan.conf'), '-f', path('cmd'), '-s', path('state')];
 	const simulator = [join(root, 'usr/bin/ipmi_sim'), '-n', ...files];
 	const [command = '', ...args] = dyingWithParent(simulator);
@@ -125,19 +135,20 @@ export async function startBmc(
 				await ended;
 			}
 			rmSync(dir, { recursive: true, force: true });
-			forget();
+			cancelCleanup();
 		},
 	};
 	const bytes = address.split('.').map(Number).reverse();
 	const listener = `${Buffer.from(bytes).toString('hex')}:${port.toString(16).padStart(4, '0')}`;
-	const listens = () => readFileSync('/proc/net/udp', 'latin1').includes(listener.toUpperCase());
-	await eventually(listens, { what: 'a BMC' });
+	const isListening = () =>
+		readFileSync('/proc/net/udp', 'latin1').includes(listener.toUpperCase());
+	await eventually(isListening, { what: 'a BMC' });
 	return bmc;
 }
 
-/** A file of fence agents, as an operator writes it. */
+/** Writes a fencing.yaml for these BMCs, as an operator would. */
 export function writeFencing(file: string, bmcs: Readonly<Record<string, Bmc['options']>>): void {
 	const hosts = Object.entries(bmcs).map(([host, options]) => [host, { options }]);
-	const content = { defaults: { agent }, hosts: Object.fromEntries(hosts) };
+	const content = { defaults: { agent: fenceAgent }, hosts: Object.fromEntries(hosts) };
 	writeFileSync(file, JSON.stringify(content, null, '\t'), { mode: 0o600 });
 }

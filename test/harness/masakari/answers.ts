@@ -1,8 +1,11 @@
-/** What Masakari answers: JSON where its own code speaks, a page where the layers before it do. */
+/**
+ * The HTTP responses of the embedded Masakari: JSON from Masakari's own code, and error pages from
+ * the middleware in front of it.
+ */
 
 import { STATUS_CODES } from 'node:http';
 
-/** One HTTP answer. */
+/** An HTTP response. */
 export interface Answer {
 	readonly status: number;
 	readonly headers: Readonly<Record<string, string>>;
@@ -17,27 +20,27 @@ const faultNames: Readonly<Record<number, string>> = {
 	409: 'conflictingRequest',
 };
 
-/** A JSON answer. */
 export function jsonAnswer(status: number, value: unknown): Answer {
 	const headers = { 'content-type': 'application/json' };
 	return { status, headers, body: JSON.stringify(value) };
 }
 
-/** A refusal with its reason. */
+/** Returns an error response in Masakari's format. */
 export function faultAnswer(status: number, message: string): Answer {
 	return jsonAnswer(status, {
 		[faultNames[status] ?? 'masakariFault']: { code: status, message },
 	});
 }
 
-/** What Masakari's code has not foreseen, with the name of Python's exception. */
+/** Returns the 500 for an exception that Masakari does not handle, with the Python class name. */
 export function unexpectedAnswer(exception: string): Answer {
 	return faultAnswer(500, `Unexpected API Error.\n<class '${exception}'>`);
 }
 
 /**
- * What the layers before Masakari's own code answer: unknown URLs, bodies too large, Keystone away. It is HTML, or,
- * where `Accept` rules that out, JSON of another shape.
+ * Returns an error of the middleware in front of Masakari, as for an unknown URL, an oversized body
+ * or a Keystone outage. It is HTML, unless `Accept` asks for JSON. That JSON differs from
+ * Masakari's own format.
  */
 export function pageAnswer(status: number, message: string, accept = ''): Answer {
 	const title = STATUS_CODES[status] ?? '';

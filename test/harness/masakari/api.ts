@@ -1,4 +1,7 @@
-/** Masakari's API in this process, for the demo and for tests: its answers, no OpenStack behind it. */
+/**
+ * The embedded Masakari: an imitation of Masakari's API that runs in this process, for the demo and
+ * for tests. It needs no OpenStack.
+ */
 
 import { once } from 'node:events';
 import { type EngineOptions, type Outcome, startEngine } from './engine.ts';
@@ -7,8 +10,8 @@ import { type Authenticate, openServer } from './server.ts';
 import {
 	type Events,
 	type Flavour,
+	findByName,
 	type NotificationRow,
-	named,
 	openState,
 	type SegmentSpec,
 	type Status,
@@ -16,18 +19,18 @@ import {
 	setStatus,
 } from './state.ts';
 
-/** How an embedded Masakari starts. */
+/** The options of an embedded Masakari. */
 export interface MasakariOptions extends Flavour {
 	/** Default: 127.0.0.1. */
 	readonly address?: string;
-	/** Default: any free one. */
+	/** Default: any free port. */
 	readonly port?: number;
-	/** Segments, and names of hosts that share one, called `compute`. */
+	/** Segments and host names. The hosts that are given by name share a segment called `compute`. */
 	readonly hosts: readonly (string | SegmentSpec)[];
-	/** Masakari's wall clock, ms. */
+	/** Masakari's wall clock, in ms. */
 	readonly now?: () => number;
 	readonly engine?: EngineOptions;
-	/** Default: everybody may do everything. */
+	/** Default: every request is allowed. */
 	readonly authenticate?: Authenticate;
 }
 
@@ -39,31 +42,31 @@ export interface MasakariApi {
 	readonly calls: readonly Call[];
 	/** Every notification that was accepted, oldest first. */
 	readonly notifications: readonly NotificationRow[];
-	/** Listens until the function it returns is called. */
-	on<Name extends keyof Events>(
-		name: Name,
-		listener: (subject: Events[Name][0]) => void,
-	): () => void;
-	/** What the probe finds, as soon as any event makes it find something. */
-	waitFor<Found>(probe: () => Found | false | null | undefined, timeoutMs: number): Promise<Found>;
+	/** Adds an event listener. Returns a function that removes it. */
+	on<Name extends keyof Events>(name: Name, listener: (value: Events[Name][0]) => void): () => void;
+	/**
+	 * Calls `find` now and after every event. Resolves with its first result that is not false, null
+	 * or undefined.
+	 */
+	waitFor<Found>(find: () => Found | false | null | undefined, timeoutMs: number): Promise<Found>;
 	fault(spec: FaultSpec): Fault;
-	/** Puts a host on maintenance by hand. */
+	/** Puts a host on maintenance, as an operator would. */
 	setMaintenance(host: string): void;
-	/** What an operator does after a recovery, and without the 409 that a PUT gets during one. */
+	/** Takes a host off maintenance. Unlike a PUT, this is not refused during a recovery. */
 	clearMaintenance(host: string): void;
 	disableSegment(name: string): void;
 	enableSegment(name: string): void;
 	setEngineAway(away: boolean): void;
 	setOutcome(host: string, outcome: Outcome): void;
-	/** Moves one notification by hand; made `new`, the engine takes it up once more. */
+	/** Sets the status of a notification. If it is `new`, the engine processes it again. */
 	setStatus(uuid: string, status: Status): void;
-	/** Makes the `Date` header say so much more than the clock, from now on. */
+	/** Makes the `Date` header run this far ahead of the clock from now on. */
 	skewDate(ms: number): void;
-	/** Refuses connections and ends those there are; rows and engine live on. */
+	/** Refuses new connections and closes the open ones. The data and the engine are not affected. */
 	stopListening(): Promise<void>;
-	/** Listens again where it did. */
+	/** Listens again on the same port. */
 	listenAgain(): Promise<void>;
-	/** Ends everything, hanging requests too. */
+	/** Stops the engine and the server, and ends hanging requests. */
 	close(): Promise<void>;
 }
 
@@ -102,15 +105,15 @@ export async function startMasakariApi(options: MasakariOptions): Promise<Masaka
 			events.on(name, listener);
 			return () => events.off(name, listener);
 		},
-		waitFor: (probe, timeoutMs) => waitFor(state.events, probe, timeoutMs),
+		waitFor: (find, timeoutMs) => waitFor(state.events, find, timeoutMs),
 		fault: faults.add,
-		setMaintenance: (host) => setMaintenance(state, named(state.hosts, host), true),
-		clearMaintenance: (host) => setMaintenance(state, named(state.hosts, host), false),
+		setMaintenance: (host) => setMaintenance(state, findByName(state.hosts, host), true),
+		clearMaintenance: (host) => setMaintenance(state, findByName(state.hosts, host), false),
 		disableSegment: (name) => {
-			named(state.segments, name).enabled = false;
+			findByName(state.segments, name).enabled = false;
 		},
 		enableSegment: (name) => {
-			named(state.segments, name).enabled = true;
+			findByName(state.segments, name).enabled = true;
 		},
 		setEngineAway: engine.setAway,
 		setOutcome: engine.setOutcome,

@@ -1,4 +1,7 @@
-/** Does with each accepted notification what Masakari's engine does, and evacuates nobody. */
+/**
+ * The engine of the embedded Masakari. It moves each notification through the same statuses as the
+ * real one, but evacuates no VM.
+ */
 
 import {
 	type NotificationRow,
@@ -8,52 +11,55 @@ import {
 	setStatus,
 } from './state.ts';
 
-/** How a host's recovery ends: `failed` by way of a retried `error`, as in Masakari. */
+/** How a host's recovery ends. As in Masakari, `failed` comes after an `error` and a retry. */
 export type Outcome = 'finished' | 'failed' | 'error';
 
-/** How fast the engine is and how it fares. */
+/** The speed of the engine, and the outcomes of its recoveries. */
 export interface EngineOptions {
-	/** From `new` to `running`; default 200. */
+	/** The time from `new` to `running`. Default: 200. */
 	readonly pickupMs?: number;
-	/** From `running` to its end; default 1000. */
+	/** The time from `running` to the outcome. Default: 1000. */
 	readonly recoveryMs?: number;
-	/** By host name; default `finished`. */
+	/** By host name. Default: `finished`. */
 	readonly outcomes?: Readonly<Record<string, Outcome>>;
 }
 
 /** The running engine. */
 export interface Engine {
-	/** Away, it picks nothing up; back, it picks up all that is still `new`. */
+	/**
+	 * While away, the engine picks up nothing. On its return it picks up every notification that is
+	 * still `new`.
+	 */
 	setAway(away: boolean): void;
 	setOutcome(host: string, outcome: Outcome): void;
 	isAway(): boolean;
 	close(): void;
 }
 
-/** Starts an engine that works on every notification from now on. */
+/** Starts an engine that processes every notification from now on. */
 export function startEngine(state: State, options: EngineOptions = {}): Engine {
 	const { pickupMs = 200, recoveryMs = 1000 } = options;
 	const outcomes = new Map(Object.entries(options.outcomes ?? {}));
 	const timers = new Set<NodeJS.Timeout>();
-	let away = false;
+	let isAway = false;
 
-	function after(ms: number, act: () => void): void {
+	function schedule(ms: number, action: () => void): void {
 		const timer = setTimeout(() => {
 			timers.delete(timer);
-			act();
+			action();
 		}, ms);
 		timers.add(timer);
 	}
 
 	function pickUp(row: NotificationRow): void {
-		if (away || row.status !== 'new') return;
+		if (isAway || row.status !== 'new') return;
 		if (row.host.segment.enabled) setStatus(state, row, 'running');
-		const end = endWithoutRecovery(row);
-		if (end !== null) {
-			setStatus(state, row, end);
+		const finalStatus = statusWithoutRecovery(row);
+		if (finalStatus !== null) {
+			setStatus(state, row, finalStatus);
 		} else {
 			setMaintenance(state, row.host, true);
-			after(recoveryMs, () => finish(row));
+			schedule(recoveryMs, () => finish(row));
 		}
 	}
 
@@ -61,30 +67,30 @@ export function startEngine(state: State, options: EngineOptions = {}): Engine {
 		if (row.status !== 'running') return;
 		const outcome = outcomes.get(row.host.name) ?? 'finished';
 		setStatus(state, row, outcome === 'failed' ? 'error' : outcome);
-		if (outcome === 'failed') after(recoveryMs, () => retry(row));
+		if (outcome === 'failed') schedule(recoveryMs, () => retry(row));
 	}
 
 	function retry(row: NotificationRow): void {
 		if (row.status !== 'error') return;
 		setStatus(state, row, 'running');
-		after(recoveryMs, () => setStatus(state, row, 'failed'));
+		schedule(recoveryMs, () => setStatus(state, row, 'failed'));
 	}
 
 	const onNotification = (row: NotificationRow): void => {
-		if (row.status === 'new') after(pickupMs, () => pickUp(row));
+		if (row.status === 'new') schedule(pickupMs, () => pickUp(row));
 	};
 	state.events.on('notification', onNotification);
 
 	return {
 		setAway: (next) => {
-			away = next;
-			if (away) return;
+			isAway = next;
+			if (isAway) return;
 			for (const row of state.notifications) onNotification(row);
 		},
 		setOutcome: (host, outcome) => {
 			outcomes.set(host, outcome);
 		},
-		isAway: () => away,
+		isAway: () => isAway,
 		close: () => {
 			state.events.off('notification', onNotification);
 			for (const timer of timers) clearTimeout(timer);
@@ -93,8 +99,11 @@ export function startEngine(state: State, options: EngineOptions = {}): Engine {
 	};
 }
 
-/** The order is Masakari's: the segment, then `host_status`, whatever the event; only then the event. */
-function endWithoutRecovery({ host, type, payload }: NotificationRow): Status | null {
+/**
+ * Returns the final status of a notification that needs no recovery, or null. Like Masakari, it
+ * checks the segment first, then `host_status`, and the event last.
+ */
+function statusWithoutRecovery({ host, type, payload }: NotificationRow): Status | null {
 	if (!host.segment.enabled || type !== 'COMPUTE_HOST') return 'ignored';
 	if (payload['host_status'] !== 'NORMAL') return 'ignored';
 	return payload['event'] === 'STARTED' ? 'finished' : null;

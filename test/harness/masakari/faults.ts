@@ -1,93 +1,111 @@
-/** Misbehaviour on demand: which requests meet it, how far they have come by then, and what it does. */
+/** Fault injection for the embedded Masakari, and the record of the requests that it receives. */
 
 import type { EventEmitter } from 'node:events';
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import type { Answer } from './answers.ts';
 
 /**
- * `arrival`: the body has not been read; `before`: read, but nothing was made of it; `after`: done in
- * full, a row made of it, but not answered.
+ * When a fault occurs:
+ *
+ * - `arrival`: before the body is read.
+ * - `before`: after the body is read, and before it is processed.
+ * - `after`: after the request is processed and its row is stored, and before the response.
  */
 export type FaultPoint = 'arrival' | 'before' | 'after';
 
-/** An answer in place of the true one; `cut` ends it in the middle of its body. */
+/**
+ * A response that replaces the real one. With `cut`, the connection ends in the middle of the body.
+ */
 interface FaultAnswer {
 	readonly status: number;
-	/** Names in lower case; they come before the server's own, `date` too. */
+	/** Names are in lower case. These headers override the server's own, including `date`. */
 	readonly headers?: Readonly<Record<string, string>>;
 	readonly body?: string;
 	readonly cut?: boolean;
 }
 
-/** `reset` and `close` end the connection with RST and FIN; `hang` lasts until it is released. */
+/**
+ * `reset` ends the connection with RST, and `close` with FIN. `hang` lasts until the fault is
+ * released.
+ */
 export type FaultAct = 'reset' | 'close' | 'hang' | FaultAnswer | { readonly raw: string };
 
-/** One misbehaviour; every condition that is given must hold. A check's question whether it may notify meets none. */
+/**
+ * A fault to inject. A request has to meet every condition that is given. Permission checks are
+ * never affected.
+ */
 export interface FaultSpec {
 	readonly at: FaultPoint;
 	readonly act: FaultAct;
 	/** Default: POST. */
 	readonly method?: string;
 	readonly target?: RegExp;
-	/** Asked last, and at `arrival` without a body. */
+	/** Evaluated last. At `arrival` the call has no body yet. */
 	readonly when?: (call: Call) => boolean;
-	/** How many requests it meets; default 1. */
+	/** How many requests the fault affects. Default: 1. */
 	readonly times?: number;
 }
 
-/** A misbehaviour in place. */
+/** An injected fault. */
 export interface Fault {
-	/** The requests it has met. */
+	/** The requests that it has affected. */
 	readonly met: readonly Call[];
-	/** No further request meets it; those that hang go on hanging. */
+	/** Removes the fault. Requests that hang keep hanging. */
 	clear(): void;
-	/** No further request meets it; those that hang go on as if nothing had been, client or not. */
+	/** Removes the fault. Requests that hang continue normally, even if their client is gone. */
 	release(): void;
 }
 
-/** The misbehaviours of one server, the oldest first. */
+/** The faults of one server. The oldest one that matches a request is applied. */
 export interface Faults {
 	add(spec: FaultSpec): Fault;
-	/** Whether the request may go on; if not, it has been dealt with. */
+	/** Applies a matching fault, if any. Returns false if the fault has ended the request. */
 	pass(at: FaultPoint, call: Call, response: ServerResponse): Promise<boolean>;
 }
 
-/** Begins without any; `send` writes an answer the way the server does, `tell` hears of every hit. */
+/**
+ * Starts without faults. `send` writes a response as the server does, and `onFault` is called for
+ * each affected request.
+ */
 export function openFaults(
 	send: (call: Call, response: ServerResponse, answer: Answer, cut: boolean) => void,
-	tell: (call: Call) => void,
+	onFault: (call: Call) => void,
 ): Faults {
-	const live: { readonly spec: FaultSpec; readonly met: Call[]; readonly freed: Promise<void> }[] =
-		[];
+	const active: {
+		readonly spec: FaultSpec;
+		readonly affected: Call[];
+		readonly released: Promise<void>;
+	}[] = [];
 
 	function add(spec: FaultSpec): Fault {
-		const met: Call[] = [];
-		let free = (): void => undefined;
-		const freed = new Promise<void>((resolve) => {
-			free = resolve;
+		const affected: Call[] = [];
+		let resume = (): void => undefined;
+		const released = new Promise<void>((resolve) => {
+			resume = resolve;
 		});
-		const entry = { spec, met, freed };
-		live.push(entry);
+		const entry = { spec, affected, released };
+		active.push(entry);
 		const clear = (): void => {
-			const index = live.indexOf(entry);
-			if (index >= 0) live.splice(index, 1);
+			const index = active.indexOf(entry);
+			if (index >= 0) active.splice(index, 1);
 		};
 		const release = (): void => {
 			clear();
-			free();
+			resume();
 		};
-		return { met, clear, release };
+		return { met: affected, clear, release };
 	}
 
 	async function pass(at: FaultPoint, call: Call, response: ServerResponse): Promise<boolean> {
-		const fault = live.find(
-			({ spec, met }) => spec.at === at && met.length < (spec.times ?? 1) && meets(spec, call),
+		const fault = active.find(
+			({ spec, affected }) =>
+				spec.at === at && affected.length < (spec.times ?? 1) && matches(spec, call),
 		);
 		if (fault === undefined) return true;
-		fault.met.push(call);
-		tell(call);
+		fault.affected.push(call);
+		onFault(call);
 		const { act } = fault.spec;
-		if (act === 'hang') await fault.freed;
+		if (act === 'hang') await fault.released;
 		else if (act === 'reset') response.socket?.resetAndDestroy();
 		else if (act === 'close') response.socket?.destroy();
 		else if ('raw' in act) response.socket?.end(act.raw);
@@ -98,41 +116,41 @@ export function openFaults(
 	return { add, pass };
 }
 
-function meets(spec: FaultSpec, call: Call): boolean {
+function matches(spec: FaultSpec, call: Call): boolean {
 	if ((spec.method ?? 'POST') !== call.method || isProbe(call)) return false;
 	if (spec.target !== undefined && !spec.target.test(call.target)) return false;
 	return spec.when === undefined || spec.when(call);
 }
 
-// Requests as they were seen, and a way to wait for them that does not sleep.
+// Recording requests, and waiting for them without polling
 
-/** One request, recorded on arrival and completed as it goes through. */
+/** One request. It is recorded on arrival, and its fields are filled in as it is processed. */
 export interface Call {
 	readonly method: string;
-	/** Path and query as they came. */
+	/** The path and the query, as received. */
 	readonly target: string;
-	/** Names in lower case. */
+	/** Names are in lower case. */
 	readonly headers: IncomingHttpHeaders;
-	/** When its headers came, by the server's clock. */
+	/** When its headers arrived, by the server's clock. */
 	readonly at: number;
-	/** Null until it has been read; JSON where it is JSON, the text where it is not. */
+	/** The parsed JSON, or the text if it is not JSON. Null until the body has been read. */
 	body: unknown;
-	/** Null until it is answered, and if it never was. */
+	/** The status of the response. Null as long as none was sent. */
 	status: number | null;
-	/** The connection ended, by either side, before the whole answer was written. */
+	/** True if either side closed the connection before the whole response was written. */
 	gone: boolean;
 }
 
-/** Whether a request only asks whether its sender may notify; known before its body is read. */
+/** Whether a request only checks the permission to notify. This needs only its headers. */
 export const isProbe = ({ headers }: Call): boolean =>
 	headers['user-agent'] === 'hostmonitor-check';
 
-/** Begins the record of a request. */
+/** Creates the record of a request that has just arrived. */
 export function recordCall({ method = '', url = '', headers }: IncomingMessage, at: number): Call {
 	return { method, target: url, headers, at, body: null, status: null, gone: false };
 }
 
-/** The text of a request's body, or null if the client went away before its end. */
+/** Returns the request's body, or null if the client disconnected before its end. */
 export async function readBody(request: IncomingMessage): Promise<string | null> {
 	const chunks: Buffer[] = [];
 	try {
@@ -143,8 +161,8 @@ export async function readBody(request: IncomingMessage): Promise<string | null>
 	return Buffer.concat(chunks).toString('utf8');
 }
 
-/** A body as the record shows it. */
-export function shownBody(text: string): unknown {
+/** Returns the parsed JSON, or the text itself if it is not JSON. */
+export function jsonOrText(text: string): unknown {
 	try {
 		return JSON.parse(text);
 	} catch {
@@ -152,29 +170,32 @@ export function shownBody(text: string): unknown {
 	}
 }
 
-/** What the probe finds, as soon as it finds anything true; asked again after every event. */
+/**
+ * Calls `find` now and after every event. Resolves with its first result that is not false, null or
+ * undefined.
+ */
 export function waitFor<Found>(
 	events: EventEmitter,
-	probe: () => Found | false | null | undefined,
+	find: () => Found | false | null | undefined,
 	timeoutMs: number,
 ): Promise<Found> {
 	const names = ['notification', 'host', 'call', 'fault', 'answer', 'gone'] as const;
 	return new Promise((resolve, reject) => {
 		const stop = (): void => {
 			clearTimeout(timer);
-			for (const name of names) events.off(name, ask);
+			for (const name of names) events.off(name, check);
 		};
-		const ask = (): void => {
-			const found = probe();
+		const check = (): void => {
+			const found = find();
 			if (found === false || found === null || found === undefined) return;
 			stop();
 			resolve(found);
 		};
 		const timer = setTimeout(() => {
 			stop();
-			reject(new Error(`nothing came in ${timeoutMs} ms: ${probe}`));
+			reject(new Error(`nothing came in ${timeoutMs} ms: ${find}`));
 		}, timeoutMs);
-		for (const name of names) events.on(name, ask);
-		ask();
+		for (const name of names) events.on(name, check);
+		check();
 	});
 }

@@ -1,10 +1,13 @@
-/** How Masakari's rows look in an answer. */
+/** Formats the rows of the embedded Masakari as the JSON objects of its API. */
 
 import type { Flavour, Host, NotificationRow, Segment, Status } from './state.ts';
 
-/** A time as Masakari writes it: naive, UTC, six digits, its own stamps in whole seconds. */
+/**
+ * Formats a time as Masakari does: UTC without a zone, with six decimals. Its own timestamps are
+ * whole seconds.
+ */
 const naiveTime = (ms: number): string => new Date(ms).toISOString().replace('Z', '000');
-const stamp = (ms: number): string => naiveTime(Math.floor(ms / 1000) * 1000);
+const timestamp = (ms: number): string => naiveTime(Math.floor(ms / 1000) * 1000);
 
 export const segmentFields = ({ id, uuid, name, enabled }: Segment) => ({
 	id,
@@ -26,7 +29,7 @@ export const hostFields = ({ id, uuid, name, segment, onMaintenance }: Host) => 
 	on_maintenance: onMaintenance,
 });
 
-/** A notification names its host by uuid only. */
+/** A notification identifies its host only by uuid. */
 export const notificationFields = (row: NotificationRow, { release }: Flavour) => ({
 	id: row.id,
 	notification_uuid: row.uuid,
@@ -35,8 +38,8 @@ export const notificationFields = (row: NotificationRow, { release }: Flavour) =
 	type: row.type,
 	payload: row.payload,
 	status: row.status,
-	created_at: stamp(row.createdAt),
-	updated_at: row.updatedAt === null ? null : stamp(row.updatedAt),
+	created_at: timestamp(row.createdAt),
+	updated_at: row.updatedAt === null ? null : timestamp(row.updatedAt),
 	deleted_at: null,
 	deleted: false,
 	...(release === 22 && { failover_segment_uuid: row.host.segment.uuid, message: null }),
@@ -49,7 +52,7 @@ const vmoveStatuses: Readonly<Partial<Record<Status, string>>> = {
 	finished: 'succeeded',
 };
 
-/** What becomes of each VM of a host while it is recovered. */
+/** Returns the VM moves (`vmoves`) of a recovery, one for each VM of the host. */
 export function vmoveFields(row: NotificationRow, vms: readonly string[]): readonly object[] {
 	const status = vmoveStatuses[row.status];
 	if (status === undefined || row.payload['event'] !== 'STOPPED') return [];
@@ -61,8 +64,8 @@ export function vmoveFields(row: NotificationRow, vms: readonly string[]): reado
 		instance_name: name,
 		source_host: row.host.name,
 		dest_host: status === 'succeeded' ? 'elsewhere' : null,
-		start_time: stamp(row.createdAt),
-		end_time: status === 'ongoing' ? null : stamp(row.updatedAt ?? row.createdAt),
+		start_time: timestamp(row.createdAt),
+		end_time: status === 'ongoing' ? null : timestamp(row.updatedAt ?? row.createdAt),
 		type: 'evacuation',
 		status,
 		message: null,

@@ -1,11 +1,14 @@
-/** Takes one HTTP request through record, misbehaviour, admission and resource to its answer. */
+/**
+ * The HTTP server of the embedded Masakari. It records each request, applies faults, authenticates
+ * the caller, and routes the request to its handler.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Answer, faultAnswer, jsonAnswer, pageAnswer, unexpectedAnswer } from './answers.ts';
 import type { Engine } from './engine.ts';
-import { type Call, type Faults, openFaults, readBody, recordCall, shownBody } from './faults.ts';
+import { type Call, type Faults, jsonOrText, openFaults, readBody, recordCall } from './faults.ts';
 import { hostFields, notificationFields, segmentFields, vmoveFields } from './fields.ts';
 import {
 	addHost,
@@ -13,26 +16,29 @@ import {
 	addSegment,
 	conflictOf,
 	type Flavour,
-	filtered,
+	filterNotifications,
 	isUnderRecovery,
-	page,
+	type NotificationBody,
 	parseTime,
-	type Sent,
 	type State,
+	selectPage,
 	setMaintenance,
 } from './state.ts';
 
-/** Who a request comes from. */
+/** The authenticated sender of a request. */
 export interface Caller {
 	readonly project: string;
-	/** Rules of Masakari's policy that speak against it, e.g. `notifications:create`; default: none. */
+	/** The policy rules that deny this caller, such as `notifications:create`. Default: none. */
 	readonly forbidden?: readonly string[];
 }
 
-/** Who a request comes from, or the answer it gets instead; the place for Keystone's tokens. */
+/**
+ * Stands in for Keystone's token check. Returns the caller, or the response that rejects the
+ * request.
+ */
 export type Authenticate = (request: IncomingMessage) => Caller | Answer | Promise<Caller | Answer>;
 
-/** What the resources work on. */
+/** What the route handlers work on. */
 interface Backend {
 	readonly state: State;
 	readonly engine: Engine;
@@ -46,7 +52,7 @@ interface ApiServer {
 	readonly calls: readonly Call[];
 }
 
-/** Serves a backend; `dateOf` is what the `Date` header says. */
+/** Creates the server of a backend. `dateOf` returns the time for the `Date` header. */
 export function openServer(
 	backend: Backend,
 	dateOf: () => number,
@@ -83,7 +89,7 @@ export function openServer(
 		if (!(await faults.pass('arrival', call, response))) return;
 		const body = await readBody(request);
 		if (body === null) return;
-		call.body = shownBody(body);
+		call.body = jsonOrText(body);
 		state.events.emit('call', call);
 		if (!(await faults.pass('before', call, response))) return;
 		const caller = await authenticate(request);
@@ -100,19 +106,22 @@ export function openServer(
 }
 
 /** A request for a known URL in a supported microversion. */
-interface Asked extends Backend {
+interface RoutedRequest extends Backend {
 	readonly query: URLSearchParams;
 	readonly version: string;
 	readonly body: unknown;
-	/** The ids in the path, empty where it has none. */
+	/** The ids in the path, or empty strings if it has none. */
 	readonly id: string;
 	readonly hostId: string;
-	readonly forbids: (rule: string) => Answer | null;
+	readonly policyRefusal: (rule: string) => Answer | null;
 }
 
-type Handler = (asked: Asked) => Answer | Promise<Answer>;
+type Handler = (request: RoutedRequest) => Answer | Promise<Answer>;
 
-/** By method and path: the rule that the caller needs, and the answer. A POST asks for its rule itself. */
+/**
+ * Method, path, required policy rule, and handler. The POST of a notification checks its rule
+ * itself, after the schema.
+ */
 const routes: readonly (readonly [string, RegExp, string, Handler])[] = [
 	['POST', /^notifications$/, '', createNotification],
 	['GET', /^notifications$/, 'notifications:index', listNotifications],
@@ -125,7 +134,7 @@ const routes: readonly (readonly [string, RegExp, string, Handler])[] = [
 	['PUT', /^segments\/([^/]+)\/hosts\/([^/]+)$/, 'os-hosts:update', putHost],
 ];
 
-/** Answers one request; rows are made and changed at once, before anything is sent. */
+/** Handles one request. Rows are created and changed here, before any response is sent. */
 async function route(
 	backend: Backend,
 	{ method, url = '', headers }: IncomingMessage,
@@ -134,21 +143,24 @@ async function route(
 ): Promise<Answer> {
 	const { pathname, searchParams: query } = new URL(url, 'http://localhost');
 	const path = pathname.replace(`/v1/${project}/`, '/v1/').replace(/^\/v1\//, '');
-	const forbids = (rule: string) =>
+	const policyRefusal = (rule: string) =>
 		forbidden.includes(rule)
 			? faultAnswer(403, `Policy doesn't allow os_masakari_api:${rule} to be performed.`)
 			: null;
-	const versions = backend.flavour.release === 22 ? '0123' : '012';
+	const minorVersions = backend.flavour.release === 22 ? '0123' : '012';
 	const [, version = '1.0'] =
 		/instance-ha ([\d.]+)/.exec(`${headers['openstack-api-version']}`) ?? [];
-	for (const [wanted, pattern, rule, handler] of routes) {
-		const match = wanted === method ? pattern.exec(path) : null;
+	for (const [routeMethod, pattern, rule, handler] of routes) {
+		const match = routeMethod === method ? pattern.exec(path) : null;
 		if (match === null) continue;
-		if (!new RegExp(`^1\\.[${versions}]$`).test(version)) {
+		if (!new RegExp(`^1\\.[${minorVersions}]$`).test(version)) {
 			return faultAnswer(406, `Version ${version} is not supported by the API.`);
 		}
 		const [, id = '', hostId = ''] = match;
-		return forbids(rule) ?? handler({ ...backend, query, version, body, id, hostId, forbids });
+		return (
+			policyRefusal(rule) ??
+			handler({ ...backend, query, version, body, id, hostId, policyRefusal })
+		);
 	}
 	return pageAnswer(404, 'The resource could not be found.', headers.accept);
 }
@@ -156,13 +168,16 @@ async function route(
 const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
 	typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** Whether an object has exactly these keys, and texts of these patterns under them. */
-function fits(value: unknown, keys: Readonly<Record<string, RegExp>>): boolean {
+/**
+ * Whether `value` is an object with no other keys than these, and whose values match their
+ * patterns. A missing value counts as empty.
+ */
+function matchesSchema(value: unknown, keys: Readonly<Record<string, RegExp>>): boolean {
 	if (!isRecord(value) || Object.keys(value).some((key) => !(key in keys))) return false;
 	return Object.entries(keys).every(([key, pattern]) => pattern.test(String(value[key] ?? '')));
 }
 
-const shape = {
+const notificationShape = {
 	type: /^(COMPUTE_HOST|VM|PROCESS)$/,
 	hostname: /^[\w.-]{1,255}$/,
 	generated_time: /^\d{4}-/,
@@ -174,16 +189,26 @@ const payloadShape = {
 	host_status: /^(NORMAL|UNKNOWN|)$/,
 };
 
-const isSent = (value: unknown): value is Sent =>
-	fits(value, shape) && isRecord(value) && parseTime(String(value['generated_time'])) !== null;
+const isNotification = (value: unknown): value is NotificationBody =>
+	matchesSchema(value, notificationShape) &&
+	isRecord(value) &&
+	parseTime(String(value['generated_time'])) !== null;
 
-/** Accepts a notification, unless its shape, the policy, its payload, its host or an earlier one stands against it. */
-async function createNotification({ state, flavour, body, forbids }: Asked): Promise<Answer> {
+/**
+ * Accepts a notification if it passes these checks, in order: schema, policy, payload, host,
+ * conflicts.
+ */
+async function createNotification({
+	state,
+	flavour,
+	body,
+	policyRefusal,
+}: RoutedRequest): Promise<Answer> {
 	const sent = isRecord(body) ? body['notification'] : null;
-	if (!isSent(sent)) return faultAnswer(400, 'Not a notification.');
-	const forbidden = forbids('notifications:create');
-	if (forbidden !== null) return forbidden;
-	if (!fits(sent.payload, payloadShape)) return faultAnswer(400, 'Not a payload.');
+	if (!isNotification(sent)) return faultAnswer(400, 'Not a notification.');
+	const refusal = policyRefusal('notifications:create');
+	if (refusal !== null) return refusal;
+	if (!matchesSchema(sent.payload, payloadShape)) return faultAnswer(400, 'Not a payload.');
 	if (flavour.postDelayMs) await sleep(flavour.postDelayMs);
 	const host = state.hosts.find(({ name }) => name === sent.hostname);
 	if (!host) return faultAnswer(400, `Host with name ${sent.hostname} could not be found.`);
@@ -193,29 +218,29 @@ async function createNotification({ state, flavour, body, forbids }: Asked): Pro
 	return jsonAnswer(202, { notification: notificationFields(row, flavour) });
 }
 
-/** One page of rows under their name, or a 400. */
+/** Returns one page of rows under the key `name`, or a 400. */
 function listAnswer<Row extends { readonly id: number }>(
 	name: string,
 	rows: readonly Row[] | string,
 	query: URLSearchParams,
 	fieldsOf: (row: Row) => object,
 ): Answer {
-	const found = typeof rows === 'string' ? rows : page(rows, query);
+	const found = typeof rows === 'string' ? rows : selectPage(rows, query);
 	if (typeof found === 'string') return faultAnswer(400, found);
 	return jsonAnswer(200, { [name]: found.map(fieldsOf) });
 }
 
-function listNotifications({ state, query, flavour }: Asked): Answer {
-	const rows = filtered(state.notifications, query);
+function listNotifications({ state, query, flavour }: RoutedRequest): Answer {
+	const rows = filterNotifications(state.notifications, query);
 	return listAnswer('notifications', rows, query, (row) => notificationFields(row, flavour));
 }
 
-/** How long the API asks an engine that is away. */
+/** How long the API waits for an engine that is down. */
 const rpcTimeoutMs = 60_000;
 
-/** From 1.1 on the engine is asked for details, and must be there. */
-async function showNotification(asked: Asked): Promise<Answer> {
-	const { state, id, version, engine, flavour } = asked;
+/** From microversion 1.1 on, the API gets details from the engine, and fails if that is down. */
+async function showNotification(request: RoutedRequest): Promise<Answer> {
+	const { state, id, version, engine, flavour } = request;
 	const row = state.notifications.find(({ uuid }) => uuid === id);
 	if (row === undefined) return faultAnswer(404, `No notification with id ${id}.`);
 	const notification = notificationFields(row, flavour);
@@ -227,8 +252,8 @@ async function showNotification(asked: Asked): Promise<Answer> {
 	return unexpectedAnswer('oslo_messaging.exceptions.MessagingTimeout');
 }
 
-/** What became of each VM, from microversion 1.3 on. */
-function listVmoves({ state, id, version, flavour }: Asked): Answer {
+/** Lists the moves of a recovery's VMs. Needs microversion 1.3. */
+function listVmoves({ state, id, version, flavour }: RoutedRequest): Answer {
 	const row = state.notifications.find(({ uuid }) => uuid === id);
 	if (version !== '1.3' || row === undefined) {
 		return faultAnswer(404, `No notification with id ${id}.`);
@@ -236,30 +261,31 @@ function listVmoves({ state, id, version, flavour }: Asked): Answer {
 	return jsonAnswer(200, { vmoves: vmoveFields(row, flavour.vms?.[row.host.name] ?? []) });
 }
 
-function listSegments({ state, query }: Asked): Answer {
+function listSegments({ state, query }: RoutedRequest): Answer {
 	return listAnswer('segments', state.segments, query, segmentFields);
 }
 
 const segmentShape = { name: /./, recovery_method: /^auto$/, service_type: /./ };
 const hostShape = { name: /^[\w.-]{1,255}$/, type: /./, control_attributes: /./ };
 
-function createSegment({ state, body }: Asked): Answer {
+function createSegment({ state, body }: RoutedRequest): Answer {
 	const sent = isRecord(body) ? body['segment'] : null;
-	if (!fits(sent, segmentShape) || !isRecord(sent)) return faultAnswer(400, 'Not a segment.');
+	if (!matchesSchema(sent, segmentShape) || !isRecord(sent))
+		return faultAnswer(400, 'Not a segment.');
 	return jsonAnswer(201, { segment: segmentFields(addSegment(state, String(sent['name']))) });
 }
 
-/** Masakari also asks Nova whether there is such a host. */
-function createHost({ state, body, id }: Asked): Answer {
+/** The real Masakari also checks that Nova has such a host. */
+function createHost({ state, body, id }: RoutedRequest): Answer {
 	const segment = state.segments.find(({ uuid }) => uuid === id);
 	if (segment === undefined) return faultAnswer(404, `No failover segment with id ${id}.`);
 	const sent = isRecord(body) ? body['host'] : null;
-	if (!fits(sent, hostShape) || !isRecord(sent)) return faultAnswer(400, 'Not a host.');
+	if (!matchesSchema(sent, hostShape) || !isRecord(sent)) return faultAnswer(400, 'Not a host.');
 	return jsonAnswer(201, { host: hostFields(addHost(state, segment, String(sent['name']))) });
 }
 
-/** The hosts of a segment; `name` is no filter. */
-function listHosts({ state, query, id }: Asked): Answer {
+/** Lists the hosts of a segment. As in Masakari, `name` is not a filter. */
+function listHosts({ state, query, id }: RoutedRequest): Answer {
 	if (!state.segments.some(({ uuid }) => uuid === id)) {
 		return faultAnswer(404, `No failover segment with id ${id}.`);
 	}
@@ -267,10 +293,12 @@ function listHosts({ state, query, id }: Asked): Answer {
 	return listAnswer('hosts', hosts, query, hostFields);
 }
 
-/** Takes a host off maintenance, or puts it there; refused while any host of its segment is being recovered. */
-function putHost({ state, body, id, hostId }: Asked): Answer {
+/**
+ * Sets or clears a host's maintenance. Refused while any host of its segment is being recovered.
+ */
+function putHost({ state, body, id, hostId }: RoutedRequest): Answer {
 	const change = isRecord(body) ? body['host'] : null;
-	if (!fits(change, { on_maintenance: /^(true|false)$/i }) || !isRecord(change)) {
+	if (!matchesSchema(change, { on_maintenance: /^(true|false)$/i }) || !isRecord(change)) {
 		return faultAnswer(400, 'Not a change of a host.');
 	}
 	const host = state.hosts.find(({ uuid, segment }) => uuid === hostId && segment.uuid === id);

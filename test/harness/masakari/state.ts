@@ -1,30 +1,35 @@
-/** The rows of one embedded Masakari, and its rules over them: what it refuses, and what it lists. */
+/** The data of the embedded Masakari, and its rules for conflicts, filters and paging. */
 
 import { randomUUID } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import type { Call } from './faults.ts';
 
-/** Which Masakari it is like. */
+/** Which release and deployment of Masakari to imitate. */
 export interface Flavour {
-	/** 22 has more fields and microversion 1.3, with what became of each VM. Default: 14. */
+	/**
+	 * Release 22 has more fields, and microversion 1.3, which lists the moves of VMs. Default: 14.
+	 */
 	readonly release?: 14 | 22;
-	/** Behind uWSGI its answers have no `Date`. */
+	/** Omits the `Date` header, like Masakari behind uWSGI. */
 	readonly withoutDate?: boolean;
-	/** How long each POST waits before its host is looked up: 22 waits up to 5000 ms. Default: 0. */
+	/**
+	 * How long each POST waits before its host is looked up. The real release 22 waits up to 5000 ms.
+	 * Default: 0.
+	 */
 	readonly postDelayMs?: number;
-	/** VMs by host. */
+	/** The names of the VMs, by host. */
 	readonly vms?: Readonly<Record<string, readonly string[]>>;
 }
 
-/** A segment to begin with. */
+/** A segment that exists from the start. */
 export interface SegmentSpec {
 	readonly name: string;
-	/** Default: yes. */
+	/** Default: true. */
 	readonly enabled?: boolean;
 	readonly hosts: readonly (string | { readonly name: string; readonly onMaintenance: boolean })[];
 }
 
-/** The states of a notification; `error` is not final. */
+/** The statuses of a notification. `error` is not final. */
 export type Status = 'new' | 'running' | 'error' | 'failed' | 'ignored' | 'finished';
 
 /** A failover segment. */
@@ -35,7 +40,7 @@ export interface Segment {
 	enabled: boolean;
 }
 
-/** A host of one segment; its name is compared with case. */
+/** A host of one segment. Its name is case-sensitive. */
 export interface Host {
 	readonly id: number;
 	readonly uuid: string;
@@ -44,7 +49,7 @@ export interface Host {
 	onMaintenance: boolean;
 }
 
-/** A notification; all times are ms since the epoch. */
+/** A stored notification. All times are ms since the epoch. */
 export interface NotificationRow {
 	readonly id: number;
 	readonly uuid: string;
@@ -57,31 +62,31 @@ export interface NotificationRow {
 	updatedAt: number | null;
 }
 
-/** Everything that one embedded Masakari knows. */
+/** All data of one embedded Masakari. */
 export interface State {
 	readonly now: () => number;
 	readonly segments: Segment[];
 	readonly hosts: Host[];
 	readonly notifications: NotificationRow[];
-	/** Carries what `Events` says. */
+	/** Emits the events that `Events` lists. */
 	readonly events: EventEmitter;
 }
 
-/** What can be listened for: rows made or changed, and requests as they go through. */
+/** The events for a row that is created or changed, and for each step of a request. */
 export interface Events {
 	notification: [NotificationRow];
 	host: [Host];
-	/** A request has been read to its end. */
+	/** A request has been read completely. */
 	call: [Call];
-	/** A request has met a misbehaviour. */
+	/** A fault has been applied to a request. */
 	fault: [Call];
 	/** A request has been answered. */
 	answer: [Call];
-	/** A connection ended before the whole answer was written. */
+	/** A connection ended before the whole response was written. */
 	gone: [Call];
 }
 
-/** Begins with the given segments and no notification; all times come from `now`. */
+/** Creates the given segments, and no notifications. All times come from `now`. */
 export function openState(specs: readonly SegmentSpec[], now: () => number): State {
 	const state = { now, segments: [], hosts: [], notifications: [], events: new EventEmitter() };
 	for (const { name, enabled = true, hosts } of specs) {
@@ -94,14 +99,13 @@ export function openState(specs: readonly SegmentSpec[], now: () => number): Sta
 	return state;
 }
 
-/** Makes an empty segment. */
+/** Adds an empty segment. */
 export function addSegment({ segments }: State, name: string, enabled = true): Segment {
 	const segment = { id: segments.length + 1, uuid: randomUUID(), name, enabled };
 	segments.push(segment);
 	return segment;
 }
 
-/** Puts a host into a segment. */
 export function addHost(
 	{ hosts }: State,
 	segment: Segment,
@@ -113,8 +117,11 @@ export function addHost(
 	return host;
 }
 
-/** The host or segment of exactly this name; a test that names another is wrong. */
-export function named<Row extends { readonly name: string }>(
+/**
+ * Returns the host or segment with exactly this name. Throws otherwise, since that is a bug in the
+ * test.
+ */
+export function findByName<Row extends { readonly name: string }>(
 	rows: readonly Row[],
 	name: string,
 ): Row {
@@ -124,23 +131,23 @@ export function named<Row extends { readonly name: string }>(
 }
 
 /** A notification as a client sent it. */
-export interface Sent {
+export interface NotificationBody {
 	readonly type: string;
 	readonly hostname: string;
 	readonly generated_time: string;
 	readonly payload: Readonly<Record<string, string>>;
 }
 
-/** Ms since the epoch; null where it is no time. Without a zone it is UTC. */
+/** Returns ms since the epoch, or null if the text is not a time. A time without a zone is UTC. */
 export function parseTime(text: string): number | null {
-	const [, plain, zone = 'Z'] =
+	const [, withoutZone, zone = 'Z'] =
 		/^(\d{4}-\d\d-\d\dT[\d:.]{8,15})(Z|[+-]\d\d:\d\d)?$/.exec(text) ?? [];
-	const at = Date.parse(`${plain}${zone}`);
+	const at = Date.parse(`${withoutZone}${zone}`);
 	return Number.isNaN(at) ? null : at;
 }
 
-/** Makes a `new` row of what was accepted. */
-export function addNotification(state: State, sent: Sent, host: Host): NotificationRow {
+/** Stores an accepted notification with the status `new`. */
+export function addNotification(state: State, sent: NotificationBody, host: Host): NotificationRow {
 	const row: NotificationRow = {
 		id: state.notifications.length + 1,
 		uuid: randomUUID(),
@@ -170,21 +177,28 @@ export function setMaintenance(state: State, host: Host, isOn: boolean): void {
 	state.events.emit('host', host);
 }
 
-/** A row is a duplicate of one that was generated this long before it, or any time after. */
+/**
+ * A notification is a duplicate of an equal one that was generated at most this long before it, or
+ * at any time after it.
+ */
 const duplicateWindowMs = 180_000;
 
-/** Why a well-formed notification is a 409: maintenance counts before the duplicate, for any event. */
+/**
+ * Returns the message of the 409 for a valid notification, or null if there is no conflict. For
+ * every event, maintenance is checked before duplicates.
+ */
 export function conflictOf(
-	sent: Sent,
+	sent: NotificationBody,
 	host: Host,
 	rows: readonly NotificationRow[],
 ): string | null {
-	const from = `Notification received from host ${sent.hostname} of type`;
+	const messageStart = `Notification received from host ${sent.hostname} of type`;
 	if (host.onMaintenance) {
-		return `${from} '${sent.type}' is ignored as the host is already under maintenance.`;
+		return `${messageStart} '${sent.type}' is ignored as the host is already under maintenance.`;
 	}
 	const since = (parseTime(sent.generated_time) ?? 0) - duplicateWindowMs;
-	const textOf = (payload: Sent['payload']) => JSON.stringify(Object.entries(payload).sort());
+	const textOf = (payload: NotificationBody['payload']) =>
+		JSON.stringify(Object.entries(payload).sort());
 	const isDuplicate = rows.some(
 		(row) =>
 			row.host === host &&
@@ -192,42 +206,51 @@ export function conflictOf(
 			row.generatedAt >= since &&
 			textOf(row.payload) === textOf(sent.payload),
 	);
-	return isDuplicate ? `${from} ${sent.type} is duplicate.` : null;
+	return isDuplicate ? `${messageStart} ${sent.type} is duplicate.` : null;
 }
 
-/** Nobody may change a segment's hosts while a notification of any of them is not at its end. */
+/**
+ * Whether a notification of any host in the segment is not final. Until then none of its hosts may
+ * be changed.
+ */
 export function isUnderRecovery(segment: Segment, rows: readonly NotificationRow[]): boolean {
-	const open = ['new', 'running', 'error'];
-	return rows.some((row) => row.host.segment === segment && open.includes(row.status));
+	const unfinished = ['new', 'running', 'error'];
+	return rows.some((row) => row.host.segment === segment && unfinished.includes(row.status));
 }
 
-/** Notifications that the query asks for, or why it is a 400; unknown filters count for nothing. */
-export function filtered(
+/**
+ * Returns the notifications that match the query, or the message of a 400. Unknown filters are
+ * ignored.
+ */
+export function filterNotifications(
 	rows: readonly NotificationRow[],
 	query: URLSearchParams,
 ): readonly NotificationRow[] | string {
-	const shape = (name: string, value: string) => !query.has(name) || query.get(name) === value;
+	const matches = (name: string, value: string) => !query.has(name) || query.get(name) === value;
 	const sinceText = query.get('generated-since');
 	const since = sinceText === null ? 0 : parseTime(sinceText);
 	if (since === null) return 'Invalid generated-since value';
 	return rows.filter(
 		(row) =>
-			shape('source_host_uuid', row.host.uuid) &&
-			shape('type', row.type) &&
-			shape('status', row.status) &&
+			matches('source_host_uuid', row.host.uuid) &&
+			matches('type', row.type) &&
+			matches('status', row.status) &&
 			row.generatedAt >= since,
 	);
 }
 
-/** The page of a list that `limit` and `marker` ask for, newest first; the marker is an `id`, no uuid. */
-export function page<Row extends { readonly id: number }>(
+/**
+ * Returns the page that `limit` and `marker` select, newest first, or the message of a 400. The
+ * marker is an `id`, not a uuid.
+ */
+export function selectPage<Row extends { readonly id: number }>(
 	rows: readonly Row[],
 	query: URLSearchParams,
 ): readonly Row[] | string {
 	const limit = Number(query.get('limit') ?? 1000);
-	const before = Number(query.get('marker') ?? Number.POSITIVE_INFINITY);
+	const marker = Number(query.get('marker') ?? Number.POSITIVE_INFINITY);
 	if (!Number.isInteger(limit) || limit < 0) return 'Invalid input received: limit';
-	if (Number.isNaN(before)) return 'Marker could not be found.';
-	const newest = rows.filter((row) => row.id < before).sort((a, b) => b.id - a.id);
+	if (Number.isNaN(marker)) return 'Marker could not be found.';
+	const newest = rows.filter((row) => row.id < marker).sort((a, b) => b.id - a.id);
 	return newest.slice(0, Math.min(limit, 1000));
 }

@@ -1,23 +1,27 @@
-/** A controller's journal in a staged night: this machine may have none, or one that is somebody else's. */
+/**
+ * A fake systemd journal for one controller of an on-call exercise. This machine may have no
+ * journal, and a real one must not get these entries.
+ */
 
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 
-/** What was written to it. */
+/** The entries that were written to the journal. */
 export interface Journal {
-	/** As `journalctl` shows it. */
+	/** Returns the entries as `journalctl` shows them. */
 	text(): string;
 	close(): void;
 }
 
-/** Listens on a socket as journald does for a program's output. */
+/** Listens on a Unix socket, like journald's socket for the output of programs. */
 export async function openJournal(host: string, path: string): Promise<Journal> {
 	const lines: string[] = [];
 	const server = createServer({ allowHalfOpen: true }, async (socket) => {
 		const chunks: Buffer[] = [];
 		for await (const chunk of socket) chunks.push(chunk);
 		socket.end();
-		// Seven lines say who writes; each of the others begins with its priority.
+		// The first seven lines are the header that identifies the writer. Each other line begins with
+		// its priority.
 		const written = Buffer.concat(chunks).toString('utf8').trimEnd().split('\n').slice(7);
 		const [, day, month, , time] = new Date().toUTCString().split(/,? /);
 		for (const line of written) {

@@ -1,4 +1,7 @@
-/** The Nova of a staged night: which hosts get VMs, where each VM runs, and its API as far as hostmonitor asks it. */
+/**
+ * The fake Nova of the on-call exercises. It tracks which hosts are enabled and where each VM runs,
+ * and has the part of Nova's API that hostmonitor uses.
+ */
 
 import { randomUUID } from 'node:crypto';
 
@@ -6,7 +9,10 @@ import { randomUUID } from 'node:crypto';
 export interface Server {
 	readonly id: string;
 	readonly name: string;
-	/** Each host that has a copy of it, Nova's own word last. If two of them run, they destroy its disk. */
+	/**
+	 * Every host that has a copy of the VM. Nova shows the last one. Two running copies destroy its
+	 * disk.
+	 */
 	hosts: readonly string[];
 	status: 'ACTIVE' | 'ERROR';
 }
@@ -15,13 +21,13 @@ export interface Server {
 interface Service {
 	readonly id: string;
 	readonly host: string;
-	/** Why it gets no VMs; null if it gets some. */
+	/** The reason why the service is disabled, or null if it is enabled. */
 	disabled: string | null;
 	forcedDown: boolean;
 }
 
-/** A VM that was moved from a dead host, or should have been. */
-interface Move {
+/** An evacuation of one VM, successful or not. */
+interface Evacuation {
 	readonly id: number;
 	readonly server: Server;
 	readonly from: string;
@@ -29,22 +35,25 @@ interface Move {
 	status: 'done' | 'completed' | 'error';
 }
 
-/** What Nova knows, and what it is told. */
+/** The state of the fake Nova, and the operations on it. */
 export interface Nova {
 	readonly servers: readonly Server[];
 	readonly services: readonly Service[];
 	service(host: string): Service;
-	/** Starts a VM on another host, and does not ask whether the first copy still runs. Returns why it cannot, or null. */
+	/**
+	 * Starts a VM on another host, without checking whether the first copy still runs. Returns an
+	 * error message, or null on success.
+	 */
 	evacuate(server: Server): string | null;
-	/** A host's nova-compute has started: it removes what was moved away. */
-	welcome(host: string): void;
-	/** Answers a call of its API; undefined if there is no such path. */
-	answer(method: string, url: URL, body: unknown): object | undefined;
+	/** Removes a host's copies of evacuated VMs, as its nova-compute does when it starts. */
+	removeEvacuatedVms(host: string): void;
+	/** Returns the response body for an API request, or undefined if there is no such path. */
+	handleRequest(method: string, url: URL, body: unknown): object | undefined;
 }
 
-const noHost = 'No valid host was found.';
+const noValidHost = 'No valid host was found.';
 
-/** Begins with one VM on each host. `isAlive` says whether a host has power. */
+/** Starts with one VM on each host. `isAlive` returns whether a host has power. */
 export function createNova(hosts: readonly string[], isAlive: (host: string) => boolean): Nova {
 	const servers = hosts.map((host, i): Server => {
 		return { id: randomUUID(), name: `vm-${i + 1}`, hosts: [host], status: 'ACTIVE' };
@@ -52,25 +61,25 @@ export function createNova(hosts: readonly string[], isAlive: (host: string) => 
 	const services = hosts.map((host): Service => {
 		return { id: randomUUID(), host, disabled: null, forcedDown: false };
 	});
-	const moves: Move[] = [];
+	const evacuations: Evacuation[] = [];
 	const service = (host: string) => {
-		const found = services.find((one) => one.host === host);
+		const found = services.find((candidate) => candidate.host === host);
 		if (!found) throw new Error(`Compute host ${host} could not be found. (HTTP 404)`);
 		return found;
 	};
 
-	const serviceFields = ({ id, host, disabled, forcedDown }: Service) => ({
+	const serviceFields = ({ id, host, disabled: disabledReason, forcedDown }: Service) => ({
 		id,
 		host,
 		binary: 'nova-compute',
-		status: disabled === null ? 'enabled' : 'disabled',
-		disabled_reason: disabled,
+		status: disabledReason === null ? 'enabled' : 'disabled',
+		disabled_reason: disabledReason,
 		state: isAlive(host) && !forcedDown ? 'up' : 'down',
 		forced_down: forcedDown,
 		updated_at: new Date(isAlive(host) ? Date.now() : 0).toISOString().replace('Z', ''),
 	});
 	const serverFields = ({ id, name, status }: Server) => {
-		return { id, name, status, ...(status === 'ERROR' && { fault: { message: noHost } }) };
+		return { id, name, status, ...(status === 'ERROR' && { fault: { message: noValidHost } }) };
 	};
 
 	return {
@@ -80,26 +89,29 @@ export function createNova(hosts: readonly string[], isAlive: (host: string) => 
 		evacuate: (server) => {
 			const from = server.hosts.at(-1) ?? '';
 			const to =
-				services.find(({ host, disabled }) => {
-					return isAlive(host) && disabled === null && !server.hosts.includes(host);
+				services.find(({ host, disabled: disabledReason }) => {
+					return isAlive(host) && disabledReason === null && !server.hosts.includes(host);
 				})?.host ?? null;
 			const status = to ? 'done' : 'error';
-			moves.push({ id: moves.length + 1, server, from, to, status });
+			evacuations.push({ id: evacuations.length + 1, server, from, to, status });
 			server.status = to ? 'ACTIVE' : 'ERROR';
 			if (to) server.hosts = [...server.hosts, to];
-			return to ? null : `${server.name}: ${noHost} (HTTP 400)`;
+			return to ? null : `${server.name}: ${noValidHost} (HTTP 400)`;
 		},
-		welcome: (host) => {
-			for (const move of moves.filter(({ from, status }) => from === host && status === 'done')) {
-				move.status = 'completed';
-				move.server.hosts = move.server.hosts.filter((one) => one !== host);
+		removeEvacuatedVms: (host) => {
+			for (const evacuation of evacuations.filter(
+				({ from, status }) => from === host && status === 'done',
+			)) {
+				evacuation.status = 'completed';
+				evacuation.server.hosts = evacuation.server.hosts.filter((candidate) => candidate !== host);
 			}
 		},
-		answer: (method, { pathname, searchParams }, body) => {
+		handleRequest: (method, { pathname, searchParams }, body) => {
 			const [, path = '', id] = /^\/v2\.1\/([\w-]+)(?:\/([\w-]+))?$/.exec(pathname) ?? [];
-			const wanted = searchParams.get('host') ?? searchParams.get('source_compute');
-			const isWanted = (host: string | undefined) => wanted === null || wanted === host;
-			const found = services.find((one) => one.id === id);
+			const hostFilter = searchParams.get('host') ?? searchParams.get('source_compute');
+			const matchesFilter = (host: string | undefined) =>
+				hostFilter === null || hostFilter === host;
+			const found = services.find((candidate) => candidate.id === id);
 			if (method === 'PUT' && found) {
 				const change = body as { readonly status?: string; readonly forced_down?: boolean };
 				if (change.status === 'enabled') found.disabled = null;
@@ -107,15 +119,15 @@ export function createNova(hosts: readonly string[], isAlive: (host: string) => 
 				return { service: serviceFields(found) };
 			}
 			if (path === 'os-services') {
-				return { services: services.filter(({ host }) => isWanted(host)).map(serviceFields) };
+				return { services: services.filter(({ host }) => matchesFilter(host)).map(serviceFields) };
 			}
 			if (path === 'servers') {
-				const own = servers.filter((server) => isWanted(server.hosts.at(-1)));
-				return { servers: own.map(serverFields) };
+				const matching = servers.filter((server) => matchesFilter(server.hosts.at(-1)));
+				return { servers: matching.map(serverFields) };
 			}
 			if (path !== 'os-migrations') return undefined;
-			const own = moves.filter(({ from }) => isWanted(from));
-			const migrations = own.map(({ id, server, to, status }) => {
+			const matching = evacuations.filter(({ from }) => matchesFilter(from));
+			const migrations = matching.map(({ id, server, to, status }) => {
 				return { id, instance_uuid: server.id, status, dest_compute: to };
 			});
 			return { migrations };

@@ -1,4 +1,7 @@
-/** A small OpenStack for staged nights: a Keystone with one user, Masakari, and a Nova. */
+/**
+ * The fake OpenStack of the on-call exercises: a Keystone with one user, the embedded Masakari, a
+ * fake Nova, and the `openstack` command.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -9,26 +12,29 @@ import { type MasakariApi, startMasakariApi } from '../masakari/api.ts';
 import type { NotificationRow } from '../masakari/state.ts';
 import { createNova, type Nova, type Server } from './fake-nova.ts';
 
-/** The cloud's services, as an administrator sees them. */
-export interface OpenStack {
+/** The running services, and what an administrator can do with them. */
+export interface FakeOpenStack {
 	readonly masakari: MasakariApi;
-	/** Ends in `/v3`. */
+	/** Keystone's URL. Ends in `/v3`. */
 	readonly keystone: string;
 	readonly nova: Nova;
-	/** Gives hostmonitor's user another password, and ends its tokens. */
+	/** Changes the password of hostmonitor's user, and revokes its tokens. */
 	setPassword(password: string): void;
-	/** The `openstack` command: what it prints. `password` is that of hostmonitor's user, null an administrator's. */
+	/**
+	 * Runs the `openstack` command and returns its output. `password` is that of hostmonitor's user,
+	 * or null for an administrator.
+	 */
 	command(argv: readonly string[], password: string | null): string;
 	close(): Promise<void>;
 }
 
 const segment = 'rack-1';
 
-/** What Keystone says of a password that is not, or no longer, right. */
-const expired = 'The password is expired and needs to be changed for user: hostmonitor.';
+/** Keystone's message for a wrong or outdated password. */
+const expiredMessage = 'The password is expired and needs to be changed for user: hostmonitor.';
 
-/** Why Masakari takes a host out of service. */
-export const masakarisReason = 'Masakari detected host failed.';
+/** The reason that Masakari records when it disables a host's nova-compute. */
+export const masakariDisabledReason = 'Masakari detected host failed.';
 
 async function readJson(request: IncomingMessage): Promise<unknown> {
 	const chunks: Buffer[] = [];
@@ -36,12 +42,12 @@ async function readJson(request: IncomingMessage): Promise<unknown> {
 	return JSON.parse(Buffer.concat(chunks).toString('utf8') || 'null');
 }
 
-/** Starts it with one VM on each host. `isAlive` says whether a host has power. */
-export async function startOpenStack(
+/** Starts the services with one VM on each host. `isAlive` returns whether a host has power. */
+export async function startFakeOpenStack(
 	hosts: readonly string[],
 	firstPassword: string,
 	isAlive: (host: string) => boolean,
-): Promise<OpenStack> {
+): Promise<FakeOpenStack> {
 	let password = firstPassword;
 	const tokens = new Set<string>();
 	const hasToken = ({ headers }: IncomingMessage) => tokens.has(String(headers['x-auth-token']));
@@ -55,7 +61,7 @@ export async function startOpenStack(
 	});
 	masakari.on('notification', ({ host, payload, status }) => {
 		if (payload['event'] !== 'STOPPED' || status === 'new') return;
-		nova.service(host.name).disabled ??= masakarisReason;
+		nova.service(host.name).disabled ??= masakariDisabledReason;
 		if (status !== 'finished' && status !== 'error') return;
 		for (const server of nova.servers) if (server.hosts.at(-1) === host.name) nova.evacuate(server);
 	});
@@ -63,7 +69,7 @@ export async function startOpenStack(
 	function issueToken(origin: string, body: unknown, response: ServerResponse): object {
 		if (!JSON.stringify(body).includes(JSON.stringify(password))) {
 			response.statusCode = 401;
-			return { error: { code: 401, message: expired, title: 'Unauthorized' } };
+			return { error: { code: 401, message: expiredMessage, title: 'Unauthorized' } };
 		}
 		const token = randomUUID();
 		tokens.add(token);
@@ -80,7 +86,7 @@ export async function startOpenStack(
 		const times = { issued_at: time(Date.now()), expires_at: time(Date.now() + 3_600_000) };
 		return { token: { ...times, catalog } };
 	}
-	async function answerCall(request: IncomingMessage, response: ServerResponse): Promise<void> {
+	async function handleRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
 		const { method = '', headers } = request;
 		const origin = `http://${headers.host}`;
 		const url = new URL(request.url ?? '', origin);
@@ -94,12 +100,12 @@ export async function startOpenStack(
 				? issueToken(origin, body, response)
 				: !hasToken(request)
 					? refuse(401, 'Unauthorized')
-					: (nova.answer(method, url, body) ?? refuse(404, 'Not Found'));
+					: (nova.handleRequest(method, url, body) ?? refuse(404, 'Not Found'));
 		response.setHeader('Content-Type', 'application/json');
 		response.end(JSON.stringify(answer));
 	}
 	const server = createServer((request, response) => {
-		answerCall(request, response).catch((error: unknown) => response.destroy(error as Error));
+		handleRequest(request, response).catch((error: unknown) => response.destroy(error as Error));
 	});
 	server.listen(0, '127.0.0.1');
 	await once(server, 'listening');
@@ -115,9 +121,10 @@ export async function startOpenStack(
 		nova,
 		setPassword,
 		keystone: `http://127.0.0.1:${port}/v3`,
-		command: (argv, own) => {
-			if (own !== null && own !== password) throw new Error(`${expired} (HTTP 401)`);
-			return answer({ masakari, nova, isAlive, setPassword }, argv);
+		command: (argv, givenPassword) => {
+			if (givenPassword !== null && givenPassword !== password)
+				throw new Error(`${expiredMessage} (HTTP 401)`);
+			return runCommand({ masakari, nova, isAlive, setPassword }, argv);
 		},
 		close: async () => {
 			server.close();
@@ -127,36 +134,39 @@ export async function startOpenStack(
 	};
 }
 
-interface Services extends Pick<OpenStack, 'masakari' | 'nova' | 'setPassword'> {
+interface Services extends Pick<FakeOpenStack, 'masakari' | 'nova' | 'setPassword'> {
 	readonly isAlive: (host: string) => boolean;
 }
 
-/** What `openstack` prints; options may stand anywhere, as there. */
-function answer(services: Services, argv: readonly string[]): string {
+/**
+ * Returns the output of an `openstack` command. As with the real one, options may be anywhere in
+ * the line.
+ */
+function runCommand(services: Services, argv: readonly string[]): string {
 	const line = argv
 		.join(' ')
 		.replace(/--os-compute-api-version \S+ ?/, '')
 		.trimEnd();
-	for (const [, pattern, act] of commands) {
+	for (const [, pattern, handler] of commands) {
 		const match = pattern.exec(line);
-		if (match && !argv.includes('--help')) return act(services, match.groups ?? {});
+		if (match && !argv.includes('--help')) return handler(services, match.groups ?? {});
 	}
-	const known = commands.map(([usage]) => `  openstack ${usage}`).join('\n');
-	throw new Error(`This night's openstack knows only:\n${known}`);
+	const usages = commands.map(([usage]) => `  openstack ${usage}`).join('\n');
+	throw new Error(`This night's openstack knows only:\n${usages}`);
 }
 
-type Act = (services: Services, words: Readonly<Record<string, string>>) => string;
+type CommandHandler = (services: Services, args: Readonly<Record<string, string>>) => string;
 
 function findServer({ nova }: Services, name: string | undefined): Server {
-	const server = nova.servers.find((one) => one.name === name || one.id === name);
+	const server = nova.servers.find((candidate) => candidate.name === name || candidate.id === name);
 	if (!server) throw new Error(`No server with a name or ID of '${name}' exists.`);
 	return server;
 }
 
 const serverRow = ({ id, name, status, hosts }: Server) => [id, name, status, hosts.at(-1) ?? ''];
-const serverHead = ['ID', 'Name', 'Status', 'Host'];
+const serverColumns = ['ID', 'Name', 'Status', 'Host'];
 
-/** One VM as the real command shows it. All VMs of these nights have their disks on volumes. */
+/** Formats one VM as the real command does. All VMs in these exercises boot from volumes. */
 const serverText = ({ id, name, status, hosts }: Server) =>
 	tableText([
 		['OS-EXT-SRV-ATTR:host', hosts.at(-1) ?? ''],
@@ -166,7 +176,7 @@ const serverText = ({ id, name, status, hosts }: Server) =>
 		['status', status],
 	]);
 
-const notificationHead = ['UUID', 'Host', 'Event', 'Status'];
+const notificationColumns = ['UUID', 'Host', 'Event', 'Status'];
 const notificationRow = ({ uuid, host, status, payload }: NotificationRow): string[] => [
 	uuid,
 	host.name,
@@ -174,8 +184,8 @@ const notificationRow = ({ uuid, host, status, payload }: NotificationRow): stri
 	status,
 ];
 
-/** How each is used, by what it is known, and what it does. */
-const commands: readonly (readonly [usage: string, pattern: RegExp, act: Act])[] = [
+/** The supported commands: the usage text, the pattern that recognises it, and its handler. */
+const commands: readonly (readonly [usage: string, pattern: RegExp, handler: CommandHandler])[] = [
 	[
 		'segment list',
 		/^segment list/,
@@ -197,30 +207,31 @@ const commands: readonly (readonly [usage: string, pattern: RegExp, act: Act])[]
 	[
 		'notification list',
 		/^notification list/,
-		({ masakari }) => tableText([notificationHead, ...masakari.notifications.map(notificationRow)]),
+		({ masakari }) =>
+			tableText([notificationColumns, ...masakari.notifications.map(notificationRow)]),
 	],
 	[
 		'notification show UUID',
 		/^notification show (?<uuid>\S+)/,
 		({ masakari }, { uuid }) => {
-			const row = masakari.notifications.find((one) => one.uuid === uuid);
+			const row = masakari.notifications.find((candidate) => candidate.uuid === uuid);
 			if (!row) throw new Error(`No notification with id ${uuid}. (HTTP 404)`);
-			const why = row.status === 'failed' ? 'No valid host was found.' : '';
-			const fields = notificationRow(row).map((text, i) => [notificationHead[i] ?? '', text]);
-			return tableText([...fields, ['Details', why]]);
+			const details = row.status === 'failed' ? 'No valid host was found.' : '';
+			const fields = notificationRow(row).map((text, i) => [notificationColumns[i] ?? '', text]);
+			return tableText([...fields, ['Details', details]]);
 		},
 	],
 	[
 		'compute service list [--long]',
 		/^compute service list(?<long> --long)?/,
 		({ nova, isAlive }, { long }) => {
-			const head = ['Binary', 'Host', 'Status', 'State', ...(long ? ['Disabled Reason'] : [])];
-			const rows = nova.services.map(({ host, disabled }) => [
-				...['nova-compute', host, disabled === null ? 'enabled' : 'disabled'],
+			const columns = ['Binary', 'Host', 'Status', 'State', ...(long ? ['Disabled Reason'] : [])];
+			const rows = nova.services.map(({ host, disabled: disabledReason }) => [
+				...['nova-compute', host, disabledReason === null ? 'enabled' : 'disabled'],
 				isAlive(host) ? 'up' : 'down',
-				...(long ? [disabled ?? ''] : []),
+				...(long ? [disabledReason ?? ''] : []),
 			]);
-			return tableText([head, ...rows]);
+			return tableText([columns, ...rows]);
 		},
 	],
 	[
@@ -235,8 +246,10 @@ const commands: readonly (readonly [usage: string, pattern: RegExp, act: Act])[]
 		'server list --all-projects [--host HOST]',
 		/^server list(.*--host (?<host>\S+))?/,
 		({ nova }, { host }) => {
-			const own = nova.servers.filter(({ hosts }) => host === undefined || hosts.at(-1) === host);
-			return tableText([serverHead, ...own.map(serverRow)]);
+			const matching = nova.servers.filter(
+				({ hosts }) => host === undefined || hosts.at(-1) === host,
+			);
+			return tableText([serverColumns, ...matching.map(serverRow)]);
 		},
 	],
 	[
@@ -249,9 +262,9 @@ const commands: readonly (readonly [usage: string, pattern: RegExp, act: Act])[]
 		/^server evacuate (?<name>[\w-]+)$/,
 		(services, { name }) => {
 			const server = findServer(services, name);
-			const home = server.hosts.at(-1) ?? '';
-			if (services.isAlive(home)) {
-				throw new Error(`Compute service of ${home} is still in use. (HTTP 400)`);
+			const currentHost = server.hosts.at(-1) ?? '';
+			if (services.isAlive(currentHost)) {
+				throw new Error(`Compute service of ${currentHost} is still in use. (HTTP 400)`);
 			}
 			const refusal = services.nova.evacuate(server);
 			if (refusal) throw new Error(refusal);

@@ -1,4 +1,7 @@
-/** Five nights that went wrong, each as the person on call finds it. */
+/**
+ * The five on-call exercises ("nights") of `npm run night`: how each breaks the cloud, and the
+ * alert that the operator gets.
+ */
 
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -6,76 +9,77 @@ import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
 import { linePattern } from '../../../handlers/lib/messages/findings.ts';
 import type { Code } from '../../../handlers/lib/model/finding.ts';
 import { eventually } from '../eventually.ts';
-import { masakarisReason } from './fake-openstack.ts';
+import { masakariDisabledReason } from './fake-openstack.ts';
 import type { Stage } from './testbed.ts';
 
-/** One night. */
+/** One on-call exercise. */
 interface Night {
-	/** The alert that it fires, without `Hostmonitor`. */
+	/** The name of the alert that it fires, without the prefix `Hostmonitor`. */
 	readonly alert: string;
-	/** Breaks a cloud that is well. Resolves when the controllers have noticed. */
-	readonly stage: (stage: Stage) => Promise<void>;
+	/** Breaks a healthy cloud. Resolves when the controllers' checks report the problem. */
+	readonly stage: (testbed: Stage) => Promise<void>;
 }
 
-/** Resolves when a check has this critical finding on each of these controllers. */
-async function untilSaid(
+/** Resolves when the check reports this critical finding on each of these controllers. */
+async function untilCritical(
 	{ cloud, check }: Stage,
 	name: 'pipeline' | 'masakari',
 	code: Code,
 	controllers = cloud.controllers,
 ): Promise<void> {
-	let said: string[] = [];
-	const isSaid = async () => {
-		said = await Promise.all(controllers.map((one) => check(one, name)));
-		return said.every((text) => linePattern(code, 2).test(text));
+	let outputs: string[] = [];
+	const allReportIt = async () => {
+		outputs = await Promise.all(controllers.map((controller) => check(controller, name)));
+		return outputs.every((text) => linePattern(code, 2).test(text));
 	};
-	await eventually(isSaid, { timeoutMs: 180_000, everyMs: 1000 }).catch((cause: unknown) => {
-		throw new Error(`${name} never said ${code}, but:\n${said.join('\n')}`, { cause });
+	await eventually(allReportIt, { timeoutMs: 180_000, everyMs: 1000 }).catch((cause: unknown) => {
+		throw new Error(`${name} never said ${code}, but:\n${outputs.join('\n')}`, { cause });
 	});
 }
 
-/** By what `npm run night` calls them. */
+/** The exercises, by the name that `npm run night` takes. */
 export const nights: Readonly<Record<string, Night>> = {
 	'storage-switch': {
 		alert: 'HostNotRecovered',
-		stage: async (stage) => {
-			stage.setSwitch(false);
-			await untilSaid(stage, 'pipeline', 'held-by-together');
+		stage: async (testbed) => {
+			testbed.setSwitch(false);
+			await untilCritical(testbed, 'pipeline', 'held-by-together');
 		},
 	},
 	'password-expired': {
 		alert: 'NobodyWorks',
-		stage: async (stage) => {
-			stage.openstack.setPassword('summer');
-			await untilSaid(stage, 'masakari', 'masakari-unreadable');
+		stage: async (testbed) => {
+			testbed.openstack.setPassword('summer');
+			await untilCritical(testbed, 'masakari', 'masakari-unreadable');
 		},
 	},
 	'wrong-clock': {
 		alert: 'ClockDrifts',
-		stage: async (stage) => {
-			const last = stage.cloud.controllers.slice(-1);
-			for (const { name } of last) stage.setClock(name, 95);
-			await untilSaid(stage, 'masakari', 'clock-wrong', last);
+		stage: async (testbed) => {
+			const lastController = testbed.cloud.controllers.slice(-1);
+			for (const { name } of lastController) testbed.setClock(name, 95);
+			await untilCritical(testbed, 'masakari', 'clock-wrong', lastController);
 		},
 	},
 	'recovery-refused': {
 		alert: 'RecoveryFailed',
-		stage: async (stage) => {
-			const [first, second, third] = stage.cloud.computes.map(({ name }) => name);
-			const { nova, masakari } = stage.openstack;
-			// Forgotten after an earlier recovery, and disabled on purpose.
-			nova.service(second ?? '').disabled = masakarisReason;
+		stage: async (testbed) => {
+			const [first, second, third] = testbed.cloud.computes.map(({ name }) => name);
+			const { nova, masakari } = testbed.openstack;
+			// The second host was left disabled after an earlier recovery. The third is disabled on
+			// purpose.
+			nova.service(second ?? '').disabled = masakariDisabledReason;
 			nova.service(third ?? '').disabled = 'ann: new disks on Monday, no VMs until then';
 			masakari.setOutcome(first ?? '', 'failed');
-			await stage.cloud.computes[0]?.kill();
-			await untilSaid(stage, 'pipeline', 'recovery-failed');
+			await testbed.cloud.computes[0]?.kill();
+			await untilCritical(testbed, 'pipeline', 'recovery-failed');
 		},
 	},
 	'neighbour-fell': {
 		alert: 'HostNotRecovered',
-		stage: async (stage) => {
-			await Promise.all(stage.rack.map((host) => host.kill()));
-			await untilSaid(stage, 'pipeline', 'held-by-together');
+		stage: async (testbed) => {
+			await Promise.all(testbed.rack.map((host) => host.kill()));
+			await untilCritical(testbed, 'pipeline', 'held-by-together');
 		},
 	},
 };
@@ -93,15 +97,15 @@ interface Alerts {
 
 const runbook = resolve(root, 'checks/README.md');
 
-/** How to open the runbook at the section that a link names. */
-function runbookAt(url: string): string {
+/** Returns the command that opens the runbook at the section in this URL. */
+function runbookCommand(url: string): string {
 	const anchor = url.split('#')[1];
 	const lines = readFileSync(runbook, 'utf8').split('\n');
-	const at = lines.findIndex((line) => line.startsWith('#') && anchorOf(line) === anchor);
-	return `less +${at + 1} ${runbook}`;
+	const headingIndex = lines.findIndex((line) => line.startsWith('#') && anchorOf(line) === anchor);
+	return `less +${headingIndex + 1} ${runbook}`;
 }
 
-/** By what a heading is linked. */
+/** Returns the anchor of a Markdown heading. */
 export const anchorOf = (heading: string): string =>
 	heading
 		.replace(/^#+ /, '')
@@ -109,15 +113,18 @@ export const anchorOf = (heading: string): string =>
 		.replace(/[^\w\s-]/g, '')
 		.replace(/\s/g, '-');
 
-/** What a pager says of an alert about this host: its own words, and how to open the runbook where it links to. */
+/**
+ * Returns the pager's text for an alert about this host: its summary, its description, and the
+ * command that opens the runbook.
+ */
 export function pagerText(alert: string, host: string): string {
 	const file = resolve(root, 'consul.d/monitoring/alerts.yaml');
 	const { value } = parseYaml(file, readFileSync(file, 'utf8'));
 	const rules = (value as Alerts).groups.flatMap((group) => group.rules);
-	const rule = rules.find((one) => one.alert === `Hostmonitor${alert}`);
+	const rule = rules.find((candidate) => candidate.alert === `Hostmonitor${alert}`);
 	if (!rule?.annotations) throw new Error(`${file} has no alert ${alert}`);
 	const { summary, description, runbook_url: url = '' } = rule.annotations;
-	return [summary, description, runbookAt(url)]
+	return [summary, description, runbookCommand(url)]
 		.join('\n')
 		.replaceAll('{{ $labels.host }}', host)
 		.replace(/{{ printf .*?}}/, '95')

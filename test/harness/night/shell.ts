@@ -1,4 +1,7 @@
-/** What somebody can type in a staged night, as on the first controller. */
+/**
+ * The commands that an operator can type in an on-call exercise, as if logged in to the first
+ * controller.
+ */
 
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -9,22 +12,25 @@ import { consulBinary } from '../consul/agent.ts';
 import type { Host } from '../consul/cloud.ts';
 import { binOf, filesOf, isAlive, passwordOf, type Stage } from './testbed.ts';
 
-/** The rack's storage switch, as `ssh` knows it. */
+/** The ssh host name of the rack's storage switch. */
 export const switchName = 'storage-switch';
 
-/** A shell's environment. */
+/** The environment for the operator's shell, and the server behind its fake commands. */
 export interface Shell {
 	readonly env: Readonly<Record<string, string>>;
 	close(): Promise<void>;
 }
 
-/** Commands that stand for the machines around hostmonitor: it and Consul are real. */
-const standIns = ['openstack', 'chronyc', 'ipmitool', 'systemctl', 'journalctl', 'remote'];
+/** The commands that are faked. hostmonitor and Consul are real. */
+const fakeCommands = ['openstack', 'chronyc', 'ipmitool', 'systemctl', 'journalctl', 'remote'];
 
 const dist = resolve(import.meta.dirname, '../../../dist');
 
-/** A stand-in: asks for a password as the real command does, unseen, and has this process answer the rest. */
-const standIn = (name: string, port: number | undefined) => `#!${process.execPath}
+/**
+ * Returns the script of a fake command. It prompts for a password without echo, like the real
+ * command, and forwards its arguments to this process.
+ */
+const fakeCommandScript = (name: string, port: number | undefined) => `#!${process.execPath}
 const argv = process.argv.slice(2);
 const at = argv.indexOf('--os-cloud');
 const cloud = at < 0 ? process.env.OS_CLOUD ?? '' : argv.splice(at, 2)[1];
@@ -51,8 +57,11 @@ fetch('http://127.0.0.1:${port}', { method: 'POST', body }).then(async (answer) 
 });
 `;
 
-/** Consul listens on sockets where `render` wrote its configuration, and here on addresses. */
-const consul = () => `#!/bin/sh
+/**
+ * A wrapper for `consul` that maps the Unix sockets of a rendered configuration to the TCP
+ * addresses that the agents use here.
+ */
+const consulScript = () => `#!/bin/sh
 case $CONSUL_HTTP_ADDR in unix:///run/consul/*.sock)
 	network=\${CONSUL_HTTP_ADDR#unix:///run/consul/}
 	eval "export CONSUL_HTTP_ADDR=\\$AGENT_\${network%.sock}"
@@ -61,7 +70,7 @@ esac
 exec '${consulBinary()}' "$@"
 `;
 
-const ssh = ({ dir }: Stage['cloud']) => `#!/bin/sh
+const sshScript = ({ dir }: Stage['cloud']) => `#!/bin/sh
 host=\${1#*@}
 shift
 cd "${dir}/$host" 2>/dev/null && [ -e environment ] || exec remote "$host" "$@"
@@ -70,17 +79,17 @@ cd "${dir}/$host" 2>/dev/null && [ -e environment ] || exec remote "$host" "$@"
 exec sh -c "$*"
 `;
 
-/** Makes a directory of commands, and answers them until it is closed. */
-export async function openShell(stage: Stage): Promise<Shell> {
-	const { cloud } = stage;
+/** Creates a directory with the commands, and serves the fake ones until the shell is closed. */
+export async function openShell(testbed: Stage): Promise<Shell> {
+	const { cloud } = testbed;
 	const server = createServer(async (request, response) => {
 		const chunks: Buffer[] = [];
 		for await (const chunk of request) chunks.push(chunk);
 		const [host = '', cloudName, ...argv] = JSON.parse(
 			Buffer.concat(chunks).toString(),
 		) as string[];
-		const answered = act(stage, host, argv, cloudName === 'monitor');
-		await answered.then(
+		const result = runFakeCommand(testbed, host, argv, cloudName === 'monitor');
+		await result.then(
 			(text) => response.end(text),
 			(error: Error) => response.writeHead(400).end(error.message),
 		);
@@ -96,8 +105,8 @@ export async function openShell(stage: Stage): Promise<Shell> {
 exec "${cloud.dir}/$NIGHT_HOST/node" '${dist}/scripts/hostmonitor.js' "$@"
 `;
 	const scripts = {
-		...Object.fromEntries(standIns.map((name) => [name, standIn(name, port)])),
-		...{ consul: consul(), ssh: ssh(cloud), hostmonitor },
+		...Object.fromEntries(fakeCommands.map((name) => [name, fakeCommandScript(name, port)])),
+		...{ consul: consulScript(), ssh: sshScript(cloud), hostmonitor },
 	};
 	for (const [name, text] of Object.entries(scripts)) {
 		writeFileSync(join(bin, name), text, { mode: 0o755 });
@@ -112,65 +121,69 @@ exec "${cloud.dir}/$NIGHT_HOST/node" '${dist}/scripts/hostmonitor.js' "$@"
 	};
 }
 
-/** Does what a stand-in was asked for on this host. What it cannot do is an error, as of the command itself. */
-async function act(
-	stage: Stage,
-	name: string,
+/**
+ * Runs a fake command on a host, and returns its output. A thrown error becomes the command's error
+ * message.
+ */
+async function runFakeCommand(
+	testbed: Stage,
+	hostName: string,
 	[command = '', ...argv]: readonly string[],
 	isMonitor: boolean,
 ): Promise<string> {
-	const { cloud, openstack } = stage;
-	if (command === 'remote') return await remote(stage, argv);
+	const { cloud, openstack } = testbed;
+	if (command === 'remote') return await runRemote(testbed, argv);
 	if (command === 'openstack') {
-		return openstack.command(argv, isMonitor ? passwordOf(cloud.host(name)) : null);
+		return openstack.command(argv, isMonitor ? passwordOf(cloud.host(hostName)) : null);
 	}
-	if (command === 'ipmitool') return await power(stage, argv.join(' '));
+	if (command === 'ipmitool') return await ipmitool(testbed, argv.join(' '));
 	if (command === 'chronyc') {
-		if (argv[0] === 'makestep') stage.setClock(name, 0);
+		if (argv[0] === 'makestep') testbed.setClock(hostName, 0);
 		else if (argv[0] !== 'tracking') throw new Error('Unrecognized command');
-		const seconds = stage.clockOf(name);
-		const way = seconds < 0 ? 'slow' : 'fast';
+		const seconds = testbed.clockOf(hostName);
+		const direction = seconds < 0 ? 'slow' : 'fast';
 		return argv[0] === 'makestep'
 			? '200 OK'
-			: `System time     : ${Math.abs(seconds)}.000 seconds ${way} of NTP time`;
+			: `System time     : ${Math.abs(seconds)}.000 seconds ${direction} of NTP time`;
 	}
-	if (command === 'systemctl') return await systemctl(stage, cloud.host(name), argv.join(' '));
-	if (command === 'journalctl') return stage.journalOf(name);
+	if (command === 'systemctl')
+		return await systemctl(testbed, cloud.host(hostName), argv.join(' '));
+	if (command === 'journalctl') return testbed.journalOf(hostName);
 	if (command === 'virsh') {
-		const running = openstack.nova.servers.filter(({ hosts }) => hosts.includes(name));
+		const running = openstack.nova.servers.filter(({ hosts }) => hosts.includes(hostName));
 		return tableText([['Name', 'State'], ...running.map((vm) => [vm.name, 'running'])], ' ');
 	}
 	if (command === 'uptime') return 'up 41 days';
-	throw new Error(`This night's ${name} knows only: virsh list, systemctl, uptime`);
+	throw new Error(`This night's ${hostName} knows only: virsh list, systemctl, uptime`);
 }
 
-/** A host's BMC is called `HOST-bmc`. */
-async function power(stage: Stage, line: string): Promise<string> {
+/** The fake `ipmitool`. A host's BMC is called `HOST-bmc`. */
+async function ipmitool(testbed: Stage, line: string): Promise<string> {
 	const [, bmc] = /-H (\S+)-bmc\b/.exec(line) ?? [];
 	const [, verb] = /power (status|off|on)$/.exec(line) ?? [];
-	const host = stage.cloud.computes.find(({ name }) => name === bmc);
+	const host = testbed.cloud.computes.find(({ name }) => name === bmc);
 	if (!host || !verb) {
-		const names = stage.cloud.computes.map(({ name }) => `${name}-bmc`).join(', ');
+		const names = testbed.cloud.computes.map(({ name }) => `${name}-bmc`).join(', ');
 		throw new Error(`usage: ipmitool -I lanplus -U USER -a -H BMC power status|off|on (${names})`);
 	}
 	if (verb === 'off' && isAlive(host)) await host.kill();
-	if (verb === 'on' && !isAlive(host)) await stage.powerOn(host);
+	if (verb === 'on' && !isAlive(host)) await testbed.powerOn(host);
 	return verb === 'status'
 		? `Chassis Power is ${isAlive(host) ? 'on' : 'off'}`
 		: `Chassis Power Control: ${verb === 'on' ? 'Up/On' : 'Down/Off'}`;
 }
 
-/** `ssh` to what is no controller. */
-async function remote(stage: Stage, [name = '', ...argv]: readonly string[]): Promise<string> {
-	if (name === switchName) return atSwitch(stage, argv.join(' '));
-	const host = stage.cloud.computes.find((one) => one.name === name);
+/** The fake `ssh` to the switch or a compute host. */
+async function runRemote(testbed: Stage, [name = '', ...argv]: readonly string[]): Promise<string> {
+	if (name === switchName) return runOnSwitch(testbed, argv.join(' '));
+	const host = testbed.cloud.computes.find((compute) => compute.name === name);
 	if (!host) throw new Error(`ssh: Could not resolve hostname ${name}: Name or service not known`);
 	if (!isAlive(host)) throw new Error(`ssh: connect to host ${name} port 22: No route to host`);
-	return await act(stage, name, argv.join(' ').split(' '), false);
+	return await runFakeCommand(testbed, name, argv.join(' ').split(' '), false);
 }
 
-/** The switch answers by its management port, whatever it forwards. */
-function atSwitch({ rack, isSwitchAlive, setSwitch }: Stage, line: string): string {
+/** Runs a command on the switch. Its management port works even when it forwards no traffic. */
+function runOnSwitch({ rack, isSwitchAlive, setSwitch }: Stage, line: string): string {
 	if (/^re(load|boot)/.test(line)) {
 		setSwitch(true);
 		return 'Reloading. All ports are up.';
@@ -180,9 +193,9 @@ function atSwitch({ rack, isSwitchAlive, setSwitch }: Stage, line: string): stri
 	return `${tableText(ports, '')}\ncommands: ssh ${switchName} show, ssh ${switchName} reload`;
 }
 
-async function systemctl(stage: Stage, host: Host, line: string): Promise<string> {
+async function systemctl(testbed: Stage, host: Host, line: string): Promise<string> {
 	if (host.role === 'compute' && line === 'restart nova-compute') {
-		stage.openstack.nova.welcome(host.name);
+		testbed.openstack.nova.removeEvacuatedVms(host.name);
 		return '';
 	}
 	const [, verb, network = ''] = /^(status|restart) '?consul@([\w*]+)'?$/.exec(line) ?? [];
@@ -190,7 +203,7 @@ async function systemctl(stage: Stage, host: Host, line: string): Promise<string
 	if (!verb || agents.length === 0) throw new Error(`Unit ${line} could not be found.`);
 	if (verb === 'restart') {
 		const networks = agents.map((agent) => agent.network);
-		await stage.restartAgents(host, networks);
+		await testbed.restartAgents(host, networks);
 		return '';
 	}
 	const rows = agents.map((agent) => [

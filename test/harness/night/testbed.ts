@@ -1,4 +1,7 @@
-/** Where a staged night plays: real Consul clusters and controllers, and around them a cloud that can be broken. */
+/**
+ * The testbed of the on-call exercises: real Consul clusters and controllers, with a fake
+ * OpenStack, switch, clocks and journals that an exercise can break.
+ */
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -6,28 +9,28 @@ import { execa } from 'execa';
 import { type Cloud, type Host, startCloud } from '../consul/cloud.ts';
 import { eventually } from '../eventually.ts';
 import { type Journal, openJournal } from './fake-journal.ts';
-import { type OpenStack, startOpenStack } from './fake-openstack.ts';
+import { type FakeOpenStack, startFakeOpenStack } from './fake-openstack.ts';
 
-/** A cloud with one rack, and what can go wrong in it. */
+/** A cloud with one rack, and the controls that break and repair it. */
 export interface Stage {
 	readonly cloud: Cloud;
-	readonly openstack: OpenStack;
-	/** The hosts whose storage goes through the rack's switch. */
+	readonly openstack: FakeOpenStack;
+	/** The hosts whose storage network goes through the rack's switch. */
 	readonly rack: readonly Host[];
-	/** Whether the rack's storage switch forwards anything. */
+	/** Whether the rack's storage switch forwards traffic. */
 	readonly isSwitchAlive: () => boolean;
 	setSwitch(isAlive: boolean): void;
-	/** Starts a compute host with all that runs on it. */
+	/** Starts a compute host and its services. */
 	powerOn(host: Host): Promise<void>;
 	restartAgents(host: Host, networks: readonly string[]): Promise<void>;
-	/** How far each controller's clock is ahead, seconds. */
+	/** Returns how many seconds a controller's clock is ahead. */
 	clockOf(controller: string): number;
 	setClock(controller: string, seconds: number): void;
-	/** What a controller's journal has of hostmonitor. */
+	/** Returns hostmonitor's entries in a controller's journal. */
 	journalOf(controller: string): string;
-	/** What a controller's check says, run at once as its agent runs it. */
+	/** Runs a controller's check now, as its agent would, and returns the output. */
 	check(controller: Host, name: 'pipeline' | 'masakari'): Promise<string>;
-	/** What is not repaired yet, a line each. */
+	/** Returns a line for each problem that is not repaired yet. */
 	problems(): Promise<string[]>;
 	close(): Promise<void>;
 }
@@ -35,15 +38,15 @@ export interface Stage {
 const dist = resolve(import.meta.dirname, '../../../dist');
 const firstPassword = 'spring';
 
-/** Whether a host has power: a dead one runs no agent. */
+/** Whether a host has power, which here means that any of its agents runs. */
 export const isAlive = (host: Host): boolean => host.agents.some(({ pid }) => pid !== undefined);
 
-/** Names of the files that a controller has for itself. */
+/** Returns the paths of a controller's own files. */
 export const filesOf = ({ dir }: Host) => {
 	return {
-		/** Runs as `node`, with this controller's environment, clock and journal. */
+		/** A wrapper for `node` that applies this controller's environment, clock and journal. */
 		node: join(dir, 'node'),
-		/** Makes any shell one of this controller. */
+		/** A shell that sources this file behaves like one on this controller. */
 		environment: join(dir, 'environment'),
 		config: join(dir, 'hostmonitor.yaml'),
 		clouds: join(dir, 'clouds.yaml'),
@@ -52,84 +55,93 @@ export const filesOf = ({ dir }: Host) => {
 	};
 };
 
-/** Commands that stand for the machines around hostmonitor are here. */
+/** Returns the directory of the commands for the operator's shell. */
 export const binOf = ({ dir }: Cloud): string => join(dir, 'bin');
 
-/** The password that a controller's clouds.yaml has for hostmonitor's user. */
+/** Reads the password of hostmonitor's user from a controller's clouds.yaml. */
 export const passwordOf = (controller: Host): string =>
 	/password: (\S+)/.exec(readFileSync(filesOf(controller).clouds, 'utf8'))?.[1] ?? '';
 
-/** Starts three controllers and three compute hosts on this machine, all well. `settings` go into hostmonitor.yaml. */
+/**
+ * Starts a healthy cloud of three controllers and three compute hosts. `settings` go into
+ * hostmonitor.yaml.
+ */
 export async function openStage(settings: Readonly<Record<string, unknown>> = {}): Promise<Stage> {
 	const cloud = await startCloud({ computes: 3, gossip: 'fast' });
 	const { controllers, computes } = cloud;
 	const names = computes.map(({ name }) => name);
-	const openstack = await startOpenStack(names, firstPassword, (name) => isAlive(cloud.host(name)));
-	const clocks = new Map<string, number>();
+	const openstack = await startFakeOpenStack(names, firstPassword, (name) =>
+		isAlive(cloud.host(name)),
+	);
+	const clockOffsets = new Map<string, number>();
 	const journals = new Map<string, Journal>();
 	const rack = computes.slice(0, 2);
 	let isSwitchAlive = true;
 
 	const setClock = (name: string, seconds: number) => {
-		clocks.set(name, seconds);
-		writeNode(cloud.host(name), seconds);
+		clockOffsets.set(name, seconds);
+		writeNodeWrapper(cloud.host(name), seconds);
 	};
 	const check: Stage['check'] = async (controller, name) => {
 		const { node, config } = filesOf(controller);
 		const argv = [join(dist, `checks/${name}.js`), '--config', config];
 		return (await execa(node, argv, { reject: false, timeout: 60_000 })).stdout;
 	};
-	/** An agent that is stopped is a host whose packets nobody forwards. */
-	const plugIn = (host: Host) => {
+	/** Pauses the host's storage agent while the switch is down, which simulates the lost packets. */
+	const applySwitchState = (host: Host) => {
 		const agent = host.agent('storage');
 		if (!rack.includes(host) || agent.pid === undefined) return;
 		if (isSwitchAlive) agent.resume();
 		else agent.pause();
 	};
-	const stage: Stage = {
+	const testbed: Stage = {
 		cloud,
 		openstack,
 		rack,
 		isSwitchAlive: () => isSwitchAlive,
 		setSwitch: (next) => {
 			isSwitchAlive = next;
-			rack.forEach(plugIn);
+			rack.forEach(applySwitchState);
 		},
 		powerOn: async (host) => {
 			await host.start();
-			plugIn(host);
-			openstack.nova.welcome(host.name);
+			applySwitchState(host);
+			openstack.nova.removeEvacuatedVms(host.name);
 		},
 		restartAgents: async (host, networks) => {
 			for (const network of networks) {
 				await host.agent(network).kill();
 				await host.agent(network).start();
 			}
-			plugIn(host);
+			applySwitchState(host);
 		},
-		clockOf: (name) => clocks.get(name) ?? 0,
+		clockOf: (name) => clockOffsets.get(name) ?? 0,
 		setClock,
 		journalOf: (name) => journals.get(name)?.text() ?? '',
 		check,
-		problems: () => problemsOf(stage),
+		problems: () => findProblems(testbed),
 		close: async () => {
 			await cloud.close();
 			for (const journal of journals.values()) journal.close();
 			await openstack.close();
 		},
 	};
-	for (const one of controllers) {
-		journals.set(one.name, await openJournal(one.name, filesOf(one).journal));
-		writeFiles(one, cloud, openstack.keystone);
-		setClock(one.name, 0);
-		const { node, metrics } = filesOf(one);
-		const own = { cache_dir: join(one.dir, 'cache'), metrics_dir: metrics, confirm: '5s' };
-		const all = { ...own, masakari: { cloud: 'monitor' }, ...settings };
-		await cloud.install(one, { node, settings: all });
+	for (const controller of controllers) {
+		journals.set(controller.name, await openJournal(controller.name, filesOf(controller).journal));
+		writeFiles(controller, cloud, openstack.keystone);
+		setClock(controller.name, 0);
+		const { node, metrics } = filesOf(controller);
+		const baseSettings = {
+			cache_dir: join(controller.dir, 'cache'),
+			metrics_dir: metrics,
+			confirm: '5s',
+		};
+		const allSettings = { ...baseSettings, masakari: { cloud: 'monitor' }, ...settings };
+		await cloud.install(controller, { node, settings: allSettings });
 	}
-	const isWell = async () => (await stage.problems()).length === 0;
-	await eventually(isWell, { timeoutMs: 120_000, what: 'a cloud that is well' });
-	return stage;
+	const isHealthy = async () => (await testbed.problems()).length === 0;
+	await eventually(isHealthy, { timeoutMs: 120_000, what: 'a cloud that is well' });
+	return testbed;
 }
 
 function writeFiles(controller: Host, cloud: Cloud, keystone: string): void {
@@ -160,29 +172,32 @@ function writeFiles(controller: Host, cloud: Cloud, keystone: string): void {
 	writeFileSync(clouds, text, { mode: 0o640 });
 }
 
-/** No clock and no journal of this machine is touched: what this controller runs has its own. */
-function writeNode(controller: Host, seconds: number): void {
+/**
+ * Writes the `node` wrapper that gives a controller its own clock and journal. Those of this
+ * machine are not touched.
+ */
+function writeNodeWrapper(controller: Host, offsetSeconds: number): void {
 	const { node, environment, journal } = filesOf(controller);
 	const script = `import net from "node:net";
 const [now, connect] = [Date.now, net.connect];
-Date.now = () => now() + ${seconds * 1000};
+Date.now = () => now() + ${offsetSeconds * 1000};
 net.connect = (to, ...rest) =>
 	connect(/journal/.test(to.path) ? { ...to, path: "${journal}" } : to, ...rest);`;
-	const own = `--import "data:text/javascript;base64,${Buffer.from(script).toString('base64')}"`;
-	const text = `#!/bin/sh\n. '${environment}'\nexec '${process.execPath}' ${own} "$@"\n`;
+	const importOption = `--import "data:text/javascript;base64,${Buffer.from(script).toString('base64')}"`;
+	const text = `#!/bin/sh\n. '${environment}'\nexec '${process.execPath}' ${importOption} "$@"\n`;
 	writeFileSync(node, text, { mode: 0o755 });
 }
 
-/** A night is repaired when each VM runs exactly once, and no check is critical. */
-async function problemsOf({ cloud, openstack, check }: Stage): Promise<string[]> {
-	const vms = openstack.nova.servers.flatMap(({ name, hosts }) => {
+/** The cloud is repaired when each VM runs exactly once, and no check is critical. */
+async function findProblems({ cloud, openstack, check }: Stage): Promise<string[]> {
+	const vmProblems = openstack.nova.servers.flatMap(({ name, hosts }) => {
 		const running = hosts.filter((host) => isAlive(cloud.host(host)));
 		if (running.length === 1) return [];
 		return running.length === 0
 			? [`${name} does not run`]
 			: [`${name} runs twice, on ${running.join(' and ')}: its disk is destroyed`];
 	});
-	const checks = cloud.controllers.flatMap((controller) =>
+	const checkProblems = cloud.controllers.flatMap((controller) =>
 		(['pipeline', 'masakari'] as const).map(async (name) => {
 			const lines = (await check(controller, name)).split('\n');
 			return lines
@@ -190,5 +205,5 @@ async function problemsOf({ cloud, openstack, check }: Stage): Promise<string[]>
 				.map((line) => `${controller.name}: ${line}`);
 		}),
 	);
-	return [...vms, ...(await Promise.all(checks)).flat()];
+	return [...vmProblems, ...(await Promise.all(checkProblems)).flat()];
 }

@@ -1,12 +1,15 @@
-/** What OpenStack's services share: PostgreSQL, RabbitMQ, common sections of their files. */
+/**
+ * What the real OpenStack services share: PostgreSQL, RabbitMQ, and common sections of their
+ * configuration files.
+ */
 
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { dyingWithParent } from '../processes.ts';
-import { createService, listens, type Service, type Site } from './service.ts';
+import { createService, isListening, type Service, type Site } from './service.ts';
 
-// What is written here is never needed again.
-const SETTINGS = [
+// The data is disposable, so durability is off.
+const POSTGRES_SETTINGS = [
 	'--fsync=off',
 	'--synchronous_commit=off',
 	'--full_page_writes=off',
@@ -14,26 +17,37 @@ const SETTINGS = [
 	'--dynamic_shared_memory_type=mmap',
 ];
 
-const VERSIONS = '/usr/lib/postgresql';
+const POSTGRES_VERSIONS_DIR = '/usr/lib/postgresql';
 
-/** Makes the cluster's files; the server is not started yet. */
+/** Initialises the database cluster, but does not start the server. */
 export async function createPostgres(site: Site): Promise<Service> {
 	const data = join(await site.directory('postgres', 'postgres'), 'data');
-	const initdb = [program('initdb'), '-D', data, '-A', 'trust', '-U', 'postgres', '--no-sync'];
+	const initdb = [
+		postgresProgram('initdb'),
+		'-D',
+		data,
+		'-A',
+		'trust',
+		'-U',
+		'postgres',
+		'--no-sync',
+	];
 	await site.run(dyingWithParent(initdb, 'KILL', 'postgres'));
 	const listen = ['-h', site.address, '-p', String(site.port('postgres'))];
 	const sockets = `--unix_socket_directories=${site.path('postgres')}`;
 	return createService(site, {
 		name: 'postgres',
-		command: [program('postgres'), '-D', data, ...listen, sockets, ...SETTINGS],
+		command: [postgresProgram('postgres'), '-D', data, ...listen, sockets, ...POSTGRES_SETTINGS],
 		user: 'postgres',
-		// It leaves shared memory behind when it is killed; QUIT ends it at once.
+		// SIGKILL would leave shared memory behind. SIGQUIT ends it at once, and frees that.
 		signals: { stop: 'SIGQUIT', orphan: 'QUIT' },
-		ready: () => listens(site.address, site.port('postgres')).then((open) => open && accepts(site)),
+		ready: () =>
+			isListening(site.address, site.port('postgres')).then(
+				(isListening) => isListening && acceptsClients(site),
+			),
 	});
 }
 
-/** Makes databases, by name. */
 export async function createDatabases(site: Site, names: readonly string[]): Promise<void> {
 	await site.run([
 		...psql(site, 'postgres'),
@@ -41,7 +55,7 @@ export async function createDatabases(site: Site, names: readonly string[]): Pro
 	]);
 }
 
-/** Rows of one query. */
+/** Runs one SQL statement, and returns its rows. */
 export async function query(
 	site: Site,
 	database: string,
@@ -52,66 +66,73 @@ export async function query(
 	return output.split('\x1e').map((row) => row.split('\x1f'));
 }
 
-/** What OpenStack's services are told. */
+/** Returns the connection URL of a database, for the services' configuration. */
 export function databaseUrl(site: Site, name: string): string {
 	return `postgresql+psycopg2://postgres@${site.address}:${site.port('postgres')}/${name}`;
 }
 
-// It listens a moment before it lets anybody in.
-async function accepts(site: Site): Promise<boolean> {
+// PostgreSQL listens a moment before it accepts clients.
+async function acceptsClients(site: Site): Promise<boolean> {
 	await site.run([...psql(site, 'postgres'), '-c', 'select 1']);
 	return true;
 }
 
 function psql(site: Site, database: string): string[] {
-	const where = ['-h', site.address, '-p', String(site.port('postgres')), '-U', 'postgres'];
-	const plain = ['-X', '-q', '-A', '-t', '-F', '\x1f', '-R', '\x1e', '-v', 'ON_ERROR_STOP=1'];
-	return [program('psql'), ...where, ...plain, '-d', database];
+	const connectionArgs = [
+		'-h',
+		site.address,
+		'-p',
+		String(site.port('postgres')),
+		'-U',
+		'postgres',
+	];
+	const outputArgs = ['-X', '-q', '-A', '-t', '-F', '\x1f', '-R', '\x1e', '-v', 'ON_ERROR_STOP=1'];
+	return [postgresProgram('psql'), ...connectionArgs, ...outputArgs, '-d', database];
 }
 
-function program(name: string): string {
-	const newest = readdirSync(VERSIONS)
+function postgresProgram(name: string): string {
+	const newest = readdirSync(POSTGRES_VERSIONS_DIR)
 		.sort((a, b) => Number(a) - Number(b))
 		.at(-1);
-	return join(VERSIONS, newest ?? '', 'bin', name);
+	return join(POSTGRES_VERSIONS_DIR, newest ?? '', 'bin', name);
 }
 
-// A RabbitMQ of its own, and the name server that its runtime wants.
+// RabbitMQ, and epmd, the name server that Erlang needs
 
-// epmd listens on 127.0.0.1 as well, and the distribution port is tried on all addresses: both are
-// different for every OpenStack of this machine.
+// epmd also listens on 127.0.0.1, and the distribution port is tested on all addresses. So each
+// OpenStack on this machine needs its own two ports.
 const FIRST_EPMD_PORT = 24400;
 const FIRST_DISTRIBUTION_PORT = 24700;
 
-/** What the services are told. */
+/** Returns the broker's URL, for the services' configuration. */
 export function brokerUrl(site: Site): string {
 	return `rabbit://guest:guest@${site.address}:${site.port('rabbit')}/`;
 }
 
-/** The name server in the foreground: RabbitMQ would leave a daemon behind. */
+/** Runs epmd in the foreground. If RabbitMQ started it, it would stay behind as a daemon. */
 export function createEpmd(site: Site): Service {
 	const port = FIRST_EPMD_PORT + site.number;
 	return createService(site, {
 		name: 'epmd',
 		command: ['epmd', '-address', site.address, '-port', String(port)],
-		ready: () => listens(site.address, port),
+		ready: () => isListening(site.address, port),
 	});
 }
 
-/** The broker, with no file outside of the site's directory. */
+/** Creates the broker's service. All of its files are in the site's directory. */
 export async function createRabbit(site: Site): Promise<Service> {
 	const dir = await site.directory('rabbit', 'rabbitmq');
-	const interface_ = site.address.replaceAll('.', ',');
+	const erlangAddress = site.address.replaceAll('.', ',');
 	return createService(site, {
 		name: 'rabbitmq',
 		command: ['/usr/lib/rabbitmq/bin/rabbitmq-server'],
 		user: 'rabbitmq',
-		ready: () => listens(site.address, site.port('rabbit')),
+		ready: () => isListening(site.address, site.port('rabbit')),
 		env: {
 			HOME: dir,
 			ERL_EPMD_PORT: String(FIRST_EPMD_PORT + site.number),
 			ERL_EPMD_ADDRESS: site.address,
-			// Makes the script become the broker instead of waiting for one.
+			// Makes the start script exec the broker instead of running it as a child.
 			RUNNING_UNDER_SYSTEMD: 'true',
 			RABBITMQ_NODENAME: `hostmonitor-${site.number}@localhost`,
 			RABBITMQ_NODE_IP_ADDRESS: site.address,
@@ -124,17 +145,17 @@ export async function createRabbit(site: Site): Promise<Service> {
 			RABBITMQ_CONFIG_FILE: `${dir}/rabbitmq`,
 			RABBITMQ_CONF_ENV_FILE: `${dir}/none`,
 			RABBITMQ_ENABLED_PLUGINS_FILE: `${dir}/enabled_plugins`,
-			RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: `-kernel inet_dist_use_interface {${interface_}}`,
+			RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: `-kernel inet_dist_use_interface {${erlangAddress}}`,
 		},
 	});
 }
 
-// What configuration files of OpenStack's services have in common.
+// Common parts of the services' configuration files
 
-/** Sections of an ini file; undefined leaves an option out. */
+/** The sections of an INI file. An undefined value omits the option. */
 export type Ini = Readonly<Record<string, Readonly<Record<string, string | number | undefined>>>>;
 
-/** The text of an ini file. */
+/** Formats an INI file. */
 export function iniText(sections: Ini): string {
 	return Object.entries(sections)
 		.map(([name, options]) => {
@@ -146,13 +167,13 @@ export function iniText(sections: Ini): string {
 		.join('\n');
 }
 
-/** A password that says whose it is: nothing here is worth guarding. */
+/** Returns a user's password. It is predictable, because this OpenStack holds nothing of value. */
 export function passwordOf(user: string): string {
 	return `${user}-password`;
 }
 
-/** How a service speaks to another one as a user of the project `service`. */
-export function identity(site: Site, username: string) {
+/** Returns the options with which a service authenticates as a user of the project `service`. */
+export function authOptions(site: Site, username: string) {
 	return {
 		auth_url: `${site.url('keystone')}/v3`,
 		auth_type: 'password',
@@ -165,23 +186,26 @@ export function identity(site: Site, username: string) {
 	};
 }
 
-/** The one region. */
+/** The only region. */
 export const REGION = 'RegionOne';
 
-/** The sections that let a service check its callers' tokens. */
-export function tokenChecks(site: Site, username: string, serviceType: string): Ini {
+/** Returns the section with which a service validates its callers' tokens. */
+export function authtokenSection(site: Site, username: string, serviceType: string): Ini {
 	const www_authenticate_uri = `${site.url('keystone')}/v3`;
-	const own = { www_authenticate_uri, service_type: serviceType };
-	return { keystone_authtoken: { ...identity(site, username), ...own } };
+	const serviceOptions = { www_authenticate_uri, service_type: serviceType };
+	return { keystone_authtoken: { ...authOptions(site, username), ...serviceOptions } };
 }
 
-/** The database section. */
-export function database(site: Site, name: string) {
+/** Returns the options of a `[database]` section. */
+export function databaseOptions(site: Site, name: string) {
 	return { connection: databaseUrl(site, name), max_retries: 1 };
 }
 
-/** The sections that keep a service off /etc, and fast to notice that the broker is back. */
-export function common(site: Site): Ini {
+/**
+ * Returns the sections that keep a service away from /etc, and make it reconnect to the broker
+ * quickly.
+ */
+export function commonSections(site: Site): Ini {
 	return {
 		oslo_concurrency: { lock_path: site.path('lock') },
 		oslo_messaging_notifications: { driver: 'noop' },
@@ -191,14 +215,18 @@ export function common(site: Site): Ini {
 }
 
 /**
- * One process of each: with several, a token cache of each makes answers differ. Keystone has one thread: its first
- * requests at once find its policy half loaded, and are 403, which its services pass on as 503. Masakari has two
- * processes of one thread, as kolla-ansible runs it: a POST keeps one of them for seconds, and its eventlet ends in a
- * deadlock if a process has two threads.
+ * Returns the uWSGI configuration of a service.
+ *
+ * - Keystone and Placement have one process. Several would each have a token cache, and answer
+ *   differently.
+ * - Keystone has one thread. Concurrent first requests find its policy half loaded and get a 403,
+ *   which other services pass on as a 503.
+ * - Masakari has two processes of one thread, as in kolla-ansible. A POST occupies a process for
+ *   seconds, and eventlet deadlocks if a process has two threads.
  */
-export function uwsgi(
+export function uwsgiConfig(
 	site: Site,
-	of: 'keystone' | 'placement' | 'masakari',
+	service: 'keystone' | 'placement' | 'masakari',
 	program: Ini[string],
 ): string {
 	const workers = {
@@ -210,14 +238,14 @@ export function uwsgi(
 		uwsgi: {
 			plugins: 'python3',
 			master: 'true',
-			...workers[of],
+			...workers[service],
 			'enable-threads': 'true',
 			'lazy-apps': 'true',
 			'die-on-term': 'true',
 			'no-orphans': 'true',
 			'buffer-size': 65535,
 			'disable-logging': 'true',
-			'http-socket': `${site.address}:${site.port(of)}`,
+			'http-socket': `${site.address}:${site.port(service)}`,
 			'add-header': 'Connection: close',
 			...program,
 		},

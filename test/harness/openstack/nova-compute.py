@@ -1,4 +1,5 @@
-"""nova-compute as its package starts it; the package itself would bring qemu and libvirt."""
+"""Starts nova-compute as its Debian package does. That package would install qemu and libvirt."""
+
 import sys
 
 from nova.cmd.compute import main

@@ -1,19 +1,22 @@
-/** Real OpenStack services from Debian's packages, on one loopback address, with nothing below /etc touched. */
+/**
+ * Starts real OpenStack services from Debian's packages on one loopback address, without changing
+ * anything below /etc.
+ */
 
 import type { SegmentSpec } from '../masakari/state.ts';
 import { atExit, killMarked } from '../processes.ts';
 import {
+	authOptions,
 	createDatabases,
 	createEpmd,
 	createPostgres,
 	createRabbit,
-	identity,
 	query,
 } from './backends.ts';
 import {
+	bootstrapKeystone,
 	createKeystone,
-	fillCatalog,
-	fillKeystone,
+	createUsersAndCatalog,
 	issueToken,
 	openRest,
 	prepareKeystone,
@@ -25,34 +28,34 @@ import {
 	clearMaintenance,
 	createMasakariApi,
 	createMasakariEngine,
-	fillMasakari,
+	createMasakariTables,
 	hostsOf,
 	prepareMasakari,
 } from './real-masakari.ts';
 import {
 	addDeadComputes,
-	computesMapped,
 	createCompute,
 	createNova,
-	fastNova,
-	fillNova,
 	NOVA_DATABASES,
+	setUpNova,
+	shortNovaTimeouts,
+	untilComputesUp,
 } from './real-nova.ts';
 import { openSite, type Service, type Site } from './service.ts';
 
-/** How large an OpenStack is, and how fast some of its clocks run. */
+/** The hosts and segments of an OpenStack, and some of its timeouts. */
 interface OpenStackOptions {
 	/** Hosts of the segment `compute`, each with a nova-compute with the fake driver. */
 	readonly computes: readonly string[];
-	/** More of Masakari's segments. Their hosts never had a VM, and Nova has them down. */
+	/** Further segments of Masakari. Their hosts never had a VM, and are down in Nova. */
 	readonly segments?: readonly SegmentSpec[];
-	/** Masakari's `wait_period_after_service_update`, s; default 10. */
+	/** Masakari's `wait_period_after_service_update`. Default: 10. */
 	readonly waitSeconds?: number;
-	/** Nova keeps its own times. */
+	/** Keeps Nova's default timeouts instead of the shortened ones. */
 	readonly novaDefaults?: boolean;
 }
 
-/** Names of services, as `service` takes them. */
+/** The names that `OpenStack.service` accepts. */
 type ServiceName =
 	| 'keystone'
 	| 'masakari-api'
@@ -69,10 +72,10 @@ type ServiceName =
 
 /** A running OpenStack. */
 export interface OpenStack {
-	/** Logs in `log/`; goes with it. */
+	/** Its temporary directory, with the logs in `log/`. It is removed on close. */
 	readonly dir: string;
 	readonly address: string;
-	/** Keystone's, ends in `/v3`. */
+	/** Keystone's URL. Ends in `/v3`. */
 	readonly authUrl: string;
 	/** Ends in `/v1`. */
 	readonly masakariUrl: string;
@@ -80,40 +83,47 @@ export interface OpenStack {
 	readonly novaUrl: string;
 	readonly glanceUrl: string;
 	readonly placementUrl: string;
-	/** clouds.yaml: `admin`, and `monitor`, whom hostmonitor uses. */
+	/**
+	 * The path of a clouds.yaml with the clouds `admin` and `monitor`. hostmonitor uses `monitor`.
+	 */
 	readonly cloudsFile: string;
-	/** A request as the administrator; whatever fails throws. */
+	/** Sends a request as the administrator. Throws if it fails. */
 	readonly rest: Rest;
-	/** A new token of a user for a project. */
+	/** Issues a new token for a user and a project. */
 	token(user: string, project: string): Promise<string>;
 	service(name: ServiceName): Service;
-	/** Starts a nova-compute for one more host, and resolves when it may get VMs. */
+	/** Starts a nova-compute for one more host, and resolves when that can get VMs. */
 	addCompute(host: string): Promise<void>;
-	/** Rows of one query. */
+	/** Runs one SQL statement, and returns its rows. */
 	sql(database: string, text: string): Promise<readonly (readonly string[])[]>;
-	/** What an operator does after a recovery, as soon as Masakari lets him. */
+	/**
+	 * Takes a host off maintenance as soon as Masakari allows it, as an operator does after a
+	 * recovery.
+	 */
 	clearMaintenance(host: string): Promise<void>;
-	/** Kills all that was started. */
+	/** Kills all of its processes. */
 	close(): Promise<void>;
 }
 
-/** Resolves when everything answers; what it has started also ends with this process. */
+/** Resolves when all services answer. They end with this process at the latest. */
 export async function startOpenStack(options: OpenStackOptions): Promise<OpenStack> {
 	if (process.getuid?.() !== 0) throw new Error('OpenStack needs root here: services have users');
 	const site = await openSite();
 	const services = new Map<string, Service>();
-	const forget = atExit(() => {
-		endPostgres(services.get('postgres'));
+	const cancelCleanup = atExit(() => {
+		quitPostgres(services.get('postgres'));
 		killMarked(site.mark);
 		site.release();
 	});
 	const close = async () => {
-		const last = services.get('postgres');
-		await Promise.all([...services.values()].map((one) => (one === last ? null : one.kill())));
-		await last?.stop();
+		const postgres = services.get('postgres');
+		await Promise.all(
+			[...services.values()].map((service) => (service === postgres ? null : service.kill())),
+		);
+		await postgres?.stop();
 		killMarked(site.mark);
 		site.release();
-		forget();
+		cancelCleanup();
 	};
 	const rest = openRest(site);
 	const started = startServices(site, rest, services, options);
@@ -124,7 +134,7 @@ export async function startOpenStack(options: OpenStackOptions): Promise<OpenSta
 	return {
 		dir: site.dir,
 		address: site.address,
-		authUrl: identity(site, 'admin').auth_url,
+		authUrl: authOptions(site, 'admin').auth_url,
 		masakariUrl: `${site.url('masakari')}/v1`,
 		novaUrl: `${site.url('nova')}/v2.1`,
 		glanceUrl: site.url('glance'),
@@ -141,7 +151,7 @@ export async function startOpenStack(options: OpenStackOptions): Promise<OpenSta
 			const compute = createCompute(site, host);
 			services.set(`nova-compute-${host}`, compute);
 			await compute.start();
-			await computesMapped(site, rest, [host]);
+			await untilComputesUp(site, rest, [host]);
 		},
 		sql: (database, text) => query(site, database, text),
 		clearMaintenance: (host) => clearMaintenance(site, rest, host),
@@ -149,14 +159,17 @@ export async function startOpenStack(options: OpenStackOptions): Promise<OpenSta
 	};
 }
 
-// Killed, it would leave shared memory behind.
-function endPostgres(postgres: Service | undefined): void {
+// SIGKILL would leave PostgreSQL's shared memory behind.
+function quitPostgres(postgres: Service | undefined): void {
 	if (postgres?.pid !== undefined) process.kill(postgres.pid, 'SIGQUIT');
 }
 
-// The order in which an OpenStack comes up: as much as possible side by side, on few cores.
+// The start-up order: as parallel as the dependencies and a few cores allow
 
-/** Starts all there is, each into `services` before it runs; gives the path of clouds.yaml. */
+/**
+ * Starts all services. Each is added to `services` before it starts, so that it can be cleaned up.
+ * Returns the path of clouds.yaml.
+ */
 async function startServices(
 	site: Site,
 	rest: Rest,
@@ -164,43 +177,43 @@ async function startServices(
 	options: OpenStackOptions,
 ): Promise<string> {
 	const { computes, segments = [], waitSeconds = 10 } = options;
-	const novaTimes = options.novaDefaults ? {} : fastNova;
+	const novaTimeouts = options.novaDefaults ? {} : shortNovaTimeouts;
 	const start = (name: string, service: Service) => {
 		services.set(name, service);
 		return service.start();
 	};
 
-	const broker = async () => {
+	const startBroker = async () => {
 		await start('epmd', createEpmd(site));
 		await start('rabbitmq', await createRabbit(site));
 	};
-	const tables = async () => {
+	const startDatabase = async () => {
 		await start('postgres', await createPostgres(site));
 		await createDatabases(site, ['keystone', 'masakari', ...NOVA_DATABASES]);
 	};
-	const identity = async () => {
-		await fillKeystone(site);
+	const startKeystone = async () => {
+		await bootstrapKeystone(site);
 		await start('keystone', createKeystone(site));
-		await fillCatalog(site, rest);
+		await createUsersAndCatalog(site, rest);
 	};
-	const masakari = async (brokerUp: Promise<void>) => {
-		await fillMasakari(site);
+	const startMasakari = async (brokerUp: Promise<void>) => {
+		await createMasakariTables(site);
 		await brokerUp;
 		const [api, engine] = [createMasakariApi(site), createMasakariEngine(site)];
-		await allOf([start('masakari-api', api), start('masakari-engine', engine)]);
+		await settleAll([start('masakari-api', api), start('masakari-engine', engine)]);
 	};
-	const everythingElse = async (brokerUp: Promise<void>) => {
-		await allOf([tables(), prepareKeystone(site)]);
-		await allOf([identity(), masakari(brokerUp), fillNova(site, novaTimes)]);
+	const startRemaining = async (brokerUp: Promise<void>) => {
+		await settleAll([startDatabase(), prepareKeystone(site)]);
+		await settleAll([startKeystone(), startMasakari(brokerUp), setUpNova(site, novaTimeouts)]);
 	};
 	prepareMasakari(site, waitSeconds);
-	const brokerUp = broker();
-	await allOf([brokerUp, everythingElse(brokerUp)]);
+	const brokerUp = startBroker();
+	await settleAll([brokerUp, startRemaining(brokerUp)]);
 
-	const others = Object.entries(createNova(site));
-	await allOf(others.map(([name, service]) => start(name, service)));
-	await allOf(computes.map((one) => start(`nova-compute-${one}`, createCompute(site, one))));
-	await computesMapped(site, rest, computes);
+	const novaServices = Object.entries(createNova(site));
+	await settleAll(novaServices.map(([name, service]) => start(name, service)));
+	await settleAll(computes.map((host) => start(`nova-compute-${host}`, createCompute(site, host))));
+	await untilComputesUp(site, rest, computes);
 	await addDeadComputes(site, segments.flatMap(hostsOf));
 	for (const segment of [{ name: 'compute', hosts: computes }, ...segments]) {
 		await addSegment(site, rest, segment);
@@ -208,8 +221,11 @@ async function startServices(
 	return writeClouds(site);
 }
 
-/** Waits for all to end also when one fails: what is still starting would escape the end. */
-async function allOf(promises: readonly Promise<unknown>[]): Promise<void> {
+/**
+ * Like `Promise.all`, but waits for all even if one fails. A service that is still starting would
+ * escape the cleanup.
+ */
+async function settleAll(promises: readonly Promise<unknown>[]): Promise<void> {
 	const results = await Promise.allSettled(promises);
 	for (const result of results) if (result.status === 'rejected') throw result.reason;
 }

@@ -1,46 +1,50 @@
-/** Nova with what it needs: files, tables, processes, and hosts that are known to it. */
+/**
+ * Configures and starts the real Nova, with Placement, Glance and Neutron, and registers its
+ * compute hosts.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { cpSync, mkdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { eventually } from '../eventually.ts';
 import {
+	authOptions,
+	authtokenSection,
 	brokerUrl,
-	common,
-	database,
+	commonSections,
+	databaseOptions,
 	databaseUrl,
 	type Ini,
-	identity,
 	iniText,
 	query,
 	REGION,
-	tokenChecks,
-	uwsgi,
+	uwsgiConfig,
 } from './backends.ts';
 import { listAt, type Rest, textAt } from './real-keystone.ts';
-import { answers, createService, listens, type Service, type Site } from './service.ts';
+import { createService, isAnswering, isListening, type Service, type Site } from './service.ts';
 
-/** Databases of their own. */
+/** The databases of Nova and of the services that it needs. */
 export const NOVA_DATABASES = ['nova_api', 'nova_cell0', 'nova', 'placement', 'glance', 'neutron'];
 
 const COMPUTE_PROGRAM = resolve(import.meta.dirname, 'nova-compute.py');
 
-/** Writes configuration and makes all tables. */
-export async function fillNova(site: Site, times: Ini[string]): Promise<void> {
+/** Writes the configuration files, and creates all tables. */
+export async function setUpNova(site: Site, timeouts: Ini[string]): Promise<void> {
 	for (const dir of ['conf/placement', 'state/images']) {
 		mkdirSync(site.path(dir), { recursive: true });
 	}
-	prepareNova(site, times);
-	const nova = (...args: string[]) => site.run(program(site, 'nova-manage', 'nova', ...args));
-	await nova('api_db', 'sync');
+	writeConfigFiles(site, timeouts);
+	const novaManage = (...args: string[]) =>
+		site.run(serviceCommand(site, 'nova-manage', 'nova', ...args));
+	await novaManage('api_db', 'sync');
 	await addCells(site);
-	await nova('db', 'sync');
-	await site.run(program(site, 'placement-manage', 'placement/placement', 'db', 'sync'));
-	await site.run(program(site, 'glance-manage', 'glance-api', 'db_sync'));
-	await site.run(program(site, 'neutron-db-manage', 'neutron', 'upgrade', 'heads'));
+	await novaManage('db', 'sync');
+	await site.run(serviceCommand(site, 'placement-manage', 'placement/placement', 'db', 'sync'));
+	await site.run(serviceCommand(site, 'glance-manage', 'glance-api', 'db_sync'));
+	await site.run(serviceCommand(site, 'neutron-db-manage', 'neutron', 'upgrade', 'heads'));
 }
 
-// As `nova-manage cell_v2` would do it, which takes seconds for each.
+// Does by SQL what `nova-manage cell_v2` does, which takes seconds for each cell.
 async function addCells(site: Site): Promise<void> {
 	const cell0 = ['00000000-0000-0000-0000-000000000000', 'none:///', 'nova_cell0'] as const;
 	const cell1 = [randomUUID(), brokerUrl(site), 'nova'] as const;
@@ -51,31 +55,31 @@ async function addCells(site: Site): Promise<void> {
 	await query(site, 'nova_api', `insert into cell_mappings (${columns}) values ${rows.join(', ')}`);
 }
 
-/** Everything but nova-compute, none of it started yet. */
+/** Creates all services except nova-compute, but does not start them. */
 export function createNova(site: Site): Readonly<Record<string, Service>> {
 	const service = (name: string, config: string, ready: () => Promise<boolean> | boolean) =>
-		createService(site, { name, command: program(site, name, config), ready });
+		createService(site, { name, command: serviceCommand(site, name, config), ready });
 	return {
 		placement: createService(site, {
 			name: 'placement',
 			command: ['uwsgi', '--ini', site.path('conf', 'placement-uwsgi.ini')],
 			env: { OS_PLACEMENT_CONFIG_DIR: site.path('conf', 'placement') },
-			ready: () => answers(site.url('placement')),
+			ready: () => isAnswering(site.url('placement')),
 		}),
-		'glance-api': service('glance-api', 'glance-api', () => answers(site.url('glance'))),
-		'neutron-server': service('neutron-server', 'neutron', () => answers(site.url('neutron'))),
-		'nova-api': service('nova-api', 'nova', () => listens(site.address, site.port('nova'))),
-		// Whoever calls them waits for them.
+		'glance-api': service('glance-api', 'glance-api', () => isAnswering(site.url('glance'))),
+		'neutron-server': service('neutron-server', 'neutron', () => isAnswering(site.url('neutron'))),
+		'nova-api': service('nova-api', 'nova', () => isListening(site.address, site.port('nova'))),
+		// These need no readiness check, because their callers wait for them.
 		'nova-conductor': service('nova-conductor', 'nova', () => true),
 		'nova-scheduler': service('nova-scheduler', 'nova', () => true),
 	};
 }
 
-/** The nova-compute of one host; it reports to Nova a moment after it has started. */
+/** Creates the nova-compute of one host. It registers with Nova a moment after its start. */
 export function createCompute(site: Site, host: string): Service {
-	const own = { host, state_path: site.path('state', host) };
-	mkdirSync(own.state_path, { recursive: true });
-	site.write(`conf/compute-${host}.conf`, iniText({ DEFAULT: own }));
+	const hostOptions = { host, state_path: site.path('state', host) };
+	mkdirSync(hostOptions.state_path, { recursive: true });
+	site.write(`conf/compute-${host}.conf`, iniText({ DEFAULT: hostOptions }));
 	const configs = ['nova.conf', `compute-${host}.conf`];
 	const files = configs.flatMap((name) => ['--config-file', site.path('conf', name)]);
 	return createService(site, {
@@ -85,28 +89,29 @@ export function createCompute(site: Site, host: string): Service {
 	});
 }
 
-/** Resolves when Nova may put VMs on all hosts. */
-export async function computesMapped(
+/** Resolves when Nova can schedule VMs on all of these hosts. */
+export async function untilComputesUp(
 	site: Site,
 	rest: Rest,
 	computes: readonly string[],
 ): Promise<void> {
-	// Without the router plugin, a list of ports is a 500 until any other query has been made.
+	// Without the router plugin, Neutron answers a list of ports with a 500 until any other query has
+	// been made.
 	await rest('GET', `${site.url('neutron')}/v2.0/networks`);
-	const up = async () => {
+	const areAllUp = async () => {
 		const found = await rest('GET', `${site.url('nova')}/v2.1/os-hypervisors/detail`);
 		const states = new Map(
-			listAt(found, 'hypervisors').map((one) => [
-				textAt(one, 'service', 'host'),
-				textAt(one, 'state'),
+			listAt(found, 'hypervisors').map((hypervisor) => [
+				textAt(hypervisor, 'service', 'host'),
+				textAt(hypervisor, 'state'),
 			]),
 		);
 		return computes.every((host) => states.get(host) === 'up');
 	};
-	await eventually(up, { timeoutMs: 120_000, everyMs: 250, what: 'all hosts up in Nova' });
+	await eventually(areAllUp, { timeoutMs: 120_000, everyMs: 250, what: 'all hosts up in Nova' });
 }
 
-/** Nova knows these hosts, too, but their nova-compute has never run: they are down and without VMs. */
+/** Adds hosts to Nova whose nova-compute has never run. They are down, and have no VMs. */
 export async function addDeadComputes(site: Site, hosts: readonly string[]): Promise<void> {
 	if (hosts.length === 0) return;
 	const names = hosts.map((host) => `('${host}')`).join(', ');
@@ -118,46 +123,49 @@ export async function addDeadComputes(site: Site, hosts: readonly string[]): Pro
 	await query(site, 'nova', `insert into services (${columns}) ${rows}`);
 }
 
-function program(site: Site, name: string, config: string, ...args: string[]): string[] {
+function serviceCommand(site: Site, name: string, config: string, ...args: string[]): string[] {
 	const file = site.path('conf', `${config}.conf`);
 	return ['/usr/bin/python3', `/usr/bin/${name}`, '--config-file', file, ...args];
 }
 
-// Configuration files of Nova, Placement, Glance and Neutron: as little of each as an evacuation takes.
+// Configuration files of Nova, Placement, Glance and Neutron: only what an evacuation needs
 
-/** Writes them all. */
-function prepareNova(site: Site, times: Ini[string]): void {
-	for (const [name, ini] of Object.entries(files(site, times))) {
+/** Writes all configuration files. */
+function writeConfigFiles(site: Site, timeouts: Ini[string]): void {
+	for (const [name, ini] of Object.entries(configFiles(site, timeouts))) {
 		site.write(`conf/${name}.conf`, iniText(ini));
 	}
 	site.write(
 		'conf/placement-uwsgi.ini',
-		uwsgi(site, 'placement', { 'wsgi-file': '/usr/bin/placement-api' }),
+		uwsgiConfig(site, 'placement', { 'wsgi-file': '/usr/bin/placement-api' }),
 	);
 	cpSync('/etc/glance/glance-api-paste.ini', site.path('conf', 'glance-api-paste.ini'));
 	cpSync('/etc/neutron/api-paste.ini', site.path('conf', 'neutron-api-paste.ini'));
 }
 
-function files(site: Site, times: Ini[string]): Readonly<Record<string, Ini>> {
+function configFiles(site: Site, timeouts: Ini[string]): Readonly<Record<string, Ini>> {
 	return {
 		'placement/placement': {
-			placement_database: database(site, 'placement'),
-			...tokenChecks(site, 'placement', 'placement'),
+			placement_database: databaseOptions(site, 'placement'),
+			...authtokenSection(site, 'placement', 'placement'),
 		},
-		nova: nova(site, times),
-		'glance-api': glance(site),
-		neutron: neutron(site),
+		nova: novaConfig(site, timeouts),
+		'glance-api': glanceConfig(site),
+		neutron: neutronConfig(site),
 	};
 }
 
-/** Nova notices a death after 9 s, and waits no longer for an answer. */
-export const fastNova: Ini[string] = {
+/**
+ * Shortened timeouts: Nova detects a dead host after 9 s, and waits about as long for an RPC
+ * response.
+ */
+export const shortNovaTimeouts: Ini[string] = {
 	report_interval: 3,
 	service_down_time: 9,
 	rpc_response_timeout: 10,
 };
 
-function nova(site: Site, times: Ini[string]): Ini {
+function novaConfig(site: Site, timeouts: Ini[string]): Ini {
 	return {
 		DEFAULT: {
 			transport_url: brokerUrl(site),
@@ -169,32 +177,32 @@ function nova(site: Site, times: Ini[string]): Ini {
 			osapi_compute_listen_port: site.port('nova'),
 			my_ip: site.address,
 			compute_driver: 'fake.MediumFakeDriver',
-			...times,
+			...timeouts,
 			periodic_fuzzy_delay: 0,
 			heal_instance_info_cache_interval: -1,
 			vif_plugging_is_fatal: 'false',
 			vif_plugging_timeout: 0,
 			graceful_shutdown_timeout: 3,
 		},
-		api_database: database(site, 'nova_api'),
-		database: database(site, 'nova'),
+		api_database: databaseOptions(site, 'nova_api'),
+		database: databaseOptions(site, 'nova'),
 		conductor: { workers: 1 },
 		scheduler: { workers: 1, discover_hosts_in_cells_interval: 3 },
 		quota: { instances: -1, cores: -1, ram: -1 },
-		placement: identity(site, 'placement'),
-		neutron: identity(site, 'neutron'),
+		placement: authOptions(site, 'placement'),
+		neutron: authOptions(site, 'neutron'),
 		glance: { api_servers: site.url('glance'), region_name: REGION },
 		vnc: { enabled: 'false' },
-		...tokenChecks(site, 'nova', 'compute'),
-		...common(site),
+		...authtokenSection(site, 'nova', 'compute'),
+		...commonSections(site),
 	};
 }
 
-function glance(site: Site): Ini {
+function glanceConfig(site: Site): Ini {
 	return {
-		// Without workers it is one process, and no child outlives it.
+		// Without workers Glance is one process, so no child can outlive it.
 		DEFAULT: { bind_host: site.address, bind_port: site.port('glance'), workers: 0 },
-		database: database(site, 'glance'),
+		database: databaseOptions(site, 'glance'),
 		glance_store: {
 			stores: 'file',
 			default_store: 'file',
@@ -204,12 +212,12 @@ function glance(site: Site): Ini {
 			flavor: 'keystone',
 			config_file: site.path('conf', 'glance-api-paste.ini'),
 		},
-		...tokenChecks(site, 'glance', 'image'),
-		...common(site),
+		...authtokenSection(site, 'glance', 'image'),
+		...commonSections(site),
 	};
 }
 
-function neutron(site: Site): Ini {
+function neutronConfig(site: Site): Ini {
 	return {
 		DEFAULT: {
 			bind_host: site.address,
@@ -232,8 +240,8 @@ function neutron(site: Site): Ini {
 			mechanism_drivers: '',
 			extension_drivers: '',
 		},
-		database: database(site, 'neutron'),
-		...tokenChecks(site, 'neutron', 'network'),
-		...common(site),
+		database: databaseOptions(site, 'neutron'),
+		...authtokenSection(site, 'neutron', 'network'),
+		...commonSections(site),
 	};
 }

@@ -1,4 +1,7 @@
-/** One process of an OpenStack, and where all of them live. */
+/**
+ * Runs the processes of a real OpenStack. A `Site` is their directory and address, and a `Service`
+ * is one process.
+ */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -19,7 +22,10 @@ import { execa } from 'execa';
 import { eventually } from '../eventually.ts';
 import { CLOUD_MARK, claimNumber, dyingWithParent, hostAddress } from '../processes.ts';
 
-/** Not the usual ones: a service of this machine may listen on all addresses. */
+/**
+ * Not the default ports, because a real service on this machine may listen on those on all
+ * addresses.
+ */
 const PORTS = {
 	keystone: 25000,
 	postgres: 25432,
@@ -31,54 +37,57 @@ const PORTS = {
 	masakari: 25868,
 } as const;
 
-/** What has a port of its own. */
+/** A service that has a port. */
 type Listener = keyof typeof PORTS;
 
-/** One OpenStack's place on this machine. */
+/** The directory, the address and the environment of one OpenStack on this machine. */
 export interface Site {
 	readonly dir: string;
 	/** The one loopback address that everything listens on. */
 	readonly address: string;
-	/** No other cloud of this machine has it. */
+	/** A number that no other cloud on this machine has. */
 	readonly number: number;
 	readonly mark: string;
-	port(of: Listener): number;
-	/** `http://ADDRESS:PORT` */
-	url(of: Listener): string;
-	/** Path of a file or directory below `dir`. */
+	port(listener: Listener): number;
+	/** Returns `http://ADDRESS:PORT`. */
+	url(listener: Listener): string;
+	/** Returns the path of a file or directory below `dir`. */
 	path(...parts: string[]): string;
-	/** Writes a file below `dir` and gives its path. */
+	/** Writes a file below `dir`, and returns its path. */
 	write(name: string, content: string): string;
-	/** A directory below `dir` for one user alone. */
+	/** Creates a directory below `dir` that only its owner can access, and returns its path. */
 	directory(name: string, owner?: string): Promise<string>;
-	/** The environment of everything that runs here. */
-	env(more?: Readonly<Record<string, string>>): Record<string, string>;
-	/** Runs a command to its end and gives its output. */
+	/** Returns the environment for the site's processes. */
+	env(extraEnv?: Readonly<Record<string, string>>): Record<string, string>;
+	/** Runs a command to completion, and returns its stdout. */
 	run(command: readonly string[], env?: Readonly<Record<string, string>>): Promise<string>;
-	/** Removes the directory and gives the address back. */
+	/** Removes the directory, and releases the address. */
 	release(): void;
 }
 
-/** Claims an address and makes the directory. */
+/** Reserves an address, and creates the directory. */
 export async function openSite(): Promise<Site> {
 	const claim = await claimNumber();
 	const { number } = claim;
 	const address = hostAddress(0, number, 1);
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-openstack-'));
-	chmodSync(dir, 0o711); // other users own what is below
+	chmodSync(dir, 0o711); // Other users own subdirectories.
 	for (const name of ['conf', 'log', 'lock', 'state']) mkdirSync(join(dir, name), { mode: 0o700 });
 	const mark = `openstack-${process.pid}-${number}`;
 	const path = (...parts: string[]) => join(dir, ...parts);
-	const env = (more: Readonly<Record<string, string>> = {}) => ({
+	const env = (extraEnv: Readonly<Record<string, string>> = {}) => ({
 		PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
 		HOME: dir,
 		LC_ALL: 'C.UTF-8',
 		[CLOUD_MARK]: mark,
-		...more,
+		...extraEnv,
 	});
-	const run = async (line: readonly string[], more: Readonly<Record<string, string>> = {}) => {
-		const [command = '', ...args] = dyingWithParent(line);
-		const options = { env: env(more), extendEnv: false, cwd: '/', timeout: 300_000 } as const;
+	const run = async (
+		commandLine: readonly string[],
+		extraEnv: Readonly<Record<string, string>> = {},
+	) => {
+		const [command = '', ...args] = dyingWithParent(commandLine);
+		const options = { env: env(extraEnv), extendEnv: false, cwd: '/', timeout: 300_000 } as const;
 		const { stdout } = await execa(command, args, options);
 		return stdout;
 	};
@@ -87,8 +96,8 @@ export async function openSite(): Promise<Site> {
 		address,
 		number,
 		mark,
-		port: (of) => PORTS[of],
-		url: (of) => `http://${address}:${PORTS[of]}`,
+		port: (listener) => PORTS[listener],
+		url: (listener) => `http://${address}:${PORTS[listener]}`,
 		path,
 		write: (name, content) => {
 			writeFileSync(path(name), content, { mode: 0o600 });
@@ -108,18 +117,21 @@ export async function openSite(): Promise<Site> {
 	};
 }
 
-// One process of an OpenStack: started, stopped, killed, and started again where it was.
+// One process of an OpenStack, which can be stopped, killed and restarted
 
-/** How a service is run, and how to tell that it is ready. */
+/** How to run a service, and how to check that it is ready. */
 interface ServiceSpec {
 	readonly name: string;
 	readonly command: readonly string[];
 	readonly env?: Readonly<Record<string, string>>;
 	/** Default: root. */
 	readonly user?: string;
-	/** Tried again until it is true. */
+	/** Polled until it returns true. */
 	readonly ready: () => Promise<boolean> | boolean;
-	/** What `stop` sends, and the kernel when this process dies. Default: TERM, KILL. */
+	/**
+	 * The signal that `stop` sends, and the one that the kernel sends when this process dies.
+	 * Defaults: TERM and KILL.
+	 */
 	readonly signals?: { readonly stop: NodeJS.Signals; readonly orphan: string };
 }
 
@@ -127,18 +139,18 @@ interface ServiceSpec {
 export interface Service {
 	/** Undefined while it does not run. */
 	readonly pid: number | undefined;
-	/** Resolves when it is ready. */
+	/** Starts the service, and resolves when it is ready. */
 	start(): Promise<void>;
-	/** As its unit is stopped; what does not end in ten seconds is killed. */
+	/** Stops the service as systemd would. It is killed if it has not ended after ten seconds. */
 	stop(): Promise<void>;
-	/** SIGKILL, children too. */
+	/** Sends SIGKILL to the service and its children. */
 	kill(): Promise<void>;
 }
 
-const READY_MS = 240_000;
-const STOP_MS = 10_000;
+const READY_TIMEOUT_MS = 240_000;
+const STOP_TIMEOUT_MS = 10_000;
 
-/** The service is not started yet. */
+/** Creates a service, but does not start it. */
 export function createService(site: Site, spec: ServiceSpec): Service {
 	const { name, ready, signals = { stop: 'SIGTERM', orphan: 'KILL' } } = spec;
 	const logFile = site.path('log', `${name}.out`);
@@ -152,8 +164,8 @@ export function createService(site: Site, spec: ServiceSpec): Service {
 			if (child === started) child = undefined;
 		});
 		const state = async () => (child === started ? await ready() : 'ended');
-		const patience = { timeoutMs: READY_MS, everyMs: 50, what: `${name} being ready` };
-		if ((await eventually(state, patience)) !== 'ended') return;
+		const waitOptions = { timeoutMs: READY_TIMEOUT_MS, everyMs: 50, what: `${name} being ready` };
+		if ((await eventually(state, waitOptions)) !== 'ended') return;
 		throw new Error(`${name} ended: ${readFileSync(logFile, 'utf8').slice(-2_000)}`);
 	};
 	const end = async (signal: (ending: ChildProcess) => void) => {
@@ -161,7 +173,7 @@ export function createService(site: Site, spec: ServiceSpec): Service {
 		if (ending === undefined) return;
 		const ended = once(ending, 'exit');
 		signal(ending);
-		const timer = setTimeout(() => killGroup(ending), STOP_MS);
+		const timer = setTimeout(() => killGroup(ending), STOP_TIMEOUT_MS);
 		await ended;
 		clearTimeout(timer);
 		killGroup(ending);
@@ -176,9 +188,14 @@ export function createService(site: Site, spec: ServiceSpec): Service {
 	};
 }
 
-// In a process group of its own, so that its workers end with it.
-function launch(site: Site, spec: ServiceSpec, logFile: string, orphan: string): ChildProcess {
-	const [command = '', ...args] = dyingWithParent(spec.command, orphan, spec.user);
+// The service gets its own process group, so that its workers can be killed with it.
+function launch(
+	site: Site,
+	spec: ServiceSpec,
+	logFile: string,
+	parentDeathSignal: string,
+): ChildProcess {
+	const [command = '', ...args] = dyingWithParent(spec.command, parentDeathSignal, spec.user);
 	const log = openSync(logFile, 'a');
 	try {
 		const env = site.env(spec.env);
@@ -193,27 +210,27 @@ function killGroup({ pid }: ChildProcess): void {
 	try {
 		process.kill(-pid, 'SIGKILL');
 	} catch {
-		// Nothing of it is left.
+		// No process of the group is left.
 	}
 }
 
-// How to tell from outside that a service is there.
+// Readiness checks
 
-/** Something accepts connections. */
-export function listens(host: string, port: number): Promise<boolean> {
+/** Whether the port accepts TCP connections. */
+export function isListening(host: string, port: number): Promise<boolean> {
 	return new Promise((resolve) => {
 		const socket = connect({ host, port });
-		const end = (open: boolean) => () => {
+		const end = (isOpen: boolean) => () => {
 			socket.destroy();
-			resolve(open);
+			resolve(isOpen);
 		};
 		socket.once('connect', end(true));
 		socket.once('error', end(false));
 	});
 }
 
-/** Something answers HTTP, whatever it says but that it failed. */
-export async function answers(url: string): Promise<boolean> {
+/** Whether the URL answers with a status below 500. Throws if it cannot be reached. */
+export async function isAnswering(url: string): Promise<boolean> {
 	const response = await fetch(url, { signal: AbortSignal.timeout(60_000) });
 	await response.arrayBuffer();
 	return response.status < 500;

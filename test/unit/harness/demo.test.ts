@@ -1,4 +1,4 @@
-/** What a demo takes for a failure: whatever Masakari is told and should not be, and whatever it is not told. */
+/** Tests that a demo fails on an unexpected, a missing or a refused notification. */
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
@@ -8,66 +8,78 @@ import {
 } from '../../../handlers/lib/decide/recovery/notification.ts';
 import { messageOf } from '../../../handlers/lib/errors.ts';
 import { finalStatuses } from '../../../handlers/lib/model/incident.ts';
-import { openLedger } from '../../harness/demo/ledger.ts';
+import { trackNotifications } from '../../harness/demo/ledger.ts';
 import { startMasakariApi } from '../../harness/masakari/api.ts';
 
 const engine = { pickupMs: 1, recoveryMs: 1 };
 const hosts = ['compute-1', 'compute-2'];
 
-/** What the ledger says after Masakari was told this, one after the other: `STOPPED compute-2`. */
-async function play(t: TestContext, expected: readonly string[], told: readonly string[]) {
+/**
+ * Posts the notifications in `sent`, such as `STOPPED compute-2`, one at a time. Returns the
+ * problems that the demo would report.
+ */
+async function postAndCompare(
+	t: TestContext,
+	expected: readonly string[],
+	sent: readonly string[],
+) {
 	const masakari = await startMasakariApi({ hosts, engine });
 	t.after(() => masakari.close());
-	const ledger = openLedger(masakari);
-	ledger.expect(...expected);
-	let broken = 'nothing';
-	ledger.broken.catch((error: unknown) => {
-		broken = messageOf(error);
+	const expectations = trackNotifications(masakari);
+	expectations.expect(...expected);
+	let violation = 'nothing';
+	expectations.violation.catch((error: unknown) => {
+		violation = messageOf(error);
 	});
-	for (const text of told) {
+	for (const text of sent) {
 		const [event, host = ''] = text.split(' ');
 		const kind = event === 'STARTED' ? 'STARTED' : 'STOPPED';
 		const body = decideNotification(host, kind, generatedTimeAt(Date.now()), 'NORMAL');
 		const headers = { 'Content-Type': 'application/json' };
 		const url = `${masakari.url}/notifications`;
 		await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) });
-		const isOver = () => masakari.notifications.every((one) => finalStatuses.includes(one.status));
-		await masakari.waitFor(isOver, 60_000);
+		const areAllFinal = () =>
+			masakari.notifications.every((row) => finalStatuses.includes(row.status));
+		await masakari.waitFor(areAllFinal, 60_000);
 		masakari.clearMaintenance(host);
 	}
-	return { problems: ledger.problems(), broken };
+	return { problems: expectations.problems(), violation };
 }
 
-const all = ['STOPPED compute-2', 'STARTED compute-2'];
-const wrong = 'STOPPED compute-1';
+const expectedTexts = ['STOPPED compute-2', 'STARTED compute-2'];
+const unexpectedText = 'STOPPED compute-1';
 
-for (const { name, told, problems, broken = 'nothing' } of [
-	{ name: 'is well when Masakari was told all that was expected', told: all, problems: [] },
+for (const { name, sent, problems, violation = 'nothing' } of [
 	{
-		name: 'fails at once when Masakari is told of another host',
-		told: [...all, wrong],
-		problems: [`Masakari: told, and should not have been: ${wrong}`],
-		broken: `Masakari was told ${wrong}, and should not have been`,
+		name: 'passes when Masakari received all expected notifications',
+		sent: expectedTexts,
+		problems: [],
 	},
 	{
-		name: 'fails at its end when Masakari was not told of the return',
-		told: ['STOPPED compute-2'],
+		name: 'fails at once when Masakari is notified of another host',
+		sent: [...expectedTexts, unexpectedText],
+		problems: [`Masakari: told, and should not have been: ${unexpectedText}`],
+		violation: `Masakari was told ${unexpectedText}, and should not have been`,
+	},
+	{
+		name: 'fails at its end when Masakari was not notified of the return',
+		sent: ['STOPPED compute-2'],
 		problems: ['Masakari: not told: STARTED compute-2'],
 	},
 	{
-		name: 'fails at its end when Masakari was told nothing',
-		told: [],
-		problems: all.map((text) => `Masakari: not told: ${text}`),
+		name: 'fails at its end when Masakari received no notification',
+		sent: [],
+		problems: expectedTexts.map((text) => `Masakari: not told: ${text}`),
 	},
 ]) {
 	test(`the demo ${name}`, async (t) => {
-		assert.deepEqual(await play(t, all, told), { problems, broken });
+		assert.deepEqual(await postAndCompare(t, expectedTexts, sent), { problems, violation });
 	});
 }
 
-test('the demo fails when Masakari refused a second notification of one death', async (t) => {
-	const [stopped = ''] = all;
-	const { problems } = await play(t, [stopped], [stopped, stopped]);
+test('the demo fails when Masakari refused a second notification for one failure', async (t) => {
+	const [stopped = ''] = expectedTexts;
+	const { problems } = await postAndCompare(t, [stopped], [stopped, stopped]);
 	assert.equal(problems.length, 1);
 	assert.match(problems[0] ?? '', /^Masakari: answered 409: .*"event":"STOPPED"/);
 });

@@ -1,3 +1,8 @@
+/**
+ * Tests the controls of the embedded Masakari: injected faults, recovery outcomes, outages and its
+ * clock.
+ */
+
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { harmless, type Payload, stopped } from '../../contract/contract.ts';
@@ -8,7 +13,7 @@ import {
 	startMasakariApi,
 } from '../../harness/masakari/api.ts';
 
-const longMs = 30_000;
+const timeoutMs = 30_000;
 const generated_time = '2026-01-02T03:04:00Z';
 
 async function start(t: TestContext, options: Partial<MasakariOptions> = {}): Promise<MasakariApi> {
@@ -31,9 +36,9 @@ function post(
 	return send(`${api.url}/notifications`, { method: 'POST', body, ...(signal && { signal }) });
 }
 
-const cutOff = { code: /^ECONN(RESET|REFUSED)$/ };
+const connectionError = { code: /^ECONN(RESET|REFUSED)$/ };
 
-test('a fault meets the requests that it is for, as often as it says, until it is cleared', async (t) => {
+test('a fault affects only the requests that match it, until it is cleared', async (t) => {
 	const api = await start(t);
 	const fault = api.fault({
 		at: 'before',
@@ -56,10 +61,10 @@ for (const act of ['reset', 'close'] as const) {
 		['before', true, 0],
 		['after', true, 1],
 	] as const) {
-		test(`${act} at ${at} ends the connection with ${rows} rows made`, async (t) => {
+		test(`a ${act} at the point ${at} ends the connection, with ${rows} notifications stored`, async (t) => {
 			const api = await start(t);
 			api.fault({ at, act });
-			await assert.rejects(post(api), cutOff);
+			await assert.rejects(post(api), connectionError);
 			const [call] = api.calls;
 			assert.deepEqual([call?.status, call?.body !== null], [null, hasBody]);
 			assert.equal(api.notifications.length, rows);
@@ -67,53 +72,53 @@ for (const act of ['reset', 'close'] as const) {
 	}
 }
 
-test('an answer can end in the middle, and be no HTTP at all', async (t) => {
+test('a fault can cut a response in the middle, or send bytes that are not HTTP', async (t) => {
 	const api = await start(t);
 	api.fault({ at: 'after', act: { status: 202, body: '{"notification": {}}', cut: true } });
-	await assert.rejects(post(api), cutOff);
+	await assert.rejects(post(api), connectionError);
 	api.fault({ at: 'after', act: { raw: 'this is no HTTP\r\n\r\n' } });
 	await assert.rejects(post(api), { code: /^HPE_/ });
 });
 
-test('a request that is held goes on without its client when it is let go, and close ends it', async (t) => {
+test('a hanging request continues on release though its client is gone, and close ends one', async (t) => {
 	const api = await start(t);
 	const fault = api.fault({ at: 'before', act: 'hang', times: 2 });
 	const client = new AbortController();
 	const hanging = post(api, harmless, 'n1', client.signal);
-	await api.waitFor(() => fault.met.length === 1, longMs);
+	await api.waitFor(() => fault.met.length === 1, timeoutMs);
 	client.abort();
 	await assert.rejects(hanging, { name: 'AbortError' });
-	await api.waitFor(() => api.calls[0]?.gone, longMs);
+	await api.waitFor(() => api.calls[0]?.gone, timeoutMs);
 	assert.equal(api.notifications.length, 0);
 	fault.release();
-	await api.waitFor(() => api.notifications.length === 1, longMs);
+	await api.waitFor(() => api.notifications.length === 1, timeoutMs);
 	api.fault({ at: 'before', act: 'hang' });
-	const ended = assert.rejects(post(api), cutOff);
-	await api.waitFor(() => api.calls.length === 2, longMs);
+	const ended = assert.rejects(post(api), connectionError);
+	await api.waitFor(() => api.calls.length === 2, timeoutMs);
 	await api.close();
 	await ended;
 });
 
-test('a recovery ends as it was told to, and its host is on maintenance from its beginning', async (t) => {
+test('a recovery ends with the configured outcome, and puts its host on maintenance', async (t) => {
 	const api = await start(t, {
 		engine: { pickupMs: 0, recoveryMs: 0, outcomes: { n1: 'failed' } },
 	});
 	api.setOutcome('n2', 'error');
-	const seen: Record<string, string[]> = { n1: [], n2: [] };
-	api.on('notification', ({ host, status }) => seen[host.name]?.push(status));
+	const statuses: Record<string, string[]> = { n1: [], n2: [] };
+	api.on('notification', ({ host, status }) => statuses[host.name]?.push(status));
 	for (const host of ['n1', 'n2']) await post(api, stopped, host);
 	await api.waitFor(
-		() => seen['n1']?.at(-1) === 'failed' && seen['n2']?.at(-1) === 'error',
-		longMs,
+		() => statuses['n1']?.at(-1) === 'failed' && statuses['n2']?.at(-1) === 'error',
+		timeoutMs,
 	);
-	assert.deepEqual(seen, {
+	assert.deepEqual(statuses, {
 		n1: ['new', 'running', 'error', 'running', 'failed'],
 		n2: ['new', 'running', 'error'],
 	});
 	assert.ok(api.notifications.every(({ host }) => host.onMaintenance));
 });
 
-test('stopped, it refuses connections, and has its rows when it listens again', async (t) => {
+test('a stopped server refuses connections, and still has its rows when it listens again', async (t) => {
 	const api = await start(t);
 	await post(api);
 	await api.stopListening();
@@ -122,17 +127,17 @@ test('stopped, it refuses connections, and has its rows when it listens again', 
 	assert.equal(jsonOf(await send(`${api.url}/notifications`), 'notifications', 0, 'id'), 1);
 });
 
-test('its Date goes by the clock, plus what it is skewed by', async (t) => {
+test("the Date header is the clock's time plus the skew", async (t) => {
 	const api = await start(t, { now: () => Date.parse('2026-01-02T03:04:05Z') });
 	api.skewDate(-60_000);
 	assert.equal((await send(`${api.url}/segments`)).headers.date, 'Fri, 02 Jan 2026 03:03:05 GMT');
 });
 
-test('release 22 waits before it takes a POST, and says what became of each VM', async (t) => {
+test('release 22 delays a POST, and lists the move of each VM', async (t) => {
 	t.mock.timers.enable({ apis: ['setTimeout'] });
 	const api = await start(t, { release: 22, postDelayMs: 5000, vms: { n1: ['web', 'db'] } });
 	const posting = post(api, stopped);
-	await api.waitFor(() => api.calls[0]?.body, longMs);
+	await api.waitFor(() => api.calls[0]?.body, timeoutMs);
 	assert.equal(api.notifications.length, 0);
 	t.mock.timers.tick(5000);
 	const uuid = jsonOf(await posting, 'notification', 'notification_uuid');
@@ -142,8 +147,8 @@ test('release 22 waits before it takes a POST, and says what became of each VM',
 	const { vmoves } = JSON.parse(
 		(await send(`${api.url}/notifications/${uuid}/vmoves`, { headers })).text,
 	);
-	const shown = vmoves.map((vm: Payload) => [vm['instance_name'], vm['source_host'], vm['status']]);
-	assert.deepEqual(shown, [
+	const moves = vmoves.map((vm: Payload) => [vm['instance_name'], vm['source_host'], vm['status']]);
+	assert.deepEqual(moves, [
 		['web', 'n1', 'succeeded'],
 		['db', 'n1', 'succeeded'],
 	]);

@@ -1,40 +1,45 @@
+/** Tests the pager texts and the fake OpenStack of the on-call exercises (`npm run night`). */
+
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { type OpenStack, startOpenStack } from '../../harness/night/fake-openstack.ts';
+import { type FakeOpenStack, startFakeOpenStack } from '../../harness/night/fake-openstack.ts';
 import { nights, pagerText } from '../../harness/night/nights.ts';
 
 const alive = new Set(['compute-1', 'compute-2', 'compute-3']);
-let openstack: OpenStack;
+let openstack: FakeOpenStack;
 before(async () => {
-	openstack = await startOpenStack([...alive], 'spring', (host) => alive.has(host));
+	openstack = await startFakeOpenStack([...alive], 'spring', (host) => alive.has(host));
 });
 after(() => openstack?.close());
 
-const type = (line: string, password: string | null = null) =>
+const runOpenstack = (line: string, password: string | null = null) =>
 	openstack.command(line.split(' '), password);
 
 for (const [name, { alert }] of Object.entries(nights)) {
-	test(`${name}: the pager has words without gaps, and a section of the runbook`, () => {
+	test(`${name}: the pager text has no unfilled placeholder, and points to a section of the runbook`, () => {
 		const text = pagerText(alert, 'compute-1');
 		assert.match(text, /^[^{}]+\n[^{}]+\nless \+[1-9]\d* \/.*\/checks\/README\.md$/);
 	});
 }
 
-test("hostmonitor's user needs its password, and an administrator gives it another one", () => {
-	assert.match(type('segment list', 'spring'), /rack-1/);
-	type('user set --password autumn hostmonitor');
-	assert.throws(() => type('segment list', 'spring'), /expired.*HTTP 401/);
-	assert.match(type('segment list', 'autumn'), /rack-1/);
+test("hostmonitor's user needs its current password, which an administrator can change", () => {
+	assert.match(runOpenstack('segment list', 'spring'), /rack-1/);
+	runOpenstack('user set --password autumn hostmonitor');
+	assert.throws(() => runOpenstack('segment list', 'spring'), /expired.*HTTP 401/);
+	assert.match(runOpenstack('segment list', 'autumn'), /rack-1/);
 });
 
-test('Nova moves the VMs of a dead host, if another one is in service', () => {
-	assert.throws(() => type('server evacuate vm-1'), /compute-1 is still in use/);
+test('Nova evacuates a VM only from a dead host, and only if another host is enabled', () => {
+	assert.throws(() => runOpenstack('server evacuate vm-1'), /compute-1 is still in use/);
 	alive.delete('compute-1');
 	for (const host of ['compute-2', 'compute-3']) {
-		type(`compute service set --disable ${host} nova-compute`);
+		runOpenstack(`compute service set --disable ${host} nova-compute`);
 	}
-	assert.throws(() => type('server evacuate vm-1'), /No valid host/);
-	type('compute service set --enable compute-3 nova-compute');
-	type('--os-compute-api-version 2.14 server evacuate vm-1');
-	assert.match(type('server list --host compute-3 --all-projects'), /vm-1 +ACTIVE +compute-3/);
+	assert.throws(() => runOpenstack('server evacuate vm-1'), /No valid host/);
+	runOpenstack('compute service set --enable compute-3 nova-compute');
+	runOpenstack('--os-compute-api-version 2.14 server evacuate vm-1');
+	assert.match(
+		runOpenstack('server list --host compute-3 --all-projects'),
+		/vm-1 +ACTIVE +compute-3/,
+	);
 });
