@@ -1,11 +1,16 @@
-/** A cloud as far as it decides whether the VMs of a dead host run again. Hosts are spelled as Nova spells them. */
+/**
+ * The input of the capacity forecast: the parts of a cloud that decide whether the VMs of a failed
+ * host can be restarted elsewhere. Host names are spelled as in Nova.
+ */
 
 import * as shape from '../shape.ts';
 
-/** By Placement's resource classes: VCPU, MEMORY_MB, DISK_GB, and whatever else a flavor asks for. */
+/**
+ * Amounts by Placement resource class: VCPU, MEMORY_MB, DISK_GB and any other that a flavor needs.
+ */
 export type Amounts = Readonly<Record<string, number>>;
 
-/** A VM that is on a host. */
+/** A VM that is assigned to a host. */
 export type PlacedVm = shape.TypeOf<typeof placedVmShape>;
 export const placedVmShape = shape.object({
 	id: shape.string,
@@ -13,14 +18,17 @@ export const placedVmShape = shape.object({
 	host: shape.string,
 	status: shape.string,
 	needs: shape.recordOf(shape.number),
-	/** By trait, whether a host must have it, or must not. */
+	/** By trait: true if a host must have it, false if a host must not. */
 	traits: shape.recordOf(shape.boolean),
-	/** The zone that its owner asked for; null if any will do. Absent where Nova does not tell: before 2024.1. */
+	/**
+	 * The availability zone that the VM's owner requested, or null if any zone will do. Absent before
+	 * Nova 2024.1, whose API does not expose it.
+	 */
 	zone: shape.optional(shape.orNull(shape.string)),
-	/** It boots from an image, or has an ephemeral disk. */
+	/** True if the VM boots from an image or has an ephemeral disk. */
 	hasOwnDisk: shape.boolean,
 	hasVolumes: shape.boolean,
-	/** Its metadata says `HA_Enabled: True`. */
+	/** True if the VM is marked for evacuation: its metadata has `HA_Enabled: True`. */
 	isMarked: shape.boolean,
 });
 
@@ -29,37 +37,37 @@ export interface Host {
 	readonly name: string;
 	readonly isUp: boolean;
 	readonly isEnabled: boolean;
-	/** Null if none of its aggregates names a zone. */
+	/** The availability zone; null if none of the host's aggregates has one. */
 	readonly zone: string | null;
 	readonly traits: readonly string[];
-	/** What Placement may give away, overcommitment included, and what it has given away. */
+	/** What Placement may allocate, including overcommit. `used` is what it has allocated. */
 	readonly capacity: Amounts;
 	readonly used: Amounts;
-	/** What the hardware has. No single VM gets more. */
+	/** The physical resources. No single VM gets more, whatever the overcommit. */
 	readonly size: Amounts;
 }
 
-/** A server group. Soft policies refuse no host. */
+/** A Nova server group. A soft policy never rules out a host. */
 export interface Group {
 	readonly policy: string;
 	readonly members: readonly string[];
 	readonly mostPerHost: number;
 }
 
-/** An enabled failover segment, without its hosts that are on maintenance. */
+/** An enabled Masakari failover segment. Hosts that are on maintenance are left out. */
 export interface Segment {
-	/** `auto`, `auto_priority`, `reserved_host` or `rh_priority`. */
+	/** The recovery method: `auto`, `auto_priority`, `reserved_host` or `rh_priority`. */
 	readonly method: string;
 	readonly hosts: readonly { readonly name: string; readonly reserved: boolean }[];
 }
 
-/** What no API tells. The settings of masakari.conf keep their names. */
+/** Settings that no API exposes. Those from masakari.conf have the same names as there. */
 export interface CapacitySettings {
 	readonly evacuate_all_instances: boolean;
 	readonly ignore_instances_in_error_state: boolean;
 	readonly ha_enabled_instance_metadata_key: string;
 	readonly host_failure_recovery_threads: number;
-	/** Whether VMs have to stay in their zones, where Nova does not tell. */
+	/** Whether VMs must stay in their availability zones. Used only if Nova does not expose that. */
 	readonly zones: 'pinned' | 'free' | 'unknown';
 }
 
@@ -73,23 +81,29 @@ export const defaultCapacitySettings: CapacitySettings = {
 
 export interface Cloud {
 	readonly hosts: readonly Host[];
-	/** The oldest first. */
+	/** Sorted by age, oldest first. */
 	readonly vms: readonly PlacedVm[];
 	readonly groups: readonly Group[];
 	readonly segments: readonly Segment[];
-	/** Masakari 15 and later. */
+	/** True for Masakari 15 and later, which evacuates `HA_Enabled` VMs last. */
 	readonly movesMarkedLast: boolean;
 	readonly settings: CapacitySettings;
 }
 
-/** These VMs in the order in which Masakari moves them. Up to 14 marked VMs come first, and the newest. Since 15 it is the reverse. */
-export function inMasakarisOrder(vms: readonly PlacedVm[], { movesMarkedLast }: Cloud): PlacedVm[] {
+/**
+ * Sorts VMs into the order in which Masakari evacuates them. Up to Masakari 14, `HA_Enabled` VMs
+ * come first, and newer ones before older ones. Since 15 the order is reversed.
+ */
+export function inEvacuationOrder(
+	vms: readonly PlacedVm[],
+	{ movesMarkedLast }: Cloud,
+): PlacedVm[] {
 	const markedLast = vms.toSorted((a, b) => Number(a.isMarked) - Number(b.isMarked));
 	return movesMarkedLast ? markedLast : markedLast.reverse();
 }
 
-/** Why Masakari does not touch a VM; null if it moves the VM. */
-export function whyLeftAlone(
+/** Returns why Masakari would skip a VM, or null if it would evacuate it. */
+export function skipReason(
 	vm: PlacedVm,
 	settings: CapacitySettings,
 ): 'in-error' | 'unmarked' | null {
@@ -97,7 +111,7 @@ export function whyLeftAlone(
 	return settings.evacuate_all_instances || vm.isMarked ? null : 'unmarked';
 }
 
-/** The VMs of each host that has any. */
+/** Groups VMs by host. A host without VMs has no entry. */
 export function vmsByHost(vms: readonly PlacedVm[]): ReadonlyMap<string, readonly PlacedVm[]> {
 	const byHost = new Map<string, PlacedVm[]>();
 	for (const vm of vms) {
@@ -108,7 +122,7 @@ export function vmsByHost(vms: readonly PlacedVm[]): ReadonlyMap<string, readonl
 	return byHost;
 }
 
-/** Both amounts together. */
+/** Adds two sets of amounts, resource by resource. */
 export function sumOf(a: Amounts, b: Amounts): Amounts {
 	const sum = { ...a };
 	for (const resource in b) sum[resource] = (sum[resource] ?? 0) + (b[resource] ?? 0);
@@ -116,8 +130,9 @@ export function sumOf(a: Amounts, b: Amounts): Amounts {
 }
 
 /**
- * Hosts that Placement has left out although they must have room, as `max_allocation_candidates` makes it do. It rightly
- * leaves out a host whose memory is used to the last MB.
+ * Returns the hosts that are missing from Placement's answer although they must have free capacity,
+ * which happens when `max_allocation_candidates` truncates it. A host whose memory is completely
+ * allocated is rightly missing, so only hosts that are less than half full count.
  */
 export function hostsLeftOut({ hosts, vms }: Cloud): string[] {
 	const byHost = vmsByHost(vms);

@@ -1,29 +1,35 @@
-/** If a host died now, would its VMs run again? It is only told to people: no recovery rests on it. */
+/**
+ * The capacity forecast: if a host failed now, could all its VMs be restarted on other hosts? The
+ * result is only shown to operators. No recovery depends on it.
+ */
 
 import * as shape from '../shape.ts';
 import {
 	type Amounts,
 	type Cloud,
 	type Host,
-	inMasakarisOrder,
+	inEvacuationOrder,
 	type PlacedVm,
+	skipReason,
 	sumOf,
 	vmsByHost,
-	whyLeftAlone,
 } from './cloud.ts';
 import { type Move, type Refusal, Scheduler } from './scheduler.ts';
 
-/** Why a VM stays on its dead host, however much room there is. */
+/** Why a VM would stay on its failed host, regardless of free capacity. */
 export type Stay = 'affinity' | 'in-error' | 'unmarked';
 
-/** What would become of one VM. */
+/** The forecast for one VM: it moves to a host, is not evacuated at all, or is refused by Nova. */
 export type Placement = { readonly vm: PlacedVm } & (
 	| { readonly kind: 'moves'; readonly to: string }
 	| { readonly kind: 'stays'; readonly why: Stay }
 	| { readonly kind: 'refused'; readonly why: Refusal }
 );
 
-/** How many of a host's `vms` would find no room: in Masakari's order, and in the best and the worst order that was tried. */
+/**
+ * How many of a host's `vms` could not be placed: `without_room` in Masakari's order, `at_least`
+ * and `at_most` in the best and the worst order that was tried.
+ */
 export type Shortage = shape.TypeOf<typeof shortageShape>;
 const shortageShape = shape.object({
 	host: shape.name,
@@ -33,14 +39,19 @@ const shortageShape = shape.object({
 	at_most: shape.count,
 });
 
-/** The forecast for all hosts that Masakari would recover. `status --json` shows it, so its keys stay. */
-export type Outlook = shape.TypeOf<typeof outlookShape>;
-export const outlookShape = shape.object({
-	/** How many hosts may die, whichever they are. Nobody counts further than 2. */
+/**
+ * The forecast for all hosts that Masakari would recover. Its keys are public in `status --json`.
+ */
+export type CloudForecast = shape.TypeOf<typeof cloudForecastShape>;
+export const cloudForecastShape = shape.object({
+	/** How many arbitrary hosts may fail before capacity runs out. 2 means two or more. */
 	hosts_to_spare: shape.count,
-	/** The hosts that must not die, the worst first. */
+	/** The hosts whose VMs might not all be placed, worst first. */
 	short: shape.listOf(shortageShape),
-	/** Where any one host may die: the first few pairs that must not. Empty, too, if there were too many to try. */
+	/**
+	 * If any single host may fail: the first few pairs of hosts that must not fail together. It is
+	 * also empty if there were too many pairs to try.
+	 */
 	pairs: shape.listOf(shape.listOf(shape.name)),
 	hosts: shape.count,
 	vms: shape.count,
@@ -48,15 +59,18 @@ export const outlookShape = shape.object({
 	vms_with_own_disk: shape.count,
 });
 
-/** Who gets the last gap hangs on a second. So the VMs are also tried in this many random orders. */
-const shuffles = { ofHost: 26, ofPair: 2 };
-/** Of the hosts that lack room anyway, only this many are tried in random orders, too. */
-const mostSpans = 20;
-/** No more pairs are tried once this many have failed, or once they had this many VMs in all. */
-const [mostPairs, mostVmsOfPairs] = [10, 40_000];
+/**
+ * Which VM gets the last free capacity depends on timing. So the VMs of a host, or of a pair of
+ * hosts, are also placed in this many random orders.
+ */
+const shuffleCounts = { ofHost: 26, ofPair: 2 };
+/** Of the hosts that are already known to have a shortage, only this many get random orders too. */
+const maxShuffledHosts = 20;
+/** The search for pairs stops after this many fatal pairs, or after this many VMs in total. */
+const [maxFatalPairs, maxVmsInPairSearch] = [10, 40_000];
 
-/** What all questions about one cloud need. */
-function prepare(cloud: Cloud) {
+/** Builds the schedulers and indexes that all forecasts for one cloud share. */
+function createContext(cloud: Cloud) {
 	const { hosts, vms, segments, settings } = cloud;
 	const scheduler = new Scheduler(cloud, settings.zones === 'pinned');
 	return {
@@ -64,52 +78,55 @@ function prepare(cloud: Cloud) {
 		scheduler,
 		schedulers: isZoneInDoubt(cloud) ? [scheduler, new Scheduler(cloud, true)] : [scheduler],
 		vmsOn: vmsByHost(vms),
-		living: new Map(hosts.filter(({ isUp }) => isUp).map((host) => [host.name, host])),
-		segmentOf: new Map(segments.flatMap((one) => one.hosts.map(({ name }) => [name, one]))),
+		upHosts: new Map(hosts.filter(({ isUp }) => isUp).map((host) => [host.name, host])),
+		segmentOf: new Map(
+			segments.flatMap((segment) => segment.hosts.map(({ name }) => [name, segment])),
+		),
 	};
 }
-type Prepared = ReturnType<typeof prepare>;
+type ForecastContext = ReturnType<typeof createContext>;
 
-/** Whether the cloud has zones, and nobody says which VMs have to stay in theirs. */
+/** Whether the cloud has several zones, and it is unknown which VMs must stay in theirs. */
 export const isZoneInDoubt = ({ hosts, vms, settings }: Cloud): boolean =>
 	settings.zones === 'unknown' &&
 	new Set(hosts.map(({ zone }) => zone)).size > 1 &&
 	vms.some(({ zone }) => zone === undefined);
 
-const whyStays = (vm: PlacedVm, { cloud, scheduler }: Prepared): Stay | null =>
-	whyLeftAlone(vm, cloud.settings) ?? (scheduler.isTiedToHost(vm) ? 'affinity' : null);
+const stayReason = (vm: PlacedVm, { cloud, scheduler }: ForecastContext): Stay | null =>
+	skipReason(vm, cloud.settings) ?? (scheduler.isTiedToHost(vm) ? 'affinity' : null);
 
 /**
- * The reserved host that gets all VMs of a dead host; undefined where Nova chooses. Only Masakari's first way counts: a VM
- * that Nova has refused once ends in ERROR, even if a second way moves it.
+ * Returns the reserved host that gets all VMs of a failed host, as a list that is empty if none is
+ * usable. Returns undefined if Nova's scheduler chooses. Masakari's fallback method is ignored: a
+ * VM that Nova has refused once ends in ERROR, even if the fallback then moves it.
  */
-function reservedFor(
+function reservedHostFor(
 	host: string,
 	taken: ReadonlySet<string>,
-	{ segmentOf, living }: Prepared,
+	{ segmentOf, upHosts }: ForecastContext,
 ): Host[] | undefined {
 	const { method, hosts = [] } = segmentOf.get(host) ?? {};
 	if (method !== 'reserved_host' && method !== 'rh_priority') return undefined;
 	const first = hosts.find(({ name, reserved }) => reserved && !taken.has(name));
 	if (first === undefined && method === 'rh_priority') return undefined;
-	const spare = first && living.get(first.name);
+	const spare = first && upHosts.get(first.name);
 	return spare ? [spare] : [];
 }
 
-/** What Masakari asks of Nova when these hosts die. */
-function movesOf(dead: readonly string[], prepared: Prepared): Move[] {
-	const taken = new Set(dead);
-	return dead.flatMap((host) => {
-		const only = reservedFor(host, taken, prepared);
-		for (const { name } of only ?? []) taken.add(name);
-		return inMasakarisOrder(prepared.vmsOn.get(host) ?? [], prepared.cloud)
-			.filter((vm) => whyStays(vm, prepared) === null)
-			.map((vm) => ({ vm, ...(only && { only }) }));
+/** Returns the evacuations that Masakari would request from Nova if these hosts failed. */
+function movesOf(failedHosts: readonly string[], context: ForecastContext): Move[] {
+	const taken = new Set(failedHosts);
+	return failedHosts.flatMap((host) => {
+		const reservedHosts = reservedHostFor(host, taken, context);
+		for (const { name } of reservedHosts ?? []) taken.add(name);
+		return inEvacuationOrder(context.vmsOn.get(host) ?? [], context.cloud)
+			.filter((vm) => stayReason(vm, context) === null)
+			.map((vm) => ({ vm, ...(reservedHosts && { reservedHosts }) }));
 	});
 }
 
-/** Of each resource, the most that one of these VMs needs. */
-function largestOf(vms: readonly PlacedVm[]): Amounts {
+/** Returns, for each resource, the largest amount that any of these VMs needs. */
+function largestNeeds(vms: readonly PlacedVm[]): Amounts {
 	const largest: Record<string, number> = {};
 	for (const [resource, amount] of vms.flatMap(({ needs }) => Object.entries(needs))) {
 		largest[resource] = Math.max(largest[resource] ?? 0, amount);
@@ -117,82 +134,108 @@ function largestOf(vms: readonly PlacedVm[]): Amounts {
 	return largest;
 }
 
-/** The given order first, then its reverse, by size both ways, and random orders that are the same each time. */
-function ordersOf(moves: readonly Move[], random: number): (readonly Move[])[] {
+/**
+ * Returns the orders to try: the given one, its reverse, by memory ascending and descending, and
+ * `shuffleCount` pseudo-random ones with a fixed seed.
+ */
+function ordersToTry(moves: readonly Move[], shuffleCount: number): (readonly Move[])[] {
 	const sortedBy = (rankOf: (move: Move) => number) =>
 		moves
 			.map((move) => ({ move, rank: rankOf(move) }))
 			.sort((a, b) => a.rank - b.rank)
 			.map(({ move }) => move);
-	let dice = 1;
-	const roll = () => {
-		dice = (dice * 48_271) % 2_147_483_647;
-		return dice;
+	let seed = 1;
+	const nextRandom = () => {
+		seed = (seed * 48_271) % 2_147_483_647;
+		return seed;
 	};
 	const bySize = sortedBy(({ vm }) => vm.needs['MEMORY_MB'] ?? 0);
-	const shuffled = Array.from({ length: random }, () => sortedBy(roll));
+	const shuffled = Array.from({ length: shuffleCount }, () => sortedBy(nextRandom));
 	return [moves, moves.toReversed(), bySize, bySize.toReversed(), ...shuffled];
 }
 
-/** How many VMs find no room in each order that is tried. The first number is the most likely. */
-function countRefused(hosts: readonly string[], random: number, prepared: Prepared): number[] {
-	const [moves, dead] = [movesOf(hosts, prepared), new Set(hosts)];
-	const largest = largestOf(moves.map(({ vm }) => vm));
-	const crowd = { arrivals: moves.length, largest, losesBest: false };
-	return prepared.schedulers.flatMap((scheduler) => {
-		// Where each VM is either sure of room or has none anyway, the order does not matter.
-		const unsure = moves.filter((move) => !scheduler.isSureOfRoom(move, dead, crowd));
-		if (unsure.every((move) => scheduler.place([move], dead).size === 0)) return [unsure.length];
-		return ordersOf(moves, random).map((order) => moves.length - scheduler.place(order, dead).size);
+/**
+ * Counts the VMs that cannot be placed, once for each order. The first count is the most likely.
+ */
+function countRefused(
+	hosts: readonly string[],
+	shuffleCount: number,
+	context: ForecastContext,
+): number[] {
+	const [moves, failedHosts] = [movesOf(hosts, context), new Set(hosts)];
+	const largest = largestNeeds(moves.map(({ vm }) => vm));
+	const competition = { arrivals: moves.length, largest, losesBestHost: false };
+	return context.schedulers.flatMap((scheduler) => {
+		// The order does not matter if each VM either certainly fits, or does not even fit alone.
+		const uncertain = moves.filter(
+			(move) => !scheduler.fitsInAnyOrder(move, failedHosts, competition),
+		);
+		if (uncertain.every((move) => scheduler.place([move], failedHosts).size === 0))
+			return [uncertain.length];
+		return ordersToTry(moves, shuffleCount).map(
+			(order) => moves.length - scheduler.place(order, failedHosts).size,
+		);
 	});
 }
 
-function shortageOf(host: string, prepared: Prepared, random = shuffles.ofHost): Shortage {
-	const counts = countRefused([host], random, prepared);
+function shortageOf(
+	host: string,
+	context: ForecastContext,
+	shuffleCount = shuffleCounts.ofHost,
+): Shortage {
+	const counts = countRefused([host], shuffleCount, context);
 	return {
 		host,
-		vms: prepared.vmsOn.get(host)?.length ?? 0,
+		vms: context.vmsOn.get(host)?.length ?? 0,
 		without_room: counts[0] ?? 0,
 		at_least: Math.min(...counts),
 		at_most: Math.max(...counts),
 	};
 }
 
-/** One host's VMs in Masakari's order, each with its fate, and how many of them find no room. */
+/** Returns the shortage of one host, and the placement of each of its VMs in Masakari's order. */
 export function forecastHost(host: string, cloud: Cloud): Shortage & { fates: Placement[] } {
-	const prepared = prepare(cloud);
+	const context = createContext(cloud);
 	const refusals = new Map<PlacedVm, Refusal>();
-	const placed = prepared.scheduler.place(movesOf([host], prepared), new Set([host]), (vm, why) =>
+	const placed = context.scheduler.place(movesOf([host], context), new Set([host]), (vm, why) =>
 		refusals.set(vm, why),
 	);
-	const fates = inMasakarisOrder(prepared.vmsOn.get(host) ?? [], cloud).map((vm): Placement => {
-		const [stay, refusal] = [whyStays(vm, prepared), refusals.get(vm)];
-		if (stay) return { vm, kind: 'stays', why: stay };
-		if (refusal) return { vm, kind: 'refused', why: refusal };
-		return { vm, kind: 'moves', to: placed.get(vm.id) ?? '' };
-	});
-	return { ...shortageOf(host, prepared), fates };
+	const placements = inEvacuationOrder(context.vmsOn.get(host) ?? [], cloud).map(
+		(vm): Placement => {
+			const [stay, refusal] = [stayReason(vm, context), refusals.get(vm)];
+			if (stay) return { vm, kind: 'stays', why: stay };
+			if (refusal) return { vm, kind: 'refused', why: refusal };
+			return { vm, kind: 'moves', to: placed.get(vm.id) ?? '' };
+		},
+	);
+	return { ...shortageOf(host, context), fates: placements };
 }
 
-/** The first pairs that must not die together, and whether no other pair is left to try. */
-function findFatalPairs(hosts: readonly string[], prepared: Prepared) {
-	const { cloud, vmsOn, schedulers } = prepared;
+/**
+ * Returns the first pairs of hosts whose VMs do not all fit if both fail. `isComplete` is false if
+ * the search stopped at a limit.
+ */
+function findFatalPairs(hosts: readonly string[], context: ForecastContext) {
+	const { cloud, vmsOn, schedulers } = context;
 	const countOn = (host: string) => vmsOn.get(host)?.length ?? 0;
-	const [largest, fullest] = [largestOf(cloud.vms), Math.max(0, ...hosts.map(countOn))];
+	const [largest, maxVmsPerHost] = [largestNeeds(cloud.vms), Math.max(0, ...hosts.map(countOn))];
 	const isSafeWithAny = (host: string) => {
-		const [moves, dead] = [movesOf([host], prepared), new Set([host])];
-		const crowd = { arrivals: moves.length + fullest, largest, losesBest: true };
-		return schedulers.every((one) => moves.every((move) => one.isSureOfRoom(move, dead, crowd)));
+		const [moves, failedHosts] = [movesOf([host], context), new Set([host])];
+		const competition = { arrivals: moves.length + maxVmsPerHost, largest, losesBestHost: true };
+		return schedulers.every((candidate) =>
+			moves.every((move) => candidate.fitsInAnyOrder(move, failedHosts, competition)),
+		);
 	};
 	const partners = new Set(hosts.toSorted((a, b) => countOn(b) - countOn(a)));
 	const pairs: string[][] = [];
-	let tried = 0;
-	for (const host of [...partners].filter((one) => !isSafeWithAny(one))) {
+	let vmsTried = 0;
+	for (const host of [...partners].filter((candidate) => !isSafeWithAny(candidate))) {
 		partners.delete(host);
 		for (const other of partners) {
-			if (pairs.length === mostPairs || tried > mostVmsOfPairs) return { pairs, isComplete: false };
-			tried += countOn(host) + countOn(other);
-			const counts = countRefused([host, other], shuffles.ofPair, prepared);
+			if (pairs.length === maxFatalPairs || vmsTried > maxVmsInPairSearch)
+				return { pairs, isComplete: false };
+			vmsTried += countOn(host) + countOn(other);
+			const counts = countRefused([host, other], shuffleCounts.ofPair, context);
 			if (counts.some((count) => count > 0)) pairs.push([host, other]);
 		}
 	}
@@ -202,24 +245,31 @@ function findFatalPairs(hosts: readonly string[], prepared: Prepared) {
 const worstFirst = (a: Shortage, b: Shortage) =>
 	b.without_room - a.without_room || b.at_most - a.at_most;
 
-/** How many hosts may die, and which may not. A host may die only if its VMs find room in every order that is tried. */
-export function forecastCloud(cloud: Cloud): Outlook {
-	const prepared = prepare(cloud);
-	const hosts = [...prepared.living.keys()].filter((host) => prepared.segmentOf.has(host)).sort();
-	const vms = hosts.flatMap((host) => prepared.vmsOn.get(host) ?? []);
-	const moved = vms.filter((vm) => whyStays(vm, prepared) === null);
+/**
+ * Forecasts how many hosts may fail, and which must not. A host may fail only if all its VMs can be
+ * placed in every order that is tried.
+ */
+export function forecastCloud(cloud: Cloud): CloudForecast {
+	const context = createContext(cloud);
+	const hosts = [...context.upHosts.keys()].filter((host) => context.segmentOf.has(host)).sort();
+	const vms = hosts.flatMap((host) => context.vmsOn.get(host) ?? []);
+	const moved = vms.filter((vm) => stayReason(vm, context) === null);
 	const short = hosts
-		.map((host) => shortageOf(host, prepared, 0))
+		.map((host) => shortageOf(host, context, 0))
 		.sort(worstFirst)
-		.map((one, i) => (i < mostSpans || one.at_most === 0 ? shortageOf(one.host, prepared) : one))
+		.map((shortage, i) =>
+			i < maxShuffledHosts || shortage.at_most === 0
+				? shortageOf(shortage.host, context)
+				: shortage,
+		)
 		.filter(({ at_most }) => at_most > 0)
 		.sort(worstFirst);
-	const two = short.length === 0 ? findFatalPairs(hosts, prepared) : null;
-	const mayTwoDie = two?.isComplete && two.pairs.length === 0;
+	const pairSearch = short.length === 0 ? findFatalPairs(hosts, context) : null;
+	const mayAnyTwoFail = pairSearch?.isComplete && pairSearch.pairs.length === 0;
 	return {
-		hosts_to_spare: Math.min(hosts.length, mayTwoDie ? 2 : two ? 1 : 0),
+		hosts_to_spare: Math.min(hosts.length, mayAnyTwoFail ? 2 : pairSearch ? 1 : 0),
 		short,
-		pairs: two?.pairs ?? [],
+		pairs: pairSearch?.pairs ?? [],
 		hosts: hosts.length,
 		vms: vms.length,
 		vms_never_moved: vms.length - moved.length,
@@ -227,18 +277,21 @@ export function forecastCloud(cloud: Cloud): Outlook {
 	};
 }
 
-/** What is left once an operator has moved all VMs off these hosts, and how many of those VMs Nova would not move. */
+/**
+ * Forecasts the cloud after an operator has migrated all VMs off these hosts. `stranded` counts the
+ * VMs for which Nova would find no other host.
+ */
 export function forecastWithout(
-	away: ReadonlySet<string>,
+	drainedHosts: ReadonlySet<string>,
 	cloud: Cloud,
-): Outlook & { stranded: number } {
-	const moves = cloud.vms.filter(({ host }) => away.has(host)).map((vm) => ({ vm }));
-	const placed = new Scheduler(cloud, cloud.settings.zones === 'pinned').place(moves, away);
+): CloudForecast & { stranded: number } {
+	const moves = cloud.vms.filter(({ host }) => drainedHosts.has(host)).map((vm) => ({ vm }));
+	const placed = new Scheduler(cloud, cloud.settings.zones === 'pinned').place(moves, drainedHosts);
 	const vms = cloud.vms.map((vm) => ({ ...vm, host: placed.get(vm.id) ?? vm.host }));
 	const arrived = vmsByHost(vms.filter(({ id }) => placed.has(id)));
 	const hosts = cloud.hosts.map((host) => ({
 		...host,
-		isUp: host.isUp && !away.has(host.name),
+		isUp: host.isUp && !drainedHosts.has(host.name),
 		used: (arrived.get(host.name) ?? []).map(({ needs }) => needs).reduce(sumOf, host.used),
 	}));
 	return { ...forecastCloud({ ...cloud, hosts, vms }), stranded: moves.length - placed.size };

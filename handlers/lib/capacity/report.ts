@@ -1,7 +1,9 @@
-import * as shape from '../shape.ts';
-import { outlookShape } from './forecast.ts';
+/** The result of the capacity check, as it is cached and as `status --json` shows it. */
 
-/** Why nobody can tell whether VMs would find room. */
+import * as shape from '../shape.ts';
+import { cloudForecastShape } from './forecast.ts';
+
+/** Why no forecast could be made. */
 export type UnknownReason = shape.TypeOf<typeof unknownReasonShape>;
 const unknownReasonShape = shape.object({
 	kind: shape.oneOf(
@@ -15,16 +17,19 @@ const unknownReasonShape = shape.object({
 		'silent-cell',
 		'left-out',
 	),
-	/** A service, a request with its error, or hosts. */
+	/** The details, depending on `kind`: a service, a request with its error, or host names. */
 	about: shape.listOf(shape.string),
 });
 
-/** The end of one reading: either an `outlook` or a `doubt`. This is `room` of `status --json`. */
+/**
+ * The result of one run: either the forecast (`outlook`) or the reason why there is none (`doubt`).
+ * This is the key `room` of `status --json`.
+ */
 export type CapacityReport = shape.TypeOf<typeof capacityReportShape>;
 
 export const capacityReportShape = shape.object({
-	/** Wall ms; null before the first reading. */
+	/** When the cloud was read, as wall time in ms; null before the first run. */
 	read_at: shape.orNull(shape.time),
-	outlook: shape.orNull(outlookShape),
+	outlook: shape.orNull(cloudForecastShape),
 	doubt: shape.orNull(unknownReasonShape),
 });

@@ -1,10 +1,17 @@
-/** What is said of controllers, their agents and KV. */
+/** Message templates for findings about controllers, their Consul agents and KV. */
 
 import type { ControllerFindingFacts } from '../model/finding.ts';
-import { firstNames, fixes, overrideText, shellPath, shellWord, type Wordings } from './text.ts';
+import {
+	firstNames,
+	fixes,
+	type MessageTemplates,
+	overrideText,
+	shellQuotePath,
+	shellWord,
+} from './text.ts';
 
-/** By code. */
-export const controllerMessages: Wordings<ControllerFindingFacts> = {
+/** By finding code. */
+export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	'no-controller-works': {
 		fix: () => 'hostmonitor status',
 		text: (_, fix) => `no controller works: type ${fix} on each`,
@@ -33,7 +40,7 @@ export const controllerMessages: Wordings<ControllerFindingFacts> = {
 	},
 	'networks-lost': { text: ({ networks }) => `no controller can read ${networks.join(', ')}` },
 	'key-unreadable': {
-		fix: ({ prefix, key }) => `consul kv get ${shellPath(`${prefix}/${key}`)}`,
+		fix: ({ prefix, key }) => `consul kv get ${shellQuotePath(`${prefix}/${key}`)}`,
 		text: ({ key, error }, fix) =>
 			`KV ${key}: ${error}: see it with ${fix}; say a pause or maintenance anew, delete any other`,
 	},
@@ -44,7 +51,7 @@ export const controllerMessages: Wordings<ControllerFindingFacts> = {
 	},
 	paused: {
 		fix: ({ pause }) => `hostmonitor resume ${shellWord(pause)}`,
-		text: ({ said }, fix) => `recoveries are paused by ${overrideText(said)}: ${fix}`,
+		text: ({ said: override }, fix) => `recoveries are paused by ${overrideText(override)}: ${fix}`,
 	},
 	'recover-ignored': {
 		fix: fixes.deleteKey,

@@ -1,9 +1,11 @@
-/** An event as its program gets it. Receivers read these keys, so they stay. */
+/**
+ * Formats an event for the operator's event program. The JSON keys are public and must not change.
+ */
 
 import type { QueuedEvent } from '../model/event.ts';
 import { fixes, type Message, shorten } from './text.ts';
 
-/** A VM that is or was on the dead host. `host` is where Nova has it now. */
+/** A VM that is or was on the failed host. `host` is where Nova has it now. */
 export interface EventVm {
 	readonly id: string;
 	readonly name: string;
@@ -12,7 +14,7 @@ export interface EventVm {
 	readonly host: string;
 }
 
-/** The events that no finding has words for. */
+/** Messages of the events that do not come from a finding. */
 export const eventMessages = {
 	back: (name: string, needsReturn: boolean): Message => {
 		const fix = needsReturn ? fixes.return({ name }) : null;
@@ -21,31 +23,36 @@ export const eventMessages = {
 	test: (who: string): Message => ({ fix: null, text: `a test alarm by ${who}: nothing is wrong` }),
 };
 
-/** What a program is given. */
+/** The input of the event program. */
 export interface EventInput {
 	readonly stdin: string;
 	readonly env: Readonly<Record<string, string>>;
 }
 
-/** The text for people names this many VMs at most: the size of an environment is limited. */
-const mostListed = 50;
+/** The plain text lists at most this many VMs, because the size of the environment is limited. */
+const maxListedVms = 50;
 
-/** Anybody may name a VM, and must not write a line of the mail by that. */
+/**
+ * Removes line breaks. Any user can name a VM, and must not be able to inject lines into a mail.
+ */
 const oneLine = (line: string) => shorten(line.replace(/\p{Cc}/gu, ' '), 500);
 
-/** The event as one line of JSON, and as text for programs that cannot read JSON. `vms` is null if Nova did not say. */
-export function eventInput(letter: QueuedEvent, vms: readonly EventVm[] | null): EventInput {
-	const { id, kind, level, host, code, text, fix, sender: controller } = letter;
-	const at = new Date(letter.at).toISOString();
-	const listed = (vms ?? []).map(
+/**
+ * Formats the event as one line of JSON for stdin, and as plain text in environment variables for
+ * programs that cannot parse JSON. `vms` is null if Nova did not provide them.
+ */
+export function eventInput(event: QueuedEvent, vms: readonly EventVm[] | null): EventInput {
+	const { id, kind, level, host, code, text, fix, sender: controller } = event;
+	const at = new Date(event.at).toISOString();
+	const vmLines = (vms ?? []).map(
 		(vm) => `VM ${vm.name} (${vm.id}) of project ${vm.project ?? '?'}: ${vm.status} on ${vm.host}`,
 	);
 	const lines = [
 		code ? `${text} [${code}]` : text,
 		'',
 		...(fix ? [`Command: ${fix}`] : []),
-		...listed.slice(0, mostListed),
-		...(listed.length > mostListed ? [`and ${listed.length - mostListed} more VMs`] : []),
+		...vmLines.slice(0, maxListedVms),
+		...(vmLines.length > maxListedVms ? [`and ${vmLines.length - maxListedVms} more VMs`] : []),
 		`Event ${id} of ${at}, sent by ${controller}`,
 	];
 	return {

@@ -1,42 +1,61 @@
-/** From a finding's facts to its sentence, and to the line that people read. */
+/**
+ * Turns the facts of a finding into its message, and into the line that checks and `status` print.
+ */
 
 import type { Code, Finding, FindingFacts, Level } from '../model/finding.ts';
 import { controllerMessages } from './controllers.ts';
 import { hostMessages } from './hosts.ts';
 import { clockText, openStackMessages } from './openstack.ts';
-import { type Message, shorten, shortenMessage, type Wordings, word } from './text.ts';
+import {
+	type Message,
+	type MessageTemplates,
+	renderMessage,
+	shorten,
+	shortenMessage,
+} from './text.ts';
 
-const wordings: Wordings<FindingFacts> = {
+const templates: MessageTemplates<FindingFacts> = {
 	...hostMessages,
 	...controllerMessages,
 	...openStackMessages,
 };
 
-/** Every code. Each has a heading in checks/README.md. */
-export const codes: readonly string[] = Object.keys(wordings);
+/** All finding codes. Each has a heading in the runbook, checks/README.md. */
+export const codes: readonly string[] = Object.keys(templates);
 
-/** The command and the sentence for these facts. */
-export const messageFor = <C extends Code>(code: C, why: FindingFacts[C]): Message =>
-	word(wordings[code], why);
+/** Returns the message text and the suggested command for a finding's code and facts. */
+export const messageFor = <C extends Code>(code: C, facts: FindingFacts[C]): Message =>
+	renderMessage(templates[code], facts);
 
-/** Consul's names of the levels. */
+/** Consul's names for the levels. */
 export const levelNames = { 1: 'warning', 2: 'critical' } as const;
 
-/** The sentence, and the code by which the runbook and other programs know it. */
+/**
+ * The message followed by the code, which identifies the finding in the runbook and for programs.
+ */
 export const codedText = ({ text, code }: Finding): string => `${text} [${code}]`;
 
-/** `critical: SENTENCE [code]`. Only the sentence is cut to `length`. */
-export const findingLine = (found: Finding, length = Infinity): string =>
-	`${levelNames[found.level]}: ${codedText({ ...found, text: shortenMessage(found, length) })}`;
+/**
+ * Formats a finding as `critical: MESSAGE [code]`. Only the message is shortened to `maxLength`.
+ */
+export const findingLine = (found: Finding, maxLength = Infinity): string =>
+	`${levelNames[found.level]}: ${codedText({ ...found, text: shortenMessage(found, maxLength) })}`;
 
-/** Finds the line of a finding in what a check or `status` printed, whatever its words are. `naming` is a host, say. */
-export function linePattern(code: Code, level?: Level, naming?: string): RegExp {
-	const name = naming?.replace(/[^\w -]/g, '\\$&');
-	const named = name === undefined ? '' : `(?=.*(?<![\\w-])${name}(?![\\w-]))`;
-	return new RegExp(`^${level ? levelNames[level] : '\\w+'}: ${named}(.*) \\[${code}\\]$`, 'm');
+/**
+ * Returns a pattern for a finding's line in the output of a check or of `status`, independent of
+ * its wording. If `mentioning` is given, such as a host name, the line must contain it as a whole
+ * word.
+ */
+export function linePattern(code: Code, level?: Level, mentioning?: string): RegExp {
+	const escaped = mentioning?.replace(/[^\w -]/g, '\\$&');
+	const lookahead = escaped === undefined ? '' : `(?=.*(?<![\\w-])${escaped}(?![\\w-]))`;
+	return new RegExp(`^${level ? levelNames[level] : '\\w+'}: ${lookahead}(.*) \\[${code}\\]$`, 'm');
 }
 
-/** A controller's finding as KV has it for the other controllers, who show it after that controller's name. */
+/**
+ * Returns the text under which this controller stores a finding in KV. The other controllers show
+ * it after this controller's name, so it must not contain "this controller".
+ */
 export function textForOthers(found: Finding): string {
 	const isClock = found.code === 'clock-wrong';
 	return shorten(isClock ? clockText('its', found.why.seconds, found.fix) : found.text, 300);

@@ -1,4 +1,7 @@
-/** What is said of gates: why one holds a host, what ends that, and what is true while it is open. */
+/**
+ * Messages about gates: why a gate holds a failed host (blocks its recovery), what the operator can
+ * do about it, and what an open gate means.
+ */
 
 import type { Held } from '../model/finding.ts';
 import type { Cause, Causes, GateName, Hold } from '../model/hold.ts';
@@ -8,32 +11,34 @@ import {
 	fixes,
 	healthText,
 	type Message,
-	notifiable,
+	type MessageTemplate,
+	type MessageTemplates,
 	overrideText,
+	renderMessage,
 	shellWord,
 	shortenMessage,
 	timeText,
-	type Wording,
-	type Wordings,
-	word,
+	validHostNameText,
 } from './text.ts';
 
-function togetherText({ others, power }: Causes['fell-together']): string {
+function correlatedText({ others, power }: Causes['fell-together']): string {
 	const more = others.length > 3 ? ' …' : '';
 	return `together with ${others.slice(0, 3).join(', ')}${more}${power ? `, and its BMC says ${power}` : ''}`;
 }
 
-const causeWords: Wordings<Causes> = {
+const causeTemplates: MessageTemplates<Causes> = {
 	stored: { text: ({ text }) => text },
 	'key-unreadable': { text: ({ key, error }) => `KV ${key}: ${error}` },
 	'key-too-new': { text: ({ key, error }) => `KV ${key}: ${error}` },
-	paused: { text: ({ pause, said }) => `${pause}, by ${overrideText(said)}` },
-	maintenance: { text: ({ said }) => overrideText(said) },
+	paused: { text: ({ pause, said: override }) => `${pause}, by ${overrideText(override)}` },
+	maintenance: { text: ({ said: override }) => overrideText(override) },
 	'consul-maint': { text: ({ networks }) => `consul maint on ${networks.join(', ')}` },
-	overdue: { text: ({ said }) => `still down after the maintenance of ${overrideText(said)}` },
+	overdue: {
+		text: ({ said: override }) => `still down after the maintenance of ${overrideText(override)}`,
+	},
 	left: { text: ({ networks }) => `left ${networks.join(', ')}` },
 	'bmc-foreign': { text: () => reasons.bmcForeign },
-	'fell-together': { text: (cause) => `fell ${togetherText(cause)}` },
+	'fell-together': { text: (cause) => `fell ${correlatedText(cause)}` },
 	'fell-in-gap': { text: ({ network }) => `all of ${network} may have failed with it` },
 	'per-hour': {
 		text: ({ others }) => `${others.slice(0, 3).join(', ')} were reported within the hour`,
@@ -47,7 +52,7 @@ const causeWords: Wordings<Causes> = {
 			`a recovery may erase disks of its VMs: ${error ?? 'Nova is not asked yet'}`,
 	},
 	'masakari-unreadable': { text: ({ error }) => `it does not answer: ${error}` },
-	'name-refused': { text: () => `it takes no host of this name, only ${notifiable}` },
+	'name-refused': { text: () => `it takes no host of this name, only ${validHostNameText}` },
 	'no-segment': { fix: fixes.addToSegment, text: (_, fix) => `in no failover segment: ${fix}` },
 	'name-ambiguous': { text: ambiguousText },
 	'segment-disabled': {
@@ -56,6 +61,7 @@ const causeWords: Wordings<Causes> = {
 	},
 	'told-already': { text: () => 'it has been told already, and its answer is being read' },
 	'told-by-others': {
+		// `well` is true if the host is up on some network. Then `recover` is not advised.
 		fix: (cause) => (cause.well ? null : fixes.recover(cause)),
 		text: ({ generated_time, uuid }, fix) => {
 			const help = fix ? `if its VMs are still down, ${fix}` : 'that ends an hour later';
@@ -73,87 +79,89 @@ const causeWords: Wordings<Causes> = {
 	observing: { text: () => 'only observing' },
 };
 
-const wordsOfCause = <K extends keyof Causes>(cause: Cause<K>): Message =>
-	word<Causes[K]>(causeWords[cause.kind], cause);
+const causeMessage = <K extends keyof Causes>(cause: Cause<K>): Message =>
+	renderMessage<Causes[K]>(causeTemplates[cause.kind], cause);
 
-/** Why a gate holds a host, short enough for a view in KV. */
-export const holdText = (cause: Cause): string => shortenMessage(wordsOfCause(cause), 200);
+/** Describes why a gate holds a host. The text is short enough to be stored in a view in KV. */
+export const holdText = (cause: Cause): string => shortenMessage(causeMessage(cause), 200);
 
-/** The same of a host that is only supposed to be dead. */
+/** Like `holdText`, for a what-if evaluation of a host that has not really failed. */
 export const whatIfText = (cause: Cause): string =>
-	cause.kind === 'fell-together' ? `would fall ${togetherText(cause)}` : holdText(cause);
+	cause.kind === 'fell-together' ? `would fall ${correlatedText(cause)}` : holdText(cause);
 
-/** The facts behind open gates. */
-interface Open {
-	/** Controllers that would recover the host. */
+/** The facts that the descriptions of open gates need. */
+interface OpenGateFacts {
+	/** The controllers that would recover the host. */
 	readonly voters: readonly string[];
 	readonly offsetMs: number | null;
 	readonly segment: string | undefined;
 }
 
-/** The host that a way out is for. */
-type Whose = Pick<Held, 'name' | 'only' | 'gone' | 'answers'>;
+/** The facts about a held host that its remedy depends on. */
+type HeldHost = Pick<Held, 'name' | 'only' | 'gone' | 'answers'>;
 
-interface GateWords {
-	/** What is true while it is open. */
-	readonly open: (facts: Open) => string;
-	/** What ends it; absent if the cause says that. */
-	readonly wayOut?: Wording<Whose>;
+interface GateTexts {
+	/** Describes the condition that holds while the gate is open. */
+	readonly open: (facts: OpenGateFacts) => string;
+	/**
+	 * How the operator can open the gate. Absent if the message of the cause already includes that.
+	 */
+	readonly remedy?: MessageTemplate<HeldHost>;
 }
 
-const gateWords: Readonly<Record<GateName, GateWords>> = {
+const gateTexts: Readonly<Record<GateName, GateTexts>> = {
 	unreadable: {
 		open: () => 'KV is readable',
-		wayOut: {
+		remedy: {
 			text: () => 'see it with consul kv get; say a pause or maintenance anew, delete any other',
 		},
 	},
 	paused: {
 		open: () => 'nobody has paused recoveries',
-		wayOut: { fix: () => 'hostmonitor resume', text: (_, fix) => fix },
+		remedy: { fix: () => 'hostmonitor resume', text: (_, fix) => fix },
 	},
 	maintenance: {
 		open: () => 'it is not in maintenance',
-		wayOut: {
+		remedy: {
 			fix: ({ name }) => `hostmonitor maintenance --clear ${shellWord(name)}`,
 			text: (_, fix) => fix,
 		},
 	},
 	overdue: {
 		open: () => 'no maintenance ended while it was down',
-		wayOut: {
+		remedy: {
 			fix: fixes.recover,
 			text: (_, fix) => `if nobody works on it, ${fix}; else renew its maintenance`,
 		},
 	},
 	leaving: {
 		open: () => 'it left no network',
-		wayOut: {
+		remedy: {
 			fix: fixes.recover,
 			text: ({ name, gone }, fix) => (gone ? `${fix}, or forget ${name}` : fix),
 		},
 	},
 	power: {
 		open: () => 'its BMC does not contradict itself',
-		wayOut: {
+		remedy: {
 			fix: fixes.recover,
 			text: ({ name }, fix) => `see whether that BMC is ${name}'s, then ${fix}`,
 		},
 	},
 	together: {
 		open: () => 'it fell alone',
-		wayOut: {
+		remedy: {
 			fix: fixes.recover,
 			text: (_, fix) => `see its switch; if the host itself is dead, ${fix}`,
 		},
 	},
 	outvoted: {
 		open: ({ voters }) => `most controllers would recover it: ${voters.join(', ')}`,
-		wayOut: { fix: fixes.recover, text: (_, fix) => `see why those controllers differ, or ${fix}` },
+		remedy: { fix: fixes.recover, text: (_, fix) => `see why those controllers differ, or ${fix}` },
 	},
 	alive: {
 		open: () => 'its agent answers no other controller',
-		wayOut: {
+		remedy: {
 			text: ({ name }) =>
 				`restart ${name}'s agent, or set agent_probe: false if something else answers for it`,
 		},
@@ -163,14 +171,14 @@ const gateWords: Readonly<Record<GateName, GateWords>> = {
 			offsetMs === null
 				? "nothing tells Masakari's time"
 				: `this controller's clock is ${(offsetMs / 1000).toFixed(1)} s from Masakari's`,
-		wayOut: {
+		remedy: {
 			fix: () => 'chronyc makestep',
 			text: (_, fix) => `set this controller's clock: ${fix}`,
 		},
 	},
 	disks: {
 		open: () => "it does not wait because of its VMs' disks",
-		wayOut: {
+		remedy: {
 			fix: fixes.recover,
 			text: (_, fix) => `repair the host; to rebuild them from their images, ${fix}`,
 		},
@@ -179,84 +187,99 @@ const gateWords: Readonly<Record<GateName, GateWords>> = {
 		open: ({ segment }) =>
 			`Masakari takes a notification of it${segment ? `, in segment ${segment}` : ''}`,
 	},
-	mode: { open: () => 'this controller acts', wayOut: { text: () => 'set mode: act' } },
+	mode: { open: () => 'this controller acts', remedy: { text: () => 'set mode: act' } },
 };
 
-/** What is true while this gate is open. */
-export const openText = (gate: GateName, facts: Open): string => gateWords[gate].open(facts);
+/** Describes the condition that holds while this gate is open. */
+export const openText = (gate: GateName, facts: OpenGateFacts): string =>
+	gateTexts[gate].open(facts);
 
-/** Nobody can power a host off whose BMC is silent. */
-const seenOff: Wording<Whose> = {
+/**
+ * The remedy if the BMC does not answer: fencing is impossible, so the operator must confirm
+ * power-off.
+ */
+const deadBmcRemedy: MessageTemplate<HeldHost> = {
 	fix: fixes.recoverOff,
 	text: (_, fix) => `see its switch; if you have seen that it has no power, ${fix}`,
 };
 
-/** `recover` is refused while somebody answers at a host's address. */
-const renamed: Wording<Whose> = {
+/** The remedy if something answers at the host's address. `recover` is refused in that case. */
+const addressInUseRemedy: MessageTemplate<HeldHost> = {
 	fix: (host) => (host.gone ? fixes.forget(host) : null),
 	text: (_, fix) =>
 		`somebody answers at its address: ${fix ? `if it was renamed or replaced, ${fix}` : 'see consul members'}`,
 };
 
-/** Without a name, `resume` refuses while there are several pauses. */
-const byItsName: Wording<Causes['paused']> = {
+/** The remedy for a pause includes its name, because `resume` needs one if there are several. */
+const pauseRemedy: MessageTemplate<Causes['paused']> = {
 	fix: ({ pause }) => `hostmonitor resume ${shellWord(pause)}`,
 	text: (_, fix) => fix,
 };
 
-/** Only the agent that began a `consul maint` ends it. */
-const byItsAgent: Wording<Whose> = {
+/** A `consul maint` can only be ended through the agent on which it was started. */
+const consulMaintRemedy: MessageTemplate<HeldHost> = {
 	fix: () => 'consul maint -disable',
 	text: (_, fix) => `on that host, by each of these agents, ${fix}`,
 };
 
-/** The hold whose way out is told. `recover` is refused while a host answers anybody. */
-const leading = (holds: readonly Hold[]) => holds.find(({ gate }) => gate === 'alive') ?? holds[0];
+/**
+ * Returns the hold whose remedy is shown. The gate `alive` comes first, because `recover` is
+ * refused while the host answers any controller.
+ */
+const primaryHold = (holds: readonly Hold[]) =>
+	holds.find(({ gate }) => gate === 'alive') ?? holds[0];
 
-/** What ends a hold. The text is empty if the cause has said it. */
-export function wayOutOf(host: Whose, hold: Hold): Message {
-	// Nobody is told to delete what a later release wrote.
-	const wayOut = hold.kind !== 'key-too-new' && gateWords[hold.gate].wayOut;
-	if (!wayOut) return { fix: wordsOfCause(hold).fix, text: '' };
-	// Nobody is told to recover a host that answers. Behind the gate `power`, fencing would switch it off first.
-	if (host.only && wayOut.fix === fixes.recover && hold.gate !== 'power') {
+/** Returns what the operator can do to end a hold. The text is empty if the cause includes it. */
+export function wayOutOf(host: HeldHost, hold: Hold): Message {
+	// Never advise deleting a key that a later release wrote.
+	const remedy = hold.kind !== 'key-too-new' && gateTexts[hold.gate].remedy;
+	if (!remedy) return { fix: causeMessage(hold).fix, text: '' };
+	// Never advise `recover` for a host that is partly reachable. The exception is the gate `power`:
+	// there, fencing would power the host off first.
+	if (host.only && remedy.fix === fixes.recover && hold.gate !== 'power') {
 		return {
 			fix: null,
 			text: `it lives: repair ${Object.keys(host.only).join(', ')}; only if that fails, power it off`,
 		};
 	}
-	if (host.answers && wayOut.fix === fixes.recover) return word(renamed, host);
-	if (hold.kind === 'paused') return word(byItsName, hold);
-	if (hold.kind === 'consul-maint') return word(byItsAgent, host);
+	if (host.answers && remedy.fix === fixes.recover) return renderMessage(addressInUseRemedy, host);
+	if (hold.kind === 'paused') return renderMessage(pauseRemedy, hold);
+	if (hold.kind === 'consul-maint') return renderMessage(consulMaintRemedy, host);
 	const isBmcDead = hold.kind === 'fell-together' && hold.power === 'nothing';
-	return word(isBmcDead ? seenOff : wayOut, host);
+	return renderMessage(isBmcDead ? deadBmcRemedy : remedy, host);
 }
 
-/** Every gate that holds a host. `outvoted` is left out if the others vote no for the same reason. */
-export function gatesText({ name, only, holds, dead }: Held): string {
-	const isClear = holds.some(({ gate }) => ['together', 'leaving', 'overdue'].includes(gate));
-	const told = holds.filter(({ gate }) => gate !== 'outvoted' || !isClear);
-	const gates = told.map((hold) => {
-		// Most likely a switch: this names its network.
-		const part = only && hold.gate === 'together' ? `; only ${healthText(only)}` : '';
-		return `${hold.gate} (${holdText(hold)}${part})`;
+/**
+ * Lists the gates that hold a host, with their causes. `outvoted` is left out if the other
+ * controllers vote no because of a gate that is listed anyway.
+ */
+export function gatesText({ name, only: affectedNetworks, holds, dead }: Held): string {
+	const isVoteExplained = holds.some(({ gate }) =>
+		['together', 'leaving', 'overdue'].includes(gate),
+	);
+	const shownHolds = holds.filter(({ gate }) => gate !== 'outvoted' || !isVoteExplained);
+	const gates = shownHolds.map((hold) => {
+		// The cause is most likely a switch, so the message names the affected networks.
+		const networksText =
+			affectedNetworks && hold.gate === 'together' ? `; only ${healthText(affectedNetworks)}` : '';
+		return `${hold.gate} (${holdText(hold)}${networksText})`;
 	});
 	return `${name} ${dead ? 'is' : 'would be'} held by ${gates.join(', ')}`;
 }
 
-/** The same, and what ends the first of them. */
-export const heldWording = {
+/** The template of the `held-by-*` findings: all closed gates, and the remedy for the first. */
+export const heldTemplate = {
 	fix: ({ holds, ...host }: Omit<Held, 'dead'>) => {
-		const first = leading(holds);
+		const first = primaryHold(holds);
 		return first ? wayOutOf(host, first).fix : null;
 	},
 	text: (held: Held) => {
-		const first = leading(held.holds);
-		const wayOut = first && wayOutOf(held, first).text;
-		return `${gatesText(held)}${wayOut ? `: ${wayOut}` : ''}`;
+		const first = primaryHold(held.holds);
+		const remedy = first && wayOutOf(held, first).text;
+		return `${gatesText(held)}${remedy ? `: ${remedy}` : ''}`;
 	},
 };
 
-/** That sentence of a dead host. */
+/** Returns the `held-by-*` message of a failed host. */
 export const heldText = (name: string, holds: readonly Hold[]): string =>
-	heldWording.text({ name, holds, dead: true });
+	heldTemplate.text({ name, holds, dead: true });

@@ -1,24 +1,31 @@
-/** What is said of hosts that are dead or ill, of their VMs, and of their BMCs. */
+/** Message templates for findings about failed or degraded hosts, their VMs and their BMCs. */
 
 import type { HostFindingFacts, Progress, Reported } from '../model/finding.ts';
 import type { VmCount } from '../model/incident.ts';
-import { heldWording as held, holdText } from './holds.ts';
+import { heldTemplate as held, holdText } from './holds.ts';
 import { reasons } from './reasons.ts';
-import { firstNames, fixes, healthText, shellWord, timeText, type Wordings } from './text.ts';
+import {
+	firstNames,
+	fixes,
+	healthText,
+	type MessageTemplates,
+	shellWord,
+	timeText,
+} from './text.ts';
 
-/** `12 of 14 VMs run again, 2 failed: db-3 (No valid host was found.), …` */
-export function vmsText({ total, running, failed, why }: VmCount): string {
+/** Summarises a recovery: `12 of 14 VMs run again, 2 failed: db-3 (No valid host was found.), …` */
+export function vmsText({ total, running, failed, why: failureReasons }: VmCount): string {
 	if (total === 0) return 'it had no VMs';
-	const more = failed > why.length ? ' …' : '';
-	const failures = failed > 0 ? `, ${failed} failed: ${why.join(', ')}${more}` : '';
+	const more = failed > failureReasons.length ? ' …' : '';
+	const failures = failed > 0 ? `, ${failed} failed: ${failureReasons.join(', ')}${more}` : '';
 	return `${running} of ${total} VMs run again${failures}`;
 }
 
-/** What to set, and where, so that Masakari waits only this long. */
+/** Advises which Masakari setting shortens its wait before an evacuation to `seconds`. */
 export const waitAdvice = (seconds: number): string =>
 	`most of that time Masakari waited: wait_period_after_service_update = ${seconds} in masakari.conf`;
 
-const reportedText = ({ name, status, uuid, vms }: Reported): string =>
+const recoveryStatusText = ({ name, status, uuid, vms }: Reported): string =>
 	`${name}: recovery ${status} by Masakari (${uuid})${vms ? `, ${vmsText(vms)}` : ''}`;
 
 function progressText(progress: Progress): string {
@@ -33,8 +40,8 @@ function progressText(progress: Progress): string {
 	return `${parts.join(', ')}${error}${nova === null ? '' : `, until Nova has it down: ${nova}`}`;
 }
 
-/** By code. */
-export const hostMessages: Wordings<HostFindingFacts> = {
+/** By finding code. */
+export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'held-by-unreadable': held,
 	'held-by-paused': held,
 	'held-by-maintenance': held,
@@ -59,13 +66,14 @@ export const hostMessages: Wordings<HostFindingFacts> = {
 			`${name} is down, and may be recovered when the pause ends at ${timeText(until)}: if somebody works on it, ${fix}`,
 	},
 	'to-be-reported': {
-		text: ({ name, ill }) => `${name} is dead (${healthText(ill)}), to be reported`,
+		text: ({ name, ill: affectedNetworks }) =>
+			`${name} is dead (${healthText(affectedNetworks)}), to be reported`,
 	},
 	'not-reported-yet': {
-		fix: (why) => (why.silent ? fixes.recoverOff(why) : held.fix(why)),
-		text: ({ progress, silent, ...host }, fix) => {
+		fix: (facts) => (facts.silent ? fixes.recoverOff(facts) : held.fix(facts)),
+		text: ({ progress, silent: isBmcUnreachable, ...host }, fix) => {
 			const { name, holds } = host;
-			if (silent)
+			if (isBmcUnreachable)
 				return `${name}: if you have seen that it has no power, ${fix}: ${progressText(progress)}`;
 			const gates = holds.length > 0 ? `; ${held.text({ ...host, dead: true })}` : '';
 			return `${name}: not reported yet, ${progressText(progress)}${gates}`;
@@ -73,48 +81,52 @@ export const hostMessages: Wordings<HostFindingFacts> = {
 	},
 	'host-lost': {
 		fix: fixes.recover,
-		text: ({ name, ill, gone }, fix) =>
-			`Consul lost sight of ${name} (${healthText(ill)}): ${fix}${gone ? `, or forget ${name}` : ''}`,
+		text: ({ name, ill: affectedNetworks, gone }, fix) =>
+			`Consul lost sight of ${name} (${healthText(affectedNetworks)}): ${fix}${gone ? `, or forget ${name}` : ''}`,
 	},
 	'address-taken': {
-		fix: (why) => (why.gone ? fixes.forget(why) : null),
+		fix: (facts) => (facts.gone ? fixes.forget(facts) : null),
 		text: ({ name, network, address }, fix) =>
 			`a node of another name has ${name}'s address ${address} on ${network}: ` +
 			(fix ? `if ${name} was renamed or replaced, ${fix}` : 'see consul members'),
 	},
 	'address-changed': {
-		fix: (why) => `${fixes.forget(why)} --address`,
+		fix: (facts) => `${fixes.forget(facts)} --address`,
 		text: ({ name, network, address, moved_to, answers }, fix) =>
 			`${name} moved to ${moved_to} on ${network}, ` +
 			(answers ? `and somebody still answers at ${address}` : 'which counts after five minutes') +
 			`: if you moved it, ${fix}`,
 	},
 	'host-undecided': {
-		text: ({ name, ill }) => `${name}: ${healthText(ill)}; nobody can tell whether it is dead`,
+		text: ({ name, ill: affectedNetworks }) =>
+			`${name}: ${healthText(affectedNetworks)}; nobody can tell whether it is dead`,
 	},
 	'host-dead': { text: ({ name }) => `${name} is dead, or was until now` },
 	'died-again': {
 		fix: fixes.deleteKey,
-		text: ({ name, uuid, lives }, fix) =>
+		text: ({ name, uuid, lives: isPartlyReachable }, fix) =>
 			`${name} may have died again since it was reported (${uuid}): if its VMs are down, ` +
-			(lives ? `power it off, then ${fix}` : `${fix}, then ${fixes.recover({ name })}`) +
+			(isPartlyReachable
+				? `power it off, then ${fix}`
+				: `${fix}, then ${fixes.recover({ name })}`) +
 			`; else ${fixes.acknowledge({ name })}`,
 	},
 	'storm-limit': {
 		text: ({ hold }) => `a host that dies now waits for hostmonitor recover: ${holdText(hold)}`,
 	},
-	'host-reported': { text: reportedText },
+	'host-reported': { text: recoveryStatusText },
 	'recovery-failed': {
 		fix: fixes.acknowledge,
-		text: (why, fix) => {
-			const isMoved = why.vms !== null && why.vms.running === why.vms.total;
-			const first = why.back ? 'it is back, so start its VMs there' : 'move its VMs by hand';
-			return `${reportedText(why)}: ${isMoved ? '' : `${first}, then `}${fix}`;
+		text: (facts, fix) => {
+			const isMoved = facts.vms !== null && facts.vms.running === facts.vms.total;
+			const firstStep = facts.back ? 'it is back, so start its VMs there' : 'move its VMs by hand';
+			return `${recoveryStatusText(facts)}: ${isMoved ? '' : `${firstStep}, then `}${fix}`;
 		},
 	},
 	'recovery-stalled': {
 		fix: ({ uuid }) => `openstack notification show ${shellWord(uuid ?? 'UUID')}`,
-		text: (why, fix) => `${reportedText(why)}, and stands still: see masakari-engine, and ${fix}`,
+		text: (facts, fix) =>
+			`${recoveryStatusText(facts)}, and stands still: see masakari-engine, and ${fix}`,
 	},
 	'vms-run-twice': {
 		fix: fixes.acknowledge,
@@ -123,11 +135,11 @@ export const hostMessages: Wordings<HostFindingFacts> = {
 			`Cut its power by hand, correct fencing.yaml, then ${fix}`,
 	},
 	'coming-back': {
-		text: (why) =>
-			`${'status' in why ? reportedText(why) : `${why.name}: not reported`}, coming back`,
+		text: (facts) =>
+			`${'status' in facts ? recoveryStatusText(facts) : `${facts.name}: not reported`}, coming back`,
 	},
 	'vms-stopped': {
-		fix: (why) => (why.forced_down ? fixes.return(why) : null),
+		fix: (facts) => (facts.forced_down ? fixes.return(facts) : null),
 		text: ({ name }, fix) =>
 			`${name} was powered off, and came back before Masakari was told: ${fix ? `${fix}, then ` : ''}start its VMs, and ${fixes.acknowledge({ name })}`,
 	},
@@ -142,7 +154,8 @@ export const hostMessages: Wordings<HostFindingFacts> = {
 			`${name} is not seen on ${networks.join(', ')}: start its agent there`,
 	},
 	'left-alone': {
-		text: ({ name, ill }) => `${name}: ${healthText(ill)}; the matrix leaves it alone`,
+		text: ({ name, ill: affectedNetworks }) =>
+			`${name}: ${healthText(affectedNetworks)}; the matrix leaves it alone`,
 	},
 	'never-recovered': {
 		text: ({ name }) => `the matrix never has ${name} recovered: see matrix_file`,
@@ -154,9 +167,9 @@ export const hostMessages: Wordings<HostFindingFacts> = {
 	'bmc-foreign': { text: ({ name }) => `${name}: ${reasons.bmcForeign}` },
 	'bmc-unreadable': { text: ({ name, error }) => `${name}: ${error}` },
 	'bmc-without-host': {
-		text: ({ name, near }) =>
-			near.length > 0
-				? `${name}: has a fence agent, and may be ${firstNames(near)}: write the exact name`
+		text: ({ name, near: similarHosts }) =>
+			similarHosts.length > 0
+				? `${name}: has a fence agent, and may be ${firstNames(similarHosts)}: write the exact name`
 				: `${name}: has a fence agent, and no network knows it`,
 	},
 	'bmcs-left': { text: ({ left, total }) => `${left} of ${total} BMCs were left to later runs` },

@@ -1,26 +1,26 @@
-/** What is said of Masakari and Nova. */
+/** Message templates for findings about Masakari and Nova. */
 
 import type { OpenStackFindingFacts } from '../model/finding.ts';
-import { explainFix, shortageText } from './capacity.ts';
+import { explainCommand, shortageText } from './capacity.ts';
 import {
 	ambiguousText,
 	firstNames,
 	fixes,
-	notifiable,
+	type MessageTemplates,
 	shellWord,
 	shorten,
 	timeText,
-	type Wordings,
+	validHostNameText,
 } from './text.ts';
 
-/** A clock that is `seconds` ahead. */
+/** Describes a clock that is `seconds` ahead of Masakari's, or behind it if that is negative. */
 export function clockText(whose: string, seconds: number, fix: string | null): string {
-	const differs = `${Math.abs(seconds)} s ${seconds > 0 ? 'ahead of' : 'behind'} Masakari's`;
-	return `${whose} clock is ${differs}, so it notifies nobody: ${fix}`;
+	const offsetText = `${Math.abs(seconds)} s ${seconds > 0 ? 'ahead of' : 'behind'} Masakari's`;
+	return `${whose} clock is ${offsetText}, so it notifies nobody: ${fix}`;
 }
 
-/** What mends a refusal, by its status. */
-function remedyOf(status: number | undefined) {
+/** Returns the command that fixes a refused notification, by HTTP status, and the text after it. */
+function refusalRemedy(status: number | undefined) {
 	if (status === 401) {
 		const after = ': its access rules must allow POST /v1/notifications';
 		return { fix: 'openstack application credential show NAME', after };
@@ -30,22 +30,22 @@ function remedyOf(status: number | undefined) {
 		: { fix: 'hostmonitor validate --online', after: ' asks again' };
 }
 
-/** What a host lacks to be monitored. */
-const remedies = {
+/** How to get an unmonitored host monitored, by what is missing. */
+const unmonitoredRemedies = {
 	agents: 'install its agents',
 	include: 'add it to hosts.include',
 	servers: 'set hosts.servers to true',
 };
 
-/** By code. */
-export const openStackMessages: Wordings<OpenStackFindingFacts> = {
+/** By finding code. */
+export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 	'masakari-unreadable': {
 		text: ({ error }) => `Masakari cannot be read, so nobody is notified: ${error}`,
 	},
 	'masakari-refuses': {
-		fix: ({ status }) => remedyOf(status).fix,
+		fix: ({ status }) => refusalRemedy(status).fix,
 		text: ({ status, error }, fix) =>
-			`Masakari takes no notification from us: ${error}: ${fix}${remedyOf(status).after}`,
+			`Masakari takes no notification from us: ${error}: ${fix}${refusalRemedy(status).after}`,
 	},
 	'credentials-end': {
 		fix: () => 'openstack application credential create',
@@ -65,10 +65,10 @@ export const openStackMessages: Wordings<OpenStackFindingFacts> = {
 	'notification-unknown': {
 		fix: fixes.deleteKey,
 		text: ({ name, uuid, foreign }, fix) => {
-			const why = foreign
+			const details = foreign
 				? `its notification ${uuid} is of another host`
 				: `Masakari knows no notification ${uuid}`;
-			return `${name} counts as reported, but ${why}: if it is dead, ${fix}`;
+			return `${name} counts as reported, but ${details}: if it is dead, ${fix}`;
 		},
 	},
 	'out-of-service': {
@@ -105,22 +105,22 @@ export const openStackMessages: Wordings<OpenStackFindingFacts> = {
 	},
 	'name-refused': {
 		text: ({ name }) =>
-			`${shorten(name, 60)}: Masakari takes no host of this name, only ${notifiable}: ` +
+			`${shorten(name, 60)}: Masakari takes no host of this name, only ${validHostNameText}: ` +
 			'rename its node, or see node_names in hostmonitor.yaml',
 	},
-	'name-ambiguous': { text: (why) => `${why.name}: ${ambiguousText(why)}` },
+	'name-ambiguous': { text: (details) => `${details.name}: ${ambiguousText(details)}` },
 	'host-unmonitored': {
-		text: ({ name, lacks }) =>
-			`${name} is a compute host that nobody monitors: ${remedies[lacks]}, or name it in hosts.exclude`,
+		text: ({ name, lacks: missing }) =>
+			`${name} is a compute host that nobody monitors: ${unmonitoredRemedies[missing]}, or name it in hosts.exclude`,
 	},
 	'other-monitor': {
-		text: ({ of, at }) =>
-			`somebody else told Masakari of ${of} at ${timeText(at)}: in mode act, Masakari's own host monitor ` +
+		text: ({ of: host, at }) =>
+			`somebody else told Masakari of ${host} at ${timeText(at)}: in mode act, Masakari's own host monitor ` +
 			'has to be stopped: masakari-hostmonitor, masakari-host-monitor, or the container masakari_hostmonitor',
 	},
 	'no-room': {
-		fix: explainFix,
-		text: (why, fix) => `${shortageText({ ...why, host: why.name })}: ${fix}`,
+		fix: explainCommand,
+		text: (details, fix) => `${shortageText({ ...details, host: details.name })}: ${fix}`,
 	},
 	'nova-unlisted': {
 		text: ({ error }) => `nobody can tell whether all compute hosts are monitored: ${error}`,

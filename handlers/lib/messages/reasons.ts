@@ -1,13 +1,13 @@
 /**
- * Why something did not work, where we found that out ourselves. Such a sentence stands where an error of Consul, Masakari,
- * Nova or a BMC may stand, also in KV, and like those it is only shown.
+ * Texts for failures that hostmonitor detects itself. They are used wherever an error message from
+ * Consul, Masakari, Nova or a BMC could appear, also in KV. Like those they are only displayed, and
+ * never parsed.
  */
 
 import { fixes, shellWord } from './text.ts';
 
-const notKnown = 'it is not known whether somebody had disabled it before its recovery';
+const baselineUnknownText = 'it is not known whether somebody had disabled it before its recovery';
 
-/** By what has happened. */
 export const reasons = {
 	// Networks
 	notRead: 'not read',
@@ -16,10 +16,10 @@ export const reasons = {
 	sharedAgent: (network: string, other: string) =>
 		`the agent of ${network} is also that of ${other}`,
 	foreignAgent: (datacenter: string) => `its agent belongs to datacenter ${datacenter}`,
-	noLongerDue: (name: string, unread: readonly { network: string; error: string }[]) =>
+	noLongerDue: (name: string, unreadable: readonly { network: string; error: string }[]) =>
 		[
 			`${name} was not to be recovered any more at the last look`,
-			...unread.map(({ network, error }) => `${network} cannot be read: ${error}`),
+			...unreadable.map(({ network, error }) => `${network} cannot be read: ${error}`),
 		].join('; '),
 
 	// BMCs
@@ -36,15 +36,16 @@ export const reasons = {
 	heardLately: 'it reported to Nova a moment ago',
 	vmFailed: (vm: string, fault: string | null) => `${vm} (${fault ?? 'Nova does not say why'})`,
 
-	// The return to service
+	// Returning a host to service
 	disabledByOthers: (name: string, reason: string | null) => {
 		const fix = `openstack compute service set --enable ${shellWord(name)} nova-compute`;
-		const ask = "ask them, unless that is Masakari's service_disable_reason";
-		return `somebody else has disabled it in Nova (${reason ?? 'no reason given'}): ${ask}; then ${fix}, and ${fixes.return({ name })}`;
+		const advice = "ask them, unless that is Masakari's service_disable_reason";
+		return `somebody else has disabled it in Nova (${reason ?? 'no reason given'}): ${advice}; then ${fix}, and ${fixes.return({ name })}`;
 	},
-	beforeUnknown: (name: string) => `${notKnown}: if nobody had, ${fixes.return({ name })}`,
+	beforeUnknown: (name: string) =>
+		`${baselineUnknownText}: if nobody had, ${fixes.return({ name })}`,
 	enabledBlindly: (name: string) =>
-		`${notKnown}: if so, openstack compute service set --disable ${shellWord(name)} nova-compute`,
+		`${baselineUnknownText}: if so, openstack compute service set --disable ${shellWord(name)} nova-compute`,
 	computeUnlisted: 'Nova has to list its nova-compute: does its cell answer?',
 	computeSilent: 'its nova-compute has to report to Nova: is it started?',
 	oldCopies: (count: number) =>

@@ -1,74 +1,84 @@
-/** What sentences and commands are made of. */
+/**
+ * Building blocks for messages: templates, truncation, shell quoting and commonly suggested
+ * commands.
+ */
 
 import type { Vector } from '../model/health.ts';
 import type { Override } from '../model/kv.ts';
 
-/** How facts are told: the command to type, if there is one, and the sentence in which that command stands. */
-export interface Wording<Why> {
-	readonly fix?: (why: Why) => string | null;
-	readonly text: (why: Why, fix: string) => string;
+/**
+ * Turns facts into a message. `fix` returns the command that the operator should run, if there is
+ * one. `text` returns the sentence, which includes that command.
+ */
+export interface MessageTemplate<Facts> {
+	readonly fix?: (facts: Facts) => string | null;
+	readonly text: (facts: Facts, fix: string) => string;
 }
 
-/** A wording for each kind of facts. */
-export type Wordings<FindingFacts> = {
-	readonly [Kind in keyof FindingFacts]: Wording<FindingFacts[Kind]>;
+/** One template for each key of a map from codes to facts. */
+export type MessageTemplates<FactsByKind> = {
+	readonly [Kind in keyof FactsByKind]: MessageTemplate<FactsByKind[Kind]>;
 };
 
-/** What a wording makes of facts. */
+/** A rendered message: its text, and the suggested command if there is one. */
 export interface Message {
 	readonly fix: string | null;
 	readonly text: string;
 }
 
-/** Puts facts into words. */
-export function word<Why>(wording: Wording<Why>, why: Why): Message {
-	const fix = wording.fix?.(why) ?? null;
-	return { fix, text: wording.text(why, fix ?? '') };
+/** Fills a template with facts. */
+export function renderMessage<Facts>(template: MessageTemplate<Facts>, facts: Facts): Message {
+	const fix = template.fix?.(facts) ?? null;
+	return { fix, text: template.text(facts, fix ?? '') };
 }
 
-/** Names in one line. */
-const namedAtOnce = 5;
+/** A list of names in a message is cut after this many. */
+const maxListedNames = 5;
 
-/** One line without control characters, cut where it is too long. */
-export function shorten(text: string, length: number): string {
+/** Collapses text into one line without control characters, and truncates it to `maxLength`. */
+export function shorten(text: string, maxLength: number): string {
 	const line = text.replace(/[\p{Cc}\s]+/gu, ' ').trim();
-	return line.length <= length ? line : `${line.slice(0, length - 1)}…`;
+	return line.length <= maxLength ? line : `${line.slice(0, maxLength - 1)}…`;
 }
 
-/** The sentence within `length`. What stands before its command is cut, and the command never is. */
-export function shortenMessage({ text, fix }: Message, length: number): string {
-	const at = fix === null ? -1 : text.lastIndexOf(fix);
-	if (at < 0 || text.length <= length) return shorten(text, length);
-	// With the condition under which to type it, where that is short.
-	const from = Math.max(at - 60, text.lastIndexOf(': ', at) + 2);
-	const wayOut = shorten(text.slice(from), Infinity);
-	return `${shorten(text.slice(0, from), Math.max(80, length - wayOut.length - 1))} ${wayOut}`;
+/**
+ * Shortens a message to about `maxLength`. It cuts the text before the command, never the command.
+ */
+export function shortenMessage({ text, fix }: Message, maxLength: number): string {
+	const fixIndex = fix === null ? -1 : text.lastIndexOf(fix);
+	if (fixIndex < 0 || text.length <= maxLength) return shorten(text, maxLength);
+	// Also keep up to 60 characters before the command: they hold the condition for running it.
+	const tailStart = Math.max(fixIndex - 60, text.lastIndexOf(': ', fixIndex) + 2);
+	const tail = shorten(text.slice(tailStart), Infinity);
+	return `${shorten(text.slice(0, tailStart), Math.max(80, maxLength - tail.length - 1))} ${tail}`;
 }
 
-/** A moment as people and Masakari write it: UTC, whole seconds. */
+/** Formats a time as Masakari does: ISO 8601 in UTC, in whole seconds. */
 export function timeText(ms: number): string {
 	return Number.isFinite(ms) && Math.abs(ms) <= 8.64e15
 		? new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z')
 		: 'never';
 }
 
-/** The first of these names, and how many more there are. */
+/** Lists the first few names, followed by the number of the others. */
 export function firstNames(names: readonly string[]): string {
-	const more = names.length - namedAtOnce;
-	return `${names.slice(0, namedAtOnce).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+	const more = names.length - maxListedNames;
+	return `${names.slice(0, maxListedNames).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
 }
 
-/** A name as a shell takes it for one word: an operator copies the command it stands in. */
+/** Quotes a name as one shell argument, because operators copy the commands in messages. */
 export function shellWord(name: string): string {
 	return /^\w[\w.-]*$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
 }
 
-/** The same for a key in KV. */
-export const shellPath = (key: string): string => key.split('/').map(shellWord).join('/');
+/** Quotes each segment of a KV key for the shell. */
+export const shellQuotePath = (key: string): string => key.split('/').map(shellWord).join('/');
 
 type Named = { readonly name: string };
 
-/** Commands that several sentences name. Capitals stand for what only the operator knows. */
+/**
+ * Commands that several messages suggest. Capitals are placeholders for the operator to fill in.
+ */
 export const fixes = {
 	recover: ({ name }: Named) => `hostmonitor recover ${shellWord(name)} --reason "TEXT"`,
 	recoverOff: ({ name }: Named) =>
@@ -78,28 +88,34 @@ export const fixes = {
 	forget: ({ name }: Named) => `hostmonitor forget ${shellWord(name)}`,
 	acknowledge: ({ name }: Named) => `hostmonitor acknowledge ${shellWord(name)}`,
 	return: ({ name }: Named) => `hostmonitor return ${shellWord(name)}`,
-	deleteKey: ({ key }: { readonly key: string }) => `consul kv delete ${shellPath(key)}`,
+	deleteKey: ({ key }: { readonly key: string }) => `consul kv delete ${shellQuotePath(key)}`,
 	addToSegment: ({ name }: Named) =>
 		`openstack segment host create ${shellWord(name)} COMPUTE SSH SEGMENT`,
 	enableSegment: ({ segment }: { readonly segment: string }) =>
 		`openstack segment update --is_enabled True ${shellWord(segment)}`,
 };
 
-/** What Masakari takes for the host of a notification, in an operator's words. */
-export const notifiable = '1 to 255 of A-Z a-z 0-9 . _ -';
+/** Describes the host names that Masakari accepts in a notification. */
+export const validHostNameText = '1 to 255 of A-Z a-z 0-9 . _ -';
 
-/** Who said it, until when, and why. */
-export function overrideText({ who, why, until }: Override): string {
-	return `${who}${until === undefined ? '' : ` until ${timeText(until)}`}: ${why}`;
+/** Describes an operator's override: who set it, until when, and why. */
+export function overrideText({ who, why: reason, until }: Override): string {
+	return `${who}${until === undefined ? '' : ` until ${timeText(until)}`}: ${reason}`;
 }
 
-/** What each network says of a host; on those of `agentless` it lives, and Consul has lost its agent. */
+/**
+ * Describes a host's health on each network. `agentless` lists the networks on which the host is up
+ * although Consul has lost its agent.
+ */
 export function healthText(vector: Vector, agentless: readonly string[] = []): string {
 	return Object.entries(vector)
-		.map(([n, health]) => `${n} ${agentless.includes(n) ? 'up without its agent' : health}`)
+		.map(
+			([network, health]) =>
+				`${network} ${agentless.includes(network) ? 'up without its agent' : health}`,
+		)
 		.join(', ');
 }
 
-/** Why a host has no certain name in Masakari, and what to do. */
+/** Explains that several Masakari hosts match a host's name, and how to fix that. */
 export const ambiguousText = ({ names }: { readonly names: readonly string[] }): string =>
 	`nobody can tell whether it is Masakari's ${firstNames(names)}: set its agents' node_name to Nova's name for it`;

@@ -1,65 +1,77 @@
-/** What checks/pipeline reports of the agents themselves: whether somebody else could take them over. */
+/**
+ * The security findings of checks/pipeline about the Consul agents: expiring certificates, and
+ * weaknesses that would let an attacker take over a cluster.
+ */
 
 import type { Finding } from '../model/finding.ts';
 import type { Reads } from '../model/health.ts';
 import { finding } from './findings.ts';
 
-/** What is known of the agents of this controller. */
+/** The security-related facts about this controller's agents. */
 export interface AgentFacts {
-	/** False where the operator said that RPC goes without certificates. */
+	/** False if the operator has configured RPC without TLS. */
 	readonly tls: boolean;
-	/** By network, when the agent's certificate ends (wall ms), or why nobody knows. */
+	/**
+	 * By network: when the agent's certificate expires (wall time in ms), or the error from reading
+	 * it.
+	 */
 	readonly certificates: Readonly<Record<string, number | string>>;
-	/** By network, when the CA ends that has signed that certificate (wall ms). */
+	/** By network: when the CA that signed that certificate expires (wall time in ms). */
 	readonly authorities: Readonly<Record<string, number>>;
-	/** Networks whose agent is reached over TCP without a CA. */
+	/** The networks whose agent is reached over TCP without a CA to verify it. */
 	readonly open: readonly string[];
 }
 
 const dayMs = 86_400_000;
-/** How long before its end a certificate is spoken of. */
-const warnDays = 14;
-/** The same for a CA: replacing it takes three runs on every host. */
+/** The check warns this many days before a certificate expires. */
+const certificateWarnDays = 14;
+/** The warning for a CA comes earlier, because replacing it takes three runs on every host. */
 export const caWarnDays = 90;
 
-/** Versions up to these take Raft from a compute host's certificate (CVE-2021-37219), by minor version. */
-const fixedIn: Readonly<Record<string, number>> = { '1.8': 15, '1.9': 9, '1.10': 2 };
+/**
+ * The first patch release of each minor version that fixes CVE-2021-37219. Earlier ones accept Raft
+ * requests from any agent's certificate, including that of a compute host.
+ */
+const firstFixedPatch: Readonly<Record<string, number>> = { '1.8': 15, '1.9': 9, '1.10': 2 };
 
 function isVulnerable(version: string): boolean {
 	const [major = 0, minor = 0, patch = 0] = version.split('.').map(Number);
-	const fixed = fixedIn[`${major}.${minor}`];
-	return fixed === undefined ? major === 1 && minor < 8 : patch < fixed;
+	const fixedPatch = firstFixedPatch[`${major}.${minor}`];
+	return fixedPatch === undefined ? major === 1 && minor < 8 : patch < fixedPatch;
 }
 
-/** When a certificate ends, if that is soon; an agent without a valid one talks to nobody. */
-function findCertificate(network: string, end: number | string, now: number): Finding[] {
-	if (typeof end === 'string') {
-		return [finding('certificate-unreadable', 1, { network, error: end })];
+/**
+ * Reports a certificate that is unreadable or expires soon. Without one, an agent cannot connect.
+ */
+function certificateFindings(network: string, expiry: number | string, now: number): Finding[] {
+	if (typeof expiry === 'string') {
+		return [finding('certificate-unreadable', 1, { network, error: expiry })];
 	}
-	const days = Math.floor((end - now) / dayMs);
-	if (days > warnDays) return [];
+	const days = Math.floor((expiry - now) / dayMs);
+	if (days > certificateWarnDays) return [];
 	return [finding('certificate-ends', days < 0 ? 2 : 1, { network, days })];
 }
 
-/** What makes it possible to take a cluster over, or will soon cut its agents off. */
+/** Reports what would allow a takeover of a cluster, or will soon disconnect its agents. */
 export function findAgents(
-	{ tls, certificates, authorities, open }: AgentFacts,
+	{ tls, certificates, authorities, open: unverifiedNetworks }: AgentFacts,
 	reads: Reads,
 	now: number,
 ): Finding[] {
-	const found = Object.entries(certificates).flatMap(([network, end]) =>
-		findCertificate(network, end, now),
+	const findings = Object.entries(certificates).flatMap(([network, expiry]) =>
+		certificateFindings(network, expiry, now),
 	);
-	for (const [network, end] of Object.entries(authorities)) {
-		const days = Math.floor((end - now) / dayMs);
-		if (days <= caWarnDays) found.push(finding('ca-ends', days < 0 ? 2 : 1, { network, days }));
+	for (const [network, expiry] of Object.entries(authorities)) {
+		const days = Math.floor((expiry - now) / dayMs);
+		if (days <= caWarnDays) findings.push(finding('ca-ends', days < 0 ? 2 : 1, { network, days }));
 	}
-	if (!tls) found.push(finding('no-tls', 1, {}));
-	for (const network of open) found.push(finding('agent-port-open', 1, { network }));
+	if (!tls) findings.push(finding('no-tls', 1, {}));
+	for (const network of unverifiedNetworks)
+		findings.push(finding('agent-port-open', 1, { network }));
 	for (const [network, reading] of tls ? Object.entries(reads) : []) {
 		const version = (reading.ok && reading.agent?.version) || '';
 		if (!version || !isVulnerable(version)) continue;
-		found.push(finding('consul-vulnerable', 1, { network, version }));
+		findings.push(finding('consul-vulnerable', 1, { network, version }));
 	}
-	return found;
+	return findings;
 }

@@ -1,6 +1,9 @@
-import type { CapacityReport, UnknownReason } from '../capacity/report.ts';
+/**
+ * The findings and metrics of the capacity check, whose public name is `room`. It is never
+ * critical, because a shortage does no harm until a host fails.
+ */
 
-/** What the check `room` keeps and finds. It is never critical: nothing is broken while no host dies. */
+import type { CapacityReport, UnknownReason } from '../capacity/report.ts';
 
 import type { Finding } from '../model/finding.ts';
 import { hostOf } from '../model/names.ts';
@@ -8,40 +11,46 @@ import { finding } from './findings.ts';
 import { gauge } from './metrics.ts';
 import type { Metric } from './prometheus.ts';
 
-/** The report that nobody can tell. */
-export const inDoubt = (doubt: UnknownReason, read_at: number | null): CapacityReport => ({
+/** Returns a report that has no forecast, only the reason for that. */
+export const inDoubt = (reason: UnknownReason, read_at: number | null): CapacityReport => ({
 	read_at,
 	outlook: null,
-	doubt,
+	doubt: reason,
 });
 
-/** A report is believed for this long, ms. By then the check has missed three runs. */
-const believedMs = 40 * 60_000;
+/** A report is outdated after this time. By then the check has missed three runs. */
+const maxReportAgeMs = 40 * 60_000;
 
-/** What a kept report is worth now. */
-export function currentReport(kept: CapacityReport, now: number): CapacityReport {
-	const { read_at } = kept;
-	const isOld = read_at !== null && Math.abs(now - read_at) > believedMs;
-	return isOld ? inDoubt({ kind: 'outdated', about: [] }, read_at) : kept;
+/** Returns the cached report, or a report without a forecast if it is outdated. */
+export function currentReport(cached: CapacityReport, now: number): CapacityReport {
+	const { read_at } = cached;
+	const isOld = read_at !== null && Math.abs(now - read_at) > maxReportAgeMs;
+	return isOld ? inDoubt({ kind: 'outdated', about: [] }, read_at) : cached;
 }
 
-/** Hosts whose VMs would most likely find no room. A doubt is no finding: recoveries work without the forecast. */
-export const findShortages = ({ outlook }: CapacityReport): Finding[] =>
-	(outlook?.short ?? [])
+/**
+ * Reports hosts whose VMs would most likely not all fit elsewhere. A missing forecast is not a
+ * finding, because recoveries work without it.
+ */
+export const findShortages = ({ outlook: forecast }: CapacityReport): Finding[] =>
+	(forecast?.short ?? [])
 		.filter(({ without_room }) => without_room > 0)
 		.map(({ host: name, ...counts }) => finding('no-room', 1, { name, ...counts }));
 
-/** The report in numbers. Only hosts that lack room have a series. */
-export function capacityMetrics({ read_at, outlook }: CapacityReport): Metric[] {
-	const one = (value: number | undefined) => (value === undefined ? [] : [{ value }]);
-	const short = (outlook?.short ?? []).map(({ host, without_room }) => {
+/** Returns the metrics of a report. Only hosts with a shortage get a series of their own. */
+export function capacityMetrics({ read_at, outlook: forecast }: CapacityReport): Metric[] {
+	const samplesOf = (value: number | undefined) => (value === undefined ? [] : [{ value }]);
+	const shortages = (forecast?.short ?? []).map(({ host, without_room }) => {
 		return { labels: { host: hostOf(host) }, value: without_room };
 	});
 	return [
-		gauge('room_known', one(outlook ? 1 : 0)),
-		gauge('room_read_timestamp_seconds', read_at === null ? [] : one(Math.round(read_at / 1000))),
-		gauge('hosts_to_spare', one(outlook?.hosts_to_spare)),
-		gauge('vms_without_room', short),
-		gauge('vms_never_moved', one(outlook?.vms_never_moved)),
+		gauge('room_known', samplesOf(forecast ? 1 : 0)),
+		gauge(
+			'room_read_timestamp_seconds',
+			read_at === null ? [] : samplesOf(Math.round(read_at / 1000)),
+		),
+		gauge('hosts_to_spare', samplesOf(forecast?.hosts_to_spare)),
+		gauge('vms_without_room', shortages),
+		gauge('vms_never_moved', samplesOf(forecast?.vms_never_moved)),
 	];
 }

@@ -1,11 +1,13 @@
-/** What a controller has changed its mind about: the journal keeps it. */
+/**
+ * Compares two successive views of a controller, so that each change can be logged in the journal.
+ */
 
 import { holdsIn } from '../decide/gates/gates.ts';
 import { emptyState, isFailed } from '../decide/host/state.ts';
 import type { Hold } from '../model/hold.ts';
 import type { HostState, View } from '../model/kv.ts';
 
-/** One change of mind. */
+/** One change of a host's state or of a network's readability. `released`: no gate holds it now. */
 export type Change = { readonly level: 'info' | 'warn' } & (
 	| { readonly kind: 'dead'; readonly host: string; readonly networks: readonly string[] }
 	| { readonly kind: 'held'; readonly host: string; readonly holds: readonly Hold[] }
@@ -18,14 +20,14 @@ function hostChange(host: string, before: HostState, after: HostState): Change[]
 	if (!isFailed(after)) return isFailed(before) ? [{ level: 'info', kind: 'alive', host }] : [];
 	const networks = Object.keys(after.outage).filter((network) => after.outage[network]);
 	const dead: Change[] = isFailed(before) ? [] : [{ level: 'warn', kind: 'dead', host, networks }];
-	// Only the gates are compared: their causes hold numbers, which may change with every look.
+	// Compare only the gate names: the causes contain numbers that may change in every cycle.
 	if (Object.keys(after.held).join() === Object.keys(before.held).join()) return dead;
 	const holds = holdsIn(after.held);
 	if (holds.length === 0) return [...dead, { level: 'warn', kind: 'released', host }];
 	return [...dead, { level: 'warn', kind: 'held', host, holds }];
 }
 
-/** What differs between a controller's last view and the next: nothing while all is well. */
+/** Returns the changes between a controller's last view and its next. A healthy cloud has none. */
 export function changesOf(before: View | undefined, after: View): Change[] {
 	const networks = Object.entries(after.networks).flatMap(([network, error]): Change[] => {
 		const wasReadable = (before?.networks[network] ?? null) === null;

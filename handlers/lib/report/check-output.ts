@@ -1,47 +1,54 @@
 /**
- * What a check tells Consul: a verdict, then `LEVEL: SENTENCE [code]` for each finding. The sentences stand under their
- * codes in hosts.ts, controllers.ts and openstack.ts.
+ * Formats the output of a Consul check: a summary line, then `LEVEL: MESSAGE [code]` for each
+ * finding. The messages are defined by code in messages/hosts.ts, controllers.ts and openstack.ts.
  */
 
 import type { CapacityReport } from '../capacity/report.ts';
 import { findingLine, levelNames } from '../messages/findings.ts';
 import type { Finding } from '../model/finding.ts';
-import type { Watched } from './pipeline-check.ts';
+import type { MonitoredCounts } from './pipeline-check.ts';
 
-/** Consul keeps the last 4 KB of a check's output. */
+/** Consul keeps only the last 4 KB of a check's output. */
 const maxBytes = 3500;
 
 /**
- * A check's text: the verdict in one line under 80 characters, then what fits of the findings; `rest` is
- * the command that lists them all.
+ * Returns a check's exit code and output: a summary under 80 characters, then as many findings as
+ * fit. `passingText` is the output if there are no findings. `listAllCommand` is suggested if some
+ * do not fit.
  */
 export function reportText(
 	findings: readonly Finding[],
-	well: string,
-	rest?: string,
+	passingText: string,
+	listAllCommand?: string,
 ): { exit: 0 | 1 | 2; text: string } {
-	if (findings.length === 0) return { exit: 0, text: well.slice(0, 79) };
-	const critical = findings.filter(({ level }) => level === 2).length;
-	const exit = critical > 0 ? 2 : 1;
-	const verdict = `${levelNames[exit]}: ${critical} critical, ${findings.length - critical} warning`;
+	if (findings.length === 0) return { exit: 0, text: passingText.slice(0, 79) };
+	const criticalCount = findings.filter(({ level }) => level === 2).length;
+	const exit = criticalCount > 0 ? 2 : 1;
+	const summary = `${levelNames[exit]}: ${criticalCount} critical, ${findings.length - criticalCount} warning`;
 	const lines = findings.map((found) => findingLine(found, 300));
-	return { exit, text: [verdict, ...capLines(lines, rest)].join('\n') };
+	return { exit, text: [summary, ...capLines(lines, listAllCommand)].join('\n') };
 }
 
-/** What fits of these lines below a check's first one. */
-export function capLines(lines: readonly string[], rest = 'hostmonitor status'): string[] {
+/** Returns the lines that fit below the summary, and a last line that counts those left out. */
+export function capLines(
+	lines: readonly string[],
+	listAllCommand = 'hostmonitor status',
+): string[] {
 	let bytes = 0;
-	const fits = lines.findIndex((line) => {
+	const fittingCount = lines.findIndex((line) => {
 		bytes += Buffer.byteLength(line) + 1;
 		return bytes > maxBytes;
 	});
-	if (fits < 0) return [...lines];
-	return [...lines.slice(0, fits), `and ${lines.length - fits} more: ${rest}`];
+	if (fittingCount < 0) return [...lines];
+	return [
+		...lines.slice(0, fittingCount),
+		`and ${lines.length - fittingCount} more: ${listAllCommand}`,
+	];
 }
 
-/** By check, what it says if it has found nothing. */
+/** The output of each check if it has no findings. */
 export const wellTexts = {
-	pipeline: ({ hosts, networks, inMaintenance, isActing }: Watched) => {
+	pipeline: ({ hosts, networks, inMaintenance, isActing }: MonitoredCounts) => {
 		const parts = [
 			...(inMaintenance > 0 ? [`${inMaintenance} in maintenance`] : []),
 			...(isActing ? [] : ['mode: observe']),

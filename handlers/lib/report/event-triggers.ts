@@ -1,4 +1,7 @@
-/** What people are woken for, or told of, as one controller sees it now. `outbox.ts` makes one event of each. */
+/**
+ * Derives event triggers from one cycle: the conditions that operators are alerted to or informed
+ * of. `outbox.ts` turns each trigger into one event.
+ */
 
 import { evaluateHost } from '../decide/host/evaluate.ts';
 import { liveViews, returnedAt } from '../decide/host/state.ts';
@@ -16,7 +19,7 @@ import { type Stored, type World, wallTime } from '../model/world.ts';
 import { finding } from './findings.ts';
 import { decideFindings, isUnrecovered } from './pipeline-check.ts';
 
-/** Receivers choose by these names, so they stay. */
+/** Receivers filter by these names, so they must not change. */
 export type EventKind =
 	| 'host-waits'
 	| 'host-recovered'
@@ -25,157 +28,174 @@ export type EventKind =
 	| 'controller-fails'
 	| 'test';
 
-/** A reason for an event. */
+/** A condition that causes an event. */
 export interface EventTrigger extends Message {
 	readonly kind: EventKind;
-	/** Tells it from others of its kind. All controllers come to the same words. */
+	/** Distinguishes the trigger from others of its kind. All controllers compute the same values. */
 	readonly about: readonly (string | number)[];
 	readonly level: 'info' | 'warning' | 'critical';
 	readonly code: Code | null;
-	/** Lower-cased. */
+	/** The lower-cased host name, if the trigger is about one host. */
 	readonly host: string | null;
-	/** It has to last this long first. */
-	readonly patienceMs?: number;
-	/** The controller that has acted, and so sends it. */
+	/** The condition must last this long before an event is sent. */
+	readonly minDurationMs?: number;
+	/** The controller that performed the action, and therefore sends the event. */
 	readonly actor?: string;
 }
 
-/** How long a power-off, a restart of a controller, and an outage of Masakari may take without waking anybody, ms. */
-const [powerOffMs, restartMs, masakariMs] = [30_000, 60_000, 120_000];
+/** How long a power-off, a controller's restart and a Masakari outage may last without an alert. */
+const [powerOffGraceMs, restartGraceMs, masakariGraceMs] = [30_000, 60_000, 120_000];
 
-/** An outage that ended earlier than this is no news, ms. */
-const newsMs = 3_600_000;
+/** An outage that ended longer ago than this causes no event. */
+const maxEventAgeMs = 3_600_000;
 
-function occasionOf(kind: EventKind, about: EventTrigger['about'], found: Finding): EventTrigger {
+function triggerOf(kind: EventKind, about: EventTrigger['about'], found: Finding): EventTrigger {
 	const { level, code, host, text, fix } = found;
 	return { kind, about, level: levelNames[level], code, host, text, fix };
 }
 
-/** Whether a host died by surprise, and the check only warns because of a pause or of mode observe. */
-function isHeldQuietly({ why }: Finding): boolean {
-	const gates = 'holds' in why ? why.holds.map(({ gate }) => gate) : [];
+/**
+ * Whether a host failed unplanned, and the check only warns because of a pause or `mode: observe`.
+ */
+function isHeldByPauseOrMode({ why: facts }: Finding): boolean {
+	const gates = 'holds' in facts ? facts.holds.map(({ gate }) => gate) : [];
 	if (gates.includes('maintenance') || gates.includes('leaving')) return false;
 	return gates.includes('paused') || gates.includes('mode');
 }
 
-function ofWaitingHost(found: Finding): EventTrigger[] {
+function waitingHostTriggers(found: Finding): EventTrigger[] {
 	const { host, level, code } = found;
-	if (host === null || !isUnrecovered(found) || (level === 1 && !isHeldQuietly(found))) return [];
-	const patienceMs = level === 2 && code.startsWith('held-by-') ? 0 : powerOffMs;
-	return [{ ...occasionOf('host-waits', [host, level], found), patienceMs }];
+	if (host === null || !isUnrecovered(found) || (level === 1 && !isHeldByPauseOrMode(found)))
+		return [];
+	const minDurationMs = level === 2 && code.startsWith('held-by-') ? 0 : powerOffGraceMs;
+	return [{ ...triggerOf('host-waits', [host, level], found), minDurationMs }];
 }
 
-const failures: readonly Code[] = ['recovery-failed', 'recovery-stalled', 'vms-run-twice'];
+const recoveryFailureCodes: readonly Code[] = [
+	'recovery-failed',
+	'recovery-stalled',
+	'vms-run-twice',
+];
 
-function ofFailedRecovery(found: Finding, stored: Stored): EventTrigger[] {
+function failedRecoveryTriggers(found: Finding, stored: Stored): EventTrigger[] {
 	const { host, code } = found;
-	if (host === null || !failures.includes(code)) return [];
+	if (host === null || !recoveryFailureCodes.includes(code)) return [];
 	const incident = stored.incidents[host]?.value ?? lastClosed(host, stored)?.record;
 	if (!incident) return [];
-	const occasion = occasionOf('recovery-failed', [host, incident.opened_at, code], found);
-	return [{ ...occasion, actor: incident.attempt.controller }];
+	const trigger = triggerOf('recovery-failed', [host, incident.opened_at, code], found);
+	return [{ ...trigger, actor: incident.attempt.controller }];
 }
 
-function ofRecovery(host: string, incident: Incident): EventTrigger[] {
+function recoveredTriggers(host: string, incident: Incident): EventTrigger[] {
 	const { name, masakari_status: status, uuid = null, vms = null, opened_at, attempt } = incident;
 	if (status !== 'finished' || vms?.running !== vms?.total || stillSendsHeartbeats(incident))
 		return [];
 	const found = finding('host-reported', 1, { name, uuid, status, vms });
-	const occasion = occasionOf('host-recovered', [host, opened_at], found);
-	return [{ ...occasion, host, level: 'info', actor: attempt.controller }];
+	const trigger = triggerOf('host-recovered', [host, opened_at], found);
+	return [{ ...trigger, host, level: 'info', actor: attempt.controller }];
 }
 
-/** The end of the outage that began at `since`. A host that was reported gets no VMs until it is returned. */
+/**
+ * Returns the trigger for the end of the outage that began at `since`. `needsReturn`: Masakari was
+ * notified, so the host gets no VMs until it is returned to service.
+ */
 export function hostBackTrigger(host: string, since: number, needsReturn = false): EventTrigger {
-	const words = eventMessages.back(host, needsReturn);
-	return { kind: 'host-back', about: [host, since], level: 'info', code: null, host, ...words };
+	const message = eventMessages.back(host, needsReturn);
+	return { kind: 'host-back', about: [host, since], level: 'info', code: null, host, ...message };
 }
 
-function ofReturn(
+function returnTrigger(
 	host: string,
 	record: ClosedIncident,
 	findings: readonly Finding[],
 ): EventTrigger {
 	const { name, state, opened_at, served_at, attempt } = record;
 	const back = hostBackTrigger(host, opened_at, state === 'notified' && served_at === undefined);
-	const stopped = findings.find(({ code, why }) => code === 'vms-stopped' && why.name === name);
-	const occasion =
-		stopped && state !== 'notified' ? occasionOf(back.kind, back.about, stopped) : back;
-	return { ...occasion, host, actor: attempt.controller };
+	const stopped = findings.find(
+		({ code, why: facts }) => code === 'vms-stopped' && facts.name === name,
+	);
+	const trigger =
+		stopped && state !== 'notified' ? triggerOf(back.kind, back.about, stopped) : back;
+	return { ...trigger, host, actor: attempt.controller };
 }
 
-/** A controller that cannot work. */
+/** Returns the trigger for a finding that keeps a controller from working. */
 export const monitorFailingTrigger = (
 	found: Finding,
 	...about: readonly string[]
 ): EventTrigger => ({
-	...occasionOf('controller-fails', [found.code, ...about, found.level], found),
-	patienceMs: found.code === 'controller-cannot-notify' ? masakariMs : restartMs,
+	...triggerOf('controller-fails', [found.code, ...about, found.level], found),
+	minDurationMs: found.code === 'controller-cannot-notify' ? masakariGraceMs : restartGraceMs,
 });
 
-/** A trouble that several controllers have is one occasion. It is critical if all have it. */
-function ofControllers(world: World): EventTrigger[] {
+/**
+ * A problem that several controllers share is one trigger. It is critical if all of them have it.
+ */
+function controllerTriggers(world: World): EventTrigger[] {
 	const { settings, stored } = world;
 	const views = liveViews(world);
 	if (views.length === 0) return [monitorFailingTrigger(finding('no-controller-works', 2, {}))];
-	const firstWith = (errorOf: (name: string, view: View) => string | null | undefined) => {
-		const ill = views.flatMap(([controller, view]) => {
+	const firstAffected = (errorOf: (name: string, view: View) => string | null | undefined) => {
+		const affected = views.flatMap(([controller, view]) => {
 			const error = errorOf(controller, view);
 			return error ? [{ controller, error }] : [];
 		});
-		const level: Level = ill.length === views.length ? 2 : 1;
-		return ill.slice(0, 1).map((why) => ({ level, why }));
+		const level: Level = affected.length === views.length ? 2 : 1;
+		return affected.slice(0, 1).map((facts) => ({ level, why: facts }));
 	};
 	return [
 		...silentControllers(world).map((controller) =>
 			monitorFailingTrigger(finding('controller-silent', 1, { controller }), controller),
 		),
-		...firstWith((name) => stored.notifiers[name]?.value.faults[0]).map(({ level, why }) =>
-			monitorFailingTrigger(finding('controller-cannot-notify', level, why)),
+		...firstAffected((name) => stored.notifiers[name]?.value.faults[0]).map(
+			({ level, why: facts }) =>
+				monitorFailingTrigger(finding('controller-cannot-notify', level, facts)),
 		),
 		...settings.networks.flatMap((network) =>
-			firstWith((_, view) => view.networks[network]).map(({ level, why }) =>
-				monitorFailingTrigger(finding('network-unreadable', level, { ...why, network }), network),
+			firstAffected((_, view) => view.networks[network]).map(({ level, why: facts }) =>
+				monitorFailingTrigger(finding('network-unreadable', level, { ...facts, network }), network),
 			),
 		),
 	];
 }
 
-/** What is wrong in KV, and stands in the way of every controller. */
-const blocking: readonly Code[] = ['lock-stuck', 'key-unreadable', 'key-too-new'];
+/** Problems in KV that block every controller. */
+const blockingCodes: readonly Code[] = ['lock-stuck', 'key-unreadable', 'key-too-new'];
 
-/** What one look means for the events. */
+/** What one cycle contributes to the event queue. */
 export interface Sight {
 	readonly occasions: readonly EventTrigger[];
-	/** Whether a host lives again that this `witness` had seen dead. */
-	readonly isBack: (host: string, witness: string) => boolean;
+	/** Whether a host is healthy again. `observer` is the controller that had seen it failed. */
+	readonly isBack: (host: string, observer: string) => boolean;
 }
 
-/** All that people should hear of now. */
-export function decideSight(planned: Plan, kvPrefix?: string): Sight {
-	const { world, view } = planned;
+/** Returns all conditions that call for an event now. */
+export function decideSight(plan: Plan, kvPrefix?: string): Sight {
+	const { world, view } = plan;
 	const { stored, self, settings, uptime } = world;
 	const now = wallTime(world.now, world.masakari);
-	const findings = decideFindings(planned, kvPrefix);
-	const ended = Object.entries(stored.history).flatMap(([key, { value }]) => {
-		if (value.reason !== 'returned' || now - value.closed_at > newsMs) return [];
+	const findings = decideFindings(plan, kvPrefix);
+	const endedOutageTriggers = Object.entries(stored.history).flatMap(([key, { value }]) => {
+		if (value.reason !== 'returned' || now - value.closed_at > maxEventAgeMs) return [];
 		const host = hostOfRecord(key, value);
-		return [...ofRecovery(host, value), ofReturn(host, value, findings)];
+		return [...recoveredTriggers(host, value), returnTrigger(host, value, findings)];
 	});
 	return {
 		occasions: [
-			...ofControllers(world),
+			...controllerTriggers(world),
 			...findings
-				.filter(({ code }) => blocking.includes(code))
-				.map((one) => monitorFailingTrigger(one)),
-			...ended,
-			...findings.flatMap((found) => ofFailedRecovery(found, stored)),
-			...Object.entries(stored.incidents).flatMap(([host, { value }]) => ofRecovery(host, value)),
-			...findings.flatMap(ofWaitingHost),
+				.filter(({ code }) => blockingCodes.includes(code))
+				.map((found) => monitorFailingTrigger(found)),
+			...endedOutageTriggers,
+			...findings.flatMap((found) => failedRecoveryTriggers(found, stored)),
+			...Object.entries(stored.incidents).flatMap(([host, { value }]) =>
+				recoveredTriggers(host, value),
+			),
+			...findings.flatMap(waitingHostTriggers),
 		],
-		isBack: (host, witness) => {
-			// Controllers that see a host differently would call it dead and back in turns.
-			if (witness !== self && stored.views[witness]) return false;
+		isBack: (host, observer) => {
+			// Controllers that disagree about a host would report it as failed and as back in turns.
+			if (observer !== self && stored.views[observer]) return false;
 			if (stored.incidents[host] || evaluateHost(host, world).verdict !== 'none') return false;
 			return (uptime - (returnedAt(view.hosts[host]) ?? -Infinity)) * 1000 >= settings.confirmMs;
 		},

@@ -1,3 +1,7 @@
+/**
+ * The decisions of checks/fencing: in which order BMCs are polled, and which of them are faulty.
+ */
+
 import { searchIn } from '../decide/network/host-match.ts';
 import type { PowerReading } from '../decide/recovery/fencing.ts';
 import { reasons } from '../messages/reasons.ts';
@@ -6,12 +10,13 @@ import type { Vector } from '../model/health.ts';
 import { type BmcFaults, foreignBmc } from '../model/kv.ts';
 import { finding } from './findings.ts';
 
-/** What the BMCs said, by host; null where there was no time left to ask: a later run begins there. */
-type Asked = ReadonlyMap<string, PowerReading | null>;
+/** The power reading of each host; null if time ran out, so that it is left to a later run. */
+type BmcReadings = ReadonlyMap<string, PowerReading | null>;
 
 /**
- * Hosts in the order in which this run asks them. It begins where the clock says, `perPeriod` hosts further
- * for each period: runs at most a period apart that ask so many each leave nobody out, and store nothing.
+ * Returns the hosts in the order in which this run polls their BMCs. The starting point follows the
+ * clock, and advances by `perPeriod` hosts in each period. So no host is missed and nothing has to
+ * be stored, provided that runs are at most a period apart and each polls that many hosts.
  */
 export function askingOrder(
 	hosts: Iterable<string>,
@@ -23,31 +28,38 @@ export function askingOrder(
 	return [...sorted.slice(start), ...sorted.slice(0, start)];
 }
 
-/** How many BMCs there are, and how many there was no time for: no fault of theirs. */
-export function countAsked(asked: Asked): { total: number; left: number } {
-	const left = [...asked.values()].filter((reading) => reading === null).length;
-	return { total: asked.size, left };
+/** Counts all BMCs, and those `left` unpolled for lack of time, which is not a fault. */
+export function countAsked(readings: BmcReadings): { total: number; left: number } {
+	const left = [...readings.values()].filter((reading) => reading === null).length;
+	return { total: readings.size, left };
 }
 
 type Vectors = ReadonlyMap<string, Vector>;
 
 /**
- * Whether a host lives whose BMC says off. All networks must see it up: one that is out of order may show a host up that
- * has lost its power.
+ * Whether a BMC reports off although its host is up. All networks must have the host up, because a
+ * broken one may still show a host as up after it has lost power.
  */
 function isContradicted(host: string, reading: PowerReading | null, vectors: Vectors): boolean {
 	const healths = Object.values(vectors.get(host) ?? { none: 'unknown' });
 	return reading?.kind === 'off' && healths.every((health) => health === 'up');
 }
 
-/** Whether some BMC seems to be another host's. Right after a power cut the networks may only be late. */
-export const isAnyDoubtful = (asked: Asked, vectors: Vectors): boolean =>
-	[...asked].some(([host, reading]) => isContradicted(host, reading, vectors));
+/**
+ * Whether any BMC seems to belong to another host. Right after a power cut, Consul may only lag.
+ */
+export const isAnyDoubtful = (readings: BmcReadings, vectors: Vectors): boolean =>
+	[...readings].some(([host, reading]) => isContradicted(host, reading, vectors));
 
-/** By host, what is wrong with its BMC: it does not answer, or it is another host's. */
-export function findFaults(asked: Asked, vectors: Vectors): Readonly<Record<string, string>> {
+/**
+ * Returns the fault of each faulty BMC by host: it does not answer, or it belongs to another host.
+ */
+export function findFaults(
+	readings: BmcReadings,
+	vectors: Vectors,
+): Readonly<Record<string, string>> {
 	const faults: Record<string, string> = {};
-	for (const [host, reading] of asked) {
+	for (const [host, reading] of readings) {
 		if (reading?.kind === 'error') faults[host] = reasons.bmcUnreadable(reading.error);
 		if (isContradicted(host, reading, vectors)) faults[host] = foreignBmc;
 	}
@@ -55,41 +67,44 @@ export function findFaults(asked: Asked, vectors: Vectors): Readonly<Record<stri
 }
 
 /**
- * What is known of all BMCs after this run: of those that it did not ask, what was known before. Once a host is dead,
- * nothing shows any more that its BMC is another's: that stays until the BMC says on.
+ * Merges the faults of this run into the stored ones. A BMC that was not polled keeps its stored
+ * fault. The fault "belongs to another host" is kept until the BMC reports on, because it cannot be
+ * detected any more once the host has failed.
  */
 export function addFaults(
 	before: BmcFaults | null,
-	asked: Asked,
+	readings: BmcReadings,
 	faults: BmcFaults['faults'],
 ): BmcFaults {
-	const kept = Object.entries(before?.faults ?? {}).filter(([host, fault]) => {
-		const reading = asked.get(host);
+	const retained = Object.entries(before?.faults ?? {}).filter(([host, fault]) => {
+		const reading = readings.get(host);
 		return (
 			reading === null || (fault === foreignBmc && reading !== undefined && reading.kind !== 'on')
 		);
 	});
-	const all = Object.entries({ ...faults, ...Object.fromEntries(kept) });
+	const all = Object.entries({ ...faults, ...Object.fromEntries(retained) });
 	const sorted = all.sort(([a], [b]) => (a < b ? -1 : 1));
 	const after: BmcFaults = { version: 1, faults: Object.fromEntries(sorted) };
 	return before && JSON.stringify(before) === JSON.stringify(after) ? before : after;
 }
 
-/** The finding of a fault as KV has it. */
+/** Returns the finding for a BMC fault as it is stored in KV. */
 export const findBmcFault = (name: string, fault: string, level: Level): Finding =>
 	fault === foreignBmc
 		? finding('bmc-foreign', level, { name })
 		: finding('bmc-unreadable', level, { name, error: fault });
 
-/** What an operator should know of BMCs before the night they are needed; `named` have a fence agent. */
+/**
+ * Reports BMC problems before fencing is needed. `fencedHosts` are the hosts with a fence agent.
+ */
 export function decideBmcFindings(
-	asked: Asked,
+	readings: BmcReadings,
 	vectors: Vectors,
-	named: ReadonlySet<string>,
+	fencedHosts: ReadonlySet<string>,
 ): Finding[] {
-	const faults = Object.entries(findFaults(asked, vectors)).sort(([a], [b]) => (a < b ? -1 : 1));
+	const faults = Object.entries(findFaults(readings, vectors)).sort(([a], [b]) => (a < b ? -1 : 1));
 	const search = searchIn(new Set(vectors.keys()));
-	const unknown = [...named].filter((host) => !vectors.has(host)).sort();
+	const unknown = [...fencedHosts].filter((host) => !vectors.has(host)).sort();
 	return [
 		...faults.map(([name, fault]) => findBmcFault(name, fault, 2)),
 		...unknown.map((name) => finding('bmc-without-host', 1, { name, near: search(name) })),

@@ -1,13 +1,15 @@
+/** Creates and sorts findings: the problems that checks and `status` report to operators. */
+
 import { messageFor } from '../messages/findings.ts';
 import type { Code, Finding, FindingFacts, Level } from '../model/finding.ts';
 import { hostOf } from '../model/names.ts';
 
-/** The finding of these facts. Its command and its sentence follow from them. */
-export function finding<C extends Code>(code: C, level: Level, why: FindingFacts[C]): Finding<C> {
-	const host = 'name' in why && typeof why.name === 'string' ? hostOf(why.name) : null;
-	return { code, level, host, why, ...messageFor(code, why) };
+/** Creates a finding. Its message and its suggested command are derived from the facts. */
+export function finding<C extends Code>(code: C, level: Level, facts: FindingFacts[C]): Finding<C> {
+	const host = 'name' in facts && typeof facts.name === 'string' ? hostOf(facts.name) : null;
+	return { code, level, host, why: facts, ...messageFor(code, facts) };
 }
 
-/** Critical findings before warnings, and otherwise in the same order. */
+/** Sorts critical findings before warnings, and keeps the order otherwise. */
 export const worstFirst = (findings: readonly Finding[]): Finding[] =>
 	findings.toSorted((a, b) => b.level - a.level);

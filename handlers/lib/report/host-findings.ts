@@ -1,4 +1,4 @@
-/** What the check says of one host that is dead or ill, and how loudly. */
+/** Decides which finding checks/pipeline reports for one failed or degraded host, and its level. */
 
 import { gates, holdsIn } from '../decide/gates/gates.ts';
 import { answeringAddress, isGone } from '../decide/host/address.ts';
@@ -23,50 +23,56 @@ import { decideVerdict } from '../model/matrix.ts';
 import { type HostFacts, isInForce, unlessFarAhead, type World } from '../model/world.ts';
 import { finding } from './findings.ts';
 
-/** After this long a host that left and did not return is a warning, and then critical, seconds. */
-const [warnSeconds, criticalSeconds] = [1800, 7200];
+/**
+ * A host that left Consul and has not returned is a warning, and then critical, after these times.
+ */
+const [leftWarnSeconds, leftCriticalSeconds] = [1800, 7200];
 
-/** Consul takes minutes to accept an agent at another port, ms. */
-const rejoinMs = 300_000;
+/** Consul can take this long to accept an agent that has moved to another port. */
+const agentRejoinMs = 300_000;
 
-/** The level of a dead host that nobody recovers; 0: the check does not name it yet. */
-function levelOf(
-	opinion: HostState,
+/** Returns the level for a failed host that is not being recovered; 0 if it is not reported yet. */
+function failedHostLevel(
+	hostState: HostState,
 	{ host, left, vector, incident }: HostFacts,
 	world: World,
 ): 0 | 1 | 2 {
-	const { held } = opinion;
-	const began = lastOutageStart(opinion);
-	const age = world.uptime - (began ?? world.uptime);
-	// Whoever paused or only observes may not know that we have cut this host's power.
-	const isOurs = isPoweredOff(incident) && !('maintenance' in held);
-	if (!isOurs && holdsIn(held).some(({ gate }) => gates[gate].wanted)) return 1;
-	if ('leaving' in held && isInRepair(host, opinion, world)) return 2;
+	const { held } = hostState;
+	const outageStart = lastOutageStart(hostState);
+	const ageSeconds = world.uptime - (outageStart ?? world.uptime);
+	// An operator who paused recoveries, or set `mode: observe`, may be unaware of our power-off.
+	const wasFenced = isPoweredOff(incident) && !('maintenance' in held);
+	if (!wasFenced && holdsIn(held).some(({ gate }) => gates[gate].wanted)) return 1;
+	if ('leaving' in held && isInRepair(host, hostState, world)) return 2;
 	if ('leaving' in held) {
-		// It was down on a network before it left there: somebody forced it out.
-		const isForced = left.some((network) => hasFailedOn(network, opinion));
-		return isForced || age >= criticalSeconds ? 2 : age >= warnSeconds ? 1 : 0;
+		// A host that failed on a network before it left there was removed with `force-leave`.
+		const wasForcedOut = left.some((network) => hasFailedOn(network, hostState));
+		return wasForcedOut || ageSeconds >= leftCriticalSeconds
+			? 2
+			: ageSeconds >= leftWarnSeconds
+				? 1
+				: 0;
 	}
-	// A host that lives and that nothing holds waits for its turn.
+	// A partly reachable host that no gate holds is only waiting for its longer grace period.
 	const { settings } = world;
-	const isFree = Object.keys(held).length === 0;
+	const isUnheld = Object.keys(held).length === 0;
 	const waitMs = Math.max(
 		settings.confirmMs,
-		isFree ? gracePeriodMs(isOurs && incident ? incident.vector : vector, settings) : 0,
+		isUnheld ? gracePeriodMs(wasFenced && incident ? incident.vector : vector, settings) : 0,
 	);
-	return age * 1000 < 2 * waitMs ? 1 : 2;
+	return ageSeconds * 1000 < 2 * waitMs ? 1 : 2;
 }
 
-/** What became of a host that Masakari was told of. */
-export function findRecovery(incident: Incident, isBack: boolean, now: number): Finding {
+/** Returns the finding for the recovery of a host that Masakari was notified of. */
+export function recoveryFinding(incident: Incident, isBack: boolean, now: number): Finding {
 	const { name, vms = null, masakari_status, acknowledged, uuid = null } = incident;
-	const why: Reported = { name, uuid, status: masakari_status ?? 'accepted', vms };
-	const trouble = acknowledged ? null : recoveryProblem(incident, now);
-	if (isBack && trouble) return finding(`recovery-${trouble}`, 2, { ...why, back: true });
-	if (isBack) return finding('coming-back', 1, why);
+	const details: Reported = { name, uuid, status: masakari_status ?? 'accepted', vms };
+	const problem = acknowledged ? null : recoveryProblem(incident, now);
+	if (isBack && problem) return finding(`recovery-${problem}`, 2, { ...details, back: true });
+	if (isBack) return finding('coming-back', 1, details);
 	if (stillSendsHeartbeats(incident) && !acknowledged) return finding('vms-run-twice', 2, { name });
-	if (trouble) return finding(`recovery-${trouble}`, 2, why);
-	return finding('host-reported', 1, why);
+	if (problem) return finding(`recovery-${problem}`, 2, details);
+	return finding('host-reported', 1, details);
 }
 
 function progressOf({ state, attempt, fencing, nova }: Incident): Progress {
@@ -79,64 +85,75 @@ function progressOf({ state, attempt, fencing, nova }: Incident): Progress {
 	return { kind: 'attempt', number, outcome, error };
 }
 
-/** How far an open incident has come, and what stands in its way. */
-export function findIncident(host: string, incident: Incident, planned: Plan): Finding {
-	const { hosts, view, world } = planned;
-	const [facts, opinion] = [hosts.get(host), view.hosts[host]];
+/** Returns the finding for an open incident: its progress, and what blocks it. */
+export function incidentFinding(host: string, incident: Incident, plan: Plan): Finding {
+	const { hosts, view, world } = plan;
+	const [facts, hostState] = [hosts.get(host), view.hosts[host]];
 	const { name, state, opened_at } = incident;
 	const isBack = facts?.verdict === 'none';
-	if (state === 'notified') return findRecovery(incident, isBack, world.now);
+	if (state === 'notified') return recoveryFinding(incident, isBack, world.now);
 	if (isBack) return finding('coming-back', 1, { name });
-	// It began when the host had been dead for `confirm`.
+	// The incident was opened `confirm` after the failure, so this is twice `confirm` after it.
 	const isLate = world.now - unlessFarAhead(opened_at, world.now) >= world.settings.confirmMs;
-	const loud =
-		facts && opinion && failedAt(opinion) !== null
-			? levelOf(opinion, facts, world)
+	const level =
+		facts && hostState && failedAt(hostState) !== null
+			? failedHostLevel(hostState, facts, world)
 			: isLate
 				? 2
 				: 1;
-	const holds = holdsOn(host, planned);
-	const silent = facts && holds.length === 0 && needsOperator(facts, incident, world.now);
-	const why = {
+	const holds = holdsOn(host, plan);
+	const needsConfirmation =
+		facts && holds.length === 0 && needsOperator(facts, incident, world.now);
+	const details = {
 		...(facts && holds.length > 0 && heldHost(facts, world)),
 		name,
 		progress: progressOf(incident),
 		holds,
-		...(silent && { silent }),
+		...(needsConfirmation && { silent: needsConfirmation }),
 	};
-	return finding('not-reported-yet', loud || 1, why);
+	return finding('not-reported-yet', level || 1, details);
 }
 
-/** How loud a host is of which nobody can tell whether it is dead. One that was due is as loud as before. */
-function lostLevel(facts: HostFacts, opinion: HostState | undefined, world: World): 0 | 1 | 2 {
+/**
+ * Returns the level for a host whose verdict is `undecided`; 0 if it is not reported yet. A host
+ * that had failed before keeps its level.
+ */
+function undecidedHostLevel(
+	facts: HostFacts,
+	hostState: HostState | undefined,
+	world: World,
+): 0 | 1 | 2 {
 	const { host, vector, maintenance } = facts;
 	const { reads, snapshots, probes, uptime, settings } = world;
-	// Restarted servers forget a host that is off for a repair.
+	// Restarted Consul servers forget a host that is powered off for a repair.
 	if (maintenance) return 1;
 	if (Object.values(probes).some((byHost) => byHost.get(host) === 'none')) return 2;
-	if (opinion && isFailed(opinion)) return levelOf(opinion, facts, world);
-	const unsureMs = (uptime - (unknownSince(opinion) ?? uptime)) * 1000;
-	// Its word cannot be read, and its storage may be dead.
-	if (Object.values(world.reachChecks).includes(null) && unsureMs >= 2 * settings.confirmMs)
+	if (hostState && isFailed(hostState)) return failedHostLevel(hostState, facts, world);
+	const unknownForMs = (uptime - (unknownSince(hostState) ?? uptime)) * 1000;
+	// Reach checks cannot be read, so the host may have lost its storage network.
+	if (Object.values(world.reachChecks).includes(null) && unknownForMs >= 2 * settings.confirmMs)
 		return 2;
-	// For some seconds after a crash, catalog and gossip differ: the snapshot still calls the host up.
-	const isNew = unsureMs < 2 * settings.confirmMs;
+	// For some seconds after a crash, catalog and gossip disagree, and the snapshot has the host up.
+	const isRecent = unknownForMs < 2 * settings.confirmMs;
 	const isLost = Object.entries(vector).every(([network, health]) => {
-		const isLate = reads[network]?.ok && snapshots[network]?.up[host] !== undefined;
-		return health !== 'up' && !(health === 'unknown' && isLate && isNew);
+		const mayBeLagging = reads[network]?.ok && snapshots[network]?.up[host] !== undefined;
+		return health !== 'up' && !(health === 'unknown' && mayBeLagging && isRecent);
 	});
-	// A pause holds a dead host, too, and a controller's reboot must not make that critical.
+	// A failed host only warns during a pause. A controller's reboot must not make it critical.
 	const pauses = Object.values(world.stored.paused?.value.pauses ?? {});
 	return isLost && !pauses.some((pause) => isInForce(pause, world.now)) ? 2 : 1;
 }
 
-const illOf = (vector: Vector): Vector =>
+const affectedNetworksOf = (vector: Vector): Vector =>
 	Object.fromEntries(Object.entries(vector).filter(([, health]) => health !== 'up'));
 
-/** What the advice for a held host depends on: whether it answers somewhere, and whether `forget` would take it. */
+/**
+ * Returns the facts that the remedy for a held host depends on: whether it is partly reachable,
+ * whether its address answers, and whether `forget` would accept it.
+ */
 export function heldHost(facts: HostFacts, world: World): Omit<Held, 'holds' | 'dead'> {
 	const { host, name, vector } = facts;
-	if (!isUnreachable(vector)) return { name, only: illOf(vector) };
+	if (!isUnreachable(vector)) return { name, only: affectedNetworksOf(vector) };
 	return {
 		name,
 		...(isGone(host, world) && { gone: true }),
@@ -144,55 +161,73 @@ export function heldHost(facts: HostFacts, world: World): Omit<Held, 'holds' | '
 	};
 }
 
-/** A host whose address has changed hands. */
+/**
+ * Returns the finding for a host that has a new address, or whose address another node has taken.
+ */
 export function findAddressChange(
 	{ host, name }: HostFacts,
-	parted: AddressChange,
+	addressChange: AddressChange,
 	world: World,
 ): Finding {
-	const { network, address, moved_to } = parted;
-	if (moved_to !== null) return finding('address-changed', 1, { name, ...parted });
+	const { network, address, moved_to } = addressChange;
+	if (moved_to !== null) return finding('address-changed', 1, { name, ...addressChange });
 	return finding('address-taken', 1, { name, network, address, gone: isGone(host, world) });
 }
 
-/** A host without an incident: dead and held, living without an agent, or lost by Consul. Null if it is well. */
-export function findHost(facts: HostFacts, planned: Plan): Finding | null {
-	const { view, world } = planned;
+/**
+ * Returns the finding for a host without an incident: it is failed and held, up without its agent,
+ * or unknown to Consul. Returns null if there is nothing to report.
+ */
+export function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
+	const { view, world } = plan;
 	const { host, name, vector, verdict, agentless, maintenance } = facts;
 	const { settings, snapshots, uptime } = world;
-	const opinion = view.hosts[host];
-	const ill = illOf(vector);
+	const hostState = view.hosts[host];
+	const affectedNetworks = affectedNetworksOf(vector);
 	if (verdict === 'recovery') {
-		if (!opinion || !isFailed(opinion)) return finding('to-be-reported', 1, { name, ill });
-		const level = levelOf(opinion, facts, world);
+		if (!hostState || !isFailed(hostState))
+			return finding('to-be-reported', 1, { name, ill: affectedNetworks });
+		const level = failedHostLevel(hostState, facts, world);
 		if (level === 0) return null;
-		const holds = holdsOn(host, planned);
-		// Whoever sees a death first is outvoted for a moment. That holds nobody before `confirm` is over.
-		const isEarly = (uptime - (failedAt(opinion) ?? 0)) * 1000 < settings.confirmMs;
-		const isFirst = level === 1 && isEarly && holds.every(({ gate }) => gate === 'outvoted');
-		if (!holds[0] || isFirst) return finding('to-be-reported', level, { name, ill });
-		const why = { ...heldHost(facts, world), holds, dead: true };
-		return finding(`held-by-${holds[0].gate}`, level, why);
+		const holds = holdsOn(host, plan);
+		// The first controller to see a failure is briefly outvoted. That is no hold before `confirm`.
+		const isEarly = (uptime - (failedAt(hostState) ?? 0)) * 1000 < settings.confirmMs;
+		const isOnlyAheadOfPeers =
+			level === 1 && isEarly && holds.every(({ gate }) => gate === 'outvoted');
+		if (!holds[0] || isOnlyAheadOfPeers)
+			return finding('to-be-reported', level, { name, ill: affectedNetworks });
+		const details = { ...heldHost(facts, world), holds, dead: true };
+		return finding(`held-by-${holds[0].gate}`, level, details);
 	}
 	if (verdict === 'none' && agentless.length > 0) {
-		const dead = Object.fromEntries(agentless.map((network) => [network, 'down' as const]));
-		const isSaved = decideVerdict(settings.matrix, { ...vector, ...dead }) !== 'none';
+		const agentlessAsDown = Object.fromEntries(
+			agentless.map((network) => [network, 'down' as const]),
+		);
+		const wouldHaveFailed =
+			decideVerdict(settings.matrix, { ...vector, ...agentlessAsDown }) !== 'none';
 		const hasLeft = agentless.every((network) => snapshots[network]?.left[host] !== undefined);
-		const age = uptime - (returnedAt(opinion) ?? uptime);
-		// An agent of it speaks elsewhere, and its kernel here: this agent is stopped, or has moved to another port.
-		const speaks = settings.networks.some((n) => vector[n] === 'up' && !agentless.includes(n));
-		const isStopped = speaks && agentless.every((n) => world.probes[n]?.get(host) === 'refused');
-		const waitMs = isStopped ? rejoinMs : 2 * settings.confirmMs;
-		const isLate = isSaved && !hasLeft && !maintenance && age * 1000 >= waitMs;
+		const ageSeconds = uptime - (returnedAt(hostState) ?? uptime);
+		// Its agent runs on another network, and its kernel refuses the probe on these. So these agents
+		// are stopped, or have moved to another port.
+		const hasAgentElsewhere = settings.networks.some(
+			(n) => vector[n] === 'up' && !agentless.includes(n),
+		);
+		const isAgentStopped =
+			hasAgentElsewhere && agentless.every((n) => world.probes[n]?.get(host) === 'refused');
+		const waitMs = isAgentStopped ? agentRejoinMs : 2 * settings.confirmMs;
+		const isLate = wouldHaveFailed && !hasLeft && !maintenance && ageSeconds * 1000 >= waitMs;
 		return finding('agent-dead', isLate ? 2 : 1, { name, networks: agentless, late: isLate });
 	}
 	if (verdict === 'none') {
-		return Object.keys(ill).length > 0 ? finding('left-alone', 1, { name, ill }) : null;
+		return Object.keys(affectedNetworks).length > 0
+			? finding('left-alone', 1, { name, ill: affectedNetworks })
+			: null;
 	}
-	const level = lostLevel(facts, opinion, world);
+	const level = undecidedHostLevel(facts, hostState, world);
 	if (level === 0) return null;
-	const parted = answeringAddress(facts, world);
-	if (parted) return { ...findAddressChange(facts, parted, world), level };
-	if (level === 1 || !isUnreachable(vector)) return finding('host-undecided', level, { name, ill });
-	return finding('host-lost', level, { name, ill, gone: isGone(host, world) });
+	const addressChange = answeringAddress(facts, world);
+	if (addressChange) return { ...findAddressChange(facts, addressChange, world), level };
+	if (level === 1 || !isUnreachable(vector))
+		return finding('host-undecided', level, { name, ill: affectedNetworks });
+	return finding('host-lost', level, { name, ill: affectedNetworks, gone: isGone(host, world) });
 }

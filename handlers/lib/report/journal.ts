@@ -1,9 +1,10 @@
-/** What the journal is told: what a controller decided, and what it did. */
+/** The messages for the systemd journal: what a controller decided, and what it did. */
 
 import { gatesText } from '../messages/holds.ts';
 import type { Change } from './changes.ts';
+import type { FailureCounts } from './pipeline-check.ts';
 
-/** One change of mind in one line. */
+/** Describes one change of a controller's view in one line. */
 export function changeText(change: Change): string {
 	switch (change.kind) {
 		case 'dead':
@@ -11,7 +12,7 @@ export function changeText(change: Change): string {
 		case 'alive':
 			return 'dead no longer';
 		case 'held':
-			// A view does not say whether the host answers somewhere, and the way out depends on that.
+			// No remedy is given: it depends on whether the host is partly reachable, which a view lacks.
 			return gatesText({ name: change.host, holds: change.holds, dead: true });
 		case 'released':
 			return 'held no longer';
@@ -22,7 +23,7 @@ export function changeText(change: Change): string {
 	}
 }
 
-/** By what was done. */
+/** The log message for each action. */
 export const journal = {
 	poweringOff: (name: string) => `powering ${name} off`,
 	powerOffFailed: (name: string) => `${name} may not be off`,
@@ -43,10 +44,10 @@ export const journal = {
 	lockNotReleased: (error: string) => `the lock ends with its session's TTL: ${error}`,
 };
 
-/** A handler's one sentence about what a cycle came to. */
+/** Summarises a cycle in one line for a handler's log. `elsewhere`: another run holds the lock. */
 export function cycleText(
-	{ due, held }: { readonly due: number; readonly held: number },
-	done: {
+	{ due: failed, held }: FailureCounts,
+	result: {
 		readonly notified: readonly string[];
 		readonly closed: readonly string[];
 		readonly fenced: readonly string[];
@@ -54,12 +55,12 @@ export function cycleText(
 	},
 ): string {
 	const parts = [
-		`${due} due`,
+		`${failed} due`,
 		`${held} held`,
-		...(done.notified.length > 0 ? [`notified ${done.notified.join(', ')}`] : []),
-		...(done.fenced.length > 0 ? [`fenced ${done.fenced.join(', ')}`] : []),
-		...(done.closed.length > 0 ? [`closed ${done.closed.join(', ')}`] : []),
-		...(done.elsewhere ? ['the lock is elsewhere'] : []),
+		...(result.notified.length > 0 ? [`notified ${result.notified.join(', ')}`] : []),
+		...(result.fenced.length > 0 ? [`fenced ${result.fenced.join(', ')}`] : []),
+		...(result.closed.length > 0 ? [`closed ${result.closed.join(', ')}`] : []),
+		...(result.elsewhere ? ['the lock is elsewhere'] : []),
 	];
 	return parts.join(', ');
 }

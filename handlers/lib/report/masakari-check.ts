@@ -1,4 +1,4 @@
-/** What checks/masakari reports. */
+/** The findings of checks/masakari: whether Masakari would accept a notification for every host. */
 
 import {
 	doubtfulNames,
@@ -23,103 +23,109 @@ import type {
 import { isClockOffsetAllowed, isInForce, type Stored, type World } from '../model/world.ts';
 import { finding } from './findings.ts';
 
-/** What of the world Masakari is compared with. */
-type Seen = Pick<World, 'settings' | 'reads' | 'stored' | 'now'>;
+/** The parts of the world that Masakari's data is compared with. */
+type ObservedCloud = Pick<World, 'settings' | 'reads' | 'stored' | 'now'>;
 
 /**
- * What an operator should know of Masakari before the night it is needed, with the command that mends it. Critical is
- * what keeps this controller from notifying anybody. What would keep single hosts from being recovered is a warning:
- * nobody is down by it yet.
+ * Reports problems with Masakari before a recovery needs it, each with the command that fixes it. A
+ * problem that keeps this controller from sending any notification is critical. One that affects
+ * single hosts is a warning, because it has caused no outage yet.
  */
 export function decideMasakariFindings(
-	seen: Seen,
-	facts: MasakariFacts,
-	right: KnownPermission | null,
+	cloud: ObservedCloud,
+	masakari: MasakariFacts,
+	permission: KnownPermission | null,
 ): Finding[] {
-	if (!facts.ok) return [finding('masakari-unreadable', 2, { error: facts.error })];
-	const comparison = compare(seen, facts);
+	if (!masakari.ok) return [finding('masakari-unreadable', 2, { error: masakari.error })];
+	const comparison = compare(cloud, masakari);
 	return [
-		...findRight(right, seen.now),
-		...findClock(facts),
-		...findOutOfService(comparison),
-		...findDisabled(comparison),
-		...findRefusedNames(comparison),
-		...findWithoutSegment(comparison),
-		...findUnseen(comparison),
+		...permissionFindings(permission, cloud.now),
+		...clockFindings(masakari),
+		...outOfServiceFindings(comparison),
+		...disabledSegmentFindings(comparison),
+		...refusedNameFindings(comparison),
+		...noSegmentFindings(comparison),
+		...unseenHostFindings(comparison),
 	];
 }
 
-/** What keeps a controller from telling Masakari of anybody. */
+/** Returns the findings that keep a controller from sending any notification. */
 export const notifierFaults = (findings: readonly Finding[]): Finding[] =>
 	findings.filter(({ level }) => level === 2);
 
-/** Asked about in one run at most: if more hosts are down, nobody needs this check to know it. */
-const mostAsked = 30;
+/** At most this many notifications are looked up in one run. A larger outage is obvious anyway. */
+const maxLookUps = 30;
 
-/** Open incidents that Masakari is said to have taken, by host. */
+/** Returns the open incidents that, according to KV, Masakari has accepted, each with its host. */
 export function reportedIncidents({ incidents }: Pick<Stored, 'incidents'>): [string, Incident][] {
 	const open = Object.entries(incidents).map(([host, { value }]): [string, Incident] => [
 		host,
 		value,
 	]);
-	return open.filter(([, { state }]) => state === 'notified').slice(0, mostAsked);
+	return open.filter(([, { state }]) => state === 'notified').slice(0, maxLookUps);
 }
 
-/** What Masakari says of one notification. */
+/**
+ * The result of looking up one notification. `source` is its host's uuid; `gone`: it does not
+ * exist.
+ */
 export type Said =
 	| { readonly ok: true; readonly source?: string }
 	| { readonly ok: false; readonly gone?: true };
 
 /**
- * Incidents that KV calls reported and Masakari does not know, or knows of another host. Whoever can write to KV could
- * hide a death like that, and so does an old backup of Masakari's database.
+ * Reports incidents that are `notified` in KV, but whose notification is missing in Masakari or
+ * belongs to another host. Anyone with write access to KV could hide a failure that way, and
+ * restoring an old backup of Masakari's database has the same effect.
  */
 export function findForged(
-	said: ReadonlyMap<string, Said>,
-	facts: MasakariFacts,
+	lookUps: ReadonlyMap<string, Said>,
+	masakari: MasakariFacts,
 	{ incidents }: Pick<Stored, 'incidents'>,
 	kvPrefix: string,
 ): Finding[] {
-	return [...said].flatMap(([host, answer]): Finding[] => {
+	return [...lookUps].flatMap(([host, answer]): Finding[] => {
 		const { name = host, uuid = null } = incidents[host]?.value ?? {};
-		// A host that is added to its segment anew has a new uuid, and the old one is nobody's.
-		const others = facts.ok ? [...facts.hosts].filter(([other]) => other !== host) : [];
-		const isOther = answer.ok && others.some(([, other]) => other.uuid === answer.source);
-		if (answer.ok ? !isOther : !answer.gone) return [];
+		// A host that is added to its segment again gets a new uuid, so an unknown uuid is harmless.
+		const others = masakari.ok ? [...masakari.hosts].filter(([other]) => other !== host) : [];
+		const isOfOtherHost = answer.ok && others.some(([, other]) => other.uuid === answer.source);
+		if (answer.ok ? !isOfOtherHost : !answer.gone) return [];
 		const key = `${kvPrefix}/hosts/${keyOf(host)}`;
-		return [{ ...finding('notification-unknown', 2, { name, uuid, key, foreign: isOther }), host }];
+		return [
+			{ ...finding('notification-unknown', 2, { name, uuid, key, foreign: isOfOtherHost }), host },
+		];
 	});
 }
 
-function findRight(right: KnownPermission | null, now: number): Finding[] {
-	const found: Finding[] = [];
-	if (right?.refusal) found.push(finding('masakari-refuses', 2, right.refusal));
-	if (right?.ends_at && endsSoon(right, now)) {
-		found.push(finding('credentials-end', 1, { ends_at: right.ends_at }));
+function permissionFindings(permission: KnownPermission | null, now: number): Finding[] {
+	const findings: Finding[] = [];
+	if (permission?.refusal) findings.push(finding('masakari-refuses', 2, permission.refusal));
+	if (permission?.ends_at && endsSoon(permission, now)) {
+		findings.push(finding('credentials-end', 1, { ends_at: permission.ends_at }));
 	}
-	return found;
+	return findings;
 }
 
-function findClock({ offsetMs }: Extract<MasakariFacts, { ok: true }>): Finding[] {
+function clockFindings({ offsetMs }: Extract<MasakariFacts, { ok: true }>): Finding[] {
 	if (offsetMs === null) return [finding('clock-unknown', 1, {})];
 	if (isClockOffsetAllowed(offsetMs)) return [];
 	return [finding('clock-wrong', 2, { seconds: Math.round(offsetMs / 1000) })];
 }
 
-/** Masakari's hosts beside Consul's, by lower-cased name. */
-interface Comparison extends Seen {
+/** Masakari's hosts and Consul's hosts. All maps of hosts are keyed by lower-cased name. */
+interface Comparison extends ObservedCloud {
 	readonly hosts: ReadonlyMap<string, SegmentHost>;
 	readonly rows: readonly NotificationRow[];
 	readonly snapshots: Readonly<Record<string, Snapshot>>;
 	readonly vectors: ReadonlyMap<string, Vector>;
-	/** As a notification would spell them; only of hosts that a network shows now. */
+	/** The names as a notification would spell them, for the hosts that a network lists now. */
 	readonly names: ReadonlyMap<string, string>;
-	/** Hosts that some network has up or down: their failure would be notified. */
+	/** The hosts that are up or down on some network. Masakari would be notified of their failure. */
 	readonly monitored: readonly string[];
 }
 
-function compare(seen: Seen, facts: Extract<MasakariFacts, { ok: true }>): Comparison {
-	const { settings, reads, stored } = seen;
+function compare(cloud: ObservedCloud, masakari: Extract<MasakariFacts, { ok: true }>): Comparison {
+	const { settings, reads, stored } = cloud;
 	const snapshots = currentSnapshots(settings, reads, stored);
 	const vectors = vectorsOf(settings, snapshots);
 	const names = new Map<string, string>();
@@ -131,9 +137,9 @@ function compare(seen: Seen, facts: Extract<MasakariFacts, { ok: true }>): Compa
 		Object.values(vector).some((health) => health === 'up' || health === 'down') ? [host] : [],
 	);
 	return {
-		...seen,
-		hosts: new Map([...facts.hosts].sort(([a], [b]) => (a < b ? -1 : 1))),
-		rows: facts.rows,
+		...cloud,
+		hosts: new Map([...masakari.hosts].sort(([a], [b]) => (a < b ? -1 : 1))),
+		rows: masakari.rows,
 		snapshots,
 		vectors,
 		names,
@@ -141,44 +147,52 @@ function compare(seen: Seen, facts: Extract<MasakariFacts, { ok: true }>): Compa
 	};
 }
 
-/** Masakari's statuses of a recovery that is not over. */
-const running = ['new', 'running', 'error'];
+/** Masakari's statuses of a recovery that is not finished. */
+const unfinishedStatuses = ['new', 'running', 'error'];
 
-/** Hosts that are well, and that neither a recovery nor an operator is busy with. */
+/** Returns the healthy hosts that are neither being recovered nor in planned maintenance. */
 function inService({ settings, stored, hosts, rows, snapshots, vectors, now }: Comparison) {
-	return [...hosts].flatMap(([host, known]) => {
+	return [...hosts].flatMap(([host, segmentHost]) => {
 		const vector = vectors.get(host) ?? {};
 		const isUp = Object.values(vector).includes('up');
-		const recovers = rows.some(
+		const isBeingRecovered = rows.some(
 			(row) =>
-				row.source_host_uuid === known.uuid &&
+				row.source_host_uuid === segmentHost.uuid &&
 				row.event === 'STOPPED' &&
-				running.includes(row.status),
+				unfinishedStatuses.includes(row.status),
 		);
-		const word = stored.maintenance[host]?.value;
+		const override = stored.maintenance[host]?.value;
 		const isPlanned =
-			(word !== undefined && isInForce(word, now)) ||
+			(override !== undefined && isInForce(override, now)) ||
 			Object.values(snapshots).some(({ maintenance }) => maintenance.includes(host));
-		const isWell = isUp && decideVerdict(settings.matrix, vector) === 'none';
-		return isWell && !stored.incidents[host] && !recovers && !isPlanned ? [{ ...known, host }] : [];
+		const isHealthy = isUp && decideVerdict(settings.matrix, vector) === 'none';
+		return isHealthy && !stored.incidents[host] && !isBeingRecovered && !isPlanned
+			? [{ ...segmentHost, host }]
+			: [];
 	});
 }
 
-/** Masakari's hosts that may have VMs as far as we see. */
-export const hostsInService = (seen: Seen, facts: Extract<MasakariFacts, { ok: true }>) =>
-	inService(compare(seen, facts));
+/** Returns Masakari's hosts that, as far as hostmonitor can see, are fit to run VMs. */
+export const hostsInService = (
+	cloud: ObservedCloud,
+	masakari: Extract<MasakariFacts, { ok: true }>,
+) => inService(compare(cloud, masakari));
 
 /**
- * Hosts in service that Masakari has on maintenance: it sets that when it recovers a host, never clears it, and refuses
- * the next notification. While a recovery runs it would refuse the change, too.
+ * Reports hosts in service that are still on maintenance in Masakari. Masakari sets that flag in a
+ * recovery, never clears it, and refuses the host's next notification. It also refuses to change
+ * the flag while a recovery runs.
  */
-function findOutOfService(comparison: Comparison): Finding[] {
-	const forgotten = inService(comparison).filter(({ on_maintenance }) => on_maintenance);
-	return forgotten.map(({ name, host }) => ({ ...finding('out-of-service', 1, { name }), host }));
+function outOfServiceFindings(comparison: Comparison): Finding[] {
+	const stillOnMaintenance = inService(comparison).filter(({ on_maintenance }) => on_maintenance);
+	return stillOnMaintenance.map(({ name, host }) => ({
+		...finding('out-of-service', 1, { name }),
+		host,
+	}));
 }
 
-/** Masakari ignores what it is told of hosts in a disabled segment. */
-function findDisabled({ hosts, monitored }: Comparison): Finding[] {
+/** Reports disabled segments. Masakari ignores notifications for their hosts. */
+function disabledSegmentFindings({ hosts, monitored }: Comparison): Finding[] {
 	const bySegment = new Map<string, string[]>();
 	for (const [host, { name, segment, segment_enabled }] of hosts) {
 		if (segment_enabled || !monitored.includes(host)) continue;
@@ -189,44 +203,48 @@ function findDisabled({ hosts, monitored }: Comparison): Finding[] {
 	);
 }
 
-/** Hosts whose names Masakari would refuse. */
-function findRefusedNames({ names, monitored }: Comparison): Finding[] {
+/** Reports hosts whose names Masakari would refuse. */
+function refusedNameFindings({ names, monitored }: Comparison): Finding[] {
 	const refused = monitored.map((host) => names.get(host) ?? host).filter((n) => !isNotifiable(n));
 	return refused.map((name) => finding('name-refused', 1, { name }));
 }
 
-/** Hosts that we monitor and Masakari does not know. */
-function findWithoutSegment({ hosts, names, monitored, snapshots }: Comparison): Finding[] {
+/**
+ * Reports monitored hosts that are in no failover segment, or that match several Masakari hosts.
+ */
+function noSegmentFindings({ hosts, names, monitored, snapshots }: Comparison): Finding[] {
 	return monitored.flatMap((host): Finding[] => {
 		const name = names.get(host) ?? host;
 		if (hosts.has(host) || !isNotifiable(name)) return [];
-		const doubtful = doubtfulNames(host, hosts, snapshots);
-		if (doubtful.length === 0) return [finding('no-segment', 1, { name })];
-		return [finding('name-ambiguous', 1, { name, names: doubtful })];
+		const candidates = doubtfulNames(host, hosts, snapshots);
+		if (candidates.length === 0) return [finding('no-segment', 1, { name })];
+		return [finding('name-ambiguous', 1, { name, names: candidates })];
 	});
 }
 
-/** Hosts of a segment that Consul does not see. Excluded hosts are meant to be unseen. */
-function findUnseen({ settings, reads, stored, hosts, vectors }: Comparison): Finding[] {
-	const ofConsul = hostsOfConsul({ reads, stored });
-	const search = searchIn(ofConsul);
-	const included = includedOf(new Set([...ofConsul, ...hosts.keys()]), settings.hosts);
-	// Of a network that was never read nothing is known.
-	const known = settings.networks.filter((n) => reads[n]?.ok || stored.snapshots[n]);
+/** Reports hosts of a segment that Consul does not list, unless they are excluded on purpose. */
+function unseenHostFindings({ settings, reads, stored, hosts, vectors }: Comparison): Finding[] {
+	const consulHosts = hostsOfConsul({ reads, stored });
+	const search = searchIn(consulHosts);
+	const included = includedOf(new Set([...consulHosts, ...hosts.keys()]), settings.hosts);
+	// A network that was never read gives no information about any host.
+	const readNetworks = settings.networks.filter((n) => reads[n]?.ok || stored.snapshots[n]);
 	return [...hosts].flatMap(([host, { name, segment }]): Finding[] => {
-		// Where a name is in doubt, Consul's host says so: nobody is told to delete Masakari's.
-		const isInDoubt = search(host).some((one) => vectors.has(one) && !hosts.has(one));
-		if (!included.has(host) || isInDoubt) return [];
+		// An ambiguous name is reported for Consul's host. Do not advise deleting Masakari's host.
+		const isAmbiguous = search(host).some((match) => vectors.has(match) && !hosts.has(match));
+		if (!included.has(host) || isAmbiguous) return [];
 		if (Object.values(reads).some((read) => read.ok && read.unmonitored.has(host))) {
 			return [finding('segment-host-server', 1, { name, segment })];
 		}
-		const unseen = known.filter((n) => (vectors.get(host)?.[n] ?? 'unknown') === 'unknown');
-		const found: Finding[] = [];
-		if (unseen.length > 0 && unseen.length === known.length) {
-			found.push(finding('segment-host-unknown', 1, { name, segment }));
-		} else if (unseen.length > 0) {
-			found.push(finding('segment-host-unseen', 1, { name, segment, networks: unseen }));
+		const unseenOn = readNetworks.filter(
+			(n) => (vectors.get(host)?.[n] ?? 'unknown') === 'unknown',
+		);
+		const findings: Finding[] = [];
+		if (unseenOn.length > 0 && unseenOn.length === readNetworks.length) {
+			findings.push(finding('segment-host-unknown', 1, { name, segment }));
+		} else if (unseenOn.length > 0) {
+			findings.push(finding('segment-host-unseen', 1, { name, segment, networks: unseenOn }));
 		}
-		return found.map((one) => ({ ...one, host }));
+		return findings.map((found) => ({ ...found, host }));
 	});
 }

@@ -1,6 +1,4 @@
-import type { Metric, Sample } from './prometheus.ts';
-
-/** What Prometheus is told: numbers about the hosts, the networks, and what was done. */
+/** Computes the Prometheus metrics: hosts, networks, check runs, and totals of past actions. */
 
 import { gates } from '../decide/gates/gates.ts';
 import { states } from '../decide/network/snapshot.ts';
@@ -14,25 +12,34 @@ import type { Totals } from '../model/kv.ts';
 import type { MasakariFacts } from '../model/openstack.ts';
 import { isInForce, type World } from '../model/world.ts';
 import { decideFindings, isUnrecovered } from './pipeline-check.ts';
-import type { MetricName } from './prometheus.ts';
+import type { Metric, MetricName, Sample } from './prometheus.ts';
 import type { decideProtection } from './protection.ts';
 
-/** Numbers that go up and down. */
 export const gauge = (name: MetricName, samples: readonly Sample[]): Metric => ({
 	name,
 	type: 'gauge',
 	samples,
 });
 
-/** How often each word occurs, as one number a word. */
-function counted(label: string, words: readonly string[], more: Sample['labels'] = {}): Sample[] {
+/** Counts how often each value occurs. Returns one sample for each, with the value as `label`. */
+function countByLabel(
+	label: string,
+	labelValues: readonly string[],
+	otherLabels: Sample['labels'] = {},
+): Sample[] {
 	const counts = new Map<string, number>();
-	for (const word of words) counts.set(word, (counts.get(word) ?? 0) + 1);
-	return [...counts].map(([word, value]) => ({ labels: { ...more, [label]: word }, value }));
+	for (const labelValue of labelValues) counts.set(labelValue, (counts.get(labelValue) ?? 0) + 1);
+	return [...counts].map(([labelValue, value]) => ({
+		labels: { ...otherLabels, [label]: labelValue },
+		value,
+	}));
 }
 
-/** How far an incident is, in one word. Once Masakari has it, this is Masakari's word, unless VMs need somebody. */
-function stateOf(incident: Incident, now: number): string {
+/**
+ * Returns the `state` label of an incident. After the notification it is Masakari's status, unless
+ * the VMs need an operator.
+ */
+function stateLabelOf(incident: Incident, now: number): string {
 	const { state, masakari_status = 'new', acknowledged } = incident;
 	if (state !== 'notified') return state;
 	if (acknowledged) return 'acknowledged';
@@ -42,35 +49,35 @@ function stateOf(incident: Incident, now: number): string {
 		: (recoveryProblem(incident, now) ?? masakari_status);
 }
 
-function hostMetrics(planned: Plan): Metric[] {
-	const { view, world } = planned;
-	const listed = Object.entries(world.snapshots).flatMap(([network, snapshot]) =>
+function hostMetrics(plan: Plan): Metric[] {
+	const { view, world } = plan;
+	const hostCounts = Object.entries(world.snapshots).flatMap(([network, snapshot]) =>
 		states.map((state) => {
 			return { labels: { network, state }, value: Object.keys(snapshot[state]).length };
 		}),
 	);
-	const held = Object.keys(view.hosts).flatMap((host) => {
-		const closed = holdsOn(host, planned).map(({ gate }) => gate);
-		// Each host counts once. If somebody asked for it to be held, nobody has to get up.
-		return closed.find((gate) => gates[gate].wanted) ?? closed.slice(0, 1);
+	const holdingGates = Object.keys(view.hosts).flatMap((host) => {
+		const closedGates = holdsOn(host, plan).map(({ gate }) => gate);
+		// Each host counts once. A hold that an operator requested wins, since it needs no alert.
+		return closedGates.find((gate) => gates[gate].wanted) ?? closedGates.slice(0, 1);
 	});
-	const findings = decideFindings(planned).filter(({ level }) => level === 2);
+	const findings = decideFindings(plan).filter(({ level }) => level === 2);
 	const unrecovered = new Set(findings.filter(isUnrecovered).flatMap(({ host }) => host ?? []));
 	const open = Object.entries(world.stored.incidents).map(([host, { value }]) => ({
 		host,
 		record: value,
 	}));
-	const opened = [...open, ...returnedProblems(world)].map(({ host, record }) => {
+	const openedSamples = [...open, ...returnedProblems(world)].map(({ host, record }) => {
 		return {
-			labels: { host, state: stateOf(record, world.now) },
+			labels: { host, state: stateLabelOf(record, world.now) },
 			value: Math.round(record.opened_at / 1000),
 		};
 	});
 	return [
-		gauge('hosts', listed),
+		gauge('hosts', hostCounts),
 		gauge('hosts_unrecovered', [{ value: unrecovered.size }]),
-		gauge('hosts_held', counted('gate', held)),
-		gauge('incident_opened_timestamp_seconds', opened),
+		gauge('hosts_held', countByLabel('gate', holdingGates)),
+		gauge('incident_opened_timestamp_seconds', openedSamples),
 	];
 }
 
@@ -88,47 +95,52 @@ function controllerMetrics({ view, world }: Plan, version: string): Metric[] {
 	];
 }
 
-/** Every result is told as 0 before the first of it: Prometheus counts only what grows. */
+/**
+ * Every result is exported as 0 before it first occurs, or Prometheus would miss the first
+ * increase.
+ */
 const results = {
 	notifications: ['accepted', 'refused', 'unsent', 'ambiguous'],
 	recoveries: finalStatuses,
 	fencing: ['proven', 'failed'],
 } as const;
 
-/** What all controllers together have done since the first one was installed. */
+/** Returns the counters of what all controllers together have done since the installation. */
 function totalMetrics({ stored }: World): Metric[] {
 	const counter = (name: keyof Omit<Totals, 'version'>): Metric => {
-		const none = Object.fromEntries(results[name].map((result) => [result, 0]));
-		const all = Object.entries({ ...none, ...stored.totals?.value[name] });
+		const zeros = Object.fromEntries(results[name].map((result) => [result, 0]));
+		const all = Object.entries({ ...zeros, ...stored.totals?.value[name] });
 		const samples = all.map(([result, value]) => ({ labels: { result }, value }));
 		return { name: `${name}_total`, type: 'counter', samples };
 	};
 	return [counter('notifications'), counter('recoveries'), counter('fencing')];
 }
 
-/** Everything that one look of a controller tells in numbers, Masakari aside. */
-export const decideMetrics = (planned: Plan, version: string): Metric[] => [
-	...controllerMetrics(planned, version),
-	...hostMetrics(planned),
-	...totalMetrics(planned.world),
+/** Returns all metrics of one cycle, except those about Masakari. */
+export const decideMetrics = (plan: Plan, version: string): Metric[] => [
+	...controllerMetrics(plan, version),
+	...hostMetrics(plan),
+	...totalMetrics(plan.world),
 ];
 
-/** Whether Masakari answers, how far our clock is from its, and which hosts it would be told of. */
+/**
+ * Returns whether Masakari answers, the clock's offset from it, and how many hosts are protected.
+ */
 export function masakariMetrics(
 	masakari: MasakariFacts,
 	protection: ReturnType<typeof decideProtection>,
 ): Metric[] {
-	const reasons = [...protection.values()].flatMap((lack) => lack?.reason ?? []);
+	const reasons = [...protection.values()].flatMap((unprotected) => unprotected?.reason ?? []);
 	const offset = masakari.ok ? masakari.offsetMs : null;
 	return [
 		gauge('masakari_up', [{ value: masakari.ok ? 1 : 0 }]),
 		gauge('clock_offset_seconds', offset === null ? [] : [{ value: offset / 1000 }]),
 		gauge('hosts_protected', [{ value: protection.size - reasons.length }]),
-		gauge('hosts_unprotected', counted('reason', reasons)),
+		gauge('hosts_unprotected', countByLabel('reason', reasons)),
 	];
 }
 
-/** How a check ended, and when (wall ms). */
+/** The result of one run of a check. Times are wall time in ms. */
 interface CheckRun {
 	readonly exit: number;
 	readonly findings?: readonly Finding[];
@@ -136,27 +148,27 @@ interface CheckRun {
 	readonly endedAt: number;
 }
 
-/** A check's own run: whether it runs at all is what an alert has to know first. */
+/** Returns the metrics of a check's own run. Alerts first need to see that it runs at all. */
 export function checkMetrics(check: string, run: CheckRun): Metric[] {
 	const { exit, findings = [], startedAt, endedAt } = run;
-	const one = (value: number) => [{ labels: { check }, value }];
-	const began = Math.round(startedAt / 1000);
-	const found = ([2, 1] as const).flatMap((level) => {
+	const samplesOf = (value: number) => [{ labels: { check }, value }];
+	const startedSeconds = Math.round(startedAt / 1000);
+	const findingCounts = ([2, 1] as const).flatMap((level) => {
 		const codes = findings.filter((each) => each.level === level).map(({ code }) => code);
-		return counted('code', codes, { check, level: levelNames[level] });
+		return countByLabel('code', codes, { check, level: levelNames[level] });
 	});
 	return [
-		gauge('check_last_run_timestamp_seconds', one(began)),
-		gauge('check_duration_seconds', one((endedAt - startedAt) / 1000)),
-		gauge('check_status', one(exit)),
-		gauge('check_findings', found),
+		gauge('check_last_run_timestamp_seconds', samplesOf(startedSeconds)),
+		gauge('check_duration_seconds', samplesOf((endedAt - startedAt) / 1000)),
+		gauge('check_status', samplesOf(exit)),
+		gauge('check_findings', findingCounts),
 	];
 }
 
-/** Something that has ended, and how. */
+/** An increment of one counter: a notification, recovery or fencing step ended with `result`. */
 export type Ended = readonly [total: keyof Omit<Totals, 'version'>, result: string];
 
-/** What has ended by this change of an incident. */
+/** Returns the counter increments that this change of an incident causes. */
 export function endedBy(before: Incident, after: Incident): Ended[] {
 	const { outcome } = after.attempt;
 	const { masakari_status: status, fencing } = after;
@@ -171,12 +183,12 @@ export function endedBy(before: Incident, after: Incident): Ended[] {
 	];
 }
 
-/** The totals with what has ended. */
-export function addEnded(before: Totals | null, ended: readonly Ended[]): Totals {
+/** Returns the totals with these increments added. */
+export function addEnded(before: Totals | null, increments: readonly Ended[]): Totals {
 	let totals: Totals = before ?? { version: 1, notifications: {}, recoveries: {}, fencing: {} };
-	for (const [name, result] of ended) {
-		const results = totals[name];
-		totals = { ...totals, [name]: { ...results, [result]: (results[result] ?? 0) + 1 } };
+	for (const [name, result] of increments) {
+		const counts = totals[name];
+		totals = { ...totals, [name]: { ...counts, [result]: (counts[result] ?? 0) + 1 } };
 	}
 	return totals;
 }

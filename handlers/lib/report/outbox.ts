@@ -1,65 +1,70 @@
-import type { QueuedEvent } from '../model/event.ts';
-import { queuedEventShape } from '../model/event.ts';
-
 /**
- * Which events are sent, by whom and when. An event is written down before its program starts, and counts as sent once
- * that has ended well: so it arrives at least once, whichever controller dies. No recovery reads any of this.
+ * The event queue: decides which events are sent, by which controller and when. An event is stored
+ * before its program starts, and counts as sent only after the program has succeeded. So it is
+ * delivered at least once, even if a controller dies. No recovery depends on any of this.
  */
 
 import { shortenMessage } from '../messages/text.ts';
+import { type QueuedEvent, queuedEventShape } from '../model/event.ts';
 import type { Finding } from '../model/finding.ts';
 import * as shape from '../shape.ts';
 import { type EventTrigger, hostBackTrigger, type Sight } from './event-triggers.ts';
 import { finding } from './findings.ts';
 
-/** KV `events/`, and `events.json` in `cache_dir`. */
+/**
+ * The stored queue, in KV at `events/` and in `events.json` in `cache_dir`. `letters` are its
+ * events.
+ */
 export type Outbox = shape.TypeOf<typeof outboxShape>;
 export const outboxShape = shape.kvValue({ letters: shape.listOf(queuedEventShape) });
 
-type Letters = Outbox['letters'];
+type EventQueue = Outbox['letters'];
 
-/** Which controller looks, and when (wall ms). */
-export interface Moment {
+/** The controller that runs this cycle, and its wall time in ms. */
+export interface CycleStamp {
 	readonly self: string;
 	readonly now: number;
 }
 
 export const eventLimits = {
-	/** A program that runs longer is killed. */
+	/** The event program is killed after this time. */
 	programMs: 20_000,
-	/** After this time a sender counts as dead, and its event is sent again. */
+	/** After this time the sender counts as dead, and its event is sent again. */
 	leaseMs: 60_000,
-	/** The controller whose turn it is has this head start. */
-	turnMs: 20_000,
+	/** The controller whose turn it is may send this much earlier than the others. */
+	headStartMs: 20_000,
 	tries: 20,
-	/** Between two tries; it doubles from the first to the longest. */
-	firstPauseMs: 5000,
-	longestPauseMs: 600_000,
-	/** An occasion that returns within this time is the same one. */
-	sameMs: 600_000,
-	/** The check names a lost event for this long. */
-	lostMs: 86_400_000,
-	/** Of each kind, since the outbox has to fit into one value of KV. */
-	letters: 100,
+	/** The delay between two tries doubles from `firstRetryMs` up to `maxRetryMs`. */
+	firstRetryMs: 5000,
+	maxRetryMs: 600_000,
+	/** A trigger that recurs within this time causes no second event. */
+	dedupWindowMs: 600_000,
+	/** The check reports a lost event for this long. */
+	lostRetentionMs: 86_400_000,
+	/** The queue is limited, because it has to fit into one KV value. */
+	maxEventsPerKind: 100,
 };
 
-const keyOfOccasion = ({ kind, about }: EventTrigger) => [kind, ...about].join(':');
+const keyOfTrigger = ({ kind, about }: EventTrigger) => [kind, ...about].join(':');
 
-/** The letter for an occasion that is new. */
-export function queuedEventOf(occasion: EventTrigger, { self, now }: Moment): QueuedEvent {
-	const { kind, host, level, code, fix, patienceMs, actor = self } = occasion;
-	const key = keyOfOccasion(occasion);
+/**
+ * Creates the queued event for a new trigger. It is `young` until the trigger has lasted long
+ * enough.
+ */
+export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp): QueuedEvent {
+	const { kind, host, level, code, fix, minDurationMs, actor = self } = trigger;
+	const key = keyOfTrigger(trigger);
 	return {
-		// The keys of the other kinds name their outage.
+		// The keys of the other kinds are already unique to their outage.
 		id: kind === 'host-waits' || kind === 'controller-fails' ? `${key}:${now}` : key,
 		key,
 		kind,
 		host,
 		level,
 		code,
-		text: shortenMessage(occasion, 400),
+		text: shortenMessage(trigger, 400),
 		fix,
-		state: patienceMs ? 'young' : 'due',
+		state: minDurationMs ? 'young' : 'due',
 		at: now,
 		seen_at: now,
 		seen_by: self,
@@ -70,95 +75,104 @@ export function queuedEventOf(occasion: EventTrigger, { self, now }: Moment): Qu
 	};
 }
 
-/** A letter whose occasion still stands. That is not written down at every look. */
-function seenAgain(letter: QueuedEvent, occasion: EventTrigger, moment: Moment): QueuedEvent {
-	const { self, now } = moment;
-	if (letter.state === 'young' && now - letter.at >= (occasion.patienceMs ?? 0)) {
-		return { ...queuedEventOf(occasion, moment), state: 'due' };
+/** Updates an event whose trigger is still active. To save writes, `seen_at` is rarely renewed. */
+function refreshEvent(event: QueuedEvent, trigger: EventTrigger, stamp: CycleStamp): QueuedEvent {
+	const { self, now } = stamp;
+	if (event.state === 'young' && now - event.at >= (trigger.minDurationMs ?? 0)) {
+		return { ...queuedEventOf(trigger, stamp), state: 'due' };
 	}
-	const isFresh = Math.abs(now - letter.seen_at) < eventLimits.sameMs / 5;
-	return isFresh ? letter : { ...letter, seen_at: now, seen_by: self };
+	const isFresh = Math.abs(now - event.seen_at) < eventLimits.dedupWindowMs / 5;
+	return isFresh ? event : { ...event, seen_at: now, seen_by: self };
 }
 
-/** Whether a letter stays although this controller does not see its occasion. */
-function isKept(
+/** Whether an event stays in the queue although this controller does not observe its trigger. */
+function staysQueued(
 	{ state, kind, seen_at, seen_by, next_try }: QueuedEvent,
-	{ self, now }: Moment,
+	{ self, now }: CycleStamp,
 ): boolean {
 	if (state === 'young' && seen_by === self) return false;
 	if (state === 'due' && kind !== 'test') return true;
-	if (state === 'lost' && kind !== 'test') return Math.abs(now - next_try) < eventLimits.lostMs;
-	return Math.abs(now - seen_at) < eventLimits.sameMs;
+	if (state === 'lost' && kind !== 'test')
+		return Math.abs(now - next_try) < eventLimits.lostRetentionMs;
+	return Math.abs(now - seen_at) < eventLimits.dedupWindowMs;
 }
 
-/** The letters after one look. */
-export function decideQueue(before: Letters, sight: Sight, moment: Moment): Letters {
-	const fresh = new Map(sight.occasions.map((one) => [keyOfOccasion(one), one]));
-	const returned = new Map<string, number>();
-	const letters = before.flatMap((letter): QueuedEvent[] => {
-		const { id, key, kind, host, state, seen_at, seen_by, at } = letter;
-		const occasion = fresh.get(key);
-		fresh.delete(key);
-		if (occasion) return [seenAgain(letter, occasion, moment)];
+/** Returns the queue after one cycle. */
+export function decideQueue(before: EventQueue, observation: Sight, stamp: CycleStamp): EventQueue {
+	const newTriggers = new Map(
+		observation.occasions.map((trigger) => [keyOfTrigger(trigger), trigger]),
+	);
+	const returnedHosts = new Map<string, number>();
+	const queue = before.flatMap((event): QueuedEvent[] => {
+		const { id, key, kind, host, state, seen_at, seen_by, at } = event;
+		const trigger = newTriggers.get(key);
+		newTriggers.delete(key);
+		if (trigger) return [refreshEvent(event, trigger, stamp)];
 		const isWaiting = kind === 'host-waits' && state !== 'young' && key !== id;
-		const isBack = isWaiting && host !== null && sight.isBack(host, seen_by);
-		if (isBack) returned.set(host, at);
-		if (!isKept(letter, moment)) return [];
-		// Without its key, the letter does not stand for the next outage.
-		return isBack || moment.now - seen_at >= eventLimits.sameMs
-			? [{ ...letter, key: id }]
-			: [letter];
+		const isBack = isWaiting && host !== null && observation.isBack(host, seen_by);
+		if (isBack) returnedHosts.set(host, at);
+		if (!staysQueued(event, stamp)) return [];
+		// Replace the key, so that this event does not suppress the one for the next outage.
+		return isBack || stamp.now - seen_at >= eventLimits.dedupWindowMs
+			? [{ ...event, key: id }]
+			: [event];
 	});
-	const add = (occasion: EventTrigger) => {
-		const count = letters.filter(({ kind }) => kind === occasion.kind).length;
-		if (count < eventLimits.letters) letters.push(queuedEventOf(occasion, moment));
+	const add = (trigger: EventTrigger) => {
+		const count = queue.filter(({ kind }) => kind === trigger.kind).length;
+		if (count < eventLimits.maxEventsPerKind) queue.push(queuedEventOf(trigger, stamp));
 	};
-	for (const occasion of fresh.values()) add(occasion);
-	for (const [host, since] of returned) {
-		const isTold = letters.some(
-			(one) => one.kind === 'host-back' && one.host === host && one.at > since,
+	for (const trigger of newTriggers.values()) add(trigger);
+	for (const [host, since] of returnedHosts) {
+		const isQueued = queue.some(
+			(event) => event.kind === 'host-back' && event.host === host && event.at > since,
 		);
-		if (!isTold) add(hostBackTrigger(host, since));
+		if (!isQueued) add(hostBackTrigger(host, since));
 	}
-	return letters;
+	return queue;
 }
 
-/** The controller that has acted tries first. After a failure the others do: their way out may work. */
+/**
+ * Whether this controller may send the event now. The controller that acted tries first. After a
+ * failure the others go first, because their delivery path may work.
+ */
 function maySend(
 	{ state, kind, sender, tries, next_try }: QueuedEvent,
-	{ self, now }: Moment,
+	{ self, now }: CycleStamp,
 ): boolean {
 	if (state !== 'due') return false;
 	if (kind === 'test') return sender === self && tries === 0;
 	const hasTurn = (sender === self) === (tries === 0);
-	const isOfWrongClock = next_try - now > 2 * eventLimits.longestPauseMs;
-	return isOfWrongClock || now >= next_try + (hasTurn ? 0 : eventLimits.turnMs);
+	const isFromWrongClock = next_try - now > 2 * eventLimits.maxRetryMs;
+	return isFromWrongClock || now >= next_try + (hasTurn ? 0 : eventLimits.headStartMs);
 }
 
-/** The letter that this controller sends next, as it is written down first. One that fails keeps no other waiting. */
-export function nextQueuedEvent(letters: Letters, moment: Moment): QueuedEvent | null {
-	const [next] = letters.filter((one) => maySend(one, moment)).sort((a, b) => a.tries - b.tries);
+/**
+ * Returns the event that this controller sends next, in the form to store before sending. Events
+ * with fewer tries go first, so that a failing one does not block the others.
+ */
+export function nextQueuedEvent(queue: EventQueue, stamp: CycleStamp): QueuedEvent | null {
+	const [next] = queue.filter((event) => maySend(event, stamp)).sort((a, b) => a.tries - b.tries);
 	if (!next) return null;
 	return {
 		...next,
-		sender: moment.self,
+		sender: stamp.self,
 		tries: next.tries + 1,
-		next_try: moment.now + eventLimits.leaseMs,
+		next_try: stamp.now + eventLimits.leaseMs,
 	};
 }
 
-/** A letter after its program has ended: with this error, or with null. */
-export function afterTry(letter: QueuedEvent, error: string | null, now: number): QueuedEvent {
-	if (error === null) return { ...letter, state: 'sent', text: '', fix: null, error };
-	const { tries, firstPauseMs, longestPauseMs } = eventLimits;
-	const state = letter.tries >= tries || letter.kind === 'test' ? 'lost' : 'due';
-	const pauseMs = Math.min(longestPauseMs, firstPauseMs * 2 ** (letter.tries - 1));
-	return { ...letter, state, error, next_try: now + pauseMs };
+/** Returns the event after its program has ended. `error` is null if it succeeded. */
+export function afterTry(event: QueuedEvent, error: string | null, now: number): QueuedEvent {
+	if (error === null) return { ...event, state: 'sent', text: '', fix: null, error };
+	const { tries: maxTries, firstRetryMs, maxRetryMs } = eventLimits;
+	const state = event.tries >= maxTries || event.kind === 'test' ? 'lost' : 'due';
+	const delayMs = Math.min(maxRetryMs, firstRetryMs * 2 ** (event.tries - 1));
+	return { ...event, state, error, next_try: now + delayMs };
 }
 
-/** Events that have not arrived. Whoever sends a test is told by the command. */
-export const findUnsent = (letters: Letters): Finding[] =>
-	letters.flatMap(({ id, kind, sender: controller, error, state }) =>
+/** Reports events whose delivery failed. For a test event, the command itself shows the error. */
+export const findUnsent = (queue: EventQueue): Finding[] =>
+	queue.flatMap(({ id, kind, sender: controller, error, state }) =>
 		error === null || kind === 'test'
 			? []
 			: [finding('event-unsent', 1, { id, controller, error, lost: state === 'lost' })],

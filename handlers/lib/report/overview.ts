@@ -1,4 +1,4 @@
-/** What `hostmonitor status` tells: the findings of the whole cloud, and each of them once. */
+/** The content of `hostmonitor status`: the findings of the whole cloud, without duplicates. */
 
 import { liveViews } from '../decide/host/state.ts';
 import { otherViews, silentControllers } from '../decide/host/vote.ts';
@@ -11,49 +11,49 @@ import { notifierFaults } from './masakari-check.ts';
 import { decideFindings } from './pipeline-check.ts';
 import { decideProtection, type Unprotected } from './protection.ts';
 
-/** Who is protected, and all that is wrong, the worst first. */
+/** Which hosts are protected, and all findings, worst first. */
 interface Overview {
 	readonly protection: ReadonlyMap<string, Unprotected | null>;
 	readonly findings: readonly Finding[];
 }
 
-/** What is wrong with the other controllers. */
-function findControllers({ world }: Plan): Finding[] {
+/** Reports the problems of the other controllers. */
+function peerFindings({ world }: Plan): Finding[] {
 	const { stored } = world;
-	// Then nobody is protected, and that is told.
+	// In this case no host is protected, which is reported as `no-controller-works`.
 	if (liveViews(world).length === 0) return [];
-	const found: Finding[] = silentControllers(world).map((controller) =>
+	const findings: Finding[] = silentControllers(world).map((controller) =>
 		finding('controller-silent', 1, { controller }),
 	);
-	for (const [controller, { networks, stands_back }] of otherViews(world)) {
+	for (const [controller, { networks, stands_back: yielding }] of otherViews(world)) {
 		for (const error of stored.notifiers[controller]?.value.faults ?? []) {
-			found.push(finding('controller-cannot-notify', 1, { controller, error }));
+			findings.push(finding('controller-cannot-notify', 1, { controller, error }));
 		}
 		for (const [network, error] of Object.entries(networks)) {
-			if (error) found.push(finding('network-unreadable', 1, { controller, network, error }));
+			if (error) findings.push(finding('network-unreadable', 1, { controller, network, error }));
 		}
-		if (stands_back) {
-			found.push(finding('stands-back', 1, { controller, error: stands_back.reason }));
+		if (yielding) {
+			findings.push(finding('stands-back', 1, { controller, error: yielding.reason }));
 		}
 	}
-	return found;
+	return findings;
 }
 
-/** Whether a finding only repeats an error that this controller has from Masakari. KV may have cut the error short. */
-function isEcho({ code, why }: Finding, fault: Finding): boolean {
+/** Whether a finding only repeats this controller's Masakari error. KV may hold it truncated. */
+function repeatsFault({ code, why: facts }: Finding, fault: Finding): boolean {
 	if (!('error' in fault.why)) return false;
-	if (code === 'controller-cannot-notify') return why.error === textForOthers(fault);
-	return code === 'stands-back' && fault.why.error.includes(why.error);
+	if (code === 'controller-cannot-notify') return facts.error === textForOthers(fault);
+	return code === 'stands-back' && fault.why.error.includes(facts.error);
 }
 
-/** The hosts that a finding is about. */
-function hostsOf({ code, host, why }: Finding): string[] {
-	if (code === 'segment-disabled') return why.names.map(hostOf);
+/** Returns the hosts that a finding is about. */
+function hostsOf({ code, host, why: facts }: Finding): string[] {
+	if (code === 'segment-disabled') return facts.names.map(hostOf);
 	return host === null ? [] : [host];
 }
 
-/** Reasons why no host is protected that the checks' own findings always tell. */
-const told: readonly Unprotected['reason'][] = [
+/** Cloud-wide reasons for being unprotected that the findings of the checks always cover. */
+const alreadyReportedReasons: readonly Unprotected['reason'][] = [
 	'paused',
 	'unreadable',
 	'lock',
@@ -61,67 +61,76 @@ const told: readonly Unprotected['reason'][] = [
 	'networks',
 ];
 
-/** What the checks find, what the other controllers say, and why any other host is not protected. */
+/**
+ * Combines the findings of the checks, the problems of the other controllers, and the reasons why
+ * hosts that have no finding yet are unprotected.
+ */
 export function decideOverview(
-	planned: Plan,
-	masakari: readonly Finding[],
+	plan: Plan,
+	masakariFindings: readonly Finding[],
 	kvPrefix?: string,
 ): Overview {
-	const faults = notifierFaults(masakari);
-	const protection = decideProtection(planned, faults, kvPrefix);
-	const others = [...decideFindings(planned, kvPrefix), ...findControllers(planned)];
-	const found = [
-		...masakari,
-		...others.filter((one) => !faults.some((fault) => isEcho(one, fault))),
+	const faults = notifierFaults(masakariFindings);
+	const protection = decideProtection(plan, faults, kvPrefix);
+	const clusterFindings = [...decideFindings(plan, kvPrefix), ...peerFindings(plan)];
+	const findings = [
+		...masakariFindings,
+		...clusterFindings.filter(
+			(candidate) => !faults.some((fault) => repeatsFault(candidate, fault)),
+		),
 	];
-	const named = new Set(found.flatMap(hostsOf));
-	const untold = new Map<string, Finding>();
-	for (const [host, lack] of protection) {
-		if (lack === null || named.has(host)) continue;
-		const { reason, ...rest } = lack;
-		// What concerns all hosts is told once.
-		if (!told.includes(reason)) untold.set(`${lack.code} ${lack.host}`, rest);
+	const hostsWithFinding = new Set(findings.flatMap(hostsOf));
+	const unprotectedFindings = new Map<string, Finding>();
+	for (const [host, unprotected] of protection) {
+		if (unprotected === null || hostsWithFinding.has(host)) continue;
+		const { reason, ...found } = unprotected;
+		// A reason that applies to all hosts has the same key for each, and so is reported once.
+		if (!alreadyReportedReasons.includes(reason))
+			unprotectedFindings.set(`${unprotected.code} ${unprotected.host}`, found);
 	}
-	return { protection, findings: worstFirst([...found, ...untold.values()]) };
+	return { protection, findings: worstFirst([...findings, ...unprotectedFindings.values()]) };
 }
 
-/** Facts that differ from host to host although the same is wrong with all of them. */
-const particular = ['name', 'uuid', 'key', 'others', 'at', 'first_at', 'last_at'];
+/** Facts that differ between hosts even if they have the same problem. */
+const hostSpecificFacts = ['name', 'uuid', 'key', 'others', 'at', 'first_at', 'last_at'];
 
-/** The same for hosts that may share a line. An error of Masakari or of a BMC may name its host. */
-const recoveryProblem = ({ code, level, why }: Finding, name: string): string =>
-	JSON.stringify([code, level, why], (key, value: unknown) => {
-		if (particular.includes(key)) return undefined;
+/**
+ * Returns a key that is equal for hosts with the same problem, which may then share a line. The
+ * host's name is removed from errors, because Masakari or a BMC may include it.
+ */
+const groupingKey = ({ code, level, why: facts }: Finding, name: string): string =>
+	JSON.stringify([code, level, facts], (key, value: unknown) => {
+		if (hostSpecificFacts.includes(key)) return undefined;
 		return key === 'error' && typeof value === 'string' ? value.replaceAll(name, '') : value;
 	});
 
-/** Findings that need a repair of their own, whatever else is wrong with their host. */
-const separate: readonly Code[] = ['recover-ignored'];
+/** Findings that need their own fix, and so are shown even if their host has a worse one. */
+const alwaysShownCodes: readonly Code[] = ['recover-ignored'];
 
-/** A finding, and the names of other hosts with the same trouble. */
-interface Group {
+/** A finding, and the names of the other hosts that have the same problem. */
+interface FindingGroup {
 	readonly first: Finding;
 	readonly others: string[];
 }
 
-/** What a screen shows: of each host only the worst, and hosts with the same trouble together. */
-export function groupFindings(findings: readonly Finding[]): Group[] {
-	const groups = new Map<string | Finding, Group>();
-	const shown = new Set<string | null>();
+/** Prepares findings for display: keeps the worst of each host, and groups equal problems. */
+export function groupFindings(findings: readonly Finding[]): FindingGroup[] {
+	const groups = new Map<string | Finding, FindingGroup>();
+	const shownHosts = new Set<string | null>();
 	for (const found of worstFirst(findings)) {
-		const { code, host, why } = found;
-		if (!('name' in why)) {
+		const { code, host, why: facts } = found;
+		if (!('name' in facts)) {
 			groups.set(found, { first: found, others: [] });
 			continue;
 		}
-		if (!separate.includes(code)) {
-			if (shown.has(host)) continue;
-			shown.add(host);
+		if (!alwaysShownCodes.includes(code)) {
+			if (shownHosts.has(host)) continue;
+			shownHosts.add(host);
 		}
-		const trouble = recoveryProblem(found, why.name);
-		const group = groups.get(trouble);
-		if (group) group.others.push(why.name);
-		else groups.set(trouble, { first: found, others: [] });
+		const key = groupingKey(found, facts.name);
+		const group = groups.get(key);
+		if (group) group.others.push(facts.name);
+		else groups.set(key, { first: found, others: [] });
 	}
 	return [...groups.values()];
 }

@@ -1,3 +1,8 @@
+/**
+ * The findings of checks/pipeline: problems with hosts, incidents, networks, controllers and KV.
+ * `host-findings.ts` decides the finding of a single host.
+ */
+
 import { isNewOutage, outageOf } from '../decide/host/outage.ts';
 import { isBounded } from '../decide/host/recover-override.ts';
 import { isFailed } from '../decide/host/state.ts';
@@ -11,65 +16,75 @@ import { gateNames } from '../model/hold.ts';
 import { keyOf } from '../model/names.ts';
 import { isInForce, type Stored, type World } from '../model/world.ts';
 import { finding, worstFirst } from './findings.ts';
-import { findHost, findIncident, findRecovery } from './host-findings.ts';
+import { hostFinding, incidentFinding, recoveryFinding } from './host-findings.ts';
 
-/** No run holds the lock for longer, ms: it is given back before anybody waits. */
-const longestLockMs = 120_000;
+/** No run holds the lock for longer than this, because it releases the lock before any wait. */
+const maxLockMs = 120_000;
 
 /**
- * Reported hosts that are down by another write of their serfHealth than when they were reported: the host was up for
- * a moment, and is dead a second time, or that network's Consul was restored and wrote the old outage anew.
+ * Reports notified hosts whose serfHealth check has been rewritten since the notification. Either
+ * the host was briefly up and has failed again, or that network's Consul was restored and recorded
+ * the old outage anew.
  */
 export function findRepeated({ hosts, world }: Plan, kvPrefix: string): Finding[] {
 	return Object.entries(world.stored.incidents).flatMap(([host, { value }]): Finding[] => {
 		const facts = hosts.get(host);
 		if (facts?.verdict !== 'recovery' || value.state !== 'notified') return [];
 		const { outages = {}, name, uuid = null, acknowledged } = value;
-		const now = outageOf(facts, world);
-		const known = Object.fromEntries(Object.entries(now).filter(([n]) => outages[n] !== undefined));
-		if (!isNewOutage(facts, known, outages, world)) return [];
+		const currentOutage = outageOf(facts, world);
+		const comparable = Object.fromEntries(
+			Object.entries(currentOutage).filter(([n]) => outages[n] !== undefined),
+		);
+		if (!isNewOutage(facts, comparable, outages, world)) return [];
 		const key = `${kvPrefix}/hosts/${keyOf(host)}`;
-		const why = { name, uuid, key, ...(!isUnreachable(facts.vector) && { lives: true as const }) };
-		return [{ ...finding('died-again', acknowledged ? 1 : 2, why), host }];
+		const details = {
+			name,
+			uuid,
+			key,
+			...(!isUnreachable(facts.vector) && { lives: true as const }),
+		};
+		return [{ ...finding('died-again', acknowledged ? 1 : 2, details), host }];
 	});
 }
 
-/** Hosts whose VMs have to be started, since we powered them off. */
-function findStopped(world: World): Finding[] {
+/** Reports hosts that were fenced but not evacuated, so that their VMs have to be started. */
+function stoppedVmFindings(world: World): Finding[] {
 	return stoppedOutages(world).map(({ host, record: { name, nova, served_at }, needsPerson }) => {
-		const why = { name, forced_down: nova !== undefined && !served_at };
-		return { ...finding('vms-stopped', needsPerson ? 2 : 1, why), host };
+		const details = { name, forced_down: nova !== undefined && !served_at };
+		return { ...finding('vms-stopped', needsPerson ? 2 : 1, details), host };
 	});
 }
 
-/** The check warns this long before a maintenance or a pause ends, ms. */
-const noticeMs = 1_800_000;
+/** The check warns this long before a maintenance or a pause ends. */
+const expiryNoticeMs = 1_800_000;
 
-/** Hosts that are down, and whose maintenance ends soon, or the last pause that holds them. */
-function findEnding({ hosts, world: { stored, now } }: Plan): Finding[] {
-	const pauses = Object.values(stored.paused?.value.pauses ?? {}).filter((said) =>
-		isInForce(said, now),
+/**
+ * Reports hosts that are down, and whose maintenance, or the last pause that holds them, ends soon.
+ */
+function expiringOverrideFindings({ hosts, world: { stored, now } }: Plan): Finding[] {
+	const pauses = Object.values(stored.paused?.value.pauses ?? {}).filter((override) =>
+		isInForce(override, now),
 	);
 	return [...hosts.values()].flatMap(({ name, verdict, vector, maintenance, incident }) => {
 		const isDown = verdict === 'recovery' || isUnreachable(vector);
-		const isReported = incident?.state === 'notified';
-		if (!isDown || isReported || maintenance?.kind === 'consul-maint') return [];
-		const holding = maintenance ? [maintenance.said] : pauses;
-		const until = Math.max(...holding.map((said) => said.until ?? Infinity));
-		if (holding.length === 0 || until - now > noticeMs) return [];
+		const isNotified = incident?.state === 'notified';
+		if (!isDown || isNotified || maintenance?.kind === 'consul-maint') return [];
+		const overrides = maintenance ? [maintenance.said] : pauses;
+		const until = Math.max(...overrides.map((override) => override.until ?? Infinity));
+		if (overrides.length === 0 || until - now > expiryNoticeMs) return [];
 		return [finding(maintenance ? 'maintenance-ends' : 'pause-ends', 1, { name, until })];
 	});
 }
 
-/** Whether no run of ours can still hold the lock: a session without a TTL never ends by itself. */
+/** Whether the lock is older than any run could hold it. A session without a TTL never expires. */
 const isLockStuck = ({ stored: { lockedAt }, now }: World): boolean =>
-	lockedAt !== null && Math.abs(now - lockedAt) >= longestLockMs;
+	lockedAt !== null && Math.abs(now - lockedAt) >= maxLockMs;
 
-/** A lock that keeps everybody from being recovered. */
-export const findLock = (world: World, kvPrefix: string): Finding[] =>
+/** Reports a stuck lock, which blocks all recoveries. */
+export const stuckLockFindings = (world: World, kvPrefix: string): Finding[] =>
 	isLockStuck(world) ? [finding('lock-stuck', 2, { key: `${kvPrefix}/lock` })] : [];
 
-/** Values in KV that do not parse. */
+/** Reports KV values that do not parse. */
 export const findUnreadable = ({ unreadable }: Stored, prefix: string): Finding[] =>
 	unreadable.map(({ key, error, isLater }) =>
 		isLater
@@ -77,61 +92,63 @@ export const findUnreadable = ({ unreadable }: Stored, prefix: string): Finding[
 			: finding('key-unreadable', 2, { prefix, key, error }),
 	);
 
-/** What is wrong with the controllers, their networks and their watches. */
-function findPipeline({ view, world }: Plan, kvPrefix: string): Finding[] {
+/** Reports problems with the controllers, their networks and their watches. */
+function controllerFindings({ view, world }: Plan, kvPrefix: string): Finding[] {
 	const { stored, reads, now, digest } = world;
-	const found: Finding[] = [];
+	const findings: Finding[] = [];
 	for (const [network, error] of Object.entries(view.networks)) {
-		if (error) found.push(finding('network-unreadable', 2, { network, error }));
+		if (error) findings.push(finding('network-unreadable', 2, { network, error }));
 	}
 	for (const [network, reading] of Object.entries(reads)) {
 		for (const nodes of reading.ok ? reading.twins : []) {
-			found.push(finding('twin-nodes', 1, { network, nodes }));
+			findings.push(finding('twin-nodes', 1, { network, nodes }));
 		}
 	}
-	for (const [pause, said] of Object.entries(stored.paused?.value.pauses ?? {})) {
-		if (isInForce(said, now)) found.push(finding('paused', 1, { pause, said }));
+	for (const [pause, override] of Object.entries(stored.paused?.value.pauses ?? {})) {
+		if (isInForce(override, now)) findings.push(finding('paused', 1, { pause, said: override }));
 	}
 	for (const [controller, { configuration }] of otherViews(world)) {
-		if (configuration !== digest) found.push(finding('configuration-differs', 1, { controller }));
+		if (configuration !== digest)
+			findings.push(finding('configuration-differs', 1, { controller }));
 	}
 	for (const [name, { value }] of Object.entries(stored.recover)) {
 		const key = `${kvPrefix}/recover/${keyOf(name)}`;
-		if (!isBounded(value, now)) found.push(finding('recover-ignored', 1, { name, key }));
+		if (!isBounded(value, now)) findings.push(finding('recover-ignored', 1, { name, key }));
 	}
 	for (const watch of deadWatches(view.watches, world)) {
-		found.push(finding('watch-dead', 1, { watch }));
+		findings.push(finding('watch-dead', 1, { watch }));
 	}
-	if (view.stands_back) found.push(finding('stands-back', 1, { error: view.stands_back.reason }));
-	return found;
+	if (view.stands_back)
+		findings.push(finding('stands-back', 1, { error: view.stands_back.reason }));
+	return findings;
 }
 
-/** Everything that an operator should know, the worst first. */
-export function decideFindings(planned: Plan, kvPrefix = 'hostmonitor'): Finding[] {
-	const { hosts, world } = planned;
+/** Returns all findings of checks/pipeline, worst first. */
+export function decideFindings(plan: Plan, kvPrefix = 'hostmonitor'): Finding[] {
+	const { hosts, world } = plan;
 	const { incidents } = world.stored;
-	const found = [
+	const findings = [
 		...findUnreadable(world.stored, kvPrefix),
-		...findPipeline(planned, kvPrefix),
-		...findLock(world, kvPrefix),
-		...findRepeated(planned, kvPrefix),
-		...findStopped(world),
-		...findEnding(planned),
+		...controllerFindings(plan, kvPrefix),
+		...stuckLockFindings(world, kvPrefix),
+		...findRepeated(plan, kvPrefix),
+		...stoppedVmFindings(world),
+		...expiringOverrideFindings(plan),
 	];
 	for (const [host, { value }] of Object.entries(incidents)) {
-		found.push({ ...findIncident(host, value, planned), host });
+		findings.push({ ...incidentFinding(host, value, plan), host });
 	}
 	for (const { host, record } of returnedProblems(world)) {
-		found.push({ ...findRecovery(record, true, world.now), host });
+		findings.push({ ...recoveryFinding(record, true, world.now), host });
 	}
 	for (const facts of hosts.values()) {
-		const ofHost = facts.incident ? null : findHost(facts, planned);
-		if (ofHost) found.push(ofHost);
+		const ofHost = facts.incident ? null : hostFinding(facts, plan);
+		if (ofHost) findings.push(ofHost);
 	}
-	return worstFirst(found);
+	return worstFirst(findings);
 }
 
-const unrecovered: readonly Code[] = [
+const unrecoveredCodes: readonly Code[] = [
 	...gateNames.map((gate) => `held-by-${gate}` as const),
 	'to-be-reported',
 	'not-reported-yet',
@@ -143,36 +160,49 @@ const unrecovered: readonly Code[] = [
 	'agent-dead',
 ];
 
-/** Whether this check's finding is of a host that is dead, or may be, and that nobody recovers yet. */
-export const isUnrecovered = ({ code }: Finding): boolean => unrecovered.includes(code);
+/**
+ * Whether a finding is about a host that has failed, or may have, and is not being recovered yet.
+ */
+export const isUnrecovered = ({ code }: Finding): boolean => unrecoveredCodes.includes(code);
 
-/** How much a controller watches, and how many hosts it would not recover. */
-export interface Watched {
+/** How much a controller monitors, and how many of these hosts it would not recover. */
+export interface MonitoredCounts {
 	readonly hosts: number;
 	readonly networks: number;
 	readonly inMaintenance: number;
 	readonly isActing: boolean;
 }
 
-/** What the check tells of a cloud that is well. */
-export function countWatched({ world }: Plan): Watched {
+/** Returns the counts that the check prints if it has no findings. */
+export function countWatched({ world }: Plan): MonitoredCounts {
 	const { settings, snapshots, stored, now } = world;
-	const listed = Object.values(snapshots);
+	const allSnapshots = Object.values(snapshots);
 	const hosts = new Set(
-		listed.flatMap(({ up, down }) => [...Object.keys(up), ...Object.keys(down)]),
+		allSnapshots.flatMap(({ up, down }) => [...Object.keys(up), ...Object.keys(down)]),
 	);
-	const said = Object.entries(stored.maintenance).filter(([, { value }]) => isInForce(value, now));
-	const kept = new Set([...listed.flatMap((s) => s.maintenance), ...said.map(([host]) => host)]);
-	const inMaintenance = [...kept].filter((host) => hosts.has(host)).length;
+	const override = Object.entries(stored.maintenance).filter(([, { value }]) =>
+		isInForce(value, now),
+	);
+	const maintenanceHosts = new Set([
+		...allSnapshots.flatMap((s) => s.maintenance),
+		...override.map(([host]) => host),
+	]);
+	const inMaintenance = [...maintenanceHosts].filter((host) => hosts.has(host)).length;
 	const isActing = settings.mode === 'act';
 	return { hosts: hosts.size, networks: settings.networks.length, inMaintenance, isActing };
 }
 
-/** How many hosts are due after a cycle, and how many are held. */
-export function countDead({ view }: Plan): { due: number; held: number } {
-	const opinions = Object.values(view.hosts);
+/** How many hosts are failed, and how many a gate holds. */
+export interface FailureCounts {
+	readonly due: number;
+	readonly held: number;
+}
+
+/** Counts the failed and the held hosts after a cycle. */
+export function countDead({ view }: Plan): FailureCounts {
+	const states = Object.values(view.hosts);
 	return {
-		due: opinions.filter(isFailed).length,
-		held: opinions.filter(({ held }) => Object.keys(held).length > 0).length,
+		due: states.filter(isFailed).length,
+		held: states.filter(({ held }) => Object.keys(held).length > 0).length,
 	};
 }

@@ -1,6 +1,6 @@
-/** What Prometheus reads: what each metric means, and the format. */
+/** The Prometheus text format, and the names and help texts of all metrics. */
 
-const helps = {
+const helpTexts = {
 	hosts: 'Monitored hosts by network and state.',
 	hosts_unrecovered: 'Hosts that are dead, or may be, and need somebody to see to it.',
 	hosts_held: 'Dead hosts that are not recovered, by the gate that holds them.',
@@ -27,33 +27,33 @@ const helps = {
 	check_findings: 'What the check has found, by code and level.',
 };
 
-/** A metric's name without `hostmonitor_`. */
-export type MetricName = keyof typeof helps;
+/** A metric's name without the prefix `hostmonitor_`. */
+export type MetricName = keyof typeof helpTexts;
 
 const escapes: Readonly<Record<string, string>> = { '\\': '\\\\', '"': '\\"', '\n': '\\n' };
 const quoted = (text: string) => `"${text.replace(/[\\"\n]/g, (char) => escapes[char] ?? char)}"`;
 
-/** Prometheus' text format, without a newline at its end. A metric without numbers is left out. */
+/** Renders metrics without a trailing newline. A metric without samples is left out. */
 export function metricsText(metrics: readonly Metric[]): string {
 	const lines = metrics.flatMap(({ name, type, samples }) => {
 		if (samples.length === 0) return [];
-		const whole = `hostmonitor_${name}`;
+		const fullName = `hostmonitor_${name}`;
 		const values = samples.map(({ labels = {}, value }) => {
 			const pairs = Object.entries(labels).map(([label, text]) => `${label}=${quoted(text)}`);
-			return `${whole}${pairs.length > 0 ? `{${pairs.join(',')}}` : ''} ${value}`;
+			return `${fullName}${pairs.length > 0 ? `{${pairs.join(',')}}` : ''} ${value}`;
 		});
-		return [`# HELP ${whole} ${helps[name]}`, `# TYPE ${whole} ${type}`, ...values];
+		return [`# HELP ${fullName} ${helpTexts[name]}`, `# TYPE ${fullName} ${type}`, ...values];
 	});
 	return lines.join('\n');
 }
 
-/** One number; labels tell it apart from others of the same name. */
+/** One value of a metric. Its labels distinguish it from the other values. */
 export interface Sample {
 	readonly labels?: Readonly<Record<string, string>>;
 	readonly value: number;
 }
 
-/** All numbers of one name. */
+/** A metric with all its samples. */
 export interface Metric {
 	readonly name: MetricName;
 	readonly type: 'gauge' | 'counter';

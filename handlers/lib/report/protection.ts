@@ -1,4 +1,7 @@
-/** Which hosts Masakari would be told of if they died now, and why not of the others. */
+/**
+ * Decides which hosts are protected, and why the others are not. A host is protected if Masakari
+ * would be notified if it failed now.
+ */
 
 import { addressChanges } from '../decide/host/address.ts';
 import { liveViews } from '../decide/host/state.ts';
@@ -12,9 +15,11 @@ import type { PlanContext, World } from '../model/world.ts';
 import { findBmcFault } from './fencing-check.ts';
 import { finding } from './findings.ts';
 import { findAddressChange, heldHost } from './host-findings.ts';
-import { findLock } from './pipeline-check.ts';
+import { stuckLockFindings } from './pipeline-check.ts';
 
-/** In one word, what keeps a host from being protected: a label of a metric. The last four concern all hosts. */
+/**
+ * Why a host is unprotected, as the label of a metric. The last four apply to all hosts at once.
+ */
 type Reason =
 	| GateName
 	| 'dead'
@@ -27,53 +32,71 @@ type Reason =
 	| 'notifiers'
 	| 'networks';
 
-/** What keeps a host from being protected. */
+/** The finding that explains why a host is unprotected. */
 export type Unprotected = Finding & { readonly reason: Reason };
 
 /**
- * What keeps every host from being protected; null if nothing does. `faults` are what keeps this controller from telling
- * Masakari.
+ * Returns what leaves all hosts unprotected, or null. `faults` are the findings that keep this
+ * controller from notifying Masakari.
  */
-function lackOfAll(world: World, faults: readonly Finding[], kvPrefix: string): Unprotected | null {
+function cloudWideReason(
+	world: World,
+	faults: readonly Finding[],
+	kvPrefix: string,
+): Unprotected | null {
 	const { stored } = world;
 	if (liveViews(world).length === 0) {
 		return { reason: 'controllers', ...finding('no-controller-works', 1, {}) };
 	}
-	const [stuck] = findLock(world, kvPrefix);
+	const [stuck] = stuckLockFindings(world, kvPrefix);
 	if (stuck) return { reason: 'lock', ...stuck };
-	const others = otherViews(world).map(([name]) => stored.notifiers[name]?.value.faults ?? []);
+	const peerFaults = otherViews(world).map(([name]) => stored.notifiers[name]?.value.faults ?? []);
 	const [fault] = faults;
-	const isAnyoneAble = others.some((found) => found.length === 0);
-	return fault === undefined || isAnyoneAble ? null : { reason: 'notifiers', ...fault };
-}
-
-/** What is wrong with a host's BMC for every controller that has asked it; null if one of them can power it off. */
-function bmcFault(host: string, world: World): string | null {
-	const { settings, stored } = world;
-	if (settings.fencing.mode === 'none') return null;
-	const known = liveViews(world).flatMap(([name]) => stored.bmcs[name]?.value ?? []);
-	const found = known.flatMap(({ faults }) => faults[host] ?? []);
-	return found.length === known.length ? (found[0] ?? null) : null;
+	const canAnyPeerNotify = peerFaults.some((found) => found.length === 0);
+	return fault === undefined || canAnyPeerNotify ? null : { reason: 'notifiers', ...fault };
 }
 
 /**
- * What keeps one living host from being protected: all that would hold it if it died now, and alone. On a network that no
- * controller can read, nobody would see that it is down.
+ * Returns the fault of a host's BMC if every controller that has polled it found one. Returns null
+ * if any of them can power the host off.
  */
-function lackOf(host: string, unread: readonly string[], seen: PlanContext): Unprotected | null {
-	const lost = Object.fromEntries(unread.map((network) => [network, 'unknown' as const]));
-	const { facts, holds } = whatIf(host, { ...vectorAfterCrash(host, seen), ...lost }, seen);
+function bmcFault(host: string, world: World): string | null {
+	const { settings, stored } = world;
+	if (settings.fencing.mode === 'none') return null;
+	const reports = liveViews(world).flatMap(([name]) => stored.bmcs[name]?.value ?? []);
+	const found = reports.flatMap(({ faults }) => faults[host] ?? []);
+	return found.length === reports.length ? (found[0] ?? null) : null;
+}
+
+/**
+ * Returns why a running host is unprotected, or null, by evaluating it as if it alone crashed now.
+ * On the networks that no controller can read, its failure would not be seen.
+ */
+function runningHostReason(
+	host: string,
+	unreadable: readonly string[],
+	context: PlanContext,
+): Unprotected | null {
+	const unknownHealths = Object.fromEntries(
+		unreadable.map((network) => [network, 'unknown' as const]),
+	);
+	const { facts, holds } = whatIf(
+		host,
+		{ ...vectorAfterCrash(host, context), ...unknownHealths },
+		context,
+	);
 	const { name, vector, verdict } = facts;
-	if (verdict === 'undecided' && unread.length > 0) {
-		return { reason: 'networks', ...finding('networks-lost', 1, { networks: unread }) };
+	if (verdict === 'undecided' && unreadable.length > 0) {
+		return { reason: 'networks', ...finding('networks-lost', 1, { networks: unreadable }) };
 	}
 	if (verdict === 'undecided') {
-		const parted = addressChanges(host, seen).find(
+		const addressChange = addressChanges(host, context).find(
 			({ network, moved_to }) => moved_to === null || vector[network] === 'unknown',
 		);
-		if (parted) return { reason: 'moved', ...findAddressChange(facts, parted, seen) };
-		const unseen = Object.keys(vector).filter((network) => vector[network] === 'unknown');
-		return { reason: 'unseen', ...finding('host-unseen', 1, { name, networks: unseen }) };
+		if (addressChange)
+			return { reason: 'moved', ...findAddressChange(facts, addressChange, context) };
+		const unseenOn = Object.keys(vector).filter((network) => vector[network] === 'unknown');
+		return { reason: 'unseen', ...finding('host-unseen', 1, { name, networks: unseenOn }) };
 	}
 	if (verdict === 'none') return { reason: 'matrix', ...finding('never-recovered', 1, { name }) };
 	const [hold] = holds;
@@ -82,44 +105,46 @@ function lackOf(host: string, unread: readonly string[], seen: PlanContext): Unp
 		if (gate === 'together') return { reason: gate, ...finding('storm-limit', 1, { hold }) };
 		return { reason: gate, ...finding(`held-by-${gate}`, 1, { name, holds, dead: false }) };
 	}
-	const fault = bmcFault(host, seen);
+	const fault = bmcFault(host, context);
 	return fault === null ? null : { reason: 'bmc', ...findBmcFault(name, fault, 1) };
 }
 
-/** A host that is down, or has an open incident: it would not be told of again. */
-function lackOfDead(host: string, planned: Plan): Unprotected | null {
-	const facts = planned.hosts.get(host);
+/** A host that is failed or has an open incident is unprotected: it would not be notified again. */
+function failedHostReason(host: string, plan: Plan): Unprotected | null {
+	const facts = plan.hosts.get(host);
 	if (facts?.verdict !== 'recovery' && !facts?.incident) return null;
 	const { name } = facts;
-	const holds = holdsOn(host, planned);
+	const holds = holdsOn(host, plan);
 	const gate = holds[0]?.gate;
 	if (gate === undefined) return { reason: 'dead', ...finding('host-dead', 1, { name }) };
 	return {
 		reason: gate,
-		...finding(`held-by-${gate}`, 1, { ...heldHost(facts, planned.world), holds, dead: true }),
+		...finding(`held-by-${gate}`, 1, { ...heldHost(facts, plan.world), holds, dead: true }),
 	};
 }
 
 /**
- * By monitored host: null if it is protected, or else why not. `faults` are what keeps this controller from telling
- * Masakari, and what it has not asked Masakari does not count.
+ * Returns, for each monitored host, null if it is protected and otherwise the reason. `faults` are
+ * the findings that keep this controller from notifying Masakari. What this controller has not read
+ * from Masakari does not count against a host.
  */
 export function decideProtection(
-	planned: Plan,
+	plan: Plan,
 	faults: readonly Finding[],
 	kvPrefix = 'hostmonitor',
 ): ReadonlyMap<string, Unprotected | null> {
-	const { world, view } = planned;
+	const { world, view } = plan;
 	const { settings, snapshots } = world;
-	const everybody = lackOfAll(world, faults, kvPrefix);
-	// Without other opinions nobody else falls at the same time.
-	const seen: PlanContext = { ...forActing(world), states: new Map() };
+	const cloudWide = cloudWideReason(world, faults, kvPrefix);
+	// Leave out all host states, so that no other host counts as failing at the same time.
+	const context: PlanContext = { ...forActing(world), states: new Map() };
 	const views = [view, ...otherViews(world).map(([, other]) => other)];
-	const unread = settings.networks.filter((n) => views.every(({ networks }) => networks[n]));
+	const unreadable = settings.networks.filter((n) => views.every(({ networks }) => networks[n]));
 	return new Map(
 		[...vectorsOf(settings, snapshots).keys()].map((host) => {
-			const lack = lackOfDead(host, planned) ?? everybody ?? lackOf(host, unread, seen);
-			return [host, lack];
+			const unprotected =
+				failedHostReason(host, plan) ?? cloudWide ?? runningHostReason(host, unreadable, context);
+			return [host, unprotected];
 		}),
 	);
 }

@@ -1,3 +1,5 @@
+/** Property tests of the capacity forecast on random clouds. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -13,7 +15,7 @@ const anyVm = fc.record({
 	on: fc.constantFrom('n1', 'n1', 'n2', 'n3'),
 	isPinned: rarely,
 	needsSsd: rarely,
-	isApart: rarely,
+	isAntiAffine: rarely,
 });
 const anyCloud = fc
 	.tuple(
@@ -38,101 +40,114 @@ const anyCloud = fc
 			),
 			group(
 				'anti-affinity',
-				vms.flatMap(({ isApart }, i) => (isApart ? [`vm${i}`] : [])),
+				vms.flatMap(({ isAntiAffine }, i) => (isAntiAffine ? [`vm${i}`] : [])),
 			),
 		),
 	);
 
-const holds = (property: (cloud: Cloud) => void) => () =>
+const forAllClouds = (property: (cloud: Cloud) => void) => () =>
 	fc.assert(fc.property(anyCloud, property), { numRuns: 100, seed: 1 });
 
-const mb = (amounts: Host['used']) => amounts['MEMORY_MB'] ?? 0;
+const memoryMb = (amounts: Host['used']) => amounts['MEMORY_MB'] ?? 0;
 
-/** Nova's rules once more, without the product's code. */
-function takes(
+/** Whether Nova would accept the VM on this host. It shares no code with the product. */
+function novaAccepts(
 	target: Host,
-	guest: PlacedVm,
+	candidate: PlacedVm,
 	arrived: readonly PlacedVm[],
 	{ vms, groups }: Cloud,
 ): boolean {
-	const isHere = (one: PlacedVm) => one.host === target.name;
-	const isApart = ({ id }: PlacedVm) => groups[0]?.members.includes(id);
-	const wanted = [guest, ...arrived.filter(isHere)].reduce((sum, one) => sum + mb(one.needs), 0);
+	const isHere = (other: PlacedVm) => other.host === target.name;
+	const isAntiAffine = ({ id }: PlacedVm) => groups[0]?.members.includes(id);
+	const neededMb = [candidate, ...arrived.filter(isHere)].reduce(
+		(sum, other) => sum + memoryMb(other.needs),
+		0,
+	);
 	return (
-		target.name !== guest.host &&
+		target.name !== candidate.host &&
 		target.isEnabled &&
-		[null, target.zone].includes(guest.zone ?? null) &&
-		Object.keys(guest.traits).every((trait) => target.traits.includes(trait)) &&
-		!(isApart(guest) && [...vms, ...arrived].filter(isHere).some(isApart)) &&
-		mb(target.used) + wanted <= mb(target.capacity)
+		[null, target.zone].includes(candidate.zone ?? null) &&
+		Object.keys(candidate.traits).every((trait) => target.traits.includes(trait)) &&
+		!(isAntiAffine(candidate) && [...vms, ...arrived].filter(isHere).some(isAntiAffine)) &&
+		memoryMb(target.used) + neededMb <= memoryMb(target.capacity)
 	);
 }
 
 test(
-	'no VM is put where Nova would refuse it, and none is refused that a host would take',
-	holds((cloud) => {
+	'no VM is placed where Nova would refuse it, and none is refused if a host would accept it',
+	forAllClouds((cloud) => {
 		const arrived: PlacedVm[] = [];
-		const { fates, without_room } = forecastHost('n1', cloud);
-		for (const fate of fates) {
-			const possible = cloud.hosts.filter((one) => takes(one, fate.vm, arrived, cloud));
-			if (fate.kind === 'moves') {
-				assert.ok(possible.some(({ name }) => name === fate.to));
-				arrived.push({ ...fate.vm, host: fate.to });
+		const { fates: placements, without_room } = forecastHost('n1', cloud);
+		for (const placement of placements) {
+			const possible = cloud.hosts.filter((target) =>
+				novaAccepts(target, placement.vm, arrived, cloud),
+			);
+			if (placement.kind === 'moves') {
+				assert.ok(possible.some(({ name }) => name === placement.to));
+				arrived.push({ ...placement.vm, host: placement.to });
 			} else assert.deepEqual(possible, []);
 		}
-		assert.equal(without_room, fates.length - arrived.length);
+		assert.equal(without_room, placements.length - arrived.length);
 	}),
 );
 
-const withMoreRoom = (cloud: Cloud): Cloud => ({
+const withMoreCapacity = (cloud: Cloud): Cloud => ({
 	...cloud,
-	hosts: cloud.hosts.map((one, i) => ({
-		...one,
-		used: { MEMORY_MB: mb(one.used) - (i % 4) * 1024 },
+	hosts: cloud.hosts.map((original, i) => ({
+		...original,
+		used: { MEMORY_MB: memoryMb(original.used) - (i % 4) * 1024 },
 	})),
 });
 
 test(
-	'more room never makes it worse for VMs of one kind',
-	holds((mixed) => {
+	'more capacity never makes the forecast worse if all VMs are alike',
+	forAllClouds((mixed) => {
 		const vms = mixed.vms.map(({ id, host }) => vm(id, 8, { ...mixed.vms[0], id, host }));
 		const cloud = { ...mixed, vms, groups: [] };
-		assert.ok(forecastHost('n1', withMoreRoom(cloud)).at_most <= forecastHost('n1', cloud).at_most);
+		assert.ok(
+			forecastHost('n1', withMoreCapacity(cloud)).at_most <= forecastHost('n1', cloud).at_most,
+		);
 	}),
 );
 
 test(
-	'among VMs of all kinds, one that is sure of room gets it, also with more room',
-	holds((cloud) => {
-		const moves = cloud.vms.filter((one) => one.host === 'n1').map((one) => ({ vm: one }));
-		const dead = new Set(['n1']);
-		const crowd = { arrivals: moves.length, largest: { MEMORY_MB: 8192 }, losesBest: false };
-		const sure = moves.filter((move) =>
-			new Scheduler(cloud, false).isSureOfRoom(move, dead, crowd),
+	'a VM that is predicted to fit in any order is placed, also with more capacity',
+	forAllClouds((cloud) => {
+		const moves = cloud.vms
+			.filter((candidate) => candidate.host === 'n1')
+			.map((moved) => ({ vm: moved }));
+		const failedHosts = new Set(['n1']);
+		const competition = {
+			arrivals: moves.length,
+			largest: { MEMORY_MB: 8192 },
+			losesBestHost: false,
+		};
+		const certainMoves = moves.filter((move) =>
+			new Scheduler(cloud, false).fitsInAnyOrder(move, failedHosts, competition),
 		);
-		for (const one of [cloud, withMoreRoom(cloud)]) {
-			const placed = new Scheduler(one, false).place(moves, dead);
-			assert.ok(sure.every((move) => placed.has(move.vm.id)));
+		for (const variant of [cloud, withMoreCapacity(cloud)]) {
+			const placed = new Scheduler(variant, false).place(moves, failedHosts);
+			assert.ok(certainMoves.every((move) => placed.has(move.vm.id)));
 		}
 	}),
 );
 
-test('as in Nova, more room can let one large VM take the place of two small ones', () => {
+test('as in Nova, more capacity can let one large VM displace two small ones', () => {
 	const vms = [vm('large', 4), vm('x', 1), vm('y', 1)];
 	const refused = (gb: number) => forecastHost('n1', cloudOf([host('n2', gb)], vms)).without_room;
 	assert.deepEqual([refused(3), refused(4)], [1, 2]);
 });
 
 test(
-	'where any two hosts may die, each pair passes when it is played',
-	holds((cloud) => {
+	'if any two hosts may fail, the VMs of each simulated pair can be placed',
+	forAllClouds((cloud) => {
 		if (forecastCloud(cloud).hosts_to_spare < 2) return;
 		const scheduler = new Scheduler(cloud, false);
-		const vmsOn = (name: string) => cloud.vms.filter((one) => one.host === name);
+		const vmsOn = (name: string) => cloud.vms.filter((candidate) => candidate.host === name);
 		for (const { name } of cloud.hosts.slice(1)) {
-			const passes = (...dead: string[]) => {
-				const moves = dead.flatMap(vmsOn).map((one) => ({ vm: one }));
-				return scheduler.place(moves, new Set(dead)).size === moves.length;
+			const passes = (...failedHosts: string[]) => {
+				const moves = failedHosts.flatMap(vmsOn).map((moved) => ({ vm: moved }));
+				return scheduler.place(moves, new Set(failedHosts)).size === moves.length;
 			};
 			assert.ok(passes('n1', name) || passes(name, 'n1'));
 		}

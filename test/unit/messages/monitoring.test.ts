@@ -1,3 +1,8 @@
+/**
+ * Tests the shipped Prometheus alerts and the dashboard with promtool, on metrics that the
+ * product's code computes.
+ */
+
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -41,17 +46,17 @@ const folder = resolve(import.meta.dirname, '../../../consul.d/monitoring');
 const alerts = join(folder, 'alerts.yaml');
 const controllers = ['c1', 'c2', 'c3'];
 
-/** What one controller shows: a world, or nothing any more. */
-type Shown = (Given & { readonly offsetMs?: number }) | 'silent';
+/** The world that one controller observes, or `silent` if its checks have stopped running. */
+type ControllerInput = (Given & { readonly offsetMs?: number }) | 'silent';
 
-const masakariIn = ({ masakari, offsetMs = 300 }: Exclude<Shown, 'silent'>) =>
+const masakariIn = ({ masakari, offsetMs = 300 }: Exclude<ControllerInput, 'silent'>) =>
 	masakari ?? { ...masakariOf(Object.keys(quiet)), offsetMs };
 
-/** What keeps a controller from telling Masakari. */
-const faultsIn = (given: Exclude<Shown, 'silent'>) =>
+/** Returns the findings that keep a controller from notifying Masakari. */
+const faultsIn = (given: Exclude<ControllerInput, 'silent'>) =>
 	notifierFaults(decideMasakariFindings(worldOf(given), masakariIn(given), null));
 
-/** What the others publish that see this; null of one that is away. */
+/** Returns the views of the other controllers. `seenBy` returns null for one that is down. */
 function viewsOf(self: string, seenBy: (name: string) => Given | null): Record<string, View> {
 	const others = controllers.filter((name) => name !== self);
 	return Object.fromEntries(
@@ -62,43 +67,43 @@ function viewsOf(self: string, seenBy: (name: string) => Given | null): Record<s
 	);
 }
 
-/** Everything that a controller's checks leave for node_exporter. */
-function textOf(
+/** Returns the metrics that a controller's checks write for node_exporter. */
+function metricsTextOf(
 	self: string,
-	given: Exclude<Shown, 'silent'>,
+	given: Exclude<ControllerInput, 'silent'>,
 	others: Given,
 	views = viewsOf(self, () => others),
 ): string {
 	const notifiers = Object.fromEntries(
 		Object.keys(views).map((name) => [name, faultsIn(others).map(textForOthers)]),
 	);
-	const kept = { notifiers, ...given.kept };
-	const planned = planAfter(40, { ...given, kept, self }, views);
+	const kv = { notifiers, ...given.kept };
+	const plan = planAfter(40, { ...given, kept: kv, self }, views);
 	const masakari = masakariIn(given);
-	const protection = decideProtection(planned, faultsIn(given));
-	const ran = { exit: 0, startedAt: 0, endedAt: 500 };
-	const checks = ['pipeline', 'masakari'].flatMap((name) => checkMetrics(name, ran));
+	const protection = decideProtection(plan, faultsIn(given));
+	const result = { exit: 0, startedAt: 0, endedAt: 500 };
+	const checks = ['pipeline', 'masakari'].flatMap((name) => checkMetrics(name, result));
 	return metricsText([
-		...decideMetrics(planned, '0.2.0'),
+		...decideMetrics(plan, '0.2.0'),
 		...masakariMetrics(masakari, protection),
 		...checks,
 	]);
 }
 
-/** The same as Prometheus stores it, one sample a minute. In these tests, time begins at 0. */
-function seriesOf(instance: string, shown: Shown, others: Given, minutes: number) {
-	const text = textOf(instance, shown === 'silent' ? {} : shown, others);
+/** Returns those metrics as promtool series, with one sample a minute. Time begins at 0. */
+function seriesOf(instance: string, input: ControllerInput, others: Given, minutes: number) {
+	const text = metricsTextOf(instance, input === 'silent' ? {} : input, others);
 	return text.split('\n').flatMap((line) => {
 		const [, name = '', labels = '', value = ''] = /^(\w+)(?:\{(.*)\})? (\S+)$/.exec(line) ?? [];
 		if (name === '') return [];
 		const all = [`instance="${instance}"`, ...(labels ? [labels] : [])].join();
-		const step = name.includes('last_run') && shown !== 'silent' ? 60 : 0;
+		const step = name.includes('last_run') && input !== 'silent' ? 60 : 0;
 		const first = name.includes('timestamp') ? 0 : value;
 		return [{ series: `${name}{${all}}`, values: `${first}+${step}x${minutes}` }];
 	});
 }
 
-const together = but(all(['n1', 'n2'], 'down/down/down'));
+const correlated = but(all(['n1', 'n2'], 'down/down/down'));
 const down = but({ n1: 'down/down/down' });
 const incident = (
 	masakari_status: 'new' | 'failed' | 'finished',
@@ -123,59 +128,65 @@ const cases: readonly (readonly [
 	what: string,
 	minutes: number,
 	fires: readonly string[],
-	first: Shown,
-	others?: Shown,
+	first: ControllerInput,
+	others?: ControllerInput,
 ])[] = [
-	['all is well', 250, [], {}, {}],
-	['a host is dead and held for a minute', 1, [], together, together],
-	['a host is dead and held', 20, ['HostNotRecovered'], together, together],
-	['only one controller takes a host for dead', 20, [], down, {}],
+	['everything is healthy', 250, [], {}, {}],
+	['a host is dead and held for a minute', 1, [], correlated, correlated],
+	['a host is dead and held', 20, ['HostNotRecovered'], correlated, correlated],
+	['only one controller sees a host as failed', 20, [], down, {}],
 	[
-		'Masakari does not take a notification',
+		'Masakari does not accept a notification',
 		20,
 		['HostNotRecovered'],
 		{ ...down, kept: { incidents: { n1: incidentOf('n1', -60) } } },
 	],
 	['a host is recovered', 20, ['HostRecovered'], incident('finished')],
 	[
-		'a recovery stands still',
+		'a recovery is stalled',
 		20,
 		['RecoveryFailed'],
 		incident('new', { notified_at: now - 600_000 }),
 	],
 	['a recovery failed', 20, ['RecoveryFailed'], incident('failed')],
 	[
-		'a host lives that was powered off',
+		'a fenced host still sends heartbeats',
 		20,
 		['VmsRunTwice'],
 		incident('finished', { nova: { since: 0, down_at: 0, reports: 2 } }),
 	],
 	['a host left a minute ago', 30, [], left],
 	['a host left and did not return', 130, ['HostNotRecovered'], { ...left, at: 7200 }],
-	['a host is dead, and somebody keeps the lock', 20, ['HostNotRecovered', 'NobodyWorks'], locked],
-	['Consul lost sight of a host', 20, ['HostNotRecovered'], lost],
+	['a host is dead, and the lock is stuck', 20, ['HostNotRecovered', 'NobodyWorks'], locked],
+	['Consul no longer lists a host', 20, ['HostNotRecovered'], lost],
 	['a host has no agent for storage', 10, [], unseen],
-	['a host has had none for a while', 30, ['HostsUnprotected'], unseen],
-	['one controller is silent', 30, ['ControllerFails'], 'silent', {}],
-	['all controllers are silent', 30, ['NobodyWorks'], 'silent'],
+	['a host has had no agent for storage for 30 min', 30, ['HostsUnprotected'], unseen],
+	['the checks of one controller have stopped', 30, ['ControllerFails'], 'silent', {}],
+	['the checks of all controllers have stopped', 30, ['NobodyWorks'], 'silent'],
 	["Masakari's password has expired", 30, ['NobodyWorks'], refused],
 	['one controller cannot read storage', 30, ['ControllerFails'], { unreadable: ['storage'] }, {}],
-	['nobody can read storage', 30, ['NobodyWorks'], { unreadable: ['storage'] }],
-	['nobody can read tenant', 30, ['ControllerFails'], { unreadable: ['tenant'] }],
+	['no controller can read storage', 30, ['NobodyWorks'], { unreadable: ['storage'] }],
+	['no controller can read tenant', 30, ['ControllerFails'], { unreadable: ['tenant'] }],
 	['all clocks are wrong', 30, ['NobodyWorks'], { offsetMs: 60_000 }],
 	['a segment is disabled', 30, ['HostsUnprotected'], disabled],
 	['a new configuration is rolled out', 20, [], { digest: 'new' }, {}],
-	['it stays on one controller', 50, ['ConfigurationsDiffer'], { digest: 'new' }, {}],
+	[
+		'only one controller gets the new configuration',
+		50,
+		['ConfigurationsDiffer'],
+		{ digest: 'new' },
+		{},
+	],
 	["one controller's clock is wrong", 20, ['ClockDrifts'], { offsetMs: 60_000 }, {}],
 	['recoveries are paused for an hour', 60, [], { kept: { pauses: { night: wordOf() } } }],
 	['a pause is forgotten', 300, ['Paused'], { kept: { pauses: { night: wordOf() } } }],
 ];
 
-const found = await execa('promtool', ['--version'], { reject: false });
-const skip = found.failed && "promtool is missing: it is in Debian's package prometheus";
+const promtoolVersion = await execa('promtool', ['--version'], { reject: false });
+const skip = promtoolVersion.failed && "promtool is missing: it is in Debian's package prometheus";
 
-/** Runs promtool on a file that holds this. */
-async function promtool(argv: readonly string[], content: unknown) {
+/** Runs promtool on a temporary file with this content. */
+async function runPromtool(argv: readonly string[], content: unknown) {
 	const directory = mkdtempSync(join(tmpdir(), 'promtool-'));
 	try {
 		const file = join(directory, 'file.yaml');
@@ -186,7 +197,9 @@ async function promtool(argv: readonly string[], content: unknown) {
 	}
 }
 
-test('one problem fires one alert, and none fires while all is well', { skip }, async () => {
+test('each problem fires only its own alerts, and none fires in a healthy cloud', {
+	skip,
+}, async () => {
 	const tests = cases.map(([name, minutes, fires, first, others = first]) => {
 		const world = others === 'silent' ? {} : others;
 		return {
@@ -207,41 +220,41 @@ test('one problem fires one alert, and none fires while all is well', { skip }, 
 		};
 	});
 
-	const ran = await promtool(['test', 'rules'], {
+	const result = await runPromtool(['test', 'rules'], {
 		rule_files: [alerts],
 		evaluation_interval: '5m',
 		tests,
 	});
 
-	assert.equal(ran.exitCode, 0, ran.all);
+	assert.equal(result.exitCode, 0, result.all);
 });
 
-/** Minutes that each controller is away while it is upgraded, and until the next one follows. */
-const away = 5;
+/** How long each controller is down for its upgrade, and how long until the next one follows. */
+const stageMinutes = 5;
 
-/** What a controller that is upgraded as the n-th shows at each stage of the upgrade; null while it is away. */
+/** Returns the world of the n-th controller at a stage of the upgrade; null while it is down. */
 function upgradedAt(n: number, stage: number): Given | null {
 	if (stage === 2 * n + 1) return null;
 	return stage <= 2 * n ? {} : { digest: 'new' };
 }
 
-test('nothing fires during a rolling upgrade', { skip }, async () => {
+test('no alert fires during a rolling upgrade', { skip }, async () => {
 	const stages = [...Array(2 * controllers.length + 1).keys()];
 	const samples: Record<string, string[]> = {};
 	for (const [n, self] of controllers.entries()) {
 		let text = '';
 		for (const stage of stages) {
 			const given = upgradedAt(n, stage);
-			// Of one that is away, node_exporter goes on showing the last file.
+			// While a controller is down, node_exporter keeps serving its last file.
 			if (given) {
 				const views = viewsOf(self, (name) => upgradedAt(controllers.indexOf(name), stage));
-				text = textOf(self, given, {}, views);
+				text = metricsTextOf(self, given, {}, views);
 			}
 			for (const [, name, labels, value = ''] of text.matchAll(/^(\w+)(?:\{(.*)\})? (\S+)$/gm)) {
 				const series = `${name}{${[`instance="${self}"`, ...(labels ? [labels] : [])].join()}}`;
-				samples[series] ??= Array(stages.length * away).fill('_');
-				for (let minute = stage * away; minute < (stage + 1) * away; minute++) {
-					const lastRun = 60 * (given ? minute : stage * away - 1);
+				samples[series] ??= Array(stages.length * stageMinutes).fill('_');
+				for (let minute = stage * stageMinutes; minute < (stage + 1) * stageMinutes; minute++) {
+					const lastRun = 60 * (given ? minute : stage * stageMinutes - 1);
 					samples[series][minute] = name?.includes('last_run') ? `${lastRun}` : value;
 				}
 			}
@@ -254,8 +267,8 @@ test('nothing fires during a rolling upgrade', { skip }, async () => {
 		series.some(({ values }) => values.includes('_')),
 		'the configuration changes',
 	);
-	const minutes = [...Array(stages.length * away).keys()];
-	const ran = await promtool(['test', 'rules'], {
+	const minutes = [...Array(stages.length * stageMinutes).keys()];
+	const result = await runPromtool(['test', 'rules'], {
 		rule_files: [alerts],
 		evaluation_interval: '1m',
 		tests: [
@@ -269,10 +282,12 @@ test('nothing fires during a rolling upgrade', { skip }, async () => {
 			},
 		],
 	});
-	assert.equal(ran.exitCode, 0, ran.all);
+	assert.equal(result.exitCode, 0, result.all);
 });
 
-test('missing room is one warning after an hour, unless the reading is old', { skip }, async () => {
+test('a capacity shortage fires one warning after an hour, unless the forecast is outdated', {
+	skip,
+}, async () => {
 	const warning = { labels: '{alertname="HostmonitorNoRoom",severity="warning"}', value: 1 };
 	const rows = [
 		{ minutes: 50, vms: 3, step: 60, fires: [] },
@@ -295,12 +310,12 @@ test('missing room is one warning after an hour, unless the reading is old', { s
 		]),
 		promql_expr_test: [{ expr, eval_time: `${minutes}m`, exp_samples: fires }],
 	}));
-	const ran = await promtool(['test', 'rules'], {
+	const result = await runPromtool(['test', 'rules'], {
 		rule_files: [alerts],
 		evaluation_interval: '1m',
 		tests,
 	});
-	assert.equal(ran.exitCode, 0, ran.all);
+	assert.equal(result.exitCode, 0, result.all);
 });
 
 /** The parts of the dashboard that hold queries. */
@@ -313,13 +328,13 @@ interface Dashboard {
 const dashboard: Dashboard = JSON.parse(readFileSync(join(folder, 'dashboard.json'), 'utf8'));
 const queries = dashboard.panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr));
 
-test('Prometheus understands each query of the dashboard', { skip }, async () => {
+test('every query of the dashboard is valid PromQL', { skip }, async () => {
 	const rules = queries.map((expr, i) => ({ record: `panel:${i}`, expr }));
-	const ran = await promtool(['check', 'rules'], { groups: [{ name: 'panels', rules }] });
-	assert.equal(ran.exitCode, 0, ran.all);
+	const result = await runPromtool(['check', 'rules'], { groups: [{ name: 'panels', rules }] });
+	assert.equal(result.exitCode, 0, result.all);
 });
 
-test('alerts and dashboard ask only for what the checks tell', () => {
+test('the alerts and the dashboard use only metrics that the checks export', () => {
 	const text = [readFileSync(alerts, 'utf8'), ...queries].join('\n');
 	const totals = {
 		version: 1,
@@ -327,22 +342,22 @@ test('alerts and dashboard ask only for what the checks tell', () => {
 		recoveries: { a: 1 },
 		fencing: { a: 1 },
 	} as const;
-	const planned = planAfter(40, but({ n1: 'down/down/down', n2: 'up/up/absent' }));
-	const stored = { ...planned.world.stored, totals: { value: totals, index: 7 } };
-	const told = [
-		...decideMetrics({ ...planned, world: { ...planned.world, stored } }, '0.2.0'),
-		...masakariMetrics(masakariOf([]), decideProtection(planned, [])),
+	const plan = planAfter(40, but({ n1: 'down/down/down', n2: 'up/up/absent' }));
+	const stored = { ...plan.world.stored, totals: { value: totals, index: 7 } };
+	const exported = [
+		...decideMetrics({ ...plan, world: { ...plan.world, stored } }, '0.2.0'),
+		...masakariMetrics(masakariOf([]), decideProtection(plan, [])),
 		...capacityMetrics({ read_at: 0, outlook: null, doubt: null }),
 		...checkMetrics('pipeline', { exit: 0, startedAt: 0, endedAt: 0 }),
 	].map(({ name }) => `hostmonitor_${name}`);
-	const asked = new Set(text.match(/hostmonitor_\w+/g));
+	const used = new Set(text.match(/hostmonitor_\w+/g));
 	assert.deepEqual(
-		[...asked].filter((name) => !told.includes(name)),
+		[...used].filter((name) => !exported.includes(name)),
 		[],
 	);
 });
 
-test('each alert names a section of the runbook that is there', () => {
+test('each alert links to an existing section of the runbook', () => {
 	const page = readFileSync(join(folder, '../../checks/README.md'), 'utf8');
 	const anchors = [...page.matchAll(/^#+ .*$/gm)].map(([heading]) => anchorOf(heading));
 	const text = readFileSync(alerts, 'utf8');

@@ -1,3 +1,7 @@
+/**
+ * Checks that the runbook, checks/README.md, matches the finding codes, links and commands in use.
+ */
+
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -11,13 +15,15 @@ const read = (path: string) => readFileSync(new URL(`../../../${path}`, import.m
 const page = read('checks/README.md');
 const headings = page.match(/^#+ .*$/gm) ?? [];
 
-test('each code stands in one heading of the runbook, and no heading has another', () => {
-	const named = headings.flatMap((heading) => heading.match(/(?<=`)\w[^`]*(?=`)/g) ?? []);
-	assert.deepEqual(named.toSorted(), codes.toSorted());
+test('each code is in exactly one heading of the runbook, and no heading has an unknown code', () => {
+	const usedCodes = headings.flatMap((heading) => heading.match(/(?<=`)\w[^`]*(?=`)/g) ?? []);
+	assert.deepEqual(usedCodes.toSorted(), codes.toSorted());
 });
 
-/** Where the alerts of release 0.2.0 link to: people have copied them into their Prometheus. */
-const released = [
+/**
+ * Compat 0.2.0: the anchors that its alerts link to. Users have copied those into their Prometheus.
+ */
+const releasedAnchors = [
 	'a-host-is-dead-and-nobody-recovers-it',
 	'a-recovery-did-not-work',
 	'clock-is-nothing-tells-masakaris-time',
@@ -29,38 +35,40 @@ const released = [
 	'what-the-checks-say-and-what-to-do',
 ];
 
-test('links into the runbook lead somewhere, also those of released alerts', () => {
+test('all links into the runbook resolve, including those of released alerts', () => {
 	const anchors = [...headings.map(anchorOf), ...(page.match(/(?<=<a id=")[^"]+/g) ?? [])];
-	const links = [...released, ...(page.match(/(?<=\]\(#)[^)]+/g) ?? [])];
+	const links = [...releasedAnchors, ...(page.match(/(?<=\]\(#)[^)]+/g) ?? [])];
 	assert.deepEqual(
 		links.filter((link) => !anchors.includes(link)),
 		[],
 	);
 });
 
-test('each code that the play names exists', () => {
+test('each code that the Ansible role uses exists', () => {
 	const lists = read('scripts/ansible/roles/hostmonitor/vars/main.yml').matchAll(
 		/^hostmonitor_\w+_codes:\s+\[([^\]]*)\]$/gm,
 	);
-	const named = [...lists].flatMap(([, list = '']) => list.match(/[^\s,]+/g) ?? []);
-	assert.ok(named.length > 0);
+	const usedCodes = [...lists].flatMap(([, list = '']) => list.match(/[^\s,]+/g) ?? []);
+	assert.ok(usedCodes.length > 0);
 	assert.deepEqual(
-		named.filter((code) => !codes.includes(code)),
+		usedCodes.filter((code) => !codes.includes(code)),
 		[],
 	);
 });
 
-test('each command of ours that the runbook or a check names exists, with these options', () => {
+test('each hostmonitor command in the runbook or in a finding exists, with its options', () => {
 	const fixes = everyFinding.flatMap(({ fix }) => fix ?? []);
-	const said = [page.replaceAll(/\n */g, ' '), ...fixes].join('\n');
-	const typed =
-		said.match(/hostmonitor [a-z]+(?: (?:--?[\w-]+|'[^']*'|[A-Z\d][\w…]*|keys))*/g) ?? [];
-	const wrong = typed.filter((line) => {
+	const text = [page.replaceAll(/\n */g, ' '), ...fixes].join('\n');
+	const commandLines =
+		text.match(/hostmonitor [a-z]+(?: (?:--?[\w-]+|'[^']*'|[A-Z\d][\w…]*|keys))*/g) ?? [];
+	const invalid = commandLines.filter((line) => {
 		const [, name = '', ...rest] = line.split(' ');
 		const command = commands[name];
 		const help = command ? helpOf(name, command) : '';
-		return !command || rest.some((word) => word.startsWith('--') && !help.includes(word));
+		return (
+			!command || rest.some((argument) => argument.startsWith('--') && !help.includes(argument))
+		);
 	});
-	assert.ok(typed.length > 40);
-	assert.deepEqual(wrong, []);
+	assert.ok(commandLines.length > 40);
+	assert.deepEqual(invalid, []);
 });

@@ -1,67 +1,74 @@
+/** Tests the security findings about Consul agents: certificates, TLS and vulnerable versions. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type AgentFacts, findAgents } from '../../../handlers/lib/report/agents-check.ts';
 import { now, readsOf } from '../../fixtures/memory/world.ts';
 
 const network = 'storage';
-const day = 86_400_000;
-const well: AgentFacts = {
+const dayMs = 86_400_000;
+const secure: AgentFacts = {
 	tls: true,
-	certificates: { storage: now + 15 * day },
-	authorities: { storage: now + 91 * day },
+	certificates: { storage: now + 15 * dayMs },
+	authorities: { storage: now + 91 * dayMs },
 	open: [],
 };
 const reads = readsOf({ n1: 'up/up/up' });
-const of = (version: string) => {
+const readsWithVersion = (version: string) => {
 	const { storage } = reads;
 	return storage?.ok ? { storage: { ...storage, agent: { version } } } : {};
 };
 
-for (const [what, facts, seen, expected] of [
-	['a certificate for 15 days', well, reads, []],
+for (const [what, facts, networkReads, expected] of [
+	['a certificate that expires in 15 days', secure, reads, []],
 	[
-		'a certificate for 13 days',
-		{ ...well, certificates: { storage: now + 13.5 * day } },
+		'a certificate that expires in 13 days',
+		{ ...secure, certificates: { storage: now + 13.5 * dayMs } },
 		reads,
 		[[1, 'certificate-ends', { network, days: 13 }]],
 	],
 	[
-		'a certificate that has ended',
-		{ ...well, certificates: { storage: now - day } },
+		'an expired certificate',
+		{ ...secure, certificates: { storage: now - dayMs } },
 		reads,
 		[[2, 'certificate-ends', { network, days: -1 }]],
 	],
 	[
 		'a certificate that cannot be read',
-		{ ...well, certificates: { storage: 'ENOENT' } },
+		{ ...secure, certificates: { storage: 'ENOENT' } },
 		reads,
 		[[1, 'certificate-unreadable', { network, error: 'ENOENT' }]],
 	],
 	[
-		'a CA for 90 days',
-		{ ...well, authorities: { storage: now + 90 * day } },
+		'a CA that expires in 90 days',
+		{ ...secure, authorities: { storage: now + 90 * dayMs } },
 		reads,
 		[[1, 'ca-ends', { network, days: 90 }]],
 	],
 	[
-		'a CA that has ended',
-		{ ...well, authorities: { storage: now - 1 } },
+		'an expired CA',
+		{ ...secure, authorities: { storage: now - 1 } },
 		reads,
 		[[2, 'ca-ends', { network, days: -1 }]],
 	],
-	['no TLS', { ...well, tls: false }, of('1.8.7'), [[1, 'no-tls', {}]]],
+	['RPC without TLS', { ...secure, tls: false }, readsWithVersion('1.8.7'), [[1, 'no-tls', {}]]],
 	[
-		'HTTP over TCP',
-		{ ...well, open: ['tenant'] },
+		'plain HTTP over TCP',
+		{ ...secure, open: ['tenant'] },
 		reads,
 		[[1, 'agent-port-open', { network: 'tenant' }]],
 	],
-	['Consul 1.8.7', well, of('1.8.7'), [[1, 'consul-vulnerable', { network, version: '1.8.7' }]]],
-	['Consul 1.8.15', well, of('1.8.15'), []],
-	['Consul 1.14.11', well, of('1.14.11'), []],
+	[
+		'Consul 1.8.7',
+		secure,
+		readsWithVersion('1.8.7'),
+		[[1, 'consul-vulnerable', { network, version: '1.8.7' }]],
+	],
+	['Consul 1.8.15', secure, readsWithVersion('1.8.15'), []],
+	['Consul 1.14.11', secure, readsWithVersion('1.14.11'), []],
 ] as const) {
-	test(`${what}: ${expected.length > 0 ? 'is said' : 'nothing to say'}`, () => {
-		const found = findAgents(facts, seen, now);
+	test(`${what} ${expected.length > 0 ? 'is reported' : 'is not reported'}`, () => {
+		const found = findAgents(facts, networkReads, now);
 		assert.deepEqual(
 			found.map(({ level, code, why }) => [level, code, why]),
 			expected,

@@ -1,30 +1,35 @@
+/** Tests which changes between two views of a controller are logged in the journal. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { changesOf } from '../../../handlers/lib/report/changes.ts';
 import { fallen, viewOf } from '../../fixtures/memory/world.ts';
 
-const well = viewOf({});
-const dead = { ...well, hosts: { n1: fallen(20) } };
-const held = { ...well, hosts: { n1: fallen(20, { held: { together: 'with n2' } }) } };
-const later = { ...well, hosts: { n1: fallen(20, { held: { together: 'with n2, n3' } }) } };
-const back = { ...well, hosts: { n1: { ...fallen(20), back: 5000 } } };
-const blind = { ...well, networks: { ...well.networks, storage: 'no leader' } };
+const healthy = viewOf({});
+const failed = { ...healthy, hosts: { n1: fallen(20) } };
+const held = { ...healthy, hosts: { n1: fallen(20, { held: { together: 'with n2' } }) } };
+const heldWithNewCause = {
+	...healthy,
+	hosts: { n1: fallen(20, { held: { together: 'with n2, n3' } }) },
+};
+const back = { ...healthy, hosts: { n1: { ...fallen(20), back: 5000 } } };
+const storageUnreadable = { ...healthy, networks: { ...healthy.networks, storage: 'no leader' } };
 
 const cases = [
-	['all stays well', well, well, []],
-	['a controller that has just begun sees all well', undefined, well, []],
-	['a host dies', well, dead, ['dead']],
-	['a host dies, and is held', well, held, ['dead', 'held']],
-	['a gate closes', dead, held, ['held']],
-	['a gate has another reason', held, later, []],
-	['a gate opens', held, dead, ['released']],
+	['none while everything stays healthy', healthy, healthy, []],
+	['none if the first view of a controller is healthy', undefined, healthy, []],
+	['a host fails', healthy, failed, ['dead']],
+	['a host fails and is held', healthy, held, ['dead', 'held']],
+	['a gate closes', failed, held, ['held']],
+	['none if only the cause of a closed gate changes', held, heldWithNewCause, []],
+	['a gate opens', held, failed, ['released']],
 	['a host is back', held, back, ['alive']],
-	['a host is forgotten', dead, well, ['alive']],
-	['a network is lost', well, blind, ['unreadable']],
-	['a network is found again', blind, well, ['readable']],
+	['a host is forgotten', failed, healthy, ['alive']],
+	['a network becomes unreadable', healthy, storageUnreadable, ['unreadable']],
+	['a network becomes readable again', storageUnreadable, healthy, ['readable']],
 ] as const;
 for (const [what, before, after, expected] of cases) {
-	test(`a change of mind: ${what}`, () =>
+	test(`changes between views: ${what}`, () =>
 		assert.deepEqual(
 			changesOf(before, after).map(({ kind }) => kind),
 			expected,

@@ -1,4 +1,4 @@
-/** Who is monitored by nobody, and who else reports hosts. */
+/** Tests the findings about unmonitored hosts, and about a second host monitor. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -22,32 +22,32 @@ const service = (host: string, isUp = true) => ({
 	updatedAt: null,
 });
 
-for (const [what, services, segment, hosts, lacking] of [
-	['that only Nova has', [service('gpu-1')], [], {}, 'agents'],
+for (const [what, services, segment, hosts, missing] of [
+	['that only Nova lists', [service('gpu-1')], [], {}, 'agents'],
 	['of a segment that no pattern includes', [], ['gpu-1'], { include: ['n*'] }, 'include'],
 	['that is excluded', [service('gpu-1')], ['gpu-1'], { exclude: ['gpu-*'] }, null],
-	['that Nova has by its whole name', [service('N1.example.org')], [], {}, null],
+	['that Nova lists by its FQDN', [service('N1.example.org')], [], {}, null],
 	['that is disabled and down', [service('gpu-1', false)], [], {}, null],
 ] as const) {
-	test(`a host ${what} is ${lacking ? '' : 'not '}named as unmonitored`, () => {
-		const seen = {
+	test(`a host ${what} is ${missing ? '' : 'not '}reported as unmonitored`, () => {
+		const world = {
 			...worldOf(),
 			settings: { ...settings, hosts: { ...settings.hosts, ...hosts } },
 		};
 		assert.deepEqual(
-			findUnmonitored(seen, masakariOf(segment), services).map(({ why }) => why),
-			lacking ? [{ name: 'gpu-1', lacks: lacking }] : [],
+			findUnmonitored(world, masakariOf(segment), services).map(({ why }) => why),
+			missing ? [{ name: 'gpu-1', lacks: missing }] : [],
 		);
 	});
 }
 
-for (const [what, others, count] of [
-	['nobody else has reported', [], 0],
-	['somebody else reported just before us', [rowOf('n1', -30)], 1],
-	['we alone have reported since', [rowOf('n2', -7200)], 0],
+for (const [what, foreignRows, count] of [
+	['all notifications are ours', [], 0],
+	['a foreign notification came just before ours', [rowOf('n1', -30)], 1],
+	['only we have notified of a later failure', [rowOf('n2', -7200)], 0],
 ] as const) {
-	test(`another monitor is ${count ? '' : 'not '}named if ${what}`, () => {
-		const facts = masakariOf(['n1', 'n2'], [rowOf('n1', -10), ...others]);
+	test(`another monitor is ${count ? '' : 'not '}reported if ${what}`, () => {
+		const facts = masakariOf(['n1', 'n2'], [rowOf('n1', -10), ...foreignRows]);
 		assert.equal(
 			findOtherMonitor(facts, storedOf({ incidents: { n1: notifiedOf('n1', -10) } })).length,
 			count,

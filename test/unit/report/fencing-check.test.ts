@@ -1,3 +1,7 @@
+/**
+ * Tests the decisions of checks/fencing: BMC faults, how they are stored, and the polling order.
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -26,11 +30,26 @@ const cases: readonly {
 	vector?: typeof up | typeof down;
 	expected: readonly string[];
 }[] = [
-	{ name: 'a host that is on is well', reading: { kind: 'on' }, vector: up, expected: [] },
-	{ name: 'a dead host that is on is well', reading: { kind: 'on' }, vector: down, expected: [] },
-	{ name: 'a dead host that is off is well', reading: { kind: 'off' }, vector: down, expected: [] },
 	{
-		name: "a BMC that says off of a host that is up is another host's",
+		name: 'a BMC that reports on for a host that is up is not a fault',
+		reading: { kind: 'on' },
+		vector: up,
+		expected: [],
+	},
+	{
+		name: 'a BMC that reports on for a failed host is not a fault',
+		reading: { kind: 'on' },
+		vector: down,
+		expected: [],
+	},
+	{
+		name: 'a BMC that reports off for a failed host is not a fault',
+		reading: { kind: 'off' },
+		vector: down,
+		expected: [],
+	},
+	{
+		name: 'a BMC that reports off for a host that is up belongs to another host',
 		reading: { kind: 'off' },
 		vector: up,
 		expected: ['2 bmc-foreign n1'],
@@ -42,13 +61,13 @@ const cases: readonly {
 		expected: ['2 bmc-unreadable n1'],
 	},
 	{
-		name: 'one that was not asked says nothing of itself',
+		name: 'a BMC that was not polled causes no finding',
 		reading: null,
 		vector: up,
 		expected: [],
 	},
 	{
-		name: 'a fence agent of a host that no network knows warns',
+		name: 'a fence agent for a host that no network lists is a warning',
 		reading: { kind: 'on' },
 		expected: ['1 bmc-without-host n1'],
 	},
@@ -56,38 +75,38 @@ const cases: readonly {
 for (const { name, reading, vector, expected } of cases) {
 	test(name, () => {
 		const vectors = new Map(vector ? [['n1', vector]] : []);
-		const asked = new Map([['n1', reading]]);
-		const found = decideBmcFindings(asked, vectors, new Set(['n1']));
-		assert.equal(isAnyDoubtful(asked, vectors), reading?.kind === 'off' && vector === up);
+		const readings = new Map([['n1', reading]]);
+		const found = decideBmcFindings(readings, vectors, new Set(['n1']));
+		assert.equal(isAnyDoubtful(readings, vectors), reading?.kind === 'off' && vector === up);
 		assert.deepEqual(found.map(brief), expected);
 	});
 }
 
-test('what was not asked is a note, and no fault', () => {
+test('a BMC that was not polled is only counted, and is not a fault', () => {
 	const on = { kind: 'on' } as const;
-	const some = new Map<string, PowerReading | null>(names(2).map((host) => [host, null]));
-	some.set('n9', on);
-	assert.deepEqual(countAsked(some), { total: 3, left: 2 });
+	const readings = new Map<string, PowerReading | null>(names(2).map((host) => [host, null]));
+	readings.set('n9', on);
+	assert.deepEqual(countAsked(readings), { total: 3, left: 2 });
 });
 
-test('what was wrong with a BMC is remembered until it is asked again, or its host is gone', () => {
+test("a BMC's fault is kept until the BMC is polled again, or its host is gone", () => {
 	const before = { version: 1, faults: { n1: 'old', n2: 'old', n3: 'old' } } as const;
-	const asked = new Map<string, PowerReading | null>([
+	const readings = new Map<string, PowerReading | null>([
 		['n1', null],
 		['n2', { kind: 'on' } as const],
 		['n4', error],
 	]);
-	const faults = findFaults(asked, new Map());
-	const after = addFaults(before, asked, faults);
+	const faults = findFaults(readings, new Map());
+	const after = addFaults(before, readings, faults);
 	assert.deepEqual(after.faults, {
 		n1: 'old',
 		n4: reasons.bmcUnreadable(error.error),
 	});
-	assert.equal(addFaults(after, asked, faults), after, 'the same is not written again');
+	assert.equal(addFaults(after, readings, faults), after, 'unchanged faults are not written again');
 });
 
-test("a BMC that is known as another host's stays so while its host is dead, until it says on", () => {
-	// As release 0.2.0 writes and reads it, whatever people are shown.
+test('a BMC of another host keeps that fault while the host is failed, until it reports on', () => {
+	// Compat 0.2.0: that release writes and reads exactly this text, whatever the messages show.
 	const foreign = "its BMC says off, but it is up: it is another host's BMC";
 	const before = { version: 1, faults: { n1: foreign } } as const;
 	assert.deepEqual(
@@ -95,18 +114,22 @@ test("a BMC that is known as another host's stays so while its host is dead, unt
 		before.faults,
 	);
 	const after = (reading: PowerReading) => {
-		const asked = new Map([['n1', reading]]);
-		return addFaults(before, asked, findFaults(asked, new Map([['n1', down]]))).faults;
+		const readings = new Map([['n1', reading]]);
+		return addFaults(before, readings, findFaults(readings, new Map([['n1', down]]))).faults;
 	};
 	assert.deepEqual([after({ kind: 'off' }), after(error)], [before.faults, before.faults]);
 	assert.deepEqual(after({ kind: 'on' }), {});
 	const bmcs = { c1: before };
 	const given = { ...but({ n1: 'down/down/down' }), settings: { fencing }, kept: { bmcs } };
-	const planned = planAfter(60, given);
-	assert.deepEqual([gatesOf(planned), planned.steps], [['power'], []], 'its word proves nothing');
+	const plan = planAfter(60, given);
+	assert.deepEqual(
+		[gatesOf(plan), plan.steps],
+		[['power'], []],
+		'the reading of that BMC is no proof',
+	);
 });
 
-test('every host is asked within as many runs as it takes, wherever the clock is (property)', () => {
+test('every host is polled within the expected number of runs, at any start time (property)', () => {
 	const times = fc.integer({ min: 1_700_000_000_000, max: 1_900_000_000_000 });
 	const given = fc.record({
 		hosts: fc.integer({ min: 0, max: 60 }),
@@ -115,25 +138,25 @@ test('every host is asked within as many runs as it takes, wherever the clock is
 		gaps: fc.infiniteStream(fc.integer({ min: 300_000, max: 410_000 })),
 	});
 	fc.assert(
-		fc.property(given, ({ hosts, perPeriod, begin, gaps }) => {
+		fc.property(given, ({ hosts, perPeriod, begin: startMs, gaps: intervalsMs }) => {
 			const all = names(hosts);
-			const asked = new Set<string>();
-			const end = begin + (hosts / perPeriod + 1) * 410_000;
-			for (let now = begin; now <= end; now += gaps.next().value) {
+			const readings = new Set<string>();
+			const end = startMs + (hosts / perPeriod + 1) * 410_000;
+			for (let now = startMs; now <= end; now += intervalsMs.next().value) {
 				const order = askingOrder(all.toReversed(), now, { perPeriod, periodMs: 410_000 });
-				assert.deepEqual(order.toSorted(), all.toSorted(), 'each of them once');
-				for (const host of order.slice(0, perPeriod)) asked.add(host);
+				assert.deepEqual(order.toSorted(), all.toSorted(), 'each host is in the order once');
+				for (const host of order.slice(0, perPeriod)) readings.add(host);
 			}
-			assert.equal(asked.size, hosts);
+			assert.equal(readings.size, hosts);
 		}),
 	);
 });
 
-test('a thousand broken BMCs fit in what Consul keeps of a check', () => {
+test('the output for a thousand broken BMCs fits into what Consul keeps of a check', () => {
 	const hosts = Array.from({ length: 1000 }, (_, i) => `compute-${i}`);
-	const asked = new Map(hosts.map((host) => [host, error]));
+	const readings = new Map(hosts.map((host) => [host, error]));
 	const vectors = new Map(hosts.map((host) => [host, up]));
-	const { exit, text } = reportText(decideBmcFindings(asked, vectors, new Set(hosts)), '');
+	const { exit, text } = reportText(decideBmcFindings(readings, vectors, new Set(hosts)), '');
 	assert.equal(exit, 2);
 	assert.ok(Buffer.byteLength(text) < 4096, `${Buffer.byteLength(text)} bytes`);
 	assert.match(text, /^critical: .*\b1000\b/);

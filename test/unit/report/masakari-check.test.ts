@@ -1,3 +1,8 @@
+/**
+ * Tests the findings of checks/masakari: permissions, the clock, segments and missing
+ * notifications.
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -18,10 +23,10 @@ import {
 } from '../../../handlers/lib/report/masakari-check.ts';
 import {
 	all,
-	type Hosts,
+	type HealthByHost,
 	hostNames,
 	incidentOf,
-	type Kept,
+	type KvContents,
 	masakariOf,
 	notifiedOf,
 	now,
@@ -33,48 +38,48 @@ import {
 	wordOf,
 } from '../../fixtures/memory/world.ts';
 
-/** A cloud of n1 and n2, and what of it is not as it should be. */
-interface Given {
-	readonly hosts?: Hosts;
-	readonly kept?: Kept;
+/** Describes how a cloud of n1 and n2 differs from a healthy one. */
+interface CloudSpec {
+	readonly hosts?: HealthByHost;
+	readonly kv?: KvContents;
 	readonly unreadable?: readonly string[];
 	readonly exclude?: readonly string[];
 	readonly servers?: readonly string[];
-	readonly entries?: Readonly<Record<string, Partial<SegmentHost>>>;
+	readonly segmentHosts?: Readonly<Record<string, Partial<SegmentHost>>>;
 	readonly facts?: Partial<Extract<MasakariFacts, { ok: true }>>;
-	/** Why Masakari could not be read. */
+	/** If set, reading Masakari failed with this error. */
 	readonly error?: string;
-	readonly right?: Partial<KnownPermission> | null;
+	readonly permission?: Partial<KnownPermission> | null;
 }
 
-const well: KnownPermission = { asked_at: now, refusal: null, ends_at: null };
+const granted: KnownPermission = { asked_at: now, refusal: null, ends_at: null };
 
-function findings(given: Given): Finding[] {
-	const { hosts = {}, kept, unreadable = [], exclude = [], servers, entries = {} } = given;
-	const all = readsOf({ n1: 'up/up/up', n2: 'up/up/up', ...hosts }, unreadable);
+function findingsOf(given: CloudSpec): Finding[] {
+	const { hosts = {}, kv, unreadable = [], exclude = [], servers, segmentHosts = {} } = given;
+	const healthyReads = readsOf({ n1: 'up/up/up', n2: 'up/up/up', ...hosts }, unreadable);
 	const reads = Object.fromEntries(
-		Object.entries(all).map(([network, read]) => [
+		Object.entries(healthyReads).map(([network, read]) => [
 			network,
 			read.ok && servers ? { ...read, unmonitored: new Set(servers) } : read,
 		]),
 	);
-	const seen = {
+	const cloud = {
 		settings: { ...settings, hosts: { ...settings.hosts, exclude } },
 		reads,
-		stored: storedOf(kept),
+		stored: storedOf(kv),
 		now,
 	};
-	const known = masakariOf(['n1', 'n2', ...Object.keys(entries)], [], entries);
+	const known = masakariOf(['n1', 'n2', ...Object.keys(segmentHosts)], [], segmentHosts);
 	const { error } = given;
 	const facts = error ? { ok: false as const, error } : { ...known, ...given.facts };
-	const right = given.right === null ? null : { ...well, ...given.right };
-	return decideMasakariFindings(seen, facts, right);
+	const permission = given.permission === null ? null : { ...granted, ...given.permission };
+	return decideMasakariFindings(cloud, facts, permission);
 }
 
 const refused = (status: number) => ({ refusal: { status, error: `${status} No.` } });
-const day = 86_400_000;
+const dayMs = 86_400_000;
 const onMaintenance = { n1: { on_maintenance: true } };
-const maintained = finding('out-of-service', 1, { name: 'n1' });
+const outOfService = finding('out-of-service', 1, { name: 'n1' });
 const unseen = finding('segment-host-unseen', 1, {
 	name: 'n1',
 	segment: 'rack-1',
@@ -82,35 +87,35 @@ const unseen = finding('segment-host-unseen', 1, {
 });
 const left = { storage: { ...emptySnapshot, left: { n7: '', 'rack 1': '' } } };
 
-const cases: readonly (readonly [string, Given, ...Finding[]])[] = [
-	['a cloud that is well says nothing', {}],
+const cases: readonly (readonly [string, CloudSpec, ...Finding[]])[] = [
+	['a healthy cloud has no findings', {}],
 	[
-		'Masakari away is critical',
+		'an unreachable Masakari is critical',
 		{ error: 'GET m:1/v1/segments: connection refused' },
 		finding('masakari-unreadable', 2, { error: 'GET m:1/v1/segments: connection refused' }),
 	],
 	[
-		'a user who may read and not notify is critical',
-		{ right: refused(403) },
+		'a user who may read but not notify is critical',
+		{ permission: refused(403) },
 		finding('masakari-refuses', 2, refused(403).refusal),
 	],
 	[
-		'access rules without the POST are critical',
-		{ right: refused(401) },
+		'access rules that do not allow the POST are critical',
+		{ permission: refused(401) },
 		finding('masakari-refuses', 2, refused(401).refusal),
 	],
 	[
-		'a POST that ends otherwise is critical with what was said',
-		{ right: refused(500) },
+		'any other refusal of the POST is critical, and includes the error',
+		{ permission: refused(500) },
 		finding('masakari-refuses', 2, refused(500).refusal),
 	],
-	['while nobody knows, nothing is said', { right: null }],
+	['an unknown permission causes no finding', { permission: null }],
 	[
-		'credentials that end within two weeks warn',
-		{ right: { ends_at: now + 13 * day } },
-		finding('credentials-end', 1, { ends_at: now + 13 * day }),
+		'credentials that expire within two weeks are a warning',
+		{ permission: { ends_at: now + 13 * dayMs } },
+		finding('credentials-end', 1, { ends_at: now + 13 * dayMs }),
 	],
-	['credentials that end later do not', { right: { ends_at: now + 15 * day } }],
+	['credentials that expire later cause no finding', { permission: { ends_at: now + 15 * dayMs } }],
 	[
 		'a clock that is behind is critical',
 		{ facts: { offsetMs: -6000 } },
@@ -121,36 +126,43 @@ const cases: readonly (readonly [string, Given, ...Finding[]])[] = [
 		{ facts: { offsetMs: 7000 } },
 		finding('clock-wrong', 2, { seconds: 7 }),
 	],
-	['a clock within what the gate allows is well', { facts: { offsetMs: -5000 } }],
+	['a clock offset that the gate allows causes no finding', { facts: { offsetMs: -5000 } }],
 	[
-		'a Masakari that nobody tells the time of warns',
+		"it is a warning if Masakari's time is unknown",
 		{ facts: { offsetMs: null } },
 		finding('clock-unknown', 1, {}),
 	],
-	['a host that is up and on maintenance warns', { entries: onMaintenance }, maintained],
 	[
-		'one that is down on a network that the matrix leaves alone warns, too',
-		{ entries: onMaintenance, hosts: { n1: 'down/up/up' } },
-		maintained,
-	],
-	['one that is down does not', { entries: onMaintenance, hosts: { n1: 'up/up/down' } }],
-	[
-		'nor one whose incident is open',
-		{ entries: onMaintenance, kept: { incidents: { n1: notifiedOf('n1', -60) } } },
+		'a host that is up but on maintenance in Masakari is a warning',
+		{ segmentHosts: onMaintenance },
+		outOfService,
 	],
 	[
-		'nor one whose recovery runs',
-		{ entries: onMaintenance, facts: { rows: [rowOf('n1', -60, { status: 'error' })] } },
+		'a host on maintenance is also a warning if it is down on a network that the matrix tolerates',
+		{ segmentHosts: onMaintenance, hosts: { n1: 'down/up/up' } },
+		outOfService,
 	],
 	[
-		'nor one that an operator has in maintenance here',
-		{ entries: onMaintenance, kept: { maintenance: { n1: wordOf(60) } } },
+		'a host on maintenance causes no finding if it has failed',
+		{ segmentHosts: onMaintenance, hosts: { n1: 'up/up/down' } },
 	],
 	[
-		'one whose recovery and whose maintenance here are over does, whoever else is being recovered',
+		'a host on maintenance causes no finding while its incident is open',
+		{ segmentHosts: onMaintenance, kv: { incidents: { n1: notifiedOf('n1', -60) } } },
+	],
+	[
+		'a host on maintenance causes no finding while its recovery runs',
+		{ segmentHosts: onMaintenance, facts: { rows: [rowOf('n1', -60, { status: 'error' })] } },
+	],
+	[
+		'a host on maintenance causes no finding during its maintenance in hostmonitor',
+		{ segmentHosts: onMaintenance, kv: { maintenance: { n1: wordOf(60) } } },
+	],
+	[
+		'a host on maintenance is a warning once its own recovery and planned maintenance are over',
 		{
-			entries: onMaintenance,
-			kept: { maintenance: { n1: wordOf(-60) } },
+			segmentHosts: onMaintenance,
+			kv: { maintenance: { n1: wordOf(-60) } },
 			facts: {
 				rows: [
 					rowOf('n1', -60, { status: 'finished' }),
@@ -159,53 +171,53 @@ const cases: readonly (readonly [string, Given, ...Finding[]])[] = [
 				],
 			},
 		},
-		maintained,
+		outOfService,
 	],
 	[
-		'a host of a segment that no network knows warns',
-		{ entries: { n9: {} } },
+		'a host of a segment that no network lists is a warning',
+		{ segmentHosts: { n9: {} } },
 		finding('segment-host-unknown', 1, { name: 'n9', segment: 'rack-1' }),
 	],
-	['a host that one network does not see warns', { hosts: { n1: 'up/up/absent' } }, unseen],
-	['a network that was never read says nothing of any host', { unreadable: ['storage'] }],
+	['a host that is missing on one network is a warning', { hosts: { n1: 'up/up/absent' } }, unseen],
+	['a network that was never read causes no finding about any host', { unreadable: ['storage'] }],
 	[
-		'what a network said before stands while it cannot be read',
+		'the last snapshot of a network is used while the network cannot be read',
 		{
 			unreadable: ['storage'],
-			kept: { snapshots: { storage: { ...emptySnapshot, up: { n2: '' }, vanished: { n1: '' } } } },
+			kv: { snapshots: { storage: { ...emptySnapshot, up: { n2: '' }, vanished: { n1: '' } } } },
 		},
 		unseen,
 	],
 	[
-		'a host that the configuration excludes is meant to be',
-		{ entries: { n9: {} }, exclude: ['n9'] },
+		'a host that the configuration excludes causes no finding',
+		{ segmentHosts: { n9: {} }, exclude: ['n9'] },
 	],
 	[
-		'a Consul server in a segment warns: nobody monitors it',
-		{ entries: { c1: {} }, servers: ['c1'] },
+		'a Consul server in a segment is a warning, because it is not monitored',
+		{ segmentHosts: { c1: {} }, servers: ['c1'] },
 		finding('segment-host-server', 1, { name: 'c1', segment: 'rack-1' }),
 	],
 	[
-		'a monitored host in no segment warns in its own spelling',
+		'a monitored host in no segment is a warning that keeps the spelling of its name',
 		{ hosts: { N7: 'up/up/up' } },
 		finding('no-segment', 1, { name: 'N7' }),
 	],
 	[
-		'a monitored host whose name no notification may have warns, in a segment or not',
-		{ hosts: all(['Rack 1', 'Rack 2'], 'up/up/up'), entries: { 'Rack 1': {} } },
+		'a monitored host with a name that Masakari refuses is a warning, in a segment or not',
+		{ hosts: all(['Rack 1', 'Rack 2'], 'up/up/up'), segmentHosts: { 'Rack 1': {} } },
 		finding('name-refused', 1, { name: 'Rack 1' }),
 		finding('name-refused', 1, { name: 'Rack 2' }),
 	],
-	['hosts that left for good and are in no segment are well', { kept: { snapshots: left } }],
+	['hosts that left for good and are in no segment cause no finding', { kv: { snapshots: left } }],
 	[
-		'a name that fits two of Masakari warns, and nobody is told to add or delete a host',
-		{ hosts: { N3: 'up/up/up' }, entries: { 'n3.east': {}, 'n3.west': {} } },
+		'a name that matches two Masakari hosts is a warning, without advice to add or delete one',
+		{ hosts: { N3: 'up/up/up' }, segmentHosts: { 'n3.east': {}, 'n3.west': {} } },
 		finding('name-ambiguous', 1, { name: 'N3', names: ['n3.east', 'n3.west'] }),
 	],
 	[
-		'a disabled segment warns with its monitored hosts',
+		'a disabled segment is a warning that lists its monitored hosts',
 		{
-			entries: Object.fromEntries(
+			segmentHosts: Object.fromEntries(
 				['n1', 'n2', 'n3', 'n4', 'n5', 'n6', 'n9'].map((host) => [
 					host,
 					{ segment: 'rack 2', segment_enabled: false },
@@ -221,14 +233,14 @@ const cases: readonly (readonly [string, Given, ...Finding[]])[] = [
 	],
 ];
 for (const [name, given, ...expected] of cases) {
-	test(name, () => assert.deepEqual(findings(given), expected));
+	test(name, () => assert.deepEqual(findingsOf(given), expected));
 }
 
 const entryOf = (name: string, segment: string): SegmentHost => {
 	return { uuid: 'u', name, segment, on_maintenance: true, segment_enabled: true };
 };
 
-test('whatever hosts and segments are called, each finding is one line, and all fit', () => {
+test('each finding is one line and the output fits, whatever hosts and segments are called', () => {
 	const hostile = fc.oneof(
 		fc.string({ unit: 'binary', minLength: 1, maxLength: 300 }),
 		fc.constantFrom(
@@ -248,7 +260,7 @@ test('whatever hosts and segments are called, each finding is one line, and all 
 			const reads = readsOf(all([...nodes, ...entries.map(([name]) => name)], 'up/up/up'));
 			const stored = storedOf({ snapshots: snapshotsOf(reads) });
 			const facts: MasakariFacts = { ...masakariOf([]), hosts };
-			const found = decideMasakariFindings({ settings, reads, stored, now }, facts, well);
+			const found = decideMasakariFindings({ settings, reads, stored, now }, facts, granted);
 			const { text } = reportText(found, '0 hosts', 'hostmonitor validate --online');
 			const lines = text.split('\n');
 			assert.ok((lines[0] ?? '').length < 80);
@@ -261,29 +273,33 @@ test('whatever hosts and segments are called, each finding is one line, and all 
 	);
 });
 
-test('a command can be copied: no name in it is more than one word to a shell', () => {
+test('a suggested command is safe to copy: each name in it is one shell argument', () => {
 	const name = "$(reboot)'n1";
 	const facts = { ...masakariOf([]), hosts: new Map([[name, entryOf(name, 'a; b')]]) };
-	const seen = { settings, reads: readsOf({ [name]: 'up/up/up' }), stored: storedOf(), now };
-	const [found] = decideMasakariFindings(seen, facts, well);
+	const cloud = { settings, reads: readsOf({ [name]: 'up/up/up' }), stored: storedOf(), now };
+	const [found] = decideMasakariFindings(cloud, facts, granted);
 	assert.match(found?.fix ?? '', /^hostmonitor return '\$\(reboot\)'\\''n1'$/);
 });
 
 const forged = { name: 'n1', uuid: 'row-n1-60', key: 'site/hosts/n1' };
-for (const [name, said, expected] of [
-	['Masakari knows it', { ok: true, source: 'uuid-n1' }, []],
-	['nobody answers', { ok: false }, []],
-	['its host was added to the segment anew', { ok: true, source: 'uuid-old' }, []],
-	['Masakari has no such notification', { ok: false, gone: true }, [{ ...forged, foreign: false }]],
+for (const [name, lookUp, expected] of [
+	['no finding if Masakari has the notification', { ok: true, source: 'uuid-n1' }, []],
+	['no finding if Masakari does not answer', { ok: false }, []],
+	['no finding if its host was added to the segment again', { ok: true, source: 'uuid-old' }, []],
 	[
-		'the notification is of another host',
+		'critical if Masakari has no such notification',
+		{ ok: false, gone: true },
+		[{ ...forged, foreign: false }],
+	],
+	[
+		'critical if the notification belongs to another host',
 		{ ok: true, source: 'uuid-n2' },
 		[{ ...forged, foreign: true }],
 	],
 ] satisfies readonly (readonly [string, Said, object[]])[]) {
-	test(`an incident that KV calls reported: ${name}`, () => {
+	test(`an incident that is notified according to KV: ${name}`, () => {
 		const stored = storedOf({ incidents: { n1: notifiedOf('n1', -60) } });
-		const found = findForged(new Map([['n1', said]]), masakariOf(['n1', 'n2']), stored, 'site');
+		const found = findForged(new Map([['n1', lookUp]]), masakariOf(['n1', 'n2']), stored, 'site');
 		assert.deepEqual(
 			found,
 			expected.map((why) => finding('notification-unknown', 2, why)),
@@ -291,7 +307,7 @@ for (const [name, said, expected] of [
 	});
 }
 
-test('Masakari is asked about reported incidents only, and about thirty at most', () => {
+test('only notified incidents are looked up in Masakari, and at most thirty', () => {
 	const incidents = { n1: notifiedOf('n1', -60), n2: incidentOf('n2', -60) };
 	assert.deepEqual(reportedIncidents(storedOf()), []);
 	assert.deepEqual(

@@ -1,3 +1,5 @@
+/** Tests the Prometheus metrics: their values, their text format and the counters. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
@@ -24,24 +26,21 @@ import {
 	wordOf,
 } from '../../fixtures/memory/world.ts';
 
-const well = viewOf({ hosts: quiet });
+const healthyView = viewOf({ hosts: quiet });
 const dead = but({ n1: 'down/down/down' });
 
-/** The numbers of one name, as Prometheus reads them. */
-function numbers(name: string, given: Given): string[] {
-	const planned = planAfter(30, given, { c2: well, c3: well });
-	const protection = decideProtection(planned, []);
-	const metrics = [
-		...decideMetrics(planned, '0.1.0'),
-		...masakariMetrics(masakariOf([]), protection),
-	];
+/** Returns the exported sample lines that start with `name`, without the prefix `hostmonitor_`. */
+function sampleLines(name: string, given: Given): string[] {
+	const plan = planAfter(30, given, { c2: healthyView, c3: healthyView });
+	const protection = decideProtection(plan, []);
+	const metrics = [...decideMetrics(plan, '0.1.0'), ...masakariMetrics(masakariOf([]), protection)];
 	const lines = metricsText(metrics).split('\n');
 	return lines.flatMap((line) => {
 		return line.startsWith(`hostmonitor_${name}`) ? [line.slice('hostmonitor_'.length)] : [];
 	});
 }
 
-const at = now / 1000;
+const nowSeconds = now / 1000;
 const cases: readonly (readonly [name: string, given: Given, expected: readonly string[]])[] = [
 	['build_info', {}, ['build_info{version="0.1.0",configuration="same"} 1']],
 	['paused', {}, ['paused 0']],
@@ -78,31 +77,31 @@ const cases: readonly (readonly [name: string, given: Given, expected: readonly 
 	[
 		'incident',
 		{ ...dead, kept: { incidents: { n1: incidentOf('n1', -60) } } },
-		[`incident_opened_timestamp_seconds{host="n1",state="notifying"} ${at - 60}`],
+		[`incident_opened_timestamp_seconds{host="n1",state="notifying"} ${nowSeconds - 60}`],
 	],
 	[
 		'incident',
 		{ ...dead, kept: { incidents: { n1: notifiedOf('n1', -60, { masakari_status: 'failed' }) } } },
-		[`incident_opened_timestamp_seconds{host="n1",state="failed"} ${at - 60}`],
+		[`incident_opened_timestamp_seconds{host="n1",state="failed"} ${nowSeconds - 60}`],
 	],
 	...(
 		[
 			['failed', { vms: { total: 2, running: 1, failed: 1, why: ['vm-1'] } }],
 			['alive', { nova: { since: now, down_at: now, reports: 2 } }],
 		] as const
-	).map(([state, more]) => {
-		const incident = notifiedOf('n1', -60, { masakari_status: 'finished', ...more });
+	).map(([state, changes]) => {
+		const incident = notifiedOf('n1', -60, { masakari_status: 'finished', ...changes });
 		const given = { ...dead, kept: { incidents: { n1: incident } } };
-		const told = `incident_opened_timestamp_seconds{host="n1",state="${state}"} ${at - 60}`;
-		return ['incident', given, [told]] as const;
+		const line = `incident_opened_timestamp_seconds{host="n1",state="${state}"} ${nowSeconds - 60}`;
+		return ['incident', given, [line]] as const;
 	}),
 ];
 for (const [name, given, expected] of cases) {
 	test(`metrics: ${expected[0] ?? `no ${name}`}`, () =>
-		assert.deepEqual(numbers(name, given), expected));
+		assert.deepEqual(sampleLines(name, given), expected));
 }
 
-test('metrics: Masakari and the clock beside it', () => {
+test("metrics: whether Masakari is up, and the clock's offset from it", () => {
 	const text = (offsetMs: number | null) =>
 		metricsText(masakariMetrics({ ...masakariOf([]), offsetMs }, new Map())).split('\n');
 	assert.deepEqual(
@@ -128,7 +127,7 @@ test('metrics: a check counts its findings by code and level', () => {
 	]);
 });
 
-test('metrics: labels are escaped, and a check tells of its own run', () => {
+test('metrics: labels are escaped, and a check exports its own run', () => {
 	const text = metricsText(checkMetrics('a"b\\c\n', { exit: 2, startedAt: 5000, endedAt: 5250 }));
 	assert.equal(
 		text.replace(/^(# HELP \w+) .+/gm, '$1'),
@@ -147,8 +146,8 @@ test('metrics: labels are escaped, and a check tells of its own run', () => {
 });
 
 const open = incidentOf('n1', -60);
-const taken = notifiedOf('n1', -60);
-const proving = {
+const accepted = notifiedOf('n1', -60);
+const fencingInProgress = {
 	mode: 'off',
 	round: 1,
 	controller: 'c1',
@@ -159,25 +158,29 @@ const proving = {
 } as const;
 const endings: readonly (readonly [Incident, Incident, readonly string[]])[] = [
 	[open, open, []],
-	[open, taken, ['notifications accepted']],
-	[taken, { ...taken, masakari_status: 'running' }, []],
-	[taken, { ...taken, masakari_status: 'finished' }, ['recoveries finished']],
-	[{ ...open, fencing: proving }, { ...open, fencing: { ...proving, readings: 3 } }, []],
+	[open, accepted, ['notifications accepted']],
+	[accepted, { ...accepted, masakari_status: 'running' }, []],
+	[accepted, { ...accepted, masakari_status: 'finished' }, ['recoveries finished']],
 	[
-		{ ...open, fencing: proving },
-		{ ...open, fencing: { ...proving, proven_at: now } },
+		{ ...open, fencing: fencingInProgress },
+		{ ...open, fencing: { ...fencingInProgress, readings: 3 } },
+		[],
+	],
+	[
+		{ ...open, fencing: fencingInProgress },
+		{ ...open, fencing: { ...fencingInProgress, proven_at: now } },
 		['fencing proven'],
 	],
 	[
-		{ ...open, fencing: proving },
-		{ ...open, fencing: { ...proving, failures: 1 } },
+		{ ...open, fencing: fencingInProgress },
+		{ ...open, fencing: { ...fencingInProgress, failures: 1 } },
 		['fencing failed'],
 	],
 ];
 for (const [before, after, expected] of endings) {
 	test(`metrics: ${expected[0] ?? 'nothing'} is counted when it ends`, () =>
 		assert.deepEqual(
-			endedBy(before, after).map((one) => one.join(' ')),
+			endedBy(before, after).map((increment) => increment.join(' ')),
 			expected,
 		));
 }

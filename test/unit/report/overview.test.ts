@@ -1,3 +1,5 @@
+/** Tests how `hostmonitor status` combines, deduplicates and groups findings. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { textForOthers } from '../../../handlers/lib/messages/findings.ts';
@@ -7,70 +9,82 @@ import { decideOverview, groupFindings } from '../../../handlers/lib/report/over
 import { brief } from '../../fixtures/findings.ts';
 import { now, planAfter, servers, viewOf, wordOf } from '../../fixtures/memory/world.ts';
 
-const well = viewOf({});
-const controllers = Object.fromEntries(servers.map((name) => [name, well]));
+const healthyView = viewOf({});
+const controllers = Object.fromEntries(servers.map((name) => [name, healthyView]));
 
-test("another controller's wrong clock or password is told here, and the same twice is not", () => {
+test("another controller's wrong clock or password is reported, but the same error only once", () => {
 	const clock = textForOthers(finding('clock-wrong', 2, { seconds: 95 }));
 	const refused = finding('masakari-unreadable', 2, { error: '401' });
 	const notifiers = { c2: [clock], c3: [textForOthers(refused)], c7: ['of one that is gone'] };
-	const c3 = { ...well, stands_back: { until: 9999, reason: '401' } };
-	const planned = planAfter(60, { kept: { notifiers } }, { ...controllers, c3 });
-	assert.deepEqual(decideOverview(planned, [refused]).findings, [
+	const c3 = { ...healthyView, stands_back: { until: 9999, reason: '401' } };
+	const plan = planAfter(60, { kept: { notifiers } }, { ...controllers, c3 });
+	assert.deepEqual(decideOverview(plan, [refused]).findings, [
 		refused,
 		finding('controller-cannot-notify', 1, { controller: 'c2', error: clock }),
 	]);
 });
 
-test('what keeps every host from being protected is one finding', () => {
+test('a problem that leaves all hosts unprotected is one finding', () => {
 	const { findings } = decideOverview(planAfter(0, {}), []);
 	assert.deepEqual(findings.map(brief), ['1 no-controller-works: hostmonitor status']);
 });
 
-test("a command names a key with the cloud's own prefix", () => {
-	const planned = planAfter(60, { kept: { lockedAt: now - 600_000 } }, controllers);
-	const { findings, protection } = decideOverview(planned, [], 'site');
+test('a suggested command uses the configured KV prefix', () => {
+	const plan = planAfter(60, { kept: { lockedAt: now - 600_000 } }, controllers);
+	const { findings, protection } = decideOverview(plan, [], 'site');
 	assert.deepEqual(findings.map(brief), ['2 lock-stuck: consul kv delete site/lock']);
 	assert.equal(protection.get('n1')?.fix, 'consul kv delete site/lock');
 });
 
-test('a host that is not protected is told, also if an error mentions its name', () => {
-	const kept = { maintenance: { n1: wordOf() }, notifiers: { c2: ['n1 refuses'] } };
-	const { findings } = decideOverview(planAfter(60, { kept }, controllers), []);
+test('an unprotected host is reported even if an unrelated error mentions its name', () => {
+	const kv = { maintenance: { n1: wordOf() }, notifiers: { c2: ['n1 refuses'] } };
+	const { findings } = decideOverview(planAfter(60, { kept: kv }, controllers), []);
 	assert.deepEqual(
 		findings.map(({ code }) => code),
 		['controller-cannot-notify', 'held-by-maintenance'],
 	);
 });
 
-const lost = (name: string, network = 'storage') =>
+const hostLost = (name: string, network = 'storage') =>
 	finding('host-lost', 2, { gone: true, name, ill: { [network]: 'unknown' } });
-const waits = (name: string, error: string) => finding('return-waits', 1, { name, error });
-const reported = (name: string) =>
+const returnWaits = (name: string, error: string) => finding('return-waits', 1, { name, error });
+const hostReported = (name: string) =>
 	finding('host-reported', 1, { name, uuid: `of ${name}`, status: 'new', vms: null });
-const ignored = finding('recover-ignored', 1, { name: 'n1', key: 'hostmonitor/recover/n1' });
+const recoverIgnored = finding('recover-ignored', 1, { name: 'n1', key: 'hostmonitor/recover/n1' });
 
 for (const [what, findings, expected] of [
-	['hosts with the same trouble share a line', [lost('n1'), lost('N2')], ['host-lost n1 N2']],
 	[
-		'hosts that are ill on different networks do not',
-		[lost('n1'), lost('n2', 'tenant')],
+		'hosts with the same problem share a line',
+		[hostLost('n1'), hostLost('N2')],
+		['host-lost n1 N2'],
+	],
+	[
+		'hosts with different affected networks get separate lines',
+		[hostLost('n1'), hostLost('n2', 'tenant')],
 		['host-lost n1', 'host-lost n2'],
 	],
-	['notifications may differ', [reported('n1'), reported('n2')], ['host-reported n1 n2']],
 	[
-		"errors may differ only in the host's name",
-		[waits('n1', 'no n1'), waits('n2', 'no n2'), waits('n3', '500')],
+		'hosts share a line although their notifications differ',
+		[hostReported('n1'), hostReported('n2')],
+		['host-reported n1 n2'],
+	],
+	[
+		"hosts share a line if their errors differ only in the host's name",
+		[returnWaits('n1', 'no n1'), returnWaits('n2', 'no n2'), returnWaits('n3', '500')],
 		['return-waits n1 n2', 'return-waits n3'],
 	],
-	['of one host only the worst is shown', [waits('n1', '500'), lost('N1')], ['host-lost n1']],
 	[
-		'a recover that has no effect is shown all the same',
-		[ignored, lost('n1')],
+		'only the worst finding of a host is shown',
+		[returnWaits('n1', '500'), hostLost('N1')],
+		['host-lost n1'],
+	],
+	[
+		'an ignored recover is shown even if its host has a worse finding',
+		[recoverIgnored, hostLost('n1')],
 		['host-lost n1', 'recover-ignored n1'],
 	],
 ] satisfies [string, Finding[], string[]][]) {
-	test(`on a screen: ${what}`, () => {
+	test(`grouping findings: ${what}`, () => {
 		const lines = groupFindings(findings).map(({ first, others }) =>
 			[first.code, first.host, ...others].join(' '),
 		);

@@ -1,3 +1,5 @@
+/** Tests the findings of checks/pipeline, and when each becomes a warning or critical. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
@@ -5,6 +7,7 @@ import {
 	countDead,
 	countWatched,
 	decideFindings,
+	type FailureCounts,
 } from '../../../handlers/lib/report/pipeline-check.ts';
 import { brief } from '../../fixtures/findings.ts';
 import { fencedOf } from '../../fixtures/memory/fencing.ts';
@@ -28,51 +31,51 @@ import {
 	worldOf,
 } from '../../fixtures/memory/world.ts';
 
-const said = (planned: Plan) => decideFindings(planned).map(brief);
-const whys = (planned: Plan) => decideFindings(planned).map(({ why }) => why);
-const levels = (planned: Plan) => decideFindings(planned).map(({ level }) => level);
+const summaries = (result: Plan) => decideFindings(result).map(brief);
+const factsOf = (result: Plan) => decideFindings(result).map(({ why }) => why);
+const levels = (result: Plan) => decideFindings(result).map(({ level }) => level);
 
 const dead = but({ n1: 'down/down/down' });
-const both = but({ n1: 'down/down/down', n2: 'down/down/down' });
-const storage = but({ n1: 'up/up/down' });
+const twoDead = but({ n1: 'down/down/down', n2: 'down/down/down' });
+const storageDown = but({ n1: 'up/up/down' });
 const left = but({ n1: 'left/left/left' });
 
-test('of a cloud that is well nothing is said, except how much is watched', () => {
-	const planned = planAfter(60, {});
-	assert.deepEqual(decideFindings(planned), []);
-	const watched = { hosts: 23, networks: 3, inMaintenance: 0, isActing: true };
-	assert.deepEqual(countWatched(planned), watched);
-	const kept = { maintenance: { n1: wordOf(), gone: wordOf(), n2: wordOf(-3600) } };
-	const observed = plan(worldOf({ kept, settings: { mode: 'observe' } }));
-	assert.deepEqual(countWatched(observed), { ...watched, inMaintenance: 1, isActing: false });
+test('a healthy cloud has no findings, only counts of what is monitored', () => {
+	const result = planAfter(60, {});
+	assert.deepEqual(decideFindings(result), []);
+	const counts = { hosts: 23, networks: 3, inMaintenance: 0, isActing: true };
+	assert.deepEqual(countWatched(result), counts);
+	const kv = { maintenance: { n1: wordOf(), gone: wordOf(), n2: wordOf(-3600) } };
+	const observed = plan(worldOf({ kept: kv, settings: { mode: 'observe' } }));
+	assert.deepEqual(countWatched(observed), { ...counts, inMaintenance: 1, isActing: false });
 });
 
-test('a lock that no run can still hold is critical, with the command that frees it (I9)', () => {
-	const said = (seconds: number) => {
-		const planned = plan(worldOf({ kept: { lockedAt: now + seconds * 1000 } }));
-		return decideFindings(planned, 'site').map(brief);
+test('a lock that is older than any run is critical, with the command that frees it (I9)', () => {
+	const summaries = (seconds: number) => {
+		const result = plan(worldOf({ kept: { lockedAt: now + seconds * 1000 } }));
+		return decideFindings(result, 'site').map(brief);
 	};
 	const text = '2 lock-stuck: consul kv delete site/lock';
-	assert.deepEqual([-5, -119, -120, 120].map(said), [[], [], [text], [text]]);
+	assert.deepEqual([-5, -119, -120, 120].map(summaries), [[], [], [text], [text]]);
 });
 
-// Dead hosts
+// Failed hosts
 
-test('a dead host is a warning at first, and critical after 30 s, with the way out (I9)', () => {
-	assert.deepEqual(said(planAfter(20, dead)), ['1 to-be-reported n1']);
+test('a failed host is a warning at first, and critical after 30 s, with a remedy (I9)', () => {
+	assert.deepEqual(summaries(planAfter(20, dead)), ['1 to-be-reported n1']);
 	const held = 'held-by-together n1: hostmonitor recover n1 --reason "TEXT"';
-	assert.equal(said(planAfter(20, both))[0], `1 ${held}`);
-	assert.equal(said(planAfter(30, both))[0], `2 ${held}`);
+	assert.equal(summaries(planAfter(20, twoDead))[0], `1 ${held}`);
+	assert.equal(summaries(planAfter(30, twoDead))[0], `2 ${held}`);
 });
-test('of hosts that fell together on one network, that network is named', () => {
-	const [why] = whys(planAfter(30, but({ n1: 'up/up/down', n2: 'up/up/down' })));
+test('the finding of hosts that lost one network at the same time names that network', () => {
+	const [why] = factsOf(planAfter(30, but({ n1: 'up/up/down', n2: 'up/up/down' })));
 	const holds = [{ gate: 'together', kind: 'fell-together', others: ['n2'], power: null }];
 	assert.deepEqual(why, { name: 'n1', holds, dead: true, only: { storage: 'down' } });
 });
 const pauses = { deploy: wordOf(7200) };
 for (const { name, given, level, expected } of [
 	{
-		name: 'somebody paused recoveries',
+		name: 'recoveries are paused',
 		given: { ...dead, kept: { pauses } },
 		level: 1,
 		expected: 'held-by-paused n1: hostmonitor resume deploy',
@@ -90,13 +93,13 @@ for (const { name, given, level, expected } of [
 		expected: 'held-by-mode n1',
 	},
 	{
-		name: 'Masakari does not know it',
+		name: 'it is in no failover segment',
 		given: { ...dead, masakari: masakariOf([]) },
 		level: 2,
 		expected: 'held-by-masakari n1: openstack segment host create n1 COMPUTE SSH SEGMENT',
 	},
 ] as const) {
-	test(`a host that has been dead for an hour is ${level === 2 ? 'critical' : 'a warning'} if ${name}`, () => {
+	test(`a host that failed an hour ago is ${level === 2 ? 'critical' : 'a warning'} if ${name}`, () => {
 		const found = decideFindings(
 			play([
 				[0, given],
@@ -108,7 +111,7 @@ for (const { name, given, level, expected } of [
 		]);
 	});
 }
-test('a reboot that never came back is a warning after 30 min, and critical after 2 h', () => {
+test('a host that left and never came back is a warning after 30 min, and critical after 2 h', () => {
 	const after = [600, 1900, 7300].map((at) =>
 		levels(
 			play([
@@ -120,104 +123,107 @@ test('a reboot that never came back is a warning after 30 min, and critical afte
 	assert.deepEqual(after, [[], [1], [2]]);
 });
 test('a host that was forced out of Consul while it was down is critical at once', () => {
-	assert.deepEqual(levels(later(left, 0, planAfter(60, both).view)), [2]);
+	assert.deepEqual(levels(later(left, 0, planAfter(60, twoDead).view)), [2]);
 });
 
-// What nobody can tell
+// Hosts whose state is unknown
 
 const snapshots = snapshotsOf(readsOf(quiet));
 const lost = { ...but({ n1: 'absent/absent/absent' }), kept: { snapshots } };
-test('a host that Consul lost sight of is critical, with the way out', () => {
-	assert.deepEqual(said(plan(worldOf(lost))), [
+test('a host that Consul no longer lists is critical, with a remedy', () => {
+	assert.deepEqual(summaries(plan(worldOf(lost))), [
 		'2 host-lost n1: hostmonitor recover n1 --reason "TEXT"',
 	]);
 	const incidents = { n1: notifiedOf('n1', -600, { masakari_status: 'finished' }) };
 	const reported = worldOf({ ...lost, kept: { snapshots, incidents } });
-	assert.deepEqual(levels(plan(reported)), [1], 'unless it was reported');
+	assert.deepEqual(levels(plan(reported)), [1], 'it only warns if Masakari was notified');
 });
-test('a host that Consul lost sight of during a pause only warns, as it did while it was down', () => {
+test('a host that Consul no longer lists only warns during a pause, as it did while it was down', () => {
 	const during = (until: number) =>
 		levels(plan(worldOf({ ...lost, kept: { snapshots, pauses: { ann: wordOf(until) } } })));
 	assert.deepEqual([during(7200), during(-60)], [[1, 1], [2]]);
 });
-test('right after a crash, while catalog and gossip differ, nobody is asked to recover the host', () => {
+test('recover is not suggested right after a crash, while catalog and gossip disagree', () => {
 	for (const n1 of ['suspect/suspect/suspect', 'down/down/suspect']) {
-		assert.deepEqual(said(plan(worldOf(but({ n1 })))), ['1 host-undecided n1'], n1);
+		assert.deepEqual(summaries(plan(worldOf(but({ n1 })))), ['1 host-undecided n1'], n1);
 	}
 });
-test('a host of which nobody can tell for 30 s is critical (I9)', () => {
+test('a host whose verdict is undecided for 30 s is critical (I9)', () => {
 	const late = [20, 40].map((seconds) =>
 		levels(planAfter(seconds, but({ n1: 'down/down/suspect' }))),
 	);
 	assert.deepEqual(late, [[1], [2]]);
 });
-test('a dead host whose storage cannot be read is critical', () => {
-	const found = said(planAfter(60, { ...dead, unreadable: ['storage'] }));
+test('a failed host is critical if the storage network cannot be read', () => {
+	const found = summaries(planAfter(60, { ...dead, unreadable: ['storage'] }));
 	assert.deepEqual(found, [
 		'2 network-unreadable',
 		'2 host-lost n1: hostmonitor recover n1 --reason "TEXT"',
 	]);
 });
-test('a dead host whose address another one has is critical', () => {
-	assert.deepEqual(levels(planAfter(60, { ...storage, probes: { 'n1/storage': 'none' } })), [2]);
+test('a failed host whose address another node has taken is critical', () => {
+	assert.deepEqual(
+		levels(planAfter(60, { ...storageDown, probes: { 'n1/storage': 'none' } })),
+		[2],
+	);
 });
 
-// Living hosts
+// Hosts that are still running
 
-const answered: Given = { ...storage, probes: { 'n1/storage': 'answered' } };
-test('a dead agent on a living host warns; if its link may be dead, too, it is critical after 30 s', () => {
-	assert.deepEqual(said(planAfter(20, answered)), ['1 agent-dead n1']);
-	assert.deepEqual(said(planAfter(40, answered)), ['2 agent-dead n1']);
-	assert.deepEqual(whys(planAfter(40, answered)), [
+const probeAnswered: Given = { ...storageDown, probes: { 'n1/storage': 'answered' } };
+test('a dead agent on a running host warns, and is critical after 30 s if its link may be down', () => {
+	assert.deepEqual(summaries(planAfter(20, probeAnswered)), ['1 agent-dead n1']);
+	assert.deepEqual(summaries(planAfter(40, probeAnswered)), ['2 agent-dead n1']);
+	assert.deepEqual(factsOf(planAfter(40, probeAnswered)), [
 		{ name: 'n1', networks: ['storage'], late: true },
 	]);
 });
 for (const { name, given } of [
-	{ name: 'its agent left', given: { ...answered, ...but({ n1: 'up/up/left' }) } },
+	{ name: 'its agent left', given: { ...probeAnswered, ...but({ n1: 'up/up/left' }) } },
 	{
 		name: 'it is in maintenance',
-		given: { ...answered, kept: { maintenance: { n1: wordOf() } } },
+		given: { ...probeAnswered, kept: { maintenance: { n1: wordOf() } } },
 	},
 	{
-		name: 'the matrix leaves it alone anyway',
+		name: 'the matrix tolerates the loss of that network',
 		given: { ...but({ n1: 'up/down/up' }), probes: { 'n1/tenant': 'refused' } },
 	},
 ] as const) {
-	test(`a dead agent on a living host stays a warning if ${name}`, () => {
+	test(`a dead agent on a running host stays a warning if ${name}`, () => {
 		assert.deepEqual(levels(planAfter(600, given)), [1]);
 	});
 }
-test('a living host whose storage agent left, and does not answer there, is not forgotten', () => {
-	const silent = but({ n1: 'up/up/left' });
+test('a running host whose storage agent left, and that is unreachable there, is still reported', () => {
+	const storageLeft = but({ n1: 'up/up/left' });
 	const after = [600, 1900, 7300].map((at) =>
 		levels(
 			play([
-				[0, silent],
-				[at, silent],
+				[0, storageLeft],
+				[at, storageLeft],
 			]),
 		),
 	);
 	assert.deepEqual(after, [[], [1], [2]]);
 });
-test('a host that dies after its storage agent had left for good is critical', () => {
-	const alone = { ...but({ n1: 'up/up/left' }), probes: { 'n1/storage': 'answered' } } as const;
+test('a host that fails long after its storage agent left is critical', () => {
+	const agentLeft = { ...but({ n1: 'up/up/left' }), probes: { 'n1/storage': 'answered' } } as const;
 	const died = but({ n1: 'down/down/left' });
-	const planned = play([
-		[0, alone],
-		[300, alone],
+	const result = play([
+		[0, agentLeft],
+		[300, agentLeft],
 		[310, died],
 		[341, died],
 	]);
-	assert.deepEqual(levels(planned), [2]);
+	assert.deepEqual(levels(result), [2]);
 });
-test('a host that is down where the matrix does not mind is a warning', () => {
-	assert.deepEqual(said(planAfter(60, but({ n1: 'up/down/up' }))), ['1 left-alone n1']);
+test('a host that is down on a network that the matrix tolerates is a warning', () => {
+	assert.deepEqual(summaries(planAfter(60, but({ n1: 'up/down/up' }))), ['1 left-alone n1']);
 });
 
 // Incidents
 
-const dying = (incident: ReturnType<typeof incidentOf>, given = dead) =>
-	said(planAfter(60, { ...given, kept: { incidents: { n1: incident } } }));
+const summariesWithIncident = (incident: ReturnType<typeof incidentOf>, given = dead) =>
+	summaries(planAfter(60, { ...given, kept: { incidents: { n1: incident } } }));
 for (const { name, incident, level, expected } of [
 	{
 		name: 'is being recovered',
@@ -241,7 +247,7 @@ for (const { name, incident, level, expected } of [
 		expected: 'recovery-failed n1: hostmonitor acknowledge n1',
 	},
 	{
-		name: 'could not be recovered, which somebody acknowledged',
+		name: 'could not be recovered, which an operator acknowledged',
 		incident: notifiedOf('n1', -60, { masakari_status: 'failed', acknowledged: wordOf() }),
 		level: 1,
 		expected: 'host-reported n1',
@@ -254,124 +260,130 @@ for (const { name, incident, level, expected } of [
 	},
 ] as const) {
 	test(`a host that ${name} is ${level === 2 ? 'critical' : 'a warning'}`, () => {
-		assert.deepEqual(dying(incident), [`${level} ${expected}`]);
+		assert.deepEqual(summariesWithIncident(incident), [`${level} ${expected}`]);
 	});
 }
-test('an attempt whose end is not known is a warning for the first 30 s', () => {
-	const kept = { incidents: { n1: incidentOf('n1', -1) } };
-	assert.deepEqual(said(planAfter(16, { ...dead, kept })), ['1 not-reported-yet n1']);
+test('an attempt whose outcome is unknown is a warning for the first 30 s', () => {
+	const kv = { incidents: { n1: incidentOf('n1', -1) } };
+	assert.deepEqual(summaries(planAfter(16, { ...dead, kept: kv })), ['1 not-reported-yet n1']);
 	const progress = { kind: 'attempt', number: 1, outcome: 'open', error: null };
-	assert.deepEqual(whys(planAfter(16, { ...dead, kept })), [{ name: 'n1', progress, holds: [] }]);
-	assert.deepEqual(levels(planAfter(31, { ...dead, kept })), [2]);
+	assert.deepEqual(factsOf(planAfter(16, { ...dead, kept: kv })), [
+		{ name: 'n1', progress, holds: [] },
+	]);
+	assert.deepEqual(levels(planAfter(31, { ...dead, kept: kv })), [2]);
 });
-test('an unsent notification of a host that nobody can judge is critical, too', () => {
-	const kept = { incidents: { n1: incidentOf('n1', -60, { attempt: { outcome: 'refused' } }) } };
-	const given = { ...but({ n1: 'up/up/suspect' }), kept };
+test("an unsent notification is also critical if the host's verdict is undecided", () => {
+	const kv = { incidents: { n1: incidentOf('n1', -60, { attempt: { outcome: 'refused' } }) } };
+	const given = { ...but({ n1: 'up/up/suspect' }), kept: kv };
 	assert.deepEqual(levels(plan(worldOf(given))), [2]);
 });
 test('a host that is coming back is a warning, unless its recovery has failed', () => {
 	const after = (masakari_status: 'finished' | 'failed') =>
-		said(
+		summaries(
 			planAfter(10, { kept: { incidents: { n1: notifiedOf('n1', -60, { masakari_status }) } } }),
 		);
 	assert.deepEqual(after('finished'), ['1 coming-back n1']);
 	assert.deepEqual(after('failed'), ['2 recovery-failed n1: hostmonitor acknowledge n1']);
 });
-test('a reported host that was up for a moment may have died again', () => {
+test('a notified host that was briefly up is reported as possibly failed again', () => {
 	const incident = notifiedOf('n1', -60, { outages: { storage: 100 } });
-	assert.equal(dying(incident).length, 1);
-	const again = dying(incident, { ...dead, index: 101 });
+	assert.equal(summariesWithIncident(incident).length, 1);
+	const again = summariesWithIncident(incident, { ...dead, index: 101 });
 	const died = 'died-again n1: consul kv delete hostmonitor/hosts/n1';
 	assert.equal(again[0], `2 ${died}`);
-	const known = dying({ ...incident, acknowledged: wordOf() }, { ...dead, index: 101 });
+	const known = summariesWithIncident(
+		{ ...incident, acknowledged: wordOf() },
+		{ ...dead, index: 101 },
+	);
 	assert.deepEqual(known, [`1 ${died}`, '1 host-reported n1']);
 });
 
-// The pipeline itself
+// Controllers, networks and KV
 
-const other = viewOf({ digest: 'other' });
+const viewWithOtherConfig = viewOf({ digest: 'other' });
 const stands_back = { until: uptime + 30, reason: 'connection refused' };
-for (const { name, planned, expected, why } of [
+for (const { name, result, expected, why } of [
 	{
 		name: 'a value in KV does not parse',
-		planned: plan(worldOf({ kept: { unreadable: [{ key: 'hosts/n2', error: 'is empty' }] } })),
+		result: plan(worldOf({ kept: { unreadable: [{ key: 'hosts/n2', error: 'is empty' }] } })),
 		expected: '2 key-unreadable: consul kv get hostmonitor/hosts/n2',
 		why: { prefix: 'hostmonitor', key: 'hosts/n2', error: 'is empty' },
 	},
 	{
 		name: 'a network cannot be read',
-		planned: plan(worldOf({ unreadable: ['tenant'] })),
+		result: plan(worldOf({ unreadable: ['tenant'] })),
 		expected: '2 network-unreadable',
 		why: { network: 'tenant', error: 'no leader' },
 	},
 	{
 		name: 'recoveries are paused',
-		planned: plan(worldOf({ kept: { pauses: { deploy: wordOf(), old: wordOf(-60) } } })),
+		result: plan(worldOf({ kept: { pauses: { deploy: wordOf(), old: wordOf(-60) } } })),
 		expected: '1 paused: hostmonitor resume deploy',
 		why: { pause: 'deploy', said: wordOf() },
 	},
 	{
 		name: 'another controller has another configuration',
-		planned: plan(beside(worldOf(), { c2: other })),
+		result: plan(beside(worldOf(), { c2: viewWithOtherConfig })),
 		expected: '1 configuration-differs: hostmonitor validate',
 		why: { controller: 'c2' },
 	},
 	{
-		name: 'a recover that somebody wrote by hand has no end',
-		planned: plan(worldOf({ kept: { recover: { n1: wordOf() } } })),
+		name: 'a hand-written recover override never expires',
+		result: plan(worldOf({ kept: { recover: { n1: wordOf() } } })),
 		expected: '1 recover-ignored n1: consul kv delete hostmonitor/recover/n1',
 		why: { name: 'n1', key: 'hostmonitor/recover/n1' },
 	},
 	{
-		name: 'this controller stands back',
-		planned: later({}, 0, { ...planAfter(10, {}).view, stands_back }),
+		name: 'this controller yields to the others',
+		result: later({}, 0, { ...planAfter(10, {}).view, stands_back }),
 		expected: '1 stands-back',
 		why: { error: 'connection refused' },
 	},
 ] as const) {
-	test(`it is said if ${name}`, () => {
-		assert.deepEqual([said(planned), whys(planned)], [[expected], [why]]);
+	test(`there is a finding if ${name}`, () => {
+		assert.deepEqual([summaries(result), factsOf(result)], [[expected], [why]]);
 	});
 }
-test('two members that are one host are found', () => {
+test('two Consul members that are the same host are reported', () => {
 	const reads = readsOf(quiet);
 	const { storage: read } = reads;
 	assert.ok(read?.ok);
 	const given = { reads: { ...reads, storage: { ...read, twins: [['N1', 'n1']] } } };
-	assert.deepEqual(said(plan(worldOf(given))), ['1 twin-nodes']);
+	assert.deepEqual(summaries(plan(worldOf(given))), ['1 twin-nodes']);
 });
-test('a value of a later release holds a host, and no command is offered that would destroy it', () => {
-	const kept = { unreadable: [{ key: 'paused', error: 'version 2', isLater: true } as const] };
-	assert.deepEqual(said(planAfter(60, { ...dead, kept })), [
+test('a value of a later release holds a host, and no command that would delete it is suggested', () => {
+	const kv = { unreadable: [{ key: 'paused', error: 'version 2', isLater: true } as const] };
+	assert.deepEqual(summaries(planAfter(60, { ...dead, kept: kv })), [
 		'2 key-too-new',
 		'2 held-by-unreadable n1',
 	]);
 });
-test('the worst comes first', () => {
-	const kept = { unreadable: [{ key: 'x', error: 'is empty' }], pauses };
-	assert.deepEqual(levels(plan(worldOf({ ...but({ n1: 'up/down/up' }), kept }))), [2, 1, 1]);
+test('critical findings come before warnings', () => {
+	const kv = { unreadable: [{ key: 'x', error: 'is empty' }], pauses };
+	assert.deepEqual(levels(plan(worldOf({ ...but({ n1: 'up/down/up' }), kept: kv }))), [2, 1, 1]);
 });
 
-test('a handler counts the hosts that are due, and those that are held', () => {
-	assert.deepEqual(countDead(planAfter(30, both)), { due: 2, held: 2 });
+test('a handler counts the failed hosts and the held ones', () => {
+	const expected: FailureCounts = { due: 2, held: 2 };
+	assert.deepEqual(countDead(planAfter(30, twoDead)), expected);
 });
 
-test('the first controller that sees a death is not called outvoted before confirm is over', () => {
+test('the first controller to see a failure is not reported as outvoted before confirm is over', () => {
 	const given = { ...but({ n1: 'down/down/down' }), kept: { views: { c2: viewOf({}) } } };
 	const codesAfter = (seconds: number) =>
 		decideFindings(planAfter(seconds, given)).map(({ code }) => code);
 	assert.deepEqual([codesAfter(5), codesAfter(16)], [['to-be-reported'], ['held-by-outvoted']]);
 });
 
-test('a host whose power we have cut is critical during a pause, and not in its maintenance', () => {
+test('a fenced host is critical during a pause, but not during its maintenance', () => {
 	const incidents = { n1: fencedOf('n1', -100) };
-	const worst = (kept: Given['kept']) =>
-		decideFindings(planAfter(120, { ...dead, kept: { incidents, ...kept } }))[0]?.level;
-	assert.equal(worst({ pauses: { ann: wordOf() } }), 2);
-	assert.equal(worst({ maintenance: { n1: wordOf() } }), 1);
+	const worstLevel = (kv: Given['kept']) =>
+		decideFindings(planAfter(120, { ...dead, kept: { incidents, ...kv } }))[0]?.level;
+	assert.equal(worstLevel({ pauses: { ann: wordOf() } }), 2);
+	assert.equal(worstLevel({ maintenance: { n1: wordOf() } }), 1);
 });
 
-test('a host that speaks elsewhere, and whose kernel refuses a knock, wakes nobody for five minutes', () => {
+test('a host with an agent on another network that refuses a probe only warns for five minutes', () => {
 	const given = { ...but({ n1: 'up/up/down' }), probes: { 'n1/storage': 'refused' } } as const;
 	const after = (seconds: number) => decideFindings(planAfter(seconds, given)).map(brief);
 	assert.deepEqual([after(290), after(300)], [['1 agent-dead n1'], ['2 agent-dead n1']]);

@@ -1,3 +1,5 @@
+/** Tests which hosts count as protected, and the reasons given for the others. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { textForOthers } from '../../../handlers/lib/messages/findings.ts';
@@ -18,26 +20,26 @@ import {
 	wordOf,
 } from '../../fixtures/memory/world.ts';
 
-const well = viewOf({ hosts: quiet });
+const healthyView = viewOf({ hosts: quiet });
 const dead = but({ n1: 'down/down/down' });
-const other = { ...well, configuration: 'other' };
-const observing: View = { ...well, mode: 'observe' };
-const all = Object.keys(quiet);
-const blind = (network: string) => {
-	return { c2: { ...well, networks: { ...well.networks, [network]: 'no leader' } } };
+const other = { ...healthyView, configuration: 'other' };
+const observingView: View = { ...healthyView, mode: 'observe' };
+const allHosts = Object.keys(quiet);
+const peerWithUnreadable = (network: string) => {
+	return { c2: { ...healthyView, networks: { ...healthyView.networks, [network]: 'no leader' } } };
 };
 
-/** Hosts that are not protected, by reason. */
-function lacking(
+/** Returns the unprotected hosts, by reason. */
+function unprotectedHosts(
 	given: Given,
-	others: Readonly<Record<string, View>> = { c2: well, c3: well },
+	peerViews: Readonly<Record<string, View>> = { c2: healthyView, c3: healthyView },
 	faults: readonly Finding[] = [],
 ) {
-	const planned = planAfter(30, given, { c1: well, ...others });
-	const protection = decideProtection(planned, faults);
+	const plan = planAfter(30, given, { c1: healthyView, ...peerViews });
+	const protection = decideProtection(plan, faults);
 	const reasons: Record<string, string[]> = {};
-	for (const [host, lack] of protection) {
-		if (lack) reasons[lack.reason] = [...(reasons[lack.reason] ?? []), host];
+	for (const [host, unprotected] of protection) {
+		if (unprotected) reasons[unprotected.reason] = [...(reasons[unprotected.reason] ?? []), host];
 	}
 	return reasons;
 }
@@ -48,81 +50,88 @@ const cases: readonly (readonly [
 	expected: Record<string, readonly string[]>,
 	others?: Readonly<Record<string, View>>,
 ])[] = [
-	['all is well', {}, {}],
-	['one host is dead, and nobody else falls with it', dead, { dead: ['n1'] }, { c2: viewOf(dead) }],
+	['everything is healthy', {}, {}],
+	[
+		'one host has failed, which does not affect the others',
+		dead,
+		{ dead: ['n1'] },
+		{ c2: viewOf(dead) },
+	],
 	[
 		'a recovery is over, and the host is not back',
 		{ ...dead, kept: { incidents: { n1: notifiedOf('n1', -7200) } } },
 		{ dead: ['n1'] },
 	],
 	['a host left', but({ n1: 'left/left/left' }), { leaving: ['n1'] }],
-	['a living host is not seen on storage', but({ n1: 'up/up/absent' }), { unseen: ['n1'] }],
-	['a living host is not seen on management', but({ n1: 'absent/up/up' }), {}],
+	['a running host is not listed on storage', but({ n1: 'up/up/absent' }), { unseen: ['n1'] }],
+	['a running host is not listed on management', but({ n1: 'absent/up/up' }), {}],
 	[
 		'a host is in maintenance',
 		{ kept: { maintenance: { n1: wordOf() } } },
 		{ maintenance: ['n1'] },
 	],
-	['recoveries are paused', { kept: { pauses: { night: wordOf() } } }, { paused: all }],
-	['a host is in no segment', { masakari: masakariOf(all.slice(1)) }, { masakari: ['n1'] }],
+	['recoveries are paused', { kept: { pauses: { night: wordOf() } } }, { paused: allHosts }],
+	['a host is in no segment', { masakari: masakariOf(allHosts.slice(1)) }, { masakari: ['n1'] }],
 	['this controller cannot read storage', { unreadable: ['storage'] }, {}],
 	['this controller has another configuration than most', { digest: 'odd' }, {}],
 	[
-		'both others have other ones',
+		'both other controllers have different configurations',
 		{},
-		{ outvoted: all },
-		{ c2: other, c3: { ...well, configuration: 'x' } },
+		{ outvoted: allHosts },
+		{ c2: other, c3: { ...healthyView, configuration: 'x' } },
 	],
 	['this controller only observes', { settings: { mode: 'observe' } }, {}],
 	[
 		'all controllers only observe',
 		{ settings: { mode: 'observe' } },
-		{ mode: all },
-		{ c2: observing },
+		{ mode: allHosts },
+		{ c2: observingView },
 	],
-	['somebody keeps the lock', { kept: { lockedAt: now - 600_000 } }, { lock: all }],
+	['the lock is stuck', { kept: { lockedAt: now - 600_000 } }, { lock: allHosts }],
 	[
 		'no controller can read storage',
 		{ unreadable: ['storage'] },
-		{ networks: all },
-		blind('storage'),
+		{ networks: allHosts },
+		peerWithUnreadable('storage'),
 	],
-	['no controller can read tenant', { unreadable: ['tenant'] }, {}, blind('tenant')],
+	['no controller can read tenant', { unreadable: ['tenant'] }, {}, peerWithUnreadable('tenant')],
 ];
-for (const [what, given, expected, others] of cases) {
-	test(`protection: ${what}`, () => assert.deepEqual(lacking(given, others), expected));
+for (const [what, given, expected, peerViews] of cases) {
+	test(`protection: ${what}`, () => assert.deepEqual(unprotectedHosts(given, peerViews), expected));
 }
 
-test('protection: a host is not protected if no controller can ask its BMC', () => {
+test('protection: a host is unprotected if no controller can read its BMC', () => {
 	const faults = { n1: 'fence_ipmilan did not end within 10 s' };
-	const silent = { version: 1, faults } as const;
-	const bmcs = { c1: silent, c2: silent };
-	assert.deepEqual(lacking({ kept: { bmcs }, settings: { fencing } }), { bmc: ['n1'] });
-	assert.deepEqual(lacking({ kept: { bmcs } }), {});
+	const bmcTimeout = { version: 1, faults } as const;
+	const bmcs = { c1: bmcTimeout, c2: bmcTimeout };
+	assert.deepEqual(unprotectedHosts({ kept: { bmcs }, settings: { fencing } }), { bmc: ['n1'] });
+	assert.deepEqual(unprotectedHosts({ kept: { bmcs } }), {});
 	const other = { ...bmcs, c3: { version: 1, faults: {} } } as const;
-	assert.deepEqual(lacking({ kept: { bmcs: other }, settings: { fencing } }), {});
+	assert.deepEqual(unprotectedHosts({ kept: { bmcs: other }, settings: { fencing } }), {});
 });
 
-test('protection: nobody is protected while no controller lives', () => {
-	const planned = planAfter(0, {});
-	assert.equal(decideProtection(planned, []).get('n1')?.reason, 'controllers');
+test('protection: no host is protected while no controller is live', () => {
+	const plan = planAfter(0, {});
+	assert.equal(decideProtection(plan, []).get('n1')?.reason, 'controllers');
 });
 
-test('protection: one controller that can tell Masakari is enough', () => {
+test('protection: one controller that can notify Masakari is enough', () => {
 	const faults = [finding('clock-wrong', 2, { seconds: 95 })];
-	const wrong = faults.map(textForOthers);
-	const others = { c2: well, c3: well };
-	const of = (notifiers: Readonly<Record<string, readonly string[]>>) =>
-		lacking({ kept: { notifiers } }, others, faults);
-	assert.deepEqual(of({ c2: wrong, c3: wrong }), { notifiers: all });
-	assert.deepEqual(of({ c2: wrong }), {});
-	assert.deepEqual(of({ c1: wrong, c2: wrong, c9: wrong }), {});
-	assert.deepEqual(lacking({}, {}, faults), { notifiers: all });
+	const clockFaults = faults.map(textForOthers);
+	const peerViews = { c2: healthyView, c3: healthyView };
+	const withNotifierFaults = (notifiers: Readonly<Record<string, readonly string[]>>) =>
+		unprotectedHosts({ kept: { notifiers } }, peerViews, faults);
+	assert.deepEqual(withNotifierFaults({ c2: clockFaults, c3: clockFaults }), {
+		notifiers: allHosts,
+	});
+	assert.deepEqual(withNotifierFaults({ c2: clockFaults }), {});
+	assert.deepEqual(withNotifierFaults({ c1: clockFaults, c2: clockFaults, c9: clockFaults }), {});
+	assert.deepEqual(unprotectedHosts({}, {}, faults), { notifiers: allHosts });
 });
 
-test('protection: a controller that cannot ask Masakari does not answer for the others', () => {
+test("protection: one controller's failure to read Masakari does not count for the others", () => {
 	assert.deepEqual(
-		lacking({ masakari: { ok: false, error: '401' } }, undefined, [
+		unprotectedHosts({ masakari: { ok: false, error: '401' } }, undefined, [
 			finding('masakari-unreadable', 2, { error: '401' }),
 		]),
 		{},
