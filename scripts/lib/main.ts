@@ -1,4 +1,7 @@
-/** The operators' command line: finds the command, runs it, explains it. */
+/**
+ * The command line of `hostmonitor`: the table of subcommands, and the dispatcher that finds one in
+ * the arguments and runs it or prints its help.
+ */
 
 import { UsageError } from '../../handlers/lib/errors.ts';
 import { shellWord } from '../../handlers/lib/messages/text.ts';
@@ -6,8 +9,8 @@ import { type CommandResult, parseOptions, type Run } from '../../handlers/lib/r
 import manifest from '../../package.json' with { type: 'json' };
 import { type Call, type Command, userName } from './cli/command.ts';
 import { helpOf, overviewOf, usageOf } from './cli/help.ts';
-import { nearNames } from './cli/host-arguments.ts';
-import { onTrial, openOperator } from './cli/operator.ts';
+import { similarNames } from './cli/host-arguments.ts';
+import { openOperatorContext, withDryRunKv } from './cli/operator.ts';
 import { importCommand } from './configure/import.ts';
 import { protect } from './configure/protect.ts';
 import { validate } from './configure/validate-command.ts';
@@ -27,7 +30,7 @@ import { shuttingDown } from './operate/shutting-down.ts';
 import { status } from './operate/status.ts';
 import { rehearse } from './rehearse/rehearse.ts';
 
-/** What `hostmonitor --help` says. */
+/** Returns the output of `hostmonitor --help`. */
 export const generalHelp = (): string => overviewOf(commands);
 
 const wantsHelp = (argv: readonly string[]): boolean => {
@@ -35,8 +38,8 @@ const wantsHelp = (argv: readonly string[]): boolean => {
 	return argv.slice(0, end < 0 ? argv.length : end).some((arg) => arg === '--help' || arg === '-h');
 };
 
-/** What people type for a command of ours, because other tools call it so. */
-const otherWords: Readonly<Record<string, readonly string[]>> = {
+/** For each command, the names that other tools use for it. They only serve as suggestions. */
+const synonyms: Readonly<Record<string, readonly string[]>> = {
 	status: ['list', 'ls', 'state', 'health', 'hosts'],
 	explain: ['why', 'show', 'describe', 'info', 'history', 'log'],
 	recover: ['evacuate', 'failover', 'fence'],
@@ -48,80 +51,90 @@ const otherWords: Readonly<Record<string, readonly string[]>> = {
 	validate: ['check', 'verify', 'config', 'test'],
 };
 
-/** The commands that a word which is none may mean. They are named, and never run. */
-function commandsNear(word: string): string[] {
-	const typed = word.toLowerCase();
+/** Returns the commands that an unknown name may have meant. They are suggested, but never run. */
+function suggestCommands(unknownName: string): string[] {
+	const lowerCase = unknownName.toLowerCase();
 	const names = [...Object.keys(commands), 'help', 'version'];
-	const meant = names.filter(
-		(name) => otherWords[name]?.includes(typed) || (typed.length > 2 && name.startsWith(typed)),
+	const matches = names.filter(
+		(name) =>
+			synonyms[name]?.includes(lowerCase) || (lowerCase.length > 2 && name.startsWith(lowerCase)),
 	);
-	return meant.length > 0 ? meant : nearNames(typed, names);
+	return matches.length > 0 ? matches : similarNames(lowerCase, names);
 }
 
-/** The arguments that are neither options nor their values, each with its place. The commands' forms show which have a value. */
-function wordsIn(argv: readonly string[]) {
-	const forms = Object.values(taken)
+/**
+ * Returns the arguments that are neither options nor option values, each with its index. Which
+ * options take a value is derived from the usage lines of the commands.
+ */
+function positionalsIn(argv: readonly string[]) {
+	const usageLines = Object.values(acceptedCommands)
 		.flatMap(({ usage }) => usage)
 		.join('\n');
-	const valued = ['--config', ...(forms.match(/--[\w-]+(?= (?!HOST)["\w])/g) ?? [])];
+	const optionsWithValue = ['--config', ...(usageLines.match(/--[\w-]+(?= (?!HOST)["\w])/g) ?? [])];
 	return argv.flatMap((word, at) =>
-		word.startsWith('-') || valued.includes(argv[at - 1] ?? '') ? [] : [{ word, at }],
+		word.startsWith('-') || optionsWithValue.includes(argv[at - 1] ?? '') ? [] : [{ word, at }],
 	);
 }
 
-/** Where the command's name is; -1 if nowhere. Hosts may stand before it, but no word that looks like another command. */
-function splitAt(argv: readonly string[]): number {
-	const first = wordsIn(argv).find(
-		({ word }) => Object.hasOwn(taken, word) || commandsNear(word).length > 0,
+/**
+ * Returns the index of the command's name, or -1. Hosts may come before it, but no argument that
+ * resembles another command.
+ */
+function commandIndex(argv: readonly string[]): number {
+	const first = positionalsIn(argv).find(
+		({ word }) => Object.hasOwn(acceptedCommands, word) || suggestCommands(word).length > 0,
 	);
-	return first && Object.hasOwn(taken, first.word) ? first.at : -1;
+	return first && Object.hasOwn(acceptedCommands, first.word) ? first.at : -1;
 }
 
-function noCommand(word: string): UsageError {
-	const near = commandsNear(word);
-	const meant = near.length === 0 ? '' : `: did you mean ${near.join(' or ')}?`;
-	return new UsageError(`there is no command "${word}"${meant}`);
+function unknownCommandError(name: string): UsageError {
+	const suggestions = suggestCommands(name);
+	const hint = suggestions.length === 0 ? '' : `: did you mean ${suggestions.join(' or ')}?`;
+	return new UsageError(`there is no command "${name}"${hint}`);
 }
 
-/** What there is to say without a command: help, the version, or which command was meant. */
-function runAlone(argv: readonly string[]): CommandResult {
-	const [first, topic] = wordsIn(argv).map(({ word }) => word);
+/**
+ * Handles a call without a valid command: prints the help or the version, or throws a UsageError
+ * with suggestions.
+ */
+function runWithoutCommand(argv: readonly string[]): CommandResult {
+	const [first, topic] = positionalsIn(argv).map(({ word }) => word);
 	if (first === 'help' && topic !== undefined && !['help', 'version'].includes(topic)) {
-		const command = Object.hasOwn(taken, topic) && taken[topic];
-		if (!command) throw noCommand(topic);
+		const command = Object.hasOwn(acceptedCommands, topic) && acceptedCommands[topic];
+		if (!command) throw unknownCommandError(topic);
 		return { text: helpOf(topic, command) };
 	}
 	if (first === 'help' || wantsHelp(argv)) return { text: generalHelp() };
-	if (first !== undefined && first !== 'version') throw noCommand(first);
+	if (first !== undefined && first !== 'version') throw unknownCommandError(first);
 	const { values } = parseOptions(argv, { version: { type: 'boolean', short: 'V' } });
 	if (first === 'version' || values.version) return { text: manifest.version };
 	throw new UsageError('a command is missing');
 }
 
-/** Finds the command and runs it. A UsageError says how it is used. */
+/** Finds the command in the arguments and runs it. The usage is appended to any UsageError. */
 export async function dispatch(
 	run: Run,
-	open = openOperator,
-	tell: Call['tell'] = console.error,
+	open = openOperatorContext,
+	printToStderr: Call['tell'] = console.error,
 ): Promise<CommandResult> {
-	const at = splitAt(run.argv);
-	const name = run.argv[at] ?? '';
-	const argv = run.argv.toSpliced(at, at < 0 ? 0 : 1);
-	const command = taken[name];
+	const index = commandIndex(run.argv);
+	const name = run.argv[index] ?? '';
+	const argv = run.argv.toSpliced(index, index < 0 ? 0 : 1);
+	const command = acceptedCommands[name];
 	try {
-		if (command === undefined) return runAlone(argv);
+		if (command === undefined) return runWithoutCommand(argv);
 		if (wantsHelp(argv)) return { text: helpOf(name, command) };
-		const isDry = argv.includes('--dry-run');
-		const openIt: Call['open'] = async (one, values) => {
-			const operator = await open(one, values);
-			return isDry ? onTrial(operator) : operator;
+		const isDryRun = argv.includes('--dry-run');
+		const openForCommand: Call['open'] = async (commandRun, values) => {
+			const operator = await open(commandRun, values);
+			return isDryRun ? withDryRunKv(operator) : operator;
 		};
-		const result = await command.run({ ...run, argv, open: openIt, tell });
-		if (!isDry && !result.exit && !result.error && acting.includes(command)) {
-			const words = run.argv.map((arg) => (arg.startsWith('--') ? arg : shellWord(arg)));
-			run.log('info', `${userName(run.env)}: hostmonitor ${words.join(' ')}`);
+		const result = await command.run({ ...run, argv, open: openForCommand, tell: printToStderr });
+		if (!isDryRun && !result.exit && !result.error && auditedCommands.includes(command)) {
+			const quotedArguments = run.argv.map((arg) => (arg.startsWith('--') ? arg : shellWord(arg)));
+			run.log('info', `${userName(run.env)}: hostmonitor ${quotedArguments.join(' ')}`);
 		}
-		return isDry
+		return isDryRun
 			? { ...result, text: `Nothing was changed. It would say:\n${result.text}` }
 			: result;
 	} catch (error) {
@@ -131,10 +144,22 @@ export async function dispatch(
 	}
 }
 
-/** Commands that hold or release somebody: the journal keeps who typed them. */
-const acting = [recover, approve, returnHost, pause, resume, maintenance, forget, acknowledge];
+/**
+ * Commands that hold or release hosts. Each successful call is logged to the journal with the name
+ * of the user.
+ */
+const auditedCommands = [
+	recover,
+	approve,
+	returnHost,
+	pause,
+	resume,
+	maintenance,
+	forget,
+	acknowledge,
+];
 
-/** Every subcommand, in the order of the help; adding one is a file and a line here. */
+/** All subcommands, in the order of the help. A new one needs its own file and a line here. */
 export const commands: Readonly<Record<string, Command>> = {
 	status,
 	explain,
@@ -158,5 +183,8 @@ export const commands: Readonly<Record<string, Command>> = {
 	'shutting-down': shuttingDown,
 };
 
-/** The same, and the names of earlier releases: they work, and the help does not list them. */
-const taken: typeof commands = { ...commands, approve, simulate };
+/**
+ * All commands that can be run. Compat 0.1.0: `approve` and `simulate` still work, but the help
+ * does not list them.
+ */
+const acceptedCommands: typeof commands = { ...commands, approve, simulate };

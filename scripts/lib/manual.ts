@@ -1,16 +1,22 @@
-/** The manual page and bash's completion of `hostmonitor`: made from the command's own help, so that nothing is said twice. */
+/**
+ * Generates the man page and the bash completion of `hostmonitor` from the commands' help texts, so
+ * that each text is written only once.
+ */
 
 import manifest from '../../package.json' with { type: 'json' };
 import { helpOf } from './cli/help.ts';
 import { commands, generalHelp } from './main.ts';
 
-/** Text as it is, for troff: no line of it is a request, and no `-` becomes a hyphen. */
+/**
+ * Escapes text so that troff prints it unchanged: no line is taken for a request, and no `-`
+ * becomes a hyphen.
+ */
 function verbatim(text: string): string {
-	const safe = text.replaceAll('\\', '\\e').replaceAll('-', '\\-').replaceAll("'", '\\(aq');
-	return ['.nf', safe.replace(/^\./gm, '\\&.'), '.fi'].join('\n');
+	const escaped = text.replaceAll('\\', '\\e').replaceAll('-', '\\-').replaceAll("'", '\\(aq');
+	return ['.nf', escaped.replace(/^\./gm, '\\&.'), '.fi'].join('\n');
 }
 
-/** `hostmonitor.8`, for man. */
+/** Returns the man page `hostmonitor.8`. */
 export function manualPage(): string {
 	const { version, description } = manifest;
 	const sections = Object.entries(commands).map(
@@ -29,7 +35,10 @@ export function manualPage(): string {
 const optionsIn = (text: string): string =>
 	[...new Set(text.match(/(?<![\w-])--[a-z][a-z-]*/g))].sort().join(' ');
 
-/** What bash offers after `hostmonitor`: a command, then its options, else files. */
+/**
+ * Returns the bash completion script. It completes a command, then that command's options, and
+ * falls back to file names.
+ */
 export function bashCompletion(): string {
 	const names = Object.keys(commands);
 	const cases = Object.entries(commands).map(

@@ -1,32 +1,41 @@
-/** What is fetched or built once, into `.cache/`. */
+/** Keeps downloads and build results in `.cache/`, so that each is made only once. */
 
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 
-/** Where all of it is. */
+/** The absolute path of `.cache/`. */
 export const cache = resolve(import.meta.dirname, '../../../.cache');
 
-/** Makes a folder of the cache, unless it is there; one that was interrupted leaves nothing. */
-export async function cached(name: string, make: (work: string) => Promise<void>): Promise<string> {
+/**
+ * Returns the path of a cache folder, and calls `make` to fill it if it does not exist yet. The
+ * folder is built under a temporary name, so an interrupted run leaves no partial result.
+ */
+export async function cached(
+	name: string,
+	make: (workDirectory: string) => Promise<void>,
+): Promise<string> {
 	const folder = join(cache, name);
 	if (existsSync(folder)) return folder;
 	await mkdir(cache, { recursive: true });
-	const work = await mkdtemp(`${folder}-`);
+	const workDirectory = await mkdtemp(`${folder}-`);
 	try {
-		await make(work);
-		await rename(work, folder);
+		await make(workDirectory);
+		await rename(workDirectory, folder);
 	} finally {
-		await rm(work, { recursive: true, force: true });
+		await rm(workDirectory, { recursive: true, force: true });
 	}
 	return folder;
 }
 
-/** The Node that packages have inside. */
+/** The version of Node that is bundled in the packages. */
 const nodeVersion = '24.24.0';
 
-/** Node's binary in `bin/node`, as npm's registry has it: npm checks what it gets. */
+/**
+ * Downloads Node, and returns the folder that contains `bin/node`. It comes from the npm registry,
+ * because npm verifies the checksum of what it downloads.
+ */
 export function fetchNode(arch = process.arch === 'x64' ? 'amd64' : process.arch): Promise<string> {
 	const name = `node-linux-${arch === 'amd64' ? 'x64' : arch}`;
 	return cached(`${name}-${nodeVersion}`, async (cwd) => {

@@ -1,41 +1,47 @@
 /**
- * What `npm run build` makes each executable; the executable's own code is in a file beside it. V8 keeps what it has
- * compiled of that code, where systemd gives the agents a cache. Node's own compile cache saves half as much: it lacks
- * every function that is compiled when it is first called.
+ * The launcher that `npm run build` installs as each executable. It runs the real code, which is in
+ * `NAME.code.js` beside it, and saves V8's compiled code in the cache directory that systemd
+ * provides to the agents. Node's built-in compile cache saves only half as much time, because it
+ * omits functions that are compiled lazily, on their first call.
  */
 
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { Script } from 'node:vm';
 
-const file = __filename.replace(/\.js$/, '.code.js');
-const source = readFileSync(file);
-/** The code's last line. The cache begins with the hash of the code that it belongs to. */
+const codeFile = __filename.replace(/\.js$/, '.code.js');
+const source = readFileSync(codeFile);
+/**
+ * The last line of the code is its hash. A cache file starts with the hash of the code that it was
+ * compiled from.
+ */
 const hash = source.subarray(-64);
-const directory = process.env['CACHE_DIRECTORY'];
-const cache = directory && join(directory, `${basename(file)}.cache`);
+const cacheDirectory = process.env['CACHE_DIRECTORY'];
+const cacheFile = cacheDirectory && join(cacheDirectory, `${basename(codeFile)}.cache`);
 
 function readCompiled(path: string): Buffer | undefined {
 	try {
-		const kept = readFileSync(path);
-		return hash.equals(kept.subarray(0, hash.length)) ? kept.subarray(hash.length) : undefined;
+		const cacheContent = readFileSync(path);
+		return hash.equals(cacheContent.subarray(0, hash.length))
+			? cacheContent.subarray(hash.length)
+			: undefined;
 	} catch {
-		return undefined; // there is none yet
+		return undefined; // no cache file yet
 	}
 }
 
-const cachedData = cache ? readCompiled(cache) : undefined;
-// The build writes ASCII alone.
-const text = `(function (require, module, exports) {${source.toString('latin1')}\n})`;
-const script = new Script(text, { filename: file, ...(cachedData && { cachedData }) });
-if (cache && (!cachedData || script.cachedDataRejected)) {
-	// At the end, since functions are compiled when they are first called.
+const cachedData = cacheFile ? readCompiled(cacheFile) : undefined;
+// The build emits only ASCII, so it can be decoded as latin1.
+const wrappedSource = `(function (require, module, exports) {${source.toString('latin1')}\n})`;
+const script = new Script(wrappedSource, { filename: codeFile, ...(cachedData && { cachedData }) });
+if (cacheFile && (!cachedData || script.cachedDataRejected)) {
+	// Save the cache at exit, because functions are compiled on their first call.
 	process.once('exit', () => {
 		try {
-			const kept = Buffer.concat([hash, script.createCachedData()]);
-			// A damaged one would crash V8: it is on the disk before it has its name.
-			writeFileSync(`${cache}.${process.pid}`, kept, { flush: true });
-			renameSync(`${cache}.${process.pid}`, cache);
+			const cacheContent = Buffer.concat([hash, script.createCachedData()]);
+			// A damaged cache would crash V8, so flush it to disk before renaming it into place.
+			writeFileSync(`${cacheFile}.${process.pid}`, cacheContent, { flush: true });
+			renameSync(`${cacheFile}.${process.pid}`, cacheFile);
 		} catch {
 			// The next run tries again.
 		}

@@ -1,3 +1,8 @@
+/**
+ * An esbuild plugin that compiles the JSON schemas at build time, so that the bundles contain
+ * ready-made validators and no schema compiler.
+ */
+
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -8,7 +13,7 @@ import { registry } from '../../../handlers/lib/schema/compile.ts';
 
 const NAMESPACE = 'validator';
 
-/** Replaces `schema/compile.ts` by validators compiled now: a bundle holds no schema compiler. */
+/** Returns the plugin that replaces `schema/compile.ts` with precompiled validators. */
 export async function standaloneValidators(root: string): Promise<Plugin> {
 	const directory = join(root, 'handlers/lib/schema');
 	// Each schema registers itself when its module is loaded.
@@ -19,7 +24,7 @@ export async function standaloneValidators(root: string): Promise<Plugin> {
 		name: 'standalone-validators',
 		setup({ onLoad, onResolve }) {
 			onLoad({ filter: /\/handlers\/lib\/schema\/compile\.ts$/ }, () => ({
-				contents: finder([...registry.keys()]),
+				contents: replacementModuleCode([...registry.keys()]),
 				loader: 'js',
 				resolveDir: directory,
 			}));
@@ -28,7 +33,8 @@ export async function standaloneValidators(root: string): Promise<Plugin> {
 				namespace: NAMESPACE,
 			}));
 			onLoad({ filter: /.*/, namespace: NAMESPACE }, async ({ path }) => ({
-				// Validators are the largest part of each bundle, and no trace needs their generated names.
+				// Minified, because validators are the largest part of each bundle, and stack traces do not
+				// need their generated names.
 				contents: (await transform(validatorCode(path), { minify: true })).code,
 				loader: 'js',
 				resolveDir: root,
@@ -37,8 +43,9 @@ export async function standaloneValidators(root: string): Promise<Plugin> {
 	};
 }
 
-// The same exports as compile.ts. A validator is evaluated when it is first used: most runs need few of them.
-function finder(names: readonly string[]): string {
+// Returns the source of a module with the same exports as compile.ts. It loads each validator on
+// first use, because most runs need only a few.
+function replacementModuleCode(names: readonly string[]): string {
 	const cases = names.map((name) => {
 		const text = JSON.stringify(name);
 		return `${text}: () => require(${JSON.stringify(`validator:${name}`)}),`;

@@ -1,4 +1,4 @@
-/** What a command is, and how arguments are read that several have. */
+/** The interface of a subcommand, and the parsing of arguments that several commands share. */
 
 import { hostname, userInfo } from 'node:os';
 import { UsageError } from '../../../handlers/lib/errors.ts';
@@ -15,58 +15,58 @@ import {
 } from '../../../handlers/lib/schema/parts.ts';
 import type { Operator } from './operator.ts';
 
-/** One subcommand; its name is its key in the table. */
+/** One subcommand. Its name is its key in the table in `main.ts`. */
 export interface Command {
-	/** What comes after its name, as its help shows it; one line for each form. */
+	/** The arguments after the command's name, as the help shows them. One line for each form. */
 	readonly usage: readonly string[];
-	/** One line for the list of all. */
+	/** One line for the list of commands. */
 	readonly summary: string;
-	/** What an operator has to know before running it. */
+	/** The text of `--help`: what an operator needs to know before running the command. */
 	readonly help: string;
 	run(call: Call): Promise<CommandResult>;
 }
 
-/** How a command was called. */
+/** One invocation of a command: its arguments, its environment and its I/O. */
 export interface Call extends Run {
-	/** Says a line at once, on stderr. */
+	/** Prints a line to stderr immediately, before the command has finished. */
 	readonly tell: (line: string) => void;
-	/** Opens what the command reads and changes; in a dry run nothing is changed by it. */
+	/** Opens the clients that the command uses. In a dry run, their KV writes stay in memory. */
 	readonly open: (run: Run, values: { readonly config?: string | undefined }) => Promise<Operator>;
 }
 
-/** The only argument, or a UsageError. */
-export function onlyOne(positionals: readonly string[], what: string): string {
+/** Returns the only positional argument. Throws a UsageError if there is none, or more than one. */
+export function requireOneArgument(positionals: readonly string[], argumentName: string): string {
 	const [first, second] = positionals;
-	if (!first) throw new UsageError(`${what} is missing`);
-	if (second !== undefined) throw new UsageError(`one ${what}, not also "${second}"`);
+	if (!first) throw new UsageError(`${argumentName} is missing`);
+	if (second !== undefined) throw new UsageError(`one ${argumentName}, not also "${second}"`);
 	return first;
 }
 
-/** At least one host, or a UsageError. */
-export function atLeastOne(hosts: readonly string[]): readonly string[] {
+/** Returns the hosts. Throws a UsageError if there is none, or one is empty. */
+export function requireHosts(hosts: readonly string[]): readonly string[] {
 	if (hosts.length === 0 || hosts.includes('')) throw new UsageError('HOST is missing');
 	return hosts;
 }
 
-/** A UsageError where there are arguments that the command does not take. */
-export function none(positionals: readonly string[], instead = ''): void {
+/** Throws a UsageError if there is any positional argument. `hint` is appended to the message. */
+export function none(positionals: readonly string[], hint = ''): void {
 	const [first] = positionals;
 	if (first !== undefined)
-		throw new UsageError(`unexpected argument "${first}"${instead && `: ${instead}`}`);
+		throw new UsageError(`unexpected argument "${first}"${hint && `: ${hint}`}`);
 }
 
-/** The person behind sudo, or the user. */
+/** Returns the name of the user who called sudo, or else of the current user. */
 export function userName(env: Run['env']): string {
 	if (env['SUDO_USER']) return env['SUDO_USER'];
 	try {
 		return userInfo().username;
 	} catch {
-		return `uid ${process.getuid?.()}`; // a user without an entry
+		return `uid ${process.getuid?.()}`; // the user has no passwd entry
 	}
 }
 
-/** A reason that may be left out. */
-export function parseComment(reason = ''): string {
+/** Validates the value of an optional `--reason`. Returns '' if there is none. */
+export function parseOptionalReason(reason = ''): string {
 	const text = reason.trim();
 	if (/\p{Cc}/u.test(text)) {
 		throw new UsageError('--reason has more than one line, or control codes');
@@ -75,78 +75,100 @@ export function parseComment(reason = ''): string {
 	throw new UsageError(`--reason is longer than ${maxText} characters`);
 }
 
-/** The same arguments, with `--for 2 hours` and `--for 1h 30m` in one each: their last word is no host. */
-function withWholeDuration(argv: readonly string[]): readonly string[] {
-	const option = argv.findIndex((arg) => /^--for(=|$)/.test(arg));
-	if (option < 0) return argv;
-	const at = argv[option] === '--for' ? option + 1 : option;
+/**
+ * Joins an unquoted duration, such as `--for 2 hours` or `--for 1h 30m`, into one argument.
+ * Otherwise its last part would be taken for a host.
+ */
+function joinDurationArguments(argv: readonly string[]): readonly string[] {
+	const optionIndex = argv.findIndex((arg) => /^--for(=|$)/.test(arg));
+	if (optionIndex < 0) return argv;
+	const valueIndex = argv[optionIndex] === '--for' ? optionIndex + 1 : optionIndex;
 	for (let length = 6; length > 1; length--) {
-		const whole = argv.slice(at, at + length).join(' ');
-		if (parseDuration(whole.replace(/^--for=/, '')) !== undefined)
-			return argv.toSpliced(at, length, whole);
+		const joined = argv.slice(valueIndex, valueIndex + length).join(' ');
+		if (parseDuration(joined.replace(/^--for=/, '')) !== undefined)
+			return argv.toSpliced(valueIndex, length, joined);
 	}
 	return argv;
 }
 
 /**
- * The options and words of a command that takes a reason. One without quotes ends with its first word, and the others
- * would be taken for hosts that nobody meant. So hosts stand before `--reason`, or all of them after it.
+ * Parses the arguments of a command that takes `--reason`. An unquoted reason ends after its first
+ * word, and the rest would be taken for hosts. So the hosts must be either all before `--reason`,
+ * or all after it.
  */
-export function parseReasoned<const T extends Parameters<typeof parseOptions>[1]>(
+export function parseOptionsWithReason<const T extends Parameters<typeof parseOptions>[1]>(
 	argv: readonly string[],
 	options: T,
 	{ takesHosts = true } = {},
 ) {
-	const parsed = parseOptions(withWholeDuration(argv), { ...options, reason: { type: 'string' } });
+	const parsed = parseOptions(joinDurationArguments(argv), {
+		...options,
+		reason: { type: 'string' },
+	});
 	const { tokens } = parsed;
-	const said = tokens.find((token) => token.kind === 'option' && token.name === 'reason');
-	const words = tokens.filter((token) => token.kind === 'positional');
-	const after = words.filter(({ index }) => said && index > said.index);
-	if (said?.kind !== 'option' || after.length === 0) return parsed;
-	if (takesHosts && after.length === words.length) return parsed;
-	const whole = [said.value, ...after.map(({ value }) => value)].join(' ');
-	throw new UsageError(`put the reason in quotes, after all hosts: --reason ${shellWord(whole)}`);
+	const reasonToken = tokens.find((token) => token.kind === 'option' && token.name === 'reason');
+	const positionals = tokens.filter((token) => token.kind === 'positional');
+	const afterReason = positionals.filter(({ index }) => reasonToken && index > reasonToken.index);
+	if (reasonToken?.kind !== 'option' || afterReason.length === 0) return parsed;
+	if (takesHosts && afterReason.length === positionals.length) return parsed;
+	const wholeReason = [reasonToken.value, ...afterReason.map(({ value }) => value)].join(' ');
+	throw new UsageError(
+		`put the reason in quotes, after all hosts: --reason ${shellWord(wholeReason)}`,
+	);
 }
 
 /**
- * Names the hosts before anything is done to them, unless they were typed just so, and before the reason. After a reason of
- * one word, a host may be the rest of that reason.
+ * Prints the resolved hosts before the command acts on them, unless each was typed exactly so. A
+ * host that follows a one-word reason is printed too, because it may be the rest of an unquoted
+ * reason.
  */
-export function nameHosts(hosts: readonly string[], why: string, { argv, tell }: Call): void {
-	const reasonAt = why.includes(' ') ? -1 : argv.findIndex((arg) => arg.startsWith('--reason'));
-	const sure = (reasonAt < 0 ? argv : argv.slice(0, reasonAt)).map(hostOf);
-	if (hosts.every((host) => sure.includes(host))) return;
-	tell(`Hosts: ${hosts.join(', ')}.${why && ` Reason: "${why}".`}`);
+export function printResolvedHosts(
+	hosts: readonly string[],
+	reason: string,
+	{ argv, tell: printToStderr }: Call,
+): void {
+	const reasonIndex = reason.includes(' ')
+		? -1
+		: argv.findIndex((arg) => arg.startsWith('--reason'));
+	const typedHosts = (reasonIndex < 0 ? argv : argv.slice(0, reasonIndex)).map(hostOf);
+	if (hosts.every((host) => typedHosts.includes(host))) return;
+	printToStderr(`Hosts: ${hosts.join(', ')}.${reason && ` Reason: "${reason}".`}`);
 }
 
-/** The reason that somebody else reads at night. One that is missing or empty is a UsageError. */
+/**
+ * Validates the value of a required `--reason`, which is shown to whoever is on call. Throws a
+ * UsageError if it is missing or empty.
+ */
 export function parseReason(reason: string | undefined): string {
-	const text = parseComment(reason);
+	const text = parseOptionalReason(reason);
 	if (text === '') throw new UsageError('--reason "TEXT" is missing: say why, somebody will ask');
 	return text;
 }
 
-const lifetime: Bounds = ['1s', '8760h'];
+const durationBounds: Bounds = ['1s', '8760h'];
 
-/** How long something holds, ms. Undefined: until it is taken back. */
-export function parseFor(duration: string | undefined): number | undefined {
+/**
+ * Parses the value of `--for` into milliseconds. Undefined means that the override lasts until it
+ * is cleared.
+ */
+export function parseDurationOption(duration: string | undefined): number | undefined {
 	if (duration === undefined) return undefined;
 	const ms = parseDuration(duration);
-	if (ms !== undefined && within(ms, lifetime)) return ms;
+	if (ms !== undefined && within(ms, durationBounds)) return ms;
 	const [, number] = /^([\d.]+) ?M?$/.exec(duration) ?? [];
 	if (number)
 		throw new UsageError(`--for ${duration}: say its unit, as in ${number}m or ${number}h`);
-	throw new UsageError(`--for ${duration}: expected ${expectedDuration(lifetime)}`);
+	throw new UsageError(`--for ${duration}: expected ${expectedDuration(durationBounds)}`);
 }
 
-/** What an operator says now: who, why, and until when. */
-export function say(
+/** Returns an override that starts now: who set it, why, and until when. */
+export function createOverride(
 	{ clock }: Pick<Operator, 'clock'>,
 	env: Run['env'],
 	why: string,
-	forMs?: number,
+	durationMs?: number,
 ): Override {
 	const at = clock.now();
 	const who = `${userName(env)}@${hostname()}`.slice(0, maxName);
-	return { who, why, at, ...(forMs !== undefined && { until: at + forMs }) };
+	return { who, why, at, ...(durationMs !== undefined && { until: at + durationMs }) };
 }

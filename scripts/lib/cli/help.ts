@@ -1,51 +1,60 @@
-/** The help, as it fits a terminal. */
+/** Formats the help texts for a terminal of 80 columns. */
 
 import type { Command } from './command.ts';
 
 const columns = 80;
 
-/** Fills lines with words. The first line begins with `head`, and the others are indented as far. */
-function fill(head: string, words: readonly string[]): string {
-	const lines = [head];
+/**
+ * Wraps words into lines. The first line starts with `prefix`, and the others are indented by its
+ * length.
+ */
+function wrapWords(prefix: string, words: readonly string[]): string {
+	const lines = [prefix];
 	for (const word of words) {
 		const line = lines.pop() ?? '';
-		if (line.length === head.length) lines.push(line + word);
+		if (line.length === prefix.length) lines.push(line + word);
 		else if (line.length + word.length < columns) lines.push(`${line} ${word}`);
-		else lines.push(line, ' '.repeat(head.length) + word);
+		else lines.push(line, ' '.repeat(prefix.length) + word);
 	}
 	return lines.join('\n').trimEnd();
 }
 
-/** Breaks paragraphs and the rows of lists anew. Any other indented line is a command to copy, and stays whole. */
+/**
+ * Rewraps paragraphs and two-column lists. Any other indented line is a command to copy, and is
+ * left unchanged.
+ */
 function reflow(text: string): string {
 	const joined = text.replace(/(?<=^\S.*)\n(?=\S)|(?<!\\)\n {4,}/gm, ' ');
 	const paragraphs = joined.split('\n\n').map((paragraph) => {
-		const heads = paragraph.match(/^ {2}\S.*? {2}/gm) ?? [];
-		const width = Math.max(0, ...heads.map(({ length }) => length));
+		const firstColumns = paragraph.match(/^ {2}\S.*? {2}/gm) ?? [];
+		const width = Math.max(0, ...firstColumns.map(({ length }) => length));
 		return paragraph.replace(
 			/^(?:( {2}\S.*?) {2,})?(\S.*)$/gm,
-			(_, head: string | undefined, rest: string) =>
-				fill(head?.padEnd(width) ?? '', rest.split(' ')),
+			(_, firstColumn: string | undefined, rest: string) =>
+				wrapWords(firstColumn?.padEnd(width) ?? '', rest.split(' ')),
 		);
 	});
 	return paragraphs.join('\n\n');
 }
 
-/** The forms of a command. No line ends within brackets, or between an option and its value. */
+/**
+ * Returns the usage lines of a command. A line is never broken inside brackets, or between an
+ * option and its value.
+ */
 export function usageOf(name: string, { usage }: Command): string {
-	const parts = /\[(?:[^[\]]|\[.*?\])*\]\S*|--\S+ [^-[]\S*|\S+/g;
+	const unbreakableParts = /\[(?:[^[\]]|\[.*?\])*\]\S*|--\S+ [^-[]\S*|\S+/g;
 	return usage
-		.map((form) => fill(`usage: hostmonitor ${name} `, form.match(parts) ?? []))
+		.map((form) => wrapWords(`usage: hostmonitor ${name} `, form.match(unbreakableParts) ?? []))
 		.join('\n');
 }
 
-/** What `hostmonitor COMMAND --help` says. */
+/** Returns the output of `hostmonitor COMMAND --help`. */
 export function helpOf(name: string, command: Command): string {
 	const common = 'Also --config FILE (or HOSTMONITOR_CONFIG) and --help.';
 	return [usageOf(name, command), reflow(command.help), common].join('\n\n');
 }
 
-/** What `hostmonitor --help` says of these commands. */
+/** Returns the output of `hostmonitor --help` for these commands. */
 export function overviewOf(commands: Readonly<Record<string, Command>>): string {
 	const list = Object.entries(commands).map(([name, { summary }]) => `  ${name}  ${summary}`);
 	const lines = [

@@ -1,4 +1,4 @@
-/** The hosts that an operator can mean. */
+/** Resolves the HOST arguments of a command (names, lists, ranges and patterns) to known hosts. */
 
 import {
 	expandRanges,
@@ -17,116 +17,131 @@ import { hostOf, isNotifiable } from '../../../handlers/lib/model/names.ts';
 import type { Stored, World } from '../../../handlers/lib/model/world.ts';
 import { quote } from '../../../handlers/lib/schema/validate.ts';
 
-/** Every host that KV names. */
+/** Returns every host that appears anywhere in KV. */
 export function hostsInKv(stored: Stored): ReadonlySet<string> {
 	const { snapshots, incidents, views, maintenance, recover } = stored;
-	const listed = Object.values(snapshots).flatMap(({ value }) => [
+	const inSnapshots = Object.values(snapshots).flatMap(({ value }) => [
 		...states.flatMap((state) => Object.keys(value[state])),
 		...value.maintenance,
 	]);
-	const fallen = Object.values(views).flatMap(({ value }) => Object.keys(value.hosts));
-	const spoken = [incidents, maintenance, recover].flatMap((words) => Object.keys(words));
-	return new Set([...listed, ...fallen, ...spoken]);
+	const inViews = Object.values(views).flatMap(({ value }) => Object.keys(value.hosts));
+	const withOwnKey = [incidents, maintenance, recover].flatMap((byHost) => Object.keys(byHost));
+	return new Set([...inSnapshots, ...inViews, ...withOwnKey]);
 }
 
 /**
- * The same, and hosts that only Masakari knows. A name that only an operator's word has, such as `maintenance --force`, must
- * not hide the host that it is short for. A node that is not monitored must not be taken for its namesake that is.
+ * Returns the hosts that a HOST argument can refer to: those in KV, and those that are only in
+ * Masakari. There are two corrections:
+ *
+ * - A name that only an override has (`maintenance --force`) is left out if it is short for another
+ *   host, which it would hide.
+ * - An unmonitored node is included if its name matches a monitored host, so that it is not taken
+ *   for that host.
  */
-export function hostsIn({
+export function knownHosts({
 	stored,
 	masakari,
 	reads = {},
 }: Pick<World, 'stored' | 'masakari'> & Partial<World>) {
 	const search = searchIn(hostsOfConsul({ stored, reads: {} }));
-	const own = [...hostsInKv(stored)].filter((name) => search(name).every((host) => host === name));
+	const kvHosts = [...hostsInKv(stored)].filter((name) =>
+		search(name).every((host) => host === name),
+	);
 	const namesakes = [...hostsOfConsul({ stored, reads })].filter((name) => search(name).length > 0);
-	return new Set([...own, ...namesakes, ...(masakari?.ok ? masakari.hosts.keys() : [])]);
+	return new Set([...kvHosts, ...namesakes, ...(masakari?.ok ? masakari.hosts.keys() : [])]);
 }
 
-/** How many letters have to change, come or go. */
-function distance(a: string, b: string): number {
+/** Returns the Levenshtein distance: how many letters must be replaced, inserted or deleted. */
+function editDistance(a: string, b: string): number {
 	let row = Array.from({ length: b.length + 1 }, (_, i) => i);
 	for (const [i, letter] of [...a].entries()) {
 		const next = [i + 1];
 		for (let j = 0; j < b.length; j++) {
-			const changed = (row[j] ?? 0) + (b[j] === letter ? 0 : 1);
-			next.push(Math.min(changed, (row[j + 1] ?? 0) + 1, (next[j] ?? 0) + 1));
+			const substitutionCost = (row[j] ?? 0) + (b[j] === letter ? 0 : 1);
+			next.push(Math.min(substitutionCost, (row[j + 1] ?? 0) + 1, (next[j] ?? 0) + 1));
 		}
 		row = next;
 	}
 	return row[b.length] ?? 0;
 }
 
-/** At most five known names that may have been meant, the nearest first. */
-export function nearNames(word: string, known: Iterable<string>): string[] {
-	const near = [...known].flatMap((name) => {
-		const far = distance(shortOf(word), shortOf(name));
-		return far <= 2 ? [{ name, far }] : [];
+/** Returns up to five known names that resemble `name`, the most similar first. */
+export function similarNames(typedName: string, known: Iterable<string>): string[] {
+	const candidates = [...known].flatMap((name) => {
+		const distance = editDistance(shortOf(typedName), shortOf(name));
+		return distance <= 2 ? [{ name, far: distance }] : [];
 	});
-	near.sort((a, b) => a.far - b.far || (a.name < b.name ? -1 : 1));
-	return near.slice(0, 5).map(({ name }) => name);
+	candidates.sort((a, b) => a.far - b.far || (a.name < b.name ? -1 : 1));
+	return candidates.slice(0, 5).map(({ name }) => name);
 }
 
-/** The names in these words, with lists and ranges unfolded. */
-function namesIn(words: readonly string[], known?: ReadonlySet<string>): string[] {
-	const names = words.flatMap((word) => {
-		const unfolded = known?.has(hostOf(word)) ? [word] : expandRanges(word);
-		if (unfolded) return unfolded;
-		throw new UsageError(`${quote(word)} stands for more than ${maxExpandedNames} hosts`);
+/** Returns the names in these arguments, with lists and ranges expanded. */
+function expandArguments(args: readonly string[], known?: ReadonlySet<string>): string[] {
+	const names = args.flatMap((arg) => {
+		const expanded = known?.has(hostOf(arg)) ? [arg] : expandRanges(arg);
+		if (expanded) return expanded;
+		throw new UsageError(`${quote(arg)} stands for more than ${maxExpandedNames} hosts`);
 	});
 	if (names.length === 0) throw new UsageError('HOST is missing');
 	return names;
 }
 
-/** A name that a host is about to get, as it was typed. No list of hosts can tell whether it is right, so its form has to. */
+/**
+ * Validates the name of a new host, and keeps its case. It cannot be looked up in any list yet, so
+ * only its syntax is checked.
+ */
 function parseNewName(name: string): string {
 	if (isNotifiable(name)) return withoutDot(name);
-	const why = name.includes('@') ? 'leave out the user' : 'expected only letters, digits and . _ -';
-	throw new UsageError(`${quote(name)} is no name of a host: ${why}`);
+	const hint = name.includes('@')
+		? 'leave out the user'
+		: 'expected only letters, digits and . _ -';
+	throw new UsageError(`${quote(name)} is no name of a host: ${hint}`);
 }
 
-/** The same for all names in these words, each once. */
-export const parseNewNames = (words: readonly string[]): string[] => [
-	...new Set(namesIn(words).map(parseNewName)),
+/** Expands the arguments and validates each name as that of a new host. Removes duplicates. */
+export const parseNewNames = (args: readonly string[]): string[] => [
+	...new Set(expandArguments(args).map(parseNewName)),
 ];
 
-function unknownError(name: string, known: ReadonlySet<string>): InputError {
+function unknownHostError(name: string, known: ReadonlySet<string>): InputError {
 	if (isPattern(name)) return new InputError(`${name} matches no host`);
 	if (/[[\]{}]/.test(name)) return new InputError(`${name} is no range such as n[1:4] or n{a,b}`);
-	const near = nearNames(hostOf(name), known);
-	const meant = near.length === 0 ? '' : `: did you mean ${near.join(', ')}?`;
-	return new InputError(`nobody knows a host ${hostOf(name)}${meant}`);
+	const similar = similarNames(hostOf(name), known);
+	const hint = similar.length === 0 ? '' : `: did you mean ${similar.join(', ')}?`;
+	return new InputError(`nobody knows a host ${hostOf(name)}${hint}`);
 }
 
 /**
- * The hosts that these names, lists, ranges and patterns mean, as keys have them, each once and sorted. A name that fits
- * several hosts is an InputError with them. So is one that fits none, unless it `mayBeNew`.
+ * Resolves names, lists, ranges and patterns to hosts, spelled as in KV keys, sorted and without
+ * duplicates. Throws an InputError if a name matches several hosts, or if it matches none and
+ * `mayBeNew` is false.
  */
 export function findHosts(
-	words: readonly string[],
+	args: readonly string[],
 	known: ReadonlySet<string>,
 	{ mayBeNew = false } = {},
 ): string[] {
-	const found = matchesOf(namesIn(words, known), known).flatMap(({ name, hosts, isAmbiguous }) => {
-		if (isAmbiguous)
-			throw new InputError(`${name} fits several hosts, say which: ${firstNames(hosts)}`);
-		const [first = name] = hosts;
-		if (mayBeNew && withoutDot(hostOf(name)).startsWith(`${first}.`)) {
-			throw new InputError(
-				`${name} may be a new host, or ${first}: if that is meant, say ${first}`,
-			);
-		}
-		if (hosts.length > 0) return hosts;
-		if (mayBeNew && !isPattern(name)) return [hostOf(parseNewName(name))];
-		throw unknownError(name, known);
-	});
+	const found = matchesOf(expandArguments(args, known), known).flatMap(
+		({ name, hosts, isAmbiguous }) => {
+			if (isAmbiguous)
+				throw new InputError(`${name} fits several hosts, say which: ${firstNames(hosts)}`);
+			const [first = name] = hosts;
+			if (mayBeNew && withoutDot(hostOf(name)).startsWith(`${first}.`)) {
+				throw new InputError(
+					`${name} may be a new host, or ${first}: if that is meant, say ${first}`,
+				);
+			}
+			if (hosts.length > 0) return hosts;
+			if (mayBeNew && !isPattern(name)) return [hostOf(parseNewName(name))];
+			throw unknownHostError(name, known);
+		},
+	);
 	return [...new Set(found)].sort();
 }
 
-/** The one host that a word means. */
-export function findHost(word: string, known: ReadonlySet<string>): string {
-	const [host = '', ...more] = findHosts([word], known);
+/** Resolves an argument that must refer to exactly one host. */
+export function findHost(arg: string, known: ReadonlySet<string>): string {
+	const [host = '', ...more] = findHosts([arg], known);
 	if (more.length === 0) return host;
-	throw new InputError(`one HOST at a time, and ${word} is ${firstNames([host, ...more])}`);
+	throw new InputError(`one HOST at a time, and ${arg} is ${firstNames([host, ...more])}`);
 }

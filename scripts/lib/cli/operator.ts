@@ -1,4 +1,7 @@
-/** An operator at work: reads what the controllers read, tries changes out, and makes them. */
+/**
+ * The context of an operator's command: the same clients as a controller uses, helpers that change
+ * KV, and a dry-run mode in which the changes stay in memory.
+ */
 
 import { type Context, openContext } from '../../../handlers/lib/context.ts';
 import { InputError, LaterReleaseError, ValueError } from '../../../handlers/lib/errors.ts';
@@ -12,22 +15,28 @@ import { type KvEntry, textOf } from '../../../handlers/lib/schema/answers/consu
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import type { ParseStored } from '../../../handlers/lib/schema/parse.ts';
 import { readKey, replaceMalformed, updateKey } from '../../../handlers/lib/store.ts';
-import { openSurvey, type Survey } from './survey.ts';
+import { type Diagnostics, openDiagnostics } from './survey.ts';
 
-/** What a command touches, and where KV begins for people who look at it themselves. */
+/** The clients that a command uses. `config.kvPrefix` lets messages show the full path of a key. */
 export type Operator = Context & {
 	readonly config: Pick<Config, 'kvPrefix' | 'vmDisks'>;
-	/** Whose answer in `right-to-notify` is ours; null if that cannot be told. */
+	/**
+	 * Identifies this controller's credentials among the answers in the KV key `right-to-notify`.
+	 * Null if they cannot be loaded.
+	 */
 	readonly requester: string | null;
-	/** Absent where the cloud is only played. */
-	readonly survey?: Survey;
+	/** Absent in simulations and in-memory tests. */
+	readonly diagnostics?: Diagnostics;
 };
 
-/** Nothing is sent and nobody is fenced by a command. */
+/** A command never notifies Masakari and never fences a host, so it gets no time for either. */
 const limits = { lastPostSeconds: 0, fenceSeconds: 0, masakariMs: 10_000 };
 
-/** Credentials that cannot be used are told where Masakari is asked. */
-function digestOf(config: Config, { env, signal }: Run): string | null {
+/**
+ * Returns the digest of the credentials, or null if they are unusable. That error is reported
+ * later, when Masakari is queried.
+ */
+function requesterDigest(config: Config, { env, signal }: Run): string | null {
 	try {
 		return requesterOf(config, env, signal).digest;
 	} catch {
@@ -35,37 +44,40 @@ function digestOf(config: Config, { env, signal }: Run): string | null {
 	}
 }
 
-/** The hub's KV, the networks and Masakari, as a check on this controller has them. */
-export async function openOperator(
+/** Opens the hub's KV, the networks and Masakari in the same way as a check on this controller. */
+export async function openOperatorContext(
 	run: Run,
 	values: { readonly config?: string | undefined },
 ): Promise<Operator> {
 	const context = await openContext(run, limits, values);
-	const survey = openSurvey(context.config, context.agentOf(context.settings.hub), run);
-	return { ...context, survey, requester: digestOf(context.config, run) };
+	const diagnostics = openDiagnostics(context.config, context.agentOf(context.settings.hub), run);
+	return { ...context, diagnostics, requester: requesterDigest(context.config, run) };
 }
 
-/** What is wrong with Masakari, the right to notify included. */
-export function findMasakari(
+/** Returns the findings about Masakari, including a missing permission to notify. */
+export function masakariFindings(
 	world: Awaited<ReturnType<typeof observeAll>>,
 	{ requester }: Operator,
 ): Finding[] {
-	const right = world.stored.notifyPermissions?.value.answers[requester ?? ''] ?? null;
-	return decideMasakariFindings(world, world.masakari, right);
+	const permission = world.stored.notifyPermissions?.value.answers[requester ?? ''] ?? null;
+	return decideMasakariFindings(world, world.masakari, permission);
 }
 
-/** Changes a value in KV. One that does not parse is not touched, and the operator is told how to see and remove it. */
-export async function change<T>(
+/**
+ * Updates a KV value. A value that does not parse is left untouched, and the error shows how to
+ * view and delete it.
+ */
+export async function updateValue<T>(
 	{ kv, config }: Operator,
-	spelled: string,
+	requestedKey: string,
 	parse: ParseStored<T>,
-	next: (before: T | null) => T | null,
+	next: (current: T | null) => T | null,
 ): Promise<T | null> {
 	try {
-		return await updateKey(kv, spelled, parse, next);
+		return await updateKey(kv, requestedKey, parse, next);
 	} catch (error) {
 		if (!isMalformed(error)) throw error;
-		const key = await readKey(kv, spelled);
+		const key = await readKey(kv, requestedKey);
 		if (!(error instanceof ValueError) || error.key !== key) throw error;
 		const path = `${config.kvPrefix}/${key}`;
 		throw new InputError(
@@ -76,22 +88,25 @@ export async function change<T>(
 	}
 }
 
-/** What a later release wrote is not malformed: nobody replaces it, and nobody is told to delete it. */
+/**
+ * True if a value does not parse. A value from a later release does not count: it must not be
+ * replaced, and the operator must not be advised to delete it.
+ */
 const isMalformed = (error: unknown): error is InputError =>
 	error instanceof InputError && !(error instanceof LaterReleaseError);
 
 /**
- * Says a hold. One that does not parse holds as well: the new one takes its place, and nobody is released in between.
- * What the old one said is in the journal.
+ * Writes a pause or a maintenance. An existing value that does not parse also holds hosts, so it is
+ * replaced atomically, and no host is released in between. The old value is logged to the journal.
  */
-export async function hold<T>(
+export async function putHold<T>(
 	operator: Operator,
 	key: string,
 	parse: ParseStored<T>,
-	next: (before: T | null) => T,
+	next: (current: T | null) => T,
 ): Promise<void> {
 	try {
-		await change(operator, key, parse, next);
+		await updateValue(operator, key, parse, next);
 	} catch (error) {
 		const { kv, log } = operator;
 		const entry = isMalformed(error) ? await kv.read(await readKey(kv, key)) : null;
@@ -100,16 +115,19 @@ export async function hold<T>(
 	}
 }
 
-const no = () => Promise.reject(new Error('a trial has no sessions'));
+const rejectInDryRun = () => Promise.reject(new Error('a trial has no sessions'));
 
-/** A KV that remembers what is written to it, and leaves the real one as it is. */
-function trialKv(kv: Kv): Kv {
+/** Returns an overlay of `kv`: writes stay in memory and are visible to later reads. */
+function dryRunKv(kv: Kv): Kv {
 	const changed = new Map<string, KvEntry | null>();
 	return {
 		readAll: async () => {
 			const { entries, index } = await kv.readAll();
-			const kept = entries.filter(({ Key }) => !changed.has(Key));
-			return { index, entries: [...kept, ...changed.values()].filter((entry) => entry !== null) };
+			const unchanged = entries.filter(({ Key }) => !changed.has(Key));
+			return {
+				index,
+				entries: [...unchanged, ...changed.values()].filter((entry) => entry !== null),
+			};
 		},
 		read: async (key) => changed.get(key) ?? (changed.has(key) ? null : kv.read(key)),
 		putCas: async (Key, value, index) => {
@@ -121,18 +139,18 @@ function trialKv(kv: Kv): Kv {
 			changed.set(key, null);
 			return true;
 		},
-		acquire: no,
-		release: no,
-		createSession: no,
-		renewSession: no,
-		destroySession: no,
-		transact: no,
-		waitForChange: no,
+		acquire: rejectInDryRun,
+		release: rejectInDryRun,
+		createSession: rejectInDryRun,
+		renewSession: rejectInDryRun,
+		destroySession: rejectInDryRun,
+		transact: rejectInDryRun,
+		waitForChange: rejectInDryRun,
 	};
 }
 
-/** The operator on trial: whatever is changed can be looked at, and is not done. */
-export const onTrial = (operator: Operator): Operator => ({
+/** Returns a context whose KV changes can be read back, but never reach Consul. */
+export const withDryRunKv = (operator: Operator): Operator => ({
 	...operator,
-	kv: trialKv(operator.kv),
+	kv: dryRunKv(operator.kv),
 });

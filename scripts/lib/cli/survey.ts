@@ -1,4 +1,7 @@
-/** What commands ask in addition to what the controllers read. No decision rests on it. */
+/**
+ * Extra reads that commands make for their output, beyond what the controllers observe: Nova's
+ * services, capacity, and the state of the checks. No recovery decision depends on them.
+ */
 
 import {
 	type CapacityReading,
@@ -24,38 +27,51 @@ import {
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import type { Parse } from '../../../handlers/lib/schema/parse.ts';
 
-export interface Survey {
-	/** Nova's compute services; none where nobody says where Nova is. */
+export interface Diagnostics {
+	/** Lists Nova's compute services. The list is empty if Nova's endpoint is unknown. */
 	readServices(): Promise<{ services: readonly ComputeService[]; findings: readonly Finding[] }>;
-	/** What the check `room` last found. Null without Keystone. */
-	readRoomReport(): CapacityReport | null;
-	/** The room that there is now; `host` is Nova's name of the host that matters most. Null without Keystone. */
-	readRoom(host?: string): Promise<CapacityReading | null>;
-	/** Whether `events` is set in vain. */
-	findEventsCheck(): Promise<Finding[]>;
-	/** The same world without the views of controllers that have stopped. Consul keeps a view for two minutes more. */
-	withoutStopped<Known extends World>(world: Known): Promise<Known>;
+	/** Returns the last report of the capacity check (`room`). Null without Keystone. */
+	readCapacityReport(): CapacityReport | null;
+	/**
+	 * Reads the current capacity. `host` is Nova's name for the host of most interest. Null without
+	 * Keystone.
+	 */
+	readCapacity(host?: string): Promise<CapacityReading | null>;
+	/** Returns a finding if `events` is configured, but the agent has not loaded the events check. */
+	findMissingEventsCheck(): Promise<Finding[]>;
+	/**
+	 * Removes the views of controllers whose check has stopped. Consul keeps such a view for another
+	 * two minutes.
+	 */
+	withoutStoppedControllers<Known extends World>(world: Known): Promise<Known>;
 }
 
-const pipeline = 'hostmonitor-pipeline';
+const pipelineCheckId = 'hostmonitor-pipeline';
 
-/** A check that works looks more often than this, ms. */
-const lookMs = 25_000;
+/** A working pipeline check observes more often than this. */
+const maxObservationAgeMs = 25_000;
 
-/** Whether the check is there and comes to a verdict. Before its first run it is critical, and has no output. */
-function isWorking(checks: readonly ServiceCheck[]): boolean {
-	const own = checks.find(({ CheckID }) => CheckID === pipeline);
-	const isOff = checks.some(
+/**
+ * Whether the agent is alive, and has a pipeline check that runs without crashing. Before its first
+ * run a check is critical with empty output, which counts as working.
+ */
+function isPipelineWorking(checks: readonly ServiceCheck[]): boolean {
+	const pipelineCheck = checks.find(({ CheckID }) => CheckID === pipelineCheckId);
+	const isAgentDown = checks.some(
 		({ CheckID, Status }) => CheckID === 'serfHealth' && Status === 'critical',
 	);
-	if (!own || isOff) return false;
-	return own.Status !== 'critical' || own.Output === '' || own.Output.startsWith(levelNames[2]);
+	if (!pipelineCheck || isAgentDown) return false;
+	return (
+		pipelineCheck.Status !== 'critical' ||
+		pipelineCheck.Output === '' ||
+		pipelineCheck.Output.startsWith(levelNames[2])
+	);
 }
 
-/** Asks the hub's agent of this controller, and Nova. */
-export function openSurvey(config: Config, hub: Consul, { env, signal }: Run): Survey {
+/** Creates the diagnostics, which query this controller's agent on the hub network, and Nova. */
+export function openDiagnostics(config: Config, hub: Consul, { env, signal }: Run): Diagnostics {
 	const get = async <T>(path: string, parse: Parse<T>) => parse(await readJson(hub, path), path);
-	const readOwnChecks = () => get('/v1/agent/checks', parseOwnChecks);
+	const readLocalChecks = () => get('/v1/agent/checks', parseOwnChecks);
 	return {
 		readServices: async () => {
 			const auth = authorizeBy(config, env, { signal });
@@ -65,26 +81,28 @@ export function openSurvey(config: Config, hub: Consul, { env, signal }: Run): S
 			if (!answer || answer.status === 0) return { services: [], findings: [] };
 			return { services: [], findings: [finding('nova-unlisted', 1, { error: answer.error })] };
 		},
-		readRoomReport: () => readCapacityReport(config, Date.now()),
-		readRoom: async (host) =>
+		readCapacityReport: () => readCapacityReport(config, Date.now()),
+		readCapacity: async (host) =>
 			config.masakari.auth === 'none' ? null : await readCapacity(config, { env, signal }, host),
-		findEventsCheck: async () =>
-			!config.eventProgram || 'hostmonitor-events' in (await readOwnChecks())
+		findMissingEventsCheck: async () =>
+			!config.eventProgram || 'hostmonitor-events' in (await readLocalChecks())
 				? []
 				: [finding('events-not-loaded', 1, {})],
-		withoutStopped: async (world) => {
+		withoutStoppedControllers: async (world) => {
 			const { stored, self, now, observedAt } = world;
-			// While this controller works, somebody does. Its own signs are newer than the catalog's.
-			if (observedAt !== null && Math.abs(now - observedAt) < lookMs) return world;
-			if (isWorking(Object.values(await readOwnChecks()))) return world;
-			const rule = config.settings.nodeNames[config.settings.hub];
-			const working = (await get('/v1/health/service/hostmonitor', parseServiceHealth))
-				.filter(({ Checks }) => isWorking(Checks))
-				.map(({ Checks }) => hostOf(hostNameOf(Checks[0]?.Node ?? '', rule)))
+			// If this controller's check works, at least one view is current. Local evidence is tried
+			// first, because it is newer than the catalog.
+			if (observedAt !== null && Math.abs(now - observedAt) < maxObservationAgeMs) return world;
+			if (isPipelineWorking(Object.values(await readLocalChecks()))) return world;
+			const nodeNameRule = config.settings.nodeNames[config.settings.hub];
+			const workingControllers = (await get('/v1/health/service/hostmonitor', parseServiceHealth))
+				.filter(({ Checks }) => isPipelineWorking(Checks))
+				.map(({ Checks }) => hostOf(hostNameOf(Checks[0]?.Node ?? '', nodeNameRule)))
 				.filter((name) => name !== self);
-			// Where no watch has ever run, it is not Consul that starts the check.
+			// Keep the view of a controller whose handlers have never run: its check is not started by
+			// Consul, so the catalog does not show whether it works.
 			const views = Object.entries(stored.views).filter(
-				([name]) => working.includes(name) || !stored.runs[name],
+				([name]) => workingControllers.includes(name) || !stored.runs[name],
 			);
 			return { ...world, stored: { ...stored, views: Object.fromEntries(views) } };
 		},

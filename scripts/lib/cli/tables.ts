@@ -1,8 +1,11 @@
-/** Tables and durations as people read them. */
+/** Formats tables, sections and durations for the terminal. */
 
 import { timeText } from '../../../handlers/lib/messages/text.ts';
 
-/** Rows in columns, each as wide as its widest cell, two spaces apart; the last one is not padded. */
+/**
+ * Aligns rows in columns. Each column is as wide as its widest cell, with two spaces between
+ * columns and no trailing spaces.
+ */
 export function tableText(rows: readonly (readonly string[])[], indent = '  '): string {
 	const widths: number[] = [];
 	for (const row of rows) {
@@ -14,17 +17,17 @@ export function tableText(rows: readonly (readonly string[])[], indent = '  '): 
 		.join('\n');
 }
 
-/** A heading with what belongs to it; nothing where nothing does. */
+/** Returns the heading followed by the body, or an empty list if the body is empty. */
 export function sectionText(heading: string, body: string): string[] {
 	return body === '' ? [] : [`${heading}\n${body}`];
 }
 
-/** ` until TIME` of a word that ends. */
+/** Returns ` until TIME` for an override that expires, and '' for one that does not. */
 export function untilText({ until }: { readonly until?: number }): string {
 	return until === undefined ? '' : ` until ${timeText(until)}`;
 }
 
-/** A duration as the configuration writes it, in its largest whole unit. */
+/** Formats a duration as in the configuration file, in the largest unit that divides it. */
 export function durationText(ms: number): string {
 	const units = [
 		['h', 3_600_000],

@@ -1,9 +1,12 @@
-/** An INI file as oslo.config reads it. No error repeats a value, which may be a password (I7). */
+/**
+ * Parses an INI file by the rules of oslo.config. Errors never quote a value, because it may be a
+ * password (I7).
+ */
 
 import { InputError } from '../../../handlers/lib/errors.ts';
 import { maxDepth, maxText } from '../../../handlers/lib/limits.ts';
 
-/** The last word on an option, without its quotes, and with the lines in which it goes on. */
+/** The last assignment of an option. The value is unquoted, and includes its continuation lines. */
 interface Option {
 	readonly section: string;
 	readonly key: string;
@@ -11,7 +14,10 @@ interface Option {
 	value: string;
 }
 
-/** Options by section and name. Sections but DEFAULT are in lower case; in the name of an option the case counts. */
+/**
+ * Options by section and name. Section names are lower-cased, except DEFAULT. Option names are
+ * case-sensitive.
+ */
 export interface Ini {
 	readonly file: string;
 	readonly sections: ReadonlyMap<string, ReadonlyMap<string, Option>>;
@@ -23,41 +29,42 @@ export const isSecret = (key: string): boolean =>
 
 const sectionName = (name: string) => (name === 'DEFAULT' ? name : name.toLowerCase());
 
-/** The sections of a file, or an InputError with the first line that is wrong. */
+/** Parses the text of a file. Throws an InputError that names the first invalid line. */
 export function parseIni(file: string, text: string): Ini {
 	const sections = new Map<string, Map<string, Option>>();
 	let section: string | undefined;
-	let open: Option | undefined;
-	for (const [index, whole] of text
+	let lastOption: Option | undefined;
+	for (const [index, rawLine] of text
 		.replace(/^\ufeff/, '')
 		.split(/\r\n?|\n/)
 		.entries()) {
-		const wrong = (message: string) => new InputError(`${file}:${index + 1}: ${message}`);
-		const line = whole.trim();
+		const errorHere = (message: string) => new InputError(`${file}:${index + 1}: ${message}`);
+		const line = rawLine.trim();
 		const isComment = /^[#;]/.test(line);
-		if (line !== '' && /^[ \t]/.test(whole)) {
+		if (line !== '' && /^[ \t]/.test(rawLine)) {
 			if (isComment) continue;
-			if (!open) throw wrong('is indented, but continues no value: take out the spaces before it');
-			open.value += `\n${line}`;
+			if (!lastOption)
+				throw errorHere('is indented, but continues no value: take out the spaces before it');
+			lastOption.value += `\n${line}`;
 			continue;
 		}
-		open = undefined;
+		lastOption = undefined;
 		if (line === '' || isComment) continue;
 		if (/^\[.+\]$/.test(line)) {
 			section = sectionName(line.slice(1, -1));
 			sections.set(section, sections.get(section) ?? new Map());
 			continue;
 		}
-		const sign = line.search(/[=:]/);
-		if (sign < 1 || line.startsWith('[') || section === undefined) {
-			throw wrong('expected [SECTION] or KEY = VALUE');
+		const separatorIndex = line.search(/[=:]/);
+		if (separatorIndex < 1 || line.startsWith('[') || section === undefined) {
+			throw errorHere('expected [SECTION] or KEY = VALUE');
 		}
 		const value = line
-			.slice(sign + 1)
+			.slice(separatorIndex + 1)
 			.trim()
 			.replace(/^(["'])(.*)\1$/s, '$2');
-		open = { section, key: line.slice(0, sign).trim(), line: index + 1, value };
-		sections.get(section)?.set(open.key, open);
+		lastOption = { section, key: line.slice(0, separatorIndex).trim(), line: index + 1, value };
+		sections.get(section)?.set(lastOption.key, lastOption);
 	}
 	return { file, sections };
 }
@@ -68,40 +75,43 @@ const optionAt = ({ sections }: Ini, section: string, key: string) =>
 const optionError = ({ file }: Ini, { line, key }: Option, message: string) =>
 	new InputError(`${file}:${line}: ${key}: ${message}`);
 
-/** `$name`, `${name}` and `${section.name}` are other options' values. `$$` and `\$` are a dollar sign. */
-function interpolate(ini: Ini, asked: Option): string {
-	let followed = 0;
-	const wrong = (message: string) => optionError(ini, asked, message);
+/**
+ * Substitutes other options' values for `$name`, `${name}` and `${section.name}`. `$$` and `\$`
+ * stand for a dollar sign.
+ */
+function interpolate(ini: Ini, option: Option): string {
+	let substitutions = 0;
+	const errorHere = (message: string) => optionError(ini, option, message);
 	const expand = ({ section, value }: Option): string => {
-		if (value.length > maxText) throw wrong(`is longer than ${maxText} characters`);
+		if (value.length > maxText) throw errorHere(`is longer than ${maxText} characters`);
 		return value.replace(/[$\\]\$|\$[a-z_][\w.]*|\$\{[a-z_][\w.]*\}/gi, (reference) => {
 			if (reference.endsWith('$')) return '$';
 			const [first = '', second] = reference.replace(/[${}]/g, '').split(/\.(.*)/);
-			const other =
+			const referenced =
 				second === undefined
 					? (optionAt(ini, section, first) ?? optionAt(ini, 'DEFAULT', first))
 					: optionAt(ini, first, second);
-			if (!other)
-				throw wrong(
+			if (!referenced)
+				throw errorHere(
 					'its $ names no option of this file: write the value out, or $$ for a dollar sign',
 				);
-			if (isSecret(other.key)) throw wrong('its $ names a secret, which is not printed');
-			if (++followed > maxDepth)
-				throw wrong(`refers to itself, or to more than ${maxDepth} options`);
-			return expand(other);
+			if (isSecret(referenced.key)) throw errorHere('its $ names a secret, which is not printed');
+			if (++substitutions > maxDepth)
+				throw errorHere(`refers to itself, or to more than ${maxDepth} options`);
+			return expand(referenced);
 		});
 	};
-	return expand(asked);
+	return expand(option);
 }
 
-/** What an option may hold; `parse` gives undefined for anything else. */
-export interface Kind<T> {
+/** The type of an option. `parse` returns undefined for a value that is not of this type. */
+export interface OptionType<T> {
 	readonly expected: string;
 	readonly parse: (text: string) => T | undefined;
 }
 
 /** oslo.config's StrOpt, IntOpt and BoolOpt. */
-export const kinds = {
+export const optionTypes = {
 	text: { expected: 'text', parse: (text) => text },
 	integer: {
 		expected: 'a whole number',
@@ -115,10 +125,18 @@ export const kinds = {
 			return /^(false|0|no|off)$/i.test(text) ? false : undefined;
 		},
 	},
-} satisfies Record<string, Kind<unknown>>;
+} satisfies Record<string, OptionType<unknown>>;
 
-/** An option's value; undefined if it is absent or empty, and an InputError if it is not of this kind. */
-export function optionOf<T>(ini: Ini, section: string, key: string, kind: Kind<T>): T | undefined {
+/**
+ * Returns an option's value, or undefined if it is absent or empty. Throws an InputError if the
+ * value has the wrong type.
+ */
+export function optionValue<T>(
+	ini: Ini,
+	section: string,
+	key: string,
+	type: OptionType<T>,
+): T | undefined {
 	const option = optionAt(ini, section, key);
 	const text = option && interpolate(ini, option).trim();
 	if (!option || !text) return undefined;
@@ -129,8 +147,8 @@ export function optionOf<T>(ini: Ini, section: string, key: string, kind: Kind<T
 			'the next line is indented, so it is a part of this value: expected one line',
 		);
 	}
-	const value = kind.parse(text);
+	const value = type.parse(text);
 	if (value !== undefined) return value;
 	const hint = /[#;]/.test(text) ? ': a comment needs a line of its own' : '';
-	throw optionError(ini, option, `expected ${kind.expected}${hint}`);
+	throw optionError(ini, option, `expected ${type.expected}${hint}`);
 }

@@ -1,4 +1,7 @@
-/** What only a recovery needs, tried by `validate --online` beforehand. Nothing is changed by it. */
+/**
+ * Preflight checks of `validate --online`. They test what is otherwise only used during a recovery:
+ * KV sessions and writes, agent addresses, reach checks and BMCs. They change nothing.
+ */
 
 import { BlockList, isIPv4 } from 'node:net';
 import { askBmcs } from '../../../handlers/lib/act/fence.ts';
@@ -24,18 +27,23 @@ import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { checkWritable } from '../../../handlers/lib/store.ts';
 import { renderReaches } from '../install/reach-checks-file.ts';
 
-/** What a look at something outside came to. */
-export interface Inspection {
-	readonly well: readonly string[];
+/**
+ * The result of an online check: a line for each thing that works, and a finding for each problem.
+ */
+export interface CheckResult {
+	readonly passed: readonly string[];
 	readonly findings: readonly Finding[];
 }
 
-/** Makes a session like the lock's, and asks for the right to write each kind of key. The lock itself stays free. */
-export async function tryWrites(
+/**
+ * Creates a session like the one for the lock, and tests the permission to write each kind of key.
+ * The lock itself is not taken.
+ */
+export async function checkWrites(
 	kv: Kv,
 	self: string,
 	networks: readonly string[],
-): Promise<Inspection> {
+): Promise<CheckResult> {
 	const findings: Finding[] = [];
 	try {
 		const session = await kv.createSession({
@@ -53,26 +61,26 @@ export async function tryWrites(
 		...networks.map((network) => `networks/${network}`),
 		...folders.map((folder) => `${folder}/${keyOf(self)}`),
 	];
-	const answers = await Promise.all(
+	const errors = await Promise.all(
 		keys.map((key) => checkWritable(kv, key).then(() => null, messageOf)),
 	);
-	const error = answers.find((answer) => answer !== null);
+	const error = errors.find((message) => message !== null);
 	if (error)
-		findings.push(finding('write-refused', 2, { keys: keys.filter((_, i) => answers[i]), error }));
+		findings.push(finding('write-refused', 2, { keys: keys.filter((_, i) => errors[i]), error }));
 	return {
-		well: findings.length > 0 ? [] : ['KV: gives a session, and takes our writes'],
+		passed: findings.length > 0 ? [] : ['KV: gives a session, and takes our writes'],
 		findings,
 	};
 }
 
-/** This controller's addresses by interface, as `os.networkInterfaces` has them. */
+/** This controller's addresses by interface, as `os.networkInterfaces` returns them. */
 type Interfaces = NodeJS.Dict<
 	readonly { readonly address: string; readonly cidr: string | null }[]
 >;
 
 const familyOf = (address: string) => (isIPv4(address) ? 'ipv4' : 'ipv6');
 
-function isWithin(address: string, cidr: string | null): boolean {
+function isInSubnet(address: string, cidr: string | null): boolean {
 	const [base, bits] = cidr?.split('/') ?? [];
 	if (!base) return false;
 	const subnet = new BlockList();
@@ -80,97 +88,123 @@ function isWithin(address: string, cidr: string | null): boolean {
 	return subnet.check(address, familyOf(address));
 }
 
-const livingDoors = ({ nodes }: Readable) =>
-	[...nodes.values()].flatMap(({ name, health, door }) =>
-		health === 'up' && door ? [{ name, door }] : [],
+const addressesOfUpHosts = ({ nodes }: Readable) =>
+	[...nodes.values()].flatMap(({ name, health, door: agentAddress }) =>
+		health === 'up' && agentAddress ? [{ name, agentAddress }] : [],
 	);
 
 /**
- * Agents that are bound to another network than their own. Of other hosts only the address is known: it is wrong if it lies
- * in a subnet of another interface here. Any other subnet may be routed.
+ * Finds agents that are bound to an address of the wrong network. For other hosts only the address
+ * is known. It counts as wrong if it is in the subnet of another local interface. Any other subnet
+ * may be routed, and is accepted.
  */
-export function findStrayAddresses(
+export function findAddressesOnWrongNetwork(
 	network: string,
 	reading: Readable,
-	own: { readonly name: string; readonly address: string; readonly interface: string | undefined },
+	ownAgent: {
+		readonly name: string;
+		readonly address: string;
+		readonly interface: string | undefined;
+	},
 	interfaces: Interfaces,
 ): Finding[] {
-	const all = Object.entries(interfaces).flatMap(([on, list = []]) =>
-		list.map((one) => ({ ...one, on })),
+	const localAddresses = Object.entries(interfaces).flatMap(([on, list = []]) =>
+		list.map((entry) => ({ ...entry, on })),
 	);
-	const bound = all.find(({ address }) => address === own.address)?.on;
-	const expected = own.interface ?? bound;
+	const boundInterface = localAddresses.find(({ address }) => address === ownAgent.address)?.on;
+	const expected = ownAgent.interface ?? boundInterface;
 	if (expected === undefined) return [];
-	const stray = (name: string, address: string, found: string) =>
+	const wrongAddress = (name: string, address: string, found: string) =>
 		finding('address-stray', 1, { name, network, address, expected, found });
 	if (!interfaces[expected]) return [finding('interface-missing', 1, { network, expected })];
-	const others = livingDoors(reading).flatMap(({ name, door }) => {
-		const { address } = parseAddress(door);
-		const near = all.filter(({ cidr }) => isWithin(address, cidr)).map(({ on }) => on);
-		return near[0] && !near.includes(expected) && address !== own.address
-			? [stray(name, address, near[0])]
+	const otherHostFindings = addressesOfUpHosts(reading).flatMap(({ name, agentAddress }) => {
+		const { address } = parseAddress(agentAddress);
+		const matchingInterfaces = localAddresses
+			.filter(({ cidr }) => isInSubnet(address, cidr))
+			.map(({ on }) => on);
+		return matchingInterfaces[0] &&
+			!matchingInterfaces.includes(expected) &&
+			address !== ownAgent.address
+			? [wrongAddress(name, address, matchingInterfaces[0])]
 			: [];
 	});
-	return bound && bound !== expected ? [stray(own.name, own.address, bound), ...others] : others;
+	return boundInterface && boundInterface !== expected
+		? [wrongAddress(ownAgent.name, ownAgent.address, boundInterface), ...otherHostFindings]
+		: otherHostFindings;
 }
 
-const knocksAtOnce = 200;
+const maxParallelProbes = 200;
 
-/** Knocks at every living host, twice if need be. Where a living host is silent, no knock could save it from a recovery. */
-export async function tryDoors(
+/**
+ * Probes the agent address of every host that is up, with one retry. If a healthy host does not
+ * answer, probes could not protect it from a false recovery.
+ */
+export async function checkAddresses(
 	network: string,
 	reading: Readable,
 	probe: Context['probe'],
 ): Promise<Finding[]> {
-	const doors = livingDoors(reading);
-	const names: string[] = [];
-	while (doors.length > 0) {
-		const probes = doors.splice(0, knocksAtOnce).map(async ({ name, door }) => {
-			if ((await probe(door)) === 'silent' && (await probe(door)) === 'silent') names.push(name);
+	const pending = addressesOfUpHosts(reading);
+	const unanswered: string[] = [];
+	while (pending.length > 0) {
+		const probes = pending.splice(0, maxParallelProbes).map(async ({ name, agentAddress }) => {
+			if ((await probe(agentAddress)) === 'silent' && (await probe(agentAddress)) === 'silent')
+				unanswered.push(name);
 		});
 		await Promise.all(probes);
 	}
-	return names.length > 0 ? [finding('doors-silent', 1, { network, names: names.sort() })] : [];
+	return unanswered.length > 0
+		? [finding('doors-silent', 1, { network, names: unanswered.sort() })]
+		: [];
 }
 
-/** Living hosts whose agent lacks the checks that `render` would give it on this network. */
-export async function tryReaches(
+/**
+ * Finds hosts that are up, but lack the reach checks that `render` would give them on this network.
+ */
+export async function findMissingReachChecks(
 	network: string,
 	{ nodes }: Readable,
 	config: Parameters<typeof renderReaches>[0],
 	read: (hosts: readonly string[]) => Promise<ReachChecks | null>,
 ): Promise<Finding[]> {
-	const living = [...nodes].filter(([, { health }]) => health === 'up');
-	if (living.length === 0 || renderReaches(config, network, 'compute').length === 0) return [];
-	const reaches = await read(living.map(([host]) => host));
-	if (reaches === null) return [];
-	const names = living.flatMap(([host, { name }]) => (reaches.has(host) ? [] : [name]));
+	const upHosts = [...nodes].filter(([, { health }]) => health === 'up');
+	if (upHosts.length === 0 || renderReaches(config, network, 'compute').length === 0) return [];
+	const reachChecks = await read(upHosts.map(([host]) => host));
+	if (reachChecks === null) return [];
+	const names = upHosts.flatMap(([host, { name }]) => (reachChecks.has(host) ? [] : [name]));
 	return names.length > 0 ? [finding('reaches-missing', 1, { network, names: names.sort() })] : [];
 }
 
-/** After this long no further BMC is asked, seconds. */
-const askingSeconds = 45;
+/** No further BMC is queried after this time. */
+const bmcQueryLimitSeconds = 45;
 
-/** Reads the BMC of every monitored host. Single faults warn, as all that concerns one host does. */
-export async function tryBmcs(
+/**
+ * Reads the BMC of every monitored host. A fault is a warning, like any problem of a single host,
+ * but critical if no BMC works.
+ */
+export async function checkBmcs(
 	{ settings, fencingFile }: Config,
-	seen: Pick<World, 'reads' | 'stored'>,
+	world: Pick<World, 'reads' | 'stored'>,
 	signal: AbortSignal,
-): Promise<Inspection> {
-	const vectors = vectorsOf(settings, currentSnapshots(settings, seen.reads, seen.stored));
-	if (settings.fencing.mode === 'none' || vectors.size === 0) return { well: [], findings: [] };
+): Promise<CheckResult> {
+	const vectors = vectorsOf(settings, currentSnapshots(settings, world.reads, world.stored));
+	if (settings.fencing.mode === 'none' || vectors.size === 0) return { passed: [], findings: [] };
 	const { timeoutMs } = settings.fencing;
-	const known = hostsOfConsul(seen);
+	const known = hostsOfConsul(world);
 	const fence = openFence(fencingFile, { timeoutMs, signal }, () => known, { readsBoth: true });
-	const fenceUntil = systemClock.uptime() + askingSeconds + timeoutMs / 1000;
-	const asked = await askBmcs({ clock: systemClock, fence, fenceUntil }, timeoutMs, vectors.keys());
-	const faults = Object.entries(findFaults(asked, vectors)).sort();
-	const { total, left } = countAsked(asked);
-	const good = total - left - faults.length;
+	const fenceUntil = systemClock.uptime() + bmcQueryLimitSeconds + timeoutMs / 1000;
+	const results = await askBmcs(
+		{ clock: systemClock, fence, fenceUntil },
+		timeoutMs,
+		vectors.keys(),
+	);
+	const faults = Object.entries(findFaults(results, vectors)).sort();
+	const { total, left: skipped } = countAsked(results);
+	const working = total - skipped - faults.length;
 	return {
-		well: [
-			`BMCs: ${good} of ${total} answer as they should${left > 0 ? `, no time to ask ${left}` : ''}`,
+		passed: [
+			`BMCs: ${working} of ${total} answer as they should${skipped > 0 ? `, no time to ask ${skipped}` : ''}`,
 		],
-		findings: faults.map(([name, fault]) => findBmcFault(name, fault, good > 0 ? 1 : 2)),
+		findings: faults.map(([name, fault]) => findBmcFault(name, fault, working > 0 ? 1 : 2)),
 	};
 }

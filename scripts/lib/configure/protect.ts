@@ -1,4 +1,7 @@
-/** `hostmonitor protect`: what Keystone and Masakari need before anybody is protected, unless it is there. */
+/**
+ * `hostmonitor protect`: creates what is missing in OpenStack before hosts can be protected: their
+ * entries in a Masakari failover segment, and an application credential in Keystone.
+ */
 
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -31,15 +34,18 @@ import {
 import { parseServices } from '../../../handlers/lib/schema/answers/nova-answers.ts';
 import type { Cloud } from '../../../handlers/lib/schema/files/clouds-file.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
-import { atLeastOne, type Call, type Command } from '../cli/command.ts';
+import { type Call, type Command, requireHosts } from '../cli/command.ts';
 import { findHost, findHosts, parseNewNames } from '../cli/host-arguments.ts';
 import { loadSecrets, type Secrets, tokens } from '../install/secrets.ts';
 
-/** Marks each line of a change in OpenStack. The play looks for this mark, also with release 0.2.0: it never changes. */
-const madeIn = 'made in';
+/**
+ * Starts each output line that reports a change in OpenStack. Compat 0.2.0: the Ansible playbook
+ * searches for this text, also when it runs that release, so it must never change.
+ */
+const changeMarker = 'made in';
 
-/** Every call that hostmonitor makes, by service. A `*` stands for one part of a path. */
-const calls = {
+/** Every API call that hostmonitor makes, by service. A `*` stands for one path segment. */
+const apiCalls = {
 	'instance-ha': [
 		'GET /segments',
 		'GET /segments/*/hosts',
@@ -61,35 +67,35 @@ const calls = {
 	identity: ['GET /users/*/application_credentials/*'],
 } as const;
 
-/** A role that only Masakari's and Nova's policies know. */
-const ownRole = 'hostmonitor';
+/** A dedicated role, which only the policies of Masakari and Nova mention. */
+const dedicatedRole = 'hostmonitor';
 
-/** An administrator at work; whatever is refused throws. */
-interface Admin {
+/** An OpenStack client with an administrator's token. A refused request throws. */
+interface AdminClient {
 	readonly cloud: Cloud;
-	readonly urls: { readonly [service in keyof typeof calls]: string | null };
+	readonly urls: { readonly [service in keyof typeof apiCalls]: string | null };
 	readonly read: ReturnType<typeof openGet>;
-	ask(method: string, url: string, body?: object): Promise<unknown>;
+	send(method: string, url: string, body?: object): Promise<unknown>;
 }
 
-/** Whoever OS_CLOUD or the other OS_* variables name. */
-async function openAdmin({ env, signal }: Call): Promise<Admin> {
+/** Logs in as the administrator given by OS_CLOUD or the other OS_* variables. */
+async function openAdmin({ env, signal }: Call): Promise<AdminClient> {
 	if (!env['OS_CLOUD'] && !env['OS_AUTH_URL']) {
 		throw new UsageError('no administrator: OS_CLOUD or the other OS_* variables have to name one');
 	}
 	const { cloud } = loadCloud(undefined, env);
 	const { tls, authUrl: identity } = cloud;
-	const asking = { signal, timeoutMs: 60_000, connectTimeoutMs: 3_000, now: Date.now };
-	const { token, urls } = await openSession(cloud, asking);
-	// Of the token itself Keystone is asked with it.
+	const requestOptions = { signal, timeoutMs: 60_000, connectTimeoutMs: 3_000, now: Date.now };
+	const { token, urls } = await openSession(cloud, requestOptions);
+	// `X-Subject-Token` lets `GET /auth/tokens` return the details of this token.
 	const headers = { 'X-Auth-Token': token, 'X-Subject-Token': token };
-	// Since 2.11 Nova shows all that we know of a service.
+	// From microversion 2.11 on, Nova returns all the fields of a service that hostmonitor reads.
 	const versions = [apiVersion['OpenStack-API-Version'], 'compute 2.11'];
 	return {
 		cloud,
 		urls: { ...urls, identity },
-		read: openGet(async () => ({ endpoint: urls['instance-ha'], headers, tls }), asking),
-		ask: async (method, url, body) => {
+		read: openGet(async () => ({ endpoint: urls['instance-ha'], headers, tls }), requestOptions),
+		send: async (method, url, body) => {
 			const response = await request({
 				url,
 				method,
@@ -101,7 +107,7 @@ async function openAdmin({ env, signal }: Call): Promise<Admin> {
 				},
 				...(body && { body: JSON.stringify(body) }),
 				tls,
-				...asking,
+				...requestOptions,
 			});
 			if (response.status >= 200 && response.status < 300) return response.json();
 			throw new MasakariError(`${method} ${url}: ${saidBy(response)}`);
@@ -109,24 +115,27 @@ async function openAdmin({ env, signal }: Call): Promise<Admin> {
 	};
 }
 
-/** What Keystone is told to allow. A service compares whole paths, so each begins as its address does. */
-function rulesOf(urls: Admin['urls']) {
+/**
+ * Returns the access rules of the application credential. A service matches the whole request path,
+ * so each rule starts with the path of that service's endpoint.
+ */
+function accessRules(urls: AdminClient['urls']) {
 	return Object.entries(urls).flatMap(([service, url]) => {
 		if (url === null) return [];
 		const base = new URL(url).pathname.replace(/\/$/, '');
-		return calls[service as keyof typeof calls].map((call) => {
+		return apiCalls[service as keyof typeof apiCalls].map((call) => {
 			const [method, path] = call.split(' ');
 			return { service, method, path: `${base}${path}` };
 		});
 	});
 }
 
-/** A clouds.yaml with this one cloud. */
+/** Returns the text of a clouds.yaml that contains only this cloud. */
 function cloudsText(name: string, cloud: Cloud, id: string, secret: string): string {
-	const { authUrl, region, interface: face, endpoint, tls } = cloud;
+	const { authUrl, region, interface: endpointInterface, endpoint, tls } = cloud;
 	const keys = {
 		region_name: region,
-		interface: face,
+		interface: endpointInterface,
 		instance_ha_endpoint_override: endpoint,
 		compute_endpoint_override: cloud.nova?.endpoint,
 		placement_endpoint_override: cloud.placement?.endpoint,
@@ -150,106 +159,118 @@ function cloudsText(name: string, cloud: Cloud, id: string, secret: string): str
 }
 
 /**
- * The credential's id, and whether it had to be made; null if it would be. Its name follows from the secret and from what
- * it allows: one of that name does, and another secret or version of ours never takes the credential of a running cloud.
+ * Finds or creates the application credential. The id is null if a dry run would have created it.
+ *
+ * Its name contains a hash of the secret, the role and the access rules. So an existing credential
+ * of that name can be reused, and another secret or release never replaces the credential of a
+ * running cloud.
  */
-async function makeCredential({ ask, urls }: Admin, secret: string, isTrial: boolean) {
-	const access_rules = rulesOf(urls);
-	const whoami = await ask('GET', `${urls.identity}/auth/tokens`);
-	const [user, has] = [valueAt(whoami, '/token/user/id'), valueAt(whoami, '/token/roles')];
-	// Keystone itself looks at no access rule (seen with 22): only a role that it does not know limits a credential there.
-	const isOwn = Array.isArray(has) && has.some((one) => valueAt(one, '/name') === ownRole);
-	const role = isOwn ? ownRole : 'admin';
-	const kind = createHash('sha256').update(JSON.stringify([access_rules, role, secret]));
-	const name = `hostmonitor-${kind.digest('hex').slice(0, 8)}`;
+async function ensureCredential({ send, urls }: AdminClient, secret: string, isDryRun: boolean) {
+	const access_rules = accessRules(urls);
+	const tokenDetails = await send('GET', `${urls.identity}/auth/tokens`);
+	const [user, roles] = [
+		valueAt(tokenDetails, '/token/user/id'),
+		valueAt(tokenDetails, '/token/roles'),
+	];
+	// Keystone does not enforce access rules on its own API (observed with version 22). There, only a
+	// role that its policy does not mention restricts a credential.
+	const hasDedicatedRole =
+		Array.isArray(roles) && roles.some((granted) => valueAt(granted, '/name') === dedicatedRole);
+	const role = hasDedicatedRole ? dedicatedRole : 'admin';
+	const hash = createHash('sha256').update(JSON.stringify([access_rules, role, secret]));
+	const name = `hostmonitor-${hash.digest('hex').slice(0, 8)}`;
 	const url = `${urls.identity}/users/${user}/application_credentials`;
-	const found = valueAt(await ask('GET', `${url}?name=${name}`), '/application_credentials/0/id');
+	const found = valueAt(await send('GET', `${url}?name=${name}`), '/application_credentials/0/id');
 	if (found !== undefined) return { role, id: String(found), isNew: false };
-	if (isTrial) return { role, id: null, isNew: true };
+	if (isDryRun) return { role, id: null, isNew: true };
 	const credential = { name, secret, roles: [{ name: role }], access_rules };
-	const made = await ask('POST', url, { application_credential: credential });
-	return { role, id: String(valueAt(made, '/application_credential/id')), isNew: true };
+	const created = await send('POST', url, { application_credential: credential });
+	return { role, id: String(valueAt(created, '/application_credential/id')), isNew: true };
 }
 
-/** Leaves a clouds.yaml beside the other keys; says what was made. */
-async function protectAccess(
-	admin: Admin,
+/**
+ * Ensures that the credential exists, and writes its clouds.yaml into the keys directory. Returns a
+ * line for each change.
+ */
+async function ensureCloudsFile(
+	admin: AdminClient,
 	name: string,
-	{ keys, secrets }: { readonly keys: string; readonly secrets: Secrets },
-	isTrial: boolean,
+	{ keysDirectory, secrets }: { readonly keysDirectory: string; readonly secrets: Secrets },
+	isDryRun: boolean,
 ): Promise<string[]> {
 	const secret = secrets.token(tokens.keystone);
-	const credential = await makeCredential(admin, secret, isTrial);
-	const path = join(keys, 'clouds.yaml');
+	const credential = await ensureCredential(admin, secret, isDryRun);
+	const path = join(keysDirectory, 'clouds.yaml');
 	const before = existsSync(path) ? await readFile(path, 'utf8') : null;
 	const after = credential.id && cloudsText(name, admin.cloud, credential.id, secret);
-	if (after && after !== before && !isTrial) await writeFile(path, after, { mode: 0o600 });
-	const made = `${madeIn} Keystone: an application credential with the role ${credential.role}`;
+	if (after && after !== before && !isDryRun) await writeFile(path, after, { mode: 0o600 });
+	const createdLine = `${changeMarker} Keystone: an application credential with the role ${credential.role}`;
 	return [
-		...(credential.isNew ? [made] : []),
+		...(credential.isNew ? [createdLine] : []),
 		...(credential.isNew || after !== before ? [`written: ${path}`] : []),
 	];
 }
 
-/** Puts hosts that are in no failover segment into this one; says what was made. */
-async function protectHosts(
-	{ ask, read, urls }: Admin,
-	words: readonly string[],
+/** Adds the hosts that are in no failover segment to this one. Returns a line for each change. */
+async function addHostsToSegment(
+	{ send, read, urls }: AdminClient,
+	args: readonly string[],
 	segment: string,
-	isTrial: boolean,
+	isDryRun: boolean,
 ): Promise<string[]> {
-	const masakari = `${urls['instance-ha']}/segments`;
+	const segmentsUrl = `${urls['instance-ha']}/segments`;
 	const { items: segments } = await readAll(read, '/segments', {}, parseSegments);
-	const known = new Set<string>();
+	const inSegments = new Set<string>();
 	for (const { uuid } of segments) {
 		const { items } = await readAll(read, `/segments/${uuid}/hosts`, {}, parseHosts);
-		for (const { name } of items) known.add(name.toLowerCase());
+		for (const { name } of items) inSegments.add(name.toLowerCase());
 	}
-	if (words.every((word) => known.has(hostOf(word)))) return [];
-	const hosts = await findInNova(words, known, { ask, urls });
-	const missing = hosts.filter((host) => !known.has(hostOf(host)));
+	if (args.every((arg) => inSegments.has(hostOf(arg)))) return [];
+	const hosts = await findInNova(args, inSegments, { send, urls });
+	const missing = hosts.filter((host) => !inSegments.has(hostOf(host)));
 	if (missing.length === 0) return [];
 	let uuid: unknown = segments.find(({ name }) => name === segment)?.uuid;
-	const made = uuid === undefined ? [`${madeIn} Masakari: segment ${segment}`] : [];
+	const segmentLines = uuid === undefined ? [`${changeMarker} Masakari: segment ${segment}`] : [];
 	const lines = [
-		...made,
-		...missing.map((host) => `${madeIn} Masakari: host ${host} in segment ${segment}`),
+		...segmentLines,
+		...missing.map((host) => `${changeMarker} Masakari: host ${host} in segment ${segment}`),
 	];
-	if (isTrial) return lines;
+	if (isDryRun) return lines;
 	if (uuid === undefined) {
 		const body = { name: segment, recovery_method: 'auto', service_type: 'COMPUTE' };
-		uuid = valueAt(await ask('POST', masakari, { segment: body }), '/segment/uuid');
+		uuid = valueAt(await send('POST', segmentsUrl, { segment: body }), '/segment/uuid');
 	}
 	for (const name of missing) {
 		const host = { name, type: 'COMPUTE', control_attributes: 'SSH' };
-		await ask('POST', `${masakari}/${uuid}/hosts`, { host });
+		await send('POST', `${segmentsUrl}/${uuid}/hosts`, { host });
 	}
 	return lines;
 }
 
 /**
- * The hosts that these words mean, as Nova spells them. Masakari takes no others, and would have taken some before it
- * refuses one.
+ * Resolves the arguments to hosts, spelled as in Nova. Masakari rejects other names. They are
+ * checked first, so that the command does not fail after adding only some of the hosts.
  */
 async function findInNova(
-	words: readonly string[],
+	args: readonly string[],
 	inSegments: ReadonlySet<string>,
-	{ ask, urls }: Pick<Admin, 'ask' | 'urls'>,
+	{ send, urls }: Pick<AdminClient, 'send' | 'urls'>,
 ): Promise<string[]> {
 	if (urls.compute === null) {
 		const search = searchIn(inSegments);
-		return parseNewNames(words).map((name) =>
+		return parseNewNames(args).map((name) =>
 			search(name).length > 0 ? findHost(name, inSegments) : name,
 		);
 	}
 	const url = `${urls.compute}/os-services?binary=nova-compute`;
-	const names = parseServices(await ask('GET', url), url).map(({ host }) => host);
-	const known = new Map([...inSegments, ...names].map((name) => [hostOf(name), name]));
-	const all = new Set(known.keys());
-	const unknown = matchesOf(words, all).flatMap(({ name, hosts }) =>
+	const names = parseServices(await send('GET', url), url).map(({ host }) => host);
+	const spellingByHost = new Map([...inSegments, ...names].map((name) => [hostOf(name), name]));
+	const known = new Set(spellingByHost.keys());
+	const unknown = matchesOf(args, known).flatMap(({ name, hosts }) =>
 		hosts.length > 0 ? [] : [name],
 	);
-	if (unknown.length === 0) return findHosts(words, all).map((host) => known.get(host) ?? host);
+	if (unknown.length === 0)
+		return findHosts(args, known).map((host) => spellingByHost.get(host) ?? host);
 	throw new InputError(
 		`Nova has no compute host ${firstNames(unknown)}: it has ${firstNames(names) || 'none'}`,
 	);
@@ -261,23 +282,23 @@ async function run(call: Call): Promise<CommandResult> {
 		segment: { type: 'string' },
 		'dry-run': { type: 'boolean' },
 	});
-	const hosts = atLeastOne(positionals);
-	const { segment = 'hostmonitor', keys, 'dry-run': isTrial = false } = values;
+	const hosts = requireHosts(positionals);
+	const { segment = 'hostmonitor', keys: keysDirectory, 'dry-run': isDryRun = false } = values;
 	const { masakari, file } = await loadConfig(configPath(values.config, call.env));
 	if (masakari.auth === 'none') {
 		throw new ConfigError(`${file}: masakari: auth: is none, so there is nobody to ask`);
 	}
 	const admin = await openAdmin(call);
-	const made = await protectHosts(admin, hosts, segment, isTrial);
-	if (keys !== undefined) {
-		const secrets = await loadSecrets(keys, isTrial);
+	const changes = await addHostsToSegment(admin, hosts, segment, isDryRun);
+	if (keysDirectory !== undefined) {
+		const secrets = await loadSecrets(keysDirectory, isDryRun);
 		const name = masakari.cloud ?? 'monitor';
-		made.push(...(await protectAccess(admin, name, { keys, secrets }, isTrial)));
+		changes.push(...(await ensureCloudsFile(admin, name, { keysDirectory, secrets }, isDryRun)));
 	}
-	return { text: made.join('\n') || 'Nothing is missing.' };
+	return { text: changes.join('\n') || 'Nothing is missing.' };
 }
 
-/** Everything that an administrator of OpenStack has to do for hostmonitor. */
+/** Does everything for hostmonitor that needs an OpenStack administrator. */
 export const protect: Command = {
 	usage: ['[--segment NAME] [--keys DIR] [--dry-run] HOST...'],
 	summary: 'put hosts into failover segments, and make our credential',

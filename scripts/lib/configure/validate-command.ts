@@ -1,4 +1,7 @@
-/** `hostmonitor validate`: the configuration, and with --online all that it points to. */
+/**
+ * `hostmonitor validate`: checks the configuration and prints it with its defaults. With `--online`
+ * it also tests the services that the configuration refers to.
+ */
 
 import { accessSync, constants } from 'node:fs';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
@@ -12,45 +15,51 @@ import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { type Call, type Command, none } from '../cli/command.ts';
 import { durationText, sectionText, tableText } from '../cli/tables.ts';
-import { inspect } from './inspect.ts';
+import { runOnlineChecks } from './inspect.ts';
 
-/** Also says whether the file with the agents can be used: a ConfigError names what is wrong with it. */
+/**
+ * Summarizes the fencing settings. It loads the file of fence agents, and throws a ConfigError if
+ * that is unusable.
+ */
 function fencingLine({ settings: { fencing }, fencingFile }: Config): string {
 	if (fencing.mode === 'none' || fencingFile === undefined) return fencing.mode;
 	const { mode, readings, timeoutMs, forceDown } = fencing;
 	const agents = loadFencing(fencingFile);
-	const terms = `${readings} readings, ${durationText(timeoutMs)} each`;
-	const told = forceDown ? ', then Nova is told' : '';
-	return `${mode}, ${terms}, ${agents.size} hosts in ${fencingFile}${told}`;
+	const readingsText = `${readings} readings, ${durationText(timeoutMs)} each`;
+	const forceDownText = forceDown ? ', then Nova is told' : '';
+	return `${mode}, ${readingsText}, ${agents.size} hosts in ${fencingFile}${forceDownText}`;
 }
 
-/** What the configuration says of Masakari, for people. */
+/** The Masakari settings, formatted for the output. */
 interface MasakariSettings {
 	readonly rows: readonly (readonly [string, string])[];
 	readonly warnings: readonly string[];
 }
 
-/** Also says whether the cloud can be used: a ConfigError names what is wrong with it, and no secret. */
+/**
+ * Summarizes the Masakari settings. It loads the cloud's credentials, and throws a ConfigError,
+ * without any secret, if they are unusable.
+ */
 function masakariSettings({ masakari, cacheDir, file }: Config, env: Env): MasakariSettings {
 	if (masakari.auth === 'none') return { rows: [['masakari', masakari.endpoint]], warnings: [] };
 	const { cloud, warnings, outdated } = loadCloud(masakari.cloud, env, file);
-	const place = [cloud.region, cloud.interface]
+	const regionAndInterface = [cloud.region, cloud.interface]
 		.flat()
-		.filter((word) => word !== undefined)
+		.filter((part) => part !== undefined)
 		.join(', ');
 	const problem = cacheProblem(cacheDir);
-	const slow = 'until that is mended every run asks Keystone for a token';
+	const consequence = 'until that is mended every run asks Keystone for a token';
 	return {
 		rows: [
 			['masakari', cloud.name],
 			['keystone', `${cloud.authUrl}, by ${cloud.identity.method.replaceAll('_', ' ')}`],
-			['endpoint', cloud.endpoint ?? `of the catalog, ${place}`],
+			['endpoint', cloud.endpoint ?? `of the catalog, ${regionAndInterface}`],
 			['cache_dir', cacheDir],
 		],
 		warnings: [
 			...warnings,
 			...outdated,
-			...(problem === null ? [] : [`cache_dir: ${cacheDir} ${problem}; ${slow}`]),
+			...(problem === null ? [] : [`cache_dir: ${cacheDir} ${problem}; ${consequence}`]),
 		],
 	};
 }
@@ -91,7 +100,10 @@ function matrixText({ settings: { matrix } }: Config): string {
 	return tableText([[...matrix.sequence, 'action'], ...rows]);
 }
 
-/** Gossip hears of a link that is back up to 25 s late. Without knocks only a longer `confirm` makes up for that. */
+/**
+ * Gossip can take 25 s to notice that a link is back. Without probes, only a longer `confirm`
+ * prevents a false recovery in that time.
+ */
 function confirmWarnings({ settings: { agentProbe, confirmMs } }: Config): string[] {
 	if (agentProbe || confirmMs >= 30_000) return [];
 	const why = 'a host whose link comes back may be recovered all the same';
@@ -100,14 +112,22 @@ function confirmWarnings({ settings: { agentProbe, confirmMs } }: Config): strin
 	];
 }
 
-/** A missing row means no action, so a row that was forgotten is no error. */
+/**
+ * Warns if the matrix does not recover a host that is down on all networks. A missing row means no
+ * action, so a forgotten row causes no error.
+ */
 function matrixWarnings({ settings: { matrix } }: Config): string[] {
-	const dead = matrix.sequence.map(() => 'down').join('/');
-	if (matrix.actions[dead] === 'recovery') return [];
-	return [`matrix: has no recovery for ${dead}: a host that loses its power is not recovered`];
+	const allDownRow = matrix.sequence.map(() => 'down').join('/');
+	if (matrix.actions[allDownRow] === 'recovery') return [];
+	return [
+		`matrix: has no recovery for ${allDownRow}: a host that loses its power is not recovered`,
+	];
 }
 
-/** A bare name is looked for in the agent's PATH, which is not ours. */
+/**
+ * Warns if the event program is not executable. A bare name cannot be tested, because it is looked
+ * up in the agent's PATH, which differs from this command's.
+ */
 function eventWarnings({ eventProgram: [program = ''] = [] }: Config): string[] {
 	try {
 		if (program.includes('/')) accessSync(program, constants.X_OK);
@@ -136,18 +156,18 @@ async function run(call: Call): Promise<CommandResult> {
 		...sectionText('warnings', warnings.map((text) => `  ${text}`).join('\n')),
 	];
 	if (!values.online) return { text: offline.join('\n\n') };
-	const online = await inspect(config, call);
+	const online = await runOnlineChecks(config, call);
 	const failures = online.findings.filter(({ level }) => level === 2).map(codedText);
-	const minor = online.findings.filter(({ level }) => level === 1);
-	const lines = [...online.well, ...minor.map((one) => findingLine(one))];
-	const found = sectionText('online', lines.map((line) => `  ${line}`).join('\n'));
+	const onlineWarnings = online.findings.filter(({ level }) => level === 1);
+	const lines = [...online.passed, ...onlineWarnings.map((warning) => findingLine(warning))];
+	const onlineSection = sectionText('online', lines.map((line) => `  ${line}`).join('\n'));
 	return {
-		text: [...offline, ...found].join('\n\n'),
+		text: [...offline, ...onlineSection].join('\n\n'),
 		...(failures.length > 0 && { error: new ConsulError(failures.join('\n')) }),
 	};
 }
 
-/** Says what the configuration comes to, or what is wrong with it. */
+/** Prints the effective configuration, or its errors. */
 export const validate: Command = {
 	usage: ['[--online] [--config FILE]'],
 	summary: 'check the configuration and show what it comes to',

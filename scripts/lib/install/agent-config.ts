@@ -1,4 +1,7 @@
-/** The configuration of a network's Consul agents: pure, the same input gives the same bytes. */
+/**
+ * Renders the configuration files and the systemd unit of the Consul agents. All functions are
+ * pure: the same input gives the same bytes.
+ */
 
 import { posix } from 'node:path';
 import fastGossip from '../../../consul.d/fast-gossip.json' with { type: 'json' };
@@ -11,60 +14,66 @@ export interface RenderedFile {
 	readonly content: string;
 }
 
-/** A file of JSON. */
-export const file = (name: string, content: Record<string, unknown>): RenderedFile => ({
+/** Returns a file with this content as JSON. */
+export const jsonFile = (name: string, content: Record<string, unknown>): RenderedFile => ({
 	name,
 	content: `${JSON.stringify(content, null, '\t')}\n`,
 });
 
-/** What the watches and checks of one network depend on. */
-export interface PluginInput {
-	/** Network names in the matrix' order. */
+/** The input for the watches and checks of one network's agent. */
+export interface WatchesAndChecksInput {
+	/** Network names, in the order of the matrix. */
 	readonly networks: readonly string[];
 	readonly hub: string;
 	readonly kvPrefix: string;
 	readonly configFile: string;
 	readonly network: string;
-	/** Whether hosts are fenced: then their BMCs are asked, too. */
+	/** Whether fencing is enabled. Adds the check that reads the BMCs. */
 	readonly fencing?: boolean;
-	/** Whether a program is started for events. */
+	/** Whether an event program is configured. Adds the check that runs it. */
 	readonly events?: boolean;
-	/** Whether Keystone says where Nova is: then the room for VMs is read. */
+	/**
+	 * Whether Nova can be found through Keystone. Adds the capacity check, which is called `room`.
+	 */
 	readonly room?: boolean;
-	/** Where the copy of `dist/` is. */
+	/** The directory in which `dist/` is installed. */
 	readonly prefix?: string;
 	readonly node?: string;
 	/** The token that registers the service, if the cluster has ACLs. */
 	readonly serviceToken?: string | undefined;
 }
 
-/** What the agent of this network runs on a controller: `hostmonitor.json`. Agents run in `/`: paths are absolute. */
-export function renderPlugins(input: PluginInput): RenderedFile {
+/**
+ * Renders `hostmonitor.json`: the watches and checks that this network's agent runs on a
+ * controller. Paths must be absolute, because agents run in `/`.
+ */
+export function renderPlugins(input: WatchesAndChecksInput): RenderedFile {
 	const { networks, hub, kvPrefix, network, configFile } = input;
 	if (!networks.includes(network)) {
 		throw new UsageError(`no network "${network}": there are ${networks.join(', ')}`);
 	}
-	const node = absolute('node', input.node ?? '/usr/lib/hostmonitor/bin/node');
-	const prefix = absolute('prefix', input.prefix ?? '/usr/lib/hostmonitor');
-	const config = ['--config', absolute('configuration file', configFile)];
-	const run = (bundle: string) => [node, posix.join(prefix, bundle), ...config];
-	const watch = (what: Record<string, string>, args: readonly string[]) => {
-		return { ...what, handler_type: 'script', args };
+	const node = requireAbsolute('node', input.node ?? '/usr/lib/hostmonitor/bin/node');
+	const prefix = requireAbsolute('prefix', input.prefix ?? '/usr/lib/hostmonitor');
+	const config = ['--config', requireAbsolute('configuration file', configFile)];
+	const commandFor = (bundle: string) => [node, posix.join(prefix, bundle), ...config];
+	const watch = (trigger: Record<string, string>, args: readonly string[]) => {
+		return { ...trigger, handler_type: 'script', args };
 	};
 	const snapshot = watch({ type: 'checks', state: 'critical' }, [
-		...run('handlers/snapshot-network.js'),
+		...commandFor('handlers/snapshot-network.js'),
 		'--network',
 		network,
 	]);
-	if (network !== hub) return file('hostmonitor.json', { watches: [snapshot] });
+	if (network !== hub) return jsonFile('hostmonitor.json', { watches: [snapshot] });
 	const aggregate = watch(
 		{ type: 'keyprefix', prefix: `${kvPrefix}/networks/` },
-		run('handlers/aggregate-hosts.js'),
+		commandFor('handlers/aggregate-hosts.js'),
 	);
-	// A critical check of the node itself would take every service of the controller out of discovery.
+	// The checks belong to a service. A critical check of the node itself would take all of the
+	// controller's services out of discovery.
 	const check = (name: string, interval: string, timeout: string, ...options: string[]) => {
 		const id = name.toLowerCase();
-		const args = [...run(`checks/${id}.js`), ...options];
+		const args = [...commandFor(`checks/${id}.js`), ...options];
 		return { id: `hostmonitor-${id}`, name, args, interval, timeout };
 	};
 	const service = {
@@ -76,32 +85,36 @@ export function renderPlugins(input: PluginInput): RenderedFile {
 			check('Masakari', '60s', '50s'),
 			...(input.fencing ? [check('Fencing', '5m', '2m')] : []),
 			...(input.events ? [check('Events', '10s', '90s')] : []),
-			// Consul would call it critical until its first run, for up to ten minutes.
+			// Starts as passing. Otherwise it would be critical until its first run, for up to ten
+			// minutes.
 			...(input.room ? [{ ...check('Room', '10m', '30m'), status: 'passing' }] : []),
 		],
 	};
-	return file('hostmonitor.json', {
+	return jsonFile('hostmonitor.json', {
 		enable_local_script_checks: true,
 		watches: [snapshot, aggregate],
 		services: [service],
 	});
 }
 
-/** In place of that file, for an agent that has to be restarted before it takes script checks. */
-export const scriptChecksOnly = file('hostmonitor.json', { enable_local_script_checks: true });
+/**
+ * A stand-in for `hostmonitor.json` that only enables script checks, for an agent that must be
+ * restarted before it accepts any.
+ */
+export const scriptChecksOnly = jsonFile('hostmonitor.json', { enable_local_script_checks: true });
 
-function absolute(what: string, path: string): string {
+function requireAbsolute(description: string, path: string): string {
 	if (!posix.isAbsolute(path)) {
-		throw new UsageError(`the ${what} must be an absolute path: ${path}`);
+		throw new UsageError(`the ${description} must be an absolute path: ${path}`);
 	}
 	return posix.normalize(path);
 }
 
-/** Consul's version as numbers: what it knows decides what may stand in its files. */
+/** A version of Consul. It determines which settings the rendered files may contain. */
 export type ConsulVersion = readonly [major: number, minor: number, patch: number];
 
-/** The versions from which the files differ, oldest first. */
-export const since = {
+/** The Consul versions at which the rendered files change, oldest first. */
+export const consulVersionSince = {
 	tlsSection: [1, 12, 0],
 	grpcPort: [1, 14, 0],
 	rejoinLimit: [1, 15, 3],
@@ -109,63 +122,73 @@ export const since = {
 	idleLimit: [2, 0, 4],
 } as const;
 
-/** What one network's agent itself depends on. */
+/** The input for the configuration of one network's agent. */
 export interface AgentInput {
 	readonly network: string;
-	/** Which of the networks it is, from 0: each has ports of its own. */
+	/** The index of the network, from 0. It determines the default ports. */
 	readonly position: number;
-	/** Where hostmonitor reaches it, as the configuration says. */
+	/** The address at which hostmonitor reaches the agent, from the configuration. */
 	readonly httpAddr: string;
 	readonly controllers: number;
-	/** Null where it shall run on any version. */
+	/** Null if the files must work with any version. */
 	readonly version: ConsulVersion | null;
-	/** The first of its ports; the next one is for gossip. */
+	/** The RPC port. The next port is used for gossip. */
 	readonly port?: number | undefined;
-	/** Whether controllers are compute hosts as well. */
-	readonly isCompute?: boolean;
-	/** Whether controllers shall notice a death sooner than Consul does by default. */
+	/** Whether the controllers are also compute hosts. */
+	readonly isComputeHost?: boolean;
+	/**
+	 * Whether controllers use shorter gossip timings than Consul's defaults, to detect failures
+	 * sooner.
+	 */
 	readonly hasFastGossip?: boolean;
 }
 
-function isAtLeast(version: ConsulVersion | null, wanted: ConsulVersion): boolean {
-	const differing = wanted.findIndex((number, place) => version?.[place] !== number);
-	return version !== null && (version[differing] ?? 0) >= (wanted[differing] ?? 0);
+function isAtLeast(version: ConsulVersion | null, minimum: ConsulVersion): boolean {
+	const firstDifference = minimum.findIndex((number, index) => version?.[index] !== number);
+	return version !== null && (version[firstDifference] ?? 0) >= (minimum[firstDifference] ?? 0);
 }
 
-/** Where the agent answers HTTP: a unix socket, or a TCP port that any local user could take while it restarts. */
-function httpPart(httpAddr: string, fallback: number) {
+/**
+ * Returns the settings of the HTTP listener. It is a unix socket or a TCP port. Any local user
+ * could take over a TCP port while the agent restarts.
+ */
+function httpSettings(httpAddr: string, defaultPort: number) {
 	if (socketOf(httpAddr)) {
-		return { addresses: { http: httpAddr }, port: { http: fallback }, sockets: { mode: '0660' } };
+		return {
+			addresses: { http: httpAddr },
+			port: { http: defaultPort },
+			sockets: { mode: '0660' },
+		};
 	}
 	const { protocol, hostname, port } = new URL(httpAddr);
-	const number = Number(port || (protocol === 'https:' ? 443 : 80));
-	// Consul takes neither a name nor brackets.
+	const portNumber = Number(port || (protocol === 'https:' ? 443 : 80));
+	// Consul needs an IP address here, without brackets.
 	const ip = hostname === 'localhost' ? '127.0.0.1' : hostname.replace(/^\[|\]$/g, '');
 	return protocol === 'https:'
-		? { addresses: { https: ip }, port: { http: -1, https: number } }
-		: { addresses: { http: ip }, port: { http: number } };
+		? { addresses: { https: ip }, port: { http: -1, https: portNumber } }
+		: { addresses: { http: ip }, port: { http: portNumber } };
 }
 
-/** The port for RPC; the next one is for gossip. */
-export const firstPort = (position: number, port?: number): number => port ?? 8300 + 10 * position;
+/** Returns a network's RPC port. The next port is used for gossip. */
+export const rpcPort = (position: number, port?: number): number => port ?? 8300 + 10 * position;
 
-/** What all agents of a network have in common. */
-function commonPart({ network, position, httpAddr, port, version }: AgentInput) {
-	const first = firstPort(position, port);
-	const { addresses, port: httpPort, sockets } = httpPart(httpAddr, 8500 + 10 * position);
+/** Returns the settings that the servers and clients of a network share. */
+function commonSettings({ network, position, httpAddr, port, version }: AgentInput) {
+	const serverPort = rpcPort(position, port);
+	const { addresses, port: httpPort, sockets } = httpSettings(httpAddr, 8500 + 10 * position);
 	return {
 		datacenter: network,
 		addresses,
 		...(sockets && { unix_sockets: sockets }),
 		ports: {
-			server: first,
-			serf_lan: first + 1,
+			server: serverPort,
+			serf_lan: serverPort + 1,
 			serf_wan: -1,
 			...httpPort,
 			dns: -1,
 			grpc: -1,
-			// Since 1.14 every server opens 8503 as well; 1.8 refuses this setting.
-			...(isAtLeast(version, since.grpcPort) && { grpc_tls: -1 }),
+			// Since 1.14 every server also opens port 8503 by default. Consul 1.8 rejects this setting.
+			...(isAtLeast(version, consulVersionSince.grpcPort) && { grpc_tls: -1 }),
 		},
 		leave_on_terminate: false,
 		rejoin_after_leave: true,
@@ -173,51 +196,62 @@ function commonPart({ network, position, httpAddr, port, version }: AgentInput) 
 	};
 }
 
-/** `server.json`: an agent of a controller. */
+/** Renders `server.json`, for a controller's agent. */
 export function renderServer(input: AgentInput): RenderedFile {
 	const { position, controllers, version } = input;
-	return file('server.json', {
+	return jsonFile('server.json', {
 		server: true,
 		bootstrap_expect: controllers,
-		...commonPart(input),
-		// These files cannot turn port 8503 off. If a newer Consul reads them, the servers of a host must not share it.
-		...(!isAtLeast(version, since.grpcPort) &&
+		...commonSettings(input),
+		// Files for older versions cannot disable port 8503. If a newer Consul reads them, the servers
+		// on one host must bind it to different addresses.
+		...(!isAtLeast(version, consulVersionSince.grpcPort) &&
 			position > 0 && { client_addr: `127.0.0.${position + 1}` }),
 		enable_local_script_checks: true,
 		skip_leave_on_interrupt: true,
-		// Or the death of a server would look like a leave. A running cluster keeps what it has.
-		...(input.isCompute && { autopilot: { cleanup_dead_servers: false } }),
-		// Each agent counts down by itself, and the first to end tells all others. So clients need no such setting.
+		// Otherwise a dead server would seem to have left. A running cluster keeps its current
+		// autopilot setting.
+		...(input.isComputeHost && { autopilot: { cleanup_dead_servers: false } }),
+		// Each agent runs its own suspicion timer, and the first that expires announces the failure to
+		// all. So clients do not need these timings.
 		...(input.hasFastGossip && fastGossip),
-		...versionTraps(version),
+		...versionWorkarounds(version),
 	});
 }
 
-/** `client.json`: an agent of a compute host, which needs nothing else. */
+/** Renders `client.json`, for a compute host's agent, which needs no other file to run. */
 export function renderClient(input: AgentInput): RenderedFile {
-	return file('client.json', { ...commonPart(input), skip_leave_on_interrupt: false });
+	return jsonFile('client.json', { ...commonSettings(input), skip_leave_on_interrupt: false });
 }
 
-/** Settings without which a newer Consul hurts us; an older one does not start with those that it does not know. */
-function versionTraps(version: ConsulVersion | null): Record<string, unknown> {
+/**
+ * Returns settings that override harmful defaults of newer Consul versions. They depend on the
+ * version, because Consul does not start with an unknown setting.
+ */
+function versionWorkarounds(version: ConsulVersion | null): Record<string, unknown> {
 	return {
-		// A server that was off for a week would not start again until a file is deleted.
-		...(isAtLeast(version, since.rejoinLimit) && { server_rejoin_age_max: '8760h' }),
-		// Answers are cut after 30 s, and a watch waits for up to ten minutes.
-		...(isAtLeast(version, since.httpLimit) && {
+		// By default, a server that was off for a week does not start again until a file is deleted.
+		...(isAtLeast(version, consulVersionSince.rejoinLimit) && { server_rejoin_age_max: '8760h' }),
+		// By default, responses time out after 30 s, but a watch waits for up to ten minutes.
+		...(isAtLeast(version, consulVersionSince.httpLimit) && {
 			http_config: { read_timeout: '11m', write_timeout: '11m' },
 		}),
-		// Servers close connections between agents that were idle for 5 s, and the next request fails (issue 23923).
-		...(isAtLeast(version, since.idleLimit) && { limits: { rpc_handshake_timeout: '30s' } }),
+		// By default, servers close agent connections after 5 idle seconds, and the next request fails.
+		...(isAtLeast(version, consulVersionSince.idleLimit) && {
+			limits: { rpc_handshake_timeout: '30s' },
+		}),
 	};
 }
 
-/** Where an agent finds its certificates: beside its configuration, under the same names on every host. */
+/**
+ * The names of an agent's certificate files in its configuration directory. They are the same on
+ * every host.
+ */
 export const tlsFiles = { ca: 'ca.pem', cert: 'agent.pem', key: 'agent-key.pem' };
 
 /**
- * `tls.json`: RPC with certificates in both directions, and server names checked. Without it, anybody who reaches a
- * server's RPC port writes himself a management token. Gossip encryption does not help there.
+ * Renders `tls.json`: mutual TLS for RPC, with verified server names. Without it, anyone who can
+ * reach a server's RPC port can create a management token. Gossip encryption does not prevent that.
  */
 export function renderTls(
 	{ version }: Pick<AgentInput, 'version'>,
@@ -231,57 +265,72 @@ export function renderTls(
 		verify_incoming: true,
 		verify_outgoing: true,
 	};
-	return isAtLeast(version, since.tlsSection)
-		? file('tls.json', {
+	return isAtLeast(version, consulVersionSince.tlsSection)
+		? jsonFile('tls.json', {
 				tls: { defaults: files, internal_rpc: { verify_server_hostname: true } },
 			})
-		: file('tls.json', { ...files, verify_server_hostname: true });
+		: jsonFile('tls.json', { ...files, verify_server_hostname: true });
 }
 
-/** By this metadata a node shows in the catalog what its agent has loaded. `hostmonitor rotate` waits for it. */
-export const marks = { certificates: 'hostmonitor-certificates', keys: 'hostmonitor-keys' };
+/**
+ * Keys of node metadata. Their values are fingerprints, which show in the catalog which
+ * certificates and keys an agent has loaded. `hostmonitor rotate` waits for them.
+ */
+export const fingerprintMetaKeys = {
+	certificates: 'hostmonitor-certificates',
+	keys: 'hostmonitor-keys',
+};
 
-/** `certificates.json`: an agent reads it whenever it reads its certificates. */
-export const renderMark = (mark: string): RenderedFile =>
-	file('certificates.json', { node_meta: { [marks.certificates]: mark } });
+/**
+ * Renders `certificates.json`, which holds the fingerprint of the certificates. An agent reads it
+ * whenever it reads them.
+ */
+export const renderCertificateFingerprint = (fingerprint: string): RenderedFile =>
+	jsonFile('certificates.json', { node_meta: { [fingerprintMetaKeys.certificates]: fingerprint } });
 
-/** Consul takes a name for a pattern: `bond0` would fit `bond0.100`, too. What is a pattern already stays one. */
+/**
+ * Anchors an interface name, because Consul treats it as a regular expression: `bond0` would also
+ * match `bond0.100`. A name that already is a pattern is left unchanged.
+ */
 const interfacePattern = (name: string) =>
 	/[\^$*?|[(\\]/.test(name) ? name : `^${name.replaceAll(/[.+]/g, '[$&]')}$`;
 
-/** What differs from site to site; gossip's key is a secret. */
+/** The settings that differ from site to site. The gossip key and the tokens are secrets. */
 export interface SiteInput {
 	readonly interface?: string | undefined;
 	/** The controllers' addresses on this network. */
 	readonly join?: readonly string[] | undefined;
 	readonly gossipKey?: string | undefined;
-	/** Stands for the secret from which keys and tokens follow. */
-	readonly mark?: string;
-	/** Default: the host's name. */
+	/** A public fingerprint of the secret from which the keys and tokens are derived. */
+	readonly fingerprint?: string;
+	/** The node name. Defaults to the host name. */
 	readonly node?: string | undefined;
-	/** ACL tokens: the agent's own, and the one that it lends to requests without one; of a server also the first of all. */
+	/**
+	 * ACL tokens: the agent's own, the default for requests without a token, and on servers the
+	 * initial management token.
+	 */
 	readonly tokens?:
 		| { readonly agent: string; readonly default: string; readonly master?: string }
 		| undefined;
 }
 
-/** `local.json`: address, controllers, keys. Only the agents' user may read it. */
+/** Renders `local.json`: bind address, controllers and keys. Only the agents' user may read it. */
 export function renderSite(input: SiteInput): RenderedFile {
-	const { interface: name, join, node, gossipKey, tokens, mark } = input;
-	return file('local.json', {
+	const { interface: name, join, node, gossipKey, tokens, fingerprint } = input;
+	return jsonFile('local.json', {
 		...(node !== undefined && { node_name: node }),
 		...(name !== undefined && { bind_addr: `{{ GetInterfaceIP "${interfacePattern(name)}" }}` }),
 		...(join !== undefined && { retry_join: join }),
-		// With a keyring file, the key of the agent's first start would count for ever.
+		// With a keyring file, the agent would keep using the key of its first start.
 		...(gossipKey !== undefined && { encrypt: gossipKey, disable_keyring_file: true }),
-		...(mark !== undefined && { node_meta: { [marks.keys]: mark } }),
+		...(fingerprint !== undefined && { node_meta: { [fingerprintMetaKeys.keys]: fingerprint } }),
 		...(tokens && {
 			acl: { enabled: true, default_policy: 'deny', enable_token_persistence: false, tokens },
 		}),
 	});
 }
 
-/** The unit that runs one agent: the instance is called as its network. */
+/** Renders the systemd template unit of the agents. The instance name is the network. */
 export const renderUnit = (): RenderedFile => ({
 	name: 'systemd/consul@.service',
 	content: String.raw`# One Consul agent a network: systemctl enable --now consul@management consul@tenant consul@storage

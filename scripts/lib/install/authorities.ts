@@ -1,4 +1,7 @@
-/** One small CA for each network, made by `consul tls`, and the steps by which another CA takes its place. */
+/**
+ * Manages one certificate authority (CA) for each network with `consul tls`: creates and renews
+ * certificates, and replaces a CA in three steps.
+ */
 
 import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -8,14 +11,17 @@ import { ConfigError, messageOf } from '../../../handlers/lib/errors.ts';
 import { caWarnDays } from '../../../handlers/lib/report/agents-check.ts';
 import { type Config, digest } from '../../../handlers/lib/schema/files/config.ts';
 import type { Call } from '../cli/command.ts';
-import { consulTls } from './consul-program.ts';
+import { runConsulTls } from './consul-program.ts';
 import { readKeyFile } from './secrets.ts';
 
-/** How long a CA and a certificate are good, days. */
-const [caDays, certificateDays] = [3650, 1095];
-/** A certificate that ends sooner than this is replaced, days: before the check speaks of it. */
-const renewDays = 30;
-const kinds = ['server', 'client'] as const;
+/** The validity of a new CA and of a new certificate. */
+const [caValidityDays, certificateValidityDays] = [3650, 1095];
+/**
+ * A certificate that expires within this time is renewed. That is earlier than the check warns of
+ * it.
+ */
+const renewWithinDays = 30;
+const agentKinds = ['server', 'client'] as const;
 
 async function readCertificate(path: string): Promise<X509Certificate> {
 	try {
@@ -27,47 +33,58 @@ async function readCertificate(path: string): Promise<X509Certificate> {
 
 const daysLeft = ({ validTo }: X509Certificate) => (Date.parse(validTo) - Date.now()) / 86_400_000;
 
-/** Makes NAME.pem and NAME-key.pem, which Consul calls `made`. After a crash no certificate stands beside a wrong key. */
-async function makePair(
+/**
+ * Creates NAME.pem and NAME-key.pem from the files that Consul writes as `generatedName`. The old
+ * certificate is deleted first, so a crash cannot leave a certificate with the wrong key.
+ */
+async function makeKeyPair(
 	folder: string,
 	name: string,
-	made: string,
+	generatedName: string,
 	args: readonly string[],
 	call: Call,
 ) {
-	const work = await mkdtemp(join(folder, 'new-'));
+	const workDirectory = await mkdtemp(join(folder, 'new-'));
 	const path = join(folder, `${name}.pem`);
 	try {
-		await consulTls(args, work, call);
-		await chmod(join(work, `${made}-key.pem`), 0o600);
+		await runConsulTls(args, workDirectory, call);
+		await chmod(join(workDirectory, `${generatedName}-key.pem`), 0o600);
 		await rm(path, { force: true });
-		await rename(join(work, `${made}-key.pem`), join(folder, `${name}-key.pem`));
-		await rename(join(work, `${made}.pem`), path);
+		await rename(join(workDirectory, `${generatedName}-key.pem`), join(folder, `${name}-key.pem`));
+		await rename(join(workDirectory, `${generatedName}.pem`), path);
 		return `made ${path}`;
 	} finally {
-		await rm(work, { recursive: true, force: true });
+		await rm(workDirectory, { recursive: true, force: true });
 	}
 }
 
 const makeCa = (folder: string, name: string, call: Call) =>
-	makePair(folder, name, 'consul-agent-ca', ['ca', 'create', `-days=${caDays}`], call);
+	makeKeyPair(folder, name, 'consul-agent-ca', ['ca', 'create', `-days=${caValidityDays}`], call);
 
-/** A certificate is made if it is missing, or if it ends soon and a new one would last longer. */
-async function isDue(path: string, caKey: string, days: number): Promise<boolean> {
+/**
+ * Whether a certificate must be created: it is missing, or it expires soon and a new one would be
+ * valid for longer.
+ */
+async function needsNewCertificate(
+	path: string,
+	caKey: string,
+	validityDays: number,
+): Promise<boolean> {
 	if (!existsSync(path)) return true;
-	if (!existsSync(caKey) || days < 1) return false;
-	return daysLeft(await readCertificate(path)) < Math.min(renewDays, days - 1);
+	if (!existsSync(caKey) || validityDays < 1) return false;
+	return daysLeft(await readCertificate(path)) < Math.min(renewWithinDays, validityDays - 1);
 }
 
 /**
- * Makes what is missing or about to end: for each network a CA, a certificate for its servers, and one for its clients.
- * No certificate outlives its CA. All else stays as it is: operators may bring a CA of their own.
+ * Creates what is missing or about to expire: for each network a CA, a server certificate and a
+ * client certificate. No certificate outlives its CA. Other files are left unchanged, so operators
+ * may supply their own CA.
  */
 export async function makeCertificates(
 	{ settings }: Config,
 	directory: string,
 	call: Call,
-	{ anew = false } = {},
+	{ renewAll = false } = {},
 ): Promise<string[]> {
 	const lines: string[] = [];
 	for (const network of settings.networks) {
@@ -75,23 +92,30 @@ export async function makeCertificates(
 		await mkdir(folder, { recursive: true, mode: 0o700 });
 		const [ca, key] = [resolve(folder, 'ca.pem'), resolve(folder, 'ca-key.pem')];
 		if (!existsSync(ca)) lines.push(await makeCa(folder, 'ca', call));
-		const left = Math.floor(daysLeft(await readCertificate(ca)));
-		const ending = `${ca} ${left < 0 ? 'has ended' : `ends in ${left} days`}: see hostmonitor rotate --help`;
-		const days = Math.min(certificateDays, left);
-		for (const kind of kinds) {
-			if (!anew && !(await isDue(join(folder, `${kind}.pem`), key, days))) continue;
-			if (days < 1) throw new ConfigError(ending);
+		const caDaysLeft = Math.floor(daysLeft(await readCertificate(ca)));
+		const expiryMessage = `${ca} ${caDaysLeft < 0 ? 'has ended' : `ends in ${caDaysLeft} days`}: see hostmonitor rotate --help`;
+		const validityDays = Math.min(certificateValidityDays, caDaysLeft);
+		for (const kind of agentKinds) {
+			if (!renewAll && !(await needsNewCertificate(join(folder, `${kind}.pem`), key, validityDays)))
+				continue;
+			if (validityDays < 1) throw new ConfigError(expiryMessage);
 			const args = ['cert', 'create', `-${kind}`, `-ca=${ca}`, `-key=${key}`, `-dc=${network}`];
-			const made = `${network}-${kind}-consul-0`;
-			lines.push(await makePair(folder, kind, made, [...args, `-days=${days}`], call));
+			const generatedName = `${network}-${kind}-consul-0`;
+			lines.push(
+				await makeKeyPair(folder, kind, generatedName, [...args, `-days=${validityDays}`], call),
+			);
 		}
-		if (left <= caWarnDays && nextCaStep(folder) === 1) call.tell(`warning: ${ending}`);
+		if (caDaysLeft <= caWarnDays && nextCaStep(folder) === 1)
+			call.tell(`warning: ${expiryMessage}`);
 	}
 	return lines;
 }
 
-/** What the servers or the clients of one network get. The `mark` differs whenever a certificate does. */
-export async function readCertificates(folder: string, kind: (typeof kinds)[number]) {
+/**
+ * Reads the TLS files for the servers or the clients of one network. During a rotation, `ca` holds
+ * both CAs. The fingerprint changes whenever a certificate does.
+ */
+export async function readCertificates(folder: string, kind: (typeof agentKinds)[number]) {
 	let ca = await readKeyFile(join(folder, 'ca.pem'));
 	for (const other of ['ca-next.pem', 'ca-old.pem'].map((name) => join(folder, name))) {
 		if (existsSync(other)) ca = `${ca.trimEnd()}\n${await readKeyFile(other)}`;
@@ -101,27 +125,33 @@ export async function readCertificates(folder: string, kind: (typeof kinds)[numb
 		ca,
 		cert,
 		key: await readKeyFile(join(folder, `${kind}-key.pem`)),
-		mark: digest([ca, cert]),
+		fingerprint: digest([ca, cert]),
 	};
 }
 
-/** 1: a second CA is trusted. 2: it signs. 3: the first CA is no longer trusted. Hosts one step apart trust each other. */
+/**
+ * Returns the next step of a CA rotation. 1: trust a second CA. 2: sign with it. 3: stop trusting
+ * the first CA. Hosts that are one step apart still trust each other.
+ */
 export function nextCaStep(folder: string): 1 | 2 | 3 {
 	if (existsSync(join(folder, 'ca-next.pem'))) return 2;
 	return existsSync(join(folder, 'ca-old.pem')) ? 3 : 1;
 }
 
-/** Takes that step; an interrupted one can be taken again. `makeCertificates` has to follow. */
+/**
+ * Takes the next step of a CA rotation. An interrupted step can be repeated. The caller must run
+ * `makeCertificates` afterwards.
+ */
 export async function takeCaStep(folder: string, call: Call): Promise<void> {
-	const at = (name: string) => join(folder, `${name}.pem`);
+	const pemPath = (name: string) => join(folder, `${name}.pem`);
 	const step = nextCaStep(folder);
 	if (step === 1) await makeCa(folder, 'ca-next', call);
-	if (step === 3) await rm(at('ca-old'));
+	if (step === 3) await rm(pemPath('ca-old'));
 	if (step !== 2) return;
-	await readKeyFile(at('ca-next-key'));
-	await copyFile(at('ca'), at('ca-old'));
-	await copyFile(at('ca-next-key'), at('ca-key'));
-	for (const kind of kinds) await rm(at(kind), { force: true });
-	await rename(at('ca-next'), at('ca'));
-	await rm(at('ca-next-key'));
+	await readKeyFile(pemPath('ca-next-key'));
+	await copyFile(pemPath('ca'), pemPath('ca-old'));
+	await copyFile(pemPath('ca-next-key'), pemPath('ca-key'));
+	for (const kind of agentKinds) await rm(pemPath(kind), { force: true });
+	await rename(pemPath('ca-next'), pemPath('ca'));
+	await rm(pemPath('ca-next-key'));
 }

@@ -1,4 +1,4 @@
-/** The program `consul` on this machine: it makes certificates, and says its version. */
+/** Runs the local `consul` binary, to create certificates and to read its version. */
 
 import { execa } from 'execa';
 import { ConfigError } from '../../../handlers/lib/errors.ts';
@@ -13,15 +13,18 @@ const runConsul = (args: readonly string[], { signal, env }: Run, cwd = '.') =>
 		reject: false,
 	});
 
-/** Runs `consul tls` in this folder: it names its files itself. */
-export async function consulTls(args: readonly string[], cwd: string, run: Run): Promise<void> {
+/** Runs `consul tls` in `cwd`, where it writes files under names of its own choice. */
+export async function runConsulTls(args: readonly string[], cwd: string, run: Run): Promise<void> {
 	const result = await runConsul(['tls', ...args], run, cwd);
 	if (!result.failed) return;
-	const why = result.code === 'ENOENT' ? 'there is no consul on this host' : result.stderr;
-	throw new ConfigError(`certificates cannot be made: consul tls ${args.join(' ')}: ${why}`);
+	const reason = result.code === 'ENOENT' ? 'there is no consul on this host' : result.stderr;
+	throw new ConfigError(`certificates cannot be made: consul tls ${args.join(' ')}: ${reason}`);
 }
 
-/** Null if this machine has no Consul that says its version. */
+/**
+ * Returns the version of the local Consul, or null if there is none or its output is not
+ * recognized.
+ */
 export async function readConsulVersion(run: Run): Promise<ConsulVersion | null> {
 	const { stdout = '' } = await runConsul(['version'], run);
 	const [, major, minor, patch] = /^Consul v?(\d+)\.(\d+)\.(\d+)/.exec(stdout) ?? [];

@@ -1,6 +1,8 @@
 /**
- * An agent that people keep. A reload drops all its services first, and ends at a script check unless the agent was
- * started with such checks allowed. So it gets our checks only after that start.
+ * Tests whether an agent that hostmonitor did not install can load script checks. A reload first
+ * drops all of the agent's services, and then aborts at a script check unless the agent was started
+ * with script checks enabled. So such an agent must be restarted before it gets hostmonitor's
+ * checks.
  */
 
 import { existsSync } from 'node:fs';
@@ -10,13 +12,16 @@ import { openConsul, readJson } from '../../../handlers/lib/io/consul-client.ts'
 import type { ConsulAddress } from '../../../handlers/lib/schema/files/config.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 
-/** Whether the agent at this address takes script checks by a reload. One that runs and does not tell is an error. */
-export async function readScriptChecks(
+/**
+ * Reads whether the agent at this address accepts script checks on a reload. Throws if an agent is
+ * running but the setting cannot be read.
+ */
+export async function readScriptCheckSetting(
 	{ tokenFile, ...address }: ConsulAddress,
 	signal: AbortSignal,
 ): Promise<'allowed' | 'forbidden' | 'no-agent'> {
 	const path = '/v1/agent/self';
-	// A machine that only renders has neither tokens nor certificates.
+	// A machine that is only used for rendering has neither tokens nor certificates.
 	const token = tokenFile && existsSync(tokenFile) ? { tokenFile } : {};
 	const tls = Object.values(address.tls).every(existsSync) ? address.tls : {};
 	try {

@@ -1,4 +1,7 @@
-/** `hostmonitor installer`: a script that installs the agents of one host. */
+/**
+ * `hostmonitor installer`: collects the files of one host's Consul agents, and prints a shell
+ * script that installs them.
+ */
 
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -7,19 +10,22 @@ import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts'
 import { readText } from '../../../handlers/lib/io/yaml.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import { type Call, type Command, onlyOne } from '../cli/command.ts';
+import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
 import { parseNewNames } from '../cli/host-arguments.ts';
-import { firstPort, renderUnit, since } from './agent-config.ts';
+import { consulVersionSince, renderUnit, rpcPort } from './agent-config.ts';
 import { makeCertificates } from './authorities.ts';
 import { type InstalledAgent, type InstalledFile, installerText } from './installer-script.ts';
-import { readNpmPlace } from './npm-location.ts';
-import { agentFiles, certificateFiles, forVersion, parseRole, type Role } from './render.ts';
+import { readNpmLocation } from './npm-location.ts';
+import { agentFiles, certificateFiles, parseRole, type Role, withConsulVersion } from './render.ts';
 import { loadSecrets, type Secrets, tokens } from './secrets.ts';
 
-/** Where a controller has its configuration. */
+/** The path of the configuration on a controller. */
 const configFile = '/etc/hostmonitor/hostmonitor.yaml';
 
-/** What a controller needs beside its agents: the configuration, and the token by which it asks them. */
+/**
+ * Returns the files that a controller needs besides those of its agents: the configuration, and its
+ * Consul token.
+ */
 function controllerFiles(config: Config, text: string, token: string): InstalledFile[] {
 	const paths = config.settings.networks.map((network) => {
 		const path = config.networks[network]?.tokenFile;
@@ -34,69 +40,75 @@ function controllerFiles(config: Config, text: string, token: string): Installed
 	];
 }
 
-/** What `hostmonitor protect` left among the keys. */
-function cloudsFile(keys: string): InstalledFile[] {
-	const path = join(keys, 'clouds.yaml');
+/**
+ * Returns the clouds.yaml that `hostmonitor protect` wrote into the keys directory, if there is
+ * one.
+ */
+function cloudsFile(keysDirectory: string): InstalledFile[] {
+	const path = join(keysDirectory, 'clouds.yaml');
 	if (!existsSync(path)) return [];
 	return [{ path: join(dirname(configFile), 'clouds.yaml'), content: readText(path) }];
 }
 
-const folderOf = ({ agents }: Config, network: string) =>
+const agentDirectory = ({ agents }: Config, network: string) =>
 	join(agents?.directory ?? '/etc/consul.d', network);
 
-async function filesOf(
+async function filesForHost(
 	config: Config,
 	role: Role,
 	host: string,
-	keys: string,
+	keysDirectory: string,
 	secrets: Secrets,
 ): Promise<InstalledFile[]> {
 	const hasTls = config.agents?.tls ?? true;
-	const all = config.settings.networks.map(async (network) => {
+	const agentFilesByNetwork = config.settings.networks.map(async (network) => {
 		const files = [
-			...(hasTls ? await certificateFiles(keys, network, role) : []),
+			...(hasTls ? await certificateFiles(keysDirectory, network, role) : []),
 			...(await agentFiles({ ...config, file: configFile }, network, role, {}, { host, secrets })),
 		];
 		return files.map(({ name, content }) => {
-			return { path: join(folderOf(config, network), name), content, network };
+			return { path: join(agentDirectory(config, network), name), content, network };
 		});
 	});
-	// Controllers have it from the package, but not from npm.
+	// Controllers get the unit from the package, unless hostmonitor was installed with npm.
 	const unit = { path: '/etc/systemd/system/consul@.service', content: renderUnit().content };
-	const own =
+	const hostFiles =
 		role === 'controller'
 			? [
 					...controllerFiles(config, readText(config.file), secrets.token(tokens.controller(host))),
-					...cloudsFile(keys),
-					...(readNpmPlace() ? [unit] : []),
+					...cloudsFile(keysDirectory),
+					...(readNpmLocation() ? [unit] : []),
 				]
 			: [unit];
-	return [...own, ...(await Promise.all(all)).flat()];
+	return [...hostFiles, ...(await Promise.all(agentFilesByNetwork)).flat()];
 }
 
-function agentsOf(config: Config, role: Role): InstalledAgent[] {
+function agentsForRole(config: Config, role: Role): InstalledAgent[] {
 	return config.settings.networks.map((network, position) => {
 		const site = config.agents?.networks[network];
 		const httpAddr = config.networks[network]?.httpAddr ?? '';
-		const rpc = firstPort(position, site?.port);
-		const [, http] = /:(\d+)$/.exec(httpAddr) ?? [];
+		const serverPort = rpcPort(position, site?.port);
+		const [, httpPort] = /:(\d+)$/.exec(httpAddr) ?? [];
 		const ports = [
-			...(role === 'controller' ? [rpc] : []),
-			rpc + 1,
-			...(http ? [Number(http)] : []),
+			...(role === 'controller' ? [serverPort] : []),
+			serverPort + 1,
+			...(httpPort ? [Number(httpPort)] : []),
 		];
 		return {
 			network,
 			httpAddr,
-			folder: folderOf(config, network),
+			folder: agentDirectory(config, network),
 			interface: site?.interface,
 			ports,
 		};
 	});
 }
 
-/** What `installer` and `tokens` are both told: hosts of one role, and where the keys are. */
-export async function parseInstallation({ argv, env }: Call) {
+/**
+ * Parses the arguments that `installer` and `tokens` share: hosts, their role, and the keys
+ * directory.
+ */
+export async function loadInstallArguments({ argv, env }: Call) {
 	const { values, positionals } = parseOptions(argv, {
 		role: { type: 'string' },
 		keys: { type: 'string' },
@@ -108,36 +120,43 @@ export async function parseInstallation({ argv, env }: Call) {
 	return {
 		hosts,
 		role,
-		keys: values.keys,
+		keysDirectory: values.keys,
 		config: await loadConfig(configPath(values.config, env)),
 	};
 }
 
 async function run(call: Call): Promise<CommandResult> {
-	const { hosts, role, keys, config } = await parseInstallation(call);
-	const host = onlyOne(hosts, 'HOST');
-	await makeCertificates(config, keys, call);
-	const secrets = await loadSecrets(keys);
-	const files = await filesOf(config, role, host, keys, secrets);
-	// Only the host knows its Consul, so the script has the files for every version.
-	for (const version of Object.values(since)) {
-		for (const file of await filesOf(forVersion(config, version), role, host, keys, secrets)) {
-			const before = files.findLast(({ path }) => path === file.path);
-			if (before?.content !== file.content) files.push({ ...file, since: version });
+	const { hosts, role, keysDirectory, config } = await loadInstallArguments(call);
+	const host = requireOneArgument(hosts, 'HOST');
+	await makeCertificates(config, keysDirectory, call);
+	const secrets = await loadSecrets(keysDirectory);
+	const files = await filesForHost(config, role, host, keysDirectory, secrets);
+	// The Consul version is only known on the target host, so the script contains the files for every
+	// version.
+	for (const version of Object.values(consulVersionSince)) {
+		for (const file of await filesForHost(
+			withConsulVersion(config, version),
+			role,
+			host,
+			keysDirectory,
+			secrets,
+		)) {
+			const previous = files.findLast(({ path }) => path === file.path);
+			if (previous?.content !== file.content) files.push({ ...file, since: version });
 		}
 	}
 	return {
 		text: installerText({
 			host,
 			files,
-			agents: agentsOf(config, role),
+			agents: agentsForRole(config, role),
 			controllers: config.agents?.controllers ?? 3,
-			...(role === 'controller' && { management: secrets.token(tokens.management) }),
+			...(role === 'controller' && { managementToken: secrets.token(tokens.management) }),
 		}),
 	};
 }
 
-/** Everything that one host needs, as a script. */
+/** Prints a script with everything that one host needs. */
 export const installer: Command = {
 	usage: ['--role controller|compute --keys DIR HOST'],
 	summary: "print a script that installs one host's agents",

@@ -1,49 +1,64 @@
-/** A shell script that installs the agents of one host: pure, the same input gives the same bytes. */
+/**
+ * Assembles the shell script that installs the agents of one host. It is pure: the same input gives
+ * the same bytes.
+ */
 
 import { shellWord } from '../../../handlers/lib/messages/text.ts';
 import type { ConsulVersion } from './agent-config.ts';
 import { installerSteps } from './installer-steps.ts';
 
-/** One file on that host. */
+/** A file that the script writes. */
 export interface InstalledFile {
-	/** Absolute. */
+	/** An absolute path. */
 	readonly path: string;
 	readonly content: string;
 	/** The network whose agent reads it. */
 	readonly network?: string;
-	/** From this version of the host's Consul on, it takes the place of an earlier file with the same path. */
+	/**
+	 * If the host's Consul has at least this version, this file replaces an earlier entry with the
+	 * same path.
+	 */
 	readonly since?: ConsulVersion;
 }
 
-/** One agent on that host. */
+/** An agent that the script starts or updates. */
 export interface InstalledAgent {
 	readonly network: string;
 	readonly httpAddr: string;
 	readonly folder: string;
 	readonly interface?: string | undefined;
-	/** The TCP ports that it opens. */
+	/** The TCP ports that the agent listens on. */
 	readonly ports: readonly number[];
 }
 
-/** What a host gets. */
+/** Everything that is installed on one host. */
 export interface Installation {
 	readonly host: string;
 	readonly files: readonly InstalledFile[];
 	readonly agents: readonly InstalledAgent[];
 	readonly controllers: number;
-	/** On controllers: Consul's management token, by which the script looks after the other servers. */
-	readonly management?: string;
+	/**
+	 * Only on controllers: Consul's management token, with which the script checks the other servers
+	 * before a restart.
+	 */
+	readonly managementToken?: string;
 }
 
-/** For these files a reload is enough. A new CA needs a restart, since connections that are open would outlive the old one. */
-const reloaded = /\/(hostmonitor|certificates|reaches)\.json$|\/agent(-key)?\.pem$/;
+/**
+ * The files for which a reload is enough. A new CA needs a restart, because open connections would
+ * outlive the old CA.
+ */
+const reloadableFiles = /\/(hostmonitor|certificates|reaches)\.json$|\/agent(-key)?\.pem$/;
 
-/** The consul that runs the agents may come from anywhere, so its user may be missing. */
-const user = `getent group consul >/dev/null || [ "$CHECK" ] || groupadd --system consul
+/** Creates the user `consul`, which may be missing, depending on how Consul was installed. */
+const createUserCommands = `getent group consul >/dev/null || [ "$CHECK" ] || groupadd --system consul
 getent passwd consul >/dev/null || [ "$CHECK" ] ||
 	useradd --system --gid consul --home-dir /var/lib/consul --no-create-home --shell /usr/sbin/nologin consul`;
 
-/** `local.json` of a controller holds the management token, which the group `consul` must not have. */
+/**
+ * Returns a file's mode. A controller's `local.json` holds the management token, so the group
+ * `consul` must not be able to read it.
+ */
 function modeOf(path: string): string {
 	if (/\/(local|reaches)\.json$/.test(path)) return '0600';
 	return /\.(service|pem)$/.test(path) && !path.endsWith('-key.pem') ? '0644' : '0640';
@@ -51,42 +66,47 @@ function modeOf(path: string): string {
 
 const quoted = (word: string) => (/^[\w/.:@-]+$/.test(word) ? word : shellWord(word));
 
-function putText({ path, content, network, since }: InstalledFile): string {
-	const how = network ? [network, reloaded.test(path) ? 'reload' : 'restart'] : [];
+function putCommand({ path, content, network, since }: InstalledFile): string {
+	const agentAction = network ? [network, reloadableFiles.test(path) ? 'reload' : 'restart'] : [];
 	const text = content.endsWith('\n') ? content : `${content}\n`;
-	const unless = since ? `is_before ${since.reduce((sum, part) => sum * 1000 + part)} || ` : '';
-	let end = 'END-OF-FILE';
-	while (text.includes(end)) end += '-';
-	return `${unless}${['put', modeOf(path), path, ...how].map(quoted).join(' ')} <<'${end}'\n${text}${end}`;
+	const versionCondition = since
+		? `is_before ${since.reduce((sum, part) => sum * 1000 + part)} || `
+		: '';
+	let delimiter = 'END-OF-FILE';
+	while (text.includes(delimiter)) delimiter += '-';
+	return `${versionCondition}${['put', modeOf(path), path, ...agentAction].map(quoted).join(' ')} <<'${delimiter}'\n${text}${delimiter}`;
 }
 
-const agentText = ({ network, httpAddr, folder, interface: name = '', ports }: InstalledAgent) =>
+const agentCommand = ({ network, httpAddr, folder, interface: name = '', ports }: InstalledAgent) =>
 	['agent', network, httpAddr, folder, name, ports.join(' ')].map(quoted).join(' ');
 
-/** The script. It needs root, systemd and `consul`, on controllers also bash, and says what it changes. */
+/**
+ * Returns the script. It needs root, systemd and `consul`, and on controllers also bash. It prints
+ * each change that it makes.
+ */
 export function installerText({
 	host,
 	files,
 	agents,
 	controllers,
-	management,
+	managementToken,
 }: Installation): string {
 	return [
 		'#!/bin/sh',
 		`# Installs the Consul agents of ${host}. A second run changes nothing. With CHECK=yes it only says what it would do.`,
 		'set -eu',
 		'umask 022',
-		`CHECK=\${CHECK:-} HOST=${quoted(host)} SERVERS=${management ? controllers : ''}`,
-		// The caller's own settings may be for another agent.
+		`CHECK=\${CHECK:-} HOST=${quoted(host)} SERVERS=${managementToken ? controllers : ''}`,
+		// The caller's CONSUL_* variables may refer to another agent.
 		'for name in $(env | grep -o \'^CONSUL_[A-Z_]*\'); do unset "$name"; done',
-		...(management ? [`export CONSUL_HTTP_TOKEN=${management}`] : []),
+		...(managementToken ? [`export CONSUL_HTTP_TOKEN=${managementToken}`] : []),
 		installerSteps,
-		...files.map(putText),
-		...agents.map((agent) => `${agentText(agent)}; look`),
-		user,
+		...files.map(putCommand),
+		...agents.map((agent) => `${agentCommand(agent)}; look`),
+		createUserCommands,
 		'write',
 		'[ "$CHECK" ] || systemctl daemon-reload',
-		...agents.map((agent) => `${agentText(agent)}; apply`),
+		...agents.map((agent) => `${agentCommand(agent)}; apply`),
 		'',
 	].join('\n');
 }

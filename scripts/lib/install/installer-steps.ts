@@ -1,7 +1,13 @@
-/** The shell functions of an installer. It looks at all agents first, then writes all files, then tells the agents. */
+/**
+ * The shell functions of the installer script. The script first checks all agents (`look`), then
+ * writes all files (`write`), and then starts, reloads or restarts the agents (`apply`).
+ */
 
-/** Files wait in a folder of their own until nothing stands against them. */
-const files = `
+/**
+ * Functions that stage files in a temporary directory, and install them once all guards have
+ * passed.
+ */
+const fileFunctions = `
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -50,8 +56,12 @@ write() {
 	done
 }`;
 
-/** A server is restarted only if the others are a majority. An agent that cannot be asked may still be needed. */
-const guards = String.raw`
+/**
+ * Guards that abort the script before it does harm. Above all, a server is restarted only if the
+ * others keep a quorum. An agent that cannot be queried is not restarted, because the quorum may
+ * depend on it.
+ */
+const guardFunctions = String.raw`
 ask() { timeout 40 consul "$@" 2>"$work/error" </dev/null; }
 has_leader() { ask operator raft list-peers >"$work/peers"; }
 was_leaderless() { grep -q 'No cluster leader' "$work/error"; }
@@ -146,7 +156,7 @@ guard_files() {
 	fail "$unit: $(cat "$work/error")"
 }`;
 
-const agents = `
+const agentFunctions = `
 # NETWORK ADDRESS FOLDER INTERFACE PORTS: the agent that the next step is about.
 agent() {
 	network=$1 address=$2 folder=$3 interface=$4 ports=$5 unit=consul@$1
@@ -214,5 +224,8 @@ apply() {
 	within 60 "$is_back" || fail "$unit does not find the controllers: see journalctl -u $unit. $(cat "$work/error")"
 }`;
 
-/** They read CHECK, HOST and SERVERS: the number of controllers, or nothing on a compute host. */
-export const installerSteps = [files, guards, agents].join('\n');
+/**
+ * All functions. They read the variables CHECK, HOST and SERVERS. SERVERS is the number of
+ * controllers, and empty on a compute host.
+ */
+export const installerSteps = [fileFunctions, guardFunctions, agentFunctions].join('\n');

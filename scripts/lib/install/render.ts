@@ -1,4 +1,4 @@
-/** `hostmonitor render`: writes the files of Consul's agents. */
+/** `hostmonitor render`: writes the configuration files of the Consul agents. */
 
 import { join, resolve } from 'node:path';
 import { hasFastGossip } from '../../../handlers/lib/decide/host/outage.ts';
@@ -12,8 +12,8 @@ import { aclText } from './acl.ts';
 import {
 	type ConsulVersion,
 	type RenderedFile,
+	renderCertificateFingerprint,
 	renderClient,
-	renderMark,
 	renderPlugins,
 	renderServer,
 	renderSite,
@@ -25,8 +25,8 @@ import {
 } from './agent-config.ts';
 import { makeCertificates, readCertificates } from './authorities.ts';
 import { readConsulVersion } from './consul-program.ts';
-import { readScriptChecks } from './existing-agent.ts';
-import { readNpmPlace } from './npm-location.ts';
+import { readScriptCheckSetting } from './existing-agent.ts';
+import { readNpmLocation } from './npm-location.ts';
 import { renderReaches } from './reach-checks-file.ts';
 import { loadSecrets, readKeyFile, type Secrets, tokens } from './secrets.ts';
 import { writeFiles } from './write-files.ts';
@@ -34,15 +34,15 @@ import { writeFiles } from './write-files.ts';
 const roles = ['controller', 'compute'] as const;
 export type Role = (typeof roles)[number];
 
-/** The role of a host as an option says it. */
+/** Parses the value of `--role`. Returns undefined if the option is absent. */
 export function parseRole(text: string | undefined): Role | undefined {
-	const role = roles.find((one) => one === text);
+	const role = roles.find((candidate) => candidate === text);
 	if (text === undefined || role) return role;
 	throw new UsageError(`--role ${text}: expected ${roles.join(' or ')}`);
 }
 
-/** What is assumed of agents if the configuration says nothing of them. */
-const standard: AgentsConfig = {
+/** The defaults for a configuration without `agents`. */
+const defaultAgents: AgentsConfig = {
 	version: null,
 	controllers: 3,
 	tls: true,
@@ -50,41 +50,43 @@ const standard: AgentsConfig = {
 	networks: {},
 };
 
-/** A secret that a file holds; undefined if nobody names one. */
+/** Reads a secret from a file. Returns undefined if no path is configured. */
 const readSecret = async (path: string | undefined): Promise<string | undefined> =>
 	path === undefined ? undefined : parseSecret(path, await readKeyFile(path));
 
-/** The key in the file that the configuration names, or else the one that follows from the secret. */
+/**
+ * Returns the gossip key from the configured file, or else the one that is derived from the secret.
+ */
 export const readGossipKey = async ({ agents }: Config, network: string, secrets?: Secrets) =>
 	(await readSecret(agents?.networks[network]?.gossipKeyFile)) ?? secrets?.gossipKey(network);
 
-/** The configuration for this version of Consul, unless it names one itself. */
-export function forVersion(config: Config, version: ConsulVersion | null): Config {
-	const agents = config.agents ?? standard;
+/** Returns the configuration with this Consul version, unless it already specifies one. */
+export function withConsulVersion(config: Config, version: ConsulVersion | null): Config {
+	const agents = config.agents ?? defaultAgents;
 	return { ...config, agents: { ...agents, version: agents.version ?? version } };
 }
 
-/** Where the executables are on a controller. */
+/** The paths of the executables and of Node on a controller. */
 interface Executables {
 	readonly prefix?: string | undefined;
 	readonly node?: string | undefined;
 }
 
-/** Keys and tokens that are made for one host, in place of files that an operator names. */
+/** Derives the keys and tokens of one host, instead of reading them from configured files. */
 interface HostSecrets {
 	readonly host: string;
 	readonly secrets: Secrets;
 }
 
-async function pluginsOf(
+async function watchesAndChecksFile(
 	config: Config,
 	network: string,
 	{ prefix, node }: Executables,
-	own?: HostSecrets,
+	hostSecrets?: HostSecrets,
 ) {
 	const { file, kvPrefix, settings } = config;
 	const { networks, hub, fencing } = settings;
-	const plugins = renderPlugins({
+	const rendered = renderPlugins({
 		networks,
 		hub,
 		kvPrefix,
@@ -93,25 +95,27 @@ async function pluginsOf(
 		fencing: fencing.mode !== 'none',
 		events: config.eventProgram !== undefined,
 		room: config.masakari.auth === 'keystone',
-		...readNpmPlace(),
+		...readNpmLocation(),
 		...(prefix !== undefined && { prefix: resolve(prefix) }),
-		// A bare name would be looked for in the agent's PATH, which is not ours.
+		// Only a path is resolved. A bare name is rejected later, because it would be looked up in the
+		// agent's PATH, which differs from this command's.
 		...(node !== undefined && { node: node.includes('/') ? resolve(node) : node }),
 		serviceToken:
-			own?.secrets.token(tokens.service) ?? (await readSecret(config.agents?.serviceTokenFile)),
+			hostSecrets?.secrets.token(tokens.service) ??
+			(await readSecret(config.agents?.serviceTokenFile)),
 	});
-	return plugins;
+	return rendered;
 }
 
-/** All files of one network's agent, on a controller or on a compute host. */
+/** Returns all files of one network's agent, for a controller or a compute host. */
 export async function agentFiles(
 	config: Config,
 	network: string,
 	role: Role,
 	executables: Executables,
-	own?: HostSecrets,
+	hostSecrets?: HostSecrets,
 ): Promise<RenderedFile[]> {
-	const agents = config.agents ?? standard;
+	const agents = config.agents ?? defaultAgents;
 	const { version, controllers, tls, directory } = agents;
 	const site = agents.networks[network];
 	const input = {
@@ -121,29 +125,34 @@ export async function agentFiles(
 		controllers,
 		version,
 		port: site?.port,
-		isCompute: config.settings.hosts.servers,
+		isComputeHost: config.settings.hosts.servers,
 		hasFastGossip: hasFastGossip(config.settings),
 	};
-	const gossipKey = await readGossipKey(config, network, own?.secrets);
+	const gossipKey = await readGossipKey(config, network, hostSecrets?.secrets);
 	const token =
-		own?.secrets.token(tokens.agent(own.host)) ?? (await readSecret(site?.reachesTokenFile));
+		hostSecrets?.secrets.token(tokens.agent(hostSecrets.host)) ??
+		(await readSecret(site?.reachesTokenFile));
 	return [
 		role === 'controller' ? renderServer(input) : renderClient(input),
 		...(tls ? [renderTls(input, join(directory, network))] : []),
-		...(site || own ? [renderSite({ ...site, gossipKey, ...ownPart(role, own) })] : []),
-		...(role === 'controller' ? [await pluginsOf(config, network, executables, own)] : []),
+		...(site || hostSecrets
+			? [renderSite({ ...site, gossipKey, ...hostSettings(role, hostSecrets) })]
+			: []),
+		...(role === 'controller'
+			? [await watchesAndChecksFile(config, network, executables, hostSecrets)]
+			: []),
 		...renderReaches(config, network, role, token),
 	];
 }
 
-/** The name and the tokens of one host's agents. */
-function ownPart(role: Role, own: HostSecrets | undefined): SiteInput {
-	if (!own) return {};
-	const { host, secrets } = own;
+/** Returns the node name, the fingerprint and the tokens for one host's agents. */
+function hostSettings(role: Role, hostSecrets: HostSecrets | undefined): SiteInput {
+	if (!hostSecrets) return {};
+	const { host, secrets } = hostSecrets;
 	const management = role === 'controller' ? secrets.token(tokens.management) : undefined;
 	return {
 		node: host,
-		mark: secrets.token(tokens.mark),
+		fingerprint: secrets.token(tokens.fingerprint),
 		tokens: {
 			...(management && { master: management }),
 			agent: secrets.token(tokens.agent(host)),
@@ -152,44 +161,50 @@ function ownPart(role: Role, own: HostSecrets | undefined): SiteInput {
 	};
 }
 
-/** A network's certificates for this role, as `makeCertificates` left them. */
+/** Reads a network's certificates for this role, as `makeCertificates` created them. */
 export async function certificateFiles(
 	directory: string,
 	network: string,
 	role: Role,
 ): Promise<RenderedFile[]> {
 	const kind = role === 'controller' ? 'server' : 'client';
-	const { ca, cert, key, mark } = await readCertificates(join(directory, network), kind);
+	const { ca, cert, key, fingerprint } = await readCertificates(join(directory, network), kind);
 	return [
 		{ name: tlsFiles.ca, content: ca },
 		{ name: tlsFiles.cert, content: cert },
 		{ name: tlsFiles.key, content: key },
-		renderMark(mark),
+		renderCertificateFingerprint(fingerprint),
 	];
 }
 
-/** Whether a reload with our checks would take all services of this agent away. Only the hub's agent has checks. */
+/**
+ * Whether the agent must be restarted before it gets script checks, because a reload would drop all
+ * of its services. Only the hub's agent gets script checks.
+ */
 async function needsRestart({ networks, settings }: Config, network: string, call: Call) {
 	const address = networks[network];
 	if (!address || network !== settings.hub) return false;
-	const checks = await readScriptChecks(address, call.signal);
-	if (checks === 'no-agent') {
+	const scriptChecks = await readScriptCheckSetting(address, call.signal);
+	if (scriptChecks === 'no-agent') {
 		call.tell(
 			`No agent runs at ${address.httpAddr}. An agent that gets this file for the first time needs a restart, not a reload.`,
 		);
 	}
-	return checks === 'forbidden';
+	return scriptChecks === 'forbidden';
 }
 
-/** What one host's agents are given, if a host is named: it follows from the secret beside the certificates. */
-async function secretsOf(
+/**
+ * Loads the secret beside the certificates if `--host` was given. That host's keys and tokens are
+ * derived from it.
+ */
+async function loadHostSecrets(
 	host: string | undefined,
-	keys: string | undefined,
-	isTrial: boolean,
+	keysDirectory: string | undefined,
+	isDryRun: boolean,
 ): Promise<HostSecrets | undefined> {
 	if (host === undefined) return undefined;
-	if (keys === undefined) throw new UsageError('--host NAME needs --certificates DIR');
-	return { host, secrets: await loadSecrets(keys, isTrial) };
+	if (keysDirectory === undefined) throw new UsageError('--host NAME needs --certificates DIR');
+	return { host, secrets: await loadSecrets(keysDirectory, isDryRun) };
 }
 
 async function run(call: Call): Promise<CommandResult> {
@@ -208,19 +223,22 @@ async function run(call: Call): Promise<CommandResult> {
 	const { network, out, acl, certificates, check = false } = values;
 	const role = parseRole(values.role);
 	const loaded = await loadConfig(configPath(values.config, call.env));
-	const config = role ? forVersion(loaded, await readConsulVersion(call)) : loaded;
+	const config = role ? withConsulVersion(loaded, await readConsulVersion(call)) : loaded;
 	if (acl) return { text: aclText(config) };
-	const networks = config.settings.networks.filter((one) => !network || one === network);
+	const networks = config.settings.networks.filter(
+		(networkName) => !network || networkName === network,
+	);
 	if (networks.length === 0) {
 		throw new UsageError(
 			`no network "${network}": there are ${config.settings.networks.join(', ')}`,
 		);
 	}
-	const { tls } = config.agents ?? standard;
-	const isMaking = tls && !check;
-	const made = certificates && isMaking ? await makeCertificates(config, certificates, call) : [];
+	const { tls } = config.agents ?? defaultAgents;
+	const mayMakeCertificates = tls && !check;
+	const certificateLines =
+		certificates && mayMakeCertificates ? await makeCertificates(config, certificates, call) : [];
 	if (!out) {
-		if (certificates) return { text: made.join('\n') };
+		if (certificates) return { text: certificateLines.join('\n') };
 		throw new UsageError('--out DIR is missing');
 	}
 	if (!role && !network) throw new UsageError('--role is missing: controller or compute');
@@ -232,26 +250,28 @@ async function run(call: Call): Promise<CommandResult> {
 		);
 		return { text: lines.join('\n'), error };
 	}
-	const own = await secretsOf(values.host, certificates, check);
+	const hostSecrets = await loadHostSecrets(values.host, certificates, check);
 	const files: RenderedFile[] = role && !network ? [renderUnit()] : [];
-	for (const one of networks) {
-		if (!role) files.push(await pluginsOf(config, one, values));
-		for (const file of role ? await agentFiles(config, one, role, values, own) : []) {
-			files.push({ ...file, name: join(network ? '' : one, file.name) });
+	for (const networkName of networks) {
+		if (!role) files.push(await watchesAndChecksFile(config, networkName, values));
+		for (const file of role
+			? await agentFiles(config, networkName, role, values, hostSecrets)
+			: []) {
+			files.push({ ...file, name: join(network ? '' : networkName, file.name) });
 		}
 		if (!role || !certificates || !tls) continue;
-		for (const { name, content } of await certificateFiles(certificates, one, role)) {
-			files.push({ name: join(network ? '' : one, name), content });
+		for (const { name, content } of await certificateFiles(certificates, networkName, role)) {
+			files.push({ name: join(network ? '' : networkName, name), content });
 		}
 	}
 	const { lines, changed } = await writeFiles(out, files, check);
 	return {
-		text: [...made, ...lines].join('\n'),
+		text: [...certificateLines, ...lines].join('\n'),
 		...(check && changed.length > 0 && { exit: 1 }),
 	};
 }
 
-/** Turns the configuration into what agents load. */
+/** Turns the configuration into the files that the agents load. */
 export const render: Command = {
 	usage: [
 		'--role ROLE --out DIR [--certificates DIR [--host NAME]] [--check]',

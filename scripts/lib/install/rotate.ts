@@ -1,4 +1,7 @@
-/** `hostmonitor rotate`: replaces keys, certificates or CAs in steps. No step is taken before all hosts have the last. */
+/**
+ * `hostmonitor rotate`: replaces keys, certificates or CAs on a running cloud, one step for each
+ * run. A step is taken only once all hosts have the result of the previous one.
+ */
 
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -16,45 +19,48 @@ import {
 	parseNodes,
 } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import { type Call, type Command, onlyOne } from '../cli/command.ts';
-import { marks } from './agent-config.ts';
+import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
+import { fingerprintMetaKeys } from './agent-config.ts';
 import { makeCertificates, nextCaStep, readCertificates, takeCaStep } from './authorities.ts';
 import { readGossipKey } from './render.ts';
 import { loadSecrets, type Secrets, tokens } from './secrets.ts';
-import { copyTokens, deleteTokens, openManaged } from './tokens.ts';
+import { copyTokens, deleteTokens, openWithManagementToken } from './tokens.ts';
 
 interface Rotation {
 	readonly config: Config;
-	readonly keys: string;
-	/** Hosts that lack the last step may be cut off. */
+	readonly keysDirectory: string;
+	/** True with `--yes`: go on although hosts that missed the previous step will be cut off. */
 	readonly isForced: boolean;
 	readonly call: Call;
 }
 
-const install = 'Now run the installer on all hosts, controllers first';
-const again = `${install}, and then this command again.`;
-/** A keyring's call waits for every agent. */
+const runInstallerText = 'Now run the installer on all hosts, controllers first';
+const runInstallerAndRepeatText = `${runInstallerText}, and then this command again.`;
+/** Long, because a keyring request waits for every agent. */
 const timeoutMs = 30_000;
-const keyring = '/v1/operator/keyring';
+const keyringPath = '/v1/operator/keyring';
 
 const get = (consul: Consul, path: string) => readJson(consul, path, { timeoutMs });
 
-/** Throws unless each node shows one of these marks. An agent takes some seconds to tell the catalog. */
-async function requireMarks(
+/**
+ * Throws unless every node shows one of the expected fingerprints in its metadata. It retries,
+ * because an agent takes some seconds to update the catalog.
+ */
+async function requireFingerprints(
 	consul: Consul,
 	network: string,
-	name: string,
-	wanted: readonly string[],
+	metaKey: string,
+	expected: readonly string[],
 ) {
 	const path = '/v1/catalog/nodes?consistent';
-	for (let tries = 10; ; tries--) {
+	for (let retriesLeft = 10; ; retriesLeft--) {
 		const nodes = parseNodes(await get(consul, path), path);
 		if (nodes.length === 0) throw new ConfigError(`${network}: the token may read no node`);
-		const late = nodes.filter(({ Meta }) => !wanted.includes(Meta?.[name] ?? ''));
-		if (late.length === 0) return;
-		if (tries === 0) {
+		const outdated = nodes.filter(({ Meta }) => !expected.includes(Meta?.[metaKey] ?? ''));
+		if (outdated.length === 0) return;
+		if (retriesLeft === 0) {
 			throw new InputError(
-				`${network}: the last step has not reached ${firstNames(late.map(({ Node }) => Node))}: ` +
+				`${network}: the last step has not reached ${firstNames(outdated.map(({ Node }) => Node))}: ` +
 					'run the installer there. With --yes they are cut off until you do',
 			);
 		}
@@ -62,129 +68,157 @@ async function requireMarks(
 	}
 }
 
-function requireCaKeys({ config, keys }: Rotation): void {
+function requireCaKeys({ config, keysDirectory }: Rotation): void {
 	for (const network of config.settings.networks) {
-		const path = join(keys, network, 'ca-key.pem');
+		const path = join(keysDirectory, network, 'ca-key.pem');
 		if (!existsSync(path)) throw new ConfigError(`${path} is missing: nothing can be signed`);
 	}
 }
 
 async function rotateCertificates(rotation: Rotation): Promise<string> {
 	requireCaKeys(rotation);
-	await makeCertificates(rotation.config, rotation.keys, rotation.call, { anew: true });
-	return `Step 1 of 1: there are new certificates. ${install}.`;
+	await makeCertificates(rotation.config, rotation.keysDirectory, rotation.call, {
+		renewAll: true,
+	});
+	return `Step 1 of 1: there are new certificates. ${runInstallerText}.`;
 }
 
-const caSteps = {
-	1: `a new CA is trusted, too. ${again}`,
-	2: `the new CA has signed new certificates. ${again}`,
-	3: `the old CA is no longer trusted. ${install}.`,
+const caStepTexts = {
+	1: `a new CA is trusted, too. ${runInstallerAndRepeatText}`,
+	2: `the new CA has signed new certificates. ${runInstallerAndRepeatText}`,
+	3: `the old CA is no longer trusted. ${runInstallerText}.`,
 };
 
 async function rotateCa(rotation: Rotation): Promise<string> {
-	const { config, keys, isForced, call } = rotation;
+	const { config, keysDirectory, isForced, call } = rotation;
 	requireCaKeys(rotation);
-	const all = Object.entries(config.networks).map(([network, address]) => {
-		const folder = join(keys, network);
+	const networkSteps = Object.entries(config.networks).map(([network, address]) => {
+		const folder = join(keysDirectory, network);
 		return { network, address, folder, step: nextCaStep(folder) };
 	});
-	// After an interrupted run some networks are a step ahead. They wait for the others.
-	const has = (step: number) => all.some((one) => one.step === step);
-	const step = has(3) && !has(2) ? 3 : has(1) ? 1 : 2;
-	const due = all.filter((one) => one.step === step);
-	for (const { network, address, folder } of step === 1 || isForced ? [] : due) {
-		const both = [
+	// After an interrupted run some networks are one step ahead. They wait until the others have
+	// caught up.
+	const isAnyAtStep = (step: number) => networkSteps.some((entry) => entry.step === step);
+	const step = isAnyAtStep(3) && !isAnyAtStep(2) ? 3 : isAnyAtStep(1) ? 1 : 2;
+	const pending = networkSteps.filter((entry) => entry.step === step);
+	for (const { network, address, folder } of step === 1 || isForced ? [] : pending) {
+		const certificates = [
 			await readCertificates(folder, 'server'),
 			await readCertificates(folder, 'client'),
 		];
-		const wanted = both.map(({ mark }) => mark);
-		await requireMarks(openConsul(address, call.signal), network, marks.certificates, wanted);
+		const expected = certificates.map(({ fingerprint }) => fingerprint);
+		await requireFingerprints(
+			openConsul(address, call.signal),
+			network,
+			fingerprintMetaKeys.certificates,
+			expected,
+		);
 	}
-	for (const { folder } of due) await takeCaStep(folder, call);
-	if (step === 2) await makeCertificates(config, keys, call);
-	return `Step ${step} of 3: ${caSteps[step]}`;
+	for (const { folder } of pending) await takeCaStep(folder, call);
+	if (step === 2) await makeCertificates(config, keysDirectory, call);
+	return `Step ${step} of 3: ${caStepTexts[step]}`;
 }
 
 const readKeyring = async (consul: Consul) =>
 	new Set(
-		parseKeyrings(await get(consul, keyring), keyring).flatMap(({ Keys }) => Object.keys(Keys)),
+		parseKeyrings(await get(consul, keyringPath), keyringPath).flatMap(({ Keys }) =>
+			Object.keys(Keys),
+		),
 	);
 
-/** POST installs a gossip key on all living agents, PUT has them use it, and DELETE takes it away. */
+/** POST installs a gossip key on all live agents, PUT makes them use it, and DELETE removes it. */
 const changeKeyring = (consul: Consul, method: 'POST' | 'PUT' | 'DELETE', Key = '') =>
-	consul.call({ method, path: keyring, body: JSON.stringify({ Key }), timeoutMs });
+	consul.call({ method, path: keyringPath, body: JSON.stringify({ Key }), timeoutMs });
 
-/** A server that is away would come back with the old key, while the others may not be restarted without it. */
-async function requireServers(consul: Consul, network: string, { agents }: Config) {
+/**
+ * Throws unless all servers are alive. A missing server would return with the old key, and the
+ * others cannot be restarted safely without it.
+ */
+async function requireAllServers(consul: Consul, network: string, { agents }: Config) {
 	const members = parseMembers(await get(consul, '/v1/agent/members'), 'members');
 	const alive = members.filter(({ Status, Tags }) => Status === 1 && Tags?.role === 'consul');
-	const wanted = agents?.controllers ?? 3;
-	if (alive.length >= wanted) return;
+	const expected = agents?.controllers ?? 3;
+	if (alive.length >= expected) return;
 	throw new InputError(
-		`${network}: ${alive.length} of ${wanted} controllers are there: bring all back first`,
+		`${network}: ${alive.length} of ${expected} controllers are there: bring all back first`,
 	);
 }
 
-/** The clusters learn the new secret's keys before any file has them. An interrupted run goes on with `secret-next`. */
-async function addKeys({ config, keys, isForced, call }: Rotation, old: Secrets): Promise<string> {
-	const clusters = await openManaged(config, keys, old, call);
-	const isResumed = existsSync(join(keys, 'secret-next'));
+/**
+ * Step 1 of a key rotation: installs the new secret's keys and tokens in the clusters before any
+ * host's files contain them. An interrupted run resumes with `secret-next`.
+ */
+async function addNewKeys(
+	{ config, keysDirectory, isForced, call }: Rotation,
+	old: Secrets,
+): Promise<string> {
+	const clusters = await openWithManagementToken(config, keysDirectory, old, call);
+	const isResumed = existsSync(join(keysDirectory, 'secret-next'));
 	for (const { network, consul } of clusters) {
-		const known = await readKeyring(consul);
-		if (!isForced) await requireServers(consul, network, config);
-		const own = await readGossipKey(config, network);
-		if (own && known.has(own) && !isResumed) {
+		const installedKeys = await readKeyring(consul);
+		if (!isForced) await requireAllServers(consul, network, config);
+		const configuredKey = await readGossipKey(config, network);
+		if (configuredKey && installedKeys.has(configuredKey) && !isResumed) {
 			throw new InputError(
 				`${network}: first put a new key into its gossip_key_file: consul keygen`,
 			);
 		}
-		// By these hashes the play knows a host that still has an earlier key.
-		const hashes = [...known].map((key) => createHash('sha256').update(`${key}\n`).digest('hex'));
+		// The Ansible playbook uses these hashes to recognize a host that still has an earlier key.
+		const hashes = [...installedKeys].map((key) =>
+			createHash('sha256').update(`${key}\n`).digest('hex'),
+		);
 		await appendFile(
-			join(keys, 'earlier-gossip'),
+			join(keysDirectory, 'earlier-gossip'),
 			hashes.map((hash) => `${hash.slice(0, 16)}\n`).join(''),
 		);
 	}
-	const next = await loadSecrets(keys, false, 'secret-next');
+	const next = await loadSecrets(keysDirectory, false, 'secret-next');
 	for (const { consul } of clusters) await copyTokens(consul, old, next);
 	for (const method of ['POST', 'PUT'] as const) {
 		for (const { network, consul } of clusters) {
 			await changeKeyring(consul, method, await readGossipKey(config, network, next));
 		}
 	}
-	await copyFile(join(keys, 'secret'), join(keys, 'secret-old'));
-	await rename(join(keys, 'secret-next'), join(keys, 'secret'));
-	return `Step 1 of 2: the clusters have new gossip keys and tokens, and still take the old ones. ${again}`;
+	await copyFile(join(keysDirectory, 'secret'), join(keysDirectory, 'secret-old'));
+	await rename(join(keysDirectory, 'secret-next'), join(keysDirectory, 'secret'));
+	return `Step 1 of 2: the clusters have new gossip keys and tokens, and still take the old ones. ${runInstallerAndRepeatText}`;
 }
 
-async function dropKeys({ config, keys, isForced, call }: Rotation, now: Secrets): Promise<string> {
-	const clusters = await openManaged(config, keys, now, call);
+async function removeOldKeys(
+	{ config, keysDirectory, isForced, call }: Rotation,
+	current: Secrets,
+): Promise<string> {
+	const clusters = await openWithManagementToken(config, keysDirectory, current, call);
 	for (const { network, consul } of isForced ? [] : clusters) {
-		await requireMarks(consul, network, marks.keys, [now.token(tokens.mark)]);
+		await requireFingerprints(consul, network, fingerprintMetaKeys.keys, [
+			current.token(tokens.fingerprint),
+		]);
 	}
-	const old = await loadSecrets(keys, false, 'secret-old');
+	const old = await loadSecrets(keysDirectory, false, 'secret-old');
 	const lines = ['Step 2 of 2: the old gossip keys and tokens no longer work.'];
 	for (const { network, consul } of clusters) {
-		const used = await readGossipKey(config, network, now);
+		const currentKey = await readGossipKey(config, network, current);
 		for (const key of await readKeyring(consul)) {
-			if (key !== used) await changeKeyring(consul, 'DELETE', key);
+			if (key !== currentKey) await changeKeyring(consul, 'DELETE', key);
 		}
-		const others = await deleteTokens(consul, old, now);
-		if (others > 0)
-			lines.push(`${network}: ${others} tokens are not ours, and stay: see consul acl token list`);
+		const foreignTokenCount = await deleteTokens(consul, old, current);
+		if (foreignTokenCount > 0)
+			lines.push(
+				`${network}: ${foreignTokenCount} tokens are not ours, and stay: see consul acl token list`,
+			);
 	}
-	await rm(join(keys, 'secret-old'));
+	await rm(join(keysDirectory, 'secret-old'));
 	return lines.join('\n');
 }
 
 async function rotateKeys(rotation: Rotation): Promise<string> {
-	const has = (name: string) => existsSync(join(rotation.keys, name));
-	if (!has('secret'))
+	const fileExists = (name: string) => existsSync(join(rotation.keysDirectory, name));
+	if (!fileExists('secret'))
 		throw new ConfigError(
-			`${join(rotation.keys, 'secret')} is missing: name the keys of this cloud`,
+			`${join(rotation.keysDirectory, 'secret')} is missing: name the keys of this cloud`,
 		);
-	const step = has('secret-old') && !has('secret-next') ? dropKeys : addKeys;
-	return step(rotation, await loadSecrets(rotation.keys));
+	const step = fileExists('secret-old') && !fileExists('secret-next') ? removeOldKeys : addNewKeys;
+	return step(rotation, await loadSecrets(rotation.keysDirectory));
 }
 
 const rotations = new Map([
@@ -198,17 +232,22 @@ async function run(call: Call): Promise<CommandResult> {
 		keys: { type: 'string' },
 		yes: { type: 'boolean' },
 	});
-	const what = onlyOne(positionals, 'WHAT');
-	const takeStep = rotations.get(what.toLowerCase());
-	if (!takeStep) throw new UsageError(`${what}: expected keys, certificates or ca`);
+	const subject = requireOneArgument(positionals, 'WHAT');
+	const takeStep = rotations.get(subject.toLowerCase());
+	if (!takeStep) throw new UsageError(`${subject}: expected keys, certificates or ca`);
 	if (!values.keys) throw new UsageError('--keys DIR is missing');
 	const config = await loadConfig(configPath(values.config, call.env));
 	return {
-		text: await takeStep({ config, keys: values.keys, isForced: values.yes ?? false, call }),
+		text: await takeStep({
+			config,
+			keysDirectory: values.keys,
+			isForced: values.yes ?? false,
+			call,
+		}),
 	};
 }
 
-/** Replaces what agents trust each other by, while they run. */
+/** Replaces the credentials that agents use among themselves, without stopping the cloud. */
 export const rotate: Command = {
 	usage: ['WHAT --keys DIR [--yes]'],
 	summary: 'replace keys, certificates or CAs on a living cloud',

@@ -1,4 +1,7 @@
-/** Gossip keys and ACL tokens of a cloud: all are made from one secret, which is kept beside the certificates. */
+/**
+ * Derives all gossip keys and ACL tokens of a cloud from one secret, which is stored beside the
+ * certificates.
+ */
 
 import { createHmac, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -6,42 +9,50 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ConfigError, messageOf } from '../../../handlers/lib/errors.ts';
 
-/** The same secret gives the same keys and tokens on every run, also for hosts that come later. */
+/**
+ * The same secret gives the same keys and tokens on every run, also for hosts that are added later.
+ */
 export interface Secrets {
-	/** What this token is for is its description in Consul. It is the same on all networks. */
-	token(what: string): string;
+	/**
+	 * Returns the token for a purpose. The purpose is also its description in Consul. The token is
+	 * the same on all networks.
+	 */
+	token(purpose: string): string;
 	gossipKey(network: string): string;
 }
 
-/** What the tokens are for. */
+/**
+ * The purposes of the tokens. Each token is derived from this text, so changing a text changes the
+ * token.
+ */
 export const tokens = {
 	management: 'management',
 	shared: 'agents default',
 	service: 'service hostmonitor',
 	keystone: 'application credential in Keystone',
-	/** No token: everybody may see it. */
-	mark: 'mark of this secret',
+	/** Not a token, but a public fingerprint of the secret. */
+	fingerprint: 'mark of this secret',
 	agent: (host: string) => `agent of ${host}`,
 	controller: (host: string) => `hostmonitor of ${host}`,
 };
 
-/** Consul takes only UUIDs as tokens. */
+/** Formats the bytes as a UUID, the only format that Consul accepts for tokens. */
 function toUuid(bytes: Buffer): string {
 	const hex = bytes.toString('hex');
 	const parts = [hex.slice(0, 8), hex.slice(8, 12), `4${hex.slice(13, 16)}`];
 	return [...parts, `8${hex.slice(17, 20)}`, hex.slice(20, 32)].join('-');
 }
 
-/** All keys and tokens that follow from this secret. */
+/** Returns the keys and tokens that are derived from this secret. */
 export function secretsFrom(secret: string): Secrets {
-	const derive = (what: string) => createHmac('sha256', secret).update(what).digest();
+	const derive = (purpose: string) => createHmac('sha256', secret).update(purpose).digest();
 	return {
-		token: (what) => toUuid(derive(`token ${what}`)),
+		token: (purpose) => toUuid(derive(`token ${purpose}`)),
 		gossipKey: (network) => derive(`gossip ${network}`).toString('base64'),
 	};
 }
 
-/** A file with a key, a token or a certificate. */
+/** Reads a file that holds a key, a token or a certificate. Throws a ConfigError if that fails. */
 export async function readKeyFile(path: string): Promise<string> {
 	try {
 		return await readFile(path, 'utf8');
@@ -50,21 +61,24 @@ export async function readKeyFile(path: string): Promise<string> {
 	}
 }
 
-/** The secret in this folder, which is made if there is none; on trial it is not written. */
+/**
+ * Loads the secret from this directory, and creates it if there is none. A dry run uses a new
+ * secret without saving it.
+ */
 export async function loadSecrets(
 	directory: string,
-	isTrial = false,
-	name = 'secret',
+	isDryRun = false,
+	fileName = 'secret',
 ): Promise<Secrets> {
-	const path = join(directory, name);
-	const fresh = randomBytes(32).toString('hex');
-	if (isTrial && !existsSync(path)) return secretsFrom(fresh);
+	const path = join(directory, fileName);
+	const newSecret = randomBytes(32).toString('hex');
+	if (isDryRun && !existsSync(path)) return secretsFrom(newSecret);
 	try {
 		await mkdir(directory, { recursive: true, mode: 0o700 });
-		await writeFile(path, `${fresh}\n`, { mode: 0o600, flag: 'wx' });
+		await writeFile(path, `${newSecret}\n`, { mode: 0o600, flag: 'wx' });
 	} catch (error) {
-		const isThere = error instanceof Error && 'code' in error && error.code === 'EEXIST';
-		if (!isThere) throw new ConfigError(`${path} cannot be written: ${messageOf(error)}`);
+		const alreadyExists = error instanceof Error && 'code' in error && error.code === 'EEXIST';
+		if (!alreadyExists) throw new ConfigError(`${path} cannot be written: ${messageOf(error)}`);
 	}
 	const secret = (await readFile(path, 'utf8')).trim();
 	if (secret.length < 32) throw new ConfigError(`${path} is damaged: take it from a backup`);

@@ -1,4 +1,7 @@
-/** `hostmonitor tokens`: makes in Consul what the agents' files name. */
+/**
+ * `hostmonitor tokens`: creates in Consul the ACL policies and tokens that the agents' files refer
+ * to. Also copies and deletes tokens for `hostmonitor rotate`.
+ */
 
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,78 +13,95 @@ import { parseAclRows } from '../../../handlers/lib/schema/answers/consul-answer
 import { type Config, digest } from '../../../handlers/lib/schema/files/config.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 import type { Call, Command } from '../cli/command.ts';
-import { agentRules, controllerRules, hubReading, reading, serviceRules } from './acl.ts';
-import { parseInstallation } from './installer-command.ts';
+import {
+	agentRules,
+	controllerRules,
+	hubReadOnlyRules,
+	readOnlyRules,
+	serviceRules,
+} from './acl.ts';
+import { loadInstallArguments } from './installer-command.ts';
 import type { Role } from './render.ts';
-import { loadSecrets, type Secrets, tokens as uses } from './secrets.ts';
+import { loadSecrets, tokens as purposes, type Secrets } from './secrets.ts';
 
-/** One token, and what it may do. */
-interface Right {
-	readonly use: string;
+/** A token's purpose, and the ACL rules of its policy. */
+interface TokenSpec {
+	readonly purpose: string;
 	readonly rules: string;
 }
 
-function rightsOf(role: Role, hosts: readonly string[], kvPrefix: string, isHub: boolean): Right[] {
+function tokenSpecsFor(
+	role: Role,
+	hosts: readonly string[],
+	kvPrefix: string,
+	isHub: boolean,
+): TokenSpec[] {
 	const controllers = role === 'controller' ? hosts : [];
 	return [
-		{ use: uses.shared, rules: isHub ? hubReading(kvPrefix) : reading },
-		{ use: uses.service, rules: serviceRules },
-		...hosts.map((host) => ({ use: uses.agent(host), rules: agentRules(host) })),
+		{ purpose: purposes.shared, rules: isHub ? hubReadOnlyRules(kvPrefix) : readOnlyRules },
+		{ purpose: purposes.service, rules: serviceRules },
+		...hosts.map((host) => ({ purpose: purposes.agent(host), rules: agentRules(host) })),
 		...controllers.map((host) => ({
-			use: uses.controller(host),
-			rules: isHub ? controllerRules(kvPrefix, host) : reading,
+			purpose: purposes.controller(host),
+			rules: isHub ? controllerRules(kvPrefix, host) : readOnlyRules,
 		})),
 	];
 }
 
-async function list(consul: Consul, path: string) {
+async function listAcl(consul: Consul, path: string) {
 	return parseAclRows(await readJson(consul, path), path);
 }
 
-const accessorOf = (secrets: Secrets, use: string) => secrets.token(`accessor of ${use}`);
+const accessorOf = (secrets: Secrets, purpose: string) => secrets.token(`accessor of ${purpose}`);
 
-/** Makes the policies and tokens that this network does not have; returns what was made. */
-async function makeMissing(consul: Consul, rights: readonly Right[], secrets: Secrets) {
-	const [policies, known] = [
-		await list(consul, '/v1/acl/policies'),
-		await list(consul, '/v1/acl/tokens'),
+/**
+ * Creates the policies and tokens that this network lacks, and updates outdated policies. Returns
+ * the purposes whose policy was created or updated.
+ */
+async function createMissing(consul: Consul, specs: readonly TokenSpec[], secrets: Secrets) {
+	const [policies, existingTokens] = [
+		await listAcl(consul, '/v1/acl/policies'),
+		await listAcl(consul, '/v1/acl/tokens'),
 	];
 	const put = (path: string, body: object) =>
 		consul.call({ method: 'PUT', path, body: JSON.stringify(body) });
-	const made: string[] = [];
-	for (const { use, rules } of rights) {
-		const name = `hostmonitor-${use.replaceAll(/[^\w-]/g, '-')}`;
-		// So that a later version can tell whether its rules are there.
+	const changed: string[] = [];
+	for (const { purpose, rules } of specs) {
+		const name = `hostmonitor-${purpose.replaceAll(/[^\w-]/g, '-')}`;
+		// The digest lets a later release detect that the rules are outdated.
 		const description = `made by hostmonitor, rules ${digest(rules)}`;
 		const policy = policies.find(({ Name }) => Name === name);
 		if (policy?.Description !== description) {
 			const body = { Name: name, Description: description, Rules: rules };
 			await put(policy ? `/v1/acl/policy/${policy.ID}` : '/v1/acl/policy', body);
-			made.push(use);
+			changed.push(purpose);
 		}
-		const accessor = accessorOf(secrets, use);
-		if (known.some(({ AccessorID }) => AccessorID === accessor)) continue;
+		const accessor = accessorOf(secrets, purpose);
+		if (existingTokens.some(({ AccessorID }) => AccessorID === accessor)) continue;
 		await put('/v1/acl/token', {
 			AccessorID: accessor,
-			SecretID: secrets.token(use),
-			Description: use,
+			SecretID: secrets.token(purpose),
+			Description: purpose,
 			Policies: [{ Name: name }],
 		});
 	}
-	return made;
+	return changed;
 }
 
-/** Makes a token of the next secret for each token of the old one, with the same policies. */
+/** For each token of the old secret, creates one of the next secret with the same policies. */
 export async function copyTokens(consul: Consul, old: Secrets, next: Secrets): Promise<void> {
-	const known = await list(consul, '/v1/acl/tokens');
-	const ours = known.filter(
-		({ AccessorID, Description: use }) =>
-			use !== uses.management && AccessorID === accessorOf(old, use),
+	const existingTokens = await listAcl(consul, '/v1/acl/tokens');
+	const ownTokens = existingTokens.filter(
+		({ AccessorID, Description: purpose }) =>
+			purpose !== purposes.management && AccessorID === accessorOf(old, purpose),
 	);
-	const management = { Description: uses.management, Policies: [{ Name: 'global-management' }] };
-	for (const { Description, Policies } of [management, ...ours]) {
+	const management = {
+		Description: purposes.management,
+		Policies: [{ Name: 'global-management' }],
+	};
+	for (const { Description, Policies } of [management, ...ownTokens]) {
 		const AccessorID = accessorOf(next, Description);
-		if (known.some((one) => one.AccessorID === AccessorID)) continue;
+		if (existingTokens.some((token) => token.AccessorID === AccessorID)) continue;
 		const body = JSON.stringify({
 			AccessorID,
 			SecretID: next.token(Description),
@@ -92,49 +112,66 @@ export async function copyTokens(consul: Consul, old: Secrets, next: Secrets): P
 	}
 }
 
-const anonymous = '00000000-0000-0000-0000-000000000002';
+const anonymousAccessorId = '00000000-0000-0000-0000-000000000002';
 
-/** Deletes the tokens of the old secret. Returns the number of tokens that somebody else has made. */
-export async function deleteTokens(consul: Consul, old: Secrets, now: Secrets): Promise<number> {
-	let others = 0;
-	for (const { AccessorID, Description } of await list(consul, '/v1/acl/tokens')) {
-		if (AccessorID === anonymous || AccessorID === accessorOf(now, Description)) continue;
+/**
+ * Deletes the tokens of the old secret. Returns the number of tokens that hostmonitor did not
+ * create.
+ */
+export async function deleteTokens(
+	consul: Consul,
+	old: Secrets,
+	current: Secrets,
+): Promise<number> {
+	let foreignCount = 0;
+	for (const { AccessorID, Description } of await listAcl(consul, '/v1/acl/tokens')) {
+		if (AccessorID === anonymousAccessorId || AccessorID === accessorOf(current, Description))
+			continue;
 		const path = `/v1/acl/token/${AccessorID}`;
-		// Consul has made the first management token itself, so only its secret tells.
+		// Consul chose the accessor id of the initial management token itself, so only the secret id
+		// identifies that token.
 		const secret = valueAt(await readJson(consul, path), '/SecretID');
-		const isOld = [Description, uses.management].some((use) => secret === old.token(use));
+		const isOld = [Description, purposes.management].some(
+			(purpose) => secret === old.token(purpose),
+		);
 		if (isOld) await consul.call({ method: 'DELETE', path });
-		else others++;
+		else foreignCount++;
 	}
-	return others;
+	return foreignCount;
 }
 
-/** This controller's agents, asked with the management token. That token is left among the keys. */
-export async function openManaged(
+/**
+ * Opens this controller's agents with the management token, which it also writes to
+ * `management.token` in the keys directory.
+ */
+export async function openWithManagementToken(
 	{ networks }: Config,
-	keys: string,
+	keysDirectory: string,
 	secrets: Secrets,
 	{ signal }: Call,
 ) {
-	const tokenFile = join(keys, 'management.token');
-	await writeFile(tokenFile, secrets.token(uses.management), { mode: 0o600 });
+	const tokenFile = join(keysDirectory, 'management.token');
+	await writeFile(tokenFile, secrets.token(purposes.management), { mode: 0o600 });
 	return Object.entries(networks).map(([network, address]) => {
 		return { network, consul: openConsul({ ...address, tokenFile }, signal) };
 	});
 }
 
-/** A new cluster takes some seconds to choose a leader, who makes the management token. */
-async function untilReady(consul: Consul): Promise<void> {
-	const until = performance.now() + 25_000;
+/**
+ * Waits until ACL requests work. A new cluster takes some seconds to elect a leader, which then
+ * creates the management token.
+ */
+async function waitUntilReady(consul: Consul): Promise<void> {
+	const deadlineMs = performance.now() + 25_000;
 	for (;;) {
 		try {
-			await list(consul, '/v1/acl/policies');
+			await listAcl(consul, '/v1/acl/policies');
 			return;
 		} catch (error) {
-			if (performance.now() > until) {
-				const causes =
+			if (performance.now() > deadlineMs) {
+				const hint =
 					'A new cluster begins once all controllers are installed, and knows only their keys';
-				throw new ConsulError(`${messageOf(error)}. ${causes}`, { cause: error });
+				throw new ConsulError(`${messageOf(error)}. ${hint}`, { cause: error });
 			}
 			await sleep(500);
 		}
@@ -142,22 +179,22 @@ async function untilReady(consul: Consul): Promise<void> {
 }
 
 async function run(call: Call): Promise<CommandResult> {
-	const { hosts, role, keys, config } = await parseInstallation(call);
+	const { hosts, role, keysDirectory, config } = await loadInstallArguments(call);
 	const { settings, kvPrefix } = config;
-	const secrets = await loadSecrets(keys);
-	const clusters = await openManaged(config, keys, secrets, call);
+	const secrets = await loadSecrets(keysDirectory);
+	const clusters = await openWithManagementToken(config, keysDirectory, secrets, call);
 	const lines = await Promise.all(
 		clusters.map(async ({ network, consul }) => {
-			await untilReady(consul);
-			const rights = rightsOf(role, hosts, kvPrefix, network === settings.hub);
-			const made = await makeMissing(consul, rights, secrets);
-			return made.map((use) => `made at ${network}: ${use}`);
+			await waitUntilReady(consul);
+			const specs = tokenSpecsFor(role, hosts, kvPrefix, network === settings.hub);
+			const changed = await createMissing(consul, specs, secrets);
+			return changed.map((purpose) => `made at ${network}: ${purpose}`);
 		}),
 	);
 	return { text: lines.flat().join('\n') };
 }
 
-/** The rights of hosts that `hostmonitor installer` has set up, or will. */
+/** Creates the tokens of hosts that `hostmonitor installer` has set up, or will set up. */
 export const tokens: Command = {
 	usage: ['--role controller|compute --keys DIR HOST…'],
 	summary: 'make the ACL tokens of these hosts',

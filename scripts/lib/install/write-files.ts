@@ -1,42 +1,53 @@
-/** Puts rendered files into a folder, or says how they differ from what is there. */
+/** Writes rendered files into a directory, or shows how they differ from the existing files. */
 
 import { chmod, chown, mkdir, open, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { InputError, messageOf } from '../../../handlers/lib/errors.ts';
 import type { RenderedFile } from './agent-config.ts';
 
-/** What became of one file, or would: the names of files that differ are all that `--check` needs. */
-export async function writeFiles(out: string, files: readonly RenderedFile[], isCheck: boolean) {
+/**
+ * Writes the files that differ. With `checkOnly` it shows their differences instead. Returns the
+ * output lines, and the paths of the files that differ.
+ */
+export async function writeFiles(
+	directory: string,
+	files: readonly RenderedFile[],
+	checkOnly: boolean,
+) {
 	const changed: string[] = [];
 	const lines: string[] = [];
 	for (const { name, content } of files) {
-		const path = resolve(out, name);
-		const before = await current(path);
+		const path = resolve(directory, name);
+		const before = await readIfExists(path);
 		if (before === content) {
 			lines.push(`unchanged ${path}`);
 			continue;
 		}
 		changed.push(path);
-		lines.push(`${isCheck ? (before === null ? 'missing' : 'differs') : 'written'} ${path}`);
-		if (!isCheck) await write(path, content, before !== null);
-		// A key is not for the terminal.
+		lines.push(`${checkOnly ? (before === null ? 'missing' : 'differs') : 'written'} ${path}`);
+		if (!checkOnly) await writeAtomically(path, content, before !== null);
+		// A PEM file may hold a private key, so its content is never printed.
 		else if (!path.endsWith('.pem')) lines.push(...difference(before ?? '', content));
 	}
 	return { lines, changed };
 }
 
-/** The lines that would go, and those that would come; secrets stay unsaid. */
+/** Returns the lines that would be removed and added, with secrets masked. */
 function difference(before: string, after: string): string[] {
-	const [old, next] = [before.split('\n'), after.split('\n')];
-	const hide = (line: string) =>
+	const [oldLines, newLines] = [before.split('\n'), after.split('\n')];
+	const maskSecrets = (line: string) =>
 		line.replace(/("(?:encrypt|token|agent|default|master)": )".*"/, '$1"…"');
 	return [
-		...old.filter((line) => !next.includes(line)).map((line) => `  - ${hide(line)}`),
-		...next.filter((line) => !old.includes(line)).map((line) => `  + ${hide(line)}`),
+		...oldLines
+			.filter((line) => !newLines.includes(line))
+			.map((line) => `  - ${maskSecrets(line)}`),
+		...newLines
+			.filter((line) => !oldLines.includes(line))
+			.map((line) => `  + ${maskSecrets(line)}`),
 	];
 }
 
-async function current(path: string): Promise<string | null> {
+async function readIfExists(path: string): Promise<string | null> {
 	try {
 		return await readFile(path, 'utf8');
 	} catch (error) {
@@ -45,20 +56,27 @@ async function current(path: string): Promise<string | null> {
 	}
 }
 
-/** What holds a key or a token is for the agents' user and group only. */
+/** Files that hold a key or a token are readable only by their owner and group. */
 const modeOf = (path: string) =>
 	/(local|hostmonitor|reaches)\.json$|-key\.pem$/.test(path) ? 0o640 : 0o644;
 
-/** An agent does not start with a file that it cannot read. So root gives a new file the folder's group, or `consul`. */
+/**
+ * Returns the group for a new file, or -1 to keep the default. An agent does not start if it cannot
+ * read a file, so root assigns the directory's group, or else `consul`.
+ */
 async function readAgentGroup(folder: string): Promise<number> {
 	if (process.getuid?.() !== 0) return -1;
-	const [, consul = -1] = /^consul:[^:]*:(\d+):/m.exec((await current('/etc/group')) ?? '') ?? [];
-	return (await stat(folder)).gid || Number(consul);
+	const [, consulGid = -1] =
+		/^consul:[^:]*:(\d+):/m.exec((await readIfExists('/etc/group')) ?? '') ?? [];
+	return (await stat(folder)).gid || Number(consulGid);
 }
 
-/** Writes a file whole or not at all, also after a crash; mode and owner stay what they were. */
-async function write(path: string, content: string, isOld: boolean): Promise<void> {
-	// An agent that reloads meanwhile takes *.json and *.hcl only.
+/**
+ * Writes a file atomically, so that a crash leaves no partial file. An existing file keeps its mode
+ * and owner.
+ */
+async function writeAtomically(path: string, content: string, exists: boolean): Promise<void> {
+	// An agent that reloads meanwhile ignores this name: it reads only *.json and *.hcl.
 	const temporary = `${path}.${process.pid}.tmp`;
 	try {
 		await mkdir(dirname(path), { recursive: true });
@@ -69,11 +87,11 @@ async function write(path: string, content: string, isOld: boolean): Promise<voi
 		} finally {
 			await file.close();
 		}
-		const before = isOld
+		const attributes = exists
 			? await stat(path)
 			: { mode: modeOf(path), uid: -1, gid: await readAgentGroup(dirname(path)) };
-		await chown(temporary, before.uid, before.gid);
-		await chmod(temporary, before.mode & 0o777);
+		await chown(temporary, attributes.uid, attributes.gid);
+		await chmod(temporary, attributes.mode & 0o777);
 		await rename(temporary, path);
 	} catch (error) {
 		await rm(temporary, { force: true });

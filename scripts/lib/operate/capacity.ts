@@ -1,4 +1,7 @@
-/** What `status`, `explain` and `maintenance` say of room for VMs. */
+/**
+ * Formats the capacity forecast for `status`, `explain` and `maintenance`: whether the VMs of a
+ * failed host would fit on the other hosts.
+ */
 
 import type { CapacityReading } from '../../../handlers/lib/act/capacity.ts';
 import type { Cloud, PlacedVm } from '../../../handlers/lib/capacity/cloud.ts';
@@ -25,131 +28,161 @@ import { hostOf } from '../../../handlers/lib/model/names.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { tableText } from '../cli/tables.ts';
 
-type Disks = Config['vmDisks'];
+type VmDisks = Config['vmDisks'];
 
-/** What a recovery does to disks, where it loses them. */
-export const diskLines = (disks: Disks): string[] =>
+/** Returns a warning if a recovery loses the VMs' local disks. */
+export const diskLines = (disks: VmDisks): string[] =>
 	disks === 'local' || disks === 'ask' ? [`vm_disks: ${diskTexts[disks]}`] : [];
 
-/** The lines of `status`. */
-export function roomLines(report: CapacityReport | null, disks: Disks, now: number): string[] {
+/** Returns the capacity lines of `status`. */
+export function capacityLines(
+	report: CapacityReport | null,
+	disks: VmDisks,
+	now: number,
+): string[] {
 	if (report === null) return diskLines(disks);
 	const { read_at, outlook } = report;
 	const age =
 		read_at === null ? '' : ` (read ${Math.max(0, Math.round((now - read_at) / 60_000))} min ago)`;
-	const unmoved = outlook?.vms_never_moved;
+	const neverMovedCount = outlook?.vms_never_moved;
 	return [
 		`room: ${capacityText(report)}${age}`,
-		...(unmoved
-			? [`never moved, whatever the room: ${vmCount(unmoved)}; hostmonitor explain HOST says why`]
+		...(neverMovedCount
+			? [
+					`never moved, whatever the room: ${vmCount(neverMovedCount)}; hostmonitor explain HOST says why`,
+				]
 			: []),
 		...diskLines(disks),
 	];
 }
 
-/** An owner chose this name. It must not move the cursor, begin a line, or turn the direction of writing. */
-const nameOf = ({ name }: PlacedVm) => shorten(name.replace(/\p{Bidi_Control}/gu, ''), 40);
+/**
+ * Returns a VM's name, safe to print. The VM's owner chose it, so it must not be able to move the
+ * cursor, start a new line or reverse the text direction.
+ */
+const printableName = ({ name }: PlacedVm) => shorten(name.replace(/\p{Bidi_Control}/gu, ''), 40);
 
-const units: Readonly<Record<string, string>> = {
+const resourceUnits: Readonly<Record<string, string>> = {
 	MEMORY_MB: 'MB of memory',
 	DISK_GB: 'GB of disk',
 	VCPU: 'vCPUs',
 	PCPU: 'dedicated CPUs',
 };
 
-function refusalText(why: Refusal): string {
-	switch (why.kind) {
+function refusalText(refusal: Refusal): string {
+	switch (refusal.kind) {
 		case 'no-host':
 			return 'room: no other host is up and enabled';
 		case 'no-reserved-host':
 			return 'room: its segment has no reserved host that is up';
 		case 'room':
-			return `room: no host that may take it has ${why.amount} ${units[why.resource] ?? why.resource} left`;
+			return `room: no host that may take it has ${refusal.amount} ${resourceUnits[refusal.resource] ?? refusal.resource} left`;
 		case 'zone':
-			return `zone: no other host of ${why.zone} can take it`;
+			return `zone: no other host of ${refusal.zone} can take it`;
 		case 'group':
 			return 'group: its server group allows it on no other host';
 		case 'trait': {
-			const traits = Object.entries(why.traits).map(
-				([trait, isWanted]) => `${isWanted ? 'has' : 'lacks'} ${trait}`,
+			const traits = Object.entries(refusal.traits).map(
+				([trait, isRequired]) => `${isRequired ? 'has' : 'lacks'} ${trait}`,
 			);
 			return `trait: no other host ${traits.join(' and ')}`;
 		}
 	}
 }
 
-const stayTexts = ({ settings }: Cloud): Record<Stay, string> => ({
+const notMovedTexts = ({ settings }: Cloud): Record<Stay, string> => ({
 	affinity: 'affinity: Nova evacuates no server group of that policy; soft-affinity would move',
 	'in-error': 'left alone: it is in ERROR, and ignore_instances_in_error_state is true',
 	unmarked: `left alone: it lacks ${settings.ha_enabled_instance_metadata_key}=True, and evacuate_all_instances is false`,
 });
 
-/** Why a VM would not run again; null if it would. */
-function fateText(fate: Placement, cloud: Cloud): string | null {
-	if (fate.kind === 'refused') return refusalText(fate.why);
-	if (fate.kind === 'stays') return stayTexts(cloud)[fate.why];
-	const { status } = fate.vm;
+/** Returns why a VM would not run again after a recovery, or null if it would. */
+function placementProblemText(placement: Placement, cloud: Cloud): string | null {
+	if (placement.kind === 'refused') return refusalText(placement.why);
+	if (placement.kind === 'stays') return notMovedTexts(cloud)[placement.why];
+	const { status } = placement.vm;
 	if (status === 'ERROR')
 		return 'moved, and in ERROR again; ignore_instances_in_error_state would leave it';
-	return hasRun(fate.vm) ? null : `moved, and then off: it is ${status} now`;
+	return hasRun(placement.vm) ? null : `moved, and then off: it is ${status} now`;
 }
 
-/** What else an operator should know of the VMs that are moved. */
-function remarksOn(moved: readonly PlacedVm[], cloud: Cloud, disks: Disks): string[] {
-	const { host_failure_recovery_threads: atOnce, ha_enabled_instance_metadata_key: key } =
-		cloud.settings;
-	const about = (vms: readonly PlacedVm[], text: string) =>
-		vms.length > 0 ? [`${text}: ${firstNames(vms.map(nameOf))}`] : [];
+/**
+ * Returns further warnings about the VMs that would be moved: lost disks, encrypted volumes, and
+ * waiting for other VMs.
+ */
+function movedVmWarnings(moved: readonly PlacedVm[], cloud: Cloud, disks: VmDisks): string[] {
+	const {
+		host_failure_recovery_threads: recoveryThreads,
+		ha_enabled_instance_metadata_key: haMetadataKey,
+	} = cloud.settings;
+	const listVms = (vms: readonly PlacedVm[], text: string) =>
+		vms.length > 0 ? [`${text}: ${firstNames(vms.map(printableName))}`] : [];
 	const order = cloud.movesMarkedLast
-		? `since release 15, ${key} last`
-		: `up to release 14, ${key} first`;
-	const erased = disks
+		? `since release 15, ${haMetadataKey} last`
+		: `up to release 14, ${haMetadataKey} first`;
+	const diskLossText = disks
 		? `Lose what they wrote to local disks (vm_disks: ${disks})`
 		: 'Lose what they wrote, if their disks are local (vm_disks is not set)';
 	return [
-		...about(disks === 'shared' ? [] : moved.filter(({ hasOwnDisk }) => hasOwnDisk), erased),
-		...about(
+		...listVms(
+			disks === 'shared' ? [] : moved.filter(({ hasOwnDisk }) => hasOwnDisk),
+			diskLossText,
+		),
+		...listVms(
 			moved.filter(({ hasVolumes }) => hasVolumes),
 			"Fail if a volume is encrypted, unless Barbican's policy gives Masakari the key",
 		),
-		...about(
-			moved.slice(atOnce),
-			`Wait, since Masakari moves ${atOnce} at a time (host_failure_recovery_threads; ${order})`,
+		...listVms(
+			moved.slice(recoveryThreads),
+			`Wait, since Masakari moves ${recoveryThreads} at a time (host_failure_recovery_threads; ${order})`,
 		),
 	];
 }
 
-/** What a recovery would do to the VMs of a host, for `explain`. Each VM that would not run again has a line. */
-export function fatesText(host: string, reading: CapacityReading, disks: Disks): string {
+/**
+ * Describes for `explain` what a recovery would do to a host's VMs. Each VM that would not run
+ * again gets a line.
+ */
+export function placementsText(host: string, reading: CapacityReading, disks: VmDisks): string {
 	if (!reading.ok)
 		return [`Its VMs: ${unknownReasonText(reading.doubt)}`, ...diskLines(disks)].join('\n');
 	const { cloud } = reading;
 	if (!cloud.hosts.some(({ name }) => name === host))
 		return `Nova has no host called ${host}, so Masakari would move none of its VMs.`;
-	const { fates, at_least, at_most } = forecastHost(host, cloud);
-	if (fates.length === 0) return 'It has no VMs.';
-	const rows = fates.flatMap((fate) => {
-		const text = fateText(fate, cloud);
-		return text === null ? [] : [[nameOf(fate.vm), fate.vm.id, shorten(text, 200)]];
+	const { fates: placements, at_least, at_most } = forecastHost(host, cloud);
+	if (placements.length === 0) return 'It has no VMs.';
+	const rows = placements.flatMap((placement) => {
+		const text = placementProblemText(placement, cloud);
+		return text === null
+			? []
+			: [[printableName(placement.vm), placement.vm.id, shorten(text, 200)]];
 	});
-	const moved = fates.filter(({ kind }) => kind === 'moves').map(({ vm }) => vm);
+	const moved = placements.filter(({ kind }) => kind === 'moves').map(({ vm }) => vm);
 	const zones = isZoneInDoubt(cloud) ? ', and on which are pinned to their zone (room.zones)' : '';
 	return [
-		`In a recovery now, ${fates.length - rows.length} of ${vmCount(fates.length)} would run again.`,
+		`In a recovery now, ${placements.length - rows.length} of ${vmCount(placements.length)} would run again.`,
 		...(rows.length > 0 ? [tableText(rows)] : []),
 		...(at_least < at_most
 			? [`${at_least} to ${at_most} find no room: it depends on which come first${zones}.`]
 			: []),
-		...remarksOn(moved, cloud, disks),
+		...movedVmWarnings(moved, cloud, disks),
 		"Not counted: PCI devices, GPUs, NUMA, huge pages, cells, and filters that are not Nova's default.",
 	].join('\n');
 }
 
-/** What is left while these hosts are away, for `maintenance`. They are spelled as Consul spells them. */
-export function awayLines(hosts: readonly string[], reading: CapacityReading): string[] {
+/**
+ * Describes for `maintenance` the capacity that is left without these hosts. Their names are
+ * spelled as in Consul.
+ */
+export function remainingCapacityLines(
+	hosts: readonly string[],
+	reading: CapacityReading,
+): string[] {
 	if (!reading.ok) return [`Room meanwhile: ${unknownReasonText(reading.doubt)}`];
 	const names = reading.cloud.hosts.map(({ name }) => name);
-	const meant = new Set(hosts.flatMap(searchIn(new Set(names.map(hostOf)))));
-	const away = names.filter((name) => meant.has(hostOf(name))).sort();
-	return away.length > 0 ? [awayText(away, forecastWithout(new Set(away), reading.cloud))] : [];
+	const matching = new Set(hosts.flatMap(searchIn(new Set(names.map(hostOf)))));
+	const novaNames = names.filter((name) => matching.has(hostOf(name))).sort();
+	return novaNames.length > 0
+		? [awayText(novaNames, forecastWithout(new Set(novaNames), reading.cloud))]
+		: [];
 }

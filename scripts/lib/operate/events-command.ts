@@ -1,4 +1,4 @@
-/** `hostmonitor events --test`: a test alarm, on the way that real ones take. */
+/** `hostmonitor events --test`: sends a test event along the same path as real events. */
 
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -20,54 +20,57 @@ import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { type Call, type Command, none, userName } from '../cli/command.ts';
 import type { Operator } from '../cli/operator.ts';
 
-/** The check may be busy with other events for a whole run, ms. */
-const patienceMs = 120_000;
+/** How long to wait for the check. It may be busy with other events for a whole run. */
+const sendTimeoutMs = 120_000;
 
-function testLetter(self: string, { env }: Call): QueuedEvent {
+function createTestEvent(self: string, { env }: Call): QueuedEvent {
 	const now = Date.now();
-	const words = eventMessages.test(userName(env));
+	const message = eventMessages.test(userName(env));
 	return queuedEventOf(
-		{ kind: 'test', about: [self, now], level: 'info', code: null, host: null, ...words },
+		{ kind: 'test', about: [self, now], level: 'info', code: null, host: null, ...message },
 		{ self, now },
 	);
 }
 
-/** Leaves the alarm for this controller's check, and waits for what comes of it. */
+/** Queues the test event for this controller's events check, and waits for the result. */
 async function sendByCheck({ finalKv, self }: Operator, call: Call): Promise<string> {
-	const letter = testLetter(self, call);
-	const update = queueInKv(finalKv);
-	await update((letters) => [...letters, letter]);
+	const event = createTestEvent(self, call);
+	const updateQueue = queueInKv(finalKv);
+	await updateQueue((queue) => [...queue, event]);
 	call.tell(`Waiting for the check hostmonitor-events of ${self}, which runs every 10 s.`);
 	try {
-		for (const end = performance.now() + patienceMs; performance.now() < end; ) {
+		for (const deadlineMs = performance.now() + sendTimeoutMs; performance.now() < deadlineMs; ) {
 			await sleep(500, undefined, { signal: call.signal });
-			const found = (await update((same) => same)).find(({ id }) => id === letter.id);
-			if (found?.state === 'sent') return letter.id;
-			if (found?.error) {
+			const queued = (await updateQueue((queue) => queue)).find(({ id }) => id === event.id);
+			if (queued?.state === 'sent') return event.id;
+			if (queued?.error) {
 				throw new ConfigError(
-					`events.run: ${found.error}\nsee what it prints: runuser -u consul -- hostmonitor events --test --direct`,
+					`events.run: ${queued.error}\nsee what it prints: runuser -u consul -- hostmonitor events --test --direct`,
 				);
 			}
 		}
 		throw new DeadlineError('the check did not send it: see journalctl -t hostmonitor');
 	} finally {
-		await update((letters) => letters.filter(({ id }) => id !== letter.id));
+		await updateQueue((queue) => queue.filter(({ id }) => id !== event.id));
 	}
 }
 
 async function sendDirectly(program: readonly string[], call: Call): Promise<string> {
-	const letter = testLetter(hostname(), call);
-	const terms = { ...call, timeoutMs: eventLimits.programMs, isShown: true };
-	const error = await runEventProgram(program, eventInput(letter, null), terms);
+	const event = createTestEvent(hostname(), call);
+	const options = { ...call, timeoutMs: eventLimits.programMs, isShown: true };
+	const error = await runEventProgram(program, eventInput(event, null), options);
 	if (error) throw new ConfigError(`events.run: ${error}`);
-	return letter.id;
+	return event.id;
 }
 
-/** This controller, if its agent runs the check. If not, the operator is told that real alarms would not come. */
-async function openSending(call: Call, config: string): Promise<Operator | null> {
+/**
+ * Opens the context if this controller's agent runs the events check. Otherwise it warns that the
+ * path of real events is not tested, and returns null.
+ */
+async function openIfCheckIsLoaded(call: Call, config: string): Promise<Operator | null> {
 	try {
 		const operator = await call.open(call, { config });
-		const [missing] = (await operator.survey?.findEventsCheck()) ?? [];
+		const [missing] = (await operator.diagnostics?.findMissingEventsCheck()) ?? [];
 		if (!missing) return operator;
 		call.tell(findingLine(missing));
 	} catch (error) {
@@ -92,7 +95,7 @@ async function run(call: Call): Promise<CommandResult> {
 			`${file}: has no events: { run: [PROGRAM] }: see consul.d/events/README.md`,
 		);
 	}
-	const operator = values.direct ? null : await openSending(call, file);
+	const operator = values.direct ? null : await openIfCheckIsLoaded(call, file);
 	const id = operator ? await sendByCheck(operator, call) : await sendDirectly(eventProgram, call);
 	return { text: `${eventProgram[0]} took the event ${id}. Look whether it has arrived.` };
 }

@@ -1,4 +1,7 @@
-/** `hostmonitor explain`: why a host is recovered, or not, and what became of its last outages. */
+/**
+ * `hostmonitor explain`: shows why a host is or is not recovered, and the timeline of its last
+ * outages.
+ */
 
 import { nameInNova } from '../../../handlers/lib/decide/gates/disks.ts';
 import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
@@ -35,150 +38,177 @@ import { notifierFaults } from '../../../handlers/lib/report/masakari-check.ts';
 import { decideFindings, isUnrecovered } from '../../../handlers/lib/report/pipeline-check.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import { type Call, type Command, onlyOne } from '../cli/command.ts';
-import { findHost, hostsIn } from '../cli/host-arguments.ts';
-import { findMasakari, type Operator } from '../cli/operator.ts';
+import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
+import { findHost, knownHosts } from '../cli/host-arguments.ts';
+import { masakariFindings, type Operator } from '../cli/operator.ts';
 import { durationText, sectionText, tableText } from '../cli/tables.ts';
-import { fatesText } from './capacity.ts';
+import { placementsText } from './capacity.ts';
 
 const healths: readonly Health[] = ['up', 'down', 'left', 'unknown'];
 
-/** `network=health` words, by the configuration's spelling of the network. */
-export function parseVector(words: readonly string[], { networks }: Settings): Vector {
-	const pairs = words.map((word): [string, Health] => {
-		const [name = '', value = ''] = word.split('=');
-		const network = networks.find((one) => one.toLowerCase() === name.toLowerCase());
+/**
+ * Parses arguments of the form `network=health`. Networks may be typed in any case, and are
+ * returned as the configuration spells them.
+ */
+export function parseVector(args: readonly string[], { networks }: Settings): Vector {
+	const pairs = args.map((arg): [string, Health] => {
+		const [name = '', value = ''] = arg.split('=');
+		const network = networks.find((candidate) => candidate.toLowerCase() === name.toLowerCase());
 		if (network === undefined) {
-			throw new UsageError(`--if ${word}: expected NETWORK=HEALTH, one of ${networks.join(', ')}`);
+			throw new UsageError(`--if ${arg}: expected NETWORK=HEALTH, one of ${networks.join(', ')}`);
 		}
-		const health = healths.find((one) => one === value);
+		const health = healths.find((candidate) => candidate === value);
 		if (health === undefined) {
-			throw new UsageError(`--if ${word}: expected ${network}= one of ${healths.join(', ')}`);
+			throw new UsageError(`--if ${arg}: expected ${network}= one of ${healths.join(', ')}`);
 		}
 		return [network, health];
 	});
 	return Object.fromEntries(pairs);
 }
 
-/** Why the other controllers vote against a host that another gate holds here: most often it holds the host there, too. */
-function outvotedText(host: string, why: string, first: string, seen: PlanContext): string {
-	const isSame = otherViews(seen).every(([, { hosts }]) => hosts[host]?.held[first] !== undefined);
-	return isSame ? `the other controllers hold it for the same reason: ${first}` : why;
+/**
+ * Explains the gate `outvoted` for a host that an earlier gate also holds. Usually the other
+ * controllers vote no because that same gate holds the host there, which is no disagreement.
+ */
+function outvotedText(
+	host: string,
+	defaultText: string,
+	firstGate: string,
+	context: PlanContext,
+): string {
+	const isHeldBySameGate = otherViews(context).every(
+		([, { hosts }]) => hosts[host]?.held[firstGate] !== undefined,
+	);
+	return isHeldBySameGate
+		? `the other controllers hold it for the same reason: ${firstGate}`
+		: defaultText;
 }
 
-/** Every gate in its order, and the reason why it is open or closed. */
-function gatesText({ facts, holds, seen }: WhatIf, isSupposed: boolean): string {
+/** Returns a table of all gates in their order, each with the reason why it is open or closed. */
+function gatesText({ facts, holds, seen: context }: WhatIf, isHypothetical: boolean): string {
 	const { host } = facts;
-	const isRecovered = hasRecoverOverride(seen, host);
-	const closed = isSupposed ? 'WOULD HOLD' : 'HOLDS';
-	const first = holds[0]?.gate ?? '';
-	const masakari = seen.masakari?.ok ? seen.masakari : null;
-	const open = {
-		voters: votesOnRecovery(host, seen).yes,
+	const hasOverride = hasRecoverOverride(context, host);
+	const closedLabel = isHypothetical ? 'WOULD HOLD' : 'HOLDS';
+	const firstGate = holds[0]?.gate ?? '';
+	const masakari = context.masakari?.ok ? context.masakari : null;
+	const openGateFacts = {
+		voters: votesOnRecovery(host, context).yes,
 		offsetMs: masakari?.offsetMs ?? null,
 		segment: masakari?.hosts.get(host)?.segment,
 	};
 	const rows = gateNames.flatMap((gate) => {
-		const { recover } = gates[gate];
-		const hold = holds.find((one) => one.gate === gate);
+		const { recover: isOpenedByRecover } = gates[gate];
+		const hold = holds.find((candidate) => candidate.gate === gate);
 		if (hold === undefined) {
-			const isOpened = recover && isRecovered;
+			const isOverridden = isOpenedByRecover && hasOverride;
 			return [
-				[gate, 'open', isOpened ? 'hostmonitor recover has opened it' : openText(gate, open)],
+				[
+					gate,
+					'open',
+					isOverridden ? 'hostmonitor recover has opened it' : openText(gate, openGateFacts),
+				],
 			];
 		}
-		if (gate === 'outvoted' && first !== gate) {
-			return [[gate, closed, outvotedText(host, holdText(hold), first, seen)]];
+		if (gate === 'outvoted' && firstGate !== gate) {
+			return [[gate, closedLabel, outvotedText(host, holdText(hold), firstGate, context)]];
 		}
-		if (isSupposed && recover) return [[gate, closed, whatIfText(hold)]];
-		const { text } = wayOutOf(heldHost(facts, seen), hold);
-		return [[gate, closed, holdText(hold)], ...(text ? [['', '', text]] : [])];
+		if (isHypothetical && isOpenedByRecover) return [[gate, closedLabel, whatIfText(hold)]];
+		const { text } = wayOutOf(heldHost(facts, context), hold);
+		return [[gate, closedLabel, holdText(hold)], ...(text ? [['', '', text]] : [])];
 	});
 	return tableText(rows);
 }
 
 /**
- * What comes of a host, and by which gates; `soon` says what comes of it if none holds it. Of a host that is only supposed
- * to be dead nobody is told to say `recover`.
+ * Describes the outcome for a host, followed by its gates. `ifNotHeld` is the outcome if no gate
+ * holds it. `hostmonitor recover` is never suggested for a hypothetical failure.
  */
-function outcomeText(supposed: WhatIf, soon: string, isSupposed = true): string {
-	const { name, verdict, vector } = supposed.facts;
+function outcomeText(evaluation: WhatIf, ifNotHeld: string, isHypothetical = true): string {
+	const { name, verdict, vector } = evaluation.facts;
 	if (verdict === 'none') return 'left alone, so says the matrix.';
 	if (verdict === 'undecided') {
 		const unknown = Object.keys(vector).filter((network) => vector[network] === 'unknown');
-		const why =
+		const reason =
 			unknown.length > 0
 				? `nobody can tell while ${unknown.join(', ')} is unknown`
 				: 'a node of another name has its address';
-		const mayLive = !isUnreachable(vector) || answeringAddress(supposed.facts, supposed.seen);
-		const wayOut = isSupposed || mayLive ? '' : ` If it is dead: ${fixes.recover({ name })}`;
-		return `left alone, since ${why}.${wayOut}`;
+		const mayBeRunning =
+			!isUnreachable(vector) || answeringAddress(evaluation.facts, evaluation.seen);
+		const advice =
+			isHypothetical || mayBeRunning ? '' : ` If it is dead: ${fixes.recover({ name })}`;
+		return `left alone, since ${reason}.${advice}`;
 	}
-	const isHeld = supposed.holds.length > 0;
-	return `${isHeld ? 'held.' : soon}\n${gatesText(supposed, isSupposed)}`;
+	const isHeld = evaluation.holds.length > 0;
+	return `${isHeld ? 'held.' : ifNotHeld}\n${gatesText(evaluation, isHypothetical)}`;
 }
 
-/** The host as it is now. */
-function nowText(
+/** Describes the host's current health, and for how long it has been failed. */
+function currentHealthText(
 	{ name, vector, agentless, verdict }: HostFacts,
 	state: HostState,
 	{ uptime }: World,
 ) {
-	const began = lastOutageStart(state);
-	const isDead = verdict === 'recovery' && began !== null;
-	const since = isDead ? ` It has been so for ${Math.round(uptime - began)} s.` : '';
+	const outageStart = lastOutageStart(state);
+	const hasFailed = verdict === 'recovery' && outageStart !== null;
+	const since = hasFailed ? ` It has been so for ${Math.round(uptime - outageStart)} s.` : '';
 	return `${name}: ${healthText(vector, agentless)}.${since}`;
 }
 
 /**
- * What is decided of a host: of a dead one as it is, of a living one as if it died now, or as if its networks were what
- * an operator supposes. `faults` are what keeps this controller from telling Masakari.
+ * Describes the decision about a host. A failed host is described as it is, and a healthy one as if
+ * it crashed now. With `changes`, it is described as if its networks had that health. `faults` are
+ * the findings that keep this controller from notifying Masakari.
  */
 export function decisionText(
 	host: string,
 	changes: Vector,
-	planned: Plan,
+	currentPlan: Plan,
 	faults: readonly Finding[] = [],
 	kvPrefix?: string,
 ): string {
-	const { world, view } = planned;
+	const { world, view } = currentPlan;
 	const facts = evaluateHost(host, world);
-	const opinion = view.hosts[host] ?? emptyState;
-	const seen = { ...world, states: new Map(Object.entries(view.hosts)) };
-	const now = nowText(facts, opinion, world);
+	const state = view.hosts[host] ?? emptyState;
+	const context = { ...world, states: new Map(Object.entries(view.hosts)) };
+	const healthLine = currentHealthText(facts, state, world);
 	const { incident } = facts;
-	const soon = (supposed: Vector) =>
-		`recovered after ${durationText(gracePeriodMs({ ...facts.vector, ...supposed }, world.settings))}.`;
+	const recoveredAfterText = (assumed: Vector) =>
+		`recovered after ${durationText(gracePeriodMs({ ...facts.vector, ...assumed }, world.settings))}.`;
 	if (Object.keys(changes).length > 0) {
-		const outcome = outcomeText(whatIf(host, changes, seen), soon(changes));
-		return `${now}\nWith ${healthText(changes)}: ${outcome}`;
+		const outcome = outcomeText(whatIf(host, changes, context), recoveredAfterText(changes));
+		return `${healthLine}\nWith ${healthText(changes)}: ${outcome}`;
 	}
 	if (incident?.state === 'notified') {
 		const { masakari_status = 'new', uuid } = incident;
-		return `${now}\nMasakari has been told. Status of the recovery: ${masakari_status} (${uuid}).`;
+		return `${healthLine}\nMasakari has been told. Status of the recovery: ${masakari_status} (${uuid}).`;
 	}
 	if (facts.verdict === 'none') {
-		const died = vectorAfterCrash(host, world);
-		const lack = decideProtection(planned, faults, kvPrefix).get(host);
-		const outcome = lack ? `not recovered: ${codedText(lack)}` : soon(died);
-		return `${now}\nIf it died now: ${outcomeText(whatIf(host, died, seen), outcome)}`;
+		const crashVector = vectorAfterCrash(host, world);
+		const unprotected = decideProtection(currentPlan, faults, kvPrefix).get(host);
+		const outcome = unprotected
+			? `not recovered: ${codedText(unprotected)}`
+			: recoveredAfterText(crashVector);
+		return `${healthLine}\nIf it died now: ${outcomeText(whatIf(host, crashVector, context), outcome)}`;
 	}
-	const finding = decideFindings(planned).find(
+	const finding = decideFindings(currentPlan).find(
 		(found) => found.host === host && isUnrecovered(found),
 	);
-	const outcome = finding ? codedText(finding) : soon({});
-	return `${now}\nNow: ${outcomeText({ facts, holds: holdsOn(host, planned), seen }, outcome, false)}`;
+	const outcome = finding ? codedText(finding) : recoveredAfterText({});
+	return `${healthLine}\nNow: ${outcomeText({ facts, holds: holdsOn(host, currentPlan), seen: context }, outcome, false)}`;
 }
 
-type Event = readonly [at: number | undefined, text: string];
+type TimelineEvent = readonly [at: number | undefined, text: string];
 
-const statementEvent = (what: string, said: Statement | undefined): Event => [
-	said?.at,
-	`${what} by ${said?.who}${said?.why ? `: ${said.why}` : ''}`,
+const statementEvent = (action: string, statement: Statement | undefined): TimelineEvent => [
+	statement?.at,
+	`${action} by ${statement?.who}${statement?.why ? `: ${statement.why}` : ''}`,
 ];
 
-/** What happened to a host in one outage, as far as KV has it; times in wall ms. */
-function eventsOf(record: Incident | ClosedIncident | HeldOutage): Event[] {
+/**
+ * Returns the events of one outage that its KV record contains. Times are wall-clock milliseconds,
+ * and undefined for events that did not happen.
+ */
+function timelineOf(record: Incident | ClosedIncident | HeldOutage): TimelineEvent[] {
 	if (!('attempt' in record)) {
 		const gatesThatHeld = Object.entries(record.held).map(([gate, why]) => `${gate} (${why})`);
 		return [
@@ -187,14 +217,16 @@ function eventsOf(record: Incident | ClosedIncident | HeldOutage): Event[] {
 		];
 	}
 	const { fencing, nova, vms, attempt, masakari_status, uuid } = record;
-	const tries = attempt.number > 1 ? `, attempt ${attempt.number}` : '';
+	const attemptText = attempt.number > 1 ? `, attempt ${attempt.number}` : '';
 	const failedAt = attempt.number > 0 ? attempt.committed_at : undefined;
 	return [
 		[record.seen_at, 'last seen'],
 		[record.fell_at, record.outages ? `down on ${Object.keys(record.outages).join(', ')}` : 'down'],
 		[record.opened_at, `confirmed: ${healthText(record.vector)}`],
 		statementEvent('said to be dead', record.recover),
-		// Nova's turn begins only after a proof. One that has grown old is replaced by a power-off, and its time is lost.
+		// The force-down step starts only after a proof of power-off, so its start dates an earlier
+		// proof. The time of that proof is otherwise lost, because an expired proof is replaced by a
+		// new power-off.
 		[nova && nova.since < (fencing?.off_at ?? 0) ? nova.since : undefined, 'found off'],
 		[fencing?.off_at, 'powered off'],
 		[
@@ -203,8 +235,8 @@ function eventsOf(record: Incident | ClosedIncident | HeldOutage): Event[] {
 		],
 		[nova?.down_at, 'Nova has it down'],
 		record.notified_at === undefined
-			? [failedAt, `not accepted by Masakari${tries}: ${attempt.error ?? 'no answer'}`]
-			: [record.notified_at, `accepted by Masakari${tries} (${uuid})`],
+			? [failedAt, `not accepted by Masakari${attemptText}: ${attempt.error ?? 'no answer'}`]
+			: [record.notified_at, `accepted by Masakari${attemptText} (${uuid})`],
 		[vms?.first_at, 'the first VM runs again'],
 		[vms?.last_at, vms ? vmsText(vms) : ''],
 		[record.status_at, `recovery ${masakari_status}`],
@@ -217,62 +249,70 @@ function eventsOf(record: Incident | ClosedIncident | HeldOutage): Event[] {
 	];
 }
 
-/** The last outages of a host, the newest first, each with its seconds since it began. */
+/**
+ * Returns the timelines of a host's last three outages, newest first. Each event shows the seconds
+ * since its outage began.
+ */
 export function outagesText(host: string, { history, held, incidents }: Stored): string {
 	const past = [...Object.entries(history), ...Object.entries(held)];
-	const own = past.flatMap(([key, { value }]) =>
+	const ofHost = past.flatMap(([key, { value }]) =>
 		hostOfRecord(key, value) === host ? [value] : [],
 	);
-	const newest = own.sort((a, b) => b.closed_at - a.closed_at);
-	const open = incidents[host]?.value;
-	const outages = [...(open ? [open] : []), ...newest].slice(0, 3).map((record) => {
-		const events = eventsOf(record).flatMap(([at, text]) =>
-			at === undefined ? [] : [{ at, text }],
-		);
-		events.sort((a, b) => a.at - b.at);
-		const [first] = events;
-		const rows = events.map(({ at, text }) => {
-			return [`+${Math.round((at - (first?.at ?? at)) / 1000)} s`, text];
+	const newestFirst = ofHost.sort((a, b) => b.closed_at - a.closed_at);
+	const openIncident = incidents[host]?.value;
+	const outages = [...(openIncident ? [openIncident] : []), ...newestFirst]
+		.slice(0, 3)
+		.map((record) => {
+			const events = timelineOf(record).flatMap(([at, text]) =>
+				at === undefined ? [] : [{ at, text }],
+			);
+			events.sort((a, b) => a.at - b.at);
+			const [first] = events;
+			const rows = events.map(({ at, text }) => {
+				return [`+${Math.round((at - (first?.at ?? at)) / 1000)} s`, text];
+			});
+			const sufficientWaitSeconds = 'attempt' in record ? enoughWaitSeconds(record) : null;
+			const advice = sufficientWaitSeconds === null ? null : waitAdvice(sufficientWaitSeconds);
+			return `${timeText(first?.at ?? 0)}\n${tableText(rows)}${advice ? `\n  ${advice}` : ''}`;
 		});
-		const seconds = 'attempt' in record ? enoughWaitSeconds(record) : null;
-		const advice = seconds === null ? null : waitAdvice(seconds);
-		return `${timeText(first?.at ?? 0)}\n${tableText(rows)}${advice ? `\n  ${advice}` : ''}`;
-	});
 	return outages.join('\n');
 }
 
-/** What a recovery would do to a host's VMs. Once it has begun, the outage says what it did. */
-async function readFates(
+/**
+ * Forecasts what a recovery would do to a host's VMs. Returns nothing once Masakari has been
+ * notified, because the timeline then shows the real result.
+ */
+async function readPlacements(
 	host: string,
 	world: World,
-	{ survey, config }: Operator,
+	{ diagnostics, config }: Operator,
 ): Promise<string[]> {
 	const name = nameInNova(host, world);
 	if (!name || world.stored.incidents[host]?.value.state === 'notified') return [];
-	const reading = await survey?.readRoom(name);
-	return reading ? [fatesText(name, reading, config.vmDisks)] : [];
+	const reading = await diagnostics?.readCapacity(name);
+	return reading ? [placementsText(name, reading, config.vmDisks)] : [];
 }
 
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, {
 		if: { type: 'string', multiple: true },
 	});
-	const name = onlyOne(positionals, 'HOST');
+	const name = requireOneArgument(positionals, 'HOST');
 	const operator = await call.open(call, values);
 	const changes = parseVector(values.if ?? [], operator.settings);
 	const world = await observeAll(operator);
-	const faults = notifierFaults(findMasakari(world, operator));
-	const host = findHost(name, hostsIn(world));
-	const [planned, fates] = await Promise.all([
+	const faults = notifierFaults(masakariFindings(world, operator));
+	const host = findHost(name, knownHosts(world));
+	const [currentPlan, placements] = await Promise.all([
 		withVms(world, operator, world.vms, [host]).then(plan),
-		readFates(host, world, operator),
+		readPlacements(host, world, operator),
 	]);
-	const outages = sectionText('Last outages:', outagesText(host, planned.world.stored));
-	const decision = decisionText(host, changes, planned, faults, operator.config.kvPrefix);
-	return { text: [decision, ...fates, ...outages].join('\n\n') };
+	const outages = sectionText('Last outages:', outagesText(host, currentPlan.world.stored));
+	const decision = decisionText(host, changes, currentPlan, faults, operator.config.kvPrefix);
+	return { text: [decision, ...placements, ...outages].join('\n\n') };
 }
 
-/** Why a host is recovered, or not. */
+/** Shows why a host is or is not recovered. */
 export const explain: Command = {
 	usage: ['HOST [--if NETWORK=HEALTH]...'],
 	summary: 'why a host is recovered, or not, and its last outages',

@@ -1,4 +1,4 @@
-/** Commands that settle what a dead host has left behind: forget, acknowledge. */
+/** The commands that clean up after a failed host: `forget` and `acknowledge`. */
 
 import { addressChanges, listedOn } from '../../../handlers/lib/decide/host/address.ts';
 import {
@@ -32,55 +32,69 @@ import { readStored, updateClosed } from '../../../handlers/lib/store.ts';
 import {
 	type Call,
 	type Command,
-	nameHosts,
-	onlyOne,
-	parseComment,
-	parseReasoned,
-	say,
+	createOverride,
+	parseOptionalReason,
+	parseOptionsWithReason,
+	printResolvedHosts,
+	requireOneArgument,
 } from '../cli/command.ts';
 import { findHost, hostsInKv } from '../cli/host-arguments.ts';
-import { change, type Operator, onTrial } from '../cli/operator.ts';
+import { type Operator, updateValue, withDryRunKv } from '../cli/operator.ts';
 
-/** Why a host must not be forgotten; null if it may be. */
-function refusalOf(host: string, world: World): string | null {
+/** Returns why a host must not be forgotten, or null if it may be. */
+function reasonNotToForget(host: string, world: World): string | null {
 	const up = listedOn(host, 'up', world);
 	if (up.length > 0) {
-		const instead = `hostmonitor maintenance ${shellWord(host)} --reason "TEXT"`;
-		return `${host} is up on ${up.join(', ')}. To retire it, shut it down first. To keep it from being recovered: ${instead}`;
+		const maintenanceCommand = `hostmonitor maintenance ${shellWord(host)} --reason "TEXT"`;
+		return `${host} is up on ${up.join(', ')}. To retire it, shut it down first. To keep it from being recovered: ${maintenanceCommand}`;
 	}
 	const down = listedOn(host, 'down', world);
 	if (down.length === 0) return null;
-	const prune = `consul force-leave -prune ${shellWord(host)}`;
-	return `${host} is down on ${down.join(', ')}, not gone. If it never returns, first: ${prune}`;
+	const pruneCommand = `consul force-leave -prune ${shellWord(host)}`;
+	return `${host} is down on ${down.join(', ')}, not gone. If it never returns, first: ${pruneCommand}`;
 }
 
-/** Has the controllers close a host's incident; null if there is none. */
-const endIncident = (host: string, forgotten: Statement, operator: Operator) =>
-	change(operator, `hosts/${keyOf(host)}`, parseIncident, (open) => open && { ...open, forgotten });
+/**
+ * Marks a host's incident as forgotten, so that the controllers close it. Returns the incident, or
+ * null if there is none.
+ */
+const markIncidentForgotten = (host: string, forgotten: Statement, operator: Operator) =>
+	updateValue(
+		operator,
+		`hosts/${keyOf(host)}`,
+		parseIncident,
+		(openIncident) => openIncident && { ...openIncident, forgotten },
+	);
 
-/** Takes a host out of KV; its incident is left to the controllers, and returned. */
-async function forgetIt(
+/**
+ * Removes a host from all snapshots and deletes its overrides. Its incident is only marked for the
+ * controllers to close, and is returned.
+ */
+async function forgetEverywhere(
 	host: string,
 	{ snapshots }: Stored,
 	forgotten: Statement,
 	operator: Operator,
 ): Promise<Incident | null> {
 	const key = keyOf(host);
-	const open = await endIncident(host, forgotten, operator);
+	const openIncident = await markIncidentForgotten(host, forgotten, operator);
 	for (const network of Object.keys(snapshots)) {
-		await change(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
+		await updateValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
 			const next = snapshot && forgetHost(snapshot, host);
 			return snapshot && next && isSame(snapshot, next) ? snapshot : next;
 		});
 	}
 	for (const folder of ['maintenance', 'recover']) {
-		await change(operator, `${folder}/${key}`, parseHostOverride, () => null);
+		await updateValue(operator, `${folder}/${key}`, parseHostOverride, () => null);
 	}
-	return open;
+	return openIncident;
 }
 
-/** Takes a host out of one network's snapshot: it goes on without that network. What operators said of it stays. */
-async function forgetOn(
+/**
+ * Removes a host from one network's snapshot, for a host that goes on without that network. Its
+ * overrides and its Consul maintenance are kept.
+ */
+async function forgetOnNetwork(
 	network: string,
 	host: string,
 	stored: Stored,
@@ -98,47 +112,49 @@ async function forgetOn(
 			`${host} is ${vector[network]} on ${network}, not gone: nothing to forget`,
 		);
 	}
-	await change(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
+	await updateValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
 		return snapshot && { ...forgetHost(snapshot, host), maintenance: snapshot.maintenance };
 	});
-	const others = networks.filter((one) => one !== network);
+	const others = networks.filter((other) => other !== network);
 	const verdictIf = (health: 'up' | 'down') =>
 		decideVerdict(matrix, {
-			...Object.fromEntries(others.map((n) => [n, health])),
+			...Object.fromEntries(others.map((other) => [other, health])),
 			[network]: 'unknown',
 		});
 	const lines = [`Forgotten on ${network}: ${host}.`];
 	if (verdictIf('down') !== 'recovery') {
 		lines.push(`It is not recovered if it dies: the matrix needs ${network} for that.`);
 	}
-	// Where the matrix can tell without this network, the incident ends like any other.
+	// If the matrix reaches a verdict without this network, the incident closes in the normal way.
 	if (!stored.incidents[host] || verdictIf('up') === 'none') return lines.join(' ');
-	if (others.some((one) => vector[one] !== 'up')) {
+	if (others.some((other) => vector[other] !== 'up')) {
 		return [...lines, 'Its incident stays open: say this again once it is up on the others.'].join(
 			' ',
 		);
 	}
-	await endIncident(host, forgotten, operator);
+	await markIncidentForgotten(host, forgotten, operator);
 	return [...lines, 'Its incident is closed within 10 s.'].join(' ');
 }
 
-/** Has knocks follow a host to its new address, although somebody answers at the old one. */
+/** Makes probes use a host's new address, although another machine still answers at the old one. */
 async function forgetAddress(
 	host: string,
-	only: string | undefined,
+	onlyNetwork: string | undefined,
 	world: World,
 	operator: Operator,
 ): Promise<string> {
 	const lines: string[] = [];
 	for (const { network, address, moved_to } of addressChanges(host, world)) {
-		if (moved_to === null || network !== (only ?? network)) continue;
-		await change(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
+		if (moved_to === null || network !== (onlyNetwork ?? network)) continue;
+		await updateValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
 			return snapshot && withoutOldAddress(snapshot, host, moved_to);
 		});
 		lines.push(`${network}: ${host} is at ${moved_to}, and ${address} is forgotten.`);
 	}
 	if (lines.length > 0) return lines.join('\n');
-	throw new InputError(`${host} has no old address${only ? ` on ${only}` : ''}: nothing to forget`);
+	throw new InputError(
+		`${host} has no old address${onlyNetwork ? ` on ${onlyNetwork}` : ''}: nothing to forget`,
+	);
 }
 
 async function runForget(call: Call): Promise<CommandResult> {
@@ -147,29 +163,29 @@ async function runForget(call: Call): Promise<CommandResult> {
 		network: { type: 'string' },
 		address: { type: 'boolean' },
 	} as const;
-	const { values, positionals } = parseReasoned(call.argv, options);
-	const name = onlyOne(positionals, 'HOST');
-	const why = parseComment(values.reason);
+	const { values, positionals } = parseOptionsWithReason(call.argv, options);
+	const name = requireOneArgument(positionals, 'HOST');
+	const why = parseOptionalReason(values.reason);
 	const operator = await call.open(call, values);
-	const forgotten = say(operator, call.env, why);
+	const forgotten = createOverride(operator, call.env, why);
 	const world = await observe(operator, { reads: {}, masakari: null });
 	const { stored } = world;
 	const host = findHost(name, hostsInKv(stored));
-	nameHosts([host], why, call);
+	printResolvedHosts([host], why, call);
 	if (values.address) return { text: await forgetAddress(host, values.network, world, operator) };
 	if (values.network !== undefined) {
-		return { text: await forgetOn(values.network, host, stored, forgotten, operator) };
+		return { text: await forgetOnNetwork(values.network, host, stored, forgotten, operator) };
 	}
-	const refusal = refusalOf(host, world);
+	const refusal = reasonNotToForget(host, world);
 	if (refusal !== null) throw new InputError(refusal);
-	// On trial first: nothing is forgotten by halves because a value does not parse.
-	await forgetIt(host, stored, forgotten, onTrial(operator));
-	const open = await forgetIt(host, stored, forgotten, operator);
-	const closing = open ? ' Its incident is closed within 10 s.' : '';
+	// A dry run first, so that a value that does not parse cannot leave the host half forgotten.
+	await forgetEverywhere(host, stored, forgotten, withDryRunKv(operator));
+	const openIncident = await forgetEverywhere(host, stored, forgotten, operator);
+	const closing = openIncident ? ' Its incident is closed within 10 s.' : '';
 	return { text: `Forgotten: ${host}.${closing} If it comes back, it is a new host.` };
 }
 
-/** Ends what is left of a host that will not come back. */
+/** Removes what remains in KV of a host that will not come back. */
 export const forget: Command = {
 	usage: ['HOST [--address] [--network NAME] [--reason "TEXT"] [--dry-run]'],
 	summary: 'forget a host that is gone for good, or its old address',
@@ -187,47 +203,56 @@ export const forget: Command = {
 	run: runForget,
 };
 
-/** Whether the check says that a reported host may have died again. Only the networks can tell. */
-async function mayHaveDiedAgain(host: string, operator: Operator): Promise<boolean> {
-	const planned = plan(await observe(operator, { reads: {}, masakari: null }));
-	return findRepeated(planned, operator.config.kvPrefix).some((found) => found.host === host);
+/**
+ * Whether the pipeline check finds that a host may have failed again since Masakari was notified.
+ * That needs a fresh read of the networks.
+ */
+async function mayHaveFailedAgain(host: string, operator: Operator): Promise<boolean> {
+	const currentPlan = plan(await observe(operator, { reads: {}, masakari: null }));
+	return findRepeated(currentPlan, operator.config.kvPrefix).some((found) => found.host === host);
 }
 
 async function runAcknowledge(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseReasoned(call.argv, {});
-	const name = onlyOne(positionals, 'HOST');
-	const why = parseComment(values.reason);
+	const { values, positionals } = parseOptionsWithReason(call.argv, {});
+	const name = requireOneArgument(positionals, 'HOST');
+	const why = parseOptionalReason(values.reason);
 	const operator = await call.open(call, values);
-	const acknowledged = say(operator, call.env, why);
+	const acknowledged = createOverride(operator, call.env, why);
 	const [stored, now] = [await readStored(operator), acknowledged.at];
 	const host = findHost(name, hostsInKv(stored));
 	const stopped = stoppedOutages({ stored, now }).filter(({ needsPerson }) => needsPerson);
-	const over = [...returnedProblems({ stored, now }), ...stopped].filter(
-		(one) => one.host === host,
+	const closedWithProblem = [...returnedProblems({ stored, now }), ...stopped].filter(
+		(other) => other.host === host,
 	);
-	for (const { key } of over) {
+	for (const { key } of closedWithProblem) {
 		await updateClosed(operator.kv, key, (closed) => ({ ...closed, acknowledged }));
 	}
-	if (over.length > 0 && !stored.incidents[host]) return { text: 'Acknowledged: the alert ends.' };
-	const isRepeated = await mayHaveDiedAgain(host, operator);
-	const open = await change(operator, `hosts/${keyOf(host)}`, parseIncident, (incident) => {
-		if (
-			!incident ||
-			isRepeated ||
-			recoveryProblem(incident, now) ||
-			stillSendsHeartbeats(incident)
-		) {
-			return incident && { ...incident, acknowledged };
-		}
-		if (over.length > 0) return incident;
-		const { state, masakari_status = state } = incident;
-		throw new InputError(`${host}: its recovery is ${masakari_status}: nothing to acknowledge`);
-	});
-	if (!open) throw new InputError(`${host} has no open incident`);
+	if (closedWithProblem.length > 0 && !stored.incidents[host])
+		return { text: 'Acknowledged: the alert ends.' };
+	const hasFailedAgain = await mayHaveFailedAgain(host, operator);
+	const openIncident = await updateValue(
+		operator,
+		`hosts/${keyOf(host)}`,
+		parseIncident,
+		(incident) => {
+			if (
+				!incident ||
+				hasFailedAgain ||
+				recoveryProblem(incident, now) ||
+				stillSendsHeartbeats(incident)
+			) {
+				return incident && { ...incident, acknowledged };
+			}
+			if (closedWithProblem.length > 0) return incident;
+			const { state, masakari_status = state } = incident;
+			throw new InputError(`${host}: its recovery is ${masakari_status}: nothing to acknowledge`);
+		},
+	);
+	if (!openIncident) throw new InputError(`${host} has no open incident`);
 	return { text: `Acknowledged: the alert ends. A warning stays until ${host} is back.` };
 }
 
-/** Says that somebody takes care of what Masakari could not do. */
+/** Records that an operator is handling a recovery that Masakari could not complete. */
 export const acknowledge: Command = {
 	usage: ['HOST [--reason "TEXT"]'],
 	summary: 'say that you take care of a recovery that did not work',

@@ -1,4 +1,7 @@
-/** Commands of 0.1.0 that have another name today: approve, simulate. Each says today's word in its last line. */
+/**
+ * Compat 0.1.0: the commands `approve` and `simulate`, which are now called `recover` and
+ * `explain`. Each prints the new name in its last line.
+ */
 
 import { liveViews } from '../../../handlers/lib/decide/host/state.ts';
 import { isPattern } from '../../../handlers/lib/decide/network/host-match.ts';
@@ -9,22 +12,23 @@ import { healthText } from '../../../handlers/lib/messages/text.ts';
 import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import { type Call, type Command, parseReason, parseReasoned } from '../cli/command.ts';
-import { findHosts, hostsIn } from '../cli/host-arguments.ts';
+import { type Call, type Command, parseOptionsWithReason, parseReason } from '../cli/command.ts';
+import { findHosts, knownHosts } from '../cli/host-arguments.ts';
 import { explain, parseVector } from './explain.ts';
 import { recoverHosts } from './recover.ts';
 
 /**
- * Whether an approval is good for this host. It never reached further than to hosts that fell together, while `recover`
- * also has hosts recovered that left, that Consul lost, or whose BMC is in doubt.
+ * Whether `approve` may release this host. It only ever applied to hosts held by the storm gate.
+ * `recover` goes further: it also releases hosts that left, that Consul lost, or whose power state
+ * is in doubt.
  */
 function mayApprove(host: string, { hosts, view }: Plan): boolean {
 	const held = view.hosts[host]?.held ?? {};
 	return hosts.get(host)?.verdict === 'recovery' && !('leaving' in held || 'power' in held);
 }
 
-/** Hosts that any living controller holds because they fell together. */
-function heldTogether({ world, hosts }: Plan): string[] {
+/** Returns the hosts that the storm gate (`together`) holds on any live controller. */
+function heldByStormGate({ world, hosts }: Plan): string[] {
 	const views = liveViews(world);
 	return [...hosts.keys()].filter((host) =>
 		views.some(([, view]) => view.hosts[host]?.held['together'] !== undefined),
@@ -34,19 +38,19 @@ function heldTogether({ world, hosts }: Plan): string[] {
 async function runApprove(call: Call): Promise<CommandResult> {
 	const options = { all: { type: 'boolean' }, yes: { type: 'boolean' } } as const;
 	const takesHosts = !call.argv.includes('--all');
-	const { values, positionals } = parseReasoned(call.argv, options, { takesHosts });
+	const { values, positionals } = parseOptionsWithReason(call.argv, options, { takesHosts });
 	if (takesHosts !== positionals.length > 0) throw new UsageError('expected either HOST or --all');
 	if (positionals.some(isPattern)) throw new UsageError('expected names or --all, and no pattern');
 	const why = parseReason(values.reason);
-	const planned = plan(await observeAll(await call.open(call, values)));
-	const known = hostsIn(planned.world);
-	const named = values.all ? heldTogether(planned) : findHosts(positionals, known);
-	const approved = named.filter((host) => mayApprove(host, planned));
-	const others = named.filter((host) => !approved.includes(host));
+	const currentPlan = plan(await observeAll(await call.open(call, values)));
+	const known = knownHosts(currentPlan.world);
+	const requested = values.all ? heldByStormGate(currentPlan) : findHosts(positionals, known);
+	const approved = requested.filter((host) => mayApprove(host, currentPlan));
+	const notApproved = requested.filter((host) => !approved.includes(host));
 	const lines = [
-		...(named.length === 0 ? ['No host is held because it fell together with others.'] : []),
+		...(requested.length === 0 ? ['No host is held because it fell together with others.'] : []),
 		...(approved.length > 0 ? [await recoverHosts(approved, why, call, values)] : []),
-		...others.map(
+		...notApproved.map(
 			(host) => `${host}: no approval would have it recovered: hostmonitor explain ${host}`,
 		),
 		'approve is now called: hostmonitor recover HOST --reason "TEXT"',
@@ -54,7 +58,7 @@ async function runApprove(call: Call): Promise<CommandResult> {
 	return { text: lines.join('\n') };
 }
 
-/** `recover`, for dead hosts that fell together. */
+/** Like `recover`, but only for failed hosts that the storm gate holds. */
 export const approve: Command = {
 	usage: ['HOST... --reason "TEXT" [--yes]', '--all --reason "TEXT" [--yes]'],
 	summary: 'the earlier name of recover',
@@ -69,25 +73,30 @@ export const approve: Command = {
 	run: runApprove,
 };
 
-const isHealth = (word: string) => word.includes('=');
+const isHealthArgument = (arg: string) => arg.includes('=');
 
 async function runSimulate(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, {});
-	const renamed = 'simulate is now called: hostmonitor explain HOST --if NETWORK=HEALTH';
-	if (!positionals.every(isHealth)) {
-		const words = positionals.map((word) => (isHealth(word) ? `--if=${word}` : word));
-		const argv = values.config === undefined ? words : [...words, `--config=${values.config}`];
+	const renameNotice = 'simulate is now called: hostmonitor explain HOST --if NETWORK=HEALTH';
+	if (!positionals.every(isHealthArgument)) {
+		const explainArguments = positionals.map((arg) =>
+			isHealthArgument(arg) ? `--if=${arg}` : arg,
+		);
+		const argv =
+			values.config === undefined
+				? explainArguments
+				: [...explainArguments, `--config=${values.config}`];
 		const { text } = await explain.run({ ...call, argv });
-		return { text: `${text}\n${renamed}` };
+		return { text: `${text}\n${renameNotice}` };
 	}
 	const { settings } = await loadConfig(configPath(values.config, call.env));
-	const well = settings.networks.map((network) => `${network}=up`);
-	const vector = parseVector([...well, ...positionals], settings);
+	const allUp = settings.networks.map((network) => `${network}=up`);
+	const vector = parseVector([...allUp, ...positionals], settings);
 	const verdict = decideVerdict(settings.matrix, vector);
-	return { text: `vector   ${healthText(vector)}\nverdict  ${verdict}\n${renamed}` };
+	return { text: `vector   ${healthText(vector)}\nverdict  ${verdict}\n${renameNotice}` };
 }
 
-/** `explain`; without a host, what the matrix says. */
+/** Like `explain`. Without a host, it prints the matrix's verdict for a vector. */
 export const simulate: Command = {
 	usage: ['[HOST] [NETWORK=HEALTH...]'],
 	summary: 'the earlier name of explain',

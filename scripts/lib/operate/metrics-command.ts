@@ -1,4 +1,7 @@
-/** `hostmonitor metrics`: what the checks leave in `metrics_dir`, for whoever collects it another way. */
+/**
+ * `hostmonitor metrics`: prints the metrics that the checks write to `metrics_dir`, for sites that
+ * collect them another way.
+ */
 
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
@@ -10,23 +13,26 @@ import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import manifest from '../../../package.json' with { type: 'json' };
 import { type Call, type Command, none } from '../cli/command.ts';
-import { findMasakari } from '../cli/operator.ts';
+import { masakariFindings } from '../cli/operator.ts';
 
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, {});
 	none(positionals);
 	const operator = await call.open(call, values);
-	const seen = await observeAll(operator);
-	const world = (await operator.survey?.withoutStopped(seen)) ?? seen;
-	const planned = plan(world);
-	const protection = decideProtection(planned, notifierFaults(findMasakari(world, operator)));
-	const room = operator.survey?.readRoomReport();
-	const numbers = [
-		...decideMetrics(planned, manifest.version),
+	const observed = await observeAll(operator);
+	const world = (await operator.diagnostics?.withoutStoppedControllers(observed)) ?? observed;
+	const currentPlan = plan(world);
+	const protection = decideProtection(
+		currentPlan,
+		notifierFaults(masakariFindings(world, operator)),
+	);
+	const capacity = operator.diagnostics?.readCapacityReport();
+	const allMetrics = [
+		...decideMetrics(currentPlan, manifest.version),
 		...masakariMetrics(world.masakari, protection),
-		...(room ? capacityMetrics(room) : []),
+		...(capacity ? capacityMetrics(capacity) : []),
 	];
-	return { text: metricsText(numbers) };
+	return { text: metricsText(allMetrics) };
 }
 
 export const metrics: Command = {

@@ -1,4 +1,6 @@
-/** Commands that hold recoveries, and that end it: pause, resume, maintenance. */
+/**
+ * The commands that hold recoveries and release them again: `pause`, `resume` and `maintenance`.
+ */
 
 import { awaitsNotification } from '../../../handlers/lib/decide/host/state.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
@@ -13,24 +15,24 @@ import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { parseHostOverride, parsePauses } from '../../../handlers/lib/schema/kv/stored.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
 import {
-	atLeastOne,
 	type Call,
 	type Command,
-	nameHosts,
+	createOverride,
 	none,
-	parseFor,
+	parseDurationOption,
+	parseOptionsWithReason,
 	parseReason,
-	parseReasoned,
-	say,
+	printResolvedHosts,
+	requireHosts,
 	userName,
 } from '../cli/command.ts';
-import { findHosts, hostsIn, hostsInKv } from '../cli/host-arguments.ts';
-import { change, hold, type Operator, onTrial } from '../cli/operator.ts';
+import { findHosts, hostsInKv, knownHosts } from '../cli/host-arguments.ts';
+import { type Operator, putHold, updateValue, withDryRunKv } from '../cli/operator.ts';
 import { untilText } from '../cli/tables.ts';
-import { awayLines } from './capacity.ts';
+import { remainingCapacityLines } from './capacity.ts';
 
-/** Why this controller cannot tell who would be recovered; null if it can. */
-function unknownReasonOf({ self, stored, reads, masakari }: World): string | null {
+/** Returns why this controller cannot predict which hosts would be recovered, or null if it can. */
+function whyUnpredictable({ self, stored, reads, masakari }: World): string | null {
 	if (stored.views[self] === undefined) return `the check of ${self} does not run`;
 	for (const [network, reading] of Object.entries(reads)) {
 		if (!reading.ok) return `${network} cannot be read: ${reading.error}`;
@@ -38,88 +40,92 @@ function unknownReasonOf({ self, stored, reads, masakari }: World): string | nul
 	return masakari?.ok ? null : `Masakari does not answer: ${masakari?.error}`;
 }
 
-/** Whom the controllers would recover at once in this world, in one sentence; null if nobody. */
-function atOnceText(world: World): string | null {
-	const atOnce = recoveredAtOnce(world).map(({ name }) => name);
-	if (atOnce.length > 0)
-		return `Dead hosts that are then recovered at once: ${firstNames(atOnce)}.`;
-	const dead = [...plan(world).hosts.values()].filter(({ host, verdict }) => {
+/**
+ * Returns a sentence that names the hosts which would, or might, be recovered immediately in this
+ * world. Returns null if there are none.
+ */
+function immediateRecoveryWarning(world: World): string | null {
+	const recoveredNames = recoveredAtOnce(world).map(({ name }) => name);
+	if (recoveredNames.length > 0)
+		return `Dead hosts that are then recovered at once: ${firstNames(recoveredNames)}.`;
+	const failed = [...plan(world).hosts.values()].filter(({ host, verdict }) => {
 		return (
 			awaitsNotification(world, host) || (verdict === 'recovery' && !world.stored.incidents[host])
 		);
 	});
-	const doubt = dead.length > 0 ? unknownReasonOf(world) : null;
-	const names = firstNames(dead.map(({ name }) => name));
+	const reason = failed.length > 0 ? whyUnpredictable(world) : null;
+	const names = firstNames(failed.map(({ name }) => name));
 	return (
-		doubt && `Hosts that may then be recovered at once: ${names}. Nobody can tell here: ${doubt}.`
+		reason && `Hosts that may then be recovered at once: ${names}. Nobody can tell here: ${reason}.`
 	);
 }
 
-const ending = { 'dry-run': { type: 'boolean' }, yes: { type: 'boolean' } } as const;
+const releaseOptions = { 'dry-run': { type: 'boolean' }, yes: { type: 'boolean' } } as const;
 
-const endingHelp = [
+const releaseOptionsHelp = [
 	'  --yes           also if dead hosts are recovered at once: without it they are only named',
 	'  --dry-run       only say what would happen',
 ];
 
 /**
- * Ends a hold; `end` says whether there was any. Where hosts are recovered at once, the operator has to say that this is
- * meant. Returns what there is to say of them.
+ * Ends a hold by calling `removeHold`, which returns whether there was one. A dry run comes first:
+ * if hosts would then be recovered immediately, the operator must confirm with `--yes`. Returns the
+ * warning about those hosts, if any.
  */
-async function release(
+async function releaseHold(
 	operator: Operator,
 	values: { readonly yes?: boolean | undefined; readonly 'dry-run'?: boolean | undefined },
-	end: (operator: Operator) => Promise<boolean>,
+	removeHold: (operator: Operator) => Promise<boolean>,
 ): Promise<string[]> {
-	const trial = onTrial(operator);
-	if (!(await end(trial))) return [];
-	const risk = atOnceText(await observeAll(trial));
-	if (risk && !values.yes && !values['dry-run']) {
-		throw new InputError(`${risk}\nNothing was changed. If that is meant, add --yes`);
+	const dryRun = withDryRunKv(operator);
+	if (!(await removeHold(dryRun))) return [];
+	const warning = immediateRecoveryWarning(await observeAll(dryRun));
+	if (warning && !values.yes && !values['dry-run']) {
+		throw new InputError(`${warning}\nNothing was changed. If that is meant, add --yes`);
 	}
-	await end(operator);
-	return risk ? [risk] : [];
+	await removeHold(operator);
+	return warning ? [warning] : [];
 }
 
-type Named = Readonly<Record<string, Override>>;
+type PausesByName = Readonly<Record<string, Override>>;
 
-/** Pauses that have not ended by themselves. */
-function inForce(pauses: Pauses | null, now: number): Named {
+/** Returns the pauses that have not expired. */
+function activePauses(pauses: Pauses | null, now: number): PausesByName {
 	const all = Object.entries(pauses?.pauses ?? {});
 	return Object.fromEntries(all.filter(([, pause]) => isInForce(pause, now)));
 }
 
-const pausesText = (before: string, pauses: Named) =>
-	Object.entries(pauses).map(([name, pause]) => `${before}${name}, by ${overrideText(pause)}`);
+const pauseLines = (prefix: string, pauses: PausesByName) =>
+	Object.entries(pauses).map(([name, pause]) => `${prefix}${name}, by ${overrideText(pause)}`);
 
 async function runPause(call: Call): Promise<CommandResult> {
 	const options = { name: { type: 'string' }, for: { type: 'string' } } as const;
-	const { values, positionals } = parseReasoned(call.argv, options, { takesHosts: false });
+	const { values, positionals } = parseOptionsWithReason(call.argv, options, { takesHosts: false });
 	none(positionals, 'a pause holds all hosts, and is written as --for 30m --reason "TEXT"');
 	const name = values.name ?? pauseNameOf(userName(call.env));
 	if (name !== pauseNameOf(name)) {
 		throw new UsageError(`--name ${name}: expected up to 64 letters, digits, . _ -`);
 	}
 	const why = parseReason(values.reason);
-	const forMs = parseFor(values.for);
+	const durationMs = parseDurationOption(values.for);
 	const operator = await call.open(call, values);
-	const said = say(operator, call.env, why, forMs);
-	let before: Named = {};
-	await hold<Pauses>(operator, 'paused', parsePauses, (pauses) => {
-		before = inForce(pauses, said.at);
-		return { version: 1, pauses: { ...before, [name]: said } };
+	const override = createOverride(operator, call.env, why, durationMs);
+	let existing: PausesByName = {};
+	await putHold<Pauses>(operator, 'paused', parsePauses, (pauses) => {
+		existing = activePauses(pauses, override.at);
+		return { version: 1, pauses: { ...existing, [name]: override } };
 	});
-	const { [name]: renewed, ...others } = before;
+	const { [name]: renewed, ...others } = existing;
 	const lines = [
-		`${renewed ? 'Still paused' : 'Paused'}: no host is recovered${untilText(said)}.`,
+		`${renewed ? 'Still paused' : 'Paused'}: no host is recovered${untilText(override)}.`,
 		...(renewed ? [`It replaces the pause by ${overrideText(renewed)}`] : []),
-		...pausesText('Also paused: ', others),
+		...pauseLines('Also paused: ', others),
 		`To end it: hostmonitor resume ${name}`,
 	];
 	return { text: lines.join('\n') };
 }
 
-/** Holds every host. */
+/** Holds the recovery of all hosts. */
 export const pause: Command = {
 	usage: ['--reason "TEXT" [--name NAME] [--for DURATION]'],
 	summary: 'recover nobody until resume',
@@ -135,32 +141,39 @@ export const pause: Command = {
 	run: runPause,
 };
 
-/** The pause that is meant; null if there is none. Without a name it is the only one there is. */
-function choosePause(pauses: Named, given: string | undefined): string | null {
+/**
+ * Returns the name of the pause to end, or null if there is no such pause. The name may be omitted
+ * if there is only one pause.
+ */
+function choosePause(pauses: PausesByName, requestedName: string | undefined): string | null {
 	const [first = null, second] = Object.keys(pauses);
-	if (given !== undefined) return Object.hasOwn(pauses, given) ? given : null;
+	if (requestedName !== undefined)
+		return Object.hasOwn(pauses, requestedName) ? requestedName : null;
 	if (second === undefined) return first;
-	const list = pausesText('  ', pauses).join('\n');
+	const list = pauseLines('  ', pauses).join('\n');
 	throw new InputError(`There is more than one pause, say which: hostmonitor resume NAME\n${list}`);
 }
 
 async function runResume(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptions(call.argv, ending);
-	const [given, ...rest] = positionals;
+	const { values, positionals } = parseOptions(call.argv, releaseOptions);
+	const [requestedName, ...rest] = positionals;
 	none(rest);
 	const operator = await call.open(call, values);
-	let [name, others]: [string | null, Named] = [null, {}];
-	const consequences = await release(operator, values, async (one) => {
-		await change<Pauses>(one, 'paused', parsePauses, (pauses) => {
-			const all = inForce(pauses, operator.clock.now());
-			name = choosePause(all, given);
+	let [name, others]: [string | null, PausesByName] = [null, {}];
+	const warnings = await releaseHold(operator, values, async (target) => {
+		await updateValue<Pauses>(target, 'paused', parsePauses, (pauses) => {
+			const all = activePauses(pauses, operator.clock.now());
+			name = choosePause(all, requestedName);
 			others = Object.fromEntries(Object.entries(all).filter(([other]) => other !== name));
 			return Object.keys(others).length > 0 ? { version: 1, pauses: others } : null;
 		});
 		return name !== null;
 	});
-	const ended = name === null ? `There is no pause${given ? ` ${given}` : ''}.` : `Ended: ${name}.`;
-	return { text: [ended, ...pausesText('Still paused: ', others), ...consequences].join('\n') };
+	const ended =
+		name === null
+			? `There is no pause${requestedName ? ` ${requestedName}` : ''}.`
+			: `Ended: ${name}.`;
+	return { text: [ended, ...pauseLines('Still paused: ', others), ...warnings].join('\n') };
 }
 
 /** Ends a pause. */
@@ -170,12 +183,12 @@ export const resume: Command = {
 	help: [
 		'Without NAME it ends the only pause there is, or lists them. It is no error if there is none.',
 		'',
-		...endingHelp,
+		...releaseOptionsHelp,
 	].join('\n'),
 	run: runResume,
 };
 
-/** `consul maint` is not ours to end. */
+/** Names the hosts that are still held by `consul maint`, which hostmonitor cannot end. */
 function consulMaintTexts(hosts: readonly string[], { snapshots }: Stored): string[] {
 	return Object.entries(snapshots).flatMap(([network, { value }]) => {
 		const held = hosts.filter((host) => value.maintenance.includes(host));
@@ -185,23 +198,23 @@ function consulMaintTexts(hosts: readonly string[], { snapshots }: Stored): stri
 	});
 }
 
-/** A hold does not wait for Masakari. */
-const readHosts = async ({ readNetworks }: Operator, stored: Stored) =>
-	hostsIn({ stored, masakari: null, reads: await readNetworks(stored) });
+/** Reads the known hosts without Masakari, so that setting a hold never waits for it. */
+const readKnownHosts = async ({ readNetworks }: Operator, stored: Stored) =>
+	knownHosts({ stored, masakari: null, reads: await readNetworks(stored) });
 
-async function clear(
-	words: readonly string[],
+async function clearMaintenance(
+	hostArguments: readonly string[],
 	call: Call,
-	values: Parameters<Call['open']>[1] & Parameters<typeof release>[1],
+	values: Parameters<Call['open']>[1] & Parameters<typeof releaseHold>[1],
 ): Promise<CommandResult> {
 	const operator = await call.open(call, values);
 	const stored = await readStored(operator);
-	const known = await readHosts(operator, stored);
-	const hosts = findHosts(words, new Set([...known, ...hostsInKv(stored)]));
+	const known = await readKnownHosts(operator, stored);
+	const hosts = findHosts(hostArguments, new Set([...known, ...hostsInKv(stored)]));
 	const cleared = new Set<string>();
-	const consequences = await release(operator, values, async (one) => {
+	const warnings = await releaseHold(operator, values, async (target) => {
 		for (const host of hosts) {
-			await change(one, `maintenance/${keyOf(host)}`, parseHostOverride, (before) => {
+			await updateValue(target, `maintenance/${keyOf(host)}`, parseHostOverride, (before) => {
 				if (before) cleared.add(host);
 				return null;
 			});
@@ -212,61 +225,71 @@ async function clear(
 		cleared.size > 0
 			? `No longer in maintenance: ${firstNames([...cleared])}.`
 			: `Not in maintenance: ${firstNames(hosts)}.`;
-	return { text: [text, ...consulMaintTexts(hosts, stored), ...consequences].join('\n') };
+	return { text: [text, ...consulMaintTexts(hosts, stored), ...warnings].join('\n') };
 }
 
 async function runMaintenance(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseReasoned(call.argv, {
-		...ending,
+	const { values, positionals } = parseOptionsWithReason(call.argv, {
+		...releaseOptions,
 		clear: { type: 'boolean' },
 		for: { type: 'string' },
 		force: { type: 'boolean' },
 	});
 	if (call.argv.length === 0)
 		throw new UsageError('HOST is missing: hostmonitor status says who is in maintenance');
-	const words = atLeastOne(positionals);
-	if (!values.clear && words.length > 1 && /^(end|off|clear|stop|disable)$/.test(words[0] ?? '')) {
+	const hostArguments = requireHosts(positionals);
+	if (
+		!values.clear &&
+		hostArguments.length > 1 &&
+		/^(end|off|clear|stop|disable)$/.test(hostArguments[0] ?? '')
+	) {
 		throw new UsageError('a maintenance is ended by --clear');
 	}
-	const foreign = values.clear ? (['reason', 'for', 'force'] as const) : (['yes'] as const);
-	const wrong = foreign.find((option) => values[option] !== undefined);
-	if (wrong)
-		throw new UsageError(`${values.clear ? '--clear takes no' : 'only --clear takes'} --${wrong}`);
-	if (values.clear) return clear(words, call, values);
+	const disallowedOptions = values.clear
+		? (['reason', 'for', 'force'] as const)
+		: (['yes'] as const);
+	const misplacedOption = disallowedOptions.find((option) => values[option] !== undefined);
+	if (misplacedOption)
+		throw new UsageError(
+			`${values.clear ? '--clear takes no' : 'only --clear takes'} --${misplacedOption}`,
+		);
+	if (values.clear) return clearMaintenance(hostArguments, call, values);
 
 	const why = parseReason(values.reason);
-	const forMs = parseFor(values.for);
+	const durationMs = parseDurationOption(values.for);
 	const operator = await call.open(call, values);
-	const said = say(operator, call.env, why, forMs);
+	const override = createOverride(operator, call.env, why, durationMs);
 	const stored = await readStored(operator);
-	const known = await readHosts(operator, stored);
-	const hosts = findHosts(words, known, { mayBeNew: values.force });
+	const known = await readKnownHosts(operator, stored);
+	const hosts = findHosts(hostArguments, known, { mayBeNew: values.force });
 	const unknown = hosts.filter((host) => !known.has(host));
-	nameHosts(hosts, why, call);
+	printResolvedHosts(hosts, why, call);
 	for (const host of hosts) {
-		await hold(operator, `maintenance/${keyOf(host)}`, parseHostOverride, () => {
-			return { version: 1, ...said };
+		await putHold(operator, `maintenance/${keyOf(host)}`, parseHostOverride, () => {
+			return { version: 1, ...override };
 		});
 	}
-	const told = hosts.filter((host) => stored.incidents[host]?.value.state === 'notified');
-	// The hosts are held by now, however long Nova takes.
-	const room = await operator.survey?.readRoom();
-	const earlier = Object.entries(stored.maintenance).flatMap(([host, { value }]) =>
-		isInForce(value, said.at) ? [host] : [],
+	const notified = hosts.filter((host) => stored.incidents[host]?.value.state === 'notified');
+	// Nova is queried last, so the hosts are already held however long it takes.
+	const capacity = await operator.diagnostics?.readCapacity();
+	const alreadyInMaintenance = Object.entries(stored.maintenance).flatMap(([host, { value }]) =>
+		isInForce(value, override.at) ? [host] : [],
 	);
 	const lines = [
-		`In maintenance${untilText(said)}: ${firstNames(hosts)}.`,
+		`In maintenance${untilText(override)}: ${firstNames(hosts)}.`,
 		...(unknown.length > 0
 			? [`Nobody knows ${firstNames(unknown)} yet: only a node of exactly that name is held.`]
 			: []),
-		...(told.length > 0 ? [`Masakari goes on with its recovery of ${firstNames(told)}.`] : []),
-		...(room ? awayLines([...hosts, ...earlier], room) : []),
-		`To end it: hostmonitor maintenance --clear ${(hosts.length > words.length ? words : hosts).map(shellWord).join(' ')}`,
+		...(notified.length > 0
+			? [`Masakari goes on with its recovery of ${firstNames(notified)}.`]
+			: []),
+		...(capacity ? remainingCapacityLines([...hosts, ...alreadyInMaintenance], capacity) : []),
+		`To end it: hostmonitor maintenance --clear ${(hosts.length > hostArguments.length ? hostArguments : hosts).map(shellWord).join(' ')}`,
 	];
 	return { text: lines.join('\n') };
 }
 
-/** Keeps hosts from being recovered, whatever their networks say. */
+/** Keeps hosts from being recovered, whatever their health. */
 export const maintenance: Command = {
 	usage: [
 		'HOST... --reason "TEXT" [--for DURATION] [--force] [--dry-run]',
@@ -283,7 +306,7 @@ export const maintenance: Command = {
 		'  --for DURATION  default: until it is cleared',
 		'  --force         also for a host that nobody knows yet',
 		'  --clear         end it; it is no error if the host was not in maintenance',
-		...endingHelp,
+		...releaseOptionsHelp,
 	].join('\n'),
 	run: runMaintenance,
 };

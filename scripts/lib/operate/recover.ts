@@ -1,4 +1,7 @@
-/** `hostmonitor recover`: an operator's word in KV that hosts are dead. For 15 minutes it opens some gates. */
+/**
+ * `hostmonitor recover`: stores an override in KV by which an operator declares hosts dead. For 15
+ * minutes it opens the gates that a person may open.
+ */
 
 import { disksAtStake } from '../../../handlers/lib/decide/gates/disks.ts';
 import { answeringAddress } from '../../../handlers/lib/decide/host/address.ts';
@@ -23,85 +26,104 @@ import type { CommandResult } from '../../../handlers/lib/run.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { parseDeclaredOff } from '../../../handlers/lib/schema/kv/stored-annotations.ts';
 import {
-	atLeastOne,
 	type Call,
 	type Command,
-	nameHosts,
+	createOverride,
+	parseOptionsWithReason,
 	parseReason,
-	parseReasoned,
-	say,
+	printResolvedHosts,
+	requireHosts,
 } from '../cli/command.ts';
-import { findHosts, hostsIn } from '../cli/host-arguments.ts';
-import { change, type Operator, onTrial } from '../cli/operator.ts';
+import { findHosts, knownHosts } from '../cli/host-arguments.ts';
+import { type Operator, updateValue, withDryRunKv } from '../cli/operator.ts';
 import { diskLines } from './capacity.ts';
 
-/** Networks on which this controller cannot see the host, and another one that can read them has it up. */
-function upElsewhere({ host, vector }: HostFacts, world: World): string[] {
-	const others = otherViews(world).map(([, { networks }]) => networks);
+/**
+ * Returns the networks on which the host is `unknown` to this controller, but up in the snapshot of
+ * a network that another controller can read.
+ */
+function networksUpElsewhere({ host, vector }: HostFacts, world: World): string[] {
+	const otherNetworkErrors = otherViews(world).map(([, { networks }]) => networks);
 	return Object.keys(vector).filter((network) => {
-		const isRead = others.some((networks) => networks[network] === null);
+		const isReadByOthers = otherNetworkErrors.some((networks) => networks[network] === null);
 		return (
-			vector[network] === 'unknown' && isRead && world.snapshots[network]?.up[host] !== undefined
+			vector[network] === 'unknown' &&
+			isReadByOthers &&
+			world.snapshots[network]?.up[host] !== undefined
 		);
 	});
 }
 
-/** Why a host is not to be recovered, although an operator says so; null if it may be. */
-function refusalOf(facts: HostFacts, { view, world }: Plan, isOff = false): string | null {
+/**
+ * Returns why a host must not be recovered despite the operator's request, or null if it may be.
+ */
+function reasonToRefuse(facts: HostFacts, { view, world }: Plan, isOff = false): string | null {
 	const { host, name, vector, verdict, agentless, incident } = facts;
 	if (incident?.state === 'notified') {
 		const { masakari_status = 'new', uuid } = incident;
 		return `${name}: Masakari has been told already, and its recovery is ${masakari_status} (${uuid})`;
 	}
-	const instead = 'If its VMs are down all the same, power it off first';
-	const { alive } = view.hosts[host]?.held ?? {};
-	if (alive) return `${name} lives: ${alive}. ${instead}`;
+	const advice = 'If its VMs are down all the same, power it off first';
+	const { alive: aliveReason } = view.hosts[host]?.held ?? {};
+	if (aliveReason) return `${name} lives: ${aliveReason}. ${advice}`;
 	if (verdict === 'none') {
-		return `${name} lives: ${healthText(vector, agentless)}, and the matrix leaves it alone. ${instead}`;
+		return `${name} lives: ${healthText(vector, agentless)}, and the matrix leaves it alone. ${advice}`;
 	}
-	const parted = isOff ? undefined : answeringAddress(facts, world);
-	if (parted) {
-		const { text } = findAddressChange(facts, parted, world);
+	const addressChange = isOff ? undefined : answeringAddress(facts, world);
+	if (addressChange) {
+		const { text } = findAddressChange(facts, addressChange, world);
 		return `${text}. If you have seen that ${name} has no power, add --is-off`;
 	}
-	const up = upElsewhere(facts, world);
+	const up = networksUpElsewhere(facts, world);
 	if (verdictIfUp(world.settings.matrix, vector, up) !== 'none') return null;
-	return `${name} lives: other controllers see it up on ${up.join(', ')}. ${instead}`;
+	return `${name} lives: other controllers see it up on ${up.join(', ')}. ${advice}`;
 }
 
-/** How long the command waits for a BMC, ms. */
-const bmcMs = 5000;
+/** How long the command waits for a BMC. */
+const bmcTimeoutMs = 5000;
 
-/** What contradicts an operator who says that a host is off. */
+/**
+ * Returns evidence against `--is-off`: the host is up on a network, or its BMC reports power on.
+ */
 async function readSignsOfPower(
 	{ host, name, vector }: HostFacts,
 	{ fence, settings }: Operator,
 ): Promise<string[]> {
 	const up = Object.keys(vector).filter((network) => vector[network] === 'up');
 	if (up.length > 0) return [`${name} is not off: it is up on ${up.join(', ')}`];
-	const isOn = settings.fencing.mode !== 'none' && (await fence.status(host, bmcMs)).kind === 'on';
+	const isOn =
+		settings.fencing.mode !== 'none' && (await fence.status(host, bmcTimeoutMs)).kind === 'on';
 	return isOn
 		? [`${name} is not off: its fence agent says on. If it is off, correct fencing.yaml`]
 		: [];
 }
 
-/** Where a host still answers that is to be recovered: without fencing, nobody ends its VMs before they run elsewhere. */
-function riskOf({ name, vector }: HostFacts, { fencing }: Settings): string | null {
+/**
+ * Warns if the host is still up on a network and fencing is off. Nothing would then stop its VMs
+ * before they are started elsewhere.
+ */
+function duplicateVmWarning({ name, vector }: HostFacts, { fencing }: Settings): string | null {
 	const up = Object.keys(vector).filter((network) => vector[network] === 'up');
 	if (fencing.mode !== 'none' || up.length === 0) return null;
 	return `${name} is up on ${up.join(', ')}: if its VMs run, they would run twice. Power it off first`;
 }
 
-/** With `vm_disks: ask`, the disks that a recovery gives up. The operator may have typed it because of another gate. */
-function lossOf({ host, name }: HostFacts, world: World): string | null {
+/**
+ * With `vm_disks: ask`, warns of the local disks that a recovery would lose. The operator may have
+ * run `recover` because of another gate, and be unaware of them.
+ */
+function diskLossWarning({ host, name }: HostFacts, world: World): string | null {
 	if (!world.settings.holdsForDisks) return null;
-	const unasked = { kind: 'disks-unknown', error: null } as const;
-	const cause = world.vms?.has(host) ? disksAtStake(host, world) : unasked;
+	const notQueried = { kind: 'disks-unknown', error: null } as const;
+	const cause = world.vms?.has(host) ? disksAtStake(host, world) : notQueried;
 	return cause && `${name}: ${holdText(cause)}`;
 }
 
-/** From the word to Masakari: `confirm`, and the time until the next check has ended. */
-function soonText({ vector }: HostFacts, settings: Settings, isOff: boolean): string {
+/**
+ * Describes the next steps, and the longest time until Masakari is notified: the grace period, plus
+ * 15 s for the next check to finish.
+ */
+function nextStepsText({ vector }: HostFacts, settings: Settings, isOff: boolean): string {
 	const steps = {
 		none: 'Masakari is told',
 		verify: 'its BMC is read, and then Masakari is told,',
@@ -110,23 +132,26 @@ function soonText({ vector }: HostFacts, settings: Settings, isOff: boolean): st
 	return `${steps[isOff ? 'none' : settings.fencing.mode]} within ${Math.ceil(gracePeriodMs(vector, settings) / 1000) + 15} s`;
 }
 
-/** What comes next for a host that an operator wants recovered. */
-function nextText(facts: HostFacts, planned: Plan): string {
+/** Describes what happens next to a host that has the override. */
+function outlookText(facts: HostFacts, currentPlan: Plan): string {
 	const { host, name } = facts;
-	const { world } = planned;
-	// The others have yet to hear of it.
-	const holds = holdsOn(host, planned).filter(({ gate }) => gate !== 'outvoted');
+	const { world } = currentPlan;
+	// Ignore the vote: the other controllers have not seen the override yet.
+	const holds = holdsOn(host, currentPlan).filter(({ gate }) => gate !== 'outvoted');
 	if (holds.length > 0) return `Not yet: ${heldText(name, holds)}`;
 	if (liveViews(world).length === 0) return `${name}: nobody acts: no controller's check runs`;
 	if (commonDigest(world) !== world.digest) {
 		return `${name}: most controllers have another configuration than this one, and decide by theirs: compare what hostmonitor validate prints`;
 	}
-	return `${name}: ${soonText(facts, world.settings, isDeclaredOff(facts, world))}`;
+	return `${name}: ${nextStepsText(facts, world.settings, isDeclaredOff(facts, world))}`;
 }
 
-/** Says `recover` of all these hosts or of none, and returns what comes next for each. */
+/**
+ * Stores the override for all of these hosts, or for none if any is refused. Returns what happens
+ * next to each.
+ */
 export async function recoverHosts(
-	words: readonly string[],
+	hostArguments: readonly string[],
 	why: string,
 	call: Call,
 	values: Parameters<Call['open']>[1] & {
@@ -136,67 +161,78 @@ export async function recoverHosts(
 	},
 ): Promise<string> {
 	const operator = await call.open(call, values);
-	const before = await observeAll(operator);
-	const hosts = findHosts(words, hostsIn(before));
-	const said = say(operator, call.env, why, timersMs.recoverLifetime);
-	const sayIt = async (one: Operator) => {
+	const observed = await observeAll(operator);
+	const hosts = findHosts(hostArguments, knownHosts(observed));
+	const override = createOverride(operator, call.env, why, timersMs.recoverLifetime);
+	const storeOverrides = async (target: Operator) => {
 		for (const host of hosts) {
 			if (values['is-off']) {
-				const note = { version: 1, who: said.who, why, at: said.at } as const;
-				await change(one, annotationKey('said-off', host), parseDeclaredOff, () => note);
+				const annotation = { version: 1, who: override.who, why, at: override.at } as const;
+				await updateValue(
+					target,
+					annotationKey('said-off', host),
+					parseDeclaredOff,
+					() => annotation,
+				);
 			}
-			await change(one, `recover/${keyOf(host)}`, parseHostOverride, () => ({
+			await updateValue(target, `recover/${keyOf(host)}`, parseHostOverride, () => ({
 				version: 1,
-				...said,
+				...override,
 			}));
 		}
 	};
-	// With the word in KV the hosts are knocked at, too.
-	const trial = onTrial(operator);
-	await sayIt(trial);
-	const planned = plan(await observe(trial, before));
-	const facts = hosts.flatMap((host) => planned.hosts.get(host) ?? []);
-	const refusals = facts.flatMap((one) => refusalOf(one, planned, values['is-off']) ?? []);
+	// Evaluate a dry run first. With the override in its KV, the observation also probes these hosts.
+	const dryRun = withDryRunKv(operator);
+	await storeOverrides(dryRun);
+	const currentPlan = plan(await observe(dryRun, observed));
+	const facts = hosts.flatMap((host) => currentPlan.hosts.get(host) ?? []);
+	const refusals = facts.flatMap(
+		(hostFacts) => reasonToRefuse(hostFacts, currentPlan, values['is-off']) ?? [],
+	);
 	if (values['is-off'] && refusals.length === 0) {
-		const signs = await Promise.all(facts.map((one) => readSignsOfPower(one, operator)));
+		const signs = await Promise.all(
+			facts.map((hostFacts) => readSignsOfPower(hostFacts, operator)),
+		);
 		refusals.push(...signs.flat());
 	}
 	if (refusals.length > 0) {
 		throw new InputError([...refusals, 'Nothing was changed.'].join('\n'));
 	}
-	const risks = facts.flatMap((one) => riskOf(one, operator.settings) ?? []);
-	const losses = facts.flatMap((one) => lossOf(one, planned.world) ?? []);
+	const risks = facts.flatMap(
+		(hostFacts) => duplicateVmWarning(hostFacts, operator.settings) ?? [],
+	);
+	const losses = facts.flatMap((hostFacts) => diskLossWarning(hostFacts, currentPlan.world) ?? []);
 	const conditions = [
 		...(risks.length > 0 ? ['you know that no VM runs there'] : []),
 		...(losses.length > 0 ? ['those VMs may begin anew from their images'] : []),
 	];
-	const isSure = values.yes || values['dry-run'];
-	if (conditions.length > 0 && !isSure) {
-		const instead = `Nothing was changed. If ${conditions.join(', and ')}, add --yes`;
-		throw new InputError([...risks, ...losses, instead].join('\n'));
+	const isConfirmed = values.yes || values['dry-run'];
+	if (conditions.length > 0 && !isConfirmed) {
+		const advice = `Nothing was changed. If ${conditions.join(', and ')}, add --yes`;
+		throw new InputError([...risks, ...losses, advice].join('\n'));
 	}
-	if (words.some(isPattern) && !isSure) {
+	if (hostArguments.some(isPattern) && !isConfirmed) {
 		throw new InputError(
 			`That is ${hosts.join(', ')}.\nNothing was changed. If all of them are meant, add --yes`,
 		);
 	}
-	nameHosts(hosts, why, call);
-	await sayIt(operator);
+	printResolvedHosts(hosts, why, call);
+	await storeOverrides(operator);
 	const disks = operator.config.vmDisks === 'local' ? diskLines('local') : losses;
-	return [...disks, ...facts.map((one) => nextText(one, planned))].join('\n');
+	return [...disks, ...facts.map((hostFacts) => outlookText(hostFacts, currentPlan))].join('\n');
 }
 
 async function runRecover(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseReasoned(call.argv, {
+	const { values, positionals } = parseOptionsWithReason(call.argv, {
 		'dry-run': { type: 'boolean' },
 		'is-off': { type: 'boolean' },
 		yes: { type: 'boolean' },
 	});
-	const names = atLeastOne(positionals);
+	const names = requireHosts(positionals);
 	return { text: await recoverHosts(names, parseReason(values.reason), call, values) };
 }
 
-/** The way out of every gate that only a person can open. */
+/** Opens the gates that only a person can open. */
 export const recover: Command = {
 	usage: ['HOST... --reason "TEXT" [--is-off] [--yes] [--dry-run]'],
 	summary: 'say that hosts are dead, and have them recovered',

@@ -1,4 +1,7 @@
-/** `hostmonitor shutting-down`: what the agents' unit says while a controller shuts down. */
+/**
+ * `hostmonitor shutting-down`: puts a controller that is also a compute host into maintenance while
+ * it shuts down. The agents' systemd unit runs it.
+ */
 
 import { withShutdown } from '../../../handlers/lib/decide/host/shutdown.ts';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
@@ -8,10 +11,13 @@ import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
 import { type Call, type Command, none } from '../cli/command.ts';
-import { change } from '../cli/operator.ts';
+import { updateValue } from '../cli/operator.ts';
 
-/** The controller before this one may just have rebooted. A hub has a new leader within this time, seconds. */
-const leaderSeconds = 12;
+/**
+ * How long KV requests are retried. Another controller may just have rebooted, and the hub elects a
+ * new leader within this time.
+ */
+const leaderElectionSeconds = 12;
 
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, {});
@@ -19,24 +25,25 @@ async function run(call: Call): Promise<CommandResult> {
 	const operator = await call.open(call, values);
 	const { self, settings, clock } = operator;
 	if (!settings.hosts.servers) return { text: `${self} is not monitored: nothing to do.` };
-	const until = clock.uptime() + leaderSeconds;
+	const deadline = clock.uptime() + leaderElectionSeconds;
 	for (;;) {
 		try {
-			// A BMC may shut a host down in good order when it is told to cut its power.
+			// A BMC may answer a power-off by shutting the host down gracefully. Such a shutdown must not
+			// hold the recovery that caused it.
 			const { incidents } = await readStored(operator);
 			if (isPoweredOff(incidents[self]?.value)) return { text: `${self} is being recovered.` };
-			await change(operator, `maintenance/${keyOf(self)}`, parseHostOverride, (before) =>
-				withShutdown(before, clock.now()),
+			await updateValue(operator, `maintenance/${keyOf(self)}`, parseHostOverride, (current) =>
+				withShutdown(current, clock.now()),
 			);
 			return { text: `${self} is in maintenance until it is back.` };
 		} catch (error) {
-			if (!(error instanceof ConsulError) || clock.uptime() > until) throw error;
+			if (!(error instanceof ConsulError) || clock.uptime() > deadline) throw error;
 			await clock.sleep(500);
 		}
 	}
 }
 
-/** Keeps a controller that is a compute host from being recovered during its reboot. */
+/** Keeps a controller that is also a compute host from being recovered while it reboots. */
 export const shuttingDown: Command = {
 	usage: ['[--config FILE]'],
 	summary: 'say that this controller is shut down in good order',

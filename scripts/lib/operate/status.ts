@@ -1,4 +1,7 @@
-/** `hostmonitor status`: who is protected, what is wrong, and what to type. */
+/**
+ * `hostmonitor status`: shows how many hosts are protected, what is wrong, and the commands that
+ * fix it, as text or as JSON.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isFailed } from '../../../handlers/lib/decide/host/state.ts';
@@ -21,70 +24,77 @@ import type { Unprotected } from '../../../handlers/lib/report/protection.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { type Call, type Command, none } from '../cli/command.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
-import { findMasakari, type Operator } from '../cli/operator.ts';
+import { masakariFindings, type Operator } from '../cli/operator.ts';
 import { tableText } from '../cli/tables.ts';
-import { roomLines } from './capacity.ts';
+import { capacityLines } from './capacity.ts';
 
-/** One network's hosts by what it last said of them. */
+/** One network's hosts, grouped by their state in its last snapshot. */
 type NetworkStatus = Readonly<
 	Record<'up' | 'down' | 'left' | 'vanished' | 'maintenance', readonly string[]>
 >;
 
-/** One host over all networks, and what becomes of it. */
+/** One host's health on all networks, and the decision about it. */
 interface HostStatus {
 	readonly vector: Vector;
 	readonly verdict: Verdict;
-	/** Whether any live controller has it due. */
+	/** Whether any live controller considers the host failed. */
 	readonly due: boolean;
-	/** By gate, why any live controller holds it. */
+	/** For each gate that holds the host on any live controller, the reason. */
 	readonly held: HostState['held'];
 	readonly incident: Incident | null;
 }
 
-/** `hostmonitor status --json`: who is protected, and what KV says, for other tools. */
+/** The output of `hostmonitor status --json`. Other tools rely on its keys. */
 interface Status {
-	/** By host that is monitored: null if it is protected, or else why not. */
+	/** For each monitored host: null if it is protected, or else the reason why it is not. */
 	readonly protection: Readonly<Record<string, Unprotected | null>>;
-	/** All that is wrong, the worst first. */
+	/** All problems, the most severe first. */
 	readonly findings: readonly Finding[];
 	readonly controllers: Readonly<Record<string, View>>;
 	readonly networks: Readonly<Record<string, NetworkStatus>>;
 	readonly hosts: Readonly<Record<string, HostStatus>>;
-	/** By name. */
+	/** The pauses, by name. */
 	readonly paused: Readonly<Record<string, Override>>;
 }
 
 /**
- * Puts together what KV says. A network that nobody has read yet has empty lists. `masakari` is what this controller
- * finds wrong with Masakari.
+ * Builds the JSON status from KV. A network without a snapshot has empty lists. `masakari` holds
+ * this controller's findings about Masakari.
  */
 export function composeStatus(
-	planned: Plan,
+	currentPlan: Plan,
 	masakari: readonly Finding[],
 	kvPrefix?: string,
 ): Status {
-	const { protection, findings } = decideOverview(planned, masakari, kvPrefix);
-	const { settings, stored } = planned.world;
+	const { protection, findings } = decideOverview(currentPlan, masakari, kvPrefix);
+	const { settings, stored } = currentPlan.world;
 	const views = Object.entries(stored.views).map(([name, { value }]) => [name, value] as const);
 	const snapshots = settings.networks.map((network) => {
 		return [network, stored.snapshots[network]?.value ?? emptySnapshot] as const;
 	});
 	const networks = snapshots.map(([network, { up, down, left, vanished, maintenance }]) => {
-		const [isUp, isDown, hasLeft, isLost] = [up, down, left, vanished].map(Object.keys);
-		return [network, { up: isUp, down: isDown, left: hasLeft, vanished: isLost, maintenance }];
+		const [upHosts, downHosts, leftHosts, vanishedHosts] = [up, down, left, vanished].map(
+			Object.keys,
+		);
+		return [
+			network,
+			{ up: upHosts, down: downHosts, left: leftHosts, vanished: vanishedHosts, maintenance },
+		];
 	});
 	const vectors = vectorsOf(settings, Object.fromEntries(snapshots));
-	const unseen: Vector = Object.fromEntries(settings.networks.map((n) => [n, 'unknown' as const]));
+	const allUnknown: Vector = Object.fromEntries(
+		settings.networks.map((network) => [network, 'unknown' as const]),
+	);
 	const hosts = [...hostsInKv(stored)].sort().map((host): [string, HostStatus] => {
-		const opinions = views.flatMap(([, view]) => view.hosts[host] ?? []);
-		const vector = vectors.get(host) ?? unseen;
+		const hostStates = views.flatMap(([, view]) => view.hosts[host] ?? []);
+		const vector = vectors.get(host) ?? allUnknown;
 		return [
 			host,
 			{
 				vector,
 				verdict: decideVerdict(settings.matrix, vector),
-				due: opinions.some(isFailed),
-				held: Object.assign({}, ...opinions.map(({ held }) => held)),
+				due: hostStates.some(isFailed),
+				held: Object.assign({}, ...hostStates.map(({ held }) => held)),
 				incident: stored.incidents[host]?.value ?? null,
 			},
 		];
@@ -99,15 +109,17 @@ export function composeStatus(
 	};
 }
 
-/** One line for each host or thing that is wrong, the worst first. */
+/**
+ * Returns a line for each problem, the most severe first. Hosts with the same problem are grouped.
+ */
 export const problemLines = (findings: readonly Finding[]): string[] =>
 	groupFindings(findings).flatMap(({ first, others }) => [
 		findingLine(first),
 		...(others.length > 0 ? [`  and the same of ${firstNames(others)}`] : []),
 	]);
 
-/** Lines of problems that leave room for the rest on a screen. */
-const mostLines = 12;
+/** The limit of problem lines, so that the whole status fits on a screen. */
+const maxProblemLines = 12;
 
 function networksText({ settings, snapshots }: Plan['world']): string {
 	const rows = settings.networks.map((network) => {
@@ -118,16 +130,21 @@ function networksText({ settings, snapshots }: Plan['world']): string {
 	return tableText([['', ...states], ...rows], '');
 }
 
-/** Whether this command cannot read what its controller's checks last could: its user may lack a right, or a variable. */
-function seesLess({ self, stored, reads, masakari }: Plan['world']): boolean {
-	const own = stored.views[self]?.value;
-	if (own === undefined) return false;
-	const isBlind = Object.entries(reads).some(([n, { ok }]) => !ok && own.networks[n] === null);
-	return isBlind || (masakari?.ok === false && !stored.notifiers[self]);
+/**
+ * Whether this command cannot read something that this controller's checks could read on their last
+ * run. Its user may lack a permission or an environment variable.
+ */
+function hasLessAccessThanChecks({ self, stored, reads, masakari }: Plan['world']): boolean {
+	const ownView = stored.views[self]?.value;
+	if (ownView === undefined) return false;
+	const missesNetwork = Object.entries(reads).some(
+		([network, { ok }]) => !ok && ownView.networks[network] === null,
+	);
+	return missesNetwork || (masakari?.ok === false && !stored.notifiers[self]);
 }
 
-/** The last outage that is over. */
-function lastText({ history, held }: Stored): string[] {
+/** Describes the most recent outage that has ended. */
+function lastOutageLines({ history, held }: Stored): string[] {
 	const ended = [...Object.values(history), ...Object.values(held)].map(({ value }) => value);
 	const [last] = ended.sort((a, b) => b.closed_at - a.closed_at);
 	if (!last) return [];
@@ -137,80 +154,96 @@ function lastText({ history, held }: Stored): string[] {
 	];
 }
 
-/** What people read: the answer in the first line, then what is wrong, then how much there is. */
+/**
+ * Returns the status as text: the number of protected hosts, then the problems, then the host
+ * counts of each network.
+ */
 export function statusText(
-	planned: Plan,
+	currentPlan: Plan,
 	masakari: readonly Finding[] = [],
-	isWhole = false,
+	showAll = false,
 	kvPrefix?: string,
 ): string {
-	const { world } = planned;
+	const { world } = currentPlan;
 	const { stored } = world;
-	const { protection, findings } = decideOverview(planned, masakari, kvPrefix);
-	const lacks = [...protection.values()].filter((lack) => lack !== null);
+	const { protection, findings } = decideOverview(currentPlan, masakari, kvPrefix);
+	const unprotected = [...protection.values()].filter((reason) => reason !== null);
 	const lines = problemLines(findings);
-	const more = isWhole ? 0 : Math.max(0, lines.length - mostLines);
-	const problems = more > 0 ? lines.slice(0, mostLines) : lines;
+	const hiddenCount = showAll ? 0 : Math.max(0, lines.length - maxProblemLines);
+	const problems = hiddenCount > 0 ? lines.slice(0, maxProblemLines) : lines;
 	const unmonitored = findings.filter(({ code }) => code === 'host-unmonitored').length;
-	const [count, all] = [protection.size - lacks.length, protection.size];
+	const [protectedCount, total] = [protection.size - unprotected.length, protection.size];
 	return [
-		count === 0 && seesLess(world)
+		protectedCount === 0 && hasLessAccessThanChecks(world)
 			? 'Nobody can tell from here which hosts are protected.'
-			: `${count} of ${all} hosts are protected.`,
-		...(more > 0 ? [...problems, `${more} more lines: hostmonitor status --all`] : problems),
+			: `${protectedCount} of ${total} hosts are protected.`,
+		...(hiddenCount > 0
+			? [...problems, `${hiddenCount} more lines: hostmonitor status --all`]
+			: problems),
 		'',
 		networksText(world),
 		`controllers: ${Object.keys(stored.views).join(', ') || 'none'}`,
 		...(unmonitored > 0 ? [`compute hosts that nobody monitors: ${unmonitored} more`] : []),
-		...lastText(stored),
+		...lastOutageLines(stored),
 	].join('\n');
 }
 
-/** The world, and what is wrong around it: with Masakari, with Nova's hosts, and with events. */
-async function look(operator: Operator) {
-	const { survey } = operator;
-	const [seen, nova, events = []] = await Promise.all([
+/**
+ * Observes the world, and collects the findings that the plan does not contain: about Masakari,
+ * Nova's hosts and the events check.
+ */
+async function observeWithFindings(operator: Operator) {
+	const { diagnostics } = operator;
+	const [observed, nova, events = []] = await Promise.all([
 		observeAll(operator),
-		survey?.readServices(),
-		survey?.findEventsCheck(),
+		diagnostics?.readServices(),
+		diagnostics?.findMissingEventsCheck(),
 	]);
-	const world = (await survey?.withoutStopped(seen)) ?? seen;
-	const found = [...findMasakari(world, operator), ...events];
-	// Without Masakari, Nova's error is most likely the same.
+	const world = (await diagnostics?.withoutStoppedControllers(observed)) ?? observed;
+	const findings = [...masakariFindings(world, operator), ...events];
+	// If Masakari is unreadable, Nova most likely fails with the same error, so it is not repeated.
 	if (world.masakari.ok) {
-		found.push(
+		findings.push(
 			...findUnmonitored(world, world.masakari, nova?.services ?? []),
 			...(nova?.findings ?? []),
 		);
 	}
-	return { world, found };
+	return { world, findings };
 }
 
-async function printJson(operator: Operator): Promise<CommandResult> {
-	const { world, found } = await look(operator);
+async function readStatusJson(operator: Operator): Promise<CommandResult> {
+	const { world, findings } = await observeWithFindings(operator);
 	const { stored } = world;
 	const { kvPrefix, vmDisks = null } = operator.config;
-	const room = operator.survey?.readRoomReport() ?? null;
-	const all = { ...composeStatus(plan(world), found, kvPrefix), room, vm_disks: vmDisks };
-	const text = JSON.stringify(all, null, 2);
+	const capacity = operator.diagnostics?.readCapacityReport() ?? null;
+	const output = {
+		...composeStatus(plan(world), findings, kvPrefix),
+		room: capacity,
+		vm_disks: vmDisks,
+	};
+	const text = JSON.stringify(output, null, 2);
 	if (stored.unreadable.length === 0) return { text };
 	const lines = stored.unreadable.map(({ key, error }) => `${kvPrefix}/${key}: ${error}`);
 	return { text, error: new InputError(`not readable in KV, and left out:\n${lines.join('\n')}`) };
 }
 
-type Values = Parameters<Call['open']>[1] & { readonly all?: boolean | undefined };
+type StatusOptions = Parameters<Call['open']>[1] & { readonly all?: boolean | undefined };
 
-/** The status for people. If this command cannot read the hub, the controllers may work all the same. */
-async function readText(call: Call, values: Values): Promise<string> {
+/**
+ * Reads the status as text. If the hub cannot be read, the error says that protection is unknown,
+ * because the controllers may still be working.
+ */
+async function readStatusText(call: Call, values: StatusOptions): Promise<string> {
 	try {
 		const operator = await call.open(call, values);
-		const { world, found } = await look(operator);
-		// It stands above what it holds.
+		const { world, findings } = await observeWithFindings(operator);
+		// The error is printed once, in its own finding. The holds that it causes come below, and refer
+		// to it.
 		const masakari = world.masakari.ok ? world.masakari : { ...world.masakari, error: 'see above' };
 		const { kvPrefix, vmDisks } = operator.config;
 		return [
-			statusText(plan({ ...world, masakari }), found, values.all, kvPrefix),
-			...roomLines(operator.survey?.readRoomReport() ?? null, vmDisks, world.now),
+			statusText(plan({ ...world, masakari }), findings, values.all, kvPrefix),
+			...capacityLines(operator.diagnostics?.readCapacityReport() ?? null, vmDisks, world.now),
 		].join('\n');
 	} catch (error) {
 		if (!(error instanceof ConsulError)) throw error;
@@ -220,24 +253,24 @@ async function readText(call: Call, values: Values): Promise<string> {
 	}
 }
 
-/** How often the picture is renewed, ms: as often as the controllers look themselves. */
-const everyMs = 10_000;
+/** The refresh interval of `--watch`. It equals the interval of the controllers' cycles. */
+const refreshIntervalMs = 10_000;
 
-/** Shows the status again and again until somebody ends it. */
-async function watch(call: Call, values: Values): Promise<CommandResult> {
+/** Prints the status repeatedly until the command is interrupted. */
+async function watch(call: Call, values: StatusOptions): Promise<CommandResult> {
 	const { stdout } = process;
 	while (!call.signal.aborted && stdout.writable) {
-		const signal = AbortSignal.any([call.signal, AbortSignal.timeout(everyMs * 3)]);
-		const text = await readText({ ...call, signal }, values).catch(messageOf);
+		const signal = AbortSignal.any([call.signal, AbortSignal.timeout(refreshIntervalMs * 3)]);
+		const text = await readStatusText({ ...call, signal }, values).catch(messageOf);
 		if (call.signal.aborted) break;
-		const clear = stdout.isTTY ? '\x1b[H\x1b[2J' : '';
-		stdout.write(`${clear}${timeText(Date.now())}  ${text}\n`);
-		await sleep(everyMs, undefined, { signal: call.signal }).catch(() => {});
+		const clearScreen = stdout.isTTY ? '\x1b[H\x1b[2J' : '';
+		stdout.write(`${clearScreen}${timeText(Date.now())}  ${text}\n`);
+		await sleep(refreshIntervalMs, undefined, { signal: call.signal }).catch(() => {});
 	}
 	return { text: '' };
 }
 
-/** What the controllers have agreed on, and what they see. */
+/** Shows the controllers' shared state and their findings. */
 export const status: Command = {
 	usage: ['[--all] [--watch]', '--json'],
 	summary: 'who is protected, what is wrong, and what to type',
@@ -260,7 +293,7 @@ export const status: Command = {
 			json: { type: 'boolean' },
 		});
 		none(positionals);
-		if (values.json) return printJson(await call.open(call, values));
-		return values.watch ? watch(call, values) : { text: await readText(call, values) };
+		if (values.json) return readStatusJson(await call.open(call, values));
+		return values.watch ? watch(call, values) : { text: await readStatusText(call, values) };
 	},
 };

@@ -1,4 +1,7 @@
-/** Hosts, reasons and durations as people type them, from the command line to KV and to Masakari. */
+/**
+ * Tests hosts, reasons and durations as operators type them, from the command line through to KV
+ * and Masakari.
+ */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -7,8 +10,8 @@ import { observeAll } from '../../../handlers/lib/observe.ts';
 import { reportText } from '../../../handlers/lib/report/check-output.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
 import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
-import { findHost, hostsIn } from '../../../scripts/lib/cli/host-arguments.ts';
-import { findEntries } from '../../../scripts/lib/configure/inspect.ts';
+import { findHost, knownHosts } from '../../../scripts/lib/cli/host-arguments.ts';
+import { findBadHostEntries } from '../../../scripts/lib/configure/inspect.ts';
 import { dispatch } from '../../../scripts/lib/main.ts';
 import { createSandbox, put, run, storedIn } from '../../fixtures/memory/effects.ts';
 import { operate, operatorOf } from '../../fixtures/memory/operator.ts';
@@ -23,25 +26,28 @@ import {
 	wordOf,
 } from '../../fixtures/memory/world.ts';
 
-const living = all(['a1', 'a2.example.org', 'b.east', 'b.west'], 'up/up/up');
-const hosts = { ...quiet, ...living, n1: 'down/down/down' };
+const healthyHosts = all(['a1', 'a2.example.org', 'b.east', 'b.west'], 'up/up/up');
+const hosts = { ...quiet, ...healthyHosts, n1: 'down/down/down' };
 
-/** Types a command. Gives the hosts that KV has of it, and what it said before it acted. */
-async function type(command: string) {
-	const scene = createSandbox(hosts);
-	const told: string[] = [];
+/**
+ * Runs a command. Returns the overrides that are then in KV, and the lines that it printed to
+ * stderr before acting.
+ */
+async function runCommand(command: string) {
+	const sandbox = createSandbox(hosts);
+	const stderrLines: string[] = [];
 	const { signal } = new AbortController();
 	const call = { argv: command.split(' '), env: {}, signal, log: () => {} };
 	await dispatch(
 		call,
-		async () => operatorOf(scene),
-		(line) => told.push(line),
+		async () => operatorOf(sandbox),
+		(line) => stderrLines.push(line),
 	);
-	const { maintenance, recover } = storedIn(scene);
-	return { stored: { ...maintenance, ...recover }, told };
+	const { maintenance, recover } = storedIn(sandbox);
+	return { stored: { ...maintenance, ...recover }, stderrLines };
 }
 
-for (const [command, meant, isNamedFirst] of [
+for (const [command, expectedHosts, isPrintedFirst] of [
 	['maintenance A1 --reason x', 'a1', false],
 	['a1 maintenance --reason status', 'a1', false],
 	['maintenance a2 --force --reason x', 'a2.example.org', true],
@@ -51,17 +57,17 @@ for (const [command, meant, isNamedFirst] of [
 	['recover n1.example.org --reason x', 'n1', true],
 	['recover n1* --reason x --yes', 'n1', true],
 ] as const) {
-	test(`${command} means ${meant}${isNamedFirst ? ', and says so first' : ''}`, async () => {
-		const { stored, told } = await type(command);
-		assert.equal(Object.keys(stored).join(', '), meant);
+	test(`${command} resolves to ${expectedHosts}${isPrintedFirst ? ', and prints the hosts first' : ''}`, async () => {
+		const { stored, stderrLines } = await runCommand(command);
+		assert.equal(Object.keys(stored).join(', '), expectedHosts);
 		assert.deepEqual(
-			told.map((line) => line.includes(meant)),
-			isNamedFirst ? [true] : [],
+			stderrLines.map((line) => line.includes(expectedHosts)),
+			isPrintedFirst ? [true] : [],
 		);
 	});
 }
 
-for (const [command, because] of [
+for (const [command, expectedError] of [
 	['maintenance b --force --reason x', /say which: b\.east, b\.west/],
 	['maintenance a1.lab --force --reason x', /may be a new host, or a1/],
 	['maintenance a[1:3] --reason x', /nobody knows a host a3/],
@@ -70,58 +76,60 @@ for (const [command, because] of [
 	['recover n1* --reason x', /That is n1\.\n.*--yes/],
 	['explain a1,n1', /one HOST at a time/],
 ] as const) {
-	test(`${command} is refused`, () => assert.rejects(type(command), because));
+	test(`${command} is refused`, () => assert.rejects(runCommand(command), expectedError));
 }
 
-test('the words of a duration without quotes are no hosts', async () => {
-	for (const words of ['--for 90 min', '--for 1h 30m', '--for=1 hour 30 min']) {
-		const { stored } = await type(`maintenance ${words} a1 --force --reason x`);
+test('the parts of an unquoted duration are not taken for hosts', async () => {
+	for (const durationOption of ['--for 90 min', '--for 1h 30m', '--for=1 hour 30 min']) {
+		const { stored } = await runCommand(`maintenance ${durationOption} a1 --force --reason x`);
 		assert.deepEqual(Object.keys(stored), ['a1']);
 		assert.equal(stored['a1']?.value.until, now + 5_400_000);
 	}
 });
 
-test('a maintenance of a short name that holds nobody does not hide the host', async () => {
-	const scene = createSandbox(hosts);
-	put(scene, 'maintenance/a2', wordOf());
-	await operate(scene, 'maintenance', 'a2', '--reason', 'x');
-	await operate(scene, 'maintenance', '--clear', 'a2', '--yes');
-	assert.deepEqual(Object.keys(storedIn(scene).maintenance), ['a2.example.org']);
+test('a maintenance stored under a short name that matches no node does not hide the real host', async () => {
+	const sandbox = createSandbox(hosts);
+	put(sandbox, 'maintenance/a2', wordOf());
+	await operate(sandbox, 'maintenance', 'a2', '--reason', 'x');
+	await operate(sandbox, 'maintenance', '--clear', 'a2', '--yes');
+	assert.deepEqual(Object.keys(storedIn(sandbox).maintenance), ['a2.example.org']);
 });
 
-test('Masakari is told of a host by its own name for it, and the history is that of the host', async () => {
-	const scene = createSandbox(hosts);
-	const { masakari } = scene.open();
+test('Masakari is notified under its own spelling of the name, and explain shows that outage for the host', async () => {
+	const sandbox = createSandbox(hosts);
+	const { masakari } = sandbox.open();
 	const names = Object.keys(hosts).map((host) => (host === 'n1' ? 'N1.example.org' : host));
 	const readFacts: typeof masakari.readFacts = async (clock) => {
 		return { ...(await masakari.readFacts(clock)), hosts: masakariOf(names).hosts };
 	};
-	const own = { masakari: { ...masakari, readFacts } };
-	const world = await observeAll(scene.open('c1', own));
+	const clients = { masakari: { ...masakari, readFacts } };
+	const world = await observeAll(sandbox.open('c1', clients));
 	assert.deepEqual(decideMasakariFindings(world, world.masakari, null), []);
 	for (const n1 of ['down/down/down', 'up/up/up']) {
-		scene.hosts = { ...hosts, n1 };
-		for (let look = 0; look < 4; look++) {
-			await run(scene, 'c1', own);
-			scene.pass(16);
+		sandbox.hosts = { ...hosts, n1 };
+		for (let cycle = 0; cycle < 4; cycle++) {
+			await run(sandbox, 'c1', clients);
+			sandbox.pass(16);
 		}
 	}
-	const told = scene.posts.map(({ hostname, payload }) => `${payload.event} ${hostname}`);
-	assert.deepEqual(told, ['STOPPED N1.example.org', 'STARTED N1.example.org']);
-	assert.match(await operate(scene, 'explain', 'n1'), /accepted by Masakari/);
+	const notifications = sandbox.posts.map(
+		({ hostname, payload }) => `${payload.event} ${hostname}`,
+	);
+	assert.deepEqual(notifications, ['STOPPED N1.example.org', 'STARTED N1.example.org']);
+	assert.match(await operate(sandbox, 'explain', 'n1'), /accepted by Masakari/);
 });
 
-test("a host that is not monitored keeps its name, in Masakari and in commands: its namesake's death is not its own (I1)", () => {
+test("an unmonitored host keeps its own name in Masakari and in commands, so a similarly named host's failure is not attributed to it (I1)", () => {
 	const storage = { ...readingOf({ 'n1.lab': 'down' }), unmonitored: new Set(['n1']) };
 	const paired = pairHosts(masakariOf(['n1']), { reads: { storage }, stored: storedOf() });
 	assert.deepEqual(paired.ok && [...paired.hosts.keys()], ['n1']);
 	const stored = storedOf({ snapshots: snapshotsOf({ storage }) });
-	assert.equal(findHost('n1', hostsIn({ stored, masakari: null, reads: { storage } })), 'n1');
+	assert.equal(findHost('n1', knownHosts({ stored, masakari: null, reads: { storage } })), 'n1');
 });
 
-test('validate names entries that fit no host, or several', () => {
+test('validate reports include and exclude entries that match no host, or several', () => {
 	const lists = { include: ['*'], exclude: ['a2', 'a.*', 'b'], servers: false };
-	const found = findEntries(lists, new Set(Object.keys(living)));
+	const found = findBadHostEntries(lists, new Set(Object.keys(healthyHosts)));
 	assert.deepEqual(
 		found.map(({ code, why }) => [code, 'entry' in why && why.entry]),
 		[
@@ -131,12 +139,12 @@ test('validate names entries that fit no host, or several', () => {
 	);
 });
 
-test('a long reason is cut in a check, and the command that ends the hold is not', async () => {
-	const scene = createSandbox(hosts);
+test('a check shortens a long reason, but not the command that ends the hold', async () => {
+	const sandbox = createSandbox(hosts);
 	const reason = ['--reason', 'ticket: new fans, '.repeat(200)];
-	await operate(scene, 'maintenance', 'n1', ...reason);
-	await operate(scene, 'pause', '--name', 'night', ...reason);
-	const findings = decideFindings((await run(scene)).planned);
+	await operate(sandbox, 'maintenance', 'n1', ...reason);
+	await operate(sandbox, 'pause', '--name', 'night', ...reason);
+	const findings = decideFindings((await run(sandbox)).planned);
 	const lines = reportText(findings, '').text.split('\n').slice(1);
 	assert.equal(lines.length, 2);
 	for (const [i, line] of lines.entries()) {
@@ -144,11 +152,11 @@ test('a long reason is cut in a check, and the command that ends the hold is not
 	}
 });
 
-test('status counts no hosts where it cannot read what the only controller can', async () => {
-	const scene = createSandbox(quiet);
-	await run(scene);
-	scene.unreadable = ['storage'];
-	assert.doesNotMatch(await operate(scene, 'status'), /^0 of/);
-	await run(scene);
-	assert.match(await operate(scene, 'status'), /^0 of/);
+test('status gives no count of protected hosts if it cannot read a network that the only controller can', async () => {
+	const sandbox = createSandbox(quiet);
+	await run(sandbox);
+	sandbox.unreadable = ['storage'];
+	assert.doesNotMatch(await operate(sandbox, 'status'), /^0 of/);
+	await run(sandbox);
+	assert.match(await operate(sandbox, 'status'), /^0 of/);
 });

@@ -1,7 +1,9 @@
+/** Tests how HOST arguments are resolved, and which names are suggested for an unknown host. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { InputError } from '../../../handlers/lib/errors.ts';
-import { findHosts, hostsIn, nearNames } from '../../../scripts/lib/cli/host-arguments.ts';
+import { findHosts, knownHosts, similarNames } from '../../../scripts/lib/cli/host-arguments.ts';
 import {
 	fallen,
 	incidentOf,
@@ -16,24 +18,24 @@ import {
 const known = new Set(['compute-1', 'compute-2', 'compute-11', 'storage-1.example.org']);
 
 for (const [what, host, expected] of [
-	['a letter too few', 'compute1', ['compute-1', 'compute-11', 'compute-2']],
-	['a short name with a slip', 'storge-1', ['storage-1.example.org']],
+	['a missing character', 'compute1', ['compute-1', 'compute-11', 'compute-2']],
+	['a short name with a typo', 'storge-1', ['storage-1.example.org']],
 	['another domain', 'storage-1.example.com', ['storage-1.example.org']],
-	['nothing alike', 'network-9', []],
+	['a name that resembles no host', 'network-9', []],
 ] as const) {
-	test(`near names are offered for ${what}`, () => {
-		assert.deepEqual(nearNames(host, known), expected);
+	test(`suggestions of similar names for ${what}`, () => {
+		assert.deepEqual(similarNames(host, known), expected);
 	});
 }
 
-test('hosts are found by any spelling and by patterns, each once', () => {
+test('hosts are found in any case and by pattern, without duplicates', () => {
 	assert.deepEqual(findHosts(['Compute-2', 'compute-?'], known), ['compute-1', 'compute-2']);
 	assert.throws(() => findHosts(['compute-1', 'compute-3'], known), InputError);
 	assert.throws(() => findHosts(['constructor'], known), InputError);
 	assert.throws(() => findHosts(['rack-*'], known), InputError);
 });
 
-test('an operator can mean whatever KV or Masakari names', () => {
+test('every host in KV or Masakari can be given as an argument', () => {
 	const stored = storedOf({
 		snapshots: snapshotsOf(readsOf({ n1: 'up/up/up' })),
 		incidents: { n2: incidentOf('n2', 0) },
@@ -41,6 +43,6 @@ test('an operator can mean whatever KV or Masakari names', () => {
 		maintenance: { n4: wordOf() },
 		recover: { n5: wordOf(900) },
 	});
-	const hosts = hostsIn({ stored, masakari: masakariOf(['N6']) });
+	const hosts = knownHosts({ stored, masakari: masakariOf(['N6']) });
 	assert.deepEqual([...hosts].sort(), ['n1', 'n2', 'n3', 'n4', 'n5', 'n6']);
 });

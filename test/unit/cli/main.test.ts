@@ -1,3 +1,5 @@
+/** Tests the dispatcher of `hostmonitor`: usage errors, help, version and the journal entry. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { UsageError } from '../../../handlers/lib/errors.ts';
@@ -8,11 +10,11 @@ import { quiet } from '../../fixtures/memory/world.ts';
 
 const run = (...argv: string[]) => {
 	const { signal } = new AbortController();
-	const call = { argv, env: {}, signal, log: () => assert.fail('a command logs nothing') };
-	return dispatch(call, () => assert.fail('nothing is read'));
+	const call = { argv, env: {}, signal, log: () => assert.fail('the command must not log') };
+	return dispatch(call, () => assert.fail('the command must not open any client'));
 };
 
-const refused: readonly (readonly [command: string, because: RegExp])[] = [
+const usageErrors: readonly (readonly [command: string, because: RegExp])[] = [
 	['', /^a command is missing\nsee: hostmonitor --help$/],
 	['evacuate', /^there is no command "evacuate": did you mean recover\?\nsee/],
 	['staus', /did you mean status/],
@@ -61,11 +63,11 @@ const refused: readonly (readonly [command: string, because: RegExp])[] = [
 	['forget', /HOST is missing/],
 	['acknowledge', /HOST is missing/],
 ];
-for (const [command, because] of refused) {
+for (const [command, expectedMessage] of usageErrors) {
 	test(`I8: hostmonitor ${command} is a usage error before anything is read`, async () => {
 		await assert.rejects(run(...command.split(' ').filter(Boolean)), (error) => {
 			assert.ok(error instanceof UsageError);
-			assert.match(error.message, because);
+			assert.match(error.message, expectedMessage);
 			return true;
 		});
 	});
@@ -81,7 +83,7 @@ for (const [name, { usage }] of Object.entries(commands)) {
 	});
 }
 
-test('the help lists every command, and --version is a version', async () => {
+test('the help lists every command, and --version prints a version', async () => {
 	const { text } = await run('--help');
 	for (const name of Object.keys(commands)) assert.match(text, new RegExp(`^  ${name} +\\w`, 'm'));
 	assert.match((await run('--version')).text, /^\d+\.\d+\.\d+$/);
@@ -90,17 +92,17 @@ test('the help lists every command, and --version is a version', async () => {
 	assert.equal((await run('--config', 'status', '--help')).text, text);
 });
 
-test('the journal keeps who typed a command that holds or releases somebody', async () => {
-	const kept: string[] = [];
-	const scene = createSandbox(quiet);
-	const type = (...argv: string[]) => {
+test('the journal records who ran a command that holds or releases hosts', async () => {
+	const journal: string[] = [];
+	const sandbox = createSandbox(quiet);
+	const runAsAnn = (...argv: string[]) => {
 		const { signal } = new AbortController();
-		const log = (_: string, text: string) => kept.push(text);
+		const log = (_: string, text: string) => journal.push(text);
 		const call = { argv, env: { SUDO_USER: 'ann' }, signal, log };
-		return dispatch(call, async () => operatorOf(scene));
+		return dispatch(call, async () => operatorOf(sandbox));
 	};
-	await type('status');
-	await type('pause', '--reason', 'new switch');
-	await type('resume', '--dry-run');
-	assert.deepEqual(kept, ["ann: hostmonitor pause --reason 'new switch'"]);
+	await runAsAnn('status');
+	await runAsAnn('pause', '--reason', 'new switch');
+	await runAsAnn('resume', '--dry-run');
+	assert.deepEqual(journal, ["ann: hostmonitor pause --reason 'new switch'"]);
 });

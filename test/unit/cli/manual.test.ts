@@ -1,18 +1,20 @@
+/** Tests the generated bash completion and man page. */
+
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 import { commands } from '../../../scripts/lib/main.ts';
 import { bashCompletion, manualPage } from '../../../scripts/lib/manual.ts';
 
-/** What bash offers at the end of this line. */
-function offered(line: string): string[] {
+/** Returns the completions that bash offers at the end of this line. */
+function completionsFor(line: string): string[] {
 	const words = line.split(' ');
 	const script = `${bashCompletion()}
 COMP_WORDS=("$@") COMP_CWORD=$(($# - 1))
 _hostmonitor
 printf '%s\\n' "\${COMPREPLY[@]}"`;
-	const said = execFileSync('bash', ['-c', script, 'bash', ...words], { encoding: 'utf8' });
-	return said.split('\n').filter(Boolean);
+	const stdout = execFileSync('bash', ['-c', script, 'bash', ...words], { encoding: 'utf8' });
+	return stdout.split('\n').filter(Boolean);
 }
 
 const cases: readonly (readonly [line: string, ...words: string[]])[] = [
@@ -23,17 +25,17 @@ const cases: readonly (readonly [line: string, ...words: string[]])[] = [
 	['hostmonitor recover comp'],
 ];
 for (const [line, ...words] of cases) {
-	test(`bash completes "${line}" with ${words.join(', ') || 'nothing of ours'}`, () => {
-		assert.deepEqual(offered(line), words);
+	test(`bash completes "${line}" with ${words.join(', ') || 'no command or option'}`, () => {
+		assert.deepEqual(completionsFor(line), words);
 	});
 }
 
 test('bash offers every command', () => {
-	const names = offered('hostmonitor ').filter((word) => !word.startsWith('--'));
+	const names = completionsFor('hostmonitor ').filter((word) => !word.startsWith('--'));
 	assert.deepEqual(names, Object.keys(commands));
 });
 
-test('the manual page has the help of every command, and no line of it is taken for a request', () => {
+test('the man page contains the help of every command, and no line of it is taken for a troff request', () => {
 	const page = manualPage();
 	for (const [name, { summary }] of Object.entries(commands)) {
 		assert.ok(

@@ -1,3 +1,5 @@
+/** Tests the formatting of tables, times and durations. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { timeText } from '../../../handlers/lib/messages/text.ts';

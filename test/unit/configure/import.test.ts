@@ -1,3 +1,5 @@
+/** Tests `hostmonitor import`, which converts the configuration of masakari-monitors. */
+
 import assert from 'node:assert/strict';
 import { resolve } from 'node:path';
 import { test } from 'node:test';
@@ -7,21 +9,21 @@ import { parseConfigFile } from '../../../handlers/lib/schema/files/config.ts';
 import { importConfig } from '../../../scripts/lib/configure/import.ts';
 
 const file = '/etc/masakarimonitors/masakarimonitors.conf';
-const imported = (text: string) => {
+const importText = (text: string) => {
 	const { text: yaml = '', error } = importConfig(file, text, (path) =>
 		path.endsWith('/matrix.yaml'),
 	);
 	return { yaml, error, keys: parseConfigFile(parseYaml('hostmonitor.yaml', yaml)) };
 };
 
-const consul = `[consul]
+const consulSection = `[consul]
 agent_manage = 127.0.0.1:8500
 agent_tenant = 127.0.0.1:8510
 agent_storage=http://127.0.0.1:8520
 `;
 
-test('a whole masakarimonitors.conf becomes a valid configuration that observes', () => {
-	const { keys, yaml } = imported(`[DEFAULT]
+test('a complete masakarimonitors.conf becomes a valid configuration in mode observe', () => {
+	const { keys, yaml } = importText(`[DEFAULT]
 debug = false
 transport_url = rabbit://guest:hunter2@rabbit
 [api]
@@ -40,7 +42,7 @@ monitoring_samples = 3
 restrict_to_remotes = True
 disable_ipmi_check = false
 api_retry_max = 12
-${consul}matrix_config_file = matrix.yaml
+${consulSection}matrix_config_file = matrix.yaml
 `);
 	assert.deepEqual(keys, {
 		networks: {
@@ -63,7 +65,7 @@ ${consul}matrix_config_file = matrix.yaml
 	assert.doesNotMatch(yaml, /hunter2/, 'I7');
 });
 
-const values = [
+const valueCases = [
 	['monitoring_interval = 60', { confirm: '1m' }],
 	['monitoring_interval = 6000', { confirm: '10m' }],
 	['restrict_to_remotes = false', { hosts: { servers: true } }],
@@ -71,14 +73,19 @@ const values = [
 	["monitoring_interval = '90'", { confirm: '90s' }],
 	['# monitoring_interval = 60', {}],
 ] as const;
-for (const [line, expected] of values) {
+for (const [line, expected] of valueCases) {
 	test(`${line} becomes ${JSON.stringify(expected)}`, () => {
-		const { networks: _, masakari, mode, ...rest } = imported(`[host]\n${line}\n${consul}`).keys;
+		const {
+			networks: _,
+			masakari,
+			mode,
+			...rest
+		} = importText(`[host]\n${line}\n${consulSection}`).keys;
 		assert.deepEqual(rest, expected);
 	});
 }
 
-test('what is no configuration is named by its line', () => {
+test('a syntax error is reported with its line number', () => {
 	assert.throws(
 		() => importConfig(resolve('x.conf'), '[host]\nwhat is this'),
 		(error) => {
@@ -89,7 +96,7 @@ test('what is no configuration is named by its line', () => {
 	);
 });
 
-const printed: readonly (readonly [lines: string, expected: string])[] = [
+const outputCases: readonly (readonly [lines: string, expected: string])[] = [
 	['agent_tenant = control-1', 'tenant: { http_addr: "http://control-1:8500" }'],
 	['agent_tenant = fd00::1', '"http://[fd00::1]:8500"'],
 	['agent_tenant = "[fd00::1]:8510"', '"http://[fd00::1]:8510"'],
@@ -105,9 +112,9 @@ const printed: readonly (readonly [lines: string, expected: string])[] = [
 	['[api]\napplication_credential_secret = hunter2', 'application_credential_secret: as in'],
 	['[api]\ntimeout = 5\n  password = hunter2', 'the indented lines after it'],
 ];
-for (const [lines, expected] of printed) {
+for (const [lines, expected] of outputCases) {
 	test(`${JSON.stringify(lines)} is imported as ${JSON.stringify(expected)}`, () => {
-		const { yaml } = imported(consul + lines);
+		const { yaml } = importText(consulSection + lines);
 		assert.ok(yaml.includes(expected), yaml);
 		assert.doesNotMatch(yaml, /hunter2/, 'I7');
 	});
@@ -115,13 +122,13 @@ for (const [lines, expected] of printed) {
 
 test('a comment after an address is refused', () => {
 	assert.throws(
-		() => imported(`${consul}agent_tenant = a:1 # here`),
+		() => importText(`${consulSection}agent_tenant = a:1 # here`),
 		/:5: agent_tenant: .* comment/,
 	);
 });
 
-test('a file for Pacemaker is taken over, and an error says what it lacks', () => {
-	const { keys, error } = imported('[host]\nrestrict_to_remotes = true\n');
+test('a file for Pacemaker is imported, with an error that names what is missing', () => {
+	const { keys, error } = importText('[host]\nrestrict_to_remotes = true\n');
 	assert.deepEqual(keys.hosts, { servers: false });
 	assert.match(String(error), /is for Pacemaker.*consul\.d\/README\.md/s);
 });

@@ -1,32 +1,38 @@
+/** Tests the INI parser that follows the rules of oslo.config. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { InputError } from '../../../handlers/lib/errors.ts';
-import { kinds, optionOf, parseIni } from '../../../scripts/lib/configure/oslo-config.ts';
+import { optionTypes, optionValue, parseIni } from '../../../scripts/lib/configure/oslo-config.ts';
 
-const files: readonly (readonly [name: string, text: string, expected: number | RegExp])[] = [
-	['quotes are taken off', '[host]\nn = "20"', 20],
-	['a section has any case, and the last word counts', '[host]\nn = 1\n[HOST]\nn: 20', 20],
+const cases: readonly (readonly [name: string, text: string, expected: number | RegExp])[] = [
+	['quotes are removed', '[host]\nn = "20"', 20],
+	['section names ignore case, and the last assignment wins', '[host]\nn = 1\n[HOST]\nn: 20', 20],
 	['a value may be on the next line', '[host]\nn =\n\t20', 20],
-	['a file of Windows is read', '\ufeff[host]\r\n; why\r\nn=20\r\n', 20],
-	['$ looks in the section, then in DEFAULT', '[DEFAULT]\na=1\nb=0\n[host]\na=2\nn=$a$b', 20],
+	['a file with a BOM and CRLF is read', '\ufeff[host]\r\n; why\r\nn=20\r\n', 20],
+	[
+		'$ is resolved in the same section first, then in DEFAULT',
+		'[DEFAULT]\na=1\nb=0\n[host]\na=2\nn=$a$b',
+		20,
+	],
 	['$ may name a section', `[api]\na=2\n[host]\nn=\${api.a}0`, 20],
 	['a comment after a value is refused', '[host]\nn = 20 ; s', /x:2: n: .* a line of its own/],
 	['an indented file is refused', '  [host]\n  n = 20', /x:1: is indented/],
 	['an indented option is refused', '[host]\nn = 20\n m = 1', /x:2: n: the next line is indented/],
 	['an unknown $ is refused', '[host]\nn = $m', /names no option/],
-	['a circle of $ is refused', '[host]\nn = $m$m\nm = $n', /refers to itself/],
-	['$ fetches no secret (I7)', '[host]\npassword = 1\nn = $password', /names a secret/],
+	['a circular $ reference is refused', '[host]\nn = $m$m\nm = $n', /refers to itself/],
+	['$ cannot refer to a secret (I7)', '[host]\npassword = 1\nn = $password', /names a secret/],
 ];
-for (const [name, text, expected] of files) {
+for (const [name, text, expected] of cases) {
 	test(`INI: ${name}`, () => {
-		const read = () => optionOf(parseIni('x', text), 'host', 'n', kinds.integer);
+		const read = () => optionValue(parseIni('x', text), 'host', 'n', optionTypes.integer);
 		if (expected instanceof RegExp) assert.throws(read, expected);
 		else assert.equal(read(), expected);
 	});
 }
 
-test('INI: any text in quotes comes out as it went in', () => {
+test('INI: any quoted text is read back unchanged', () => {
 	const texts = fc
 		.string({ unit: 'grapheme-ascii' })
 		.filter((text) => text !== '' && text === text.trim() && !text.includes('\\$'));
@@ -34,19 +40,22 @@ test('INI: any text in quotes comes out as it went in', () => {
 		texts,
 		fc.constantFrom('"', "'"),
 		fc.constantFrom('=', ' = ', ':\t'),
-		(text, mark, sign) => {
-			const ini = parseIni('x', `[a]\nb${sign}${mark}${text.split('$').join('$$')}${mark}\n`);
-			assert.equal(optionOf(ini, 'a', 'b', kinds.text), text);
+		(text, quote, separator) => {
+			const ini = parseIni(
+				'x',
+				`[a]\nb${separator}${quote}${text.split('$').join('$$')}${quote}\n`,
+			);
+			assert.equal(optionValue(ini, 'a', 'b', optionTypes.text), text);
 		},
 	);
 	fc.assert(property, { seed: 1, numRuns: 500 });
 });
 
-test('INI: any text is read, or refused by line and without a value (I7, I8)', () => {
+test('INI: any text is either parsed, or rejected with a line number and without its value (I7, I8)', () => {
 	const unit = fc.constantFrom(...'\n\r\t []=:#"$\\{}.b', '$b', '\nb=', 'hunter2');
 	const property = fc.property(fc.string({ unit }), (text) => {
 		try {
-			optionOf(parseIni('x', `[a]\nb=${text}`), 'a', 'b', kinds.boolean);
+			optionValue(parseIni('x', `[a]\nb=${text}`), 'a', 'b', optionTypes.boolean);
 		} catch (error) {
 			if (!(error instanceof InputError)) throw error;
 			assert.match(error.message, /^x:\d+: (?!.*hunter2)/);

@@ -1,50 +1,59 @@
+/** Tests the output, warnings and errors of `hostmonitor validate`. */
+
 import assert from 'node:assert/strict';
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ConfigError } from '../../../handlers/lib/errors.ts';
-import { judgeForceDown } from '../../../scripts/lib/configure/inspect.ts';
+import { checkForceDown } from '../../../scripts/lib/configure/inspect.ts';
 import { dispatch } from '../../../scripts/lib/main.ts';
 import { complaints, directory, env, put, secret } from '../../fixtures/samples/clouds.ts';
 import { inDirectory, minimal } from '../../fixtures/samples/config.ts';
 
-/** `hostmonitor validate` of a configuration with this text. */
-async function validated(text: string): Promise<string> {
+/** Runs `hostmonitor validate` on a configuration with this text, and returns its output. */
+async function validateText(text: string): Promise<string> {
 	const file = inDirectory('validated.yaml');
 	writeFileSync(file, text);
 	const { signal } = new AbortController();
 	const call = { argv: ['validate', '--config', file], env, signal, log: () => {} };
-	const { text: said } = await dispatch(call, () => assert.fail('nothing outside is asked'));
-	assert.ok(!said.includes(secret), `I7: ${said}`);
-	return said.replace(/ +/g, ' ');
+	const { text: output } = await dispatch(call, () =>
+		assert.fail('the command must not open any client'),
+	);
+	assert.ok(!output.includes(secret), `I7: ${output}`);
+	return output.replace(/ +/g, ' ');
 }
 
-const plain = minimal.replace('cloud: monitor', 'endpoint: "http://m/v1", auth: none');
+const withoutKeystone = minimal.replace('cloud: monitor', 'endpoint: "http://m/v1", auth: none');
 
-/** The same of a configuration that fences, and of this file of agents. */
-function fenced(agents: string, fencing = 'mode: off, file: agents.yaml'): Promise<string> {
+/** Validates a configuration with fencing, and with this file of fence agents. */
+function validateWithFencing(
+	agents: string,
+	fencing = 'mode: off, file: agents.yaml',
+): Promise<string> {
 	writeFileSync(inDirectory('agents.yaml'), agents);
 	chmodSync(inDirectory('agents.yaml'), 0o600);
-	return validated(`${plain}fencing: { ${fencing} }\n`);
+	return validateText(`${withoutKeystone}fencing: { ${fencing} }\n`);
 }
 
-/** The same of a configuration with a cloud of these keys. */
-function cloudy(keys: string, mode = 0o640): Promise<string> {
+/** Validates a configuration whose cloud has these `auth` keys. */
+function validateWithCloud(keys: string, mode = 0o640): Promise<string> {
 	put('clouds.yaml', `clouds:\n  monitor:\n    auth: { ${keys} }\n    verify: false\n`, mode);
 	put('secure.yaml', 'clouds: {}\n');
-	return validated(`${minimal}cache_dir: ${directory}\n`);
+	return validateText(`${minimal}cache_dir: ${directory}\n`);
 }
 
 test('validate shows the settings with their defaults, and the matrix', async () => {
-	const text = await validated(plain);
+	const text = await validateText(withoutKeystone);
 	assert.match(text, /^ storm at most 1 at once, 2 an hour$/m);
 	assert.match(text, /^ management tenant storage action$/m);
 	assert.match(text, /^ up up down recovery$/m);
 	assert.doesNotMatch(text, /warnings/);
 });
 
-test('validate shows which networks are one, and the matrix without what cannot happen', async () => {
-	const text = await validated(plain.replace(/( {2}storage:).*/, '$1 { same_as: management }'));
+test('validate shows which networks share an agent, and omits the impossible rows of the matrix', async () => {
+	const text = await validateText(
+		withoutKeystone.replace(/( {2}storage:).*/, '$1 { same_as: management }'),
+	);
 	assert.match(text, /^ storage the same as management\b/m);
 	assert.match(text, /^ management tenant action\n up up none\n up down none\n down up recovery$/m);
 });
@@ -55,7 +64,7 @@ for (const [keys, isWarned] of [
 	['confirm: 5s', false],
 ] as const) {
 	test(`validate ${isWarned ? 'warns' : 'does not warn'} of ${keys.replace('\n', ', ')}`, async () => {
-		const text = await validated(`${plain}${keys}\n`);
+		const text = await validateText(`${withoutKeystone}${keys}\n`);
 		assert.equal(/^ confirm: 15s, should be 30s or more/m.test(text), isWarned);
 	});
 }
@@ -63,30 +72,38 @@ for (const [keys, isWarned] of [
 test('validate warns of a matrix that does not recover a host without power', async () => {
 	writeFileSync(inDirectory('no-rows.yaml'), 'sequence: [storage]\nmatrix: []\n');
 	assert.match(
-		await validated(`${plain}matrix_file: no-rows.yaml\n`),
+		await validateText(`${withoutKeystone}matrix_file: no-rows.yaml\n`),
 		/^ matrix: has no recovery for down\/down\/down/m,
 	);
 });
 
-test('validate shows what fencing comes to, and none of its options (I7)', async () => {
-	const text = await fenced(`hosts: { n1: { agent: fence_x, options: { password: ${secret} } } }`);
+test('validate summarizes fencing, and shows no option of a fence agent (I7)', async () => {
+	const text = await validateWithFencing(
+		`hosts: { n1: { agent: fence_x, options: { password: ${secret} } } }`,
+	);
 	const line = `off, 3 readings, 10s each, 1 hosts in ${inDirectory('agents.yaml')}`;
 	assert.ok(text.includes(line), text);
 });
 
-test('validate refuses a file of agents that cannot be used, without any value of it (I7, I8)', async () => {
-	await assert.rejects(fenced(`hosts: { n1: { ${secret}: 1, agent: a } }`), (error) => {
-		assert.ok(error instanceof ConfigError, String(error));
-		assert.match(error.message, /agents\.yaml:1:16: hosts\.n1: unknown key, expected/);
-		return !error.message.includes(secret);
-	});
-	assert.match(await fenced('rubbish: [', 'mode: none, file: agents.yaml'), /fencing none/);
+test('validate rejects an unusable file of fence agents without quoting any of its values (I7, I8)', async () => {
+	await assert.rejects(
+		validateWithFencing(`hosts: { n1: { ${secret}: 1, agent: a } }`),
+		(error) => {
+			assert.ok(error instanceof ConfigError, String(error));
+			assert.match(error.message, /agents\.yaml:1:16: hosts\.n1: unknown key, expected/);
+			return !error.message.includes(secret);
+		},
+	);
+	assert.match(
+		await validateWithFencing('rubbish: [', 'mode: none, file: agents.yaml'),
+		/fencing none/,
+	);
 });
 
 const auth = `auth_url: "https://ks:5000", username: monitor, password: ${secret}, project_id: p, domain_id: d`;
 
-test('validate shows the cloud and where it was found, and warns of all that weakens it (I7)', async () => {
-	const text = await cloudy(auth, 0o644);
+test('validate shows the cloud and its file, and warns of insecure settings (I7)', async () => {
+	const text = await validateWithCloud(auth, 0o644);
 	const clouds = join(directory, 'clouds.yaml');
 	for (const line of [
 		`\n masakari cloud monitor in ${clouds}\n`,
@@ -100,8 +117,8 @@ test('validate shows the cloud and where it was found, and warns of all that wea
 	assert.match(text, /\n cloud monitor: verify is false: .* are not checked$/);
 });
 
-test('validate refuses a cloud that cannot be used, with file and key (I7, I8)', async () => {
-	const failed = await cloudy('username: x').then(
+test('validate rejects an unusable cloud, and names the file and the key (I7, I8)', async () => {
+	const failed = await validateWithCloud('username: x').then(
 		() => assert.fail('it was accepted'),
 		(error: unknown) => error,
 	);
@@ -111,28 +128,28 @@ test('validate refuses a cloud that cannot be used, with file and key (I7, I8)',
 	assert.match(lines[0] ?? '', /^clouds\.yaml: cloud monitor: \w+: is missing/);
 });
 
-const refused = (status: number, text: string) => {
+const novaError = (status: number, text: string) => {
 	return { ok: false as const, status, error: `Nova: ${status} ${text}` };
 };
 const policy = "Policy doesn't allow os_compute_api:os-services:update to be performed.";
-for (const [what, read, change, expected] of [
-	['may tell Nova that a host is down', { ok: true, value: null }, refused(404, 'Not found.'), []],
+for (const [what, read, update, expected] of [
+	['may force a service down', { ok: true, value: null }, novaError(404, 'Not found.'), []],
 	[
 		'may not change a service',
 		{ ok: true, value: null },
-		refused(403, policy),
+		novaError(403, policy),
 		[`PUT /os-services/ID: Nova: 403 ${policy}`],
 	],
 	[
 		'has access rules without Nova',
-		refused(401, 'Unauthorized'),
-		refused(401, 'Unauthorized'),
+		novaError(401, 'Unauthorized'),
+		novaError(401, 'Unauthorized'),
 		['GET /os-services: Nova: 401 Unauthorized', 'PUT /os-services/ID: Nova: 401 Unauthorized'],
 	],
 ] as const) {
-	test(`validate --online says which right is missing if our user ${what}`, async () => {
-		const nova = { readService: async () => read, forceDown: async () => change };
-		const { well, findings } = await judgeForceDown(nova);
+	test(`validate --online names any missing permission if the user ${what}`, async () => {
+		const nova = { readService: async () => read, forceDown: async () => update };
+		const { passed: well, findings } = await checkForceDown(nova);
 		assert.deepEqual(
 			findings.map(
 				({ code, level, why }) =>

@@ -1,4 +1,4 @@
-/** What `installer`, `render` and `rotate` do without a cloud. */
+/** Tests `installer`, `render` and `rotate` without a running cloud. */
 
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -30,8 +30,15 @@ async function hostmonitor(argv: readonly string[], CONSUL_BIN = consulBinary())
 	return (await dispatch(run, undefined, () => {})).text;
 }
 
-test("one installer writes on each host what render writes for that host's Consul", async () => {
-	const input = await hostmonitor(['installer', '--role', 'compute', '--keys', keys, 'n1']);
+test('a single installer script writes the same files as render, for each version of Consul', async () => {
+	const installerScript = await hostmonitor([
+		'installer',
+		'--role',
+		'compute',
+		'--keys',
+		keys,
+		'n1',
+	]);
 	const render = [
 		'render',
 		'--role',
@@ -55,11 +62,14 @@ test("one installer writes on each host what render writes for that host's Consu
 		await hostmonitor(render, join(dir, 'consul'));
 		const { ports } = JSON.parse(readFileSync(join(out, 'storage/client.json'), 'utf8'));
 		assert.equal(ports.grpc_tls, port);
-		assert.doesNotMatch((await execa('sh', { input, env })).stdout, /\.json|\.pem/);
+		assert.doesNotMatch(
+			(await execa('sh', { input: installerScript, env })).stdout,
+			/\.json|\.pem/,
+		);
 	}
 });
 
-test('a step of a CA that reached only one network is finished before the next is taken', async () => {
+test('a CA rotation step that reached only one network is finished before the next step starts', async () => {
 	await hostmonitor(['render', '--certificates', keys]);
 	const [storage, copy] = [join(keys, 'storage'), join(dir, 'copy')];
 	const rotate = () => hostmonitor(['rotate', 'ca', '--keys', keys, '--yes']);
@@ -76,13 +86,13 @@ test('a step of a CA that reached only one network is finished before the next i
 	}
 });
 
-test('rotate refuses a folder that has no keys', async () => {
+test('rotate rejects a directory without keys', async () => {
 	for (const what of ['keys', 'certificates', 'ca']) {
 		await assert.rejects(hostmonitor(['rotate', what, '--keys', dir]), ConfigError);
 	}
 });
 
-test('an interface that is written as a pattern stays one', () => {
+test('an interface that is given as a pattern is left unchanged', () => {
 	for (const name of ['^bond0$', 'en.*', 'eth[01]']) {
 		assert.ok(renderSite({ interface: name }).content.includes(`"${name}\\"`));
 	}

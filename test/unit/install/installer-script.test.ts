@@ -1,3 +1,7 @@
+/**
+ * Tests the text of the installer script, and the keys and tokens that are derived from the secret.
+ */
+
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -23,37 +27,37 @@ const installation: Installation = {
 	controllers: 3,
 };
 
-test('an installer is a shell script that writes each file as it is', () => {
+test('the installer is a valid shell script that writes each file verbatim', () => {
 	const script = installerText(installation);
 	execFileSync('sh', ['-n'], { input: script });
 	assert.match(script, /^\{ "\$HOME": "`id`" \}\nEND-OF-FILE$/m);
 });
 
-test('a certificate has an agent reloaded, its settings have it restarted, and our own file neither', () => {
+test('a certificate causes a reload, agent settings a restart, and hostmonitor.yaml neither', () => {
 	const script = installerText(installation);
 	assert.match(script, /^put 0644 \S+agent\.pem storage reload </m);
 	assert.match(script, /^put 0600 \S+local\.json storage restart </m);
 	assert.match(script, /^put 0640 \S+hostmonitor\.yaml </m);
 });
 
-test('only a controller is told the management token', () => {
+test('only the script for a controller contains the management token', () => {
 	assert.doesNotMatch(installerText(installation), /CONSUL_HTTP_TOKEN/);
-	assert.match(installerText({ ...installation, management: 'm' }), /CONSUL_HTTP_TOKEN=m\n/);
+	assert.match(installerText({ ...installation, managementToken: 'm' }), /CONSUL_HTTP_TOKEN=m\n/);
 });
 
-test('the same secret gives the same tokens and keys, and another one others', () => {
-	const [one, same, other] = ['a', 'a', 'b'].map(secretsFrom);
-	assert.equal(one?.token('x'), same?.token('x'));
-	assert.notEqual(one?.token('x'), one?.token('y'));
-	assert.notEqual(one?.token('x'), other?.token('x'));
+test('the same secret gives the same tokens and keys, and another secret gives different ones', () => {
+	const [first, same, other] = ['a', 'a', 'b'].map(secretsFrom);
+	assert.equal(first?.token('x'), same?.token('x'));
+	assert.notEqual(first?.token('x'), first?.token('y'));
+	assert.notEqual(first?.token('x'), other?.token('x'));
 	assert.match(
-		one?.token('x') ?? '',
+		first?.token('x') ?? '',
 		/^[\da-f]{8}-[\da-f]{4}-4[\da-f]{3}-8[\da-f]{3}-[\da-f]{12}$/,
 	);
-	assert.equal(Buffer.from(one?.gossipKey('storage') ?? '', 'base64').length, 32);
+	assert.equal(Buffer.from(first?.gossipKey('storage') ?? '', 'base64').length, 32);
 });
 
-test('the secret is made once, for its owner alone; a damaged one is not replaced', async (t) => {
+test('the secret is created once and readable only by its owner, and a damaged one is not replaced', async (t) => {
 	const directory = mkdtempSync(join(tmpdir(), 'hostmonitor-keys-'));
 	t.after(() => rmSync(directory, { recursive: true, force: true }));
 	const token = (await loadSecrets(directory)).token('x');

@@ -1,3 +1,5 @@
+/** Tests the version numbers of package builds. */
+
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,7 +8,7 @@ import { test } from 'node:test';
 import { execa } from 'execa';
 import { readPackageVersion } from '../../../scripts/lib/build/package-version.ts';
 
-test('each build has a higher version than the one before, and the same commit has the same', async (t) => {
+test('each new commit or change gets a higher version, and the same commit gets the same version', async (t) => {
 	const cwd = mkdtempSync(join(tmpdir(), 'hostmonitor-version-'));
 	t.after(() => rmSync(cwd, { recursive: true, force: true }));
 	const commitAt = async (time: string) => {
@@ -29,5 +31,9 @@ test('each build has a higher version than the one before, and the same commit h
 	await commitAt('09:00');
 	assert.equal(await buildAt('09:40'), '0.3.0+20261224090001.HASH', 'within the same second');
 	await commitAt('07:00');
-	assert.equal(await buildAt('09:50'), '0.3.0+20261224090002.HASH', 'by a clock that is behind');
+	assert.equal(
+		await buildAt('09:50'),
+		'0.3.0+20261224090002.HASH',
+		'committed with a clock that is behind',
+	);
 });

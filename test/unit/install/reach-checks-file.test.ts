@@ -1,19 +1,23 @@
+/** Tests which addresses the reach checks in `reaches.json` connect to. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { renderReaches } from '../../../scripts/lib/install/reach-checks-file.ts';
 import { settings } from '../../fixtures/memory/world.ts';
 
-/** Where the checks of one agent connect, if storage has these controllers. */
+/**
+ * Returns the targets of one agent's reach checks, given the `join` list of the storage network.
+ */
 function targets(
 	join: string[],
-	own = 'tenant',
+	agentNetwork = 'tenant',
 	role: 'compute' | 'controller' = 'compute',
 	servers = false,
 ): string[] {
 	const agents = { networks: { storage: { join } } };
 	const files = renderReaches(
 		{ agents, settings: { ...settings, hosts: { ...settings.hosts, servers } } },
-		own,
+		agentNetwork,
 		role,
 	);
 	return files
@@ -21,7 +25,7 @@ function targets(
 		.map(({ tcp }) => tcp);
 }
 
-test('a compute host connects to the gossip ports of two controllers, however join names them', () => {
+test('a compute host connects to the gossip ports of two controllers, for any form of address in join', () => {
 	assert.deepEqual(targets(['10.2.0.1', 'c2:9321', 'c3']), ['10.2.0.1:8321', 'c2:9321']);
 	assert.deepEqual(targets(['fd00::1', '[fd00::1]:8321', '[fd00::2]']), [
 		'[fd00::1]:8321',
@@ -30,7 +34,7 @@ test('a compute host connects to the gossip ports of two controllers, however jo
 	assert.deepEqual(targets(['provider=os tag_key=consul']), []);
 });
 
-test('the storage agent has no such file, and a controller only if it is a compute host', () => {
+test('the storage agent gets no reach checks, and a controller only if it is also a compute host', () => {
 	const join = ['c1', 'c2', 'c3'];
 	assert.deepEqual(targets(join, 'storage'), []);
 	assert.deepEqual(targets(join, 'tenant', 'controller'), []);

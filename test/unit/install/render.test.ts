@@ -1,3 +1,8 @@
+/**
+ * Tests `hostmonitor render`: agent files for each role and Consul version, secrets, certificates
+ * and ACL rules.
+ */
+
 import assert from 'node:assert/strict';
 import {
 	chmodSync,
@@ -19,10 +24,10 @@ import { UsageError } from '../../../handlers/lib/errors.ts';
 import { controllerRules } from '../../../scripts/lib/install/acl.ts';
 import {
 	type AgentInput,
-	type PluginInput,
 	renderPlugins,
 	renderServer,
 	renderTls,
+	type WatchesAndChecksInput,
 } from '../../../scripts/lib/install/agent-config.ts';
 import { render } from '../../../scripts/lib/install/render.ts';
 import { loadSecrets, tokens } from '../../../scripts/lib/install/secrets.ts';
@@ -30,7 +35,7 @@ import { consulBinary } from '../../harness/consul/agent.ts';
 
 const consulD = resolve(import.meta.dirname, '../../../consul.d');
 const networks = ['management', 'tenant', 'storage'];
-const standard: PluginInput = {
+const defaultInput: WatchesAndChecksInput = {
 	networks,
 	hub: 'management',
 	kvPrefix: 'hostmonitor',
@@ -38,18 +43,18 @@ const standard: PluginInput = {
 	network: 'management',
 };
 const { signal } = new AbortController();
-const open = () => assert.fail('nothing outside is asked');
+const open = () => assert.fail('the command must not open any client');
 const run = (...argv: string[]) =>
 	render.run({ argv, env: { CONSUL_BIN: '/none' }, signal, log: () => {}, tell: () => {}, open });
 
-function inDirectory(t: { after(end: () => void): void }): string {
+function makeTempDirectory(t: { after(end: () => void): void }): string {
 	const directory = mkdtempSync(join(tmpdir(), 'hostmonitor-render-'));
 	t.after(() => rmSync(directory, { recursive: true, force: true }));
 	return directory;
 }
 
-test('the files in consul.d are what render gives for the default cloud', async (t) => {
-	const directory = inDirectory(t);
+test('the files in consul.d equal the output of render for the default configuration', async (t) => {
+	const directory = makeTempDirectory(t);
 	const config = join(consulD, 'hostmonitor.yaml');
 	for (const role of ['controller', 'compute']) {
 		await run('--role', role, '--out', directory, '--config', config);
@@ -69,23 +74,23 @@ test('the files in consul.d are what render gives for the default cloud', async 
 	}
 });
 
-test('five controllers expect each other, and one address does not make one controller', async (t) => {
-	const directory = inDirectory(t);
+test('bootstrap_expect is 5 for five join addresses, and stays 3 for a single address', async (t) => {
+	const directory = makeTempDirectory(t);
 	const config = join(directory, 'hostmonitor.yaml');
 	const text = readFileSync(join(consulD, 'hostmonitor.yaml'), 'utf8');
-	const expects = async (addresses: readonly string[]) => {
+	const bootstrapExpectFor = async (addresses: readonly string[]) => {
 		const networks = JSON.stringify({ management: { join: addresses } });
 		writeFileSync(config, `${text}  networks: ${networks}\n`);
 		await run('--role', 'controller', '--out', directory, '--config', config);
 		const server = readFileSync(join(directory, 'management/server.json'), 'utf8');
 		return JSON.parse(server).bootstrap_expect;
 	};
-	assert.equal(await expects(['10.0.0.1']), 3);
-	assert.equal(await expects([1, 2, 3, 4, 5].map((n) => `10.0.0.${n}`)), 5);
+	assert.equal(await bootstrapExpectFor(['10.0.0.1']), 3);
+	assert.equal(await bootstrapExpectFor([1, 2, 3, 4, 5].map((n) => `10.0.0.${n}`)), 5);
 });
 
-test("controllers' gossip is fast only where hosts are powered off, and confirm is not set", async (t) => {
-	const directory = inDirectory(t);
+test('controllers get fast gossip only if fencing powers hosts off and confirm is not set', async (t) => {
+	const directory = makeTempDirectory(t);
 	const config = join(directory, 'hostmonitor.yaml');
 	const text = readFileSync(join(consulD, 'hostmonitor.yaml'), 'utf8');
 	const gossipOf = async (lines: string, role = 'controller', file = 'server.json') => {
@@ -100,20 +105,27 @@ test("controllers' gossip is fast only where hosts are powered off, and confirm 
 	assert.equal(await gossipOf('fencing: { mode: verify }'), undefined);
 });
 
-test('a second run changes nothing, and --check tells what differs, without a secret', async (t) => {
-	const directory = inDirectory(t);
+test('a second run changes nothing, and --check shows differences without secrets', async (t) => {
+	const directory = makeTempDirectory(t);
 	const config = join(directory, 'hostmonitor.yaml');
 	writeFileSync(join(directory, 'key'), 'hunter2\n');
 	const text = readFileSync(join(consulD, 'hostmonitor.yaml'), 'utf8');
 	const site = '{ management: { join: [10.0.0.1], interface: br0, gossip_key_file: key } }';
 	writeFileSync(config, `${text}  consul: 1.14.11\n  networks: ${site}\n`);
-	const agents = ['--role', 'compute', '--out', join(directory, 'out'), '--config', config];
-	const missing = await run(...agents, '--check');
+	const renderArguments = [
+		'--role',
+		'compute',
+		'--out',
+		join(directory, 'out'),
+		'--config',
+		config,
+	];
+	const missing = await run(...renderArguments, '--check');
 	assert.equal(missing.exit, 1);
 	assert.match(missing.text, /missing .*management\/local\.json/);
 	assert.doesNotMatch(missing.text, /hunter2/);
-	assert.equal((await run(...agents)).exit, undefined);
-	assert.equal((await run(...agents, '--check')).exit, undefined);
+	assert.equal((await run(...renderArguments)).exit, undefined);
+	assert.equal((await run(...renderArguments, '--check')).exit, undefined);
 	const local = join(directory, 'out/management/local.json');
 	assert.deepEqual(JSON.parse(readFileSync(local, 'utf8')), {
 		bind_addr: '{{ GetInterfaceIP "^br0$" }}',
@@ -124,45 +136,49 @@ test('a second run changes nothing, and --check tells what differs, without a se
 	assert.equal(statSync(local).mode & 0o777, 0o640);
 	chmodSync(local, 0o600);
 	writeFileSync(local, '{}');
-	await run(...agents);
+	await run(...renderArguments);
 	assert.equal(statSync(local).mode & 0o777, 0o600);
 });
 
-test('a named host gets its tokens, and --check does not say them', async (t) => {
-	const directory = inDirectory(t);
+test('a host named by --host gets its tokens, and --check does not print them', async (t) => {
+	const directory = makeTempDirectory(t);
 	const config = join(directory, 'hostmonitor.yaml');
 	const text = readFileSync(join(consulD, 'hostmonitor.yaml'), 'utf8');
 	writeFileSync(config, text.replace('tls: true', 'tls: false'));
-	const named = ['--role', 'compute', '--certificates', directory, '--host', 'n1'];
-	const agents = [...named, '--out', join(directory, 'out'), '--config', config];
-	await run(...agents, '--check');
-	assert.deepEqual(readdirSync(directory), ['hostmonitor.yaml'], 'not even the secret');
-	await run(...agents);
+	const hostArguments = ['--role', 'compute', '--certificates', directory, '--host', 'n1'];
+	const renderArguments = [...hostArguments, '--out', join(directory, 'out'), '--config', config];
+	await run(...renderArguments, '--check');
+	assert.deepEqual(
+		readdirSync(directory),
+		['hostmonitor.yaml'],
+		'--check does not create the secret',
+	);
+	await run(...renderArguments);
 	const { node_name, encrypt, acl } = JSON.parse(
 		readFileSync(join(directory, 'out/storage/local.json'), 'utf8'),
 	);
 	const secrets = await loadSecrets(directory);
 	assert.deepEqual([node_name, encrypt], ['n1', secrets.gossipKey('storage')]);
 	assert.equal(acl.tokens.agent, secrets.token(tokens.agent('n1')));
-	const { exit, text: said } = await run(...agents, '--host', 'n2', '--check');
+	const { exit, text: output } = await run(...renderArguments, '--host', 'n2', '--check');
 	assert.equal(exit, 1);
-	assert.ok(!said.includes(secrets.token(tokens.agent('n2'))), said);
+	assert.ok(!output.includes(secrets.token(tokens.agent('n2'))), output);
 	writeFileSync(config, text);
-	await assert.rejects(run(...agents, '--check'), /ca\.pem cannot be read/);
+	await assert.rejects(run(...renderArguments, '--check'), /ca\.pem cannot be read/);
 	for (const network of networks) {
 		mkdirSync(join(directory, network));
 		for (const name of ['ca', 'client', 'client-key']) {
 			writeFileSync(join(directory, network, `${name}.pem`), 'private');
 		}
 	}
-	const keys = await run(...agents, '--check');
+	const keys = await run(...renderArguments, '--check');
 	assert.match(keys.text, /missing .*out\/tenant\/agent-key\.pem/);
 	assert.doesNotMatch(keys.text, /private/);
-	assert.ok(!existsSync(join(directory, 'out/tenant/agent-key.pem')), 'not even a key');
+	assert.ok(!existsSync(join(directory, 'out/tenant/agent-key.pem')), '--check writes no key');
 });
 
-test('a certificate that ends within a month is made again, by the same CA', async (t) => {
-	const directory = inDirectory(t);
+test('a certificate that expires within a month is renewed by the same CA', async (t) => {
+	const directory = makeTempDirectory(t);
 	const env = { ...process.env, CONSUL_BIN: consulBinary() };
 	const argv = ['--certificates', directory, '--config', join(consulD, 'hostmonitor.yaml')];
 	const make = async () =>
@@ -187,7 +203,7 @@ const agent: AgentInput = {
 	version: null,
 };
 const parse = ({ content }: { content: string }) => JSON.parse(content);
-test('newer versions of Consul get the settings that they need, and older ones never see them', () => {
+test('newer versions of Consul get the settings that they need, and older ones do not get them', () => {
 	assert.equal(parse(renderServer(agent)).ports.grpc_tls, undefined);
 	assert.equal(parse(renderServer(agent)).client_addr, '127.0.0.2');
 	const modern = parse(renderServer({ ...agent, version: [1, 14, 11] }));
@@ -215,22 +231,22 @@ for (const [version, expected] of [
 		['server_rejoin_age_max', 'http_config', 'limits'],
 	],
 ] as const) {
-	test(`Consul ${version.join('.')} gets ${expected.join(', ') || 'no setting'} against its traps`, () => {
+	test(`Consul ${version.join('.')} gets ${expected.join(', ') || 'no setting'} to override harmful defaults`, () => {
 		const keys = Object.keys(parse(renderServer({ ...agent, version })));
-		const traps = ['server_rejoin_age_max', 'http_config', 'limits'];
+		const workarounds = ['server_rejoin_age_max', 'http_config', 'limits'];
 		assert.deepEqual(
-			traps.filter((key) => keys.includes(key)),
+			workarounds.filter((key) => keys.includes(key)),
 			expected,
 		);
 	});
 }
-test('a server that is a compute host as well is not thrown out when it dies', () => {
-	const { autopilot } = parse(renderServer({ ...agent, isCompute: true }));
+test('autopilot does not remove a dead server that is also a compute host', () => {
+	const { autopilot } = parse(renderServer({ ...agent, isComputeHost: true }));
 	assert.deepEqual(autopilot, { cleanup_dead_servers: false });
 	assert.equal(parse(renderServer(agent)).autopilot, undefined);
 });
 
-test('no two agents of a host want the same port', () => {
+test('no two agents of a host use the same port', () => {
 	const ports = networks.flatMap((network, position) =>
 		Object.values<number>(
 			parse(
@@ -238,12 +254,13 @@ test('no two agents of a host want the same port', () => {
 			).ports,
 		),
 	);
-	const wanted = ports.filter((port) => port !== -1);
-	assert.equal(new Set(wanted).size, wanted.length);
+	const usedPorts = ports.filter((port) => port !== -1);
+	assert.equal(new Set(usedPorts).size, usedPorts.length);
 });
 
-test('only the hub watches the snapshots and has the checks; BMCs are asked where hosts are fenced', () => {
-	const rendered = (input: Partial<PluginInput>) => parse(renderPlugins({ ...standard, ...input }));
+test('only the hub watches the snapshots and has the checks, and fencing adds its own check', () => {
+	const rendered = (input: Partial<WatchesAndChecksInput>) =>
+		parse(renderPlugins({ ...defaultInput, ...input }));
 	assert.equal(rendered({ network: 'storage' }).services, undefined);
 	assert.equal(rendered({ network: 'storage' }).watches.length, 1);
 	const { watches, services } = rendered({ fencing: true, kvPrefix: 'ha', serviceToken: 's' });
@@ -254,7 +271,7 @@ test('only the hub watches the snapshots and has the checks; BMCs are asked wher
 });
 test('a path that is not absolute, or a network that does not exist, is a usage error', () => {
 	for (const change of [{ prefix: 'lib' }, { node: 'node' }, { network: 'nosuch' }]) {
-		assert.throws(() => renderPlugins({ ...standard, ...change }), UsageError);
+		assert.throws(() => renderPlugins({ ...defaultInput, ...change }), UsageError);
 	}
 });
 test('a controller may write its own view, and no other', () => {
@@ -262,9 +279,11 @@ test('a controller may write its own view, and no other', () => {
 	assert.match(rules, /key_prefix "hostmonitor\/controllers\/" \{ policy = "read" \}/);
 	assert.match(rules, /key "hostmonitor\/controllers\/c1" \{ policy = "write" \}/);
 });
-test('what agents lend to any local process writes nothing', async () => {
+test("the agents' default token, which any local process can use, allows no writes", async () => {
 	const { text } = await run('--acl', '--config', join(consulD, 'hostmonitor.yaml'));
-	const lent = [...text.matchAll(/-name hostmonitor-read -rules - <<'RULES'\n(.*?)\nRULES/gs)];
-	assert.equal(lent.length, networks.length);
-	for (const [, rules = ''] of lent) assert.doesNotMatch(rules, /write/);
+	const defaultPolicies = [
+		...text.matchAll(/-name hostmonitor-read -rules - <<'RULES'\n(.*?)\nRULES/gs),
+	];
+	assert.equal(defaultPolicies.length, networks.length);
+	for (const [, rules = ''] of defaultPolicies) assert.doesNotMatch(rules, /write/);
 });

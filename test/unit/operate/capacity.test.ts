@@ -1,34 +1,40 @@
+/** Tests the capacity text of `status`, `explain` and `maintenance`. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cloud } from '../../../handlers/lib/capacity/cloud.ts';
 import { forecastCloud } from '../../../handlers/lib/capacity/forecast.ts';
-import { awayLines, fatesText, roomLines } from '../../../scripts/lib/operate/capacity.ts';
+import {
+	capacityLines,
+	placementsText,
+	remainingCapacityLines,
+} from '../../../scripts/lib/operate/capacity.ts';
 import { cloudOf, group, host, set, vm } from '../../fixtures/memory/capacity.ts';
 
-const withRoom = (...gbs: number[]) =>
+const cloudWithFreeGb = (...gbs: number[]) =>
 	cloudOf(
 		gbs.map((gb, i) => host(`n${i + 2}`, gb)),
 		[vm('a', 2), vm('b', 2), vm('c', 4)],
 	);
-const read = (cloud: Cloud) => ({ ok: true, cloud }) as const;
+const readingOf = (cloud: Cloud) => ({ ok: true, cloud }) as const;
 
 for (const [cloud, line] of [
-	[withRoom(8, 8), 'any host may die, and any two'],
-	[withRoom(8, 0), 'any host may die, but not n1 with n2'],
+	[cloudWithFreeGb(8, 8), 'any host may die, and any two'],
+	[cloudWithFreeGb(8, 0), 'any host may die, but not n1 with n2'],
 	[
-		withRoom(4),
+		cloudWithFreeGb(4),
 		'if n1 died now, 1 of its 3 VMs would find no room (1 to 2); any other host may die',
 	],
 ] as const) {
-	test(`status says in one line: ${line}`, () => {
+	test(`status shows the capacity in one line: ${line}`, () => {
 		const report = { read_at: 0, outlook: forecastCloud(cloud), doubt: null };
-		assert.deepEqual(roomLines(report, 'shared', 240_000), [`room: ${line} (read 4 min ago)`]);
+		assert.deepEqual(capacityLines(report, 'shared', 240_000), [`room: ${line} (read 4 min ago)`]);
 	});
 }
 
-test('without Nova, status speaks only of disks that are said to be local', () => {
-	assert.deepEqual(roomLines(null, undefined, 0), []);
-	assert.match(roomLines(null, 'local', 0).join(), /what they had written is lost/);
+test('without Nova, status only warns of disks that are configured as local', () => {
+	assert.deepEqual(capacityLines(null, undefined, 0), []);
+	assert.match(capacityLines(null, 'local', 0).join(), /what they had written is lost/);
 });
 
 test('explain names each VM that would not run again, and the setting that changes it', () => {
@@ -39,15 +45,17 @@ test('explain names each VM that would not run again, and the setting that chang
 		vm('db', 1, { hasOwnDisk: false, hasVolumes: true }),
 		vm('idle', 1, { status: 'PAUSED' }),
 	];
-	const vms = [vm('plain', 1), ...marked.map((one) => ({ ...one, isMarked: true }))].map((one) => ({
-		...one,
-		id: `ID${one.name[0]}`,
-	}));
+	const vms = [vm('plain', 1), ...marked.map((instance) => ({ ...instance, isMarked: true }))].map(
+		(instance) => ({
+			...instance,
+			id: `ID${instance.name[0]}`,
+		}),
+	);
 	const cloud = cloudOf([host('n2', 8)], vms, {
 		...group('affinity', ['IDt']),
 		...set({ evacuate_all_instances: false, host_failure_recovery_threads: 2 }),
 	});
-	assert.deepEqual(fatesText('n1', read(cloud), 'local').split('\n').slice(0, -1), [
+	assert.deepEqual(placementsText('n1', readingOf(cloud), 'local').split('\n').slice(0, -1), [
 		'In a recovery now, 2 of 6 VMs would run again.',
 		'  plain  IDp  left alone: it lacks HA_Enabled=True, and evacuate_all_instances is false',
 		'  big    IDb  room: no host that may take it has 32768 MB of memory left',
@@ -59,19 +67,25 @@ test('explain names each VM that would not run again, and the setting that chang
 	]);
 });
 
-test("a VM's name stays text on its own line", () => {
+test('a VM name cannot inject line breaks or control codes', () => {
 	const cloud = cloudOf([], [vm('a', 1, { name: 'Bücher\n\u001b[2J\u202ex' })]);
-	assert.match(fatesText('n1', read(cloud), 'shared'), /^ {2}Bücher \[2Jx {2}a {2}room: /m);
+	assert.match(
+		placementsText('n1', readingOf(cloud), 'shared'),
+		/^ {2}Bücher \[2Jx {2}a {2}room: /m,
+	);
 });
 
-test('maintenance says what is left, also where Nova spells the host in another way', () => {
+test('maintenance shows the remaining capacity, even if Nova spells the host differently', () => {
 	const cloud = cloudOf([host('N2.example.org', 8), host('n3', 0)], [vm('a', 4)]);
-	assert.deepEqual(awayLines(['n2'], read(cloud)), [
+	assert.deepEqual(remainingCapacityLines(['n2'], readingOf(cloud)), [
 		'With N2.example.org away, no further host may die: room is short for the VMs of n1.',
 	]);
-	assert.deepEqual(awayLines(['controller'], read(cloud)), []);
+	assert.deepEqual(remainingCapacityLines(['controller'], readingOf(cloud)), []);
 });
 
-test('a host that Nova does not know is not taken for an empty one', () => {
-	assert.match(fatesText('n9', read(withRoom(8)), 'shared'), /^Nova has no host called n9/);
+test('a host that is not in Nova is not reported as empty', () => {
+	assert.match(
+		placementsText('n9', readingOf(cloudWithFreeGb(8)), 'shared'),
+		/^Nova has no host called n9/,
+	);
 });

@@ -1,3 +1,5 @@
+/** Tests the output of `hostmonitor explain`: gates, hypothetical failures and outage timelines. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
@@ -19,51 +21,58 @@ import {
 	viewOf,
 } from '../../fixtures/memory/world.ts';
 
-test('explain shows every gate in its order, of a living host as if it died now', async () => {
-	const scene = createSandbox(quiet);
-	await run(scene);
-	const said = await operate(scene, 'explain', 'N1');
+test('explain shows every gate in order, and treats a healthy host as if it crashed now', async () => {
+	const sandbox = createSandbox(quiet);
+	await run(sandbox);
+	const output = await operate(sandbox, 'explain', 'N1');
 	assert.match(
-		said,
+		output,
 		/^n1: management up, tenant up, storage up\.\nIf it died now: recovered after 15s\.$/m,
 	);
-	const shown = [...said.matchAll(/^ {2}(\w+) +open /gm)].map(([, gate]) => gate);
+	const shown = [...output.matchAll(/^ {2}(\w+) +open /gm)].map(([, gate]) => gate);
 	assert.deepEqual(shown, Object.keys(gates));
 });
 
-test('explain says what holds a dead host, since when it is dead, and what to type', async () => {
-	const scene = createSandbox({ ...quiet, n1: 'down/down/down', n2: 'down/down/down' });
-	await run(scene);
-	scene.pass(60);
-	await run(scene);
-	const said = await operate(scene, 'explain', 'n1');
-	assert.match(said, /^n1: .*\. It has been so for 60 s\.\nNow: held\.$/m);
-	assert.match(said, /^ {2}together +HOLDS .*\bn2\b.*\n .*hostmonitor recover n1 --reason "TEXT"/m);
-	assert.equal(said.match(/hostmonitor recover/g)?.length, 1, 'one command, and no second one');
-});
-
-test('explain does not call a living host fallen, and does not tell to recover it', async () => {
-	const scene = createSandbox({ ...quiet, n2: 'down/down/down' });
-	await run(scene);
-	const said = await operate(scene, 'explain', 'n1');
-	assert.match(said, /^If it died now: held\.$/m);
-	assert.match(said, /^ {2}together +WOULD HOLD /m);
-	assert.ok(
-		said.includes(whatIfText({ kind: 'fell-together', others: ['n2'], power: null })),
-		said,
+test('explain shows what holds a failed host, for how long it has been failed, and the command to run', async () => {
+	const sandbox = createSandbox({ ...quiet, n1: 'down/down/down', n2: 'down/down/down' });
+	await run(sandbox);
+	sandbox.pass(60);
+	await run(sandbox);
+	const output = await operate(sandbox, 'explain', 'n1');
+	assert.match(output, /^n1: .*\. It has been so for 60 s\.\nNow: held\.$/m);
+	assert.match(
+		output,
+		/^ {2}together +HOLDS .*\bn2\b.*\n .*hostmonitor recover n1 --reason "TEXT"/m,
 	);
-	assert.doesNotMatch(said, /hostmonitor recover/);
+	assert.equal(
+		output.match(/hostmonitor recover/g)?.length,
+		1,
+		'the command is suggested only once',
+	);
 });
 
-test('controllers that hold a host for the same reason do not seem to disagree', () => {
-	const fell = but({ n1: 'down/down/down', n2: 'down/down/down' });
+test('explain does not describe a healthy host as failed, and does not suggest recovering it', async () => {
+	const sandbox = createSandbox({ ...quiet, n2: 'down/down/down' });
+	await run(sandbox);
+	const output = await operate(sandbox, 'explain', 'n1');
+	assert.match(output, /^If it died now: held\.$/m);
+	assert.match(output, /^ {2}together +WOULD HOLD /m);
+	assert.ok(
+		output.includes(whatIfText({ kind: 'fell-together', others: ['n2'], power: null })),
+		output,
+	);
+	assert.doesNotMatch(output, /hostmonitor recover/);
+});
+
+test('controllers that hold a host for the same reason are not shown as disagreeing', () => {
+	const twoFailed = but({ n1: 'down/down/down', n2: 'down/down/down' });
 	for (const [others, expected] of [
-		[fell, 'the other controllers hold it for the same reason: together'],
+		[twoFailed, 'the other controllers hold it for the same reason: together'],
 		[{}, holdText({ kind: 'outvoted', controllers: ['c2', 'c3'] })],
 	] as const) {
 		const views = { c2: viewOf(others), c3: viewOf(others) };
-		const said = decisionText('n1', {}, planAfter(60, fell, views));
-		assert.match(said, new RegExp(`^ {2}outvoted +HOLDS +${expected}$`, 'm'));
+		const output = decisionText('n1', {}, planAfter(60, twoFailed, views));
+		assert.match(output, new RegExp(`^ {2}outvoted +HOLDS +${expected}$`, 'm'));
 	}
 });
 
@@ -76,22 +85,22 @@ for (const [change, outcome] of [
 	],
 ] as const) {
 	test(`explain --if ${change}: ${outcome}`, async () => {
-		const scene = createSandbox(quiet);
-		await run(scene);
-		const before = scene.kv.readAll();
-		const said = await operate(scene, 'explain', 'n1', '--if', change);
-		assert.ok(said.includes(outcome), said);
-		assert.deepEqual(scene.kv.readAll(), before);
+		const sandbox = createSandbox(quiet);
+		await run(sandbox);
+		const before = sandbox.kv.readAll();
+		const output = await operate(sandbox, 'explain', 'n1', '--if', change);
+		assert.ok(output.includes(outcome), output);
+		assert.deepEqual(sandbox.kv.readAll(), before);
 	});
 }
 
-test('only networks of the configuration and known healths can be supposed', () => {
+test('--if accepts only configured networks and valid health values', () => {
 	assert.deepEqual(parseVector(['Storage=down'], settings), { storage: 'down' });
 	assert.throws(() => parseVector(['disk=down'], settings), /--if disk=down: expected NETWORK=/);
 	assert.throws(() => parseVector(['storage=dead'], settings), /expected storage= one of up, down/);
 });
 
-test('the last three outages are told with their seconds, the newest first', () => {
+test('the last three outages are shown as timelines, the newest first', () => {
 	const statement = { who: 'ann', why: 'no power', at: now - 3599_000 };
 	const returned = {
 		...notifiedOf('N1', -3600, {
@@ -134,7 +143,7 @@ test('the last three outages are told with their seconds, the newest first', () 
 	);
 });
 
-test('an outage tells where the time went, and which setting of Masakari made it long', () => {
+test('a timeline shows where the time went, and which Masakari setting made the recovery slow', () => {
 	const at = (seconds: number) => now - 3600_000 + seconds * 1000;
 	const recovered = {
 		...fencedOf('N1', -3584, { proven_at: at(24), off_at: at(18) }),

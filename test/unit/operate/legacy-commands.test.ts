@@ -1,4 +1,7 @@
-/** The words of 0.1.0 do what they did, or the nearest right thing, and name today's word. */
+/**
+ * Compat 0.1.0: tests that the commands and settings of that release still work, or do the closest
+ * safe thing, and that the output gives their current names.
+ */
 
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -28,62 +31,69 @@ const configWith = (keys: object = {}) =>
 
 const rack = { ...quiet, n1: 'down/down/down', n2: 'down/down/down', n3: 'left/left/down' };
 
-for (const [words, recovered] of [
+for (const [hostArguments, recovered] of [
 	['n1', ['n1']],
 	['--all', ['n1', 'n2']],
 	['n2 n3 w1', ['n2']],
 ] as const) {
-	test(`approve ${words} frees hosts that fell together, and none that left or lives (I4)`, async () => {
-		const scene = createSandbox({ ...rack, w1: 'up/up/up' });
-		await run(scene);
-		const said = await operate(scene, 'approve', ...words.split(' '), '--reason', 'burnt');
-		assert.deepEqual(Object.keys(storedIn(scene).recover), recovered);
-		assert.match(said, /now called: hostmonitor recover/);
+	test(`approve ${hostArguments} releases hosts held by the storm gate, but none that left or is up (I4)`, async () => {
+		const sandbox = createSandbox({ ...rack, w1: 'up/up/up' });
+		await run(sandbox);
+		const output = await operate(
+			sandbox,
+			'approve',
+			...hostArguments.split(' '),
+			'--reason',
+			'burnt',
+		);
+		assert.deepEqual(Object.keys(storedIn(sandbox).recover), recovered);
+		assert.match(output, /now called: hostmonitor recover/);
 	});
 }
 
-test('approve --all wants --yes for a rack that has only lost its storage switch (I6)', async () => {
-	const scene = createSandbox({ ...quiet, n1: 'up/up/down', n2: 'up/up/down' });
-	await run(scene);
-	await assert.rejects(operate(scene, 'approve', '--all', '--reason', 'x'), /add --yes/);
-	await assert.rejects(operate(scene, 'approve', '--all', '--reason', 'not', 'n1'), /in quotes/);
-	assert.deepEqual(Object.keys(storedIn(scene).recover), []);
+test('approve --all requires --yes for a rack that has only lost its storage switch (I6)', async () => {
+	const sandbox = createSandbox({ ...quiet, n1: 'up/up/down', n2: 'up/up/down' });
+	await run(sandbox);
+	await assert.rejects(operate(sandbox, 'approve', '--all', '--reason', 'x'), /add --yes/);
+	await assert.rejects(operate(sandbox, 'approve', '--all', '--reason', 'not', 'n1'), /in quotes/);
+	assert.deepEqual(Object.keys(storedIn(sandbox).recover), []);
 });
 
-test('simulate explains a host, and without one asks the matrix', async () => {
-	const scene = createSandbox(quiet);
-	const explained = await operate(scene, 'explain', 'n1', '--if', 'storage=down');
-	const lines = (await operate(scene, 'simulate', 'storage=down', 'n1')).split('\n');
+test('simulate explains a host, and without a host prints the verdict of the matrix', async () => {
+	const sandbox = createSandbox(quiet);
+	const explained = await operate(sandbox, 'explain', 'n1', '--if', 'storage=down');
+	const lines = (await operate(sandbox, 'simulate', 'storage=down', 'n1')).split('\n');
 	assert.match(lines.pop() ?? '', /now called: hostmonitor explain/);
 	assert.equal(lines.join('\n'), explained);
 	assert.match(
-		await operate(scene, 'simulate', 'storage=down', '--config', configWith()),
+		await operate(sandbox, 'simulate', 'storage=down', '--config', configWith()),
 		/^vector {3}tenant up, storage down\nverdict {2}recovery\n/,
 	);
 });
 
-test('the limits of 0.1.0 raise none of today, and validate names each (I6)', async () => {
-	const plain = await loadConfig(configWith());
+test('the storm limits of 0.1.0 never raise a current limit, and validate names each of them (I6)', async () => {
+	const defaults = await loadConfig(configWith());
 	const storm = { max_hosts: 10, max_fraction: 0.25, calm: '60s' };
 	const file = configWith({ storm, fencing: { unproven: 'unknown' } });
-	assert.equal((await loadConfig(file)).digest, plain.digest);
-	const said = await operate(createSandbox(quiet), 'validate', '--config', file);
-	for (const key of [...Object.keys(storm), 'unproven']) assert.ok(said.includes(`.${key}: `), key);
+	assert.equal((await loadConfig(file)).digest, defaults.digest);
+	const output = await operate(createSandbox(quiet), 'validate', '--config', file);
+	for (const key of [...Object.keys(storm), 'unproven'])
+		assert.ok(output.includes(`.${key}: `), key);
 	const strict = await loadConfig(configWith({ storm: { max_hosts: 1 } }));
 	assert.deepEqual(strict.settings.storm, { atOnce: 1, perHour: 1 });
 	await assert.rejects(loadConfig(configWith({ storm: { max: 1 } })), /one of: at_once, per_hour$/);
 });
 
-test('a tenant is a project, and a list of one region is that region', () => {
+test('tenant is read as project, and a list of one region as that region', () => {
 	const auth = { auth_url: 'http://keystone/v3', user_id: 'u', password: 'p', domain_id: 'd' };
 	const cloudOf = (keys: object) =>
 		loadCloud('c', {
 			HOME: dir,
 			OS_CLIENT_CONFIG_FILE: fileWith('clouds.yaml', { clouds: { c: { auth, ...keys } } }),
 		});
-	const earlier = cloudOf({ tenant_name: 'service', regions: ['two'] });
-	assert.deepEqual(earlier.cloud, cloudOf({ project_name: 'service', region_name: 'two' }).cloud);
-	assert.match(earlier.outdated.join(), /tenant_name is now called project_name$/);
+	const legacy = cloudOf({ tenant_name: 'service', regions: ['two'] });
+	assert.deepEqual(legacy.cloud, cloudOf({ project_name: 'service', region_name: 'two' }).cloud);
+	assert.match(legacy.outdated.join(), /tenant_name is now called project_name$/);
 
 	const env = { OS_AUTH_URL: auth.auth_url, OS_USER_ID: 'u', OS_PASSWORD: 'p' };
 	const { cloud, outdated } = loadCloud(undefined, { ...env, OS_TENANT_ID: 'a1' });

@@ -1,3 +1,5 @@
+/** Tests the text and the JSON output of `hostmonitor status`. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
@@ -44,14 +46,14 @@ test('status --json has exactly the shape that other tools rely on', () => {
 		pauses: { night: pause },
 	});
 	const empty = { up: [], down: [], left: [], vanished: [], maintenance: [] };
-	const host = (vector: string, verdict: string, more: object = {}) => {
+	const host = (vector: string, verdict: string, fields: object = {}) => {
 		const [management, storage] = vector.split('/');
 		const base = { due: false, held: {}, incident: null };
-		return { vector: { management, tenant: 'unknown', storage }, verdict, ...base, ...more };
+		return { vector: { management, tenant: 'unknown', storage }, verdict, ...base, ...fields };
 	};
-	const planned = plan({ ...worldOf({ hosts: { n1: 'up/up/up' } }), stored });
+	const currentPlan = plan({ ...worldOf({ hosts: { n1: 'up/up/up' } }), stored });
 	const fault = finding('masakari-unreadable', 2, { error: '401' });
-	const told = {
+	const expectedFinding = {
 		code: 'masakari-unreadable',
 		level: 2,
 		host: null,
@@ -59,10 +61,10 @@ test('status --json has exactly the shape that other tools rely on', () => {
 		fix: null,
 		text: fault.text,
 	};
-	const { findings, ...status } = composeStatus(planned, [fault]);
-	assert.deepEqual(findings[0], told);
+	const { findings, ...status } = composeStatus(currentPlan, [fault]);
+	assert.deepEqual(findings[0], expectedFinding);
 	assert.deepEqual(status, {
-		protection: { n1: { reason: 'notifiers', ...told } },
+		protection: { n1: { reason: 'notifiers', ...expectedFinding } },
 		controllers: { c1: view },
 		networks: {
 			management: { ...empty, up: ['n1', 'n2'], maintenance: ['n2'] },
@@ -78,30 +80,30 @@ test('status --json has exactly the shape that other tools rely on', () => {
 	});
 });
 
-test('I8: status --json names what it cannot read, after the rest', async () => {
-	const scene = createSandbox(quiet);
-	put(scene, 'paused', 'oops');
-	await assert.rejects(operate(scene, 'status', '--json'), (error) => {
+test('I8: status --json names the values that it cannot parse, after the rest of the output', async () => {
+	const sandbox = createSandbox(quiet);
+	put(sandbox, 'paused', 'oops');
+	await assert.rejects(operate(sandbox, 'status', '--json'), (error) => {
 		assert.ok(error instanceof InputError);
 		assert.match(error.message, /^not readable in KV, .*:\nhostmonitor\/paused: is not JSON/);
 		return true;
 	});
-	assert.match(await operate(scene, 'status'), linePattern('key-unreadable', 2, 'paused'));
+	assert.match(await operate(sandbox, 'status'), linePattern('key-unreadable', 2, 'paused'));
 });
 
-const well = viewOf({ hosts: quiet });
-const controllers = Object.fromEntries(servers.map((name) => [name, well]));
-/** What `status` says, and what is wrong with Masakari in it. */
-function textOf(planned: Plan, isWhole = false): string {
-	const { world } = planned;
+const healthyView = viewOf({ hosts: quiet });
+const controllers = Object.fromEntries(servers.map((name) => [name, healthyView]));
+/** Returns the text of `status`, including the findings about Masakari. */
+function textOf(currentPlan: Plan, showAll = false): string {
+	const { world } = currentPlan;
 	const found = world.masakari ? decideMasakariFindings(world, world.masakari, null) : [];
-	return statusText(planned, found, isWhole);
+	return statusText(currentPlan, found, showAll);
 }
-const shown = (given: Given, views = controllers) => textOf(planAfter(60, given, views));
+const statusOf = (given: Given, views = controllers) => textOf(planAfter(60, given, views));
 
-test('a cloud that is well is told in a few short lines', () => {
+test('a healthy cloud is shown in a few short lines', () => {
 	assert.equal(
-		shown({}),
+		statusOf({}),
 		`23 of 23 hosts are protected.
 
             up  down  left  vanished  unknown
@@ -117,7 +119,7 @@ test('every host that is not protected is named, with the reason and the command
 		...but({ n1: 'down/down/down', n2: 'up/up/absent', n3: 'left/left/left' }),
 		kept: { maintenance: { w001: wordOf(), w002: wordOf(), w003: wordOf() } },
 	};
-	const text = shown(given, { ...controllers, c2: viewOf(given), c3: viewOf(given) });
+	const text = statusOf(given, { ...controllers, c2: viewOf(given), c3: viewOf(given) });
 	assert.match(text, /^17 of 23 hosts are protected\.\n/);
 	for (const line of [
 		linePattern('segment-host-unseen', 1, 'n2'),
@@ -129,60 +131,60 @@ test('every host that is not protected is named, with the reason and the command
 	assert.match(text, / n1 /);
 });
 
-test('a pause is told once, not once for each host', () => {
+test('a pause is shown once, not once for each host', () => {
 	const { version: _, ...pause } = wordOf();
-	const text = shown({ kept: { pauses: { night: pause } } });
+	const text = statusOf({ kept: { pauses: { night: pause } } });
 	assert.match(text, /^0 of 23 hosts are protected\.\nwarning: .* \[paused\]\n\n/);
 });
 
-test('other controllers are named that are silent, blind, or leave acting to others', () => {
+test('status names other controllers that have no view, cannot read a network, or yield to their peers', () => {
 	const stands_back = { until: 9999, reason: 'Masakari does not answer' };
-	const networks = { ...well.networks, storage: 'no leader' };
+	const networks = { ...healthyView.networks, storage: 'no leader' };
 	const { c3: _, ...others } = controllers;
-	const text = shown({}, { ...others, c2: { ...well, networks, stands_back } });
+	const text = statusOf({}, { ...others, c2: { ...healthyView, networks, stands_back } });
 	assert.match(text, linePattern('controller-silent', 1, 'c3'));
 	assert.match(text, linePattern('network-unreadable', 1, 'c2'));
 	assert.match(text, linePattern('stands-back', 1, 'c2'));
 });
 
-test('with Masakari away, its error is told once', async () => {
-	const scene = await confirmed();
+test('if Masakari is unreachable, its error is shown once', async () => {
+	const sandbox = await confirmed();
 	const error = `Keystone 10.0.0.11: ${'no '.repeat(100)}`;
-	scene.before('readFacts', () => {
+	sandbox.before('readFacts', () => {
 		throw new MasakariError(error);
 	});
-	const text = await operate(scene, 'status');
+	const text = await operate(sandbox, 'status');
 	assert.equal(text.split('10.0.0.11').length, 2, text);
 	assert.match(text, linePattern('held-by-masakari', 1, 'see above'));
 });
 
 test('the status of a thousand hosts fits on a screen when a whole switch is dead', () => {
 	const hosts = { ...all(hostNames(1000), 'up/up/up'), ...all(hostNames(48), 'down/down/down') };
-	const planned = planAfter(60, { hosts }, controllers);
-	const text = statusText(planned);
+	const currentPlan = planAfter(60, { hosts }, controllers);
+	const text = statusText(currentPlan);
 	assert.match(text, /^952 of 1000 hosts are protected\.\ncritical: .* \[held-by-together\]\n/);
 	assert.match(text, literally(`and the same of ${firstNames(hostNames(48).slice(1))}`));
 	assert.ok(text.split('\n').length <= 24, text);
 });
 
-test('what does not fit is counted, and --all shows it', () => {
+test('lines that do not fit are counted, and --all shows them', () => {
 	const given = { hosts: all(hostNames(30), 'up/up/up') };
-	const planned = planAfter(10, given, controllers);
+	const currentPlan = planAfter(10, given, controllers);
 	const masakari = masakariOf(hostNames(30));
 	const known = [...masakari.hosts].map(([host, entry], i) => {
 		return [host, { ...entry, segment: `rack ${i}`, segment_enabled: false }] as const;
 	});
-	const disabled = { ...planned.world, masakari: { ...masakari, hosts: new Map(known) } };
-	const text = textOf({ ...planned, world: disabled });
+	const disabled = { ...currentPlan.world, masakari: { ...masakari, hosts: new Map(known) } };
+	const text = textOf({ ...currentPlan, world: disabled });
 	assert.match(text, /^18 more lines: hostmonitor status --all$/m);
-	assert.doesNotMatch(textOf({ ...planned, world: disabled }, true), /more lines/);
+	assert.doesNotMatch(textOf({ ...currentPlan, world: disabled }, true), /more lines/);
 });
 
-test('without the hub the first line says that nobody is protected', async () => {
-	const scene = createSandbox(quiet);
-	scene.before('readAll', noAnswer);
+test('without the hub, the first line states that protection is unknown', async () => {
+	const sandbox = createSandbox(quiet);
+	sandbox.before('readAll', noAnswer);
 	await assert.rejects(
-		operate(scene, 'status'),
+		operate(sandbox, 'status'),
 		/nobody can tell from here who is protected: the hub cannot be read/,
 	);
 });
