@@ -1,19 +1,25 @@
-/** Clocks, and signals that many may listen to. */
+/**
+ * The system's clocks and boot id, the time of the last observation, and a helper for abort signals
+ * with many listeners.
+ */
 
 import { setMaxListeners } from 'node:events';
 import { closeSync, constants, futimesSync, openSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** The clocks a decision may rest on; tests and the model put their own in place. */
+/** The clocks that decisions may depend on. Tests and the model checker substitute their own. */
 export interface Clock {
-	/** Seconds since this machine booted; runs on while a process is stopped. */
+	/** Seconds since this machine booted. It keeps advancing while the process is stopped. */
 	uptime(): number;
-	/** Wall time, ms since the epoch: only for what operators, Masakari or others stamped. */
+	/**
+	 * Wall time in ms since the epoch. Use it only with timestamps of operators, Masakari or other
+	 * controllers.
+	 */
 	now(): number;
-	/** From 0 to 1, for jitter. */
+	/** A random number from 0 to 1, for jitter. */
 	random(): number;
-	/** Calls again and again until the returned function is called. */
+	/** Calls `action` every `ms` until the returned function is called. */
 	every(ms: number, action: () => void): () => void;
 	sleep(ms: number): Promise<void>;
 }
@@ -29,35 +35,43 @@ export const systemClock: Clock = {
 	sleep: (ms) => sleep(ms),
 };
 
-/** Names this boot: seconds since boot of two boots do not compare. */
+/** Returns the kernel's id of this boot. Uptimes are comparable only within one boot. */
 export function readBootId(): string {
 	return readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim();
 }
 
 const { O_CREAT, O_NOFOLLOW, O_WRONLY } = constants;
-const lookIn = (directory: string) => join(directory, 'last-look');
+const lastObservationPath = (directory: string) => join(directory, 'last-look');
 
-/** When this controller's check last saw all hosts (wall ms); null if nobody knows. Only people are told. */
+/**
+ * Returns when this controller's check last observed all hosts (ms since the epoch), or null if
+ * that is unknown. It is only displayed: no decision depends on it.
+ */
 export function readLastObservation(directory: string): number | null {
 	try {
-		return Math.round(statSync(lookIn(directory)).mtimeMs);
+		return Math.round(statSync(lastObservationPath(directory)).mtimeMs);
 	} catch {
 		return null;
 	}
 }
 
-/** Keeps that time as a file's own, since nothing is written to KV at rest. */
-export function saveLastObservation(directory: string, at: number): void {
+/**
+ * Saves the time of the last observation as a file's mtime, because an idle system must not write
+ * to KV.
+ */
+export function saveLastObservation(directory: string, observedAt: number): void {
 	try {
-		const file = openSync(lookIn(directory), O_WRONLY | O_CREAT | O_NOFOLLOW, 0o600);
-		futimesSync(file, at / 1000, at / 1000);
+		const file = openSync(lastObservationPath(directory), O_WRONLY | O_CREAT | O_NOFOLLOW, 0o600);
+		futimesSync(file, observedAt / 1000, observedAt / 1000);
 		closeSync(file);
 	} catch {
-		// `validate` says what is wrong with this directory.
+		// Ignored: the `validate` command reports problems with this directory.
 	}
 }
 
-/** A signal that any number of calls may listen to at once: Node would warn of the eleventh, on stderr. */
+/**
+ * Lifts the listener limit of a signal. Otherwise Node warns on stderr at the eleventh listener.
+ */
 export function shareSignal(signal: AbortSignal): AbortSignal {
 	setMaxListeners(0, signal);
 	return signal;

@@ -1,39 +1,44 @@
-/** A socket that can be cut at any moment, and what can go wrong with it. */
+/**
+ * TCP, TLS and unix socket connections that can be reset at any moment, so that an aborted request
+ * is never delivered late. Also turns socket errors into readable messages.
+ */
 
 import { isIP, Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
 import type { TlsFiles } from '../schema/files/config.ts';
 import { readAuthorities, readPem } from './certificates.ts';
 
-/** How long connecting may take (name, TCP and TLS together) and what may end it early. */
+/** Options for connecting. `timeoutMs` covers name resolution, TCP and TLS together. */
 export interface ConnectOptions {
 	readonly tls?: TlsFiles | undefined;
-	/** A unix socket to connect to, whatever the URL's host is. */
+	/** A unix socket to connect to. If it is set, the URL's host is not contacted. */
 	readonly socketPath?: string | undefined;
 	readonly timeoutMs: number;
 	readonly signal: AbortSignal;
 }
 
-/** A connected socket that can be cut off so that the kernel delivers nothing afterwards. */
+/** A connected socket that can be reset, so that the kernel delivers nothing afterwards. */
 export interface Link {
-	/** What HTTP is spoken over: the TLS socket, or the plain one. */
+	/** The socket that carries HTTP: the TLS socket, or the plain one. */
 	readonly socket: Socket;
-	/** RST: whatever the kernel still held is thrown away at once. */
+	/** Closes with a TCP RST, which discards any data that the kernel has not delivered yet. */
 	reset(): void;
-	/** From now on it may close in the ordinary way: the answer is complete. */
+	/** Marks the response as complete. From then on the socket may close normally, with a FIN. */
 	finish(): void;
 }
 
 /**
- * Closes with RST, whoever closes it (we, Node's HTTP parser, TLS), until `finish` was called: after
- * a FIN the kernel would go on delivering what was written. TLSSocket.resetAndDestroy() throws, so
- * TLS is put on top of one of these. Only TLS may then be destroyed, which destroys this in turn, at
- * once: destroyed from outside in a callback of TLS, it crashed Node 20.20 (SIGSEGV).
+ * A socket that closes with RST until `finish` is called, whether this code, Node's HTTP parser or
+ * TLS closes it. After a FIN the kernel would keep delivering what was written.
+ *
+ * TLSSocket.resetAndDestroy() throws, so TLS is layered on top of this socket. In that case destroy
+ * only the TLS socket, which destroys this one immediately. Destroying this one directly from a TLS
+ * callback crashes Node 20.20 (SIGSEGV).
  */
-class CutSocket extends Socket {
+class ResettingSocket extends Socket {
 	#finished = false;
 	#resetting = false;
-	/** A unix socket knows no RST: what was written to it is with its reader already. */
+	/** Unix sockets have no RST, and need none: written data is already in the reader's buffer. */
 	isUnix = false;
 
 	finish(): void {
@@ -41,42 +46,46 @@ class CutSocket extends Socket {
 	}
 
 	override destroy(error?: Error): this {
-		// While TCP connects there is nothing to reset, and Node would wait for the connection; an
-		// error comes from the kernel, which has given the connection up.
-		const isOver = this.#finished || this.#resetting || this.connecting || error !== undefined;
-		if (isOver || this.isUnix) return super.destroy(error);
-		this.#resetting = true; // resetAndDestroy comes back here
+		// While TCP is connecting there is nothing to reset, and Node would wait for the connection. An
+		// error comes from the kernel, which has already dropped the connection.
+		const needsNoReset =
+			this.#finished || this.#resetting || this.connecting || error !== undefined;
+		if (needsNoReset || this.isUnix) return super.destroy(error);
+		this.#resetting = true; // resetAndDestroy calls this method again
 		return this.resetAndDestroy();
 	}
 
 	override _final(callback: () => void): void {
-		this.sayGoodbye(callback, (done) => super._final(done));
+		this.shutDownIfFinished(callback, (done) => super._final(done));
 	}
 
-	/** No FIN before `finish`: libuv refuses to reset during a shutdown, and leaks the socket. */
-	sayGoodbye(callback: () => void, goodbye: (done: () => void) => void): void {
-		if (this.#finished) goodbye(callback);
+	/**
+	 * Suppresses the FIN until `finish` is called: libuv refuses to reset during a shutdown, and
+	 * leaks the socket.
+	 */
+	shutDownIfFinished(callback: () => void, shutDown: (done: () => void) => void): void {
+		if (this.#finished) shutDown(callback);
 		else callback();
 	}
 }
 
-/** Connects and, for https, finishes the handshake; whatever fails on the way leaves no socket. */
+/** Connects and, for https, completes the TLS handshake. A failure leaves no socket open. */
 export async function openLink(url: URL, options: ConnectOptions): Promise<Link> {
 	const { timeoutMs, signal } = options;
-	const secure = url.protocol === 'https:' ? await openTls(url, options.tls) : undefined;
-	if (secure === undefined && url.protocol !== 'http:') {
-		throw unsent(url, 'neither an http nor an https URL');
+	const startTls = url.protocol === 'https:' ? await prepareTls(url, options.tls) : undefined;
+	if (startTls === undefined && url.protocol !== 'http:') {
+		throw connectError(url, 'neither an http nor an https URL');
 	}
 	return await new Promise<Link>((resolve, reject) => {
-		const raw = new CutSocket();
+		const raw = new ResettingSocket();
 		let socket: Socket = raw;
 		const reset = () => void socket.destroy();
-		const settled = () => {
+		const stopWaiting = () => {
 			clearTimeout(timer);
 			signal.removeEventListener('abort', onAbort);
 		};
 		const fail = (reason: string, code?: string) => {
-			settled();
+			stopWaiting();
 			reset();
 			reject(new HttpError(url.host, 'connect', reason, code));
 		};
@@ -86,23 +95,23 @@ export async function openLink(url: URL, options: ConnectOptions): Promise<Link>
 		const timer = setTimeout(() => {
 			fail(`no connection within ${timeoutMs} ms`);
 		}, timeoutMs);
-		const done = () => {
-			settled();
+		const onConnected = () => {
+			stopWaiting();
 			socket.removeListener('close', onClose);
 			resolve({ socket, reset, finish: () => raw.finish() });
 		};
 		signal.addEventListener('abort', onAbort, { once: true });
-		// The error listeners stay: an error after the end must not become an uncaught one.
+		// The error listeners are never removed: a late error must not become an uncaught exception.
 		raw.on('error', onError);
 		raw.once('connect', () => {
-			if (secure === undefined) return done();
+			if (startTls === undefined) return onConnected();
 			try {
-				socket = secure(raw, done);
+				socket = startTls(raw, onConnected);
 			} catch (error) {
-				return onError(error); // a file that holds no certificate or key
+				return onError(error); // a TLS file without a valid certificate or key
 			}
-			const goodbye = socket._final.bind(socket);
-			socket._final = (callback) => raw.sayGoodbye(callback, goodbye);
+			const shutDown = socket._final.bind(socket);
+			socket._final = (callback) => raw.shutDownIfFinished(callback, shutDown);
 			socket.on('error', onError);
 			socket.once('close', onClose);
 		});
@@ -116,51 +125,60 @@ export async function openLink(url: URL, options: ConnectOptions): Promise<Link>
 	});
 }
 
-function unsent(url: URL, reason: string): HttpError {
+function connectError(url: URL, reason: string): HttpError {
 	return new HttpError(url.host, 'connect', reason);
 }
 
-/** What a file must hold. Node passes over a CA file without a certificate, and then blames the server. */
-const pemMarks = {
+/**
+ * The PEM header that each kind of file must contain. Node ignores a CA file without a certificate,
+ * and then reports the server's certificate as untrusted.
+ */
+const pemHeaders = {
 	certificate: /-----BEGIN [\w ]*CERTIFICATE-----/,
 	'private key': /-----BEGIN [\w ]*PRIVATE KEY-----/,
 };
 
-function readTlsFile(url: URL, path: string, kind: keyof typeof pemMarks): string {
+function readTlsFile(url: URL, path: string, kind: keyof typeof pemHeaders): string {
 	let text: string;
 	try {
 		text = readPem(path);
 	} catch (error) {
-		throw unsent(url, `cannot read ${path}: ${reasonOf(error)}`);
+		throw connectError(url, `cannot read ${path}: ${reasonOf(error)}`);
 	}
-	if (pemMarks[kind].test(text)) return text;
+	if (pemHeaders[kind].test(text)) return text;
 	const expected = `expected PEM, with a line -----BEGIN ${kind.toUpperCase()}-----`;
-	throw unsent(url, `TLS: ${path} holds no ${kind}: ${expected}`);
+	throw connectError(url, `TLS: ${path} holds no ${kind}: ${expected}`);
 }
 
-/** The last context that was made, and of what: the system's authorities are too many to parse for each request. */
-let kept: { readonly madeOf: string; readonly context: SecureContext } | undefined;
+/**
+ * The last TLS context that was created, and its options. The system has too many CAs to parse them
+ * for each request.
+ */
+let cachedTlsContext: { readonly optionsKey: string; readonly context: SecureContext } | undefined;
 
-/** What puts TLS on a connected socket. It is loaded here: that takes half as long as starting Node. */
-async function openTls(
+/**
+ * Returns a function that starts TLS on a connected socket. node:tls is imported lazily, because
+ * loading it takes half as long as starting Node.
+ */
+async function prepareTls(
 	url: URL,
 	files: TlsFiles = {},
-): Promise<(socket: Socket, done: () => void) => Socket> {
+): Promise<(socket: Socket, onSecureConnect: () => void) => Socket> {
 	const { connect, createSecureContext, rootCertificates } = await import('node:tls');
 	const { caFile, certFile, keyFile, insecure } = files;
-	const own = {
+	const pemOptions = {
 		...(insecure ? { ca: [] } : caFile && { ca: readTlsFile(url, caFile, 'certificate') }),
 		...(certFile && { cert: readTlsFile(url, certFile, 'certificate') }),
 		...(keyFile && { key: readTlsFile(url, keyFile, 'private key') }),
 	};
 	const openContext = () => {
-		if ('ca' in own) return createSecureContext(own);
-		const madeOf = JSON.stringify(own);
-		if (kept?.madeOf !== madeOf) {
+		if ('ca' in pemOptions) return createSecureContext(pemOptions);
+		const optionsKey = JSON.stringify(pemOptions);
+		if (cachedTlsContext?.optionsKey !== optionsKey) {
 			const ca = readAuthorities(rootCertificates, process.env);
-			kept = { madeOf, context: createSecureContext({ ...own, ca }) };
+			cachedTlsContext = { optionsKey, context: createSecureContext({ ...pemOptions, ca }) };
 		}
-		return kept.context;
+		return cachedTlsContext.context;
 	};
 	const host = hostOf(url);
 	const options = {
@@ -169,7 +187,8 @@ async function openTls(
 		rejectUnauthorized: insecure !== true,
 		ALPNProtocols: ['http/1.1'],
 	};
-	return (socket, done) => connect({ ...options, socket, secureContext: openContext() }, done);
+	return (socket, onSecureConnect) =>
+		connect({ ...options, socket, secureContext: openContext() }, onSecureConnect);
 }
 
 function hostOf(url: URL): string {
@@ -181,19 +200,22 @@ function portOf(url: URL): number {
 	return url.protocol === 'https:' ? 443 : 80;
 }
 
-/** Where a request stood when it failed: `connect` means not a byte of it was handed to a socket. */
+/**
+ * How far a request got before it failed. `connect` means that no byte of it was written to a
+ * socket.
+ */
 export type HttpPhase = 'connect' | 'written';
 
 /**
- * A request that got no usable answer; the message names method, address and path, never a query,
- * a header or a body. It carries no `cause`: Node's parser errors hold the bytes received, and
- * Keystone's hold a token.
+ * A request that got no usable response. The message names the method, address and path, but never
+ * a query, a header or a body. There is no `cause`: Node's parser errors contain the received
+ * bytes, which for Keystone include a token.
  */
 export class HttpError extends Error {
 	readonly phase: HttpPhase;
 	/** The message without its target. */
 	readonly reason: string;
-	/** The kernel's word for a connection that failed, such as EACCES; else empty. */
+	/** The system error code of a failed connection, such as EACCES; otherwise empty. */
 	readonly code: string;
 
 	constructor(target: string, phase: HttpPhase, reason: string, code = '') {
@@ -205,7 +227,7 @@ export class HttpError extends Error {
 	}
 }
 
-const reasons: Readonly<Record<string, string>> = {
+const reasonsByCode: Readonly<Record<string, string>> = {
 	EACCES: 'permission denied',
 	ENOENT: 'no such file',
 	ENOTFOUND: 'no such host name',
@@ -224,26 +246,29 @@ const reasons: Readonly<Record<string, string>> = {
 	HPE_HEADER_OVERFLOW: 'the headers of the answer are too large',
 };
 
-/** What an error of Node's sockets, TLS or parser says, without anything the request held. */
+/** Describes a socket, TLS or HTTP parser error of Node, without any data from the request. */
 export function reasonOf(error: unknown): string {
 	const code = codeOf(error);
-	const known = reasons[code];
+	const known = reasonsByCode[code];
 	if (known !== undefined) return known;
 	if (code.startsWith('HPE_')) return `not HTTP: ${code}`;
 	if (/^(ERR_(SSL|TLS|OSSL)|CERT_|UNABLE_|DEPTH_|SELF_SIGNED|CRL_|HOSTNAME_|INVALID_)/.test(code)) {
-		return `TLS: ${tlsText(error, code)}`;
+		return `TLS: ${tlsReason(error, code)}`;
 	}
 	return code === '' ? 'unexpected error' : code;
 }
 
-/** OpenSSL's reason stands after the library and the function, among numbers and file names. */
-function tlsText(error: unknown, code: string): string {
+/**
+ * Extracts the reason from an OpenSSL message, where it follows the names of the library and the
+ * function.
+ */
+function tlsReason(error: unknown, code: string): string {
 	const text = error instanceof Error ? error.message : '';
 	const reason = /routines:[^:]*:([^:]+)/.exec(text)?.[1] ?? text.split('\n')[0] ?? '';
 	return reason === '' ? code : `${reason.slice(0, 160)} (${code})`;
 }
 
-/** The code of an error of Node's, such as ENOENT; empty if it has none. */
+/** Returns the code of a Node error, such as ENOENT, or an empty string if it has none. */
 export function codeOf(error: unknown): string {
 	if (typeof error !== 'object' || error === null || !('code' in error)) return '';
 	return typeof error.code === 'string' ? error.code : '';

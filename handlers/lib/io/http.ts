@@ -1,4 +1,7 @@
-/** One HTTP request over a connection of its own. */
+/**
+ * A small HTTP/1.1 client. Each request has its own connection, and an error shows whether the
+ * request may have been sent.
+ */
 
 import { type IncomingMessage, request as startRequest } from 'node:http';
 import { messageOf } from '../errors.ts';
@@ -15,14 +18,14 @@ import {
 
 export { type ConnectOptions, HttpError };
 
-/** An open connection on which nothing has been written yet; it carries one request. */
+/** An open connection on which nothing has been written yet. It carries one request. */
 export interface Connection {
 	request(request: HttpRequest): Promise<HttpResponse>;
-	/** Resets it if it was not used. */
+	/** Resets the connection, unless it was used for a request. */
 	close(): void;
 }
 
-/** Resolves the name, connects and finishes TLS, and writes nothing. */
+/** Resolves the name, connects and completes the TLS handshake, without writing a request. */
 export async function openConnection(
 	address: string | URL,
 	options: ConnectOptions,
@@ -30,28 +33,28 @@ export async function openConnection(
 	const url = parseUrl(address);
 	const link = await openLink(url, options);
 	const { signal } = options;
-	let used = false;
-	const take = () => {
-		const first = !used;
-		used = true;
+	let isUsed = false;
+	const claim = () => {
+		const isFirstUse = !isUsed;
+		isUsed = true;
 		signal.removeEventListener('abort', close);
-		return first;
+		return isFirstUse;
 	};
 	const close = () => {
-		if (take()) link.reset();
+		if (claim()) link.reset();
 	};
 	signal.addEventListener('abort', close, { once: true });
 	return {
 		close,
 		request: async (request) => {
-			if (take()) return await exchange(link, url, request);
+			if (claim()) return await exchange(link, url, request);
 			const reason = 'the connection was already used or closed';
 			throw new HttpError(targetOf(url, request), 'connect', reason);
 		},
 	};
 }
 
-/** One request over a connection of its own; connecting has its own timeout, 3 s by default. */
+/** Connects and sends one request. Connecting has its own timeout, 3 s by default. */
 export async function request(
 	options: Omit<HttpRequest, 'path'> & {
 		readonly url: string | URL;
@@ -62,7 +65,7 @@ export async function request(
 ): Promise<HttpResponse> {
 	const { url: address, tls, socketPath, connectTimeoutMs: timeoutMs = 3_000, ...rest } = options;
 	const url = parseUrl(address);
-	const whole = { ...rest, path: `${url.pathname}${url.search}` };
+	const fullRequest = { ...rest, path: `${url.pathname}${url.search}` };
 	let connection: Connection;
 	try {
 		connection = await openConnection(url, {
@@ -73,62 +76,64 @@ export async function request(
 		});
 	} catch (error) {
 		if (error instanceof HttpError)
-			throw new HttpError(targetOf(url, whole), error.phase, error.reason, error.code);
+			throw new HttpError(targetOf(url, fullRequest), error.phase, error.reason, error.code);
 		throw error;
 	}
-	return await connection.request(whole);
+	return await connection.request(fullRequest);
 }
 
 function parseUrl(address: string | URL): URL {
 	const url = URL.canParse(String(address)) ? new URL(address) : undefined;
 	if (url !== undefined) return url;
-	// Not repeated: an address may hold a password.
+	// The error does not quote the address, which may contain a password.
 	throw new HttpError('request', 'connect', 'not a URL');
 }
 
-/** One request over an open connection; `path` includes the query. */
+/** One request over an open connection. `path` includes the query. */
 interface HttpRequest {
 	readonly method: string;
 	readonly path: string;
 	readonly headers?: Readonly<Record<string, string>>;
 	readonly body?: string | undefined;
-	/** From the write to the last byte of the answer. */
+	/** Counted from the write to the last byte of the response. */
 	readonly timeoutMs: number;
 	readonly signal: AbortSignal;
-	/** Largest body accepted, 16 MiB by default. */
+	/** The largest accepted response body; 16 MiB by default. */
 	readonly maxBytes?: number | undefined;
-	/** Wall clock; with it, the answer says when its headers arrived. */
+	/**
+	 * A wall clock. If it is given, the response has `receivedAt`: the time when its headers arrived.
+	 */
 	readonly now?: (() => number) | undefined;
 }
 
-/** A complete answer, whatever its status. */
+/** A complete response, with any status. */
 export interface HttpResponse {
 	readonly status: number;
-	/** The server's own words for the status. */
+	/** The reason phrase that the server sent with the status. */
 	readonly statusText: string;
-	/** By lower-cased name. */
+	/** The keys are in lower case. */
 	readonly headers: Readonly<Record<string, string>>;
 	readonly receivedAt?: number;
 	text(): string;
-	/** Throws an `HttpError` where the content type is not JSON, or the text is not. */
+	/** Throws an `HttpError` if the content type is not JSON, or the body does not parse. */
 	json(): unknown;
 }
 
-/** Writes the request at once and reads one answer; every failure resets the connection. */
+/** Writes the request immediately and reads one response. Every failure resets the connection. */
 export function exchange(link: Link, url: URL, request: HttpRequest): Promise<HttpResponse> {
 	const target = targetOf(url, request);
 	const { timeoutMs, signal, maxBytes = 16 * 1024 * 1024 } = request;
 	return new Promise((resolve, reject) => {
 		let phase: HttpPhase = 'connect';
-		let open = true;
-		const settled = () => {
-			open = false;
+		let isPending = true;
+		const markSettled = () => {
+			isPending = false;
 			clearTimeout(timer);
 			signal.removeEventListener('abort', onAbort);
 		};
 		const fail = (reason: string) => {
-			if (!open) return;
-			settled();
+			if (!isPending) return;
+			markSettled();
 			link.reset();
 			reject(new HttpError(target, phase, reason));
 		};
@@ -140,7 +145,8 @@ export function exchange(link: Link, url: URL, request: HttpRequest): Promise<Ht
 		}, timeoutMs);
 		signal.addEventListener('abort', onAbort, { once: true });
 		if (signal.aborted) return onAbort();
-		// An answer that came before the request (a proxy's 408) would be taken for the request's.
+		// A response that arrived before the request, such as a proxy's 408, must not be taken for its
+		// response.
 		if (!link.socket.writable || link.socket.readableLength > 0) return onClose();
 
 		const onResponse = (incoming: IncomingMessage) => {
@@ -156,16 +162,17 @@ export function exchange(link: Link, url: URL, request: HttpRequest): Promise<Ht
 				}
 			});
 			incoming.once('end', () => {
-				if (!open || !incoming.complete) return onClose();
-				settled();
-				// Answered before all was written: the rest must not follow.
+				if (!isPending || !incoming.complete) return onClose();
+				markSettled();
+				// If the server responded before the whole request was written, the rest must not be sent.
 				if (link.socket.writableLength > 0) link.reset();
 				else link.finish();
 				resolve(toResponse(target, incoming, Buffer.concat(chunks), receivedAt));
 			});
 		};
 		try {
-			// A body goes into the same write as the headers: Node joins them when `end` gets a string.
+			// The body is sent in the same write as the headers: Node joins them when `end` gets a
+			// string.
 			const outgoing = startRequest({
 				createConnection: () => link.socket,
 				method: request.method,
@@ -175,11 +182,11 @@ export function exchange(link: Link, url: URL, request: HttpRequest): Promise<Ht
 			});
 			outgoing.on('error', onError);
 			outgoing.once('response', onResponse);
-			outgoing.once('close', onClose); // also an upgrade nobody asked for; after the end it is void
+			outgoing.once('close', onClose); // also after an unrequested upgrade; ignored once settled
 			phase = 'written';
 			outgoing.end(request.body);
 		} catch (error) {
-			// A header or path with forbidden characters: thrown before anything is written.
+			// Node throws for forbidden characters in a header or the path, before it writes anything.
 			phase = 'connect';
 			onError(error);
 		}
@@ -213,7 +220,10 @@ function toResponse(
 	};
 }
 
-/** How errors name a request: no query, for it may hold a token. */
+/**
+ * Returns the name of a request in error messages. The query is left out, because it may contain a
+ * token.
+ */
 function targetOf(url: URL, { method, path }: Pick<HttpRequest, 'method' | 'path'>): string {
 	return `${method} ${url.host}${path.split('?')[0]}`;
 }
@@ -227,7 +237,9 @@ function headersOf(url: URL, { body, headers }: HttpRequest): Record<string, str
 	};
 }
 
-/** The JSON of an answer's text; the error never quotes it, as the parser's own words would. */
+/**
+ * Parses a JSON response body. Unlike the errors of JSON.parse, its errors never quote the body.
+ */
 export function parseBody(text: string, type = 'no content type'): unknown {
 	if (!/^application\/(?:[\w.-]+\+)?json\b/i.test(type)) {
 		throw new Error(`the answer is not JSON but ${type.slice(0, 60)}`);

@@ -1,24 +1,33 @@
-/** systemd's journal: what a check or a handler did is found there later, since Consul keeps no log of theirs. */
+/**
+ * Writes to systemd's journal. Consul keeps no log of its checks and handlers, so this is the
+ * lasting record of what they did.
+ */
 
 import { connect, type Socket } from 'node:net';
 
 /** A stream of lines into the journal. */
 export interface Journal {
-	/** `priority` as syslog counts: 3 error, 4 warning, 6 info. */
+	/** `priority` is a syslog level: 3 error, 4 warning, 6 info. */
 	write(priority: number, line: string): void;
-	/** Hands over what was written; never takes longer than a second. */
+	/** Flushes the written lines and closes the stream. It takes at most one second. */
 	end(): Promise<void>;
 }
 
-/** What the journal is told first: our name, no unit, priority 6, lines that may say their own, no forwarding. */
+/**
+ * The header of journald's stream protocol: our identifier, no unit, default priority 6, lines may
+ * have a priority prefix, and no forwarding.
+ */
 const header = 'hostmonitor\n\n6\n1\n0\n0\n0\n';
-const endWithinMs = 1000;
+const flushTimeoutMs = 1000;
 
-/** Connects with the first line: a run that has nothing to say costs nothing. Without systemd lines go nowhere. */
+/**
+ * Connects on the first write, so that a run which logs nothing costs nothing. Without systemd the
+ * lines are discarded.
+ */
 export function openJournal(path = '/run/systemd/journal/stdout'): Journal {
 	let socket: Socket | undefined;
 	const open = () => {
-		// The journal ends its own half at once.
+		// journald shuts down its side of the connection immediately.
 		const opened = connect({ path, allowHalfOpen: true });
 		opened.on('error', () => {});
 		opened.write(header);
@@ -30,15 +39,15 @@ export function openJournal(path = '/run/systemd/journal/stdout'): Journal {
 			socket.write(`<${priority}>${line}\n`);
 		},
 		end: async () => {
-			const ending = socket;
-			if (!ending || ending.closed) return;
+			const openSocket = socket;
+			if (!openSocket || openSocket.closed) return;
 			await new Promise<void>((resolve) => {
-				const timer = setTimeout(() => ending.destroy(), endWithinMs);
-				ending.once('close', () => {
+				const timer = setTimeout(() => openSocket.destroy(), flushTimeoutMs);
+				openSocket.once('close', () => {
 					clearTimeout(timer);
 					resolve();
 				});
-				ending.end(() => ending.destroy());
+				openSocket.end(() => openSocket.destroy());
 			});
 		},
 	};

@@ -1,28 +1,37 @@
-/** The hub's KV and sessions. */
+/**
+ * The client for KV, sessions and transactions in the hub, the Consul cluster that stores
+ * hostmonitor's state.
+ */
 
 import { ConsulError, messageOf, PartlyError } from '../errors.ts';
 import {
 	type KvEntry,
-	parseCommitted,
 	parseKv,
 	parseSession,
+	parseTxnResponse,
 } from '../schema/answers/consul-answers.ts';
 import { parseDuration } from '../schema/parts.ts';
-import { type Consul, type ConsulCall, indexOf, jsonOf, waitForAnswer } from './consul-client.ts';
+import {
+	type Consul,
+	type ConsulCall,
+	consulIndexOf,
+	jsonOf,
+	waitForResponse,
+} from './consul-client.ts';
 
-/** One operation of a transaction; all happen, or none. */
+/** One operation of a transaction. Either all operations are applied, or none. */
 export type KvOperation =
 	| { readonly verb: 'cas'; readonly key: string; readonly value: string; readonly index: number }
 	| { readonly verb: 'delete-cas' | 'check-index'; readonly key: string; readonly index: number }
 	| { readonly verb: 'check-not-exists'; readonly key: string }
 	| { readonly verb: 'check-session'; readonly key: string; readonly session: string };
 
-/** A transaction's end: the new index of each key written, or why nothing happened. */
+/** The result of a transaction: the new index of each written key, or why it was rolled back. */
 export type KvCommitted =
 	| { readonly ok: true; readonly indexes: Readonly<Record<string, number>> }
 	| { readonly ok: false; readonly error: string };
 
-/** How a session of ours is made: it never depends on node checks, and has no lock-delay. */
+/** Options of a session. Our sessions never depend on node checks, and have no lock-delay. */
 export interface SessionTerms {
 	readonly name: string;
 	readonly ttlSeconds: number;
@@ -30,25 +39,27 @@ export interface SessionTerms {
 }
 
 /**
- * The hub's KV below our prefix, and its sessions: all that agreement between controllers rests on.
- * Keys are given and returned without the prefix. Every call throws a ConsulError where Consul does not
- * answer in time.
+ * The hub's KV below our prefix, and its sessions. All coordination between controllers depends on
+ * these. Keys are passed and returned without the prefix. Every call throws a ConsulError if Consul
+ * does not respond in time.
  */
 export interface Kv {
-	/** Everything, `?consistent`, with the index that a blocking query continues from. */
+	/**
+	 * Reads all entries in consistent mode, with the index from which a blocking query can continue.
+	 */
 	readAll(): Promise<{ readonly entries: readonly KvEntry[]; readonly index: number }>;
 	read(key: string): Promise<KvEntry | null>;
-	/** Index 0: create only. False where somebody else was first. */
+	/** Check-and-set; index 0 only creates. Returns false if another writer changed the key first. */
 	putCas(key: string, value: string, index: number): Promise<boolean>;
 	deleteCas(key: string, index: number): Promise<boolean>;
 	acquire(key: string, value: string, session: string): Promise<boolean>;
 	release(key: string, session: string): Promise<void>;
-	createSession(terms: SessionTerms): Promise<string>;
-	/** False where the session is gone. */
+	createSession(options: SessionTerms): Promise<string>;
+	/** Returns false if the session no longer exists. */
 	renewSession(session: string): Promise<boolean>;
 	destroySession(session: string): Promise<void>;
 	transact(operations: readonly KvOperation[]): Promise<KvCommitted>;
-	/** Waits until a key below `folder` has changed since `index`: false if the time is over first. */
+	/** Waits until a key below `folder` has changed since `index`. Returns false on a timeout. */
 	waitForChange(
 		folder: string,
 		index: number,
@@ -57,13 +68,13 @@ export interface Kv {
 	): Promise<boolean>;
 }
 
-/** Our operations as `/v1/txn` takes them. */
-function inConsulsWords(operation: KvOperation, path: (key: string) => string): unknown {
+/** Converts an operation to the format of `/v1/txn`. */
+function toTxnOperation(operation: KvOperation, fullKey: (key: string) => string): unknown {
 	const { verb, key } = operation;
 	return {
 		KV: {
 			Verb: verb,
-			Key: path(key),
+			Key: fullKey(key),
 			...('index' in operation && { Index: operation.index }),
 			...('session' in operation && { Session: operation.session }),
 			...('value' in operation && { Value: Buffer.from(operation.value).toString('base64') }),
@@ -71,42 +82,55 @@ function inConsulsWords(operation: KvOperation, path: (key: string) => string): 
 	};
 }
 
-/** A dead controller keeps its lock and its vote for twice a session's TTL. So no TTL is longer than this, seconds. */
-const longestTtlSeconds = 60;
+/**
+ * The upper limit for a session's TTL, because a dead controller keeps its lock and its vote for
+ * twice the TTL.
+ */
+const maxTtlSeconds = 60;
 
-/** Makes a session. If the servers' `session_ttl_min` is above its TTL, it gets the least that they take. */
-async function createAllowed(create: Kv['createSession'], terms: SessionTerms): Promise<string> {
+/**
+ * Creates a session. If its TTL is below the servers' `session_ttl_min`, retries with that minimum.
+ */
+async function createWithAllowedTtl(
+	create: Kv['createSession'],
+	options: SessionTerms,
+): Promise<string> {
 	try {
-		return await create(terms);
+		return await create(options);
 	} catch (error) {
-		const [, least = ''] = /Invalid Session TTL.*between \[([\w.]+)/i.exec(messageOf(error)) ?? [];
-		const ttlSeconds = (parseDuration(least) ?? 0) / 1000;
-		if (ttlSeconds <= terms.ttlSeconds) throw error;
-		if (ttlSeconds <= longestTtlSeconds) return await create({ ...terms, ttlSeconds });
+		const [, minTtl = ''] = /Invalid Session TTL.*between \[([\w.]+)/i.exec(messageOf(error)) ?? [];
+		const ttlSeconds = (parseDuration(minTtl) ?? 0) / 1000;
+		if (ttlSeconds <= options.ttlSeconds) throw error;
+		if (ttlSeconds <= maxTtlSeconds) return await create({ ...options, ttlSeconds });
 		throw new ConsulError(
-			`consul: the servers' session_ttl_min is ${least}, expected ${longestTtlSeconds}s or less`,
+			`consul: the servers' session_ttl_min is ${minTtl}, expected ${maxTtlSeconds}s or less`,
 		);
 	}
 }
 
-/** The hub's KV below `prefix`, by way of one agent. */
+/** Returns a client for the hub's KV below `prefix`, through one agent. */
 export function openKv(consul: Consul, prefix: string): Kv {
-	const path = (key: string) => `${prefix}/${key}`;
+	const fullKey = (key: string) => `${prefix}/${key}`;
 	const url = (key: string, query: string) =>
-		`/v1/kv/${path(key).split('/').map(encodeURIComponent).join('/')}${query}`;
+		`/v1/kv/${fullKey(key).split('/').map(encodeURIComponent).join('/')}${query}`;
 	const entriesOf = (value: unknown): KvEntry[] =>
-		parseKv(value, '/v1/kv').map((e) => ({ ...e, Key: e.Key.slice(prefix.length + 1) }));
-	const call = async (what: ConsulCall) => {
-		const response = await consul.call({ accept: [404], ...what });
+		parseKv(value, '/v1/kv').map((entry) => ({
+			...entry,
+			Key: entry.Key.slice(prefix.length + 1),
+		}));
+	const call = async (request: ConsulCall) => {
+		const response = await consul.call({ accept: [404], ...request });
 		const found = response.status === 200;
-		return { response, found, json: () => (found ? jsonOf(response, what.path) : []) };
+		return { response, found, json: () => (found ? jsonOf(response, request.path) : []) };
 	};
 	const put = async (key: string, query: string, body: string): Promise<boolean> => {
-		const sent = { method: 'PUT' as const, path: url(key, query), body, accept: [413] };
-		const { response } = await call(sent);
+		const request = { method: 'PUT' as const, path: url(key, query), body, accept: [413] };
+		const { response } = await call(request);
 		if (response.status === 413) {
 			const bytes = Buffer.byteLength(body);
-			throw new PartlyError(`${path(key)}: ${bytes} bytes are more than Consul takes in one value`);
+			throw new PartlyError(
+				`${fullKey(key)}: ${bytes} bytes are more than Consul takes in one value`,
+			);
 		}
 		return response.text().trim() === 'true';
 	};
@@ -116,7 +140,7 @@ export function openKv(consul: Consul, prefix: string): Kv {
 				method: 'GET',
 				path: url('', '?recurse&consistent'),
 			});
-			return { entries: entriesOf(json()), index: indexOf(response) };
+			return { entries: entriesOf(json()), index: consulIndexOf(response) };
 		},
 		read: async (key) => {
 			const { json } = await call({ method: 'GET', path: url(key, '?consistent') });
@@ -132,9 +156,9 @@ export function openKv(consul: Consul, prefix: string): Kv {
 			await put(key, `?release=${session}`, '');
 		},
 		createSession: async ({ name, ttlSeconds, behavior }) => {
-			const terms = { Name: name, TTL: `${ttlSeconds}s`, Behavior: behavior };
+			const options = { Name: name, TTL: `${ttlSeconds}s`, Behavior: behavior };
 			// No node checks: gossip that flaps must not drop a lock.
-			const body = JSON.stringify({ ...terms, LockDelay: '0s', NodeChecks: [] });
+			const body = JSON.stringify({ ...options, LockDelay: '0s', NodeChecks: [] });
 			const { json } = await call({ method: 'PUT', path: '/v1/session/create', body, accept: [] });
 			return parseSession(json(), '/v1/session/create').ID;
 		},
@@ -145,19 +169,24 @@ export function openKv(consul: Consul, prefix: string): Kv {
 			await call({ method: 'PUT', path: `/v1/session/destroy/${session}`, body: '' });
 		},
 		transact: async (operations) => {
-			const body = JSON.stringify(operations.map((o) => inConsulsWords(o, path)));
-			const sent = { method: 'PUT' as const, path: '/v1/txn', body, accept: [409] };
-			const answer = parseCommitted(jsonOf(await consul.call(sent), sent.path), sent.path);
-			if (answer.Errors) {
-				return { ok: false, error: answer.Errors.map(({ What }) => What).join('; ') };
+			const body = JSON.stringify(
+				operations.map((operation) => toTxnOperation(operation, fullKey)),
+			);
+			const request = { method: 'PUT' as const, path: '/v1/txn', body, accept: [409] };
+			const txnResponse = parseTxnResponse(
+				jsonOf(await consul.call(request), request.path),
+				request.path,
+			);
+			if (txnResponse.Errors) {
+				return { ok: false, error: txnResponse.Errors.map(({ What }) => What).join('; ') };
 			}
-			const own = (answer.Results ?? []).flatMap(({ KV }) =>
+			const writtenIndexes = (txnResponse.Results ?? []).flatMap(({ KV }) =>
 				KV ? [[KV.Key.slice(prefix.length + 1), KV.ModifyIndex] as const] : [],
 			);
-			return { ok: true, indexes: Object.fromEntries(own) };
+			return { ok: true, indexes: Object.fromEntries(writtenIndexes) };
 		},
 		waitForChange: (folder, index, waitMs, signal) =>
-			waitForAnswer(consul, url(folder, '?keys'), index, { waitMs, signal }),
+			waitForResponse(consul, url(folder, '?keys'), index, { waitMs, signal }),
 	};
-	return { ...kv, createSession: (terms) => createAllowed(kv.createSession, terms) };
+	return { ...kv, createSession: (options) => createWithAllowedTtl(kv.createSession, options) };
 }

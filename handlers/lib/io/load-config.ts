@@ -1,4 +1,7 @@
-/** Our configuration files, read from disk. */
+/**
+ * Loads hostmonitor's configuration files from disk: the main file, the matrix and the fence
+ * agents.
+ */
 
 import { dirname, resolve } from 'node:path';
 import { ConfigError, messageOf, UsageError } from '../errors.ts';
@@ -13,17 +16,20 @@ import {
 import { parseMatrix } from '../schema/files/matrix-file.ts';
 import { problemsError } from '../schema/files/operator-file.ts';
 import { codeOf } from './connection.ts';
-import { parseYaml, readFile, readText } from './yaml.ts';
+import { parseYaml, readOperatorFile, readText } from './yaml.ts';
 
 const defaultPath = '/etc/hostmonitor/hostmonitor.yaml';
 
-/** Where the configuration is: what `--config` says, else HOSTMONITOR_CONFIG, else under /etc. */
+/**
+ * Returns the path of the configuration: the `--config` option, else HOSTMONITOR_CONFIG, else the
+ * default under /etc.
+ */
 export function configPath(
-	given: string | undefined,
+	optionValue: string | undefined,
 	env: Readonly<Record<string, string | undefined>>,
 ): string {
-	if (given === '') throw new UsageError('--config needs a value');
-	return given ?? (env['HOSTMONITOR_CONFIG'] || defaultPath);
+	if (optionValue === '') throw new UsageError('--config needs a value');
+	return optionValue ?? (env['HOSTMONITOR_CONFIG'] || defaultPath);
 }
 
 function readConfigText(path: string): string {
@@ -31,20 +37,23 @@ function readConfigText(path: string): string {
 		return readText(path);
 	} catch (error) {
 		if (!(error instanceof Error) || codeOf(error.cause) !== 'ENOENT') throw error;
-		const next =
+		const hint =
 			'run this on a controller, name the file with --config, or write it as consul.d/README.md says';
-		throw new ConfigError(`${path}: there is no configuration: ${next}`);
+		throw new ConfigError(`${path}: there is no configuration: ${hint}`);
 	}
 }
 
-/** The configuration in this file and its matrix; a ConfigError says all that is wrong, and where. `change` tries other values. */
+/**
+ * Loads the configuration and its matrix, or throws a ConfigError that lists every problem with its
+ * position. `transform` can change the parsed YAML before validation, to try out other values.
+ */
 export async function loadConfig(
 	file: string,
-	change = (value: unknown) => value,
+	transform = (value: unknown) => value,
 ): Promise<Config> {
 	const path = resolve(file);
-	const read = parseYaml(path, readConfigText(path), configDialect);
-	const source = { ...read, value: change(read.value) };
+	const parsed = parseYaml(path, readConfigText(path), configDialect);
+	const source = { ...parsed, value: transform(parsed.value) };
 	const keys = parseConfigFile(source);
 	const networks = source.keysAt('/networks');
 	if (keys.matrix_file === undefined) return toConfig(source, keys, defaultMatrix(networks));
@@ -58,12 +67,15 @@ export async function loadConfig(
 	return toConfig(source, keys, parseMatrix(parseYaml(matrixFile, text), networks));
 }
 
-/** The fence agents in this file; a ConfigError where anybody but its owner could read it. */
+/**
+ * Loads the fence agents. Throws a ConfigError if the file's mode gives access to anyone but its
+ * owner.
+ */
 export function loadFencing(file: string): FenceAgents {
-	const { text, stat } = readFile(file);
-	const bits = stat.mode & 0o777;
-	if ((bits & 0o077) !== 0) {
-		const octal = bits.toString(8).padStart(4, '0');
+	const { text, stat } = readOperatorFile(file);
+	const permissions = stat.mode & 0o777;
+	if ((permissions & 0o077) !== 0) {
+		const octal = permissions.toString(8).padStart(4, '0');
 		throw new ConfigError(`${file}: has mode ${octal}, expected 0600: it holds passwords`);
 	}
 	return parseFencingFile(parseYaml(file, text, fencingDialect));

@@ -1,13 +1,13 @@
-/** The directory in which node_exporter's textfile collector finds numbers. */
+/** Writes metrics files for node_exporter's textfile collector. */
 
 import { renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '../errors.ts';
 
-/** Replaces a check's file, which is there as a whole or not at all. Returns what went wrong, or null. */
+/** Replaces a check's metrics file atomically. Returns an error message, or null on success. */
 export function writeMetrics(directory: string, check: string, text: string): string | null {
 	const file = join(directory, `hostmonitor-${check}.prom`);
-	// The collector reads only what ends in .prom.
+	// The collector reads only files that end in .prom, so it ignores this one.
 	const temporary = `${file}.${process.pid}`;
 	try {
 		writeFileSync(temporary, `${text}\n`, { mode: 0o644 });

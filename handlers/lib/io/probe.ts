@@ -1,43 +1,65 @@
+/**
+ * Probes a host by opening a TCP connection to the serf (gossip) port of its Consul agent. This
+ * shows whether the host is alive without relying on Consul's failure detection.
+ */
+
 import { connect } from 'node:net';
 import { parseAddress } from '../decide/network/reading.ts';
 import type { ProbeResult } from '../model/world.ts';
 
-/** How long a door may take to answer before it proves nothing, in ticks of 100 ms. A lost packet takes longer. */
-const [patience, tickMs] = [5, 100];
-
-/** What a connection refused, or never made, looks like. Any other error is ours, and no knock then counts. */
-const silent = ['ETIMEDOUT', 'EHOSTUNREACH', 'EHOSTDOWN', 'ENETUNREACH', 'ECONNRESET', 'EPIPE'];
+/**
+ * A probe times out after 5 ticks of 100 ms. Retransmitting a lost packet takes longer, so a
+ * timeout proves nothing.
+ */
+const [timeoutTicks, tickMs] = [5, 100];
 
 /**
- * What a TCP connect to a serf port comes to that says nothing for a whole tick, and ends its side. A living agent then
- * ends the other: it neither speaks nor ends first. Whoever does, or resets, may be anything that answers for a dead
- * host. Time is counted in ticks: a process that was stopped has not waited.
+ * Errors which mean that the address did not respond, or reset the connection. Any other error,
+ * except a refusal, is a local problem, and the probe does not count (`none`).
  */
-export function probe(door: string, signal: AbortSignal): Promise<ProbeResult> {
-	const { address, port } = parseAddress(door);
+const noResponseCodes = [
+	'ETIMEDOUT',
+	'EHOSTUNREACH',
+	'EHOSTDOWN',
+	'ENETUNREACH',
+	'ECONNRESET',
+	'EPIPE',
+];
+
+/**
+ * Connects to a serf port, sends nothing for at least one whole tick, and then half-closes the
+ * connection.
+ *
+ * A live agent closes its side in response (`answered`). It never sends data or closes first. A
+ * peer that does, or that resets, may be anything that responds in place of a dead host, so it
+ * counts as `silent`. Time is counted in ticks, so that time in which this process was stopped does
+ * not count towards the timeout.
+ */
+export function probe(agentAddress: string, signal: AbortSignal): Promise<ProbeResult> {
+	const { address, port } = parseAddress(agentAddress);
 	return new Promise((resolve) => {
-		// Somebody wrote it by hand: Node would throw.
+		// Such a port can only come from a manual edit. Node would throw on it.
 		if (port > 65_535) return resolve('none');
-		let [left, quiet] = [patience, 0];
+		let [ticksLeft, connectedTicks] = [timeoutTicks, 0];
 		const socket = connect({ host: address, port, allowHalfOpen: true });
-		const end = (probe: ProbeResult) => {
+		const finish = (probe: ProbeResult) => {
 			clearInterval(timer);
-			signal.removeEventListener('abort', onAbort);
+			signal.removeEventListener('abort', finishAsSilent);
 			socket.destroy();
 			resolve(probe);
 		};
-		const onAbort = () => end('silent');
+		const finishAsSilent = () => finish('silent');
 		const timer = setInterval(() => {
-			if (--left <= 0) onAbort();
-			else if (!socket.connecting && ++quiet === 2) socket.end();
+			if (--ticksLeft <= 0) finishAsSilent();
+			else if (!socket.connecting && ++connectedTicks === 2) socket.end();
 		}, tickMs);
-		if (signal.aborted) return onAbort();
-		signal.addEventListener('abort', onAbort, { once: true });
-		socket.once('data', onAbort);
-		socket.once('end', () => end(socket.writableEnded ? 'answered' : 'silent'));
+		if (signal.aborted) return finishAsSilent();
+		signal.addEventListener('abort', finishAsSilent, { once: true });
+		socket.once('data', finishAsSilent);
+		socket.once('end', () => finish(socket.writableEnded ? 'answered' : 'silent'));
 		socket.on('error', ({ code = '' }: NodeJS.ErrnoException) => {
-			if (code === 'ECONNREFUSED') end('refused');
-			else end(silent.includes(code) ? 'silent' : 'none');
+			if (code === 'ECONNREFUSED') finish('refused');
+			else finish(noResponseCodes.includes(code) ? 'silent' : 'none');
 		});
 	});
 }

@@ -1,18 +1,21 @@
 /**
- * The only file that imports ajv. A build replaces it by a module with the same exports, whose
- * `compile` finds by name a validator generated ahead of time from `registry`; it holds nothing else.
+ * Compiles JSON schemas to validators. This is the only file that imports ajv.
+ *
+ * The build replaces this file with a module that has the same exports, and whose `compile` looks
+ * up by name a validator that was generated ahead of time from `registry`. So put nothing else
+ * here.
  */
 import { Ajv } from 'ajv';
 import { asValidate, type Validate } from './validate.ts';
 
-/** What a build needs in order to generate the validator of this name. */
-interface Registered {
+/** What the build needs to generate a validator. */
+interface RegisteredSchema {
 	readonly schema: object;
 	readonly allErrors: boolean;
 }
 
-/** Every schema by its name, in the order of compilation. */
-export const registry = new Map<string, Registered>();
+/** Every schema by name, in the order of the `compile` calls. */
+export const registry = new Map<string, RegisteredSchema>();
 
 const ajv = {
 	first: new Ajv({ strict: true }),
@@ -20,8 +23,9 @@ const ajv = {
 };
 
 /**
- * Names are unique: a build finds the validator by name alone. `allErrors` finds every error: for files that people
- * write. Otherwise the first one ends it.
+ * Registers a schema and returns its validator. The name must be unique, because the build looks
+ * validators up by name alone. With `allErrors` every error is reported, which suits files that
+ * people write. Otherwise validation stops at the first.
  */
 export function compile<T>(
 	name: string,
@@ -30,7 +34,7 @@ export function compile<T>(
 ): Validate<T> {
 	if (registry.has(name)) throw new Error(`schema ${name} is compiled twice`);
 	registry.set(name, { schema, allErrors });
-	// Compiled when it is first used: most runs need few schemas.
+	// Compiled on first use, because most runs need few schemas.
 	let validate: Validate<T> | undefined;
 	return (value) => {
 		validate ??= asValidate<T>((allErrors ? ajv.every : ajv.first).compile(schema), schema);

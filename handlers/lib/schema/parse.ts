@@ -1,31 +1,37 @@
-/** Text to a checked type, or an InputError. */
+/**
+ * Builds the parsers that turn JSON from other programs and from KV into validated types. Invalid
+ * input throws an InputError.
+ */
 
 import { type InputError, LaterReleaseError, ValueError } from '../errors.ts';
 import type { ObjectShape, Shape } from '../shape.ts';
 import { compile } from './compile.ts';
-import { cut, quote, valueAt } from './validate.ts';
+import { quote, truncate, valueAt } from './validate.ts';
 
-/** Takes a value for what it must be, or throws an InputError that names the key it came from. */
+/** Validates a value as a T, or throws an InputError that names `key`, the value's origin. */
 export type Parse<T> = (value: unknown, key: string) => T;
 
-/** An InputError about a key, short enough for a log line. */
+/** Returns an InputError about a key, truncated to fit a log line. */
 export function inputError(key: string, message: string): InputError {
-	return new ValueError(cut(key, 300), cut(message, 300));
+	return new ValueError(truncate(key, 300), truncate(message, 300));
 }
 
-/** Takes what has this shape. The first error is enough: nobody edits this by hand. */
+/**
+ * Returns a parser for this shape. It reports only the first error, because this input is not
+ * edited by hand.
+ */
 export function parserOf<T>(name: string, shape: Shape<T>): Parse<T> {
 	const validate = compile<T>(name, shape);
 	return (value, key) => {
 		const result = validate(value);
 		if (result.ok) return result.value;
 		const [first] = result.errors;
-		const where = first?.path ? `${cut(first.path, 120)} ` : '';
+		const where = first?.path ? `${truncate(first.path, 120)} ` : '';
 		throw inputError(key, `${where}${first?.message ?? 'is not as agreed'}`);
 	};
 }
 
-/** JSON text, or an InputError that shows no more than how the text begins. */
+/** Parses JSON text, or throws an InputError that quotes only the start of the text. */
 export function parseJson(text: string, key: string): unknown {
 	if (isTooDeep(text)) throw inputError(key, `is not JSON as agreed: ${tooDeep}`);
 	try {
@@ -38,59 +44,69 @@ export function parseJson(text: string, key: string): unknown {
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
-/** Whether a JSON value has keys. */
+/** Whether a JSON value is an object, and not null or an array. */
 export const isObject = (value: unknown): value is JsonObject =>
 	typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** Gives a value of an earlier release today's shape, and returns any other as it is. */
+/**
+ * Converts a value of an earlier release to the current shape, and returns any other value
+ * unchanged.
+ */
 export type Upgrade = (value: JsonObject) => JsonObject;
 
-/** Takes one kind of KV value. */
+/** Parses one kind of KV value. */
 export interface ParseStored<T> extends Parse<T> {
-	/** The keys of a value that this release does not know. Whoever writes it anew keeps them. */
+	/**
+	 * Returns the fields of a value that this release does not define. Code that rewrites the value
+	 * must preserve them.
+	 */
 	unknownIn(value: T): JsonObject;
 }
 
-/** Takes a KV value of ours, whichever release wrote it. One of a higher `version` is a LaterReleaseError. */
-export function versioned<T extends { readonly version: 1 }>(
+/**
+ * Returns a parser for a KV value that any release may have written. A higher `version` throws a
+ * LaterReleaseError.
+ */
+export function versionedParser<T extends { readonly version: 1 }>(
 	name: string,
 	shape: ObjectShape<T>,
 	upgrade: Upgrade = (value) => value,
 ): ParseStored<T> {
 	const { properties } = shape;
-	const parseToday = parserOf(name, shape);
+	const parseCurrent = parserOf(name, shape);
 	const parse: Parse<T> = (value, key) => {
 		const version = valueAt(value, '/version');
 		if (typeof version === 'number' && version > 1) throw new LaterReleaseError(key, version);
-		return parseToday(isObject(value) ? upgrade(value) : value, key);
+		return parseCurrent(isObject(value) ? upgrade(value) : value, key);
 	};
 	const unknownIn = (value: T) =>
 		Object.fromEntries(Object.entries(value).filter(([key]) => !Object.hasOwn(properties, key)));
 	return Object.assign(parse, { unknownIn });
 }
 
-/** The deepest that anything of Consul's, Masakari's or ours is nested is far below this. */
-const deepest = 64;
+/** The nesting limit for JSON. The data of Consul, Masakari and hostmonitor stays far below it. */
+const maxJsonDepth = 64;
 
-/** What is said of text that `isTooDeep` refuses. */
-export const tooDeep = `nested deeper than ${deepest} levels`;
+/** The message for text that `isTooDeep` rejects. */
+export const tooDeep = `nested deeper than ${maxJsonDepth} levels`;
 
 /**
- * Whether JSON text opens more lists and objects within each other than anybody means to: parsing 5 MB of
- * `[` takes seconds and hundreds of megabytes, looking at it takes neither.
+ * Whether JSON text is nested deeper than the limit. Call it before parsing: JSON.parse needs
+ * seconds and hundreds of megabytes for 5 MB of `[`, and this scan does not.
  */
 export function isTooDeep(text: string): boolean {
 	let depth = 0;
-	let quoted = false;
-	// Numbers: an answer has millions of characters, and comparing strings takes four times as long.
+	let isInString = false;
+	// Character codes are compared, because a response can have millions of characters and comparing
+	// strings takes four times as long. They stand for backslash, `"`, `[`, `{`, `]` and `}`.
 	for (let i = 0; i < text.length; i++) {
 		const char = text.charCodeAt(i);
-		if (quoted && char === 0x5c) i++;
-		else if (char === 0x22) quoted = !quoted;
-		else if (quoted) continue;
+		if (isInString && char === 0x5c) i++;
+		else if (char === 0x22) isInString = !isInString;
+		else if (isInString) continue;
 		else if (char === 0x5b || char === 0x7b) depth++;
 		else if (char === 0x5d || char === 0x7d) depth--;
-		if (depth > deepest) return true;
+		if (depth > maxJsonDepth) return true;
 	}
 	return false;
 }

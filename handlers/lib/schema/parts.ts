@@ -1,49 +1,58 @@
-/** What the schemas of answers and of operators' files have in common: times, durations, addresses. */
+/**
+ * Building blocks for the schemas of API responses and of operators' files, with the parsers for
+ * times, durations and addresses.
+ */
 
 import { maxText } from '../limits.ts';
 import { matching } from '../shape.ts';
 
 export const uuid = matching('^[0-9A-Za-z-]{1,64}$', 'a uuid');
 
-/** A time as OpenStack's services write it. */
+/** A time in the formats that OpenStack's services use. */
 export const openstackTime = matching(
 	'^\\d{4}-\\d\\d-\\d\\d[T ]\\d\\d:\\d\\d:\\d\\d(\\.\\d+)?(Z|[+-]\\d\\d:?\\d\\d)?$',
 	'a time such as 2024-01-31T09:30:00.000000',
 );
 
-/** Ms since the epoch; null if there is no such time. Without a zone it is UTC. */
+/** Returns ms since the epoch, or null for an invalid time. A time without a zone is UTC. */
 export function parseTime(text: string | null | undefined): number | null {
-	const plain = text?.replace(' ', 'T') ?? '';
-	const at = Date.parse(/(Z|[+-]\d\d:?\d\d)$/.test(plain) ? plain : `${plain}Z`);
-	return Number.isNaN(at) ? null : at;
+	const isoText = text?.replace(' ', 'T') ?? '';
+	const epochMs = Date.parse(/(Z|[+-]\d\d:?\d\d)$/.test(isoText) ? isoText : `${isoText}Z`);
+	return Number.isNaN(epochMs) ? null : epochMs;
 }
 
-/** A schema for each key: the compiler sees to it that none is forgotten. */
-export type Keys<T> = { readonly [K in keyof T]-?: object };
+/** A schema for each key of T, so that the compiler reports a forgotten key. */
+export type PropertySchemas<T> = { readonly [K in keyof T]-?: object };
 
-/** An object of ours: every key is known, and there unless it is named as optional. */
-export const ours = <T extends object>(
-	properties: Keys<T>,
+/**
+ * The schema of an object that allows no unknown keys. Every key is required unless it is listed in
+ * `optional`.
+ */
+export const strictObject = <T extends object>(
+	properties: PropertySchemas<T>,
 	optional: readonly (keyof T & string)[] = [],
 ) => {
-	const may: readonly string[] = optional;
-	const required = Object.keys(properties).filter((key) => !may.includes(key));
+	const optionalKeys: readonly string[] = optional;
+	const required = Object.keys(properties).filter((key) => !optionalKeys.includes(key));
 	return { type: 'object', additionalProperties: false, required, properties };
 };
 
-/** An object of ours of which every key may be left out. */
-export const optionalOurs = <T extends object>(properties: Keys<T>) => ({
-	...ours<T>(properties),
+/** The schema of an object that allows no unknown keys, and in which every key is optional. */
+export const strictPartialObject = <T extends object>(properties: PropertySchemas<T>) => ({
+	...strictObject<T>(properties),
 	required: [],
 });
 
-/** A duration in an operator's file; its spelling and its bounds are a rule's business. */
-export const duration = (bounds: Bounds) => ({
+/**
+ * A duration in an operator's file. The schema accepts any string: `config-rules.ts` checks its
+ * syntax and bounds.
+ */
+export const duration = (durationBounds: Bounds) => ({
 	type: 'string',
-	description: expectedDuration(bounds),
+	description: expectedDuration(durationBounds),
 });
 
-/** Text in an operator's file: an address, a path, a name. */
+/** Non-empty text in an operator's file, such as an address, a path or a name. */
 export const string = (description: string) => ({
 	type: 'string',
 	minLength: 1,
@@ -51,7 +60,7 @@ export const string = (description: string) => ({
 	description,
 });
 
-/** One of these words. */
+/** One of the given strings. */
 export const oneOf = (...values: readonly string[]) => ({
 	type: 'string',
 	enum: values,
@@ -68,13 +77,16 @@ const units: readonly (readonly [ms: number, spellings: RegExp])[] = [
 	[604_800_000, /^(w|weeks?)$/],
 ];
 
-/** Milliseconds of a duration such as `15s`, `1h30m` or `1.5 hours`; undefined where it is none. Each number has a unit. */
+/**
+ * Parses a duration such as `15s`, `1h30m` or `1.5 hours` to ms. Returns undefined if it is
+ * invalid. Every number needs a unit.
+ */
 export function parseDuration(text: string): number | undefined {
-	// Minutes to some, and months to others.
+	// A capital M is rejected, because it could mean minutes or months.
 	if (/^[\d.\s]+M\s*$/.test(text)) return undefined;
 	let ms = 0;
 	const part = /(\d{1,9}(?:\.\d{1,3})?)\s*([a-z]+),?\s*/gy;
-	const rest = text
+	const unparsed = text
 		.trim()
 		.toLowerCase()
 		.replace(part, (_, number: string, unit: string) => {
@@ -82,20 +94,20 @@ export function parseDuration(text: string): number | undefined {
 				Number(number) * (units.find(([, spellings]) => spellings.test(unit))?.[0] ?? Number.NaN);
 			return '';
 		});
-	return rest === '' && text.trim() !== '' && !Number.isNaN(ms) ? Math.round(ms) : undefined;
+	return unparsed === '' && text.trim() !== '' && !Number.isNaN(ms) ? Math.round(ms) : undefined;
 }
 
-/** The shortest and the longest duration that makes sense. */
+/** The minimum and the maximum of a duration. */
 export type Bounds = readonly [from: string, to: string];
 
 /** The bounds of every duration in the configuration. */
 export const bounds = {
 	confirm: ['1s', '10m'],
-	// checks/pipeline has 21 s for a tick and a fence agent.
+	// checks/pipeline has 21 s for one cycle and one fence agent together.
 	fencing: ['2s', '15s'],
 } satisfies Record<string, Bounds>;
 
-/** What a duration must be, in its error. */
+/** Describes a valid duration, for error messages. */
 export const expectedDuration = ([from, to]: Bounds): string =>
 	`a duration with its unit, such as 15s, from ${from} to ${to}`;
 
@@ -104,31 +116,34 @@ export function within(durationMs: number, [from, to]: Bounds): boolean {
 	return durationMs >= (parseDuration(from) ?? 0) && durationMs <= (parseDuration(to) ?? 0);
 }
 
-const socket = /^unix:\/\/(\/[\w./@-]+)$/;
+const socketPattern = /^unix:\/\/(\/[\w./@-]+)$/;
 
-/** The path of a unix socket, if that is what an agent's address names. */
-export const socketOf = (address: string): string | undefined => socket.exec(address)?.[1];
+/** Returns the socket path of a `unix://` address, or undefined for any other address. */
+export const socketOf = (address: string): string | undefined => socketPattern.exec(address)?.[1];
 
-const origin = /^https?:\/\/[^\s/?#@\\]+\/?$/i;
-const withPath = /^https?:\/\/[^\s/?#@\\]+(\/[^\s?#\\]*)?$/i;
+const originPattern = /^https?:\/\/[^\s/?#@\\]+\/?$/i;
+const endpointPattern = /^https?:\/\/[^\s/?#@\\]+(\/[^\s?#\\]*)?$/i;
 
-/** What an agent's address must be, in its error; a password in it is not repeated there. */
+/**
+ * Describes a valid agent address, for error messages. These never quote the actual address, which
+ * may contain a password.
+ */
 export const expectedOrigin =
 	'an address such as unix:///run/consul/management.sock or http://127.0.0.1:8500, without user, path or query';
 
-/** What an API's address must be, in its error. */
+/** Describes a valid API address, for error messages. */
 export const expectedEndpoint =
 	'an http:// or https:// address such as http://masakari:15868/v1, without user or query';
 
-/** An agent's address, without a slash at the end; undefined where it is none. */
+/** Returns a Consul agent's address without a trailing slash, or undefined if it is invalid. */
 export function parseOrigin(text: string): string | undefined {
-	if (socket.test(text)) return text;
-	return origin.test(text) && URL.canParse(text) ? new URL(text).origin : undefined;
+	if (socketPattern.test(text)) return text;
+	return originPattern.test(text) && URL.canParse(text) ? new URL(text).origin : undefined;
 }
 
-/** An API's address, without a slash at the end; undefined where it is none. */
+/** Returns an API's address without trailing slashes, or undefined if it is invalid. */
 export function parseEndpoint(text: string): string | undefined {
-	if (!withPath.test(text) || !URL.canParse(text)) return undefined;
+	if (!endpointPattern.test(text) || !URL.canParse(text)) return undefined;
 	const url = new URL(text);
 	return url.origin + url.pathname.replace(/\/+$/, '');
 }

@@ -1,26 +1,31 @@
-/** Errors of the schema compiler in our words. */
+/**
+ * Turns ajv's validation errors into readable messages that never show the invalid value. Also has
+ * helpers for JSON pointers and for quoting text in messages.
+ */
 
-/** Something wrong with a value, in words that never show the value; or with an operator's file. */
+/** A problem with a value or with an operator's file. Its message never shows the value. */
 export interface Problem {
-	/** JSON pointer to what is wrong; for an unknown or missing key, to the object around it. */
+	/**
+	 * The JSON pointer to the invalid value; for an unknown or missing key, to the enclosing object.
+	 */
 	readonly path: string;
 	/** What was expected; at most 300 characters. */
 	readonly message: string;
-	/** The key that is unknown, missing or badly named. */
+	/** The key that is unknown, missing or invalid. */
 	readonly key?: string;
-	/** For an unknown key, the message without that key: in some files it may be a secret. */
-	readonly discreet?: string;
+	/** For an unknown key, the message without that key. In some files the key may be a secret. */
+	readonly messageWithoutKey?: string;
 }
 
 type Validated<T> =
 	| { readonly ok: true; readonly value: T }
 	| { readonly ok: false; readonly errors: readonly Problem[] };
 
-/** Says of any value whether it is a T, and if not, why: never throws. */
+/** Checks whether a value is a T, and returns the problems if it is not. Never throws. */
 export type Validate<T> = (value: unknown) => Validated<T>;
 
-/** An error as ajv reports it, whether it compiled the schema now or ahead of time. */
-interface RawError {
+/** An error as ajv reports it, whether the schema was compiled at run time or ahead of time. */
+interface AjvError {
 	readonly keyword: string;
 	readonly instancePath: string;
 	readonly schemaPath: string;
@@ -29,32 +34,35 @@ interface RawError {
 	readonly propertyName?: string;
 }
 
-/** A validator as ajv makes it. */
-interface RawValidate {
+/** A validator as ajv generates it. */
+interface AjvValidate {
 	(value: unknown): boolean;
-	errors?: readonly RawError[] | null;
+	errors?: readonly AjvError[] | null;
 }
 
-/** Gives one of ajv's validators our wording; the schema says what would have been right. */
-export function asValidate<T>(raw: RawValidate, schema: object): Validate<T> {
+/**
+ * Wraps an ajv validator so that it returns `Problem`s. The schema supplies the text of what was
+ * expected.
+ */
+export function asValidate<T>(raw: AjvValidate, schema: object): Validate<T> {
 	return (value) => {
 		if (raw(value)) return { ok: true, value: value as T };
-		const found = (raw.errors ?? []).filter(({ keyword }) => keyword !== 'propertyNames');
-		return { ok: false, errors: found.map((error) => describeError(error, schema, value)) };
+		const ajvErrors = (raw.errors ?? []).filter(({ keyword }) => keyword !== 'propertyNames');
+		return { ok: false, errors: ajvErrors.map((error) => describeError(error, schema, value)) };
 	};
 }
 
-/** No longer than this, whatever it holds; the cut shows. */
-export function cut(text: string, length: number): string {
+/** Truncates text to at most `length` characters, and marks a truncation with an ellipsis. */
+export function truncate(text: string, length: number): string {
 	return text.length <= length ? text : `${text.slice(0, length - 1)}…`;
 }
 
-/** Foreign text in a message: quoted, on one line, and short. */
+/** Formats untrusted text for a message: quoted, on one line, and truncated. */
 export function quote(text: string, length = 64): string {
-	return JSON.stringify(cut(text, length));
+	return JSON.stringify(truncate(text, length));
 }
 
-/** What kind of thing a value is, in place of the value. */
+/** Describes the type of a value, for messages that must not show the value itself. */
 function kindOf(value: unknown): string {
 	if (value === null) return 'null';
 	if (Array.isArray(value)) return 'a list';
@@ -63,7 +71,7 @@ function kindOf(value: unknown): string {
 	return typeof value === 'string' ? 'text' : `a ${typeof value}`;
 }
 
-const typeWords: Readonly<Record<string, string>> = {
+const typeDescriptions: Readonly<Record<string, string>> = {
 	array: 'a list',
 	boolean: 'true or false',
 	integer: 'a whole number',
@@ -79,30 +87,32 @@ interface SchemaNode {
 	readonly properties?: Readonly<Record<string, SchemaNode>>;
 }
 
-/** What a schema asks for: its description, where a person has written one. */
+/** Describes what a schema expects: its `description` if it has one, or else its type. */
 function expectationOf(node: SchemaNode | undefined): string | undefined {
-	return node?.description ?? (node?.type === undefined ? undefined : typeWords[node.type]);
+	return node?.description ?? (node?.type === undefined ? undefined : typeDescriptions[node.type]);
 }
 
-/** The part of the schema that holds the keyword which failed. */
-function nodeOf(schema: object, schemaPath: string): SchemaNode {
+/** Returns the part of the schema that contains the failed keyword. */
+function schemaNodeAt(schema: object, schemaPath: string): SchemaNode {
 	const parent = valueAt(schema, schemaPath.slice(1).replace(/\/[^/]*$/, ''));
 	return (parent ?? {}) as SchemaNode;
 }
 
-function listed(values: readonly unknown[]): string {
-	const words = values.map(String).join(', ');
-	return values.length === 1 ? words : `one of: ${words}`;
+function formatChoices(values: readonly unknown[]): string {
+	const joined = values.map(String).join(', ');
+	return values.length === 1 ? joined : `one of: ${joined}`;
 }
 
-const keysText = ({ properties = {} }: SchemaNode): string =>
-	listed(Object.entries(properties).flatMap(([key, { deprecated }]) => (deprecated ? [] : [key])));
+const allowedKeysText = ({ properties = {} }: SchemaNode): string =>
+	formatChoices(
+		Object.entries(properties).flatMap(([key, { deprecated }]) => (deprecated ? [] : [key])),
+	);
 
-function messageFor(raw: RawError, node: SchemaNode, value: unknown): string {
+function messageFor(raw: AjvError, node: SchemaNode, value: unknown): string {
 	const { params } = raw;
 	switch (raw.keyword) {
 		case 'additionalProperties':
-			return `unknown key ${quote(String(params['additionalProperty']))}, expected ${keysText(node)}`;
+			return `unknown key ${quote(String(params['additionalProperty']))}, expected ${allowedKeysText(node)}`;
 		case 'required': {
 			const missing = String(params['missingProperty']);
 			const expectation = expectationOf(node.properties?.[missing]);
@@ -118,7 +128,7 @@ function messageFor(raw: RawError, node: SchemaNode, value: unknown): string {
 			return `${subject} too long, expected at most ${params['limit']} characters`;
 		}
 		case 'enum':
-			return `expected ${listed(params['allowedValues'] as readonly unknown[])}`;
+			return `expected ${formatChoices(params['allowedValues'] as readonly unknown[])}`;
 		case 'const':
 			return `expected ${JSON.stringify(params['allowedValue'])}`;
 		default: {
@@ -128,24 +138,27 @@ function messageFor(raw: RawError, node: SchemaNode, value: unknown): string {
 	}
 }
 
-/** An error of ajv's in our words: what was expected, bounded, without the value. */
-function describeError(raw: RawError, schema: object, root: unknown): Problem {
+/**
+ * Converts an ajv error to a `Problem`: what was expected, in limited length, and without the
+ * value.
+ */
+function describeError(raw: AjvError, schema: object, root: unknown): Problem {
 	const value = valueAt(root, raw.instancePath);
-	const node = nodeOf(schema, raw.schemaPath);
+	const node = schemaNodeAt(schema, raw.schemaPath);
 	const message = messageFor(raw, node, value);
 	const { additionalProperty, missingProperty } = raw.params;
 	const key = additionalProperty ?? missingProperty ?? raw.propertyName;
 	return {
 		path: raw.instancePath,
-		message: cut(message, 300),
+		message: truncate(message, 300),
 		...(typeof key === 'string' ? { key } : {}),
 		...(additionalProperty !== undefined && {
-			discreet: `unknown key, expected ${keysText(node)}`,
+			messageWithoutKey: `unknown key, expected ${allowedKeysText(node)}`,
 		}),
 	};
 }
 
-/** What lies at a JSON pointer; undefined where nothing does. */
+/** Returns the value at a JSON pointer, or undefined if there is none. */
 export function valueAt(root: unknown, pointer: string): unknown {
 	let value = root;
 	for (const segment of segmentsOf(pointer)) {
@@ -157,13 +170,13 @@ export function valueAt(root: unknown, pointer: string): unknown {
 	return value;
 }
 
-/** The keys and indexes of a JSON pointer. */
+/** Splits a JSON pointer into its keys and indexes. */
 export function segmentsOf(pointer: string): string[] {
 	const segments = pointer.split('/').slice(1);
 	return segments.map((segment) => segment.replaceAll('~1', '/').replaceAll('~0', '~'));
 }
 
-/** The JSON pointer of these keys and indexes. */
+/** Builds a JSON pointer from keys and indexes. */
 export function pointerTo(...segments: readonly (string | number)[]): string {
 	const escaped = segments.map((s) => String(s).replaceAll('~', '~0').replaceAll('/', '~1'));
 	return escaped.map((segment) => `/${segment}`).join('');

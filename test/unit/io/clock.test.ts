@@ -1,14 +1,16 @@
+/** Tests the system clock, the boot id and shared abort signals. */
+
 import assert from 'node:assert/strict';
 import { uptime } from 'node:os';
 import { test } from 'node:test';
 import { readBootId, shareSignal, systemClock } from '../../../handlers/lib/io/clock.ts';
 
 test('the uptime is that of the machine, not of the process', () => {
-	const [before, ours, after] = [uptime(), systemClock.uptime(), uptime()];
-	assert.ok(before - 1 <= ours && ours <= after + 1);
+	const [before, measured, after] = [uptime(), systemClock.uptime(), uptime()];
+	assert.ok(before - 1 <= measured && measured <= after + 1);
 	assert.ok(systemClock.uptime() > process.uptime());
 });
-test('a boot has a name that stays', () => {
+test('the boot id is a uuid, and does not change', () => {
 	assert.match(readBootId(), /^[0-9a-f-]{36}$/);
 	assert.equal(readBootId(), readBootId());
 });
@@ -24,13 +26,13 @@ test('a timer runs until it is stopped', async () => {
 	await systemClock.sleep(10);
 	assert.equal(calls, 3);
 });
-test('any number of calls may listen to a shared signal', async () => {
+test('a shared signal accepts many listeners without a warning', async () => {
 	const warnings: Error[] = [];
-	const listen = (warning: Error) => void warnings.push(warning);
-	process.on('warning', listen);
+	const onWarning = (warning: Error) => void warnings.push(warning);
+	process.on('warning', onWarning);
 	const signal = shareSignal(new AbortController().signal);
 	for (let i = 0; i < 20; i++) signal.addEventListener('abort', () => {});
 	await systemClock.sleep(1);
-	process.off('warning', listen);
+	process.off('warning', onWarning);
 	assert.deepEqual(warnings, []);
 });

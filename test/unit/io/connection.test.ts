@@ -1,3 +1,8 @@
+/**
+ * Tests that a failed or aborted request resets its connection and reports whether anything was
+ * written, and how TLS certificates are verified. The servers are real sockets on loopback.
+ */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { getEventListeners, once } from 'node:events';
@@ -12,41 +17,41 @@ import { failureOf, listen, type Peer, tlsFile } from '../../fixtures/servers/lo
 const tls = { caFile: tlsFile('ca.pem') };
 const schemes = ['http', 'https'] as const;
 
-// --- Nothing written
+// --- Failures before anything is written
 
 for (const scheme of schemes) {
-	for (const end of ['closed', 'aborted'] as const) {
-		test(`${scheme}: an unused connection that is ${end} is reset, and nothing was written`, async (t) => {
+	for (const ending of ['closed', 'aborted'] as const) {
+		test(`${scheme}: an unused connection that is ${ending} is reset, and nothing was written`, async (t) => {
 			const server = await listen(t, scheme);
-			const arrived = server.peer();
+			const nextPeer = server.peer();
 			const stop = new AbortController();
 			const { signal } = stop;
 			const connection = await openConnection(server.url, { tls, timeoutMs: 60_000, signal });
-			if (end === 'closed') connection.close();
+			if (ending === 'closed') connection.close();
 			else stop.abort();
-			const late = connection.request({ method: 'GET', path: '/', timeoutMs: 1, signal });
-			assert.equal((await failureOf(late)).phase, 'connect');
-			const peer = await arrived;
+			const lateRequest = connection.request({ method: 'GET', path: '/', timeoutMs: 1, signal });
+			assert.equal((await failureOf(lateRequest)).phase, 'connect');
+			const peer = await nextPeer;
 			assert.equal(await peer.ended, 'RST');
 			assert.deepEqual(peer.chunks, []);
 			assert.equal(getEventListeners(signal, 'abort').length, 0);
 		});
 	}
 
-	test(`${scheme}: a reset in the moment after the server's FIN is a reset all the same`, async (t) => {
+	test(`${scheme}: a reset right after the server's FIN still sends an RST`, async (t) => {
 		const server = await listen(t, scheme, ({ socket }) => {
 			if (scheme === 'https') socket.once('secure', () => socket.end());
 			else socket.end();
 		});
-		const arrived = server.peer();
+		const nextPeer = server.peer();
 		const { signal } = new AbortController();
 		const link = await openLink(new URL(server.url), { tls, timeoutMs: 60_000, signal });
 		if (!link.socket.readableEnded) await once(link.socket, 'end');
 		link.reset();
-		assert.equal(await (await arrived).ended, 'RST');
+		assert.equal(await (await nextPeer).ended, 'RST');
 	});
 
-	test(`${scheme}: a connection that the server closed while it waited is not written to`, async (t) => {
+	test(`${scheme}: nothing is written to an idle connection that the server has closed`, async (t) => {
 		const server = await listen(t, scheme, (peer) => {
 			if (scheme === 'https') peer.socket.once('secure', () => peer.socket.end());
 			else peer.socket.end();
@@ -55,28 +60,28 @@ for (const scheme of schemes) {
 		const link = await openLink(new URL(server.url), { tls, timeoutMs: 60_000, signal });
 		if (!link.socket.destroyed) await once(link.socket, 'close');
 		const post = { method: 'POST', path: '/', body: '{}', timeoutMs: 60_000, signal };
-		const failed = failureOf(exchange(link, new URL(server.url), post));
-		assert.equal((await failed).phase, 'connect');
+		const failure = failureOf(exchange(link, new URL(server.url), post));
+		assert.equal((await failure).phase, 'connect');
 	});
 }
 
-test('an answer sent before the request is not taken for its answer', async (t) => {
-	const timeOut = 'HTTP/1.1 408 Request Time-out\r\nContent-Length: 0\r\n\r\n';
-	const server = await listen(t, 'http', (peer) => peer.socket.write(timeOut));
+test('a response that arrives before the request is not taken for its response', async (t) => {
+	const timeoutResponse = 'HTTP/1.1 408 Request Time-out\r\nContent-Length: 0\r\n\r\n';
+	const server = await listen(t, 'http', (peer) => peer.socket.write(timeoutResponse));
 	const { signal } = new AbortController();
 	const link = await openLink(new URL(server.url), { timeoutMs: 60_000, signal });
 	await once(link.socket, 'readable');
 	const post = { method: 'POST', path: '/', body: '{}', timeoutMs: 60_000, signal };
-	const failed = failureOf(exchange(link, new URL(server.url), post));
-	assert.equal((await failed).phase, 'connect');
+	const failure = failureOf(exchange(link, new URL(server.url), post));
+	assert.equal((await failure).phase, 'connect');
 });
 
 test('a signal that is aborted before connecting opens no connection', async (t) => {
 	const server = await listen(t, 'http');
-	const failed = failureOf(
+	const failure = failureOf(
 		request({ url: server.url, method: 'GET', timeoutMs: 60_000, signal: AbortSignal.abort() }),
 	);
-	assert.equal((await failed).phase, 'connect');
+	assert.equal((await failure).phase, 'connect');
 	assert.equal(server.peers.length, 0);
 });
 
@@ -84,65 +89,65 @@ test('the connect timeout covers TCP', async (t) => {
 	t.mock.timers.enable({ apis: ['setTimeout'] });
 	const server = await listen(t, 'http');
 	const { signal } = new AbortController();
-	const failed = failureOf(openConnection(server.url, { timeoutMs: 3000, signal }));
+	const failure = failureOf(openConnection(server.url, { timeoutMs: 3000, signal }));
 	t.mock.timers.tick(3000);
-	const error = await failed;
+	const error = await failure;
 	assert.equal(error.phase, 'connect');
 	assert.equal(error.message, `${server.host}: no connection within 3000 ms`);
 	assert.equal(getEventListeners(signal, 'abort').length, 0);
 });
 
-test('the connect timeout covers a TLS handshake that nobody answers', async (t) => {
+test('the connect timeout covers a TLS handshake that gets no response', async (t) => {
 	t.mock.timers.enable({ apis: ['setTimeout'] });
-	const server = await listen(t, 'http'); // reads the ClientHello and stays silent
-	const arrived = server.peer();
+	const server = await listen(t, 'http'); // reads the ClientHello and never responds
+	const nextPeer = server.peer();
 	const url = `https://${server.host}/v1/notifications`;
 	const { signal } = new AbortController();
-	const failed = failureOf(request({ url, method: 'POST', timeoutMs: 15_000, signal }));
-	const peer = await arrived;
+	const failure = failureOf(request({ url, method: 'POST', timeoutMs: 15_000, signal }));
+	const peer = await nextPeer;
 	await peer.spoken;
 	t.mock.timers.tick(3000);
 	assert.equal(await peer.ended, 'RST');
-	const error = await failed;
+	const error = await failure;
 	assert.equal(error.phase, 'connect');
 	assert.equal(error.message, `POST ${server.host}/v1/notifications: no connection within 3000 ms`);
 });
 
 test('an abort in the middle of a TLS handshake resets the connection', async (t) => {
 	const server = await listen(t, 'http');
-	const arrived = server.peer();
+	const nextPeer = server.peer();
 	const stop = new AbortController();
 	const url = `https://${server.host}`;
-	const failed = failureOf(openConnection(url, { timeoutMs: 60_000, signal: stop.signal }));
-	const peer = await arrived;
+	const failure = failureOf(openConnection(url, { timeoutMs: 60_000, signal: stop.signal }));
+	const peer = await nextPeer;
 	await peer.spoken;
 	stop.abort();
 	assert.equal(await peer.ended, 'RST');
-	assert.equal((await failed).phase, 'connect');
+	assert.equal((await failure).phase, 'connect');
 });
 
-const nowhere: { name: string; url: string }[] = [
+const unreachableUrls: { name: string; url: string }[] = [
 	{ name: 'a closed port', url: 'http://127.0.0.1:1/' },
 	{ name: 'a name that cannot exist', url: `http://${'x'.repeat(64)}.invalid/` },
-	{ name: 'another protocol', url: 'ftp://127.0.0.1/' },
-	{ name: 'no URL at all', url: 'masakari:s3cret@' },
+	{ name: 'a URL of another protocol', url: 'ftp://127.0.0.1/' },
+	{ name: 'an invalid URL', url: 'masakari:s3cret@' },
 ];
-for (const { name, url } of nowhere) {
-	test(`${name} is a failure before anything was written`, async () => {
+for (const { name, url } of unreachableUrls) {
+	test(`a request to ${name} fails before anything is written`, async () => {
 		const { signal } = new AbortController();
-		const failed = failureOf(request({ url, method: 'GET', timeoutMs: 60_000, signal }));
-		assert.equal((await failed).phase, 'connect');
+		const failure = failureOf(request({ url, method: 'GET', timeoutMs: 60_000, signal }));
+		assert.equal((await failure).phase, 'connect');
 	});
 }
 
-// --- Written, and cut off
+// --- Failures after the request was written
 
 /** Starts a POST and returns once the server has read it. */
-async function posted(t: TestContext, scheme: 'http' | 'https', maxBytes?: number) {
+async function startPost(t: TestContext, scheme: 'http' | 'https', maxBytes?: number) {
 	const server = await listen(t, scheme);
 	const stop = new AbortController();
-	const arrived = server.peer();
-	const failed = failureOf(
+	const nextPeer = server.peer();
+	const failure = failureOf(
 		request({
 			url: `${server.url}/v1/notifications?token=s3cret`,
 			method: 'POST',
@@ -155,17 +160,17 @@ async function posted(t: TestContext, scheme: 'http' | 'https', maxBytes?: numbe
 			maxBytes,
 		}),
 	);
-	const peer = await arrived;
+	const peer = await nextPeer;
 	await peer.spoken;
-	return { peer, failed, stop, target: `POST ${server.host}/v1/notifications` };
+	return { peer, failed: failure, stop, target: `POST ${server.host}/v1/notifications` };
 }
 
 for (const scheme of schemes) {
 	test(`${scheme}: an abort after the write resets the connection`, async (t) => {
-		const { peer, failed, stop, target } = await posted(t, scheme);
+		const { peer, failed: failure, stop, target } = await startPost(t, scheme);
 		stop.abort();
 		assert.equal(await peer.ended, 'RST');
-		const error = await failed;
+		const error = await failure;
 		assert.equal(error.phase, 'written');
 		assert.equal(error.message, `${target}: aborted`);
 		assert.equal(getEventListeners(stop.signal, 'abort').length, 0);
@@ -173,42 +178,42 @@ for (const scheme of schemes) {
 
 	test(`${scheme}: a timeout after the write resets the connection`, async (t) => {
 		t.mock.timers.enable({ apis: ['setTimeout'] });
-		const { peer, failed, target } = await posted(t, scheme);
+		const { peer, failed: failure, target } = await startPost(t, scheme);
 		t.mock.timers.tick(15_000);
 		assert.equal(await peer.ended, 'RST');
-		const error = await failed;
+		const error = await failure;
 		assert.equal(error.phase, 'written');
 		assert.equal(error.message, `${target}: no complete answer within 15000 ms`);
 	});
 
 	test(`${scheme}: the timeout covers a body that stops half way`, async (t) => {
 		t.mock.timers.enable({ apis: ['setTimeout'] });
-		const { peer, failed } = await posted(t, scheme);
+		const { peer, failed: failure } = await startPost(t, scheme);
 		peer.socket.write('HTTP/1.1 202 Accepted\r\nContent-Length: 100\r\n\r\nhalf');
 		await new Promise((resolve) => setImmediate(resolve));
 		t.mock.timers.tick(15_000);
 		assert.equal(await peer.ended, 'RST');
-		assert.match((await failed).message, /no complete answer within 15000 ms$/);
+		assert.match((await failure).message, /no complete answer within 15000 ms$/);
 	});
 
-	test(`${scheme}: a body over the cap resets the connection`, async (t) => {
-		const { peer, failed } = await posted(t, scheme, 1000);
+	test(`${scheme}: a body over the size limit resets the connection`, async (t) => {
+		const { peer, failed: failure } = await startPost(t, scheme, 1000);
 		peer.socket.write(`HTTP/1.1 200 OK\r\n\r\n${'x'.repeat(1001)}`);
 		assert.equal(await peer.ended, 'RST');
-		assert.equal((await failed).phase, 'written');
+		assert.equal((await failure).phase, 'written');
 	});
 
-	test(`${scheme}: rubbish instead of HTTP resets the connection`, async (t) => {
-		const { peer, failed } = await posted(t, scheme);
+	test(`${scheme}: a response that is not HTTP resets the connection`, async (t) => {
+		const { peer, failed: failure } = await startPost(t, scheme);
 		peer.socket.write('SSH-2.0-OpenSSH_9.2\r\n');
 		assert.equal(await peer.ended, 'RST');
-		assert.equal((await failed).phase, 'written');
+		assert.equal((await failure).phase, 'written');
 	});
 }
 
-test('an abort resets the connection even if the process exits in the same breath', async (t) => {
+test('an abort resets the connection even if the process exits immediately afterwards', async (t) => {
 	const server = await listen(t, 'https');
-	const arrived = server.peer();
+	const nextPeer = server.peer();
 	const http = new URL('../../../handlers/lib/io/http.ts', import.meta.url);
 	const script = `
 		import { request } from '${http}';
@@ -220,7 +225,7 @@ test('an abort resets the connection even if the process exits in the same breat
 	const args = ['--import', 'tsx', '--input-type=module', '-e', script];
 	const child = spawn(process.execPath, args, { stdio: ['pipe', 'ignore', 'inherit'] });
 	const exited = once(child, 'exit');
-	const peer = await arrived;
+	const peer = await nextPeer;
 	await peer.spoken;
 	child.stdin.end('now');
 	assert.equal(await peer.ended, 'RST');
@@ -232,61 +237,65 @@ test('an abort resets the connection even if the process exits in the same breat
 const { signal } = new AbortController();
 const { caFile } = tls;
 const client = { certFile: tlsFile('client.pem'), keyFile: tlsFile('client.key') };
-const askForClient: TLSSocketOptions = {
+const requireClientCert: TLSSocketOptions = {
 	requestCert: true,
 	rejectUnauthorized: true,
 	ca: readFileSync(caFile),
 };
-const answer = ({ socket, spoken }: Peer) => {
+const respondNoContent = ({ socket, spoken }: Peer) => {
 	void spoken.then(() => socket.end('HTTP/1.1 204 No Content\r\n\r\n'));
 };
 const get = (url: string, tls?: TlsFiles) =>
 	request({ url, method: 'GET', tls, timeoutMs: 60_000, connectTimeoutMs: 60_000, signal });
 
 const accepted: { name: string; tls: TlsFiles; server?: TLSSocketOptions; host?: string }[] = [
-	{ name: 'a certificate of our authority', tls: { caFile } },
-	{ name: 'a certificate by host name', tls: { caFile }, host: 'localhost' },
-	{ name: 'any certificate when told to', tls: { insecure: true } },
-	{ name: 'a server that asks for ours', tls: { caFile, ...client }, server: askForClient },
+	{ name: 'a certificate of the configured CA', tls: { caFile } },
+	{ name: 'a certificate that matches the host name', tls: { caFile }, host: 'localhost' },
+	{ name: 'any certificate if insecure is set', tls: { insecure: true } },
+	{
+		name: 'a server that requires a client certificate',
+		tls: { caFile, ...client },
+		server: requireClientCert,
+	},
 ];
 for (const { name, tls, server, host = '127.0.0.1' } of accepted) {
 	test(`accepts ${name}`, async (t) => {
-		const { url } = await listen(t, 'https', answer, server);
+		const { url } = await listen(t, 'https', respondNoContent, server);
 		assert.equal((await get(url.replace('127.0.0.1', host), tls)).status, 204);
 	});
 }
 
 const refused: { name: string; tls?: TlsFiles; message: RegExp }[] = [
-	{ name: 'an unknown authority', message: /TLS: .*unable to verify the first certificate/i },
+	{ name: 'an unknown CA', message: /TLS: .*unable to verify the first certificate/i },
 	{
-		name: 'the wrong authority',
+		name: 'the wrong CA',
 		tls: { caFile: tlsFile('other-ca.pem') },
 		message: /TLS: .*certificate/,
 	},
 	{
-		name: 'a CA file that is not there',
+		name: 'a missing CA file',
 		tls: { caFile: '/nonexistent/ca.pem' },
 		message: /cannot read \/nonexistent\/ca\.pem: no such file/,
 	},
 	{
-		name: 'a certificate that does not fit its key',
+		name: 'a certificate that does not match its key',
 		tls: { caFile, certFile: client.certFile, keyFile: tlsFile('server.key') },
 		message: /TLS: key values mismatch/i,
 	},
 	{
-		name: 'a key file that holds no key',
+		name: 'a key file without a key',
 		tls: { caFile, certFile: client.certFile, keyFile: caFile },
 		message: /ca\.pem holds no private key/,
 	},
 	{
-		name: 'a CA file that holds no certificate',
+		name: 'a CA file without a certificate',
 		tls: { caFile: client.keyFile },
 		message: /client\.key holds no certificate: expected PEM/,
 	},
 ];
 for (const { name, tls, message } of refused) {
-	test(`stops before writing at ${name}`, async (t) => {
-		const server = await listen(t, 'https', answer);
+	test(`fails before writing with ${name}`, async (t) => {
+		const server = await listen(t, 'https', respondNoContent);
 		const error = await failureOf(get(server.url, tls));
 		assert.equal(error.phase, 'connect');
 		assert.match(error.message, message);
@@ -294,7 +303,7 @@ for (const { name, tls, message } of refused) {
 	});
 }
 
-test('plain HTTP behind an https address stops before writing', async (t) => {
+test('a plain HTTP server at an https address fails the request before writing', async (t) => {
 	const server = await listen(t, 'http', ({ socket, spoken }) => {
 		void spoken.then(() => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'));
 	});
@@ -302,7 +311,10 @@ test('plain HTTP behind an https address stops before writing', async (t) => {
 	assert.equal(error.phase, 'connect');
 });
 
-test('TLS 1.3 refuses a client only after the request was written', async (t) => {
-	const { url } = await listen(t, 'https', answer, { ...askForClient, minVersion: 'TLSv1.3' });
+test('with TLS 1.3 a missing client certificate is refused only after the request was written', async (t) => {
+	const { url } = await listen(t, 'https', respondNoContent, {
+		...requireClientCert,
+		minVersion: 'TLSv1.3',
+	});
 	assert.equal((await failureOf(get(url, { caFile }))).phase, 'written');
 });

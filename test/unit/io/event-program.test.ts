@@ -1,11 +1,11 @@
-/** The operator's program as a real process. */
+/** Tests how the operator's event program is run, with real processes. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runEventProgram } from '../../../handlers/lib/io/event-program.ts';
 
 const input = { stdin: 'x'.repeat(200_000), env: {} };
-const terms = {
+const options = {
 	env: { OS_PASSWORD: 'secret' },
 	signal: new AbortController().signal,
 	timeoutMs: 60_000,
@@ -13,20 +13,23 @@ const terms = {
 const sh = (text: string) => ['/bin/sh', '-c', text];
 
 test('a program gets no credentials, and need not read its event', async () => {
-	assert.equal(await runEventProgram(sh('[ -z "$OS_PASSWORD" ]'), input, terms), null);
+	assert.equal(await runEventProgram(sh('[ -z "$OS_PASSWORD" ]'), input, options), null);
 });
 
 test("a failure names neither the program's arguments nor its output (I7)", async () => {
 	assert.equal(
-		await runEventProgram(sh('echo secret >&2; exit 3'), input, terms),
+		await runEventProgram(sh('echo secret >&2; exit 3'), input, options),
 		'/bin/sh ended with 3',
 	);
-	assert.equal(await runEventProgram(['/nowhere'], input, terms), '/nowhere cannot be run: ENOENT');
+	assert.equal(
+		await runEventProgram(['/nowhere'], input, options),
+		'/nowhere cannot be run: ENOENT',
+	);
 });
 
-test('a program that hangs is ended', async () => {
+test('a program that hangs is killed', async () => {
 	assert.match(
-		(await runEventProgram(sh('sleep 600'), input, { ...terms, timeoutMs: 50 })) ?? '',
+		(await runEventProgram(sh('sleep 600'), input, { ...options, timeoutMs: 50 })) ?? '',
 		/did not end/,
 	);
 });

@@ -1,3 +1,8 @@
+/**
+ * Tests how fence agents are run, with a fake agent as a real process. Its option `behave` selects
+ * what it does.
+ */
+
 import assert from 'node:assert/strict';
 import { chmodSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -7,10 +12,11 @@ import { inDirectory } from '../../fixtures/samples/config.ts';
 import { eventually } from '../../harness/eventually.ts';
 
 const secret = 'hunter2';
-const never = new AbortController().signal;
+const neverAborted = new AbortController().signal;
 const record = inDirectory('agents-ran');
 const wrapper = inDirectory('agent');
-// The shebang's `env` finds Node only where it is installed; agents get a PATH of the system's own.
+// Agents get only the system's PATH, where Node may not be installed. So a wrapper calls it by its
+// full path.
 writeFileSync(
 	wrapper,
 	`#!/bin/sh\nexec ${process.execPath} ${resolve(import.meta.dirname, '../../fixtures/fence/agent.mjs')}\n`,
@@ -18,7 +24,7 @@ writeFileSync(
 );
 symlinkSync('/nonexistent', inDirectory('dangling'));
 
-interface Seen {
+interface Invocation {
 	readonly argv: readonly string[];
 	readonly env: Record<string, string>;
 	readonly lines: readonly string[];
@@ -26,8 +32,14 @@ interface Seen {
 	readonly child: number;
 }
 
-/** A fence whose agent for the host `n1` behaves like this; what it has seen is in the record. */
-function fenceOf(behave: string, { timeoutMs = 20_000, signal = never, agent = wrapper } = {}) {
+/**
+ * Returns a fence whose agent for `n1` has this behaviour. The agent logs its invocations to the
+ * record file.
+ */
+function fenceOf(
+	behave: string,
+	{ timeoutMs = 20_000, signal = neverAborted, agent = wrapper } = {},
+) {
 	rmSync(record, { force: true });
 	const options = { behave, record, password: secret, ip: '10.0.0.1', lanplus: true };
 	const file = inDirectory('fence-agents.yaml');
@@ -36,7 +48,7 @@ function fenceOf(behave: string, { timeoutMs = 20_000, signal = never, agent = w
 	return openFence(file, { timeoutMs, signal });
 }
 
-const seen = (): Seen[] =>
+const invocations = (): Invocation[] =>
 	readFileSync(record, 'utf8')
 		.split('\n')
 		.filter((line) => line !== '')
@@ -44,7 +56,7 @@ const seen = (): Seen[] =>
 
 const isAlive = (pid: number) => {
 	try {
-		// A zombie that nobody has collected is as dead as any.
+		// A zombie process counts as dead.
 		return !/^State:\s+Z/m.test(readFileSync(`/proc/${pid}/status`, 'latin1'));
 	} catch {
 		return false;
@@ -64,19 +76,19 @@ const readings: readonly { behave: string; expected: unknown }[] = [
 	{ behave: 'orphan', expected: { kind: 'off' } },
 ];
 for (const { behave, expected } of readings) {
-	test(`an agent that is ${behave} is read as ${JSON.stringify(expected)}`, async () => {
+	test(`an agent with the behaviour ${behave} gives the reading ${JSON.stringify(expected)}`, async () => {
 		assert.deepEqual(await fenceOf(behave).status('n1'), expected);
-		for (const { child } of seen())
+		for (const { child } of invocations())
 			if (child && behave === 'orphan') process.kill(child, 'SIGKILL');
 	});
 }
 
-test('options are on stdin, none in the arguments or the environment (I7)', async () => {
+test('options are passed on stdin, and none in the arguments or the environment (I7)', async () => {
 	assert.deepEqual(await fenceOf('off').off('n1'), { ok: true });
-	const [{ argv, env, lines } = assert.fail('it ran')] = seen();
+	const [{ argv, env, lines } = assert.fail('the agent did not run')] = invocations();
 	assert.deepEqual(argv, []);
 	assert.ok(!JSON.stringify(env).includes(secret), 'no secret in the environment');
-	assert.equal(env['HOME'], undefined, 'the environment is ours');
+	assert.equal(env['HOME'], undefined, 'the environment is not inherited');
 	assert.deepEqual(lines.toSorted(), [
 		...['action=off', 'behave=off', 'ip=10.0.0.1', 'lanplus=1'],
 		...[`password=${secret}`, `record=${record}`],
@@ -84,51 +96,56 @@ test('options are on stdin, none in the arguments or the environment (I7)', asyn
 });
 
 for (const behave of ['hang', 'stubborn', 'nest']) {
-	test(`an agent that does not end (${behave}) is killed with all that it started`, async () => {
-		const said = await fenceOf(behave, { timeoutMs: 1500 }).status('n1');
-		assert.deepEqual(said, { kind: 'error', error: 'agent did not end within 1.5 s' });
-		const pids = existsSync(record) ? seen().map(({ pid, child }) => pid ?? child) : [];
-		for (const pid of pids) await eventually(() => !isAlive(pid), { what: `${pid} is gone` });
+	test(`an agent that does not exit (${behave}) is killed together with its children`, async () => {
+		const result = await fenceOf(behave, { timeoutMs: 1500 }).status('n1');
+		assert.deepEqual(result, { kind: 'error', error: 'agent did not end within 1.5 s' });
+		const pids = existsSync(record) ? invocations().map(({ pid, child }) => pid ?? child) : [];
+		for (const pid of pids)
+			await eventually(() => !isAlive(pid), { what: `process ${pid} has exited` });
 	});
 }
 
-test('an agent is killed when the run is being ended', async () => {
-	const ending = new AbortController();
-	const off = fenceOf('hang', { signal: ending.signal }).off('n1');
-	await eventually(() => seen().length > 0, { what: 'it runs' });
-	ending.abort();
+test('an agent is killed when the run is aborted', async () => {
+	const abortController = new AbortController();
+	const off = fenceOf('hang', { signal: abortController.signal }).off('n1');
+	await eventually(() => invocations().length > 0, { what: 'the agent has started' });
+	abortController.abort();
 	assert.deepEqual(await off, { ok: false, error: 'off: agent this run is being ended' });
-	const [{ pid } = assert.fail('it ran')] = seen();
-	await eventually(() => !isAlive(pid), { what: 'it is gone' });
+	const [{ pid } = assert.fail('the agent did not run')] = invocations();
+	await eventually(() => !isAlive(pid), { what: 'the agent has exited' });
 });
 
-test('an agent that is not there, a host without one, and a file that cannot be used are errors', async () => {
+test('a missing agent program, a host without an agent, and an unusable fencing file are errors', async () => {
 	const error = (text: string) => ({ kind: 'error', error: text });
-	const gone = await fenceOf('on', { agent: inDirectory('dangling') }).status('n1');
-	assert.deepEqual(gone, error('dangling cannot be run: ENOENT'));
+	const missing = await fenceOf('on', { agent: inDirectory('dangling') }).status('n1');
+	assert.deepEqual(missing, error('dangling cannot be run: ENOENT'));
 	assert.deepEqual(await fenceOf('on').status('n2'), error('no fence agent for it'));
-	const open = fenceOf('on');
+	const worldReadable = fenceOf('on');
 	chmodSync(inDirectory('fence-agents.yaml'), 0o644);
-	const said = await open.off('n1');
-	assert.match(said.ok ? '' : said.error, /has mode 0644, expected 0600/);
+	const result = await worldReadable.off('n1');
+	assert.match(result.ok ? '' : result.error, /has mode 0644, expected 0600/);
 });
 
-test('a short name in the file is the one host that it fits, and never one of two', async () => {
+test('a short name in the file is used only if it matches exactly one host', async () => {
 	fenceOf('on');
-	const among = (...hosts: string[]) =>
+	const fenceForHosts = (...hosts: string[]) =>
 		openFence(
 			inDirectory('fence-agents.yaml'),
-			{ timeoutMs: 20_000, signal: never },
+			{ timeoutMs: 20_000, signal: neverAborted },
 			() => new Set(hosts),
 		);
-	assert.equal((await among('n1.east', 'n1.west').off('n1.east')).ok, false);
-	assert.equal((await among('n1.east', 'n1').off('n1.east')).ok, false);
-	assert.deepEqual(await among('n1.east').status('n1.east'), { kind: 'on' });
-	assert.equal(seen().length, 1);
+	assert.equal((await fenceForHosts('n1.east', 'n1.west').off('n1.east')).ok, false);
+	assert.equal((await fenceForHosts('n1.east', 'n1').off('n1.east')).ok, false);
+	assert.deepEqual(await fenceForHosts('n1.east').status('n1.east'), { kind: 'on' });
+	assert.equal(invocations().length, 1);
 });
 
-/** A fence whose two agents for `n1` behave like this. */
-function twoAgents(first: string, second: string, { readsBoth = false, more = {} } = {}) {
+/** Returns a fence whose agent and fallback agent for `n1` have these behaviours. */
+function fenceWithFallback(
+	first: string,
+	second: string,
+	{ readsBoth = false, more: otherHosts = {} } = {},
+) {
 	rmSync(record, { force: true });
 	const defaults = {
 		agent: wrapper,
@@ -137,32 +154,35 @@ function twoAgents(first: string, second: string, { readsBoth = false, more = {}
 	};
 	const n1 = { options: { behave: first }, fallback: { options: { behave: second, plug: 7 } } };
 	const file = inDirectory('two-agents.yaml');
-	writeFileSync(file, JSON.stringify({ defaults, hosts: { n1, ...more } }), { mode: 0o600 });
-	return openFence(file, { timeoutMs: 40_000, signal: never }, undefined, { readsBoth });
+	writeFileSync(file, JSON.stringify({ defaults, hosts: { n1, ...otherHosts } }), { mode: 0o600 });
+	return openFence(file, { timeoutMs: 40_000, signal: neverAborted }, undefined, { readsBoth });
 }
 
-for (const [first, second, read, checked] of [
+for (const [first, second, expectedKind, expectedCheckKind] of [
 	['on', 'off', 'on', 'off'],
 	['on', 'denied', 'on', 'error'],
 	['denied', 'off', 'off', 'off'],
 	['denied', 'denied', 'error', 'error'],
 ] as const) {
-	test(`a fallback counts only where the first agent fails, and the check asks both: ${first}, ${second}`, async () => {
-		assert.equal((await twoAgents(first, second).status('n1')).kind, read);
-		assert.equal((await twoAgents(first, second, { readsBoth: true }).status('n1')).kind, checked);
+	test(`the fallback is used only if the first agent fails, but the check reads both: ${first}, ${second}`, async () => {
+		assert.equal((await fenceWithFallback(first, second).status('n1')).kind, expectedKind);
+		assert.equal(
+			(await fenceWithFallback(first, second, { readsBoth: true }).status('n1')).kind,
+			expectedCheckKind,
+		);
 	});
 }
 
 test("a fallback powers a host off, and does not get the BMC's password", async () => {
-	assert.deepEqual(await twoAgents('denied', 'off').off('n1'), { ok: true });
+	assert.deepEqual(await fenceWithFallback('denied', 'off').off('n1'), { ok: true });
 	assert.deepEqual(
-		seen().map(({ lines }) => lines.includes(`password=${secret}`)),
+		invocations().map(({ lines }) => lines.includes(`password=${secret}`)),
 		[true, false],
 	);
 });
 
 test('two hosts on one outlet are refused', async () => {
-	const more = { n2: { fallback: { options: { behave: 'off', plug: 7 } } } };
-	const said = await twoAgents('on', 'off', { more }).off('n1');
-	assert.match(said.ok ? '' : said.error, /n2 has the BMC of n1/);
+	const otherHosts = { n2: { fallback: { options: { behave: 'off', plug: 7 } } } };
+	const result = await fenceWithFallback('on', 'off', { more: otherHosts }).off('n1');
+	assert.match(result.ok ? '' : result.error, /n2 has the BMC of n1/);
 });

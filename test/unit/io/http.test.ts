@@ -1,3 +1,8 @@
+/**
+ * Tests the HTTP client against raw sockets on loopback: what it writes, and how it handles
+ * complete and broken responses.
+ */
+
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 import { type TestContext, test } from 'node:test';
@@ -10,11 +15,11 @@ const { signal } = new AbortController();
 const limits = { timeoutMs: 60_000, connectTimeoutMs: 60_000, signal };
 
 for (const scheme of ['http', 'https'] as const) {
-	test(`${scheme}: headers and body leave in one write, and the answer ends the connection`, async (t) => {
+	test(`${scheme}: headers and body are sent in one write, and the connection closes after the response`, async (t) => {
 		const server = await listen(t, scheme, ({ socket, spoken }) => {
 			void spoken.then(() => socket.write('HTTP/1.1 202 Accepted\r\nContent-Length: 2\r\n\r\nok'));
 		});
-		const arrived = server.peer();
+		const nextPeer = server.peer();
 		const response = await request({
 			url: `${server.url}/v1/notifications?a=b%2Bc`,
 			method: 'POST',
@@ -26,7 +31,7 @@ for (const scheme of ['http', 'https'] as const) {
 		assert.equal(response.status, 202);
 		assert.equal(response.statusText, 'Accepted');
 		assert.equal(response.text(), 'ok');
-		const { chunks, ended } = await arrived;
+		const { chunks, ended } = await nextPeer;
 		assert.equal(chunks.length, 1);
 		assert.deepEqual(String(chunks[0]).split('\r\n'), [
 			'POST /v1/notifications?a=b%2Bc HTTP/1.1',
@@ -42,13 +47,13 @@ for (const scheme of ['http', 'https'] as const) {
 	});
 }
 
-test('no failure shows a header, a query or a body', async (t) => {
+test('no error contains a header, a query or a body', async (t) => {
 	const server = await listen(t, 'http', ({ socket, spoken }) => {
 		void spoken.then(() =>
 			socket.end('HTTP/1.1 200 OK\r\nX-Subject-Token: s3cret\r\nContent-Length: x'),
 		);
 	});
-	const ask = (token: string) =>
+	const failRequest = (token: string) =>
 		failureOf(
 			request({
 				url: `http://user:s3cret@${server.host}/a?token=s3cret`,
@@ -58,7 +63,7 @@ test('no failure shows a header, a query or a body', async (t) => {
 				...limits,
 			}),
 		);
-	const [sent, unsent] = [await ask('s3cret'), await ask('s3cret\n')];
+	const [sent, unsent] = [await failRequest('s3cret'), await failRequest('s3cret\n')];
 	assert.equal(sent.phase, 'written');
 	assert.equal(unsent.phase, 'connect');
 	for (const error of [sent, unsent]) {
@@ -67,14 +72,17 @@ test('no failure shows a header, a query or a body', async (t) => {
 	}
 });
 
-// --- Answers
+// --- Responses
 
-/** A server that sends these pieces, each after the one before was written out, then ends. */
-async function answering(t: TestContext, pieces: readonly string[], end = true) {
+/**
+ * Starts a server that sends these pieces one after another, and then closes unless `shouldClose`
+ * is false.
+ */
+async function servePieces(t: TestContext, pieces: readonly string[], shouldClose = true) {
 	const server = await listen(t, 'http', ({ socket, spoken }) => {
 		const send = ([piece, ...rest]: readonly string[]) => {
 			if (piece !== undefined) socket.write(piece, () => setImmediate(send, rest));
-			else if (end) socket.end();
+			else if (shouldClose) socket.end();
 		};
 		void spoken.then(() => send(pieces));
 	});
@@ -84,55 +92,55 @@ async function answering(t: TestContext, pieces: readonly string[], end = true) 
 	};
 }
 
-const json = 'HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n';
+const jsonHead = 'HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n';
 const complete: { name: string; pieces: string[] }[] = [
-	{ name: 'whole', pieces: [`${json}Content-Length: 7\r\n\r\n{"a":1}`] },
+	{ name: 'sent in one piece', pieces: [`${jsonHead}Content-Length: 7\r\n\r\n{"a":1}`] },
 	{
-		name: 'slow',
-		pieces: ['HTTP/1.1 200 OK\r\nCont', json.slice(21), 'Content-Length: 7\r\n\r\n{"a', '":1}'],
+		name: 'sent in several pieces',
+		pieces: ['HTTP/1.1 200 OK\r\nCont', jsonHead.slice(21), 'Content-Length: 7\r\n\r\n{"a', '":1}'],
 	},
 	{
 		name: 'chunked',
-		pieces: [`${json}Transfer-Encoding: chunked\r\n\r\n3\r\n{"a\r\n`, '4\r\n":1}\r\n0\r\n\r\n'],
+		pieces: [`${jsonHead}Transfer-Encoding: chunked\r\n\r\n3\r\n{"a\r\n`, '4\r\n":1}\r\n0\r\n\r\n'],
 	},
-	{ name: 'ended by FIN', pieces: [`${json}\r\n{"a"`, ':1}'] },
+	{ name: 'ended by FIN', pieces: [`${jsonHead}\r\n{"a"`, ':1}'] },
 	{
 		name: 'preceded by 100 Continue',
-		pieces: ['HTTP/1.1 100 Continue\r\n\r\n', `${json}\r\n{"a":1}`],
+		pieces: ['HTTP/1.1 100 Continue\r\n\r\n', `${jsonHead}\r\n{"a":1}`],
 	},
 ];
 for (const { name, pieces } of complete) {
-	test(`an answer that is ${name} is read to its end`, async (t) => {
-		const { get } = await answering(t, pieces);
+	test(`a response that is ${name} is read completely`, async (t) => {
+		const { get } = await servePieces(t, pieces);
 		assert.deepEqual((await get()).json(), { a: 1 });
 	});
 }
 
 const broken: { name: string; pieces: string[]; end?: boolean }[] = [
-	{ name: 'closed without a word', pieces: [] },
-	{ name: 'cut short', pieces: [`${json}Content-Length: 70\r\n\r\n{"a":1}`] },
+	{ name: 'empty', pieces: [] },
+	{ name: 'cut short', pieces: [`${jsonHead}Content-Length: 70\r\n\r\n{"a":1}`] },
 	{
 		name: 'cut between chunks',
-		pieces: [`${json}Transfer-Encoding: chunked\r\n\r\n3\r\n{"a\r\n`],
+		pieces: [`${jsonHead}Transfer-Encoding: chunked\r\n\r\n3\r\n{"a\r\n`],
 	},
 	{ name: 'not HTTP', pieces: ['* OK IMAP4rev1\r\n'] },
 	{
-		name: 'of two lengths',
-		pieces: [`${json}Content-Length: 7\r\nContent-Length: 8\r\n\r\n{"a":1}`],
+		name: 'sent with two different lengths',
+		pieces: [`${jsonHead}Content-Length: 7\r\nContent-Length: 8\r\n\r\n{"a":1}`],
 	},
 	{
-		name: 'of endless headers',
-		pieces: [`${json}X: ${'x'.repeat(20_000)}`],
+		name: 'sent with oversized headers',
+		pieces: [`${jsonHead}X: ${'x'.repeat(20_000)}`],
 		end: false,
 	},
 	{
-		name: 'an upgrade',
+		name: 'a protocol upgrade',
 		pieces: ['HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n'],
 	},
 ];
 for (const { name, pieces, end } of broken) {
-	test(`an answer that is ${name} is a failure after writing`, async (t) => {
-		const { get } = await answering(t, pieces, end);
+	test(`a response that is ${name} is a failure after writing`, async (t) => {
+		const { get } = await servePieces(t, pieces, end);
 		assert.equal((await failureOf(get())).phase, 'written');
 	});
 }
@@ -145,30 +153,30 @@ const notJson: { name: string; type: string; body: string; message: RegExp }[] =
 		message: /is not JSON but text\/html/,
 	},
 	{
-		name: 'JSON by no content type',
+		name: 'JSON without a content type',
 		type: '',
 		body: '{}',
 		message: /is not JSON but no content type/,
 	},
 	{
-		name: 'half of JSON',
+		name: 'truncated JSON',
 		type: 'application/json',
 		body: '{"token":"s3cret',
 		message: /says it is JSON and is not$/,
 	},
 ];
 for (const { name, type, body, message } of notJson) {
-	test(`${name} is not read as JSON, and is text all the same`, async (t) => {
+	test(`${name} is not parsed as JSON, but can be read as text`, async (t) => {
 		const header = type === '' ? '' : `Content-Type: ${type}\r\n`;
-		const { get } = await answering(t, [`HTTP/1.1 503 Busy\r\n${header}\r\n${body}`]);
+		const { get } = await servePieces(t, [`HTTP/1.1 503 Busy\r\n${header}\r\n${body}`]);
 		const response = await get();
 		assert.equal(response.text(), body);
 		assert.throws(() => response.json(), { name: 'HttpError', message });
 	});
 }
 
-test('the time of the answer is that of its headers', async (t) => {
-	const { url } = await answering(t, ['HTTP/1.1 200 OK\r\nX-A: 1\r\n\r\n', 'a', 'b']);
+test('a response is timestamped when its headers arrive', async (t) => {
+	const { url } = await servePieces(t, ['HTTP/1.1 200 OK\r\nX-A: 1\r\n\r\n', 'a', 'b']);
 	let time = 100;
 	const response = await request({ url, method: 'GET', ...limits, now: () => time++ });
 	assert.equal(response.receivedAt, 100);

@@ -1,3 +1,8 @@
+/**
+ * Tests the requests that the KV client sends to a stubbed Consul agent, and how it interprets the
+ * responses.
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -5,52 +10,61 @@ import { ConsulError } from '../../../handlers/lib/errors.ts';
 import { type Kv, openKv } from '../../../handlers/lib/io/kv.ts';
 import { type Said, sayingConsul } from '../../fixtures/servers/consul.ts';
 
-/** What is asked of Consul, and what comes of its answer. */
-async function ask<T>(action: (kv: Kv) => Promise<T>, said: Said) {
-	const { consul, calls } = sayingConsul(() => said);
+/**
+ * Runs an action against an agent with this response. Returns the first request and the action's
+ * result.
+ */
+async function runAgainst<T>(action: (kv: Kv) => Promise<T>, response: Said) {
+	const { consul, calls } = sayingConsul(() => response);
 	const result = await action(openKv(consul, 'hostmonitor'));
-	const [call = assert.fail('nothing was asked')] = calls;
+	const [call = assert.fail('no request was sent')] = calls;
 	return { ...call, result };
 }
 
-test('KV is read as its leader confirms it, all of it or one key (I1)', async () => {
+test('KV is read in consistent mode, both as a whole and by key (I1)', async () => {
 	const row = { Key: 'hostmonitor/hosts/n1', Value: 'e30=', ModifyIndex: 7, Flags: 0 };
 	const headers = { 'x-consul-index': '9' };
-	const all = await ask((kv) => kv.readAll(), { json: [row], headers });
+	const all = await runAgainst((kv) => kv.readAll(), { json: [row], headers });
 	assert.equal(all.path, '/v1/kv/hostmonitor/?recurse&consistent');
 	assert.deepEqual(all.result, { entries: [{ ...row, Key: 'hosts/n1' }], index: 9 });
-	const one = await ask((kv) => kv.read('hosts/n1'), { json: [row] });
-	assert.equal(one.path, '/v1/kv/hostmonitor/hosts/n1?consistent');
-	assert.equal(one.result?.Key, 'hosts/n1');
+	const single = await runAgainst((kv) => kv.read('hosts/n1'), { json: [row] });
+	assert.equal(single.path, '/v1/kv/hostmonitor/hosts/n1?consistent');
+	assert.equal(single.result?.Key, 'hosts/n1');
 });
-test('nothing is there where Consul says 404', async () => {
-	assert.deepEqual((await ask((kv) => kv.readAll(), { status: 404 })).result, {
+test('a 404 means that the keys or the session do not exist', async () => {
+	assert.deepEqual((await runAgainst((kv) => kv.readAll(), { status: 404 })).result, {
 		entries: [],
 		index: 0,
 	});
-	assert.equal((await ask((kv) => kv.read('paused'), { status: 404 })).result, null);
-	assert.equal((await ask((kv) => kv.renewSession('s'), { status: 404 })).result, false);
+	assert.equal((await runAgainst((kv) => kv.read('paused'), { status: 404 })).result, null);
+	assert.equal((await runAgainst((kv) => kv.renewSession('s'), { status: 404 })).result, false);
 });
-test('what is written over a value names its index (I2)', async () => {
-	const put = await ask((kv) => kv.putCas('hosts/n1', '{}', 7), { json: true });
+test('writes and deletions send the expected index for check-and-set (I2)', async () => {
+	const put = await runAgainst((kv) => kv.putCas('hosts/n1', '{}', 7), { json: true });
 	assert.deepEqual([put.path, put.result], ['/v1/kv/hostmonitor/hosts/n1?cas=7', true]);
-	const gone = await ask((kv) => kv.deleteCas('hosts/n1', 7), { json: false });
-	assert.deepEqual([gone.path, gone.result], ['/v1/kv/hostmonitor/hosts/n1?cas=7', false]);
+	const deleted = await runAgainst((kv) => kv.deleteCas('hosts/n1', 7), { json: false });
+	assert.deepEqual([deleted.path, deleted.result], ['/v1/kv/hostmonitor/hosts/n1?cas=7', false]);
 });
-test('a session outlives flapping gossip, and the next holder need not wait for the last', async () => {
-	const terms = { name: 'lock', ttlSeconds: 10, behavior: 'delete' } as const;
+test('a session has no node checks and no lock-delay', async () => {
+	const options = { name: 'lock', ttlSeconds: 10, behavior: 'delete' } as const;
 	const {
 		path,
 		body = '',
 		result,
-	} = await ask((kv) => kv.createSession(terms), { json: { ID: 's' } });
+	} = await runAgainst((kv) => kv.createSession(options), { json: { ID: 's' } });
 	assert.deepEqual([path, result], ['/v1/session/create', 's']);
-	const said = { Name: 'lock', TTL: '10s', Behavior: 'delete', LockDelay: '0s', NodeChecks: [] };
-	assert.deepEqual(JSON.parse(body), said);
+	const expectedBody = {
+		Name: 'lock',
+		TTL: '10s',
+		Behavior: 'delete',
+		LockDelay: '0s',
+		NodeChecks: [],
+	};
+	assert.deepEqual(JSON.parse(body), expectedBody);
 });
-test('a transaction says every verb, index, session and value as it was given (I2)', async () => {
+test('a transaction sends every verb, index, session and value as given (I2)', async () => {
 	const Results = [{ KV: { Key: 'hostmonitor/hosts/n1', ModifyIndex: 12 } }];
-	const { body = '', result } = await ask(
+	const { body = '', result } = await runAgainst(
 		(kv) =>
 			kv.transact([
 				{ verb: 'check-session', key: 'lock', session: 's' },
@@ -66,31 +80,33 @@ test('a transaction says every verb, index, session and value as it was given (I
 	]);
 	assert.deepEqual(result, { ok: true, indexes: { 'hosts/n1': 12 } });
 });
-test('a transaction that was rolled back is no commit (I2)', async () => {
+test('a transaction that was rolled back is reported as failed (I2)', async () => {
 	const Errors = [{ OpIndex: 0, What: 'lock is not held' }];
-	const said = { status: 409, json: { Results: null, Errors } };
-	const { result } = await ask((kv) => kv.transact([]), said);
+	const response = { status: 409, json: { Results: null, Errors } };
+	const { result } = await runAgainst((kv) => kv.transact([]), response);
 	assert.deepEqual(result, { ok: false, error: 'lock is not held' });
 });
-test('a value that Consul does not take is called too large', async () => {
-	const putting = ask((kv) => kv.putCas('controllers/c1', 'x'.repeat(600_000), 7), { status: 413 });
-	await assert.rejects(putting, {
+test('a value that is too large for Consul gives an error with its key and size', async () => {
+	const pendingPut = runAgainst((kv) => kv.putCas('controllers/c1', 'x'.repeat(600_000), 7), {
+		status: 413,
+	});
+	await assert.rejects(pendingPut, {
 		code: 'PARTLY',
 		message: 'hostmonitor/controllers/c1: 600000 bytes are more than Consul takes in one value',
 	});
 });
 
-test('waiting for a change ends on time, although Consul waits for longer', async () => {
+test('waiting for a change ends on time, even if Consul blocks for longer', async () => {
 	const call = async ({ signal }: { signal?: AbortSignal }) => {
-		// As an open connection does, it keeps the process alive.
+		// The timer keeps the process alive, as an open connection would.
 		await sleep(60_000, undefined, signal && { signal }).catch(() => {});
 		throw new ConsulError('aborted');
 	};
 	await openKv({ call }, 'hostmonitor').waitForChange('networks/', 7, 20);
 });
-test('a hub that does not answer ends the wait, and is no change', async () => {
-	const waiting = ask((kv) => kv.waitForChange('networks/', 7, 60_000), { status: 500 });
+test('a failing hub ends the wait with an error, not with a change', async () => {
+	const waiting = runAgainst((kv) => kv.waitForChange('networks/', 7, 60_000), { status: 500 });
 	await assert.rejects(waiting, ConsulError);
-	const { path } = await ask((kv) => kv.waitForChange('networks/', 7, 60_000), { json: [] });
+	const { path } = await runAgainst((kv) => kv.waitForChange('networks/', 7, 60_000), { json: [] });
 	assert.equal(path, '/v1/kv/hostmonitor/networks/?keys&index=7&wait=60s');
 });

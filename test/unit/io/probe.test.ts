@@ -1,4 +1,7 @@
-/** What answers at a dead host's address is no proof that the host lives. */
+/**
+ * Tests the TCP probe of a Consul agent. Other servers that may respond at a dead host's address
+ * must not count as proof that the host is alive.
+ */
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -6,14 +9,14 @@ import { createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { probe } from '../../../handlers/lib/io/probe.ts';
 
-const never = new AbortController().signal;
+const neverAborted = new AbortController().signal;
 
-/** The door of a server that does this with whoever connects. */
-async function serve(t: TestContext, meet: (socket: Socket) => void): Promise<string> {
+/** Starts a server that handles each connection with `onConnection`, and returns its address. */
+async function serve(t: TestContext, onConnection: (socket: Socket) => void): Promise<string> {
 	const server = createServer({ allowHalfOpen: true }, (socket) => {
 		socket.on('error', () => {});
 		t.after(() => socket.destroy());
-		meet(socket);
+		onConnection(socket);
 	});
 	t.after(() => server.close());
 	await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -22,55 +25,64 @@ async function serve(t: TestContext, meet: (socket: Socket) => void): Promise<st
 	return `127.0.0.1:${address.port}`;
 }
 
-/** As memberlist: waits for a first byte, and ends where there is none. */
-const wait = (socket: Socket) => void socket.on('end', () => socket.end()).resume();
+/**
+ * Behaves like memberlist: waits for the first byte, and closes if the client closes without
+ * sending one.
+ */
+const actAsAgent = (socket: Socket) => void socket.on('end', () => socket.end()).resume();
 
-test('an agent that ends its side after ours, and says nothing, answers', async (t) => {
-	assert.equal(await probe(await serve(t, wait), never), 'answered');
+test('an agent that sends nothing and closes after the probe does counts as answered', async (t) => {
+	assert.equal(await probe(await serve(t, actAsAgent), neverAborted), 'answered');
 });
 
-const others: readonly { name: string; meet: (socket: Socket) => void }[] = [
+const otherServers: readonly { name: string; meet: (socket: Socket) => void }[] = [
 	{
-		name: 'ends first, as a proxy without a backend',
+		name: 'closes first, like a proxy without a backend,',
 		meet: (socket) => void socket.resume().end(),
 	},
-	{ name: 'speaks first, as another service', meet: (socket) => void socket.resume().write('220') },
-	{ name: 'speaks and ends, as an HTTP proxy', meet: (socket) => void socket.resume().end('HTTP') },
 	{
-		name: 'speaks once we have ended',
+		name: 'sends data first, like another service,',
+		meet: (socket) => void socket.resume().write('220'),
+	},
+	{
+		name: 'sends data and closes, like an HTTP proxy,',
+		meet: (socket) => void socket.resume().end('HTTP'),
+	},
+	{
+		name: 'sends data after the half-close',
 		meet: (socket) => void socket.on('end', () => socket.end('400')).resume(),
 	},
 	{
-		name: 'resets once we have ended',
+		name: 'resets after the half-close',
 		meet: (socket) => void socket.on('end', () => socket.resetAndDestroy()).resume(),
 	},
-	{ name: 'resets at once', meet: (socket) => void socket.resetAndDestroy() },
-	{ name: 'takes it and hangs', meet: (socket) => void socket.resume() },
+	{ name: 'resets immediately', meet: (socket) => void socket.resetAndDestroy() },
+	{ name: 'accepts the connection and hangs', meet: (socket) => void socket.resume() },
 ];
-for (const { name, meet } of others) {
+for (const { name, meet: onConnection } of otherServers) {
 	test(`a server that ${name} proves nothing`, async (t) => {
-		assert.equal(await probe(await serve(t, meet), never), 'silent');
+		assert.equal(await probe(await serve(t, onConnection), neverAborted), 'silent');
 	});
 }
 
-test('a door that refuses belongs to a living kernel', async () => {
+test('a refused connection is reported as refused, which shows that the kernel is alive', async () => {
 	const server = createServer().listen(0, '127.0.0.1');
 	await once(server, 'listening');
 	const address = server.address();
 	assert.ok(address !== null && typeof address === 'object');
 	server.close();
 	await once(server, 'close');
-	assert.equal(await probe(`127.0.0.1:${address.port}`, never), 'refused');
+	assert.equal(await probe(`127.0.0.1:${address.port}`, neverAborted), 'refused');
 });
-test('no knock counts at a door that cannot be', async () => {
-	assert.equal(await probe('127.0.0.1:99999', never), 'none');
+test('a probe of an invalid address does not count', async () => {
+	assert.equal(await probe('127.0.0.1:99999', neverAborted), 'none');
 });
-test('a run that ends, or has ended, waits for nobody', async (t) => {
-	// Whoever waited would get an answer.
-	const door = await serve(t, wait);
-	assert.equal(await probe(door, AbortSignal.abort()), 'silent');
-	const ending = new AbortController();
-	const knocked = probe(door, ending.signal);
-	ending.abort();
-	assert.equal(await knocked, 'silent');
+test('a probe returns immediately if the run is or becomes aborted', async (t) => {
+	// A probe that waited would be answered by this server.
+	const agentAddress = await serve(t, actAsAgent);
+	assert.equal(await probe(agentAddress, AbortSignal.abort()), 'silent');
+	const abortController = new AbortController();
+	const pendingProbe = probe(agentAddress, abortController.signal);
+	abortController.abort();
+	assert.equal(await pendingProbe, 'silent');
 });

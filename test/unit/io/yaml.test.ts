@@ -1,3 +1,5 @@
+/** Tests how operators' YAML files are read and parsed, and the messages for syntax errors. */
+
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -17,7 +19,7 @@ import {
 
 testInvalid([
 	{
-		name: 'a key that is there twice',
+		name: 'a duplicate key',
 		text: `${minimal}confirm: 15s\nconfirm: 20s\n`,
 		expected: ['7:1: key "confirm" is there twice, expected once'],
 	},
@@ -39,12 +41,12 @@ testInvalid([
 		],
 	})),
 	{
-		name: 'a word that is merged like a section',
+		name: 'a scalar as the value of a merge key',
 		text: `${minimal}storm: { <<: calm }\n`,
 		expected: ['6:10: << expects the alias of a section, or a list of such aliases'],
 	},
 	{
-		name: 'a file that was copied with the marks of Markdown',
+		name: 'a file that was copied with its Markdown code fence',
 		text: ['```yaml', minimal, '```'].join('\n'),
 		expected: ['1:1: is Markdown: take out the lines with ```'],
 	},
@@ -61,12 +63,12 @@ testInvalid([
 		expected: ['6:6: a value that begins with ! needs quotes: tags are not taken'],
 	},
 	{
-		name: 'a key that is no text',
+		name: 'a key that is not text',
 		text: `${minimal}? { a: b }\n: c\n`,
 		expected: ['6:3: expected a word as the key: is a {{ template }} not filled in?'],
 	},
 	{
-		name: 'bytes that are no UTF-8',
+		name: 'bytes that are not UTF-8',
 		text: Uint8Array.of(0x61, 0xff),
 		expected: [' cannot be read: it is not UTF-8 text: save it as UTF-8'],
 	},
@@ -76,7 +78,7 @@ testInvalid([
 		expected: [' cannot be read: it is larger than 8 MiB'],
 	},
 	{
-		name: 'a matrix file that is not there',
+		name: 'a missing matrix file',
 		text: `${minimal}matrix_file: nowhere.yaml\n`,
 		expected: [
 			`6:14: matrix_file: ${inDirectory('nowhere.yaml')}: cannot be read: ENOENT: no such file or directory`,
@@ -84,7 +86,7 @@ testInvalid([
 	},
 ]);
 
-test('a huge file and a deep one end in few words (I8)', () => {
+test('a huge file is parsed, and a deeply nested one gives a short error (I8)', () => {
 	const keys = Array.from({ length: 10_000 }, (_, i) => `key${i}: 1`).join('\n');
 	const source = parseYaml('/x', keys);
 	assert.equal(source.keysAt('').length, 10_000);
@@ -99,7 +101,7 @@ test('a huge file and a deep one end in few words (I8)', () => {
 	}
 });
 
-test('a configuration that is not there is an error that names it', async () => {
+test('a missing configuration file gives an error that names it', async () => {
 	await assert.rejects(loadConfig(inDirectory('absent.yaml')), {
 		code: 'CONFIG',
 		message: /absent\.yaml: there is no configuration: .* --config/,
@@ -110,7 +112,7 @@ test('a configuration that is not there is an error that names it', async () => 
 	});
 });
 
-test("the matrix file's own errors name the matrix file", async () => {
+test('errors in the matrix file name the matrix file', async () => {
 	writeFileSync(inDirectory('bad-matrix.yaml'), 'sequence: [storage]\nmatrix: 1\n');
 	await assert.rejects(load(`${minimal}matrix_file: bad-matrix.yaml\n`), {
 		code: 'CONFIG',
@@ -118,18 +120,18 @@ test("the matrix file's own errors name the matrix file", async () => {
 	});
 });
 
-for (const [where, text, place] of [
+for (const [where, text, position] of [
 	['after a colon', 'mode:\u00a0observe', '6:6'],
 	['after a value', 'mode: observe\u00a0', '6:14'],
 	['as indentation', 'storm:\n\u00a0\u00a0at_once: 2', '7:1'],
 ]) {
-	test(`a no-break space ${where} is named`, async () => {
-		const said = await complaints(`${minimal}${text}\n`);
-		assert.match(said.join('\n'), new RegExp(`^${place}: has a no-break .*U\\+00A0`, 'm'));
+	test(`a no-break space ${where} is reported with its position`, async () => {
+		const errorLines = await complaints(`${minimal}${text}\n`);
+		assert.match(errorLines.join('\n'), new RegExp(`^${position}: has a no-break .*U\\+00A0`, 'm'));
 	});
 }
 
-test('own keys count before merged keys, and the first merged key before later ones', () => {
+test("a map's own keys override merged keys, and an earlier merged map overrides a later one", () => {
 	const { value } = parseYaml(
 		'/x',
 		'- &a { x: 1, y: 1 }\n- &b { y: 2, z: 2 }\n- { x: 3, <<: [*a, *b] }',
@@ -141,9 +143,9 @@ test('own keys count before merged keys, and the first merged key before later o
 	]);
 });
 
-test('any value comes out as it was written: as JSON, in blocks, with aliases, with the lines of Windows', () => {
-	const property = fc.property(fc.jsonValue({ maxDepth: 3 }), (any) => {
-		const shared: unknown = JSON.parse(JSON.stringify([any]));
+test('any value survives a round trip: as JSON, in block style, with aliases, and with Windows line endings', () => {
+	const property = fc.property(fc.jsonValue({ maxDepth: 3 }), (generated) => {
+		const shared: unknown = JSON.parse(JSON.stringify([generated]));
 		const value = { first: shared, second: shared };
 		const blocks = stringify(value, { defaultKeyType: 'QUOTE_DOUBLE' });
 		for (const text of [
@@ -157,7 +159,7 @@ test('any value comes out as it was written: as JSON, in blocks, with aliases, w
 	fc.assert(property, { seed: 1, numRuns: 150 });
 });
 
-test('any text means what it means in YAML, or is refused by line and without a word of it (I7, I8)', () => {
+test('any text is parsed as standard YAML, or is rejected with a line number and without being quoted (I7, I8)', () => {
 	const unit = fc.constantFrom(
 		...'\n\t []{},*&!|>%"#\\\u00a0',
 		'hunter2',

@@ -1,3 +1,5 @@
+/** Tests the rules for hostmonitor.yaml that go beyond its schema. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { complaints, minimal, sharing, testInvalid } from '../../fixtures/samples/config.ts';
@@ -11,7 +13,7 @@ testInvalid([
 		],
 	},
 	{
-		name: 'a hub that is no network',
+		name: 'a hub that is not a configured network',
 		text: `${minimal}hub: mgmt
 `,
 		expected: ['6:6: hub: "mgmt" is no network, expected one of: management, tenant, storage'],
@@ -47,7 +49,7 @@ testInvalid([
 	},
 	...['cloud: monitor, endpoint: "http://m/v1"', 'auth: none', 'endpoint: "http://m/v1"'].map(
 		(keys) => ({
-			name: `a Masakari of ${keys}`,
+			name: `a masakari section with just ${keys}`,
 			text: minimal.replace('cloud: monitor', keys),
 			expected: ['5:11: masakari: expected { cloud: NAME }, {} or { endpoint: URL, auth: none }'],
 		}),
@@ -64,7 +66,7 @@ const addresses = [
 	'http://user:hunter2@127.0.0.1:8500',
 ];
 for (const address of addresses) {
-	test(`rejects the agent's address ${address} without repeating it (I7, I8)`, async () => {
+	test(`rejects the agent address ${address} without quoting it (I7, I8)`, async () => {
 		const lines = await complaints(minimal.replace('http://127.0.0.1:8510', address));
 		assert.deepEqual(lines, [
 			'3:24: networks.tenant.http_addr: expected an address such as unix:///run/consul/management.sock or http://127.0.0.1:8500, without user, path or query',

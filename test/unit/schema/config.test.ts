@@ -1,3 +1,5 @@
+/** Tests how a valid hostmonitor.yaml becomes a `Config`: defaults, paths and the digest. */
+
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -39,7 +41,7 @@ ${['up', 'down']
 	.join('\n')}
 `;
 
-test('the smallest configuration has every default of the README', async () => {
+test('the minimal configuration gets every documented default', async () => {
 	const config = await load(minimal);
 	const address = (port: number) => ({ httpAddr: `http://127.0.0.1:${port}`, tls: {} });
 	assert.deepEqual(config, {
@@ -77,7 +79,7 @@ test('the smallest configuration has every default of the README', async () => {
 	assert.match(config.digest, /^[0-9a-f]{16}$/);
 });
 
-test("every key arrives, networks stay in the file's order, and paths begin at the file", async () => {
+test("every key is applied, networks keep the file's order, and paths are relative to the file", async () => {
 	writeFileSync(inDirectory('matrix.yaml'), fullMatrix);
 	const config = await load(full);
 	assert.deepEqual(config.settings.networks, ['management', '10', '2']);
@@ -113,7 +115,7 @@ test("every key arrives, networks stay in the file's order, and paths begin at t
 	assert.equal(config.kvPrefix, 'ha/host_monitor');
 });
 
-test('fencing is off by default, waits for a proof where it is on, and its file is beside the configuration', async () => {
+test('enabled fencing gets its defaults or the given values, and its file is relative to the configuration', async () => {
 	const off = await load(`${minimal}fencing: { mode: off }\n`);
 	const readings = { readings: 3, timeoutMs: 10_000 };
 	assert.deepEqual(off.settings.fencing, { mode: 'off', ...readings, forceDown: true });
@@ -125,7 +127,11 @@ test('fencing is off by default, waits for a proof where it is on, and its file 
 	assert.deepEqual(verify.settings.fencing, given);
 	assert.equal(verify.fencingFile, inDirectory('bmc/f.yaml'));
 	const moved = await load(`${minimal}${text.replace('bmc/f', 'x')}\n`);
-	assert.equal(moved.digest, verify.digest, 'where secrets are is no decision');
+	assert.equal(
+		moved.digest,
+		verify.digest,
+		'the path of the fencing file is not part of the digest',
+	);
 });
 
 const swapped = minimal.replace(/( {2}tenant.*\n)( {2}storage.*\n)/, '$2$1');
@@ -133,58 +139,58 @@ const digests: readonly { name: string; text: string; same: boolean }[] = [
 	{ name: 'the mode changes', text: `mode: observe\n${minimal}`, same: true },
 	{ name: 'a default is written out', text: `${minimal}confirm: 15000ms\n`, same: true },
 	{
-		name: 'keys stand in another order',
+		name: 'the keys are reordered',
 		text: minimal.replace(/(networks:[\s\S]*)(masakari.*\n)/, '$2$1'),
 		same: true,
 	},
-	{ name: 'tokens are kept elsewhere', text: `${minimal}cache_dir: c\n`, same: true },
+	{ name: 'cache_dir changes', text: `${minimal}cache_dir: c\n`, same: true },
 	{ name: 'an address changes', text: minimal.replace('8510', '8511'), same: true },
 	{ name: 'confirm changes', text: `${minimal}confirm: 16s\n`, same: false },
 	{
-		name: 'a network calls its nodes otherwise',
+		name: "a network's node_names changes",
 		text: minimal.replace('8520"', '8520", node_names: "*-s"'),
 		same: false,
 	},
 	{ name: 'a limit changes', text: `${minimal}storm: { at_once: 9 }\n`, same: false },
-	{ name: 'hosts are fenced', text: `${minimal}fencing: { mode: off }\n`, same: false },
+	{ name: 'fencing is enabled', text: `${minimal}fencing: { mode: off }\n`, same: false },
 	{ name: 'the hub changes', text: `${minimal}hub: storage\n`, same: false },
-	{ name: 'networks stand in another order', text: swapped, same: false },
+	{ name: 'the networks are reordered', text: swapped, same: false },
 ];
 
-for (const { name, text, same } of digests) {
-	test(`the digest ${same ? 'stays' : 'changes'} when ${name}`, async () => {
-		const [before, now] = [await load(minimal), await load(text)];
-		assert.equal(now.digest === before.digest, same);
+for (const { name, text, same: isSame } of digests) {
+	test(`the digest ${isSame ? 'stays' : 'changes'} when ${name}`, async () => {
+		const [baseline, changed] = [await load(minimal), await load(text)];
+		assert.equal(changed.digest === baseline.digest, isSame);
 	});
 }
 
-test('of vm_disks only ask holds hosts, and changes the digest', async () => {
+test('of the values of vm_disks, only ask holds hosts and changes the digest', async () => {
 	const { digest } = await load(minimal);
-	for (const word of ['shared', 'local', 'ask']) {
-		const config = await load(`${minimal}vm_disks: ${word}\n`);
-		assert.equal(config.settings.holdsForDisks === true, word === 'ask');
-		assert.equal(config.digest !== digest, word === 'ask');
+	for (const value of ['shared', 'local', 'ask']) {
+		const config = await load(`${minimal}vm_disks: ${value}\n`);
+		assert.equal(config.settings.holdsForDisks === true, value === 'ask');
+		assert.equal(config.digest !== digest, value === 'ask');
 	}
 });
 
-test('nothing said of Masakari is the cloud of OS_CLOUD, or of the OS_* variables', async () => {
+test('an empty masakari section selects the cloud from OS_CLOUD or the OS_* variables', async () => {
 	const { masakari } = await load(minimal.replace('{ cloud: monitor }', '{}'));
 	assert.deepEqual(masakari, { auth: 'keystone' });
 });
 
-test('a network that is the same as another has no agent, no snapshot and no column of its own', async () => {
+test('a network with same_as has no agent, no snapshot and no column of its own', async () => {
 	const { settings, networks, matrix, sameAs } = await load(sharing('management'));
 	assert.deepEqual(settings.networks, ['management', 'tenant']);
 	assert.deepEqual(Object.keys(networks), ['management', 'tenant']);
 	assert.deepEqual(sameAs, { storage: 'management' });
-	assert.equal(matrix.sequence.length, 3, 'the operator wrote it so');
+	assert.equal(matrix.sequence.length, 3, "the operator's matrix keeps all its columns");
 });
-test('if the hub shares a cable, the other network is the hub', async () => {
+test('if the hub has same_as, the other network becomes the hub', async () => {
 	const { settings } = await load(`${sharing('tenant')}hub: storage\n`);
 	assert.equal(settings.hub, 'tenant');
 });
 
-test('the configuration is where --config says, or else the environment, or else under /etc', () => {
+test('the configuration path comes from --config, else from the environment, else from /etc', () => {
 	assert.equal(configPath('/c', { HOSTMONITOR_CONFIG: '/e' }), '/c');
 	assert.equal(configPath(undefined, { HOSTMONITOR_CONFIG: '/e' }), '/e');
 	for (const env of [{}, { HOSTMONITOR_CONFIG: '' }]) {
@@ -193,9 +199,9 @@ test('the configuration is where --config says, or else the environment, or else
 	assert.throws(() => configPath('', {}), UsageError);
 });
 
-test('a silent host that is powered off first waits 11 s, unless confirm is set; the digest is the same', async () => {
+test('an unreachable host that is powered off first has a grace period of 11 s unless confirm is set, and the digest is the same', async () => {
 	const fenced = await load(`${minimal}fencing: { mode: off }\n`);
-	const set = await load(`${minimal}fencing: { mode: off }\nconfirm: 15s\n`);
-	assert.deepEqual([fenced.settings.silentMs, set.settings.silentMs], [11_000, undefined]);
-	assert.equal(fenced.digest, set.digest);
+	const withConfirm = await load(`${minimal}fencing: { mode: off }\nconfirm: 15s\n`);
+	assert.deepEqual([fenced.settings.silentMs, withConfirm.settings.silentMs], [11_000, undefined]);
+	assert.equal(fenced.digest, withConfirm.digest);
 });

@@ -1,3 +1,5 @@
+/** Tests the parsers for Consul's responses and for the values of KV entries. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
@@ -22,7 +24,7 @@ const refused: readonly {
 	expected: string;
 }[] = [
 	{
-		name: 'checks that are no list',
+		name: 'checks that are not a list',
 		parse: parseChecks,
 		value: { Node: 'n1' },
 		expected: 'is an object, expected a list',
@@ -46,13 +48,13 @@ const refused: readonly {
 		expected: '/Config/NodeName must NOT have fewer than 1 characters',
 	},
 	{
-		name: 'a session that would be more than one segment of a path',
+		name: 'a session ID that would span several path segments',
 		parse: parseSession,
 		value: { ID: '../kv/hostmonitor' },
 		expected: '/ID expected a uuid',
 	},
 	{
-		name: 'a KV row without an index',
+		name: 'a KV entry without an index',
 		parse: parseKv,
 		value: [{ Key: 'a', Value: null, Flags: 0 }],
 		expected: '/0 has no "ModifyIndex", expected a whole number',
@@ -65,7 +67,7 @@ for (const { name, parse, value, expected } of refused) {
 	});
 }
 
-test('what Consul says is read with whatever else it holds, and null is an empty list', () => {
+test("Consul's responses may have extra fields, and null is an empty list", () => {
 	const check = { Node: 'n1', CheckID: 'serfHealth', Status: 'critical', Output: 'x', Tags: [] };
 	assert.deepEqual(parseChecks([check, { ...check, Notes: '' }], key).length, 2);
 	const member = { Name: 'n1', Addr: '::1', Port: 8301, Status: 4, Tags: null, DelegateMax: 5 };
@@ -75,7 +77,7 @@ test('what Consul says is read with whatever else it holds, and null is an empty
 	for (const parse of [parseChecks, parseMembers, parseKv]) assert.deepEqual(parse(null, key), []);
 });
 
-test("Raft's peers are those that vote, and that gossip still has", () => {
+test("Raft's peers are the voters that gossip has not lost", () => {
 	const Address = '10.0.0.1:8300';
 	const Servers = [
 		{ Node: 'c1', Address, Leader: true, Voter: true },
@@ -93,26 +95,26 @@ const entry = (text: string | Uint8Array): KvEntry => ({
 });
 const fromKv = (value: KvEntry) => parseEntry(value, parseHostOverride);
 
-test('a value in KV is decoded, parsed and checked', () => {
+test('a value in KV is decoded, parsed and validated', () => {
 	assert.deepEqual(fromKv(entry(JSON.stringify(override))), override);
 });
 
-const texts: readonly { name: string; value: KvEntry; expected: string }[] = [
-	{ name: 'no value', value: { ...entry(''), Value: null }, expected: 'is empty' },
+const invalidValues: readonly { name: string; value: KvEntry; expected: string }[] = [
+	{ name: 'a null value', value: { ...entry(''), Value: null }, expected: 'is empty' },
 	{ name: 'an empty value', value: entry(''), expected: 'is empty' },
 	{
-		name: 'half a value',
+		name: 'a truncated value',
 		value: entry('{"version":1,'),
 		expected: 'is not JSON: "{\\"version\\":1,"',
 	},
 	{
-		name: 'a long text that is no JSON',
+		name: 'a long text that is not JSON',
 		value: entry('x'.repeat(100_000)),
 		expected: `is not JSON: "${'x'.repeat(39)}…"`,
 	},
-	{ name: 'bytes', value: entry(Uint8Array.of(0xff, 0xfe)), expected: 'is not UTF-8 text' },
+	{ name: 'binary data', value: entry(Uint8Array.of(0xff, 0xfe)), expected: 'is not UTF-8 text' },
 ];
-for (const { name, value, expected } of texts) {
+for (const { name, value, expected } of invalidValues) {
 	test(`${name} in KV is an InputError that names the key (I8)`, () => {
 		assert.equal(
 			complaint(() => fromKv(value), null),
@@ -121,7 +123,7 @@ for (const { name, value, expected } of texts) {
 	});
 }
 
-test('JSON that is nested without end is an InputError (I8)', () => {
+test('JSON that is nested too deeply is an InputError (I8)', () => {
 	assert.match(
 		complaint(() => parseJson('['.repeat(100_000), key), null),
 		/^is not JSON/,

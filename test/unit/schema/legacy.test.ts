@@ -1,4 +1,7 @@
-/** What another release has stored holds and closes as if this one had. `unit/released.test.ts` has the values of real runs. */
+/**
+ * Tests that KV values of other releases hold hosts and close incidents just like those of this
+ * release. `released.test.ts` covers values from real runs.
+ */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -18,95 +21,107 @@ import {
 import { operate } from '../../fixtures/memory/operator.ts';
 import { networks, notifiedOf, now, quiet } from '../../fixtures/memory/world.ts';
 
-const said = { who: 'ann@c1', why: 'new disks', at: now - 60_000 };
-const word = { version: 1, ...said };
-const told = ({ posts }: Sandbox) => posts.map((one) => `${one.payload.event} ${one.hostname}`);
+const overrideFields = { who: 'ann@c1', why: 'new disks', at: now - 60_000 };
+const override = { version: 1, ...overrideFields };
+const notifications = ({ posts }: Sandbox) =>
+	posts.map((post) => `${post.payload.event} ${post.hostname}`);
 const valueIn = ({ kv }: Sandbox, key: string) =>
 	JSON.parse(textOf(kv.read(key) ?? assert.fail(key)));
 
-/** A cloud with one dead host, and the snapshots as 0.1.0 has left them. */
+/** Returns a sandbox with one dead host, and snapshots in the format of 0.1.0. */
 function upgradedWith(dead: string): Sandbox {
-	const scene = createSandbox({ ...quiet, [dead]: 'down/down/down' });
+	const sandbox = createSandbox({ ...quiet, [dead]: 'down/down/down' });
 	const up = Object.keys(quiet).filter((host) => host !== dead);
 	const lists = { up, down: [dead], left: [], vanished: [], unknown: [], maintenance: [] };
-	for (const network of networks) put(scene, `networks/${network}`, { version: 1, ...lists });
-	return scene;
+	for (const network of networks) put(sandbox, `networks/${network}`, { version: 1, ...lists });
+	return sandbox;
 }
 
-/** The check of c1 runs for a minute. */
-async function aMinute(scene: Sandbox): Promise<void> {
+/** Runs the check of c1 for one minute. */
+async function runForOneMinute(sandbox: Sandbox): Promise<void> {
 	for (let i = 0; i < 6; i++) {
-		await runCycle(scene.open(), { isCheck: true });
-		scene.pass(10);
+		await runCycle(sandbox.open(), { isCheck: true });
+		sandbox.pass(10);
 	}
 }
 
-test('a pause of 0.1.0 holds, until it is ended by the name of its user', async () => {
-	const scene = upgradedWith('n1');
-	put(scene, 'paused', word);
-	await aMinute(scene);
-	assert.deepEqual(Object.keys(viewIn(scene)?.hosts['n1']?.held ?? {}), ['paused']);
-	await operate(scene, 'resume', 'ann', '--yes');
-	await aMinute(scene);
-	assert.deepEqual(told(scene), ['STOPPED n1']);
+test("a pause of 0.1.0 holds hosts until it is resumed under its user's name", async () => {
+	const sandbox = upgradedWith('n1');
+	put(sandbox, 'paused', override);
+	await runForOneMinute(sandbox);
+	assert.deepEqual(Object.keys(viewIn(sandbox)?.hosts['n1']?.held ?? {}), ['paused']);
+	await operate(sandbox, 'resume', 'ann', '--yes');
+	await runForOneMinute(sandbox);
+	assert.deepEqual(notifications(sandbox), ['STOPPED n1']);
 });
 
-// 0.1.0 wrote these names as they are. Today the last two would be the keys of other hosts.
+// 0.1.0 wrote these names unescaped. In the current encoding, the last two would be the keys of
+// other hosts.
 for (const host of ['n1', 'compute_1', 'rack_3a_n1', 'gpu__1']) {
-	test(`a maintenance that 0.1.0 said of ${host} holds, is renewed, and is cleared`, async () => {
-		const scene = upgradedWith(host);
-		put(scene, `maintenance/${host}`, word);
-		await aMinute(scene);
-		assert.deepEqual(Object.keys(viewIn(scene)?.hosts[host]?.held ?? {}), ['maintenance']);
-		await operate(scene, 'maintenance', host, '--reason', 'longer');
-		assert.equal(valueIn(scene, `maintenance/${host}`).why, 'longer');
-		await operate(scene, 'maintenance', '--clear', host, '--yes');
-		await aMinute(scene);
-		assert.deepEqual(told(scene), [`STOPPED ${host}`]);
+	test(`a maintenance of ${host} that 0.1.0 stored holds the host, and can be renewed and cleared`, async () => {
+		const sandbox = upgradedWith(host);
+		put(sandbox, `maintenance/${host}`, override);
+		await runForOneMinute(sandbox);
+		assert.deepEqual(Object.keys(viewIn(sandbox)?.hosts[host]?.held ?? {}), ['maintenance']);
+		await operate(sandbox, 'maintenance', host, '--reason', 'longer');
+		assert.equal(valueIn(sandbox, `maintenance/${host}`).why, 'longer');
+		await operate(sandbox, 'maintenance', '--clear', host, '--yes');
+		await runForOneMinute(sandbox);
+		assert.deepEqual(notifications(sandbox), [`STOPPED ${host}`]);
 	});
 
-	test(`${host}, which 0.1.0 has reported, is not reported again, and its incident closes whole`, async () => {
-		const scene = upgradedWith(host);
+	test(`${host}, which 0.1.0 has reported, is not reported again, and its closed incident keeps all fields`, async () => {
+		const sandbox = upgradedWith(host);
 		const held_before = [{ gate: 'storm', reason: '12 hosts' }];
-		put(scene, `hosts/${host}`, { ...notifiedOf(host, -60), approval: said, held_before });
-		await aMinute(scene);
-		assert.equal(incidentIn(scene, host)?.masakari_status, 'finished');
-		scene.hosts = { ...quiet, [host]: 'up/up/up' };
-		await aMinute(scene);
-		assert.deepEqual(told(scene), [`STARTED ${host}`]);
-		assert.equal(scene.kv.read(`hosts/${host}`), null);
-		const record = valueIn(scene, `history/${Object.keys(storedIn(scene).history)}`);
-		assert.deepEqual([record.recover, record.held_before], [said, held_before]);
+		put(sandbox, `hosts/${host}`, {
+			...notifiedOf(host, -60),
+			approval: overrideFields,
+			held_before,
+		});
+		await runForOneMinute(sandbox);
+		assert.equal(incidentIn(sandbox, host)?.masakari_status, 'finished');
+		sandbox.hosts = { ...quiet, [host]: 'up/up/up' };
+		await runForOneMinute(sandbox);
+		assert.deepEqual(notifications(sandbox), [`STARTED ${host}`]);
+		assert.equal(sandbox.kv.read(`hosts/${host}`), null);
+		const record = valueIn(sandbox, `history/${Object.keys(storedIn(sandbox).history)}`);
+		assert.deepEqual([record.recover, record.held_before], [overrideFields, held_before]);
 	});
 }
 
-test('a maintenance of 0.1.0 that is over does not stop the commit of a recovery', async () => {
-	const scene = upgradedWith('compute_1');
-	put(scene, 'maintenance/compute_1', { ...word, until: now - 30_000 });
-	await aMinute(scene);
-	assert.deepEqual(told(scene), ['STOPPED compute_1']);
+test('an expired maintenance of 0.1.0 does not block the commit of a recovery', async () => {
+	const sandbox = upgradedWith('compute_1');
+	put(sandbox, 'maintenance/compute_1', { ...override, until: now - 30_000 });
+	await runForOneMinute(sandbox);
+	assert.deepEqual(notifications(sandbox), ['STOPPED compute_1']);
 });
 
 test('an incident of 0.1.0 closes when its host is back without the network that was forgotten', async () => {
-	const scene = upgradedWith('n1');
-	put(scene, 'hosts/n1', { ...notifiedOf('n1', -60), without: { storage: said } });
-	scene.hosts = { ...quiet, n1: 'up/up/absent' };
-	await aMinute(scene);
-	assert.deepEqual([incidentIn(scene), told(scene)], [undefined, []]);
+	const sandbox = upgradedWith('n1');
+	put(sandbox, 'hosts/n1', { ...notifiedOf('n1', -60), without: { storage: overrideFields } });
+	sandbox.hosts = { ...quiet, n1: 'up/up/absent' };
+	await runForOneMinute(sandbox);
+	assert.deepEqual([incidentIn(sandbox), notifications(sandbox)], [undefined, []]);
 });
 
-test('the history of 0.1.0 keeps who was held, observed, or left', () => {
-	const scene = createSandbox(quiet);
-	const past = { version: 1, name: 'n1', vector: {}, first_seen: 5, closed_at: now - 700_000 };
+test('the history of 0.1.0 keeps the hosts that were held, were only observed, or left', () => {
+	const sandbox = createSandbox(quiet);
+	const pastOutage = {
+		version: 1,
+		name: 'n1',
+		vector: {},
+		first_seen: 5,
+		closed_at: now - 700_000,
+	};
 	const gates = [{ gate: 'storm', reason: '12 hosts' }];
-	put(scene, 'history/1-n1', { ...past, reason: 'held', gates });
-	put(scene, 'history/2-n1', { ...past, reason: 'observed', gates: [] });
-	put(scene, 'history/3-n1', {
+	put(sandbox, 'history/1-n1', { ...pastOutage, reason: 'held', gates });
+	put(sandbox, 'history/2-n1', { ...pastOutage, reason: 'observed', gates: [] });
+	put(sandbox, 'history/3-n1', {
 		...notifiedOf('n1', -900),
-		closed_at: past.closed_at,
+		closed_at: pastOutage.closed_at,
 		reason: 'left',
 	});
-	const stored = storedIn(scene);
+	const stored = storedIn(sandbox);
 	assert.deepEqual(
 		Object.values(stored.held).map(({ value }) => [value.fell_at, Object.keys(value.held)]),
 		[
@@ -118,43 +133,43 @@ test('the history of 0.1.0 keeps who was held, observed, or left', () => {
 	assert.equal(mayReturn('n1', stored, now), false);
 });
 
-test('controllers of 0.1.0 vote against a recovery, until most are upgraded', async () => {
-	const scene = upgradedWith('n1');
+test('controllers of 0.1.0 vote against a recovery until the majority is upgraded', async () => {
+	const sandbox = upgradedWith('n1');
 	const view = { version: 1, boot_id: 'b', configuration: 'x', mode: 'act', networks: {}, due: {} };
 	for (const name of ['c1', 'c2', 'c3']) {
-		const session = scene.kv.createSession({ name, ttlSeconds: 60, behavior: 'delete' });
-		scene.kv.acquire(`controllers/${name}`, JSON.stringify(view), session);
+		const session = sandbox.kv.createSession({ name, ttlSeconds: 60, behavior: 'delete' });
+		sandbox.kv.acquire(`controllers/${name}`, JSON.stringify(view), session);
 	}
-	await aMinute(scene);
-	assert.deepEqual(Object.keys(viewIn(scene)?.hosts['n1']?.held ?? {}), ['outvoted']);
-	await run(scene, 'c2');
-	await aMinute(scene);
-	assert.deepEqual(told(scene), ['STOPPED n1']);
+	await runForOneMinute(sandbox);
+	assert.deepEqual(Object.keys(viewIn(sandbox)?.hosts['n1']?.held ?? {}), ['outvoted']);
+	await run(sandbox, 'c2');
+	await runForOneMinute(sandbox);
+	assert.deepEqual(notifications(sandbox), ['STOPPED n1']);
 });
 
-test('what a later release has added holds nobody, and is still there when the value has changed', async () => {
-	const scene = createSandbox({ ...quiet, n1: 'down/down/down' });
+test('fields and keys of a later release hold no host, and are preserved when a value is updated', async () => {
+	const sandbox = createSandbox({ ...quiet, n1: 'down/down/down' });
 	const values = {
-		'networks/storage': valueIn(scene, 'networks/storage'),
+		'networks/storage': valueIn(sandbox, 'networks/storage'),
 		paused: { version: 1, pauses: {} },
-		'maintenance/n1': { ...word, until: now - 30_000 },
+		'maintenance/n1': { ...override, until: now - 30_000 },
 		totals: { version: 1, notifications: {}, recoveries: {}, fencing: {} },
 		'rooms/n1': {},
 	};
-	for (const [key, value] of Object.entries(values)) put(scene, key, { ...value, later: key });
-	await aMinute(scene);
-	assert.deepEqual(told(scene), ['STOPPED n1']);
-	await operate(scene, 'pause', '--reason', 'x');
-	await operate(scene, 'maintenance', 'n1', '--reason', 'x');
-	for (const key of Object.keys(values)) assert.equal(valueIn(scene, key).later, key);
-	assert.equal(valueIn(scene, 'maintenance/n1').until, undefined);
-	assert.deepEqual(Object.keys(valueIn(scene, 'networks/storage').down), ['n1']);
+	for (const [key, value] of Object.entries(values)) put(sandbox, key, { ...value, later: key });
+	await runForOneMinute(sandbox);
+	assert.deepEqual(notifications(sandbox), ['STOPPED n1']);
+	await operate(sandbox, 'pause', '--reason', 'x');
+	await operate(sandbox, 'maintenance', 'n1', '--reason', 'x');
+	for (const key of Object.keys(values)) assert.equal(valueIn(sandbox, key).later, key);
+	assert.equal(valueIn(sandbox, 'maintenance/n1').until, undefined);
+	assert.deepEqual(Object.keys(valueIn(sandbox, 'networks/storage').down), ['n1']);
 });
 
-test('a pause of a higher version holds, and no command replaces it', async () => {
-	const scene = createSandbox({ ...quiet, n1: 'down/down/down' });
-	put(scene, 'paused', { version: 2 });
-	await assert.rejects(operate(scene, 'pause', '--reason', 'x'), LaterReleaseError);
-	await aMinute(scene);
-	assert.deepEqual([told(scene), valueIn(scene, 'paused')], [[], { version: 2 }]);
+test('a pause of a higher version holds hosts, and no command replaces it', async () => {
+	const sandbox = createSandbox({ ...quiet, n1: 'down/down/down' });
+	put(sandbox, 'paused', { version: 2 });
+	await assert.rejects(operate(sandbox, 'pause', '--reason', 'x'), LaterReleaseError);
+	await runForOneMinute(sandbox);
+	assert.deepEqual([notifications(sandbox), valueIn(sandbox, 'paused')], [[], { version: 2 }]);
 });

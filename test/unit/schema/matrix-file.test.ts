@@ -1,3 +1,8 @@
+/**
+ * Tests the parser of the matrix file: its errors, and the variants that masakari-monitors accepts
+ * too.
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -5,7 +10,7 @@ import { ConfigError } from '../../../handlers/lib/errors.ts';
 import type { Action } from '../../../handlers/lib/model/matrix.ts';
 import { file, fileOf, matrices, parse, rowOf, rowsOf } from '../../fixtures/samples/matrix.ts';
 
-const two = rowsOf(2, ['none', 'none', 'recovery', 'recovery']);
+const twoNetworkRows = rowsOf(2, ['none', 'none', 'recovery', 'recovery']);
 const invalid: readonly { name: string; text: string; expected: readonly string[] }[] = [
 	{
 		name: 'an empty file where no network is called storage',
@@ -26,13 +31,13 @@ const invalid: readonly { name: string; text: string; expected: readonly string[
 		expected: ["1:11: sequence: expected a list of the networks' names"],
 	},
 	{
-		name: 'a vector with two actions, with the line of the first',
-		text: fileOf(['a', 'b'], [...two, rowOf(['down', 'up'], '')]),
+		name: 'a vector with two different actions, and names the line of the first',
+		text: fileOf(['a', 'b'], [...twoNetworkRows, rowOf(['down', 'up'], '')]),
 		expected: ['12:15: matrix[4].health: down/up is listed twice, expected once: first on line 8'],
 	},
 	{
 		name: 'a vector of the wrong length',
-		text: fileOf(['a', 'b'], [...two, rowOf(['up'], '')]),
+		text: fileOf(['a', 'b'], [...twoNetworkRows, rowOf(['up'], '')]),
 		expected: ['12:15: matrix[4].health: has 1 states, expected 2 as in sequence'],
 	},
 	{
@@ -44,8 +49,8 @@ const invalid: readonly { name: string; text: string; expected: readonly string[
 		],
 	},
 	{
-		name: 'a sequence that is not the configured networks',
-		text: fileOf(['a', 'c'], two),
+		name: 'a sequence with a network that is not configured',
+		text: fileOf(['a', 'c'], twoNetworkRows),
 		expected: ['2:15: sequence[1]: "c" is no network, expected one of: a, b'],
 	},
 	{
@@ -71,14 +76,15 @@ for (const { name, text, expected } of invalid) {
 	});
 }
 
-test('any slip in a row of a matrix file is rejected with a line number (I8)', () => {
-	const mutations = fc.constantFrom<(rows: string[], at: number) => string[]>(
-		(rows, at) => rows.with(at, (rows[at] ?? '').replace('[', "['up', ")),
-		(rows, at) => rows.with(at, (rows[at] ?? '').replace(/'(up|down)'(, )?/, '')),
-		(rows, at) => rows.with(at, (rows[at] ?? '').replace(/up|down/, 'left')),
-		(rows, at) => rows.with(at, (rows[at] ?? '').replace(/action: .*/, "action: ['reboot']")),
-		(rows, at) => rows.with(at, (rows[at] ?? '').replace('action', 'actions')),
-		(rows, at) => rows.with(at, (rows[at] ?? '').replace("']", "'")),
+test('any mistake in a row of a matrix file is rejected with a line number (I8)', () => {
+	const mutations = fc.constantFrom<(rows: string[], index: number) => string[]>(
+		(rows, index) => rows.with(index, (rows[index] ?? '').replace('[', "['up', ")),
+		(rows, index) => rows.with(index, (rows[index] ?? '').replace(/'(up|down)'(, )?/, '')),
+		(rows, index) => rows.with(index, (rows[index] ?? '').replace(/up|down/, 'left')),
+		(rows, index) =>
+			rows.with(index, (rows[index] ?? '').replace(/action: .*/, "action: ['reboot']")),
+		(rows, index) => rows.with(index, (rows[index] ?? '').replace('action', 'actions')),
+		(rows, index) => rows.with(index, (rows[index] ?? '').replace("']", "'")),
 	);
 	fc.assert(
 		fc.property(matrices, mutations, fc.nat(), ({ sequence, actions }, mutate, n) => {
@@ -104,26 +110,34 @@ test('any slip in a row of a matrix file is rejected with a line number (I8)', (
 	);
 });
 
-const ofBoth = (rows: string) => `sequence: [manage, storage]\nmatrix: [${rows}]\n`;
-const dead = '{ health: [down, down], action: [recovery] }';
-const taken: readonly (readonly [name: string, text: string, recovered: readonly string[]])[] = [
-	['a missing row means no action', ofBoth(dead), ['down/down']],
-	['a row may be repeated', ofBoth(`${dead}, ${dead}`), ['down/down']],
-	['an action may be a word', ofBoth('{ health: [up, down], action: recovery }'), ['up/down']],
-	['an action may be empty', ofBoth('{ health: [up, down], action: }'), []],
+const fileWithRows = (rows: string) => `sequence: [manage, storage]\nmatrix: [${rows}]\n`;
+const allDownRow = '{ health: [down, down], action: [recovery] }';
+const accepted: readonly (readonly [name: string, text: string, recovered: readonly string[]])[] = [
+	['a missing row means no action', fileWithRows(allDownRow), ['down/down']],
+	['a row may be repeated', fileWithRows(`${allDownRow}, ${allDownRow}`), ['down/down']],
 	[
-		'further keys are notes',
-		`by: anna\n${ofBoth(dead.replace('{', '{ why: dead,'))}`,
+		'an action may be a single word instead of a list',
+		fileWithRows('{ health: [up, down], action: recovery }'),
+		['up/down'],
+	],
+	['an action may be empty', fileWithRows('{ health: [up, down], action: }'), []],
+	[
+		'unknown keys are ignored',
+		`by: anna\n${fileWithRows(allDownRow.replace('{', '{ why: dead,'))}`,
 		['down/down'],
 	],
-	['a file of comments is the default', '# sequence: []\n', ['up/down', 'down/down']],
 	[
-		'a network that is left out makes no difference',
+		'a file with only comments means the default matrix',
+		'# sequence: []\n',
+		['up/down', 'down/down'],
+	],
+	[
+		'a network that is not in sequence has no influence',
 		'sequence: [manage]\nmatrix: [{ health: [down], action: [recovery] }]',
 		['down/up', 'down/down'],
 	],
 ];
-for (const [name, text, recovered] of taken) {
+for (const [name, text, recovered] of accepted) {
 	test(`matrix.yaml: ${name}`, () => {
 		const sequence = ['management', 'storage'];
 		const rows = ['up/up', 'up/down', 'down/up', 'down/down'].map((row) => [

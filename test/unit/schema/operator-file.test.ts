@@ -1,3 +1,5 @@
+/** Tests how problems in an operator's file are formatted, and how token files are parsed. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ConfigError } from '../../../handlers/lib/errors.ts';
@@ -9,7 +11,7 @@ import {
 	problemsError,
 } from '../../../handlers/lib/schema/files/operator-file.ts';
 
-test('a path is written as people write it', () => {
+test('a JSON pointer is formatted as a dotted path', () => {
 	assert.equal(pathText('/networks/storage/http_addr'), 'networks.storage.http_addr');
 	assert.equal(pathText('/matrix/3/health'), 'matrix[3].health');
 	assert.equal(pathText('/hosts/a~1b'), 'hosts.a/b');
@@ -17,7 +19,7 @@ test('a path is written as people write it', () => {
 });
 
 const source = parseYaml('/etc/x.yaml', 'a: 1\nb:\n  c: 2\n');
-test('a problem is shown at its value, at its key, or at what is around it', () => {
+test('a problem is positioned at its value, at its key, or at the nearest ancestor', () => {
 	const error = problemsError(source, [
 		{ path: '/b', key: 'c', message: 'unknown key' },
 		{ path: '/b/nowhere', message: 'expected something' },
@@ -32,11 +34,11 @@ test('a problem is shown at its value, at its key, or at what is around it', () 
 		'/etc/x.yaml:3:3: b.nowhere: expected something',
 	]);
 });
-test('twenty problems are shown, each once, and how many more there are', () => {
-	const found = Array.from({ length: 50 }, (_, i) => {
+test('at most twenty distinct problems are shown, with the number of the rest', () => {
+	const diagnostics = Array.from({ length: 50 }, (_, i) => {
 		return { line: 1 + (i % 25), col: 1, message: `problem ${i % 25}` };
 	});
-	const lines = configError('/x', found.reverse()).message.split('\n');
+	const lines = configError('/x', diagnostics.reverse()).message.split('\n');
 	assert.deepEqual(
 		[lines.length, lines[0], lines[20]],
 		[21, '/x:1:1: problem 0', '/x: and 5 more'],
@@ -52,7 +54,7 @@ const tokenFiles: readonly (readonly [text: string, token: string | null])[] = [
 	['hunter2\nhunter3\n', null],
 ];
 for (const [text, token] of tokenFiles) {
-	test(`the token file ${JSON.stringify(text)} is ${token === null ? 'refused by its name (I7)' : 'taken'}`, () => {
+	test(`the token file ${JSON.stringify(text)} is ${token === null ? 'refused without being quoted (I7)' : 'accepted'}`, () => {
 		const file = 'consul.token';
 		if (token !== null) return assert.equal(parseSecret(file, text), token);
 		assert.throws(() => parseSecret(file, text), {

@@ -1,3 +1,5 @@
+/** Tests the limit on how deeply JSON may be nested. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -8,30 +10,30 @@ const nested = (levels: number, [open, close] = ['[', ']']) =>
 	open.repeat(levels) + close.repeat(levels);
 
 const cases: readonly { name: string; text: string; expected: boolean }[] = [
-	{ name: '64 lists within each other', text: nested(64), expected: false },
-	{ name: '65 lists within each other', text: nested(65), expected: true },
-	{ name: '65 objects within each other', text: nested(65, ['{"a":', '}']), expected: true },
+	{ name: '64 nested lists', text: nested(64), expected: false },
+	{ name: '65 nested lists', text: nested(65), expected: true },
+	{ name: '65 nested objects', text: nested(65, ['{"a":', '}']), expected: true },
 	{ name: 'lists that are never closed', text: '['.repeat(65), expected: true },
-	{ name: 'brackets in text', text: JSON.stringify(['['.repeat(999)]), expected: false },
+	{ name: 'brackets in a string', text: JSON.stringify(['['.repeat(999)]), expected: false },
 	{
-		name: 'brackets behind a quote in text',
+		name: 'brackets after an escaped quote in a string',
 		text: JSON.stringify([`\\"${'{'.repeat(999)}`]),
 		expected: false,
 	},
 	{
-		name: 'lists behind a text that ends in a backslash',
+		name: 'nested lists after a string that ends in a backslash',
 		text: `["\\\\",${nested(64)}]`,
 		expected: true,
 	},
-	{ name: '1,000 lists beside each other', text: `[${'[],'.repeat(1000)}[]]`, expected: false },
+	{ name: '1,000 sibling lists', text: `[${'[],'.repeat(1000)}[]]`, expected: false },
 ];
 for (const { name, text, expected } of cases) {
-	test(`${name} are ${expected ? 'too deep' : 'read'} (I8)`, () => {
+	test(`${name} are ${expected ? 'too deep' : 'accepted'} (I8)`, () => {
 		assert.equal(isTooDeep(text), expected);
 	});
 }
 
-test('no JSON of up to 64 levels is too deep, and any of it one level further down is', () => {
+test('shallow JSON is never too deep, and the same JSON inside 65 lists always is', () => {
 	fc.assert(
 		fc.property(fc.json({ maxDepth: 5 }), (text) => {
 			assert.equal(isTooDeep(text), false);
@@ -40,7 +42,7 @@ test('no JSON of up to 64 levels is too deep, and any of it one level further do
 	);
 });
 
-test('a value in KV and an answer that are too deep are refused without being parsed (I8)', () => {
+test('a KV value and a response that are too deep are refused without being parsed (I8)', () => {
 	const deep = '['.repeat(1_000_000);
 	assert.throws(() => parseJson(deep, 'paused'), /paused: is not JSON as agreed: nested deeper/);
 	assert.throws(() => parseBody(deep, 'application/json'), /the answer is nested deeper than 64/);

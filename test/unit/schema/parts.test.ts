@@ -1,3 +1,5 @@
+/** Tests the parsers for durations and addresses. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -11,7 +13,7 @@ import {
 } from '../../../handlers/lib/schema/parts.ts';
 import { durationText } from '../../../scripts/lib/cli/tables.ts';
 
-test('a duration is taken as people write it, if each number has its unit', () => {
+test('a duration is accepted in common spellings, if each number has a unit', () => {
 	for (const text of [
 		'90m',
 		'90 min',
@@ -43,22 +45,25 @@ test('a duration is taken as people write it, if each number has its unit', () =
 		assert.equal(parseDuration(text), undefined, text);
 	}
 });
-test('a duration comes out as it went in, and no text is a negative or a broken one', () => {
+test('a formatted duration parses to the same value, and no text gives a negative or fractional one', () => {
 	const seeded = { seed: 26 };
-	const sum = fc.property(fc.nat(999), fc.nat(999), fc.nat(999), (h, m, s) => {
+	const roundTrip = fc.property(fc.nat(999), fc.nat(999), fc.nat(999), (h, m, s) => {
 		const ms = ((h * 60 + m) * 60 + s) * 1000;
 		assert.deepEqual([`${h}h ${m} min${s}s`, durationText(ms)].map(parseDuration), [ms, ms]);
 	});
-	fc.assert(sum, seeded);
-	const any = fc.property(fc.string({ unit: fc.constantFrom(...'19hms .,-') }), (text) => {
-		const ms = parseDuration(text) ?? 0;
-		assert.ok(Number.isSafeInteger(ms) && ms >= 0);
-	});
-	fc.assert(any, seeded);
+	fc.assert(roundTrip, seeded);
+	const neverNegative = fc.property(
+		fc.string({ unit: fc.constantFrom(...'19hms .,-') }),
+		(text) => {
+			const ms = parseDuration(text) ?? 0;
+			assert.ok(Number.isSafeInteger(ms) && ms >= 0);
+		},
+	);
+	fc.assert(neverNegative, seeded);
 });
-test('both ends of a bound are within it', () => {
-	const of = [999, 1000, 600_000, 600_001].map((ms) => within(ms, bounds.confirm));
-	assert.deepEqual(of, [false, true, true, false]);
+test('the bounds of a duration are inclusive', () => {
+	const results = [999, 1000, 600_000, 600_001].map((ms) => within(ms, bounds.confirm));
+	assert.deepEqual(results, [false, true, true, false]);
 });
 
 const origins: readonly (readonly [text: string, origin: string | undefined])[] = [
@@ -72,11 +77,11 @@ const origins: readonly (readonly [text: string, origin: string | undefined])[] 
 	['h:8500', undefined],
 ];
 for (const [text, origin] of origins) {
-	test(`${text} is ${origin ? `the agent at ${origin}` : 'no address of an agent'}`, () => {
+	test(`${text} is ${origin ? `the agent at ${origin}` : 'not a valid agent address'}`, () => {
 		assert.equal(parseOrigin(text), origin);
 	});
 }
-test('a unix socket is told by its path', () => {
+test('the socket path is extracted from a unix address only', () => {
 	assert.equal(socketOf('unix:///run/consul/x.sock'), '/run/consul/x.sock');
 	assert.equal(socketOf('http://127.0.0.1:8500'), undefined);
 });

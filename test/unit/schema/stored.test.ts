@@ -1,3 +1,8 @@
+/**
+ * Tests the parser of each kind of KV value, and how all entries below the prefix are sorted into
+ * the stored state.
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -37,13 +42,13 @@ import {
 	view,
 } from '../../fixtures/samples/values.ts';
 
-interface Kind {
+interface ValueKind {
 	readonly name: string;
 	readonly sample: unknown;
 	readonly parse: Parse<unknown>;
 	/** Paths of keys that may be absent. */
 	readonly optional?: readonly string[];
-	/** Objects by free names, whose members may come and go. */
+	/** Paths of objects with arbitrary keys, any of which may be absent. */
 	readonly records?: readonly string[];
 }
 
@@ -63,7 +68,7 @@ const incidentOptional = [
 	'attempt/error',
 	...fencingOptional.map((name) => `fencing/${name}`),
 ];
-const kinds: readonly Kind[] = [
+const kinds: readonly ValueKind[] = [
 	{
 		name: 'a snapshot',
 		sample: snapshot,
@@ -82,8 +87,18 @@ const kinds: readonly Kind[] = [
 			...['lives_on', 'outage', 'held'].map((name) => `hosts/n3/${name}`),
 		],
 	},
-	{ name: "a handler's runs", sample: handlerRuns, parse: parseHandlerRuns, records: ['ran'] },
-	{ name: "a controller's BMCs", sample: bmcFaults, parse: parseBmcFaults, records: ['faults'] },
+	{
+		name: 'the record of handler runs',
+		sample: handlerRuns,
+		parse: parseHandlerRuns,
+		records: ['ran'],
+	},
+	{
+		name: 'the record of BMC faults',
+		sample: bmcFaults,
+		parse: parseBmcFaults,
+		records: ['faults'],
+	},
 	{
 		name: 'an incident',
 		sample: incident,
@@ -106,21 +121,21 @@ const kinds: readonly Kind[] = [
 		optional: ['until'],
 	},
 	{
-		name: 'the pauses',
+		name: 'the record of pauses',
 		sample: pauses,
 		parse: parsePauses,
 		optional: ['pauses/deploy/until'],
 		records: ['pauses'],
 	},
 	{
-		name: 'the right to notify',
+		name: 'the permission to notify',
 		sample: rightToNotify,
 		parse: parseNotifyPermissions,
 		optional: ['answers/0a1b/refusal', 'answers/0a1b/refusal/status'],
 		records: ['answers'],
 	},
 	{
-		name: 'the totals',
+		name: 'the record of totals',
 		sample: totals,
 		parse: parseTotals,
 		records: ['notifications', 'recoveries', 'fencing'],
@@ -131,29 +146,30 @@ for (const { name, sample, parse, optional = [], records = [] } of kinds) {
 	test(`${name} is read as it was written`, () => {
 		assert.deepEqual(parse(asStored(sample), key), sample);
 	});
-	test(`${name} needs every key except the optional ones, and keeps those that it does not know (I8)`, () => {
+	test(`${name} needs every key except the optional ones, and keeps unknown keys (I8)`, () => {
 		for (const path of paths(sample)) {
 			const isRecord = records.includes(path.join('/'));
 			if (typeof path.at(-1) === 'string') {
 				const without = asStored(changed(sample, path, () => undefined));
-				const isFree = records.includes(path.slice(0, -1).join('/'));
-				if (isFree || optional.includes(path.join('/'))) parse(without, key);
+				const hasArbitraryKey = records.includes(path.slice(0, -1).join('/'));
+				if (hasArbitraryKey || optional.includes(path.join('/'))) parse(without, key);
 				else assert.match(complaint(parse, without), /has no "/, path.join('/'));
 			}
 			let isObject = false;
-			const more = changed(sample, path, (old) => {
+			const withUnknownKey = changed(sample, path, (old) => {
 				isObject = isBranch(old) && !Array.isArray(old) && !isRecord;
 				return isObject && isBranch(old) ? { ...old, surprise: 1 } : old;
 			});
-			if (isObject) assert.deepEqual(parse(more, key), more);
+			if (isObject) assert.deepEqual(parse(withUnknownKey, key), withUnknownKey);
 		}
 	});
-	test(`${name} with anything of another type in it is refused in few words (I8)`, () => {
+	test(`${name} with a field of the wrong type is refused with a short message (I8)`, () => {
 		const kindOf = (value: unknown) => (Array.isArray(value) ? 'list' : typeof value);
 		for (const path of paths(sample)) {
 			const old = path.reduce<unknown>((v, step) => (isBranch(v) ? v[step] : v), sample);
 			for (const other of [false, -1, 0.5, '', 'x'.repeat(5000), [{}], { a: 1 }]) {
-				// A network that can be read is null there.
+				// Skip nullable fields: a readable network, for example, is null where an error would be
+				// text.
 				if (old === null || kindOf(other) === kindOf(old)) continue;
 				complaint(
 					parse,
@@ -162,12 +178,12 @@ for (const { name, sample, parse, optional = [], records = [] } of kinds) {
 			}
 		}
 	});
-	test(`${name} of a higher version is refused, with what to do (I8)`, () => {
-		const next = { ...Object(sample), version: 2 };
-		assert.match(complaint(parse, next), /version 2.*keep it, and upgrade hostmonitor/);
-		complaint(parse, { ...next, version: '1' });
+	test(`${name} of a higher version is refused, with advice (I8)`, () => {
+		const laterVersion = { ...Object(sample), version: 2 };
+		assert.match(complaint(parse, laterVersion), /version 2.*keep it, and upgrade hostmonitor/);
+		complaint(parse, { ...laterVersion, version: '1' });
 	});
-	test(`no JSON makes the reader of ${name} throw anything but an InputError (I8)`, () => {
+	test(`no JSON makes the parser of ${name} throw anything but an InputError (I8)`, () => {
 		fc.assert(fc.property(fc.jsonValue(), (value) => complaint(parse, value).length > 0));
 	});
 }
@@ -175,7 +191,7 @@ for (const { name, sample, parse, optional = [], records = [] } of kinds) {
 const refused: readonly (readonly [name: string, Parse<unknown>, unknown, expected: string])[] = [
 	['text in place of an object', parseSnapshot, 'secret', 'is text, expected an object'],
 	[
-		'a name that is too long, without the name',
+		'a name that is too long, without quoting it',
 		parseSnapshot,
 		{ ...snapshot, servers: ['c1', 'x'.repeat(256)] },
 		'/servers/1 is too long, expected at most 255 characters',
@@ -187,13 +203,13 @@ const refused: readonly (readonly [name: string, Parse<unknown>, unknown, expect
 		'/hosts has a key that is too long, expected at most 255 characters',
 	],
 	[
-		'a health that is none',
+		'an unknown health value',
 		parseIncident,
 		{ ...incident, vector: { storage: 'dead' } },
 		'/vector/storage expected one of: up, down, left, unknown',
 	],
 	[
-		'a time that is not as Masakari spells it',
+		"a time that is not in Masakari's format",
 		parseIncident,
 		{ ...incident, generated_times: ['2024-01-31 09:30'] },
 		'/generated_times/0 expected a time such as 2024-01-31T09:30:00Z',
@@ -222,12 +238,12 @@ for (const [name, parse, value, expected] of refused) {
 		assert.equal(complaint(parse, value), expected);
 	});
 }
-test('a snapshot of 10,000 names is taken', () => {
+test('a snapshot of 10,000 hosts is accepted', () => {
 	const value = asStored({ ...snapshot, down: all(hostNames(10_000), '10.0.0.1') });
 	assert.equal(Object.keys(parseSnapshot(value, key).down).length, 10_000);
 });
 
-// All of KV
+// All entries below the prefix
 
 const entryOf = (Key: string, value: unknown, Session?: string): KvEntry => ({
 	Key,
@@ -236,7 +252,7 @@ const entryOf = (Key: string, value: unknown, Session?: string): KvEntry => ({
 	Flags: 0,
 	...(Session && { Session }),
 });
-test('every key of ours has its place, and a host is found by its name', () => {
+test('each of our keys is sorted into its field, host names are decoded, and other keys are ignored', () => {
 	const stored = parseStored(
 		[
 			entryOf('networks/storage', snapshot),
@@ -252,7 +268,7 @@ test('every key of ours has its place, and a host is found by its name', () => {
 			entryOf('right-to-notify', rightToNotify),
 			entryOf('totals', totals),
 			entryOf('lock', ''),
-			// Folders that somebody made in Consul's UI.
+			// Folders that were created in Consul's UI.
 			entryOf('controllers/', ''),
 			entryOf('notes/', ''),
 			// Keys of other releases.
@@ -274,30 +290,34 @@ test('every key of ours has its place, and a host is found by its name', () => {
 	);
 });
 for (const [name, entry, expected] of [
-	['no JSON', entryOf('hosts/n1', '{'), { key: 'hosts/n1', error: 'is not JSON: "{"' }],
 	[
-		'of a live controller',
+		'a value that is not JSON',
+		entryOf('hosts/n1', '{'),
+		{ key: 'hosts/n1', error: 'is not JSON: "{"' },
+	],
+	[
+		'an empty view of a live controller',
 		entryOf('controllers/c2', '', 'session'),
 		{ key: 'controllers/c2', error: 'is empty', session: 'session' },
 	],
 	[
-		'a pause in another case',
+		'a pause whose key has the wrong case',
 		entryOf('Paused', pauses),
 		{ key: 'Paused', error: 'is spelled paused here' },
 	],
 	[
-		'a host spelled by hand',
+		'a hand-written key with an upper-case host name',
 		entryOf('maintenance/N1', override),
 		{ key: 'maintenance/N1', error: 'is spelled maintenance/n1 here' },
 	],
 ] as const) {
-	test(`a value that is ${name} is listed, and nothing else (I8)`, () => {
+	test(`${name} is listed as unreadable, and does not affect other entries (I8)`, () => {
 		const stored = parseStored([entry, entryOf('recover/n3', override)], 9);
 		assert.deepEqual(stored.unreadable, [expected]);
 		assert.deepEqual(Object.keys(stored.recover), ['n3']);
 	});
 }
-test('a key called __proto__ gives a value no prototype', () => {
+test('a key called __proto__ does not set the prototype of a value', () => {
 	const text = '{"version":1,"who":"a","why":"b","at":1,"__proto__":{"until":2}}';
 	const value = parseHostOverride(JSON.parse(text), key);
 	assert.equal({ ...value, ...parseHostOverride.unknownIn(value) }.until, undefined);
@@ -308,8 +328,8 @@ test('a host may be called constructor', () => {
 	assert.equal(stored.incidents['constructor'], undefined);
 });
 
-test('whoever holds the lock without saying since when has held it for ever', () => {
-	const at = (Value: string, Session = 's') => {
+test('a held lock without a valid timestamp counts as held since time 0', () => {
+	const storedWithLock = (Value: string, Session = 's') => {
 		const entry = {
 			Key: 'lock',
 			Value: Buffer.from(Value).toString('base64'),
@@ -318,9 +338,13 @@ test('whoever holds the lock without saying since when has held it for ever', ()
 		};
 		return parseStored([{ ...entry, Session }], 7);
 	};
-	const ours = JSON.stringify({ version: 1, controller: 'c1', at: 1_800_000_000_000 });
-	assert.equal(at(ours).lockedAt, 1_800_000_000_000);
-	assert.equal(at(ours, '').lockedAt, null, 'nobody holds it');
-	assert.equal(at('mine').lockedAt, 0);
-	assert.deepEqual(at('mine').unreadable, [], 'no decision needs it');
+	const validLock = JSON.stringify({ version: 1, controller: 'c1', at: 1_800_000_000_000 });
+	assert.equal(storedWithLock(validLock).lockedAt, 1_800_000_000_000);
+	assert.equal(storedWithLock(validLock, '').lockedAt, null, 'no session holds the lock');
+	assert.equal(storedWithLock('mine').lockedAt, 0);
+	assert.deepEqual(
+		storedWithLock('mine').unreadable,
+		[],
+		'an invalid lock value is not listed, because no decision needs it',
+	);
 });

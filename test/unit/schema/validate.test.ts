@@ -1,12 +1,14 @@
+/** Tests schema validation and its messages, and the helpers for JSON pointers and quoting. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compile, registry } from '../../../handlers/lib/schema/compile.ts';
-import { ours } from '../../../handlers/lib/schema/parts.ts';
+import { strictObject } from '../../../handlers/lib/schema/parts.ts';
 import {
-	cut,
 	pointerTo,
 	quote,
 	segmentsOf,
+	truncate,
 	valueAt,
 } from '../../../handlers/lib/schema/validate.ts';
 import { listOf } from '../../../handlers/lib/shape.ts';
@@ -15,7 +17,7 @@ interface Sample {
 	readonly color: 'red' | 'green';
 	readonly sizes: readonly number[];
 }
-const schema = ours<Sample>({
+const schema = strictObject<Sample>({
 	color: { type: 'string', enum: ['red', 'green'] },
 	sizes: { ...listOf({ type: 'integer' }), description: 'a list of sizes' },
 });
@@ -35,7 +37,7 @@ for (const [value, expected] of [
 	],
 	[{ color: 'red', sizes: [1, 0.5] }, [['/sizes/1 is a number, expected a whole number']]],
 ] as const) {
-	test(`${JSON.stringify(value)} is refused without its values (I7, I8)`, () => {
+	test(`${JSON.stringify(value)} is refused without showing its values (I7, I8)`, () => {
 		const result = validate(value);
 		const errors = result.ok ? [] : result.errors;
 		assert.deepEqual(
@@ -44,22 +46,22 @@ for (const [value, expected] of [
 		);
 	});
 }
-test('a value that is right is given back as it is', () => {
+test('a valid value is returned unchanged', () => {
 	const value = { color: 'red', sizes: [1] };
 	const result = validate(value);
 	assert.ok(result.ok && result.value === value);
 });
-test('every schema is registered for the build, each under a name of its own', () => {
+test('every schema is registered for the build under a unique name', () => {
 	assert.equal(registry.get('unit-validate')?.allErrors, true);
 	assert.throws(() => compile('unit-validate', {}), /schema unit-validate is compiled twice/);
 });
 
-test('foreign text is quoted, on one line, and short', () => {
+test('untrusted text is quoted, kept on one line, and truncated', () => {
 	assert.equal(quote('a\n"b"'), '"a\\n\\"b\\""');
 	assert.equal(quote('x'.repeat(99), 5), '"xxxx…"');
-	assert.equal(cut('abc', 3), 'abc');
+	assert.equal(truncate('abc', 3), 'abc');
 });
-test('a pointer finds what it was made for', () => {
+test('a JSON pointer escapes its segments, and resolves to the right value', () => {
 	const path = ['a/b', 0, 'c~d'] as const;
 	assert.equal(pointerTo(...path), '/a~1b/0/c~0d');
 	assert.deepEqual(segmentsOf(pointerTo(...path)), ['a/b', '0', 'c~d']);

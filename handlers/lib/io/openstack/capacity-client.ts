@@ -1,4 +1,7 @@
-/** Reads from Nova, Placement and Masakari what the forecast needs. It only sends GET requests, one at a time. */
+/**
+ * Reads the input of the capacity forecast from Nova, Placement and Masakari. It sends only GET
+ * requests, one at a time.
+ */
 
 import type {
 	CapacitySettings,
@@ -24,34 +27,45 @@ import { parseHosts, parseSegments } from '../../schema/answers/masakari-answers
 import type { Parse } from '../../schema/parse.ts';
 import { request } from '../http.ts';
 import type { Session } from './keystone-client.ts';
-import { type Asking, readAll, saidBy } from './masakari-lists.ts';
+import { type RequestOptions, readAll, saidBy } from './masakari-lists.ts';
 
-/** All VMs are listed again after this time, ms: Nova does not count new metadata as a change. */
-const relistMs = 6 * 3_600_000;
-/** Changes are asked for since this long before the last reading, ms. Clocks differ, and a cell may miss one request. */
+/**
+ * All VMs are listed again after this time, because Nova's `changes-since` misses changes of
+ * metadata.
+ */
+const relistIntervalMs = 6 * 3_600_000;
+/**
+ * `changes-since` starts this long before the last read, because clocks differ and a cell may have
+ * missed one request.
+ */
 const overlapMs = 15 * 60_000;
-/** The guide has Nova's `context_is_admin` take the second role, too. */
+/**
+ * Roles that may list all projects. The manual has operators add the second one to Nova's
+ * `context_is_admin`.
+ */
 const adminRoles = ['admin', 'hostmonitor'];
-const [pageSize, mostPages] = [1000, 500];
+const [pageSize, maxPages] = [1000, 500];
 
-/** Ends a reading: half of the answers would give a wrong forecast. */
-class CannotTell extends Error {
-	readonly doubt: UnknownReason;
+/** Aborts a read, because a forecast from incomplete data would be wrong. */
+class CapacityUnknownError extends Error {
+	readonly reason: UnknownReason;
 	constructor(kind: UnknownReason['kind'], about: readonly string[] = []) {
 		super(kind);
-		this.doubt = { kind, about };
+		this.reason = { kind, about };
 	}
 }
 
-/** Why nobody can tell after this error. */
+/** Converts an error of `readCloud` to the reason why the capacity is unknown. */
 export const unknownReasonOf = (error: unknown): UnknownReason =>
-	error instanceof CannotTell ? error.doubt : { kind: 'unreadable', about: [messageOf(error)] };
+	error instanceof CapacityUnknownError
+		? error.reason
+		: { kind: 'unreadable', about: [messageOf(error)] };
 
-type Client = Session & { readonly asking: Asking };
+type Client = Session & { readonly requestOptions: RequestOptions };
 type Query = Readonly<Record<string, string>>;
 const serviceNames = { compute: 'Nova', placement: 'Placement', 'instance-ha': 'Masakari' };
 
-/** One kind of request. Of its microversions the first is taken that the service has. */
+/** One kind of request. The first of its microversions that the service supports is used. */
 type Call = readonly [service: keyof typeof serviceNames, path: string, ...versions: string[]];
 
 const calls = {
@@ -63,31 +77,34 @@ const calls = {
 	providers: ['placement', '/allocation_candidates', '1.29'],
 } as const satisfies Record<string, Call>;
 
-/** Returns a 200, or the 406 of a microversion that the service does not have. */
-async function send({ urls, token, tls, asking }: Client, [service, path, version]: Call) {
-	if (urls[service] === null) throw new CannotTell('unlisted', [serviceNames[service]]);
+/**
+ * Returns a 200 response, or a 406 if the service does not support the microversion. Throws on
+ * anything else.
+ */
+async function send({ urls, token, tls, requestOptions }: Client, [service, path, version]: Call) {
+	if (urls[service] === null) throw new CapacityUnknownError('unlisted', [serviceNames[service]]);
 	const headers = {
 		Accept: 'application/json',
 		'OpenStack-API-Version': `${service} ${version}`,
 		'X-Auth-Token': token,
 	};
-	// A page has the user data of a thousand VMs, of up to 64 KB each.
+	// A page contains the user data of a thousand VMs, up to 64 KB each.
 	const maxBytes = 128 * 1024 * 1024;
-	const sent = request({
+	const pendingResponse = request({
 		url: `${urls[service]}${path}`,
 		method: 'GET',
 		headers,
 		tls,
 		maxBytes,
-		...asking,
+		...requestOptions,
 	});
-	const response = await sent.catch((error: unknown) => {
-		throw new CannotTell('unreadable', [serviceNames[service], messageOf(error)]);
+	const response = await pendingResponse.catch((error: unknown) => {
+		throw new CapacityUnknownError('unreadable', [serviceNames[service], messageOf(error)]);
 	});
 	const { status } = response;
 	if (status === 200 || status === 406) return response;
 	const kind = status === 401 || status === 403 ? 'refused' : 'unreadable';
-	throw new CannotTell(kind, [
+	throw new CapacityUnknownError(kind, [
 		serviceNames[service],
 		`GET ${path.split('?')[0]}`,
 		saidBy(response),
@@ -95,24 +112,27 @@ async function send({ urls, token, tls, asking }: Client, [service, path, versio
 }
 
 async function get<T>(client: Client, call: Call, query: Query, parse: Parse<T>): Promise<T> {
-	const [service, path, version = '', ...older] = call;
+	const [service, path, version = '', ...olderVersions] = call;
 	const response = await send(client, [service, `${path}?${new URLSearchParams(query)}`, version]);
 	if (response.status === 200) return parse(response.json(), `GET ${path}`);
-	if (older.length > 0) return get(client, [service, path, ...older], query, parse);
-	throw new CannotTell('unreadable', [serviceNames[service], saidBy(response)]);
+	if (olderVersions.length > 0) return get(client, [service, path, ...olderVersions], query, parse);
+	throw new CapacityUnknownError('unreadable', [serviceNames[service], saidBy(response)]);
 }
 
-/** Joins pages. `readPage` gets the rows so far, and says whether more may follow. */
+/**
+ * Reads all pages of a list. `readPage` gets the rows so far, and returns its rows and whether more
+ * may follow.
+ */
 async function readPages<T>(
-	readPage: (before: readonly T[]) => Promise<[rows: readonly T[], hasMore: boolean]>,
+	readPage: (previousRows: readonly T[]) => Promise<[rows: readonly T[], hasMore: boolean]>,
 ): Promise<T[]> {
 	const all: T[] = [];
-	for (let page = 0; page < mostPages; page++) {
+	for (let page = 0; page < maxPages; page++) {
 		const [rows, hasMore] = await readPage(all);
 		all.push(...rows);
 		if (!hasMore || rows.length === 0) return all;
 	}
-	throw new CannotTell('unreadable', ['Nova', `a list has over ${mostPages} pages`]);
+	throw new CapacityUnknownError('unreadable', ['Nova', `a list has over ${maxPages} pages`]);
 }
 
 function pageAfter(rows: readonly { readonly id: string }[]): Query {
@@ -123,18 +143,18 @@ function pageAfter(rows: readonly { readonly id: string }[]): Query {
 const hasNext = (links: readonly { readonly rel: string }[] = []) =>
 	links.some(({ rel }) => rel === 'next');
 
-/** The `known` VMs, brought up to date by those that Nova lists for this query. */
+/** Returns the `known` VMs, updated with those that Nova lists for this query. */
 async function updateVms(
 	client: Client,
 	known: readonly PlacedVm[],
 	query: Query,
-	markKey: string,
+	haMetadataKey: string,
 ) {
-	const rows = await readPages<{ id: string; vm: PlacedVm | null }>(async (before) => {
-		const asked = { all_tenants: '1', ...query, ...pageAfter(before) };
-		const { servers, servers_links } = await get(client, calls.servers, asked, parseServerPage);
+	const rows = await readPages<{ id: string; vm: PlacedVm | null }>(async (previousRows) => {
+		const pageQuery = { all_tenants: '1', ...query, ...pageAfter(previousRows) };
+		const { servers, servers_links } = await get(client, calls.servers, pageQuery, parseServerPage);
 		return [
-			servers.map((one) => ({ id: one.id, vm: placedVmOf(one, markKey) })),
+			servers.map((server) => ({ id: server.id, vm: placedVmOf(server, haMetadataKey) })),
 			hasNext(servers_links),
 		];
 	});
@@ -149,11 +169,11 @@ async function updateVms(
 
 async function readHypervisors(client: Client): Promise<Inventory['hypervisors']> {
 	type Row = ReturnType<typeof parseHypervisorPage>['hypervisors'][number];
-	const rows = await readPages<Row>(async (before) => {
-		const page = await get(client, calls.hypervisors, pageAfter(before), parseHypervisorPage);
+	const rows = await readPages<Row>(async (previousRows) => {
+		const page = await get(client, calls.hypervisors, pageAfter(previousRows), parseHypervisorPage);
 		return [page.hypervisors, hasNext(page.hypervisors_links)];
 	});
-	// Bare metal takes no VMs.
+	// Bare metal nodes run no VMs.
 	return rows
 		.filter(({ hypervisor_type }) => hypervisor_type !== 'ironic')
 		.map(({ id, service: { host }, vcpus, memory_mb, local_gb }) => {
@@ -161,7 +181,10 @@ async function readHypervisors(client: Client): Promise<Inventory['hypervisors']
 		});
 }
 
-/** Only an empty page ends this list: Nova gives no link to the next. */
+/**
+ * Reads all server groups. Only an empty page ends this list, because Nova gives no link to the
+ * next page.
+ */
 async function readGroups(client: Client): Promise<Group[]> {
 	const groups = await readPages<Group>(async ({ length }) => {
 		const query = { all_projects: 'True', offset: String(length) };
@@ -171,23 +194,32 @@ async function readGroups(client: Client): Promise<Group[]> {
 		});
 		return [rows, true];
 	});
-	// Nova refuses nobody here. To all but administrators it lists only the groups of their own project.
-	if (!client.roles.some((role) => adminRoles.includes(role))) throw new CannotTell('not-admin');
+	// Nova does not refuse this request to non-administrators. It lists only the groups of their own
+	// project.
+	if (!client.roles.some((role) => adminRoles.includes(role)))
+		throw new CapacityUnknownError('not-admin');
 	return groups;
 }
 
-/** The state of all hosts. Only the list of services shows a silent cell: all other lists just leave it out. */
-async function readStates(client: Client) {
+/**
+ * Reads the state of all hosts. Only the list of services reveals an unreachable cell: all other
+ * lists just omit it.
+ */
+async function readHostStates(client: Client) {
 	const { services } = await get(
 		client,
 		calls.services,
 		{ binary: 'nova-compute' },
 		parseServiceStates,
 	);
-	const silent = services.filter(({ status }) => status === 'UNKNOWN').map(({ host }) => host);
-	if (silent.length > 0) throw new CannotTell('silent-cell', silent.sort());
+	const unreachableHosts = services
+		.filter(({ status }) => status === 'UNKNOWN')
+		.map(({ host }) => host);
+	if (unreachableHosts.length > 0)
+		throw new CapacityUnknownError('silent-cell', unreachableHosts.sort());
 	const { aggregates } = await get(client, calls.aggregates, {}, parseAggregates);
-	// Each host with one free MB is a candidate, and its summary has all that it has and uses.
+	// Every host with one free MB is a candidate, and its summary contains its whole capacity and
+	// usage.
 	const candidates = await get(
 		client,
 		calls.providers,
@@ -204,7 +236,7 @@ async function readStates(client: Client) {
 
 function hostsOf(
 	hypervisors: Inventory['hypervisors'],
-	{ services, aggregates, providers }: Awaited<ReturnType<typeof readStates>>,
+	{ services, aggregates, providers }: Awaited<ReturnType<typeof readHostStates>>,
 ): Host[] {
 	const serviceOf = new Map(services.map((service) => [service.host, service]));
 	const zoneOf = new Map(
@@ -215,12 +247,14 @@ function hostsOf(
 	return hypervisors.map(({ id, host, size }) => {
 		const { resources = {}, traits = [] } = providers[id] ?? {};
 		const amounts = (key: 'capacity' | 'used') =>
-			Object.fromEntries(Object.entries(resources).map(([resource, one]) => [resource, one[key]]));
+			Object.fromEntries(
+				Object.entries(resources).map(([resource, usage]) => [resource, usage[key]]),
+			);
 		const { state, status } = serviceOf.get(host) ?? {};
 		return {
 			name: host,
 			isUp: state === 'up',
-			// The trait outlasts the service's status by up to a minute.
+			// After a service is enabled, the trait can remain for up to a minute.
 			isEnabled: status === 'enabled' && !traits.includes('COMPUTE_STATUS_DISABLED'),
 			zone: zoneOf.get(host) ?? null,
 			traits,
@@ -242,62 +276,76 @@ async function readMasakari(client: Client): Promise<Pick<Cloud, 'segments' | 'm
 			.map(({ name, reserved = false }) => ({ name, reserved }));
 		segments.push({ method, hosts });
 	}
-	// Microversion 1.3 came with the release that reversed the order.
+	// Microversion 1.3 came with the Masakari release that began to evacuate marked VMs last instead
+	// of first.
 	const { status } = await send(client, ['instance-ha', '/segments?limit=1', '1.3']);
 	return { segments, movesMarkedLast: status !== 406 };
 }
 
-/** Without an inventory, a command has Nova list all VMs only in a cloud of up to this many hosts. */
-const mostHostsAtOnce = 50;
+/**
+ * Without a cached inventory, a command lists all VMs only if the cloud has at most this many
+ * hosts.
+ */
+const maxHostsWithoutCache = 50;
 
-/** What a reading starts from. */
+/** The options of `readCloud`. */
 export interface Start {
 	readonly settings: CapacitySettings;
+	/** The inventory that the previous read cached, if there is one. */
 	readonly kept: Inventory | null;
-	/** Whether there is time to list all VMs again, where the kept list is old. */
+	/** Whether there is time to list all VMs again, if the cached list is old. */
 	readonly mayRelist: boolean;
-	/** The VMs of this host are listed anew in any case. */
+	/** The VMs of this host are always listed again. */
 	readonly host?: string | undefined;
 }
 
-/** The cloud now, and what to keep for the next reading. `doubtOf` says what its errors mean. */
+/**
+ * Reads the current state of the cloud, and returns it with the inventory to cache for the next
+ * read. Pass its errors to `unknownReasonOf`.
+ */
 export async function readCloud(
 	session: Session,
-	asking: Asking,
-	{ settings, kept, mayRelist, host }: Start,
+	requestOptions: RequestOptions,
+	{ settings, kept: cached, mayRelist, host }: Start,
 ): Promise<{ cloud: Cloud; inventory: Inventory }> {
-	const client = { ...session, asking };
-	const markKey = settings.ha_enabled_instance_metadata_key;
-	const source = `${session.urls.compute} ${markKey}`;
+	const client = { ...session, requestOptions };
+	const haMetadataKey = settings.ha_enabled_instance_metadata_key;
+	const source = `${session.urls.compute} ${haMetadataKey}`;
 	const masakari = await readMasakari(client);
-	const now = asking.now();
-	let last = kept;
+	const now = requestOptions.now();
+	let inventory = cached;
 	if (
-		last?.source !== source ||
-		now < last.updatedAt ||
-		(mayRelist && now - last.listedAt > relistMs)
+		inventory?.source !== source ||
+		now < inventory.updatedAt ||
+		(mayRelist && now - inventory.listedAt > relistIntervalMs)
 	) {
-		// Whatever fails, it shall fail before Nova works for minutes.
-		const providers = Object.keys((await readStates(client)).providers);
-		if (!mayRelist && providers.length > mostHostsAtOnce) throw new CannotTell('not-read');
+		// Read the cheap lists first, so that a failure happens before Nova spends minutes listing all
+		// VMs.
+		const providers = Object.keys((await readHostStates(client)).providers);
+		if (!mayRelist && providers.length > maxHostsWithoutCache)
+			throw new CapacityUnknownError('not-read');
 		const hypervisors = await readHypervisors(client);
-		const vms = await updateVms(client, [], {}, markKey);
-		last = { version: 1, source, listedAt: now, updatedAt: now, vms, hypervisors, providers };
+		const vms = await updateVms(client, [], {}, haMetadataKey);
+		inventory = { version: 1, source, listedAt: now, updatedAt: now, vms, hypervisors, providers };
 	}
-	const since = new Date(last.updatedAt - overlapMs).toISOString();
-	const changed = await updateVms(client, last.vms, { 'changes-since': since }, markKey).catch(
-		async (error: unknown) => {
-			// Nova 26 answers 500 while a cell's database is away. A silent cell is the better reason.
-			await readStates(client);
-			throw error;
-		},
-	);
-	const elsewhere = changed.filter((vm) => vm.host !== host);
-	const vms = host ? await updateVms(client, elsewhere, { host }, markKey) : changed;
-	const states = await readStates(client);
-	const providers = [...new Set([...last.providers, ...Object.keys(states.providers)])];
-	const hasNewHost = providers.length > last.providers.length;
-	const hypervisors = hasNewHost ? await readHypervisors(client) : last.hypervisors;
+	const since = new Date(inventory.updatedAt - overlapMs).toISOString();
+	const changed = await updateVms(
+		client,
+		inventory.vms,
+		{ 'changes-since': since },
+		haMetadataKey,
+	).catch(async (error: unknown) => {
+		// Nova 26 responds with 500 while a cell's database is down. If a cell is unreachable,
+		// `readStates` throws a more useful error.
+		await readHostStates(client);
+		throw error;
+	});
+	const onOtherHosts = changed.filter((vm) => vm.host !== host);
+	const vms = host ? await updateVms(client, onOtherHosts, { host }, haMetadataKey) : changed;
+	const states = await readHostStates(client);
+	const providers = [...new Set([...inventory.providers, ...Object.keys(states.providers)])];
+	const hasNewHost = providers.length > inventory.providers.length;
+	const hypervisors = hasNewHost ? await readHypervisors(client) : inventory.hypervisors;
 	const cloud = {
 		...masakari,
 		hosts: hostsOf(hypervisors, states),
@@ -305,5 +353,5 @@ export async function readCloud(
 		groups: states.groups,
 		settings,
 	};
-	return { cloud, inventory: { ...last, updatedAt: now, vms, hypervisors, providers } };
+	return { cloud, inventory: { ...inventory, updatedAt: now, vms, hypervisors, providers } };
 }

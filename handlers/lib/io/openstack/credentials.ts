@@ -1,4 +1,7 @@
-/** Where the credentials for Keystone are: clouds.yaml and secure.yaml, or the OS_* variables. */
+/**
+ * Finds the credentials for Keystone: in clouds.yaml and secure.yaml, or in the OS_* environment
+ * variables.
+ */
 
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -9,20 +12,23 @@ import {
 	type CloudKeys,
 	cloudKeys,
 	cloudsDialect,
+	deprecatedNamesIn,
 	environmentKeys,
-	renamedIn,
 	toCloud,
 } from '../../schema/files/clouds-file.ts';
 import { configError, type OperatorFile } from '../../schema/files/operator-file.ts';
-import { parseYaml, readFile } from '../yaml.ts';
+import { parseYaml, readOperatorFile } from '../yaml.ts';
 
 export type Env = Readonly<Record<string, string | undefined>>;
 
-/** A cloud, where it was found, and what an operator should know of that. */
+/** A cloud, with the warnings about its configuration that an operator should see. */
 export interface FoundCloud {
 	readonly cloud: Cloud;
 	readonly warnings: readonly string[];
-	/** A line for each earlier name of a key, with today's. It works, so no check warns of it. */
+	/**
+	 * One line for each deprecated key name, with the current name. Those names still work, so no
+	 * check warns about them.
+	 */
 	readonly outdated: readonly string[];
 }
 
@@ -31,41 +37,51 @@ interface Source extends OperatorFile {
 	readonly mode: number;
 }
 
-const unverified = 'the certificates of Keystone and Masakari are not checked';
+const unverifiedWarning = 'the certificates of Keystone and Masakari are not checked';
 
 /**
- * The file that a variable names, or the first one in these folders. openstacksdk looks in the working directory first.
- * We do not: an agent's is another one than yours, and anybody may have put a file there.
+ * Loads the file at `explicitPath`, or else the first match in `folders`. Returns an empty list if
+ * there is none.
+ *
+ * Unlike openstacksdk, this does not search the working directory: a Consul agent's differs from
+ * the operator's, and any user may have put a file there.
  */
-function findFile(
+function loadFirstFile(
 	name: 'clouds' | 'secure' | 'clouds-public',
-	named: string | undefined,
+	explicitPath: string | undefined,
 	folders: readonly string[],
 ): Source[] {
-	const usual = folders.flatMap((folder) =>
-		['yaml', 'yml', 'json'].map((ending) => join(folder, `${name}.${ending}`)),
+	const candidates = folders.flatMap((folder) =>
+		['yaml', 'yml', 'json'].map((extension) => join(folder, `${name}.${extension}`)),
 	);
-	const file = named ? resolve(named) : usual.find((one) => existsSync(one));
+	const file = explicitPath
+		? resolve(explicitPath)
+		: candidates.find((candidate) => existsSync(candidate));
 	if (file === undefined) return [];
-	const { text, stat } = readFile(file);
+	const { text, stat } = readOperatorFile(file);
 	if ((stat.mode & 0o002) !== 0) {
 		throw new ConfigError(`${file}: anybody can write to it: chmod o-w ${file}`);
 	}
 	return [{ ...parseYaml(file, text, cloudsDialect), mode: stat.mode & 0o777 }];
 }
 
-function leaks({ file, mode }: Source, keys: CloudKeys): string[] {
-	const isSecret = Boolean(keys['password'] ?? keys['application_credential_secret']);
-	if (!isSecret || (mode & 0o004) === 0) return [];
+function permissionWarnings({ file, mode }: Source, keys: CloudKeys): string[] {
+	const hasSecret = Boolean(keys['password'] ?? keys['application_credential_secret']);
+	if (!hasSecret || (mode & 0o004) === 0) return [];
 	const octal = mode.toString(8).padStart(4, '0');
 	return [`${file}: has mode ${octal}, expected 0640: it holds a password that anybody can read`];
 }
 
-function fromFiles(name: string, env: Env, home: string, own: readonly string[]): FoundCloud {
-	const folders = [...own, join(home, '.config/openstack'), '/etc/openstack'];
+function fromFiles(
+	name: string,
+	env: Env,
+	home: string,
+	extraFolders: readonly string[],
+): FoundCloud {
+	const folders = [...extraFolders, join(home, '.config/openstack'), '/etc/openstack'];
 	const sources = [
-		...findFile('clouds', env['OS_CLIENT_CONFIG_FILE'], folders),
-		...findFile('secure', env['OS_CLIENT_SECURE_FILE'], folders),
+		...loadFirstFile('clouds', env['OS_CLIENT_CONFIG_FILE'], folders),
+		...loadFirstFile('secure', env['OS_CLIENT_SECURE_FILE'], folders),
 	];
 	if (sources.length === 0) {
 		const places = folders.join(', ');
@@ -82,9 +98,9 @@ function fromFiles(name: string, env: Env, home: string, own: readonly string[])
 	}
 }
 
-const keysIn = (sources: readonly Source[], name: string, under?: string) =>
+const keysIn = (sources: readonly Source[], name: string, section?: string) =>
 	sources.flatMap((source) => {
-		const keys = cloudKeys(source.value, name, under);
+		const keys = cloudKeys(source.value, name, section);
 		return keys === undefined ? [] : [{ source, keys }];
 	});
 
@@ -101,13 +117,13 @@ function fromSources(
 	const profile = found.map(({ keys }) => keys['profile'] ?? keys['cloud']).findLast(Boolean);
 	if (typeof profile === 'string') {
 		found.unshift(
-			...keysIn(findFile('clouds-public', undefined, folders), profile, 'public-clouds'),
+			...keysIn(loadFirstFile('clouds-public', undefined, folders), profile, 'public-clouds'),
 		);
 	}
-	// What secure.yaml says counts first, and the profile last, as in openstacksdk.
-	const keys: CloudKeys = Object.assign({}, ...found.map((each) => each.keys));
+	// As in openstacksdk, secure.yaml takes precedence over clouds.yaml, and that over the profile.
+	const keys: CloudKeys = Object.assign({}, ...found.map((match) => match.keys));
 	const fileOf = (key: string) =>
-		(found.findLast((each) => key in each.keys) ?? found[0])?.source.file;
+		(found.findLast((match) => key in match.keys) ?? found[0])?.source.file;
 	const files = found.map(({ source }) => source.file).join(', ');
 	const cloud = toCloud(
 		`cloud ${name} in ${files}`,
@@ -118,11 +134,11 @@ function fromSources(
 	return {
 		cloud,
 		warnings: [
-			...found.flatMap((each) => leaks(each.source, each.keys)),
-			...(cloud.tls.insecure ? [`cloud ${name}: verify is false: ${unverified}`] : []),
+			...found.flatMap((match) => permissionWarnings(match.source, match.keys)),
+			...(cloud.tls.insecure ? [`cloud ${name}: verify is false: ${unverifiedWarning}`] : []),
 		],
-		outdated: renamedIn(keys).map(
-			([earlier, today]) => `${fileOf(earlier)}: ${earlier} is now called ${today}`,
+		outdated: deprecatedNamesIn(keys).map(
+			([deprecated, current]) => `${fileOf(deprecated)}: ${deprecated} is now called ${current}`,
 		),
 	};
 }
@@ -131,14 +147,17 @@ function fromEnvironment(env: Env, home: string): FoundCloud {
 	const keys = environmentKeys(env);
 	const variableOf = (key: string) => `OS_${key.toUpperCase()}`;
 	const cloud = toCloud('the OS_* variables', keys, home, variableOf);
-	const warnings = cloud.tls.insecure ? [`OS_INSECURE is set: ${unverified}`] : [];
-	const outdated = renamedIn(keys).map((names) => names.map(variableOf).join(' is now called '));
+	const warnings = cloud.tls.insecure ? [`OS_INSECURE is set: ${unverifiedWarning}`] : [];
+	const outdated = deprecatedNamesIn(keys).map((names) =>
+		names.map(variableOf).join(' is now called '),
+	);
 	return { cloud, warnings, outdated };
 }
 
 /**
- * The cloud of this name, or that OS_CLOUD or the OS_* variables mean; a ConfigError shows no secret. A clouds.yaml beside
- * the configuration comes before those of everybody.
+ * Loads the configured cloud, or else the one that OS_CLOUD or the other OS_* variables define. A
+ * clouds.yaml next to the configuration file takes precedence over the standard locations. Errors
+ * never contain a secret.
  */
 export function loadCloud(
 	configured: string | undefined,
@@ -147,8 +166,8 @@ export function loadCloud(
 ): FoundCloud {
 	const home = env['HOME'] || homedir();
 	const name = configured ?? (env['OS_CLOUD'] || undefined);
-	const ofVariables = env['OS_CLOUD_NAME'] || 'envvars';
-	if (name !== undefined && name !== ofVariables) {
+	const envCloudName = env['OS_CLOUD_NAME'] || 'envvars';
+	if (name !== undefined && name !== envCloudName) {
 		return fromFiles(name, env, home, configFile === undefined ? [] : [dirname(configFile)]);
 	}
 	if (name === undefined && !env['OS_AUTH_URL']) {

@@ -1,124 +1,150 @@
-/** Tokens of Keystone, and when they are renewed. */
+/**
+ * The Keystone client: gets tokens, finds services in the catalog, and renews a token before it
+ * expires.
+ */
 
 import { answerText } from '../../decide/recovery/notification.ts';
 import { MasakariError, messageOf } from '../../errors.ts';
 import { isClockOffsetAllowed } from '../../model/world.ts';
 import {
+	type CachedToken,
 	decideEndpoint,
-	endpointOf,
-	type Issued,
 	isToken,
-	type KeptToken,
 	parseCredential,
-	parseIssued,
+	parseTokenResponse,
+	type TokenDetails,
+	versionedEndpoint,
 } from '../../schema/answers/keystone-answers.ts';
 import type { Cloud } from '../../schema/files/clouds-file.ts';
 import { type Config, digest } from '../../schema/files/config.ts';
 import { parseEndpoint, parseTime } from '../../schema/parts.ts';
-import { cut } from '../../schema/validate.ts';
+import { truncate } from '../../schema/validate.ts';
 import { type HttpResponse, request } from '../http.ts';
 import { type Env, loadCloud } from './credentials.ts';
-import { type Asking, type Authorize, jsonBody } from './masakari-lists.ts';
+import { type Authorize, jsonBody, type RequestOptions } from './masakari-lists.ts';
 import { identityDigest, noTokenFile, openTokenFile, type TokenFile } from './token-file.ts';
 
-/** What Keystone is sent; an application credential has its project in it, and is refused with one. */
-function bodyOf({ identity, secret }: Cloud): object {
+/**
+ * Returns the `auth` object of a token request. An application credential implies its project, and
+ * Keystone refuses it together with a scope.
+ */
+function authBodyOf({ identity, secret }: Cloud): object {
 	const { method } = identity;
 	if (method === 'password') {
 		const password = { user: { ...identity.user, password: secret } };
 		return { identity: { methods: [method], password }, scope: { project: identity.project } };
 	}
-	const { method: _, ...which } = identity;
-	return { identity: { methods: [method], [method]: { ...which, secret } } };
+	const { method: _, ...credential } = identity;
+	return { identity: { methods: [method], [method]: { ...credential, secret } } };
 }
 
-/** Statuses whose text Keystone writes itself, and in which it repeats nothing that it was sent. */
-const spoken = [401, 403, 404, 429];
+/**
+ * Statuses whose error text is safe to show, because Keystone repeats nothing from the request in
+ * it.
+ */
+const quotableStatuses = [401, 403, 404, 429];
 
-/** Why there is no token, without anything that was sent. */
-function refusalOf({ name, identity }: Cloud, response: HttpResponse): string {
+/** Describes why Keystone issued no token, without any data from the request. */
+function refusalMessage({ name, identity }: Cloud, response: HttpResponse): string {
 	const { status, statusText } = response;
 	const json = jsonBody(response);
-	const said = answerText({ status, statusText, json: spoken.includes(status) ? json : undefined });
-	if (status === 401) return `does not take the credentials of ${name}: ${said}`;
+	const detail = answerText({
+		status,
+		statusText,
+		json: quotableStatuses.includes(status) ? json : undefined,
+	});
+	if (status === 401) return `does not take the credentials of ${name}: ${detail}`;
 	if (status === 404 && json !== undefined && identity.method === 'application_credential') {
-		return `does not know the application credential of ${name}: ${said}`;
+		return `does not know the application credential of ${name}: ${detail}`;
 	}
-	if (status === 300 || status === 404) return `no Keystone v3 there: ${said}`;
-	return `gives no token: ${said}`;
+	if (status === 300 || status === 404) return `no Keystone v3 there: ${detail}`;
+	return `gives no token: ${detail}`;
 }
 
-/** Where Masakari is, by the cloud's own word or by the catalog that comes with a token. */
-function locate(cloud: Cloud, { catalog = [] }: Issued): string {
+/** Returns Masakari's endpoint: the cloud's override, or else the entry in the token's catalog. */
+function masakariEndpoint(cloud: Cloud, { catalog = [] }: TokenDetails): string {
 	const found = decideEndpoint(catalog, cloud);
 	if (!found.ok) throw new Error(found.error);
-	const endpoint = endpointOf(found.url);
+	const endpoint = versionedEndpoint(found.url);
 	if (endpoint === undefined) throw new Error("instance-ha's url in the catalog is no address");
 	return endpoint;
 }
 
-/** Where Nova or Placement is; null if the catalog does not say. Placement's address has no version. */
-function locateOther(
+/**
+ * Returns the endpoint of Nova or Placement, or null if the catalog has none. Placement's address
+ * has no version.
+ */
+function serviceEndpoint(
 	type: 'compute' | 'placement',
 	cloud: Cloud,
-	{ catalog = [] }: Issued,
+	{ catalog = [] }: TokenDetails,
 ): string | null {
-	const { endpoint: _, ...likeMasakari } = cloud;
+	const { endpoint: _, ...masakariRegionAndInterface } = cloud;
 	const isNova = type === 'compute';
 	const found = decideEndpoint(
 		catalog,
-		(isNova ? cloud.nova : cloud.placement) ?? likeMasakari,
+		(isNova ? cloud.nova : cloud.placement) ?? masakariRegionAndInterface,
 		type,
 	);
 	if (!found.ok) return null;
-	return (isNova ? endpointOf(found.url, 'v2.1') : parseEndpoint(found.url)) ?? null;
+	return (isNova ? versionedEndpoint(found.url, 'v2.1') : parseEndpoint(found.url)) ?? null;
 }
 
-/** A new token, and what Keystone says of it. */
-async function requestToken(cloud: Cloud, limits: Asking) {
+/** Requests a new token, and returns it with Keystone's details about it. */
+async function requestToken(cloud: Cloud, requestOptions: RequestOptions) {
 	const response = await request({
 		url: `${cloud.authUrl}/auth/tokens`,
 		method: 'POST',
 		headers: { Accept: 'application/json', 'Content-Type': 'application/json' },
-		body: JSON.stringify({ auth: bodyOf(cloud) }),
+		body: JSON.stringify({ auth: authBodyOf(cloud) }),
 		tls: cloud.tls,
-		...limits,
+		...requestOptions,
 	});
-	if (response.status !== 201) throw new Error(refusalOf(cloud, response));
+	if (response.status !== 201) throw new Error(refusalMessage(cloud, response));
 	const token = response.headers['x-subject-token'] ?? '';
 	if (!isToken(token)) throw new Error('an answer without a token');
-	return { token, issued: parseIssued(response.json(), 'its answer').token };
+	return { token, issued: parseTokenResponse(response.json(), 'its answer').token };
 }
 
-/** A new token and Masakari's address; a MasakariError says that it was Keystone, and holds no secret. */
-export async function issueToken(cloud: Cloud, limits: Asking): Promise<KeptToken> {
+/**
+ * Returns a new token with the endpoints of Masakari and Nova. On failure it throws a MasakariError
+ * that names Keystone and contains no secret.
+ */
+export async function issueToken(
+	cloud: Cloud,
+	requestOptions: RequestOptions,
+): Promise<CachedToken> {
 	try {
-		const { token, issued } = await requestToken(cloud, limits);
-		const now = limits.now();
-		const until = parseTime(issued.expires_at);
-		if (until === null) throw new Error('expires_at is no time that exists');
-		const since = parseTime(issued.issued_at);
+		const { token, issued } = await requestToken(cloud, requestOptions);
+		const now = requestOptions.now();
+		const expiresAt = parseTime(issued.expires_at);
+		if (expiresAt === null) throw new Error('expires_at is no time that exists');
+		const issuedAt = parseTime(issued.issued_at);
 		return {
 			version: 1,
 			token,
-			// How long it lives does not depend on whose clock is right.
-			expires_at: since === null ? until : now + (until - since),
-			offset_ms: since === null ? null : now - since,
-			endpoint: locate(cloud, issued),
-			nova: locateOther('compute', cloud, issued),
+			// Add the token's lifetime to our own clock, so that a clock offset to Keystone does not
+			// matter.
+			expires_at: issuedAt === null ? expiresAt : now + (expiresAt - issuedAt),
+			offset_ms: issuedAt === null ? null : now - issuedAt,
+			endpoint: masakariEndpoint(cloud, issued),
+			nova: serviceEndpoint('compute', cloud, issued),
 		};
 	} catch (cause) {
 		throw keystoneError(cloud, cause);
 	}
 }
 
-/** Without the cause, and without the secret whoever repeats it. */
+/** Wraps an error without setting `cause`, and masks the secret in case a server has echoed it. */
 function keystoneError(cloud: Cloud, cause: unknown): MasakariError {
-	const said = messageOf(cause).replaceAll(cloud.secret, '***');
-	return new MasakariError(cut(`Keystone ${new URL(cloud.authUrl).host}: ${said}`, 400));
+	const detail = messageOf(cause).replaceAll(cloud.secret, '***');
+	return new MasakariError(truncate(`Keystone ${new URL(cloud.authUrl).host}: ${detail}`, 400));
 }
 
-/** A token that is not kept, with its roles in lower case. An address is null if the catalog does not have it. */
+/**
+ * A token that is not cached, with its roles in lower case. A URL is null if the catalog does not
+ * have the service.
+ */
 export interface Session {
 	readonly token: string;
 	readonly roles: readonly string[];
@@ -130,15 +156,15 @@ export interface Session {
 	};
 }
 
-/** Logs in for one piece of work. */
-export async function openSession(cloud: Cloud, limits: Asking): Promise<Session> {
+/** Authenticates for a single task, without the token cache. */
+export async function openSession(cloud: Cloud, requestOptions: RequestOptions): Promise<Session> {
 	try {
-		const { token, issued } = await requestToken(cloud, limits);
+		const { token, issued } = await requestToken(cloud, requestOptions);
 		const roles = (issued.roles ?? []).flatMap(({ name }) => name?.toLowerCase() ?? []);
 		const urls = {
-			'instance-ha': locate(cloud, issued),
-			compute: locateOther('compute', cloud, issued),
-			placement: locateOther('placement', cloud, issued),
+			'instance-ha': masakariEndpoint(cloud, issued),
+			compute: serviceEndpoint('compute', cloud, issued),
+			placement: serviceEndpoint('placement', cloud, issued),
 		};
 		return { token, roles, tls: cloud.tls, urls };
 	} catch (cause) {
@@ -147,12 +173,15 @@ export async function openSession(cloud: Cloud, limits: Asking): Promise<Session
 }
 
 /**
- * When a cloud's credentials end, ms since the epoch; null if they do not, or if Keystone does not say: an application
- * credential may be forbidden to look at itself.
+ * Returns when the cloud's credentials expire, in ms since the epoch. Returns null if they do not
+ * expire or if that cannot be read: an application credential may be forbidden to read itself.
  */
-async function readCredentialsEnd(cloud: Cloud, limits: Asking): Promise<number | null> {
+async function readCredentialsExpiry(
+	cloud: Cloud,
+	requestOptions: RequestOptions,
+): Promise<number | null> {
 	try {
-		const { token, issued } = await requestToken(cloud, limits);
+		const { token, issued } = await requestToken(cloud, requestOptions);
 		const { user, application_credential: credential } = issued;
 		if (!credential) return parseTime(user?.password_expires_at);
 		const path = `users/${user?.id}/application_credentials/${credential.id}`;
@@ -161,7 +190,7 @@ async function readCredentialsEnd(cloud: Cloud, limits: Asking): Promise<number 
 			method: 'GET',
 			headers: { Accept: 'application/json', 'X-Auth-Token': token },
 			tls: cloud.tls,
-			...limits,
+			...requestOptions,
 		});
 		return parseTime(parseCredential(response.json(), path).application_credential.expires_at);
 	} catch {
@@ -169,111 +198,141 @@ async function readCredentialsEnd(cloud: Cloud, limits: Asking): Promise<number 
 	}
 }
 
-/** A token is not used for the last minute of its life: clocks differ, and requests take time. */
-const earlyMs = 60_000;
-/** If Keystone issues no new token, the old one is used until 5 s before it expires. */
-const lastMs = 5_000;
+/** A token is renewed this long before it expires, because clocks differ and requests take time. */
+const renewBeforeExpiryMs = 60_000;
+/** If Keystone issues no new token, the old one is used until this long before it expires. */
+const minRemainingLifeMs = 5_000;
 
-/** While a service is away, a process asks for the catalog at most this often, and waits at most this long, ms. */
-const [relocateEveryMs, relocateMs] = [30_000, 3000];
+/**
+ * While a service is unreachable, a process refreshes the catalog at most at this interval, and
+ * with this timeout.
+ */
+const [catalogRefreshIntervalMs, catalogRefreshTimeoutMs] = [30_000, 3000];
 
-/** Shows Masakari a token of this cloud: one that is kept, or a new one. */
-export function openAuthorize(cloud: Cloud, file: TokenFile, limits: Asking): Authorize {
-	const refused = new Set<string>();
-	let held: KeptToken | null = null;
-	let renewing: Promise<KeptToken> | null = null;
-	let askedAt = -Infinity;
+/**
+ * Returns a function that authorizes requests with a token of this cloud: a cached one, or else a
+ * new one.
+ */
+export function openAuthorize(
+	cloud: Cloud,
+	file: TokenFile,
+	requestOptions: RequestOptions,
+): Authorize {
+	const refusedTokens = new Set<string>();
+	let inMemory: CachedToken | null = null;
+	let renewing: Promise<CachedToken> | null = null;
+	let requestedAt = -Infinity;
 
-	async function issue(within: Asking): Promise<KeptToken> {
-		askedAt = limits.now();
-		const issued = await issueToken(cloud, within);
+	async function issue(options: RequestOptions): Promise<CachedToken> {
+		requestedAt = requestOptions.now();
+		const issued = await issueToken(cloud, options);
 		file.write(issued);
 		return issued;
 	}
 
-	/** The catalog comes only with a token. The old token stays until there is a new one: Keystone may be away, too. */
-	async function relocate(): Promise<void> {
-		if (Math.abs(limits.now() - askedAt) < relocateEveryMs) return;
-		held = await issue({ ...limits, timeoutMs: relocateMs }).catch(() => held);
+	/**
+	 * Requests a new token, because the catalog comes only with one. If that fails the old token
+	 * stays in use, since Keystone may be down too.
+	 */
+	async function refreshCatalog(): Promise<void> {
+		if (Math.abs(requestOptions.now() - requestedAt) < catalogRefreshIntervalMs) return;
+		inMemory = await issue({ ...requestOptions, timeoutMs: catalogRefreshTimeoutMs }).catch(
+			() => inMemory,
+		);
 	}
 
-	const lives = (kept: KeptToken | null, slackMs: number): kept is KeptToken =>
-		kept !== null && !refused.has(kept.token) && kept.expires_at - slackMs > limits.now();
+	const isUsable = (cached: CachedToken | null, marginMs: number): cached is CachedToken =>
+		cached !== null &&
+		!refusedTokens.has(cached.token) &&
+		cached.expires_at - marginMs > requestOptions.now();
 
-	async function renew(): Promise<KeptToken> {
+	async function renew(): Promise<CachedToken> {
 		// Another process may have renewed it meanwhile.
-		const kept = file.read();
-		// If our clock was wrong then, it may have been set since: only a new token can tell.
-		if (lives(kept, earlyMs) && isClockOffsetAllowed(kept.offset_ms)) return kept;
+		const cached = file.read();
+		// If our clock was wrong when the token was issued, it may have been corrected since. Only a
+		// new token shows the current offset.
+		if (isUsable(cached, renewBeforeExpiryMs) && isClockOffsetAllowed(cached.offset_ms))
+			return cached;
 		try {
-			return await issue(limits);
+			return await issue(requestOptions);
 		} catch (error) {
-			const old = [held, kept].find((each) => lives(each, lastMs));
+			const old = [inMemory, cached].find((candidate) => isUsable(candidate, minRemainingLifeMs));
 			if (old) return old;
 			throw error;
 		}
 	}
 
-	async function current(): Promise<KeptToken> {
-		if (lives(held, earlyMs)) return held;
+	async function currentToken(): Promise<CachedToken> {
+		if (isUsable(inMemory, renewBeforeExpiryMs)) return inMemory;
 		renewing ??= renew().finally(() => {
 			renewing = null;
 		});
-		held = await renewing;
-		return held;
+		inMemory = await renewing;
+		return inMemory;
 	}
 
 	return async () => {
-		const first = await current();
-		// It may have been refused while it was on its way.
-		const { token, endpoint, nova, offset_ms } = refused.has(first.token) ? await current() : first;
+		const first = await currentToken();
+		// Another request may have had this token refused during the await.
+		const { token, endpoint, nova, offset_ms } = refusedTokens.has(first.token)
+			? await currentToken()
+			: first;
 		return {
 			endpoint,
 			nova,
 			headers: { 'X-Auth-Token': token },
 			tls: cloud.tls,
 			offsetMs: offset_ms,
-			onMissing: relocate,
+			onMissing: refreshCatalog,
 			onRefused: () => {
-				refused.add(token);
-				// At once, since the next one to ask may be another process.
+				refusedTokens.add(token);
+				// Remove it immediately, because the next request may come from another process.
 				file.drop(token);
 			},
 		};
 	};
 }
 
-const defaults = { timeoutMs: 10_000, connectTimeoutMs: 3_000, now: Date.now };
+const defaultRequestOptions = { timeoutMs: 10_000, connectTimeoutMs: 3_000, now: Date.now };
 
-/** How to authorise as configured; undefined where Masakari wants no token. */
+/**
+ * Returns the `Authorize` function for this configuration, or undefined if Masakari needs no token.
+ * With `kept: false` the token cache is not used.
+ */
 export function authorizeBy(
 	{ masakari, cacheDir, file: configFile }: Config,
 	env: Env,
-	limits: Pick<Asking, 'signal'> & Partial<Asking>,
+	requestOptions: Pick<RequestOptions, 'signal'> & Partial<RequestOptions>,
 	options: { readonly kept?: boolean } = {},
 ): Authorize | undefined {
 	if (masakari.auth === 'none') return undefined;
 	let authorize: Authorize | undefined;
-	// Read when it is first needed: a clouds.yaml that cannot be used is a Masakari that cannot be asked.
+	// clouds.yaml is read on first use, so that a broken file only makes requests to Masakari fail.
 	return async () => {
 		if (authorize === undefined) {
 			const { cloud } = loadCloud(masakari.cloud, env, configFile);
 			const file = options.kept === false ? noTokenFile : openTokenFile(cacheDir, cloud);
-			authorize = openAuthorize(cloud, file, { ...defaults, ...limits });
+			authorize = openAuthorize(cloud, file, { ...defaultRequestOptions, ...requestOptions });
 		}
 		return await authorize();
 	};
 }
 
-/** Who asks which Masakari. */
+/** The identity with which this controller calls Masakari. */
 export interface Requester {
-	/** The same for all controllers with the same credentials; no secret is in it. */
+	/**
+	 * Identifies the credentials and the Masakari. It is equal on all controllers with the same
+	 * credentials, and contains no secret.
+	 */
 	readonly digest: string;
-	/** When the credentials end, ms since the epoch; null if they do not, or if nobody says. */
+	/**
+	 * Reads when the credentials expire, in ms since the epoch; null if they do not, or if that is
+	 * unknown.
+	 */
 	readonly credentialsEnd: () => Promise<number | null>;
 }
 
-/** Who we are to Masakari, as configured. */
+/** Returns the `Requester` for this configuration. */
 export function requesterOf(
 	{ masakari, file }: Pick<Config, 'masakari' | 'file'>,
 	env: Env,
@@ -285,6 +344,6 @@ export function requesterOf(
 	const { cloud } = loadCloud(masakari.cloud, env, file);
 	return {
 		digest: identityDigest(cloud),
-		credentialsEnd: () => readCredentialsEnd(cloud, { ...defaults, signal }),
+		credentialsEnd: () => readCredentialsExpiry(cloud, { ...defaultRequestOptions, signal }),
 	};
 }

@@ -1,4 +1,7 @@
-/** Masakari's API as a monitor uses it: POST, look-up, rights. */
+/**
+ * The Masakari client: sends and looks up notifications, tests the permission to send them, and
+ * ends a host's maintenance.
+ */
 
 import {
 	decideAnswer,
@@ -34,29 +37,43 @@ import {
 	withToken,
 } from './masakari-lists.ts';
 
-/** A connection to Masakari, ready for one POST, or why there is none. */
+/** A connection to Masakari that is ready for one POST, or the error from connecting. */
 export type Connected =
 	| {
 			readonly ok: true;
-			/** Writes the notification at once; to be called once. Never throws for what Masakari does. */
+			/**
+			 * Sends the notification immediately. Call it only once. Failures are returned, not thrown.
+			 */
 			post(notification: Notification): Promise<PostAnswer>;
 			/** Resets the connection if nothing was posted. */
 			close(): void;
 	  }
 	| { readonly ok: false; readonly error: string };
 
-/** Masakari's API as far as it concerns hosts; no call throws. */
+/** The parts of Masakari's API that concern hosts. No call throws. */
 export interface Masakari {
-	/** Segments, hosts, COMPUTE_HOST notifications of the last hour or still `new`, and Masakari's clock. */
+	/**
+	 * Reads the segments, their hosts, Masakari's clock, and the COMPUTE_HOST notifications that are
+	 * from the last hour or still `new`.
+	 */
 	readFacts(now: () => number): Promise<MasakariFacts>;
-	/** COMPUTE_HOST rows of one host, generated at `since` or later, newest first. */
+	/**
+	 * Lists the COMPUTE_HOST notifications of one host that were generated at `since` or later,
+	 * newest first.
+	 */
 	lookUp(hostUuid: string | undefined, since: string): Promise<LookedUp>;
 	readStatus(uuid: string): Promise<StatusRead>;
-	/** Whether a notification would be taken; none is made. It costs Masakari a POST. */
+	/**
+	 * Tests whether Masakari would accept a notification. This sends a POST, but creates no
+	 * notification.
+	 */
 	mayNotify(now: () => number): Promise<PermissionResult>;
-	/** Refused with 409 while any host of the segment is being recovered. */
+	/** Masakari refuses this with 409 while any host of the segment is being recovered. */
 	endMaintenance(host: SegmentHost): Promise<Changed>;
-	/** Token, name, TCP and TLS, so that a POST is one write. */
+	/**
+	 * Gets a token, resolves the name and completes TCP and TLS, so that the POST itself is a single
+	 * write.
+	 */
 	connect(): Promise<Connected>;
 }
 
@@ -64,46 +81,50 @@ export type LookedUp =
 	| { readonly ok: true; readonly rows: readonly NotificationRow[] }
 	| { readonly ok: false; readonly error: string };
 
-/** What came of a change; `status` is that of a refusal. */
+/** The result of an update. `status` is the HTTP status of a refusal. */
 export type Changed =
 	| { readonly ok: true }
 	| { readonly ok: false; readonly error: string; readonly status?: number };
 
 export type StatusRead =
 	| ({ readonly ok: true } & Omit<NotificationState, 'uuid'>)
-	/** `gone`: Masakari answers, and has no such notification. */
+	/** `gone` is set if Masakari responded that it has no such notification. */
 	| { readonly ok: false; readonly error: string; readonly gone?: true };
 
 interface MasakariOptions {
 	readonly signal: AbortSignal;
-	/** Needed where a token is; otherwise the configured endpoint is asked without one. */
+	/**
+	 * Required if Masakari needs a token. Without it the configured endpoint is called
+	 * unauthenticated.
+	 */
 	readonly auth?: Authorize | undefined;
-	/** How far back notifications are listed; default: an hour. */
+	/** How far back notifications are listed; one hour by default. */
 	readonly rowsMs?: number;
 	readonly getTimeoutMs?: number;
 	readonly connectTimeoutMs?: number;
 }
 
-/** Talks to Masakari's API, over a connection of its own for every request. */
+/** Returns a Masakari client. Every request uses its own connection. */
 export function openMasakari(address: MasakariAddress, options: MasakariOptions): Masakari {
 	const { signal, getTimeoutMs: timeoutMs = 10_000, connectTimeoutMs = 3_000 } = options;
 	const authorize = options.auth ?? withoutToken(address);
-	const asking = { signal, timeoutMs, connectTimeoutMs, now: Date.now };
-	const get = openGet(authorize, asking);
+	const requestOptions = { signal, timeoutMs, connectTimeoutMs, now: Date.now };
+	const get = openGet(authorize, requestOptions);
 	return {
 		readFacts: async (now) => {
-			const ended = new AbortController();
-			const either = shareSignal(AbortSignal.any([signal, ended.signal]));
+			const cancelRest = new AbortController();
+			const combinedSignal = shareSignal(AbortSignal.any([signal, cancelRest.signal]));
 			const facts = await readMasakariFacts(
 				authorize,
-				{ ...asking, signal: either, now },
+				{ ...requestOptions, signal: combinedSignal, now },
 				options.rowsMs,
 			);
-			ended.abort(); // if one request failed, the others need not go on
+			cancelRest.abort(); // if one request failed, cancel the others
 			return facts;
 		},
 		lookUp: async (hostUuid, since) => {
-			// Rows name no host but by uuid, and hosts that fail together share a generated_time.
+			// Notifications identify a host only by uuid, and hosts that fail together share a
+			// generated_time.
 			if (!hostUuid) return { ok: false, error: 'Masakari knows no such host' };
 			const query = { source_host_uuid: hostUuid, type: 'COMPUTE_HOST', 'generated-since': since };
 			try {
@@ -117,7 +138,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 			const path = `/notifications/${encodeURIComponent(uuid)}`;
 			try {
 				const response = await get(path);
-				// Any other 404 is a proxy's, or that of a wrong endpoint.
+				// A 404 without `itemNotFound` comes from a proxy or a wrong endpoint.
 				const gone = valueAt(jsonBody(response), '/itemNotFound') !== undefined;
 				if (gone) return { ok: false, error: 'Masakari has no such notification', gone };
 				const { uuid: _, ...state } = parseNotification(expectJson(response, path), path);
@@ -140,7 +161,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 						},
 						body,
 						tls: authorization.tls,
-						...asking,
+						...requestOptions,
 					}),
 				);
 				const { status, statusText } = response;
@@ -161,7 +182,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 						headers: { ...postHeaders, ...headers },
 						body: JSON.stringify({ host: { on_maintenance: false } }),
 						tls,
-						...asking,
+						...requestOptions,
 					}),
 				);
 				const { status } = response;
@@ -175,15 +196,20 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 			try {
 				const authorization = await authorize();
 				const { endpoint, tls } = authorization;
-				const terms = { tls, timeoutMs: connectTimeoutMs, signal };
-				const connection = await openConnection(endpoint, terms);
+				const connectOptions = { tls, timeoutMs: connectTimeoutMs, signal };
+				const connection = await openConnection(endpoint, connectOptions);
 				return {
 					ok: true,
 					close: connection.close,
 					post: async (notification) => {
-						const end = await writeNotification(connection, authorization, notification, signal);
-						if (end.kind === 'answered' && end.status === 401) authorization.onRefused?.();
-						return decideAnswer(end);
+						const outcome = await writeNotification(
+							connection,
+							authorization,
+							notification,
+							signal,
+						);
+						if (outcome.kind === 'answered' && outcome.status === 401) authorization.onRefused?.();
+						return decideAnswer(outcome);
 					},
 				};
 			} catch (error) {
@@ -207,10 +233,13 @@ const postHeaders = {
 	...apiVersion,
 };
 
-/** A POST that hangs (its broker away) has made its row; the answer is not worth waiting for. */
+/**
+ * A POST hangs if Masakari's message broker is down. The notification is already stored by then, so
+ * waiting longer gains nothing.
+ */
 const postTimeoutMs = 15_000;
 
-/** Writes one notification at once, and says how that ended; never throws. */
+/** Sends one notification immediately, and returns the outcome. Never throws. */
 async function writeNotification(
 	connection: Connection,
 	authorization: Authorization,
@@ -226,22 +255,22 @@ async function writeNotification(
 			timeoutMs: postTimeoutMs,
 			signal,
 		});
-		return toEnd(response);
+		return toPostOutcome(response);
 	} catch (error) {
-		// Only an HttpError proves that nothing was written.
+		// Only an HttpError can prove that nothing was written.
 		const phase = error instanceof HttpError ? error.phase : 'written';
 		return { kind: 'failed', phase, error: messageOf(error) };
 	}
 }
 
-function toEnd(response: HttpResponse): PostEnd {
+function toPostOutcome(response: HttpResponse): PostEnd {
 	const { status, statusText, headers } = response;
 	const json = jsonBody(response);
 	let notification: NotificationState | null = null;
 	try {
 		if (status === 202) notification = parseNotification(json, 'POST /notifications');
 	} catch {
-		// Rubbish: `decideAnswer` says what follows.
+		// An invalid body leaves `notification` null, which `decideAnswer` handles.
 	}
 	return {
 		kind: 'answered',

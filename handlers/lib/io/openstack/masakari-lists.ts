@@ -1,4 +1,7 @@
-/** Masakari's lists page by page, and its clock. */
+/**
+ * Reads Masakari's paginated lists, and estimates its clock from the responses. Also has the
+ * helpers for authorized requests that the other OpenStack clients share.
+ */
 
 import { answerText, generatedTimeAt } from '../../decide/recovery/notification.ts';
 import { MasakariError, messageOf } from '../../errors.ts';
@@ -15,80 +18,94 @@ import type { Parse } from '../../schema/parse.ts';
 import { valueAt } from '../../schema/validate.ts';
 import { type HttpResponse, request } from '../http.ts';
 
-/** Where Masakari is, and what shows it that we may ask. */
+/** The endpoints and credentials for a request. */
 export interface Authorization {
-	/** With the version, without a slash at the end: `http://masakari:15868/v1`. */
+	/** Masakari's endpoint with the version, without a trailing slash: `http://masakari:15868/v1`. */
 	readonly endpoint: string;
-	/** Where Nova is, with the version; null if the catalog does not say. */
+	/** Nova's endpoint with the version; null if the catalog has none. */
 	readonly nova?: string | null;
 	readonly headers: Readonly<Record<string, string>>;
 	readonly tls?: TlsFiles;
-	/** By how much our wall clock is ahead of Keystone's, ms; null if Keystone does not tell. */
+	/** How far our wall clock is ahead of Keystone's; null if Keystone sent no `issued_at`. */
 	readonly offsetMs?: number | null;
-	/** To be called on a 401: no process shows this token again. */
+	/** Call this on a 401, so that no process uses this token again. */
 	readonly onRefused?: () => void;
-	/** To be called if a service is not at its address: the catalog may have another one by now. Never throws. */
+	/**
+	 * Call this if a service is not at its endpoint. It refreshes the catalog, which may have a new
+	 * address. Never throws.
+	 */
 	readonly onMissing?: () => Promise<void>;
 }
 
-/** Called before every request, also for several at once. */
+/**
+ * Returns the authorization for a request. It is called before every request, also concurrently.
+ */
 export type Authorize = () => Promise<Authorization>;
 
-/** One GET of a path under the endpoint, whatever its status. */
+/** GETs a path below the endpoint, and returns the response with any status. */
 type Get = (path: string) => Promise<HttpResponse>;
 
 /**
- * Pinned: from 1.1 on Masakari asks its engine about a notification, and without an engine answers
- * 500 after 60 s.
+ * The version is pinned: from 1.1 on, Masakari's API queries its engine about a notification, and
+ * without an engine it responds with 500 after 60 s.
  */
 export const apiVersion = { 'OpenStack-API-Version': 'instance-ha 1.0' };
 
-/** How long a request may take, and by which clock its answer is timed. */
-export interface Asking {
+/** The timeouts of a request, and the clock that timestamps its response. */
+export interface RequestOptions {
 	readonly signal: AbortSignal;
 	readonly timeoutMs: number;
 	readonly connectTimeoutMs: number;
 	readonly now: () => number;
 }
 
-/** Whether a proxy or another service has answered. Masakari and Nova speak JSON, and their 404 is `itemNotFound`. */
-function isStrangers(response: HttpResponse): boolean {
+/**
+ * Whether the response came from a proxy or another service. Masakari and Nova respond with JSON,
+ * and their 404 contains `itemNotFound`.
+ */
+function isFromWrongService(response: HttpResponse): boolean {
 	const { status } = response;
 	const json = jsonBody(response);
 	if (status === 404) return valueAt(json, '/itemNotFound') === undefined;
 	return status !== 401 && json === undefined;
 }
 
-/** The answer to a request. If none comes, or only a stranger's, the next request goes by a new catalog. */
-export async function orRelocate(
+/**
+ * Awaits a response. If there is none, or it is from the wrong service, the catalog is refreshed
+ * for the next request.
+ */
+export async function awaitOrRefreshCatalog(
 	{ onMissing }: Authorization,
-	sent: Promise<HttpResponse>,
+	pendingResponse: Promise<HttpResponse>,
 ): Promise<HttpResponse> {
-	const response = await sent.catch(async (error: unknown) => {
+	const response = await pendingResponse.catch(async (error: unknown) => {
 		await onMissing?.();
 		throw error;
 	});
-	if (isStrangers(response)) await onMissing?.();
+	if (isFromWrongService(response)) await onMissing?.();
 	return response;
 }
 
-/** Sends what has no effect. If its token is refused, it is sent once more with a new one. */
+/**
+ * Sends a request that is safe to repeat. If its token is refused, it is sent once more with a new
+ * one.
+ */
 export async function withToken(
 	authorize: Authorize,
 	send: (authorization: Authorization) => Promise<HttpResponse>,
 ): Promise<HttpResponse> {
-	for (let tries = 1; ; tries++) {
+	for (let attempt = 1; ; attempt++) {
 		const authorization = await authorize();
-		const response = await orRelocate(authorization, send(authorization));
+		const response = await awaitOrRefreshCatalog(authorization, send(authorization));
 		const { onRefused } = authorization;
 		if (response.status !== 401 || !onRefused) return response;
 		onRefused();
-		if (tries === 2) return response;
+		if (attempt === 2) return response;
 	}
 }
 
-/** GETs with a token. */
-export function openGet(authorize: Authorize, options: Asking): Get {
+/** Returns a function that sends authorized GET requests to Masakari. */
+export function openGet(authorize: Authorize, options: RequestOptions): Get {
 	return (path) =>
 		withToken(authorize, ({ endpoint, headers, tls }) =>
 			request({
@@ -101,19 +118,24 @@ export function openGet(authorize: Authorize, options: Asking): Get {
 		);
 }
 
-/** The JSON of a 200; anything else is an error that says what Masakari said. */
+/**
+ * Returns the JSON body of a 200 response. Any other status throws an error that quotes Masakari's
+ * message.
+ */
 export function expectJson(response: HttpResponse, path: string): unknown {
 	if (response.status === 200) return response.json();
 	throw new MasakariError(`GET ${path}: ${saidBy(response)}`);
 }
 
-/** An answer in one short line, for an error. */
+/** Describes a response in one short line, for an error message. */
 export function saidBy(response: HttpResponse): string {
 	const { status, statusText } = response;
 	return answerText({ status, statusText, json: jsonBody(response) });
 }
 
-/** The body where it is JSON; a proxy's page says nothing. */
+/**
+ * Returns the body if it is JSON, and undefined for anything else, such as a proxy's error page.
+ */
 export function jsonBody(response: HttpResponse): unknown {
 	try {
 		return response.json();
@@ -122,16 +144,17 @@ export function jsonBody(response: HttpResponse): unknown {
 	}
 }
 
-/** Masakari's default cap on a page, and the most it gives by default. */
+/** The requested page size. It equals Masakari's default `osapi_max_limit`. */
 const pageSize = 1000;
 /**
- * A shorter page is the last. A page of fewer than 1,000 rows may not be, since Masakari cuts pages at its
- * `osapi_max_limit`, but nobody sets that below this.
+ * A page with fewer rows than this is the last one. A page of fewer than 1,000 rows need not be,
+ * because Masakari truncates pages to its `osapi_max_limit`. That option is assumed to be at least
+ * this large.
  */
-const smallestCap = 20;
+const minPageLimit = 20;
 const maxPages = 50;
 
-/** All rows of a list, page by page, and every answer that brought them. */
+/** Reads all pages of a list. Returns the rows, and the responses that contained them. */
 export async function readAll<T>(
 	get: Get,
 	path: string,
@@ -142,67 +165,69 @@ export async function readAll<T>(
 	const responses: HttpResponse[] = [];
 	let marker: number | null = null;
 	for (let page = 0; page < maxPages; page++) {
-		const asked: Record<string, string> = { ...query, limit: String(pageSize) };
-		if (marker !== null) asked['marker'] = String(marker);
-		// URLSearchParams writes `+` as %2B: a plain one would reach Masakari as a space.
-		const response = await get(`${path}?${new URLSearchParams(asked)}`);
+		const pageQuery: Record<string, string> = { ...query, limit: String(pageSize) };
+		if (marker !== null) pageQuery['marker'] = String(marker);
+		// URLSearchParams encodes `+` as %2B. Masakari would read a literal one as a space.
+		const response = await get(`${path}?${new URLSearchParams(pageQuery)}`);
 		const found: Page<T> = parse(expectJson(response, path), `GET ${path}`);
 		responses.push(response);
 		items.push(...found.items);
 		marker = found.marker;
-		if (found.items.length < smallestCap) return { items, responses };
+		if (found.items.length < minPageLimit) return { items, responses };
 	}
 	throw new MasakariError(`GET ${path}: over ${maxPages} pages`);
 }
 
-/** Segments read at once. */
-const parallel = 8;
+/** How many segments are read in parallel. */
+const parallelSegments = 8;
 const hourMs = 3_600_000;
 
-/** Everything that decisions need of Masakari. */
+/**
+ * Reads everything that decisions need from Masakari. Notifications are listed `lookbackMs` back.
+ */
 export async function readMasakariFacts(
 	authorize: Authorize,
-	options: Asking,
-	rowsMs = hourMs,
+	options: RequestOptions,
+	lookbackMs = hourMs,
 ): Promise<MasakariFacts> {
 	const { now } = options;
 	const get = openGet(authorize, options);
 	const list = (query: Readonly<Record<string, string>>) =>
 		readAll(get, '/notifications', { type: 'COMPUTE_HOST', ...query }, parseNotifications);
 	try {
-		// These first: if nothing answers, three requests wait for the timeout, not nine.
-		const [segments, recent, waiting] = await Promise.all([
+		// These come first, so that if Masakari is down three requests wait for the timeout, not nine.
+		const [segments, recent, unprocessed] = await Promise.all([
 			readAll(get, '/segments', {}, parseSegments),
-			list({ 'generated-since': generatedTimeAt(now() - rowsMs) }),
+			list({ 'generated-since': generatedTimeAt(now() - lookbackMs) }),
 			list({ status: 'new' }),
 		]);
 		const { hosts, responses } = await readHosts(get, segments.items);
 		const known = new Set(recent.items.map(({ uuid }) => uuid));
-		const older = waiting.items.filter(({ uuid }) => !known.has(uuid));
-		// Times of one spelling sort as text.
+		const older = unprocessed.items.filter(({ uuid }) => !known.has(uuid));
+		// Newest first. All times have the same format, so they sort as text.
 		const rows = [...recent.items, ...older].sort((a, b) =>
 			a.generated_time < b.generated_time ? 1 : a.generated_time > b.generated_time ? -1 : 0,
 		);
-		const answers = [segments, recent, waiting].flatMap((answer) => answer.responses);
+		const listResponses = [segments, recent, unprocessed].flatMap((result) => result.responses);
 		const offsetMs =
-			medianOffset([...answers, ...responses]) ?? (await authorize()).offsetMs ?? null;
+			medianOffsetMs([...listResponses, ...responses]) ?? (await authorize()).offsetMs ?? null;
 		return { ok: true, date: now() - (offsetMs ?? 0), offsetMs, hosts, rows };
 	} catch (error) {
 		return { ok: false, error: messageOf(error) };
 	}
 }
 
-/** The hosts of all segments, by lower-cased name. */
+/** Reads the hosts of all segments, keyed by lower-case name. */
 async function readHosts(get: Get, segments: readonly Segment[]) {
 	const hosts = new Map<string, SegmentHost>();
 	const responses: HttpResponse[] = [];
-	for (let i = 0; i < segments.length; i += parallel) {
-		const batch = segments.slice(i, i + parallel).map(async ({ uuid, name, enabled }) => {
+	for (let i = 0; i < segments.length; i += parallelSegments) {
+		const batch = segments.slice(i, i + parallelSegments).map(async ({ uuid, name, enabled }) => {
 			const found = await readAll(get, `/segments/${uuid}/hosts`, {}, parseHosts);
 			return { segment: { segment: name, segment_enabled: enabled }, ...found };
 		});
-		for (const { segment, items, responses: answers } of await Promise.all(batch)) {
-			responses.push(...answers);
+		for (const { segment, items, responses: segmentResponses } of await Promise.all(batch)) {
+			responses.push(...segmentResponses);
 			for (const host of items) hosts.set(host.name.toLowerCase(), { ...host, ...segment });
 		}
 	}
@@ -210,13 +235,16 @@ async function readHosts(get: Get, segments: readonly Segment[]) {
 }
 
 /**
- * By how much our clock is ahead of Masakari's, by the `Date`s of its answers; null if they have none, as behind uWSGI.
- * Several API servers may answer in turn, and one of them may have a wrong clock: so the median counts, not the
- * smallest. Whole seconds and the way back only add to each difference, by about a second, which `isNear` allows for.
- * Of an even number the two in the middle may come from different servers. The one nearer to our clock counts, so that
- * the gate closes only if more than half of the answers speak against us.
+ * Returns how far our clock is ahead of Masakari's, from the `Date` headers of its responses.
+ * Returns null if they have none, as behind uWSGI.
+ *
+ * Several API servers may respond in turn, and one of them may have a wrong clock, so the median is
+ * used and not the minimum. Truncation to whole seconds and network latency add about a second to
+ * each offset, which `isClockOffsetAllowed` tolerates. With an even count, the two middle values
+ * may come from different servers. The one nearer to our clock is used, so that the clock gate
+ * closes only if more than half of the responses disagree with our clock.
  */
-function medianOffset(responses: readonly HttpResponse[]): number | null {
+function medianOffsetMs(responses: readonly HttpResponse[]): number | null {
 	const offsets = responses
 		.map(({ headers, receivedAt = Number.NaN }) => receivedAt - Date.parse(headers['date'] ?? ''))
 		.filter((offset) => !Number.isNaN(offset))

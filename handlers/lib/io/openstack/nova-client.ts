@@ -1,4 +1,7 @@
-/** Nova's API as far as it concerns dead hosts. */
+/**
+ * The Nova client for the recovery of failed hosts: reads and updates their compute service, and
+ * lists their VMs and evacuations.
+ */
 
 import type { ComputeService, Evacuation } from '../../decide/recovery/compute-service.ts';
 import { messageOf } from '../../errors.ts';
@@ -6,45 +9,59 @@ import type { Vm } from '../../model/openstack.ts';
 import { parseEvacuations, parseServices, parseVms } from '../../schema/answers/nova-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
 import { type HttpResponse, request } from '../http.ts';
-import { type Asking, type Authorize, orRelocate, saidBy } from './masakari-lists.ts';
+import {
+	type Authorize,
+	awaitOrRefreshCatalog,
+	type RequestOptions,
+	saidBy,
+} from './masakari-lists.ts';
 
-/** What came of a call; `status` is that of a refusal, and 0 if nobody says where Nova is. */
-type NovaAnswer<T> =
+/**
+ * The result of a call. `status` is the HTTP status of a refusal, or 0 if the catalog has no
+ * endpoint for Nova.
+ */
+type NovaResult<T> =
 	| { readonly ok: true; readonly value: T }
 	| { readonly ok: false; readonly error: string; readonly status?: number };
 
-/** Nova's API; no call throws, and none takes longer than it is given. */
+/** Nova's API. No call throws, and every request has a timeout. */
 export interface Nova {
-	/** The host's nova-compute; null if Nova does not know the host. */
-	readService(host: string): Promise<NovaAnswer<ComputeService | null>>;
+	/** Reads the host's nova-compute service; null if Nova has no such host. */
+	readService(host: string): Promise<NovaResult<ComputeService | null>>;
 	/**
-	 * Tells Nova that a host is dead. Only for one that is proven off: the VMs of any other would run twice. Harmless if
-	 * Nova knows already.
+	 * Marks a host's service as forced down. Call it only for a host that is proven off, or its VMs
+	 * would run twice. It is idempotent.
 	 */
-	forceDown(service: ComputeService): Promise<NovaAnswer<null>>;
-	/** Lets a host that is back have VMs. Refused with 400 while copies of VMs that were moved are not cleaned up. */
-	returnToService(service: ComputeService): Promise<NovaAnswer<null>>;
-	/** The VMs that Nova has on this host. */
-	readVms(host: string): Promise<NovaAnswer<readonly Vm[]>>;
-	/** The VMs that were moved away from it, or should have been; the newest try comes first. */
-	readEvacuations(host: string): Promise<NovaAnswer<readonly Evacuation[]>>;
+	forceDown(service: ComputeService): Promise<NovaResult<null>>;
+	/**
+	 * Clears `forced_down` and enables the service, so that the host gets VMs again. Nova refuses
+	 * with 400 until the host has cleaned up its copies of evacuated VMs.
+	 */
+	returnToService(service: ComputeService): Promise<NovaResult<null>>;
+	/** Lists the VMs that Nova has on this host. */
+	readVms(host: string): Promise<NovaResult<readonly Vm[]>>;
+	/** Lists the evacuations from this host, including failed ones, newest first. */
+	readEvacuations(host: string): Promise<NovaResult<readonly Evacuation[]>>;
 }
 
-/** What only commands ask. */
+/** Calls that only operator commands use. */
 interface NovaLists {
-	/** Every nova-compute. */
-	readServices(): Promise<NovaAnswer<readonly ComputeService[]>>;
+	/** Lists every nova-compute service. */
+	readServices(): Promise<NovaResult<readonly ComputeService[]>>;
 }
-
-/** The first that changes a service by its uuid (release 16, Pike), and the first that can force one down. */
-const [byUuid, byHost] = ['2.53', '2.11'];
 
 /**
- * Talks to Nova with Masakari's token. That Masakari has just taken it, so a 401 speaks of Nova's rights: nobody logs in
- * anew for it.
+ * The first microversion that updates a service by its uuid (Nova 16, Pike), and the first that can
+ * force one down, by host name.
  */
-export function openNova(authorize: Authorize, asking: Asking): Nova & NovaLists {
-	let version = byUuid;
+const [byUuidVersion, byHostVersion] = ['2.53', '2.11'];
+
+/**
+ * Returns a Nova client that uses the same token as the Masakari client. Masakari has just accepted
+ * that token, so a 401 points to a permission problem in Nova, and does not cause a new login.
+ */
+export function openNova(authorize: Authorize, requestOptions: RequestOptions): Nova & NovaLists {
+	let version = byUuidVersion;
 
 	async function send(
 		{ headers, tls, nova: address }: Awaited<ReturnType<Authorize>>,
@@ -63,27 +80,31 @@ export function openNova(authorize: Authorize, asking: Asking): Nova & NovaLists
 			},
 			...(body && { body: JSON.stringify(body) }),
 			tls,
-			...asking,
+			...requestOptions,
 		});
 	}
 
 	async function call<T>(
 		method: 'GET' | 'PUT',
 		path: string,
-		take: (json: unknown, key: string) => T,
+		parseBody: (json: unknown, key: string) => T,
 		body?: object,
-	): Promise<NovaAnswer<T>> {
+	): Promise<NovaResult<T>> {
 		try {
-			const access = await authorize();
-			if (!access.nova)
+			const authorization = await authorize();
+			if (!authorization.nova)
 				return { ok: false, error: 'the catalog does not say where Nova is', status: 0 };
-			let response = await orRelocate(access, send(access, method, path, body));
-			if (response.status === 406 && version === byUuid) {
-				version = byHost;
-				response = await send(access, method, path, body);
+			let response = await awaitOrRefreshCatalog(
+				authorization,
+				send(authorization, method, path, body),
+			);
+			if (response.status === 406 && version === byUuidVersion) {
+				version = byHostVersion;
+				response = await send(authorization, method, path, body);
 			}
 			const { status } = response;
-			if (status === 200) return { ok: true, value: take(response.json(), `${method} ${path}`) };
+			if (status === 200)
+				return { ok: true, value: parseBody(response.json(), `${method} ${path}`) };
 			return { ok: false, error: `Nova: ${saidBy(response)}`, status };
 		} catch (error) {
 			return { ok: false, error: `Nova: ${messageOf(error)}` };
@@ -92,11 +113,13 @@ export function openNova(authorize: Authorize, asking: Asking): Nova & NovaLists
 
 	const read = <T>(path: string, query: Readonly<Record<string, string>>, parse: Parse<T>) =>
 		call('GET', `${path}?${new URLSearchParams(query)}`, parse);
-	const nothing = () => null;
+	const ignoreBody = () => null;
 
-	/** Before release 16 each change had a path of its own, and the host was named in the body. */
-	const change = ({ host }: ComputeService, path: string, more: object = {}) =>
-		call('PUT', `/os-services/${path}`, nothing, { host, binary: 'nova-compute', ...more });
+	/**
+	 * Updates a service as before Nova 16: each action has its own path, and the body names the host.
+	 */
+	const updateByHost = ({ host }: ComputeService, path: string, fields: object = {}) =>
+		call('PUT', `/os-services/${path}`, ignoreBody, { host, binary: 'nova-compute', ...fields });
 
 	return {
 		readServices: () => read('/os-services', { binary: 'nova-compute' }, parseServices),
@@ -105,14 +128,15 @@ export function openNova(authorize: Authorize, asking: Asking): Nova & NovaLists
 			return found.ok ? { ok: true, value: found.value[0] ?? null } : found;
 		},
 		forceDown: (service) =>
-			version === byUuid
-				? call('PUT', `/os-services/${service.id}`, nothing, { forced_down: true })
-				: change(service, 'force-down', { forced_down: true }),
+			version === byUuidVersion
+				? call('PUT', `/os-services/${service.id}`, ignoreBody, { forced_down: true })
+				: updateByHost(service, 'force-down', { forced_down: true }),
 		returnToService: async (service) => {
-			const both = { forced_down: false, status: 'enabled' };
-			if (version === byUuid) return call('PUT', `/os-services/${service.id}`, nothing, both);
-			const forced = await change(service, 'force-down', { forced_down: false });
-			return forced.ok ? change(service, 'enable') : forced;
+			const update = { forced_down: false, status: 'enabled' };
+			if (version === byUuidVersion)
+				return call('PUT', `/os-services/${service.id}`, ignoreBody, update);
+			const forceDownCleared = await updateByHost(service, 'force-down', { forced_down: false });
+			return forceDownCleared.ok ? updateByHost(service, 'enable') : forceDownCleared;
 		},
 		readVms: (host) => read('/servers/detail', { host, all_tenants: '1' }, parseVms),
 		readEvacuations: (host) =>
@@ -124,22 +148,25 @@ export function openNova(authorize: Authorize, asking: Asking): Nova & NovaLists
 	};
 }
 
-/** A list about a host. An empty one counts only if Nova knows the host: of a silent cell it lists nothing at all. */
-async function unlessCellIsSilent<T>(
-	list: NovaAnswer<readonly T[]>,
+/**
+ * Accepts an empty list about a host only if Nova lists the host's service. For an unreachable
+ * cell, Nova returns empty lists instead of errors.
+ */
+async function rejectIfCellUnreachable<T>(
+	list: NovaResult<readonly T[]>,
 	host: string,
 	nova: Nova,
-): Promise<NovaAnswer<readonly T[]>> {
+): Promise<NovaResult<readonly T[]>> {
 	if (!list.ok || list.value.length > 0) return list;
 	const service = await nova.readService(host);
 	if (!service.ok) return service;
 	return service.value ? list : { ok: false, error: `Nova lists no nova-compute of ${host}` };
 }
 
-/** The VMs on a host; a silent cell is an error. */
+/** Lists the VMs on a host. An unreachable cell is an error, not an empty list. */
 export const readVmsOn = async (host: string, nova: Nova) =>
-	unlessCellIsSilent(await nova.readVms(host), host, nova);
+	rejectIfCellUnreachable(await nova.readVms(host), host, nova);
 
-/** The evacuations away from a host; a silent cell is an error. */
+/** Lists the evacuations from a host. An unreachable cell is an error, not an empty list. */
 export const readEvacuationsFrom = async (host: string, nova: Nova) =>
-	unlessCellIsSilent(await nova.readEvacuations(host), host, nova);
+	rejectIfCellUnreachable(await nova.readEvacuations(host), host, nova);

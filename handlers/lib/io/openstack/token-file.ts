@@ -1,23 +1,28 @@
+/** Caches the Keystone token in a file between runs, so that not every run has to authenticate. */
+
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '../../errors.ts';
-import { type KeptToken, validateKeptToken } from '../../schema/answers/keystone-answers.ts';
+import { type CachedToken, validateCachedToken } from '../../schema/answers/keystone-answers.ts';
 import type { Cloud } from '../../schema/files/clouds-file.ts';
 import { digest } from '../../schema/files/config.ts';
 
-/** A token between runs. It only saves time: whatever is wrong with it, there is none. */
+/** A cached token. The cache only saves time, so any problem with it is treated as a cache miss. */
 export interface TokenFile {
-	read(): KeptToken | null;
-	/** Keeps it, as far as that can be done. */
-	write(kept: KeptToken): void;
-	/** Forgets this token, unless another one is there by now. */
+	read(): CachedToken | null;
+	/** Saves the token if possible. Errors are ignored. */
+	write(token: CachedToken): void;
+	/** Deletes the cached token, unless it has already been replaced by another one. */
 	drop(token: string): void;
 }
 
 const { O_CREAT, O_NOFOLLOW, O_RDONLY, O_TRUNC, O_WRONLY } = fs.constants;
 const maxBytes = 128 * 1024;
 
-/** What keeps tokens from being kept in this directory, for an operator; null is nothing. */
+/**
+ * Returns why tokens cannot be cached in this directory, as a message for the operator; null if
+ * they can.
+ */
 export function cacheProblem(directory: string): string | null {
 	try {
 		const stat = fs.statSync(directory);
@@ -34,29 +39,29 @@ export function cacheProblem(directory: string): string | null {
 	}
 }
 
-/** Names each way to be somebody somewhere, without the secret that proves it. */
+/** Returns a digest of a cloud's identity and addresses. The secret is not part of it. */
 export const identityDigest = ({ secret: _, name: __, ...rest }: Cloud): string => digest(rest);
 
-function readOwn(path: string): KeptToken | null {
+function readPrivateToken(path: string): CachedToken | null {
 	const file = fs.openSync(path, O_RDONLY | O_NOFOLLOW);
 	try {
 		const stat = fs.fstatSync(file);
-		const own = stat.isFile() && stat.uid === process.getuid?.() && (stat.mode & 0o077) === 0;
-		if (!own || stat.size > maxBytes) return null;
-		const kept = validateKeptToken(JSON.parse(fs.readFileSync(file, 'utf8')));
-		return kept.ok ? kept.value : null;
+		const isPrivate = stat.isFile() && stat.uid === process.getuid?.() && (stat.mode & 0o077) === 0;
+		if (!isPrivate || stat.size > maxBytes) return null;
+		const validated = validateCachedToken(JSON.parse(fs.readFileSync(file, 'utf8')));
+		return validated.ok ? validated.value : null;
 	} finally {
 		fs.closeSync(file);
 	}
 }
 
-/** Writes a file that only its owner may read. It is there as a whole, or not at all. */
+/** Atomically writes a file that only its owner may read. */
 export function replaceFile(path: string, content: string): void {
 	const temporary = `${path}.${process.pid}.tmp`;
 	try {
 		const file = fs.openSync(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW, 0o600);
 		try {
-			fs.fchmodSync(file, 0o600); // one of a run that was killed may be there
+			fs.fchmodSync(file, 0o600); // a killed run may have left this file with another mode
 			fs.writeFileSync(file, content);
 		} finally {
 			fs.closeSync(file);
@@ -68,8 +73,11 @@ export function replaceFile(path: string, content: string): void {
 	}
 }
 
-/** What a failure costs is one more request to Keystone in the next run; `validate` names it. */
-function attempt<T>(work: () => T): T | null {
+/**
+ * Returns null if `work` throws. A cache failure costs only one more Keystone request in the next
+ * run, and `validate` reports it.
+ */
+function ignoringErrors<T>(work: () => T): T | null {
 	try {
 		return work();
 	} catch {
@@ -77,21 +85,22 @@ function attempt<T>(work: () => T): T | null {
 	}
 }
 
-/** The file of this cloud's token in a directory, which is made where there is none. */
+/** Returns the token cache for this cloud. The directory is created on the first write. */
 export function openTokenFile(directory: string, cloud: Cloud): TokenFile {
 	const path = join(directory, `token-${identityDigest(cloud)}.json`);
-	const read = () => attempt(() => readOwn(path));
+	const read = () => ignoringErrors(() => readPrivateToken(path));
 	return {
 		read,
-		write: (kept) => {
-			attempt(() => fs.mkdirSync(directory, { recursive: true, mode: 0o700 }));
-			if (cacheProblem(directory) === null) attempt(() => replaceFile(path, JSON.stringify(kept)));
+		write: (cached) => {
+			ignoringErrors(() => fs.mkdirSync(directory, { recursive: true, mode: 0o700 }));
+			if (cacheProblem(directory) === null)
+				ignoringErrors(() => replaceFile(path, JSON.stringify(cached)));
 		},
 		drop: (token) => {
-			if (read()?.token === token) attempt(() => fs.unlinkSync(path));
+			if (read()?.token === token) ignoringErrors(() => fs.unlinkSync(path));
 		},
 	};
 }
 
-/** Keeps nothing: for whoever wants to know whether a token can be had now. */
+/** Caches nothing. For callers that test whether Keystone issues a token right now. */
 export const noTokenFile: TokenFile = { read: () => null, write: () => {}, drop: () => {} };

@@ -1,4 +1,7 @@
-/** What Nova, Placement and Masakari answer about room for VMs, and what is kept of it between two readings. */
+/**
+ * Parsers for the responses of Nova and Placement that the capacity forecast needs, and for the
+ * data that is cached between two reads.
+ */
 
 import { type Amounts, type PlacedVm, placedVmShape } from '../../capacity/cloud.ts';
 import { capacityReportShape } from '../../capacity/report.ts';
@@ -7,8 +10,11 @@ import { parserOf } from '../parse.ts';
 import { uuid } from '../parts.ts';
 import { imageShape } from './nova-answers.ts';
 
-/** Owners choose these keys and values: none of them may make a list unreadable. */
-const freeKeys: shape.Shape<Readonly<Record<string, unknown>>> = { type: 'object' };
+/**
+ * An object whose keys and values users choose. They are not validated, so that none of them can
+ * make a whole list unreadable.
+ */
+const anyObject: shape.Shape<Readonly<Record<string, unknown>>> = { type: 'object' };
 const links = shape.optional(shape.listOf(shape.object({ rel: shape.string })));
 const amount = shape.optional(shape.orNull(shape.number));
 const numberOrText: shape.Shape<number | string> = { anyOf: [shape.number, shape.string] };
@@ -19,37 +25,43 @@ const server = shape.object({
 	name: shape.orNull(shape.string),
 	status: shape.string,
 	image: imageShape,
-	metadata: freeKeys,
+	metadata: anyObject,
 	'OS-EXT-SRV-ATTR:host': shape.orNull(shape.string),
-	'os-extended-volumes:volumes_attached': shape.optional(shape.listOf(freeKeys)),
+	'os-extended-volumes:volumes_attached': shape.optional(shape.listOf(anyObject)),
 	pinned_availability_zone: shape.optional(shape.orNull(shape.string)),
-	/** A deleted VM may have an empty one. */
+	/** It may be empty for a deleted VM. */
 	flavor: shape.object({
 		vcpus: amount,
 		ram: amount,
 		disk: amount,
 		ephemeral: amount,
 		swap: shape.optional(numberOrText),
-		extra_specs: shape.optional(freeKeys),
+		extra_specs: shape.optional(anyObject),
 	}),
 });
 
-/** `GET /servers/detail`, from 2.47 on. */
+/** `GET /servers/detail`, from microversion 2.47 on. */
 export const parseServerPage = parserOf(
 	'room-servers',
 	shape.object({ servers: shape.listOf(server), servers_links: links }),
 );
 
-/** The extra specs `PREFIX:NAME` of a VM's flavor, by that name. */
-const specsOf = ({ flavor }: Server, prefix: string) =>
+/** Returns the extra specs `PREFIX:NAME` of a VM's flavor, as pairs of NAME and value. */
+const extraSpecsOf = ({ flavor }: Server, prefix: string) =>
 	Object.entries(flavor.extra_specs ?? {}).flatMap(([key, value]) =>
 		key.startsWith(`${prefix}:`) ? [[key.slice(prefix.length + 1), value] as const] : [],
 	);
 
-/** What Nova asks Placement for. A VM that boots from a volume needs no root disk, whatever its flavor says. */
-function needsOf(vm: Server): Amounts {
+/**
+ * Returns the resources that Nova requests from Placement for a VM. A VM that boots from a volume
+ * needs no root disk, regardless of its flavor.
+ */
+function resourcesOf(vm: Server): Amounts {
 	const { vcpus, ram, disk, ephemeral, swap = 0, extra_specs = {} } = vm.flavor;
-	const said = specsOf(vm, 'resources').map(([resource, count]) => [resource, Number(count) || 0]);
+	const resourceOverrides = extraSpecsOf(vm, 'resources').map(([resource, count]) => [
+		resource,
+		Number(count) || 0,
+	]);
 	const isDedicated =
 		extra_specs['hw:cpu_policy'] === 'dedicated' || Number(extra_specs['resources:PCPU']) > 0;
 	const rootGb = vm.image === '' ? 0 : (disk ?? 0);
@@ -57,12 +69,15 @@ function needsOf(vm: Server): Amounts {
 		MEMORY_MB: ram ?? 0,
 		[isDedicated ? 'PCPU' : 'VCPU']: vcpus ?? 0,
 		DISK_GB: rootGb + (ephemeral ?? 0) + Math.ceil(Number(swap) / 1024),
-		...Object.fromEntries(said),
+		...Object.fromEntries(resourceOverrides),
 	};
 }
 
-/** A VM as the forecast needs it; null if it is deleted, or on no host. `markKey` is Masakari's `HA_Enabled`. */
-export function placedVmOf(vm: Server, markKey: string): PlacedVm | null {
+/**
+ * Converts a Nova server for the forecast. Returns null if it is deleted or on no host.
+ * `haMetadataKey` is the metadata key that marks a VM for evacuation, `HA_Enabled` by default.
+ */
+export function placedVmOf(vm: Server, haMetadataKey: string): PlacedVm | null {
 	const { id, status, 'OS-EXT-SRV-ATTR:host': host, pinned_availability_zone: zone } = vm;
 	if (!host || status === 'DELETED' || status === 'SOFT_DELETED') return null;
 	return {
@@ -70,14 +85,14 @@ export function placedVmOf(vm: Server, markKey: string): PlacedVm | null {
 		name: vm.name || id,
 		host,
 		status,
-		needs: needsOf(vm),
+		needs: resourcesOf(vm),
 		traits: Object.fromEntries(
-			specsOf(vm, 'trait').map(([trait, how]) => [trait, how === 'required']),
+			extraSpecsOf(vm, 'trait').map(([trait, requirement]) => [trait, requirement === 'required']),
 		),
 		...(zone !== undefined && { zone }),
 		hasOwnDisk: vm.image !== '' || (vm.flavor.ephemeral ?? 0) > 0,
 		hasVolumes: (vm['os-extended-volumes:volumes_attached'] ?? []).length > 0,
-		isMarked: /^\s*(1|t|true|on|y|yes)\s*$/i.test(String(vm.metadata[markKey])),
+		isMarked: /^\s*(1|t|true|on|y|yes)\s*$/i.test(String(vm.metadata[haMetadataKey])),
 	};
 }
 
@@ -87,7 +102,10 @@ const service = shape.object({
 	state: shape.optional(shape.string),
 });
 
-/** `GET /os-services`, from 2.69 on: a service of a silent cell has the status UNKNOWN, and no state. */
+/**
+ * `GET /os-services`, from 2.69 on. A service in an unreachable cell has the status UNKNOWN, and no
+ * state.
+ */
 export const parseServiceStates = parserOf(
 	'room-services',
 	shape.object({ services: shape.listOf(service) }),
@@ -102,7 +120,10 @@ const hypervisor = shape.object({
 	local_gb: shape.number,
 });
 
-/** `GET /os-hypervisors/detail` at 2.53, where `id` is Placement's. From 2.88 on the sizes are gone. */
+/**
+ * `GET /os-hypervisors/detail` at 2.53, where `id` is the provider's uuid in Placement. From 2.88
+ * on the sizes are missing.
+ */
 export const parseHypervisorPage = parserOf(
 	'room-hypervisors',
 	shape.object({ hypervisors: shape.listOf(hypervisor), hypervisors_links: links }),
@@ -142,13 +163,21 @@ export const parseProviders = parserOf(
 	shape.object({ provider_summaries: shape.recordOf(provider) }),
 );
 
-/** What takes long to read, and so is kept. It only saves time: without it, everything is read anew. */
+/**
+ * The data that is slow to read, and therefore cached. It only saves time: without it, everything
+ * is read again.
+ */
 export type Inventory = shape.TypeOf<typeof inventoryShape>;
 const inventoryShape = shape.object({
 	version: shape.exactly(1),
-	/** Which Nova said it, and by which key VMs were taken for marked. */
+	/**
+	 * Nova's endpoint and the metadata key that marks VMs. If either changes, the cache is invalid.
+	 */
 	source: shape.string,
-	/** When all VMs were last listed, and when Nova was last asked what has changed, wall ms. */
+	/**
+	 * When all VMs were last listed, and when changes were last read from Nova, in ms since the
+	 * epoch.
+	 */
 	listedAt: shape.time,
 	updatedAt: shape.time,
 	/** The oldest first. */
@@ -156,7 +185,10 @@ const inventoryShape = shape.object({
 	hypervisors: shape.listOf(
 		shape.object({ id: shape.string, host: shape.string, size: shape.recordOf(shape.number) }),
 	),
-	/** Placement's providers when the hypervisors were read. A new provider may be a new hypervisor. */
+	/**
+	 * Placement's providers at the time when the hypervisors were read. A new provider may be a new
+	 * hypervisor.
+	 */
 	providers: shape.listOf(shape.string),
 });
 

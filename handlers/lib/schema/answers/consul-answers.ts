@@ -1,4 +1,4 @@
-/** What Consul's API answers. */
+/** Shapes and parsers for the responses of Consul's HTTP API. */
 
 import { isUtf8 } from 'node:buffer';
 import { catalogCheckShape, memberShape, type Peer } from '../../decide/network/reading.ts';
@@ -6,7 +6,7 @@ import * as shape from '../../shape.ts';
 import { inputError, type Parse, parseJson, parserOf } from '../parse.ts';
 import { uuid } from '../parts.ts';
 
-/** A row of `/v1/kv/...`. */
+/** An entry of `/v1/kv/...`. */
 export type KvEntry = shape.TypeOf<typeof kvEntryShape>;
 const kvEntryShape = shape.object({
 	Key: shape.nonEmpty,
@@ -14,11 +14,11 @@ const kvEntryShape = shape.object({
 	Value: shape.orNull(shape.string),
 	ModifyIndex: shape.count,
 	Flags: shape.count,
-	/** Session that holds the key; a watch's stdin has an empty one where there is none. */
+	/** The session that holds the key. If there is none, a watch's stdin has an empty string here. */
 	Session: shape.optional(shape.string),
 });
 
-/** Takes a list; Consul says `null` for an empty one. */
+/** Returns a parser for a list. Consul sends `null` for an empty one. */
 function listParser<T>(name: string, items: shape.Shape<T>): Parse<readonly T[]> {
 	const parse = parserOf(name, shape.orNull(shape.listOf(items)));
 	return (value, key) => parse(value, key) ?? [];
@@ -27,32 +27,35 @@ function listParser<T>(name: string, items: shape.Shape<T>): Parse<readonly T[]>
 /** Keys with their values, from the API or a watch's stdin. */
 export const parseKv = listParser('kv', kvEntryShape);
 
-/** A value as text; one that is not UTF-8 is an InputError. */
+/** Decodes an entry's value. Throws an InputError if it is not UTF-8. */
 export function textOf(entry: KvEntry): string {
 	const bytes = Buffer.from(entry.Value ?? '', 'base64');
 	if (!isUtf8(bytes)) throw inputError(entry.Key, 'is not UTF-8 text');
 	return bytes.toString('utf8');
 }
 
-/** The virtual cloud hands out the same entry until its key is written. Parsing it anew would take a third of its time. */
-const parsed = new WeakMap<KvEntry, { readonly by: unknown; readonly value: unknown }>();
+/**
+ * Caches parsed values for the simulator, which returns the same entry object until its key is
+ * written. Parsing them again would take a third of its run time.
+ */
+const parseCache = new WeakMap<KvEntry, { readonly parser: unknown; readonly value: unknown }>();
 
-/** A value that is JSON, parsed; whatever is wrong with it is an InputError that names the key. */
+/** Parses an entry's JSON value. Any problem throws an InputError that names the key. */
 export function parseEntry<T>(entry: KvEntry, parse: Parse<T>): T {
-	const known = parsed.get(entry);
-	if (known?.by === parse) return known.value as T;
+	const cached = parseCache.get(entry);
+	if (cached?.parser === parse) return cached.value as T;
 	const value = parse(parseJson(textOf(entry), entry.Key), entry.Key);
-	parsed.set(entry, { by: parse, value });
+	parseCache.set(entry, { parser: parse, value });
 	return value;
 }
 
-/** `/v1/agent/self`: who the local agent is. */
+/** `/v1/agent/self`: the local agent's node name and version. */
 export const parseAgentSelf = parserOf(
 	'agent-self',
 	shape.object({ Config: shape.object({ NodeName: shape.nonEmpty, Version: shape.nonEmpty }) }),
 );
 
-/** `/v1/agent/checks`: the local agent's own, by their ids. */
+/** `/v1/agent/checks`: the local agent's checks, by id. */
 export const parseAgentChecks = parserOf(
 	'agent-checks',
 	shape.recordOf(shape.object({ Output: shape.string })),
@@ -61,27 +64,31 @@ export const parseAgentChecks = parserOf(
 /** The catalog's checks, from the API or a watch's stdin. */
 export const parseChecks = listParser('checks', catalogCheckShape);
 
-/** An agent's members. */
+/** `/v1/agent/members`: the gossip members. */
 export const parseMembers = listParser('members', memberShape);
 
-/** `/v1/status/peers`: where Raft's peers are. */
+/** `/v1/status/peers`: the addresses of Raft's peers. */
 export const parseAddresses = listParser('addresses', shape.string);
 
 const server = shape.object({ Node: shape.string, Address: shape.string, Voter: shape.boolean });
 
-/** `/v1/operator/raft/configuration`, as far as we read it. */
+/** The fields of `/v1/operator/raft/configuration` that are used. */
 const parseRaft = parserOf('raft', shape.object({ Servers: shape.listOf(server) }));
 
 /**
- * Raft's peers that vote; one that gossip has lost is called `(unknown)`. The leader adds whoever gossip calls a server,
- * and lets it vote once it has answered as one.
+ * Returns Raft's voting peers, except those that gossip has lost, which are named `(unknown)`.
+ * Non-voters are skipped: the leader adds every member that is tagged as a server in gossip, but
+ * makes it a voter only once it has responded as one.
  */
 export const parsePeers: Parse<readonly Peer[]> = (value, key) =>
 	parseRaft(value, key)
 		.Servers.filter(({ Node, Voter }) => Voter && Node !== '(unknown)')
 		.map(({ Node, Address }) => ({ node: Node, address: Address }));
 
-/** A row of `/v1/acl/policies`; those of `/v1/acl/tokens` have an AccessorID instead. */
+/**
+ * The rows of `/v1/acl/policies`, which have an ID, or of `/v1/acl/tokens`, which have an
+ * AccessorID.
+ */
 export const parseAclRows = listParser(
 	'acl',
 	shape.object({
@@ -99,26 +106,29 @@ export const parseNodes = listParser(
 	shape.object({ Node: shape.string, Meta: shape.orNull(shape.recordOf(shape.string)) }),
 );
 
-/** `/v1/operator/keyring`. The gossip keys are the names in `Keys`, so no error looks into it (I7). */
+/**
+ * `/v1/operator/keyring`. The property names in `Keys` are the gossip keys, so its content is not
+ * validated and cannot appear in an error (I7).
+ */
 export const parseKeyrings = listParser('keyrings', shape.object({ Keys: shape.object({}) }));
 
-/** The answer of `/v1/session/create`; the ID is one path segment. */
+/** `/v1/session/create`. The ID is validated so that it is safe as a segment of a URL path. */
 export const parseSession = parserOf('session', shape.object({ ID: uuid }));
 
-const result = shape.object({
+const txnResult = shape.object({
 	KV: shape.optional(shape.object({ Key: shape.string, ModifyIndex: shape.count })),
 });
 
-/** The answer of `/v1/txn`: what was done, or (409) what stood against it. */
-export const parseCommitted = parserOf(
+/** `/v1/txn`: the results of a transaction or, with status 409, why it was rolled back. */
+export const parseTxnResponse = parserOf(
 	'txn',
 	shape.object({
-		Results: shape.optional(shape.orNull(shape.listOf(result))),
+		Results: shape.optional(shape.orNull(shape.listOf(txnResult))),
 		Errors: shape.optional(shape.orNull(shape.listOf(shape.object({ What: shape.string })))),
 	}),
 );
 
-/** A check with what it last said. */
+/** A check with its last output. */
 export type ServiceCheck = shape.TypeOf<typeof serviceCheck>;
 const serviceCheck = shape.object({
 	Node: shape.string,
@@ -127,16 +137,16 @@ const serviceCheck = shape.object({
 	Output: shape.string,
 });
 
-/** `/v1/agent/checks`, as far as commands read it. */
+/** The fields of `/v1/agent/checks` that operator commands use. */
 export const parseOwnChecks = parserOf('own-checks', shape.recordOf(serviceCheck));
 
-/** `/v1/health/service/NAME`: of each node, its own checks and those of the service. */
+/** `/v1/health/service/NAME`: for each node, its node checks and the checks of the service. */
 export const parseServiceHealth = listParser(
 	'service-health',
 	shape.object({ Checks: shape.listOf(serviceCheck) }),
 );
 
-/** `/v1/agent/self`: the address by which others know the agent. */
+/** `/v1/agent/self`: the address that the agent advertises. */
 export const parseOwnAddress = parserOf(
 	'own-address',
 	shape.object({ Member: shape.object({ Addr: shape.string }) }),

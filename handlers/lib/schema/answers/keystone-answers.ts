@@ -1,11 +1,14 @@
-/** What Keystone answers, and the service catalog in it. */
+/**
+ * Shapes and parsers for Keystone's responses and for the cached token, and the lookup of an
+ * endpoint in the service catalog.
+ */
 
 import * as shape from '../../shape.ts';
 import { compile } from '../compile.ts';
 import { parserOf } from '../parse.ts';
 import { openstackTime, parseEndpoint } from '../parts.ts';
 
-/** Keystone's catalog, as far as it concerns addresses. */
+/** A service in Keystone's catalog, with only the fields that locate it. */
 export type CatalogService = shape.TypeOf<typeof serviceShape>;
 const serviceShape = shape.object({
 	type: shape.text,
@@ -18,120 +21,142 @@ const serviceShape = shape.object({
 	),
 });
 
-/** What Keystone says of a token. */
-export type Issued = shape.TypeOf<typeof issuedShape>;
-const issuedShape = shape.object({
+/** Keystone's details about a token that it has issued. */
+export type TokenDetails = shape.TypeOf<typeof tokenDetailsShape>;
+const tokenDetailsShape = shape.object({
 	expires_at: openstackTime,
 	issued_at: shape.optional(openstackTime),
-	/** Absent where it was not asked for, or the token has no project. */
+	/** Absent if it was not requested, or if the token has no project. */
 	catalog: shape.optional(shape.listOf(serviceShape)),
 	user: shape.optional(
 		shape.object({ id: shape.text, password_expires_at: shape.optional(shape.orNull(shape.text)) }),
 	),
 	roles: shape.optional(shape.listOf(shape.object({ name: shape.optional(shape.text) }))),
-	/** Of the token's own, where it was got by one. */
+	/** Present if the token was obtained with an application credential. */
 	application_credential: shape.optional(shape.object({ id: shape.text })),
 });
 
-/** What can be sent in a header as it is. */
-const header = '^[\\x21-\\x7e]{1,65536}$';
+/** Text that can be sent in an HTTP header without escaping. */
+const headerValuePattern = '^[\\x21-\\x7e]{1,65536}$';
 
-/** A token as it is kept between runs. */
-export type KeptToken = shape.TypeOf<typeof keptTokenShape>;
-const keptTokenShape = shape.object({
+/** A token as it is cached between runs. */
+export type CachedToken = shape.TypeOf<typeof cachedTokenShape>;
+const cachedTokenShape = shape.object({
 	version: shape.exactly(1),
-	token: shape.matching(header, 'a token'),
-	/** When it must not be used any more, ms since the epoch, by this host's clock. */
+	token: shape.matching(headerValuePattern, 'a token'),
+	/** When the token expires, in ms since the epoch by this host's clock. */
 	expires_at: { ...shape.number, minimum: 0 },
-	/** By how much this host's clock was ahead of Keystone's when it was issued, ms; null if Keystone did not tell. */
+	/**
+	 * How far this host's clock was ahead of Keystone's when the token was issued; null if Keystone
+	 * sent no `issued_at`.
+	 */
 	offset_ms: shape.orNull(shape.number),
-	/** Masakari's address, with its version. */
+	/** Masakari's endpoint, with its version. */
 	endpoint: { ...shape.text, minLength: 1 },
-	/** Nova's, too; null if the catalog has none that fits. */
+	/** Nova's endpoint, with its version; null if the catalog has no matching one. */
 	nova: shape.orNull({ ...shape.text, minLength: 1 }),
 });
 
-/** An answer to `POST /v3/auth/tokens`; the token itself is in a header. */
-export const parseIssued = parserOf('keystone-token', shape.object({ token: issuedShape }));
+/** The response to `POST /v3/auth/tokens`. The token itself is in a header. */
+export const parseTokenResponse = parserOf(
+	'keystone-token',
+	shape.object({ token: tokenDetailsShape }),
+);
 
-/** An answer to `GET /v3/users/{user}/application_credentials/{id}`. */
+/** The response to `GET /v3/users/{user}/application_credentials/{id}`. */
 export const parseCredential = parserOf(
 	'application-credential',
 	shape.object({ application_credential: shape.object({ expires_at: shape.orNull(shape.text) }) }),
 );
 
-/** Whether a header holds something that a token can be. */
-export const isToken = (value: string): boolean => new RegExp(header).test(value);
+/** Whether a header's value has the form of a token. */
+export const isToken = (value: string): boolean => new RegExp(headerValuePattern).test(value);
 
-/** A file of ours with a token. */
-export const validateKeptToken = compile<KeptToken>('kept-token', {
-	...keptTokenShape,
+/** Validates the content of the token cache file. */
+export const validateCachedToken = compile<CachedToken>('kept-token', {
+	...cachedTokenShape,
 	additionalProperties: false,
 });
 
-/** An address of the catalog's with its version, without a slash at the end; undefined where it is none. */
-export function endpointOf(url: string, version = 'v1'): string | undefined {
-	const plain = parseEndpoint(url);
-	if (plain === undefined || /\/v\d+(\.\d+)?(\/|$)/.test(plain)) return plain;
-	return `${plain}/${version}`;
+/**
+ * Normalizes a catalog URL: removes trailing slashes, and appends `version` if it has none. Returns
+ * undefined for an invalid URL.
+ */
+export function versionedEndpoint(url: string, version = 'v1'): string | undefined {
+	const endpoint = parseEndpoint(url);
+	if (endpoint === undefined || /\/v\d+(\.\d+)?(\/|$)/.test(endpoint)) return endpoint;
+	return `${endpoint}/${version}`;
 }
 
-/** Which of a service's addresses. */
+/** The interface type of an endpoint in the catalog. */
 export type Interface = 'public' | 'internal' | 'admin';
 
-/** Where a service is looked for. */
-export interface Wanted {
+/** Selects one endpoint of a service. */
+export interface EndpointSelector {
 	readonly region?: string;
-	/** Of a list, the first that the catalog has. */
+	/** For a list, the first interface that the catalog has is used. */
 	readonly interface: Interface | readonly Interface[];
-	/** Where the service is, whatever the catalog says. */
+	/** Overrides the catalog. */
 	readonly endpoint?: string;
 }
 
-type Endpoint =
+type EndpointResult =
 	| { readonly ok: true; readonly url: string }
 	| { readonly ok: false; readonly error: string };
 
-/** The official types, and the only alias that one of them has (os-service-types). */
-const types = {
+/**
+ * The official service types with their aliases, from os-service-types. Only Masakari has an alias.
+ */
+const serviceTypes = {
 	'instance-ha': ['instance-ha', 'ha'],
 	compute: ['compute'],
 	placement: ['placement'],
 } as const;
 
-/** A service's address in the catalog, or what there is instead of it. */
+/**
+ * Finds a service's endpoint in the catalog. If there is no unique match, the error lists what the
+ * catalog has.
+ */
 export function decideEndpoint(
 	catalog: readonly CatalogService[],
-	wanted: Wanted,
-	type: keyof typeof types = 'instance-ha',
-): Endpoint {
-	if (wanted.endpoint !== undefined) return { ok: true, url: wanted.endpoint };
-	const services = types[type].flatMap((name) => catalog.filter((one) => one.type === name));
+	selector: EndpointSelector,
+	type: keyof typeof serviceTypes = 'instance-ha',
+): EndpointResult {
+	if (selector.endpoint !== undefined) return { ok: true, url: selector.endpoint };
+	const services = serviceTypes[type].flatMap((name) =>
+		catalog.filter((service) => service.type === name),
+	);
 	if (services.length === 0) {
-		const found = listed(catalog.map((one) => one.type));
+		const found = formatList(catalog.map((service) => service.type));
 		return { ok: false, error: `the catalog has no service of type ${type}, only: ${found}` };
 	}
-	const all = services.flatMap(({ endpoints }) => endpoints);
-	const near = all.filter(({ region }) => wanted.region === undefined || region === wanted.region);
-	const interfaces = [wanted.interface].flat();
-	const best = interfaces.find((name) => near.some((endpoint) => endpoint.interface === name));
-	const matching = near.filter((endpoint) => endpoint.interface === best);
+	const allEndpoints = services.flatMap(({ endpoints }) => endpoints);
+	const inRegion = allEndpoints.filter(
+		({ region }) => selector.region === undefined || region === selector.region,
+	);
+	const interfaces = [selector.interface].flat();
+	const chosenInterface = interfaces.find((name) =>
+		inRegion.some((endpoint) => endpoint.interface === name),
+	);
+	const matching = inRegion.filter((endpoint) => endpoint.interface === chosenInterface);
 	const regions = new Set(matching.map(({ region }) => region));
 	if (regions.size > 1) {
-		const found = listed([...regions].map(String));
+		const found = formatList([...regions].map(String));
 		return { ok: false, error: `${type} is in several regions, say which: ${found}` };
 	}
 	const [first] = matching;
 	if (first !== undefined) return { ok: true, url: first.url };
-	const where = wanted.region === undefined ? '' : ` in region ${wanted.region}`;
-	const found = listed(all.map((e) => `${e.interface} in ${e.region ?? 'no region'}`));
+	const where = selector.region === undefined ? '' : ` in region ${selector.region}`;
+	const found = formatList(
+		allEndpoints.map((endpoint) => `${endpoint.interface} in ${endpoint.region ?? 'no region'}`),
+	);
 	const error = `${type} has no ${interfaces.join(' or ')} endpoint${where}, only: ${found}`;
 	return { ok: false, error };
 }
 
-/** Each once, sorted, and not too many. */
-function listed(words: readonly string[]): string {
-	const unique = [...new Set(words)].sort();
+/** Joins values for an error message: sorted, without duplicates, and at most 12. */
+function formatList(values: readonly string[]): string {
+	const unique = [...new Set(values)].sort();
 	const shown = unique.slice(0, 12).join(', ');
 	return unique.length > 12 ? `${shown}, and ${unique.length - 12} more` : shown || 'nothing';
 }

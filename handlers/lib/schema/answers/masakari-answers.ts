@@ -1,13 +1,18 @@
+/** Shapes and parsers for the responses of Masakari's API: segments, hosts and notifications. */
+
 import { type NotificationStatus, statusShape } from '../../model/incident.ts';
 import type { HostEvent, NotificationRow } from '../../model/openstack.ts';
 import * as shape from '../../shape.ts';
 import { inputError, type Parse, parserOf } from '../parse.ts';
 import { openstackTime, parseTime, uuid } from '../parts.ts';
 
-/** A page of a list; `marker` asks for the next one. */
+/** A page of a list. Pass `marker` to request the next one. */
 export interface Page<T> {
 	readonly items: readonly T[];
-	/** The `id` of the last row, since Masakari looks markers up by it, never by uuid; null if empty. */
+	/**
+	 * The `id` of the last row, because Masakari looks markers up by id and never by uuid; null for
+	 * an empty page.
+	 */
 	readonly marker: number | null;
 }
 
@@ -20,7 +25,7 @@ export interface Segment {
 	readonly method?: string;
 }
 
-/** A host as its segment's list shows it. */
+/** A host in the host list of a segment. */
 interface ListedHost {
 	readonly uuid: string;
 	readonly name: string;
@@ -28,36 +33,39 @@ interface ListedHost {
 	readonly reserved?: true;
 }
 
-/** A notification as the answers to a POST and to a look at one row show it. */
+/** A notification in the response to a POST, or to a GET of a single notification. */
 export interface NotificationState {
 	readonly uuid: string;
 	readonly status: NotificationStatus;
-	/** Masakari's uuid of the host that it is about. */
+	/** Masakari's uuid of the host that the notification is about. */
 	readonly source?: string;
 }
 
-const state = { notification_uuid: uuid, status: statusShape };
+const notificationFields = { notification_uuid: uuid, status: statusShape };
 const payload: shape.Shape<Readonly<Record<string, unknown>>> = { type: 'object' };
 const row = shape.object({
-	...state,
+	...notificationFields,
 	id: shape.count,
 	source_host_uuid: uuid,
 	generated_time: openstackTime,
 	payload: shape.orNull(payload),
 });
-const listed = { id: shape.count, uuid, name: shape.nonEmpty };
-/** An older Masakari cannot disable segments. */
+const listItemFields = { id: shape.count, uuid, name: shape.nonEmpty };
+/** `enabled` is absent in older Masakari releases, which cannot disable segments. */
 const segment = shape.object({
-	...listed,
+	...listItemFields,
 	enabled: shape.optional(shape.boolean),
 	recovery_method: shape.optional(shape.string),
 });
 const host = shape.object({
-	...listed,
+	...listItemFields,
 	on_maintenance: shape.boolean,
 	reserved: shape.optional(shape.orNull(shape.boolean)),
 });
-const notification = shape.object({ ...state, source_host_uuid: shape.optional(uuid) });
+const notification = shape.object({
+	...notificationFields,
+	source_host_uuid: shape.optional(uuid),
+});
 
 const parseState = parserOf('masakari-notification', shape.object({ notification }));
 const parseRows = parserOf(
@@ -70,7 +78,7 @@ const parseSegmentList = parserOf(
 );
 const parseHostList = parserOf('masakari-hosts', shape.object({ hosts: shape.listOf(host) }));
 
-/** `{"notification": {…}}`, from a POST or from one row. */
+/** `{"notification": {…}}`, from a POST or from a GET of a single notification. */
 export const parseNotification: Parse<NotificationState> = (value, key) => {
 	const { notification_uuid, status, source_host_uuid } = parseState(value, key).notification;
 	return { uuid: notification_uuid, status, ...(source_host_uuid && { source: source_host_uuid }) };
@@ -97,19 +105,19 @@ export const parseHosts: Parse<Page<ListedHost>> = (value, key) =>
 
 function pageOf<R extends { readonly id: number }, T>(
 	raw: readonly R[],
-	to: (raw: R) => T,
+	convert: (raw: R) => T,
 ): Page<T> {
-	return { items: raw.map(to), marker: raw.at(-1)?.id ?? null };
+	return { items: raw.map(convert), marker: raw.at(-1)?.id ?? null };
 }
 
 function toRow(raw: shape.TypeOf<typeof row>, key: string): NotificationRow {
 	const { event, host_status } = raw.payload ?? {};
-	const at = parseTime(raw.generated_time);
-	if (at === null) throw inputError(key, 'generated_time is no time that exists');
+	const generatedAt = parseTime(raw.generated_time);
+	if (generatedAt === null) throw inputError(key, 'generated_time is no time that exists');
 	return {
 		uuid: raw.notification_uuid,
 		source_host_uuid: raw.source_host_uuid,
-		generated_time: `${new Date(at).toISOString().slice(0, 19)}Z`,
+		generated_time: `${new Date(generatedAt).toISOString().slice(0, 19)}Z`,
 		event: isEvent(event) ? event : null,
 		host_status: typeof host_status === 'string' ? host_status : null,
 		status: raw.status,

@@ -1,4 +1,7 @@
-/** What Nova answers, as far as it concerns dead hosts. */
+/**
+ * Shapes and parsers for the Nova responses that the recovery of a host needs: services, VMs and
+ * evacuations.
+ */
 
 import type { ComputeService, Evacuation } from '../../decide/recovery/compute-service.ts';
 import type { Vm } from '../../model/openstack.ts';
@@ -6,7 +9,7 @@ import * as shape from '../../shape.ts';
 import { type Parse, parserOf } from '../parse.ts';
 import { openstackTime, parseTime, uuid } from '../parts.ts';
 
-/** Before release 16 (Pike) a number. */
+/** A uuid, or a number before Nova 16 (Pike). */
 const serviceId: shape.Shape<string | number> = { anyOf: [uuid, shape.integer] };
 const service = shape.object({
 	id: serviceId,
@@ -18,7 +21,7 @@ const service = shape.object({
 	updated_at: shape.orNull(openstackTime),
 });
 const fault = shape.object({ message: shape.string });
-/** The empty text if a VM boots from a volume. */
+/** A server's `image` is an empty string if it boots from a volume. */
 export const imageShape: shape.Shape<string | object> = { anyOf: [shape.string, shape.object({})] };
 const vm = shape.object({
 	id: uuid,

@@ -1,3 +1,8 @@
+/**
+ * The rules for hostmonitor.yaml that its JSON schema cannot express: durations, addresses, and
+ * references between sections.
+ */
+
 import {
 	bounds,
 	expectedDuration,
@@ -8,17 +13,19 @@ import {
 	parseOrigin,
 	within,
 } from '../parts.ts';
-import { cut, type Problem, pointerTo, quote, valueAt } from '../validate.ts';
+import { type Problem, pointerTo, quote, truncate, valueAt } from '../validate.ts';
 import { expectedMasakari } from './config-file.ts';
 import type { OperatorFile } from './operator-file.ts';
 
-/** Text at a pointer; anything else there is the schema's business. */
+/**
+ * Returns the string at a pointer. Other types are ignored here, because the schema reports them.
+ */
 function textAt(source: OperatorFile, path: string): string | undefined {
 	const value = valueAt(source.value, path);
 	return typeof value === 'string' ? value : undefined;
 }
 
-function* durations(source: OperatorFile): Generator<Problem> {
+function* durationProblems(source: OperatorFile): Generator<Problem> {
 	const limits = [
 		['/confirm', bounds.confirm],
 		['/fencing/timeout', bounds.fencing],
@@ -31,28 +38,34 @@ function* durations(source: OperatorFile): Generator<Problem> {
 	}
 }
 
-/** A network has an agent, or is the same as one that has. */
-function* sharedNetworks(source: OperatorFile, networks: readonly string[]): Generator<Problem> {
-	const otherOf = (network: string) => textAt(source, pointerTo('networks', network, 'same_as'));
+/** Each network needs either its own agent, or `same_as` with a network that has one. */
+function* sameAsProblems(source: OperatorFile, networks: readonly string[]): Generator<Problem> {
+	const sameAsOf = (network: string) => textAt(source, pointerTo('networks', network, 'same_as'));
 	for (const network of networks) {
 		const path = pointerTo('networks', network);
 		const keys = source.keysAt(path);
-		const other = otherOf(network);
-		if (other === undefined) {
+		const sameAs = sameAsOf(network);
+		if (sameAs === undefined) {
 			if (keys.includes('http_addr') || keys.includes('same_as')) continue;
 			yield { path, message: 'has no http_addr, expected its agent, or same_as: NETWORK' };
 		} else if (keys.length > 1) {
 			yield { path, message: 'has other keys beside same_as, expected it alone' };
-		} else if (other === network || !networks.includes(other) || otherOf(other) !== undefined) {
-			const message = `${quote(other)} has no agent of its own, expected a network with http_addr`;
-			yield { path: `${path}/same_as`, message: cut(message, 300) };
+		} else if (sameAs === network || !networks.includes(sameAs) || sameAsOf(sameAs) !== undefined) {
+			const message = `${quote(sameAs)} has no agent of its own, expected a network with http_addr`;
+			yield { path: `${path}/same_as`, message: truncate(message, 300) };
 		}
 	}
 }
 
-/** Two networks behind one agent would be one network that is believed twice. */
-function* agents(source: OperatorFile, networks: readonly string[]): Generator<Problem> {
-	const seen = new Map<string, string>();
+/**
+ * Agent addresses must be valid and distinct. Two networks behind one agent would be one network
+ * that counts twice.
+ */
+function* agentAddressProblems(
+	source: OperatorFile,
+	networks: readonly string[],
+): Generator<Problem> {
+	const networkByAddress = new Map<string, string>();
 	for (const network of networks) {
 		const path = pointerTo('networks', network, 'http_addr');
 		const text = textAt(source, path);
@@ -62,24 +75,24 @@ function* agents(source: OperatorFile, networks: readonly string[]): Generator<P
 			yield { path, message: `expected ${expectedOrigin}` };
 			continue;
 		}
-		const first = seen.get(address);
-		if (first !== undefined) {
-			const message = `is the agent of ${first}: if they are one network, expected same_as: ${first}`;
+		const earlierNetwork = networkByAddress.get(address);
+		if (earlierNetwork !== undefined) {
+			const message = `is the agent of ${earlierNetwork}: if they are one network, expected same_as: ${earlierNetwork}`;
 			yield { path, message };
 		}
-		seen.set(address, network);
+		networkByAddress.set(address, network);
 	}
 }
 
-function* masakari(source: OperatorFile): Generator<Problem> {
+function* masakariProblems(source: OperatorFile): Generator<Problem> {
 	const keys = source.keysAt('/masakari');
-	// Nothing at all is the cloud of OS_CLOUD, or of the OS_* variables.
-	const isCloud = keys.every((key) => key === 'cloud');
-	const isPlain = keys.includes('endpoint') && keys.includes('auth') && !keys.includes('cloud');
-	if (!isCloud && !isPlain) {
+	// An empty section is valid: it selects the cloud from OS_CLOUD or the other OS_* variables.
+	const usesKeystone = keys.every((key) => key === 'cloud');
+	const usesNoAuth = keys.includes('endpoint') && keys.includes('auth') && !keys.includes('cloud');
+	if (!usesKeystone && !usesNoAuth) {
 		yield { path: '/masakari', message: `expected ${expectedMasakari}` };
 	}
-	if (isPlain && textAt(source, '/vm_disks') === 'ask') {
+	if (usesNoAuth && textAt(source, '/vm_disks') === 'ask') {
 		const message = 'ask needs Nova, and only Keystone says where that is';
 		yield { path: '/vm_disks', message: `${message}: expected masakari: { cloud: NAME }` };
 	}
@@ -89,15 +102,18 @@ function* masakari(source: OperatorFile): Generator<Problem> {
 	}
 }
 
-/** What is wrong with a configuration beyond its shape; says nothing of what is not there. */
+/**
+ * Yields the problems of a configuration that the schema does not find. Missing required keys are
+ * left to the schema.
+ */
 export function* configProblems(source: OperatorFile): Generator<Problem> {
 	const networks = source.keysAt('/networks');
-	yield* sharedNetworks(source, networks);
-	yield* agents(source, networks);
+	yield* sameAsProblems(source, networks);
+	yield* agentAddressProblems(source, networks);
 	const hub = textAt(source, '/hub');
 	if (hub !== undefined && hub !== '' && networks.length > 0 && !networks.includes(hub)) {
 		const message = `${quote(hub)} is no network, expected one of: ${networks.join(', ')}`;
-		yield { path: '/hub', message: cut(message, 300) };
+		yield { path: '/hub', message: truncate(message, 300) };
 	}
 	const hasMatrix = valueAt(source.value, '/matrix_file') !== undefined;
 	if (networks.length > 0 && !networks.includes('storage') && !hasMatrix) {
@@ -105,13 +121,13 @@ export function* configProblems(source: OperatorFile): Generator<Problem> {
 		yield { path: '/networks', message: `${message}: expected one, or a matrix_file` };
 	}
 	for (const network of source.keysAt('/agents/networks')) {
-		const other = textAt(source, pointerTo('networks', network, 'same_as'));
-		if (networks.includes(network) && other === undefined) continue;
-		const message = other
-			? `has no agent of its own, expected its settings at ${other}`
+		const sameAs = textAt(source, pointerTo('networks', network, 'same_as'));
+		if (networks.includes(network) && sameAs === undefined) continue;
+		const message = sameAs
+			? `has no agent of its own, expected its settings at ${sameAs}`
 			: `is no network, expected one of: ${networks.join(', ')}`;
-		yield { path: pointerTo('agents', 'networks', network), message: cut(message, 300) };
+		yield { path: pointerTo('agents', 'networks', network), message: truncate(message, 300) };
 	}
-	yield* durations(source);
-	yield* masakari(source);
+	yield* durationProblems(source);
+	yield* masakariProblems(source);
 }

@@ -1,13 +1,16 @@
-/** The file with the operators' own matrix. */
+/**
+ * Parses an operator's matrix file, which defines for each combination of network states whether a
+ * host is recovered.
+ */
 
 import { maxNetworks, maxRows } from '../../limits.ts';
 import { type Action, defaultMatrix, type Matrix } from '../../model/matrix.ts';
 import { listOf, name, object } from '../../shape.ts';
 import { compile } from '../compile.ts';
-import { cut, type Problem, pointerTo, quote, valueAt } from '../validate.ts';
+import { type Problem, pointerTo, quote, truncate, valueAt } from '../validate.ts';
 import { type OperatorFile, problemsError } from './operator-file.ts';
 
-/** A matrix file as masakari-monitors has it. */
+/** A matrix file in the format of masakari-monitors. */
 interface MatrixFile {
 	readonly sequence: readonly string[];
 	readonly matrix: readonly {
@@ -32,7 +35,8 @@ const validate = compile<MatrixFile>(
 						...listOf({ type: 'string', enum: ['up', 'down'] }),
 						description: 'a list of up and down, one for each network of sequence',
 					},
-					// masakari-monitors passes over other words. We do not: `recover` would leave a dead host alone.
+					// masakari-monitors ignores unknown actions. They are rejected here, because a typo such
+					// as `recover` would leave a dead host unrecovered.
 					action: {
 						...listOf({ type: 'string', enum: ['recovery'] }),
 						description: "[] or ['recovery']",
@@ -46,14 +50,19 @@ const validate = compile<MatrixFile>(
 	{ allErrors: true },
 );
 
-/** The file with each action as a list: people also write one word, `none`, or nothing. */
+/**
+ * Returns the file with every action as a list. Operators also write a single word, `none`, or
+ * nothing.
+ */
 function withActionLists(file: unknown): unknown {
 	const rows = valueAt(file, '/matrix');
 	if (!Array.isArray(rows)) return file;
 	const matrix = rows.map((row: unknown) => {
-		const said = valueAt(row, '/action');
-		if (said === undefined) return row;
-		const action = [said].flat().filter((word) => word !== null && word !== '' && word !== 'none');
+		const rawAction = valueAt(row, '/action');
+		if (rawAction === undefined) return row;
+		const action = [rawAction]
+			.flat()
+			.filter((entry) => entry !== null && entry !== '' && entry !== 'none');
 		return { health: valueAt(row, '/health'), action };
 	});
 	return { sequence: valueAt(file, '/sequence'), matrix };
@@ -67,7 +76,7 @@ function* sequenceProblems(
 		const path = pointerTo('sequence', index);
 		if (!networks.includes(network)) {
 			const message = `${quote(network)} is no network, expected one of: ${networks.join(', ')}`;
-			yield { path, message: cut(message, 300) };
+			yield { path, message: truncate(message, 300) };
 		} else if (sequence.indexOf(network) < index) {
 			yield { path, message: `${quote(network)} is listed twice, expected each network once` };
 		}
@@ -76,7 +85,7 @@ function* sequenceProblems(
 
 function* rowProblems(source: OperatorFile, file: MatrixFile): Generator<Problem> {
 	const length = file.sequence.length;
-	const seen = new Map<string, number>();
+	const firstRowByVector = new Map<string, number>();
 	for (const [index, { health, action }] of file.matrix.entries()) {
 		const path = pointerTo('matrix', index, 'health');
 		if (health.length !== length) {
@@ -84,39 +93,42 @@ function* rowProblems(source: OperatorFile, file: MatrixFile): Generator<Problem
 			continue;
 		}
 		const vector = health.join('/');
-		const first = seen.get(vector);
-		if (first === undefined) {
-			seen.set(vector, index);
-		} else if (file.matrix[first]?.action[0] !== action[0]) {
-			const { line } = source.placeOf(pointerTo('matrix', first, 'health'));
+		const firstIndex = firstRowByVector.get(vector);
+		if (firstIndex === undefined) {
+			firstRowByVector.set(vector, index);
+		} else if (file.matrix[firstIndex]?.action[0] !== action[0]) {
+			const { line } = source.placeOf(pointerTo('matrix', firstIndex, 'health'));
 			yield { path, message: `${vector} is listed twice, expected once: first on line ${line}` };
 		}
 	}
 }
 
 /**
- * The whole matrix for these networks, or a ConfigError. As in masakari-monitors, an empty file is the default matrix, a
- * missing row means no action, and a network that `sequence` leaves out makes no difference.
+ * Returns the complete matrix for these networks, or throws a ConfigError. As in masakari-monitors,
+ * an empty file means the default matrix, a missing row means no action, and a network that is not
+ * in `sequence` has no influence.
  */
 export function parseMatrix(source: OperatorFile, networks: readonly string[]): Matrix {
 	const isEmpty = JSON.stringify(source.value) === '{}';
 	if (isEmpty && networks.includes('storage')) return defaultMatrix(networks);
-	const shape = validate(withActionLists(source.value));
-	if (!shape.ok) throw problemsError(source, shape.errors);
+	const validated = validate(withActionLists(source.value));
+	if (!validated.ok) throw problemsError(source, validated.errors);
 	// masakari-monitors calls the management network `manage`.
-	const sequence = shape.value.sequence.map((word) =>
-		word === 'manage' && !networks.includes(word) ? 'management' : word,
+	const sequence = validated.value.sequence.map((network) =>
+		network === 'manage' && !networks.includes(network) ? 'management' : network,
 	);
 	const problems = [
 		...sequenceProblems(sequence, networks),
-		...rowProblems(source, { ...shape.value, sequence }),
+		...rowProblems(source, { ...validated.value, sequence }),
 	];
 	if (problems.length > 0) throw problemsError(source, problems);
-	const said = new Map(shape.value.matrix.map((row) => [row.health.join('/'), row.action[0]]));
-	const all = [...new Set([...sequence, ...networks])];
-	const rows = Object.keys(defaultMatrix(all).actions).map((vector): [string, Action] => [
+	const actionByVector = new Map(
+		validated.value.matrix.map((row) => [row.health.join('/'), row.action[0]]),
+	);
+	const fullSequence = [...new Set([...sequence, ...networks])];
+	const rows = Object.keys(defaultMatrix(fullSequence).actions).map((vector): [string, Action] => [
 		vector,
-		said.get(vector.split('/', sequence.length).join('/')) ?? 'none',
+		actionByVector.get(vector.split('/', sequence.length).join('/')) ?? 'none',
 	]);
-	return { sequence: all, actions: Object.fromEntries(rows) };
+	return { sequence: fullSequence, actions: Object.fromEntries(rows) };
 }

@@ -1,73 +1,104 @@
-/** What is wrong with an operator's file, by line and column. */
+/**
+ * The types for a parsed YAML file that an operator wrote, and the errors that report its problems
+ * by line and column.
+ */
 
 import { ConfigError } from '../../errors.ts';
-import { cut, type Problem, segmentsOf } from '../validate.ts';
+import { type Problem, segmentsOf, truncate } from '../validate.ts';
 
-/** Where in a file something stands, counted from 1. */
-export interface Place {
+/** A position in a file. Line and column start at 1. */
+export interface Position {
 	readonly line: number;
 	readonly col: number;
 }
 
-/** What is wrong at a place. */
-export interface Remark extends Place {
+/** A message about a position in a file. */
+export interface Diagnostic extends Position {
 	readonly message: string;
 }
 
-/** How one kind of YAML file is read. */
-export interface Dialect {
-	/** No error quotes anything of the file: a password without quotes may be taken for a key or a tag (I7). */
+/** The options for parsing one kind of YAML file. */
+export interface YamlDialect {
+	/**
+	 * If true, errors quote nothing from the file, because an unquoted password may be parsed as a
+	 * key or a tag (I7).
+	 */
 	readonly isSecret?: boolean;
-	/** A key may be there twice, and the last one counts, as in Python. */
+	/** If true, duplicate keys are allowed and the last one wins, as in Python. */
 	readonly lastKeyCounts?: boolean;
-	/** The pointers of sections and lists. They are absent if all their lines are commented out. */
+	/**
+	 * Patterns for the JSON pointers of sections and lists. These count as absent if all their lines
+	 * are commented out.
+	 */
 	readonly sections?: readonly RegExp[];
-	/** Whether what YAML takes for a number, or for true or false, stays the text that was typed. */
+	/**
+	 * Whether a value that YAML parses as a number or a boolean is kept as the text that was typed.
+	 */
 	readonly staysText?: (pointer: string, value: unknown) => boolean;
 }
 
-/** A YAML file that people write, parsed, with the way back from a value to its line. */
+/** A parsed YAML file that an operator wrote. It can map each value back to its position. */
 export interface OperatorFile {
-	/** Absolute. */
+	/** The absolute path. */
 	readonly file: string;
 	readonly value: unknown;
-	/** Keys of the object at this pointer, in the file's order; a JavaScript object has its own. */
+	/**
+	 * Returns the keys of the object at this pointer in the file's order. A JavaScript object would
+	 * reorder numeric keys.
+	 */
 	keysAt(pointer: string): readonly string[];
-	/** Where the value at this pointer stands, or one of its keys; else what is around it. */
-	placeOf(pointer: string, key?: string): Place;
-	/** The keys at the top that hold an anchor which an alias uses. */
+	/**
+	 * Returns the position of the value at this pointer, or of one of its keys. For a missing value,
+	 * returns that of its nearest ancestor.
+	 */
+	placeOf(pointer: string, key?: string): Position;
+	/** The top-level keys that contain an anchor which an alias refers to. */
 	readonly templates: ReadonlySet<string>;
-	/** What nobody sees in an editor, and may be the cause if the file is refused. */
-	hints(): readonly Remark[];
+	/**
+	 * Returns problems that are invisible in an editor, and may be the cause if the file is rejected.
+	 */
+	hints(): readonly Diagnostic[];
 }
 
 const maxProblems = 20;
 
-/** A path as people write it: `networks.storage.http_addr`, `matrix[3].health`. */
+/** Formats a JSON pointer for people: `networks.storage.http_addr`, `matrix[3].health`. */
 export function pathText(pointer: string): string {
-	const steps = segmentsOf(pointer).map((s) => (/^\d+$/.test(s) ? `[${s}]` : `.${s}`));
-	return cut(steps.join('').replace(/^\./, ''), 120);
+	const steps = segmentsOf(pointer).map((segment) =>
+		/^\d+$/.test(segment) ? `[${segment}]` : `.${segment}`,
+	);
+	return truncate(steps.join('').replace(/^\./, ''), 120);
 }
 
-/** A ConfigError of lines `file:line:col: message`, each once, in the file's order, 20 at most. */
-export function configError(file: string, found: readonly Remark[]): ConfigError {
-	const sorted = [...found].sort((a, b) => a.line - b.line || a.col - b.col);
-	const lines = new Set(sorted.map((p) => `${file}:${p.line}:${p.col}: ${p.message}`));
+/**
+ * Returns a ConfigError with lines `file:line:col: message`: in the file's order, without
+ * duplicates, and at most 20.
+ */
+export function configError(file: string, diagnostics: readonly Diagnostic[]): ConfigError {
+	const sorted = [...diagnostics].sort((a, b) => a.line - b.line || a.col - b.col);
+	const lines = new Set(
+		sorted.map(
+			(diagnostic) => `${file}:${diagnostic.line}:${diagnostic.col}: ${diagnostic.message}`,
+		),
+	);
 	const shown = [...lines].slice(0, maxProblems);
 	if (lines.size > maxProblems) shown.push(`${file}: and ${lines.size - maxProblems} more`);
 	return new ConfigError(shown.join('\n'));
 }
 
-/** All that is wrong with a file, in one ConfigError. */
+/** Returns one ConfigError for all problems of a file. */
 export function problemsError(source: OperatorFile, problems: readonly Problem[]): ConfigError {
-	const placed = problems.map(({ path, key, message }) => {
+	const diagnostics = problems.map(({ path, key, message }) => {
 		const where = path === '' ? '' : `${pathText(path)}: `;
 		return { ...source.placeOf(path, key), message: where + message };
 	});
-	return configError(source.file, [...source.hints(), ...placed]);
+	return configError(source.file, [...source.hints(), ...diagnostics]);
 }
 
-/** The token or key in the text of a file, without the comments around it; empty if the file is empty. */
+/**
+ * Returns the token or key in a file's text, without surrounding comments. An empty file gives an
+ * empty string.
+ */
 export function parseSecret(file: string, text: string): string {
 	const secret = text.replace(/(^|\s)#.*/g, '').trim();
 	if (text.trim() === '' || /^[!-~]+$/.test(secret)) return secret;

@@ -1,4 +1,7 @@
-/** The notes in KV. Release 0.2.0 never reads them, so their schemas may grow. */
+/**
+ * Parses the annotations in KV: additional facts about hosts, each under its own key. Release 0.2.0
+ * never reads them, so their schemas can be extended.
+ */
 
 import { annotationKey } from '../../decide/recovery/annotations.ts';
 import {
@@ -10,31 +13,37 @@ import type { Entry } from '../../model/kv.ts';
 import { nameOfKey } from '../../model/names.ts';
 import { outboxShape } from '../../report/outbox.ts';
 import type { KvEntry } from '../answers/consul-answers.ts';
-import { type Parse, versioned } from '../parse.ts';
+import { type Parse, versionedParser } from '../parse.ts';
 
-export const parseDeclaredOff = versioned('said-off-note', annotationShapes['said-off']);
-const parseInRepair = versioned('in-repair-note', annotationShapes['in-repair']);
-const parseBefore = versioned('before-note', annotationShapes.before);
+export const parseDeclaredOff = versionedParser('said-off-note', annotationShapes['said-off']);
+const parseInRepair = versionedParser('in-repair-note', annotationShapes['in-repair']);
+const parseBaseline = versionedParser('before-note', annotationShapes.before);
 
-/** The notes among these entries. `readAll` parses entries by host, and reports those that do not parse. */
+/**
+ * Returns the annotations among these entries. `readAll` parses entries by host, and reports those
+ * that are invalid.
+ */
 export function parseAnnotations(
 	entries: readonly KvEntry[],
-	readAll: <T>(named: ReadonlyMap<string, KvEntry>, parse: Parse<T>) => Record<string, Entry<T>>,
+	readAll: <T>(
+		entriesByHost: ReadonlyMap<string, KvEntry>,
+		parse: Parse<T>,
+	) => Record<string, Entry<T>>,
 ): Annotations {
 	const byHost = (kind: AnnotationKind) => {
-		const named = new Map<string, KvEntry>();
+		const entriesByHost = new Map<string, KvEntry>();
 		for (const entry of entries.filter(({ Key }) => Key.startsWith(`${kind}/`))) {
 			const host = nameOfKey(entry.Key.slice(kind.length + 1, -1));
-			if (entry.Key === annotationKey(kind, host)) named.set(host, entry);
+			if (entry.Key === annotationKey(kind, host)) entriesByHost.set(host, entry);
 		}
-		return named;
+		return entriesByHost;
 	};
 	return {
 		'said-off': readAll(byHost('said-off'), parseDeclaredOff),
 		'in-repair': readAll(byHost('in-repair'), parseInRepair),
-		before: readAll(byHost('before'), parseBefore),
+		before: readAll(byHost('before'), parseBaseline),
 	};
 }
 
-/** The events are kept like a note, but no decision reads them. */
-export const parseOutbox = versioned('outbox', outboxShape);
+/** The event queue is stored like an annotation, but no decision reads it. */
+export const parseOutbox = versionedParser('outbox', outboxShape);

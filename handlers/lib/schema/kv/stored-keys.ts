@@ -1,4 +1,7 @@
-/** What each key below our KV prefix stands for. `stored.ts` has their values, and the rule for new keys. */
+/**
+ * Classifies the keys below our KV prefix. `stored.ts` parses their values, and explains how to add
+ * a key.
+ */
 
 import { addressIn } from '../../decide/network/snapshot.ts';
 import type { Unreadable } from '../../model/kv.ts';
@@ -7,92 +10,117 @@ import type { Stored } from '../../model/world.ts';
 import type { KvEntry } from '../answers/consul-answers.ts';
 import { legacyNameOfKey } from './legacy.ts';
 
-/** Keys that stand in no folder. */
-const singles = ['paused', 'right-to-notify', 'totals', 'lock'];
-/** Folders whose keys are taken as they are. */
-const plain = ['networks', 'history'];
-/** Folders whose keys name a controller, and those whose keys name a host. Both spell it as `keyOf` does. */
-const byController = ['controllers', 'handlers', 'bmcs', 'notifiers'];
-const byHost = ['hosts', 'maintenance', 'recover'];
+/** Keys that are not in a folder. */
+const standaloneKeys = ['paused', 'right-to-notify', 'totals', 'lock'];
+/** Folders whose key names are not escaped. */
+const unescapedFolders = ['networks', 'history'];
+/**
+ * Folders with one key per controller, and with one key per host. The names are escaped by `keyOf`.
+ */
+const controllerFolders = ['controllers', 'handlers', 'bmcs', 'notifiers'];
+const hostFolders = ['hosts', 'maintenance', 'recover'];
 
-/** Every key and folder of ours. */
-export const ownKeys: readonly string[] = [...singles, ...plain, ...byController, ...byHost];
+/**
+ * All top-level keys and folders that are classified here. Annotations and events are not among
+ * them.
+ */
+export const ownKeys: readonly string[] = [
+	...standaloneKeys,
+	...unescapedFolders,
+	...controllerFolders,
+	...hostFolders,
+];
 
-/** What a key is to this release. */
-type Meaning =
-	/** `name` is empty for a key in no folder. `spelled` is the key that we would write: another one if 0.1.0 wrote it. */
+/** The classification of a key. */
+type KeyClass =
+	/**
+	 * `name` is empty for a key outside any folder. `canonicalKey` is the key that this release would
+	 * write. It differs if 0.1.0 wrote the key.
+	 */
 	| {
 			readonly kind: 'ours';
 			readonly folder: string;
 			readonly name: string;
-			readonly spelled: string;
+			readonly canonicalKey: string;
 	  }
-	/** Somebody wrote it by hand, and may have meant a hold. */
-	| { readonly kind: 'misspelled'; readonly spelled: string }
-	/** It is another release's, or somebody's note. It is kept, and holds nobody. */
+	/** The key was written by hand, and may have been meant to hold a host. */
+	| { readonly kind: 'misspelled'; readonly canonicalKey: string }
+	/** The key belongs to another release or to a user. It is preserved, and holds no host. */
 	| { readonly kind: 'unknown' };
 
 /**
- * The name in a key. 0.1.0 spelled names with `_` in another way, and some keys can be read in both: `a_1_b`, `a__b`.
- * Then the name counts that a snapshot lists, and else today's, unless that has control codes.
+ * Decodes the name in a key. Compat 0.1.0: that release escaped `_` differently, and some keys are
+ * valid in both encodings, such as `a_1_b` and `a__b`. For those, the name that a snapshot lists is
+ * used. If there is none, the current encoding is used, unless it gives control characters.
  */
 function nameIn(segment: string, snapshots: Stored['snapshots']): string {
 	const name = nameOfKey(segment);
-	const earlier = legacyNameOfKey(segment) ?? name;
-	if (earlier === name || keyOf(name) !== segment) return earlier;
+	const legacyName = legacyNameOfKey(segment) ?? name;
+	if (legacyName === name || keyOf(name) !== segment) return legacyName;
 	const isListed = (host: string) =>
 		Object.values(snapshots).some(
 			({ value }) => addressIn(value, host) !== undefined || value.servers.includes(host),
 		);
 	if (isListed(name)) return name;
-	return isListed(earlier) || /\p{Cc}/u.test(name) ? earlier : name;
+	return isListed(legacyName) || /\p{Cc}/u.test(name) ? legacyName : name;
 }
 
-function meaningOf(key: string, snapshots: Stored['snapshots']): Meaning {
+function classifyKey(key: string, snapshots: Stored['snapshots']): KeyClass {
 	const [first = '', segment, deeper] = key.split('/');
 	const folder = first.toLowerCase();
-	const isWhole = segment === undefined ? singles.includes(folder) : !singles.includes(folder);
-	if (!ownKeys.includes(folder) || !isWhole || segment === '' || deeper !== undefined) {
+	const hasExpectedDepth =
+		segment === undefined ? standaloneKeys.includes(folder) : !standaloneKeys.includes(folder);
+	if (!ownKeys.includes(folder) || !hasExpectedDepth || segment === '' || deeper !== undefined) {
 		return { kind: 'unknown' };
 	}
-	if (segment === undefined || plain.includes(folder)) {
-		const spelled = folder + key.slice(first.length);
-		if (spelled !== key) return { kind: 'misspelled', spelled };
-		return { kind: 'ours', folder, name: segment ?? '', spelled };
+	if (segment === undefined || unescapedFolders.includes(folder)) {
+		const canonicalKey = folder + key.slice(first.length);
+		if (canonicalKey !== key) return { kind: 'misspelled', canonicalKey };
+		return { kind: 'ours', folder, name: segment ?? '', canonicalKey };
 	}
 	const name = nameIn(segment, snapshots);
-	const spelled = `${folder}/${keyOf(name)}`;
-	if (spelled === key) return { kind: 'ours', folder, name, spelled };
-	if (folder !== first || legacyNameOfKey(segment) === null) return { kind: 'misspelled', spelled };
-	// A controller says all of it anew, under today's key.
-	return byHost.includes(folder) ? { kind: 'ours', folder, name, spelled } : { kind: 'unknown' };
+	const canonicalKey = `${folder}/${keyOf(name)}`;
+	if (canonicalKey === key) return { kind: 'ours', folder, name, canonicalKey };
+	if (folder !== first || legacyNameOfKey(segment) === null)
+		return { kind: 'misspelled', canonicalKey };
+	// Compat 0.1.0: a controller's old key is ignored, because it rewrites its data under the current
+	// key.
+	return hostFolders.includes(folder)
+		? { kind: 'ours', folder, name, canonicalKey }
+		: { kind: 'unknown' };
 }
 
-/** Our entries by folder and name, and the keys of all others. `earlierKeys` has the keys of 0.1.0 by those of today. */
+/**
+ * Groups our entries by folder and name (`below`), and lists all other keys. `legacyKeys` maps a
+ * current key to the key that 0.1.0 used.
+ */
 export function sortEntries(entries: readonly KvEntry[], snapshots: Stored['snapshots'] = {}) {
-	const below = new Map<string, Map<string, KvEntry>>();
-	const earlierKeys = new Map<string, string>();
+	const byFolder = new Map<string, Map<string, KvEntry>>();
+	const legacyKeys = new Map<string, string>();
 	const misspelled: Unreadable[] = [];
 	const unknown: string[] = [];
 	for (const entry of entries) {
 		const { Key: key } = entry;
-		const meaning = meaningOf(key, snapshots);
-		if (meaning.kind === 'unknown') {
+		const keyClass = classifyKey(key, snapshots);
+		if (keyClass.kind === 'unknown') {
 			unknown.push(key);
 			continue;
 		}
-		const { spelled } = meaning;
-		const isTwice = spelled !== key && entries.some(({ Key }) => Key === spelled);
-		if (meaning.kind === 'misspelled' || isTwice) {
-			misspelled.push({ key, error: `is spelled ${spelled} here` });
+		const { canonicalKey } = keyClass;
+		const isDuplicate = canonicalKey !== key && entries.some(({ Key }) => Key === canonicalKey);
+		if (keyClass.kind === 'misspelled' || isDuplicate) {
+			misspelled.push({ key, error: `is spelled ${canonicalKey} here` });
 			continue;
 		}
-		if (spelled !== key) earlierKeys.set(spelled, key);
-		below.set(meaning.folder, (below.get(meaning.folder) ?? new Map()).set(meaning.name, entry));
+		if (canonicalKey !== key) legacyKeys.set(canonicalKey, key);
+		byFolder.set(
+			keyClass.folder,
+			(byFolder.get(keyClass.folder) ?? new Map()).set(keyClass.name, entry),
+		);
 	}
-	return { below, earlierKeys, misspelled, unknown };
+	return { below: byFolder, legacyKeys, misspelled, unknown };
 }
 
-/** Whether 0.1.0 may have stored this key's value under another key. */
+/** Compat 0.1.0: whether that release may have stored this key's value under a different key. */
 export const mayHaveLegacyKey = (key: string): boolean =>
-	key.includes('_') && byHost.some((folder) => key.startsWith(`${folder}/`));
+	key.includes('_') && hostFolders.some((folder) => key.startsWith(`${folder}/`));

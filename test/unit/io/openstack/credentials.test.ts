@@ -1,3 +1,8 @@
+/**
+ * Tests how the credentials for Keystone are loaded from clouds.yaml, secure.yaml and the OS_*
+ * variables.
+ */
+
 import assert from 'node:assert/strict';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,9 +12,10 @@ import { decideEndpoint } from '../../../../handlers/lib/schema/answers/keystone
 import { complaints, directory, env, load, put, secret } from '../../../fixtures/samples/clouds.ts';
 
 const auth = `auth_url: "http://ks:5000/v3", username: monitor, password: ${secret}, project_name: service, default_domain: default`;
-const cloud = (keys: string, more = '') => `clouds:\n  monitor:\n    auth: { ${keys} }\n${more}`;
+const cloudsYaml = (keys: string, more = '') =>
+	`clouds:\n  monitor:\n    auth: { ${keys} }\n${more}`;
 const domain = { id: 'default' };
-const plain = {
+const minimalCloud = {
 	authUrl: 'http://ks:5000/v3',
 	identity: {
 		method: 'password',
@@ -21,21 +27,21 @@ const plain = {
 	tls: {},
 };
 
-const read: readonly (readonly [string, string, object, secure?: string])[] = [
-	['only what it must', cloud(auth), plain],
+const validFiles: readonly (readonly [string, string, object, secure?: string])[] = [
+	['a minimal cloud', cloudsYaml(auth), minimalCloud],
 	[
-		'keys and clouds of others',
-		`cache: { max_age: 1 }\n${cloud(`${auth}, passcode: 1`, '    networks: [1]\n  other: { auth: 5 }\n')}`,
-		plain,
+		'a file with unrelated keys and clouds',
+		`cache: { max_age: 1 }\n${cloudsYaml(`${auth}, passcode: 1`, '    networks: [1]\n  other: { auth: 5 }\n')}`,
+		minimalCloud,
 	],
 	[
-		'everything of ours',
-		cloud(
+		'all supported keys',
+		cloudsYaml(
 			`auth_url: "https://ks/identity/", user_id: u1, password: ${secret}, project_id: p1`,
 			'    region_name: R1\n    interface: internalURL\n    cacert: /etc/ca.pem\n    cert: /c.pem\n    key: ~/k.pem\n    auth_type: v3password\n',
 		),
 		{
-			...plain,
+			...minimalCloud,
 			authUrl: 'https://ks/identity/v3',
 			identity: { method: 'password', user: { id: 'u1' }, project: { id: 'p1' } },
 			region: 'R1',
@@ -44,19 +50,19 @@ const read: readonly (readonly [string, string, object, secure?: string])[] = [
 		},
 	],
 	[
-		'an application credential by its id, and no project beside it',
-		cloud(
+		'an application credential by its id, and ignores the project',
+		cloudsYaml(
 			`auth_url: "http://ks:5000", application_credential_id: a1, application_credential_secret: ${secret}, project_name: x`,
 		),
-		{ ...plain, identity: { method: 'application_credential', id: 'a1' } },
+		{ ...minimalCloud, identity: { method: 'application_credential', id: 'a1' } },
 	],
 	[
 		'an application credential by its name, of a user in a domain',
-		cloud(
+		cloudsYaml(
 			`auth_url: "http://ks:5000", application_credential_name: a, application_credential_secret: ${secret}, username: m, user_domain_name: Default`,
 		),
 		{
-			...plain,
+			...minimalCloud,
 			identity: {
 				method: 'application_credential',
 				name: 'a',
@@ -65,12 +71,12 @@ const read: readonly (readonly [string, string, object, secure?: string])[] = [
 		},
 	],
 	[
-		'a domain of its own for the user, and one for both',
-		cloud(
+		'a domain for the user that overrides the common domain',
+		cloudsYaml(
 			`auth_url: "http://ks:5000", username: m, password: ${secret}, project_name: t, user_domain_name: A, domain_id: b`,
 		),
 		{
-			...plain,
+			...minimalCloud,
 			identity: {
 				method: 'password',
 				user: { name: 'm', domain: { name: 'A' } },
@@ -79,31 +85,31 @@ const read: readonly (readonly [string, string, object, secure?: string])[] = [
 		},
 	],
 	[
-		'keys of auth beside it, which come second, and keys with dashes',
-		cloud(auth, '    username: nobody\n    project_id: ""\n    region-name: R1\n    cert:\n'),
-		{ ...plain, region: 'R1' },
+		'keys with dashes, and prefers keys in auth to those beside it',
+		cloudsYaml(auth, '    username: nobody\n    project_id: ""\n    region-name: R1\n    cert:\n'),
+		{ ...minimalCloud, region: 'R1' },
 	],
 	[
-		"keys of Masakari's alone",
-		cloud(
+		'keys that apply only to Masakari',
+		cloudsYaml(
 			auth,
 			'    region_name: R1\n    interface: admin\n    instance_ha_region_name: R2\n    instance_ha_interface: internal\n    instance_ha_endpoint_override: "http://m/v1/"\n',
 		),
-		{ ...plain, region: 'R2', interface: 'internal', endpoint: 'http://m/v1' },
+		{ ...minimalCloud, region: 'R2', interface: 'internal', endpoint: 'http://m/v1' },
 	],
 	[
 		'one file for certificate and key',
-		cloud(auth, '    cert: /both.pem\n'),
-		{ ...plain, tls: { certFile: '/both.pem', keyFile: '/both.pem' } },
+		cloudsYaml(auth, '    cert: /both.pem\n'),
+		{ ...minimalCloud, tls: { certFile: '/both.pem', keyFile: '/both.pem' } },
 	],
 	[
-		'secure.yaml over it',
-		cloud(auth.replace(secret, 'old'), '    region_name: R1\n'),
-		{ ...plain, region: 'R2' },
+		'secure.yaml with precedence',
+		cloudsYaml(auth.replace(secret, 'old'), '    region_name: R1\n'),
+		{ ...minimalCloud, region: 'R2' },
 		`clouds:\n  monitor: { auth: { password: ${secret} }, region_name: R2 }\n`,
 	],
 ];
-for (const [what, text, expected, secure] of read) {
+for (const [what, text, expected, secure] of validFiles) {
 	test(`clouds.yaml: reads ${what}`, () => {
 		const found = load(text, secure);
 		const { name, ...keys } = found.cloud;
@@ -112,7 +118,7 @@ for (const [what, text, expected, secure] of read) {
 	});
 }
 
-const likeTheSdk: readonly (readonly [line: string, expected: object])[] = [
+const sdkCompatibleLines: readonly (readonly [line: string, expected: object])[] = [
 	['verify: No', { tls: { insecure: true } }],
 	['verify: on', {}],
 	['insecure: yes', { tls: { insecure: true } }],
@@ -130,46 +136,50 @@ const likeTheSdk: readonly (readonly [line: string, expected: object])[] = [
 	['ha_endpoint_override: http://m/v1/%(project_id)s', { endpoint: 'http://m/v1' }],
 	['instance_ha_endpoint: http://m/v1', { endpoint: 'http://m/v1' }],
 	['compute_endpoint_override: http://n', { nova: { interface: 'public', endpoint: 'http://n' } }],
-	['project_id: 4711', { identity: { ...plain.identity, project: { id: '4711' } } }],
+	['project_id: 4711', { identity: { ...minimalCloud.identity, project: { id: '4711' } } }],
 	['<<: *east', { region: 'east' }],
 	['interface: admin\n    interface: internal', { interface: 'internal' }],
 ];
-for (const [line, expected] of likeTheSdk) {
-	test(`clouds.yaml: takes ${JSON.stringify(line)}`, () => {
-		const text = `east: &east { region_name: east }\n${cloud(auth, `    ${line}\n`)}`;
+for (const [line, expected] of sdkCompatibleLines) {
+	test(`clouds.yaml: accepts ${JSON.stringify(line)}`, () => {
+		const text = `east: &east { region_name: east }\n${cloudsYaml(auth, `    ${line}\n`)}`;
 		const { name: _, ...keys } = load(text, 'clouds:\n#  monitor: {}\n').cloud;
-		assert.deepEqual(keys, { ...plain, ...expected });
+		assert.deepEqual(keys, { ...minimalCloud, ...expected });
 	});
 }
 
-test('a profile of clouds-public.yaml says what the cloud does not', () => {
+test('a profile in clouds-public.yaml supplies the settings that the cloud lacks', () => {
 	put('clouds-public.yaml', 'public-clouds: { site: { region_name: R1, interface: admin } }');
-	load(cloud(auth, '    profile: site\n    region_name: R2\n'));
+	load(cloudsYaml(auth, '    profile: site\n    region_name: R2\n'));
 	const found = loadCloud('monitor', env, join(directory, 'hostmonitor.yaml')).cloud;
 	assert.deepEqual([found.region, found.interface], ['R2', 'admin']);
 });
 
-test('of several interfaces the first counts that the catalog has in the region', () => {
-	const at = (region: string, name: string) => ({
+test('of several interfaces, the first that the catalog has in the region is used', () => {
+	const endpointAt = (region: string, name: string) => ({
 		region,
 		interface: name,
 		url: `${region}/${name}`,
 	});
-	const endpoints = [at('R1', 'admin'), at('R2', 'public'), at('R2', 'internal')];
-	const wanted = load(
-		cloud(auth, '    region_name: R2\n    interface: [admin, internal, public]\n'),
+	const endpoints = [
+		endpointAt('R1', 'admin'),
+		endpointAt('R2', 'public'),
+		endpointAt('R2', 'internal'),
+	];
+	const selector = load(
+		cloudsYaml(auth, '    region_name: R2\n    interface: [admin, internal, public]\n'),
 	).cloud;
-	assert.deepEqual(decideEndpoint([{ type: 'ha', endpoints }], wanted), {
+	assert.deepEqual(decideEndpoint([{ type: 'ha', endpoints }], selector), {
 		ok: true,
 		url: 'R2/internal',
 	});
 });
 
-/** How a complaint about this cloud begins. */
-const ofMonitor = (text: string) => `clouds.yaml: cloud monitor: ${text}`;
-const address = 'http:// or https:// address such as';
-const noUrl = `expected Keystone's ${address} https://keystone:5000/v3, without user or query`;
-const refused: readonly (readonly [string, string, readonly string[], secure?: string])[] = [
+/** Returns an error line about the cloud `monitor`. */
+const monitorError = (text: string) => `clouds.yaml: cloud monitor: ${text}`;
+const addressPhrase = 'http:// or https:// address such as';
+const badUrlMessage = `expected Keystone's ${addressPhrase} https://keystone:5000/v3, without user or query`;
+const invalidFiles: readonly (readonly [string, string, readonly string[], secure?: string])[] = [
 	['a file without clouds', 'cloud: {}\n', ['clouds.yaml, secure.yaml: no cloud monitor']],
 	[
 		'a tab',
@@ -184,75 +194,79 @@ const refused: readonly (readonly [string, string, readonly string[], secure?: s
 			'clouds.yaml, secure.yaml: no cloud monitor',
 		],
 	],
-	['another cloud', 'clouds: { other: {} }\n', ['clouds.yaml, secure.yaml: no cloud monitor']],
+	[
+		'a file with only another cloud',
+		'clouds: { other: {} }\n',
+		['clouds.yaml, secure.yaml: no cloud monitor'],
+	],
 	[
 		'broken YAML, and quotes nothing of it',
-		cloud(auth.replace(secret, `"${secret}" ${secret}`)),
+		cloudsYaml(auth.replace(secret, `"${secret}" ${secret}`)),
 		['clouds.yaml:3:83: cannot be read as YAML: quote every value that is not a plain word'],
 	],
 	[
 		'values of the wrong type',
-		cloud(auth.replace(secret, '[a]'), '    verify: maybe\n    interface: inside\n'),
+		cloudsYaml(auth.replace(secret, '[a]'), '    verify: maybe\n    interface: inside\n'),
 		[
 			'password: is no text: put it in quotes',
 			'interface: expected public, internal or admin',
 			'verify: expected true or false, or the absolute path of a CA file',
-		].map(ofMonitor),
+		].map(monitorError),
 	],
 	[
-		'nothing of what there must be',
+		'a cloud without any required key',
 		'clouds:\n  monitor: []\n',
 		[
 			'username: is missing, expected the name of the user, or user_id',
 			'project_name: is missing, expected the name of the project, or project_id',
 			'password: is missing',
-			`auth_url: ${noUrl}`,
-		].map(ofMonitor),
+			`auth_url: ${badUrlMessage}`,
+		].map(monitorError),
 	],
 	[
 		'a user and a project without a domain',
-		cloud(auth.replace(', default_domain: default', '')),
+		cloudsYaml(auth.replace(', default_domain: default', '')),
 		['user', 'project']
 			.map(
 				(kind) =>
 					`${kind}_domain_name: is missing, expected the domain of the ${kind}, or ${kind}_domain_id`,
 			)
-			.map(ofMonitor),
+			.map(monitorError),
 	],
 	[
-		'an address with a password, and does not repeat it (I7)',
-		cloud(auth.replace('ks:5000/v3', `u:${secret}@ks:5000/v3`)),
-		[ofMonitor(`auth_url: ${noUrl}`)],
+		'an address with a password, and does not quote it (I7)',
+		cloudsYaml(auth.replace('ks:5000/v3', `u:${secret}@ks:5000/v3`)),
+		[monitorError(`auth_url: ${badUrlMessage}`)],
 	],
 	[
-		'what it does not support',
-		cloud(
+		'unsupported settings',
+		cloudsYaml(
 			auth.replace('/v3', '/v2.0'),
 			'    auth_type: v3token\n    instance_ha_endpoint_override: "http://m/%(user_id)s"\n    key: k.pem\n',
 		),
 		[
 			'auth_type: expected one of: password, v3password, v3applicationcredential',
-			`instance_ha_endpoint_override: expected an ${address} http://masakari:15868/v1, without user or query`,
-			`auth_url: ${noUrl}`,
+			`instance_ha_endpoint_override: expected an ${addressPhrase} http://masakari:15868/v1, without user or query`,
+			`auth_url: ${badUrlMessage}`,
 			'key: is a relative path, expected an absolute one',
-		].map(ofMonitor),
+		].map(monitorError),
 	],
 	[
-		'half an application credential',
-		cloud('auth_url: "http://ks:5000"', '    auth_type: v3applicationcredential\n'),
+		'an incomplete application credential',
+		cloudsYaml('auth_url: "http://ks:5000"', '    auth_type: v3applicationcredential\n'),
 		[
 			'application_credential_id: is missing, expected the id, or application_credential_name and its user',
 			'application_credential_secret: is missing',
-		].map(ofMonitor),
+		].map(monitorError),
 	],
 	[
-		'what secure.yaml says wrongly, and names that file',
-		cloud(auth),
-		[`secure.yaml: cloud monitor: auth_url: ${noUrl}`],
+		'an invalid key in secure.yaml, and names that file',
+		cloudsYaml(auth),
+		[`secure.yaml: cloud monitor: auth_url: ${badUrlMessage}`],
 		'clouds:\n  monitor:\n    auth:\n      auth_url: nowhere\n',
 	],
 ];
-for (const [name, text, expected, secure] of refused) {
+for (const [name, text, expected, secure] of invalidFiles) {
 	test(`clouds.yaml: refuses ${name} (I8)`, () => {
 		assert.deepEqual(
 			complaints(() => load(text, secure)),
@@ -261,42 +275,42 @@ for (const [name, text, expected, secure] of refused) {
 	});
 }
 
-test('only the cloud itself can say that certificates are not checked, and that is a warning', () => {
-	const { warnings } = load(cloud(auth, '    verify: false\n'));
+test("only the cloud's own settings can disable certificate verification, and that gives a warning", () => {
+	const { warnings } = load(cloudsYaml(auth, '    verify: false\n'));
 	assert.deepEqual(warnings, [
 		'cloud monitor: verify is false: the certificates of Keystone and Masakari are not checked',
 	]);
-	put('clouds.yaml', cloud(auth, '    verify: true\n'));
+	put('clouds.yaml', cloudsYaml(auth, '    verify: true\n'));
 	assert.deepEqual(loadCloud('monitor', { ...env, OS_INSECURE: 'true' }).cloud.tls, {});
 });
 
-test('a password that anybody can read is a warning, and a file that anybody can write to is refused', () => {
+test('a world-readable password gives a warning, and a world-writable file is refused', () => {
 	const file = join(directory, 'clouds.yaml');
-	assert.deepEqual(load(cloud(auth), 'clouds: {}\n', 0o644).warnings, [
+	assert.deepEqual(load(cloudsYaml(auth), 'clouds: {}\n', 0o644).warnings, [
 		`${file}: has mode 0644, expected 0640: it holds a password that anybody can read`,
 	]);
 	assert.deepEqual(
-		complaints(() => load(cloud(auth), 'clouds: {}\n', 0o666)),
+		complaints(() => load(cloudsYaml(auth), 'clouds: {}\n', 0o666)),
 		['clouds.yaml: anybody can write to it: chmod o-w clouds.yaml'],
 	);
 });
 
-test('the file that a variable names counts, then one beside the configuration, then that of the home directory, never one that lies here', (t) => {
+test('clouds.yaml is taken from the variable, then beside the configuration, then from the home directory, and never from the working directory', (t) => {
 	const home = join(directory, '.config/openstack');
 	mkdirSync(home, { recursive: true });
-	put('.config/openstack/clouds.yaml', cloud(auth));
-	put('clouds.yaml', cloud(auth.replace('ks', 'here')));
+	put('.config/openstack/clouds.yaml', cloudsYaml(auth));
+	put('clouds.yaml', cloudsYaml(auth.replace('ks', 'here')));
 	put('secure.yaml', 'clouds: {}\n');
-	const before = process.cwd();
+	const originalCwd = process.cwd();
 	process.chdir(directory);
-	t.after(() => process.chdir(before));
+	t.after(() => process.chdir(originalCwd));
 	const nameOf = (configuration?: string): string =>
 		loadCloud('monitor', { HOME: directory }, configuration).cloud.name;
 	assert.equal(nameOf(), `cloud monitor in ${join(home, 'clouds.yaml')}`);
 	const configuration = join(directory, 'hostmonitor.yaml');
 	assert.equal(nameOf(configuration), `cloud monitor in ${join(directory, 'clouds.yaml')}`);
-	const named = { HOME: directory, OS_CLIENT_CONFIG_FILE: 'clouds.yaml' };
-	assert.equal(loadCloud('monitor', named).cloud.authUrl, 'http://here:5000/v3');
+	const envWithFile = { HOME: directory, OS_CLIENT_CONFIG_FILE: 'clouds.yaml' };
+	assert.equal(loadCloud('monitor', envWithFile).cloud.authUrl, 'http://here:5000/v3');
 	assert.deepEqual(
 		complaints(() => loadCloud('monitor', { OS_CLIENT_CONFIG_FILE: '/nosuch.yaml' })),
 		['/nosuch.yaml: cannot be read: ENOENT: no such file or directory'],
@@ -313,11 +327,11 @@ const variables = {
 	OS_PROJECT_NAME: 'service',
 	OS_DEFAULT_DOMAIN: 'default',
 };
-const ofVariables = { ...plain, name: 'the OS_* variables' };
-const said: readonly (readonly [string, Record<string, string>, object])[] = [
-	['only what they must', {}, ofVariables],
+const cloudFromVariables = { ...minimalCloud, name: 'the OS_* variables' };
+const variableCases: readonly (readonly [string, Record<string, string>, object])[] = [
+	['a minimal cloud', {}, cloudFromVariables],
 	[
-		'everything',
+		'region, interface and TLS settings',
 		{
 			OS_REGION_NAME: 'R1',
 			OS_ENDPOINT_TYPE: 'internalURL',
@@ -326,40 +340,45 @@ const said: readonly (readonly [string, Record<string, string>, object])[] = [
 			OS_LOG: 'x',
 			OS_PROFILE: '',
 		},
-		{ ...ofVariables, region: 'R1', interface: 'internal', tls: { caFile: '/ca.pem' } },
+		{ ...cloudFromVariables, region: 'R1', interface: 'internal', tls: { caFile: '/ca.pem' } },
 	],
 	[
 		'an application credential',
 		{ OS_APPLICATION_CREDENTIAL_ID: 'a1', OS_APPLICATION_CREDENTIAL_SECRET: secret },
-		{ ...ofVariables, identity: { method: 'application_credential', id: 'a1' } },
+		{ ...cloudFromVariables, identity: { method: 'application_credential', id: 'a1' } },
 	],
 	[
-		'that they are a cloud of another name',
+		'a cloud that OS_CLOUD_NAME names',
 		{ OS_CLOUD_NAME: 'mine', OS_CLOUD: 'mine' },
-		ofVariables,
+		cloudFromVariables,
 	],
 ];
-for (const [name, more, expected] of said) {
-	test(`OS_* variables: say ${name}`, () => {
+for (const [name, more, expected] of variableCases) {
+	test(`OS_* variables: can define ${name}`, () => {
 		const found = loadCloud(undefined, { ...variables, ...more });
 		assert.deepEqual([found.cloud, found.warnings], [expected, []]);
 	});
 }
 
-test('the cloud envvars means the variables, OS_CLOUD a cloud of clouds.yaml before them', () => {
-	put('clouds.yaml', cloud(auth.replace('ks', 'file')));
+test('the cloud envvars selects the variables, and otherwise OS_CLOUD selects a cloud in clouds.yaml', () => {
+	put('clouds.yaml', cloudsYaml(auth.replace('ks', 'file')));
 	put('secure.yaml', 'clouds: {}\n');
 	const both = { ...variables, ...env, OS_CLOUD: 'monitor' };
 	assert.equal(loadCloud('envvars', both).cloud.authUrl, 'http://ks:5000/v3');
 	assert.equal(loadCloud(undefined, both).cloud.authUrl, 'http://file:5000/v3');
 });
 
-test('what is wrong with a variable is said by its name, without its value (I7, I8)', () => {
-	const wrong = { ...variables, OS_AUTH_URL: secret, OS_INSECURE: secret, OS_CACERT: 'ca.pem' };
+test('an invalid variable is reported by its name, without its value (I7, I8)', () => {
+	const invalidEnv = {
+		...variables,
+		OS_AUTH_URL: secret,
+		OS_INSECURE: secret,
+		OS_CACERT: 'ca.pem',
+	};
 	assert.deepEqual(
-		complaints(() => loadCloud(undefined, wrong)),
+		complaints(() => loadCloud(undefined, invalidEnv)),
 		[
-			`OS_AUTH_URL: ${noUrl}`,
+			`OS_AUTH_URL: ${badUrlMessage}`,
 			'OS_CACERT: is a relative path, expected an absolute one',
 			'OS_INSECURE: expected true or false',
 		],

@@ -1,3 +1,8 @@
+/**
+ * Tests the Keystone client against a fake Keystone: token requests, renewal and caching, and the
+ * lookup of endpoints in the catalog.
+ */
+
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -21,7 +26,7 @@ import {
 import {
 	type CatalogService,
 	decideEndpoint,
-	endpointOf,
+	versionedEndpoint,
 } from '../../../../handlers/lib/schema/answers/keystone-answers.ts';
 import type { Cloud } from '../../../../handlers/lib/schema/files/clouds-file.ts';
 import { now } from '../../../fixtures/memory/world.ts';
@@ -35,13 +40,13 @@ const limits = { signal, timeoutMs: 60_000, connectTimeoutMs: 60_000, now: () =>
 const domain = { id: 'default' };
 const credential = { method: 'application_credential', id: 'a' } as const;
 
-// --- One token
+// --- Requesting one token
 
 const user = { name: 'monitor', domain, password: secret };
 const bodies: readonly (readonly [string, Partial<Cloud>, identity: object, scope?: object])[] = [
 	['a user and a project by name', {}, { password: { user } }, { name: 'service', domain }],
 	[
-		'both by id',
+		'a user and a project by id',
 		{ identity: { method: 'password', user: { id: 'u' }, project: { id: 'p' } } },
 		{ password: { user: { id: 'u', password: secret } } },
 		{ id: 'p' },
@@ -52,13 +57,13 @@ const bodies: readonly (readonly [string, Partial<Cloud>, identity: object, scop
 		{ application_credential: { id: 'a', secret } },
 	],
 	[
-		'an application credential by name, of its user',
+		'an application credential by name, with its user',
 		{ identity: { method: 'application_credential', name: 'a', user: { id: 'u' } } },
 		{ application_credential: { name: 'a', user: { id: 'u' }, secret } },
 	],
 ];
 for (const [name, changes, identity, project] of bodies) {
-	test(`asks Keystone for a token by ${name}`, async (t) => {
+	test(`requests a token with ${name}`, async (t) => {
 		const keystone = await startKeystone(t);
 		await issueToken(cloudAt(keystone.url, changes), limits);
 		const methods = Object.keys(identity);
@@ -67,16 +72,16 @@ for (const [name, changes, identity, project] of bodies) {
 	});
 }
 
-test('where the cloud says where Masakari is, the catalog is asked for Nova alone', async (t) => {
+test("if the cloud overrides Masakari's endpoint, only Nova's is taken from the catalog", async (t) => {
 	const keystone = await startKeystone(t);
 	const cloud = cloudAt(keystone.url, { endpoint: 'http://m' });
 	const { endpoint, nova } = await issueToken(cloud, limits);
 	assert.deepEqual([endpoint, nova], ['http://m/v1', 'http://nova/v2.1']);
 });
 
-test('a token lives as long as Keystone says, and tells how far our clock is ahead of its', async (t) => {
-	const behind = await startKeystone(t, 'http://m/v1/p', () => now - 900_000);
-	assert.deepEqual(await issueToken(cloudAt(behind.url), limits), {
+test("a token keeps the lifetime that Keystone gave it, and records our clock's offset from Keystone's", async (t) => {
+	const slowClockKeystone = await startKeystone(t, 'http://m/v1/p', () => now - 900_000);
+	assert.deepEqual(await issueToken(cloudAt(slowClockKeystone.url), limits), {
 		version: 1,
 		token: 't1',
 		endpoint: 'http://m/v1/p',
@@ -89,9 +94,9 @@ test('a token lives as long as Keystone says, and tells how far our clock is ahe
 const fault = (code: number, message: string) => {
 	return { status: code, json: { error: { code, message } } };
 };
-const until = { expires_at: '2026-11-22T13:00:00.000000Z' };
+const expiry = { expires_at: '2026-11-22T13:00:00.000000Z' };
 const headers = { 'X-Subject-Token': 'x' };
-const repeated = `Invalid input for password: ${secret}`;
+const echoedPassword = `Invalid input for password: ${secret}`;
 const refusals: readonly (readonly [string, Answer, string, Partial<Cloud>?])[] = [
 	[
 		'a wrong password',
@@ -99,13 +104,13 @@ const refusals: readonly (readonly [string, Answer, string, Partial<Cloud>?])[] 
 		'does not take the credentials of cloud monitor: 401 The request you have made requires authentication.',
 	],
 	[
-		'an application credential that it does not know',
+		'an unknown application credential',
 		fault(404, 'Could not find Application Credential: a.'),
 		'does not know the application credential of cloud monitor: 404 Could not find Application Credential: a.',
 		{ identity: credential },
 	],
 	[
-		'an address of something else',
+		'the address of another service',
 		{ status: 404, raw: '<html>' },
 		'no Keystone v3 there: 404 Not Found',
 	],
@@ -114,49 +119,53 @@ const refusals: readonly (readonly [string, Answer, string, Partial<Cloud>?])[] 
 		{ status: 300, json: { versions: {} } },
 		'no Keystone v3 there: 300 Multiple Choices',
 	],
-	['a 400 that repeats the password (I7)', fault(400, repeated), 'gives no token: 400 Bad Request'],
 	[
-		'a 403 that repeats the password (I7)',
-		fault(403, repeated),
+		'a 400 that echoes the password (I7)',
+		fault(400, echoedPassword),
+		'gives no token: 400 Bad Request',
+	],
+	[
+		'a 403 that echoes the password (I7)',
+		fault(403, echoedPassword),
 		'gives no token: 403 Invalid input for password: ***',
 	],
-	["a proxy's page", { status: 503, raw: secret }, 'gives no token: 503 Service Unavailable'],
-	['a 201 without a token', { json: { token: until } }, 'an answer without a token'],
+	["a proxy's error page", { status: 503, raw: secret }, 'gives no token: 503 Service Unavailable'],
+	['a 201 without a token', { json: { token: expiry } }, 'an answer without a token'],
 	[
-		'a token that no header can hold',
-		{ json: { token: until }, headers: { 'X-Subject-Token': `a ${secret}` } },
+		'a token with characters that are invalid in a header',
+		{ json: { token: expiry }, headers: { 'X-Subject-Token': `a ${secret}` } },
 		'an answer without a token',
 	],
 	[
-		'a 201 that is a page',
+		'a 201 with an HTML page',
 		{ raw: '<html>', headers },
 		'POST HOST/v3/auth/tokens: the answer is not JSON but text/html',
 	],
 	[
-		'a token without an end',
+		'a token without an expiry',
 		{ json: { token: {} }, headers },
 		'its answer: /token has no "expires_at", expected a time such as 2024-01-31T09:30:00.000000',
 	],
 	[
-		'a time that does not exist',
+		'an invalid expiry date',
 		{ json: { token: { expires_at: '2026-13-41T12:00:00Z' } }, headers },
 		'expires_at is no time that exists',
 	],
 	[
 		'a token without a catalog',
-		{ json: { token: until }, headers },
+		{ json: { token: expiry }, headers },
 		'the catalog has no service of type instance-ha, only: nothing',
 	],
 	[
 		'an address with a password in the catalog (I7)',
-		{ json: { token: { ...until, catalog: catalogOf(`http://u:${secret}@m/v1`) } }, headers },
+		{ json: { token: { ...expiry, catalog: catalogOf(`http://u:${secret}@m/v1`) } }, headers },
 		"instance-ha's url in the catalog is no address",
 	],
 ];
-for (const [name, instead, expected, changes] of refusals) {
-	test(`says that it was Keystone, and why: ${name}`, async (t) => {
+for (const [name, response, expected, changes] of refusals) {
+	test(`the error names Keystone and the reason: ${name}`, async (t) => {
 		const keystone = await startKeystone(t);
-		keystone.instead = instead;
+		keystone.instead = response;
 		const { host } = new URL(keystone.url);
 		await assert.rejects(issueToken(cloudAt(keystone.url, changes), limits), (thrown) => {
 			assert.ok(thrown instanceof MasakariError);
@@ -169,13 +178,13 @@ for (const [name, instead, expected, changes] of refusals) {
 
 const token = '{"token":{"expires_at":"2026-11-22T13:00:00.000000Z"}}';
 const head = 'HTTP/1.1 201 Created\r\nContent-Type: application/json\r\nX-Subject-Token: t\r\n';
-const secure: readonly (readonly [string, Cloud['tls'], boolean])[] = [
+const tlsCases: readonly (readonly [string, Cloud['tls'], boolean])[] = [
 	['trusts the certificates of cacert', { caFile: tlsFile('ca.pem') }, true],
-	['trusts no others', { caFile: tlsFile('other-ca.pem') }, false],
-	['checks nothing where the cloud says so', { insecure: true }, true],
+	['trusts no other certificates', { caFile: tlsFile('other-ca.pem') }, false],
+	['skips verification if the cloud is marked insecure', { insecure: true }, true],
 ];
-for (const [name, tls, isTrusted] of secure) {
-	test(`Keystone behind TLS: ${name}, and sends no password to anybody else (I7)`, async (t) => {
+for (const [name, tls, isTrusted] of tlsCases) {
+	test(`Keystone behind TLS: ${name}, and sends the password only to a trusted server (I7)`, async (t) => {
 		const server = await listen(t, 'https', ({ socket, spoken }) => {
 			void spoken.then(() => socket.end(`${head}Content-Length: ${token.length}\r\n\r\n${token}`));
 		});
@@ -188,31 +197,33 @@ for (const [name, tls, isTrusted] of secure) {
 	});
 }
 
-// --- Tokens one after another
+// --- Renewing and caching tokens
 
-const tokenOf = ({ headers: shown }: Authorization) => shown['X-Auth-Token'];
+const tokenOf = ({ headers: sentHeaders }: Authorization) => sentHeaders['X-Auth-Token'];
 
-/** A Keystone, a clock, and processes of one controller that share a directory. */
-interface Scene {
+/** A Keystone, a clock, and the token cache that the processes of one controller share. */
+interface Testbed {
 	readonly keystone: Keystone;
 	readonly clock: { now: number };
 	readonly file: TokenFile;
-	/** Another process. */
+	/** Simulates the start of another process. */
 	start(): Authorize;
 }
 
-let scenes = 0;
-async function open(t: TestContext, isKept = true): Promise<Scene> {
+let testbedCount = 0;
+async function openTestbed(t: TestContext, isCached = true): Promise<Testbed> {
 	const clock = { now };
 	const keystone = await startKeystone(t, 'http://m:15868/v1', () => clock.now);
 	const cloud = cloudAt(keystone.url, { tls: { caFile: '/ca.pem' } });
-	const file = isKept ? openTokenFile(join(directory, `scene-${scenes++}`), cloud) : noTokenFile;
-	const terms = { ...limits, now: () => clock.now };
-	return { keystone, clock, file, start: () => openAuthorize(cloud, file, terms) };
+	const file = isCached
+		? openTokenFile(join(directory, `testbed-${testbedCount++}`), cloud)
+		: noTokenFile;
+	const requestOptions = { ...limits, now: () => clock.now };
+	return { keystone, clock, file, start: () => openAuthorize(cloud, file, requestOptions) };
 }
 
-test('a token is asked for once, shown with the address and the TLS files, and kept for the next run', async (t) => {
-	const { keystone, start } = await open(t);
+test('a token is requested once, returned with the endpoints and the TLS files, and cached for the next run', async (t) => {
+	const { keystone, start } = await openTestbed(t);
 	const authorize = start();
 	const first = await Promise.all(Array.from({ length: 8 }, authorize));
 	const { onRefused: _, onMissing: __, ...shown } = first[0] ?? assert.fail();
@@ -231,8 +242,8 @@ for (const [seconds, expected] of [
 	[3539, 't1'],
 	[3540, 't2'],
 ] as const) {
-	test(`${seconds} s into its hour, a token ${expected === 't1' ? 'serves' : 'is renewed'}`, async (t) => {
-		const { clock, start } = await open(t);
+	test(`${seconds} s into its hour, a token ${expected === 't1' ? 'is still used' : 'is renewed'}`, async (t) => {
+		const { clock, start } = await openTestbed(t);
 		const running = start();
 		await running();
 		clock.now += seconds * 1000;
@@ -241,31 +252,31 @@ for (const [seconds, expected] of [
 	});
 }
 
-test('a token that was refused is forgotten at once, for every process, and a late refusal costs nothing', async (t) => {
-	const { keystone, file, start } = await open(t);
-	const [one, other] = [start(), start()];
-	const [early, late] = [await one(), await other()];
-	const same = file.read() ?? assert.fail();
+test('a refused token is dropped immediately for every process, and a late refusal causes no further request', async (t) => {
+	const { keystone, file, start } = await openTestbed(t);
+	const [firstProcess, secondProcess] = [start(), start()];
+	const [early, late] = [await firstProcess(), await secondProcess()];
+	const refusedToken = file.read() ?? assert.fail();
 	early.onRefused?.();
 	assert.equal(file.read(), null);
-	file.write(same); // by a process that has not heard of it
-	assert.equal(tokenOf(await one()), 't2');
+	file.write(refusedToken); // by a process that has not seen the refusal
+	assert.equal(tokenOf(await firstProcess()), 't2');
 	late.onRefused?.();
-	assert.deepEqual([tokenOf(await one()), tokenOf(await other())], ['t2', 't2']);
+	assert.deepEqual([tokenOf(await firstProcess()), tokenOf(await secondProcess())], ['t2', 't2']);
 	assert.equal(keystone.asked.length, 2);
 });
 
-test('where nothing can be kept, each process has its own token', async (t) => {
-	const { start } = await open(t, false);
-	const [one, other] = [start(), start()];
+test('without a cache each process has its own token', async (t) => {
+	const { start } = await openTestbed(t, false);
+	const [firstProcess, secondProcess] = [start(), start()];
 	assert.deepEqual(
-		[tokenOf(await one()), tokenOf(await other()), tokenOf(await one())],
+		[tokenOf(await firstProcess()), tokenOf(await secondProcess()), tokenOf(await firstProcess())],
 		['t1', 't2', 't1'],
 	);
 });
 
-test('with Keystone away, the last minute of a token is used, but never one that was refused', async (t) => {
-	const { clock, keystone, start } = await open(t);
+test('while Keystone is down a token is used into its last minute, but never after it was refused', async (t) => {
+	const { clock, keystone, start } = await openTestbed(t);
 	const authorize = start();
 	await authorize();
 	keystone.instead = { status: 503, raw: '<html>' };
@@ -280,18 +291,18 @@ test('with Keystone away, the last minute of a token is used, but never one that
 	await assert.rejects(authorize(), /gives no token: 503/);
 });
 
-test('a clock that was wrong is compared with Keystone again in the next run, so that setting it helps', async (t) => {
-	const { file, start } = await open(t);
+test('after a large clock offset the next run gets a new token, so that a corrected clock is noticed', async (t) => {
+	const { file, start } = await openTestbed(t);
 	await start()();
-	const kept = file.read() ?? assert.fail();
-	file.write({ ...kept, offset_ms: 5000 });
+	const cached = file.read() ?? assert.fail();
+	file.write({ ...cached, offset_ms: 5000 });
 	assert.equal((await start()()).offsetMs, 5000);
-	file.write({ ...kept, offset_ms: 60_000 });
+	file.write({ ...cached, offset_ms: 60_000 });
 	const authorize = start();
 	assert.deepEqual([(await authorize()).offsetMs, tokenOf(await authorize())], [0, 't2']);
 });
 
-// --- Who asks
+// --- The requester's identity
 
 const byPassword = {
 	OS_USERNAME: 'm',
@@ -310,36 +321,47 @@ const requester = ({ url }: Keystone, credentials: object) =>
 		signal,
 	);
 
-const ends = '2026-12-01T00:00:00.000000';
-const endsAt = Date.parse('2026-12-01T00:00:00Z');
-const lives: readonly (readonly [string, object, Keystone['more'], number | null])[] = [
-	['a password that ends', byPassword, { user: { id: 'u', password_expires_at: ends } }, endsAt],
-	['a password that does not', byPassword, { user: { id: 'u', password_expires_at: null } }, null],
+const expiryText = '2026-12-01T00:00:00.000000';
+const expiryMs = Date.parse('2026-12-01T00:00:00Z');
+const expiryCases: readonly (readonly [string, object, Keystone['more'], number | null])[] = [
+	[
+		'a password that expires',
+		byPassword,
+		{ user: { id: 'u', password_expires_at: expiryText } },
+		expiryMs,
+	],
+	[
+		'a password that never expires',
+		byPassword,
+		{ user: { id: 'u', password_expires_at: null } },
+		null,
+	],
 	[
 		'an application credential',
 		byCredential,
-		{ user: { id: 'u' }, application_credential: { id: 'a', expires_at: ends } },
-		endsAt,
+		{ user: { id: 'u' }, application_credential: { id: 'a', expires_at: expiryText } },
+		expiryMs,
 	],
 	[
-		'one that may not look at itself',
+		'an application credential that may not read itself',
 		byCredential,
 		{ user: { id: 'u' }, application_credential: { id: 'a' } },
 		null,
 	],
 ];
-for (const [name, credentials, more, end] of lives) {
-	test(`the credentials' end, as Keystone tells it: ${name}`, async (t) => {
+for (const [name, credentials, more, expectedExpiry] of expiryCases) {
+	test(`the expiry of the credentials is read from Keystone: ${name}`, async (t) => {
 		const keystone = await startKeystone(t);
 		keystone.more = more;
-		assert.equal(await requester(keystone, credentials).credentialsEnd(), end);
-		const own = credentials === byCredential ? ['/v3/users/u/application_credentials/a'] : [];
+		assert.equal(await requester(keystone, credentials).credentialsEnd(), expectedExpiry);
+		const credentialPaths =
+			credentials === byCredential ? ['/v3/users/u/application_credentials/a'] : [];
 		const paths = keystone.asked.map(({ url }) => url);
-		assert.deepEqual(paths, ['/v3/auth/tokens', ...own]);
+		assert.deepEqual(paths, ['/v3/auth/tokens', ...credentialPaths]);
 	});
 }
 
-test('who asks is told by a digest that another user changes, and another password does not (I7)', async (t) => {
+test("the requester's digest changes with the user, but not with the password (I7)", async (t) => {
 	const keystone = await startKeystone(t);
 	const digestOf = (credentials: object) => requester(keystone, credentials).digest;
 	assert.equal(digestOf(byPassword), digestOf({ ...byPassword, OS_PASSWORD: 'other' }));
@@ -352,45 +374,49 @@ test('who asks is told by a digest that another user changes, and another passwo
 const service = (type: string, ...endpoints: readonly string[]): CatalogService => ({
 	type,
 	endpoints: endpoints.map((text) => {
-		const [where = '', region = '', url = ''] = text.split(' ');
-		return { interface: where, region: region === '-' ? null : region, url };
+		const [interfaceName = '', region = '', url = ''] = text.split(' ');
+		return { interface: interfaceName, region: region === '-' ? null : region, url };
 	}),
 });
-const both = service(
+const twoRegions = service(
 	'instance-ha',
 	'public R1 http://p1',
 	'internal R1 http://i1',
 	'public R2 http://p2',
 );
-const there = 'only: internal in R1, public in R1, public in R2';
-const found: readonly (readonly [string, CatalogService[], string, string])[] = [
+const availableEndpoints = 'only: internal in R1, public in R1, public in R2';
+const lookupCases: readonly (readonly [string, CatalogService[], string, string])[] = [
+	['an interface and a region', [service('identity'), twoRegions], 'public R2', 'http://p2'],
+	['no region and a single match', [twoRegions], 'internal', 'http://i1'],
 	[
-		'the interface and the region that are wanted',
-		[service('identity'), both],
-		'public R2',
-		'http://p2',
+		'no region and several matches',
+		[twoRegions],
+		'public',
+		'instance-ha is in several regions, say which: R1, R2',
 	],
-	['no region where there is one', [both], 'internal', 'http://i1'],
-	['which region', [both], 'public', 'instance-ha is in several regions, say which: R1, R2'],
 	['the alias ha', [service('ha', 'public - http://ha')], 'public', 'http://ha'],
 	[
-		'another interface',
-		[both],
+		'a missing interface',
+		[twoRegions],
 		'admin R1',
-		`instance-ha has no admin endpoint in region R1, ${there}`,
+		`instance-ha has no admin endpoint in region R1, ${availableEndpoints}`,
 	],
 	[
-		'Masakari',
+		'no Masakari in the catalog',
 		[service('identity'), service('compute')],
 		'public',
 		'the catalog has no service of type instance-ha, only: compute, identity',
 	],
 ];
-for (const [name, catalog, wanted, expected] of found) {
-	test(`the catalog is asked for ${name}: ${expected}`, () => {
-		const [which, region] = wanted.split(' ');
-		const at = which === 'admin' || which === 'internal' ? which : 'public';
-		const endpoint = decideEndpoint(catalog, { interface: at, ...(region && { region }) });
+for (const [name, catalog, selector, expected] of lookupCases) {
+	test(`catalog lookup with ${name}: ${expected}`, () => {
+		const [interfaceName, region] = selector.split(' ');
+		const endpointInterface =
+			interfaceName === 'admin' || interfaceName === 'internal' ? interfaceName : 'public';
+		const endpoint = decideEndpoint(catalog, {
+			interface: endpointInterface,
+			...(region && { region }),
+		});
 		assert.equal(endpoint.ok ? endpoint.url : endpoint.error, expected);
 	});
 }
@@ -403,12 +429,12 @@ const urls: readonly (readonly [string, string | undefined])[] = [
 	['m:15868/v1', undefined],
 ];
 for (const [url, expected] of urls) {
-	test(`an address of the catalog, ${url}, is ${expected ?? 'none'}`, () => {
-		assert.equal(endpointOf(url), expected);
+	test(`the catalog URL ${url} becomes ${expected ?? 'undefined'}`, () => {
+		assert.equal(versionedEndpoint(url), expected);
 	});
 }
 
-const answers =
+const respondWith =
 	(status: number, body: string, type = 'text/html') =>
 	({ socket }: Peer) =>
 		socket.once('data', () =>
@@ -416,35 +442,39 @@ const answers =
 				`HTTP/1.1 ${status} No\r\nContent-Type: ${type}\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
 			),
 		);
-const oldPlaces: Readonly<Record<string, (peer: Peer) => void>> = {
+const oldEndpointBehaviours: Readonly<Record<string, (peer: Peer) => void>> = {
 	'the connection fails': ({ socket }) => socket.destroy(),
-	'only a proxy answers': answers(503, '<html>'),
-	'a web server shows its own page': answers(200, '<html>'),
-	'another service knows no such path': answers(
+	'only a proxy responds': respondWith(503, '<html>'),
+	'a web server returns its own page': respondWith(200, '<html>'),
+	'another service returns 404': respondWith(
 		404,
 		'{"error": {"message": "no route"}}',
 		'application/json',
 	),
 };
-for (const [what, answer] of Object.entries(oldPlaces)) {
-	test(`the catalog is read anew, once, if ${what} where Masakari was`, async (t) => {
-		const { keystone, file, start } = await open(t);
-		const old = await listen(t, 'http', answer);
+for (const [what, onConnection] of Object.entries(oldEndpointBehaviours)) {
+	test(`the catalog is refreshed once if ${what} at Masakari's old endpoint`, async (t) => {
+		const { keystone, file, start } = await openTestbed(t);
+		const old = await listen(t, 'http', onConnection);
 		const endpoint = `${old.url}/v1`;
 		await start()();
 		file.write({ ...(file.read() ?? assert.fail('no token')), endpoint });
 		const authorize = start();
-		const { tls: _, ...before } = await authorize();
-		const get = openGet(async () => before, limits);
+		const { tls: _, ...staleAuthorization } = await authorize();
+		const get = openGet(async () => staleAuthorization, limits);
 		for (let i = 0; i < 3; i++) await get('/segments').catch(() => null);
 		assert.equal((await authorize()).endpoint, 'http://m:15868/v1');
-		assert.equal((await start()()).endpoint, 'http://m:15868/v1', 'also in the next run');
+		assert.equal(
+			(await start()()).endpoint,
+			'http://m:15868/v1',
+			'the next run uses the new endpoint too',
+		);
 		assert.equal(keystone.asked.length, 2);
 	});
 }
 
-test('the token stays while Masakari and Keystone are both away', async (t) => {
-	const { file, start } = await open(t);
+test('the token stays in use while Masakari and Keystone are both down', async (t) => {
+	const { file, start } = await openTestbed(t);
 	await start()();
 	const { url } = await listen(t, 'http', ({ socket }) => socket.destroy());
 	const authorize = openAuthorize(cloudAt(url), file, limits);

@@ -1,3 +1,8 @@
+/**
+ * Tests the Masakari client against local servers: how a notification is posted and its outcome
+ * classified, look-ups, and token renewal.
+ */
+
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { decideNotification } from '../../../../handlers/lib/decide/recovery/notification.ts';
@@ -11,45 +16,45 @@ const { signal } = new AbortController();
 const limits = { signal, getTimeoutMs: 60_000, connectTimeoutMs: 60_000 };
 const open = (endpoint: string) => openMasakari({ auth: 'none', endpoint, tls: {} }, limits);
 const openWith = (auth: Authorize) => openMasakari({ auth: 'keystone' }, { ...limits, auth });
-const nowhere = 'http://127.0.0.1:1/v1';
+const closedEndpoint = 'http://127.0.0.1:1/v1';
 
-/** Tokens `t1`, `t2` …: the next one once the last was refused. */
+/** Hands out the tokens `t1`, `t2` and so on, moving to the next when one is refused. */
 function tokensFor(endpoint: string): Authorize {
 	let current = 1;
 	return async () => {
-		const mine = current;
+		const issued = current;
 		const onRefused = () => {
-			current = mine + 1;
+			current = issued + 1;
 		};
-		return { endpoint, headers: { 'X-Auth-Token': `t${mine}` }, onRefused };
+		return { endpoint, headers: { 'X-Auth-Token': `t${issued}` }, onRefused };
 	};
 }
 
 const notification = decideNotification('n1', 'STOPPED', '2026-11-22T12:50:18Z', 'NORMAL');
-const ok = '{"notification":{"notification_uuid":"n-1","status":"new"}}';
-const answer = (status: string, body: string, type = 'application/json') =>
+const acceptedBody = '{"notification":{"notification_uuid":"n-1","status":"new"}}';
+const httpResponse = (status: string, body: string, type = 'application/json') =>
 	`HTTP/1.1 ${status}\r\nContent-Type: ${type}\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
 
-/** A connection that waits for its one POST, and the server's end of it. */
-async function connected(t: TestContext, serve?: (peer: Peer) => void) {
-	t.mock.timers.enable({ apis: ['setTimeout'] }); // no timeout but where a test says so
+/** Returns a connection that is ready for its POST, and the server's end of it. */
+async function openPostConnection(t: TestContext, serve?: (peer: Peer) => void) {
+	t.mock.timers.enable({ apis: ['setTimeout'] }); // timeouts fire only when a test advances the clock
 	const server = await listen(t, 'http', serve);
 	const stop = new AbortController();
-	const arrived = server.peer();
+	const nextPeer = server.peer();
 	const auth = tokensFor(`${server.url}/v1/p-1`);
 	const masakari = openMasakari({ auth: 'keystone' }, { signal: stop.signal, auth });
 	const connection = await masakari.connect();
 	assert.ok(connection.ok);
-	return { connection, auth, stop, peer: await arrived, host: server.host };
+	return { connection, auth, stop, peer: await nextPeer, host: server.host };
 }
 
 test('connecting writes nothing, and a POST is one write', async (t) => {
-	const { connection, peer, host } = await connected(t);
+	const { connection, peer, host } = await openPostConnection(t);
 	assert.deepEqual(peer.chunks, []);
 	const posted = connection.post(notification);
 	assert.equal((await connection.post(notification)).kind, 'unsent');
 	await peer.spoken;
-	peer.socket.end(answer('202 Accepted', ok));
+	peer.socket.end(httpResponse('202 Accepted', acceptedBody));
 	assert.deepEqual(await posted, { kind: 'accepted', uuid: 'n-1', status: 'new' });
 	assert.equal(peer.chunks.length, 1);
 	assert.deepEqual(String(peer.chunks[0]).split('\r\n'), [
@@ -67,25 +72,37 @@ test('connecting writes nothing, and a POST is one write', async (t) => {
 	assert.equal(await peer.ended, 'FIN');
 });
 
-const answers: readonly (readonly [string, string, 'ambiguous' | 'refused'])[] = [
-	['a 202 that is a page', answer('202 Accepted', ok, 'text/html'), 'ambiguous'],
-	['half of a 202', answer('202 Accepted', ok.slice(0, 30)), 'ambiguous'],
-	['a 202 of an unknown status', answer('202 A', ok.replace('new', 'x')), 'ambiguous'],
-	['a connection that is closed', '', 'ambiguous'],
-	['a 400', answer('400 Bad Request', '{}'), 'refused'],
-	['a 503 page', answer('503 Busy', '<html>', 'text/html'), 'refused'],
+const postResponses: readonly (readonly [string, string, 'ambiguous' | 'refused'])[] = [
+	[
+		'a 202 with an HTML content type',
+		httpResponse('202 Accepted', acceptedBody, 'text/html'),
+		'ambiguous',
+	],
+	[
+		'a 202 with truncated JSON',
+		httpResponse('202 Accepted', acceptedBody.slice(0, 30)),
+		'ambiguous',
+	],
+	[
+		'a 202 with an unknown notification status',
+		httpResponse('202 A', acceptedBody.replace('new', 'x')),
+		'ambiguous',
+	],
+	['a closed connection', '', 'ambiguous'],
+	['a 400', httpResponse('400 Bad Request', '{}'), 'refused'],
+	['a 503 with an HTML page', httpResponse('503 Busy', '<html>', 'text/html'), 'refused'],
 ];
-for (const [name, raw, kind] of answers) {
-	test(`a POST that meets ${name} is ${kind}`, async (t) => {
-		const { connection } = await connected(t, ({ socket, spoken }) => {
+for (const [name, raw, kind] of postResponses) {
+	test(`a POST that gets ${name} is ${kind}`, async (t) => {
+		const { connection } = await openPostConnection(t, ({ socket, spoken }) => {
 			void spoken.then(() => socket.end(raw));
 		});
 		assert.equal((await connection.post(notification)).kind, kind);
 	});
 }
 
-test('a POST that hangs ends after 15 s in a reset, and proves nothing', async (t) => {
-	const { connection, peer, host } = await connected(t);
+test('a POST that hangs is reset after 15 s, and is ambiguous', async (t) => {
+	const { connection, peer, host } = await openPostConnection(t);
 	const posted = connection.post(notification);
 	await peer.spoken;
 	t.mock.timers.tick(15_000);
@@ -97,7 +114,7 @@ test('a POST that hangs ends after 15 s in a reset, and proves nothing', async (
 for (const when of ['after', 'before'] as const) {
 	const kind = when === 'after' ? 'ambiguous' : 'unsent';
 	test(`an abort ${when} the write is ${kind}, and resets the connection`, async (t) => {
-		const { connection, peer, stop } = await connected(t);
+		const { connection, peer, stop } = await openPostConnection(t);
 		if (when === 'before') stop.abort();
 		const posted = connection.post(notification);
 		if (when === 'after') await peer.spoken;
@@ -108,9 +125,9 @@ for (const when of ['after', 'before'] as const) {
 	});
 }
 
-test('a token that a POST was refused with is refused for everybody', async (t) => {
-	const { connection, auth } = await connected(t, ({ socket, spoken }) => {
-		void spoken.then(() => socket.end(answer('401 Unauthorized', '{}')));
+test('a token that was refused for a POST is not used again', async (t) => {
+	const { connection, auth } = await openPostConnection(t, ({ socket, spoken }) => {
+		void spoken.then(() => socket.end(httpResponse('401 Unauthorized', '{}')));
 	});
 	assert.equal((await connection.post(notification)).kind, 'refused');
 	assert.deepEqual((await auth()).headers, { 'X-Auth-Token': 't2' });
@@ -125,29 +142,29 @@ const row = {
 	payload: { event: 'STOPPED' },
 };
 
-test('a look-up asks for the rows of one host since one time', async (t) => {
+test('a look-up requests the notifications of one host since a given time', async (t) => {
 	const server = await serveJson(t, () => ({ json: { notifications: [row] } }));
 	const found = await open(server.endpoint).lookUp('h-1', '2026-11-22T14:50:18+02:00');
 	assert.deepEqual(found.ok && found.rows.map(({ uuid }) => uuid), ['n-7']);
 	const query = 'source_host_uuid=h-1&type=COMPUTE_HOST&generated-since=';
 	const since = '2026-11-22T14%3A50%3A18%2B02%3A00';
-	const [asked] = server.asked;
-	assert.equal(asked?.url.href, `http://test/v1/notifications?${query}${since}&limit=1000`);
+	const [request] = server.asked;
+	assert.equal(request?.url.href, `http://test/v1/notifications?${query}${since}&limit=1000`);
 });
 
-test('a look-up of a host that Masakari does not know finds nothing out', async () => {
-	const found = await open(nowhere).lookUp(undefined, '2026-11-22T12:00:00Z');
+test('a look-up of a host that is not in Masakari fails', async () => {
+	const found = await open(closedEndpoint).lookUp(undefined, '2026-11-22T12:00:00Z');
 	assert.deepEqual(found, { ok: false, error: 'Masakari knows no such host' });
 });
 
 const statuses: readonly (readonly [string, Answer, object])[] = [
 	[
-		'a row is its status, and the host that it is about',
+		"the result has the status and the host's uuid",
 		{ json: { notification: { ...row, status: 'running' } } },
 		{ ok: true, status: 'running', source: row.source_host_uuid },
 	],
 	[
-		'a status nobody knows is an error',
+		'an unknown status is an error',
 		{ json: { notification: { ...row, status: 'undone' } } },
 		{
 			ok: false,
@@ -156,24 +173,24 @@ const statuses: readonly (readonly [string, Answer, object])[] = [
 		},
 	],
 	[
-		'404 of a notification means gone',
+		"Masakari's own 404 means that it is gone",
 		{ status: 404, json: { itemNotFound: { code: 404, message: 'No such' } } },
 		{ ok: false, error: 'Masakari has no such notification', gone: true },
 	],
 	[
-		'404 of a wrong endpoint, which is JSON as well, does not',
+		'a JSON 404 from a wrong endpoint does not mean that it is gone',
 		{ status: 404, json: { message: 'The resource could not be found.', code: '404 Not Found' } },
 		{ ok: false, error: 'GET /notifications/n-7: 404 Not Found' },
 	],
 	[
-		'404 of a proxy does not',
+		"a proxy's 404 does not mean that it is gone",
 		{ status: 404, raw: '<html>' },
 		{ ok: false, error: 'GET /notifications/n-7: 404 Not Found' },
 	],
 ];
-for (const [name, given, expected] of statuses) {
-	test(`asked for a status: ${name}`, async (t) => {
-		const { endpoint } = await serveJson(t, () => given);
+for (const [name, response, expected] of statuses) {
+	test(`reading a notification's status: ${name}`, async (t) => {
+		const { endpoint } = await serveJson(t, () => response);
 		assert.deepEqual(await open(endpoint).readStatus('n-7'), expected);
 	});
 }
@@ -182,7 +199,7 @@ for (const [valid, expected] of [
 	['t2', { ok: true, status: 'new', source: row.source_host_uuid }],
 	['t3', { ok: false, error: 'GET /notifications/n-7: 401 token?' }],
 ] as const) {
-	test(`of tokens, only ${valid} is valid: a refused one is renewed once`, async (t) => {
+	test(`a refused token is renewed only once, where only ${valid} is valid`, async (t) => {
 		const server = await serveJson(t, () =>
 			server.asked.at(-1)?.headers['x-auth-token'] === valid
 				? { json: { notification: row } }
@@ -194,7 +211,7 @@ for (const [valid, expected] of [
 	});
 }
 
-test('the question whether we may notify shows who asks, and is a POST', async (t) => {
+test('the permission check is a POST with its own User-Agent', async (t) => {
 	const message = 'Host with name -.hostmonitor-check.- could not be found.';
 	const server = await serveJson(t, () => ({ status: 400, json: { badRequest: { message } } }));
 	assert.deepEqual(await open(server.endpoint).mayNotify(Date.now), { ok: true });
@@ -205,7 +222,7 @@ test('the question whether we may notify shows who asks, and is a POST', async (
 	);
 });
 
-test('if one of many requests fails, the others are cut off', async (t) => {
+test('if one of several parallel requests fails, the others are cancelled', async (t) => {
 	const segments = [1, 2].map((id) => ({ id, uuid: `s-${id}`, name: 'az' }));
 	const server = await serveJson(t, ({ pathname }) => {
 		if (pathname === '/v1/segments') return { json: { segments } };
@@ -216,10 +233,10 @@ test('if one of many requests fails, the others are cut off', async (t) => {
 	await server.cutOff;
 });
 
-test('nobody there, and no token to be had, are answers with their reason', async () => {
+test('every call returns an error with the reason if Masakari is unreachable or no token can be obtained', async () => {
 	const refuse = () => Promise.reject(new Error('Keystone says no'));
 	for (const [masakari, error] of [
-		[open(nowhere), /127\.0\.0\.1:1.*: connection refused$/],
+		[open(closedEndpoint), /127\.0\.0\.1:1.*: connection refused$/],
 		[openWith(refuse), /^Keystone says no$/],
 	] as const) {
 		for (const result of [
@@ -234,7 +251,7 @@ test('nobody there, and no token to be had, are answers with their reason', asyn
 	}
 });
 
-test('a cloud without Keystone is an error of the configuration', () => {
+test('a Masakari that needs a token is a ConfigError if no authorization is given', () => {
 	assert.throws(
 		() => openMasakari({ auth: 'keystone', cloud: 'monitor' }, { signal }),
 		ConfigError,

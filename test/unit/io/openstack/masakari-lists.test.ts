@@ -1,3 +1,7 @@
+/**
+ * Tests how Masakari's segments, hosts and notifications are read, and how its clock is estimated.
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
@@ -10,9 +14,9 @@ const now = () => Date.parse('2026-11-22T13:00:00.400Z');
 const limits = { timeoutMs: 60_000, connectTimeoutMs: 60_000, now };
 const { signal } = new AbortController();
 
-/** What Masakari knows, read with this authorization. */
-const read = (endpoint: string, more: Partial<Authorization> = {}) =>
-	readMasakariFacts(async () => ({ endpoint, headers: {}, ...more }), { ...limits, signal });
+/** Reads Masakari's facts from this endpoint. */
+const readFacts = (endpoint: string, overrides: Partial<Authorization> = {}) =>
+	readMasakariFacts(async () => ({ endpoint, headers: {}, ...overrides }), { ...limits, signal });
 
 const segments = [
 	{ id: 1, uuid: 's-1', name: 'az1', enabled: true, recovery_method: 'auto' },
@@ -34,8 +38,11 @@ const row = (id: number, generated_time: string, payload: unknown, status = 'run
 };
 const stopped = { event: 'STOPPED', cluster_status: 'OFFLINE', host_status: 'NORMAL' };
 
-/** A Masakari of three segments, two hosts and these rows, and some that its engine has yet to take. */
-function masakari(rows: unknown[] = [], waiting: unknown[] = []): (url: URL) => Answer {
+/**
+ * A Masakari with three segments, three hosts, these recent notifications, and these unprocessed
+ * ones.
+ */
+function fakeMasakari(rows: unknown[] = [], unprocessed: unknown[] = []): (url: URL) => Answer {
 	return ({ pathname, searchParams }) => {
 		if (pathname === '/v1/segments') return { json: { segments } };
 		if (pathname === '/v1/segments/s-1/hosts') {
@@ -43,21 +50,21 @@ function masakari(rows: unknown[] = [], waiting: unknown[] = []): (url: URL) => 
 		}
 		if (pathname === '/v1/segments/s-2/hosts') return { json: { hosts: [host(3, 'n3')] } };
 		if (pathname.endsWith('/hosts')) return { json: { hosts: [] } };
-		return { json: { notifications: searchParams.get('status') === 'new' ? waiting : rows } };
+		return { json: { notifications: searchParams.get('status') === 'new' ? unprocessed : rows } };
 	};
 }
 
-test('the facts are all hosts, and the last hour of host notifications, newest first', async (t) => {
+test('the facts contain all hosts, and the host notifications of the last hour, newest first', async (t) => {
 	const server = await serveJson(
 		t,
-		masakari([
+		fakeMasakari([
 			row(1, '2026-11-22T12:10:00.000000', stopped),
 			row(3, '2026-11-22T12:30:00.999999+00:00', { event: 'STARTED' }),
 			row(2, '2026-11-22T14:20:00+0200', { event: 'EXPLODED', host_status: 7 }),
 			row(4, '2026-11-22 12:00:00', null),
 		]),
 	);
-	const facts = await read(server.endpoint);
+	const facts = await readFacts(server.endpoint);
 	assert.ok(facts.ok);
 	const az1 = { segment: 'az1', segment_enabled: true };
 	const az2 = { segment: 'az2', segment_enabled: false };
@@ -69,7 +76,12 @@ test('the facts are all hosts, and the last hour of host notifications, newest f
 			['n3', { uuid: 'h-3', name: 'n3', on_maintenance: false, ...az2 }],
 		],
 	);
-	const rows = facts.rows.map((r) => [r.uuid, r.generated_time, r.event, r.host_status]);
+	const rows = facts.rows.map((notification) => [
+		notification.uuid,
+		notification.generated_time,
+		notification.event,
+		notification.host_status,
+	]);
 	assert.deepEqual(rows, [
 		['n-3', '2026-11-22T12:30:00Z', 'STARTED', null],
 		['n-2', '2026-11-22T12:20:00Z', null, null],
@@ -79,24 +91,24 @@ test('the facts are all hosts, and the last hour of host notifications, newest f
 	const queries = server.asked
 		.filter(({ url }) => url.pathname === '/v1/notifications')
 		.map(({ url }) => Object.fromEntries(url.searchParams));
-	const every = { type: 'COMPUTE_HOST', limit: '1000' };
+	const commonQuery = { type: 'COMPUTE_HOST', limit: '1000' };
 	assert.deepEqual(queries, [
-		{ ...every, 'generated-since': '2026-11-22T12:00:00Z' },
-		{ ...every, status: 'new' },
+		{ ...commonQuery, 'generated-since': '2026-11-22T12:00:00Z' },
+		{ ...commonQuery, status: 'new' },
 	]);
 	for (const { headers } of server.asked) {
 		assert.equal(headers['openstack-api-version'], 'instance-ha 1.0');
 	}
 });
 
-test('a notification that the engine has yet to take is among them, however old, and each once (I2)', async (t) => {
+test('an unprocessed notification is included however old it is, and none is listed twice (I2)', async (t) => {
 	const recent = row(2, '2026-11-22T12:30:00', stopped);
-	const waiting = row(1, '2026-11-21T12:30:00', stopped, 'new');
+	const unprocessed = row(1, '2026-11-21T12:30:00', stopped, 'new');
 	const { endpoint } = await serveJson(
 		t,
-		masakari([recent], [{ ...recent, status: 'new' }, waiting]),
+		fakeMasakari([recent], [{ ...recent, status: 'new' }, unprocessed]),
 	);
-	const facts = await read(endpoint);
+	const facts = await readFacts(endpoint);
 	const rows = facts.ok && facts.rows.map(({ uuid, status }) => [uuid, status]);
 	assert.deepEqual(rows, [
 		['n-2', 'running'],
@@ -104,14 +116,14 @@ test('a notification that the engine has yet to take is among them, however old,
 	]);
 });
 
-test('a list is read page by page, by id, even where Masakari cuts pages short', async (t) => {
+test('a list is read page by page with ids as markers, even if Masakari truncates the pages', async (t) => {
 	const all = Array.from({ length: 65 }, (_, i) => host(100 - i, `n${100 - i}`));
 	const server = await serveJson(t, (url) => {
-		if (!url.pathname.endsWith('s-1/hosts')) return masakari()(url);
+		if (!url.pathname.endsWith('s-1/hosts')) return fakeMasakari()(url);
 		const marker = Number(url.searchParams.get('marker') ?? 1000);
 		return { json: { hosts: all.filter(({ id }) => id < marker).slice(0, 30) } };
 	});
-	const facts = await read(server.endpoint);
+	const facts = await readFacts(server.endpoint);
 	assert.equal(facts.ok && facts.hosts.size, 65 + 1);
 	const markers = server.asked.map(({ url }) => url.searchParams.get('marker'));
 	assert.deepEqual(
@@ -123,43 +135,54 @@ test('a list is read page by page, by id, even where Masakari cuts pages short',
 test('many segments are read eight at a time', async (t) => {
 	const many = Array.from({ length: 19 }, (_, i) => ({ id: i, uuid: `s-${i}`, name: `az${i}` }));
 	const server = await serveJson(t, (url) =>
-		url.pathname === '/v1/segments' ? { json: { segments: many } } : masakari()(url),
+		url.pathname === '/v1/segments' ? { json: { segments: many } } : fakeMasakari()(url),
 	);
-	assert.ok((await read(server.endpoint)).ok);
+	assert.ok((await readFacts(server.endpoint)).ok);
 	assert.ok(server.mostAtOnce() <= 8);
 });
 
-/** By the seconds that Masakari's answers differ from 13:00:00, how far our clock, 0.4 s later, is ahead. */
+/**
+ * Each case has the seconds by which the responses' Dates differ from 13:00:00, and the expected
+ * offset of our clock, which shows 13:00:00.4.
+ */
 const clocks: readonly (readonly [string, number[], number])[] = [
 	['one API server', [0, 0, 0, 0, 0, 0], 400],
-	['slow answers of one', [0, -1, -1, 0, 0, -3], 400],
-	['three, of which one is 8 s ahead', [8, 0, 0, 8, 0, 0], 400],
-	['three, of which one is 8 s ahead and answers every second time', [8, 0, 8, 0, 8, 0], 400],
-	['three, of which one is 8 s behind and answers every second time', [-8, 0, -8, 0, -8, 0], 400],
-	['three that are all 60 s behind', [-60, -60, -60, -60, -60, -60], 60_400],
+	['one server with slow responses', [0, -1, -1, 0, 0, -3], 400],
+	['three servers, one of which is 8 s ahead', [8, 0, 0, 8, 0, 0], 400],
+	[
+		'three servers, one of which is 8 s ahead and sends half of the responses',
+		[8, 0, 8, 0, 8, 0],
+		400,
+	],
+	[
+		'three servers, one of which is 8 s behind and sends half of the responses',
+		[-8, 0, -8, 0, -8, 0],
+		400,
+	],
+	['three servers that are all 60 s behind', [-60, -60, -60, -60, -60, -60], 60_400],
 ];
 for (const [name, differences, offsetMs] of clocks) {
-	test(`Masakari's clock by the Dates of ${name}`, async (t) => {
+	test(`Masakari's clock is estimated from the Date headers of ${name}`, async (t) => {
 		const seconds = [...differences];
 		const { endpoint } = await serveJson(t, (url) => {
 			const date = new Date(now() + (seconds.shift() ?? 0) * 1000).toUTCString();
-			return { ...masakari()(url), headers: { Date: date } };
+			return { ...fakeMasakari()(url), headers: { Date: date } };
 		});
-		const facts = await read(endpoint);
+		const facts = await readFacts(endpoint);
 		assert.ok(facts.ok);
 		assert.deepEqual([facts.offsetMs, facts.date], [offsetMs, now() - offsetMs]);
 		assert.deepEqual(seconds, []);
 	});
 }
 
-const dateless = (url: URL): Answer => ({ ...masakari()(url), withoutDate: true });
-for (const [name, more, offsetMs] of [
-	["Keystone's clock serves", { offsetMs: 7000 }, 7000],
-	['nothing tells the time without Keystone', {}, null],
+const dateless = (url: URL): Answer => ({ ...fakeMasakari()(url), withoutDate: true });
+for (const [name, overrides, offsetMs] of [
+	["Keystone's clock is used", { offsetMs: 7000 }, 7000],
+	['the offset is unknown without Keystone', {}, null],
 ] as const) {
-	test(`without a Date, as behind uWSGI, ${name}`, async (t) => {
+	test(`without a Date header, as behind uWSGI, ${name}`, async (t) => {
 		const { endpoint } = await serveJson(t, dateless);
-		const facts = await read(endpoint, more);
+		const facts = await readFacts(endpoint, overrides);
 		assert.ok(facts.ok);
 		assert.deepEqual([facts.offsetMs, facts.date], [offsetMs, now() - (offsetMs ?? 0)]);
 	});
@@ -168,22 +191,22 @@ for (const [name, more, offsetMs] of [
 const segment = { id: 1, uuid: 's-1', name: 'az1' };
 const errors: readonly (readonly [string, Answer, RegExp])[] = [
 	[
-		'a fault of Masakari’s',
+		'an internal error of Masakari',
 		{ status: 500, json: { masakariFault: { code: 500, message: 'no\ndatabase' } } },
 		/^GET \/segments: 500 no database$/,
 	],
 	[
-		'a page of a proxy',
+		"a proxy's error page",
 		{ status: 503, raw: '<html><h1>secret internals</h1></html>' },
 		/^GET \/segments: 503 Service Unavailable$/,
 	],
 	[
-		'a page that claims success',
+		'an HTML page with status 200',
 		{ raw: '<html>' },
 		/^GET 127\.0\.0\.1:\d+\/v1\/segments: the answer is not JSON but text\/html$/,
 	],
 	[
-		'a row that lacks something',
+		'a row without a required field',
 		{ json: { segments: [{ id: 1, name: 'az1' }] } },
 		/^GET \/segments: \/segments\/0 has no "uuid", expected a uuid$/,
 	],
@@ -193,15 +216,15 @@ const errors: readonly (readonly [string, Answer, RegExp])[] = [
 		/^GET \/segments: \/segments\/0\/uuid expected a uuid$/,
 	],
 	[
-		'a time that does not exist',
+		'an invalid date',
 		{ json: { segments: [], notifications: [row(1, '2026-13-40T12:00:00', null)] } },
 		/^GET \/notifications: generated_time is no time that exists$/,
 	],
 ];
-for (const [name, answer, error] of errors) {
-	test(`${name} is no fact but an error`, async (t) => {
-		const { endpoint } = await serveJson(t, () => answer);
-		const facts = await read(endpoint);
+for (const [name, response, error] of errors) {
+	test(`${name} makes the read fail with an error`, async (t) => {
+		const { endpoint } = await serveJson(t, () => response);
+		const facts = await readFacts(endpoint);
 		assert.match(facts.ok ? '' : facts.error, error);
 	});
 }

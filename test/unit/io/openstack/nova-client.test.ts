@@ -1,3 +1,8 @@
+/**
+ * Tests the Nova client against a fake Nova: reading and updating a compute service, old
+ * microversions, and failures.
+ */
+
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { type TestContext, test } from 'node:test';
@@ -7,7 +12,10 @@ import { listenUntilEnd } from '../../../fixtures/servers/json-server.ts';
 const signal = new AbortController().signal;
 const limits = { signal, timeoutMs: 60_000, connectTimeoutMs: 60_000, now: Date.now };
 
-/** As Nova 26 answered for a host whose nova-compute had been killed, and whose VM Masakari had moved. */
+/**
+ * Nova 26's response for a host whose nova-compute had been killed, and whose VM Masakari had
+ * evacuated.
+ */
 const service = {
 	binary: 'nova-compute',
 	host: 'n3',
@@ -47,28 +55,36 @@ const fault = (name: string, code: number, message: string): Reply => {
 
 type Reply = readonly [status: number, json: unknown];
 
-/** A Nova whose releases go up to this microversion, and the client of it; `asked` is what it was sent. */
-async function open(t: TestContext, newest: number, replies: Readonly<Record<string, Reply>>) {
-	const asked: string[] = [];
+/**
+ * Starts a Nova that supports microversions up to 2.`maxMicroversion`. Returns its client and the
+ * list of received requests.
+ */
+async function open(
+	t: TestContext,
+	maxMicroversion: number,
+	replies: Readonly<Record<string, Reply>>,
+) {
+	const requests: string[] = [];
 	const server = createServer(async (request, response) => {
 		const chunks: Buffer[] = [];
 		for await (const chunk of request) chunks.push(chunk);
 		assert.equal(request.headers['x-auth-token'], 'secret');
 		const version = String(request.headers['openstack-api-version']).replace('compute 2.', '');
 		const call = `${request.method} ${request.url?.slice('/v2.1/'.length)}`;
-		asked.push(`${version} ${call} ${Buffer.concat(chunks)}`.trim());
+		requests.push(`${version} ${call} ${Buffer.concat(chunks)}`.trim());
 		const tooNew = fault('computeFault', 406, `Version 2.${version} is not supported by the API.`);
-		const [status, json] = Number(version) > newest ? tooNew : (replies[call] ?? [404, {}]);
+		const [status, json] =
+			Number(version) > maxMicroversion ? tooNew : (replies[call] ?? [404, {}]);
 		response.writeHead(status, { 'Content-Type': 'application/json' });
 		response.end(JSON.stringify(json));
 	});
 	const nova = `${await listenUntilEnd(t, server)}/v2.1`;
 	const authorization = { endpoint: '', nova, headers: { 'X-Auth-Token': 'secret' } };
-	return { nova: openNova(async () => authorization, limits), asked };
+	return { nova: openNova(async () => authorization, limits), requests };
 }
 
-const read = 'GET os-services?binary=nova-compute&host=n3';
-const known = {
+const readServiceCall = 'GET os-services?binary=nova-compute&host=n3';
+const parsedService = {
 	id: service.id,
 	host: 'n3',
 	isUp: false,
@@ -78,19 +94,19 @@ const known = {
 	updatedAt: Date.parse('2026-12-17T11:03:32.955Z'),
 };
 
-test("a dead host's service, its VMs and their moves are read", async (t) => {
+test("a dead host's service, VMs and evacuations are read", async (t) => {
 	const failed = { ...migration, id: 1, status: 'error', dest_compute: null };
 	const message = 'No valid host was found. ';
 	const broken = { ...vm, status: 'ERROR', fault: { code: 500, created: 'x', message } };
 	const { nova } = await open(t, 93, {
-		[read]: [200, { services: [service] }],
+		[readServiceCall]: [200, { services: [service] }],
 		'GET servers/detail?host=n3&all_tenants=1': [200, { servers: [broken, vm] }],
 		'GET os-migrations?migration_type=evacuation&source_compute=n3': [
 			200,
 			{ migrations: [failed, migration] },
 		],
 	});
-	assert.deepEqual(await nova.readService('n3'), { ok: true, value: known });
+	assert.deepEqual(await nova.readService('n3'), { ok: true, value: parsedService });
 	const { id, name } = vm;
 	assert.deepEqual(await nova.readVms('n3'), {
 		ok: true,
@@ -110,44 +126,48 @@ test("a dead host's service, its VMs and their moves are read", async (t) => {
 
 test('a host is forced down, and returned to service, in one call each', async (t) => {
 	const put = `PUT os-services/${service.id}`;
-	const { nova, asked } = await open(t, 93, { [put]: [200, { service }] });
-	assert.deepEqual(await nova.forceDown(known), { ok: true, value: null });
-	assert.deepEqual(await nova.returnToService(known), { ok: true, value: null });
-	assert.deepEqual(asked, [
+	const { nova, requests } = await open(t, 93, { [put]: [200, { service }] });
+	assert.deepEqual(await nova.forceDown(parsedService), { ok: true, value: null });
+	assert.deepEqual(await nova.returnToService(parsedService), { ok: true, value: null });
+	assert.deepEqual(requests, [
 		`53 ${put} {"forced_down":true}`,
 		`53 ${put} {"forced_down":false,"status":"enabled"}`,
 	]);
 });
 
-test('a Nova that is older than Pike is asked as it was then', async (t) => {
-	const { nova, asked } = await open(t, 42, {
-		[read]: [200, { services: [{ ...service, id: 7 }] }],
+test('a Nova that is older than Pike is called with microversion 2.11', async (t) => {
+	const { nova, requests } = await open(t, 42, {
+		[readServiceCall]: [200, { services: [{ ...service, id: 7 }] }],
 		'PUT os-services/force-down': [200, { service }],
 		'PUT os-services/enable': [200, { service }],
 	});
-	assert.deepEqual(await nova.readService('n3'), { ok: true, value: { ...known, id: '7' } });
-	assert.ok((await nova.forceDown(known)).ok);
-	assert.ok((await nova.returnToService(known)).ok);
+	assert.deepEqual(await nova.readService('n3'), {
+		ok: true,
+		value: { ...parsedService, id: '7' },
+	});
+	assert.ok((await nova.forceDown(parsedService)).ok);
+	assert.ok((await nova.returnToService(parsedService)).ok);
 	const host = '"host":"n3","binary":"nova-compute"';
-	assert.deepEqual(asked, [
-		`53 ${read}`,
-		`11 ${read}`,
+	assert.deepEqual(requests, [
+		`53 ${readServiceCall}`,
+		`11 ${readServiceCall}`,
 		`11 PUT os-services/force-down {${host},"forced_down":true}`,
 		`11 PUT os-services/force-down {${host},"forced_down":false}`,
 		`11 PUT os-services/enable {${host}}`,
 	]);
 });
 
-const remain = 'Unable to force up host n1 as `done` evacuation migration records remain.';
+const migrationsRemainMessage =
+	'Unable to force up host n1 as `done` evacuation migration records remain.';
 for (const [what, reply, expected] of [
-	['knows no such host', [200, { services: [] }], { ok: true, value: null }],
+	['has no such host', [200, { services: [] }], { ok: true, value: null }],
 	[
-		'refuses',
-		fault('badRequest', 400, remain),
-		{ ok: false, error: `Nova: 400 ${remain}`, status: 400 },
+		'refuses the request',
+		fault('badRequest', 400, migrationsRemainMessage),
+		{ ok: false, error: `Nova: 400 ${migrationsRemainMessage}`, status: 400 },
 	],
 	[
-		'does not take the token, or its access rules',
+		'rejects the token or its access rules',
 		[401, { error: { code: 401, message: 'The request you have made requires authentication.' } }],
 		{
 			ok: false,
@@ -156,7 +176,7 @@ for (const [what, reply, expected] of [
 		},
 	],
 	[
-		'answers rubbish',
+		'sends an invalid response',
 		[200, { services: [{}] }],
 		{
 			ok: false,
@@ -164,14 +184,14 @@ for (const [what, reply, expected] of [
 		},
 	],
 ] as const) {
-	test(`a Nova that ${what} is asked once, and that is a value`, async (t) => {
-		const { nova, asked } = await open(t, 93, { [read]: reply });
+	test(`a Nova that ${what} gets one request, and the outcome is returned, not thrown`, async (t) => {
+		const { nova, requests } = await open(t, 93, { [readServiceCall]: reply });
 		assert.deepEqual(await nova.readService('n3'), expected);
-		assert.equal(asked.length, 1);
+		assert.equal(requests.length, 1);
 	});
 }
 
-test('a Nova that is away, that hangs, or that no catalog names is a value in time', async (t) => {
+test('a Nova that is down, hangs, or is not in the catalog gives an error result in time', async (t) => {
 	const hanging = createServer(() => {});
 	const url = await listenUntilEnd(t, hanging);
 	for (const [nova, expected] of [

@@ -1,3 +1,5 @@
+/** Tests the file that caches the Keystone token between runs. */
+
 import assert from 'node:assert/strict';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
@@ -8,11 +10,11 @@ import {
 	openTokenFile,
 	type TokenFile,
 } from '../../../../handlers/lib/io/openstack/token-file.ts';
-import type { KeptToken } from '../../../../handlers/lib/schema/answers/keystone-answers.ts';
+import type { CachedToken } from '../../../../handlers/lib/schema/answers/keystone-answers.ts';
 import { cloudAt, directory, secret } from '../../../fixtures/samples/clouds.ts';
 
 const cloud = cloudAt('http://ks/v3');
-const kept: KeptToken = {
+const cached: CachedToken = {
 	version: 1,
 	token: 'tttt',
 	expires_at: 5,
@@ -21,7 +23,7 @@ const kept: KeptToken = {
 	nova: null,
 };
 
-/** A directory of its own for each test. */
+/** Opens a token cache in a separate directory for each test. */
 function open(name: string): { folder: string; path: string; file: TokenFile } {
 	const folder = join(directory, name);
 	return {
@@ -31,62 +33,65 @@ function open(name: string): { folder: string; path: string; file: TokenFile } {
 	};
 }
 
-test('what was kept is read again, from a file that nobody else can read', () => {
+test('a cached token is read back, from a file that only its owner can read', () => {
 	const { file, folder, path } = open('new');
 	assert.equal(file.read(), null);
-	file.write(kept);
-	assert.deepEqual(file.read(), kept);
+	file.write(cached);
+	assert.deepEqual(file.read(), cached);
 	assert.equal(fs.statSync(folder).mode & 0o777, 0o700);
 	assert.equal(fs.statSync(path).mode & 0o777, 0o600);
 	assert.deepEqual(fs.readdirSync(folder), [`token-${identityDigest(cloud)}.json`]);
 	assert.equal(cacheProblem(folder), null);
 });
 
-test('each identity has a digest of its own, in which the secret is not (I7)', () => {
-	const at = (changes: object) => identityDigest(cloudAt('http://ks/v3', changes));
-	const names = [
+test('each identity has its own digest, which does not depend on the secret (I7)', () => {
+	const digestWith = (changes: object) => identityDigest(cloudAt('http://ks/v3', changes));
+	const digests = [
 		identityDigest(cloud),
 		identityDigest(cloudAt('http://other/v3')),
-		at({ region: 'R1' }),
-		at({ interface: 'internal' }),
-		at({ endpoint: 'http://m/v1' }),
-		at({ tls: { insecure: true } }),
-		at({ identity: { method: 'application_credential', id: 'a' } }),
-		at({ identity: { method: 'application_credential', id: 'b' } }),
+		digestWith({ region: 'R1' }),
+		digestWith({ interface: 'internal' }),
+		digestWith({ endpoint: 'http://m/v1' }),
+		digestWith({ tls: { insecure: true } }),
+		digestWith({ identity: { method: 'application_credential', id: 'a' } }),
+		digestWith({ identity: { method: 'application_credential', id: 'b' } }),
 	];
-	assert.equal(new Set(names).size, names.length);
-	assert.equal(at({ secret: 'other', name: 'other' }), identityDigest(cloud));
-	for (const name of names) assert.match(name, /^[0-9a-f]{16}$/);
+	assert.equal(new Set(digests).size, digests.length);
+	assert.equal(digestWith({ secret: 'other', name: 'other' }), identityDigest(cloud));
+	for (const name of digests) assert.match(name, /^[0-9a-f]{16}$/);
 });
 
 const broken: readonly (readonly [string, (path: string) => void])[] = [
-	['that is cut', (path) => fs.writeFileSync(path, JSON.stringify(kept).slice(0, 30))],
-	['of another version', (path) => fs.writeFileSync(path, JSON.stringify({ ...kept, version: 2 }))],
+	['that is truncated', (path) => fs.writeFileSync(path, JSON.stringify(cached).slice(0, 30))],
+	[
+		'of another version',
+		(path) => fs.writeFileSync(path, JSON.stringify({ ...cached, version: 2 })),
+	],
 	['that others can read', (path) => fs.chmodSync(path, 0o644)],
 	['that its group can read', (path) => fs.chmodSync(path, 0o640)],
 	[
-		'that is a link',
+		'that is a symbolic link',
 		(path) => {
 			fs.renameSync(path, `${path}.real`);
 			fs.symlinkSync(`${path}.real`, path);
 		},
 	],
 ];
-for (const [index, [name, spoil]] of broken.entries()) {
-	test(`a file ${name} is no token`, () => {
+for (const [index, [name, corrupt]] of broken.entries()) {
+	test(`a file ${name} is a cache miss, and is replaced on the next write`, () => {
 		const { file, path } = open(`broken-${index}`);
-		file.write(kept);
-		spoil(path);
+		file.write(cached);
+		corrupt(path);
 		assert.equal(file.read(), null);
-		file.write(kept);
-		assert.deepEqual(file.read(), kept);
+		file.write(cached);
+		assert.deepEqual(file.read(), cached);
 		assert.equal(fs.lstatSync(path).mode & 0o7777, 0o600);
 	});
 }
 
-test('a file of another user is no token, and a directory of another user is not used', (t) => {
+test('a file of another user is a cache miss, and a directory of another user is not written to', (t) => {
 	const { file, folder, path } = open('foreign');
-	file.write(kept);
+	file.write(cached);
 	const { getuid = () => 0 } = process;
 	process.getuid = () => 12_345;
 	t.after(() => {
@@ -94,35 +99,35 @@ test('a file of another user is no token, and a directory of another user is not
 	});
 	assert.equal(file.read(), null);
 	assert.equal(cacheProblem(folder), 'belongs to another user');
-	file.drop(kept.token);
-	file.write({ ...kept, token: 'other' });
+	file.drop(cached.token);
+	file.write({ ...cached, token: 'other' });
 	process.getuid = getuid;
-	assert.deepEqual(file.read(), kept, path);
+	assert.deepEqual(file.read(), cached, path);
 });
 
-test('a token is forgotten only while it is there', () => {
+test('a token is dropped only if it is still the cached one', () => {
 	const { file, path } = open('drop');
-	file.write(kept);
+	file.write(cached);
 	file.drop('other');
-	assert.deepEqual(file.read(), kept);
-	file.drop(kept.token);
+	assert.deepEqual(file.read(), cached);
+	file.drop(cached.token);
 	assert.equal(fs.existsSync(path), false);
-	file.drop(kept.token);
+	file.drop(cached.token);
 });
 
-test('where nothing can be kept, nothing is, and the reason can be told', () => {
+test('an unusable directory caches nothing, and the reason is reported', () => {
 	const { file, folder, path } = open('open-to-all');
 	fs.mkdirSync(folder);
 	fs.chmodSync(folder, 0o777);
-	file.write(kept);
+	file.write(cached);
 	assert.equal(fs.existsSync(path), false);
 	assert.equal(cacheProblem(folder), 'can be written to by others, expected mode 0700');
-	const none = join(directory, 'none');
-	assert.equal(cacheProblem(none), 'is not there (a run makes it, if it may)');
-	fs.writeFileSync(none, secret);
-	assert.equal(cacheProblem(none), 'is no directory');
-	const under = openTokenFile(join(none, 'deeper'), cloud);
-	under.write(kept);
-	under.drop(kept.token);
-	assert.equal(under.read(), null);
+	const missingPath = join(directory, 'none');
+	assert.equal(cacheProblem(missingPath), 'is not there (a run makes it, if it may)');
+	fs.writeFileSync(missingPath, secret);
+	assert.equal(cacheProblem(missingPath), 'is no directory');
+	const cacheBelowFile = openTokenFile(join(missingPath, 'deeper'), cloud);
+	cacheBelowFile.write(cached);
+	cacheBelowFile.drop(cached.token);
+	assert.equal(cacheBelowFile.read(), null);
 });
