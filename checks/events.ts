@@ -1,8 +1,9 @@
 #!/usr/bin/env tsx
 /**
- * Script check of the service `hostmonitor`, every 10 s on each controller's hub agent where `events` is set: starts the
- * operator's program for each event. Reads what `hostmonitor status` reads, and Nova's VMs. Writes only `events/`, and
- * never takes the lock: whatever the program does, no recovery waits.
+ * A script check of the service `hostmonitor`, run every 10 s by each controller's hub agent if
+ * `events` is configured. It starts the operator's program for each event. It reads what
+ * `hostmonitor status` reads, and the VMs in Nova. In KV it writes only `events/`, and it never
+ * takes the lock, so the program cannot delay a recovery.
  */
 
 import { hostname } from 'node:os';
@@ -36,34 +37,43 @@ import { eventLimits, findUnsent } from '../handlers/lib/report/outbox.ts';
 import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
 
 const limits = { lastPostSeconds: 0, fenceSeconds: 0, masakariMs: 4000 };
-/** No program begins later than this after the start, so that the deadline cuts none. */
+/**
+ * The event program is not started later than this into the run, so that the deadline never
+ * interrupts it.
+ */
 const lastStartSeconds = 40;
 
-const only = (...occasions: EventTrigger[]): Sight => ({ occasions, isBack: () => false });
+const inputOf = (...triggers: EventTrigger[]): Sight => ({
+	occasions: triggers,
+	isBack: () => false,
+});
 
-interface Look {
+interface Observation {
 	readonly context: Context;
 	readonly world: World;
 }
 
-async function look(run: Run): Promise<Look> {
+async function openAndObserve(run: Run): Promise<Observation> {
 	const context = await openContext(run, limits);
 	const world = await observe(context);
-	// This controller's fault may be its clock. Then Masakari's time counts.
-	const isInDoubt = world.masakari === null && world.stored.notifiers[context.self];
-	return { context, world: isInDoubt ? await observeAll(context) : world };
+	// If this controller has a notifier fault, the cause may be its clock. Then Masakari is read for
+	// its time.
+	const needsMasakariTime = world.masakari === null && world.stored.notifiers[context.self];
+	return { context, world: needsMasakariTime ? await observeAll(context) : world };
 }
 
-function senderOf(program: readonly string[], run: Run, seen?: Look): Sender {
+function senderOf(program: readonly string[], run: Run, observation?: Observation): Sender {
 	return {
-		self: seen?.context.self ?? hostname(),
-		now: () => Math.round(wallTime(Date.now(), seen?.world.masakari ?? null)),
+		self: observation?.context.self ?? hostname(),
+		now: () => Math.round(wallTime(Date.now(), observation?.world.masakari ?? null)),
 		hasTime: () => process.uptime() < lastStartSeconds,
-		send: async (letter) => {
-			const vms = seen ? await readEventVms(letter, seen.world, seen.context.nova) : null;
-			const terms = { ...run, timeoutMs: eventLimits.programMs };
-			const error = await runEventProgram(program, eventInput(letter, vms), terms);
-			run.log(error ? 'warn' : 'info', journal.event(letter.id, error));
+		send: async (event) => {
+			const vms = observation
+				? await readEventVms(event, observation.world, observation.context.nova)
+				: null;
+			const options = { ...run, timeoutMs: eventLimits.programMs };
+			const error = await runEventProgram(program, eventInput(event, vms), options);
+			run.log(error ? 'warn' : 'info', journal.event(event.id, error));
 			return error;
 		},
 	};
@@ -75,27 +85,30 @@ async function check(run: Run): Promise<CheckResult> {
 	if (!eventProgram) return { exit: 0, text: wellTexts.noEvents };
 	const findings: Finding[] = [];
 	let sender = senderOf(eventProgram, run);
-	let sight = only();
+	let input = inputOf();
 	try {
-		const seen = await look(run);
-		sender = senderOf(eventProgram, run, seen);
-		sight = decideSight(plan(seen.world), kvPrefix);
-		findings.push(...findUnsent(await sendEvents(queueInKv(seen.context.finalKv), sight, sender)));
-		sight = only();
+		const observation = await openAndObserve(run);
+		sender = senderOf(eventProgram, run, observation);
+		input = decideSight(plan(observation.world), kvPrefix);
+		findings.push(
+			...findUnsent(await sendEvents(queueInKv(observation.context.finalKv), input, sender)),
+		);
+		input = inputOf();
 	} catch (error) {
 		if (error instanceof ValueError && error.key === outboxKey) {
-			// Nobody overwrites it (I8). Until it is mended, each controller sends all events.
-			const why = { prefix: kvPrefix, key: outboxKey, error: error.why };
+			// A malformed outbox is never overwritten (I8). Until it is repaired, each controller sends
+			// all events.
+			const facts = { prefix: kvPrefix, key: outboxKey, error: error.why };
 			findings.push(
-				finding(error instanceof LaterReleaseError ? 'key-too-new' : 'key-unreadable', 1, why),
+				finding(error instanceof LaterReleaseError ? 'key-too-new' : 'key-unreadable', 1, facts),
 			);
 		} else {
 			const failed = finding('hub-unreadable', 2, { error: messageOf(error) });
 			findings.push(failed);
-			sight = only(monitorFailingTrigger(failed));
+			input = inputOf(monitorFailingTrigger(failed));
 		}
 	}
-	findings.push(...findUnsent(await sendEvents(queueOnDisk(cacheDir), sight, sender)));
+	findings.push(...findUnsent(await sendEvents(queueOnDisk(cacheDir), input, sender)));
 	return { findings, ...reportText(findings, wellTexts.events, 'journalctl -t hostmonitor') };
 }
 

@@ -1,11 +1,16 @@
 #!/usr/bin/env tsx
 
 /**
- * Script check of the service `hostmonitor`, every 60 s on each controller's hub agent: compares Masakari's segments with
- * what Consul sees, so that a host that nobody would recover is known before it dies. Once a day it also
- * asks whether Masakari would take a notification, by one that it refuses. While hosts are down it asks whether Masakari
- * knows of them, since an incident in KV may be forged or restored. With `return_to_service: auto` it gives hosts VMs
- * again that were recovered and are back. Reads Masakari, every network and the KV, and writes `right-to-notify` and
+ * A script check of the service `hostmonitor`, run every 60 s by each controller's hub agent. It
+ * compares Masakari's segments with Consul's nodes, so that an unprotected host is found before it
+ * fails. It also does the following:
+ *
+ * - Once a day it checks the permission to notify, with a notification that Masakari refuses.
+ * - While hosts are down it checks that Masakari has their notifications, because an incident in KV
+ *   may be forged or restored from a backup.
+ * - With `return_to_service: auto` it returns recovered hosts to service once they are back.
+ *
+ * It reads Masakari, every network and KV, and writes `right-to-notify` and
  * `notifiers/<controller>`.
  */
 
@@ -33,12 +38,17 @@ import { recordNotifier } from '../handlers/lib/store.ts';
 
 const limits = { lastPostSeconds: 0, fenceSeconds: 0, masakariMs: 10_000 };
 
-/** What Masakari says of the notifications that it is said to have taken, by host. */
-async function askReported(stored: Stored, { masakari }: Context): Promise<Map<string, Said>> {
-	const asked = reportedIncidents(stored).map(async ([host, { uuid }]): Promise<[string, Said]> => {
-		return [host, uuid ? await masakari.readStatus(uuid) : { ok: false, gone: true }];
-	});
-	return new Map(await Promise.all(asked));
+/** Reads from Masakari the status of each notification that KV records as accepted, by host. */
+async function readNotificationStatuses(
+	stored: Stored,
+	{ masakari }: Context,
+): Promise<Map<string, Said>> {
+	const requests = reportedIncidents(stored).map(
+		async ([host, { uuid }]): Promise<[string, Said]> => {
+			return [host, uuid ? await masakari.readStatus(uuid) : { ok: false, gone: true }];
+		},
+	);
+	return new Map(await Promise.all(requests));
 }
 
 async function check(run: Run): Promise<CheckResult> {
@@ -46,24 +56,30 @@ async function check(run: Run): Promise<CheckResult> {
 	const { settings, config } = context;
 	const world = await observeAll(context);
 	const { stored, masakari: facts } = world;
-	const isActing = settings.mode === 'act'; // in mode observe nothing is posted, whatever comes of it
+	const isActing = settings.mode === 'act'; // mode `observe` allows no POST, not even a probe
 	const requester = isActing && facts.ok ? requesterOf(config, run.env, run.signal) : null;
-	const right = requester && (await readPermission(context, stored, requester));
-	const found = decideMasakariFindings(world, facts, right);
-	const faults = notifierFaults(found);
+	const permission = requester && (await readPermission(context, stored, requester));
+	const configFindings = decideMasakariFindings(world, facts, permission);
+	const faults = notifierFaults(configFindings);
 	await recordNotifier(context, faults.map(textForOthers));
-	const said = facts.ok ? await askReported(stored, context) : new Map<string, Said>();
+	const statuses = facts.ok
+		? await readNotificationStatuses(stored, context)
+		: new Map<string, Said>();
 	const mayReturn = config.returnsAlone && isActing && facts.ok;
-	const returned = mayReturn
+	const returnFindings = mayReturn
 		? await returnQuietHosts(hostsInService(world, facts), stored, context)
 		: [];
 	const hosts = facts.ok ? [...facts.hosts.values()] : [];
 	const segments = new Set(hosts.map(({ segment }) => segment));
-	const well = wellTexts.masakari(hosts.length, segments.size, isActing);
-	const findings = [...findForged(said, facts, stored, config.kvPrefix), ...found, ...returned];
+	const healthyText = wellTexts.masakari(hosts.length, segments.size, isActing);
+	const findings = [
+		...findForged(statuses, facts, stored, config.kvPrefix),
+		...configFindings,
+		...returnFindings,
+	];
 	return {
 		findings,
-		...reportText(findings, well, 'hostmonitor validate --online'),
+		...reportText(findings, healthyText, 'hostmonitor validate --online'),
 		metrics: () => masakariMetrics(facts, decideProtection(plan(world), faults)),
 	};
 }

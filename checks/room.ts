@@ -1,12 +1,14 @@
 #!/usr/bin/env tsx
 /**
- * Script check of the service `hostmonitor`, every 10 min on each controller's hub agent: would the VMs of each host find
- * room if it died now? Reads Nova, Placement and Masakari, and writes two files in `cache_dir`. It does not talk to Consul,
- * so no other check and no recovery waits for it. If it cannot tell, it says why, and passes.
+ * The capacity check: would the VMs of each host fit on the other hosts if it failed now? It is a
+ * script check of the service `hostmonitor`, run every 10 min by each controller's hub agent. It
+ * reads Nova, Placement and Masakari, and writes two files in `cache_dir`. It does not use Consul,
+ * so it delays no other check and no recovery. If the capacity is unknown, it prints the reason and
+ * passes.
  */
 
 import { getPriority, setPriority } from 'node:os';
-import { patienceSeconds, renewCapacityReport } from '../handlers/lib/act/capacity.ts';
+import { capacityTimeoutSeconds, renewCapacityReport } from '../handlers/lib/act/capacity.ts';
 import { configPath, loadConfig } from '../handlers/lib/io/load-config.ts';
 import { capacityText } from '../handlers/lib/messages/capacity.ts';
 import { capacityMetrics, findShortages } from '../handlers/lib/report/capacity-check.ts';
@@ -14,7 +16,7 @@ import { reportText, wellTexts } from '../handlers/lib/report/check-output.ts';
 import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
 
 async function check(run: Run): Promise<CheckResult> {
-	// On a busy controller everything else comes first.
+	// Lower the CPU priority, so that everything else comes first on a busy controller.
 	setPriority(Math.max(getPriority(), 10));
 	const { values } = parseOptions(run.argv, {});
 	const report = await renewCapacityReport(
@@ -31,4 +33,4 @@ async function check(run: Run): Promise<CheckResult> {
 	};
 }
 
-void runCheck('room', patienceSeconds.check + 240, check);
+void runCheck('room', capacityTimeoutSeconds.check + 240, check);

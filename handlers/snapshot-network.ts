@@ -1,7 +1,8 @@
 #!/usr/bin/env tsx
 /**
- * Watch handler, `type=checks state=critical` of one network: reads that network live and brings
- * `networks/<network>` in the hub's KV up to it. Safe to run late, twice, or beside another run.
+ * The handler of one network's watch `type=checks state=critical`. It reads that network, and
+ * updates its snapshot `networks/<network>` in the hub's KV. It is safe to run late, twice, or in
+ * parallel with another run.
  */
 import { openContext } from './lib/context.ts';
 import { refreshSnapshot } from './lib/cycle.ts';
@@ -12,7 +13,7 @@ import { parseChecks } from './lib/schema/answers/consul-answers.ts';
 const limits = { lastPostSeconds: 0, fenceSeconds: 0, masakariMs: 0 };
 
 void runHandler('snapshot-network', 20, async (run) => {
-	// Validated, but only a hint: the network is read below.
+	// Stdin is validated, but is only a hint: the network is read below.
 	parseChecks(await drainStdin(process.stdin), 'stdin');
 	const { values } = parseOptions(run.argv, { network: { type: 'string' } });
 	const { network } = values;

@@ -1,7 +1,11 @@
-/** One cycle is: look, decide, store the decision, act on it. The check runs one, the watch repeats it. */
+/**
+ * The control loop. One cycle observes, plans, stores this controller's view, and acts.
+ * `checks/pipeline` runs single cycles, and the handler `aggregate-hosts` repeats them while a
+ * recovery is pending. The loop of the handler `snapshot-network` is here too.
+ */
 
 import { type ActResult, act, takeStep } from './act/act.ts';
-import { readEarlyPowers, readHeldPowers } from './act/fence.ts';
+import { readBmcsEarly, readBmcsInStorm } from './act/fence.ts';
 import type { Context } from './context.ts';
 import { currentSnapshots, emptySnapshot } from './decide/network/snapshot.ts';
 import { couldAct, type Plan, plan } from './decide/plan.ts';
@@ -16,26 +20,26 @@ import { cycleText } from './report/journal.ts';
 import { countDead } from './report/pipeline-check.ts';
 import { putSnapshot, putView, readStored, recordHandlerRun, renewView } from './store.ts';
 
-/** What one cycle came to. */
+/** The plan of one cycle, and the result of acting on it. */
 export interface Cycle {
 	readonly planned: Plan;
-	readonly done: ActResult;
-	/** A BMC has said since that a silent host is off. */
+	readonly result: ActResult;
+	/** True if, after the plan was made, a BMC reported an unreachable host as off. */
 	readonly isFoundOff: boolean;
 }
 
-/** How often a cycle starts over because another process of this controller wrote its view meanwhile. */
-const conflicts = 5;
+/** How often a cycle is tried if other processes of this controller keep writing its view. */
+const maxTries = 5;
 
-/** Brings the snapshots up to these reads; what stands against that is returned. */
+/** Updates the stored snapshots to match this observation. Returns the errors. */
 async function repairSnapshots(context: Context, world: World): Promise<string[]> {
 	const { reads, snapshots, stored } = world;
 	const failures: string[] = [];
 	for (const [network, snapshot] of Object.entries(snapshots)) {
-		// One that does not parse is reported, and left as it is.
-		const isBroken = stored.unreadable.some(({ key }) => key === `networks/${network}`);
-		if (isBroken || !reads[network]?.ok) continue;
-		// If another controller wrote meanwhile, the next check compares again.
+		// A malformed snapshot is reported elsewhere, and never overwritten (I8).
+		const isMalformed = stored.unreadable.some(({ key }) => key === `networks/${network}`);
+		if (isMalformed || !reads[network]?.ok) continue;
+		// A conflict with another controller is ignored: the next check compares again.
 		await putSnapshot(context, network, snapshot, stored).catch((error: unknown) => {
 			failures.push(messageOf(error));
 		});
@@ -44,38 +48,50 @@ async function repairSnapshots(context: Context, world: World): Promise<string[]
 }
 
 /**
- * One cycle. The check also keeps this controller's view alive, repairs the snapshots, and reads the BMCs of hosts that
- * fell together. That comes last: nobody waits for a BMC.
+ * Runs one cycle. With `isCheck` it also renews the session of this controller's view, repairs the
+ * snapshots, and reads the BMCs of hosts that failed in a storm. BMCs are slow, so they are read
+ * last.
  */
 export async function runCycle(context: Context, { isCheck = false } = {}): Promise<Cycle> {
-	for (let tries = 0; tries < conflicts; tries++) {
+	for (let tries = 0; tries < maxTries; tries++) {
 		const world = await observe(context);
 		if (isCheck) await renewView(context, world.stored);
-		const repairs = isCheck ? await repairSnapshots(context, world) : [];
-		const planned = plan(world);
-		if (!(await putView(context, world, planned.view))) continue;
-		const done = await act(planned, context);
-		const isFoundOff = await readEarlyPowers(planned, context);
-		if (isCheck) await readHeldPowers(planned, context);
-		return { planned, isFoundOff, done: { ...done, failures: [...done.failures, ...repairs] } };
+		const repairFailures = isCheck ? await repairSnapshots(context, world) : [];
+		const cyclePlan = plan(world);
+		if (!(await putView(context, world, cyclePlan.view))) continue;
+		const result = await act(cyclePlan, context);
+		const isFoundOff = await readBmcsEarly(cyclePlan, context);
+		if (isCheck) await readBmcsInStorm(cyclePlan, context);
+		return {
+			planned: cyclePlan,
+			isFoundOff,
+			result: { ...result, failures: [...result.failures, ...repairFailures] },
+		};
 	}
-	throw new PartlyError(`controllers/${context.self}: written ${conflicts} times by others`);
-}
-
-/** Seconds since boot at which a handler looks again; null if only a change can bring anything new. */
-function nextCycle({ planned, done, isFoundOff }: Cycle, uptime: number): number | null {
-	// After a report the next host's turn may have come.
-	if (done.notified.length + done.fenced.length > 0 || isFoundOff) return uptime;
-	if (recoveryIn(planned.steps)) return uptime + timers.cycleRetry;
-	const proving = isProving(planned.world.stored) ? uptime + timers.cycleRetry : Infinity;
-	const next = Math.min(planned.next ?? Infinity, proving);
-	if (next === Infinity) return null;
-	return planned.isTurnNext ? next : Math.max(next, uptime + timers.minCycleInterval);
+	throw new PartlyError(`controllers/${context.self}: written ${maxTries} times by others`);
 }
 
 /**
- * Takes a host's steps one after the other, while one is due. Each step knocks at the host's doors itself, under the lock.
- * A whole cycle before each would wait at those silent doors a second time.
+ * Returns when a handler runs its next cycle, in seconds since boot. Returns null if nothing can
+ * happen without an external change.
+ */
+function nextCycleAt(
+	{ planned: cyclePlan, result, isFoundOff }: Cycle,
+	uptime: number,
+): number | null {
+	// After a recovery step, the next step or the next host may be due at once.
+	if (result.notified.length + result.fenced.length > 0 || isFoundOff) return uptime;
+	if (recoveryIn(cyclePlan.steps)) return uptime + timers.cycleRetry;
+	const fencingPollAt = isProving(cyclePlan.world.stored) ? uptime + timers.cycleRetry : Infinity;
+	const next = Math.min(cyclePlan.next ?? Infinity, fencingPollAt);
+	if (next === Infinity) return null;
+	return cyclePlan.isTurnNext ? next : Math.max(next, uptime + timers.minCycleInterval);
+}
+
+/**
+ * Takes recovery steps one after the other for as long as one is due. Each step probes the host
+ * itself, under the lock. A full cycle before each step would wait for the same probes to time out
+ * twice.
  */
 async function takeDueSteps(context: Context, { probes }: World): Promise<void> {
 	for (;;) {
@@ -86,59 +102,69 @@ async function takeDueSteps(context: Context, { probes }: World): Promise<void> 
 }
 
 /**
- * The folder in KV whose change ends a handler's wait. While a host is fenced that is all of KV: the run that takes one
- * step may not take the next, as a check never does.
+ * Returns the KV folder whose change ends a handler's wait. During fencing that is all of KV,
+ * because the run that took one step may not take the next. A check never does.
  */
-function folderToWatch({ planned: { steps, world }, done }: Cycle): string {
+function folderToWatch({ planned: { steps, world }, result }: Cycle): string {
 	const isFencing = isProving(world.stored) || stepsOf(steps, 'fence', 'force-down').length > 0;
-	return isFencing && done.failures.length === 0 ? '' : 'networks/';
+	return isFencing && result.failures.length === 0 ? '' : 'networks/';
 }
 
-/** What a handler's run came to in one sentence, and which snapshots it saw. */
+/**
+ * The result of a handler's run: a message for the log, and the index of the newest snapshot that
+ * it read.
+ */
 interface Summary {
-	readonly said: string;
+	readonly message: string;
 	readonly saw: number;
 }
 
 /**
- * What aggregate-hosts does. It ends at once if KV shows nobody who could be recovered. Otherwise it repeats the cycle
- * when somebody's time comes, and when a snapshot changes, and holds no lock while it waits.
+ * The main loop of `aggregate-hosts`. It ends at once if KV shows no host that could be recovered.
+ * Otherwise it runs a cycle whenever a timer expires or a snapshot changes, for up to `seconds`. It
+ * holds no lock while it waits.
  */
 export async function runUntilQuiet(context: Context, seconds: number): Promise<Summary> {
 	const { clock, kv, settings } = context;
 	const end = clock.uptime() + seconds;
-	const first = await readStored(context);
-	if (!couldAct(settings, first, clock.now())) {
-		return { said: 'nothing is due', saw: sawOfSnapshots(first) };
+	const initial = await readStored(context);
+	if (!couldAct(settings, initial, clock.now())) {
+		return { message: 'nothing is due', saw: sawOfSnapshots(initial) };
 	}
 	for (;;) {
-		const begun = clock.uptime();
+		const startedAt = clock.uptime();
 		const cycle = await runCycle(context);
 		const { stored } = cycle.planned.world;
 		const uptime = clock.uptime();
-		const next = nextCycle(cycle, uptime);
+		const next = nextCycleAt(cycle, uptime);
 		if (next === null || uptime >= end) {
-			return { said: cycleText(countDead(cycle.planned), cycle.done), saw: sawOfSnapshots(stored) };
+			return {
+				message: cycleText(countDead(cycle.planned), cycle.result),
+				saw: sawOfSnapshots(stored),
+			};
 		}
 		const waitMs = (Math.min(next, end) - uptime) * 1000;
 		if (waitMs > 0 && (await kv.waitForChange(folderToWatch(cycle), stored.index, waitMs))) {
-			// KV may change again and again.
-			const early = Math.min(begun + timers.minCycleInterval, next) - clock.uptime();
-			if (early > 0) await clock.sleep(early * 1000);
+			// Limit the rate of cycles, because KV may change continuously.
+			const restSeconds = Math.min(startedAt + timers.minCycleInterval, next) - clock.uptime();
+			if (restSeconds > 0) await clock.sleep(restSeconds * 1000);
 			if (clock.uptime() < next) continue;
 		}
-		const { planned, isFoundOff, done } = cycle;
-		if (planned.isTurnNext || isFoundOff || done.fenced.length > 0) {
-			await takeDueSteps(context, planned.world);
+		const { planned: cyclePlan, isFoundOff, result } = cycle;
+		if (cyclePlan.isTurnNext || isFoundOff || result.fenced.length > 0) {
+			await takeDueSteps(context, cyclePlan.world);
 		}
 	}
 }
 
-/** What snapshot-network does: it reads one network until that is clear, and brings its snapshot up to it. */
+/**
+ * The main loop of `snapshot-network`. It reads one network and updates its snapshot, and repeats
+ * that for a limited time while the network is unreadable or any node's health is unknown.
+ */
 export async function refreshSnapshot(context: Context, network: string): Promise<void> {
 	const { settings, clock } = context;
-	const begun = clock.uptime();
-	const isOver = (seconds: number) => clock.uptime() - begun > seconds;
+	const startedAt = clock.uptime();
+	const hasElapsed = (seconds: number) => clock.uptime() - startedAt > seconds;
 	for (;;) {
 		const stored = await readStored(context);
 		const reads = await context.readNetworks(stored, { only: [network] });
@@ -147,11 +173,11 @@ export async function refreshSnapshot(context: Context, network: string): Promis
 			const snapshot = currentSnapshots(settings, reads, stored)[network] ?? emptySnapshot;
 			const isWritten = await putSnapshot(context, network, snapshot, stored);
 			const isUnclear = [...reading.nodes.values()].some(({ health }) => health === 'unknown');
-			if (isWritten && (!isUnclear || isOver(timers.gossipLag))) {
+			if (isWritten && (!isUnclear || hasElapsed(timers.gossipLag))) {
 				await recordHandlerRun(context, snapshotWatch(network), sawOfNetwork(snapshot));
 				return;
 			}
-		} else if (isOver(timers.leaderElection)) {
+		} else if (hasElapsed(timers.leaderElection)) {
 			throw new ConsulError(`${network} cannot be read: ${reading?.error ?? 'not asked'}`);
 		}
 		await clock.sleep(timersMs.snapshotRetry);

@@ -1,4 +1,9 @@
-/** What can go wrong outside our own logic; `run.ts` maps each code to an exit code. */
+/**
+ * The classes of expected errors: those caused by input, configuration or other services. Any other
+ * error is a bug.
+ */
+
+/** The category of an error. `run.ts` maps each to an exit code. */
 export type ErrorCode =
 	| 'INPUT'
 	| 'CONFIG'
@@ -8,18 +13,18 @@ export type ErrorCode =
 	| 'PARTLY'
 	| 'DEADLINE';
 
-/** An error an operator can act on: the message names the file, line, key, host or address. */
+/** An error that an operator can act on. Its message names the file, line, key, host or address. */
 export abstract class HostmonitorError extends Error {
 	abstract readonly code: ErrorCode;
 	override readonly name = 'HostmonitorError';
 }
 
-/** Input that is not as agreed: stdin, or a value in KV. */
+/** Malformed input, on stdin or in a KV value. */
 export class InputError extends HostmonitorError {
 	readonly code = 'INPUT';
 }
 
-/** One value that is not as agreed: `key` says where it is from. */
+/** One malformed value. `key` names where it is from, and `why` what is wrong with it. */
 export class ValueError extends InputError {
 	readonly key: string;
 	readonly why: string;
@@ -30,7 +35,7 @@ export class ValueError extends InputError {
 	}
 }
 
-/** A value in KV whose `version` is higher than this release reads. */
+/** A KV value whose `version` is higher than this release can read. */
 export class LaterReleaseError extends ValueError {
 	constructor(key: string, version: number) {
 		super(
@@ -40,37 +45,37 @@ export class LaterReleaseError extends ValueError {
 	}
 }
 
-/** A configuration file that cannot be used; one message may name several places. */
+/** An invalid configuration file. One message may list several problems. */
 export class ConfigError extends HostmonitorError {
 	readonly code = 'CONFIG';
 }
 
-/** A command line that cannot be understood. */
+/** An invalid command line. */
 export class UsageError extends HostmonitorError {
 	readonly code = 'USAGE';
 }
 
-/** Consul did not answer, or not as its API says. */
+/** Consul did not answer, or its answer does not match its API. */
 export class ConsulError extends HostmonitorError {
 	readonly code = 'CONSUL';
 }
 
-/** Masakari or Keystone did not answer, or not as their API says. */
+/** Masakari or Keystone did not answer, or the answer does not match their API. */
 export class MasakariError extends HostmonitorError {
 	readonly code = 'MASAKARI';
 }
 
-/** Something was not written: a key that others change all the time, a value that Consul does not take, a full disk. */
+/** A write failed: others kept changing the key, Consul rejected the value, or a disk is full. */
 export class PartlyError extends HostmonitorError {
 	readonly code = 'PARTLY';
 }
 
-/** The run was ended before it was done. */
+/** The run was aborted by its deadline or by a signal. */
 export class DeadlineError extends HostmonitorError {
 	readonly code = 'DEADLINE';
 }
 
-/** What an error says to a person, in one line. */
+/** Returns the message of any thrown value, as one line. */
 export function messageOf(error: unknown): string {
 	const text = error instanceof Error ? error.message : String(error);
 	return text.replace(/\s*\n\s*/g, '; ');

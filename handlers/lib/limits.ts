@@ -1,25 +1,36 @@
-/** How large the files, lists and texts of operators may be. The schemas of all of them share these limits. */
+/** Size limits for the files, lists and texts that operators write. All schemas share them. */
 
-/** Any file that an operator writes. The fence agents of 10,000 hosts take 1 to 2 MiB. */
+/**
+ * The size of any file that an operator writes. The fencing file for 10,000 hosts has 1 to 2 MiB.
+ */
 export const maxFileMiB = 8;
 
-/** The values that the aliases of one YAML file repeat: aliases of aliases multiply. */
+/** How many values the aliases of one YAML file may expand to. Nested aliases multiply. */
 export const maxRepeated = 300_000;
 
-/** Levels of a YAML file, and options that refer to each other in masakarimonitors.conf. */
+/**
+ * The nesting depth of a YAML file, and of options that refer to each other in
+ * masakarimonitors.conf.
+ */
 export const maxDepth = 64;
 
-/** The entries of `hosts.include`, and of `hosts.exclude`. */
+/** The number of entries in each of `hosts.include` and `hosts.exclude`. */
 export const maxPatterns = 10_000;
 
-/** Each network doubles the rows of the matrix. */
+/** The number of networks. Each one doubles the rows of the matrix. */
 export const maxNetworks = 8;
 
-/** The rows of a matrix file. */
+/** The number of rows in a matrix file. */
 export const maxRows = 1000;
 
-/** The characters of a name: nodes, hosts, networks, controllers. Earlier releases refuse more in KV. */
+/**
+ * The length of the name of a node, host, network or controller. Earlier releases reject longer
+ * ones in KV.
+ */
 export const maxName = 255;
 
-/** The characters of a reason, an error, a path or an address. Earlier releases refuse more in KV. */
+/**
+ * The length of a reason, an error, a path or an address. Earlier releases reject longer ones in
+ * KV.
+ */
 export const maxText = 4096;

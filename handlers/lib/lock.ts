@@ -1,20 +1,25 @@
+/**
+ * The lock that lets only one run at a time recover hosts. It is the KV key `lock`, held by a
+ * Consul session. KV is written only by this file, `store.ts` and `transactions.ts`.
+ */
+
 import type { Context } from './context.ts';
 import { messageOf } from './errors.ts';
 import { timers, timersMs } from './model/timers.ts';
 import { journal } from './report/journal.ts';
 
-/** A held lock: what its session is, and how to give it back. */
+/** A lock that this process holds. */
 export interface Lock {
 	readonly session: string;
 	release(): Promise<void>;
 }
 
 /**
- * Takes the lock for this process, or null where somebody acts already. Renewed until released; one
- * that is lost meanwhile is noticed by the next transaction's `check-session`, not by us.
+ * Takes the lock, or returns null if another run holds it. Its session is renewed until it is
+ * released. A lost lock is not detected here, but by the `check-session` of the next transaction.
  */
 export async function takeLock(context: Context): Promise<Lock | null> {
-	const { kv, finalKv, self, clock, log } = context;
+	const { kv, finalKv: uninterruptibleKv, self, clock, log } = context;
 	const session = await kv.createSession({
 		name: `hostmonitor lock of ${self}`,
 		ttlSeconds: timers.lockTtl,
@@ -22,11 +27,11 @@ export async function takeLock(context: Context): Promise<Lock | null> {
 	});
 	const value = JSON.stringify({ version: 1, controller: self, at: clock.now() });
 	const acquired = await kv.acquire('lock', value, session).catch(async (error: unknown) => {
-		await finalKv.destroySession(session).catch(() => {});
+		await uninterruptibleKv.destroySession(session).catch(() => {});
 		throw error;
 	});
 	if (!acquired) {
-		await finalKv.destroySession(session);
+		await uninterruptibleKv.destroySession(session);
 		return null;
 	}
 	const renew = () => {
@@ -39,10 +44,11 @@ export async function takeLock(context: Context): Promise<Lock | null> {
 		session,
 		release: async () => {
 			stopRenewing();
-			// Released first: destroying the session of a held lock would start its lock-delay.
+			// Release first, because destroying the session of a held lock would start Consul's
+			// lock-delay.
 			try {
-				await finalKv.release('lock', session);
-				await finalKv.destroySession(session);
+				await uninterruptibleKv.release('lock', session);
+				await uninterruptibleKv.destroySession(session);
 			} catch (error) {
 				log('warn', journal.lockNotReleased(messageOf(error)));
 			}

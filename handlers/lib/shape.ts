@@ -1,6 +1,7 @@
 /**
- * A shape is a JSON schema that knows the type of its values, so that a value is described once:
- * `type Power = TypeOf<typeof powerShape>`. Shapes are plain data. `schema/` makes parsers of them.
+ * A shape is a JSON schema that carries the TypeScript type of its values, so that a value is
+ * described only once: `type Power = TypeOf<typeof powerShape>`. Shapes are plain data, and
+ * `schema/` compiles them into parsers.
  */
 
 import { maxName, maxText } from './limits.ts';
@@ -8,14 +9,14 @@ import { maxName, maxText } from './limits.ts';
 declare const valueType: unique symbol;
 const isOptional = Symbol('optional');
 
-/** The schema of a T. Only the compiler sees T. */
+/** The schema of a T. `valueType` exists only at compile time. */
 export interface Shape<T = unknown> {
 	readonly [keyword: string]: unknown;
 	readonly enum?: readonly unknown[];
 	readonly [valueType]?: T;
 }
 
-/** The type of the values that have a shape. */
+/** The type of the values that match a shape. */
 export type TypeOf<S> = S extends Shape<infer T> ? T : never;
 
 export const string: Shape<string> = { type: 'string' };
@@ -28,23 +29,26 @@ export const name = { ...nonEmpty, maxLength: maxName, description: 'a name' };
 export const text = { ...string, maxLength: maxText };
 export const count = { ...integer, minimum: 0 };
 
-/** A time or a duration. Infinity (`1e999`) is none, nor is what no Date can hold. */
+/**
+ * A time or a duration. The maximum excludes Infinity (`1e999`) and anything that a Date cannot
+ * hold.
+ */
 export const time = { ...number, minimum: 0, maximum: 8.64e15 };
 
-/** Text of this pattern. An error calls it by its description. */
+/** A string that matches `pattern`. Error messages show `description` instead of the pattern. */
 export const matching = (pattern: string, description: string) => ({
 	...string,
 	pattern,
 	description,
 });
 
-/** This value, and no other. */
+/** Exactly this value. */
 export const exactly = <const T>(value: T): Shape<T> => ({ const: value });
 
-/** One of these words. */
-export const oneOf = <const T extends string>(...words: T[]): Shape<T> => ({
+/** One of these strings. */
+export const oneOf = <const T extends string>(...values: T[]): Shape<T> => ({
 	type: 'string',
-	enum: words,
+	enum: values,
 });
 
 export const orNull = <T>(shape: Shape<T>): Shape<T | null> => ({
@@ -55,7 +59,7 @@ export const orNull = <T>(shape: Shape<T>): Shape<T | null> => ({
 
 export const listOf = <T>(items: Shape<T>): Shape<readonly T[]> => ({ type: 'array', items });
 
-/** An object by free names: hosts, networks. */
+/** An object with arbitrary keys, such as the names of hosts or networks. */
 export const recordOf = <T>(values: Shape<T>): Shape<Readonly<Record<string, T>>> => ({
 	type: 'object',
 	propertyNames: { minLength: 1, maxLength: maxName },
@@ -64,29 +68,32 @@ export const recordOf = <T>(values: Shape<T>): Shape<Readonly<Record<string, T>>
 
 type Optional = { readonly [isOptional]: true };
 
-/** A key of an `object` that may be absent. */
+/** Marks a key of an `object` as optional. */
 export const optional = <T>(shape: Shape<T>): Shape<T> & Optional => ({
 	...shape,
 	[isOptional]: true,
 });
 
 type Keys = Readonly<Record<string, Shape>>;
-type Present<P> = { [K in keyof P as P[K] extends Optional ? never : K]: TypeOf<P[K]> };
-type MayLack<P> = { [K in keyof P as P[K] extends Optional ? K : never]?: TypeOf<P[K]> };
+type RequiredKeys<P> = { [K in keyof P as P[K] extends Optional ? never : K]: TypeOf<P[K]> };
+type OptionalKeys<P> = { [K in keyof P as P[K] extends Optional ? K : never]?: TypeOf<P[K]> };
 
 export interface ObjectShape<T, P = Keys> extends Shape<T> {
 	readonly properties: P;
 }
 
-/** An object with these keys. It may have more: another program, or another release of ours, may have added them. */
+/**
+ * An object with these keys. Additional keys are allowed, because another program or another
+ * release may have added them.
+ */
 export function object<P extends Keys>(
 	properties: P,
-): ObjectShape<Readonly<Present<P> & MayLack<P>>, P> {
-	const required = Object.entries(properties).flatMap(([key, one]) =>
-		isOptional in one ? [] : key,
+): ObjectShape<Readonly<RequiredKeys<P> & OptionalKeys<P>>, P> {
+	const required = Object.entries(properties).flatMap(([key, shape]) =>
+		isOptional in shape ? [] : key,
 	);
 	return { type: 'object', additionalProperties: true, required, properties };
 }
 
-/** A whole value in KV. Before you change one, read the first lines of `schema/kv/stored.ts`. */
+/** A complete KV value. Before you change one, read the header of `schema/kv/stored.ts`. */
 export const kvValue = <P extends Keys>(keys: P) => object({ version: exactly(1), ...keys });

@@ -1,9 +1,13 @@
-/** Every read and write of the hub's KV. */
+/**
+ * Reads the hub's KV, and writes single keys of it. KV is written only by this file,
+ * `transactions.ts` and `lock.ts`. Writes use check-and-set, because other runs and other
+ * controllers write concurrently.
+ */
 
 import type { Context } from './context.ts';
 import { annotationKey } from './decide/recovery/annotations.ts';
 import { type AttemptOutcome, withOutcome } from './decide/recovery/attempts.ts';
-import { recordLate } from './decide/recovery/closing.ts';
+import { recordLateOutcome } from './decide/recovery/closing.ts';
 import { beginYield, isAlone, type Reason } from './decide/view.ts';
 import { InputError, PartlyError } from './errors.ts';
 import type { Kv } from './io/kv.ts';
@@ -30,87 +34,98 @@ import {
 import { mayHaveLegacyKey } from './schema/kv/stored-keys.ts';
 import type { ParseStored } from './schema/parse.ts';
 
-/** Everything in KV, parsed; what does not parse is listed, not acted on. */
+/**
+ * Reads and parses everything in KV. Malformed values are listed in `unreadable`, and not acted on
+ * (I8).
+ */
 export async function readStored({ kv }: Pick<Context, 'kv'>): Promise<Stored> {
 	const { entries, index } = await kv.readAll();
 	return parseStored(entries, index);
 }
 
-/** Where the value of this key is, or will be. */
+/**
+ * Returns the key under which a value is stored, or will be. Compat 0.1.0: that release spelled
+ * some keys differently, and a value stays under its first key.
+ */
 export const readKey = async (kv: Kv, key: string): Promise<string> =>
 	mayHaveLegacyKey(key) ? keyIn(await readStored({ kv }), key) : key;
 
-/** How often a `cas` is tried again: each conflict means that somebody else got on. */
-const conflicts = 8;
+/**
+ * How often a check-and-set is tried. Each conflict means that another writer has made progress.
+ */
+const maxTries = 8;
 
 /**
- * Changes one value until nobody else writes in between: the one way to do it. `next` gets null if there is no such
- * key, and returns null to delete it. What another release added to the value is kept. A value that does not parse stays
- * as it is, and is an InputError.
+ * Updates one value by check-and-set, and retries on conflicts. Use it for every read-modify-write.
+ * `update` gets null if the key does not exist, and returns null to delete it. Fields that another
+ * release added are kept. A malformed value is left unchanged, and throws an InputError.
  */
 export async function updateKey<T>(
 	kv: Kv,
-	spelled: string,
+	canonicalKey: string,
 	parse: ParseStored<T>,
-	next: (before: T | null) => T | null,
+	update: (before: T | null) => T | null,
 ): Promise<T | null> {
-	const key = await readKey(kv, spelled);
-	for (let tries = 0; tries < conflicts; tries++) {
+	const key = await readKey(kv, canonicalKey);
+	for (let tries = 0; tries < maxTries; tries++) {
 		const entry = await kv.read(key);
 		const before = entry && parseEntry(entry, parse);
-		const after = next(before);
+		const after = update(before);
 		if (after === before) return after;
 		const index = entry?.ModifyIndex ?? 0;
-		const unknown = before && parse.unknownIn(before);
+		const unknownFields = before && parse.unknownIn(before);
 		const isWritten =
 			after === null
 				? await kv.deleteCas(key, index)
-				: await kv.putCas(key, JSON.stringify({ ...after, ...unknown }), index);
+				: await kv.putCas(key, JSON.stringify({ ...after, ...unknownFields }), index);
 		if (isWritten) return after;
 	}
-	throw new PartlyError(`${key}: changed ${conflicts} times while it was being written`);
+	throw new PartlyError(`${key}: changed ${maxTries} times while it was being written`);
 }
 
-/** The key of a host's open incident, as this release spells it. */
+/** The key of a host's open incident, in this release's spelling. */
 export const incidentKey = (host: string) => `hosts/${keyOf(host)}`;
 
-/** Whether anybody has written a host's incident since this read of KV. */
-export async function hasMovedOn(kv: Kv, stored: Stored, host: string): Promise<boolean> {
+/** Whether a host's incident has been written since `stored` was read. */
+export async function hasIncidentChanged(kv: Kv, stored: Stored, host: string): Promise<boolean> {
 	const entry = await kv.read(keyIn(stored, incidentKey(host)));
 	return entry?.ModifyIndex !== stored.incidents[host]?.index;
 }
 
-/** Changes an open incident, and counts what has ended by that; null if there is none. */
+/**
+ * Updates an open incident, and adds what this completes to the counters in `totals`. Returns null
+ * if the host has no incident.
+ */
 export async function updateIncident(
 	kv: Kv,
 	host: string,
-	next: (incident: Incident) => Incident,
+	update: (incident: Incident) => Incident,
 ): Promise<Incident | null> {
 	let ended: readonly Ended[] = [];
 	const incident = await updateKey(kv, incidentKey(host), parseIncident, (before) => {
-		const after = before && next(before);
+		const after = before && update(before);
 		ended = before && after ? endedBy(before, after) : [];
 		return after;
 	});
 	if (ended.length > 0) {
-		const counted = updateKey(kv, 'totals', parseTotals, (totals) => addEnded(totals, ended));
-		// Only metrics are made of it: a number that is lost must fail no recovery.
-		await counted.catch(() => null);
+		const counting = updateKey(kv, 'totals', parseTotals, (totals) => addEnded(totals, ended));
+		// The totals are only used for metrics, so a failure to count must not fail a recovery.
+		await counting.catch(() => null);
 	}
 	return incident;
 }
 
-/** Changes the history record under this key; null if there is none. */
+/** Updates the history record under this key. Returns null if there is none. */
 export const updateClosed = (
 	kv: Kv,
 	key: string,
-	next: (closed: ClosedIncident) => ClosedIncident,
+	update: (closed: ClosedIncident) => ClosedIncident,
 ): Promise<ClosedIncident | null> =>
-	updateKey(kv, `history/${key}`, parseClosedIncident, (before) => before && next(before));
+	updateKey(kv, `history/${key}`, parseClosedIncident, (before) => before && update(before));
 
 /**
- * Records what became of one attempt, wherever the incident is by now: an answer still counts if it arrives after the
- * lock was lost, or after the incident was closed.
+ * Logs and stores the outcome of an attempt, in the open incident or in its history record. An
+ * answer still counts if it arrives after the lock was lost or the incident was closed.
  */
 export async function recordOutcome(
 	host: string,
@@ -127,21 +142,23 @@ export async function recordOutcome(
 		...(isAccepted && { notification: outcome.uuid, request: outcome.requestId }),
 	});
 	const now = wallTime(clock.now(), masakari);
-	const isThis = (other: Pick<Incident, 'opened_at'>) => other.opened_at === incident.opened_at;
+	const isSameIncident = (other: Pick<Incident, 'opened_at'>) =>
+		other.opened_at === incident.opened_at;
 	const open = await updateIncident(kv, host, (current) =>
-		isThis(current) ? withOutcome(current, number, outcome, now) : current,
+		isSameIncident(current) ? withOutcome(current, number, outcome, now) : current,
 	);
-	if (open && isThis(open)) return;
+	if (open && isSameIncident(open)) return;
 	const { history } = await readStored({ kv });
-	const [key] = recordsOf(host, history).find(([, closed]) => isThis(closed)) ?? [];
-	if (key) await updateClosed(kv, key, (closed) => recordLate(closed, number, outcome, now));
+	const [key] = recordsOf(host, history).find(([, closed]) => isSameIncident(closed)) ?? [];
+	if (key) await updateClosed(kv, key, (closed) => recordLateOutcome(closed, number, outcome, now));
 }
 
 const viewKey = (self: string) => `controllers/${keyOf(self)}`;
 
 /**
- * Stores this controller's view; false if somebody wrote it meanwhile, and the caller has to look again. The key is
- * held by a session of its own, which is found again through the key.
+ * Stores this controller's view, and logs what changed in it. Returns false if another process
+ * wrote it meanwhile: the caller must then observe again. The key is held by a session of its own,
+ * whose id later runs read from the key.
  */
 export async function putView(
 	context: Context,
@@ -158,7 +175,7 @@ export async function putView(
 
 async function writeView({ kv, self }: Context, stored: Stored, view: View): Promise<boolean> {
 	const key = viewKey(self);
-	// It is reported, and left as it is.
+	// A malformed view is reported elsewhere, and never overwritten (I8).
 	if (stored.unreadable.some((value) => value.key === key)) return true;
 	const before = stored.views[self];
 	const text = JSON.stringify(view);
@@ -175,35 +192,41 @@ async function writeView({ kv, self }: Context, stored: Stored, view: View): Pro
 	return false;
 }
 
-/** Keeps this controller's view alive; one whose session is gone is written anew by `putView`. */
+/**
+ * Renews the session of this controller's view. If the session has expired, `putView` creates a new
+ * one.
+ */
 export async function renewView({ kv, self }: Context, stored: Stored): Promise<void> {
 	const session = stored.views[self]?.session;
 	if (session !== undefined) await kv.renewSession(session);
 }
 
-/** Changes this controller's view, unless there is none. */
+/** Updates this controller's view, if it has one. */
 export async function updateView(
-	{ finalKv, self }: Context,
-	next: (view: View) => View,
+	{ finalKv: uninterruptibleKv, self }: Context,
+	update: (view: View) => View,
 ): Promise<void> {
-	await updateKey(finalKv, viewKey(self), parseView, (view) => view && next(view));
+	await updateKey(uninterruptibleKv, viewKey(self), parseView, (view) => view && update(view));
 }
 
-/** Makes this controller leave acting to others for a while, and say why. */
+/**
+ * Records in this controller's view that it yields to its peers for a while, and why. The stored
+ * name of a yield is `stands_back`.
+ */
 export async function putYield(context: Context, reason: Reason): Promise<void> {
 	const stands_back = beginYield(reason, context.clock.uptime(), context.clock.random());
 	context.log('warn', journal.standsBack, { reason: stands_back.reason });
 	await updateView(context, (view) => ({ ...view, stands_back }));
 }
 
-/** The same, unless no other controller could act: then this one tries again soon. */
+/** Yields, unless no other controller could act. In that case this one retries soon. */
 export async function yieldToPeers(context: Context, world: World, reason: string): Promise<void> {
 	if (!isAlone(world)) await putYield(context, { reason });
 }
 
 /**
- * Writes one network's snapshot, unless KV says the same already. False if another controller wrote it meanwhile: the
- * network has to be read again, since what others wrote may rest on a later read.
+ * Writes one network's snapshot if it has changed. Returns false if another controller wrote it
+ * meanwhile. The network must then be read again, because that write may be based on a later read.
  */
 export async function putSnapshot(
 	{ kv }: Context,
@@ -212,35 +235,41 @@ export async function putSnapshot(
 	{ snapshots, unreadable }: Stored,
 ): Promise<boolean> {
 	const key = `networks/${network}`;
-	const broken = unreadable.find((value) => value.key === key);
-	if (broken) throw new InputError(`${key}: ${broken.error}`);
+	const malformed = unreadable.find((value) => value.key === key);
+	if (malformed) throw new InputError(`${key}: ${malformed.error}`);
 	const before = snapshots[network];
 	if (before && isSame(before.value, snapshot)) return true;
 	return kv.putCas(key, JSON.stringify(snapshot), before?.index ?? 0);
 }
 
-/** Says in KV that a watch's handler has run to its end: checks/pipeline warns of one that does not. */
+/**
+ * Records that a watch's handler has completed a run. `checks/pipeline` warns of a handler that
+ * does not. `inputVersion` identifies the data that the run processed (see `decide/watches.ts`).
+ */
 export async function recordHandlerRun(
 	{ kv, self, bootId, clock }: Context,
 	watch: string,
-	saw: number,
+	inputVersion: number,
 ): Promise<void> {
 	await updateKey<HandlerRuns>(kv, `handlers/${keyOf(self)}`, parseHandlerRuns, (before) => {
 		const ran = before?.boot_id === bootId ? before.ran : {};
-		const run = { at: clock.uptime(), saw };
+		const run = { at: clock.uptime(), saw: inputVersion };
 		return { version: 1, boot_id: bootId, ran: { ...ran, [watch]: run } };
 	});
 }
 
-/** Keeps what is wrong with BMCs as far as this controller knows. */
+/** Updates the BMC faults that this controller has found. */
 export async function recordBmcs(
 	{ kv, self }: Pick<Context, 'kv' | 'self'>,
-	next: (before: BmcFaults | null) => BmcFaults,
+	update: (before: BmcFaults | null) => BmcFaults,
 ): Promise<void> {
-	await updateKey(kv, `bmcs/${keyOf(self)}`, parseBmcFaults, next);
+	await updateKey(kv, `bmcs/${keyOf(self)}`, parseBmcFaults, update);
 }
 
-/** Keeps what stands between this controller and Masakari. */
+/**
+ * Stores the faults that keep this controller from notifying Masakari, or deletes the key if there
+ * are none.
+ */
 export async function recordNotifier(
 	{ kv, self }: Pick<Context, 'kv' | 'self'>,
 	faults: readonly string[],
@@ -251,15 +280,19 @@ export async function recordNotifier(
 	});
 }
 
-/** Writes a note, unless another controller has done so since this read. */
+/** Writes an annotation, unless another controller has written it since KV was read. */
 export async function putAnnotation<Kind extends AnnotationKind>(
 	{ kv }: Pick<Context, 'kv'>,
-	{ annotations: notes }: Stored,
+	{ annotations }: Stored,
 	kind: Kind,
 	host: string,
-	note: AnnotationValues[Kind],
+	annotation: AnnotationValues[Kind],
 ): Promise<void> {
-	await kv.putCas(annotationKey(kind, host), JSON.stringify(note), notes[kind][host]?.index ?? 0);
+	await kv.putCas(
+		annotationKey(kind, host),
+		JSON.stringify(annotation),
+		annotations[kind][host]?.index ?? 0,
+	);
 }
 
 /** Deletes an annotation, unless it has changed since it was read at this index. */
@@ -270,12 +303,15 @@ export const deleteAnnotation = (
 	index: number,
 ): Promise<boolean> => kv.deleteCas(annotationKey(kind, host), index);
 
-/** Overwrites a value that does not parse. False if it has changed since it was read. */
+/** Overwrites a malformed value. Returns false if it has changed since it was read. */
 export const replaceMalformed = (kv: Kv, entry: KvEntry, value: unknown): Promise<boolean> =>
 	kv.putCas(entry.Key, JSON.stringify(value), entry.ModifyIndex);
 
-/** No key has this index. Consul looks at the right first, and then writes nothing. */
-const noIndex = Number.MAX_SAFE_INTEGER;
+/** No key has this index. Consul checks the ACL before the index, and then writes nothing. */
+const impossibleIndex = Number.MAX_SAFE_INTEGER;
 
-/** Rejects if the token may not write this key. Nothing is written, because the index never matches. */
-export const checkWritable = (kv: Kv, key: string): Promise<unknown> => kv.putCas(key, '', noIndex);
+/**
+ * Rejects if the token may not write this key. Nothing is written, because the index never matches.
+ */
+export const checkWritable = (kv: Kv, key: string): Promise<unknown> =>
+	kv.putCas(key, '', impossibleIndex);

@@ -1,4 +1,7 @@
-/** The KV transactions: each changes several keys at once, or depends on the lock. */
+/**
+ * The KV transactions: writes that change several keys atomically, or that require the lock. KV is
+ * written only by this file, `store.ts` and `lock.ts`.
+ */
 
 import type { Kv, KvCommitted, KvOperation } from './io/kv.ts';
 import type { Lock } from './lock.ts';
@@ -6,45 +9,52 @@ import type { ClosedIncident, HeldOutage, Incident } from './model/incident.ts';
 import { keyOf } from './model/names.ts';
 import { keyIn, type World } from './model/world.ts';
 
-/** The transaction's assertion that an operator's key is as the decision found it. */
-function unchanged(key: string, entry: { readonly index: number } | null | undefined): KvOperation {
+/**
+ * Returns the operation which asserts that an operator's key is unchanged since the plan read it.
+ */
+function assertUnchanged(
+	key: string,
+	entry: { readonly index: number } | null | undefined,
+): KvOperation {
 	return entry
 		? { verb: 'check-index', key, index: entry.index }
 		: { verb: 'check-not-exists', key };
 }
 
 /**
- * The one transaction that commits to an attempt or a round of fencing. It fails if the lock was lost, or if an
- * operator said something new meanwhile. An attempt uses the operator's `recover` up, a round of fencing keeps it.
+ * Builds the transaction that commits a notification attempt, a force-down or a round of fencing.
+ * It fails if the lock was lost, or if the incident or an operator's override has changed
+ * meanwhile. A notification attempt consumes the operator's `recover` override; the other steps
+ * keep it.
  */
 export function commitTransaction(
 	{ stored }: World,
 	host: string,
-	next: Incident,
+	incident: Incident,
 	lock: Pick<Lock, 'session'>,
 ): KvOperation[] {
-	const keyBelow = (folder: string) => keyIn(stored, `${folder}/${keyOf(host)}`);
+	const hostKeyIn = (folder: string) => keyIn(stored, `${folder}/${keyOf(host)}`);
 	const recover = stored.recover[host];
 	const operations: KvOperation[] = [
 		{ verb: 'check-session', key: 'lock', session: lock.session },
 		{
 			verb: 'cas',
-			key: keyBelow('hosts'),
-			value: JSON.stringify(next),
+			key: hostKeyIn('hosts'),
+			value: JSON.stringify(incident),
 			index: stored.incidents[host]?.index ?? 0,
 		},
-		unchanged('paused', stored.paused),
-		unchanged(keyBelow('maintenance'), stored.maintenance[host]),
-		// Asserted beside being deleted: a delete-cas of a key that was taken back succeeds.
-		unchanged(keyBelow('recover'), recover),
+		assertUnchanged('paused', stored.paused),
+		assertUnchanged(hostKeyIn('maintenance'), stored.maintenance[host]),
+		// The delete-cas below is not enough: it also succeeds if the override has been withdrawn.
+		assertUnchanged(hostKeyIn('recover'), recover),
 	];
-	if (recover && next.state === 'notifying') {
-		operations.push({ verb: 'delete-cas', key: keyBelow('recover'), index: recover.index });
+	if (recover && incident.state === 'notifying') {
+		operations.push({ verb: 'delete-cas', key: hostKeyIn('recover'), index: recover.index });
 	}
 	return operations;
 }
 
-/** The one transaction that ends an incident; of two that close it, only the first does. */
+/** Builds the transaction that closes an incident. If two runs try, only the first succeeds. */
 export function closingTransaction(
 	key: string,
 	index: number,
@@ -54,7 +64,7 @@ export function closingTransaction(
 ): KvOperation[] {
 	return [
 		{ verb: 'check-session', key: 'lock', session: lock.session },
-		// A delete-cas of a key that is gone succeeds.
+		// The delete-cas alone would also succeed if the key is already gone.
 		{ verb: 'check-index', key, index },
 		{ verb: 'delete-cas', key, index },
 		{ verb: 'cas', key: historyKey, value: JSON.stringify(closed), index: 0 },
@@ -88,7 +98,10 @@ export const addHeldOutage = (
 /** Consul accepts this many operations in one transaction. */
 const maxOperations = 64;
 
-/** Deletes as many of these keys as fit into one transaction, or none if one of them has changed. */
+/**
+ * Deletes as many of these keys as fit into one transaction. Deletes none if one of them has
+ * changed.
+ */
 export const deleteUnchanged = (
 	kv: Kv,
 	entries: readonly { readonly key: string; readonly index: number }[],

@@ -1,4 +1,6 @@
-/** Every unit and contract test in one process: one after the other costs each the start of a process and of tsx. */
+/**
+ * Runs all unit and contract tests in one process, which saves starting Node and tsx for each file.
+ */
 import { readdirSync } from 'node:fs';
 import '../contract/masakari.test.ts';
 

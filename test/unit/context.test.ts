@@ -1,3 +1,5 @@
+/** Tests `openContext` against a mock Consul agent. */
+
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
@@ -8,9 +10,12 @@ import { serveJson } from '../fixtures/servers/json-server.ts';
 
 const limits = { lastPostSeconds: 9, fenceSeconds: 22, masakariMs: 4000 };
 
-/** An executable's context, whose hub's agent calls itself `C1-mgmt`, and what that was asked. */
-async function open(t: TestContext, { auth = 'none' } = {}) {
-	const { endpoint, asked } = await serveJson(t, ({ pathname }) =>
+/**
+ * Opens a real context whose hub agent has the node name `C1-mgmt`. Also returns the requests to
+ * that agent.
+ */
+async function openTestContext(t: TestContext, { auth = 'none' } = {}) {
+	const { endpoint, asked: requests } = await serveJson(t, ({ pathname }) =>
 		pathname === '/v1/agent/self'
 			? { json: { Config: { NodeName: 'C1-mgmt', Version: '1.21.5' } } }
 			: { json: [] },
@@ -21,25 +26,25 @@ async function open(t: TestContext, { auth = 'none' } = {}) {
 		.replace('"http://127.0.0.1:8500"', hub)
 		.replace('cloud: monitor', `endpoint: "${endpoint}", auth: ${auth}`);
 	writeFileSync(file, text);
-	const ending = new AbortController();
-	const run = { argv: ['--config', file], env: {}, signal: ending.signal, log: () => {} };
-	return { context: await openContext(run, limits), asked, ending };
+	const aborter = new AbortController();
+	const run = { argv: ['--config', file], env: {}, signal: aborter.signal, log: () => {} };
+	return { context: await openContext(run, limits), requests, aborter };
 }
 
-test("a controller is called by its host's name, and its limits count from the start", async (t) => {
-	const { context } = await open(t);
+test('a controller is named after its host, and its time limits count from the start', async (t) => {
+	const { context } = await openTestContext(t);
 	assert.equal(context.self, 'c1');
 	const { postUntil, fenceUntil, clock } = context;
 	assert.ok(Math.abs(fenceUntil - postUntil - 13) < 0.01);
 	assert.ok(postUntil <= clock.uptime() + limits.lastPostSeconds);
 });
-test('a run that is being ended can still write what it has learnt', async (t) => {
-	const { context, asked, ending } = await open(t);
-	ending.abort();
+test('an aborted run can still write its results to KV', async (t) => {
+	const { context, requests, aborter } = await openTestContext(t);
+	aborter.abort();
 	await assert.rejects(context.kv.read('lock'), ConsulError);
 	assert.equal(await context.finalKv.read('lock'), null);
-	assert.equal(asked.at(-1)?.url.pathname, '/v1/kv/hostmonitor/lock');
+	assert.equal(requests.at(-1)?.url.pathname, '/v1/kv/hostmonitor/lock');
 });
-test('nobody is asked if the configuration cannot be used (I8)', async (t) => {
-	await assert.rejects(open(t, { auth: 'basic' }), ConfigError);
+test('no request is sent if the configuration is invalid (I8)', async (t) => {
+	await assert.rejects(openTestContext(t, { auth: 'basic' }), ConfigError);
 });

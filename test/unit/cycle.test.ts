@@ -1,3 +1,8 @@
+/**
+ * Tests the control loop: that it survives the death of a process at any point, and when a handler
+ * runs its cycles.
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Context } from '../../handlers/lib/context.ts';
@@ -18,178 +23,191 @@ import {
 } from '../fixtures/memory/effects.ts';
 import { fencing, notifiedOf, quiet, readsOf, settings, viewOf } from '../fixtures/memory/world.ts';
 
-const check = (scene: Sandbox, self = 'c1') => runCycle(scene.open(self), { isCheck: true });
+const check = (sandbox: Sandbox, self = 'c1') => runCycle(sandbox.open(self), { isCheck: true });
 
-/** Two controllers look at the cloud every 10 s. */
-async function goOn(scene: Sandbox, seconds: number): Promise<void> {
+/** Runs the check on two controllers every 10 s. */
+async function runChecksFor(sandbox: Sandbox, seconds: number): Promise<void> {
 	for (let at = 0; at < seconds; at += 10) {
-		for (const self of ['c1', 'c2']) await check(scene, self);
-		scene.pass(10);
+		for (const self of ['c1', 'c2']) await check(sandbox, self);
+		sandbox.pass(10);
 	}
 }
 
-/** The process dies after so many effects, and its session with it. False if it had fewer. */
-async function dieAfter(scene: Sandbox, effects: number): Promise<boolean> {
-	scene.diesAfter = scene.effects.length + effects;
-	await check(scene).catch(() => {});
-	const isDead = scene.effects.length === scene.diesAfter;
-	scene.diesAfter = Infinity;
-	const holder = holderOf(scene);
-	if (holder) scene.kv.expire(holder);
-	scene.timers.clear();
+/**
+ * Runs a check whose process dies after this many effects, and expires its lock. Returns false if
+ * the check had fewer effects.
+ */
+async function dieAfter(sandbox: Sandbox, effects: number): Promise<boolean> {
+	sandbox.diesAfter = sandbox.effects.length + effects;
+	await check(sandbox).catch(() => {});
+	const isDead = sandbox.effects.length === sandbox.diesAfter;
+	sandbox.diesAfter = Infinity;
+	const holder = holderOf(sandbox);
+	if (holder) sandbox.kv.expire(holder);
+	sandbox.timers.clear();
 	return isDead;
 }
 
-const returned = async () => {
-	const scene = createSandbox(quiet);
-	put(scene, 'hosts/n1', notifiedOf('n1', -600, { masakari_status: 'finished' }));
-	await goOn(scene, 20);
-	return scene;
+const withReturnedHost = async () => {
+	const sandbox = createSandbox(quiet);
+	put(sandbox, 'hosts/n1', notifiedOf('n1', -600, { masakari_status: 'finished' }));
+	await runChecksFor(sandbox, 20);
+	return sandbox;
 };
-for (const { name, begin, events, reason } of [
-	{ name: 'report a dead host', begin: confirmed, events: ['STOPPED'], reason: undefined },
-	{ name: 'end an incident', begin: returned, events: ['STARTED'], reason: 'returned' },
+for (const { name, setUp, events, reason } of [
+	{ name: 'report a dead host', setUp: confirmed, events: ['STOPPED'], reason: undefined },
+	{ name: 'close an incident', setUp: withReturnedHost, events: ['STARTED'], reason: 'returned' },
 ]) {
-	test(`wherever a process dies that is to ${name}, the next ones do it once (I2)`, async () => {
+	test(`wherever a process dies while trying to ${name}, later runs do it exactly once (I2)`, async () => {
 		let effects = 0;
 		for (let isDead = true; isDead; effects++) {
-			const scene = await begin();
-			isDead = await dieAfter(scene, effects);
-			await goOn(scene, 120);
+			const sandbox = await setUp();
+			isDead = await dieAfter(sandbox, effects);
+			await runChecksFor(sandbox, 120);
 			const after = `dead after ${effects} effects`;
 			assert.deepEqual(
-				scene.posts.map(({ payload }) => payload.event),
+				sandbox.posts.map(({ payload }) => payload.event),
 				events,
 				after,
 			);
-			const closed = Object.values(storedIn(scene).history).map(({ value }) => value.reason);
+			const closed = Object.values(storedIn(sandbox).history).map(({ value }) => value.reason);
 			assert.deepEqual(closed, reason ? [reason] : [], after);
-			assert.equal(incidentIn(scene)?.state, reason ? undefined : 'notified', after);
+			assert.equal(incidentIn(sandbox)?.state, reason ? undefined : 'notified', after);
 		}
 		assert.ok(effects > 8, `${effects} effects`);
 	});
 }
 
-test('a cycle leaves the lock alone if another controller has taken its step during the look', async () => {
-	const scene = await confirmed();
-	scene.after('probe', () => put(scene, 'hosts/n1', notifiedOf('n1', 16)));
-	const { done } = await runCycle(scene.open());
-	assert.deepEqual([done.elsewhere, scene.effects.includes('connect')], [true, false]);
+test('a cycle does not take the lock if another controller took its step during the observation', async () => {
+	const sandbox = await confirmed();
+	sandbox.after('probe', () => put(sandbox, 'hosts/n1', notifiedOf('n1', 16)));
+	const { result } = await runCycle(sandbox.open());
+	assert.deepEqual([result.elsewhere, sandbox.effects.includes('connect')], [true, false]);
 });
 
-// What a watch's handler does: it goes on while something is to come.
+// The watch handler, which keeps running while a recovery is pending.
 
-/** What a handler of c1 comes to, how long it took, and when it looked, in seconds since it began. */
-async function handle(scene: Sandbox, changes: Partial<Context> = {}) {
-	const looks: number[] = [];
-	const { clock, readNetworks, ...others } = scene.open('c1', changes);
-	const begun = clock.uptime();
-	const look: typeof readNetworks = (...asked) => {
-		looks.push(clock.uptime() - begun);
-		return readNetworks(...asked);
+/**
+ * Runs the handler on c1. Returns its message, when it observed, and how long it took, in seconds
+ * since its start.
+ */
+async function runHandler(sandbox: Sandbox, changes: Partial<Context> = {}) {
+	const observations: number[] = [];
+	const { clock, readNetworks, ...others } = sandbox.open('c1', changes);
+	const startedAt = clock.uptime();
+	const recordingRead: typeof readNetworks = (...args) => {
+		observations.push(clock.uptime() - startedAt);
+		return readNetworks(...args);
 	};
-	const { said } = await runUntilQuiet({ ...others, clock, readNetworks: look }, 60);
-	return { said, looks, took: clock.uptime() - begun };
+	const { message } = await runUntilQuiet({ ...others, clock, readNetworks: recordingRead }, 60);
+	return { message, observations, tookSeconds: clock.uptime() - startedAt };
 }
 
 const dead = { ...quiet, n1: 'down/down/down' };
-/** What the watch fires for: the network's snapshot says that n1 is down. */
-async function fallen(changes: Partial<Settings> = {}): Promise<Sandbox> {
-	const scene = createSandbox(dead, changes);
-	const { storage } = currentSnapshots(settings, readsOf(dead), storedIn(scene));
-	put(scene, 'networks/storage', storage);
-	return scene;
+/** Returns the state that fires the watch: the storage snapshot has n1 down. */
+async function withFailedHost(changes: Partial<Settings> = {}): Promise<Sandbox> {
+	const sandbox = createSandbox(dead, changes);
+	const { storage } = currentSnapshots(settings, readsOf(dead), storedIn(sandbox));
+	put(sandbox, 'networks/storage', storage);
+	return sandbox;
 }
 
-test('a handler reads KV and nothing else if nobody could be recovered', async () => {
-	const scene = createSandbox(quiet);
-	assert.deepEqual(await handle(scene), { said: 'nothing is due', looks: [], took: 0 });
-	assert.deepEqual(scene.effects, ['readAll']);
+test('a handler reads only KV if no host could be recovered', async () => {
+	const sandbox = createSandbox(quiet);
+	assert.deepEqual(await runHandler(sandbox), {
+		message: 'nothing is due',
+		observations: [],
+		tookSeconds: 0,
+	});
+	assert.deepEqual(sandbox.effects, ['readAll']);
 });
-const nothing = { notified: [], closed: [], fenced: [], elsewhere: false };
-test('a handler reports a dead host as soon as it is confirmed, and ends', async () => {
-	const { said, looks, took } = await handle(await fallen());
-	// At 15 s the plan, the last look before the POST, and one look for the next host.
-	assert.deepEqual([looks, took], [[0, 15, 15, 15], 15]);
-	assert.equal(said, cycleText({ due: 1, held: 0 }, nothing));
+const nothingDone = { notified: [], closed: [], fenced: [], elsewhere: false };
+test('a handler reports a failed host as soon as its grace period is over, and ends', async () => {
+	const { message, observations, tookSeconds } = await runHandler(await withFailedHost());
+	// At 15 s: the plan, the revalidation before the POST, and one cycle for the next host.
+	assert.deepEqual([observations, tookSeconds], [[0, 15, 15, 15], 15]);
+	assert.equal(message, cycleText({ due: 1, held: 0 }, nothingDone));
 });
-test('when its turn has come, a handler knocks once, and that knock decides (I1)', async () => {
-	for (const door of ['silent', 'answered'] as const) {
-		const scene = await fallen();
-		scene.after('waitForChange', () => Object.assign(scene, { door }));
-		await handle(scene);
-		assert.equal(scene.posts.length, door === 'silent' ? 1 : 0);
-		const turn = scene.effects.slice(scene.effects.lastIndexOf('waitForChange'));
-		assert.ok(turn.indexOf('connect') < turn.indexOf('probe'), turn.join());
+test('when the grace period is over, a handler probes once, under the lock, and that probe decides (I1)', async () => {
+	for (const probeResult of ['silent', 'answered'] as const) {
+		const sandbox = await withFailedHost();
+		sandbox.after('waitForChange', () => Object.assign(sandbox, { door: probeResult }));
+		await runHandler(sandbox);
+		assert.equal(sandbox.posts.length, probeResult === 'silent' ? 1 : 0);
+		const lastEffects = sandbox.effects.slice(sandbox.effects.lastIndexOf('waitForChange'));
+		assert.ok(lastEffects.indexOf('connect') < lastEffects.indexOf('probe'), lastEffects.join());
 	}
 });
 test('a handler reacts to a snapshot that changes while it waits', async () => {
-	const scene = await fallen();
-	const { kv } = scene.open();
+	const sandbox = await withFailedHost();
+	const { kv } = sandbox.open();
 	const waitForChange = async () => {
-		scene.pass(4);
-		scene.hosts = quiet;
+		sandbox.pass(4);
+		sandbox.hosts = quiet;
 		return true;
 	};
-	const { said, looks } = await handle(scene, { kv: { ...kv, waitForChange } });
-	assert.deepEqual([said, looks], [cycleText({ due: 0, held: 0 }, nothing), [0, 4]]);
+	const { message, observations } = await runHandler(sandbox, { kv: { ...kv, waitForChange } });
+	assert.deepEqual([message, observations], [cycleText({ due: 0, held: 0 }, nothingDone), [0, 4]]);
 });
 
-const against = viewOf({ hosts: quiet });
-const troubles: readonly {
+const opposingView = viewOf({ hosts: quiet });
+const obstacles: readonly {
 	readonly name: string;
 	readonly settings?: Partial<Settings>;
-	readonly change: (scene: Sandbox) => Partial<Context>;
-	readonly most: number;
+	readonly change: (sandbox: Sandbox) => Partial<Context>;
+	readonly maxObservations: number;
 }[] = [
 	{
 		name: 'snapshots change all the time',
-		change: (scene) => {
+		change: (sandbox) => {
 			const waitForChange = async () => {
-				scene.pass(0.05);
+				sandbox.pass(0.05);
 				return true;
 			};
-			return { kv: { ...scene.open().kv, waitForChange } };
+			return { kv: { ...sandbox.open().kv, waitForChange } };
 		},
-		most: 18,
+		maxObservations: 18,
 	},
 	{
-		name: 'both other controllers are against it',
-		change: (scene) => {
-			for (const self of ['c2', 'c3']) publish(scene, self, against);
+		name: 'both other controllers vote against the recovery',
+		change: (sandbox) => {
+			for (const self of ['c2', 'c3']) publish(sandbox, self, opposingView);
 			return {};
 		},
-		most: 35,
+		maxObservations: 35,
 	},
 	{
 		name: 'another controller has the lock',
-		change: (scene) => {
-			lockBy(scene);
+		change: (sandbox) => {
+			lockBy(sandbox);
 			return {};
 		},
-		most: 12,
+		maxObservations: 12,
 	},
 	{
 		name: 'Masakari cannot be reached',
-		change: (scene) => {
-			const { masakari } = scene.open();
+		change: (sandbox) => {
+			const { masakari } = sandbox.open();
 			const connect = async () => ({ ok: false as const, error: 'refused' });
 			return { masakari: { ...masakari, connect } };
 		},
-		most: 12,
+		maxObservations: 12,
 	},
 	{
 		name: 'its BMC does not answer',
 		settings: { fencing },
 		change: () => ({}),
-		most: 14,
+		maxObservations: 14,
 	},
 ];
-for (const { name, settings: changes, change, most } of troubles) {
-	test(`a handler looks at most ${most} times in a minute if ${name}`, async () => {
-		const scene = await fallen(changes);
-		const { looks, took } = await handle(scene, change(scene));
-		assert.ok(looks.length <= most, `${looks.length} looks: ${looks.join(' ')}`);
-		assert.ok(took <= 62, `${took} s`);
+for (const { name, settings: changes, change, maxObservations } of obstacles) {
+	test(`a handler observes at most ${maxObservations} times in a minute if ${name}`, async () => {
+		const sandbox = await withFailedHost(changes);
+		const { observations, tookSeconds } = await runHandler(sandbox, change(sandbox));
+		assert.ok(
+			observations.length <= maxObservations,
+			`${observations.length} observations: ${observations.join(' ')}`,
+		);
+		assert.ok(tookSeconds <= 62, `${tookSeconds} s`);
 	});
 }

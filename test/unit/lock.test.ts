@@ -1,3 +1,5 @@
+/** Tests that the lock is renewed while it is held, and released whatever fails. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { takeLock } from '../../handlers/lib/lock.ts';
@@ -15,87 +17,92 @@ import {
 } from '../fixtures/memory/effects.ts';
 import { quiet } from '../fixtures/memory/world.ts';
 
-/** Nobody has the lock, and nobody renews it. */
-function isFree(scene: Sandbox, sessions = 1): void {
-	assert.equal(holderOf(scene), undefined);
-	assert.equal(scene.timers.size, 0);
-	assert.equal(scene.kv.sessions().length, sessions, "only the view's session is left");
+/** Asserts that the lock is neither held nor renewed. */
+function assertLockFree(sandbox: Sandbox, sessions = 1): void {
+	assert.equal(holderOf(sandbox), undefined);
+	assert.equal(sandbox.timers.size, 0);
+	assert.equal(sandbox.kv.sessions().length, sessions, "only the view's session is left");
 }
 
-/** Everything that a holder does between taking the lock and giving it back. */
-const locked: readonly Effect[] = [
+/** Every effect that happens between taking and releasing the lock. */
+const effectsUnderLock: readonly Effect[] = [
 	...(['connect', 'readAll', 'readNetworks', 'probe', 'transact'] as const),
 	...(['post', 'read', 'putCas', 'lookUp'] as const),
 ];
-for (const effect of locked) {
-	test(`the lock is given back after ${effect} failed`, async () => {
-		const scene = await confirmed();
-		// A 409 is looked up.
-		scene.answers.push({ kind: 'conflict', because: 'duplicate', error: '409' });
+for (const effect of effectsUnderLock) {
+	test(`the lock is released after ${effect} failed`, async () => {
+		const sandbox = await confirmed();
+		// A 409 causes a look-up.
+		sandbox.answers.push({ kind: 'conflict', because: 'duplicate', error: '409' });
 		let hasFailed = false;
-		scene.after('acquire', () => {
-			scene.before(effect, () => {
+		sandbox.after('acquire', () => {
+			sandbox.before(effect, () => {
 				hasFailed = true;
 				noAnswer();
 			});
 		});
-		await run(scene).catch(() => {});
+		await run(sandbox).catch(() => {});
 		assert.ok(hasFailed);
-		isFree(scene);
+		assertLockFree(sandbox);
 	});
 }
-test('a lock that was taken while its answer was lost is given back', async () => {
-	const scene = await confirmed();
-	scene.after('acquire', noAnswer);
-	await assert.rejects(run(scene));
-	isFree(scene);
+test('the lock is released if it was acquired but the answer was lost', async () => {
+	const sandbox = await confirmed();
+	sandbox.after('acquire', noAnswer);
+	await assert.rejects(run(sandbox));
+	assertLockFree(sandbox);
 });
-test('a run that is ended while it holds the lock gives it back', async () => {
-	const scene = await confirmed();
-	scene.after('acquire', () => {
-		scene.isEnding = true;
+test('a run that is aborted while it holds the lock releases it', async () => {
+	const sandbox = await confirmed();
+	sandbox.after('acquire', () => {
+		sandbox.isEnding = true;
 	});
-	await assert.rejects(run(scene));
-	isFree(scene);
+	await assert.rejects(run(sandbox));
+	assertLockFree(sandbox);
 });
-test('a lock is released before its session ends, which would begin its lock-delay', async () => {
-	const scene = createSandbox(quiet);
-	const lock = await takeLock(scene.open());
-	assert.equal(holderOf(scene), lock?.session);
+test('the lock is released before its session is destroyed, which avoids the lock-delay', async () => {
+	const sandbox = createSandbox(quiet);
+	const lock = await takeLock(sandbox.open());
+	assert.equal(holderOf(sandbox), lock?.session);
 	const holders: (string | undefined)[] = [];
-	scene.before('destroySession', () => void holders.push(holderOf(scene)));
+	sandbox.before('destroySession', () => void holders.push(holderOf(sandbox)));
 	await lock?.release();
 	assert.deepEqual(holders, [undefined]);
-	isFree(scene, 0);
+	assertLockFree(sandbox, 0);
 });
-test('a lock that cannot be given back ends with its session, and nobody renews it', async () => {
-	const scene = createSandbox(quiet);
-	const said: string[] = [];
-	const lock = await takeLock(scene.open('c1', { log: (_, message) => void said.push(message) }));
-	scene.before('release', noAnswer);
+test('a lock that cannot be released is no longer renewed, and expires with its session', async () => {
+	const sandbox = createSandbox(quiet);
+	const messages: string[] = [];
+	const lock = await takeLock(
+		sandbox.open('c1', { log: (_, message) => void messages.push(message) }),
+	);
+	sandbox.before('release', noAnswer);
 	await lock?.release();
-	assert.deepEqual([scene.timers.size, said], [0, [journal.lockNotReleased('no answer')]]);
+	assert.deepEqual([sandbox.timers.size, messages], [0, [journal.lockNotReleased('no answer')]]);
 });
 test('a lock is renewed while a request is in flight', async () => {
-	const scene = await confirmed();
-	scene.before('post', () => {
-		for (const renew of scene.timers) renew();
+	const sandbox = await confirmed();
+	sandbox.before('post', () => {
+		for (const renew of sandbox.timers) renew();
 	});
-	await run(scene);
-	assert.equal(scene.posts.length, 1);
-	assert.ok(scene.effects.includes('renewSession'));
+	await run(sandbox);
+	assert.equal(sandbox.posts.length, 1);
+	assert.ok(sandbox.effects.includes('renewSession'));
 });
-test('if another controller holds the lock nothing is done, and the run says so (I2)', async () => {
-	const scene = await confirmed();
-	const other = lockBy(scene);
-	const { done } = await run(scene);
-	assert.deepEqual([done.elsewhere, scene.posts.length, incidentIn(scene)], [true, 0, undefined]);
-	assert.equal(holderOf(scene), other);
-	assert.equal(scene.kv.sessions().length, 2, "the view's session, and the other's");
+test('if another controller holds the lock nothing is done, and the result shows that (I2)', async () => {
+	const sandbox = await confirmed();
+	const other = lockBy(sandbox);
+	const { result } = await run(sandbox);
+	assert.deepEqual(
+		[result.elsewhere, sandbox.posts.length, incidentIn(sandbox)],
+		[true, 0, undefined],
+	);
+	assert.equal(holderOf(sandbox), other);
+	assert.equal(sandbox.kv.sessions().length, 2, "the view's session, and the other's");
 });
-test('nobody takes the lock who has nothing to do with it', async () => {
-	const scene = createSandbox({ ...quiet, n1: 'up/up/down' });
-	await run(scene);
-	assert.equal(scene.kv.sessions().length, 1);
-	assert.equal(scene.kv.read('lock'), null);
+test('the lock is not taken if no step needs it', async () => {
+	const sandbox = createSandbox({ ...quiet, n1: 'up/up/down' });
+	await run(sandbox);
+	assert.equal(sandbox.kv.sessions().length, 1);
+	assert.equal(sandbox.kv.read('lock'), null);
 });

@@ -1,6 +1,7 @@
 /**
- * What released versions have stored, and how they were called: every later one has to take it. If a test here is red,
- * mend the code. A folder of `fixtures/released` is never edited, and `npm run capture` adds the next.
+ * Tests compatibility with released versions: every later version must accept what they stored, and
+ * how they were called. If a test here fails, fix the code. A folder of `fixtures/released` is
+ * never edited, and `npm run capture` adds the next one.
  */
 
 import assert from 'node:assert/strict';
@@ -39,13 +40,13 @@ import {
 } from '../releases/release.ts';
 
 const root = resolve(import.meta.dirname, '../..');
-// A copy, since files with passwords need a mode that git does not keep.
-const work = mkdtempSync(join(tmpdir(), 'hostmonitor-released-'));
-cpSync(released, work, { recursive: true });
-for (const file of filesBelow(work)) chmodSync(file, 0o600);
-after(() => rmSync(work, { recursive: true, force: true }));
+// Work on a copy, because files with passwords need a mode that git does not preserve.
+const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-released-'));
+cpSync(released, workDir, { recursive: true });
+for (const file of filesBelow(workDir)) chmodSync(file, 0o600);
+after(() => rmSync(workDir, { recursive: true, force: true }));
 
-const textOf = (...path: string[]) => readFileSync(resolve(work, ...path), 'utf8');
+const textOf = (...path: string[]) => readFileSync(resolve(workDir, ...path), 'utf8');
 const linesOf = (...path: string[]) =>
 	textOf(...path)
 		.split('\n')
@@ -53,31 +54,31 @@ const linesOf = (...path: string[]) =>
 const kvOf = (...path: string[]): KvLine[] => linesOf(...path).map((line) => JSON.parse(line));
 const keyOf = ({ key }: KvLine) => key.replace('hostmonitor/', '');
 
-function sceneOf(lines: readonly KvLine[]): Sandbox {
-	const scene = createSandbox({});
-	for (const line of lines) put(scene, keyOf(line), line.value);
-	return scene;
+function sandboxOf(lines: readonly KvLine[]): Sandbox {
+	const sandbox = createSandbox({});
+	for (const line of lines) put(sandbox, keyOf(line), line.value);
+	return sandbox;
 }
 
-/** All that was said before is said now. What was added since is nobody's loss. */
-function assertHolds(now: unknown, before: unknown, path: string): void {
+/** Asserts that `current` contains everything in `before`. Additional keys are allowed. */
+function assertContains(current: unknown, before: unknown, path: string): void {
 	if (typeof before !== 'object' || before === null || Array.isArray(before)) {
 		assert.deepEqual(
-			now,
+			current,
 			before,
-			`${path} was ${JSON.stringify(before)}, and is ${JSON.stringify(now)}`,
+			`${path} was ${JSON.stringify(before)}, and is ${JSON.stringify(current)}`,
 		);
 		return;
 	}
-	assert.ok(typeof now === 'object' && now !== null, `${path} is gone`);
+	assert.ok(typeof current === 'object' && current !== null, `${path} is gone`);
 	for (const [key, value] of Object.entries(before)) {
-		assertHolds(valueAt(now, pointerTo(key)), value, `${path}/${key}`);
+		assertContains(valueAt(current, pointerTo(key)), value, `${path}/${key}`);
 	}
 }
 
-function assertAllIn(lines: readonly string[], others: readonly string[], otherwise: string): void {
+function assertAllIn(lines: readonly string[], others: readonly string[], message: string): void {
 	const missing = lines.filter((line) => !others.includes(line));
-	assert.deepEqual(missing, [], `${otherwise}:\n${missing.join('\n')}`);
+	assert.deepEqual(missing, [], `${message}:\n${missing.join('\n')}`);
 }
 
 const sourceOf = (...folders: string[]) =>
@@ -86,10 +87,14 @@ const sourceOf = (...folders: string[]) =>
 		.flatMap((file) => (file.endsWith('.md') ? [] : [textOf(file)]))
 		.join('\n');
 
-/** Whether a line of `names.txt` still stands where that kind of name is defined, or in what `metrics` printed. */
+/**
+ * Whether the name in a line of `names.txt` is still found where its kind is defined, or in the
+ * output of `metrics`.
+ */
 function isDefined(line: string, metrics: string): boolean {
 	const [, kind, name = ''] = /^(\w+).* (\S+)$/.exec(line) ?? [];
-	const isIn = (text: string, word = name) => new RegExp(`(?<![\\w-])${word}(?![\\w-])`).test(text);
+	const isIn = (text: string, token = name) =>
+		new RegExp(`(?<![\\w-])${token}(?![\\w-])`).test(text);
 	const [, executable] = /^\/usr\/lib\/hostmonitor\/(.+)\.js$/.exec(name) ?? [];
 	if (executable) return existsSync(join(root, `${executable}.ts`));
 	if (kind === 'check') return isIn(hubPlugins);
@@ -100,46 +105,47 @@ function isDefined(line: string, metrics: string): boolean {
 	return isIn(sourceOf('handlers', 'scripts/lib', 'scripts/package', 'consul.d'));
 }
 
-/** Names that the code puts together. `credentials.test.ts` and `config.test.ts` try them. */
-const composed = /^env OS_|^path \/etc\/hostmonitor\/(?!hostmonitor)|NETWORK/;
+/** Names that the code builds from parts. `credentials.test.ts` and `config.test.ts` cover them. */
+const composedNames = /^env OS_|^path \/etc\/hostmonitor\/(?!hostmonitor)|NETWORK/;
 
 for (const release of readdirSync(released)) {
-	const path = (file: string) => join(work, release, file);
+	const path = (file: string) => join(workDir, release, file);
 	const json = (file: string) => JSON.parse(textOf(release, file));
-	/** A test of what only some releases had. */
+	/** Defines a test only if this release has the given file. */
 	const testWith = (file: string, title: string, body: () => void | Promise<void>) => {
 		if (existsSync(path(file))) void test(`${release}: ${title}`, body);
 	};
 
-	test(`${release}: nobody has edited what was captured`, () => {
+	test(`${release}: the captured files are unchanged`, () => {
 		assert.deepEqual(readSums(join(released, release)), linesOf(release, 'SHA256SUMS'));
 	});
 
-	test(`${release}: every value that it has stored opens`, () => {
+	test(`${release}: every value that it stored can be read`, () => {
 		const files = readdirSync(path('.')).filter((file) => file.endsWith('.jsonl'));
 		for (const line of files.flatMap((file) => kvOf(release, file))) {
-			const scene = sceneOf([line]);
-			const { unreadable, ...stored } = storedIn(scene);
+			const sandbox = sandboxOf([line]);
+			const { unreadable, ...stored } = storedIn(sandbox);
 			assert.deepEqual(unreadable, [], `${line.key}: ${unreadable[0]?.error}`);
-			// The lock has no value while it is free, and an approval of 0.1.0 ended within 15 minutes.
+			// The lock has no value while it is free, and an approval of 0.1.0 expired within 15 minutes.
 			if (/^(lock|approved)/.test(keyOf(line))) continue;
-			const entry = `,"index":${scene.kv.read(keyOf(line))?.ModifyIndex}}`;
-			assert.ok(JSON.stringify(stored).includes(entry), `${line.key} is passed over`);
+			const entry = `,"index":${sandbox.kv.read(keyOf(line))?.ModifyIndex}}`;
+			assert.ok(JSON.stringify(stored).includes(entry), `${line.key} is ignored`);
 		}
 	});
 
-	test(`${release}: status --json says of its KV what it said`, async () => {
-		const now = JSON.parse(
-			await operate(sceneOf(kvOf(release, 'kv-end.jsonl')), 'status', '--json'),
+	test(`${release}: status --json still shows the same for its KV`, async () => {
+		const current = JSON.parse(
+			await operate(sandboxOf(kvOf(release, 'kv-end.jsonl')), 'status', '--json'),
 		);
 		const { protection, networks, hosts, paused, controllers } = json('status.json');
-		assertHolds(now.networks, networks, 'networks');
+		assertContains(current.networks, networks, 'networks');
 		for (const [host, { vector, incident }] of Object.entries<Record<string, unknown>>(hosts)) {
-			assertHolds(now.hosts[host], { vector, incident }, `hosts/${host}`);
+			assertContains(current.hosts[host], { vector, incident }, `hosts/${host}`);
 		}
-		// The rest has had today's shape since `protection` is there.
-		if (protection) assertHolds(now, { protection: {}, hosts, paused, controllers }, 'status');
-		else assertHolds({ version: 1, ...now.paused.root }, paused, 'paused');
+		// The other keys have had their current shape since `protection` was added.
+		if (protection)
+			assertContains(current, { protection: {}, hosts, paused, controllers }, 'status');
+		else assertContains({ version: 1, ...current.paused.root }, paused, 'paused');
 	});
 
 	test(`${release}: its configuration with every key is valid`, async () => {
@@ -149,14 +155,18 @@ for (const release of readdirSync(released)) {
 	});
 
 	testWith('etc/means.json', 'its configuration means the same', async () => {
-		assertHolds(await loadConfig(path('etc/hostmonitor.yaml')), json('etc/means.json'), 'config');
+		assertContains(
+			await loadConfig(path('etc/hostmonitor.yaml')),
+			json('etc/means.json'),
+			'config',
+		);
 	});
 
 	testWith('etc/digests.json', 'an unchanged configuration keeps its digest', async () => {
 		const before = json('etc/digests.json');
-		const now = await readDigests(path('etc'), Object.keys(before));
-		assertHolds(
-			now,
+		const current = await readDigests(path('etc'), Object.keys(before));
+		assertContains(
+			current,
 			before,
 			'old and new controllers would vote against each other (see Settings): digest',
 		);
@@ -171,40 +181,47 @@ for (const release of readdirSync(released)) {
 	});
 
 	testWith('keys', 'its secret gives the tokens and keys that the hosts have', async () => {
-		const now = Object.entries(await readGiven(path('keys')));
+		const current = Object.entries(await readGiven(path('keys')));
 		for (const [i, before] of json('keys/gives.json').entries()) {
-			assert.equal(now[i]?.[1], before, `secrets.ts gives another value for ${now[i]?.[0]}`);
+			assert.equal(
+				current[i]?.[1],
+				before,
+				`secrets.ts gives another value for ${current[i]?.[0]}`,
+			);
 		}
 	});
 
-	test(`${release}: every option in its help is still taken`, async () => {
+	test(`${release}: every option in its help is still accepted`, async () => {
 		const usages = textOf(release, 'help.txt').matchAll(
 			/^usage: hostmonitor ([\w-]+)(.*(\n .*)*)/gm,
 		);
 		for (const [, command = '', rest = ''] of usages) {
 			for (const option of [...(rest.match(/--[\w-]+/g) ?? []), '--config']) {
-				// The first unknown option is refused, so the command does not run.
-				const said = await operate(createSandbox({}), command, option, 'x', '--last').catch(
+				// The first unknown option is rejected, so the command does not run.
+				const output = await operate(createSandbox({}), command, option, 'x', '--last').catch(
 					messageOf,
 				);
-				assert.match(said, /--last/, `hostmonitor ${command} ${option}: ${said}`);
+				assert.match(output, /--last/, `hostmonitor ${command} ${option}: ${output}`);
 			}
 		}
 	});
 
 	test(`${release}: every way to call a command still works`, async () => {
-		// `render` asks the hub's agent, which must not be one of this machine.
+		// `render` connects to the hub's agent, which must not be a real one on this machine.
 		const config = path('own-sockets.yaml');
 		writeFileSync(
 			config,
-			textOf(strictRelease, 'etc/plain.yaml').replaceAll(/\/run\/consul|\/etc\/hostmonitor/g, work),
+			textOf(strictRelease, 'etc/plain.yaml').replaceAll(
+				/\/run\/consul|\/etc\/hostmonitor/g,
+				workDir,
+			),
 		);
 		for (const line of linesOf(release, 'commands.txt')) {
-			const words = line
+			const args = line
 				.split(' ')
-				.map((word) => word.replaceAll("'", '').replace('OUT', path('out')));
-			await operate(createSandbox(quiet), ...words, '--config', config).catch((error: unknown) => {
-				// All hosts are well here, so none can be recovered or forgotten.
+				.map((token) => token.replaceAll("'", '').replace('OUT', path('out')));
+			await operate(createSandbox(quiet), ...args, '--config', config).catch((error: unknown) => {
+				// All hosts are healthy here, so none can be recovered or forgotten.
 				assert.ok(error instanceof InputError, `hostmonitor ${line}: ${messageOf(error)}`);
 			});
 		}
@@ -214,8 +231,8 @@ for (const release of readdirSync(released)) {
 		'names.txt',
 		'its scripts, variables, metrics, alerts and paths keep their names',
 		async () => {
-			const metrics = await operate(sceneOf(kvOf(release, 'kv-end.jsonl')), 'metrics');
-			const names = linesOf(release, 'names.txt').filter((line) => !composed.test(line));
+			const metrics = await operate(sandboxOf(kvOf(release, 'kv-end.jsonl')), 'metrics');
+			const names = linesOf(release, 'names.txt').filter((line) => !composedNames.test(line));
 			assertAllIn(
 				names,
 				names.filter((line) => isDefined(line, metrics)),

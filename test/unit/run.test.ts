@@ -1,3 +1,7 @@
+/**
+ * Tests the runtime of the executables: options, stdin, exit codes, deadlines and metrics files.
+ */
+
 import assert from 'node:assert/strict';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -31,7 +35,7 @@ for (const [argv, message] of [
 	});
 }
 
-test('a value that begins with a dash is given with =, and all after -- are arguments', () => {
+test('a value that begins with a dash is given with =, and everything after -- is an argument', () => {
 	const { values, positionals } = parseOptions(['--reason=-x', 'n1', '--', '--json'], options);
 	assert.deepEqual([{ ...values }, positionals], [{ reason: '-x' }, ['n1', '--json']]);
 });
@@ -47,54 +51,54 @@ test('every error has the exit code of its class, and anything else is a bug', (
 	assert.equal(messageOf('text'), 'text');
 });
 
-/** What a handler hears if somebody says this. */
-const hear = (text: string, isTTY = false): Promise<unknown> =>
+/** Passes this text to `drainStdin`. */
+const drain = (text: string, isTTY = false): Promise<unknown> =>
 	drainStdin(Object.assign(Readable.from([Buffer.from(text)]), { isTTY }));
 for (const [text, expected] of [
 	['', null],
 	[' null\n', null],
 	['[{"Key": "x"}]', [{ Key: 'x' }]],
 ] as const) {
-	test(`stdin that says ${JSON.stringify(text)} is taken`, async () => {
-		assert.deepEqual(await hear(text), expected);
+	test(`the stdin ${JSON.stringify(text)} is accepted`, async () => {
+		assert.deepEqual(await drain(text), expected);
 	});
 }
 for (const [what, text, message] of [
-	['no JSON', 'secret', 'stdin: not JSON (6 bytes)'],
+	['not JSON', 'secret', 'stdin: not JSON (6 bytes)'],
 	['too deep', '['.repeat(99), 'stdin: nested deeper than 64 levels (99 bytes)'],
-	['too much', ' '.repeat(2 ** 24 + 1), 'stdin: more than 16777216 bytes'],
+	['too large', ' '.repeat(2 ** 24 + 1), 'stdin: more than 16777216 bytes'],
 ] as const) {
-	test(`stdin that is ${what} is refused without being repeated (I7, I8)`, async () => {
-		await assert.rejects(hear(text), new InputError(message));
+	test(`stdin that is ${what} is rejected, and not quoted in the error (I7, I8)`, async () => {
+		await assert.rejects(drain(text), new InputError(message));
 	});
 }
-test('a terminal has nothing to say', async () => {
-	assert.equal(await hear('x', true), null);
+test('stdin is not read from a terminal', async () => {
+	assert.equal(await drain('x', true), null);
 });
 
-const frame = new URL('../fixtures/executable.ts', import.meta.url).pathname;
-const handler = (level: string, message: string) =>
+const executable = new URL('../fixtures/executable.ts', import.meta.url).pathname;
+const logLine = (level: string, message: string) =>
 	new RegExp(`^\\{"level":"${level}","message":"${message}"`);
-const frames: readonly (readonly [what: string, exit: number, out: RegExp, error: RegExp])[] = [
-	['handler well', 0, /^$/, handler('info', 'done')],
-	['handler error', 78, /^$/, handler('error', 'x: /x.yaml:1:1: first; /x.yaml:2:1: second')],
-	['handler deaf', 75, /^$/, handler('error', 'x: did not end in time')],
+const cases: readonly (readonly [what: string, exit: number, out: RegExp, error: RegExp])[] = [
+	['handler well', 0, /^$/, logLine('info', 'done')],
+	['handler error', 78, /^$/, logLine('error', 'x: /x.yaml:1:1: first; /x.yaml:2:1: second')],
+	['handler deaf', 75, /^$/, logLine('error', 'x: did not end in time')],
 	['check error', 3, /^.* \[check-failed\]\n\/x.yaml:1:1: first\n\/x.yaml:2:1: second$/, /^$/],
 	['check hangs', 3, /^.* \[check-failed\]\nnot done within 1 s$/, /^$/],
 	['command error', 78, /^$/, /^x: \/x.yaml:1:1: first\n\/x.yaml:2:1: second$/],
 ];
-test('each frame ends in time, with the exit code and the words that its caller expects', async () => {
-	const runs = frames.map(async ([what, exit, out, error]) => {
-		const argv = ['--import', 'tsx', frame, ...what.split(' ')];
-		const ended = await execa(process.execPath, argv, { reject: false });
-		assert.equal(ended.exitCode, exit, `${what}: ${ended.stderr}`);
-		assert.match(ended.stdout, out, what);
-		assert.match(ended.stderr, error, what);
+test('each kind of executable ends in time, with the exit code and output that its caller expects', async () => {
+	const runs = cases.map(async ([what, exit, out, error]) => {
+		const argv = ['--import', 'tsx', executable, ...what.split(' ')];
+		const result = await execa(process.execPath, argv, { reject: false });
+		assert.equal(result.exitCode, exit, `${what}: ${result.stderr}`);
+		assert.match(result.stdout, out, what);
+		assert.match(result.stderr, error, what);
 	});
 	await Promise.all(runs);
 });
 
-test('a check leaves its numbers in metrics_dir, and says if it cannot', async (t) => {
+test('a check writes its metrics to metrics_dir, and reports if it cannot', async (t) => {
 	const directory = mkdtempSync(join(tmpdir(), 'metrics-'));
 	t.after(() => rmSync(directory, { recursive: true }));
 	const HOSTMONITOR_CONFIG = join(directory, 'hostmonitor.yaml');
@@ -104,7 +108,7 @@ test('a check leaves its numbers in metrics_dir, and says if it cannot', async (
 		});
 		const text = `networks: { ${networks.join(', ')} }\nmasakari: {}\nmetrics_dir: ${metrics}\n`;
 		writeFileSync(HOSTMONITOR_CONFIG, text);
-		const argv = ['--import', 'tsx', frame, 'check', 'ends', '--its-own', 'option'];
+		const argv = ['--import', 'tsx', executable, 'check', 'ends', '--its-own', 'option'];
 		return execa(process.execPath, argv, { reject: false, env: { HOSTMONITOR_CONFIG } });
 	};
 	assert.equal((await check('.')).stdout, 'done');

@@ -1,3 +1,5 @@
+/** Tests that a shape's TypeScript type and its parser agree. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parserOf } from '../../handlers/lib/schema/parse.ts';
@@ -7,13 +9,13 @@ const shape = is.object({ power: is.orNull(is.oneOf('on', 'off')), at: is.option
 const parser = parserOf('unit-shape', shape);
 const parse = (value: is.TypeOf<typeof shape>) => parser(value, 'key');
 
-test('the compiler and the parser take and refuse the same values of a shape', () => {
+test('the compiler and the parser accept and reject the same values of a shape', () => {
 	assert.deepEqual(parse({ power: null }), { power: null });
 	assert.deepEqual(parse({ power: 'on', at: 1 }), { power: 'on', at: 1 });
 	// @ts-expect-error: a key is missing
 	assert.throws(() => parse({ at: 1 }), /power/);
-	// @ts-expect-error: another word
+	// @ts-expect-error: not one of the strings
 	assert.throws(() => parse({ power: 'dim' }), /power/);
-	// @ts-expect-error: what may be absent may not be null
+	// @ts-expect-error: an optional key may not be null
 	assert.throws(() => parse({ power: 'on', at: null }), /\/at/);
 });

@@ -1,3 +1,8 @@
+/**
+ * Tests the writes to KV: check-and-set, malformed values, the view's session, late outcomes and
+ * the commit.
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { closedIncident } from '../../handlers/lib/decide/recovery/closing.ts';
@@ -35,204 +40,221 @@ import {
 	worldOf,
 } from '../fixtures/memory/world.ts';
 
-// One value
+// Updating one value
 
 const key = 'maintenance/n1';
-const longer = (word: HostOverride | null) => word && { ...word, why: `${word.why}, again` };
-test('a value is changed on top of what others write meanwhile', async () => {
-	const scene = createSandbox(quiet);
-	put(scene, key, wordOf());
-	scene.after('read', () => put(scene, key, wordOf(60, 'new disks')));
-	const changed = await updateKey(scene.open().kv, key, parseHostOverride, longer);
+const appendToReason = (override: HostOverride | null) =>
+	override && { ...override, why: `${override.why}, again` };
+test('an update is applied on top of a concurrent write', async () => {
+	const sandbox = createSandbox(quiet);
+	put(sandbox, key, wordOf());
+	sandbox.after('read', () => put(sandbox, key, wordOf(60, 'new disks')));
+	const changed = await updateKey(sandbox.open().kv, key, parseHostOverride, appendToReason);
 	assert.equal(changed?.why, 'new disks, again');
-	assert.equal(storedIn(scene).maintenance['n1']?.value.why, 'new disks, again');
+	assert.equal(storedIn(sandbox).maintenance['n1']?.value.why, 'new disks, again');
 });
-test('a value that others write again and again is left to the next run', async () => {
-	const scene = createSandbox(quiet);
-	put(scene, key, wordOf());
-	const { kv } = scene.open();
+test('an update gives up if others keep writing the value', async () => {
+	const sandbox = createSandbox(quiet);
+	put(sandbox, key, wordOf());
+	const { kv } = sandbox.open();
 	let reads = 0;
 	const read = async (name: string) => {
 		const entry = await kv.read(name);
-		put(scene, key, wordOf(++reads));
+		put(sandbox, key, wordOf(++reads));
 		return entry;
 	};
-	const changing = updateKey({ ...kv, read }, key, parseHostOverride, longer);
+	const changing = updateKey({ ...kv, read }, key, parseHostOverride, appendToReason);
 	await assert.rejects(
 		changing,
 		new PartlyError(`${key}: changed 8 times while it was being written`),
 	);
 	assert.equal(reads, 8);
 });
-test('a value is created, left alone, or deleted as the change says', async () => {
-	const scene = createSandbox(quiet);
-	const { kv } = scene.open();
-	assert.equal(await updateKey(kv, key, parseHostOverride, (word) => word), null);
-	assert.equal(scene.kv.read(key), null);
+test('an update can create a value, leave it unchanged, or delete it', async () => {
+	const sandbox = createSandbox(quiet);
+	const { kv } = sandbox.open();
+	assert.equal(await updateKey(kv, key, parseHostOverride, (override) => override), null);
+	assert.equal(sandbox.kv.read(key), null);
 	await updateKey(kv, key, parseHostOverride, () => wordOf());
-	const index = scene.kv.read(key)?.ModifyIndex;
-	await updateKey(kv, key, parseHostOverride, (word) => word);
-	assert.equal(scene.kv.read(key)?.ModifyIndex, index, 'no write for nothing');
+	const index = sandbox.kv.read(key)?.ModifyIndex;
+	await updateKey(kv, key, parseHostOverride, (override) => override);
+	assert.equal(sandbox.kv.read(key)?.ModifyIndex, index, 'an unchanged value is not written');
 	assert.equal(await updateKey(kv, key, parseHostOverride, () => null), null);
-	assert.equal(scene.kv.read(key), null);
+	assert.equal(sandbox.kv.read(key), null);
 });
 
-// What does not parse is never overwritten (I8)
+// Malformed values are never overwritten (I8)
 
 const accepted = { kind: 'accepted', uuid: 'row-late', status: 'new' } as const;
 for (const { name, at, write } of [
 	{
 		name: 'an incident',
 		at: 'hosts/n1',
-		write: (scene: Sandbox) =>
-			recordOutcome('n1', incidentOf('n1', -60), accepted, worldOf(), scene.open()),
+		write: (sandbox: Sandbox) =>
+			recordOutcome('n1', incidentOf('n1', -60), accepted, worldOf(), sandbox.open()),
 	},
 	{
 		name: 'a snapshot',
 		at: 'networks/storage',
-		write: (scene: Sandbox) => {
-			const stored = storedIn(scene);
+		write: (sandbox: Sandbox) => {
+			const stored = storedIn(sandbox);
 			const { storage } = worldOf().snapshots;
-			return storage ? putSnapshot(scene.open(), 'storage', storage, stored) : assert.fail();
+			return storage ? putSnapshot(sandbox.open(), 'storage', storage, stored) : assert.fail();
 		},
 	},
 	{
-		name: "a controller's reason to stand back",
+		name: "a controller's reason to yield",
 		at: 'controllers/c1',
-		write: (scene: Sandbox) => putYield(scene.open(), { reason: 'connection refused' }),
+		write: (sandbox: Sandbox) => putYield(sandbox.open(), { reason: 'connection refused' }),
 	},
 	{
 		name: 'a run of a handler',
 		at: 'handlers/c1',
-		write: (scene: Sandbox) => recordHandlerRun(scene.open(), 'aggregate-hosts', 7),
+		write: (sandbox: Sandbox) => recordHandlerRun(sandbox.open(), 'aggregate-hosts', 7),
 	},
 ]) {
-	test(`${name} is not written over a value that does not parse (I8)`, async () => {
+	test(`${name} does not overwrite a malformed value (I8)`, async () => {
 		for (const value of ['rubbish', '{"version":2}', '']) {
-			const scene = createSandbox(quiet);
-			put(scene, at, value);
-			const before = scene.kv.read(at);
-			await assert.rejects(write(scene), InputError);
-			assert.deepEqual(scene.kv.read(at), before);
+			const sandbox = createSandbox(quiet);
+			put(sandbox, at, value);
+			const before = sandbox.kv.read(at);
+			await assert.rejects(write(sandbox), InputError);
+			assert.deepEqual(sandbox.kv.read(at), before);
 		}
 	});
 }
-test('a view of this controller that does not parse is left as it is, and nobody is reported (I8)', async () => {
-	const scene = createSandbox({ ...quiet, n1: 'up/up/down' });
-	put(scene, 'controllers/c1', 'rubbish');
-	const before = scene.kv.read('controllers/c1');
+test("if this controller's view is malformed, it is left unchanged and no host is reported (I8)", async () => {
+	const sandbox = createSandbox({ ...quiet, n1: 'up/up/down' });
+	put(sandbox, 'controllers/c1', 'rubbish');
+	const before = sandbox.kv.read('controllers/c1');
 	for (let cycles = 0; cycles < 4; cycles++) {
-		await run(scene);
-		scene.pass(10);
+		await run(sandbox);
+		sandbox.pass(10);
 	}
-	assert.deepEqual(scene.kv.read('controllers/c1'), before);
-	assert.equal(scene.posts.length, 0);
+	assert.deepEqual(sandbox.kv.read('controllers/c1'), before);
+	assert.equal(sandbox.posts.length, 0);
 });
 
 // The view
 
 const { view } = await (async () => {
-	const scene = createSandbox({ ...quiet, n1: 'up/up/down' });
-	const { planned } = await run(scene);
-	return planned;
+	const sandbox = createSandbox({ ...quiet, n1: 'up/up/down' });
+	const { planned: cyclePlan } = await run(sandbox);
+	return cyclePlan;
 })();
 test('a view is held by a session of its own, which the check keeps alive', async () => {
-	const scene = createSandbox(quiet);
-	assert.ok(await putView(scene.open(), { stored: storedIn(scene) }, view));
-	const session = scene.kv.read('controllers/c1')?.Session;
-	assert.deepEqual(scene.kv.sessions(), [session]);
-	await renewView(scene.open(), storedIn(scene));
-	assert.equal(scene.effects.at(-1), 'renewSession');
-	scene.kv.expire(session ?? assert.fail());
-	assert.equal(viewIn(scene), undefined, 'it disappears with its controller');
-	await renewView(scene.open(), storedIn(scene));
-	assert.ok(await putView(scene.open(), { stored: storedIn(scene) }, view), 'and is written anew');
+	const sandbox = createSandbox(quiet);
+	assert.ok(await putView(sandbox.open(), { stored: storedIn(sandbox) }, view));
+	const session = sandbox.kv.read('controllers/c1')?.Session;
+	assert.deepEqual(sandbox.kv.sessions(), [session]);
+	await renewView(sandbox.open(), storedIn(sandbox));
+	assert.equal(sandbox.effects.at(-1), 'renewSession');
+	sandbox.kv.expire(session ?? assert.fail());
+	assert.equal(viewIn(sandbox), undefined, 'it disappears with its controller');
+	await renewView(sandbox.open(), storedIn(sandbox));
+	assert.ok(
+		await putView(sandbox.open(), { stored: storedIn(sandbox) }, view),
+		'it is written again',
+	);
 });
-test('a view that says the same is not written again', async () => {
-	const scene = createSandbox(quiet);
-	await putView(scene.open(), { stored: storedIn(scene) }, view);
-	const { index } = scene.kv.readAll();
-	assert.ok(await putView(scene.open(), { stored: storedIn(scene) }, view));
-	assert.equal(scene.kv.readAll().index, index);
+test('an unchanged view is not written again', async () => {
+	const sandbox = createSandbox(quiet);
+	await putView(sandbox.open(), { stored: storedIn(sandbox) }, view);
+	const { index } = sandbox.kv.readAll();
+	assert.ok(await putView(sandbox.open(), { stored: storedIn(sandbox) }, view));
+	assert.equal(sandbox.kv.readAll().index, index);
 });
-test('of two processes of one controller, the second to write its view has to look again', async () => {
-	const scene = createSandbox(quiet);
-	const first = storedIn(scene);
-	assert.ok(await putView(scene.open(), { stored: first }, view));
-	const observes = { ...view, mode: 'observe' } as const;
-	assert.equal(await putView(scene.open(), { stored: first }, observes), false, 'both created it');
-	assert.equal(scene.kv.sessions().length, 1, 'its session is gone');
-	const second = storedIn(scene);
-	assert.ok(await putView(scene.open(), { stored: second }, observes));
+test('of two processes of one controller, the second to write its view has to observe again', async () => {
+	const sandbox = createSandbox(quiet);
+	const first = storedIn(sandbox);
+	assert.ok(await putView(sandbox.open(), { stored: first }, view));
+	const observingView = { ...view, mode: 'observe' } as const;
+	assert.equal(
+		await putView(sandbox.open(), { stored: first }, observingView),
+		false,
+		'both created it',
+	);
+	assert.equal(sandbox.kv.sessions().length, 1, 'its session is gone');
+	const second = storedIn(sandbox);
+	assert.ok(await putView(sandbox.open(), { stored: second }, observingView));
 	const other = { ...view, configuration: 'other' };
-	assert.equal(await putView(scene.open(), { stored: second }, other), false, 'both changed it');
-	assert.equal(viewIn(scene)?.mode, 'observe');
+	assert.equal(await putView(sandbox.open(), { stored: second }, other), false, 'both changed it');
+	assert.equal(viewIn(sandbox)?.mode, 'observe');
 });
-test('a view that another process of this controller writes meanwhile makes the cycle start over', async () => {
-	const scene = createSandbox({ ...quiet, n1: 'up/up/down' });
-	await run(scene);
-	scene.pass(16);
-	scene.after('readNetworks', () => {
+test('a cycle starts over if another process of this controller writes the view meanwhile', async () => {
+	const sandbox = createSandbox({ ...quiet, n1: 'up/up/down' });
+	await run(sandbox);
+	sandbox.pass(16);
+	sandbox.after('readNetworks', () => {
 		const stands_back = { until: uptime + 40, reason: 'connection refused' };
-		put(scene, 'controllers/c1', { ...viewIn(scene), stands_back });
+		put(sandbox, 'controllers/c1', { ...viewIn(sandbox), stands_back });
 	});
-	await run(scene);
-	assert.equal(scene.posts.length, 0, 'it stands back');
-	assert.equal(viewIn(scene)?.stands_back?.reason, 'connection refused');
+	await run(sandbox);
+	assert.equal(sandbox.posts.length, 0, 'the controller yields');
+	assert.equal(viewIn(sandbox)?.stands_back?.reason, 'connection refused');
 });
-test('a cycle gives up if others write its view again and again', async () => {
-	const scene = createSandbox(quiet);
-	await run(scene);
-	scene.hosts = { ...quiet, n1: 'up/up/down' };
-	const context = scene.open();
-	let looks = 0;
-	const readNetworks: typeof context.readNetworks = (...asked) => {
-		put(scene, 'controllers/c1', { ...viewIn(scene), configuration: `other-${++looks}` });
-		return context.readNetworks(...asked);
+test('a cycle gives up if others keep writing its view', async () => {
+	const sandbox = createSandbox(quiet);
+	await run(sandbox);
+	sandbox.hosts = { ...quiet, n1: 'up/up/down' };
+	const context = sandbox.open();
+	let observations = 0;
+	const readNetworks: typeof context.readNetworks = (...args) => {
+		put(sandbox, 'controllers/c1', {
+			...viewIn(sandbox),
+			configuration: `other-${++observations}`,
+		});
+		return context.readNetworks(...args);
 	};
-	await assert.rejects(run(scene, 'c1', { readNetworks }), PartlyError);
-	assert.equal(looks, 5);
+	await assert.rejects(run(sandbox, 'c1', { readNetworks }), PartlyError);
+	assert.equal(observations, 5);
 });
 
-// What became of an attempt
+// The outcome of an attempt
 
-/** What is learnt late of an attempt that began ten minutes ago, if KV holds this value. */
-async function learn(at: string, value: unknown) {
-	const scene = createSandbox(quiet);
-	put(scene, at, value);
-	await recordOutcome('n1', incidentOf('n1', -600), accepted, worldOf(), scene.open());
-	return scene;
+/**
+ * Stores `value` under `storedKey`, then records the late acceptance of an attempt that began ten
+ * minutes ago.
+ */
+async function acceptLate(storedKey: string, value: unknown) {
+	const sandbox = createSandbox(quiet);
+	put(sandbox, storedKey, value);
+	await recordOutcome('n1', incidentOf('n1', -600), accepted, worldOf(), sandbox.open());
+	return sandbox;
 }
-test('an answer that comes late does not land in the next incident of the host (I2)', async () => {
+test('a late answer is not stored in another incident of the host (I2)', async () => {
 	const next = incidentOf('n1', -20);
-	assert.deepEqual(incidentIn(await learn('hosts/n1', next)), next);
+	assert.deepEqual(incidentIn(await acceptLate('hosts/n1', next)), next);
 	const other = closedIncident(incidentOf('n1', -900), 'returned', now);
-	const scene = await learn('history/x', other);
-	assert.deepEqual(storedIn(scene).history['x']?.value, other);
+	const sandbox = await acceptLate('history/x', other);
+	assert.deepEqual(storedIn(sandbox).history['x']?.value, other);
 });
-test('an answer that comes after the end is kept in the record, and STARTED follows (I2)', async () => {
-	const scene = await learn('history/x', closedIncident(incidentOf('n1', -600), 'returned', now));
-	const { state, uuid, started } = storedIn(scene).history['x']?.value ?? {};
+test('an answer that arrives after the closing is stored in the history, and schedules STARTED (I2)', async () => {
+	const sandbox = await acceptLate(
+		'history/x',
+		closedIncident(incidentOf('n1', -600), 'returned', now),
+	);
+	const { state, uuid, started } = storedIn(sandbox).history['x']?.value ?? {};
 	assert.deepEqual([state, uuid, started?.state], ['notified', 'row-late', 'pending']);
 });
 test('the first acceptance counts (I2)', async () => {
-	const told = notifiedOf('n1', -600, { uuid: 'row-first', generated_times: [timeAt(-600)] });
-	assert.equal(incidentIn(await learn('hosts/n1', told))?.uuid, 'row-first');
+	const notified = notifiedOf('n1', -600, { uuid: 'row-first', generated_times: [timeAt(-600)] });
+	assert.equal(incidentIn(await acceptLate('hosts/n1', notified))?.uuid, 'row-first');
 });
 
-test('an acceptance is counted once, and a broken count fails nothing', async () => {
-	const scene = await learn('hosts/n1', incidentOf('n1', -600));
-	await recordOutcome('n1', incidentOf('n1', -600), accepted, worldOf(), scene.open());
-	assert.deepEqual(storedIn(scene).totals?.value.notifications, { accepted: 1 });
-	put(scene, 'hosts/n1', incidentOf('n1', -600));
-	put(scene, 'totals', 'rubbish');
-	await recordOutcome('n1', incidentOf('n1', -600), accepted, worldOf(), scene.open());
-	assert.equal(incidentIn(scene)?.state, 'notified');
+test('an acceptance is counted once, and malformed totals cause no failure', async () => {
+	const sandbox = await acceptLate('hosts/n1', incidentOf('n1', -600));
+	await recordOutcome('n1', incidentOf('n1', -600), accepted, worldOf(), sandbox.open());
+	assert.deepEqual(storedIn(sandbox).totals?.value.notifications, { accepted: 1 });
+	put(sandbox, 'hosts/n1', incidentOf('n1', -600));
+	put(sandbox, 'totals', 'rubbish');
+	await recordOutcome('n1', incidentOf('n1', -600), accepted, worldOf(), sandbox.open());
+	assert.equal(incidentIn(sandbox)?.state, 'notified');
 });
 
 // The commit
 
-test('a commit asserts the lock, and every word of an operator as it was read (I2, I4)', () => {
+test('a commit asserts the lock, and that every override is unchanged since it was read (I2, I4)', () => {
 	const world = worldOf({ kept: { maintenance: { n1: wordOf(-60) } } });
 	const incident = incidentOf('n1', 0);
 	assert.deepEqual(commitTransaction(world, 'n1', incident, { session: 's' }), [
@@ -244,23 +266,23 @@ test('a commit asserts the lock, and every word of an operator as it was read (I
 	]);
 });
 
-test('a run of a handler replaces the last one, and all of another life of the machine', async () => {
-	const scene = createSandbox(quiet);
-	const ran = () => storedIn(scene).runs['c1']?.value.ran;
-	await recordHandlerRun(scene.open('c1', { bootId: 'boot-0' }), 'snapshot-network storage', 1);
-	await recordHandlerRun(scene.open(), 'aggregate-hosts', 7);
-	scene.pass(10);
-	await recordHandlerRun(scene.open(), 'aggregate-hosts', 8);
+test("a handler's run replaces its previous one, and all runs from before a reboot", async () => {
+	const sandbox = createSandbox(quiet);
+	const ran = () => storedIn(sandbox).runs['c1']?.value.ran;
+	await recordHandlerRun(sandbox.open('c1', { bootId: 'boot-0' }), 'snapshot-network storage', 1);
+	await recordHandlerRun(sandbox.open(), 'aggregate-hosts', 7);
+	sandbox.pass(10);
+	await recordHandlerRun(sandbox.open(), 'aggregate-hosts', 8);
 	assert.deepEqual(ran(), { 'aggregate-hosts': { at: uptime + 10, saw: 8 } });
 });
 
-test('a controller whose clock is a day ahead dates an acceptance by Masakari', async () => {
-	const scene = createSandbox(quiet);
-	put(scene, 'hosts/n1', incidentOf('n1', -60));
-	const ahead = 86_400_000;
-	const { clock, ...context } = scene.open();
-	const world = worldOf({ masakari: { ...masakariOf(['n1']), offsetMs: ahead } });
-	const own = { ...context, clock: { ...clock, now: () => now + ahead } };
-	await recordOutcome('n1', incidentOf('n1', -60), accepted, world, own);
-	assert.equal(incidentIn(scene)?.notified_at, now);
+test("a controller whose clock is a day ahead dates an acceptance by Masakari's clock", async () => {
+	const sandbox = createSandbox(quiet);
+	put(sandbox, 'hosts/n1', incidentOf('n1', -60));
+	const aheadMs = 86_400_000;
+	const { clock, ...context } = sandbox.open();
+	const world = worldOf({ masakari: { ...masakariOf(['n1']), offsetMs: aheadMs } });
+	const skewedContext = { ...context, clock: { ...clock, now: () => now + aheadMs } };
+	await recordOutcome('n1', incidentOf('n1', -60), accepted, world, skewedContext);
+	assert.equal(incidentIn(sandbox)?.notified_at, now);
 });

@@ -1,4 +1,8 @@
-/** Carries out the steps of a plan, the urgent ones first. */
+/**
+ * Carries out the steps of a plan, the most urgent first. A step that fails does not stop the
+ * others, and is retried by the next cycle. Steps that power a host off, force it down, report it
+ * as failed or close its incident run under the lock.
+ */
 
 import type { Context } from '../context.ts';
 import type { Plan } from '../decide/plan.ts';
@@ -10,84 +14,97 @@ import { MasakariError, messageOf } from '../errors.ts';
 import { type Lock, takeLock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
-import { hasMovedOn, putAnnotation, recordOutcome } from '../store.ts';
+import { hasIncidentChanged, putAnnotation, recordOutcome } from '../store.ts';
 import { closeIncident, recordHeldOutage, sendStarted, trimHistory } from './close.ts';
-import { beginRound } from './fence.ts';
-import { follow, recordBaseline } from './follow.ts';
+import { startFencingRound } from './fence.ts';
+import { followRecovery, recordBaseline } from './follow.ts';
 import { forceDown } from './force-down.ts';
-import { findRows, notify } from './notify.ts';
+import { lookUpNotifications, notify } from './notify.ts';
 
-/** What a cycle did. */
+/** What a cycle did. `notified`, `closed` and `fenced` list hosts. */
 export interface ActResult {
 	readonly notified: readonly string[];
 	readonly closed: readonly string[];
-	/** Hosts whose fence agents ran, or that Nova was told of. */
+	/** Hosts for which a fence agent ran or a force-down was attempted. */
 	readonly fenced: readonly string[];
-	/** Another controller holds the lock: it acts. */
+	/** True if a step needed the lock, but another run holds it or has already taken that step. */
 	readonly elsewhere: boolean;
-	/** What went wrong and is left to the next cycle. */
+	/** The errors of steps that are left to the next cycle. */
 	readonly failures: readonly string[];
 }
 
-/** Requests at once. */
-const parallel = 8;
+/** At most this many requests run at once. */
+const batchSize = 8;
 
-/** Runs `each` over the items, some at a time. What throws is returned, and stops nobody else. */
+/**
+ * Runs `each` on all items, in parallel batches. Returns the error messages: a failure does not
+ * stop the other items.
+ */
 async function inBatches<T>(items: readonly T[], each: (item: T) => Promise<void>) {
 	const failures: string[] = [];
-	for (let i = 0; i < items.length; i += parallel) {
-		const ended = await Promise.allSettled(items.slice(i, i + parallel).map(each));
-		for (const one of ended) if (one.status === 'rejected') failures.push(messageOf(one.reason));
+	for (let i = 0; i < items.length; i += batchSize) {
+		const results = await Promise.allSettled(items.slice(i, i + batchSize).map(each));
+		for (const result of results)
+			if (result.status === 'rejected') failures.push(messageOf(result.reason));
 	}
 	return failures;
 }
 
-/** What was done under the lock, and the fencing round that runs on without it. */
-interface Locked {
+/**
+ * What was done under the lock, and the fencing round or force-down that continues after its
+ * release.
+ */
+interface LockedResult {
 	readonly notified: readonly string[];
 	readonly closed: readonly string[];
 	readonly fenced: readonly string[];
 	readonly failures: readonly string[];
-	/** What goes wrong in it. */
+	/** Resolves to the errors of that round when it has ended. */
 	readonly round: Promise<readonly string[]>;
 }
 
-/** Everything that only the lock's holder may do. One host is reported, or fenced, in a cycle. */
+/**
+ * Runs the steps that need the lock. At most one host is reported, fenced or forced down per cycle.
+ */
 async function actLocked(
 	{ steps, world }: Pick<Plan, 'steps' | 'world'>,
 	lock: Lock,
 	context: Context,
-): Promise<Locked> {
-	const next = recoveryIn(steps);
-	const sent = next?.kind === 'notify' ? await notify(next, world, lock, context) : null;
-	const begun =
-		next?.kind === 'fence'
-			? await beginRound(next, world, lock, context)
-			: next?.kind === 'force-down'
-				? await forceDown(next, world, lock, context)
+): Promise<LockedResult> {
+	const recovery = recoveryIn(steps);
+	const notification =
+		recovery?.kind === 'notify' ? await notify(recovery, world, lock, context) : null;
+	const started =
+		recovery?.kind === 'fence'
+			? await startFencingRound(recovery, world, lock, context)
+			: recovery?.kind === 'force-down'
+				? await forceDown(recovery, world, lock, context)
 				: null;
-	const hosts = next ? [next.host.host] : [];
-	// Listened to from now on: a promise that fails without a listener ends the process.
-	const round = inBatches(begun?.round ? [begun.round] : [], (ended) => ended);
+	const hosts = recovery ? [recovery.host.host] : [];
+	// Attach a handler at once: an unhandled rejection would end the process.
+	const round = inBatches(started?.round ? [started.round] : [], (promise) => promise);
 	const closed: string[] = [];
-	const failures = await inBatches(stepsOf(steps, 'close'), async (step) => {
+	const closeFailures = await inBatches(stepsOf(steps, 'close'), async (step) => {
 		if (await closeIncident(step, lock, world, context)) closed.push(step.host);
 	});
-	const unrecorded = await inBatches(stepsOf(steps, 'record-held'), (step) =>
+	const historyFailures = await inBatches(stepsOf(steps, 'record-held'), (step) =>
 		recordHeldOutage(step, lock, context),
 	);
 	return {
-		notified: sent?.isAccepted ? hosts : [],
+		notified: notification?.isAccepted ? hosts : [],
 		closed,
-		fenced: begun?.round ? hosts : [],
-		failures: [sent?.failure, begun?.failure, ...failures, ...unrecorded].filter(
-			(one) => one != null,
-		),
+		fenced: started?.round ? hosts : [],
+		failures: [
+			notification?.failure,
+			started?.failure,
+			...closeFailures,
+			...historyFailures,
+		].filter((failure) => failure != null),
 		round,
 	};
 }
 
-const idle: Locked = {
+const nothingDone: LockedResult = {
 	notified: [],
 	closed: [],
 	fenced: [],
@@ -96,61 +113,71 @@ const idle: Locked = {
 };
 
 /**
- * Takes one step towards a recovery, and nothing else. Returns whether a fence agent ran or Nova was told: the next step
- * may be due at once. What goes wrong is met again by the next cycle.
+ * Takes one recovery step and nothing else. Returns true if a fence agent ran or a force-down was
+ * attempted without an error, since the next step may then follow at once. Errors are not reported
+ * here: the next cycle will meet them again.
  */
 export async function takeStep(step: Recovery, world: World, context: Context): Promise<boolean> {
-	const asking = inBatches([step], (one) => recordBaseline(one, world, context));
+	const baselines = inBatches([step], (recovery) => recordBaseline(recovery, world, context));
 	const lock = await takeLock(context);
 	const { round, fenced } = lock
 		? await actLocked({ steps: [step], world }, lock, context).finally(lock.release)
-		: idle;
-	const [failures] = await Promise.all([round, asking]);
+		: nothingDone;
+	const [failures] = await Promise.all([round, baselines]);
 	return fenced.length > 0 && failures.length === 0;
 }
 
 /**
- * Does what the plan allows; whatever is left over belongs to the next cycle. What decides about a POST comes first.
- * What only tells somebody comes last, and needs no lock.
+ * Carries out a plan. The look-ups come first, because they decide whether a POST may be sent.
+ * Steps that only inform or tidy up come last, and need no lock.
  */
-export async function act(planned: Plan, context: Context): Promise<ActResult> {
-	const { steps, world } = planned;
-	// It runs beside the recovery, which never waits for it.
-	const asking = inBatches(stepsOf(steps, 'fence', 'force-down', 'notify'), (step) =>
+export async function act(plan: Plan, context: Context): Promise<ActResult> {
+	const { steps, world } = plan;
+	// The baseline is read in parallel, so that a slow Nova does not delay the recovery.
+	const baselines = inBatches(stepsOf(steps, 'fence', 'force-down', 'notify'), (step) =>
 		recordBaseline(step, world, context),
 	);
-	const learnt = await inBatches(stepsOf(steps, 'adopt', 'look-up'), (step) =>
-		learn(step, world, context),
+	const lookUpFailures = await inBatches(stepsOf(steps, 'adopt', 'look-up'), (step) =>
+		resolveAttempt(step, world, context),
 	);
-	const next = recoveryIn(steps);
-	const needsLock = next !== undefined || stepsOf(steps, 'close', 'record-held').length > 0;
-	// If another run has taken that step during this look, it needs the lock for the next one.
-	const isTaken = next && (await hasMovedOn(context.kv, world.stored, next.host.host));
+	const recovery = recoveryIn(steps);
+	const needsLock = recovery !== undefined || stepsOf(steps, 'close', 'record-held').length > 0;
+	// If another run has taken this step since our observation, leave it the lock for the next step.
+	const isTaken =
+		recovery && (await hasIncidentChanged(context.kv, world.stored, recovery.host.host));
 	const lock = needsLock && !isTaken ? await takeLock(context) : null;
-	const locked = lock ? await actLocked(planned, lock, context).finally(lock.release) : idle;
-	const told = await inBatches(stepsOf(steps, 'notify-up'), (step) =>
+	const locked = lock ? await actLocked(plan, lock, context).finally(lock.release) : nothingDone;
+	const startedFailures = await inBatches(stepsOf(steps, 'notify-up'), (step) =>
 		sendStarted(step, world.masakari, context),
 	);
-	const followed = await inBatches(stepsOf(steps, 'follow'), (step) =>
-		follow(step, world, context),
+	const followFailures = await inBatches(stepsOf(steps, 'follow'), (step) =>
+		followRecovery(step, world, context),
 	);
-	const noted = await inBatches([...planned.hosts.values()], async (facts) => {
-		const note = missingRepairAnnotation(facts, planned.view.hosts[facts.host], world);
-		if (note) await putAnnotation(context, world.stored, 'in-repair', facts.host, note);
+	const annotationFailures = await inBatches([...plan.hosts.values()], async (facts) => {
+		const annotation = missingRepairAnnotation(facts, plan.view.hosts[facts.host], world);
+		if (annotation) await putAnnotation(context, world.stored, 'in-repair', facts.host, annotation);
 	});
-	const trimmed = await inBatches([world], (seen) => trimHistory(seen, context));
-	const rounds = [...(await locked.round), ...(await asking)];
+	const trimFailures = await inBatches([world], (current) => trimHistory(current, context));
+	const backgroundFailures = [...(await locked.round), ...(await baselines)];
 	const { notified, closed, fenced, failures } = locked;
 	return {
 		notified,
 		closed,
 		fenced,
 		elsewhere: needsLock && lock === null,
-		failures: [...learnt, ...failures, ...told, ...followed, ...noted, ...trimmed, ...rounds],
+		failures: [
+			...lookUpFailures,
+			...failures,
+			...startedFailures,
+			...followFailures,
+			...annotationFailures,
+			...trimFailures,
+			...backgroundFailures,
+		],
 	};
 }
 
-/** Looks whether Masakari has a row of ours. */
+/** Searches Masakari's list for this incident's notification. */
 async function lookUp(
 	host: string,
 	incident: Incident,
@@ -158,16 +185,19 @@ async function lookUp(
 	context: Context,
 ): Promise<AttemptOutcome> {
 	const observedAt = context.clock.now();
-	const found = await findRows(host, incident, world, context);
+	const found = await lookUpNotifications(host, incident, world, context);
 	if (!found.ok) throw new MasakariError(`${host}: look-up failed: ${found.error}`);
-	const own = found.rows.find((row) => isOwn(row, incident));
-	return own
-		? { kind: 'accepted', uuid: own.uuid, status: own.status }
+	const ownRow = found.rows.find((row) => isOwn(row, incident));
+	return ownRow
+		? { kind: 'accepted', uuid: ownRow.uuid, status: ownRow.status }
 		: { kind: 'nothing-there', observedAt };
 }
 
-/** Writes down what became of an attempt. */
-async function learn(
+/**
+ * Records what became of an attempt whose answer is missing, from a row already found or a new
+ * look-up.
+ */
+async function resolveAttempt(
 	step: StepOf<'adopt' | 'look-up'>,
 	world: World,
 	context: Context,

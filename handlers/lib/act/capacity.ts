@@ -1,6 +1,6 @@
 /**
- * Reads how much room the cloud has, and keeps that in `cache_dir`. It shares nothing with a recovery: no key in KV, no
- * lock, and no token.
+ * Reads the cloud's spare capacity from OpenStack, and caches the forecast in `cache_dir`. It
+ * shares nothing with a recovery: no key in KV, no lock and no token.
  */
 
 import { mkdirSync, readFileSync } from 'node:fs';
@@ -24,27 +24,29 @@ import {
 import type { Config } from '../schema/files/config.ts';
 import { type Parse, parseJson } from '../schema/parse.ts';
 
-/** What a reading needs of the configuration, and of its run. */
-type RoomConfig = Pick<Config, 'masakari' | 'file' | 'cacheDir' | 'room'>;
-type Caller = Pick<Run, 'env' | 'signal'>;
+/** The parts of the configuration and of the run that a capacity reading needs. */
+type CapacityConfig = Pick<Config, 'masakari' | 'file' | 'cacheDir' | 'room'>;
+type RunContext = Pick<Run, 'env' | 'signal'>;
 
 export type CapacityReading =
 	| { readonly ok: true; readonly cloud: Cloud }
 	| { readonly ok: false; readonly doubt: UnknownReason };
 
-const files = { report: 'room.json', inventory: 'room-inventory.json' };
+const cacheFiles = { report: 'room.json', inventory: 'room-inventory.json' };
 
-/** How long a whole reading may take. */
-export const patienceSeconds = { check: 1500, command: 15 };
-/** Nova itself waits a minute for a silent cell. */
-const limits = { timeoutMs: 90_000, connectTimeoutMs: 3000, now: Date.now };
+/** The timeout of a whole reading. */
+export const capacityTimeoutSeconds = { check: 1500, command: 15 };
+/**
+ * The request timeout is long because Nova itself waits a minute for a cell that does not answer.
+ */
+const requestLimits = { timeoutMs: 90_000, connectTimeoutMs: 3000, now: Date.now };
 
-const readKept = <T>({ cacheDir }: RoomConfig, name: string, parse: Parse<T>): T =>
+const readCached = <T>({ cacheDir }: CapacityConfig, name: string, parse: Parse<T>): T =>
 	parse(parseJson(readFileSync(join(cacheDir, name), 'utf8'), name), name);
 
-function readInventory(config: RoomConfig): Inventory | null {
+function readInventory(config: CapacityConfig): Inventory | null {
 	try {
-		return readKept(config, files.inventory, parseInventory);
+		return readCached(config, cacheFiles.inventory, parseInventory);
 	} catch {
 		return null;
 	}
@@ -52,67 +54,83 @@ function readInventory(config: RoomConfig): Inventory | null {
 
 async function readWithin(
 	seconds: number,
-	config: RoomConfig,
-	{ env, signal }: Caller,
+	config: CapacityConfig,
+	{ env, signal }: RunContext,
 	start: Pick<Start, 'mayRelist' | 'host'>,
 ): Promise<CapacityReading & { readonly inventory?: Inventory }> {
 	const { masakari, file, room: settings } = config;
 	if (masakari.auth === 'none') return { ok: false, doubt: { kind: 'unlisted', about: ['Nova'] } };
-	const late = AbortSignal.timeout(seconds * 1000);
-	const asking = { ...limits, signal: AbortSignal.any([signal, late]) };
+	const timeout = AbortSignal.timeout(seconds * 1000);
+	const requestOptions = { ...requestLimits, signal: AbortSignal.any([signal, timeout]) };
 	try {
-		const session = await openSession(loadCloud(masakari.cloud, env, file).cloud, asking);
-		const kept = readInventory(config);
-		const { cloud, inventory } = await readCloud(session, asking, { ...start, settings, kept });
-		const about = hostsLeftOut(cloud);
-		if (about.length > 0) return { ok: false, doubt: { kind: 'left-out', about }, inventory };
+		const session = await openSession(loadCloud(masakari.cloud, env, file).cloud, requestOptions);
+		const cachedInventory = readInventory(config);
+		const { cloud, inventory } = await readCloud(session, requestOptions, {
+			...start,
+			settings,
+			kept: cachedInventory,
+		});
+		const leftOut = hostsLeftOut(cloud);
+		if (leftOut.length > 0)
+			return { ok: false, doubt: { kind: 'left-out', about: leftOut }, inventory };
 		return { ok: true, cloud, inventory };
 	} catch (error) {
-		const doubt = unknownReasonOf(error);
-		return { ok: false, doubt: late.aborted ? { ...doubt, kind: 'slow' } : doubt };
+		const reason = unknownReasonOf(error);
+		return { ok: false, doubt: timeout.aborted ? { ...reason, kind: 'slow' } : reason };
 	}
 }
 
-/** The cloud now, for a command. Nothing is written: the check could not read a file of root's. */
+/**
+ * Reads the cloud's capacity for a command. Nothing is cached, because the check could not read a
+ * file that root has written.
+ */
 export const readCapacity = (
-	config: RoomConfig,
-	run: Caller,
+	config: CapacityConfig,
+	run: RunContext,
 	host?: string,
 ): Promise<CapacityReading> =>
-	readWithin(patienceSeconds.command, config, run, { mayRelist: false, host });
+	readWithin(capacityTimeoutSeconds.command, config, run, { mayRelist: false, host });
 
-/** What the check does: it reads, forecasts, and keeps both. What goes wrong is a doubt in the report. */
+/**
+ * Reads the cloud, computes the forecast, and caches the report and the inventory. An error is not
+ * thrown: the report has it in `doubt`, as the reason why the capacity is unknown.
+ */
 export async function renewCapacityReport(
-	config: RoomConfig,
-	run: Caller,
+	config: CapacityConfig,
+	run: RunContext,
 ): Promise<CapacityReport> {
 	const { cacheDir } = config;
-	const keep = (name: string, value: unknown) =>
+	const writeCache = (name: string, value: unknown) =>
 		replaceFile(join(cacheDir, name), JSON.stringify(value));
 	try {
-		// Without a place for the inventory, each run would have Nova list all VMs.
+		// Fail early: without a cached inventory, every run would make Nova list all VMs.
 		mkdirSync(cacheDir, { recursive: true, mode: 0o700 });
 		const problem = cacheProblem(cacheDir);
 		if (problem) throw new Error(`cache_dir ${cacheDir} ${problem}`);
-		const reading = await readWithin(patienceSeconds.check, config, run, { mayRelist: true });
+		const reading = await readWithin(capacityTimeoutSeconds.check, config, run, {
+			mayRelist: true,
+		});
 		const read_at = Date.now();
-		if (reading.inventory) keep(files.inventory, reading.inventory);
+		if (reading.inventory) writeCache(cacheFiles.inventory, reading.inventory);
 		const report = reading.ok
 			? { read_at, outlook: forecastCloud(reading.cloud), doubt: null }
 			: inDoubt(reading.doubt, read_at);
-		// An agent that stops says nothing about the cloud.
-		if (!run.signal.aborted) keep(files.report, report);
+		// A run that is aborted, as when the Consul agent stops, must not replace the last report.
+		if (!run.signal.aborted) writeCache(cacheFiles.report, report);
 		return report;
 	} catch (error) {
 		return inDoubt(unknownReasonOf(error), Date.now());
 	}
 }
 
-/** What this controller's check last found; null without Keystone, where nobody says where Nova is. */
-export function readCapacityReport(config: RoomConfig, now: number): CapacityReport | null {
+/**
+ * Returns the report that this controller's check last cached. Returns null without Keystone,
+ * because only its catalog has Nova's address.
+ */
+export function readCapacityReport(config: CapacityConfig, now: number): CapacityReport | null {
 	if (config.masakari.auth === 'none') return null;
 	try {
-		return currentReport(readKept(config, files.report, parseCapacityReport), now);
+		return currentReport(readCached(config, cacheFiles.report, parseCapacityReport), now);
 	} catch (error) {
 		if (codeOf(error) === 'ENOENT') return inDoubt({ kind: 'not-read', about: [] }, null);
 		return inDoubt({ kind: 'unreadable', about: [messageOf(error)] }, null);

@@ -1,9 +1,9 @@
-/** Ends incidents, and tells Masakari that a host is back. */
+/** Closes incidents, maintains the history, and notifies Masakari that a host is back (STARTED). */
 
 import type { Context } from '../context.ts';
 import { endedShutdown } from '../decide/host/shutdown.ts';
 import { outdatedAnnotations } from '../decide/recovery/annotations.ts';
-import { closedIncident, outdated, recordStarted } from '../decide/recovery/closing.ts';
+import { closedIncident, outdatedHistoryKeys, recordStarted } from '../decide/recovery/closing.ts';
 import { decideNotification, generatedTimeAt } from '../decide/recovery/notification.ts';
 import type { StepOf } from '../decide/steps.ts';
 import type { Lock } from '../lock.ts';
@@ -15,11 +15,14 @@ import { journal } from '../report/journal.ts';
 import { incidentKey, updateClosed } from '../store.ts';
 import { addHeldOutage, deleteUnchanged, moveToHistory } from '../transactions.ts';
 
-/** Keys of the history sort by time: `20261122T120000Z-n1`. */
+/** History keys sort by time: `20261122T120000Z-n1`. */
 const historyKey = (now: number, host: string) =>
 	`${generatedTimeAt(now).replace(/[-:]/g, '')}-${keyOf(host)}`;
 
-/** Ends an incident in one transaction; false if it has moved on meanwhile. */
+/**
+ * Moves an incident to the history in one transaction. Returns false if the incident has changed
+ * meanwhile or the lock was lost.
+ */
 export async function closeIncident(
 	{ host, reason }: StepOf<'close'>,
 	lock: Lock,
@@ -31,13 +34,13 @@ export async function closeIncident(
 	const now = wallTime(clock.now(), masakari);
 	const key = `history/${historyKey(now, host)}`;
 	const closed = closedIncident(entry.value, reason, now);
-	const open = keyIn(stored, incidentKey(host));
-	const committed = await moveToHistory(kv, open, entry.index, key, closed, lock);
+	const openKey = keyIn(stored, incidentKey(host));
+	const committed = await moveToHistory(kv, openKey, entry.index, key, closed, lock);
 	if (committed.ok) log('info', journal.closed(reason), { host });
 	return committed.ok;
 }
 
-/** Adds to the history that gates held a host until it came back. */
+/** Records in the history that gates held a host until it came back. */
 export async function recordHeldOutage(
 	{ host, outage }: StepOf<'record-held'>,
 	lock: Lock,
@@ -48,10 +51,13 @@ export async function recordHeldOutage(
 	if (committed.ok) log('info', journal.wasHeld(Object.keys(outage.held)), { host });
 }
 
-/** Deletes history and notes that nothing needs any more, whoever holds the lock: a key that is gone stands against nobody. */
+/**
+ * Deletes outdated history records, annotations, and the maintenance of a shutdown that is over.
+ * This needs no lock: nothing depends on these keys, and one that has changed is not deleted.
+ */
 export async function trimHistory(world: World, { kv }: Context): Promise<void> {
 	const { stored, now } = world;
-	const records = outdated(stored, now).map((key) => {
+	const records = outdatedHistoryKeys(stored, now).map((key) => {
 		const { index } = stored.history[key] ?? stored.held[key] ?? { index: 0 };
 		return { key: `history/${key}`, index };
 	});
@@ -59,10 +65,13 @@ export async function trimHistory(world: World, { kv }: Context): Promise<void> 
 	if (entries.length > 0) await deleteUnchanged(kv, entries);
 }
 
-/** Counts a try of STARTED, the first of which dates it; null if another controller has tried meanwhile. */
+/**
+ * Claims the next try of STARTED by counting it in KV. The first try sets the `generated_time`.
+ * Returns null if another controller has claimed this try.
+ */
 async function claimTry(
 	{ key, tries }: StepOf<'notify-up'>,
-	time: string,
+	generatedTime: string,
 	{ kv }: Context,
 ): Promise<ClosedIncident | null> {
 	let isClaimed = false;
@@ -70,15 +79,16 @@ async function claimTry(
 		const { started } = closed;
 		isClaimed = started?.state === 'pending' && started.tries === tries;
 		if (!started || !isClaimed) return closed;
-		const generated_time = tries === 0 ? time : started.generated_time;
+		const generated_time = tries === 0 ? generatedTime : started.generated_time;
 		return { ...closed, started: { ...started, generated_time, tries: tries + 1 } };
 	});
 	return isClaimed ? claimed : null;
 }
 
 /**
- * Tells Masakari that a recovered host is back: best effort, one sender a try. A try counts when it is about to be
- * written, so a Masakari that cannot be reached uses none up. A controller with a wrong clock leaves it to another.
+ * Notifies Masakari that a recovered host is back. This is best effort, and only one controller
+ * sends each try. A try is counted only after connecting, so an unreachable Masakari uses none up.
+ * A controller whose clock is wrong sends nothing.
  */
 export async function sendStarted(
 	step: StepOf<'notify-up'>,
@@ -90,9 +100,9 @@ export async function sendStarted(
 	const connection = await masakari.connect();
 	if (!connection.ok) return;
 	try {
-		const time = generatedTimeAt(Math.min(clock.now(), facts.date));
-		const closed = clock.uptime() > postUntil ? null : await claimTry(step, time, context);
-		// What took the claim so long may have taken the rest of the time.
+		const generatedTime = generatedTimeAt(Math.min(clock.now(), facts.date));
+		const closed = clock.uptime() > postUntil ? null : await claimTry(step, generatedTime, context);
+		// A slow claim may have used up the remaining time.
 		if (!closed?.started || clock.uptime() > postUntil) return;
 		const { name, started } = closed;
 		const answer = await connection.post(

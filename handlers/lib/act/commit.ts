@@ -1,4 +1,8 @@
-/** What comes before every request that nobody can take back: another look, and its promise in KV. */
+/**
+ * The two safeguards before every irreversible request (a power-off, a force-down or a
+ * notification). `revalidate` observes everything again under the lock. `commit` then records the
+ * intent in KV, so that other controllers can continue if this one dies.
+ */
 
 import type { Context } from '../context.ts';
 import { plan } from '../decide/plan.ts';
@@ -14,33 +18,35 @@ import { observe } from '../observe.ts';
 import { putView, yieldToPeers } from '../store.ts';
 import { commitIncident } from '../transactions.ts';
 
-/** A step that still stands, and the world that says so. */
-interface Standing<S> {
+/** A step that is still valid, with the observation that confirms it. */
+interface ValidStep<S> {
 	readonly step: S;
 	readonly world: World;
 }
 
-/** Nothing is done. `failure` says why, if that matters. */
-interface Dropped {
+/** A step that is no longer valid. `failure` is set if the reason should be reported. */
+interface DroppedStep {
 	readonly step: null;
 	readonly failure: string | null;
 }
 
 /**
- * Looks at everything once more, under the lock. If the step does not stand any more, the view is stored, so that a host
- * that was seen alive is confirmed anew. A controller that cannot see the host any more leaves it to others.
+ * Observes and plans again under the lock, and returns the step if it is still planned. If it is
+ * not, the new view is stored, so that a host that was seen alive starts a new grace period. If
+ * this controller can no longer determine the host's state, it yields to its peers.
  */
 export async function revalidate<S extends Recovery>(
 	{ kind, host: { host, name, incident } }: S,
-	before: World,
+	previous: World,
 	context: Context,
-): Promise<Standing<S> | Dropped> {
-	// This host is proven off, and its doors were silent a moment ago.
-	const probes = isJustForcedDown(incident, context.clock.now()) ? before.probes : undefined;
-	const { world, steps, view, hosts } = plan(await observe(context, before, probes));
-	const isAsked = (step: Recovery): step is S => step.kind === kind && step.host.host === host;
+): Promise<ValidStep<S> | DroppedStep> {
+	// After a force-down the probes are reused: the host is proven off, and did not answer a moment
+	// ago.
+	const probes = isJustForcedDown(incident, context.clock.now()) ? previous.probes : undefined;
+	const { world, steps, view, hosts } = plan(await observe(context, previous, probes));
+	const isSameStep = (step: Recovery): step is S => step.kind === kind && step.host.host === host;
 	const step = recoveryIn(steps);
-	if (step && isAsked(step)) return { step, world };
+	if (step && isSameStep(step)) return { step, world };
 	if (probes) return { step: null, failure: null };
 	await putView(context, world, view);
 	if (hosts.get(host)?.verdict !== 'undecided') return { step: null, failure: null };
@@ -49,30 +55,34 @@ export async function revalidate<S extends Recovery>(
 	return { step: null, failure };
 }
 
-/** Who promises something, and when. By a clock that is ahead, Masakari would refuse the next notifications for longer. */
-export function beginNow({ masakari }: World, { self, clock }: Context): AttemptStart {
+/**
+ * Returns who starts a request, and when. `generatedTime` is never ahead of Masakari's clock,
+ * because a future time would make Masakari refuse the host's next notifications for longer.
+ */
+export function attemptStartNow({ masakari }: World, { self, clock }: Context): AttemptStart {
 	const now = clock.now();
 	const time = masakari?.ok ? Math.min(now, masakari.date) : now;
 	return { controller: self, now, generatedTime: generatedTimeAt(time) };
 }
 
 /**
- * Promises a request: it may begin until `until`, in seconds since boot. A process that was stopped for longer must not
- * send it, since another controller may act by now. `failure`: why nothing is promised.
+ * Commits the incident that announces a request. The request must begin by `deadline`, in seconds
+ * since boot. A process that was paused for longer must not send it, because another controller may
+ * be acting by then. Returns `failure` if nothing was committed.
  */
 export async function commit(
 	incident: Incident,
-	{ step, world }: Standing<Recovery>,
+	{ step, world }: ValidStep<Recovery>,
 	lock: Lock,
 	{ clock, kv }: Context,
-): Promise<{ readonly until: number } | { readonly failure: string }> {
+): Promise<{ readonly deadline: number } | { readonly failure: string }> {
 	const { host, name } = step.host;
-	const sentAt = clock.uptime();
-	if (sentAt - world.readAt > timers.observationLifetime) {
+	const committedAt = clock.uptime();
+	if (committedAt - world.readAt > timers.observationLifetime) {
 		return { failure: `${name}: the reads that authorise it are old` };
 	}
 	const committed = await commitIncident(kv, world, host, incident, lock);
 	return committed.ok
-		? { until: sentAt + timers.commitLifetime }
+		? { deadline: committedAt + timers.commitLifetime }
 		: { failure: `${name}: not committed: ${committed.error}` };
 }

@@ -1,9 +1,12 @@
-/** Follows a recovery: how far Masakari is, and how many VMs run again. */
+/**
+ * Follows a recovery: reads its status from Masakari, counts in Nova how many VMs run again, and
+ * stores both in the incident. It also saves the baseline that the count is compared with.
+ */
 
 import type { Context } from '../context.ts';
 import { decideBaseline, needsBaseline, ranBefore } from '../decide/recovery/baseline.ts';
 import { isWatchingHeartbeat, recordHeartbeat } from '../decide/recovery/compute-service.ts';
-import { countVms, movesIn, withStatus } from '../decide/recovery/vms.ts';
+import { countVms, successfulEvacuations, withStatus } from '../decide/recovery/vms.ts';
 import type { Recovery, StepOf } from '../decide/steps.ts';
 import { MasakariError } from '../errors.ts';
 import { readEvacuationsFrom, readVmsOn } from '../io/openstack/nova-client.ts';
@@ -13,7 +16,10 @@ import { isSame, type World } from '../model/world.ts';
 import { journal } from '../report/journal.ts';
 import { putAnnotation, updateClosed, updateIncident } from '../store.ts';
 
-/** Notes what Nova says of a host that is about to be recovered. If Nova is silent, the recovery does without. */
+/**
+ * Saves the baseline of a host that is about to be recovered. If Nova does not answer, the recovery
+ * proceeds without one.
+ */
 export async function recordBaseline(
 	{ host: { host, name } }: Recovery,
 	world: World,
@@ -24,36 +30,45 @@ export async function recordBaseline(
 	const [service, vms] = await Promise.all([nova.readService(name), nova.readVms(name)]);
 	if (!service.ok || service.value === null) return;
 	const { stored, now } = world;
-	const note = decideBaseline(
+	const baseline = decideBaseline(
 		service.value,
 		vms.ok ? vms.value : null,
 		stored.annotations.before[host]?.value,
 		now,
 	);
-	await putAnnotation(context, stored, 'before', host, note);
+	await putAnnotation(context, stored, 'before', host, baseline);
 }
 
-/** The VMs of a dead host as Nova has them; null if it does not say, which is no reason to complain. */
-async function readVms(
+/**
+ * Counts the VMs of a failed host in Nova. Returns null if Nova does not answer, which is not an
+ * error.
+ */
+async function readVmCount(
 	{ name, vms }: Incident,
-	ran: readonly string[] | undefined,
+	runningBefore: readonly string[] | undefined,
 	{ nova, clock }: Context,
 ): Promise<VmCount | null> {
-	// In this order, a VM that has left the host has its evacuation, and is not taken for deleted.
-	const here = nova && (await readVmsOn(name, nova));
-	if (!nova || !here?.ok) return null;
-	const moves = await readEvacuationsFrom(name, nova);
-	if (!moves.ok) return null;
-	const targets = movesIn(moves.value, ran).flatMap(({ to }) => (to && to !== name ? [to] : []));
-	const found = await Promise.all([...new Set(targets)].map((host) => readVmsOn(host, nova)));
-	if (found.some(({ ok }) => !ok)) return null;
-	const there = found.flatMap((list) => (list.ok ? list.value : []));
-	const stayed = here.value.filter(({ id }) => !there.some((vm) => vm.id === id));
-	return countVms(vms, moves.value, stayed, there, clock.now(), ran);
+	// The VMs are read before the evacuations. In this order every VM that has left the host has an
+	// evacuation, and is not mistaken for a deleted one.
+	const onSource = nova && (await readVmsOn(name, nova));
+	if (!nova || !onSource?.ok) return null;
+	const evacuations = await readEvacuationsFrom(name, nova);
+	if (!evacuations.ok) return null;
+	const targets = successfulEvacuations(evacuations.value, runningBefore).flatMap(({ to }) =>
+		to && to !== name ? [to] : [],
+	);
+	const targetLists = await Promise.all([...new Set(targets)].map((host) => readVmsOn(host, nova)));
+	if (targetLists.some(({ ok }) => !ok)) return null;
+	const onTargets = targetLists.flatMap((list) => (list.ok ? list.value : []));
+	const stayed = onSource.value.filter(({ id }) => !onTargets.some((vm) => vm.id === id));
+	return countVms(vms, evacuations.value, stayed, onTargets, clock.now(), runningBefore);
 }
 
-/** Writes down how far a recovery is. */
-export async function follow(
+/**
+ * Reads the progress of a recovery, and stores it in the open incident or, with `key`, in its
+ * history record.
+ */
+export async function followRecovery(
 	{ host, uuid, key }: StepOf<'follow'>,
 	{ stored }: World,
 	context: Context,
@@ -61,39 +76,41 @@ export async function follow(
 	const { masakari, nova, clock, kv, log } = context;
 	const incident = (key ? stored.history[key] : stored.incidents[host])?.value;
 	if (incident === undefined) return;
-	const known = incident.masakari_status;
-	const isOver = known !== undefined && finalStatuses.includes(known);
-	const found = isOver ? { ok: true as const, status: known } : await masakari.readStatus(uuid);
-	// If Masakari stays silent about a host that is back, its recovery counts as stalled.
+	const lastStatus = incident.masakari_status;
+	const isFinal = lastStatus !== undefined && finalStatuses.includes(lastStatus);
+	const found = isFinal
+		? { ok: true as const, status: lastStatus }
+		: await masakari.readStatus(uuid);
+	// For a host that is back this is no error. If it persists, the recovery is reported as stalled.
 	if (!found.ok && key) return;
 	if (!found.ok) throw new MasakariError(`${host}: status of ${uuid} unknown: ${found.error}`);
 	const { status } = found;
-	const vms = await readVms(incident, ranBefore(host, incident, stored), context);
+	const vms = await readVmCount(incident, ranBefore(host, incident, stored), context);
 	const service =
 		!key && isWatchingHeartbeat(incident, clock.now())
 			? await nova?.readService(incident.name)
 			: null;
-	let [isNews, isCounted] = [false, false];
-	const withNews = (last: Incident): Incident => {
+	let [hasNewStatus, hasNewCount] = [false, false];
+	const withProgress = (last: Incident): Incident => {
 		if (last.uuid !== uuid) return last;
 		const current = service?.ok && service.value ? recordHeartbeat(last, service.value) : last;
-		isNews = current.masakari_status !== status;
-		isCounted = vms !== null && !isSame(vms, current.vms);
-		if (!isNews && !isCounted) return current;
+		hasNewStatus = current.masakari_status !== status;
+		hasNewCount = vms !== null && !isSame(vms, current.vms);
+		if (!hasNewStatus && !hasNewCount) return current;
 		return {
-			...(isNews ? withStatus(current, status, clock.now()) : current),
-			...(vms && isCounted && { vms }),
+			...(hasNewStatus ? withStatus(current, status, clock.now()) : current),
+			...(vms && hasNewCount && { vms }),
 		};
 	};
 	if (key) {
 		await updateClosed(kv, key, (closed) => {
-			const next = withNews(closed);
+			const next = withProgress(closed);
 			const { closed_at, reason } = closed;
 			return next === closed ? closed : { ...next, closed_at, reason };
 		});
-	} else await updateIncident(kv, host, withNews);
+	} else await updateIncident(kv, host, withProgress);
 	const hasFailed = ['error', 'failed', 'ignored'].includes(status);
-	if (isNews)
+	if (hasNewStatus)
 		log(hasFailed ? 'warn' : 'info', journal.recovery(status), { host, notification: uuid });
-	if (vms && isCounted) log('info', vmsText(vms), { host });
+	if (vms && hasNewCount) log('info', vmsText(vms), { host });
 }

@@ -1,4 +1,7 @@
-/** Tells Nova that a host is down, once it is proven off: its VMs need not wait until Nova notices by itself. */
+/**
+ * Forces a host's compute service down in Nova once the host is proven off (I10). Its VMs can then
+ * be evacuated without waiting for Nova to detect the failure.
+ */
 
 import type { Context } from '../context.ts';
 import {
@@ -14,31 +17,39 @@ import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
 import { journal } from '../report/journal.ts';
 import { updateIncident } from '../store.ts';
-import { beginNow, commit, revalidate } from './commit.ts';
-import { type Begun, isOnAgain, notBegun } from './fence.ts';
+import { attemptStartNow, commit, revalidate } from './commit.ts';
+import { isOnAgain, notStarted, type RoundStart } from './fence.ts';
 
 const notYet = (error: string) => ({ kind: 'not-yet', error }) as const;
 
-/** Tells Nova, unless it still hears from the host. */
-async function tellNova(incident: Incident, { nova, clock }: Context): Promise<ForceDownOutcome> {
+/** Forces the service down, unless Nova still receives its heartbeats. */
+async function requestForceDown(
+	incident: Incident,
+	{ nova, clock }: Context,
+): Promise<ForceDownOutcome> {
 	if (nova === null) return notYet('nobody says where Nova is');
 	const found = await nova.readService(incident.name);
 	if (!found.ok) return notYet(found.error);
 	const service = found.value;
 	if (service === null) return notYet(`Nova knows no nova-compute of ${incident.name}`);
 	if (service.isForcedDown) return { kind: 'down' };
-	const heard = forceDownObjection(service, incident, clock.now());
-	if (heard) return heard;
+	const objection = forceDownObjection(service, incident, clock.now());
+	if (objection) return objection;
 	const forced = await nova.forceDown(service);
 	return forced.ok || !service.isUp ? { kind: 'down' } : notYet(forced.error);
 }
 
-/** Tells Nova what is committed, without the lock, and stores what came of it. */
-async function tellAndRecord(context: Context, host: string, incident: Incident, until: number) {
+/** Sends the committed force-down, without the lock, and stores the result. */
+async function forceDownAndRecord(
+	context: Context,
+	host: string,
+	incident: Incident,
+	deadline: number,
+) {
 	const { clock, finalKv, log } = context;
-	const isInTime = clock.uptime() <= until;
+	const isInTime = clock.uptime() <= deadline;
 	const outcome = isInTime
-		? await tellNova(incident, context)
+		? await requestForceDown(incident, context)
 		: notYet('stopped between the commit and the request');
 	await updateIncident(finalKv, host, (current) =>
 		current.opened_at === incident.opened_at
@@ -50,26 +61,27 @@ async function tellAndRecord(context: Context, host: string, incident: Incident,
 }
 
 /**
- * Commits to telling Nova, under the lock, if the plan still says so after another look. Never without the proof: a host
- * that lives would run its VMs a second time elsewhere.
+ * Commits and starts a force-down, if a new observation confirms the step. Needs the lock. The host
+ * must be proven off: if it were alive, its VMs would run twice.
  */
 export async function forceDown(
-	asked: StepOf<'force-down'>,
-	earlier: World,
+	plannedStep: StepOf<'force-down'>,
+	previous: World,
 	lock: Lock,
 	context: Context,
-): Promise<Begun> {
+): Promise<RoundStart> {
 	const { fencing: settings } = context.settings;
-	if (settings.mode === 'none' || context.clock.uptime() > context.postUntil) return notBegun(null);
-	const again = await revalidate(asked, earlier, context);
-	if (again.step === null) return notBegun(again.failure);
-	const { step, world } = again;
-	const { host, name, incident: before } = step.host;
-	if (await isOnAgain(step, world, context)) return notBegun(`${name}: its BMC says on`);
-	const begin = beginNow(world, context);
-	const begun = beginForceDown(before, step.host, step.isFoundOff, settings, begin);
-	const incident = withDeclaredOff(begun, step.host, world);
-	const committed = await commit(incident, again, lock, context);
-	if ('failure' in committed) return notBegun(committed.failure);
-	return { round: tellAndRecord(context, host, incident, committed.until), failure: null };
+	if (settings.mode === 'none' || context.clock.uptime() > context.postUntil)
+		return notStarted(null);
+	const revalidated = await revalidate(plannedStep, previous, context);
+	if (revalidated.step === null) return notStarted(revalidated.failure);
+	const { step, world } = revalidated;
+	const { host, name, incident: openIncident } = step.host;
+	if (await isOnAgain(step, world, context)) return notStarted(`${name}: its BMC says on`);
+	const start = attemptStartNow(world, context);
+	const withForceDown = beginForceDown(openIncident, step.host, step.isFoundOff, settings, start);
+	const incident = withDeclaredOff(withForceDown, step.host, world);
+	const committed = await commit(incident, revalidated, lock, context);
+	if ('failure' in committed) return notStarted(committed.failure);
+	return { round: forceDownAndRecord(context, host, incident, committed.deadline), failure: null };
 }

@@ -1,6 +1,7 @@
 /**
- * Tells Masakari of a dead host: connects, looks again, commits, POSTs once, records the answer. The request is
- * `POST /notifications`, with the type `COMPUTE_HOST`, the host's name, a `generated_time` and the event `STOPPED`.
+ * Notifies Masakari of a failed host: connects, observes again, commits, POSTs once, and records
+ * the answer (I2). The request is `POST /notifications`, with the type `COMPUTE_HOST`, the host's
+ * name, a `generated_time` and the event `STOPPED`.
  */
 
 import type { Context } from '../context.ts';
@@ -16,24 +17,30 @@ import type { Lock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
 import { putYield, recordOutcome, yieldToPeers } from '../store.ts';
-import { beginNow, commit, revalidate } from './commit.ts';
+import { attemptStartNow, commit, revalidate } from './commit.ts';
 import { isOnAgain } from './fence.ts';
 
 type NotifyStep = StepOf<'notify'>;
 type Connection = Extract<Connected, { ok: true }>;
 
-/** How it ended. `failure`: what was not sent, and why; the next cycle tries again. */
-interface Notified {
+/**
+ * The result of one attempt. `failure` is the reason to report if it failed; the next cycle
+ * retries.
+ */
+interface NotifyResult {
 	readonly isAccepted: boolean;
 	readonly failure: string | null;
 }
 
-const unsent = (failure: string | null): Notified => ({ isAccepted: false, failure });
+const unsent = (failure: string | null): NotifyResult => ({ isAccepted: false, failure });
 
 const isTooLate = ({ clock, postUntil }: Context): boolean => clock.uptime() > postUntil;
-const noTime = (name: string) => `${name}: no time is left in this run for a POST`;
+const outOfTimeError = (name: string) => `${name}: no time is left in this run for a POST`;
 
-/** The incident that is committed before the POST: everything that any other controller has to know of it. */
+/**
+ * Builds the incident that is committed before the POST. It has everything that another controller
+ * needs to continue.
+ */
 function openAttempt(
 	{ host: facts, isFoundOff }: NotifyStep,
 	world: World,
@@ -41,37 +48,43 @@ function openAttempt(
 ): Incident {
 	const { stored, settings } = world;
 	const { fencing } = settings;
-	const before = facts.incident;
-	const word = stored.recover[facts.host]?.value;
-	const begin = beginNow(world, context);
-	const incident = beginAttempt(before, facts, begin);
+	const previousIncident = facts.incident;
+	const override = stored.recover[facts.host]?.value;
+	const start = attemptStartNow(world, context);
+	const incident = beginAttempt(previousIncident, facts, start);
 	const { fell_at, seen_at } = facts.last ?? emptyState;
 	return {
 		...(fell_at !== null && { fell_at }),
 		...(seen_at !== null && { seen_at }),
 		...withDeclaredOff(incident, facts, world),
 		outages: outageOf(facts, world),
-		...(word && { recover: { who: word.who, why: word.why, at: word.at } }),
-		...(isFoundOff && fencing.mode !== 'none' && { fencing: foundOff(fencing, begin) }),
+		...(override && { recover: { who: override.who, why: override.why, at: override.at } }),
+		...(isFoundOff && fencing.mode !== 'none' && { fencing: foundOff(fencing, start) }),
 	};
 }
 
-/** POSTs the committed attempt. One write at once: nobody waits between the commit and the write. */
+/**
+ * POSTs the committed attempt on the open connection, unless the commit has expired. Nothing may be
+ * awaited between this check and the write.
+ */
 async function post(
 	{ name, attempt }: Incident,
 	connection: Connection,
-	until: number,
+	deadline: number,
 	{ clock, postUntil }: Context,
 ): Promise<PostAnswer> {
-	if (clock.uptime() > Math.min(until, postUntil)) {
+	if (clock.uptime() > Math.min(deadline, postUntil)) {
 		connection.close();
 		return { kind: 'unsent', error: 'stopped between the commit and the write' };
 	}
 	return connection.post(decideNotification(name, 'STOPPED', attempt.generated_time));
 }
 
-/** Rows in Masakari that may be ours. It is asked by the host's uuid: rows name no host, and times may be equal. */
-export function findRows(
+/**
+ * Reads the notifications in Masakari that may belong to this incident. They are filtered by the
+ * host's uuid, because a row has no host name and two hosts may share a `generated_time`.
+ */
+export function lookUpNotifications(
 	host: string,
 	{ generated_times: [since], attempt }: Incident,
 	{ masakari: facts }: World,
@@ -81,61 +94,65 @@ export function findRows(
 	return masakari.lookUp(uuid, since ?? attempt.generated_time);
 }
 
-/** What the answer comes to. A refusal is looked up: an earlier POST of ours may stand behind it. */
-async function judgeAnswer(
+/**
+ * Determines the outcome of a POST. A refusal or conflict is followed by a look-up, because an
+ * earlier POST of ours may have caused it.
+ */
+async function resolveAnswer(
 	answer: PostAnswer,
 	host: string,
 	incident: Incident,
 	world: World,
 	context: Context,
 ): Promise<AttemptOutcome> {
-	const isAsked = answer.kind === 'conflict' || answer.kind === 'refused';
-	const found = isAsked ? await findRows(host, incident, world, context) : null;
+	const needsLookUp = answer.kind === 'conflict' || answer.kind === 'refused';
+	const found = needsLookUp ? await lookUpNotifications(host, incident, world, context) : null;
 	return decideOutcome(answer, found?.ok ? found.rows : null, incident, context.clock.random());
 }
 
 async function commitAndPost(
-	again: { readonly step: NotifyStep; readonly world: World },
+	revalidated: { readonly step: NotifyStep; readonly world: World },
 	connection: Connection,
 	lock: Lock,
 	context: Context,
-): Promise<Notified> {
-	const { step, world } = again;
+): Promise<NotifyResult> {
+	const { step, world } = revalidated;
 	const { host, name } = step.host;
 	if (await isOnAgain(step, world, context)) return unsent(`${name}: its BMC says on`);
 	const incident = openAttempt(step, world, context);
-	if (isTooLate(context)) return unsent(noTime(name));
-	const committed = await commit(incident, again, lock, context);
+	if (isTooLate(context)) return unsent(outOfTimeError(name));
+	const committed = await commit(incident, revalidated, lock, context);
 	if ('failure' in committed) return unsent(committed.failure);
-	const answer = await post(incident, connection, committed.until, context);
-	const outcome = await judgeAnswer(answer, host, incident, world, context);
+	const answer = await post(incident, connection, committed.deadline, context);
+	const outcome = await resolveAnswer(answer, host, incident, world, context);
 	await recordOutcome(host, incident, outcome, world, context);
 	const isAccepted = outcome.kind === 'accepted';
-	const reason = isAccepted ? null : reasonToYield(answer, host, world);
-	if (reason) await putYield(context, reason);
-	return { isAccepted, failure: reason?.reason ?? null };
+	const yieldReason = isAccepted ? null : reasonToYield(answer, host, world);
+	if (yieldReason) await putYield(context, yieldReason);
+	return { isAccepted, failure: yieldReason?.reason ?? null };
 }
 
 /**
- * Tells Masakari of one host, under the lock. It connects first, then looks at everything once more, and goes on only
- * if the plan still says so. A controller that cannot connect, or that cannot see the host any more, leaves it to others.
+ * Notifies Masakari of one host. Needs the lock. It connects first, and then sends only if a new
+ * observation confirms the step. If this controller cannot connect, or can no longer determine the
+ * host's state, it yields to its peers.
  */
 export async function notify(
-	asked: NotifyStep,
-	earlier: World,
+	step: NotifyStep,
+	previous: World,
 	lock: Lock,
 	context: Context,
-): Promise<Notified> {
-	if (isTooLate(context)) return unsent(noTime(asked.host.name));
+): Promise<NotifyResult> {
+	if (isTooLate(context)) return unsent(outOfTimeError(step.host.name));
 	const connection = await context.masakari.connect();
 	if (!connection.ok) {
-		await yieldToPeers(context, earlier, connection.error);
+		await yieldToPeers(context, previous, connection.error);
 		return unsent(connection.error);
 	}
 	try {
-		const again = await revalidate(asked, earlier, context);
-		if (again.step === null) return unsent(again.failure);
-		return await commitAndPost(again, connection, lock, context);
+		const revalidated = await revalidate(step, previous, context);
+		if (revalidated.step === null) return unsent(revalidated.failure);
+		return await commitAndPost(revalidated, connection, lock, context);
 	} finally {
 		connection.close();
 	}

@@ -1,6 +1,7 @@
 /**
- * Whether Masakari takes notifications from us. Each controller asks for itself when the last answer is too old. Asking
- * costs Masakari a POST, so the answer is kept in KV, where `status` and release 0.2.0 read it, too.
+ * Checks whether Masakari accepts notifications with our credentials. A check costs Masakari a
+ * POST, so the result is cached in KV, and any controller renews it when it is too old. `status`
+ * and release 0.2.0 read the same key.
  */
 
 import type { Context } from '../context.ts';
@@ -13,37 +14,43 @@ import { updateKey } from '../store.ts';
 
 const key = 'right-to-notify';
 
-/** Answers to credentials that nobody has used for so long are dropped, ms. */
+/** The cached result for credentials that have not been used for this long is dropped. */
 const staleMs = 7 * 86_400_000;
 
-/** Asks Masakari now, and Keystone how long the credentials last. */
+/** Checks the permission with Masakari now, and reads from Keystone when the credentials expire. */
 export async function checkPermission(
 	{ masakari, clock }: Pick<Context, 'masakari' | 'clock'>,
 	{ credentialsEnd }: Requester,
 ): Promise<KnownPermission> {
 	const asked_at = clock.now();
-	const [right, ends_at] = await Promise.all([masakari.mayNotify(clock.now), credentialsEnd()]);
-	if (right.ok) return { asked_at, refusal: null, ends_at };
-	const { ok: _, ...refusal } = right;
+	const [permission, ends_at] = await Promise.all([
+		masakari.mayNotify(clock.now),
+		credentialsEnd(),
+	]);
+	if (permission.ok) return { asked_at, refusal: null, ends_at };
+	const { ok: _, ...refusal } = permission;
 	return { asked_at, refusal, ends_at };
 }
 
-/** The answer that is kept, or a new one if that is due; null if what is kept cannot be read. */
+/**
+ * Returns the cached result, or checks again if that is due. Returns null if the cached value is
+ * malformed.
+ */
 export async function readPermission(
 	context: Pick<Context, 'masakari' | 'clock' | 'kv'>,
-	{ notifyPermissions: rightToNotify, unreadable }: Stored,
+	{ notifyPermissions, unreadable }: Stored,
 	requester: Requester,
 ): Promise<KnownPermission | null> {
-	// checks/pipeline says so, and nobody overwrites it.
+	// A malformed value is never overwritten (I8). `checks/pipeline` reports it.
 	if (unreadable.some((value) => value.key === key)) return null;
 	const now = context.clock.now();
 	const { digest } = requester;
-	const known = rightToNotify?.value.answers[digest];
-	if (known && !isPermissionCheckDue(known, now)) return known;
+	const cached = notifyPermissions?.value.answers[digest];
+	if (cached && !isPermissionCheckDue(cached, now)) return cached;
 	const answer = await checkPermission(context, requester);
-	await updateKey(context.kv, key, parseNotifyPermissions, (before) => {
-		const fresh = Object.entries(before?.answers ?? {}).filter(
-			([, one]) => now - one.asked_at < staleMs,
+	await updateKey(context.kv, key, parseNotifyPermissions, (previous) => {
+		const fresh = Object.entries(previous?.answers ?? {}).filter(
+			([, result]) => now - result.asked_at < staleMs,
 		);
 		return { version: 1 as const, answers: { ...Object.fromEntries(fresh), [digest]: answer } };
 	});

@@ -1,11 +1,14 @@
-/** Returns a host to service: undoes what its recovery has done in Nova and Masakari. */
+/**
+ * Returns a recovered host to service: undoes the changes that its recovery made in Nova and
+ * Masakari.
+ */
 
 import type { Context } from '../context.ts';
 import { baselineOf } from '../decide/recovery/baseline.ts';
 import {
 	lastClosed,
 	mayReturn,
-	nextReturn,
+	nextReturnStep,
 	type ReturnStep,
 } from '../decide/recovery/return-to-service.ts';
 import type { Changed } from '../io/openstack/masakari-client.ts';
@@ -18,12 +21,21 @@ import { finding } from '../report/findings.ts';
 import { journal } from '../report/journal.ts';
 import { updateClosed } from '../store.ts';
 
-/** Only a person can give a right that is missing, or say where Nova is; all else may come by itself. */
-function unanswered({ error, status = 500 }: { readonly error: string; readonly status?: number }) {
+/**
+ * Turns a failed request into a step. A missing permission (401, 403) or an unknown Nova address
+ * (status 0) needs an operator. Any other error may clear by itself.
+ */
+function stepAfterError({
+	error,
+	status = 500,
+}: {
+	readonly error: string;
+	readonly status?: number;
+}) {
 	return { kind: [0, 401, 403].includes(status) ? 'refuse' : 'wait', why: error } as const;
 }
 
-async function decide(
+async function readNextStep(
 	host: SegmentHost,
 	stored: Stored,
 	{ nova, clock }: Context,
@@ -31,59 +43,61 @@ async function decide(
 	const name = host.name.toLowerCase();
 	const last = lastClosed(name, stored);
 	const backAt = last?.record.closed_at ?? 0;
-	const before =
+	const baseline =
 		stored.annotations.before[last ? hostOfRecord(last.key, last.record) : name]?.value;
-	const known = { host, before, backAt, now: clock.now() };
-	if (nova === null) return nextReturn({ ...known, evacuations: [] });
+	const facts = { host, before: baseline, backAt, now: clock.now() };
+	if (nova === null) return nextReturnStep({ ...facts, evacuations: [] });
 	const service = await nova.readService(host.name);
-	if (!service.ok) return unanswered(service);
+	if (!service.ok) return stepAfterError(service);
 	const evacuations = await nova.readEvacuations(host.name);
-	if (!evacuations.ok) return unanswered(evacuations);
-	return nextReturn({ ...known, service: service.value, evacuations: evacuations.value });
+	if (!evacuations.ok) return stepAfterError(evacuations);
+	return nextReturnStep({ ...facts, service: service.value, evacuations: evacuations.value });
 }
 
-/** Whether it is known what Nova said of this host before its last recovery. */
-function isBeforeKnown({ name }: SegmentHost, stored: Stored): boolean {
+/** Whether there is a baseline from before the host's last recovery. */
+function hasBaseline({ name }: SegmentHost, stored: Stored): boolean {
 	const last = lastClosed(name.toLowerCase(), stored);
 	return !!last && !!baselineOf(hostOfRecord(last.key, last.record), last.record, stored);
 }
 
-/** One change in Nova, then one in Masakari, and a look that finds both done. */
-const looks = 3;
+/** One pass changes Nova, one changes Masakari, and the last finds both done. */
+const maxPasses = 3;
 
 /**
- * Does what can be done now for a host that Consul has well, tells it, and returns what is next. All of it may be done
- * again: a host that is in service stays as it is. Only a person enables a host that an operator may have disabled.
+ * Takes all steps that are possible now for a host that is healthy in Consul, passes a message for
+ * each to `report`, and returns the final step. It is idempotent: a host that is in service is not
+ * changed. Without a baseline the host may have been disabled by an operator, so only an operator's
+ * command (`by` is `person`) enables it.
  */
 export async function returnToService(
 	host: SegmentHost,
 	stored: Stored,
 	context: Context,
-	tell: (text: string) => void,
+	report: (text: string) => void,
 	by: 'person' | 'itself',
 ): Promise<Extract<ReturnStep, { kind: 'done' | 'wait' | 'refuse' }>> {
-	let known = host;
-	for (let look = 0; look < looks; look++) {
-		const step = await decide(known, stored, context);
+	let current = host;
+	for (let pass = 0; pass < maxPasses; pass++) {
+		const step = await readNextStep(current, stored, context);
 		if (step.kind === 'done') {
-			await recordServed(host, stored, context);
+			await recordInService(host, stored, context);
 			return step;
 		}
 		if (step.kind === 'wait' || step.kind === 'refuse') return step;
-		const isBlind =
-			step.kind === 'enable' && !step.service.isEnabled && !isBeforeKnown(host, stored);
-		if (isBlind && by === 'itself')
+		const lacksBaseline =
+			step.kind === 'enable' && !step.service.isEnabled && !hasBaseline(host, stored);
+		if (lacksBaseline && by === 'itself')
 			return { kind: 'refuse', why: reasons.beforeUnknown(host.name) };
-		const answer = await change(step, host, context);
-		if (!answer.ok) return unanswered(answer);
-		if (step.kind === 'end-maintenance') known = { ...host, on_maintenance: false };
-		tell(step.kind === 'enable' ? journal.enabled : journal.offMaintenance);
-		if (isBlind) tell(reasons.enabledBlindly(host.name));
+		const answer = await applyStep(step, host, context);
+		if (!answer.ok) return stepAfterError(answer);
+		if (step.kind === 'end-maintenance') current = { ...host, on_maintenance: false };
+		report(step.kind === 'enable' ? journal.enabled : journal.offMaintenance);
+		if (lacksBaseline) report(reasons.enabledBlindly(host.name));
 	}
 	return { kind: 'wait', why: reasons.changeNotShown };
 }
 
-async function change(
+async function applyStep(
 	step: Extract<ReturnStep, { kind: 'enable' | 'end-maintenance' }>,
 	host: SegmentHost,
 	{ nova, masakari }: Context,
@@ -92,28 +106,34 @@ async function change(
 	return nova ? nova.returnToService(step.service) : { ok: true };
 }
 
-/** Keeps that it was returned: whoever takes it out of service from now on has other reasons. */
-async function recordServed({ name }: SegmentHost, stored: Stored, { kv, clock }: Context) {
+/**
+ * Records that the host is back in service. If it is disabled after this, the recovery is not the
+ * cause.
+ */
+async function recordInService({ name }: SegmentHost, stored: Stored, { kv, clock }: Context) {
 	const last = lastClosed(name.toLowerCase(), stored);
 	if (!last || last.record.served_at !== undefined) return;
 	const served_at = clock.now();
 	await updateClosed(kv, last.key, (closed) => ({ ...closed, served_at }));
 }
 
-/** Returns hosts to service that are back and have been quiet for ten minutes. What stands against that is said. */
+/**
+ * Returns to service the hosts that have been back without a failure for `timers.autoReturnDelay`.
+ * Returns a finding for each host whose return is blocked.
+ */
 export async function returnQuietHosts(
 	hosts: readonly SegmentHost[],
 	stored: Stored,
 	context: Context,
 ): Promise<Finding[]> {
-	const found: Finding[] = [];
+	const findings: Finding[] = [];
 	for (const host of hosts) {
 		const { name } = host;
 		if (!mayReturn(name.toLowerCase(), stored, context.clock.now())) continue;
-		const tell = (text: string) => context.log('info', text, { host: name });
-		const next = await returnToService(host, stored, context, tell, 'itself');
+		const report = (text: string) => context.log('info', text, { host: name });
+		const next = await returnToService(host, stored, context, report, 'itself');
 		if (next.kind === 'done') continue;
-		found.push(finding('return-waits', 1, { name, error: next.why }));
+		findings.push(finding('return-waits', 1, { name, error: next.why }));
 	}
-	return found;
+	return findings;
 }

@@ -1,10 +1,14 @@
-/** Keeps the outbox, and sends what is due. Only checks/events does that, so no recovery waits for it. */
+/**
+ * Maintains the outbox, a queue of events for the operator's event program, and sends those that
+ * are due. Only `checks/events` does this, so no recovery waits for it. The stored name of the
+ * queue is `letters`.
+ */
 
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ranBefore } from '../decide/recovery/baseline.ts';
 import { lastClosed } from '../decide/recovery/return-to-service.ts';
-import { movesIn } from '../decide/recovery/vms.ts';
+import { successfulEvacuations } from '../decide/recovery/vms.ts';
 import type { Kv } from '../io/kv.ts';
 import type { Nova } from '../io/openstack/nova-client.ts';
 import type { EventVm } from '../messages/events.ts';
@@ -16,81 +20,92 @@ import { parseOutbox } from '../schema/kv/stored-annotations.ts';
 import { parseJson } from '../schema/parse.ts';
 import { updateKey } from '../store.ts';
 
-type Letters = Outbox['letters'];
+type Queue = Outbox['letters'];
 
-/** Changes the letters where they are kept, and returns them. `next` may be called again. */
-export type UpdateQueue = (next: (letters: Letters) => Letters) => Promise<Letters>;
+/**
+ * Applies `update` to the stored queue, and returns the result. `update` is called again after a
+ * write conflict.
+ */
+export type UpdateQueue = (update: (queue: Queue) => Queue) => Promise<Queue>;
 
-/** 0.2.0 takes a key that ends with `/` for a folder, and passes it over. */
+/** Compat 0.2.0: the key ends with `/`, so that release takes it for a folder and skips it. */
 export const outboxKey = 'events/';
 
 /** The outbox that all controllers share. */
 export const queueInKv =
 	(kv: Kv): UpdateQueue =>
-	async (next) => {
-		const outbox = await updateKey<Outbox>(kv, outboxKey, parseOutbox, (before) => {
-			const letters = next(before?.letters ?? []);
-			if (letters.length === 0) return null;
-			return isSame(letters, before?.letters) ? before : { version: 1, letters };
+	async (update) => {
+		const outbox = await updateKey<Outbox>(kv, outboxKey, parseOutbox, (previous) => {
+			const queue = update(previous?.letters ?? []);
+			if (queue.length === 0) return null;
+			return isSame(queue, previous?.letters) ? previous : { version: 1, letters: queue };
 		});
 		return outbox?.letters ?? [];
 	};
 
-/** A controller's own outbox, for when KV cannot be used. If the file is lost, events are sent again. */
+/**
+ * A controller's local outbox, for when KV cannot be used. If the file is lost, events are sent
+ * again.
+ */
 export const queueOnDisk =
 	(directory: string): UpdateQueue =>
-	async (next) => {
+	async (update) => {
 		const file = join(directory, 'events.json');
-		const before = await readFile(file, 'utf8')
+		const previous = await readFile(file, 'utf8')
 			.then((text) => parseOutbox(parseJson(text, file), file).letters)
 			.catch(() => []);
-		const letters = next(before);
-		if (isSame(letters, before)) return letters;
+		const queue = update(previous);
+		if (isSame(queue, previous)) return queue;
 		await mkdir(directory, { recursive: true, mode: 0o700 });
-		await writeFile(`${file}.${process.pid}`, JSON.stringify({ version: 1, letters }), {
+		await writeFile(`${file}.${process.pid}`, JSON.stringify({ version: 1, letters: queue }), {
 			flag: 'wx',
 		});
 		await rename(`${file}.${process.pid}`, file);
-		return letters;
+		return queue;
 	};
 
-/** Who sends, and how. */
+/** The controller that sends events, and its means to do so. */
 export interface Sender {
 	readonly self: string;
-	/** Wall ms. */
+	/** The wall time in ms. */
 	readonly now: () => number;
-	/** Whether another program may begin in this run. */
+	/** Whether this run has enough time left to start the event program again. */
 	readonly hasTime: () => boolean;
-	/** Null if the event has arrived, or else why not. */
-	readonly send: (letter: QueuedEvent) => Promise<string | null>;
+	/** Returns null if the event was delivered, or else the error. */
+	readonly send: (event: QueuedEvent) => Promise<string | null>;
 }
 
-/** Writes down what is new, and sends one event after the other. Returns the letters as they are then. */
+/**
+ * Queues the new events, and sends those that are due one at a time. Returns the resulting queue.
+ */
 export async function sendEvents(
-	update: UpdateQueue,
-	sight: Sight,
+	updateQueue: UpdateQueue,
+	input: Sight,
 	{ self, now, hasTime, send }: Sender,
-): Promise<Letters> {
-	let letters = await update((before) => decideQueue(before, sight, { self, now: now() }));
-	while (hasTime() && nextQueuedEvent(letters, { self, now: now() })) {
+): Promise<Queue> {
+	let queue = await updateQueue((previous) => decideQueue(previous, input, { self, now: now() }));
+	while (hasTime() && nextQueuedEvent(queue, { self, now: now() })) {
 		let next: QueuedEvent | null = null;
-		letters = await update((before) => {
-			next = nextQueuedEvent(before, { self, now: now() });
-			return before.map((one) => (one.id === next?.id ? next : one));
+		queue = await updateQueue((previous) => {
+			next = nextQueuedEvent(previous, { self, now: now() });
+			return previous.map((event) => (event.id === next?.id ? next : event));
 		});
-		const taken = letters.find((one) => one === next);
-		if (!taken) break;
-		const error = await send(taken);
-		letters = await update((before) =>
-			before.map((one) =>
-				one.id === taken.id && one.state === 'due' ? afterTry(one, error, now()) : one,
+		const claimed = queue.find((event) => event === next);
+		if (!claimed) break;
+		const error = await send(claimed);
+		queue = await updateQueue((previous) =>
+			previous.map((event) =>
+				event.id === claimed.id && event.state === 'due' ? afterTry(event, error, now()) : event,
 			),
 		);
 	}
-	return letters;
+	return queue;
 }
 
-/** The VMs on a host, and those that its recovery has moved away. Null if Nova does not say: the event goes without. */
+/**
+ * Returns the VMs on an event's host, and those that its recovery has moved away. Returns null if
+ * Nova does not answer: the event is then sent without VMs.
+ */
 export async function readEventVms(
 	{ host, kind }: Pick<QueuedEvent, 'host' | 'kind'>,
 	{ stored, masakari }: World,
@@ -102,24 +117,29 @@ export async function readEventVms(
 	const isRecovery = incident && (kind === 'host-recovered' || kind === 'recovery-failed');
 	const evacuations = isRecovery ? await nova.readEvacuations(name) : null;
 	if (evacuations?.ok === false) return null;
-	const moves = movesIn(evacuations?.value ?? [], incident && ranBefore(host, incident, stored));
-	const places = [...new Set([name, ...moves.flatMap(({ to }) => to ?? [])])];
-	const answers = await Promise.all(
-		places.map(async (at) => ({ at, vms: await nova.readVms(at) })),
+	const moves = successfulEvacuations(
+		evacuations?.value ?? [],
+		incident && ranBefore(host, incident, stored),
 	);
-	const found: EventVm[] = [];
-	for (const { at, vms } of answers) {
+	const hostNames = [...new Set([name, ...moves.flatMap(({ to }) => to ?? [])])];
+	const answers = await Promise.all(
+		hostNames.map(async (hostName) => ({ at: hostName, vms: await nova.readVms(hostName) })),
+	);
+	const eventVms: EventVm[] = [];
+	for (const { at: hostName, vms } of answers) {
 		if (!vms.ok) return null;
-		const own = vms.value.filter(({ id }) => at === name || moves.some(({ vm }) => vm === id));
-		found.push(
-			...own.map(({ id, name, status, project = null }) => ({
+		const relevant = vms.value.filter(
+			({ id }) => hostName === name || moves.some(({ vm }) => vm === id),
+		);
+		eventVms.push(
+			...relevant.map(({ id, name, status, project = null }) => ({
 				id,
 				name,
 				status,
 				project,
-				host: at,
+				host: hostName,
 			})),
 		);
 	}
-	return found;
+	return eventVms;
 }

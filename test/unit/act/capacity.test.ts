@@ -1,3 +1,7 @@
+/**
+ * Tests reading the cloud's capacity from a mock OpenStack, and the cached report and inventory.
+ */
+
 import assert from 'node:assert/strict';
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,8 +18,11 @@ import { placedVmOf } from '../../../handlers/lib/schema/answers/capacity-answer
 import { parseVms } from '../../../handlers/lib/schema/answers/nova-answers.ts';
 import { type Listed, listedVm, serveCloud } from '../../fixtures/servers/listed-cloud.ts';
 
-/** `n1` is full with three VMs, and `n2` has room for two. A page has two rows. */
-async function open(t: TestContext, changes: Partial<Listed> = {}) {
+/**
+ * Starts a cloud in which `n1` is full with three VMs, and `n2` has capacity for two. Lists have
+ * two rows per page.
+ */
+async function startCloud(t: TestContext, changes: Partial<Listed> = {}) {
 	const vms = [3, 2, 1].map((number) => listedVm(number, 'n1', 1024));
 	const { listed, env, close } = await serveCloud({
 		hosts: { n1: 3072, n2: 2048 },
@@ -41,20 +48,20 @@ async function open(t: TestContext, changes: Partial<Listed> = {}) {
 	return { listed, config, read, check: () => renewCapacityReport(config, run) };
 }
 
-test('the check keeps its report, which is believed for 40 minutes', async (t) => {
-	const { config, check } = await open(t);
+test('the check caches its report, which is valid for 40 minutes', async (t) => {
+	const { config, check } = await startCloud(t);
 	assert.equal(readCapacityReport(config, 0)?.doubt?.kind, 'not-read');
 	const report = await check();
-	const [found] = findShortages(report);
-	assert.deepEqual([found?.code, found?.level, found?.host], ['no-room', 1, 'n1']);
-	const after = (minutes: number) =>
+	const [finding] = findShortages(report);
+	assert.deepEqual([finding?.code, finding?.level, finding?.host], ['no-room', 1, 'n1']);
+	const reportAfter = (minutes: number) =>
 		readCapacityReport(config, (report.read_at ?? 0) + minutes * 60_000);
-	assert.deepEqual(after(40), report);
-	assert.deepEqual([after(41)?.outlook, after(41)?.doubt?.kind], [null, 'outdated']);
+	assert.deepEqual(reportAfter(40), report);
+	assert.deepEqual([reportAfter(41)?.outlook, reportAfter(41)?.doubt?.kind], [null, 'outdated']);
 });
 
-test('a later reading gets only the VMs that are new, moved or deleted', async (t) => {
-	const { listed, check, read } = await open(t);
+test('a later reading fetches only the VMs that are new, moved or deleted', async (t) => {
+	const { listed, check, read } = await startCloud(t);
 	await check();
 	const updated = new Date().toISOString();
 	listed.rows = 0;
@@ -70,7 +77,7 @@ test('a later reading gets only the VMs that are new, moved or deleted', async (
 });
 
 test('a new host is seen by the next reading', async (t) => {
-	const { listed, check } = await open(t);
+	const { listed, check } = await startCloud(t);
 	await check();
 	listed.hosts['n3'] = 1024;
 	assert.deepEqual((await check()).outlook?.short, []);
@@ -78,11 +85,11 @@ test('a new host is seen by the next reading', async (t) => {
 
 for (const [what, change] of [
 	['old', { listedAt: 0 }],
-	['broken', { vms: 7 }],
-	['of another Nova', { source: 'other' }],
+	['malformed', { vms: 7 }],
+	['from another Nova', { source: 'other' }],
 ] as const) {
-	test(`all VMs are listed anew if the inventory is ${what}`, async (t) => {
-		const { listed, config, check } = await open(t);
+	test(`all VMs are listed again if the cached inventory is ${what}`, async (t) => {
+		const { listed, config, check } = await startCloud(t);
 		await check();
 		const file = join(config.cacheDir, 'room-inventory.json');
 		writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), ...change }));
@@ -91,8 +98,8 @@ for (const [what, change] of [
 	});
 }
 
-test('a command writes nothing, and sees new metadata on the host that it asks about', async (t) => {
-	const { listed, config, check, read } = await open(t);
+test('a command caches nothing, and sees new metadata on the host that it is given', async (t) => {
+	const { listed, config, check, read } = await startCloud(t);
 	await read();
 	assert.deepEqual(readdirSync(config.cacheDir), []);
 	await check();
@@ -100,8 +107,8 @@ test('a command writes nothing, and sees new metadata on the host that it asks a
 	assert.equal((await read('n1')).vms[0]?.isMarked, true);
 });
 
-test('a command does not see a VM that is gone without a trace from its host', async (t) => {
-	const { listed, check, read } = await open(t);
+test('a command drops a VM that has vanished from its host without a deletion record', async (t) => {
+	const { listed, check, read } = await startCloud(t);
 	await check();
 	listed.vms.pop();
 	assert.deepEqual(
@@ -110,20 +117,20 @@ test('a command does not see a VM that is gone without a trace from its host', a
 	);
 });
 
-test('in a large cloud only the check has Nova list all VMs', async (t) => {
+test('in a large cloud only the check may list all VMs', async (t) => {
 	const hosts = Object.fromEntries(Array.from({ length: 51 }, (_, i) => [`n${i + 1}`, 4096]));
-	const { listed, read } = await open(t, { hosts });
+	const { listed, read } = await startCloud(t, { hosts });
 	await assert.rejects(read(), /not-read/);
 	assert.equal(listed.rows, 0);
 });
 
 test('server groups are read beyond the first page', async (t) => {
-	const groups = ['1', 2, 3].map((most) => ({
+	const groups = ['1', 2, 3].map((max) => ({
 		policy: 'anti-affinity',
 		members: [],
-		rules: { max_server_per_host: most },
+		rules: { max_server_per_host: max },
 	}));
-	const { read } = await open(t, { groups });
+	const { read } = await startCloud(t, { groups });
 	assert.deepEqual(
 		(await read()).groups.map(({ mostPerHost }) => mostPerHost),
 		[1, 2, 3],
@@ -135,14 +142,14 @@ for (const [kind, changes] of [
 	['left-out', { instead: { '/allocation_candidates': { json: { provider_summaries: {} } } } }],
 	['unreadable', { instead: { '/v2.1/servers/detail': { json: { servers: [{}] } } } }],
 ] as const) {
-	test(`half an answer gives no forecast: ${kind}`, async (t) => {
-		const { outlook, doubt } = await (await open(t, changes)).check();
+	test(`incomplete data gives no forecast: ${kind}`, async (t) => {
+		const { outlook, doubt } = await (await startCloud(t, changes)).check();
 		assert.deepEqual([outlook, doubt?.kind], [null, kind]);
 	});
 }
 
-test('a silent cell is named, also if Nova fails on its VMs', async (t) => {
-	const { listed, check } = await open(t);
+test('an unreachable cell is named, even if the listing of VMs fails', async (t) => {
+	const { listed, check } = await startCloud(t);
 	await check();
 	listed.instead = {
 		'/v2.1/servers/detail': { status: 500 },
@@ -151,8 +158,8 @@ test('a silent cell is named, also if Nova fails on its VMs', async (t) => {
 	assert.deepEqual((await check()).doubt, { kind: 'silent-cell', about: ['n2'] });
 });
 
-test('Nova lists no VM if a right is missing, or if nothing can be kept', async (t) => {
-	const { listed, config, check } = await open(t, {
+test('no VMs are listed if a permission is missing or the cache cannot be used', async (t) => {
+	const { listed, config, check } = await startCloud(t, {
 		instead: { '/allocation_candidates': { status: 401 } },
 	});
 	assert.equal((await check()).doubt?.kind, 'refused');
@@ -161,7 +168,7 @@ test('Nova lists no VM if a right is missing, or if nothing can be kept', async 
 	assert.deepEqual([(await check()).doubt?.kind, listed.rows], ['unreadable', 0]);
 });
 
-test('a VM from a volume needs no root disk, and extra specs count', () => {
+test('a VM that boots from a volume needs no root disk, and extra specs are counted', () => {
 	const extra_specs = {
 		'hw:cpu_policy': 'dedicated',
 		'resources:CUSTOM_LICENCE': '2',

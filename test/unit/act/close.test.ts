@@ -1,3 +1,5 @@
+/** Tests closing incidents, sending STARTED, and maintaining the history. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { sendStarted } from '../../../handlers/lib/act/close.ts';
@@ -18,55 +20,61 @@ import {
 } from '../../fixtures/memory/effects.ts';
 import { all, masakariOf, notifiedOf, now, quiet, wordOf } from '../../fixtures/memory/world.ts';
 
-/** A cloud in which n1, long reported, has been back for longer than `confirm`: the next cycle ends its incident. */
-async function returned(): Promise<Sandbox> {
-	const scene = createSandbox(quiet);
-	put(scene, 'hosts/n1', notifiedOf('n1', -600, { masakari_status: 'finished' }));
-	await run(scene);
-	scene.pass(16);
-	return scene;
+/**
+ * A cloud in which n1 was reported, and has been back for longer than `confirm`. The next cycle
+ * closes its incident.
+ */
+async function withReturnedHost(): Promise<Sandbox> {
+	const sandbox = createSandbox(quiet);
+	put(sandbox, 'hosts/n1', notifiedOf('n1', -600, { masakari_status: 'finished' }));
+	await run(sandbox);
+	sandbox.pass(16);
+	return sandbox;
 }
-/** The only record in the history. */
-function recordIn(scene: Sandbox) {
-	const records = Object.entries(storedIn(scene).history);
+/** Returns the only record in the history. */
+function recordIn(sandbox: Sandbox) {
+	const records = Object.entries(storedIn(sandbox).history);
 	assert.equal(records.length, 1);
 	const [[key, { value }] = assert.fail()] = records;
 	return { key, closed: value, started: value.started };
 }
-const events = ({ posts }: Sandbox) => posts.map(({ payload }) => payload.event);
+const postedEvents = ({ posts }: Sandbox) => posts.map(({ payload }) => payload.event);
 
-test('an incident ends in one transaction, and the next cycle tells Masakari (I2)', async () => {
-	const scene = await returned();
-	await run(scene);
-	assert.equal(incidentIn(scene), undefined);
+test('an incident is closed in one transaction, and the next cycle sends STARTED (I2)', async () => {
+	const sandbox = await withReturnedHost();
+	await run(sandbox);
+	assert.equal(incidentIn(sandbox), undefined);
 	assert.deepEqual(
-		[recordIn(scene).closed.reason, recordIn(scene).started?.state],
+		[recordIn(sandbox).closed.reason, recordIn(sandbox).started?.state],
 		['returned', 'pending'],
 	);
-	await run(scene, 'c2');
-	await run(scene);
-	assert.deepEqual([events(scene), recordIn(scene).started?.state], [['STARTED'], 'accepted']);
+	await run(sandbox, 'c2');
+	await run(sandbox);
+	assert.deepEqual(
+		[postedEvents(sandbox), recordIn(sandbox).started?.state],
+		[['STARTED'], 'accepted'],
+	);
 });
-test('a holder that was stopped until another took the lock ends nothing', async () => {
-	const scene = await returned();
-	scene.before('transact', () => void stopHolder(scene));
-	await run(scene);
-	assert.ok(incidentIn(scene));
-	assert.deepEqual(storedIn(scene).history, {});
+test('a process that was paused and lost the lock closes nothing', async () => {
+	const sandbox = await withReturnedHost();
+	sandbox.before('transact', () => void stopHolder(sandbox));
+	await run(sandbox);
+	assert.ok(incidentIn(sandbox));
+	assert.deepEqual(storedIn(sandbox).history, {});
 });
-test('an incident that has moved on meanwhile stays open', async () => {
-	const scene = await returned();
+test('an incident that was changed meanwhile stays open', async () => {
+	const sandbox = await withReturnedHost();
 	const next = notifiedOf('n1', -1);
-	scene.before('transact', () => put(scene, 'hosts/n1', next));
-	await run(scene);
-	assert.deepEqual(incidentIn(scene), next);
+	sandbox.before('transact', () => put(sandbox, 'hosts/n1', next));
+	await run(sandbox);
+	assert.deepEqual(incidentIn(sandbox), next);
 });
 
 // STARTED
 
-/** What c1 is given whose clock is an hour ahead of Masakari's. */
-function ahead(scene: Sandbox) {
-	const { clock, masakari } = scene.open();
+/** Returns the context overrides for a controller whose clock is an hour ahead of Masakari's. */
+function clockAhead(sandbox: Sandbox) {
+	const { clock, masakari } = sandbox.open();
 	const offsetMs = 3_600_000;
 	return {
 		clock: { ...clock, now: () => clock.now() + offsetMs },
@@ -77,81 +85,82 @@ function ahead(scene: Sandbox) {
 	};
 }
 test('a controller whose clock is wrong leaves STARTED to another', async () => {
-	const scene = await returned();
-	await run(scene);
-	await run(scene, 'c1', ahead(scene));
-	assert.deepEqual([events(scene), recordIn(scene).started?.tries], [[], 0]);
-	await run(scene, 'c2');
-	assert.deepEqual(events(scene), ['STARTED']);
+	const sandbox = await withReturnedHost();
+	await run(sandbox);
+	await run(sandbox, 'c1', clockAhead(sandbox));
+	assert.deepEqual([postedEvents(sandbox), recordIn(sandbox).started?.tries], [[], 0]);
+	await run(sandbox, 'c2');
+	assert.deepEqual(postedEvents(sandbox), ['STARTED']);
 });
-test('STARTED that is tried again keeps its date: Masakari knows a duplicate by it', async () => {
-	const scene = await returned();
-	scene.answers.push({ kind: 'ambiguous', error: 'no answer' });
+test('a retry of STARTED keeps its generated time, by which Masakari detects a duplicate', async () => {
+	const sandbox = await withReturnedHost();
+	sandbox.answers.push({ kind: 'ambiguous', error: 'no answer' });
 	for (let cycles = 0; cycles < 3; cycles++) {
-		await run(scene);
-		scene.pass(60);
+		await run(sandbox);
+		sandbox.pass(60);
 	}
-	const times = scene.posts.map(({ generated_time }) => generated_time);
+	const times = sandbox.posts.map(({ generated_time }) => generated_time);
 	const first = generatedTimeAt(now + 76_000);
-	assert.deepEqual([times, recordIn(scene).started?.state], [[first, first], 'accepted']);
+	assert.deepEqual([times, recordIn(sandbox).started?.state], [[first, first], 'accepted']);
 });
 test('of two controllers that see STARTED pending, one sends it', async () => {
-	const scene = await returned();
-	await run(scene);
-	const step = { kind: 'notify-up', key: recordIn(scene).key, tries: 0 } as const;
+	const sandbox = await withReturnedHost();
+	await run(sandbox);
+	const step = { kind: 'notify-up', key: recordIn(sandbox).key, tries: 0 } as const;
 	const facts = masakariOf(['n1']);
-	await Promise.all(['c1', 'c2'].map((self) => sendStarted(step, facts, scene.open(self))));
-	assert.deepEqual([events(scene), recordIn(scene).started?.tries], [['STARTED'], 1]);
+	await Promise.all(['c1', 'c2'].map((self) => sendStarted(step, facts, sandbox.open(self))));
+	assert.deepEqual([postedEvents(sandbox), recordIn(sandbox).started?.tries], [['STARTED'], 1]);
 });
-test('STARTED is written three times at most, and not after ten minutes', async () => {
-	const scene = await returned();
-	scene.answers.push(...Array(9).fill({ kind: 'ambiguous', error: 'no answer' }));
-	for (let cycles = 0; cycles < 6; cycles++) await run(scene);
-	assert.equal(scene.posts.length, 3);
-	const late = await returned();
+test('STARTED is sent at most three times, and not after ten minutes', async () => {
+	const sandbox = await withReturnedHost();
+	sandbox.answers.push(...Array(9).fill({ kind: 'ambiguous', error: 'no answer' }));
+	for (let cycles = 0; cycles < 6; cycles++) await run(sandbox);
+	assert.equal(sandbox.posts.length, 3);
+	const late = await withReturnedHost();
 	await run(late);
 	late.pass(601);
 	await run(late);
-	assert.deepEqual(events(late), []);
+	assert.deepEqual(postedEvents(late), []);
 });
-test('a Masakari that cannot be reached, or a run out of time, uses up no try', async () => {
-	const scene = await returned();
-	const { masakari } = scene.open();
+test('no try is used up if Masakari is unreachable or the run is out of time', async () => {
+	const sandbox = await withReturnedHost();
+	const { masakari } = sandbox.open();
 	const connect = async () => ({ ok: false as const, error: 'connection refused' });
-	await run(scene);
-	await run(scene, 'c1', { masakari: { ...masakari, connect } });
-	await run(scene, 'c1', { postUntil: 0 });
-	assert.deepEqual([events(scene), recordIn(scene).started?.tries], [[], 0]);
-	await run(scene);
-	assert.equal(recordIn(scene).started?.state, 'accepted');
+	await run(sandbox);
+	await run(sandbox, 'c1', { masakari: { ...masakari, connect } });
+	await run(sandbox, 'c1', { postUntil: 0 });
+	assert.deepEqual([postedEvents(sandbox), recordIn(sandbox).started?.tries], [[], 0]);
+	await run(sandbox);
+	assert.equal(recordIn(sandbox).started?.state, 'accepted');
 });
-test('an observer ends incidents, and tells nobody', async () => {
-	const scene = await returned();
-	const settings = { ...scene.open().settings, mode: 'observe' as const };
-	for (let cycles = 0; cycles < 2; cycles++) await run(scene, 'c1', { settings });
-	assert.deepEqual([recordIn(scene).started?.state, events(scene)], ['pending', []]);
+test('in mode observe incidents are closed, and nothing is sent', async () => {
+	const sandbox = await withReturnedHost();
+	const settings = { ...sandbox.open().settings, mode: 'observe' as const };
+	for (let cycles = 0; cycles < 2; cycles++) await run(sandbox, 'c1', { settings });
+	assert.deepEqual([recordIn(sandbox).started?.state, postedEvents(sandbox)], ['pending', []]);
 });
 
 // Hosts that gates held until they came back
 
-/** A pause held n1 for 30 s, at two controllers, and n1 is back. */
-async function spared(): Promise<Sandbox> {
-	const scene = createSandbox({ ...quiet, n1: 'up/up/down' });
+/** A pause has held n1 for 30 s on two controllers, and n1 is back. */
+async function withHeldOutage(): Promise<Sandbox> {
+	const sandbox = createSandbox({ ...quiet, n1: 'up/up/down' });
 	const { version, ...deploy } = wordOf();
-	put(scene, 'paused', { version, pauses: { deploy } });
+	put(sandbox, 'paused', { version, pauses: { deploy } });
 	for (let cycles = 0; cycles < 3; cycles++) {
-		for (const self of ['c1', 'c2']) await run(scene, self);
-		scene.pass(10);
+		for (const self of ['c1', 'c2']) await run(sandbox, self);
+		sandbox.pass(10);
 	}
-	scene.hosts = quiet;
-	return scene;
+	sandbox.hosts = quiet;
+	return sandbox;
 }
-const heldIn = (scene: Sandbox) => Object.values(storedIn(scene).held).map(({ value }) => value);
+const heldIn = (sandbox: Sandbox) =>
+	Object.values(storedIn(sandbox).held).map(({ value }) => value);
 
-test('a host that a gate held until it came back is recorded once, whoever notices it', async () => {
-	const scene = await spared();
-	for (const self of ['c1', 'c2', 'c1']) await run(scene, self);
-	assert.deepEqual(heldIn(scene), [
+test('a host that a gate held until it came back is recorded once, by all controllers together', async () => {
+	const sandbox = await withHeldOutage();
+	for (const self of ['c1', 'c2', 'c1']) await run(sandbox, self);
+	assert.deepEqual(heldIn(sandbox), [
 		{
 			version: 1,
 			name: 'n1',
@@ -161,20 +170,20 @@ test('a host that a gate held until it came back is recorded once, whoever notic
 			closed_at: now + 30_000,
 		},
 	]);
-	assert.equal(holderOf(scene), undefined);
+	assert.equal(holderOf(sandbox), undefined);
 });
 test('a controller that lost the lock records nothing', async () => {
-	const scene = await spared();
-	scene.before('transact', () => void stopHolder(scene));
-	await run(scene);
-	assert.deepEqual(heldIn(scene), []);
+	const sandbox = await withHeldOutage();
+	sandbox.before('transact', () => void stopHolder(sandbox));
+	await run(sandbox);
+	assert.deepEqual(heldIn(sandbox), []);
 });
 
 // The history
 
 const key = (n: number) => `history/20240101T00${String(n).padStart(4, '0')}Z`;
-test('600 hosts that a switch held at once do not fill the history, nor push incidents out', async () => {
-	const scene = createSandbox(quiet);
+test('600 hosts held in one storm neither overfill the history nor displace incidents', async () => {
+	const sandbox = createSandbox(quiet);
 	const held: HeldOutage = {
 		version: 1,
 		name: 'n1',
@@ -184,18 +193,22 @@ test('600 hosts that a switch held at once do not fill the history, nor push inc
 		closed_at: now - 60_000,
 	};
 	const { started: _, ...closed } = closedIncident(notifiedOf('n1', -90_000), 'returned', 0);
-	for (let n = 0; n < 600; n++) put(scene, `${key(n)}-held`, held);
-	for (let n = 0; n < 210; n++) put(scene, `${key(n)}-n1`, closed);
-	for (let cycles = 0; cycles < 8; cycles++) await run(scene);
-	const { history, held: rest } = storedIn(scene);
-	assert.deepEqual([Object.keys(history).length, Object.keys(rest).length], [200, 200]);
-	assert.equal(Object.keys(rest)[0], `${key(400)}-held`.slice('history/'.length), 'the newest');
+	for (let n = 0; n < 600; n++) put(sandbox, `${key(n)}-held`, held);
+	for (let n = 0; n < 210; n++) put(sandbox, `${key(n)}-n1`, closed);
+	for (let cycles = 0; cycles < 8; cycles++) await run(sandbox);
+	const { history, held: remainingHeld } = storedIn(sandbox);
+	assert.deepEqual([Object.keys(history).length, Object.keys(remainingHeld).length], [200, 200]);
+	assert.equal(
+		Object.keys(remainingHeld)[0],
+		`${key(400)}-held`.slice('history/'.length),
+		'the newest are kept',
+	);
 });
-test('history that cannot be deleted stops nobody', async () => {
-	const scene = createSandbox({ ...quiet, ...all(['n1'], 'up/up/down') });
+test('a failure to delete history is reported, and does not abort the cycle', async () => {
+	const sandbox = createSandbox({ ...quiet, ...all(['n1'], 'up/up/down') });
 	for (let n = 0; n < 210; n++)
-		put(scene, `${key(n)}-n1`, closedIncident(notifiedOf('n1', -90_000), 'forgotten', 0));
-	scene.before('transact', noAnswer);
-	const { done } = await run(scene);
-	assert.deepEqual(done.failures, ['no answer']);
+		put(sandbox, `${key(n)}-n1`, closedIncident(notifiedOf('n1', -90_000), 'forgotten', 0));
+	sandbox.before('transact', noAnswer);
+	const { result } = await run(sandbox);
+	assert.deepEqual(result.failures, ['no answer']);
 });

@@ -1,3 +1,8 @@
+/**
+ * Tests the `disks` gate in whole cycles: with `vm_disks: ask`, a host is held if its recovery
+ * would erase local disks.
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
@@ -13,60 +18,64 @@ const post = 'POST n1 NORMAL';
 const fromImage: Vm = { id: 'db', name: 'db', status: 'SHUTOFF', fault: null };
 const fromVolume: Vm = { ...fromImage, id: 'web', bootsFromVolume: true };
 
-/** `n1` is dead and has these VMs, in a cloud with `vm_disks: ask`. */
-function asking(...vms: Vm[]): FenceLab {
+/** `n1` has failed and has these VMs, in a cloud with `vm_disks: ask`. */
+function labWithVms(...vms: Vm[]): FenceLab {
 	const lab = createLab('down/down/down', { holdsForDisks: true });
 	lab.nova.vms = { n1: vms };
 	return lab;
 }
 
-/** What is done to `n1` within a minute. To read its BMC does nothing to it. */
-async function deeds(lab: FenceLab): Promise<string[]> {
+/** Returns the actions taken on `n1` within a minute. Reading its BMC does not count as one. */
+async function actions(lab: FenceLab): Promise<string[]> {
 	await lab.cycles(6);
-	return lab.said().filter((deed) => deed !== 'status n1');
+	return lab.said().filter((action) => action !== 'status n1');
 }
 
 test('a host with a local disk is neither powered off nor reported, and is critical', async () => {
-	const lab = asking(fromImage, fromVolume);
-	assert.deepEqual(await deeds(lab), []);
-	const planned = plan(await observeAll(lab.open()));
-	assert.deepEqual(planned.holds.get('n1'), [{ gate: 'disks', kind: 'local-disks', vms: 1 }]);
-	const [found] = decideFindings((await run(lab)).planned);
-	assert.deepEqual([found?.code, found?.level], ['held-by-disks', 2]);
+	const lab = labWithVms(fromImage, fromVolume);
+	assert.deepEqual(await actions(lab), []);
+	const cyclePlan = plan(await observeAll(lab.open()));
+	assert.deepEqual(cyclePlan.holds.get('n1'), [{ gate: 'disks', kind: 'local-disks', vms: 1 }]);
+	const [finding] = decideFindings((await run(lab)).planned);
+	assert.deepEqual([finding?.code, finding?.level], ['held-by-disks', 2]);
 	assert.deepEqual(Object.keys(viewIn(lab)?.hosts['n1']?.held ?? {}), ['masakari']);
 });
 
-test('recover gives local disks up only with --yes', async () => {
-	const lab = asking(fromImage);
-	await deeds(lab);
+test('recover accepts the loss of local disks only with --yes', async () => {
+	const lab = labWithVms(fromImage);
+	await actions(lab);
 	await assert.rejects(operate(lab, 'recover', 'n1', '--reason', 'burnt'), /erase the disks/);
 	await operate(lab, 'recover', 'n1', '--reason', 'burnt', '--yes');
-	assert.ok((await deeds(lab)).includes(post));
+	assert.ok((await actions(lab)).includes(post));
 });
 
-test('VMs that boot from volumes hold nobody, nor does an empty host wait', async () => {
-	for (const lab of [asking(fromVolume), asking()]) assert.ok((await deeds(lab)).includes(post));
+test('a host is not held if its VMs boot from volumes, or if it has none', async () => {
+	for (const lab of [labWithVms(fromVolume), labWithVms()])
+		assert.ok((await actions(lab)).includes(post));
 });
 
-test('a host is held while its cell is silent, and no longer', async () => {
-	const lab = asking();
+test('a host is held only while its cell is unreachable', async () => {
+	const lab = labWithVms();
 	const { service } = lab.nova;
 	lab.nova.service = null;
-	assert.deepEqual(await deeds(lab), []);
+	assert.deepEqual(await actions(lab), []);
 	lab.nova.service = service;
-	assert.ok((await deeds(lab)).includes(post));
+	assert.ok((await actions(lab)).includes(post));
 });
 
-test('without vm_disks: ask, a local disk holds nobody', async () => {
+test('without vm_disks: ask, a local disk does not hold a host', async () => {
 	const lab = createLab();
 	lab.nova.vms = { n1: [fromImage] };
-	assert.ok((await deeds(lab)).includes(post));
+	assert.ok((await actions(lab)).includes(post));
 });
 
-test('Nova is not asked about a living host, and the host counts as protected', async () => {
-	const lab = asking(fromImage);
+test('the VMs of a healthy host are not read, and the host counts as protected', async () => {
+	const lab = labWithVms(fromImage);
 	lab.hosts = well;
 	await lab.cycles(1);
-	const planned = plan(await observeAll(lab.open()));
-	assert.deepEqual([planned.world.vms?.size, decideProtection(planned, []).get('n1')], [0, null]);
+	const cyclePlan = plan(await observeAll(lab.open()));
+	assert.deepEqual(
+		[cyclePlan.world.vms?.size, decideProtection(cyclePlan, []).get('n1')],
+		[0, null],
+	);
 });

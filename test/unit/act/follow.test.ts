@@ -1,3 +1,8 @@
+/**
+ * Tests following a recovery in whole cycles: Masakari's status, the count of VMs, and the
+ * heartbeat after a force-down.
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
@@ -14,31 +19,34 @@ const vm = (id: string, status: string, fault: string | null = null) => {
 	return { id, name: id, status, fault };
 };
 
-test('a recovery that Masakari calls finished is followed until each VM runs, or has failed', async () => {
+test('a recovery that Masakari has finished is followed until each VM runs or has failed', async () => {
 	const lab = createLab();
 	lab.nova.vms = { n1: [vm('a', 'ACTIVE'), vm('b', 'ACTIVE')] };
 	for (let i = 0; !incidentIn(lab)?.vms; i++) {
 		assert.ok(i < 20);
 		await lab.cycles(1);
 	}
-	const counted = () => {
+	const vmCount = () => {
 		const { running, total, why } = incidentIn(lab)?.vms ?? assert.fail('a count');
 		return [running, total, ...why];
 	};
-	assert.deepEqual([incidentIn(lab)?.masakari_status, counted()], ['finished', [0, 2]]);
+	assert.deepEqual([incidentIn(lab)?.masakari_status, vmCount()], ['finished', [0, 2]]);
 	lab.nova.evacuations = [{ vm: 'a', status: 'done', to: 'n2' }];
 	lab.nova.vms = { n1: [vm('b', 'ERROR', 'No valid host was found.')], n2: [vm('a', 'ACTIVE')] };
 	await lab.cycles(1);
 	const last = [1, 2, reasons.vmFailed('b', 'No valid host was found.')];
-	assert.deepEqual(counted(), last);
+	assert.deepEqual(vmCount(), last);
 	lab.nova.vms = {};
 	lab.nova.service = null;
 	await lab.cycles(1);
-	assert.deepEqual(counted(), last, 'a silent cell changes no count');
+	assert.deepEqual(vmCount(), last, 'an unreachable cell does not change the count');
 });
 
-/** The host is forced down, and Masakari knows; then its nova-compute is heard so often. */
-async function heard(times: number) {
+/**
+ * Forces `n1` down and notifies Masakari. Then its service is updated `times` times. Returns the
+ * findings.
+ */
+async function findingsAfterHeartbeats(times: number) {
 	const lab = createLab('down/down/down', { fencing: { ...fencing, forceDown: true } });
 	for (let i = 0; incidentIn(lab)?.state !== 'notified'; i++) {
 		assert.ok(i < 20);
@@ -49,19 +57,19 @@ async function heard(times: number) {
 		if (i <= times) lab.nova.service = lab.nova.service && { ...lab.nova.service, updatedAt };
 		await lab.cycles(1);
 	}
-	const { planned } = await run(lab);
-	return decideFindings(planned).map(brief);
+	const { planned: cyclePlan } = await run(lab);
+	return decideFindings(cyclePlan).map(brief);
 }
-test('a host that reports to Nova twice after it was forced down is critical (I10)', async () => {
-	const [found] = await heard(2);
-	assert.equal(found, '2 vms-run-twice n1: hostmonitor acknowledge n1');
+test('a host that sends two heartbeats after it was forced down is critical (I10)', async () => {
+	const [findings] = await findingsAfterHeartbeats(2);
+	assert.equal(findings, '2 vms-run-twice n1: hostmonitor acknowledge n1');
 });
-test("Masakari's own change of the service is no report", async () => {
-	const [found] = await heard(1);
-	assert.equal(found, '1 host-reported n1');
+test("Masakari's own change of the service is not taken for a heartbeat", async () => {
+	const [findings] = await findingsAfterHeartbeats(1);
+	assert.equal(findings, '1 host-reported n1');
 });
 
-test('a Nova that says nothing keeps nobody from following Masakari', async () => {
+test('the status in Masakari is followed even if Nova refuses all requests', async () => {
 	const lab = createLab();
 	lab.nova.refusal = 'Nova: 403';
 	await lab.cycles(12);
@@ -71,14 +79,19 @@ test('a Nova that says nothing keeps nobody from following Masakari', async () =
 
 test('only VMs that ran before, and still exist, have to run again', async () => {
 	const lab = createLab('down/down/down', { fencing: { mode: 'none' } });
-	const had = [vm('a', 'ACTIVE'), vm('deleted', 'ACTIVE'), vm('b', 'ERROR'), vm('c', 'PAUSED')];
-	lab.nova.vms = { n1: had };
+	const originalVms = [
+		vm('a', 'ACTIVE'),
+		vm('deleted', 'ACTIVE'),
+		vm('b', 'ERROR'),
+		vm('c', 'PAUSED'),
+	];
+	lab.nova.vms = { n1: originalVms };
 	await lab.cycles(5);
-	lab.nova.evacuations = had.map(({ id }) => ({ vm: id, status: 'done', to: 'n2' }));
+	lab.nova.evacuations = originalVms.map(({ id }) => ({ vm: id, status: 'done', to: 'n2' }));
 	lab.nova.vms = { n2: [vm('a', 'ACTIVE'), vm('b', 'ERROR'), vm('c', 'SHUTOFF')] };
 	await lab.cycles(1);
-	const { total, running, failed } = incidentIn(lab)?.vms ?? assert.fail('a count');
-	assert.deepEqual([total, running, failed], [1, 1, 0]);
+	const { total, running, failed: failedFinding } = incidentIn(lab)?.vms ?? assert.fail('a count');
+	assert.deepEqual([total, running, failedFinding], [1, 1, 0]);
 });
 
 test('a recovery that fails after its host is back is critical until it is acknowledged', async () => {
@@ -96,13 +109,13 @@ test('a recovery that fails after its host is back is critical until it is ackno
 			.filter(({ level }) => level === 2)
 			.map(brief);
 	assert.deepEqual(await critical(), ['2 recovery-failed n1: hostmonitor acknowledge n1']);
-	const samples = decideMetrics((await run(lab)).planned, '').flatMap((one) => one.samples);
+	const samples = decideMetrics((await run(lab)).planned, '').flatMap((metric) => metric.samples);
 	assert.ok(samples.some(({ labels }) => labels?.['state'] === 'failed'));
 	await operate(lab, 'acknowledge', 'n1');
 	assert.deepEqual(await critical(), []);
 });
 
-test('Nova is asked about a host without power before anything is sent to Masakari', async () => {
+test('the baseline of a host without power is read before anything is sent to Masakari', async () => {
 	const lab = createLab(undefined, { fencing: { ...fencing, forceDown: true } });
 	lab.bmcs['n1'] = { power: 'off' };
 	lab.nova.vms = { n1: [vm('a', 'ACTIVE')] };
@@ -111,7 +124,7 @@ test('Nova is asked about a host without power before anything is sent to Masaka
 	assert.deepEqual(storedIn(lab).annotations.before['n1']?.value.running, ['a']);
 });
 
-test('a host that an operator had disabled is not returned, whatever Masakari wrote over that', async () => {
+test('a host that an operator had disabled is not returned, even if Masakari overwrote the reason', async () => {
 	const lab = createLab();
 	const service = { ...(lab.nova.service ?? assert.fail()), isEnabled: false };
 	lab.nova.service = { ...service, disabledReason: 'bad DIMM' };
@@ -127,7 +140,10 @@ test('a host that an operator had disabled is not returned, whatever Masakari wr
 	assert.equal(lab.kv.read('before/n1/'), null);
 });
 
-/** n1 has died with one running VM, and Masakari knows. Its word is `masakari.status`. */
+/**
+ * n1 has failed with one running VM, and Masakari is notified. `masakari.status` sets the status
+ * that it returns.
+ */
 async function reported(status: NotificationStatus, refusal: string | null = null) {
 	const lab = createLab('down/down/down', { fencing: { mode: 'none' } });
 	const masakari = { status };
@@ -135,34 +151,34 @@ async function reported(status: NotificationStatus, refusal: string | null = nul
 	lab.nova.vms = { n1: [vm('a', 'ACTIVE')] };
 	lab.nova.refusal = refusal;
 	await lab.cycles(5);
-	const found = async () =>
+	const findings = async () =>
 		decideFindings((await run(lab)).planned)
 			.filter(({ host }) => host === 'n1')
 			.map(brief);
-	return { lab, masakari, found };
+	return { lab, masakari, found: findings };
 }
-const failed = '2 recovery-failed n1: hostmonitor acknowledge n1';
+const failedFinding = '2 recovery-failed n1: hostmonitor acknowledge n1';
 
-test('VMs are counted later if Nova was away until Masakari had finished', async () => {
-	const { lab, found } = await reported('finished', 'Nova: 503');
+test('VMs are counted later if Nova was unavailable until Masakari had finished', async () => {
+	const { lab, found: findings } = await reported('finished', 'Nova: 503');
 	lab.nova.refusal = null;
 	await lab.cycles(7);
-	assert.deepEqual(await found(), [failed]);
+	assert.deepEqual(await findings(), [failedFinding]);
 });
 
 test('VMs are still counted after a recovery that has taken hours', async () => {
-	const { lab, masakari, found } = await reported('new');
+	const { lab, masakari, found: findings } = await reported('new');
 	lab.pass(3 * 3600);
 	masakari.status = 'finished';
 	await lab.cycles(1);
 	lab.nova.evacuations = [{ vm: 'a', status: 'done', to: 'n2' }];
 	lab.nova.vms = { n2: [vm('a', 'ACTIVE')] };
 	await lab.cycles(7);
-	assert.deepEqual(await found(), ['1 host-reported n1']);
+	assert.deepEqual(await findings(), ['1 host-reported n1']);
 });
 
-test('a cell that falls silent between two requests changes no count', async () => {
-	const { lab, found } = await reported('finished');
+test('a cell that becomes unreachable between two requests does not change the count', async () => {
+	const { lab, found: findings } = await reported('finished');
 	const evacuations = [{ vm: 'a', status: 'done', to: 'n2' }];
 	const moved = { service: lab.nova.service, evacuations, vms: { n2: [vm('a', 'ERROR')] } };
 	Object.assign(lab.nova, moved);
@@ -170,22 +186,22 @@ test('a cell that falls silent between two requests changes no count', async () 
 	await lab.cycles(1);
 	Object.assign(lab.nova, moved);
 	await lab.cycles(1);
-	assert.deepEqual(await found(), [failed]);
+	assert.deepEqual(await findings(), [failedFinding]);
 });
 
 for (const [where, hosts] of [
 	['down', { ...well, n1: 'down/down/down' }],
 	['back', well],
 ] as const) {
-	test(`a failure is critical after a standstill was acknowledged, while the host is ${where}`, async () => {
-		const { lab, masakari, found } = await reported('new');
+	test(`a failed recovery is critical although its stall was acknowledged, while the host is ${where}`, async () => {
+		const { lab, masakari, found: findings } = await reported('new');
 		lab.hosts = hosts;
 		lab.pass(300);
 		await lab.cycles(5);
 		await operate(lab, 'acknowledge', 'n1');
-		assert.deepEqual(await found(), where === 'down' ? ['1 host-reported n1'] : []);
+		assert.deepEqual(await findings(), where === 'down' ? ['1 host-reported n1'] : []);
 		masakari.status = 'failed';
 		await lab.cycles(1);
-		assert.deepEqual(await found(), [failed]);
+		assert.deepEqual(await findings(), [failedFinding]);
 	});
 }

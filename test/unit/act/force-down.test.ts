@@ -1,3 +1,8 @@
+/**
+ * Tests in whole cycles that a host is forced down in Nova only after it is proven off (I10), and
+ * before Masakari is notified.
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { holdText } from '../../../handlers/lib/messages/holds.ts';
@@ -8,95 +13,98 @@ import { all, fencing, wordOf } from '../../fixtures/memory/world.ts';
 
 const forceDown = { fencing: { ...fencing, forceDown: true } } as const;
 const [down, post] = ['Nova: n1 down', 'POST n1 NORMAL'];
-/** What anybody was told, without the BMC's part. */
-const told = (lab: FenceLab) => lab.said().filter((one) => [down, post].includes(one));
+/** The requests to Nova and Masakari, without the calls to the BMC. */
+const requests = (lab: FenceLab) => lab.said().filter((call) => [down, post].includes(call));
 
-/** `n1` is dead, and proven off: the next cycle tells Nova. */
-async function proven(): Promise<FenceLab> {
+/** `n1` has failed and is proven off. The next cycle forces it down. */
+async function provenOff(): Promise<FenceLab> {
 	const lab = createLab('down/down/down', forceDown);
 	await lab.cycles(1);
 	lab.pass(6);
 	await lab.cycles(1);
 	assert.ok(incidentIn(lab)?.fencing?.proven_at);
-	assert.deepEqual(told(lab), []);
+	assert.deepEqual(requests(lab), []);
 	return lab;
 }
 
-test('Nova is told between the proof of the power-off and the notification', async () => {
-	const lab = await proven();
+test('a host is forced down between the proof of its power-off and the notification', async () => {
+	const lab = await provenOff();
 	await lab.cycles(1);
-	assert.deepEqual(told(lab), [down]);
+	assert.deepEqual(requests(lab), [down]);
 	assert.ok(incidentIn(lab)?.nova?.down_at);
 	await lab.cycles(3);
-	assert.deepEqual(told(lab), [down, post]);
+	assert.deepEqual(requests(lab), [down, post]);
 });
 
-test('the last look before the POST knocks again, unless Nova was told a moment ago (I1)', async () => {
+test('the revalidation before the POST probes again, unless the host was just forced down (I1)', async () => {
 	for (const [seconds, expected] of [
 		[1, [down, post]],
 		[3, [down]],
 	] as const) {
-		const lab = await proven();
+		const lab = await provenOff();
 		await run(lab);
 		lab.pass(seconds);
 		lab.after('connect', () => Object.assign(lab, { door: 'answered' }));
 		await run(lab);
-		assert.deepEqual(told(lab), expected);
+		assert.deepEqual(requests(lab), expected);
 	}
 });
 
-test('Nova is told nothing of a host that is not proven off (I10)', async () => {
+test('a host that is not proven off is not forced down (I10)', async () => {
 	const lab = createLab('down/down/down', forceDown);
 	lab.bmcs['n1'] = { power: 'on', isStuck: true };
 	await lab.cycles(30);
 	assert.ok(incidentIn(lab)?.fencing?.offs, 'its power-off was tried');
-	assert.deepEqual(told(lab), []);
+	assert.deepEqual(requests(lab), []);
 });
 
 for (const [what, settings] of [
-	['nobody fences', {}],
-	['hosts are only observed', { ...forceDown, mode: 'observe' }],
-	['Nova shall not be told', { fencing }],
+	['fencing is disabled', {}],
+	['the mode is observe', { ...forceDown, mode: 'observe' }],
+	['force-down is disabled', { fencing }],
 ] as const) {
-	test(`Nova is told nothing where ${what}`, async () => {
+	test(`no host is forced down if ${what}`, async () => {
 		const lab = createLab('down/down/down', { fencing: { mode: 'none' }, ...settings });
 		await lab.cycles(10);
-		assert.ok(!told(lab).includes(down));
+		assert.ok(!requests(lab).includes(down));
 	});
 }
 
 for (const [what, meanwhile] of [
-	['is on again, by its BMC', (lab: FenceLab) => Object.assign(lab.bmcs, { n1: { power: 'on' } })],
+	[
+		'is on again according to its BMC',
+		(lab: FenceLab) => Object.assign(lab.bmcs, { n1: { power: 'on' } }),
+	],
 	['is up again', (lab: FenceLab) => Object.assign(lab, { hosts: well })],
 	['is in maintenance', (lab: FenceLab) => put(lab, 'maintenance/n1', wordOf())],
 ] as const) {
-	test(`Nova is told nothing of a host that ${what} at the last look (I10)`, async () => {
-		const lab = await proven();
+	test(`a host that ${what} at the revalidation is not forced down (I10)`, async () => {
+		const lab = await provenOff();
 		lab.pass(5);
 		lab.after('acquire', () => meanwhile(lab));
 		await lab.cycles(1);
-		assert.deepEqual(told(lab), []);
+		assert.deepEqual(requests(lab), []);
 	});
 }
 
-test('whoever has lost the lock tells Nova nothing', async () => {
-	const lab = await proven();
+test('a process that has lost the lock forces no host down', async () => {
+	const lab = await provenOff();
 	lab.before('transact', () => stopHolder(lab));
 	await lab.cycles(1);
-	assert.deepEqual([told(lab), incidentIn(lab)?.nova], [[], undefined]);
+	assert.deepEqual([requests(lab), incidentIn(lab)?.nova], [[], undefined]);
 });
 
-test('a process that is stopped between the commit and the request tells Nova nothing', async () => {
-	const lab = await proven();
+test('a process that is paused between the commit and the request forces no host down', async () => {
+	const lab = await provenOff();
 	lab.after('transact', () => lab.pass(2.1));
 	await lab.cycles(1);
-	assert.deepEqual(told(lab), []);
+	assert.deepEqual(requests(lab), []);
 	await lab.cycles(3);
-	assert.deepEqual(told(lab), [down, post]);
+	assert.deepEqual(requests(lab), [down, post]);
 });
 
-/** Its nova-compute goes on reporting to Nova, every 10 s. */
-async function reporting(lab: FenceLab, cycles: number): Promise<void> {
+/** Runs cycles while the host's nova-compute keeps sending a heartbeat every 10 s. */
+async function runWithHeartbeats(lab: FenceLab, cycles: number): Promise<void> {
 	for (let i = 0; i < cycles; i++) {
 		lab.nova.service = lab.nova.service && {
 			...lab.nova.service,
@@ -106,46 +114,46 @@ async function reporting(lab: FenceLab, cycles: number): Promise<void> {
 	}
 }
 
-test('a host that lived until its power-off is forced down once Nova has heard nothing for 20 s', async () => {
-	const lab = await proven();
-	await reporting(lab, 1);
-	assert.deepEqual(told(lab), []);
+test('a host that ran until its power-off is forced down after 20 s without a heartbeat', async () => {
+	const lab = await provenOff();
+	await runWithHeartbeats(lab, 1);
+	assert.deepEqual(requests(lab), []);
 	await lab.cycles(4);
-	assert.deepEqual(told(lab), [down, post]);
+	assert.deepEqual(requests(lab), [down, post]);
 });
 
-test("a host that reports to Nova after its power-off has another host's BMC: nobody is told (I10)", async () => {
-	const lab = await proven();
-	await reporting(lab, 60);
-	assert.deepEqual(told(lab), []);
+test('a host with heartbeats after its power-off has the wrong BMC, and is not recovered (I10)', async () => {
+	const lab = await provenOff();
+	await runWithHeartbeats(lab, 60);
+	assert.deepEqual(requests(lab), []);
 	assert.deepEqual(viewIn(lab)?.hosts['n1']?.held, {
 		power: holdText({ kind: 'stored', text: reasons.offButHeard }),
 	});
 });
 
 const refusal = 'Nova: 403 Forbidden';
-test('if Nova refuses, Masakari is told as soon as Nova itself has the host down', async () => {
-	const lab = await proven();
+test('if Nova refuses the force-down, Masakari is notified as soon as Nova itself has the host down', async () => {
+	const lab = await provenOff();
 	lab.nova.refusal = refusal;
 	await lab.cycles(4);
-	assert.ok(!told(lab).includes(post));
+	assert.ok(!requests(lab).includes(post));
 	assert.equal(incidentIn(lab)?.nova?.error, refusal);
 	lab.nova.service = lab.nova.service && { ...lab.nova.service, isUp: false };
 	await lab.cycles(3);
-	assert.equal(told(lab).at(-1), post);
+	assert.equal(requests(lab).at(-1), post);
 });
-test('if Nova never has the host down, Masakari is told after 90 s', async () => {
-	const lab = await proven();
+test('if Nova never has the host down, Masakari is notified after 90 s', async () => {
+	const lab = await provenOff();
 	lab.nova.refusal = refusal;
 	const { clock } = lab.open();
-	const begun = clock.uptime();
-	for (let i = 0; i < 20 && !told(lab).includes(post); i++) await lab.cycles(1);
-	const waited = clock.uptime() - begun;
-	assert.ok(waited > 90 && waited < 125, `${waited} s`);
-	assert.equal(told(lab).at(-1), post);
+	const startedAt = clock.uptime();
+	for (let i = 0; i < 20 && !requests(lab).includes(post); i++) await lab.cycles(1);
+	const waitedSeconds = clock.uptime() - startedAt;
+	assert.ok(waitedSeconds > 90 && waitedSeconds < 125, `${waitedSeconds} s`);
+	assert.equal(requests(lab).at(-1), post);
 });
 
-test('hosts that fell together and are off are forced down, too', async () => {
+test('hosts that lost power in a storm are forced down too', async () => {
 	const lab = createLab('up/up/up', forceDown);
 	lab.hosts = { ...well, ...all(['n1', 'n2'], 'down/down/down') };
 	Object.assign(lab.bmcs, { n1: { power: 'off' }, n2: { power: 'off' } });
@@ -154,37 +162,37 @@ test('hosts that fell together and are off are forced down, too', async () => {
 	assert.equal(incidentIn(lab)?.nova?.error, 'Nova knows no nova-compute of n1');
 	assert.deepEqual(Object.keys(viewIn(lab)?.hosts['n1']?.held ?? {}), []);
 	await lab.cycles(30);
-	assert.deepEqual(told(lab), [post]);
+	assert.deepEqual(requests(lab), [post]);
 	assert.deepEqual(incidentIn(lab, 'n2')?.state, 'notified');
 	assert.deepEqual(incidentIn(lab, 'n2')?.fencing?.offs, 0);
 });
 
-test('whoever dies after whichever effect, Nova is told first, and Masakari once (I2, I3, I10)', async () => {
-	const whole = await proven();
-	const begin = whole.effects.length;
-	await whole.cycles(2);
-	const count = whole.effects.length - begin;
+test('the force-down comes first and Masakari is notified once, whichever effect the process dies after (I2, I3, I10)', async () => {
+	const completeRun = await provenOff();
+	const firstEffect = completeRun.effects.length;
+	await completeRun.cycles(2);
+	const count = completeRun.effects.length - firstEffect;
 	assert.ok(count > 30, `${count} effects`);
 	for (let effects = 0; effects < count; effects++) {
-		const lab = await proven();
+		const lab = await provenOff();
 		lab.diesAfter = lab.effects.length + effects;
 		await lab.cycles(2).catch(() => {});
 		lab.diesAfter = Infinity;
 		for (const session of lab.kv.sessions()) lab.kv.expire(session);
 		for (let i = 0; i < 14 && incidentIn(lab)?.state !== 'notified'; i++) await lab.cycles(1, 'c2');
-		assert.deepEqual([...told(lab)].slice(-2), [down, post], `died after ${effects} effects`);
-		assert.equal(told(lab).filter((one) => one === post).length, 1);
+		assert.deepEqual([...requests(lab)].slice(-2), [down, post], `died after ${effects} effects`);
+		assert.equal(requests(lab).filter((call) => call === post).length, 1);
 	}
 });
 
-test("a host that is found off while it reports to Nova has another host's BMC, and nobody is told (I10)", async () => {
+test('a host with heartbeats whose BMC reports off has the wrong BMC, and is not recovered (I10)', async () => {
 	const lab = createLab('down/down/down', forceDown);
 	lab.bmcs['n1'] = { power: 'off' };
-	for (let look = 0; look < 15; look++) {
+	for (let cycle = 0; cycle < 15; cycle++) {
 		const service = lab.nova.service ?? assert.fail();
 		lab.nova.service = { ...service, updatedAt: lab.open().clock.now() - 9000 };
 		await lab.cycles(1);
 	}
-	assert.deepEqual(told(lab), []);
+	assert.deepEqual(requests(lab), []);
 	assert.equal(incidentIn(lab)?.fencing?.doubt, reasons.offButHeard);
 });

@@ -1,3 +1,8 @@
+/**
+ * Tests the notification of Masakari in whole cycles: the revalidation, the commit, the time limits
+ * and the handling of each answer.
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { PostAnswer } from '../../../handlers/lib/decide/recovery/notification.ts';
@@ -19,310 +24,334 @@ import {
 } from '../../fixtures/memory/effects.ts';
 import { all, quiet, timeAt, viewOf, wordOf } from '../../fixtures/memory/world.ts';
 
-/** Cycles every 5 s, each in a new process, until this many POSTs were written. */
-async function untilPosts(scene: Sandbox, count: number): Promise<void> {
-	for (let cycles = 0; scene.posts.length < count; cycles++) {
-		assert.ok(cycles < 60, `${scene.posts.length} POSTs within 300 s`);
-		scene.pass(5);
-		await run(scene);
+/** Runs a cycle every 5 s, each in a new process, until this many POSTs were sent. */
+async function untilPosts(sandbox: Sandbox, count: number): Promise<void> {
+	for (let cycles = 0; sandbox.posts.length < count; cycles++) {
+		assert.ok(cycles < 60, `${sandbox.posts.length} POSTs within 300 s`);
+		sandbox.pass(5);
+		await run(sandbox);
 	}
 }
 
-function isUntouched(scene: Sandbox): void {
-	assert.equal(scene.posts.length, 0, 'nothing is written');
-	assert.equal(incidentIn(scene), undefined, 'nothing is committed to');
+function assertNothingSent(sandbox: Sandbox): void {
+	assert.equal(sandbox.posts.length, 0, 'nothing is sent');
+	assert.equal(incidentIn(sandbox), undefined, 'nothing is committed');
 }
 
-// The last look. It is taken under the lock, once the connection stands.
+// The revalidation. It happens under the lock, after connecting.
 
-const yes = viewOf({ hosts: { ...quiet, n1: 'up/up/down' } });
+const agreeingView = viewOf({ hosts: { ...quiet, n1: 'up/up/down' } });
 
-const hurt = (n1: string) => (scene: Sandbox) => {
-	scene.hosts = { ...quiet, n1 };
+const setHealth = (n1: string) => (sandbox: Sandbox) => {
+	sandbox.hosts = { ...quiet, n1 };
 };
-const meanwhile: readonly {
+const changesAtRevalidation: readonly {
 	readonly name: string;
-	readonly change: (scene: Sandbox) => void;
-	/** Why the controller leaves it to others; none: they see the same. */
-	readonly standsBack?: RegExp;
+	readonly change: (sandbox: Sandbox) => void;
+	/**
+	 * The reason with which the controller yields. Absent if it does not, because its peers see the
+	 * same.
+	 */
+	readonly yieldReason?: RegExp;
 }[] = [
-	{ name: 'is up again', change: hurt('up/up/up') },
-	{ name: 'has left a network (I4)', change: hurt('left/up/down') },
+	{ name: 'is up again', change: setHealth('up/up/up') },
+	{ name: 'has left a network (I4)', change: setHealth('left/up/down') },
 	{
 		name: 'is undecided (I5)',
-		change: hurt('up/up/unknown'),
-		standsBack: literally(reasons.noLongerDue('n1', [])),
+		change: setHealth('up/up/unknown'),
+		yieldReason: literally(reasons.noLongerDue('n1', [])),
 	},
 	{
 		name: 'is on a network that cannot be read (I5)',
-		change: (scene) => {
-			scene.unreadable = ['storage'];
+		change: (sandbox) => {
+			sandbox.unreadable = ['storage'];
 		},
-		standsBack: literally(reasons.noLongerDue('n1', [{ network: 'storage', error: 'no leader' }])),
+		yieldReason: literally(reasons.noLongerDue('n1', [{ network: 'storage', error: 'no leader' }])),
 	},
 	{
-		name: 'answers a knock (I1)',
-		change: (scene) => {
-			scene.door = 'answered';
+		name: 'answers a probe (I1)',
+		change: (sandbox) => {
+			sandbox.door = 'answered';
 		},
 	},
 	{
-		name: 'is not the only one that fell (I6)',
-		change: (scene) => {
-			scene.hosts = { ...quiet, ...all(['n1', 'n2'], 'up/up/down') };
+		name: 'is not the only one that failed (I6)',
+		change: (sandbox) => {
+			sandbox.hosts = { ...quiet, ...all(['n1', 'n2'], 'up/up/down') };
 		},
 	},
 	{
 		name: 'is in maintenance (I4)',
-		change: (scene) => put(scene, 'maintenance/n1', wordOf()),
+		change: (sandbox) => put(sandbox, 'maintenance/n1', wordOf()),
 	},
 	{
 		name: 'is alive for most other controllers (I1)',
-		change: (scene) => {
-			for (const self of ['c3', 'c4']) publish(scene, self, viewOf({ hosts: quiet }));
+		change: (sandbox) => {
+			for (const self of ['c3', 'c4']) publish(sandbox, self, viewOf({ hosts: quiet }));
 		},
 	},
 ];
-for (const { name, change, standsBack } of meanwhile) {
-	test(`a host that ${name} at the last look is not reported`, async () => {
-		const scene = await confirmed();
-		publish(scene, 'c2', yes);
-		scene.after('connect', () => change(scene));
-		const { done } = await run(scene);
-		isUntouched(scene);
-		assert.equal(holderOf(scene), undefined, 'the lock is free');
-		const reason = viewIn(scene)?.stands_back?.reason;
-		if (standsBack) assert.match(reason ?? '', standsBack);
+for (const { name, change, yieldReason } of changesAtRevalidation) {
+	test(`a host that ${name} at the revalidation is not reported`, async () => {
+		const sandbox = await confirmed();
+		publish(sandbox, 'c2', agreeingView);
+		sandbox.after('connect', () => change(sandbox));
+		const { result } = await run(sandbox);
+		assertNothingSent(sandbox);
+		assert.equal(holderOf(sandbox), undefined, 'the lock is free');
+		const reason = viewIn(sandbox)?.stands_back?.reason;
+		if (yieldReason) assert.match(reason ?? '', yieldReason);
 		else assert.equal(reason, undefined);
-		assert.deepEqual(done.failures, standsBack ? [reason] : [], 'the run says the same');
+		assert.deepEqual(
+			result.failures,
+			yieldReason ? [reason] : [],
+			'the result has the same reason',
+		);
 	});
 }
 
-test('a host that was alive at the last look is confirmed anew (I1)', async () => {
-	const scene = await confirmed();
-	scene.after('connect', () => {
-		scene.door = 'answered';
+test('a host that was alive at the revalidation starts a new grace period (I1)', async () => {
+	const sandbox = await confirmed();
+	sandbox.after('connect', () => {
+		sandbox.door = 'answered';
 	});
-	await run(scene);
-	scene.door = 'silent';
-	scene.pass(1);
-	await run(scene);
-	scene.pass(14);
-	await run(scene);
-	isUntouched(scene);
-	scene.pass(1);
-	await run(scene);
-	assert.equal(scene.posts.length, 1);
+	await run(sandbox);
+	sandbox.door = 'silent';
+	sandbox.pass(1);
+	await run(sandbox);
+	sandbox.pass(14);
+	await run(sandbox);
+	assertNothingSent(sandbox);
+	sandbox.pass(1);
+	await run(sandbox);
+	assert.equal(sandbox.posts.length, 1);
 });
 
-/** A cycle of c1 that cannot connect to Masakari. */
-async function runWithoutMasakari(scene: Sandbox): Promise<void> {
-	const { masakari } = scene.open();
+/** Runs a cycle of c1 in which it cannot connect to Masakari. */
+async function runWithoutMasakari(sandbox: Sandbox): Promise<void> {
+	const { masakari } = sandbox.open();
 	const connect = async () => ({ ok: false as const, error: 'connection refused' });
-	const { done } = await run(scene, 'c1', { masakari: { ...masakari, connect } });
-	assert.deepEqual(done.failures, ['connection refused']);
-	isUntouched(scene);
+	const { result } = await run(sandbox, 'c1', { masakari: { ...masakari, connect } });
+	assert.deepEqual(result.failures, ['connection refused']);
+	assertNothingSent(sandbox);
 }
-test('a controller that cannot connect leaves the host to another, and tries again after 45 s', async () => {
-	const scene = await confirmed();
-	publish(scene, 'c2', yes);
-	await runWithoutMasakari(scene);
-	assert.equal(viewIn(scene)?.stands_back?.reason, 'connection refused');
-	scene.pass(44);
-	await run(scene);
-	isUntouched(scene);
-	scene.pass(2);
-	await run(scene);
-	assert.equal(scene.posts.length, 1);
+test('a controller that cannot connect yields to its peers, and retries after 45 s', async () => {
+	const sandbox = await confirmed();
+	publish(sandbox, 'c2', agreeingView);
+	await runWithoutMasakari(sandbox);
+	assert.equal(viewIn(sandbox)?.stands_back?.reason, 'connection refused');
+	sandbox.pass(44);
+	await run(sandbox);
+	assertNothingSent(sandbox);
+	sandbox.pass(2);
+	await run(sandbox);
+	assert.equal(sandbox.posts.length, 1);
 });
-test('a controller that cannot connect tries again at once if no other could', async () => {
-	for (const others of [{}, { c2: { ...yes, stands_back: { until: 1e9, reason: 'the same' } } }]) {
-		const scene = await confirmed();
-		for (const [self, view] of Object.entries(others)) publish(scene, self, view);
-		await runWithoutMasakari(scene);
-		await run(scene);
-		assert.equal(scene.posts.length, 1);
+test('a controller that cannot connect retries at once if no peer could act', async () => {
+	for (const others of [
+		{},
+		{ c2: { ...agreeingView, stands_back: { until: 1e9, reason: 'the same' } } },
+	]) {
+		const sandbox = await confirmed();
+		for (const [self, view] of Object.entries(others)) publish(sandbox, self, view);
+		await runWithoutMasakari(sandbox);
+		await run(sandbox);
+		assert.equal(sandbox.posts.length, 1);
 	}
 });
 test('of two controllers that run at once, one reports the host (I2)', async () => {
-	const scene = await confirmed();
-	await run(scene, 'c2');
-	scene.pass(16);
-	const cycles = await Promise.all(['c1', 'c2'].map((self) => run(scene, self)));
-	assert.equal(scene.posts.length, 1);
-	assert.deepEqual(cycles.map(({ done }) => done.elsewhere).sort(), [false, true]);
+	const sandbox = await confirmed();
+	await run(sandbox, 'c2');
+	sandbox.pass(16);
+	const cycles = await Promise.all(['c1', 'c2'].map((self) => run(sandbox, self)));
+	assert.equal(sandbox.posts.length, 1);
+	assert.deepEqual(cycles.map(({ result }) => result.elsewhere).sort(), [false, true]);
 });
 
 // The commit
 
-test('an attempt is in KV, with its time, before its request is written (I2)', async () => {
-	const scene = await confirmed();
-	const kept: (Incident | undefined)[] = [];
-	scene.before('post', () => void kept.push(incidentIn(scene)));
-	await run(scene);
+test('an attempt is in KV, with its generated time, before its request is sent (I2)', async () => {
+	const sandbox = await confirmed();
+	const incidentsAtPost: (Incident | undefined)[] = [];
+	sandbox.before('post', () => void incidentsAtPost.push(incidentIn(sandbox)));
+	await run(sandbox);
 	assert.deepEqual(
-		kept.map((incident) => [incident?.state, incident?.attempt.generated_time]),
-		[['notifying', scene.posts[0]?.generated_time]],
+		incidentsAtPost.map((incident) => [incident?.state, incident?.attempt.generated_time]),
+		[['notifying', sandbox.posts[0]?.generated_time]],
 	);
 });
 
-const between: readonly (readonly [name: string, change: (scene: Sandbox) => void])[] = [
+const changesBeforeCommit: readonly (readonly [
+	name: string,
+	change: (sandbox: Sandbox) => void,
+])[] = [
 	['the lock was lost (I2)', stopHolder],
-	['another controller has begun the incident (I2)', (scene) => put(scene, 'hosts/n1', '{}')],
-	['somebody pauses (I4)', (scene) => put(scene, 'paused', { version: 1, pauses: {} })],
-	['somebody begins maintenance (I4)', (scene) => put(scene, 'maintenance/n1', wordOf())],
-	['somebody says recover', (scene) => put(scene, 'recover/n1', wordOf(900))],
+	['another controller has opened the incident (I2)', (sandbox) => put(sandbox, 'hosts/n1', '{}')],
+	[
+		'an operator sets a pause (I4)',
+		(sandbox) => put(sandbox, 'paused', { version: 1, pauses: {} }),
+	],
+	['an operator starts a maintenance (I4)', (sandbox) => put(sandbox, 'maintenance/n1', wordOf())],
+	['an operator sets a recover override', (sandbox) => put(sandbox, 'recover/n1', wordOf(900))],
 ];
-for (const [name, change] of between) {
-	test(`nothing is written if ${name} between the last look and the commit`, async () => {
-		const scene = await confirmed();
-		scene.before('transact', () => change(scene));
-		const { done } = await run(scene);
-		assert.equal(scene.posts.length, 0);
-		assert.match(done.failures.join(), /^n1: not committed: /, 'and the run says so');
+for (const [name, change] of changesBeforeCommit) {
+	test(`nothing is sent if ${name} between the revalidation and the commit`, async () => {
+		const sandbox = await confirmed();
+		sandbox.before('transact', () => change(sandbox));
+		const { result } = await run(sandbox);
+		assert.equal(sandbox.posts.length, 0);
+		assert.match(result.failures.join(), /^n1: not committed: /, 'the failure is reported');
 	});
 }
-test('an operator who says something anew stops the POST, too (I4)', async () => {
+test('an override that an operator replaces before the commit also stops the POST (I4)', async () => {
 	for (const key of ['maintenance/n1', 'recover/n1']) {
-		const scene = await confirmed();
-		put(scene, key, wordOf(-3600));
-		scene.before('transact', () => put(scene, key, wordOf(900)));
-		await run(scene);
-		isUntouched(scene);
+		const sandbox = await confirmed();
+		put(sandbox, key, wordOf(-3600));
+		sandbox.before('transact', () => put(sandbox, key, wordOf(900)));
+		await run(sandbox);
+		assertNothingSent(sandbox);
 	}
 });
-test('a commit whose answer is lost is an attempt of unknown end: nothing is written (I2)', async () => {
-	const scene = await confirmed();
-	scene.after('transact', noAnswer);
-	await assert.rejects(run(scene));
-	assert.equal(scene.posts.length, 0);
+test('if the answer to the commit is lost, nothing is sent and the attempt stays unresolved (I2)', async () => {
+	const sandbox = await confirmed();
+	sandbox.after('transact', noAnswer);
+	await assert.rejects(run(sandbox));
+	assert.equal(sandbox.posts.length, 0);
 	assert.deepEqual(
-		[incidentIn(scene)?.attempt.number, incidentIn(scene)?.attempt.outcome],
+		[incidentIn(sandbox)?.attempt.number, incidentIn(sandbox)?.attempt.outcome],
 		[1, undefined],
 	);
 });
-test("the commit uses an operator's recover up, and keeps who said it", async () => {
-	const scene = await confirmed();
-	put(scene, 'recover/n1', wordOf(900, 'its rack burns'));
-	await run(scene);
-	assert.equal(scene.posts.length, 1);
-	assert.equal(scene.kv.read('recover/n1'), null);
-	assert.deepEqual(incidentIn(scene)?.recover, {
+test('the commit consumes a recover override, and records who gave it', async () => {
+	const sandbox = await confirmed();
+	put(sandbox, 'recover/n1', wordOf(900, 'its rack burns'));
+	await run(sandbox);
+	assert.equal(sandbox.posts.length, 1);
+	assert.equal(sandbox.kv.read('recover/n1'), null);
+	assert.deepEqual(incidentIn(sandbox)?.recover, {
 		who: 'ann',
 		why: 'its rack burns',
 		at: wordOf().at,
 	});
 });
 
-// Time
+// Time limits
 
 test(`reads that are older than ${timers.observationLifetime} s authorise no commit (I1)`, async () => {
-	const scene = await confirmed();
-	scene.after('connect', () => {
-		scene.before('probe', () => scene.pass(timers.observationLifetime + 1));
+	const sandbox = await confirmed();
+	sandbox.after('connect', () => {
+		sandbox.before('probe', () => sandbox.pass(timers.observationLifetime + 1));
 	});
-	const { done } = await run(scene);
-	isUntouched(scene);
-	assert.deepEqual(done.failures, ['n1: the reads that authorise it are old']);
+	const { result } = await run(sandbox);
+	assertNothingSent(sandbox);
+	assert.deepEqual(result.failures, ['n1: the reads that authorise it are old']);
 });
-test(`a process that is stopped for more than ${timers.commitLifetime} s after the commit writes nothing (I1)`, async () => {
-	const scene = await confirmed();
-	scene.after('transact', () => scene.pass(timers.commitLifetime + 1));
-	await run(scene);
-	assert.equal(scene.posts.length, 0);
-	assert.equal(incidentIn(scene)?.attempt.outcome, 'unsent', 'everybody can know');
-	const { generated_times } = incidentIn(scene) ?? assert.fail('an incident');
-	await untilPosts(scene, 1);
-	assert.deepEqual([scene.posts[0]?.generated_time], generated_times, 'sent with the same time');
+test(`a process that is paused for more than ${timers.commitLifetime} s after the commit sends nothing (I1)`, async () => {
+	const sandbox = await confirmed();
+	sandbox.after('transact', () => sandbox.pass(timers.commitLifetime + 1));
+	await run(sandbox);
+	assert.equal(sandbox.posts.length, 0);
+	assert.equal(
+		incidentIn(sandbox)?.attempt.outcome,
+		'unsent',
+		'the outcome is stored for the other controllers',
+	);
+	const { generated_times } = incidentIn(sandbox) ?? assert.fail('an incident');
+	await untilPosts(sandbox, 1);
+	assert.deepEqual([sandbox.posts[0]?.generated_time], generated_times, 'sent with the same time');
 });
-test('a run out of time reports nobody, and does not even look', async () => {
-	const scene = await confirmed();
-	const { clock } = scene.open();
-	const { done } = await run(scene, 'c1', { postUntil: clock.uptime() - 1 });
-	isUntouched(scene);
-	assert.ok(!scene.effects.includes('connect'));
-	assert.deepEqual(done.failures, ['n1: no time is left in this run for a POST']);
+test('a run that is out of time reports no host, and does not even connect', async () => {
+	const sandbox = await confirmed();
+	const { clock } = sandbox.open();
+	const { result } = await run(sandbox, 'c1', { postUntil: clock.uptime() - 1 });
+	assertNothingSent(sandbox);
+	assert.ok(!sandbox.effects.includes('connect'));
+	assert.deepEqual(result.failures, ['n1: no time is left in this run for a POST']);
 });
-test('a POST is not written if the commit took the rest of the time', async () => {
-	const scene = await confirmed();
-	const postUntil = scene.open().clock.uptime() + 1;
-	scene.after('transact', () => scene.pass(1.5));
-	await run(scene, 'c1', { postUntil });
-	assert.equal(scene.posts.length, 0);
-	assert.equal(incidentIn(scene)?.attempt.outcome, 'unsent');
+test('a POST is not sent if the commit used up the remaining time', async () => {
+	const sandbox = await confirmed();
+	const postUntil = sandbox.open().clock.uptime() + 1;
+	sandbox.after('transact', () => sandbox.pass(1.5));
+	await run(sandbox, 'c1', { postUntil });
+	assert.equal(sandbox.posts.length, 0);
+	assert.equal(incidentIn(sandbox)?.attempt.outcome, 'unsent');
 });
 test("a notification is dated no later than Masakari's clock", async () => {
-	const scene = await confirmed();
-	const { masakari } = scene.open();
+	const sandbox = await confirmed();
+	const { masakari } = sandbox.open();
 	const readFacts: typeof masakari.readFacts = async (now) => {
 		const facts = await masakari.readFacts(now);
 		return facts.ok ? { ...facts, date: facts.date - 4000 } : facts;
 	};
-	await run(scene, 'c1', { masakari: { ...masakari, readFacts } });
-	assert.equal(scene.posts[0]?.generated_time, timeAt(16 - 4));
+	await run(sandbox, 'c1', { masakari: { ...masakari, readFacts } });
+	assert.equal(sandbox.posts[0]?.generated_time, timeAt(16 - 4));
 });
 
 // The answer
 
-test('after an ambiguous end nothing is sent before two empty look-ups, 20 s apart (I2)', async () => {
-	const scene = await confirmed();
-	scene.answers.push({ kind: 'ambiguous', error: '500' });
-	await run(scene);
-	const { attempt } = incidentIn(scene) ?? assert.fail('an incident');
+test('after an ambiguous result nothing is sent before two empty look-ups, 20 s apart (I2)', async () => {
+	const sandbox = await confirmed();
+	sandbox.answers.push({ kind: 'ambiguous', error: '500' });
+	await run(sandbox);
+	const { attempt } = incidentIn(sandbox) ?? assert.fail('an incident');
 	let lookUps: readonly number[] = [];
-	scene.before('transact', () => {
-		lookUps = incidentIn(scene)?.attempt.look_ups ?? [];
+	sandbox.before('transact', () => {
+		lookUps = incidentIn(sandbox)?.attempt.look_ups ?? [];
 	});
-	await untilPosts(scene, 2);
+	await untilPosts(sandbox, 2);
 	const [first = 0, second = 0] = lookUps;
 	assert.equal(lookUps.length, 2);
 	assert.ok(first - attempt.committed_at >= 20_000 && second - first >= 20_000);
-	assert.equal(scene.posts[1]?.generated_time, attempt.generated_time, 'the same notification');
+	assert.equal(sandbox.posts[1]?.generated_time, attempt.generated_time, 'the same notification');
 });
-test('a look-up that fails proves nothing, however often it does (I2)', async () => {
-	const scene = await confirmed();
-	scene.answers.push({ kind: 'ambiguous', error: '500' });
-	await run(scene);
-	const { masakari } = scene.open();
+test('failed look-ups never count as empty ones (I2)', async () => {
+	const sandbox = await confirmed();
+	sandbox.answers.push({ kind: 'ambiguous', error: '500' });
+	await run(sandbox);
+	const { masakari } = sandbox.open();
 	const lookUp = async () => ({ ok: false as const, error: '500' });
 	for (let seconds = 0; seconds < 120; seconds += 10) {
-		scene.pass(10);
-		await run(scene, 'c1', { masakari: { ...masakari, lookUp } });
+		sandbox.pass(10);
+		await run(sandbox, 'c1', { masakari: { ...masakari, lookUp } });
 	}
-	assert.deepEqual(incidentIn(scene)?.attempt.look_ups, []);
-	assert.equal(scene.posts.length, 1);
+	assert.deepEqual(incidentIn(sandbox)?.attempt.look_ups, []);
+	assert.equal(sandbox.posts.length, 1);
 });
 for (const because of ['duplicate', 'maintenance'] as const) {
-	test(`a 409 (${because}) without a row of ours is no delivery (I2)`, async () => {
-		const scene = await confirmed();
-		scene.answers.push({ kind: 'conflict', because, error: '409' });
-		await run(scene);
-		assert.equal(incidentIn(scene)?.attempt.outcome, 'refused');
-		await untilPosts(scene, 2);
-		assert.equal(incidentIn(scene)?.state, 'notified');
-		assert.equal(incidentIn(scene)?.generated_times.length, 2, 'told anew, with its own time');
+	test(`a 409 (${because}) does not count as accepted unless our notification is found (I2)`, async () => {
+		const sandbox = await confirmed();
+		sandbox.answers.push({ kind: 'conflict', because, error: '409' });
+		await run(sandbox);
+		assert.equal(incidentIn(sandbox)?.attempt.outcome, 'refused');
+		await untilPosts(sandbox, 2);
+		assert.equal(incidentIn(sandbox)?.state, 'notified');
+		assert.equal(
+			incidentIn(sandbox)?.generated_times.length,
+			2,
+			'sent again with a new generated time',
+		);
 	});
 }
-const refusals: readonly (readonly [answer: PostAnswer, standsBack: boolean])[] = [
+const refusals: readonly (readonly [answer: PostAnswer, yields: boolean])[] = [
 	[{ kind: 'refused', scope: 'controller', rarely: false, error: '401' }, true],
 	[{ kind: 'refused', scope: 'everywhere', rarely: false, error: '503' }, false],
 	[{ kind: 'unsent', error: 'reset' }, true],
 ];
-for (const [answer, standsBack] of refusals) {
-	test(`after ${JSON.stringify(answer)} the controller ${standsBack ? 'leaves it to another' : 'goes on'}`, async () => {
-		const scene = await confirmed();
-		scene.answers.push(answer);
-		const { done } = await run(scene);
-		const isBack = viewIn(scene)?.stands_back != null;
-		assert.deepEqual([isBack, done.failures.length], [standsBack, standsBack ? 1 : 0]);
+for (const [answer, yields] of refusals) {
+	test(`after ${JSON.stringify(answer)} the controller ${yields ? 'yields' : 'does not yield'}`, async () => {
+		const sandbox = await confirmed();
+		sandbox.answers.push(answer);
+		const { result } = await run(sandbox);
+		const hasYielded = viewIn(sandbox)?.stands_back != null;
+		assert.deepEqual([hasYielded, result.failures.length], [yields, yields ? 1 : 0]);
 	});
 }
-test('an acceptance is recorded although the lock is lost and the run is being ended (I2)', async () => {
-	const scene = await confirmed();
-	scene.after('post', () => {
-		stopHolder(scene);
-		scene.isEnding = true;
+test('an acceptance is recorded even if the lock is lost and the run is aborted (I2)', async () => {
+	const sandbox = await confirmed();
+	sandbox.after('post', () => {
+		stopHolder(sandbox);
+		sandbox.isEnding = true;
 	});
-	await run(scene).catch(() => {});
-	assert.equal(incidentIn(scene)?.state, 'notified');
+	await run(sandbox).catch(() => {});
+	assert.equal(incidentIn(sandbox)?.state, 'notified');
 });

@@ -1,3 +1,7 @@
+/**
+ * Tests the `overdue` gate: a host that is still down when its maintenance ends stays held (I4).
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
@@ -18,10 +22,10 @@ async function overdue(healths?: string): Promise<FenceLab> {
 }
 
 for (const healths of ['down/down/down', 'left/left/left']) {
-	test(`the end of a maintenance frees nobody who is down, and is critical (I4): ${healths}`, async () => {
+	test(`a host that is down when its maintenance ends stays held, and is critical (I4): ${healths}`, async () => {
 		const lab = await overdue(healths);
-		const [found] = decideFindings((await run(lab)).planned);
-		assert.deepEqual([lab.said(), found?.code, found?.level], [[], 'held-by-overdue', 2]);
+		const [findings] = decideFindings((await run(lab)).planned);
+		assert.deepEqual([lab.said(), findings?.code, findings?.level], [[], 'held-by-overdue', 2]);
 		assert.deepEqual(Object.keys(viewIn(lab)?.hosts['n1']?.held ?? {}), ['leaving']);
 		await operate(lab, 'recover', 'n1', '--reason', 'the board is dead');
 		await lab.cycles(4);
@@ -36,14 +40,14 @@ test('an overdue host stays held when all views are lost', async () => {
 	assert.deepEqual(lab.said(), []);
 });
 
-test('a host stays held that nobody could call dead until its maintenance had ended (I4)', async () => {
+test('a host stays held if its verdict was undecided until its maintenance had ended (I4)', async () => {
 	const lab = await overdue('down/down/suspect');
 	lab.hosts = { ...well, n1: 'down/down/down' };
 	await lab.cycles(6);
 	assert.deepEqual(lab.said(), []);
 });
 
-test('an overdue host that came back is recovered when it dies', async () => {
+test('an overdue host that came back is recovered when it fails again', async () => {
 	const lab = await overdue();
 	lab.hosts = well;
 	await lab.cycles(2);
@@ -52,19 +56,19 @@ test('an overdue host that came back is recovered when it dies', async () => {
 	assert.ok(lab.said().includes(post));
 });
 
-test('to clear the maintenance of an overdue host needs --yes', async () => {
+test('clearing the maintenance of an overdue host needs --yes', async () => {
 	const lab = await overdue();
 	for (const self of ['c2', 'c3']) await lab.cycles(1, self);
 	await assert.rejects(operate(lab, 'maintenance', '--clear', 'n1'), /at once: n1/);
 });
 
-test('a host stays held that fell just before its maintenance ended, and that gossip noticed afterwards (I4)', () => {
+test('a host stays held if it failed just before its maintenance ended, and gossip detected it later (I4)', () => {
 	// It is first seen down 15 s after the end.
 	const kept = { maintenance: { n1: wordOf(-75) } };
 	assert.deepEqual(gatesOf(planAfter(60, { ...dead, kept })), ['leaving']);
 });
 
-test('a maintenance that ended before the death holds nobody, nor does a pause that is over', () => {
+test('a host is held neither by a maintenance that ended before its failure, nor by an expired pause', () => {
 	for (const kept of [{ maintenance: { n1: wordOf(-90) } }, { pauses: { ann: wordOf(-20) } }]) {
 		assert.deepEqual(notified(planAfter(60, { ...dead, kept })), ['n1']);
 	}
@@ -74,9 +78,9 @@ for (const [what, kept, expected] of [
 	['its maintenance ends soon', { maintenance: { n1: wordOf(1800) } }, ['maintenance-ends']],
 	['its maintenance ends later', { maintenance: { n1: wordOf(1801) } }, []],
 	['the pause ends soon', { pauses: { ann: wordOf(1800) } }, ['pause-ends']],
-	['another pause goes on', { pauses: { ann: wordOf(60), bob: wordOf() } }, []],
+	['another pause continues', { pauses: { ann: wordOf(60), bob: wordOf() } }, []],
 ] as const) {
-	test(`a dead host gets ${expected.length > 0 ? 'a' : 'no'} notice if ${what}`, () => {
+	test(`a failed host gets ${expected.length > 0 ? 'a' : 'no'} notice if ${what}`, () => {
 		const codes = decideFindings(planAfter(30, { ...dead, kept })).map(({ code }) => code);
 		assert.deepEqual(
 			codes.filter((code) => code.endsWith('-ends')),
@@ -85,11 +89,13 @@ for (const [what, kept, expected] of [
 	});
 }
 
-test('a host in maintenance that Consul has forgotten only warns', () => {
+test('a host in maintenance that Consul has forgotten causes only a warning', () => {
 	const lost = but({ n1: 'suspect/suspect/suspect' });
-	const found = decideFindings(planAfter(60, { ...lost, kept: { maintenance: { n1: wordOf() } } }));
+	const findings = decideFindings(
+		planAfter(60, { ...lost, kept: { maintenance: { n1: wordOf() } } }),
+	);
 	assert.deepEqual(
-		found.map(({ level }) => level),
+		findings.map(({ level }) => level),
 		[1],
 	);
 });

@@ -1,3 +1,5 @@
+/** Tests how the permission to notify is cached in KV, and when it is checked again. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readPermission } from '../../../handlers/lib/act/permission.ts';
@@ -11,66 +13,69 @@ const granted = (seconds: number) => {
 	return { asked_at: now + seconds * 1000, refusal: null, ends_at: endsAt };
 };
 
-/** A cloud whose controllers ask whether they may notify; `asked` has each one that asked Masakari. */
-function open() {
-	const scene = createSandbox(quiet);
-	const asked: string[] = [];
+/**
+ * Creates a cloud whose controllers check their permission. `probedBy` lists each one that sent a
+ * probe to Masakari.
+ */
+function setUp() {
+	const sandbox = createSandbox(quiet);
+	const probedBy: string[] = [];
 	let answer: () => Promise<PermissionResult> = async () => ({ ok: true });
 	return {
-		scene,
-		asked,
+		sandbox,
+		probedBy,
 		answerWith: (next: typeof answer) => {
 			answer = next;
 		},
-		ask: (self: string, digest = 'monitor') => {
-			const context = scene.open(self);
+		check: (self: string, digest = 'monitor') => {
+			const context = sandbox.open(self);
 			const mayNotify = () => {
-				asked.push(self);
+				probedBy.push(self);
 				return answer();
 			};
 			const masakari = { ...context.masakari, mayNotify };
 			const requester = { digest, credentialsEnd: async () => endsAt };
-			return readPermission({ ...context, masakari }, storedIn(scene), requester);
+			return readPermission({ ...context, masakari }, storedIn(sandbox), requester);
 		},
 	};
 }
 
-test('an answer of Masakari stands for a day', async () => {
-	const { scene, asked, ask } = open();
-	assert.deepEqual(await ask('c1'), granted(0));
-	scene.pass(day - 1);
-	assert.deepEqual(await ask('c2'), granted(0));
-	assert.equal(asked.length, 1);
-	scene.pass(1);
-	assert.deepEqual(await ask('c3'), granted(day));
-	assert.equal(asked.length, 2);
+test('a granted permission is cached for a day', async () => {
+	const { sandbox, probedBy, check } = setUp();
+	assert.deepEqual(await check('c1'), granted(0));
+	sandbox.pass(day - 1);
+	assert.deepEqual(await check('c2'), granted(0));
+	assert.equal(probedBy.length, 1);
+	sandbox.pass(1);
+	assert.deepEqual(await check('c3'), granted(day));
+	assert.equal(probedBy.length, 2);
 });
 
-test('other credentials are asked for at once, and those that nobody uses are forgotten after a week', async () => {
-	const { scene, asked, ask } = open();
-	await ask('c1');
-	assert.deepEqual([await ask('c1', 'another'), asked.length], [granted(0), 2]);
-	scene.pass(7 * day);
-	await ask('c1');
-	assert.deepEqual(Object.keys(storedIn(scene).notifyPermissions?.value.answers ?? {}), [
+test('other credentials are checked at once, and unused ones are dropped after a week', async () => {
+	const { sandbox, probedBy, check } = setUp();
+	await check('c1');
+	assert.deepEqual([await check('c1', 'another'), probedBy.length], [granted(0), 2]);
+	sandbox.pass(7 * day);
+	await check('c1');
+	assert.deepEqual(Object.keys(storedIn(sandbox).notifyPermissions?.value.answers ?? {}), [
 		'monitor',
 	]);
 });
 
-test('a refusal is asked again after 10 minutes, so that a repair shows', async () => {
-	const { scene, asked, ask, answerWith } = open();
+test('a refusal is checked again after 10 minutes, so that a repair shows', async () => {
+	const { sandbox, probedBy, check, answerWith } = setUp();
 	const refusal = { status: 403, error: '403 No.' };
 	answerWith(async () => ({ ok: false, ...refusal }));
-	await ask('c1');
+	await check('c1');
 	answerWith(async () => ({ ok: true }));
-	assert.deepEqual(await ask('c2'), { ...granted(0), refusal });
-	scene.pass(600);
-	assert.deepEqual([await ask('c2'), asked], [granted(600), ['c1', 'c2']]);
+	assert.deepEqual(await check('c2'), { ...granted(0), refusal });
+	sandbox.pass(600);
+	assert.deepEqual([await check('c2'), probedBy], [granted(600), ['c1', 'c2']]);
 });
 
-test('a value that does not parse is left as it is, and nobody asks', async () => {
-	const { scene, asked, ask } = open();
-	put(scene, 'right-to-notify', '{"version": 1}');
-	assert.deepEqual([await ask('c1'), asked], [null, []]);
-	assert.equal(storedIn(scene).unreadable[0]?.key, 'right-to-notify');
+test('a malformed value is left unchanged, and no probe is sent', async () => {
+	const { sandbox, probedBy, check } = setUp();
+	put(sandbox, 'right-to-notify', '{"version": 1}');
+	assert.deepEqual([await check('c1'), probedBy], [null, []]);
+	assert.equal(storedIn(sandbox).unreadable[0]?.key, 'right-to-notify');
 });

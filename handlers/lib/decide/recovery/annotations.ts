@@ -1,70 +1,83 @@
+/**
+ * Decides when annotations are written and deleted. An annotation is a fact about a host that is
+ * stored under a KV key of its own, `KIND/HOST/`, because the values of release 0.2.0 have no field
+ * for it.
+ */
+
 import type { AnnotationKind, AnnotationValues } from '../../model/annotations.ts';
-import { timers, timersMs } from '../../model/timers.ts';
-
-/** Facts about a host for which release 0.2.0 has no place. Each is a note: a KV key of its own, `KIND/HOST/`. */
-
 import { isUnreachable } from '../../model/health.ts';
 import type { Entry, HostState } from '../../model/kv.ts';
 import { keyOf } from '../../model/names.ts';
+import { timers, timersMs } from '../../model/timers.ts';
 import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { awaitsNotification } from '../host/state.ts';
 import { lastClosed } from './return-to-service.ts';
-import { returnedMs } from './vms.ts';
+import { followAfterReturnMs } from './vms.ts';
 
-/** 0.2.0 takes a key that ends with `/` for a folder, and passes it over. */
+/** Compat 0.2.0: the key ends with `/`, so that release takes it for a folder and skips it. */
 export const annotationKey = (kind: AnnotationKind, host: string): string =>
 	`${kind}/${keyOf(host)}/`;
 
-/** Whether a dead host may have been down since before its maintenance ends, or ended. */
+/**
+ * Whether a failed host may have been down since before the end of a maintenance that expires by
+ * itself. Such a host is probably still being repaired, and must not be recovered (I4).
+ */
 export function isInRepair(
 	host: string,
-	opinion: HostState | undefined,
+	state: HostState | undefined,
 	{ stored, now }: World,
 ): boolean {
-	const said = stored.maintenance[host]?.value;
-	if (said?.until === undefined) return false;
-	const isNoted = stored.annotations['in-repair'][host]?.value.until === said.until;
-	// Gossip notices a fall late.
-	return isNoted || isInForce(said, (opinion?.fell_at ?? now) - timers.detectionSkew * 1000);
+	const maintenance = stored.maintenance[host]?.value;
+	if (maintenance?.until === undefined) return false;
+	const isAnnotated = stored.annotations['in-repair'][host]?.value.until === maintenance.until;
+	// Gossip detects a failure late, so the host may have gone down before `fell_at`.
+	return (
+		isAnnotated || isInForce(maintenance, (state?.fell_at ?? now) - timers.detectionSkew * 1000)
+	);
 }
 
-/** The note that a host in repair still lacks; null if it needs none. A silent host may be called dead only later. */
+/**
+ * Returns the `in-repair` annotation that has to be written for a host, or null if none is needed.
+ * An unreachable host counts as down while its verdict is undecided, because the verdict may become
+ * `recovery` only after the maintenance has ended.
+ */
 export function missingRepairAnnotation(
 	{ host, vector, verdict }: HostFacts,
-	opinion: HostState | undefined,
+	state: HostState | undefined,
 	world: World,
 ): AnnotationValues['in-repair'] | null {
-	const { maintenance, annotations: notes } = world.stored;
+	const { maintenance, annotations } = world.stored;
 	const until = maintenance[host]?.value.until;
 	const isDown = verdict === 'recovery' || (verdict === 'undecided' && isUnreachable(vector));
-	if (!isDown || until === undefined || notes['in-repair'][host]) return null;
-	return isInRepair(host, opinion, world) ? { version: 1, until } : null;
+	if (!isDown || until === undefined || annotations['in-repair'][host]) return null;
+	return isInRepair(host, state, world) ? { version: 1, until } : null;
 }
 
-/** The notes that nothing needs any more. */
+/** Returns the keys and modify indexes of the annotations that can be deleted. */
 export function outdatedAnnotations(world: World): { key: string; index: number }[] {
 	const { stored, now } = world;
-	const unless = <Kind extends AnnotationKind>(
+	const outdatedOfKind = <Kind extends AnnotationKind>(
 		kind: Kind,
-		isNeeded: (note: AnnotationValues[Kind], host: string) => boolean,
+		isNeeded: (annotation: AnnotationValues[Kind], host: string) => boolean,
 	) =>
 		Object.entries<Entry<AnnotationValues[Kind]>>(stored.annotations[kind]).flatMap(
 			([host, { value, index }]) =>
 				isNeeded(value, host) ? [] : [{ key: annotationKey(kind, host), index }],
 		);
 	return [
-		...unless('in-repair', ({ until }, host) => {
+		...outdatedOfKind('in-repair', ({ until }, host) => {
 			if (stored.maintenance[host]?.value.until !== until) return false;
 			return awaitsNotification(world, host) || evaluateHost(host, world).verdict !== 'none';
 		}),
-		...unless('before', ({ at }, host) => {
-			if (host in stored.incidents || now - at < returnedMs) return true;
+		...outdatedOfKind('before', ({ at }, host) => {
+			if (host in stored.incidents || now - at < followAfterReturnMs) return true;
 			const last = lastClosed(host, stored)?.record;
 			return last?.reason === 'returned' && last.served_at === undefined;
 		}),
-		// The command writes this note a moment before its `recover`.
-		...unless(
+		// The command writes this annotation just before its `recover` override, so a new one is kept
+		// even without that override.
+		...outdatedOfKind(
 			'said-off',
 			({ at }, host) =>
 				host in stored.recover || host in stored.incidents || now - at < timersMs.recoverLifetime,

@@ -1,4 +1,8 @@
-/** One POST after another: when it is due, and what came of it. */
+/**
+ * Decides when a STOPPED notification may be sent to Masakari, and records the outcome of each
+ * attempt. Masakari must accept exactly one notification per outage (I2). So a POST whose answer
+ * was lost is repeated only after two look-ups in Masakari's list have not found it.
+ */
 
 import type { Attempt, ClosedIncident, Incident } from '../../model/incident.ts';
 import type { NotificationRow } from '../../model/openstack.ts';
@@ -6,7 +10,7 @@ import { timersMs } from '../../model/timers.ts';
 import { type AttemptStart, type HostFacts, unlessFarAhead } from '../../model/world.ts';
 import { isOwn, type PostAnswer } from './notification.ts';
 
-/** What one POST or look-up taught us about an incident. */
+/** What one POST or look-up proves about an attempt. `waitMs` delays the next attempt. */
 export type AttemptOutcome =
 	| Extract<PostAnswer, { readonly kind: 'accepted' }>
 	| {
@@ -14,16 +18,22 @@ export type AttemptOutcome =
 			readonly error: string;
 			readonly waitMs: number;
 	  }
-	/** A look-up that began at `lookedAt` (wall ms) found no row of ours. */
+	/** A look-up that began at `observedAt` (wall ms) found no notification of this incident. */
 	| { readonly kind: 'nothing-there'; readonly observedAt: number };
 
-/** Exponential, capped, and spread by `random` (0 to 1) so that controllers do not march in step. */
+/**
+ * Returns a capped exponential back-off. `random` (0 to 1) adds jitter, so that controllers do not
+ * retry at the same time.
+ */
 export function backOffMs(attempt: number, random: number): number {
-	const full = Math.min(timersMs.maxRetry, timersMs.firstRetry * 2 ** Math.min(attempt - 1, 10));
-	return Math.round(full * (0.5 + random / 2));
+	const cappedMs = Math.min(
+		timersMs.maxRetry,
+		timersMs.firstRetry * 2 ** Math.min(attempt - 1, 10),
+	);
+	return Math.round(cappedMs * (0.5 + random / 2));
 }
 
-/** What a POST's answer and the look-up after it (null: it failed) come to. */
+/** Combines the answer to a POST with the `rows` of the look-up after it (null if that failed). */
 export function decideOutcome(
 	answer: PostAnswer,
 	rows: readonly NotificationRow[] | null,
@@ -36,21 +46,22 @@ export function decideOutcome(
 	const { error } = answer;
 	const isUnknown = answer.kind === 'ambiguous' || (rows === null && answer.kind === 'conflict');
 	if (isUnknown) return { kind: 'ambiguous', error, waitMs };
-	const own = rows?.find((row) => isOwn(row, incident));
-	if (own) return { kind: 'accepted', uuid: own.uuid, status: own.status };
+	const ownRow = rows?.find((row) => isOwn(row, incident));
+	if (ownRow) return { kind: 'accepted', uuid: ownRow.uuid, status: ownRow.status };
 	if (answer.kind === 'conflict') return { kind: 'refused', error, waitMs };
-	const everywhereMs = answer.rarely ? timersMs.maxRetry : waitMs;
+	const sharedWaitMs = answer.rarely ? timersMs.maxRetry : waitMs;
 	return {
-		// Without a look-up the next attempt keeps its time, as if nothing had been sent.
+		// Without a look-up the refusal is not definite. `unsent` makes the next attempt reuse the same
+		// `generated_time`.
 		kind: rows === null ? 'unsent' : 'refused',
 		error,
-		waitMs: answer.scope === 'controller' ? 0 : everywhereMs,
+		waitMs: answer.scope === 'controller' ? 0 : sharedWaitMs,
 	};
 }
 
 /**
- * The incident with what was learnt of attempt `number`; unchanged where it has moved on. An acceptance counts, however
- * late it is learnt.
+ * Returns the incident with the outcome of attempt `number`. The outcome of a superseded attempt is
+ * ignored, unless it is an acceptance: that counts however late it arrives.
  */
 export function withOutcome<T extends Incident | ClosedIncident>(
 	incident: T,
@@ -73,29 +84,30 @@ export function withOutcome<T extends Incident | ClosedIncident>(
 	}
 	if (attempt.number !== number) return incident;
 	if (outcome.kind === 'nothing-there') {
-		// Two controllers that look at the same moment prove no more than one.
+		// Simultaneous look-ups by two controllers count as one.
 		const { observedAt } = outcome;
 		if (!isLookUpDue(incident, observedAt)) return incident;
 		return { ...incident, attempt: { ...attempt, look_ups: [...attempt.look_ups, observedAt] } };
 	}
 	const { kind, error } = outcome;
-	const soonest = kind === 'ambiguous' ? incident.next_try : 0;
-	const next_try = Math.max(soonest, now + outcome.waitMs);
+	const earliest = kind === 'ambiguous' ? incident.next_try : 0;
+	const next_try = Math.max(earliest, now + outcome.waitMs);
 	return { ...incident, attempt: { ...attempt, outcome: kind, error }, next_try };
 }
 
-/** The incident as it is committed before its next POST; the first one opens it. */
+/** Returns the incident to commit before the next POST. Opens one if the host has none. */
 export function beginAttempt(
-	before: Incident | undefined,
+	previous: Incident | undefined,
 	host: Pick<HostFacts, 'name' | 'vector'>,
 	{ controller, now, generatedTime }: AttemptStart,
 ): Incident {
-	// A new time only after a definite refusal: the old row may still turn up under the old one.
-	const isFirst = before === undefined || before.attempt.number === 0;
-	const isRenewed = isFirst || before.attempt.outcome === 'refused';
-	const generated_time = isRenewed ? generatedTime : before.attempt.generated_time;
+	// Only a definite refusal allows a new `generated_time`. Otherwise the earlier notification may
+	// still appear, and Masakari would not recognise the new one as its duplicate.
+	const isFirst = previous === undefined || previous.attempt.number === 0;
+	const needsNewTime = isFirst || previous.attempt.outcome === 'refused';
+	const generated_time = needsNewTime ? generatedTime : previous.attempt.generated_time;
 	const attempt: Attempt = {
-		number: (before?.attempt.number ?? 0) + 1,
+		number: (previous?.attempt.number ?? 0) + 1,
 		controller,
 		generated_time,
 		committed_at: now,
@@ -103,34 +115,41 @@ export function beginAttempt(
 	};
 	const opened = { version: 1 as const, name: host.name, vector: host.vector, opened_at: now };
 	return {
-		...(before ?? opened),
+		...(previous ?? opened),
 		state: 'notifying',
-		generated_times: [...new Set([...(before?.generated_times ?? []), generated_time])],
+		generated_times: [...new Set([...(previous?.generated_times ?? []), generated_time])],
 		attempt,
 		next_try: now + timersMs.firstRetry,
 	};
 }
 
-/** Whether the last attempt may have reached Masakari without anybody knowing. */
+/** Whether it is unknown if the last attempt has reached Masakari. */
 export function isUnresolved({ state, attempt }: Pick<Incident, 'state' | 'attempt'>): boolean {
 	const { outcome } = attempt;
 	return state === 'notifying' && (outcome === undefined || outcome === 'ambiguous');
 }
 
-/** When the next look-up of an unresolved attempt is due (wall ms); null when two were empty. */
+/**
+ * Returns when an unresolved attempt is looked up next (wall ms), or null after two empty look-ups.
+ */
 export function nextLookUp({ attempt }: Pick<Incident, 'attempt'>): number | null {
 	if (attempt.look_ups.length >= 2) return null;
 	const from = attempt.look_ups.at(-1) ?? attempt.committed_at;
 	return from + timersMs.lookUpDelay + timersMs.clockSkew;
 }
 
-/** Whether a look-up that begins now (wall ms) proves something new about the last attempt. */
+/**
+ * Whether a look-up that begins at `now` (wall ms) is late enough to count for the last attempt.
+ */
 export function isLookUpDue(incident: Pick<Incident, 'state' | 'attempt'>, now: number): boolean {
 	const at = isUnresolved(incident) ? nextLookUp(incident) : null;
 	return at !== null && unlessFarAhead(at, now) <= now;
 }
 
-/** When a new attempt may begin as far as the incident goes (wall ms); null: not before a look-up. */
+/**
+ * Returns the earliest time (wall ms) at which the incident allows a new attempt. Returns null if
+ * Masakari is already notified, or if a look-up has to come first.
+ */
 export function nextAttempt(incident: Incident | undefined): number | null {
 	if (incident === undefined) return 0;
 	if (incident.state === 'notified') return null;

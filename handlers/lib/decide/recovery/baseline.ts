@@ -1,34 +1,49 @@
+/**
+ * The baseline is what Nova reported of a failed host before its recovery: which VMs were running,
+ * and whether an operator had disabled the host. Masakari overwrites both, so they are saved first,
+ * in the annotation `before`.
+ */
+
 import type { Baseline } from '../../model/annotations.ts';
-import { timersMs } from '../../model/timers.ts';
-
-/** What Nova said of a dead host before its recovery. Masakari writes over all of it. */
-
 import type { Incident } from '../../model/incident.ts';
 import type { Vm } from '../../model/openstack.ts';
+import { timersMs } from '../../model/timers.ts';
 import type { Stored, World } from '../../model/world.ts';
 import type { ComputeService } from './compute-service.ts';
 
-/** Why Masakari says that it disables a host (`[host_failure] service_disable_reason`). */
-const masakarisReason = /^Masakari /;
-/** Its default. Before a recovery only this counts as left by an earlier one: operators write of Masakari, too. */
-const defaultReason = /^Masakari detected host fail/;
+/** The reason with which Masakari disables a host (`[host_failure] service_disable_reason`). */
+const masakariReasonPattern = /^Masakari /;
+/**
+ * The default of that option. Before a recovery only this text is attributed to an earlier
+ * recovery, because an operator's own reason may begin with "Masakari" too.
+ */
+const defaultReasonPattern = /^Masakari detected host fail/;
 
-/** Nova's statuses of a VM that ran when its host died. */
-const runs = ['ACTIVE', 'REBOOT', 'HARD_REBOOT', 'REBUILD', 'MIGRATING', 'PASSWORD'];
+/** Nova's statuses of a VM that was running when its host failed. */
+const runningStatuses = ['ACTIVE', 'REBOOT', 'HARD_REBOOT', 'REBUILD', 'MIGRATING', 'PASSWORD'];
 
-/** Whether a VM on a dead host has to run again. Masakari stops all others, or leaves them in ERROR. */
-export const hasRun = ({ status }: Pick<Vm, 'status'>): boolean => runs.includes(status);
+/**
+ * Whether a VM on a failed host was running, and so has to run again. Masakari stops all other VMs,
+ * or leaves them in ERROR.
+ */
+export const hasRun = ({ status }: Pick<Vm, 'status'>): boolean => runningStatuses.includes(status);
 
-/** Why an operator has disabled a host, also if Masakari has written its own reason over that. */
+/**
+ * Returns the reason for which an operator disabled a host, or undefined if no operator did. If
+ * Masakari has overwritten the reason, it is taken from the baseline.
+ */
 export function disabledByOperator(
 	{ isEnabled, disabledReason: reason }: ComputeService,
-	before: Baseline | undefined,
+	baseline: Baseline | undefined,
 ): Baseline['disabled'] {
 	if (isEnabled) return undefined;
-	return masakarisReason.test(reason ?? '') ? before?.disabled : { reason };
+	return masakariReasonPattern.test(reason ?? '') ? baseline?.disabled : { reason };
 }
 
-/** Whether Nova has to be asked. After the first POST its answer may be Masakari's work. */
+/**
+ * Whether the baseline has to be read from Nova now. Never after the first POST, because Masakari
+ * may have changed the host and its VMs by then.
+ */
 export function needsBaseline(host: string, { stored, now }: World): boolean {
 	const at = stored.annotations.before[host]?.value.at ?? 0;
 	return (
@@ -36,7 +51,7 @@ export function needsBaseline(host: string, { stored, now }: World): boolean {
 	);
 }
 
-/** The note of Nova's answers. `last` is the note that it replaces. */
+/** Builds a baseline from Nova's answers. `last` is the baseline that it replaces. */
 export function decideBaseline(
 	service: ComputeService,
 	vms: readonly Vm[] | null,
@@ -44,22 +59,25 @@ export function decideBaseline(
 	at: number,
 ): Baseline {
 	const { isEnabled, disabledReason: reason } = service;
-	const isOperators = !isEnabled && !defaultReason.test(reason ?? '');
-	const disabled = isOperators ? { reason } : disabledByOperator(service, last);
+	const isDisabledByOperator = !isEnabled && !defaultReasonPattern.test(reason ?? '');
+	const disabled = isDisabledByOperator ? { reason } : disabledByOperator(service, last);
 	const running = vms?.filter(hasRun).map(({ id }) => id);
 	return { version: 1, at, ...(disabled && { disabled }), ...(running && { running }) };
 }
 
-/** What Nova said before this incident; undefined if the note is missing, or of an earlier outage. */
+/**
+ * Returns the baseline of this incident, or undefined if there is none or it belongs to an earlier
+ * outage.
+ */
 export function baselineOf(
 	host: string,
 	{ opened_at }: Incident,
-	{ annotations: notes }: Stored,
+	{ annotations }: Stored,
 ): Baseline | undefined {
-	const note = notes.before[host]?.value;
-	return note && opened_at - note.at < 2 * timersMs.baselineRefresh ? note : undefined;
+	const baseline = annotations.before[host]?.value;
+	return baseline && opened_at - baseline.at < 2 * timersMs.baselineRefresh ? baseline : undefined;
 }
 
-/** The VMs that ran before this incident; undefined if that is not known. */
+/** Returns the ids of the VMs that were running before this incident, or undefined if unknown. */
 export const ranBefore = (host: string, incident: Incident, stored: Stored): Baseline['running'] =>
 	baselineOf(host, incident, stored)?.running;

@@ -1,3 +1,8 @@
+/**
+ * Decides when an incident is closed, and what follows: its record in the history, the STARTED
+ * notification that reports the host's return to Masakari, and the deletion of old records.
+ */
+
 import {
 	type ClosedIncident,
 	type HeldOutage,
@@ -18,16 +23,23 @@ import { againstClosing } from '../host/vote.ts';
 import { type AttemptOutcome, isUnresolved, nextLookUp, withOutcome } from './attempts.ts';
 import { generatedTimeAt, type PostAnswer } from './notification.ts';
 
-/** Closed incidents kept at least, and at most however young they are. */
-const [historyLength, longestHistory] = [200, 2000];
-/** How long a record is kept whatever follows it: the masakari gate asks for the last hour's rows, and for new ones. */
-const neededMs = 7_200_000;
-/** All controllers notice a host's return within this time: it is recorded once. */
-const sameReturnMs = 120_000;
+/** How many closed incidents are always kept, and how many at most, however recent they are. */
+const [minHistoryLength, maxHistoryLength] = [200, 2000];
+/**
+ * A record is kept this long even if newer ones displace it. The `masakari` gate needs it to
+ * recognise the notifications of the last hour, and those whose status is still `new`.
+ */
+const minRetentionMs = 7_200_000;
+/**
+ * All controllers detect a host's return within this time, so records that are this close are
+ * duplicates.
+ */
+const sameReturnWindowMs = 120_000;
 
 /**
- * Why an open incident may be closed now; null while it may not. A host is back when the matrix has left it alone for
- * `confirm`, here and for most others. Nobody looks up a closed record, so it stays open until its look-ups are over.
+ * Returns why an open incident may be closed now, or null if it must stay open. A host has returned
+ * once its verdict has been `none` for `confirm` on this controller, and most other controllers
+ * agree. Closed incidents are not looked up in Masakari, so one with pending look-ups stays open.
  */
 export function mayClose(
 	incident: Incident,
@@ -36,20 +48,22 @@ export function mayClose(
 	world: World,
 ): ClosedIncident['reason'] | null {
 	if (incident.forgotten && verdict !== 'recovery') return 'forgotten';
-	const back = returnedAt(state);
-	if (verdict !== 'none' || back === null) return null;
-	const isPending = isUnresolved(incident) && nextLookUp(incident) !== null;
-	// The networks go on seeing a host up for a while after its power went off.
+	const backAt = returnedAt(state);
+	if (verdict !== 'none' || backAt === null) return null;
+	const hasPendingLookUp = isUnresolved(incident) && nextLookUp(incident) !== null;
+	// After a power-off, the networks still report the host as up for a while.
 	const offAt = isPoweredOff(incident) ? (incident.fencing?.off_at ?? 0) : 0;
 	const now = wallTime(world.now, world.masakari);
-	if (isPending || now - unlessFarAhead(offAt, now) < timersMs.powerOffDetection) return null;
-	const isConfirmed = (world.uptime - back) * 1000 >= world.settings.confirmMs;
+	if (hasPendingLookUp || now - unlessFarAhead(offAt, now) < timersMs.powerOffDetection)
+		return null;
+	const isConfirmed = (world.uptime - backAt) * 1000 >= world.settings.confirmMs;
 	return isConfirmed && againstClosing(host, world) === null ? 'returned' : null;
 }
 
 /**
- * The record of a host that gates held until it came back just now. Null if nothing held it, if it was down for less
- * than `confirm`, or if another controller has recorded it.
+ * Returns the history record for a host that has just come back from an outage in which gates held
+ * it. Returns null if no gate held it, if it was down for less than `confirm`, or if another
+ * controller has already recorded the outage.
  */
 export function heldOutage(
 	{ name, verdict, incident, last }: HostFacts,
@@ -58,23 +72,25 @@ export function heldOutage(
 	const { stored, now, uptime } = world;
 	const since = failedAt(last);
 	if (verdict !== 'none' || incident || last === undefined || since === null) return null;
-	const isLong = (uptime - since) * 1000 >= world.settings.confirmMs;
-	if (!isLong || Object.keys(last.held).length === 0) return null;
+	const isLongEnough = (uptime - since) * 1000 >= world.settings.confirmMs;
+	if (!isLongEnough || Object.keys(last.held).length === 0) return null;
 	const isRecorded = Object.values(stored.held).some(
-		({ value }) => value.name === name && Math.abs(now - value.closed_at) < sameReturnMs,
+		({ value }) => value.name === name && Math.abs(now - value.closed_at) < sameReturnWindowMs,
 	);
 	if (isRecorded) return null;
 	const { held, fell_at } = last;
 	return { version: 1, name, reason: 'held', held, fell_at: fell_at ?? now, closed_at: now };
 }
 
-/** STARTED follows where a notified host came back. */
+/**
+ * Schedules the STARTED notification if the host has returned and Masakari accepted its STOPPED.
+ */
 function withStarted(closed: ClosedIncident, generatedTime: string): ClosedIncident {
 	if (closed.reason !== 'returned' || closed.state !== 'notified') return closed;
 	return { ...closed, started: { state: 'pending', generated_time: generatedTime, tries: 0 } };
 }
 
-/** The history record of an incident that ends. */
+/** Returns the history record of an incident that is being closed. */
 export function closedIncident(
 	incident: Incident,
 	reason: ClosedIncident['reason'],
@@ -83,22 +99,28 @@ export function closedIncident(
 	return withStarted({ ...incident, closed_at: now, reason }, generatedTimeAt(now));
 }
 
-/** A history record with what was learnt of attempt `number` after the end. */
-export function recordLate(
+/**
+ * Returns the record with an outcome of attempt `number` that arrived after the incident was
+ * closed.
+ */
+export function recordLateOutcome(
 	closed: ClosedIncident,
 	number: number,
 	outcome: AttemptOutcome,
 	now: number,
 ): ClosedIncident {
 	const next = withOutcome(closed, number, outcome, now);
-	const isNews = next.state === 'notified' && closed.state !== 'notified';
-	return isNews ? withStarted(next, generatedTimeAt(now)) : next;
+	const isNewlyNotified = next.state === 'notified' && closed.state !== 'notified';
+	return isNewlyNotified ? withStarted(next, generatedTimeAt(now)) : next;
 }
 
-/** STARTED is written at most this often for one incident, however many controllers try. */
-const mostStarts = 3;
+/** STARTED is sent at most this many times per incident, by all controllers together. */
+const maxStartedTries = 3;
 
-/** Closed incidents whose STARTED is still to be sent, by key, and how often that was tried: best effort, for ten minutes. */
+/**
+ * Returns the history keys of the closed incidents whose STARTED has yet to be sent, with the
+ * number of tries so far. STARTED is best effort, and is given up after `timers.startedDeadline`.
+ */
 export function pendingStarts({
 	stored,
 	now,
@@ -107,13 +129,18 @@ export function pendingStarts({
 	if (settings.mode === 'observe') return [];
 	return Object.entries(stored.history).flatMap(([key, { value }]) => {
 		const { state, tries = 0 } = value.started ?? {};
-		const isWanted =
-			state === 'pending' && tries < mostStarts && now - value.closed_at < timersMs.startedDeadline;
-		return isWanted ? [{ key, tries }] : [];
+		const isPending =
+			state === 'pending' &&
+			tries < maxStartedTries &&
+			now - value.closed_at < timersMs.startedDeadline;
+		return isPending ? [{ key, tries }] : [];
 	});
 }
 
-/** A history record with STARTED's answer; a duplicate is our own earlier try. */
+/**
+ * Returns the record with Masakari's answer to STARTED. A duplicate counts as accepted, because it
+ * means that an earlier try has arrived.
+ */
 export function recordStarted(closed: ClosedIncident, answer: PostAnswer): ClosedIncident {
 	const { started } = closed;
 	if (started === undefined) return closed;
@@ -126,13 +153,15 @@ export function recordStarted(closed: ClosedIncident, answer: PostAnswer): Close
 	return { ...closed, started: { ...started, state, error: answer.error } };
 }
 
-/** Keys of history records that may go, the oldest first. */
-export function outdated(
+/** Returns the keys of the history records that can be deleted, oldest first. */
+export function outdatedHistoryKeys(
 	{ history, held }: Pick<Stored, 'history' | 'held'>,
 	now: number,
 ): string[] {
 	const keys = Object.keys(history).sort().reverse();
-	const isOld = (key: string) => now - (history[key]?.value.closed_at ?? 0) > neededMs;
-	const closed = keys.filter((key, i) => i >= longestHistory || (i >= historyLength && isOld(key)));
-	return [...closed.reverse(), ...Object.keys(held).sort().slice(0, -historyLength)];
+	const isOld = (key: string) => now - (history[key]?.value.closed_at ?? 0) > minRetentionMs;
+	const closed = keys.filter(
+		(key, i) => i >= maxHistoryLength || (i >= minHistoryLength && isOld(key)),
+	);
+	return [...closed.reverse(), ...Object.keys(held).sort().slice(0, -minHistoryLength)];
 }

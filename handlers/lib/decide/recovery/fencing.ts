@@ -1,4 +1,12 @@
-/** Hosts that fell alone: they are powered off, and then read until that is proven. */
+/**
+ * Decides how a failed host is fenced, that is, proven to be off so that none of its VMs can run
+ * twice (I10). In mode `off` the host is powered off first; in mode `verify` its BMC is only read.
+ * The proof is `settings.readings` consecutive readings of `off`.
+ *
+ * Fencing proceeds in rounds. A round is committed to KV, and then one controller runs the fence
+ * agent. Hosts that the storm gate holds are not powered off: see `power-loss.ts`. All times are
+ * wall ms.
+ */
 
 import { reasons } from '../../messages/reasons.ts';
 import type { Fencing, Incident } from '../../model/incident.ts';
@@ -9,21 +17,23 @@ import { unlessFarAhead } from '../../model/world.ts';
 import { isDeclaredOff } from '../host/recover-override.ts';
 import { backOffMs } from './attempts.ts';
 
-/** What a BMC said of a host's power. */
+/** The power state that a BMC reported for its host. */
 export type PowerReading =
 	| { readonly kind: 'on' }
 	| { readonly kind: 'off' }
 	| { readonly kind: 'error'; readonly error: string };
 
-/** How a power-off ended; it proves nothing, only a reading does. */
+/**
+ * The result of a power-off command. Success is no proof that the host is off: only readings are.
+ */
 export type PowerOffResult = { readonly ok: true } | { readonly ok: false; readonly error: string };
 
-/** Fencing that is switched on. */
-export type FencingOn = Exclude<FencingSettings, { mode: 'none' }>;
+/** The fencing settings when fencing is enabled. */
+export type EnabledFencing = Exclude<FencingSettings, { mode: 'none' }>;
 
-const longestError = 300;
+const maxErrorLength = 300;
 
-/** An incident without any round. */
+/** The fencing state before the first round. */
 const unfenced: Pick<Fencing, 'round' | 'offs' | 'readings' | 'failures'> & Partial<Fencing> = {
 	round: 0,
 	offs: 0,
@@ -31,13 +41,16 @@ const unfenced: Pick<Fencing, 'round' | 'offs' | 'readings' | 'failures'> & Part
 	failures: 0,
 };
 
-const isRecent = ({ read_at }: Pick<Fencing, 'read_at'>, now: number): boolean =>
+const hasRecentReading = ({ read_at }: Pick<Fencing, 'read_at'>, now: number): boolean =>
 	read_at !== undefined && Math.abs(now - read_at) <= timersMs.fencingProofLifetime;
 
 const networksUp = ({ vector }: Pick<HostFacts, 'vector'>): string[] =>
 	Object.keys(vector).filter((network) => vector[network] === 'up');
 
-/** Whether any host is being proven off, or is, and Masakari was not told yet. After a failure it waits. */
+/**
+ * Whether any host is being fenced, or is proven off and Masakari has yet to be notified. A host
+ * whose last round failed does not count, because it is backing off.
+ */
 export function isProving({ incidents }: Pick<Stored, 'incidents'>): boolean {
 	return Object.values(incidents).some(
 		({ value }) => value.fencing?.failures === 0 && value.state !== 'notified',
@@ -45,31 +58,38 @@ export function isProving({ incidents }: Pick<Stored, 'incidents'>): boolean {
 }
 
 /**
- * What is next for a host that has to be proven off; null while only time can tell. The power goes off first, and again
- * if that did not work. No proof counts while a network sees the host up, or if it was not acted on within a minute.
+ * Returns the next step for a host that has to be proven off, or null if it has to wait for the
+ * networks to detect the power-off. In mode `off` the host is powered off first, and again if its
+ * BMC still reports on. Readings are no proof while any network has the host up, or once they are
+ * older than `timers.fencingProofLifetime`.
  */
 export function nextFencing(
 	host: Pick<HostFacts, 'vector'>,
 	incident: Incident | undefined,
-	settings: FencingOn,
+	settings: EnabledFencing,
 	now: number,
 ): 'off' | 'read' | 'notify' | null {
 	const { fencing } = incident ?? {};
 	const isOn = !fencing?.offs || fencing.power === 'on';
 	if (settings.mode === 'off' && isOn) return 'off';
 	if (networksUp(host).length > 0) {
-		const isNoticed = now - unlessFarAhead(fencing?.off_at ?? 0, now) >= timersMs.powerOffDetection;
-		return isNoticed ? 'read' : null;
+		const isDetectionOver =
+			now - unlessFarAhead(fencing?.off_at ?? 0, now) >= timersMs.powerOffDetection;
+		return isDetectionOver ? 'read' : null;
 	}
-	const isProven = fencing && fencing.readings >= settings.readings && isRecent(fencing, now);
+	const isProven =
+		fencing && fencing.readings >= settings.readings && hasRecentReading(fencing, now);
 	return isProven ? 'notify' : 'read';
 }
 
 /** How long a fencing round blocks other controllers, even if its own controller dies. */
-const leaseMs = ({ timeoutMs }: FencingOn) =>
+const leaseMs = ({ timeoutMs }: EnabledFencing) =>
 	timeoutMs + timersMs.powerReadingInterval + timersMs.clockSkew;
 
-/** An incident that begins with fencing: nothing has been sent. */
+/**
+ * Returns a new incident that begins with fencing. Attempt number 0 means that nothing has been
+ * sent to Masakari.
+ */
 export function openFencing(
 	{ name, vector }: HostFacts,
 	{ controller, now, generatedTime }: AttemptStart,
@@ -92,32 +112,35 @@ export function openFencing(
 	};
 }
 
-/** The incident as it is committed before fence agents run; the first round opens it. */
+/** Returns the incident to commit before a fence agent runs. Opens one if the host has none. */
 export function beginRound(
-	before: Incident | undefined,
+	previous: Incident | undefined,
 	host: HostFacts,
 	next: 'off' | 'read',
-	settings: FencingOn,
-	begin: AttemptStart,
+	settings: EnabledFencing,
+	start: AttemptStart,
 ): Incident {
-	const { controller, now } = begin;
-	const { doubt: _, ...last } = before?.fencing ?? unfenced;
-	// What was read before the power went off says nothing of what it came to.
-	const { power: __, read_at: ___, proven_at: ____, ...unread } = last;
+	const { controller, now } = start;
+	const { doubt: _, ...last } = previous?.fencing ?? unfenced;
+	// A new power-off invalidates the earlier readings and any proof that rests on them.
+	const { power: __, read_at: ___, proven_at: ____, ...withoutReading } = last;
 	const fencing: Fencing = {
-		...(next === 'off' ? { ...unread, offs: last.offs + 1, off_at: now } : last),
+		...(next === 'off' ? { ...withoutReading, offs: last.offs + 1, off_at: now } : last),
 		mode: settings.mode,
 		round: last.round + 1,
 		controller,
-		readings: next === 'read' && isRecent(last, now) ? last.readings : 0,
+		readings: next === 'read' && hasRecentReading(last, now) ? last.readings : 0,
 		next_try: now + leaseMs(settings),
 	};
-	return { ...(before ?? openFencing(host, begin)), state: 'fencing', fencing };
+	return { ...(previous ?? openFencing(host, start)), state: 'fencing', fencing };
 }
 
-/** The proof of a host that was off before anybody powered it off, like the others that fell with it. */
+/**
+ * Returns the completed fencing state of a host that lost its power by itself, and was proven off
+ * without a power-off (see `power-loss.ts`).
+ */
 export function foundOff(
-	{ mode, readings }: FencingOn,
+	{ mode, readings }: EnabledFencing,
 	{ controller, now }: AttemptStart,
 ): Fencing {
 	return {
@@ -134,7 +157,10 @@ export function foundOff(
 	};
 }
 
-/** The incident of a host that an operator says is off: proven without a reading. Any other incident stays as it is. */
+/**
+ * If an operator has declared the host off (`recover --is-off`), returns the incident marked as
+ * proven without a reading. Otherwise returns it unchanged.
+ */
 export function withDeclaredOff(incident: Incident, host: HostFacts, world: World): Incident {
 	const { settings, self: controller, now } = world;
 	const { mode } = settings.fencing;
@@ -144,86 +170,109 @@ export function withDeclaredOff(incident: Incident, host: HostFacts, world: Worl
 	return { ...incident, fencing };
 }
 
-/** Whether only a person can prove a host off: it is up nowhere, and its BMC does not answer. */
+/**
+ * Whether only an operator can prove the host off: no network has it up, and its BMC does not
+ * answer.
+ */
 export function needsOperator(host: HostFacts, { fencing }: Incident, now: number): boolean {
-	return !!fencing?.failures && !isRecent(fencing, now) && networksUp(host).length === 0;
+	return !!fencing?.failures && !hasRecentReading(fencing, now) && networksUp(host).length === 0;
 }
 
-/** What a round has learnt so far, and who goes on with it: itself (true), or whoever comes next. */
-export interface RoundOutcome {
+/**
+ * The state of a round when it records a result. If `continues` is true, the round renews its lease
+ * and runs the agent again. Otherwise any controller may begin the next round.
+ */
+export interface RoundProgress {
 	readonly round: number;
-	readonly goesOn: boolean;
+	readonly continues: boolean;
 	readonly now: number;
 	readonly random: number;
 }
 
-/** The incident with its fencing changed; as it was if another round has begun, or Masakari was told meanwhile. */
-function changed(
+/**
+ * Applies `update` to the incident's fencing state. Does nothing if another round has begun or
+ * Masakari has been notified meanwhile.
+ */
+function updateRound(
 	incident: Incident,
-	{ round, goesOn, now }: RoundOutcome,
-	settings: FencingOn,
-	next: (fencing: Fencing) => Fencing,
+	{ round, continues, now }: RoundProgress,
+	settings: EnabledFencing,
+	update: (fencing: Fencing) => Fencing,
 ): Incident {
 	const { fencing, state } = incident;
 	if (fencing?.round !== round || state === 'notified') return incident;
-	const next_try = goesOn ? now + leaseMs(settings) : now;
-	return { ...incident, fencing: next({ ...fencing, next_try }) };
+	const next_try = continues ? now + leaseMs(settings) : now;
+	return { ...incident, fencing: update({ ...fencing, next_try }) };
 }
 
-/** One more failure in a row: no proof, and the next round after a back-off. */
-function failed(fencing: Fencing, error: string, { now, random }: RoundOutcome): Fencing {
+/**
+ * Counts another consecutive failure, discards the readings, and delays the next round by a
+ * back-off.
+ */
+function withFailure(fencing: Fencing, error: string, { now, random }: RoundProgress): Fencing {
 	const failures = fencing.failures + 1;
 	return {
 		...fencing,
 		readings: 0,
 		failures,
-		error: error.slice(0, longestError),
+		error: error.slice(0, maxErrorLength),
 		next_try: now + backOffMs(failures, random),
 	};
 }
 
-/** The incident after a power-off; one that failed may have worked, which the next reading tells. */
-export function recordOff(
+/**
+ * Returns the incident with the result of a power-off. A command that failed may still have worked:
+ * the next reading will show that.
+ */
+export function recordPowerOff(
 	incident: Incident,
-	offed: PowerOffResult,
-	outcome: RoundOutcome,
-	settings: FencingOn,
+	result: PowerOffResult,
+	progress: RoundProgress,
+	settings: EnabledFencing,
 ): Incident {
-	return changed(incident, outcome, settings, (fencing) =>
-		offed.ok ? fencing : failed(fencing, offed.error, outcome),
+	return updateRound(incident, progress, settings, (fencing) =>
+		result.ok ? fencing : withFailure(fencing, result.error, progress),
 	);
 }
 
 /**
- * What speaks against a BMC's word; null if nothing does. A host that was off and is on again was switched on by
- * somebody, or this is another host's BMC. We never take anybody's power a second time for that.
+ * Returns why a BMC reading cannot be trusted, or null if it can. A host that was off and is on
+ * again was switched on by someone, or the BMC belongs to another host. Neither case may lead to a
+ * second power-off.
  */
-function contradiction(before: Fencing, power: 'on' | 'off', up: readonly string[]): string | null {
+function contradiction(
+	previous: Fencing,
+	power: 'on' | 'off',
+	upNetworks: readonly string[],
+): string | null {
 	if (power === 'off') {
-		return up.length > 0 ? reasons.offButUp(up) : null;
+		return upNetworks.length > 0 ? reasons.offButUp(upNetworks) : null;
 	}
-	return before.power === 'off' ? reasons.bmcOnAgain : null;
+	return previous.power === 'off' ? reasons.bmcOnAgain : null;
 }
 
-/** The incident after a reading: enough of `off` in a row are the proof, all else starts again. */
+/**
+ * Returns the incident with a BMC reading. Enough consecutive readings of `off` prove the host off,
+ * and any other reading resets the count.
+ */
 export function recordReading(
 	incident: Incident,
 	reading: PowerReading,
 	host: Pick<HostFacts, 'vector'>,
-	outcome: RoundOutcome,
-	settings: FencingOn,
+	progress: RoundProgress,
+	settings: EnabledFencing,
 ): Incident {
-	return changed(incident, outcome, settings, (fencing) => {
-		if (reading.kind === 'error') return failed(fencing, reading.error, outcome);
-		const { now } = outcome;
-		const { error: _, ...read } = { ...fencing, power: reading.kind, read_at: now };
+	return updateRound(incident, progress, settings, (fencing) => {
+		if (reading.kind === 'error') return withFailure(fencing, reading.error, progress);
+		const { now } = progress;
+		const { error: _, ...withReading } = { ...fencing, power: reading.kind, read_at: now };
 		const doubt = contradiction(fencing, reading.kind, networksUp(host));
 		if (doubt !== null || reading.kind === 'on') {
-			const next = failed(read, doubt ?? reasons.bmcOn, outcome);
+			const next = withFailure(withReading, doubt ?? reasons.bmcOn, progress);
 			return doubt !== null && fencing.offs > 0 ? { ...next, doubt } : next;
 		}
-		const readings = isRecent(fencing, now) ? fencing.readings + 1 : 1;
-		if (readings < settings.readings) return { ...read, readings };
-		return { ...read, readings, failures: 0, proven_at: fencing.proven_at ?? now };
+		const readings = hasRecentReading(fencing, now) ? fencing.readings + 1 : 1;
+		if (readings < settings.readings) return { ...withReading, readings };
+		return { ...withReading, readings, failures: 0, proven_at: fencing.proven_at ?? now };
 	});
 }

@@ -1,14 +1,18 @@
+/**
+ * Builds the notifications that are sent to Masakari, and classifies its answers by what they
+ * prove: that the notification was stored, that it was not, or nothing. It also defines the probe
+ * that checks our permission to notify.
+ */
+
+import { reasons } from '../../messages/reasons.ts';
+import { shorten } from '../../messages/text.ts';
+import type { Incident, NotificationStatus } from '../../model/incident.ts';
 import type {
 	HostEvent,
 	KnownPermission,
 	NotificationRow,
 	Refusal,
 } from '../../model/openstack.ts';
-/** What Masakari is told, and what its answers prove. */
-
-import { reasons } from '../../messages/reasons.ts';
-import { shorten } from '../../messages/text.ts';
-import type { Incident, NotificationStatus } from '../../model/incident.ts';
 
 /** How Masakari answered one POST. */
 export type PostAnswer =
@@ -16,10 +20,10 @@ export type PostAnswer =
 			readonly kind: 'accepted';
 			readonly uuid: string;
 			readonly status: NotificationStatus;
-			/** With it Masakari's own log can be searched. */
+			/** The request id, by which the request can be found in Masakari's log. */
 			readonly requestId?: string;
 	  }
-	/** 409: says nothing about whose POST was accepted; look it up. */
+	/** A 409. It does not show whose POST was accepted, so a look-up has to follow. */
 	| {
 			readonly kind: 'conflict';
 			readonly because: 'duplicate' | 'maintenance';
@@ -28,38 +32,41 @@ export type PostAnswer =
 	| {
 			readonly kind: 'refused';
 			readonly error: string;
-			/** `controller`: another controller may fare better (401, 403, 404 …). */
+			/** `controller` if another controller may succeed, as after a 401, 403 or 404. */
 			readonly scope: 'everywhere' | 'controller';
-			/** Will not heal by itself (400, 403, 404, 406): retry rarely. */
+			/** True if the cause will not go away by itself (400, 403, 404, 406, 413): retry rarely. */
 			readonly rarely: boolean;
 	  }
-	/** Not a byte was written. */
+	/** Nothing was written to the connection. */
 	| { readonly kind: 'unsent'; readonly error: string }
-	/** Written, and what came back proves nothing (500, timeout, reset, rubbish). */
+	/**
+	 * The request was written, but the result proves nothing: a 500, a timeout, a reset or an invalid
+	 * body.
+	 */
 	| {
 			readonly kind: 'ambiguous';
 			readonly error: string;
-			/** It may have been lost on this controller's way. */
+			/** Set if the fault may lie on the path from this controller to Masakari. */
 			readonly scope?: 'controller';
 	  };
 
-/** The body of `POST /v1/notifications`: Masakari allows nothing else anywhere in it. */
+/** The body of `POST /v1/notifications`. Masakari rejects any additional key in it. */
 export interface Notification {
 	readonly notification: {
 		readonly type: 'COMPUTE_HOST';
-		/** As Masakari spells it. */
+		/** The host's name in Masakari's spelling. */
 		readonly hostname: string;
 		readonly generated_time: string;
 		readonly payload: {
 			readonly event: HostEvent;
 			readonly cluster_status: 'OFFLINE' | 'ONLINE';
-			/** Masakari recovers on NORMAL only; UNKNOWN it takes and ignores. */
+			/** Masakari starts a recovery only for NORMAL. It accepts UNKNOWN, and ignores it. */
 			readonly host_status: 'NORMAL' | 'UNKNOWN';
 		};
 	};
 }
 
-/** What Masakari is told of a host; a stopped one is OFFLINE, a started one ONLINE. */
+/** Builds the notification of a host event. */
 export function decideNotification(
 	hostname: string,
 	event: HostEvent,
@@ -73,14 +80,17 @@ export function decideNotification(
 	};
 }
 
-/** A time (ms since the epoch) as `generated_time` carries it: UTC, whole seconds, never later. */
+/**
+ * Formats a time (ms since the epoch) as a `generated_time`: UTC, rounded down to whole seconds.
+ */
 export function generatedTimeAt(ms: number): string {
 	return new Date(Math.floor(ms / 1000) * 1000).toISOString().replace('.000Z', 'Z');
 }
 
 /**
- * Whether a row is this incident's STOPPED. It does not compare the host: ask for one host's rows only, because hosts
- * that fail together may share a `generated_time`.
+ * Whether a row of Masakari's notification list is this incident's STOPPED. The host is not
+ * compared, so pass only the rows of one host: hosts that fail together may share a
+ * `generated_time`.
  */
 export function isOwn(
 	row: NotificationRow,
@@ -93,39 +103,44 @@ export function isOwn(
 	);
 }
 
-/** What an HTTP answer says for itself, without its page. */
-export interface Answered {
+/**
+ * The parts of an HTTP response that are evaluated. A body that is not JSON, such as an error page,
+ * is left out.
+ */
+export interface HttpAnswer {
 	readonly status: number;
 	readonly statusText: string;
-	/** Undefined where the body is no JSON. */
+	/** Undefined if the body is not JSON. */
 	readonly json: unknown;
 }
 
-/** How one POST of a notification ended. */
+/** The raw result of one POST of a notification. */
 export type PostEnd =
 	| {
 			readonly kind: 'failed';
-			/** `connect`: not a byte was handed to a socket. */
+			/** `connect` means that nothing was written to a socket. */
 			readonly phase: 'connect' | 'written';
 			readonly error: string;
 	  }
-	| (Answered & {
+	| (HttpAnswer & {
 			readonly kind: 'answered';
-			/** The notification in the body, if it holds a valid one. */
+			/** The notification in the response body, or null if there is no valid one. */
 			readonly notification: { readonly uuid: string; readonly status: NotificationStatus } | null;
 			readonly requestId?: string | undefined;
 	  });
 
 /**
- * Answers that come before a row is made. Not here, and so ambiguous: 500 (the row may be there), and
- * 502 and 504, which a proxy also gives after Masakari got the request. A 503 is Masakari without its
- * Keystone, or a proxy without a backend to connect to.
+ * The statuses that prove that Masakari stored no notification. A 503 comes from a Masakari that
+ * cannot reach Keystone, or from a proxy without a backend.
+ *
+ * All other statuses are ambiguous. After a 500 the notification may be stored, and a proxy can
+ * return 502 or 504 after Masakari has received the request.
  */
 const refusals: Readonly<
 	Record<number, { readonly scope: 'everywhere' | 'controller'; readonly rarely: boolean }>
 > = {
 	400: { scope: 'everywhere', rarely: true },
-	401: { scope: 'controller', rarely: false }, // a new token may heal it
+	401: { scope: 'controller', rarely: false }, // a new token may fix it
 	403: { scope: 'controller', rarely: true },
 	404: { scope: 'controller', rarely: true },
 	406: { scope: 'controller', rarely: true },
@@ -134,43 +149,52 @@ const refusals: Readonly<
 	503: { scope: 'everywhere', rarely: false },
 };
 
-/** A proxy's word on the server behind it: another controller may meet another proxy, or another server. */
-const onTheWay = [502, 504];
+/** A proxy's errors about its backend. Another controller may reach another proxy or backend. */
+const gatewayStatuses = [502, 504];
 
-const longestError = 300;
+const maxErrorLength = 300;
 
-/** What the end of a POST proves; whatever proves nothing is ambiguous. */
-export function decideAnswer(end: PostEnd): PostAnswer {
-	if (end.kind === 'failed') {
-		const error = shorten(end.error, longestError);
-		return end.phase === 'connect'
+/**
+ * Classifies the result of a POST. A result that proves neither acceptance nor refusal is
+ * ambiguous.
+ */
+export function decideAnswer(result: PostEnd): PostAnswer {
+	if (result.kind === 'failed') {
+		const error = shorten(result.error, maxErrorLength);
+		return result.phase === 'connect'
 			? { kind: 'unsent', error }
 			: { kind: 'ambiguous', error, scope: 'controller' };
 	}
-	const { status, notification } = end;
-	const requestId = /^req-[\da-f-]{36}$/.exec(end.requestId ?? '')?.[0];
+	const { status, notification } = result;
+	const requestId = /^req-[\da-f-]{36}$/.exec(result.requestId ?? '')?.[0];
 	if (status === 202 && notification !== null) {
 		return { kind: 'accepted', ...notification, ...(requestId && { requestId }) };
 	}
-	const error = `${answerText(end)}${requestId ? ` (${requestId})` : ''}`;
+	const error = `${answerText(result)}${requestId ? ` (${requestId})` : ''}`;
 	if (status === 202) return { kind: 'ambiguous', error: reasons.noNotification(error) };
 	if (status === 409) {
-		const because = conflictOf(faultText(end.json) ?? '');
+		const because = conflictOf(faultText(result.json) ?? '');
 		return because === null ? { kind: 'ambiguous', error } : { kind: 'conflict', because, error };
 	}
 	const refusal = refusals[status];
 	if (refusal === undefined) {
-		return { kind: 'ambiguous', error, ...(onTheWay.includes(status) && { scope: 'controller' }) };
+		return {
+			kind: 'ambiguous',
+			error,
+			...(gatewayStatuses.includes(status) && { scope: 'controller' }),
+		};
 	}
 	return { kind: 'refused', error, ...refusal };
 }
 
-/** An answer in one short line: status, and what its JSON or its status line says. */
-export function answerText({ status, statusText, json }: Answered): string {
+/**
+ * Summarises a response in one short line: the status, and the fault message or the status text.
+ */
+export function answerText({ status, statusText, json }: HttpAnswer): string {
 	return shorten(`${status} ${faultText(json) ?? statusText}`, 200);
 }
 
-/** OpenStack wraps a fault's text: `{"badRequest": {"code": 400, "message": "…"}}`. */
+/** Extracts the message of an OpenStack fault: `{"badRequest": {"code": 400, "message": "…"}}`. */
 function faultText(json: unknown): string | undefined {
 	if (typeof json !== 'object' || json === null) return undefined;
 	const parts: unknown[] = Object.values(json);
@@ -181,56 +205,60 @@ function faultText(json: unknown): string | undefined {
 	return undefined;
 }
 
-/** Both conflicts end in fixed words, whatever the host before them is called. */
+/**
+ * Identifies a 409 by the end of its message, which is fixed. The host name before it can be any
+ * text.
+ */
 function conflictOf(text: string): 'duplicate' | 'maintenance' | null {
 	if (/ is duplicate\.?\s*$/.test(text)) return 'duplicate';
 	return / already under maintenance\.?\s*$/.test(text) ? 'maintenance' : null;
 }
 
-/** Whether Masakari would take a notification from us, or what it said instead. */
+/** Whether Masakari would accept a notification with our credentials, or else its refusal. */
 export type PermissionResult = { readonly ok: true } | ({ readonly ok: false } & Refusal);
 
-/** Masakari takes this for a name, and nobody calls a host so. */
-const noHost = '-.hostmonitor-check.-';
+/** A host name that Masakari accepts as valid, and that no real host has. */
+const nonexistentHost = '-.hostmonitor-check.-';
 
 /**
- * A notification that Masakari never makes, since the host does not exist. It looks at the body's shape first, then at
- * the policy (`os_masakari_api:notifications:create`, by default the role admin), and only then for the host. So a 400
- * about the host proves the right; without it the answer is 403, or 401 if an application credential's access rules
- * leave out the POST. Measured on 14.0.2 and 22.0.0.
+ * Returns a notification that Masakari never stores, because its host does not exist. Masakari
+ * checks the body's schema first, then the policy (`os_masakari_api:notifications:create`, by
+ * default the role admin), and only then the host. So a 400 about the host proves the permission.
+ * Without the permission the answer is 403, or 401 if the access rules of an application credential
+ * exclude the POST. Measured on Masakari 14.0.2 and 22.0.0.
  */
 export function permissionProbe(now: number): Notification {
-	return decideNotification(noHost, 'STARTED', generatedTimeAt(now), 'UNKNOWN');
+	return decideNotification(nonexistentHost, 'STARTED', generatedTimeAt(now), 'UNKNOWN');
 }
 
-/** What the answer to the probe proves. */
-export function decidePermission(answered: Answered): PermissionResult {
-	const { status } = answered;
-	const error = answerText(answered);
+/** Evaluates Masakari's answer to `permissionProbe`. */
+export function decidePermission(response: HttpAnswer): PermissionResult {
+	const { status } = response;
+	const error = answerText(response);
 	const isProof =
 		status === 400 &&
-		faultText(answered.json)?.startsWith(`Host with name ${noHost} could not be found`);
+		faultText(response.json)?.startsWith(`Host with name ${nonexistentHost} could not be found`);
 	return isProof ? { ok: true } : { ok: false, status, error };
 }
 
 const [minuteMs, dayMs] = [60_000, 86_400_000];
 
-/** Whether credentials end within two weeks. */
+/** Whether the credentials expire within two weeks. */
 export function endsSoon({ ends_at }: KnownPermission, now: number): boolean {
 	return ends_at !== null && ends_at - now < 14 * dayMs;
 }
 
 /**
- * Whether Masakari is to be asked again. Each POST keeps one of its few workers busy for up to 5 s: once a day is
- * enough while all is well. What is wrong is asked again after 10 minutes, so that a repair shows, and after one if the
- * answer proved nothing.
+ * Whether the permission has to be checked again. Each POST occupies one of Masakari's few workers
+ * for up to 5 s, so a good result is kept for a day. A refusal or expiring credentials are checked
+ * again after 10 minutes, so that a repair shows soon, and an inconclusive result after one minute.
  */
 export function isPermissionCheckDue(known: KnownPermission | undefined, now: number): boolean {
 	if (known === undefined) return true;
 	const { refusal, asked_at } = known;
-	const isAnswered = refusal === null || (refusal?.status ?? 500) < 500;
-	const isWell = refusal === null && !endsSoon(known, now);
-	const standsMs = isWell ? dayMs : isAnswered ? 10 * minuteMs : minuteMs;
-	// The controller that asked may have had a clock that was far ahead.
-	return Math.abs(now - asked_at) >= standsMs;
+	const isConclusive = refusal === null || (refusal?.status ?? 500) < 500;
+	const isHealthy = refusal === null && !endsSoon(known, now);
+	const lifetimeMs = isHealthy ? dayMs : isConclusive ? 10 * minuteMs : minuteMs;
+	// The absolute value covers a result from a controller whose clock was far ahead.
+	return Math.abs(now - asked_at) >= lifetimeMs;
 }

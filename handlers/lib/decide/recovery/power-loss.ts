@@ -1,78 +1,105 @@
-import { timers, timersMs } from '../../model/timers.ts';
-import { failedAt, lastOutageStart, lastPower, phaseOf } from '../host/state.ts';
-
-/** Hosts that lost their power by themselves: their BMCs are read, and nobody is switched off. */
+/**
+ * Detects hosts that lost their power by themselves. Their BMCs are only read, and no host is
+ * powered off. There are two cases:
+ *
+ * 1. In a storm, a host is released from the storm gate once its BMC has long reported off.
+ * 2. A single host whose BMC reports off does not have to wait for its full grace period.
+ *
+ * Readings are stored as `power` in the controller's state of the host: `says` is `on`, `off` or
+ * `nothing` (no answer), `since` is the first reading with that result, and `read` the latest.
+ * Times are seconds since boot.
+ */
 
 import { isUnreachable } from '../../model/health.ts';
 import type { HostState, Power, View } from '../../model/kv.ts';
+import { timers, timersMs } from '../../model/timers.ts';
 import type { HostFacts, PlanContext, World } from '../../model/world.ts';
 import { gracePeriodMs } from '../host/outage.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
-import { awaitsNotification, emptyState } from '../host/state.ts';
+import {
+	awaitsNotification,
+	emptyState,
+	failedAt,
+	lastOutageStart,
+	lastPower,
+	phaseOf,
+} from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
 import type { PowerReading } from './fencing.ts';
 
-// Hosts that fell together
+// Case 1: hosts that failed in a storm
 
-const isDead = (opinion: HostState): boolean => ['failed', 'unknown'].includes(phaseOf(opinion));
+const isFailedOrUnknown = (state: HostState): boolean =>
+	['failed', 'unknown'].includes(phaseOf(state));
 
-/** Hosts whose BMCs are read: `together` holds them, or did until they were off. First the one read longest ago. */
+/**
+ * Returns the hosts whose BMCs are polled: those that the storm gate (`together`) holds, or held
+ * until they were proven off. The host with the oldest reading comes first.
+ */
 export function bmcsToRead({ hosts }: Pick<View, 'hosts'>, world: World): readonly string[] {
 	const { fencing, mode } = world.settings;
 	if (fencing.mode === 'none' || mode === 'observe') return [];
-	const held = Object.entries(hosts).filter(([host, opinion]) => {
-		// An early reading of a lone host is forgotten by then.
+	const polled = Object.entries(hosts).filter(([host, state]) => {
+		// The early reading of a single failed host has expired by this time, so a reading that is
+		// still present was taken for a storm.
 		const wasHeld =
-			opinion.power !== null &&
-			world.uptime - (lastOutageStart(opinion) ?? 0) > 2 * timers.powerReadingLifetime;
-		const isAsked = 'together' in opinion.held || wasHeld;
-		// Dead BMCs would keep every check waiting, while a rack is to be recovered.
+			state.power !== null &&
+			world.uptime - (lastOutageStart(state) ?? 0) > 2 * timers.powerReadingLifetime;
+		const needsReading = 'together' in state.held || wasHeld;
+		// Skip a host that an operator has declared off. Its dead BMC would delay every check while a
+		// rack is being recovered.
 		if (world.stored.annotations['said-off'][host] && hasRecoverOverride(world, host)) return false;
-		return isAsked && isDead(opinion) && awaitsNotification(world, host);
+		return needsReading && isFailedOrUnknown(state) && awaitsNotification(world, host);
 	});
 	const readAt = ({ power }: HostState) => power?.read ?? 0;
-	return held.sort(([, a], [, b]) => readAt(a) - readAt(b)).map(([host]) => host);
+	return polled.sort(([, a], [, b]) => readAt(a) - readAt(b)).map(([host]) => host);
 }
 
-/** The view with what BMCs said; they were asked between these two times, seconds since boot. */
+/** Returns the view with these readings, which were taken between `from` and `to`. */
 export function withPowers(
 	view: View,
 	readings: ReadonlyMap<string, PowerReading | null>,
 	{ from, to }: { readonly from: number; readonly to: number },
 ): View {
-	const hosts = Object.entries(view.hosts).map(([host, opinion]): [string, HostState] => {
+	const hosts = Object.entries(view.hosts).map(([host, state]): [string, HostState] => {
 		const reading = readings.get(host);
-		const last = lastPower(opinion, from);
-		// A BMC that has just answered may miss a question.
-		const isSilent = reading?.kind === 'error' && last !== null && last.says !== 'nothing';
-		if (!reading || isSilent) return [host, opinion];
+		const last = lastPower(state, from);
+		// One missed answer does not replace a recent reading.
+		const isMissedAnswer = reading?.kind === 'error' && last !== null && last.says !== 'nothing';
+		if (!reading || isMissedAnswer) return [host, state];
 		const says = reading.kind === 'error' ? 'nothing' : reading.kind;
 		const since = last?.says === says ? last.since : to;
-		return [host, { ...opinion, power: { says, since, read: from } }];
+		return [host, { ...state, power: { says, since, read: from } }];
 	});
 	return { ...view, hosts: Object.fromEntries(hosts) };
 }
 
-/** How a controller votes on whether a host is off; null if it cannot tell. */
-function votesOff(opinion: HostState | undefined): boolean | null {
-	// It sees the host alive.
-	if (opinion === undefined || !isDead(opinion)) return false;
-	const { power } = opinion;
+/** Returns a controller's vote on whether a host is off, or null if it has no reading. */
+function votesOff(state: HostState | undefined): boolean | null {
+	// The host is alive for this controller.
+	if (state === undefined || !isFailedOrUnknown(state)) return false;
+	const { power } = state;
 	if (power === null || power.says === 'nothing') return null;
 	return power.says === 'off' && power.read - power.since >= timers.stormPowerOffProof;
 }
 
-/** Whether most controllers that can tell have read a host off for five minutes. */
-export function isProvenOff(host: string, seen: PlanContext): boolean {
-	const others = otherViews(seen).map(([, { hosts }]) => hosts[host]);
-	const votes = [seen.states.get(host), ...others].map(votesOff);
-	const count = (wanted: boolean) => votes.filter((vote) => vote === wanted).length;
-	return count(true) > count(false);
+/**
+ * Whether a majority of the controllers that vote has read the host as off for
+ * `timers.stormPowerOffProof`.
+ */
+export function isProvenOff(host: string, context: PlanContext): boolean {
+	const others = otherViews(context).map(([, { hosts }]) => hosts[host]);
+	const votes = [context.states.get(host), ...others].map(votesOff);
+	const countVotes = (value: boolean) => votes.filter((vote) => vote === value).length;
+	return countVotes(true) > countVotes(false);
 }
 
-// A host that fell alone
+// Case 2: a single failed host
 
-/** Hosts that have just fallen silent, and that nothing holds: their BMCs are read once, while `confirm` runs. */
+/**
+ * Returns the hosts that have just become unreachable, and that no gate holds except the vote.
+ * Their BMCs are read once, during the grace period.
+ */
 export function bmcsToReadEarly(
 	hosts: ReadonlyMap<string, HostFacts>,
 	view: View,
@@ -82,34 +109,41 @@ export function bmcsToReadEarly(
 	if (settings.fencing.mode === 'none') return [];
 	return [...hosts.values()].flatMap(({ host, vector, verdict, incident }) => {
 		const { power, held } = view.hosts[host] ?? emptyState;
-		const fell = failedAt(view.hosts[host]);
-		if (verdict !== 'recovery' || !isUnreachable(vector) || incident || fell === null) return [];
-		const isFree = Object.keys(held).every((gate) => gate === 'outvoted');
-		const isEarly = uptime - fell < gracePeriodMs(vector, settings) / 1000 - timers.powerLossGrace;
-		return isFree && isEarly && (power === null || power.read < fell) ? [host] : [];
+		const failedSince = failedAt(view.hosts[host]);
+		if (verdict !== 'recovery' || !isUnreachable(vector) || incident || failedSince === null)
+			return [];
+		const isUnheld = Object.keys(held).every((gate) => gate === 'outvoted');
+		const isEarly =
+			uptime - failedSince < gracePeriodMs(vector, settings) / 1000 - timers.powerLossGrace;
+		return isUnheld && isEarly && (power === null || power.read < failedSince) ? [host] : [];
 	});
 }
 
-/** Whether this controller has just read a host off, for as long as `readings` take, and since it fell silent. */
+/**
+ * Whether this controller has just read the host as off `fencing.readings` times, all after the
+ * host became unreachable.
+ */
 export function hasLostPower(
 	{ vector }: HostFacts,
 	state: HostState,
 	{ settings: { fencing }, uptime }: World,
 ): boolean {
 	const { power } = state;
-	const fell = failedAt(state);
+	const failedSince = failedAt(state);
 	if (fencing.mode === 'none' || power?.says !== 'off' || !isUnreachable(vector)) return false;
 	const isFresh =
-		fell !== null && power.since >= fell && uptime - power.since <= timers.powerLossProofLifetime;
-	// The clock counts in steps of 10 ms.
+		failedSince !== null &&
+		power.since >= failedSince &&
+		uptime - power.since <= timers.powerLossProofLifetime;
+	// The 50 ms allow for the uptime clock, which advances in steps of 10 ms.
 	return (
 		isFresh &&
 		(power.read - power.since) * 1000 > (fencing.readings - 1) * timersMs.powerReadingInterval - 50
 	);
 }
 
-/** The view with what one host's BMC has said. */
+/** Returns the view with a new power reading of one host. */
 export function withPower(view: View, host: string, power: Power): View {
-	const opinion = view.hosts[host];
-	return opinion ? { ...view, hosts: { ...view.hosts, [host]: { ...opinion, power } } } : view;
+	const state = view.hosts[host];
+	return state ? { ...view, hosts: { ...view.hosts, [host]: { ...state, power } } } : view;
 }

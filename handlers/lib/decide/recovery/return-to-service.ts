@@ -1,4 +1,8 @@
-/** How a host that is back gets VMs again: exactly what its recovery has done is undone, in an order that Nova takes. */
+/**
+ * Decides how a recovered host that is back returns to service, so that it gets VMs again. Only the
+ * changes of its recovery are undone, in an order that Nova accepts: first the compute service is
+ * enabled, then the host's maintenance in Masakari is ended.
+ */
 
 import { reasons } from '../../messages/reasons.ts';
 import type { Baseline } from '../../model/annotations.ts';
@@ -9,19 +13,21 @@ import type { Stored } from '../../model/world.ts';
 import { disabledByOperator } from './baseline.ts';
 import type { ComputeService, Evacuation } from './compute-service.ts';
 
-/** A host whose recovery is over, as Nova and Masakari have it. */
-interface Returning {
+/** What Nova and Masakari report of a host whose recovery is over. */
+interface ReturningHost {
 	readonly host: SegmentHost;
-	/** Absent if Nova is not asked. Null if it does not list the host, as while its cell is silent. */
+	/** Absent if Nova is not used. Null if Nova does not list the host, as when its cell is down. */
 	readonly service?: ComputeService | null;
 	readonly before?: Baseline | undefined;
 	readonly evacuations: readonly Evacuation[];
-	/** When its incident was closed (wall ms); 0 if nobody knows. */
+	/** When its incident was closed (wall ms); 0 if unknown. */
 	readonly backAt: number;
 	readonly now: number;
 }
 
-/** What is next. `wait`: it comes by itself. `refuse`: somebody has to do something first. */
+/**
+ * The next step. `wait`: the obstacle will clear by itself. `refuse`: an operator has to act first.
+ */
 export type ReturnStep =
 	| { readonly kind: 'enable'; readonly service: ComputeService }
 	| { readonly kind: 'end-maintenance' }
@@ -29,11 +35,14 @@ export type ReturnStep =
 	| { readonly kind: 'wait'; readonly why: string }
 	| { readonly kind: 'refuse'; readonly why: string };
 
-/** Evacuations whose old copies may still be on the host. */
-const unfinished = ['accepted', 'pre-migrating', 'done'];
+/** The statuses of evacuations that may have left an old copy of the VM on the host. */
+const unfinishedStatuses = ['accepted', 'pre-migrating', 'done'];
 
-/** The next thing to do for a host that is back. Its next death is only reported once it is off maintenance. */
-export function nextReturn(returning: Returning): ReturnStep {
+/**
+ * Returns the next step for a host that is back. Its maintenance in Masakari has to end in any
+ * case: until then its next failure cannot be reported.
+ */
+export function nextReturnStep(returning: ReturningHost): ReturnStep {
 	const { host, service, evacuations, before, backAt, now } = returning;
 	if (service === null) return { kind: 'wait', why: reasons.computeUnlisted };
 	if (service === undefined || (service.isEnabled && !service.isForcedDown)) {
@@ -43,32 +52,41 @@ export function nextReturn(returning: Returning): ReturnStep {
 	if (disabled)
 		return { kind: 'refuse', why: reasons.disabledByOthers(host.name, disabled.reason) };
 	const { updatedAt } = service;
-	const since = Math.max(backAt - timersMs.clockSkew, now - timersMs.returnHeartbeatAge);
-	if (updatedAt === null || updatedAt < since) {
+	const minHeartbeatAt = Math.max(backAt - timersMs.clockSkew, now - timersMs.returnHeartbeatAge);
+	if (updatedAt === null || updatedAt < minHeartbeatAt) {
 		return { kind: 'wait', why: reasons.computeSilent };
 	}
-	const copies = evacuations.filter(({ status }) => unfinished.includes(status)).length;
-	if (copies === 0) return { kind: 'enable', service };
-	return { kind: 'wait', why: reasons.oldCopies(copies) };
+	const oldCopies = evacuations.filter(({ status }) => unfinishedStatuses.includes(status)).length;
+	if (oldCopies === 0) return { kind: 'enable', service };
+	return { kind: 'wait', why: reasons.oldCopies(oldCopies) };
 }
 
-/** Whether a recovery has taken this host out of service, and nobody has put it back. */
-const isOut = ({ reason, state, nova, served_at }: ClosedIncident): boolean =>
+/** Whether a recovery took the host out of service, and it has not been returned since. */
+const isOutOfService = ({ reason, state, nova, served_at }: ClosedIncident): boolean =>
 	reason === 'returned' && (state === 'notified' || nova !== undefined) && served_at === undefined;
 
-/** The history record of a host's last outage, and its key. */
+/** Returns the host's most recently closed incident with its history key, or null. */
 export function lastClosed(host: string, { history }: Pick<Stored, 'history'>) {
 	const [last] = recordsOf(host, history).sort(([, a], [, b]) => b.closed_at - a.closed_at);
 	return last ? { key: last[0], record: last[1] } : null;
 }
 
-/** Whether a host may return to service by itself. One that an operator has put on maintenance since may not. */
+/**
+ * Whether a host may return to service automatically. It may not if it was returned once already,
+ * because then its current maintenance was set by an operator.
+ */
 export function mayReturn(name: string, stored: Stored, now: number): boolean {
 	const last = lastClosed(name, stored);
 	const host = last ? hostOfRecord(last.key, last.record) : name;
-	if (!last || !isOut(last.record) || stored.incidents[host]) return false;
-	const quiet = now - last.record.closed_at;
-	// Controllers have an opinion on every host that fell within the last minutes.
-	const isCalm = Object.values(stored.views).every(({ value }) => value.hosts[host] === undefined);
-	return isCalm && quiet >= timersMs.autoReturnDelay && quiet < timersMs.autoReturnDeadline;
+	if (!last || !isOutOfService(last.record) || stored.incidents[host]) return false;
+	const backForMs = now - last.record.closed_at;
+	// A view has a state for every host that failed within the last minutes.
+	const hasNoRecentFailure = Object.values(stored.views).every(
+		({ value }) => value.hosts[host] === undefined,
+	);
+	return (
+		hasNoRecentFailure &&
+		backForMs >= timersMs.autoReturnDelay &&
+		backForMs < timersMs.autoReturnDeadline
+	);
 }

@@ -1,4 +1,8 @@
-/** What became of a dead host's VMs, by Nova's word: Masakari calls a recovery finished all the same. */
+/**
+ * Tracks the VMs of a failed host through its recovery, and decides whether the recovery needs an
+ * operator. The counts come from Nova, because Masakari can report a recovery as finished although
+ * VMs do not run.
+ */
 
 import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
@@ -15,126 +19,164 @@ import { baselineOf, hasRun, ranBefore } from './baseline.ts';
 import { type Evacuation, isWatchingHeartbeat, stillSendsHeartbeats } from './compute-service.ts';
 import { lastClosed } from './return-to-service.ts';
 
-/** How long VMs are counted after Masakari's last word, ms. */
-const longestMs = 7_200_000;
-/** Nobody asks this soon after the notification, ms: there is no news yet, and Nova has Masakari to answer. */
-const soonestMs = 4000;
-/** How many VMs are named that failed. */
-const mostNamed = 5;
+/** VMs are counted for this long after Masakari's last change of status. */
+const maxFollowMs = 7_200_000;
+/**
+ * No follow-up happens this soon after the notification. Nothing has changed yet, and Nova is busy
+ * with Masakari's requests.
+ */
+const firstFollowDelayMs = 4000;
+/** At most this many failed VMs are listed by name. */
+const maxNamedVms = 5;
 
-/** Whether Masakari or Nova may still have news of a recovery. `ran` are the VMs that ran before it. */
-export function isFollowed(incident: Incident, now: number, ran: readonly string[] = []): boolean {
+/**
+ * Whether Masakari and Nova still have to be polled for the progress of a recovery. `runningBefore`
+ * has the ids of the VMs that were running before it.
+ */
+export function isFollowed(
+	incident: Incident,
+	now: number,
+	runningBefore: readonly string[] = [],
+): boolean {
 	const { masakari_status: status, notified_at = now, status_at = notified_at, vms } = incident;
-	if (Math.abs(now - (incident.notified_at ?? 0)) < soonestMs) return false;
+	if (Math.abs(now - (incident.notified_at ?? 0)) < firstFollowDelayMs) return false;
 	if (status === undefined || !finalStatuses.includes(status)) return true;
 	if (isWatchingHeartbeat(incident, now)) return true;
-	// People move those that failed. Without a count, Nova has been away since the recovery began.
-	const isOpen = vms ? vms.running < vms.total : ran.length > 0;
-	return isOpen && now - status_at < longestMs;
+	// Failed VMs are still counted, because operators may move them. If there is no count, Nova has
+	// been unavailable since the recovery began.
+	const hasPendingVms = vms ? vms.running < vms.total : runningBefore.length > 0;
+	return hasPendingVms && now - status_at < maxFollowMs;
 }
 
-/** A recovery is followed for this long after its host came back, ms. */
-export const returnedMs = 86_400_000;
+/** A recovery is followed for this long after its host came back. */
+export const followAfterReturnMs = 86_400_000;
 
-/** The last recovery of each host that came back lately, if it is still followed, or went wrong. */
+/**
+ * Returns the last recovery of each host that came back recently, if it is still followed or has a
+ * problem.
+ */
 export function returnedRecoveries({ stored, now }: Pick<World, 'stored' | 'now'>) {
 	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
 		const { state, reason, closed_at } = record;
 		if (state !== 'notified' || reason !== 'returned') return [];
-		if (now - closed_at >= returnedMs) return [];
+		if (now - closed_at >= followAfterReturnMs) return [];
 		const host = hostOfRecord(key, record);
-		const ran = ranBefore(host, record, stored);
-		if (!isFollowed(record, now, ran) && !recoveryProblem(record, now)) return [];
+		const runningBefore = ranBefore(host, record, stored);
+		if (!isFollowed(record, now, runningBefore) && !recoveryProblem(record, now)) return [];
 		const isLast = !stored.incidents[host] && lastClosed(host, stored)?.key === key;
 		return isLast ? [{ host, key, record }] : [];
 	});
 }
 
-/** Those of them that need a person, and that nobody has acknowledged. */
+/** Returns those of `returnedRecoveries` that have a problem which is not acknowledged. */
 export const returnedProblems = (world: Pick<World, 'stored' | 'now'>) =>
 	returnedRecoveries(world).filter(
 		({ record }) => !record.acknowledged && recoveryProblem(record, world.now),
 	);
 
 /**
- * Hosts that we powered off, and that came back before Masakari was told: nobody has moved or started their VMs. That
- * needs a person until it is acknowledged, unless no VM ran there, or an operator has forgotten the host.
+ * Returns the hosts that we powered off, and that came back before Masakari was notified. Their VMs
+ * were neither moved nor started. This needs an operator until it is acknowledged, unless no VM was
+ * running there or the incident was closed by `forget`.
  */
 export function stoppedOutages({ stored, now }: Pick<World, 'stored' | 'now'>) {
 	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
 		const { state, reason, fencing, closed_at, acknowledged } = record;
-		const isOurs = fencing !== undefined && fencing.offs > 0 && fencing.proven_at !== undefined;
-		if (state === 'notified' || !isOurs || now - closed_at > returnedMs) return [];
+		const wasPoweredOff =
+			fencing !== undefined && fencing.offs > 0 && fencing.proven_at !== undefined;
+		if (state === 'notified' || !wasPoweredOff || now - closed_at > followAfterReturnMs) return [];
 		const host = hostOfRecord(key, record);
-		// A note from after the power-off may have its VMs as stopped.
-		const note = baselineOf(host, record, stored);
-		const wasEmpty = note?.running?.length === 0 && note.at <= (fencing.off_at ?? 0);
+		// A baseline taken after the power-off may list the VMs as stopped.
+		const baseline = baselineOf(host, record, stored);
+		const wasEmpty = baseline?.running?.length === 0 && baseline.at <= (fencing.off_at ?? 0);
 		return [
 			{ host, key, record, needsPerson: reason === 'returned' && !acknowledged && !wasEmpty },
 		];
 	});
 }
 
-/** The incident with a new word of Masakari. Whoever acknowledged a standstill has not seen how the recovery ends. */
+/**
+ * Returns the incident with a new status from Masakari. A final status clears an acknowledgement,
+ * which was given for a stalled recovery and not for its result. It is kept if the host still sends
+ * heartbeats.
+ */
 export function withStatus(incident: Incident, status: NotificationStatus, now: number): Incident {
-	const { acknowledged: _, ...unseen } = incident;
-	const isUnseen = finalStatuses.includes(status) && !stillSendsHeartbeats(incident);
-	return { ...(isUnseen ? unseen : incident), masakari_status: status, status_at: now };
+	const { acknowledged: _, ...unacknowledged } = incident;
+	const needsNewAcknowledgement = finalStatuses.includes(status) && !stillSendsHeartbeats(incident);
+	return {
+		...(needsNewAcknowledgement ? unacknowledged : incident),
+		masakari_status: status,
+		status_at: now,
+	};
 }
 
-/** The evacuations that have moved a VM. A `completed` record may be of an earlier outage: only the VM's id tells. */
-export const movesIn = (
+/**
+ * Returns the evacuations that have moved a VM. A `completed` one may belong to an earlier outage,
+ * so it counts only if its VM was running before this one.
+ */
+export const successfulEvacuations = (
 	evacuations: readonly Evacuation[],
-	ran?: readonly string[],
+	runningBefore?: readonly string[],
 ): Evacuation[] =>
 	evacuations.filter(
-		({ vm, status }) => status === 'done' || (status === 'completed' && ran?.includes(vm)),
+		({ vm, status }) =>
+			status === 'done' || (status === 'completed' && runningBefore?.includes(vm)),
 	);
 
 /**
- * The count as it is now. `here` are VMs that Nova still has on the dead host, `there` all on the hosts that took some.
- * Only the VMs that `ran` before have to run, unless they were deleted since. Without these ids, today's status has to tell.
+ * Counts the VMs of a recovery. `onSource` are the VMs that Nova still has on the failed host, and
+ * `onTargets` all VMs on the destination hosts. Only those in `runningBefore` have to run again,
+ * unless they were deleted since. Without that list, a VM's current status decides.
  */
 export function countVms(
-	before: VmCount | undefined,
+	previous: VmCount | undefined,
 	evacuations: readonly Evacuation[],
-	here: readonly Vm[],
-	there: readonly Vm[],
+	onSource: readonly Vm[],
+	onTargets: readonly Vm[],
 	now: number,
-	ran?: readonly string[],
+	runningBefore?: readonly string[],
 ): VmCount {
-	const counts = (vm: Vm) => (ran ? ran.includes(vm.id) : hasRun(vm) || vm.status === 'ERROR');
-	const moved = new Set(movesIn(evacuations, ran).map(({ vm }) => vm));
-	const arrived = there.filter((vm) => moved.has(vm.id) && counts(vm));
-	const all = [...here.filter(counts), ...arrived];
-	// A VM on its way, or one that failed there, may be on a host that nobody has asked.
-	const unseen = (ran ?? []).filter((id) => {
-		const isTried = evacuations.some(({ vm }) => vm === id);
-		return isTried && !moved.has(id) && !all.some((vm) => vm.id === id);
+	const mustRun = (vm: Vm) =>
+		runningBefore ? runningBefore.includes(vm.id) : hasRun(vm) || vm.status === 'ERROR';
+	const moved = new Set(successfulEvacuations(evacuations, runningBefore).map(({ vm }) => vm));
+	const arrived = onTargets.filter((vm) => moved.has(vm.id) && mustRun(vm));
+	const located = [...onSource.filter(mustRun), ...arrived];
+	// A VM that is being moved, or whose move failed, may be on a host that was not queried.
+	const unlocated = (runningBefore ?? []).filter((id) => {
+		const hasEvacuation = evacuations.some(({ vm }) => vm === id);
+		return hasEvacuation && !moved.has(id) && !located.some((vm) => vm.id === id);
 	});
-	// Once the host is back, its nova-compute ends the records of what was moved.
-	if (!ran && before && all.length < before.total && moved.size === 0) return before;
+	// Once the host is back, its nova-compute marks the evacuations as `completed`, and the moved VMs
+	// can no longer be identified. Keep the previous count.
+	if (!runningBefore && previous && located.length < previous.total && moved.size === 0)
+		return previous;
 	const running = arrived.filter(({ status }) => status === 'ACTIVE').length;
-	const failed = all.filter(({ status }) => status === 'ERROR');
-	const isNews = running > (before?.running ?? 0);
-	const firstAt = before?.first_at ?? (running > 0 ? now : undefined);
-	const lastAt = isNews ? now : before?.last_at;
+	const failed = located.filter(({ status }) => status === 'ERROR');
+	const hasProgress = running > (previous?.running ?? 0);
+	const firstAt = previous?.first_at ?? (running > 0 ? now : undefined);
+	const lastAt = hasProgress ? now : previous?.last_at;
 	return {
-		total: all.length + unseen.length,
+		total: located.length + unlocated.length,
 		running,
 		failed: failed.length,
 		why: failed
-			.slice(0, mostNamed)
+			.slice(0, maxNamedVms)
 			.map(({ name, fault }) => shorten(reasons.vmFailed(name, fault), 200)),
 		...(firstAt !== undefined && { first_at: firstAt }),
 		...(lastAt !== undefined && { last_at: lastAt }),
 	};
 }
 
-/** How long a notification may stay `new`, a recovery may move no VM, and VMs may take to run after its end, ms. */
-const [newMs, stillMs, startMs] = [300_000, 900_000, 60_000];
+/**
+ * How long a notification may stay `new`, how long a recovery may move no VM, and how long VMs may
+ * take to start after it has finished.
+ */
+const [maxNewMs, maxIdleMs, maxStartMs] = [300_000, 900_000, 60_000];
 
-/** Why a recovery needs a person; null if it does not. `failed`: Masakari has ended, and does not try again. */
+/**
+ * Returns why a recovery needs an operator, or null if it does not. `failed` means that Masakari
+ * has ended it and will not retry. `stalled` means that it makes no progress.
+ */
 export function recoveryProblem(incident: Incident, now: number): 'failed' | 'stalled' | null {
 	const {
 		state,
@@ -147,17 +189,22 @@ export function recoveryProblem(incident: Incident, now: number): 'failed' | 'st
 	if (status === 'failed' || status === 'ignored') return 'failed';
 	if (status === 'finished') {
 		if (vms === undefined || vms.running === vms.total) return null;
-		return vms.failed > 0 || now - unlessFarAhead(status_at, now) >= startMs ? 'failed' : null;
+		return vms.failed > 0 || now - unlessFarAhead(status_at, now) >= maxStartMs ? 'failed' : null;
 	}
-	const stillFor =
+	const idleMs =
 		now - Math.max(...[notified_at, vms?.last_at ?? 0].map((at) => unlessFarAhead(at, now)));
-	return stillFor >= (status === 'new' ? newMs : stillMs) ? 'stalled' : null;
+	return idleMs >= (status === 'new' ? maxNewMs : maxIdleMs) ? 'stalled' : null;
 }
 
-/** VMs may take this long to move and to start: that is no wait of Masakari's, ms. */
-const longestMoveMs = 90_000;
+/**
+ * Moving and starting a VM can take this long, so a shorter delay is not blamed on Masakari's wait.
+ */
+const maxMoveMs = 90_000;
 
-/** How long Masakari needs to wait; null unless its wait took most of the time between the death and the first VM. */
+/**
+ * Returns the wait between notification and evacuation that would be enough for Masakari. Returns
+ * null unless its current wait took most of the time between the failure and the first running VM.
+ */
 export function enoughWaitSeconds({
 	fell_at,
 	opened_at,
@@ -167,8 +214,8 @@ export function enoughWaitSeconds({
 }: Incident): number | null {
 	const firstAt = vms?.first_at;
 	if (firstAt === undefined || notified_at === undefined) return null;
-	const waited = firstAt - notified_at;
-	if (waited < longestMoveMs || waited < notified_at - (fell_at ?? opened_at)) return null;
-	// Without forced_down Masakari must not be faster than Nova's own service_down_time.
+	const waitedMs = firstAt - notified_at;
+	if (waitedMs < maxMoveMs || waitedMs < notified_at - (fell_at ?? opened_at)) return null;
+	// Without `forced_down`, Masakari has to wait for Nova's own `service_down_time`.
 	return nova?.down_at === undefined ? 60 : 0;
 }

@@ -1,3 +1,8 @@
+/**
+ * Tests the attempts to notify Masakari: their generated time, back-off, outcomes and look-ups
+ * (I2).
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -27,10 +32,10 @@ const host = {
 	name: 'N1',
 	vector: { management: 'up', tenant: 'unknown', storage: 'down' },
 } as const;
-const beginning = { controller: 'c2', now, generatedTime: timeAt(0) };
+const start = { controller: 'c2', now, generatedTime: timeAt(0) };
 
-test('the first attempt opens the incident: name, vector and times as they are now', () => {
-	assert.deepEqual(beginAttempt(undefined, host, beginning), {
+test('the first attempt opens the incident with the current name, vector and time', () => {
+	assert.deepEqual(beginAttempt(undefined, host, start), {
 		version: 1,
 		...host,
 		state: 'notifying',
@@ -50,10 +55,10 @@ test('the first attempt opens the incident: name, vector and times as they are n
 const outcomes: readonly (Outcome | undefined)[] = ['refused', 'unsent', 'ambiguous', undefined];
 for (const outcome of outcomes) {
 	const isRenewed = outcome === 'refused';
-	test(`after ${outcome ?? 'an unknown end'} the generated time is ${isRenewed ? 'a new one' : 'the same'} (I2)`, () => {
+	test(`after ${outcome ?? 'an unknown outcome'} the generated time is ${isRenewed ? 'a new one' : 'the same'} (I2)`, () => {
 		const attempt = { number: 3, look_ups: [1, 2], error: 'x', ...(outcome && { outcome }) };
 		const before = incidentOf('n1', -300, { attempt });
-		const next = beginAttempt(frozen(before), host, beginning);
+		const next = beginAttempt(frozen(before), host, start);
 		assert.deepEqual(next.generated_times, isRenewed ? [timeAt(-300), timeAt(0)] : [timeAt(-300)]);
 		assert.deepEqual(next.attempt, {
 			number: 4,
@@ -66,17 +71,17 @@ for (const outcome of outcomes) {
 	});
 }
 
-test('back-off doubles from 10 s to 5 min, and is spread over its upper half', () => {
+test('the back-off doubles from 10 s to 5 min, with jitter over its upper half', () => {
 	const full = [1, 2, 3, 4, 5, 6, 1000].map((attempt) => backOffMs(attempt, 1));
 	assert.deepEqual(full, [10_000, 20_000, 40_000, 80_000, 160_000, 300_000, 300_000]);
 	assert.deepEqual([backOffMs(1, 0), backOffMs(6, 0)], [5000, 150_000]);
 });
 
-// --- What an answer comes to
+// The outcome of an answer
 
-const open = incidentOf('n1', -5);
-const own = rowOf('n1', -5);
-const foreign: readonly NotificationRow[] = [
+const openIncident = incidentOf('n1', -5);
+const ownRow = rowOf('n1', -5);
+const foreignRows: readonly NotificationRow[] = [
 	rowOf('n1', -6),
 	rowOf('n1', -5, { host_status: 'UNKNOWN' }),
 	rowOf('n1', -5, { event: 'STARTED' }),
@@ -86,124 +91,175 @@ const refused = (changes: Partial<Extract<PostAnswer, { kind: 'refused' }>> = {}
 };
 const duplicate: PostAnswer = { kind: 'conflict', because: 'duplicate', error: 'no' };
 const maintenance: PostAnswer = { kind: 'conflict', because: 'maintenance', error: 'no' };
-const found: AttemptOutcome = { kind: 'accepted', uuid: own.uuid, status: 'new' };
-const no = (kind: 'refused' | 'unsent' | 'ambiguous', waitMs: number): AttemptOutcome => {
+const acceptedOutcome: AttemptOutcome = { kind: 'accepted', uuid: ownRow.uuid, status: 'new' };
+const notAccepted = (kind: 'refused' | 'unsent' | 'ambiguous', waitMs: number): AttemptOutcome => {
 	return { kind, error: 'no', waitMs };
 };
 
-const ends: readonly (readonly [
+const answerCases: readonly (readonly [
 	string,
 	PostAnswer,
 	readonly NotificationRow[] | null,
 	AttemptOutcome,
 ])[] = [
-	['202 is accepted', { kind: 'accepted', uuid: own.uuid, status: 'new' }, null, found],
 	[
-		'an ambiguous end stays so (I2)',
-		{ kind: 'ambiguous', error: 'no' },
-		[own],
-		no('ambiguous', 10_000),
+		'202 is accepted',
+		{ kind: 'accepted', uuid: ownRow.uuid, status: 'new' },
+		null,
+		acceptedOutcome,
 	],
 	[
-		'nothing written may be tried at once, by another',
+		'an ambiguous result stays ambiguous (I2)',
+		{ kind: 'ambiguous', error: 'no' },
+		[ownRow],
+		notAccepted('ambiguous', 10_000),
+	],
+	[
+		'an unsent request may be retried at once by another controller',
 		{ kind: 'unsent', error: 'no' },
 		null,
-		no('unsent', 0),
+		notAccepted('unsent', 0),
 	],
-	['a duplicate whose row is ours is accepted (I2)', duplicate, [...foreign, own], found],
-	['maintenance that our own row has set is accepted (I2)', maintenance, [own], found],
-	["a duplicate of somebody else's is refused", duplicate, foreign, no('refused', 10_000)],
-	['maintenance that somebody else has set is refused', maintenance, [], no('refused', 10_000)],
-	['a conflict without a look-up is ambiguous (I2)', duplicate, null, no('ambiguous', 10_000)],
-	['a refusal whose look-up finds our row is accepted (I2)', refused(), [own], found],
-	['a refusal without a look-up keeps its time', refused(), null, no('unsent', 10_000)],
-	['a busy Masakari is asked again after the back-off', refused(), [], no('refused', 10_000)],
 	[
-		'what will not heal by itself is tried again rarely',
+		'a duplicate whose row is ours is accepted (I2)',
+		duplicate,
+		[...foreignRows, ownRow],
+		acceptedOutcome,
+	],
+	[
+		'a maintenance conflict caused by our own notification is accepted (I2)',
+		maintenance,
+		[ownRow],
+		acceptedOutcome,
+	],
+	[
+		"a duplicate of another sender's notification is refused",
+		duplicate,
+		foreignRows,
+		notAccepted('refused', 10_000),
+	],
+	[
+		'a maintenance conflict with another cause is refused',
+		maintenance,
+		[],
+		notAccepted('refused', 10_000),
+	],
+	[
+		'a conflict without a look-up is ambiguous (I2)',
+		duplicate,
+		null,
+		notAccepted('ambiguous', 10_000),
+	],
+	['a refusal whose look-up finds our row is accepted (I2)', refused(), [ownRow], acceptedOutcome],
+	[
+		'a refusal without a look-up keeps its generated time',
+		refused(),
+		null,
+		notAccepted('unsent', 10_000),
+	],
+	[
+		'a temporary refusal is retried after the back-off',
+		refused(),
+		[],
+		notAccepted('refused', 10_000),
+	],
+	[
+		'a permanent refusal is retried rarely',
 		refused({ rarely: true }),
 		[],
-		no('refused', 300_000),
+		notAccepted('refused', 300_000),
 	],
 	[
-		"what is this controller's own fault does not keep another waiting",
+		'a refusal that is specific to this controller does not delay the others',
 		refused({ scope: 'controller', rarely: true }),
 		[],
-		no('refused', 0),
+		notAccepted('refused', 0),
 	],
 ];
-for (const [name, answer, rows, expected] of ends) {
-	test(name, () => assert.deepEqual(decideOutcome(answer, rows, open, 1), expected));
+for (const [name, answer, rows, expected] of answerCases) {
+	test(name, () => assert.deepEqual(decideOutcome(answer, rows, openIncident, 1), expected));
 }
 
-// --- What is kept of it
+// How an outcome is stored
 
 const accepted: Partial<Incident> = {
 	state: 'notified',
 	notified_at: now,
-	uuid: own.uuid,
+	uuid: ownRow.uuid,
 	masakari_status: 'new',
-	attempt: { ...open.attempt, outcome: 'accepted' },
+	attempt: { ...openIncident.attempt, outcome: 'accepted' },
 };
-const ended = (outcome: Outcome, next_try = open.next_try): Partial<Incident> => {
-	return { next_try, attempt: { ...open.attempt, outcome, error: 'no' } };
+const withResult = (outcome: Outcome, next_try = openIncident.next_try): Partial<Incident> => {
+	return { next_try, attempt: { ...openIncident.attempt, outcome, error: 'no' } };
 };
 const failed = incidentOf('n1', -5, { attempt: { outcome: 'ambiguous', error: '500' } });
 const notified = notifiedOf('n1', -5);
-const records: readonly (readonly [
+const storageCases: readonly (readonly [
 	string,
 	Incident,
 	AttemptOutcome,
 	Partial<Incident>,
 	number?,
 ])[] = [
-	['acceptance ends the attempt and clears its error', failed, found, accepted],
-	['acceptance of an earlier attempt counts as well (I2)', open, found, accepted, 7],
-	['nothing changes what is notified (I2)', notified, no('refused', 9), {}],
+	['acceptance ends the attempt and clears its error', failed, acceptedOutcome, accepted],
+	[
+		'acceptance of an earlier attempt counts as well (I2)',
+		openIncident,
+		acceptedOutcome,
+		accepted,
+		7,
+	],
+	['a notified incident ignores later outcomes (I2)', notified, notAccepted('refused', 9), {}],
 	[
 		'a second acceptance does not change the first (I2)',
 		notified,
-		{ ...found, uuid: 'another' },
+		{ ...acceptedOutcome, uuid: 'another' },
 		{},
 	],
 	[
-		'a refusal is noted with when to try again',
-		open,
-		no('refused', 20_000),
-		ended('refused', now + 20_000),
+		'a refusal is stored with the time of the retry',
+		openIncident,
+		notAccepted('refused', 20_000),
+		withResult('refused', now + 20_000),
 	],
-	['a request that was never written is noted so', open, no('unsent', 0), ended('unsent', now)],
 	[
-		'an ambiguous end does not shorten what the attempt waits for',
-		open,
-		no('ambiguous', 0),
-		ended('ambiguous'),
+		'a request that was never written is stored as unsent',
+		openIncident,
+		notAccepted('unsent', 0),
+		withResult('unsent', now),
 	],
-	["an earlier attempt's refusal does not matter any more", open, no('refused', 9), {}, 7],
+	[
+		'an ambiguous result does not bring the next attempt forward',
+		openIncident,
+		notAccepted('ambiguous', 0),
+		withResult('ambiguous'),
+	],
+	["an earlier attempt's refusal is ignored", openIncident, notAccepted('refused', 9), {}, 7],
 	[
 		"an earlier attempt's empty look-up does not count for this one (I2)",
-		open,
+		openIncident,
 		{ kind: 'nothing-there', observedAt: now },
 		{},
 		7,
 	],
 ];
-for (const [name, incident, outcome, changes, number = 1] of records) {
+for (const [name, incident, outcome, changes, number = 1] of storageCases) {
 	test(name, () => {
 		const after = withOutcome(frozen(incident), number, outcome, now);
 		assert.deepEqual(after, { ...incident, ...changes });
 	});
 }
 
-test('two empty look-ups, each 20 s and our clocks’ slack after the last, allow another attempt (I2)', () => {
+test('two empty look-ups, each 20 s plus the clock skew after the last, allow another attempt (I2)', () => {
 	let incident = incidentOf('n1', 0, { attempt: { outcome: 'ambiguous' } });
-	const lookAt = (seconds: number) => {
+	const lookUpAt = (seconds: number) => {
 		const observedAt = now + seconds * 1000;
 		incident = withOutcome(incident, 1, { kind: 'nothing-there', observedAt }, observedAt);
 		return incident.attempt.look_ups.length;
 	};
-	assert.deepEqual([lookAt(29), lookAt(30), lookAt(31), lookAt(59)], [0, 1, 1, 1]);
+	assert.deepEqual([lookUpAt(29), lookUpAt(30), lookUpAt(31), lookUpAt(59)], [0, 1, 1, 1]);
 	assert.deepEqual([isLookUpDue(incident, now + 60_000), nextAttempt(incident)], [true, null]);
-	assert.equal(lookAt(60), 2);
+	assert.equal(lookUpAt(60), 2);
 	assert.deepEqual(
 		[isLookUpDue(incident, now + 90_000), nextAttempt(incident)],
 		[false, now + 10_000],
@@ -212,9 +268,9 @@ test('two empty look-ups, each 20 s and our clocks’ slack after the last, allo
 
 const anyOutcome = fc.oneof(
 	fc.constantFrom<AttemptOutcome>(
-		found,
+		acceptedOutcome,
 		{ kind: 'nothing-there', observedAt: now },
-		no('ambiguous', 9),
+		notAccepted('ambiguous', 9),
 	),
 	fc.record({
 		kind: fc.constantFrom('refused', 'unsent'),
@@ -222,20 +278,20 @@ const anyOutcome = fc.oneof(
 		waitMs: fc.nat(600_000),
 	}),
 );
-test('whatever is learnt in whatever order, an accepted incident stays one and parses (I2)', () => {
+test('after any sequence of outcomes, an accepted incident stays accepted and is valid (I2)', () => {
 	const steps = fc.array(fc.tuple(anyOutcome, fc.integer({ min: 1, max: 3 }), fc.boolean()));
 	fc.assert(
-		fc.property(steps, (all) => {
-			let incident = beginAttempt(undefined, host, beginning);
+		fc.property(steps, (sequence) => {
+			let incident = beginAttempt(undefined, host, start);
 			let [at, isAccepted] = [now, false];
-			for (const [outcome, number, isBegun] of all) {
+			for (const [outcome, number, startsAttempt] of sequence) {
 				at += 5000;
 				incident = withOutcome(incident, number, outcome, at);
 				isAccepted ||= outcome.kind === 'accepted';
 				assert.equal(incident.state === 'notified', isAccepted);
-				if (isBegun && !isAccepted) {
+				if (startsAttempt && !isAccepted) {
 					incident = beginAttempt(incident, host, {
-						...beginning,
+						...start,
 						now: at,
 						generatedTime: timeAt(5),
 					});

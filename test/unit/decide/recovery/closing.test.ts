@@ -1,10 +1,12 @@
+/** Tests when incidents are closed, what the history records, and the STARTED notification. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import {
 	closedIncident,
-	outdated,
-	recordLate,
+	outdatedHistoryKeys,
+	recordLateOutcome,
 	recordStarted,
 } from '../../../../handlers/lib/decide/recovery/closing.ts';
 import { holdText } from '../../../../handlers/lib/messages/holds.ts';
@@ -28,7 +30,7 @@ const incidents = { n1: notifiedOf('n1', -600) };
 const back = { ...but({ n1: 'up/down/up' }), kept: { incidents } };
 const dead = but({ n1: 'down/down/down' });
 
-test('an incident is closed when the matrix has left the host alone for 15 s, here and for most others', () => {
+test('an incident is closed once the host has been back for 15 s, for this controller and most others', () => {
 	assert.deepEqual(closed(plan(worldOf(back))), []);
 	assert.deepEqual(closed(planAfter(20, back)), ['n1']);
 	const [down, up] = [viewOf({ ...dead, kept: { incidents } }), viewOf(back)];
@@ -38,7 +40,7 @@ test('an incident is closed when the matrix has left the host alone for 15 s, he
 	assert.deepEqual(closed(planAfter(20, back, { c2: other, c3: other })), []);
 	assert.deepEqual(closed(planAfter(20, back, { c2: up, c3: other })), ['n1']);
 });
-test('a reported host that was back for a moment is not closed the moment that it returns', () => {
+test('the 15 s start again if a reported host fails again after a short return', () => {
 	const steps = [
 		[0, { ...dead, kept: { incidents } }],
 		[10, back],
@@ -48,25 +50,25 @@ test('a reported host that was back for a moment is not closed the moment that i
 	assert.deepEqual(closed(play(steps)), []);
 	assert.deepEqual(closed(play([...steps, [75, back]])), ['n1']);
 });
-test('a host whose storage agent never returned is back if its door answers', () => {
+test('a host whose storage agent never returned is back if a probe reaches it', () => {
 	const returned = { ...but({ n1: 'up/up/down' }), kept: { incidents } };
 	const probes = { 'n1/storage': 'refused' } as const;
 	assert.deepEqual(closed(planAfter(20, { ...returned, probes })), ['n1']);
 	assert.deepEqual(closed(planAfter(20, returned)), []);
 });
-test('none is closed while a look-up is pending', () => {
+test('no incident is closed while a look-up is pending', () => {
 	const pending = { n1: incidentOf('n1', -25) };
 	assert.deepEqual(closed(planAfter(20, { ...back, kept: { incidents: pending } })), []);
 });
-test('a forgotten one is closed once Consul does not call the host down any more', () => {
-	const said = { n1: notifiedOf('n1', -600, { forgotten: wordOf() }) };
-	assert.deepEqual(closed(planAfter(20, { ...dead, kept: { incidents: said } })), []);
-	assert.deepEqual(closed(plan(worldOf({ kept: { incidents: said } }))), ['n1']);
+test('a forgotten incident is closed once Consul no longer has the host down', () => {
+	const forgotten = { n1: notifiedOf('n1', -600, { forgotten: wordOf() }) };
+	assert.deepEqual(closed(planAfter(20, { ...dead, kept: { incidents: forgotten } })), []);
+	assert.deepEqual(closed(plan(worldOf({ kept: { incidents: forgotten } }))), ['n1']);
 });
 
-const both = planAfter(30, but({ n1: 'down/down/down', n2: 'down/down/down' })).view;
-test('hosts that gates held until they came back are for the history, once', () => {
-	const { steps } = later({ hosts: quiet }, 10, both);
+const stormView = planAfter(30, but({ n1: 'down/down/down', n2: 'down/down/down' })).view;
+test('hosts that gates held until they came back are recorded in the history once', () => {
+	const { steps } = later({ hosts: quiet }, 10, stormView);
 	const outages = steps.flatMap((step) => (step.kind === 'record-held' ? [step.outage] : []));
 	assert.deepEqual(
 		outages.map(({ name, held }) => [name, held]),
@@ -76,27 +78,27 @@ test('hosts that gates held until they came back are for the history, once', () 
 		],
 	);
 	const held = Object.fromEntries(outages.map((outage) => [outage.name, outage]));
-	assert.deepEqual(later({ hosts: quiet, kept: { held } }, 10, both).steps, []);
+	assert.deepEqual(later({ hosts: quiet, kept: { held } }, 10, stormView).steps, []);
 });
-test('a host that was down for less than 15 s is nothing for the history', () => {
+test('a host that was down for less than 15 s is not recorded in the history', () => {
 	const { view } = plan(worldOf(but({ n1: 'down/down/down', n2: 'down/down/down' })));
 	assert.deepEqual(later({ hosts: quiet }, 10, view).steps, []);
 });
 
-test('STARTED follows where a notified host came back', () => {
+test('STARTED is scheduled only if a notified host came back', () => {
 	const reported = notifiedOf('n1', -600);
 	assert.equal(closedIncident(reported, 'returned', now).started?.state, 'pending');
 	assert.equal(closedIncident(reported, 'forgotten', now).started, undefined);
 	assert.equal(closedIncident(incidentOf('n1', -600), 'returned', now).started, undefined);
 });
-test('an acceptance that is learnt after the end is recorded, and STARTED follows once (I2)', () => {
+test('an acceptance that arrives after the closing is recorded, and schedules STARTED once (I2)', () => {
 	const closed = closedIncident(incidentOf('n1', -600), 'returned', now);
 	const accepted = { kind: 'accepted', uuid: 'u', status: 'new' } as const;
-	const late = recordLate(closed, 1, accepted, now + 9000);
+	const late = recordLateOutcome(closed, 1, accepted, now + 9000);
 	assert.deepEqual([late.state, late.uuid, late.started?.state], ['notified', 'u', 'pending']);
-	assert.equal(recordLate(late, 1, accepted, now + 9999), late);
+	assert.equal(recordLateOutcome(late, 1, accepted, now + 9999), late);
 });
-test('a duplicate STARTED is our own earlier try; a definite refusal ends it, others do not', () => {
+test('a duplicate STARTED counts as accepted, and only a definite refusal ends the retries', () => {
 	const pending = closedIncident(notifiedOf('n1', -600), 'returned', now);
 	for (const [answer, state] of [
 		[{ kind: 'accepted', uuid: 'u', status: 'new' }, 'accepted'],
@@ -110,12 +112,12 @@ test('a duplicate STARTED is our own earlier try; a definite refusal ends it, ot
 	}
 });
 test('the history keeps 200 records, the last two hours, and never more than 2,000', () => {
-	const at = (count: number, hours: number) => {
+	const historyOf = (count: number, hours: number) => {
 		const closed = closedIncident(notifiedOf('n1', -600), 'returned', now - hours * 3_600_000);
 		const keys = Array.from({ length: count }, (_, i) => [String(i).padStart(5, '0'), closed]);
 		return { history: entries<typeof closed>(Object.fromEntries(keys)), held: {} };
 	};
-	assert.equal(outdated(at(300, 3), now).length, 100);
-	assert.equal(outdated(at(300, 1), now).length, 0);
-	assert.deepEqual(outdated(at(2001, 1), now), ['00000']);
+	assert.equal(outdatedHistoryKeys(historyOf(300, 3), now).length, 100);
+	assert.equal(outdatedHistoryKeys(historyOf(300, 1), now).length, 0);
+	assert.deepEqual(outdatedHistoryKeys(historyOf(2001, 1), now), ['00000']);
 });

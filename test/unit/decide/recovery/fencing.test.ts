@@ -1,3 +1,8 @@
+/**
+ * Tests the fencing decisions: power loss in a storm, the next step for a single host, and the
+ * stored proof.
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -6,10 +11,10 @@ import { beginAttempt } from '../../../../handlers/lib/decide/recovery/attempts.
 import { closedIncident } from '../../../../handlers/lib/decide/recovery/closing.ts';
 import {
 	beginRound,
-	type FencingOn,
+	type EnabledFencing,
 	nextFencing,
 	type PowerReading,
-	recordOff,
+	recordPowerOff,
 	recordReading,
 } from '../../../../handlers/lib/decide/recovery/fencing.ts';
 import { bmcsToRead } from '../../../../handlers/lib/decide/recovery/power-loss.ts';
@@ -26,6 +31,7 @@ import { fencedOf } from '../../../fixtures/memory/fencing.ts';
 import {
 	but,
 	closed,
+	settings as defaultSettings,
 	fencing,
 	frozen,
 	type Given,
@@ -39,73 +45,83 @@ import {
 	quiet,
 	rowOf,
 	timeAt,
-	settings as usual,
 	viewAfter,
 	viewOf,
 	wordOf,
 } from '../../../fixtures/memory/world.ts';
 
-// Hosts that fell together: their BMCs are read, and nobody is switched off.
+// Hosts that failed in a storm: their BMCs are read, and none is powered off.
 
-type Says = Power['says'];
+type PowerState = Power['says'];
 const pair: Given = {
 	...but({ n1: 'down/down/down', n2: 'down/down/down' }),
 	settings: { fencing },
 };
-const saying = (n1: Says): Given => ({ ...pair, powers: { n1 } });
+const withPowerOf = (n1: PowerState): Given => ({ ...pair, powers: { n1 } });
 
-for (const [says, seconds, isReported] of [
+for (const [power, seconds, isReported] of [
 	['on', 900, false],
 	['nothing', 900, false],
 	['off', 300, false],
 	['off', 320, true],
 ] as const) {
 	const how = isReported ? 'is reported' : 'is held';
-	test(`one of two hosts that fell, whose BMC says ${says} for ${seconds} s, ${how}`, () => {
-		const planned = planAfter(seconds, saying(says));
-		assert.deepEqual(notified(planned), isReported ? ['n1'] : []);
-		const together = holdText({ kind: 'fell-together', others: ['n2'], power: says });
-		assert.deepEqual(planned.view.hosts['n1']?.held, isReported ? {} : { together });
+	test(`one of two failed hosts, whose BMC reports ${power} for ${seconds} s, ${how}`, () => {
+		const plan = planAfter(seconds, withPowerOf(power));
+		assert.deepEqual(notified(plan), isReported ? ['n1'] : []);
+		const together = holdText({ kind: 'fell-together', others: ['n2'], power });
+		assert.deepEqual(plan.view.hosts['n1']?.held, isReported ? {} : { together });
 		assert.ok(
-			planned.steps.every(({ kind }) => kind !== 'fence'),
-			'nobody is switched off',
+			plan.steps.every(({ kind }) => kind !== 'fence'),
+			'no host is powered off',
 		);
 	});
 }
 
-test('one silence is none; a minute of it begins anew, since the power may have come and gone', () => {
-	const every10 = (from: number, to: number, says: Says) =>
-		Array.from({ length: (to - from) / 10 }, (_, i) => [from + i * 10, saying(says)] as const);
-	const silentFor = (seconds: number, end: number) =>
+test('a short BMC outage is ignored, but after a minute the proof restarts: the power may have been on', () => {
+	const every10 = (from: number, to: number, power: PowerState) =>
+		Array.from(
+			{ length: (to - from) / 10 },
+			(_, i) => [from + i * 10, withPowerOf(power)] as const,
+		);
+	const noAnswerFor = (seconds: number, end: number) =>
 		play([
 			...every10(0, 100, 'off'),
 			...every10(100, 100 + seconds, 'nothing'),
 			...every10(100 + seconds, end, 'off'),
 		]);
-	assert.deepEqual(notified(silentFor(30, 330)), ['n1']);
-	assert.deepEqual(notified(silentFor(70, 330)), []);
-	assert.deepEqual(notified(silentFor(70, 500)), ['n1']);
+	assert.deepEqual(notified(noAnswerFor(30, 330)), ['n1']);
+	assert.deepEqual(notified(noAnswerFor(70, 330)), []);
+	assert.deepEqual(notified(noAnswerFor(70, 500)), ['n1']);
 });
 
-const [isOff, isOn, isMute] = (['off', 'on', 'nothing'] as const).map((says) => {
-	const planned = planAfter(320, { self: 'c9', ...saying(says) });
-	return viewAfter(planned, saying(says));
+const [viewOff, viewOn, viewNoAnswer] = (['off', 'on', 'nothing'] as const).map((power) => {
+	const plan = planAfter(320, { self: 'c9', ...withPowerOf(power) });
+	return viewAfter(plan, withPowerOf(power));
 }) as [View, View, View];
-const seesAlive = viewOf({ settings: { fencing } });
-for (const [what, own, others, isReported] of [
-	['only another controller reaches its BMC', 'nothing', { c2: isOff, c3: isMute }, true],
-	['one reads on, and one does not reach it', 'off', { c2: isOn, c3: isMute }, false],
-	['one of three reads on', 'off', { c2: isOff, c3: isOn }, true],
-	['one sees the host alive', 'off', { c2: seesAlive, c3: isMute }, false],
+const viewAlive = viewOf({ settings: { fencing } });
+for (const [what, ownPower, others, isReported] of [
+	['only another controller reaches its BMC', 'nothing', { c2: viewOff, c3: viewNoAnswer }, true],
+	[
+		'one controller reads on, and one cannot reach the BMC',
+		'off',
+		{ c2: viewOn, c3: viewNoAnswer },
+		false,
+	],
+	['one of three controllers reads on', 'off', { c2: viewOff, c3: viewOn }, true],
+	['one controller has the host alive', 'off', { c2: viewAlive, c3: viewNoAnswer }, false],
 ] as const) {
-	test(`a host that reads off, but ${what}, is ${isReported ? 'reported' : 'held'}`, () => {
-		assert.deepEqual(notified(planAfter(320, saying(own), others)), isReported ? ['n1'] : []);
+	test(`a host whose BMC reports off is ${isReported ? 'reported' : 'held'} if ${what}`, () => {
+		assert.deepEqual(
+			notified(planAfter(320, withPowerOf(ownPower), others)),
+			isReported ? ['n1'] : [],
+		);
 	});
 }
 
-test('only BMCs of dead hosts that fell together are read, the one first that was read longest ago', () => {
-	const asked = ({ view, world }: Plan) => bmcsToRead(view, world);
-	assert.deepEqual(asked(planAfter(30, pair)), ['n1', 'n2']);
+test('only the BMCs of hosts that failed in a storm are polled, the oldest reading first', () => {
+	const polled = ({ view, world }: Plan) => bmcsToRead(view, world);
+	assert.deepEqual(polled(planAfter(30, pair)), ['n1', 'n2']);
 	const { view, world } = planAfter(30, pair);
 	const read = viewAfter({ ...planAfter(30, pair), world: { ...world, uptime: 9000 } }, pair);
 	const n2 = read.hosts['n2'] ?? assert.fail();
@@ -117,43 +133,42 @@ test('only BMCs of dead hosts that fell together are read, the one first that wa
 		{ ...pair, settings: { fencing, mode: 'observe' } },
 		{ ...but({ n1: 'down/down/down' }), settings: { fencing } },
 	] as const) {
-		assert.deepEqual(asked(planAfter(10, given)), []);
+		assert.deepEqual(polled(planAfter(10, given)), []);
 	}
 	assert.ok(view.hosts['n1']);
 });
 
-// Hosts that fell alone: what comes next, by the whole plan.
+// A single failed host: the next step of the whole plan.
 
 const dead = 'down/down/down';
 const proof = { readings: 3, power: 'off', read_at: now - 5000, proven_at: now - 5000 } as const;
-const verify: FencingOn = { ...fencing, mode: 'verify' };
+const verify: EnabledFencing = { ...fencing, mode: 'verify' };
 
-/** What is done about n1, which has been dead for a minute; `was` is what its incident says of fencing it. */
+/**
+ * Returns the planned steps for n1, which failed a minute ago. `fenced` is the fencing state in its
+ * incident.
+ */
 function stepsOf(
 	n1: string,
-	was: Partial<Fencing> | null,
+	fenced: Partial<Fencing> | null,
 	given: Given = {},
 	changes: Partial<Incident> = {},
 ): string[] {
 	const { settings, kept, ...others } = given;
-	const incidents = was ? { n1: fencedOf('n1', -90, was, changes) } : {};
-	const planned = planAfter(60, {
+	const incidents = fenced ? { n1: fencedOf('n1', -90, fenced, changes) } : {};
+	const plan = planAfter(60, {
 		...but({ n1 }),
 		...others,
 		settings: { fencing, ...settings },
 		kept: { ...kept, incidents },
 	});
-	return planned.steps.map((step) => (step.kind === 'fence' ? step.next : step.kind));
+	return plan.steps.map((step) => (step.kind === 'fence' ? step.next : step.kind));
 }
 
 for (const [what, steps, expected] of [
-	['is powered off before Masakari is told', stepsOf(dead, null), 'off'],
-	['with dead storage alone is powered off, too', stepsOf('up/up/down', null), 'off'],
-	[
-		'is only read where it must be off already',
-		stepsOf(dead, null, { settings: { fencing: verify } }),
-		'read',
-	],
+	['is powered off before Masakari is notified', stepsOf(dead, null), 'off'],
+	['that lost only its storage network is powered off too', stepsOf('up/up/down', null), 'off'],
+	['is only read in mode verify', stepsOf(dead, null, { settings: { fencing: verify } }), 'read'],
 	['is read after its power-off', stepsOf(dead, {}), 'read'],
 	['that is proven off is reported', stepsOf(dead, proof), 'notify'],
 	[
@@ -172,23 +187,23 @@ for (const [what, steps, expected] of [
 		'notify',
 	],
 	[
-		'whose proof is older than a minute is read anew',
+		'whose proof is older than a minute is read again',
 		stepsOf(dead, { ...proof, read_at: now - timersMs.fencingProofLifetime - 1 }),
 		'read',
 	],
 	['whose power-off did not work is powered off again', stepsOf(dead, { power: 'on' }), 'off'],
 	[
-		'that was off and is on again keeps its power',
+		'that was off and is on again is not powered off again',
 		stepsOf(dead, { power: 'on', doubt: 'on again' }),
 		'',
 	],
 	[
-		'that an operator calls dead loses it again',
+		'that is on again is powered off again after a recover override',
 		stepsOf(dead, { power: 'on', doubt: 'on again' }, { kept: { recover: { n1: wordOf(600) } } }),
 		'off',
 	],
 	[
-		'that gossip still sees up is left to gossip',
+		'that gossip still has up after its power-off waits for gossip',
 		stepsOf('up/up/down', { off_at: now - 5000 }),
 		'',
 	],
@@ -197,20 +212,24 @@ for (const [what, steps, expected] of [
 		stepsOf('up/up/down', { off_at: now - timersMs.powerOffDetection }),
 		'read',
 	],
-	['with a round that runs is left to it', stepsOf(dead, { next_try: now + 1 }), ''],
+	['gets no second round while one is running', stepsOf(dead, { next_try: now + 1 }), ''],
 	[
 		'that this controller could not read is left to others at first',
 		stepsOf(dead, { failures: 1, next_try: now - 14_000 }),
 		'',
 	],
 	[
-		'that nobody else reads is tried again',
+		'that no other controller has read is tried again',
 		stepsOf(dead, { failures: 1, next_try: now - 15_000 }),
 		'read',
 	],
-	['that nobody can prove off waits', stepsOf(dead, { failures: 50 }), 'read'],
 	[
-		'of which Masakari has our notification is not reported again (I2)',
+		'that cannot be proven off is read again, and not reported',
+		stepsOf(dead, { failures: 50 }),
+		'read',
+	],
+	[
+		'whose notification is already in Masakari is not reported again (I2)',
 		stepsOf(
 			dead,
 			proof,
@@ -220,12 +239,12 @@ for (const [what, steps, expected] of [
 		'adopt',
 	],
 	[
-		'goes on by the matrix alone if fencing is switched off',
+		'is reported without a proof if fencing is disabled',
 		stepsOf(dead, {}, { settings: { fencing: { mode: 'none' } } }),
 		'notify',
 	],
 ] as const) {
-	test(`a dead host ${what}`, () => assert.equal(steps.join(), expected));
+	test(`a failed host ${what}`, () => assert.equal(steps.join(), expected));
 }
 
 const held: readonly (readonly [string, Given])[] = [
@@ -235,9 +254,9 @@ const held: readonly (readonly [string, Given])[] = [
 	['mode', { settings: { mode: 'observe' } }],
 ];
 for (const [gate, given] of held) {
-	test(`a host that ${gate} holds is not powered off, not read, not reported`, () => {
-		for (const was of [null, { power: 'on' }, {}, proof] as const) {
-			assert.deepEqual(stepsOf(dead, was, given), []);
+	test(`a host that the gate ${gate} holds is not powered off, read or reported`, () => {
+		for (const fenced of [null, { power: 'on' }, {}, proof] as const) {
+			assert.deepEqual(stepsOf(dead, fenced, given), []);
 		}
 	});
 }
@@ -248,8 +267,8 @@ for (const n1 of ['left/left/left', 'up/up/up', 'down/down/up', 'unknown/unknown
 	});
 }
 
-test('a host that we powered off stays dead, whatever the matrix makes of one that is down everywhere', () => {
-	const { matrix } = usual;
+test('a host that we powered off stays failed, even if the matrix ignores hosts that are down everywhere', () => {
+	const { matrix } = defaultSettings;
 	const actions = { ...matrix.actions, 'down/down/down': 'none' as const };
 	const given = { settings: { fencing, matrix: { ...matrix, actions } } };
 	assert.deepEqual(stepsOf('up/up/down', null, given), ['off']);
@@ -257,7 +276,7 @@ test('a host that we powered off stays dead, whatever the matrix makes of one th
 	assert.deepEqual(stepsOf(dead, proof, given), ['notify']);
 });
 
-test('an incident with a power-off closes when the host is back, but not while gossip is late', () => {
+test('an incident with a power-off closes when the host is back, but not while gossip may lag', () => {
 	const after = (seconds: number) => {
 		const incidents = { n1: fencedOf('n1', -seconds, {}) };
 		return closed(planAfter(30, { settings: { fencing }, kept: { incidents } }));
@@ -266,9 +285,9 @@ test('an incident with a power-off closes when the host is back, but not while g
 });
 
 test('a host that was powered off and came back unreported is critical for a day: its VMs are down', () => {
-	const findings = (was: Partial<Fencing>, hours: number) => {
+	const findings = (fenced: Partial<Fencing>, hours: number) => {
 		const closed_at = now - hours * 3_600_000;
-		const incident = fencedOf('n1', -90_000, { ...proof, ...was });
+		const incident = fencedOf('n1', -90_000, { ...proof, ...fenced });
 		const history = { x: closedIncident(incident, 'returned', closed_at) };
 		return decideFindings(planAfter(10, { kept: { history } })).map(brief);
 	};
@@ -276,7 +295,7 @@ test('a host that was powered off and came back unreported is critical for a day
 	assert.deepEqual([findings({}, 25), findings({ offs: 0 }, 1)], [[], []]);
 });
 
-// What is stored of it.
+// The stored fencing state.
 
 const host: HostFacts = {
 	host: 'n1',
@@ -289,15 +308,20 @@ const host: HostFacts = {
 	left: [],
 	maintenance: null,
 };
-const begin = { controller: 'c2', now, generatedTime: timeAt(-1) };
-const outcome = (at = now, goesOn = false, round = 1) => ({ round, goesOn, now: at, random: 1 });
+const start = { controller: 'c2', now, generatedTime: timeAt(-1) };
+const progress = (at = now, continues = false, round = 1) => ({
+	round,
+	continues,
+	now: at,
+	random: 1,
+});
 const read = (incident: Incident, reading: PowerReading, at = now, vector = host.vector) =>
-	recordReading(frozen(incident), reading, { vector }, outcome(at), fencing);
+	recordReading(frozen(incident), reading, { vector }, progress(at), fencing);
 const [on, off] = [{ kind: 'on' }, { kind: 'off' }] as const;
 const error = { kind: 'error', error: 'fence_x exited with 1' } as const;
 
-test('the first round opens the incident, without any attempt, and keeps others out while it runs', () => {
-	const opened = beginRound(undefined, host, 'off', fencing, begin);
+test('the first round opens the incident without an attempt, and blocks other controllers while it runs', () => {
+	const opened = beginRound(undefined, host, 'off', fencing, start);
 	assert.deepEqual(opened, {
 		version: 1,
 		name: 'N1',
@@ -328,16 +352,16 @@ test('the first round opens the incident, without any attempt, and keeps others 
 	assert.deepEqual(parseIncident(JSON.parse(JSON.stringify(opened)), 'hosts/n1'), opened);
 });
 
-test('the first attempt after a proof has a time of its own, and is number 1', () => {
+test('the first attempt after a proof is number 1, and has its own generated time', () => {
 	const proven = fencedOf('n1', -60, proof);
-	const incident = beginAttempt(frozen(proven), host, { ...begin, generatedTime: timeAt(0) });
+	const incident = beginAttempt(frozen(proven), host, { ...start, generatedTime: timeAt(0) });
 	const { attempt, generated_times, state } = incident;
 	assert.deepEqual([attempt.number, attempt.outcome, state], [1, undefined, 'notifying']);
 	assert.deepEqual([attempt.generated_time, generated_times], [timeAt(0), [timeAt(0)]]);
 	assert.deepEqual(incident.fencing, proven.fencing, 'the proof stays on record');
 });
 
-test('three readings of off in a row are the proof, and one or two are none', () => {
+test('three consecutive readings of off are a proof, and one or two are not', () => {
 	let incident = fencedOf('n1', -60, { error: 'old', failures: 2 });
 	for (const [i, proven_at] of [undefined, undefined, now + 4000].entries()) {
 		incident = read(incident, off, now + i * 2000);
@@ -347,14 +371,14 @@ test('three readings of off in a row are the proof, and one or two are none', ()
 	assert.deepEqual([incident.fencing?.failures, incident.fencing?.error], [0, undefined]);
 });
 
-test('a new power-off forgets what was read before it, and a new reading what is old', () => {
+test('a new power-off discards all earlier readings, and a new round discards expired ones', () => {
 	const before = fencedOf('n1', -60, { ...proof, power: 'on', round: 4, doubt: 'on again' });
-	const { fencing: next } = beginRound(before, host, 'off', fencing, begin);
+	const { fencing: next } = beginRound(before, host, 'off', fencing, start);
 	assert.deepEqual([next?.offs, next?.round, next?.readings], [2, 5, 0]);
 	for (const key of ['power', 'read_at', 'proven_at', 'doubt']) assert.ok(!(key in (next ?? {})));
 	const readings = (age: number) => {
 		const old = fencedOf('n1', -60, { ...proof, read_at: now - age });
-		return beginRound(old, host, 'read', fencing, begin).fencing?.readings;
+		return beginRound(old, host, 'read', fencing, start).fencing?.readings;
 	};
 	assert.deepEqual(
 		[readings(timersMs.fencingProofLifetime), readings(timersMs.fencingProofLifetime + 1)],
@@ -362,7 +386,7 @@ test('a new power-off forgets what was read before it, and a new reading what is
 	);
 });
 
-test('failures are tried again after a back-off that doubles up to 5 min', () => {
+test('a failure is retried after a back-off that doubles up to 5 min', () => {
 	const waits = [0, 1, 2, 5, 100].map((failures) => {
 		const next = read(fencedOf('n1', -60, { failures }), error).fencing?.next_try ?? 0;
 		return next - now;
@@ -370,11 +394,11 @@ test('failures are tried again after a back-off that doubles up to 5 min', () =>
 	assert.deepEqual(waits, [10_000, 20_000, 40_000, 300_000, 300_000]);
 });
 
-test('a power-off that failed may have worked: it is read, not sent again', () => {
-	const failed = recordOff(
+test('after a failed power-off the BMC is read first, because the power-off may have worked', () => {
+	const failed = recordPowerOff(
 		frozen(fencedOf('n1', -60)),
 		{ ok: false, error: 'off: it hung' },
-		outcome(),
+		progress(),
 		fencing,
 	);
 	assert.deepEqual([failed.fencing?.error, failed.fencing?.failures], ['off: it hung', 1]);
@@ -382,23 +406,35 @@ test('a power-off that failed may have worked: it is read, not sent again', () =
 });
 
 const up = { management: 'up', tenant: 'up', storage: 'down' } as const;
-for (const [what, was, reading, vector, doubt] of [
-	['on that was never off', {}, on, host.vector, undefined],
-	['on that was off', { power: 'off' }, on, host.vector, reasons.bmcOnAgain],
+for (const [what, fenced, reading, vector, doubt] of [
+	['reports on and never reported off', {}, on, host.vector, undefined],
+	['reports on after off', { power: 'off' }, on, host.vector, reasons.bmcOnAgain],
 	[
-		'on that was off before anybody powered it off',
+		'reports on after off, without a power-off of ours,',
 		{ power: 'off', offs: 0 },
 		on,
 		host.vector,
 		undefined,
 	],
-	['off while networks see it up', {}, off, up, reasons.offButUp(['management', 'tenant'])],
-	['off, by somebody else, while networks see it up', { offs: 0 }, off, up, undefined],
-	['silent', { power: 'off' }, error, host.vector, undefined],
+	[
+		'reports off while networks have it up',
+		{},
+		off,
+		up,
+		reasons.offButUp(['management', 'tenant']),
+	],
+	[
+		'reports off while networks have it up, without a power-off of ours,',
+		{ offs: 0 },
+		off,
+		up,
+		undefined,
+	],
+	['does not answer', { power: 'off' }, error, host.vector, undefined],
 ] as const) {
-	test(`a host that reads ${what} is ${doubt ? 'left to an operator' : 'tried again'}`, () => {
+	test(`a host whose BMC ${what} is ${doubt ? 'left to an operator' : 'tried again'}`, () => {
 		const { fencing: next } = read(
-			fencedOf('n1', -60, { ...was, readings: 2 }),
+			fencedOf('n1', -60, { ...fenced, readings: 2 }),
 			reading,
 			now,
 			vector,
@@ -410,14 +446,17 @@ for (const [what, was, reading, vector, doubt] of [
 	});
 }
 
-test('what is learnt counts only in its own round, and never after Masakari was told', () => {
+test('a reading counts only in its own round, and never after Masakari was notified', () => {
 	const other = fencedOf('n1', -60, { round: 2 });
 	assert.equal(read(other, off), other);
-	const told = notifiedOf('n1', -60, { fencing: other.fencing ?? assert.fail() });
-	assert.equal(recordReading(told, on, host, outcome(now, false, 2), fencing), told);
+	const notifiedIncident = notifiedOf('n1', -60, { fencing: other.fencing ?? assert.fail() });
+	assert.equal(
+		recordReading(notifiedIncident, on, host, progress(now, false, 2), fencing),
+		notifiedIncident,
+	);
 });
 
-test('whatever a BMC says in whatever order, a proof is the last three readings in a row (property)', () => {
+test('for any sequence of readings, a proof needs the last three to be off (property)', () => {
 	const event = fc.record({
 		reading: fc.constantFrom<PowerReading>(on, off, off, off, error),
 		waitMs: fc.constantFrom(
@@ -432,14 +471,14 @@ test('whatever a BMC says in whatever order, a proof is the last three readings 
 		fc.property(fc.array(event, { maxLength: 20 }), (events) => {
 			let incident = fencedOf('n1', -60);
 			let at = now;
-			let inRow = 0;
+			let consecutive = 0;
 			for (const { reading, waitMs } of events) {
 				at += waitMs;
 				incident = read(incident, reading, at);
-				const isNext = inRow > 0 && waitMs <= timersMs.fencingProofLifetime;
-				inRow = reading.kind === 'off' ? (isNext ? inRow + 1 : 1) : 0;
+				const isConsecutive = consecutive > 0 && waitMs <= timersMs.fencingProofLifetime;
+				consecutive = reading.kind === 'off' ? (isConsecutive ? consecutive + 1 : 1) : 0;
 				const next = nextFencing(host, incident, { ...fencing, mode: 'verify' }, at);
-				assert.equal(next, inRow >= 3 ? 'notify' : 'read');
+				assert.equal(next, consecutive >= 3 ? 'notify' : 'read');
 				parseIncident(JSON.parse(JSON.stringify(incident)), 'hosts/n1');
 			}
 		}),

@@ -1,11 +1,16 @@
+/**
+ * Tests the body of a notification, the classification of Masakari's answers, and the permission
+ * probe.
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
-	type Answered,
 	decideAnswer,
 	decideNotification,
 	decidePermission,
 	generatedTimeAt,
+	type HttpAnswer,
 	isOwn,
 	isPermissionCheckDue,
 	type PostAnswer,
@@ -15,7 +20,7 @@ import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
 import type { KnownPermission, NotificationRow } from '../../../../handlers/lib/model/openstack.ts';
 import { now, rowOf, timeAt } from '../../../fixtures/memory/world.ts';
 
-test('a stopped host is OFFLINE, a started one ONLINE, in exactly the keys that Masakari allows', () => {
+test('a stopped host is OFFLINE and a started one ONLINE, with exactly the keys that Masakari allows', () => {
 	assert.deepEqual(decideNotification('Node-1', 'STOPPED', timeAt(0), 'NORMAL'), {
 		notification: {
 			type: 'COMPUTE_HOST',
@@ -47,10 +52,10 @@ for (const [name, changes, isOurs] of rows) {
 	});
 }
 
-type End = Extract<PostEnd, { kind: 'answered' }>;
+type AnsweredResult = Extract<PostEnd, { kind: 'answered' }>;
 
-/** An answer of Masakari's that says `because.`, unless the case says otherwise. */
-const answered = (status: number, changes: Partial<End> = {}): PostEnd => ({
+/** An answer of Masakari with the fault message `because.`, unless `changes` replaces it. */
+const answered = (status: number, changes: Partial<AnsweredResult> = {}): PostEnd => ({
 	kind: 'answered',
 	status,
 	statusText: 'Text',
@@ -62,19 +67,20 @@ const conflict = (message: string) =>
 	answered(409, { json: { conflictingRequest: { code: 409, message } } });
 const accepted = { uuid: 'u-1', status: 'new' } as const;
 const duplicate = 'from host maintenance of type COMPUTE_HOST is duplicate.';
-const maintained = 'from host is-duplicate is ignored as the host is already under maintenance.';
+const underMaintenance =
+	'from host is-duplicate is ignored as the host is already under maintenance.';
 const requestId = 'req-0a1b2c3d-0a1b-0a1b-0a1b-0a1b2c3d4e5f';
 
 const refusals: readonly (readonly [string, 'everywhere' | 'controller', boolean, number[]])[] = [
-	['will not heal by itself, wherever it is sent from', 'everywhere', true, [400, 413]],
+	['is a permanent refusal for all controllers', 'everywhere', true, [400, 413]],
 	[
-		'will not heal by itself, but another controller may fare better',
+		'is a permanent refusal, but another controller may succeed',
 		'controller',
 		true,
 		[403, 404, 406],
 	],
-	['may heal with a new token, or on another controller', 'controller', false, [401]],
-	['is worth another try', 'everywhere', false, [429, 503]],
+	['may succeed with a new token, or on another controller', 'controller', false, [401]],
+	['is a temporary refusal', 'everywhere', false, [429, 503]],
 ];
 const answers: readonly (readonly [string, PostEnd, PostAnswer])[] = [
 	[
@@ -83,7 +89,7 @@ const answers: readonly (readonly [string, PostEnd, PostAnswer])[] = [
 		{ kind: 'accepted', ...accepted },
 	],
 	[
-		'202 with rubbish proves nothing',
+		'202 with an invalid body proves nothing',
 		answered(202, { json: [], statusText: 'Accepted' }),
 		{ kind: 'ambiguous', error: reasons.noNotification('202 Accepted') },
 	],
@@ -93,17 +99,17 @@ const answers: readonly (readonly [string, PostEnd, PostAnswer])[] = [
 		{ kind: 'ambiguous', error: '200 OK' },
 	],
 	[
-		'409 of a duplicate says so, whatever the host is called',
+		'409 for a duplicate is recognised, whatever the host is called',
 		conflict(duplicate),
 		{ kind: 'conflict', because: 'duplicate', error: `409 ${duplicate}` },
 	],
 	[
-		'409 of a host on maintenance says so, whatever the host is called',
-		conflict(maintained),
-		{ kind: 'conflict', because: 'maintenance', error: `409 ${maintained}` },
+		'409 for a host on maintenance is recognised, whatever the host is called',
+		conflict(underMaintenance),
+		{ kind: 'conflict', because: 'maintenance', error: `409 ${underMaintenance}` },
 	],
 	[
-		'409 in unknown words proves nothing',
+		'409 with an unknown message proves nothing',
 		answered(409),
 		{ kind: 'ambiguous', error: '409 because.' },
 	],
@@ -115,17 +121,17 @@ const answers: readonly (readonly [string, PostEnd, PostAnswer])[] = [
 		]),
 	),
 	...[500, 501, 408, 301, 101].map((status): [string, PostEnd, PostAnswer] => [
-		`${status} may come after the request was taken, and proves nothing`,
+		`${status} may come after the request was accepted, and proves nothing`,
 		answered(status),
 		{ kind: 'ambiguous', error: `${status} because.` },
 	]),
 	...[502, 504].map((status): [string, PostEnd, PostAnswer] => [
-		`${status} proves nothing either, and another controller may meet another proxy`,
+		`${status} proves nothing either, and another controller may reach another proxy`,
 		answered(status),
 		{ kind: 'ambiguous', scope: 'controller', error: `${status} because.` },
 	]),
 	[
-		'of an HTML page only the status line is kept, and a request id if it is one',
+		'of an HTML page only the status line and a valid request id are kept',
 		answered(503, { json: undefined, statusText: 'Service Unavailable', requestId }),
 		{
 			kind: 'refused',
@@ -151,13 +157,13 @@ for (const [name, given, expected] of answers) {
 
 test('an error is one line of at most 300 characters, without control characters', () => {
 	const long = `a\r\n\tb\u001b[31m${'c'.repeat(9000)}`;
-	const ends: PostEnd[] = [
+	const results: PostEnd[] = [
 		answered(400, { json: { f: { message: long } }, requestId }),
 		answered(202, { json: undefined, statusText: long }),
 		{ kind: 'failed', phase: 'written', error: long },
 	];
-	for (const end of ends) {
-		const answer = decideAnswer(end);
+	for (const result of results) {
+		const answer = decideAnswer(result);
 		const error = 'error' in answer ? answer.error : '';
 		assert.match(error, /a b \[31mccc.*…/);
 		assert.doesNotMatch(error, /\p{Cc}/u);
@@ -167,49 +173,56 @@ test('an error is one line of at most 300 characters, without control characters
 
 const noHost = 'Host with name -.hostmonitor-check.- could not be found.';
 const proofs: readonly (readonly [string, number, string, boolean])[] = [
-	['the words about the host', 400, noHost, true],
+	['a 400 about the nonexistent host', 400, noHost, true],
 	['another 400', 400, 'Not a payload.', false],
-	['another host', 400, 'Host with name n1 could not be found.', false],
-	['the same words with another status', 500, noHost, false],
+	['a 400 about another host', 400, 'Host with name n1 could not be found.', false],
+	['the same message with another status', 500, noHost, false],
 	['a duplicate', 409, 'Notification is duplicate.', false],
 	['an acceptance', 202, '', false],
 ];
 for (const [name, status, message, isProof] of proofs) {
-	test(`${name} ${isProof ? 'proves' : 'does not prove'} the right to notify`, () => {
-		const answer: Answered = { status, statusText: '', json: { fault: { message } } };
+	test(`${name} ${isProof ? 'proves' : 'does not prove'} the permission to notify`, () => {
+		const answer: HttpAnswer = { status, statusText: '', json: { fault: { message } } };
 		assert.equal(decidePermission(answer).ok, isProof);
 	});
 }
 
 const minute = 60_000;
 const day = 1440 * minute;
-const well: KnownPermission = { asked_at: now, refusal: null, ends_at: null };
+const granted: KnownPermission = { asked_at: now, refusal: null, ends_at: null };
 const refused = (status?: number): KnownPermission => {
-	return { ...well, refusal: { error: 'x', ...(status && { status }) } };
+	return { ...granted, refusal: { error: 'x', ...(status && { status }) } };
 };
-const { refusal: _, ...asking } = well;
-const standing: readonly (readonly [string, KnownPermission, number])[] = [
-	['that we may notify stands for a day', well, day],
-	['that credentials end in 20 days stands for a day', { ...well, ends_at: now + 20 * day }, day],
+const { refusal: _, ...inProgress } = granted;
+const cacheCases: readonly (readonly [string, KnownPermission, number])[] = [
+	['a granted permission is cached for a day', granted, day],
 	[
-		'that they end in 13 days stands for 10 minutes',
-		{ ...well, ends_at: now + 13 * day },
+		'a result with credentials that expire in 20 days is cached for a day',
+		{ ...granted, ends_at: now + 20 * day },
+		day,
+	],
+	[
+		'a result with credentials that expire in 13 days is cached for 10 minutes',
+		{ ...granted, ends_at: now + 13 * day },
 		10 * minute,
 	],
-	['a refusal stands for 10 minutes', refused(403), 10 * minute],
-	['a 500 stands for a minute', refused(500), minute],
-	['no answer stands for a minute', refused(), minute],
-	['a question without an answer stands for a minute', asking, minute],
+	['a refusal is cached for 10 minutes', refused(403), 10 * minute],
+	['a 500 is cached for a minute', refused(500), minute],
+	['a failure to get an answer is cached for a minute', refused(), minute],
+	['a check that is still in progress is cached for a minute', inProgress, minute],
 ];
-for (const [name, known, ms] of standing) {
+for (const [name, cached, lifetimeMs] of cacheCases) {
 	test(`${name}`, () => {
 		assert.deepEqual(
-			[isPermissionCheckDue(known, now + ms - 1), isPermissionCheckDue(known, now + ms)],
+			[
+				isPermissionCheckDue(cached, now + lifetimeMs - 1),
+				isPermissionCheckDue(cached, now + lifetimeMs),
+			],
 			[false, true],
 		);
 	});
 }
 
-test('an answer by a clock that was a year ahead does not stand for a year', () => {
-	assert.equal(isPermissionCheckDue({ ...well, asked_at: now + 365 * day }, now), true);
+test('a result dated by a clock that was a year ahead is not cached for a year', () => {
+	assert.equal(isPermissionCheckDue({ ...granted, asked_at: now + 365 * day }, now), true);
 });
