@@ -1,47 +1,55 @@
+/**
+ * The steps that a plan can contain, and the planning of those that follow up on an incident.
+ * `plan.ts` schedules the steps of the recovery itself.
+ */
+
 import type { ClosedIncident, HeldOutage, Incident } from '../model/incident.ts';
 import type { HostState } from '../model/kv.ts';
 import type { NotificationRow } from '../model/openstack.ts';
 import { type HostFacts, isClockInSync, type World } from '../model/world.ts';
-import { ownRow } from './gates/gates.ts';
+import { ownNotification } from './gates/gates.ts';
 import { isLookUpDue } from './recovery/attempts.ts';
 import { ranBefore } from './recovery/baseline.ts';
 import { heldOutage, mayClose, pendingStarts } from './recovery/closing.ts';
 import { isFollowed, returnedRecoveries } from './recovery/vms.ts';
 
-/** What may be done now. The first five need the lock. */
+/** One action that may be taken now. The first five kinds need the lock. */
 export type Step =
-	/** Tell Masakari that the host is dead: open its incident, or begin the next attempt. */
+	/** Notify Masakari that the host has failed: open its incident, or begin the next attempt. */
 	| {
 			readonly kind: 'notify';
 			readonly host: HostFacts;
-			/** It is off like the others that fell with it: nobody needs to power it off. */
+			/** Its BMC reports it off without a power-off of ours, so it needs no fencing. */
 			readonly isFoundOff: boolean;
 	  }
-	/** Tell Nova first that the host is down: it is proven off. */
+	/** Force the host down in Nova before the notification. It is proven off. */
 	| { readonly kind: 'force-down'; readonly host: HostFacts; readonly isFoundOff: boolean }
 	/** Power the host off, or read its BMC. */
 	| { readonly kind: 'fence'; readonly host: HostFacts; readonly next: 'off' | 'read' }
 	| { readonly kind: 'close'; readonly host: string; readonly reason: ClosedIncident['reason'] }
-	/** Add to the history that gates held a host until it came back. */
+	/** Record in the history that gates held a host until it came back. */
 	| { readonly kind: 'record-held'; readonly host: string; readonly outage: HeldOutage }
-	/** Masakari has our notification: take its row over. */
+	/** Masakari has our notification: record it in the incident as accepted. */
 	| { readonly kind: 'adopt'; readonly host: string; readonly row: NotificationRow }
-	/** Look for our notification, whose POST has no known end. */
+	/** Search Masakari for a notification whose POST has an unknown result. */
 	| { readonly kind: 'look-up'; readonly host: string }
-	/** Ask Masakari and Nova how far the recovery is. `key` is its record's in the history, if the host is back. */
+	/**
+	 * Read the progress of the recovery from Masakari and Nova. If the host is back, `key` is that of
+	 * its history record.
+	 */
 	| { readonly kind: 'follow'; readonly host: string; readonly uuid: string; readonly key?: string }
-	/** Tell Masakari that the host of this history record is back; `tries` before this one. */
+	/** Send STARTED for the host of this history record. `tries` counts the earlier attempts. */
 	| { readonly kind: 'notify-up'; readonly key: string; readonly tries: number };
 
 export type StepOf<K extends Step['kind']> = Extract<Step, { kind: K }>;
 
-/** What brings a dead host nearer to its recovery. A plan has one at most. */
+/** A step that advances the recovery of a failed host. A plan has at most one. */
 export type Recovery = StepOf<'notify' | 'force-down' | 'fence'>;
 
 export const recoveryIn = (steps: readonly Step[]): Recovery | undefined =>
 	stepsOf(steps, 'notify', 'force-down', 'fence')[0];
 
-/** The steps of these kinds. */
+/** Returns the steps of the given kinds. */
 export function stepsOf<K extends Step['kind']>(
 	steps: readonly Step[],
 	...kinds: K[]
@@ -49,42 +57,56 @@ export function stepsOf<K extends Step['kind']>(
 	return steps.filter((step): step is StepOf<K> => kinds.some((kind) => kind === step.kind));
 }
 
-/** What an open incident needs besides another attempt; null if nothing. */
+/**
+ * Returns the step that an open incident needs, other than a new attempt; null if there is none.
+ */
 function followUp(host: string, incident: Incident, world: World): Step | null {
 	if (incident.state === 'notified') {
 		const { uuid } = incident;
-		const ran = ranBefore(host, incident, world.stored);
-		return uuid && isFollowed(incident, world.now, ran) ? { kind: 'follow', host, uuid } : null;
+		const vmsRunningBefore = ranBefore(host, incident, world.stored);
+		return uuid && isFollowed(incident, world.now, vmsRunningBefore)
+			? { kind: 'follow', host, uuid }
+			: null;
 	}
-	const row = ownRow(world, host);
+	const row = ownNotification(world, host);
 	if (row) return { kind: 'adopt', host, row };
-	// By a wrong clock a look-up would count that comes too early.
-	const isWanted = isClockInSync(world.masakari) && isLookUpDue(incident, world.now);
-	return isWanted ? { kind: 'look-up', host } : null;
+	// With a wrong clock, a look-up that comes too early could be counted.
+	const needsLookUp = isClockInSync(world.masakari) && isLookUpDue(incident, world.now);
+	return needsLookUp ? { kind: 'look-up', host } : null;
 }
 
-/** Everything that can be done for one host without telling Masakari that it is dead. */
-export function stepsFor(facts: HostFacts, opinion: HostState | undefined, world: World): Step[] {
+/** Returns the steps for one host, except those that advance its recovery. */
+export function followUpSteps(
+	facts: HostFacts,
+	state: HostState | undefined,
+	world: World,
+): Step[] {
 	const { host, incident } = facts;
 	if (incident === undefined) {
 		const outage = heldOutage(facts, world);
 		return outage ? [{ kind: 'record-held', host, outage }] : [];
 	}
 	const step = followUp(host, incident, world);
-	const reason = opinion ? mayClose(incident, facts, opinion, world) : null;
-	// What Masakari has must be in the record, or a restored KV would tell it again.
-	if (reason && step?.kind !== 'adopt') return [{ kind: 'close', host, reason }];
+	const closeReason = state ? mayClose(incident, facts, state, world) : null;
+	// Adopt before closing: a notification that is in no record could be sent again after KV is
+	// restored.
+	if (closeReason && step?.kind !== 'adopt') return [{ kind: 'close', host, reason: closeReason }];
 	return step ? [step] : [];
 }
 
-/** STARTED for hosts that are back, unless a wrong clock would date it wrongly. */
+/**
+ * Returns the STARTED notifications for hosts that are back, unless our clock would misdate them.
+ */
 export const startedSteps = (world: World): Step[] =>
 	isClockInSync(world.masakari)
 		? pendingStarts(world).map((start) => ({ kind: 'notify-up', ...start }))
 		: [];
 
-/** Masakari goes on with a recovery after its host is back, and Nova may then refuse it. */
-export const returnedSteps = (world: World): Step[] =>
+/**
+ * Returns the steps that follow the recoveries of hosts that are back. Masakari continues such a
+ * recovery, and Nova may then refuse it.
+ */
+export const returnedHostSteps = (world: World): Step[] =>
 	returnedRecoveries(world).flatMap(({ host, key, record }) =>
 		record.uuid && isFollowed(record, world.now, ranBefore(host, record, world.stored))
 			? [{ kind: 'follow', host, uuid: record.uuid, key }]

@@ -1,3 +1,8 @@
+/**
+ * Computes parts of the view that a controller stores in KV: the host states that fit, the read
+ * errors, and whether the controller yields to the others after a failure.
+ */
+
 import { reasons } from '../messages/reasons.ts';
 import type { HostState, View, Yield } from '../model/kv.ts';
 import { timers } from '../model/timers.ts';
@@ -6,31 +11,33 @@ import { isFailed } from './host/state.ts';
 import { otherViews } from './host/vote.ts';
 import type { PostAnswer } from './recovery/notification.ts';
 
-/** Consul takes 512 KiB a value; why a controller stands back is added later, and fits beside this. */
+/**
+ * Consul limits a value to 512 KiB. The margin is for the rest of the view, such as a later yield.
+ */
 const maxBytes = 480 * 1024;
 
 /**
- * As many opinions as fit into one KV value, however many hosts fall: those that matter first. At such a time
- * `together` holds everybody, so nobody is missed who could be recovered now.
+ * Returns as many states as fit into one KV value, the most important first. If some do not fit,
+ * the storm gate holds all hosts anyway, so no recovery is missed.
  */
 export function statesThatFit(
-	opinions: ReadonlyMap<string, HostState>,
+	states: ReadonlyMap<string, HostState>,
 	{ stored }: Pick<World, 'stored'>,
 ): Readonly<Record<string, HostState>> {
-	const rank = (host: string, opinion: HostState) => {
+	const rank = (host: string, state: HostState) => {
 		if (stored.recover[host] || stored.incidents[host]) return 0;
-		return isFailed(opinion) ? 1 : 2;
+		return isFailed(state) ? 1 : 2;
 	};
-	const ranked = [...opinions].sort(([a, x], [b, y]) => rank(a, x) - rank(b, y));
+	const ranked = [...states].sort(([a, stateA], [b, stateB]) => rank(a, stateA) - rank(b, stateB));
 	let bytes = 0;
-	const tooMany = ranked.findIndex(([host, opinion]) => {
-		bytes += Buffer.byteLength(JSON.stringify({ [host]: opinion }));
+	const firstOverLimit = ranked.findIndex(([host, state]) => {
+		bytes += Buffer.byteLength(JSON.stringify({ [host]: state }));
 		return bytes > maxBytes;
 	});
-	return Object.fromEntries(tooMany < 0 ? opinions : ranked.slice(0, tooMany));
+	return Object.fromEntries(firstOverLimit < 0 ? states : ranked.slice(0, firstOverLimit));
 }
 
-/** By network: null, or why this controller cannot read it. */
+/** Returns, by network, why this controller cannot read it, or null if it can. */
 export function readErrors({ settings, reads }: World): View['networks'] {
 	return Object.fromEntries(
 		settings.networks.map((network) => {
@@ -40,10 +47,13 @@ export function readErrors({ settings, reads }: World): View['networks'] {
 	);
 }
 
-/** Why a controller should leave acting to others. */
+/** Why a controller should yield to the others. */
 export type Reason = Pick<Yield, 'reason' | 'host'>;
 
-/** This controller's standing back from now on; `random` (0 to 1) spreads several that begin together. */
+/**
+ * Returns a yield that begins now. `random` (0 to 1) keeps several controllers from ending theirs
+ * at the same time.
+ */
 export function beginYield({ reason, host }: Reason, uptime: number, random: number): Yield {
 	const seconds =
 		host === undefined ? timers.yieldAfterFailure * (1 + random) : timers.yieldAfterLostAnswer;
@@ -54,19 +64,24 @@ export function beginYield({ reason, host }: Reason, uptime: number, random: num
 	};
 }
 
-/** Why a controller stands back that no longer sees what it was to act on: maybe it cannot read it. */
+/**
+ * Returns why a controller yields when the host that it was about to recover is no longer failed
+ * for it. The message lists the networks that it cannot read, which may be the cause.
+ */
 export function lostReason(name: string, { reads }: Pick<World, 'reads'>): string {
-	const unread = Object.entries(reads).flatMap(([network, reading]) =>
+	const unreadable = Object.entries(reads).flatMap(([network, reading]) =>
 		reading.ok ? [] : [{ network, error: reading.error }],
 	);
-	return reasons.noLongerDue(name, unread);
+	return reasons.noLongerDue(name, unreadable);
 }
 
-/** Whether no other controller could act now: nobody is there, or all stand back. */
+/** Whether no other controller could act now: there is none, or all of them yield. */
 export const isAlone = (world: World): boolean =>
 	otherViews(world).every(([, { stands_back }]) => stands_back !== null);
 
-/** Whether another controller may fare better after this answer about a host, and why. */
+/**
+ * Returns a reason to yield if another controller may get a better answer from Masakari; else null.
+ */
 export function reasonToYield(answer: PostAnswer, host: string, world: World): Reason | null {
 	if (answer.kind === 'unsent') return { reason: answer.error };
 	if (!('scope' in answer) || answer.scope !== 'controller') return null;
@@ -74,13 +89,16 @@ export function reasonToYield(answer: PostAnswer, host: string, world: World): R
 	return isAlone(world) ? null : { reason: answer.error, host };
 }
 
-/** What is left of this controller's standing back: nothing once Masakari turns out to have its POST. */
+/**
+ * Returns this controller's yield if it still applies. It ends early once Masakari turns out to
+ * have accepted the POST.
+ */
 export function activeYield({ self, bootId, stored, uptime }: World): Yield | null {
-	const own = stored.views[self]?.value;
-	if (own?.boot_id !== bootId || own.stands_back === null) return null;
-	const { until, host } = own.stands_back;
-	const isTaken = host !== undefined && stored.incidents[host]?.value.state === 'notified';
-	// A container that was restarted has its host's boot id, and an uptime that begins anew.
+	const ownView = stored.views[self]?.value;
+	if (ownView?.boot_id !== bootId || ownView.stands_back === null) return null;
+	const { until, host } = ownView.stands_back;
+	const isAccepted = host !== undefined && stored.incidents[host]?.value.state === 'notified';
+	// A restarted container keeps its host's boot id, but its uptime starts again at 0.
 	const isOver = until <= uptime || until - uptime > timers.yieldAfterLostAnswer;
-	return isTaken || isOver ? null : own.stands_back;
+	return isAccepted || isOver ? null : ownView.stands_back;
 }

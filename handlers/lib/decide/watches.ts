@@ -1,19 +1,25 @@
+/**
+ * Detects a Consul watch that has stopped running its handler. Each cycle computes a fingerprint of
+ * the data that each watch covers, stored as `saw`. If the fingerprint changes and the handler does
+ * not complete a run in time, the watch is reported as dead. Times are seconds since boot.
+ */
+
 import type { HandlerRuns, Snapshot, View } from '../model/kv.ts';
 import type { Stored, World } from '../model/world.ts';
 import { isGapKey } from './gates/observation-gaps.ts';
 
-// What a watch looks at is told in one number: the same number, the same state.
-
-/** The watch `keyprefix` of the hub. */
+/** The name of the `keyprefix` watch on the hub. */
 export const aggregateWatch = 'aggregate-hosts';
-/** The watch `checks` of one network. */
+/** Returns the name of the `checks` watch on one network. */
 export const snapshotWatch = (network: string) => `snapshot-network ${network}`;
 
-/** How long a handler may take to end: one that hangs, and the next one behind it. */
-const snapshotSeconds = 45;
-const aggregateSeconds = 200;
+/** How long each handler may take to complete. This allows for one run that hangs, and the next. */
+const snapshotTimeoutSeconds = 45;
+const aggregateTimeoutSeconds = 200;
 
-/** Of a network: who is down. FNV-1a tells lists of names apart in few bytes. */
+/**
+ * Returns the fingerprint of a network: the FNV-1a hash of the hosts that are down, which is short.
+ */
 export function sawOfNetwork({ down }: Snapshot): number {
 	let hash = 0x811c9dc5;
 	for (const char of Object.keys(down).join('\n')) {
@@ -22,70 +28,80 @@ export function sawOfNetwork({ down }: Snapshot): number {
 	return hash;
 }
 
-/** Of all snapshots: which is the newest. */
+/** Returns the fingerprint of all snapshots: the highest modify index among them. */
 export function sawOfSnapshots({ snapshots }: Pick<Stored, 'snapshots'>): number {
 	return Math.max(0, ...Object.values(snapshots).map(({ index }) => index));
 }
 
-/** How long a change that no run has answered is spoken of; the next one begins anew. */
-const spokenSeconds = 3600;
-/** A check notices a change up to its interval and its longest run later. */
-const noticedSeconds = 35;
+/** An unhandled change is reported for this long. After that, only a new change is. */
+const maxReportSeconds = 3600;
+/** A check detects a change at most this late: its interval plus its longest run. */
+const detectionLagSeconds = 35;
 
-type Trigger = View['watches'][string];
+type WatchState = View['watches'][string];
 
-/** Whether the handler has run since a check noticed the change, or shortly before and saw the same. */
-function isAnswered({ saw, changed }: Trigger, last: HandlerRuns['ran'][string] | undefined) {
+/**
+ * Whether the handler has run since a check detected the change, or ran shortly before that and had
+ * the same fingerprint.
+ */
+function isHandled({ saw, changed }: WatchState, lastRun: HandlerRuns['ran'][string] | undefined) {
 	if (changed === null) return true;
-	if (last === undefined) return false;
-	return last.at >= changed || (last.saw === saw && last.at >= changed - noticedSeconds);
+	if (lastRun === undefined) return false;
+	return (
+		lastRun.at >= changed || (lastRun.saw === saw && lastRun.at >= changed - detectionLagSeconds)
+	);
 }
 
-function runsOf({ stored, self, bootId }: World): HandlerRuns['ran'] {
-	const own = stored.runs[self]?.value;
-	return own?.boot_id === bootId ? own.ran : {};
+function ownHandlerRuns({ stored, self, bootId }: World): HandlerRuns['ran'] {
+	const runs = stored.runs[self]?.value;
+	return runs?.boot_id === bootId ? runs.ran : {};
 }
 
 /**
- * What each watch looks at, and since when a change of it waits for its handler to run. A network that cannot be
- * read shows nothing.
+ * Returns each watch's fingerprint, and since when a change of it has been waiting for the handler.
+ * An unreadable network keeps its last fingerprint.
  */
 export function decideWatches(world: World): View['watches'] {
 	const { settings, reads, snapshots, stored, self, bootId, uptime } = world;
-	const own = stored.views[self]?.value;
-	const before = own?.boot_id === bootId ? own.watches : {};
-	// A container that was restarted has its host's boot id, and an uptime that begins anew.
-	const isOld = Object.values(before).some(({ changed }) => changed !== null && changed > uptime);
-	const previous = isOld ? {} : before;
-	const ran = runsOf(world);
-	const seen = settings.networks.map((network): [string, number | null] => {
+	const ownView = stored.views[self]?.value;
+	const storedWatches = ownView?.boot_id === bootId ? ownView.watches : {};
+	// A restarted container keeps its host's boot id, but its uptime starts again at 0.
+	const isFromEarlierBoot = Object.values(storedWatches).some(
+		({ changed }) => changed !== null && changed > uptime,
+	);
+	const previous = isFromEarlierBoot ? {} : storedWatches;
+	const lastRuns = ownHandlerRuns(world);
+	const fingerprints = settings.networks.map((network): [string, number | null] => {
 		const snapshot = reads[network]?.ok ? snapshots[network] : undefined;
 		return [snapshotWatch(network), snapshot ? sawOfNetwork(snapshot) : null];
 	});
-	seen.push([aggregateWatch, sawOfSnapshots(stored)]);
-	const next: Record<string, Trigger> = {};
-	for (const [watch, saw] of seen) {
+	fingerprints.push([aggregateWatch, sawOfSnapshots(stored)]);
+	const next: Record<string, WatchState> = {};
+	for (const [watch, fingerprint] of fingerprints) {
 		const before = previous[watch];
 		if (before === undefined) {
-			if (saw !== null) next[watch] = { saw, changed: null };
+			if (fingerprint !== null) next[watch] = { saw: fingerprint, changed: null };
 			continue;
 		}
-		const waits = !isAnswered(before, ran[watch]) && uptime - (before.changed ?? 0) < spokenSeconds;
-		const now = { saw: saw ?? before.saw, changed: waits ? before.changed : null };
-		const fresh = { ...now, changed: uptime };
-		const isFresh = !waits && now.saw !== before.saw && !isAnswered(fresh, ran[watch]);
-		next[watch] = isFresh ? fresh : now;
+		const isPending =
+			!isHandled(before, lastRuns[watch]) && uptime - (before.changed ?? 0) < maxReportSeconds;
+		const updated = { saw: fingerprint ?? before.saw, changed: isPending ? before.changed : null };
+		const newlyChanged = { ...updated, changed: uptime };
+		const isNewChange =
+			!isPending && updated.saw !== before.saw && !isHandled(newlyChanged, lastRuns[watch]);
+		next[watch] = isNewChange ? newlyChanged : updated;
 	}
 	return next;
 }
 
-/** Watches whose handler has not run to its end since what they look at changed, long ago. */
+/** Returns the watches whose handler has not completed a run in time after a change. */
 export function deadWatches(watches: View['watches'], world: World): string[] {
-	const ran = runsOf(world);
-	return Object.entries(watches).flatMap(([watch, trigger]) => {
+	const lastRuns = ownHandlerRuns(world);
+	return Object.entries(watches).flatMap(([watch, state]) => {
 		if (isGapKey(watch)) return [];
-		const patience = watch === aggregateWatch ? aggregateSeconds : snapshotSeconds;
-		const late = world.uptime - (trigger.changed ?? world.uptime) > patience;
-		return late && !isAnswered(trigger, ran[watch]) ? [watch] : [];
+		const timeoutSeconds =
+			watch === aggregateWatch ? aggregateTimeoutSeconds : snapshotTimeoutSeconds;
+		const isOverdue = world.uptime - (state.changed ?? world.uptime) > timeoutSeconds;
+		return isOverdue && !isHandled(state, lastRuns[watch]) ? [watch] : [];
 	});
 }

@@ -1,4 +1,7 @@
-/** What would be decided in a world that is not: the same code answers as in the real one. */
+/**
+ * Computes what would be decided in a hypothetical situation, such as the crash of a healthy host.
+ * It alters the world and then runs the real decision code, so the two cannot diverge.
+ */
 
 import type { Health, Vector } from '../model/health.ts';
 import type { Hold } from '../model/hold.ts';
@@ -17,135 +20,153 @@ import { foundOff } from './recovery/fencing.ts';
 import { generatedTimeAt } from './recovery/notification.ts';
 import { type Recovery, recoveryIn } from './steps.ts';
 
-/** A host as it would be judged, what would hold it, and the world that says so. */
+/** A host's hypothetical facts, the gates that would hold it, and the altered world behind both. */
 export interface WhatIf {
 	readonly facts: HostFacts;
 	readonly holds: readonly Hold[];
 	readonly seen: PlanContext;
 }
 
-const phaseAfter = { none: 'healthy', recovery: 'failed', undecided: 'unknown' } as const;
+const phaseForVerdict = { none: 'healthy', recovery: 'failed', undecided: 'unknown' } as const;
 
-/** The view of a controller that has seen the host like this for long enough, as far as it can read. */
-function viewOn(host: string, vector: Vector, view: View, { settings }: World): View {
-	const read = Object.entries(vector).map(([network, health]): [string, Health] => [
+/**
+ * Returns the view that a controller would have after observing this vector for long enough.
+ * Networks that it cannot read stay `unknown`.
+ */
+function hypotheticalView(host: string, vector: Vector, view: View, { settings }: World): View {
+	const observable = Object.entries(vector).map(([network, health]): [string, Health] => [
 		network,
 		view.networks[network] ? 'unknown' : health,
 	]);
-	const verdict = decideVerdict(settings.matrix, Object.fromEntries(read));
-	const opinion = stateSinceBoot(phaseAfter[verdict]);
-	return { ...view, hosts: { [host]: opinion } };
+	const verdict = decideVerdict(settings.matrix, Object.fromEntries(observable));
+	const state = stateSinceBoot(phaseForVerdict[verdict]);
+	return { ...view, hosts: { [host]: state } };
 }
 
 /**
- * What each network would show if a host died now: gossip and the catalog call it failed if they know it, and its door is
- * silent if it has one. Where this controller cannot read a network, the others' snapshot tells.
+ * Returns the vector that the host would have if it crashed now. Gossip and the catalog would
+ * report it failed if they list it, and a probe would go unanswered if it has a valid address. For
+ * a network that this controller cannot read, the snapshot of the others is used.
  */
 export function vectorAfterCrash(host: string, world: World): Vector {
 	const { settings, snapshots } = world;
-	const known = { host, incident: undefined, last: lastState(world, host) };
-	const parted = settings.agentProbe ? addressChanges(host, world) : [];
+	const storedHost = { host, incident: undefined, last: lastState(world, host) };
+	const changes = settings.agentProbe ? addressChanges(host, world) : [];
 	const healths = settings.networks.map((network): [string, Health] => {
 		const [reading, snapshot] = [world.reads[network], snapshots[network]];
 		const node = reading?.ok ? reading.nodes.get(host) : undefined;
 		if (!reading?.ok || !node || node.health === 'left') {
-			const isSeen = (snapshot?.up[host] ?? snapshot?.down[host]) !== undefined;
-			return [network, isSeen ? 'down' : healthOn(network, known, world)];
+			const isListed = (snapshot?.up[host] ?? snapshot?.down[host]) !== undefined;
+			return [network, isListed ? 'down' : healthOn(network, storedHost, world)];
 		}
 		const health = reading.registered.has(host) ? 'down' : 'unknown';
 		const nodes = new Map([[host, { ...node, health, alive: false, suspect: true } as const]]);
-		const isParted = parted.some((one) => one.network === network);
+		const hasAddressChanged = changes.some((change) => change.network === network);
 		const probes = {
-			[network]: new Map<string, ProbeResult>([[host, isParted ? 'none' : 'silent']]),
+			[network]: new Map<string, ProbeResult>([[host, hasAddressChanged ? 'none' : 'silent']]),
 		};
 		return [
 			network,
-			healthOn(network, known, { ...world, probes, reads: { [network]: { ...reading, nodes } } }),
+			healthOn(network, storedHost, {
+				...world,
+				probes,
+				reads: { [network]: { ...reading, nodes } },
+			}),
 		];
 	});
 	return Object.fromEntries(healths);
 }
 
-/** What would be decided of a host if every controller saw these networks like this. */
-export function whatIf(host: string, changes: Vector, seen: PlanContext): WhatIf {
-	const { settings, stored } = seen;
-	const now = evaluateHost(host, seen);
-	const vector = { ...now.vector, ...changes };
+/** Returns the decision on a host if every controller observed these changes to its vector. */
+export function whatIf(host: string, changes: Vector, context: PlanContext): WhatIf {
+	const { settings, stored } = context;
+	const current = evaluateHost(host, context);
+	const vector = { ...current.vector, ...changes };
 	const left = settings.networks.filter((network) => vector[network] === 'left');
-	const verdict = verdictOn({ host, vector, left }, seen);
-	const facts: HostFacts = { ...now, vector, verdict, agentless: [], left };
-	if (facts.verdict !== 'recovery') return { facts, holds: [], seen };
+	const verdict = verdictOn({ host, vector, left }, context);
+	const facts: HostFacts = { ...current, vector, verdict, agentless: [], left };
+	if (facts.verdict !== 'recovery') return { facts, holds: [], seen: context };
 	const views = Object.fromEntries(
 		Object.entries(stored.views).map(([name, entry]) => {
-			return [name, { ...entry, value: viewOn(host, vector, entry.value, seen) }];
+			return [name, { ...entry, value: hypotheticalView(host, vector, entry.value, context) }];
 		}),
 	);
 	const down = settings.networks.filter((network) => vector[network] === 'down');
 	const outage = Object.fromEntries(down.map((network) => [network, Infinity]));
-	const { lives_on } = now.last ?? emptyState;
-	const opinions = new Map(seen.states).set(host, { ...emptyState, outage, lives_on });
-	// Nobody asks Nova for the VMs of every living host.
-	const vms = new Map([[host, seen.vms?.get(host) ?? { ok: true as const, value: [] }]]);
-	const supposed = { ...seen, states: opinions, vms, stored: { ...stored, views } };
-	return { facts, holds: heldBy(facts, supposed), seen: supposed };
+	const { lives_on } = current.last ?? emptyState;
+	const states = new Map(context.states).set(host, { ...emptyState, outage, lives_on });
+	// The VMs of healthy hosts are not read from Nova, so they are assumed to be none.
+	const vms = new Map([[host, context.vms?.get(host) ?? { ok: true as const, value: [] }]]);
+	const hypothetical = { ...context, states, vms, stored: { ...stored, views } };
+	return { facts, holds: heldBy(facts, hypothetical), seen: hypothetical };
 }
 
 /**
- * The world as a controller sees it that can act. If this one only observes, or has a wrong clock or another
- * configuration than most, the others do without it.
+ * Returns the world as a controller that can act would see it. If this one only observes, has a
+ * wrong clock or differs from the majority's configuration, the others act without it.
  */
 export function forActing(world: World): World {
 	const { settings, masakari } = world;
 	const others = otherViews(world).map(([, view]) => view);
 	if (others.length === 0) return world;
 	const digest = commonDigest(world);
-	const acts = others.some(({ configuration, mode }) => configuration === digest && mode === 'act');
+	const hasActingPeer = others.some(
+		({ configuration, mode }) => configuration === digest && mode === 'act',
+	);
 	return {
 		...world,
 		digest,
-		settings: { ...settings, mode: acts ? 'act' : settings.mode },
-		// Whether all of them are kept from telling Masakari is another question.
+		settings: { ...settings, mode: hasActingPeer ? 'act' : settings.mode },
+		// Whether all controllers are unable to notify Masakari is checked elsewhere.
 		masakari: masakari?.ok ? { ...masakari, offsetMs: null } : null,
 	};
 }
 
-/** The incident of a host that Masakari has just been told of. */
-function reported(step: Recovery, { self, now, settings: { fencing } }: World): Incident {
-	const begin = { controller: self, now, generatedTime: generatedTimeAt(now) };
+/** Returns the incident that the host would have once Masakari had accepted its notification. */
+function notifiedIncident(step: Recovery, { self, now, settings: { fencing } }: World): Incident {
+	const start = { controller: self, now, generatedTime: generatedTimeAt(now) };
 	const accepted = { kind: 'accepted', uuid: 'supposed', status: 'new' } as const;
-	const incident = withOutcome(beginAttempt(undefined, step.host, begin), 1, accepted, now);
+	const incident = withOutcome(beginAttempt(undefined, step.host, start), 1, accepted, now);
 	const isFoundOff = step.kind !== 'fence' && step.isFoundOff && fencing.mode !== 'none';
-	return isFoundOff ? { ...incident, fencing: foundOff(fencing, begin) } : incident;
+	return isFoundOff ? { ...incident, fencing: foundOff(fencing, start) } : incident;
 }
 
-/** The views without votes against overdue hosts: those end at the next look after a maintenance is cleared. */
+/**
+ * Returns the views without their votes against overdue hosts. Those votes end in the first cycle
+ * after a maintenance is cleared.
+ */
 function withoutOverdue({ stored }: World): Stored['views'] {
 	const views = Object.entries(stored.views).map(([name, entry]) => {
-		const hosts = Object.entries(entry.value.hosts).map(([host, opinion]) => {
-			// A host that really left is held by this controller's own gate.
-			const { leaving: _, ...held } = opinion.held;
-			return [host, { ...opinion, held }];
+		const hosts = Object.entries(entry.value.hosts).map(([host, state]) => {
+			// Compat 0.2.0: `overdue` is stored as `leaving`. A host that really left is still held by
+			// this controller's own gate.
+			const { leaving: _, ...held } = state.held;
+			return [host, { ...state, held }];
 		});
 		return [name, { ...entry, value: { ...entry.value, hosts: Object.fromEntries(hosts) } }];
 	});
 	return Object.fromEntries(views);
 }
 
-/** Hosts that would be recovered at once in this world, one after the other. */
+/**
+ * Returns the hosts that would be recovered without further delay in this world, in their order.
+ */
 export function recoveredAtOnce(world: World): readonly HostFacts[] {
 	const { self, stored } = world;
-	const own = stored.views[self];
-	// Whoever stands back leaves it to another controller.
-	const views = own && { [self]: { ...own, value: { ...own.value, stands_back: null } } };
-	const found = new Map<string, HostFacts>();
+	const ownView = stored.views[self];
+	// If this controller yields, another one recovers the host, so the yield is ignored.
+	const views = ownView && {
+		[self]: { ...ownView, value: { ...ownView.value, stands_back: null } },
+	};
+	const recovered = new Map<string, HostFacts>();
 	let incidents = stored.incidents;
 	for (;;) {
 		const next = { ...stored, incidents, views: { ...withoutOverdue(world), ...views } };
 		const { steps } = plan({ ...forActing(world), stored: next });
 		const step = recoveryIn(steps);
-		if (step === undefined || found.has(step.host.host)) return [...found.values()];
+		if (step === undefined || recovered.has(step.host.host)) return [...recovered.values()];
 		const { host } = step.host;
-		found.set(host, step.host);
-		incidents = { ...incidents, [host]: { value: reported(step, world), index: 0 } };
+		recovered.set(host, step.host);
+		incidents = { ...incidents, [host]: { value: notifiedIncident(step, world), index: 0 } };
 	}
 }

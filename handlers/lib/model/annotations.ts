@@ -1,24 +1,33 @@
+/**
+ * Annotations are facts about a host that have a KV key of their own, `<kind>/<host>/`. Compat
+ * 0.2.0: that release refuses unknown fields and keys, but skips a key that ends with `/` as a
+ * folder.
+ */
+
 import * as shape from '../shape.ts';
 import { statementShape } from './incident.ts';
 import type { Entry } from './kv.ts';
 
-/** KV `before/<host>/`. */
+/** KV `before/<host>/`: the host's state in Nova before its recovery, which Masakari overwrites. */
 export type Baseline = shape.TypeOf<typeof baselineShape>;
 
 export const baselineShape = shape.kvValue({
-	/** Wall ms. */
+	/** When Nova was read, in wall ms. */
 	at: shape.time,
-	/** Absent unless an operator had disabled the host. */
+	/** Present if an operator had disabled the host's compute service. */
 	disabled: shape.optional(shape.object({ reason: shape.orNull(shape.string) })),
-	/** The ids of the VMs that ran; absent if Nova did not say. */
+	/** The ids of the VMs that were running; absent if Nova did not list them. */
 	running: shape.optional(shape.listOf(shape.name)),
 });
 
-/** By kind, what a note says. */
+/** The value of each kind of annotation. */
 export const annotationShapes = {
-	/** The operator's `recover` of the same moment also says that the host has no power. */
+	/** The `recover` with the same `at` was given `--is-off`: the operator declares the host off. */
 	'said-off': shape.kvValue(statementShape.properties),
-	/** The host was down in the maintenance that ends at `until`, and is not back. A view forgets that in a reboot. */
+	/**
+	 * The host was down during the maintenance that ends at `until`, and is not back yet. A view
+	 * would lose that fact when its controller reboots.
+	 */
 	'in-repair': shape.kvValue({ until: shape.time }),
 	before: baselineShape,
 };
@@ -29,7 +38,7 @@ export type AnnotationValues = {
 	[Kind in AnnotationKind]: shape.TypeOf<(typeof annotationShapes)[Kind]>;
 };
 
-/** All notes, by kind and host. */
+/** All annotations, by kind and host. */
 export type Annotations = {
 	readonly [Kind in AnnotationKind]: Readonly<Record<string, Entry<AnnotationValues[Kind]>>>;
 };

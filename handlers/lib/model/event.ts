@@ -1,24 +1,33 @@
+/** An event in the queue from which events are sent to operators. */
+
 import * as shape from '../shape.ts';
 
-/** One event and how far it has come; times in wall ms. */
+/**
+ * One event and the progress of its delivery. Times are wall time in ms. `at` is when it was
+ * queued. `seen_at` and `seen_by` record when and by which controller its trigger was last
+ * observed.
+ */
 export type QueuedEvent = shape.TypeOf<typeof queuedEventShape>;
 export const queuedEventShape = shape.object({
 	id: shape.text,
-	/** Of its occasion. While a letter has this key, the occasion makes no second one. */
+	/** The key of its trigger. While a queued event has this key, the trigger queues no other. */
 	key: shape.text,
 	kind: shape.text,
 	host: shape.orNull(shape.text),
 	level: shape.text,
 	code: shape.orNull(shape.text),
-	/** Empty once it is sent. */
+	/** The message. It is emptied once the event is sent. */
 	text: shape.text,
 	fix: shape.orNull(shape.text),
-	/** `young`: its occasion has not lasted long enough yet. `lost`: all tries have failed. */
+	/**
+	 * `young`: its trigger has not lasted long enough yet. `due`: it is to be sent. `lost`: all
+	 * attempts have failed.
+	 */
 	state: shape.oneOf('young', 'due', 'sent', 'lost'),
 	at: shape.time,
 	seen_at: shape.time,
 	seen_by: shape.text,
-	/** Who tries first, or has tried last. */
+	/** The controller that tries first, or that tried last. */
 	sender: shape.text,
 	tries: shape.count,
 	next_try: shape.time,

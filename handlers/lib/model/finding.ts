@@ -1,4 +1,8 @@
-/** What people should know, as facts with names. `status --json` shows them to other tools, so codes and keys stay. */
+/**
+ * A finding is something that operators should know about, as a code with named facts. The JSON
+ * status shows them to other tools, so no code or key can be renamed. `checks/README.md` explains
+ * each code. Times such as `until` and `at` are wall time in ms.
+ */
 
 import type { Shortage } from '../capacity/forecast.ts';
 import type { AddressChange, Vector } from './health.ts';
@@ -7,92 +11,118 @@ import type { Attempt, Fencing, NotificationStatus, VmCount } from './incident.t
 import type { Override } from './kv.ts';
 import type { Refusal } from './openstack.ts';
 
-/** A finding about one host has its `name`, as Consul or Masakari spells it. No other fact is called so. */
-type OfHost<More = unknown> = { name: string } & More;
-type Nothing = Record<never, never>;
+/**
+ * The facts of a finding about one host. `name` is the host's name in Consul or Masakari, and no
+ * other fact may use that key.
+ */
+type AboutHost<More = unknown> = { name: string } & More;
+type NoFacts = Record<never, never>;
 
 /**
- * A host that gates hold, or would hold if it were `dead`. `only` has its ill networks, if others are up. `gone`: no
- * network has it up or down, so it can be forgotten.
+ * A host that gates hold, or would hold if it failed.
+ *
+ * - `dead`: the host is failed now. False in a what-if.
+ * - `only`: set if the host is partly reachable, and lists the networks on which it is not up.
+ * - `gone`: no network lists the host as up or down, so `forget` would accept it.
  */
-export type Held = OfHost<{
+export type Held = AboutHost<{
 	holds: readonly Hold[];
 	dead: boolean;
 	only?: Vector;
 	gone?: true;
-	/** Somebody answers at its address: that may be the same machine. */
+	/** Its address answers, so the machine may be running under another name. */
 	answers?: true;
 }>;
 
-/** A host that Masakari was told of. */
-export type Reported = OfHost<{
+/** A host of which Masakari has accepted a notification. */
+export type Reported = AboutHost<{
 	uuid: string | null;
 	status: NotificationStatus | 'accepted';
 	vms: VmCount | null;
-	/** The host lives again. Only a recovery that needs a person says so. */
+	/** The host is up again. This is set only if the recovery needs an operator. */
 	back?: true;
 }>;
 
-/** How far an incident has come that Masakari has not taken. */
+/** The progress of an incident whose notification Masakari has not accepted yet. */
 export type Progress =
 	| { kind: 'attempt'; number: number; outcome: Attempt['outcome'] | 'open'; error: string | null }
 	| (Pick<Fencing, 'mode' | 'offs' | 'readings'> & {
 			kind: 'fencing';
 			proven: boolean;
 			error: string | null;
-			/** Why Nova does not have the host down. */
+			/** Why the host is not yet forced down in Nova. */
 			nova: string | null;
 	  });
 
-/** By code, the facts of hosts that are dead or ill. `ill` has the networks on which a host is not up. */
+/**
+ * The facts of findings about failed or degraded hosts, by code. In all of them `ill` is the host's
+ * health on the networks where it is not up, `gone` means that `forget` would accept the host, and
+ * `key` is a KV key.
+ */
 export interface HostFindingFacts extends Record<`held-by-${GateName}`, Held> {
-	'maintenance-ends': OfHost<{ until: number }>;
-	'pause-ends': OfHost<{ until: number }>;
-	'to-be-reported': OfHost<{ ill: Vector }>;
+	'maintenance-ends': AboutHost<{ until: number }>;
+	'pause-ends': AboutHost<{ until: number }>;
+	/** The host is failed, and Masakari is about to be notified. */
+	'to-be-reported': AboutHost<{ ill: Vector }>;
 	/** `silent`: neither the host nor its BMC answers. */
 	'not-reported-yet': Omit<Held, 'dead'> & { progress: Progress; silent?: true };
-	'host-lost': OfHost<{ ill: Vector; gone: boolean }>;
-	'address-taken': OfHost<{ network: string; address: string; gone: boolean }>;
-	'address-changed': OfHost<AddressChange>;
-	'host-undecided': OfHost<{ ill: Vector }>;
-	'host-dead': OfHost;
-	/** `lives`: a network has it up. */
-	'died-again': OfHost<{ uuid: string | null; key: string; lives?: true }>;
+	/** The host is up on no network, and Consul cannot confirm that it is down. */
+	'host-lost': AboutHost<{ ill: Vector; gone: boolean }>;
+	'address-taken': AboutHost<{ network: string; address: string; gone: boolean }>;
+	'address-changed': AboutHost<AddressChange>;
+	'host-undecided': AboutHost<{ ill: Vector }>;
+	'host-dead': AboutHost;
+	/** `lives`: the host is up on at least one network. */
+	'died-again': AboutHost<{ uuid: string | null; key: string; lives?: true }>;
 	'storm-limit': { hold: Hold };
 	'host-reported': Reported;
 	'recovery-failed': Reported;
 	'recovery-stalled': Reported;
-	'vms-run-twice': OfHost;
-	'coming-back': Reported | OfHost;
-	'vms-stopped': OfHost<{ forced_down: boolean }>;
-	'agent-dead': OfHost<{ networks: readonly string[]; late: boolean }>;
-	'host-unseen': OfHost<{ networks: readonly string[] }>;
-	'left-alone': OfHost<{ ill: Vector }>;
-	'never-recovered': OfHost;
+	'vms-run-twice': AboutHost;
+	'coming-back': Reported | AboutHost;
+	'vms-stopped': AboutHost<{ forced_down: boolean }>;
+	/**
+	 * The host is up on `networks`, but its Consul agents there are not. `late`: without them it
+	 * would count as failed, and that has lasted too long.
+	 */
+	'agent-dead': AboutHost<{ networks: readonly string[]; late: boolean }>;
+	'host-unseen': AboutHost<{ networks: readonly string[] }>;
+	/** The host is not up on some networks, and the matrix does not recover it for that. */
+	'left-alone': AboutHost<{ ill: Vector }>;
+	'never-recovered': AboutHost;
+	/** Two Consul nodes map to the same host. */
 	'twin-nodes': { network: string; nodes: readonly string[] };
-	'bmc-foreign': OfHost;
-	'bmc-unreadable': OfHost<{ error: string }>;
-	/** `near` are the hosts that its name may mean. */
-	'bmc-without-host': OfHost<{ near: readonly string[] }>;
+	'bmc-foreign': AboutHost;
+	'bmc-unreadable': AboutHost<{ error: string }>;
+	/** `near`: the hosts that the name in `fencing.yaml` may refer to. */
+	'bmc-without-host': AboutHost<{ near: readonly string[] }>;
+	/** `left` of `total` BMCs were not read in this run of the check. */
 	'bmcs-left': { left: number; total: number };
 }
 
-/** The same of controllers, their agents and KV. Without a `controller`, this one is meant. */
+/**
+ * The facts of findings about controllers, their Consul agents and KV, by code. If `controller` is
+ * absent, the finding is about this controller.
+ */
 export interface ControllerFindingFacts {
-	'no-controller-works': Nothing;
+	'no-controller-works': NoFacts;
+	/** A Consul server of the hub has no view in KV. */
 	'controller-silent': { controller: string };
 	'controller-cannot-notify': { controller: string; error: string };
+	/** A controller yields: after `error` it leaves recoveries to the others for a while. */
 	'stands-back': { controller?: string; error: string };
 	'configuration-differs': { controller: string };
-	'hub-silent': Nothing;
+	/** The hub's Consul does not answer. */
+	'hub-silent': NoFacts;
 	'hub-unreadable': { error: string };
 	'network-unreadable': { controller?: string; network: string; error: string };
 	'networks-lost': { networks: readonly string[] };
 	'key-unreadable': { prefix: string; key: string; error: string };
 	'key-too-new': { key: string; error: string };
 	'lock-stuck': { key: string };
+	/** `pause` is the name of the pause, and `said` is the operator's override. */
 	paused: { pause: string; said: Override };
-	'recover-ignored': OfHost<{ key: string }>;
+	'recover-ignored': AboutHost<{ key: string }>;
 	'watch-dead': { watch: string };
 	'step-failed': { error: string };
 	'check-failed': { check: string };
@@ -101,53 +131,57 @@ export interface ControllerFindingFacts {
 	'ca-ends': { network: string; days: number };
 	'certificate-ends': { network: string; days: number };
 	'certificate-unreadable': { network: string; error: string };
-	'no-tls': Nothing;
+	'no-tls': NoFacts;
 	'agent-port-open': { network: string };
 	'consul-vulnerable': { network: string; version: string };
-	/** By network, the name of this controller's agent. */
+	/** `agents`: the node name of this controller's agent on each network. */
 	'agent-names-differ': { agents: Readonly<Record<string, string>> };
 	'datacenter-shared': { datacenter: string; networks: readonly string[] };
 	'keys-unknown': { keys: readonly string[] };
-	/** An entry of `hosts.include` or `hosts.exclude`. */
+	/** An entry of `hosts.include` or `hosts.exclude` matches no host. */
 	'entry-fits-nobody': { list: string; entry: string };
 	'entry-ambiguous': { list: string; entry: string; hosts: readonly string[] };
 	'session-refused': { error: string };
 	'write-refused': { keys: readonly string[]; error: string };
-	/** `expected` and `found` are interfaces of this controller. */
-	'address-stray': OfHost<{ network: string; address: string; expected: string; found: string }>;
+	/** `expected` and `found` are network interfaces of this controller. */
+	'address-stray': AboutHost<{ network: string; address: string; expected: string; found: string }>;
 	'interface-missing': { network: string; expected: string };
+	/** The hosts in `names` do not answer probes, usually because of a firewall. */
 	'doors-silent': { network: string; names: readonly string[] };
+	/** The hosts in `names` have no reach checks. */
 	'reaches-missing': { network: string; names: readonly string[] };
-	/** `lost`: nobody tries again. */
+	/** `lost`: the event will not be retried. */
 	'event-unsent': { id: string; controller: string; error: string; lost: boolean };
-	'events-not-loaded': Nothing;
+	'events-not-loaded': NoFacts;
 	'raft-refused': { network: string };
 	'autopilot-cleans': { network: string };
 	'autopilot-unknown': { network: string; error: string };
 }
 
-/** The same of Masakari and Nova. */
+/** The facts of findings about Masakari and Nova, by code. */
 export interface OpenStackFindingFacts {
 	'masakari-unreadable': { error: string };
 	'masakari-refuses': Refusal;
 	'credentials-end': { ends_at: number };
-	/** By how much this controller's clock is ahead. */
+	/** `seconds`: how far this controller's clock is ahead of Masakari's. */
 	'clock-wrong': { seconds: number };
-	'clock-unknown': Nothing;
-	'notification-unknown': OfHost<{ uuid: string | null; key: string; foreign: boolean }>;
-	'out-of-service': OfHost;
-	'return-waits': OfHost<{ error: string }>;
+	'clock-unknown': NoFacts;
+	/** Masakari lacks the recorded notification, or (`foreign`) has it for another host. */
+	'notification-unknown': AboutHost<{ uuid: string | null; key: string; foreign: boolean }>;
+	'out-of-service': AboutHost;
+	'return-waits': AboutHost<{ error: string }>;
 	'segment-disabled': { segment: string; names: readonly string[] };
-	'no-segment': OfHost;
-	'segment-host-server': OfHost<{ segment: string }>;
-	'segment-host-unknown': OfHost<{ segment: string }>;
-	'segment-host-unseen': OfHost<{ segment: string; networks: readonly string[] }>;
-	'name-refused': OfHost;
-	'name-ambiguous': OfHost<{ names: readonly string[] }>;
-	'host-unmonitored': OfHost<{ lacks: 'agents' | 'include' | 'servers' }>;
-	/** The host and the time of the last notification that is not ours. */
+	'no-segment': AboutHost;
+	'segment-host-server': AboutHost<{ segment: string }>;
+	'segment-host-unknown': AboutHost<{ segment: string }>;
+	'segment-host-unseen': AboutHost<{ segment: string; networks: readonly string[] }>;
+	'name-refused': AboutHost;
+	'name-ambiguous': AboutHost<{ names: readonly string[] }>;
+	'host-unmonitored': AboutHost<{ lacks: 'agents' | 'include' | 'servers' }>;
+	/** `of` and `at`: the host and the time of the last notification that was not ours. */
 	'other-monitor': { of: string; at: number };
-	'no-room': OfHost<Omit<Shortage, 'host'>>;
+	/** The other hosts lack the capacity for this host's VMs. */
+	'no-room': AboutHost<Omit<Shortage, 'host'>>;
 	'nova-unlisted': { error: string };
 	'nova-unreadable': { error: string };
 	'nova-refuses': { request: string; error: string };
@@ -159,23 +193,23 @@ export interface FindingFacts
 		ControllerFindingFacts,
 		OpenStackFindingFacts {}
 
-/** What a finding is called in a check's line, in the runbook, in metrics and in JSON. */
+/** Identifies a kind of finding in check output, the runbook, metrics and JSON. */
 export type Code = keyof FindingFacts;
 
-/** How loud a finding is: 1 is a warning, 2 critical. */
+/** The severity of a finding: 1 is a warning, and 2 is critical. */
 export type Level = 1 | 2;
 
-/** Something an operator should know. */
+/** One finding. `why` holds its facts. */
 export type Finding<Of extends Code = Code> = {
 	[C in Of]: {
 		readonly code: C;
 		readonly level: Level;
-		/** Lower-cased; null unless it is about one host. */
+		/** The lower-cased host name; null unless the finding is about one host. */
 		readonly host: string | null;
 		readonly why: Readonly<FindingFacts[C]>;
-		/** The command to type, where there is one. The text says what has to be true first. */
+		/** The command that fixes it, if there is one. `text` states when it is safe to run. */
 		readonly fix: string | null;
-		/** For people only: no code reads it. */
+		/** The message for operators. No code parses it. */
 		readonly text: string;
 	};
 }[Of];

@@ -1,82 +1,92 @@
+/** The health of hosts, and the result of reading the Consul cluster of one network. */
+
 import * as shape from '../shape.ts';
 
-/** One network's word on one node. Absent is `unknown`, never `down`. */
+/** The health of one host on one network. A missing value means `unknown`, never `down` (I5). */
 export type Health = shape.TypeOf<typeof healthShape>;
 export const healthShape = shape.oneOf('up', 'down', 'left', 'unknown');
 
-/** A host's health by network name. */
+/** A host's health on each network, by network name. */
 export type Vector = Readonly<Record<string, Health>>;
 
-/** Whether no network has a host up. A host that speaks on any network is living. */
+/** Whether the host is up on no network. Otherwise it is healthy or partly reachable. */
 export const isUnreachable = (vector: Vector): boolean => !Object.values(vector).includes('up');
 
-/** One node as a network shows it right now, catalog and gossip put together. */
+/** One node on one network, from the catalog and gossip combined. */
 export interface NodeReading {
-	/** The host's name as this network's cluster spells it. */
+	/** The host's name as it is spelled in this network's cluster. */
 	readonly name: string;
 	readonly health: Health;
-	/** The health is unknown, and either the catalog or gossip, one of them alone, speaks for `down`. */
+	/** The health is `unknown`, and only one of catalog and gossip reports a failure. */
 	readonly suspect?: boolean;
-	/** This agent's gossip has it alive, whatever the catalog says. */
+	/** The local agent's gossip has the node alive, regardless of the catalog. */
 	readonly alive?: boolean;
-	/** Catalog index of the last write of its serfHealth. */
+	/** The catalog index of the last write of its `serfHealth` check. */
 	readonly checkIndex?: number | undefined;
-	/** Where gossip has its agent, as a snapshot spells it. */
+	/** The address of its agent in gossip, in the format that snapshots use. */
 	readonly door?: string | undefined;
 }
 
-/** Who a network's own agent says it is, by its gossip tags; what it does not say is absent. */
+/**
+ * The identity of this controller's agent on a network, from its gossip tags. Any may be missing.
+ */
 export interface OwnAgent {
-	/** Node id. */
+	/** The node id. */
 	readonly id?: string;
-	/** Datacenter. */
+	/** The datacenter. */
 	readonly dc?: string;
-	/** Consul's version, as in `1.14.11`. */
+	/** Consul's version, such as `1.14.11`. */
 	readonly version?: string;
 }
 
-/** One network, read once, by lower-cased host name; or why it could not be read. */
+/** The result of reading one network once, or why that failed. Host names are lower-cased. */
 export type Reading =
 	| {
 			readonly ok: true;
 			/** The monitored hosts. */
 			readonly nodes: ReadonlyMap<string, NodeReading>;
-			/** Nodes seen or known before that are not monitored: servers, or not named by `hosts`. */
+			/** Current or earlier nodes that are not monitored: servers, and those that `hosts` omits. */
 			readonly unmonitored: ReadonlySet<string>;
-			/** Nodes with a serfHealth in the catalog: only these can show that a maintenance ended. */
+			/**
+			 * Nodes with a `serfHealth` check in the catalog. Only they can show that a maintenance
+			 * ended.
+			 */
 			readonly registered: ReadonlySet<string>;
-			/** Hosts that carry `_node_maintenance` (`consul maint`), also without a serfHealth. */
+			/** Hosts with the check `_node_maintenance` (`consul maint`), even without `serfHealth`. */
 			readonly maintenance: ReadonlySet<string>;
-			/** Raft's peers, and former ones until they are seen alive as clients. */
+			/** The Raft peers, and former peers until they are seen alive as clients. */
 			readonly servers: ReadonlySet<string>;
-			/** The doors of all living members, servers included. */
+			/** The addresses of all live members, including servers. */
 			readonly livingAt: ReadonlySet<string>;
-			/** Pairs of members that stand for one host, as `N1` and `n1` do. */
+			/** Pairs of member names that map to the same host, such as `N1` and `n1`. */
 			readonly twins: readonly (readonly string[])[];
-			/** This controller's own agent there. */
+			/** This controller's agent on the network. */
 			readonly agent?: OwnAgent;
-			/** Who is critical in its catalog, by which write: to notice a change. */
+			/** The critical nodes of the catalog with their modify indexes, to detect a change. */
 			readonly critical?: string;
-			/** The token may not ask Raft who votes: `servers` also has peers that do not. */
+			/** The token may not read the Raft configuration, so `servers` includes non-voters. */
 			readonly isRaftRefused?: boolean;
 	  }
 	| { readonly ok: false; readonly error: string };
 
-/** A network that could be read. */
+/** The reading of a network that could be read. */
 export type Readable = Extract<Reading, { ok: true }>;
 
-/** All networks, read in one run, by network name. */
+/** The readings of all networks in one cycle, by network name. */
 export type Reads = Readonly<Record<string, Reading>>;
 
-/** By host that has such checks, the ids of its checks that pass. */
+/** For each host that has reach checks, the ids of those that pass. */
 export type ReachChecks = ReadonlyMap<string, readonly string[]>;
 
-/** On one network, the address at which a host was last up is no longer its own. */
+/** On one network, the address at which a host was last up no longer belongs to it. */
 export interface AddressChange {
 	readonly network: string;
 	readonly address: string;
-	/** Where gossip has the host now. Null: at that same address, where a member of another name lives. */
+	/**
+	 * The host's new address in gossip. Null if it has none, and a live member of another name has
+	 * taken `address`.
+	 */
 	readonly moved_to: string | null;
-	/** Whether anybody answers at the old address. */
+	/** Whether the old address still answers. */
 	readonly answers: boolean;
 }

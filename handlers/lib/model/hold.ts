@@ -1,6 +1,11 @@
+/**
+ * The names of the gates, and the causes for which they hold a failed host. `decide/gates/gates.ts`
+ * has their rules. Names, kinds and keys appear in KV or in `status --json`, and cannot be renamed.
+ */
+
 import type { Override, Power } from './kv.ts';
 
-/** Everything that can keep a dead host from being recovered, in the order in which it is told. */
+/** All gates, in the order in which they are evaluated and shown. `together` is the storm gate. */
 export const gateNames = [
 	'unreadable',
 	'paused',
@@ -19,38 +24,58 @@ export const gateNames = [
 
 export type GateName = (typeof gateNames)[number];
 
-/** By kind, the facts for which a gate holds a host. */
+/** The facts of each kind of cause. `said` is always the override that an operator has set. */
 export interface Causes {
-	/** An earlier look found it, and KV has only its sentence. */
+	/** KV holds only the message of this cause, which an earlier cycle found. */
 	stored: { text: string };
 	'key-unreadable': { key: string; error: string };
+	/** A later release wrote a KV value that the decision needs. */
 	'key-too-new': { key: string; error: string };
 	paused: { pause: string; said: Override };
 	maintenance: { said: Override };
 	'consul-maint': { networks: readonly string[] };
+	/** The host was still down when this maintenance expired. */
 	overdue: { said: Override };
 	left: { networks: readonly string[] };
+	/** The host's BMC reports off while the host is up, so it belongs to another host. */
 	'bmc-foreign': unknown;
-	/** `others` are the first few. */
+	/**
+	 * Other hosts failed at about the same time. `others` are the first few of them, and `power` is
+	 * the last reading of the held host's BMC.
+	 */
 	'fell-together': { others: readonly string[]; power: Power['says'] | null };
+	/** The host lost this network during or near an observation gap. */
 	'fell-in-gap': { network: string };
+	/** The rate limit is reached. `others` were recovered within the last hour. */
 	'per-hour': { others: readonly string[] };
 	outvoted: { controllers: readonly string[] };
+	/** The host's agent answers the probes of this other controller. */
 	answers: { controller: string };
+	/** This controller's clock is so many seconds ahead of Masakari's. */
 	'clock-wrong': { seconds: number };
+	/** So many VMs would lose their local disks. */
 	'local-disks': { vms: number };
-	/** Without an `error`, Nova has not been asked yet. */
+	/** The VMs of the host are not known. `error` is null if Nova has not been queried yet. */
 	'disks-unknown': { error: string | null };
 	'masakari-unreadable': { error: string };
+	/** Masakari does not accept the host's name in a notification. */
 	'name-refused': unknown;
 	'no-segment': { name: string };
-	/** Masakari's `names` that may be this host, or another. */
+	/** `names` are hosts in Masakari that may be this host or another. */
 	'name-ambiguous': { names: readonly string[] };
 	'segment-disabled': { segment: string };
+	/** Masakari already has our notification, and the incident has yet to record that. */
 	'told-already': unknown;
+	/**
+	 * Masakari has a notification that none of our records accounts for. `well`: the host is actually
+	 * up on at least one network.
+	 */
 	'told-by-others': { name: string; uuid: string; generated_time: string; well: boolean };
+	/** The host is `on_maintenance` in Masakari. `alive`: its actual verdict is `none`. */
 	'out-of-service': { name: string; segment: string; alive: boolean };
+	/** Masakari would refuse the notification as a duplicate before `until`, in wall ms. */
 	'too-soon': { until: number };
+	/** This controller runs with `mode: observe`. */
 	observing: unknown;
 }
 
@@ -59,5 +84,5 @@ export type Cause<Of extends keyof Causes = keyof Causes> = {
 	[Kind in Of]: { readonly kind: Kind } & Causes[Kind];
 }[Of];
 
-/** A closed gate, and why it is closed. */
+/** A closed gate and its cause. */
 export type Hold = Cause & { readonly gate: GateName };

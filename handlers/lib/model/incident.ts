@@ -1,143 +1,169 @@
+/**
+ * The incident: the record in KV of one host's outage, from the first power-off or notification
+ * until the host is back. Each action is written to it before it is taken, so that any controller
+ * can continue after another has died. Its keys are shared with other releases and cannot be
+ * renamed. All numeric times are wall time in ms.
+ */
+
 import * as shape from '../shape.ts';
 import { healthShape } from './health.ts';
 import { hostOf, mayBeOneHost, nameOfKey } from './names.ts';
 
-/** How one POST ended: KV keeps it so that any controller knows what may come next. */
+/** How one POST to Masakari ended. It determines what any controller may do next. */
 export type Outcome = shape.TypeOf<typeof outcomeShape>;
 const outcomeShape = shape.oneOf(
-	/** Masakari took it, or a look-up found our row. */
+	/** Masakari accepted the notification, or a look-up found it there. */
 	'accepted',
-	/** Masakari said no, and no row of ours exists. */
+	/** Masakari refused it, and has no notification of ours. */
 	'refused',
 	/** Nothing was written to the connection. */
 	'unsent',
-	/** Written, and no answer that proves anything: look up before anything else. */
+	/** The request was written, and no answer shows its result. It must be looked up first. */
 	'ambiguous',
 );
 
-/** Masakari's spelling of a time: UTC, whole seconds. */
+/** A time in Masakari's format: UTC, in whole seconds. */
 const generatedTime = shape.matching(
 	'^\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d:\\d\\dZ$',
 	'a time such as 2024-01-31T09:30:00Z',
 );
 
-/** One POST of a notification; committed before it is written. */
+/** One POST of a notification. It is committed to KV before it is sent. */
 export type Attempt = shape.TypeOf<typeof attemptShape>;
 const attemptShape = shape.object({
-	/** 0 while none has begun: the host is being fenced. */
+	/** Counts the attempts. It is 0 before the first, while the host is being fenced. */
 	number: shape.count,
-	/** Controller that began it. */
+	/** The controller that began the attempt. */
 	controller: shape.name,
-	/** `YYYY-MM-DDTHH:MM:SSZ`; the same in every attempt until a definite refusal. */
+	/** The notification's timestamp. Retries keep it, until Masakari has definitely refused it. */
 	generated_time: generatedTime,
-	/** Wall time of the commit, ms since the epoch. */
+	/** When the attempt was committed to KV. */
 	committed_at: shape.time,
-	/** Absent while nobody knows: the same as ambiguous. */
+	/** Absent until the result is recorded, which is treated like `ambiguous`. */
 	outcome: shape.optional(outcomeShape),
-	/** Why it was not accepted: HTTP status and text, without secrets. */
+	/** Why it was not accepted: the HTTP status and text, without secrets. */
 	error: shape.optional(shape.text),
-	/** Wall times (ms) of look-ups that found no row of ours. */
+	/** The times of the look-ups that did not find this notification in Masakari. */
 	look_ups: shape.listOf(shape.time),
 });
 
-/** How far the proof has come that the host is powered off; times in wall ms. */
+/** The progress of fencing, which has to prove that the host is powered off. */
 export type Fencing = shape.TypeOf<typeof fencingShape>;
 const fencingShape = shape.object({
 	mode: shape.oneOf('verify', 'off'),
-	/** How often agents were set to work; each time is committed before the first of them runs. */
+	/** Counts the rounds. Each round is committed to KV before its first fence agent runs. */
 	round: shape.count,
-	/** Controller of this round. */
+	/** The controller that runs this round. */
 	controller: shape.name,
-	/** Power-offs committed, and when the last was. */
+	/** The number of power-offs that were committed. `off_at` is the time of the last. */
 	offs: shape.count,
 	off_at: shape.optional(shape.time),
-	/** Readings of `off` in a row, each recent when the next came, and when the last was. */
+	/**
+	 * The number of consecutive readings of `off`, each made before the previous one expired.
+	 * `read_at` is the time of the last reading.
+	 */
 	readings: shape.count,
 	read_at: shape.optional(shape.time),
-	/** What its BMC last said; absent where it has said nothing since the last power-off. */
+	/** The BMC's last reading; absent if there has been none since the last power-off. */
 	power: shape.optional(shape.oneOf('on', 'off')),
-	/** What went wrong in a row, and the last of it: an agent, or power that is on and should not be. */
+	/**
+	 * The number of consecutive failures: a fence agent failed, or the power was unexpectedly on.
+	 * `error` describes the last.
+	 */
 	failures: shape.count,
 	error: shape.optional(shape.text),
-	/** Before that nobody begins a round: one is running, or the back-off is. */
+	/** No round may begin before this time, because one is running or a back-off applies. */
 	next_try: shape.time,
-	/** When the readings were first enough. */
+	/** When there were first enough readings of `off`. */
 	proven_at: shape.optional(shape.time),
-	/** Why the power-off that we did proves nothing: only an operator's `recover` goes on. */
+	/**
+	 * Why our power-off proves nothing, for example because the host is still up. If this is set, the
+	 * `power` gate holds the host until an operator runs `recover`.
+	 */
 	doubt: shape.optional(shape.text),
 });
 
-/** What Nova was told of a host that is proven off; times in wall ms. */
-export type ForceDownState = shape.TypeOf<typeof novaToldShape>;
-const novaToldShape = shape.object({
-	/** When we first committed to tell it. */
+/** The progress of setting `forced_down` in Nova, for a host that is proven off. */
+export type ForceDownState = shape.TypeOf<typeof forceDownStateShape>;
+const forceDownStateShape = shape.object({
+	/** When the first attempt was committed. */
 	since: shape.time,
-	/** When it had the host down. */
+	/** When Nova accepted the force-down. */
 	down_at: shape.optional(shape.time),
-	/** Why it has not: what it said last. */
+	/** Why the last attempt did not force the host down. */
 	error: shape.optional(shape.text),
-	/** When it last heard from the host after that, by its own clock, and how often that moved on. */
+	/**
+	 * The time of the host's last heartbeat, by Nova's clock, as read after the force-down. `reports`
+	 * counts how often that time has advanced since: a host that is off sends no heartbeats.
+	 */
 	heard_at: shape.optional(shape.time),
 	reports: shape.optional(shape.count),
 });
 
-/** How many of a dead host's VMs run again, as Nova has them; times in wall ms. */
+/** How many VMs of a failed host are running again, according to Nova. */
 export type VmCount = shape.TypeOf<typeof vmCountShape>;
 const vmCountShape = shape.object({
 	total: shape.count,
 	running: shape.count,
 	failed: shape.count,
-	/** The first that failed, each with Nova's reason. */
+	/** The first few VMs that failed, each with Nova's reason. */
 	why: shape.listOf(shape.text),
-	/** When the first and the last of them were seen to run. */
+	/** When the first and the latest VM were seen running. */
 	first_at: shape.optional(shape.time),
 	last_at: shape.optional(shape.time),
 });
 
-/** Masakari's word on a notification; the last three are final. */
+/** The status of a notification in Masakari. The last three are final. */
 export type NotificationStatus = shape.TypeOf<typeof statusShape>;
 export const statusShape = shape.oneOf('new', 'running', 'error', 'finished', 'failed', 'ignored');
 
 export const finalStatuses: readonly NotificationStatus[] = ['finished', 'failed', 'ignored'];
 
-/** What a person said; the time is in ms since the epoch. */
+/** Records an operator's command: who ran it, why and when. */
 export type Statement = shape.TypeOf<typeof statementShape>;
 export const statementShape = shape.object({ who: shape.name, why: shape.text, at: shape.time });
 
-/** KV `hosts/<host>`: what has been committed to for one outage. */
+/**
+ * KV `hosts/<host>`: the open incident of a host. Its `state` advances from `fencing`, which is
+ * optional, over `notifying` to `notified`.
+ */
 export type Incident = shape.TypeOf<typeof incidentShape>;
 export const incidentShape = shape.kvValue({
-	/** The name Masakari is told: as Masakari spells it, which may be with more or less of its domain than in the key. */
+	/** The host's name in Masakari, which may have more or less of the domain than the key has. */
 	name: shape.name,
 	state: shape.oneOf('fencing', 'notifying', 'notified'),
-	/** Health by network name when the incident began. */
+	/** The host's health on each network when the incident was opened. */
 	vector: shape.recordOf(healthShape),
-	/** Wall time (ms) at which the host fell, for the controller that reports it; for people. */
+	/** When the outage began, as observed by the controller that recovers the host. */
 	fell_at: shape.optional(shape.time),
-	/** When that controller last saw it before. */
+	/** When that controller last observed the host before the outage. */
 	seen_at: shape.optional(shape.time),
 	opened_at: shape.time,
-	/** Which outage it is of: by network, the catalog's index of its serfHealth. */
+	/** Identifies the outage: by network, the catalog index of the host's `serfHealth` check. */
 	outages: shape.optional(shape.recordOf(shape.count)),
-	/** Every `generated_time` a row of ours may carry, oldest first. */
+	/** Every `generated_time` that one of our notifications may have, oldest first. */
 	generated_times: shape.listOf(generatedTime),
-	/** The running or last attempt. */
+	/** The current or last attempt. */
 	attempt: attemptShape,
-	/** Wall time (ms) before which no new attempt begins. */
+	/** No new attempt may begin before this time. */
 	next_try: shape.time,
-	/** Absent where the notification rests on the networks alone. */
+	/** Absent if the host is recovered without fencing. */
 	fencing: shape.optional(fencingShape),
-	/** Absent where Nova is told nothing: no power-off is proven, or it shall not be told. */
-	nova: shape.optional(novaToldShape),
-	/** Wall time (ms) at which acceptance was learnt. */
+	/** Absent if the host is not forced down: it is not proven off, or that is not configured. */
+	nova: shape.optional(forceDownStateShape),
+	/** When the acceptance by Masakari was recorded. `uuid` is the id of the notification there. */
 	notified_at: shape.optional(shape.time),
 	uuid: shape.optional(shape.name),
 	masakari_status: shape.optional(statusShape),
-	/** Wall time (ms) at which that was learnt; for people. */
+	/** When `masakari_status` was recorded. */
 	status_at: shape.optional(shape.time),
-	/** Absent where Nova does not say. */
+	/** Absent if Nova has not provided the numbers. */
 	vms: shape.optional(vmCountShape),
-	/** The `recover` that its last attempt rests on; it goes on to the next one if Masakari did not take that. */
+	/**
+	 * The `recover` override that the last attempt used. It also applies to the next attempt if
+	 * Masakari did not accept that one. The next two fields record the commands `acknowledge` and
+	 * `forget`.
+	 */
 	recover: shape.optional(statementShape),
 	acknowledged: shape.optional(statementShape),
 	forgotten: shape.optional(statementShape),
@@ -149,9 +175,12 @@ export const closedIncidentShape = shape.object({
 	...incidentShape.properties,
 	closed_at: shape.time,
 	reason: shape.oneOf('returned', 'forgotten'),
-	/** When the host was returned to service; absent while it gets no VMs, as far as we know. */
+	/** When the host was returned to service; absent while, as far as is known, it gets no VMs. */
 	served_at: shape.optional(shape.time),
-	/** STARTED/ONLINE, best effort: only where the host returned and STOPPED was accepted. */
+	/**
+	 * The STARTED notification, which is best effort. Present only if the host came back and Masakari
+	 * had accepted STOPPED.
+	 */
 	started: shape.optional(
 		shape.object({
 			state: shape.oneOf('pending', 'accepted', 'refused'),
@@ -163,32 +192,38 @@ export const closedIncidentShape = shape.object({
 });
 
 /**
- * KV `history/<time>-<host>`: a host that was dead and that gates held until it came back. For people: no decision
- * rests on it. Times in wall ms.
+ * KV `history/<time>-<host>`: an outage in which gates held the host until it came back. It is only
+ * shown to operators, and no recovery depends on it.
  */
 export type HeldOutage = shape.TypeOf<typeof heldOutageShape>;
 export const heldOutageShape = shape.kvValue({
 	name: shape.name,
 	reason: shape.exactly('held'),
-	/** By gate, why it held the host. */
+	/** The closed gates, each with its message. */
 	held: shape.recordOf(shape.text),
 	fell_at: shape.time,
 	closed_at: shape.time,
 });
 
-/** Whether we powered the host off, and owe Masakari a word on it. Not if its BMC says that it is on. */
+/**
+ * Whether we have powered the host off and Masakari has yet to be notified. False if the BMC has
+ * since reported it on.
+ */
 export function isPoweredOff(incident: Incident | undefined): boolean {
 	if (!incident?.fencing || incident.state === 'notified' || incident.forgotten) return false;
 	return incident.fencing.offs > 0 && incident.fencing.power !== 'on';
 }
 
-/** Whose record this is. Its key is `TIME-HOST`, and counts where Masakari has another name for that host. */
+/**
+ * Returns the host that a history record belongs to. The name in its key `TIME-HOST` is Consul's,
+ * and is preferred if Masakari's name differs from it only in the domain.
+ */
 export function hostOfRecord(key: string, { name }: Pick<Incident, 'name'>): string {
-	const host = nameOfKey(key.slice(key.indexOf('Z-') + 2));
-	return mayBeOneHost(host, hostOf(name)) ? host : hostOf(name);
+	const hostInKey = nameOfKey(key.slice(key.indexOf('Z-') + 2));
+	return mayBeOneHost(hostInKey, hostOf(name)) ? hostInKey : hostOf(name);
 }
 
-/** The closed incidents of a host, by Consul's name for it or by Masakari's, and their keys. */
+/** Returns the keys and closed incidents of a host, given its name in Consul or in Masakari. */
 export function recordsOf(
 	host: string,
 	history: Readonly<Record<string, { readonly value: ClosedIncident }>>,

@@ -1,14 +1,25 @@
+/**
+ * The values that controllers and operators store in the hub's KV, except incidents (`incident.ts`)
+ * and annotations (`annotations.ts`). Other releases read the same values, so no key can be
+ * renamed. Where a key's name is unclear, its comment defines it.
+ */
+
 import { maxName } from '../limits.ts';
 import * as shape from '../shape.ts';
 
-/** A text that a person wrote, and others read in the middle of a line. */
-const line = { ...shape.text, allOf: [shape.matching('^\\P{Cc}*$', 'text on one line')] };
+/**
+ * Free text from an operator. It is printed inside other lines, so it has no control characters.
+ */
+const singleLineText = { ...shape.text, allOf: [shape.matching('^\\P{Cc}*$', 'text on one line')] };
 
-/** What an operator said, and until when (ms since the epoch); without an end it holds until taken back. */
+/**
+ * An operator's pause, maintenance or `recover`: who set it, why, when (`at`) and until when. Times
+ * are wall time in ms. Without `until` it lasts until it is cleared.
+ */
 export type Override = shape.TypeOf<typeof overrideShape>;
 const overrideShape = shape.object({
 	who: shape.name,
-	why: line,
+	why: singleLineText,
 	at: shape.time,
 	until: shape.optional(shape.time),
 });
@@ -18,108 +29,162 @@ export type HostOverride = shape.TypeOf<typeof hostOverrideShape>;
 
 export const hostOverrideShape = shape.kvValue(overrideShape.properties);
 
-/** KV `paused`: all pauses by name. */
+/** KV `paused`: all pauses, by name. */
 export type Pauses = shape.TypeOf<typeof pausesShape>;
 
 export const pausesShape = shape.kvValue({ pauses: shape.recordOf(overrideShape) });
 
-/** By host, where its agent was last up: `10.0.0.5`, or `10.0.0.5:8311` where the port is not 8301. */
-const doors = shape.recordOf({ ...shape.string, maxLength: maxName });
+/**
+ * By host, the address at which its agent was last up: `10.0.0.5`, or `10.0.0.5:8311` if the port
+ * is not 8301. Empty if no address is known.
+ */
+const addressesByHost = shape.recordOf({ ...shape.string, maxLength: maxName });
 
 /**
- * KV `networks/<network>`: what one network said. A host is in one of the first five, `maintenance` and
- * `servers` are beside them. All names are lower-cased and sorted.
+ * KV `networks/<network>`: the last known health of all hosts on one network. Each host is in
+ * exactly one of the first five maps, and may also be in the other fields. Names are lower-cased
+ * and sorted.
  */
 export type Snapshot = shape.TypeOf<typeof snapshotShape>;
 
 export const snapshotShape = shape.kvValue({
-	up: doors,
-	down: doors,
-	/** Stays until the host is seen again: gossip forgets who left within a day, a restarted server at once. */
-	left: doors,
-	/** Known before, gone without a leave: a restarted server does not know dead members. */
-	vanished: doors,
-	/** Catalog and gossip have disagreed about it ever since it appeared. */
-	unknown: doors,
-	/** Hosts that gossip has at another address: since when the old one has been silent (wall ms). */
+	up: addressesByHost,
+	down: addressesByHost,
+	/**
+	 * Hosts whose agent left gracefully. An entry stays until the host is seen again, because gossip
+	 * forgets such a member within a day, and a restarted server at once.
+	 */
+	left: addressesByHost,
+	/** Hosts that disappeared without leaving, as dead members do when the servers restart. */
+	vanished: addressesByHost,
+	/** Hosts on which catalog and gossip have disagreed ever since they appeared. */
+	unknown: addressesByHost,
+	/**
+	 * For hosts that gossip lists at a new address: since when the old one has not answered, in wall
+	 * ms.
+	 */
 	moving: shape.recordOf(shape.time),
-	/** Hosts in `consul maint`; stays until a read shows the host without it. */
+	/** Hosts in `consul maint`. An entry stays until a read shows the host without it. */
 	maintenance: shape.listOf(shape.name),
-	/** Raft's peers, and former ones until they are seen alive as clients. */
+	/** The Raft peers, and former peers until they are seen alive as clients. */
 	servers: shape.listOf(shape.name),
 });
 
-/** What a host's BMC says of its power, as one controller has read it. Times are its own seconds since boot. */
+/**
+ * A host's power state, as one controller has read it from the BMC. Times are seconds since that
+ * controller booted.
+ */
 export type Power = shape.TypeOf<typeof powerShape>;
 const powerShape = shape.object({
-	/** `nothing`: it does not answer. */
+	/** The result of the reading. `nothing` means that the BMC did not answer. */
 	says: shape.oneOf('on', 'off', 'nothing'),
-	/** Since when it has said so, without a break. */
+	/** Since when every reading has had this result. */
 	since: shape.time,
-	/** When it was last asked and said so. */
+	/** When the last of these readings began. */
 	read: shape.time,
 });
 
-/** What one controller thinks of one host. Times are its own seconds since boot. */
+/**
+ * One controller's state of one host. `decide/host/transition.ts` computes it, and
+ * `decide/host/state.ts` derives the phase from it. Times are seconds since that controller booted,
+ * except `fell_at` and `seen_at`.
+ */
 export type HostState = shape.TypeOf<typeof hostStateShape>;
 const hostStateShape = shape.object({
-	/** Since when this controller itself has the host due: the matrix wants it recovered. Null if it has not. */
+	/**
+	 * When the grace period of the last failure started: this controller first got the verdict
+	 * `recovery`, or the host then lost its last network. It is kept after the host is back from an
+	 * unplanned failure. Null if no failure is recorded.
+	 */
 	fell: shape.orNull(shape.number),
-	/** When that outage began, which may have been before this controller knew of it, or even booted: below 0 then. */
+	/**
+	 * When that outage began, which the storm gate compares between hosts. It can be earlier than
+	 * `fell`, and is negative if the outage began before the boot.
+	 */
 	began: shape.orNull(shape.number),
-	/** The same in wall ms, for people, and for this controller after a reboot. */
+	/** When that outage began, in wall ms. It is shown to operators, and dates it after a reboot. */
 	fell_at: shape.orNull(shape.time),
-	/** When all hosts were last looked at before that, wall ms. Only people are told. */
+	/** When this controller last observed all hosts before the outage, in wall ms. Only shown. */
 	seen_at: shape.orNull(shape.time),
-	/** When the first outage began of those that followed each other within minutes, in seconds since boot again. */
+	/**
+	 * For a flapping host, when the first of its recent outages began. Otherwise equal to `began`.
+	 */
 	first: shape.orNull(shape.number),
-	/** When it was last back: the matrix began to leave it alone. Null if it has not been. */
+	/**
+	 * When the host last came back, that is, its verdict became `none`. The host is failed if `fell`
+	 * is set and this is null or earlier.
+	 */
 	back: shape.orNull(shape.number),
-	/** Since when the verdict has been undecided; null while it is clear. The other fields are from before that. */
+	/**
+	 * Since when the verdict has been `undecided`; null at other times. While it is set, the times
+	 * above describe the last known phase.
+	 */
 	unsure: shape.orNull(shape.number),
-	/** The host is in maintenance, or left: somebody wanted its outage. */
+	/** The outage is planned: when it began, the host was in maintenance or an agent had left. */
 	planned: shape.boolean,
-	/** Its agent answered this controller's knock, and so the matrix leaves it alone. */
+	/** The verdict is `none`, and an agent that Consul has lost answered this controller's probe. */
 	answered: shape.boolean,
-	/** By network that it left or lost: since when Consul has shown it alive on another one all the same. */
+	/** For each network that the host left or lost: since when Consul has shown it up on another. */
 	lives_on: shape.recordOf(shape.time),
-	/** What its BMC says; null where nobody asks it, or the last answer is too old. */
+	/** The last reading of the BMC; null if the BMC is not being read, or the reading has expired. */
 	power: shape.orNull(powerShape),
-	/** Which outage it is: by network, the catalog's index of the write that made it critical, or a mark of `outage.ts`. */
+	/**
+	 * Identifies the outage: by network, the catalog index at which `serfHealth` became critical.
+	 * Compat 0.2.0: the values 0 (regained) and 1 (undated) are marks, see `decide/host/outage.ts`.
+	 */
 	outage: shape.recordOf(shape.count),
-	/** Why it is not recovered, by the gate that says so. Decisions rest on the keys: the sentences are only shown. */
+	/** The closed gates, each with its message. Decisions use only the keys. */
 	held: shape.recordOf(shape.text),
 });
 
-/** A controller that leaves acting to others for a while. */
+/**
+ * After a failure, a controller yields: for a while it leaves recoveries to the other controllers.
+ */
 export type Yield = shape.TypeOf<typeof yieldShape>;
 const yieldShape = shape.object({
-	/** Seconds since boot. */
+	/** In seconds since boot. */
 	until: shape.time,
 	reason: shape.text,
-	/** It ends earlier if this host turns out to be notified: its POST has no known end. */
+	/**
+	 * Set if the POST for this host got no answer. The yield ends early if Masakari did accept it.
+	 */
 	host: shape.optional(shape.name),
 });
 
-/** KV `controllers/<name>`: all that a controller remembers, and all that the others know of it. */
+/**
+ * KV `controllers/<name>`: one controller's view. It is both the controller's memory between
+ * cycles, and the source from which the other controllers derive its votes.
+ */
 export type View = shape.TypeOf<typeof viewShape>;
 
 export const viewShape = shape.kvValue({
-	/** Times of another boot mean nothing. */
+	/** The kernel's boot id. Times since boot are meaningless if it has changed. */
 	boot_id: shape.name,
-	/** Digest of the configuration, `mode` aside. */
+	/** The digest of the configuration, without `mode`. */
 	configuration: shape.name,
 	mode: shape.oneOf('act', 'observe'),
-	/** By network: null, or why this controller cannot read it. */
+	/** By network, why this controller cannot read it; null if it can. */
 	networks: shape.recordOf(shape.orNull(shape.text)),
-	/** Hosts that fell, here or for another controller, and those with an open incident. */
+	/**
+	 * The hosts that are not fully healthy, are failed for another controller, or have an incident.
+	 */
 	hosts: shape.recordOf(hostStateShape),
+	/** Set while this controller yields to the others. */
 	stands_back: shape.orNull(yieldShape),
-	/** By watch: what it looks at, and since when a change of that waits for its handler, or null. Also `networks/gaps.ts`. */
+	/**
+	 * By Consul watch: a fingerprint of the watched data (`saw`), and since when a change of it has
+	 * been waiting for the handler (`changed`, seconds since boot, or null).
+	 *
+	 * Compat 0.2.0: entries named `gap <network>` are observation gaps, with the start in `saw` and
+	 * the end in `changed`. See `decide/gates/observation-gaps.ts`.
+	 */
 	watches: shape.recordOf(shape.object({ saw: shape.count, changed: shape.orNull(shape.time) })),
 });
 
-/** KV `handlers/<controller>`: when its watches' handlers last ran to their end, and what they saw. */
+/**
+ * KV `handlers/<controller>`: by watch, when its handler last completed (`at`, seconds since boot),
+ * and the fingerprint of the data that it handled (`saw`).
+ */
 export type HandlerRuns = shape.TypeOf<typeof handlerRunsShape>;
 
 export const handlerRunsShape = shape.kvValue({
@@ -127,47 +192,51 @@ export const handlerRunsShape = shape.kvValue({
 	ran: shape.recordOf(shape.object({ at: shape.time, saw: shape.count })),
 });
 
-/** KV `bmcs/<controller>`: what this controller last found wrong with BMCs, by host. */
+/** KV `bmcs/<controller>`: by host, the fault that this controller last found with its BMC. */
 export type BmcFaults = shape.TypeOf<typeof bmcFaultsShape>;
 
 export const bmcFaultsShape = shape.kvValue({ faults: shape.recordOf(shape.text) });
 
 /**
- * The fault of a BMC that is another host's, whose word proves nothing. This is a value of KV's format, and never changes:
- * release 0.2.0 writes and looks for exactly these bytes. What people read of it is in `words/`.
+ * The fault of a BMC that belongs to another host, so that its readings prove nothing. Compat
+ * 0.2.0: that release writes and compares exactly these bytes, so the text must not change. The
+ * text that operators see is in `messages/`.
  */
 export const foreignBmc = "its BMC says off, but it is up: it is another host's BMC";
 
-/** KV `notifiers/<controller>`: what keeps this controller from telling Masakari of a dead host. Absent if nothing does. */
+/**
+ * KV `notifiers/<controller>`: why this controller cannot notify Masakari. The key is absent while
+ * it can.
+ */
 export type Notifier = shape.TypeOf<typeof notifierShape>;
 
 export const notifierShape = shape.kvValue({ faults: shape.listOf(shape.text) });
 
-/** KV `totals`: what all controllers together have done, by its result. Only metrics are made of it. */
+/** KV `totals`: counters of what all controllers have done, by result. Only metrics use them. */
 export type Totals = shape.TypeOf<typeof totalsShape>;
 
 export const totalsShape = shape.kvValue({
-	/** Attempts to tell Masakari of a dead host. */
+	/** Attempts to notify Masakari of a failed host. */
 	notifications: shape.recordOf(shape.count),
 	recoveries: shape.recordOf(shape.count),
 	fencing: shape.recordOf(shape.count),
 });
 
-/** A KV value that parsed, with the index that a `cas` of it needs. */
+/** A parsed KV value, with the modify index that a check-and-set needs. */
 export interface Entry<T> {
 	readonly value: T;
 	readonly index: number;
-	/** Session that holds the key. */
+	/** The Consul session that holds the key. */
 	readonly session?: string;
 }
 
-/** A KV value that is there and does not parse: reported, never acted on, never overwritten. */
+/** A KV value that does not parse. It is reported, and neither acted on nor overwritten (I8). */
 export interface Unreadable {
-	/** Key below the prefix, e.g. `hosts/n1`. */
+	/** The key below the prefix, such as `hosts/n1`. */
 	readonly key: string;
 	readonly error: string;
-	/** Session that holds the key: a controller's view that its controller keeps alive. */
+	/** The session that holds the key. For a view, it shows that the controller is alive. */
 	readonly session?: string;
-	/** A later release wrote it. It is not broken, and nobody may delete it. */
+	/** A later release wrote the value. It is not corrupt, and must not be deleted. */
 	readonly isLater?: boolean;
 }

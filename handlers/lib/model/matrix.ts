@@ -1,38 +1,48 @@
+/**
+ * The decision matrix, as in masakari-monitors: for each combination of networks on which a host is
+ * up or down, whether the host is recovered.
+ */
+
 import type { Health, Vector } from './health.ts';
 
-/** What a row of the matrix can say; an empty list in the file is `none`. */
+/** The action of a row. An empty list in the matrix file is `none`. */
 export type Action = 'recovery' | 'none';
 
 /** A validated matrix: every vector of up and down has exactly one action. */
 export interface Matrix {
-	/** Network names; a row's health is in this order. */
+	/** The network names, in the order of a row's columns. */
 	readonly sequence: readonly string[];
-	/** Action by health vector joined with `/`, e.g. `up/up/down`; 2^n entries. */
+	/** The action of each of the 2^n rows. A key is the healths joined with `/`: `up/up/down`. */
 	readonly actions: Readonly<Record<string, Action>>;
 }
 
-/** What the matrix says of a host: `undecided` where an unknown network could turn the answer. */
+/**
+ * The matrix's result for a host. It is `undecided` if it depends on a network that is `unknown`.
+ */
 export type Verdict = Action | 'undecided';
 
-/** The rows that a health can stand for. A host that left counts as down: the gate `leaving` holds it. */
-function rowsFor(health: Health): readonly string[] {
+/**
+ * Returns the column values that a health can stand for. `left` counts as down, and the `leaving`
+ * gate then holds the host.
+ */
+function possibleValues(health: Health): readonly string[] {
 	if (health === 'unknown') return ['up', 'down'];
 	return health === 'up' ? ['up'] : ['down'];
 }
 
-/** Every vector of up and down that the known part of this one allows. */
+/** Returns every row that results from replacing each `unknown` with up or down. */
 function completions(sequence: readonly string[], vector: Vector): string[] {
 	let rows = [''];
 	for (const network of sequence) {
-		const values = rowsFor(vector[network] ?? 'unknown');
-		rows = rows.flatMap((row) => values.map((v) => (row === '' ? v : `${row}/${v}`)));
+		const values = possibleValues(vector[network] ?? 'unknown');
+		rows = rows.flatMap((row) => values.map((value) => (row === '' ? value : `${row}/${value}`)));
 	}
 	return rows;
 }
 
-/** The matrix' word on a vector: an action only if every way to fill in the unknown says the same. */
+/** Returns the action on which all completions of the vector agree, or else `undecided` (I5). */
 export function decideVerdict(matrix: Matrix, vector: Vector): Verdict {
-	// Mostly each network says up or down, and that is a row.
+	// The common case: every network is up or down, so the vector is a row.
 	const action = matrix.actions[matrix.sequence.map((network) => vector[network]).join('/')];
 	if (action) return action;
 	const actions = new Set(
@@ -43,32 +53,32 @@ export function decideVerdict(matrix: Matrix, vector: Vector): Verdict {
 }
 
 /**
- * The matrix for networks that share a cable: by column, `sameAs` names the column that it always agrees with. Rows in
- * which they differ cannot happen, and are left out.
+ * Returns the matrix for networks that share a cable. `sameAs` maps a column to the one that it
+ * always equals. Rows in which the two differ cannot occur, and are dropped.
  */
 export function mergeColumns(
 	{ sequence, actions }: Matrix,
 	sameAs: Readonly<Record<string, string>>,
 ): Matrix {
-	const own = sequence.filter((column) => sameAs[column] === undefined);
+	const keptColumns = sequence.filter((column) => sameAs[column] === undefined);
 	const rows = Object.entries(actions).flatMap(([row, action]): [string, Action][] => {
 		const healths = row.split('/');
 		const healthOf = (column: string) => healths[sequence.indexOf(column)];
 		const isPossible = sequence.every((column) => {
 			return healthOf(column) === healthOf(sameAs[column] ?? column);
 		});
-		return isPossible ? [[own.map(healthOf).join('/'), action]] : [];
+		return isPossible ? [[keptColumns.map(healthOf).join('/'), action]] : [];
 	});
-	return { sequence: own, actions: Object.fromEntries(rows) };
+	return { sequence: keptColumns, actions: Object.fromEntries(rows) };
 }
 
-/** What the matrix would say if these networks were up. */
+/** Returns the verdict that the vector would have if these networks were up. */
 export function verdictIfUp(matrix: Matrix, vector: Vector, networks: readonly string[]): Verdict {
 	const up = Object.fromEntries(networks.map((network) => [network, 'up' as const]));
 	return decideVerdict(matrix, { ...vector, ...up });
 }
 
-/** Without a `matrix_file`: recovery when the network `storage` is down, whatever the others say. */
+/** The matrix without a `matrix_file`: a host is recovered if and only if `storage` is down. */
 export function defaultMatrix(sequence: readonly string[]): Matrix {
 	const storage = sequence.indexOf('storage');
 	const actions = completions(sequence, {}).map((row): [string, Action] => [

@@ -1,33 +1,35 @@
+/** The data from Nova and Masakari that decisions use, and the cached permission to notify. */
+
 import * as shape from '../shape.ts';
 import type { NotificationStatus } from './incident.ts';
 
-/** The VMs that Nova has on a host. */
+/** The VMs that Nova lists on a host, or why they could not be read. */
 export type VmsOnHost =
 	| { readonly ok: true; readonly value: readonly Vm[] }
 	| { readonly ok: false; readonly error: string };
 
-/** A VM as Nova has it. */
+/** A VM as Nova lists it. */
 export interface Vm {
 	readonly id: string;
 	readonly name: string;
-	/** `ACTIVE`, `SHUTOFF`, `ERROR` and more. */
+	/** Nova's status, such as `ACTIVE`, `SHUTOFF` or `ERROR`. */
 	readonly status: string;
-	/** Why it is in error, e.g. `No valid host was found.` */
+	/** Why it is in `ERROR`, such as `No valid host was found.` */
 	readonly fault: string | null;
 	/** The id of its project. */
 	readonly project?: string;
-	/** It has no image, so it keeps its disk wherever it is moved. */
+	/** It has no image, so it keeps its disk when it is evacuated. */
 	readonly bootsFromVolume?: true;
 }
 
-/** A COMPUTE_HOST event as Masakari's payload spells it. */
+/** The `event` in the payload of a COMPUTE_HOST notification. */
 export type HostEvent = 'STOPPED' | 'STARTED';
 
-/** One row of `GET /v1/notifications`, only what decisions need. */
+/** One row of `GET /v1/notifications`, reduced to the fields that decisions need. */
 export interface NotificationRow {
 	readonly uuid: string;
 	readonly source_host_uuid: string;
-	/** Whole seconds, UTC, `YYYY-MM-DDTHH:MM:SSZ`, whatever spelling Masakari used. */
+	/** Normalised to `YYYY-MM-DDTHH:MM:SSZ`: UTC, in whole seconds. */
 	readonly generated_time: string;
 	readonly event: HostEvent | null;
 	readonly host_status: string | null;
@@ -37,32 +39,35 @@ export interface NotificationRow {
 /** A host of a failover segment. */
 export interface SegmentHost {
 	readonly uuid: string;
-	/** As Masakari spells it; it is compared with case. */
+	/** The name in Masakari, which compares names case-sensitively. */
 	readonly name: string;
 	readonly on_maintenance: boolean;
 	readonly segment: string;
 	readonly segment_enabled: boolean;
 }
 
-/** What Masakari knew when it was read, or why it could not be. */
+/** The result of reading Masakari, or why that failed. */
 export type MasakariFacts =
 	| {
 			readonly ok: true;
-			/** Its wall clock at the last answer, or ours if nothing tells it, ms since the epoch. */
+			/** Masakari's wall time at its last answer, in ms. Our own if Masakari's is not available. */
 			readonly date: number;
 			/**
-			 * By how much our wall clock is ahead of its, ms, by the median of its answers; they tell whole seconds. Null if
-			 * nothing tells it.
+			 * How far our wall clock is ahead of Masakari's: the median over its answers, which are dated
+			 * in whole seconds. Null if Masakari's time is not available.
 			 */
 			readonly offsetMs: number | null;
-			/** By lower-cased name. */
+			/** The hosts of all segments, by lower-cased name. */
 			readonly hosts: ReadonlyMap<string, SegmentHost>;
-			/** COMPUTE_HOST rows generated in the last hour, and all that the engine has yet to take; newest first. */
+			/**
+			 * The COMPUTE_HOST notifications of the last hour, and all that the engine has yet to
+			 * process. Newest first.
+			 */
 			readonly rows: readonly NotificationRow[];
 	  }
 	| { readonly ok: false; readonly error: string };
 
-/** Why Masakari takes no notification from us. Without `status` nobody answered. */
+/** Why Masakari accepts no notification from us. `status` is absent if there was no HTTP answer. */
 export type Refusal = shape.TypeOf<typeof refusalShape>;
 
 export const refusalShape = shape.object({
@@ -70,18 +75,24 @@ export const refusalShape = shape.object({
 	error: shape.text,
 });
 
-/** What is remembered of one question for the right to notify. */
+/** The result of one check whether we are permitted to notify. */
 export type KnownPermission = shape.TypeOf<typeof knownPermissionShape>;
 const knownPermissionShape = shape.object({
-	/** Wall ms. */
+	/** When the check was made, in wall ms. */
 	asked_at: shape.time,
-	/** Null: Masakari takes notifications. Absent while a controller of release 0.2.0 asks. */
+	/**
+	 * Null if Masakari accepts our notifications. Compat 0.2.0: absent while a controller of that
+	 * release is making the check.
+	 */
 	refusal: shape.optional(shape.orNull(refusalShape)),
-	/** When the credentials end, wall ms; null: never, or Keystone does not say. */
+	/** When the credentials expire, in wall ms. Null if never, or if Keystone does not report it. */
 	ends_at: shape.orNull(shape.time),
 });
 
-/** KV `right-to-notify`: by a digest of who asks which Masakari, what the last answer was. */
+/**
+ * KV `right-to-notify`: the last result of the permission check, by a digest of the credentials'
+ * identity and the Masakari endpoint.
+ */
 export type NotifyPermissions = shape.TypeOf<typeof notifyPermissionsShape>;
 
 export const notifyPermissionsShape = shape.kvValue({

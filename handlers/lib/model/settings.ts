@@ -1,34 +1,43 @@
+/** The settings that decisions depend on. Their keys are hashed, and so cannot be renamed. */
+
 import type { Matrix } from './matrix.ts';
 
-/** Whether a host must be proven off before Masakari is told, and what that takes. */
+/** Whether and how a host must be proven off before Masakari is notified. */
 export type FencingSettings =
-	/** Masakari is told on the matrix' word alone. */
+	/** Masakari is notified without any proof that the host is off. */
 	| { readonly mode: 'none' }
 	| {
-			/** `off`: we power it off, then verify; `verify`: it must be off already. */
+			/** `off`: we power the host off, and verify that. `verify`: it must be off already. */
 			readonly mode: 'verify' | 'off';
-			/** How many readings of `off` in a row are the proof. */
+			/** How many consecutive readings of `off` are the proof. */
 			readonly readings: number;
 			/** A fence agent that takes longer is killed. */
 			readonly timeoutMs: number;
-			/** Nova is told that a host is down which is proven off (`forced_down`). */
+			/** A host that is proven off is set to `forced_down` in Nova. */
 			readonly forceDown?: true;
 	  };
 
 /**
- * The part of the configuration that decisions rest on; times in milliseconds. Controllers compare its digest, and vote
- * against each other if it differs. So a new setting is optional here, and absent unless the operator has set it: an
- * unchanged file must keep the digest that 0.2.0 computes.
+ * The part of the configuration that decisions depend on. Controllers compare its digest, and vote
+ * against each other if it differs.
+ *
+ * Compat 0.2.0: an unchanged file must keep the digest that 0.2.0 computes. So a new setting is
+ * optional here, and absent unless the operator has set it.
  */
 export interface Settings {
-	/** Network names in the matrix' order. */
+	/** The network names, in the order of the matrix's columns. */
 	readonly networks: readonly string[];
+	/** The network whose Consul cluster holds our KV. */
 	readonly hub: string;
-	/** How a network's nodes are called, `*` being the host's name; by network, where it is not `*`. */
+	/** By network, the pattern of its node names, with `*` for the host name. Absent if it is `*`. */
 	readonly nodeNames: Readonly<Record<string, string>>;
 	readonly matrix: Matrix;
+	/** The setting `confirm`: the base of the grace period, and how long a host must be back. */
 	readonly confirmMs: number;
-	/** In place of that for a host that is silent everywhere. It changes no vote, and is no part of the digest. */
+	/**
+	 * Replaces `confirmMs` as the grace period of a host that is unreachable on all networks. It
+	 * changes no vote, and is not part of the digest.
+	 */
 	readonly silentMs?: number;
 	readonly mode: 'act' | 'observe';
 	readonly hosts: {
@@ -38,13 +47,14 @@ export interface Settings {
 		readonly servers: boolean;
 	};
 	readonly storm: {
-		/** How many hosts may fall together and be recovered. */
+		/** How many hosts may fail at about the same time and still be recovered. */
 		readonly atOnce: number;
-		/** How many hosts may be reported within an hour. */
+		/** How many hosts may be recovered within an hour. */
 		readonly perHour: number;
 	};
+	/** Whether suspect hosts are probed by TCP before they count as down. */
 	readonly agentProbe: boolean;
 	readonly fencing: FencingSettings;
-	/** `vm_disks: ask`: a host waits for an operator if its recovery would cost a VM its disk. */
+	/** `vm_disks: ask`: a host waits for an operator if its recovery would erase a VM's disk. */
 	readonly holdsForDisks?: true;
 }

@@ -3,7 +3,8 @@
  *
  * A single failed host waits for gossip to detect it, then for its grace period, then for fencing
  * and Nova's heartbeat timeout if those are configured. The grace period is a setting, not a fixed
- * duration: see `gracePeriodMs` in `decide/host/outage.ts`. The other timers apply to special cases.
+ * duration: see `gracePeriodMs` in `decide/host/outage.ts`. The other timers apply to special
+ * cases.
  *
  * Equal values with different reasons are separate entries. The timeouts of I/O stay with their
  * clients, and durations that only affect findings or events stay with those.
@@ -31,7 +32,9 @@ export const timers = {
 	 * then the new address may belong to an impostor or a clone.
 	 */
 	addressChange: 300,
-	/** The control hosts change this often, so that one that drops probes does not distort all cycles. */
+	/**
+	 * The control hosts change this often, so that one that drops probes does not distort all cycles.
+	 */
 	controlHostRotation: 10,
 	/**
 	 * A snapshot handler waits this long for gossip to agree with the catalog. Only the catalog fires
@@ -65,18 +68,24 @@ export const timers = {
 
 	// Votes and coordination between controllers
 
-	/** A host that lacks only votes or Masakari's lists is evaluated again this soon: both come fast. */
+	/**
+	 * A host that lacks only votes or Masakari's lists is evaluated again this soon: both come fast.
+	 */
 	votePoll: 1,
 	/**
 	 * All controllers detect an outage within this time. Votes that are still missing this long after
 	 * the grace period will not come, so the polling stops.
 	 */
 	voteSkew: 30,
-	/** Cycles of one process begin at least this far apart, so that a busy KV does not make it spin. */
+	/**
+	 * Cycles of one process begin at least this far apart, so that a busy KV does not make it spin.
+	 */
 	minCycleInterval: 1,
 	/** The pause after a step that failed, or while another controller holds the lock. */
 	cycleRetry: 5,
-	/** The TTL of the lock's session, and Consul's minimum. A dead holder blocks for up to twice this. */
+	/**
+	 * The TTL of the lock's session, and Consul's minimum. A dead holder blocks for up to twice this.
+	 */
 	lockTtl: 10,
 	/** Short enough that the lock survives two lost renewals. */
 	lockRenewal: 3,
@@ -85,7 +94,9 @@ export const timers = {
 	 * exceed the time between two cycles, or a live controller would lose its state.
 	 */
 	viewTtl: 60,
-	/** A request is committed only on reads that began at most this long ago: the host may be back. */
+	/**
+	 * A request is committed only on reads that began at most this long ago: the host may be back.
+	 */
 	observationLifetime: 8,
 	/**
 	 * A committed request must begin within this time. A process that was stopped for longer may have
@@ -104,7 +115,9 @@ export const timers = {
 	 * second host of the same rack, so a power outage is still recognised as a storm.
 	 */
 	powerLossGrace: 4,
-	/** Those readings are a proof for this long. Later the host may have booted, and is powered off. */
+	/**
+	 * Those readings are a proof for this long. Later the host may have booted, and is powered off.
+	 */
 	powerLossProofLifetime: 15,
 	/**
 	 * A host that failed in a storm is proven off once its BMC has reported off for this long. When
@@ -118,15 +131,21 @@ export const timers = {
 	powerReadingLifetime: 60,
 	/** Readings begin this far apart, because a BMC can report off once during a reset. */
 	powerReadingInterval: 1,
-	/** An older reading of a fencing round proves nothing: the host may have been switched on again. */
+	/**
+	 * An older reading of a fencing round proves nothing: the host may have been switched on again.
+	 */
 	fencingProofLifetime: 60,
-	/** The BMC is read once more before the notification, unless its last reading is newer than this. */
+	/**
+	 * The BMC is read once more before the notification, unless its last reading is newer than this.
+	 */
 	powerRecheck: 10,
 	/** Most BMCs answer within this time. It limits optional readings, so a dead BMC costs little. */
 	bmcResponse: 3,
 	/** Every network detects a power-off within this time. Until then `up` does not contradict it. */
 	powerOffDetection: 60,
-	/** A controller whose fencing failed retries this much later than others, which may reach the BMC. */
+	/**
+	 * A controller whose fencing failed retries this much later than others, which may reach the BMC.
+	 */
 	fencingHandover: 15,
 
 	// Nova
@@ -138,16 +157,23 @@ export const timers = {
 	heartbeatTimeout: 20,
 	/** One missed heartbeat is enough if the BMC reported off without a power-off of ours. */
 	heartbeatTimeoutAfterPowerLoss: 12,
-	/** The pause before another attempt to force a host down, short because the recovery waits for it. */
+	/**
+	 * The pause before another attempt to force a host down, short because the recovery waits for it.
+	 */
 	forceDownRetry: 5,
 	/**
 	 * Masakari is notified without `forced_down` after this time. It must exceed the 60 s after
 	 * which Nova marks the service down by itself: an earlier recovery can fail for good.
 	 */
 	forceDownTimeout: 90,
-	/** A notification this soon after the force-down reuses its probes, since the host is proven off. */
+	/**
+	 * A notification this soon after the force-down reuses its probes, since the host is proven off.
+	 */
 	probeReuseAfterForceDown: 2,
-	/** Heartbeats are watched for this long after a force-down. They would show that the proof is false. */
+	/**
+	 * Heartbeats are watched for this long after a force-down. They would show that the proof is
+	 * false.
+	 */
 	heartbeatWatch: 60,
 	/** Until Masakari is notified, the baseline is read again this often, because VMs can change. */
 	baselineRefresh: 60,
@@ -159,26 +185,36 @@ export const timers = {
 	/** The longest such pause, which bounds the delay after Masakari is repaired. */
 	maxRetry: 300,
 	/**
-	 * After a POST without an answer, each of two look-ups waits this long plus `clockSkew`. An earlier
-	 * look-up could miss a request that Masakari is still processing.
+	 * After a POST without an answer, each of two look-ups waits this long plus `clockSkew`. An
+	 * earlier look-up could miss a request that Masakari is still processing.
 	 */
 	lookUpDelay: 20,
-	/** Masakari refuses a host's second STOPPED notification that is dated this close to the first. */
+	/**
+	 * Masakari refuses a host's second STOPPED notification that is dated this close to the first.
+	 */
 	duplicateWindow: 180,
 	/** STARTED is sent only this long after a host's return. It moves no VM, so it is best effort. */
 	startedDeadline: 600,
 
 	// Operators, shutdowns and the return to service
 
-	/** A `recover` override expires after this time, so that it acts while the operator is present. */
+	/**
+	 * A `recover` override expires after this time, so that it acts while the operator is present.
+	 */
 	recoverLifetime: 900,
-	/** The maintenance that a controller's shutdown sets. A host that is not back by then is critical. */
+	/**
+	 * The maintenance that a controller's shutdown sets. A host that is not back by then is critical.
+	 */
 	shutdownMaintenance: 7200,
-	/** A shutdown has stopped the agents within this time, so a later cycle belongs to the next boot. */
+	/**
+	 * A shutdown has stopped the agents within this time, so a later cycle belongs to the next boot.
+	 */
 	shutdownAgentsStopped: 60,
 	/** A host returns to service only on a heartbeat newer than this: nova-compute may be dead. */
 	returnHeartbeatAge: 120,
-	/** A host returns to service automatically after this long without a failure, in case it flaps. */
+	/**
+	 * A host returns to service automatically after this long without a failure, in case it flaps.
+	 */
 	autoReturnDelay: 600,
 	/** After this time only an operator returns it, who may have had a reason to leave it out. */
 	autoReturnDeadline: 86_400,

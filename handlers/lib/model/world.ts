@@ -1,3 +1,9 @@
+/**
+ * The input of a decision. `World` is everything that one cycle has observed, and `HostFacts` is
+ * its evaluation for one host. The functions at the end interpret the wall times in that input,
+ * which come from clocks that can differ or be set back.
+ */
+
 import type { Annotations } from './annotations.ts';
 import type { ReachChecks, Reads, Vector } from './health.ts';
 import type { Cause } from './hold.ts';
@@ -21,12 +27,12 @@ import type { MasakariFacts, NotifyPermissions, VmsOnHost } from './openstack.ts
 import type { Settings } from './settings.ts';
 import { timersMs } from './timers.ts';
 
-/** Whether writing `b` over `a` would be a write for nothing. */
+/** Whether two values serialise to the same JSON, so that replacing one in KV would be needless. */
 export const isSame = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
 
-/** Everything under the prefix, read at once and consistently. Maps are by lower-cased name. */
+/** Everything under our KV prefix, from one consistent read. Maps are keyed by lower-cased name. */
 export interface Stored {
-	/** `X-Consul-Index` of the read, for a blocking query. */
+	/** The `X-Consul-Index` of the read, for a blocking query. */
 	readonly index: number;
 	readonly snapshots: Readonly<Record<string, Entry<Snapshot>>>;
 	readonly views: Readonly<Record<string, Entry<View>>>;
@@ -35,7 +41,7 @@ export interface Stored {
 	readonly notifiers: Readonly<Record<string, Entry<Notifier>>>;
 	readonly incidents: Readonly<Record<string, Entry<Incident>>>;
 	readonly history: Readonly<Record<string, Entry<ClosedIncident>>>;
-	/** What else the history holds: hosts that gates held until they came back. */
+	/** The other kind of history record: outages in which gates held the host until it came back. */
 	readonly held: Readonly<Record<string, Entry<HeldOutage>>>;
 	readonly maintenance: Readonly<Record<string, Entry<HostOverride>>>;
 	readonly recover: Readonly<Record<string, Entry<HostOverride>>>;
@@ -43,96 +49,119 @@ export interface Stored {
 	readonly paused: Entry<Pauses> | null;
 	readonly notifyPermissions: Entry<NotifyPermissions> | null;
 	readonly totals: Entry<Totals> | null;
-	/** When whoever acts now took the lock (wall ms), by its own word; null if nobody has it. */
+	/** When the lock's holder took it, in wall ms by its own clock; null if the lock is free. */
 	readonly lockedAt: number | null;
 	readonly unreadable: readonly Unreadable[];
-	/** By today's key, the key under which 0.1.0 stored a host's value. Absent if none differs. */
+	/**
+	 * Compat 0.1.0: maps a current key to the one under which that release stored the host's value.
+	 * Absent if no key differs.
+	 */
 	readonly legacyKeys?: ReadonlyMap<string, string>;
 }
 
-/** Where the value of this key is. A value stays under the key that it was first written to. */
-export const keyIn = ({ legacyKeys: earlierKeys }: Stored, key: string): string =>
-	earlierKeys?.get(key) ?? key;
+/**
+ * Returns the key under which a value is actually stored. Compat 0.1.0: a value stays under the key
+ * that it was first written to.
+ */
+export const keyIn = ({ legacyKeys }: Stored, key: string): string => legacyKeys?.get(key) ?? key;
 
 /**
- * What came of knocking at a host's door. `refused`: a living kernel with a dead agent. `silent` proves nothing.
- * `none`: no knock counts, since the dead host's address changed, or another has it, or too many hosts fell at once.
+ * The result of a TCP probe of a host's agent.
+ *
+ * - `answered`: the agent is alive.
+ * - `refused`: the kernel is alive, and the agent is not.
+ * - `silent`: there was no answer, which alone proves nothing.
+ * - `none`: no valid probe was possible. The host's address has changed or belongs to another
+ *   member, or more hosts have failed than can be probed.
  */
 export type ProbeResult = 'answered' | 'refused' | 'silent' | 'none';
 
-/** Everything that one decision is made of: nothing else may influence it. */
+/** Everything that one decision depends on. Nothing else may influence it (I3). */
 export interface World {
 	readonly settings: Settings;
-	/** Digest of the configuration, `mode` aside. */
+	/** The digest of the configuration, without `mode`. */
 	readonly digest: string;
-	/** This controller: the hub agent's node name, lower-cased. */
+	/** This controller's name: the lower-cased node name of its agent on the hub. */
 	readonly self: string;
 	readonly bootId: string;
-	/** Seconds since boot when the networks' reads began: nothing they say is older. */
+	/** When the reads of the networks began, in seconds since boot. No reading is older. */
 	readonly readAt: number;
-	/** Seconds since boot when they were complete. */
+	/**
+	 * When those reads were complete, in seconds since boot. Decisions use it as the current time.
+	 */
 	readonly uptime: number;
-	/** Seconds since boot when the last knock was over: a process may have been stopped meanwhile. */
+	/** When the last probe ended, in seconds since boot. Much later if the process was suspended. */
 	readonly endedAt: number;
-	/** When this controller's check last saw all hosts, wall ms. Only people are told. */
+	/** When this controller's check last observed all hosts, in wall ms. It is only shown. */
 	readonly observedAt: number | null;
-	/** Wall time, ms since the epoch: only for what operators, Masakari or other controllers stamped. */
+	/**
+	 * The wall time in ms. Only for timestamps shared with operators, Masakari or other controllers.
+	 */
 	readonly now: number;
 	readonly stored: Stored;
 	readonly reads: Reads;
-	/** By network, the snapshot as it stands after these reads. */
+	/** The snapshot of each network, updated with these reads. */
 	readonly snapshots: Readonly<Record<string, Snapshot>>;
-	/** By network and host; absent where nobody knocked. */
+	/** The probe results by network and host. A host that was not probed is absent. */
 	readonly probes: Readonly<Record<string, ReadonlyMap<string, ProbeResult>>>;
-	/** By the network on which hosts said it; absent where nobody was asked, null if it cannot be read. */
+	/**
+	 * The reach checks, by the network from whose catalog they were read. Absent if none were needed
+	 * there, and null if the read failed.
+	 */
 	readonly reachChecks: Readonly<Record<string, ReachChecks | null>>;
-	/** Null where Masakari was not asked. */
+	/** Null if Masakari was not read in this cycle. */
 	readonly masakari: MasakariFacts | null;
-	/** By dead host. Nova is asked only with `vm_disks: ask`. */
+	/** The VMs of each failed host. They are read only with `vm_disks: ask`. */
 	readonly vms?: ReadonlyMap<string, VmsOnHost>;
 }
 
-/** The world, and what this controller thinks of every host that fell. */
+/** The world, plus the host states that this controller has just computed from it. */
 export type PlanContext = World & { readonly states: ReadonlyMap<string, HostState> };
 
-/** One host over all networks, as this controller sees it now. */
+/** One host across all networks, as this controller evaluates it now. */
 export interface HostFacts {
-	/** Lower-cased. */
+	/** The lower-cased name, which identifies the host. */
 	readonly host: string;
-	/** As the hub's cluster spells it, or whoever else knows it. */
+	/** The name in its original case, preferably as the hub's cluster spells it. */
 	readonly name: string;
 	readonly vector: Vector;
 	readonly verdict: Verdict;
-	/** Networks on which it is up although Consul has lost its agent: by a knock, or by its own word. */
+	/** The networks where Consul has lost its agent, but a probe or a reach check shows it up. */
 	readonly agentless: readonly string[];
 	/** Its open incident. */
 	readonly incident: Incident | undefined;
-	/** What this controller thought of it at the last look. */
+	/** This controller's state of the host from the previous cycle. */
 	readonly last: HostState | undefined;
-	/** Networks that it left. */
+	/** The networks that its agents left gracefully. */
 	readonly left: readonly string[];
-	/** Who has it in maintenance, and why; null where nobody does. */
+	/** The host's maintenance, with its origin and reason; null if it has none. */
 	readonly maintenance: Cause<'maintenance' | 'consul-maint'> | null;
 }
 
-/** Who begins an attempt or a round of fencing, and when. */
+/** Which controller begins a notification attempt or a fencing round, and when. */
 export interface AttemptStart {
 	readonly controller: string;
-	/** Wall ms. */
+	/** The wall time in ms. */
 	readonly now: number;
 	readonly generatedTime: string;
 }
 
-/** A wall time from KV, or 0 if it is far ahead: its clock has been set back since, and nobody waits for it. */
+/**
+ * Returns a wall time from KV, or 0 if it is far in the future. Such a time was written before a
+ * clock was set back, and must not be waited for.
+ */
 export const unlessFarAhead = (at: number, now: number): number =>
 	at - now > timersMs.maxFutureTime ? 0 : at;
 
-/** Whether an override is still in force. Clocks may differ by 10 s, so it ends late rather than early. */
+/** Whether an override is still in force. It ends late by the allowed clock skew, never early. */
 export function isInForce({ until }: Override, now: number): boolean {
 	return until === undefined || now - timersMs.clockSkew < until;
 }
 
-/** Whether our clock is near enough to another, which tells whole seconds. Null: nothing tells it, and it counts as near. */
+/**
+ * Whether our clock is close enough to another, which has a resolution of whole seconds. An unknown
+ * offset (null) is allowed.
+ */
 export function isClockOffsetAllowed(offsetMs: number | null): boolean {
 	return (
 		offsetMs === null ||
@@ -140,12 +169,12 @@ export function isClockOffsetAllowed(offsetMs: number | null): boolean {
 	);
 }
 
-/** Whether this controller's clock agrees with Masakari's. */
+/** Whether Masakari was read, and this controller's clock agrees with Masakari's. */
 export function isClockInSync(masakari: MasakariFacts | null): boolean {
 	return masakari?.ok === true && isClockOffsetAllowed(masakari.offsetMs);
 }
 
-/** This controller's wall clock (ms), or Masakari's where that shows that ours is wrong. */
+/** Returns this controller's wall time in ms, or Masakari's if ours is known to be wrong. */
 export function wallTime(now: number, masakari: MasakariFacts | null): number {
 	if (!masakari?.ok || isClockInSync(masakari)) return now;
 	return now - (masakari.offsetMs ?? 0);

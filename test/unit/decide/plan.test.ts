@@ -1,3 +1,5 @@
+/** Which recovery step the plan takes and when, and the decisions that are made from KV alone. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { couldAct, needsMasakari, plan } from '../../../handlers/lib/decide/plan.ts';
@@ -28,24 +30,24 @@ import {
 const dead = but({ n1: 'down/down/down' });
 const { view } = planAfter(30, dead);
 
-test('the same world always gives the same plan, and is left as it was', () => {
+test('the same world always gives the same plan, and is not modified', () => {
 	const world = frozen(beside(worldOf(dead), { c1: view, c2: viewOf(dead) }));
 	assert.deepEqual(plan(world), plan(world));
 });
-test('the plan says when a host can be reported, and nothing before it is confirmed', () => {
+test('the plan has the time of a recovery, and no step before the grace period is over', () => {
 	const first = plan(worldOf(dead));
 	assert.deepEqual([first.steps, first.next], [[], uptime + 15]);
 	const second = later(dead, 15, first.view);
 	assert.deepEqual([notified(second), second.next], [['n1'], uptime + 15]);
 });
-test('nobody is reported before Masakari was asked, which the next look does', () => {
-	const planned = later({ ...dead, masakari: null }, 0, view);
-	assert.deepEqual([notified(planned), planned.next], [[], uptime + 1]);
+test('no host is recovered before Masakari has been read, which the next cycle does', () => {
+	const result = later({ ...dead, masakari: null }, 0, view);
+	assert.deepEqual([notified(result), result.next], [[], uptime + 1]);
 });
-test('votes are waited for until 30 s after the outage is confirmed; then only a change can bring anything', () => {
-	const against = { c2: viewOf({ hosts: quiet }), c3: viewOf({ hosts: quiet }) };
-	assert.equal(planAfter(40, dead, against).next, uptime + 1);
-	assert.equal(planAfter(50, dead, against).next, null);
+test('votes are polled until 30 s after the grace period, and then only a change starts a cycle', () => {
+	const opposingViews = { c2: viewOf({ hosts: quiet }), c3: viewOf({ hosts: quiet }) };
+	assert.equal(planAfter(40, dead, opposingViews).next, uptime + 1);
+	assert.equal(planAfter(50, dead, opposingViews).next, null);
 });
 
 const refused = (seconds: number, next: number): Given => {
@@ -53,17 +55,17 @@ const refused = (seconds: number, next: number): Given => {
 	const incident = incidentOf('n1', seconds, { next_try: now + next * 1000, attempt });
 	return { ...dead, kept: { incidents: { n1: incident } } };
 };
-test('after a refusal the next attempt waits for its time', () => {
-	const planned = planAfter(60, refused(-40, 25));
-	assert.deepEqual([notified(planned), planned.next], [[], uptime + 25]);
+test('after a refusal the next attempt waits for its back-off', () => {
+	const result = planAfter(60, refused(-40, 25));
+	assert.deepEqual([notified(result), result.next], [[], uptime + 25]);
 	assert.deepEqual(notified(planAfter(60, refused(-40, 0))), ['n1']);
 });
-test('an attempt of unknown end is looked up before anything else', () => {
+test('an attempt with an unknown result is looked up before anything else', () => {
 	const kept = { incidents: { n1: incidentOf('n1', -40) } };
 	const { steps, next } = planAfter(60, { ...dead, kept });
 	assert.deepEqual([steps.map(({ kind }) => kind), next], [['look-up'], null]);
 });
-test('a host is powered off before Masakari is told, if hosts are fenced', () => {
+test('with fencing, a host is powered off before Masakari is notified', () => {
 	const { steps } = planAfter(30, { ...dead, settings: { fencing } });
 	assert.deepEqual(
 		steps.map((step) => (step.kind === 'fence' ? step.next : step.kind)),
@@ -74,35 +76,40 @@ test('a host is powered off before Masakari is told, if hosts are fenced', () =>
 const day = 86_400;
 const tomorrow = now + day * 1000;
 const fenced = { settings: { fencing: { ...fencing, forceDown: true } } } as const;
-const unforced = fencedOf('n1', -200, { readings: 3, read_at: now }, { nova: { since: tomorrow } });
+const notForcedDown = fencedOf(
+	'n1',
+	-200,
+	{ readings: 3, read_at: now },
+	{ nova: { since: tomorrow } },
+);
 
 for (const [what, given, n1, step] of [
 	['a refused attempt', dead, incidentOf('n1', day, { attempt: { outcome: 'refused' } }), 'notify'],
 	['a lost answer', dead, incidentOf('n1', day), 'look-up'],
 	['a BMC that failed', { ...dead, ...fenced }, fencedOf('n1', day, { failures: 1 }), 'fence'],
 	['a power-off', { ...but({ n1: 'up/up/down' }), ...fenced }, fencedOf('n1', day), 'fence'],
-	['Nova', { ...dead, ...fenced }, unforced, 'notify'],
+	['Nova', { ...dead, ...fenced }, notForcedDown, 'notify'],
 	['the end of an outage', {}, notifiedOf('n1', day), 'close'],
 	['the end of a power-off', fenced, fencedOf('n1', day), 'close'],
 ] as const) {
-	test(`after all clocks were set back by a day, nobody waits that long for ${what}`, () => {
+	test(`after all clocks were set back by a day, the plan does not wait that long for ${what}`, () => {
 		const { steps } = planAfter(60, { ...given, kept: { incidents: { n1 } } });
 		assert.equal(steps[0]?.kind, step);
 	});
 }
-test('the longest wait after a refusal is not taken for a wrong clock', () => {
+test('the longest back-off after a refusal is not mistaken for a wrong clock', () => {
 	assert.deepEqual(notified(planAfter(60, refused(-40, 310))), []);
 });
 
-// What the whole comes to
+// Two outages in a row
 
-test('a host that is back without its tenant agent, and dies again, is reported again', () => {
-	const told = notifiedOf('n1', 15);
+test('a host that is back without its tenant agent and fails again is recovered again', () => {
+	const incident = notifiedOf('n1', 15);
 	const back = but({ n1: 'up/down/up' });
 	const steps = [
 		[0, dead],
-		[15, { ...dead, kept: { incidents: { n1: told } } }],
-		[300, { ...back, kept: { incidents: { n1: told } } }],
+		[15, { ...dead, kept: { incidents: { n1: incident } } }],
+		[300, { ...back, kept: { incidents: { n1: incident } } }],
 		[1800, back],
 		[1810, dead],
 		[1825, dead],
@@ -110,26 +117,38 @@ test('a host that is back without its tenant agent, and dies again, is reported 
 	assert.deepEqual(notified(play(steps)), ['n1']);
 });
 
-// What is worth a look
+// Decisions from KV alone
 
 const open = { n1: incidentOf('n1', -60) };
-const told = { n1: notifiedOf('n1', -60) };
+const notifiedIncidents = { n1: notifiedOf('n1', -60) };
 const closed = {
 	...notifiedOf('n1', -60),
 	closed_at: now,
 	reason: 'returned' as const,
 	started: { state: 'pending' as const, generated_time: '', tries: 0 },
 };
-const together = planAfter(30, but({ n1: 'down/down/down', n2: 'down/down/down' })).view;
+const stormView = planAfter(30, but({ n1: 'down/down/down', n2: 'down/down/down' })).view;
 for (const { name, kept, isNeeded } of [
-	{ name: 'nobody is dead', kept: {}, isNeeded: false },
-	{ name: 'a dead host waits for it', kept: { views: { c1: view } }, isNeeded: true },
-	{ name: 'other gates hold the dead hosts', kept: { views: { c1: together } }, isNeeded: false },
+	{ name: 'no host is failed', kept: {}, isNeeded: false },
+	{
+		name: 'a failed host waits for its notification',
+		kept: { views: { c1: view } },
+		isNeeded: true,
+	},
+	{
+		name: 'other gates hold the failed hosts',
+		kept: { views: { c1: stormView } },
+		isNeeded: false,
+	},
 	{ name: 'an incident is open', kept: { incidents: open }, isNeeded: true },
-	{ name: 'it was told of all', kept: { incidents: told, views: { c1: view } }, isNeeded: false },
-	{ name: 'it is to be told of a return', kept: { history: { x: closed } }, isNeeded: true },
-	{ name: 'an operator said recover', kept: { recover: { n1: wordOf(60) } }, isNeeded: true },
-	{ name: 'a recover is over', kept: { recover: { n1: wordOf(-60) } }, isNeeded: false },
+	{
+		name: 'all notifications were accepted',
+		kept: { incidents: notifiedIncidents, views: { c1: view } },
+		isNeeded: false,
+	},
+	{ name: 'a STARTED is pending', kept: { history: { x: closed } }, isNeeded: true },
+	{ name: 'a recover is active', kept: { recover: { n1: wordOf(60) } }, isNeeded: true },
+	{ name: 'a recover has expired', kept: { recover: { n1: wordOf(-60) } }, isNeeded: false },
 ]) {
 	test(`Masakari's lists are ${isNeeded ? '' : 'not '}needed if ${name}`, () => {
 		const stored = storedOf(kept);
@@ -141,26 +160,30 @@ const kept = (given: Given, changes = {}) => ({
 	...worldOf(given).stored,
 	...storedOf({ snapshots: worldOf(given).snapshots, ...changes }),
 });
-for (const { name, stored, could } of [
-	{ name: 'all are up', stored: kept({}), could: false },
-	{ name: 'a host is dead', stored: kept(dead), could: true },
-	{ name: 'the dead host was reported', stored: kept(dead, { incidents: told }), could: false },
+for (const { name, stored, shouldRun } of [
+	{ name: 'all are up', stored: kept({}), shouldRun: false },
+	{ name: 'a host is failed', stored: kept(dead), shouldRun: true },
 	{
-		name: 'a host is down where the matrix does not mind',
-		stored: kept(but({ n1: 'up/down/up' })),
-		could: false,
+		name: 'Masakari was already notified of the failed host',
+		stored: kept(dead, { incidents: notifiedIncidents }),
+		shouldRun: false,
 	},
 	{
-		name: 'an operator said recover',
+		name: 'a host is down on a network that the matrix ignores',
+		stored: kept(but({ n1: 'up/down/up' })),
+		shouldRun: false,
+	},
+	{
+		name: 'a recover is active',
 		stored: kept({}, { recover: { n1: wordOf(60) } }),
-		could: true,
+		shouldRun: true,
 	},
 ]) {
-	test(`a handler ${could ? 'looks at everything' : 'ends at once'} if ${name}`, () => {
-		assert.equal(couldAct(settings, stored, now), could);
+	test(`a handler ${shouldRun ? 'runs a full cycle' : 'ends at once'} if ${name}`, () => {
+		assert.equal(couldAct(settings, stored, now), shouldRun);
 	});
 }
-test('a host that Masakari does not know waits for nobody else', () => {
+test('no cycle is scheduled for a host that is not in Masakari', () => {
 	const given = { ...dead, masakari: masakariOf([]) };
 	assert.equal(planAfter(30, given).next, null);
 });

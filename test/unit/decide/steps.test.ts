@@ -1,3 +1,5 @@
+/** Which follow-up steps an open or closed incident needs. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
@@ -19,30 +21,30 @@ import {
 } from '../../fixtures/memory/world.ts';
 
 const dead = but({ n1: 'down/down/down' });
-const ahead = { ...masakariOf(['n1']), offsetMs: 11_000 };
+const clockAhead = { ...masakariOf(['n1']), offsetMs: 11_000 };
 const ambiguous = { attempt: { outcome: 'ambiguous' } } as const;
 
 for (const { name, incident, given = dead, kinds } of [
-	{ name: 'Masakari works on it', incident: notifiedOf('n1', -60), kinds: ['follow'] },
+	{ name: 'Masakari is processing it', incident: notifiedOf('n1', -60), kinds: ['follow'] },
 	{
-		name: 'Masakari has done with it',
+		name: 'Masakari has finished it',
 		incident: notifiedOf('n1', -60, { masakari_status: 'finished' }),
 		kinds: [],
 	},
 	{
-		name: 'its POST has no known end for 29 s',
+		name: 'the result of its POST has been unknown for 29 s',
 		incident: incidentOf('n1', -29, ambiguous),
 		kinds: [],
 	},
 	{
-		name: 'its POST has no known end for 30 s',
+		name: 'the result of its POST has been unknown for 30 s',
 		incident: incidentOf('n1', -30, ambiguous),
 		kinds: ['look-up'],
 	},
 	{
-		name: 'the same, and this clock is wrong',
+		name: 'a look-up is due and this controller’s clock is wrong',
 		incident: incidentOf('n1', -30, ambiguous),
-		given: { ...dead, masakari: ahead },
+		given: { ...dead, masakari: clockAhead },
 		kinds: [],
 	},
 	{
@@ -82,17 +84,21 @@ const history = {
 	x: closedIncident(notifiedOf('n1', -600, { masakari_status: 'finished' }), 'returned', now),
 };
 for (const { name, given, isSent } of [
-	{ name: 'all is well', given: {}, isSent: true },
-	{ name: 'this clock is wrong', given: { masakari: ahead }, isSent: false },
-	{ name: 'Masakari was not asked', given: { masakari: null }, isSent: false },
-	{ name: 'this controller observes', given: { settings: { mode: 'observe' } }, isSent: false },
+	{ name: 'nothing prevents it', given: {}, isSent: true },
+	{ name: 'this controller’s clock is wrong', given: { masakari: clockAhead }, isSent: false },
+	{ name: 'Masakari was not read', given: { masakari: null }, isSent: false },
+	{
+		name: 'this controller only observes',
+		given: { settings: { mode: 'observe' } },
+		isSent: false,
+	},
 ] as const) {
-	test(`Masakari is ${isSent ? '' : 'not '}told of a host that is back if ${name}`, () => {
+	test(`STARTED is ${isSent ? '' : 'not '}sent for a host that is back if ${name}`, () => {
 		const { steps } = plan(worldOf({ ...given, kept: { history } }));
 		assert.deepEqual(steps, isSent ? [{ kind: 'notify-up', key: 'x', tries: 0 }] : []);
 	});
 }
-test('steps are picked by their kinds', () => {
+test('steps can be selected by kind', () => {
 	const steps = [
 		{ kind: 'look-up', host: 'n1' },
 		{ kind: 'follow', host: 'n2', uuid: 'u' },

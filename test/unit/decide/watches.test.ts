@@ -1,4 +1,4 @@
-/** A watch that died is noticed: its handler did not run after what it looks at had changed. */
+/** A watch is detected as dead if its handler does not run after the watched data has changed. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -14,104 +14,121 @@ import type { HandlerRuns, View } from '../../../handlers/lib/model/kv.ts';
 import { beside, but, type Given, quiet, uptime, worldOf } from '../../fixtures/memory/world.ts';
 
 const tenant = snapshotWatch('tenant');
-const well: Given = { hosts: quiet };
-const hurt = but({ n1: 'up/down/up' });
+const healthy: Given = { hosts: quiet };
+const tenantDown = but({ n1: 'up/down/up' });
 
-/** A run of a handler of c1 that ended this many seconds after the first look. */
-const ran = (at: number, watch = tenant, saw = 7, boot_id = 'boot-1'): HandlerRuns => {
+/** A handler run on c1 that ended `at` seconds after the first cycle. */
+const handlerRun = (at: number, watch = tenant, saw = 7, boot_id = 'boot-1'): HandlerRuns => {
 	return { version: 1, boot_id, ran: { [watch]: { at: uptime + at, saw } } };
 };
-type Look = readonly [at: number, given: Given, run?: HandlerRuns | undefined, index?: number];
+type Cycle = readonly [at: number, given: Given, run?: HandlerRuns | undefined, index?: number];
 
-/** Watches that are missed after these looks; `index` is that of storage's snapshot. */
-function missed(...looks: readonly Look[]): string[] {
+/**
+ * Returns the dead watches after these cycles. `index` is the modify index of storage's snapshot.
+ */
+function deadWatchesAfter(...cycles: readonly Cycle[]): string[] {
 	let view: View | undefined;
 	let dead: string[] = [];
-	for (const [at, given, run, index = 7] of looks) {
+	for (const [at, given, run, index = 7] of cycles) {
 		const kept = run && { runs: { c1: run } };
 		const world = worldOf({ ...given, at, ...(kept && { kept }) });
 		const { storage } = world.stored.snapshots;
 		assert.ok(storage);
 		const snapshots = { ...world.stored.snapshots, storage: { ...storage, index } };
-		const seen = { ...world, stored: { ...world.stored, snapshots } };
-		const planned = plan(view ? beside(seen, { c1: view }) : seen);
-		view = planned.view;
-		dead = deadWatches(view.watches, planned.world);
+		const observed = { ...world, stored: { ...world.stored, snapshots } };
+		const result = plan(view ? beside(observed, { c1: view }) : observed);
+		view = result.view;
+		dead = deadWatches(view.watches, result.world);
 	}
 	return dead;
 }
 
-const first: Look = [0, well];
-const noticed: Look = [100, hurt];
-const same = sawOfNetwork({ ...emptySnapshot, down: { n1: 'n1' } });
-const cases: readonly { readonly name: string; readonly looks: Look[]; readonly dead?: string }[] =
-	[
-		{ name: 'nothing has changed', looks: [first, [150, well]] },
-		{ name: 'its handler has not run since a change', looks: [noticed, [150, hurt]], dead: tenant },
-		{ name: 'the change is so new that the handler may still run', looks: [noticed, [144, hurt]] },
-		{
-			name: 'its handler ran before the check noticed, and saw the same',
-			looks: [noticed, [150, hurt, ran(99, tenant, same)]],
-		},
-		{
-			name: 'its handler ran before the check noticed, and saw something else',
-			looks: [noticed, [150, hurt, ran(99)]],
-			dead: tenant,
-		},
-		{
-			name: 'its handler ran after the check noticed, whatever it saw',
-			looks: [noticed, [150, hurt, ran(101)]],
-		},
-		{
-			name: 'its handler ran in another life of the machine',
-			looks: [noticed, [150, hurt, ran(110, tenant, 7, 'boot-0')]],
-			dead: tenant,
-		},
-		{
-			name: 'only the handler of another network ran',
-			looks: [noticed, [150, hurt, ran(110, snapshotWatch('storage'))]],
-			dead: tenant,
-		},
-		{
-			name: 'its network could not be read for a while',
-			looks: [
-				[100, { ...well, unreadable: ['tenant'] }],
-				[110, well],
-				[170, well],
-			],
-		},
-		{
-			name: 'what it looks at changes again and again, and back',
-			looks: [40, 80, 120, 160, 200].map((at, i) => [at, i % 2 ? well : hurt]),
-			dead: tenant,
-		},
-		{
-			name: 'the change that no run answered is an hour old',
-			looks: [noticed, [3690, hurt], [3710, hurt]],
-		},
-		{
-			name: 'snapshots changed without a run of aggregate-hosts',
-			looks: [
-				[10, well, undefined, 99],
-				[211, well, undefined, 99],
-			],
-			dead: aggregateWatch,
-		},
-		{
-			name: 'aggregate-hosts may still run: it takes longer than the others',
-			looks: [
-				[10, well, undefined, 99],
-				[209, well, undefined, 99],
-			],
-		},
-	];
-for (const { name, looks, dead } of cases) {
-	test(`a watch is ${dead ? '' : 'not '}missed if ${name}`, () => {
-		assert.deepEqual(missed(first, ...looks), dead ? [dead] : []);
+const first: Cycle = [0, healthy];
+const changeDetected: Cycle = [100, tenantDown];
+const sameFingerprint = sawOfNetwork({ ...emptySnapshot, down: { n1: 'n1' } });
+const cases: readonly {
+	readonly name: string;
+	readonly cycles: Cycle[];
+	readonly dead?: string;
+}[] = [
+	{ name: 'nothing has changed', cycles: [first, [150, healthy]] },
+	{
+		name: 'its handler has not run since a change',
+		cycles: [changeDetected, [150, tenantDown]],
+		dead: tenant,
+	},
+	{
+		name: 'the change is so new that the handler may still run',
+		cycles: [changeDetected, [144, tenantDown]],
+	},
+	{
+		name: 'its handler ran before the check detected the change, with the same data',
+		cycles: [changeDetected, [150, tenantDown, handlerRun(99, tenant, sameFingerprint)]],
+	},
+	{
+		name: 'its handler ran before the check detected the change, with other data',
+		cycles: [changeDetected, [150, tenantDown, handlerRun(99)]],
+		dead: tenant,
+	},
+	{
+		name: 'its handler ran after the check detected the change, with any data',
+		cycles: [changeDetected, [150, tenantDown, handlerRun(101)]],
+	},
+	{
+		name: 'its handler ran before a reboot',
+		cycles: [changeDetected, [150, tenantDown, handlerRun(110, tenant, 7, 'boot-0')]],
+		dead: tenant,
+	},
+	{
+		name: 'only the handler of another network ran',
+		cycles: [changeDetected, [150, tenantDown, handlerRun(110, snapshotWatch('storage'))]],
+		dead: tenant,
+	},
+	{
+		name: 'its network could not be read for a while',
+		cycles: [
+			[100, { ...healthy, unreadable: ['tenant'] }],
+			[110, healthy],
+			[170, healthy],
+		],
+	},
+	{
+		name: 'its data changes back and forth',
+		cycles: [40, 80, 120, 160, 200].map((at, i) => [at, i % 2 ? healthy : tenantDown]),
+		dead: tenant,
+	},
+	{
+		name: 'the unhandled change is an hour old',
+		cycles: [changeDetected, [3690, tenantDown], [3710, tenantDown]],
+	},
+	{
+		name: 'snapshots changed without a run of aggregate-hosts',
+		cycles: [
+			[10, healthy, undefined, 99],
+			[211, healthy, undefined, 99],
+		],
+		dead: aggregateWatch,
+	},
+	{
+		name: 'aggregate-hosts may still run: it takes longer than the others',
+		cycles: [
+			[10, healthy, undefined, 99],
+			[209, healthy, undefined, 99],
+		],
+	},
+];
+for (const { name, cycles, dead } of cases) {
+	test(`a watch is ${dead ? '' : 'not '}reported as dead if ${name}`, () => {
+		assert.deepEqual(deadWatchesAfter(first, ...cycles), dead ? [dead] : []);
 	});
 }
-test('a restarted container, whose uptime begins anew, notices changes again', () => {
-	const young = -uptime + 100;
-	const looks: readonly Look[] = [first, noticed, [young, hurt], [young + 10, well]];
-	assert.deepEqual(missed(...looks, [young + 60, well]), [tenant]);
+test('a restarted container, whose uptime starts again at 0, still detects changes', () => {
+	const afterRestart = -uptime + 100;
+	const cycles: readonly Cycle[] = [
+		first,
+		changeDetected,
+		[afterRestart, tenantDown],
+		[afterRestart + 10, healthy],
+	];
+	assert.deepEqual(deadWatchesAfter(...cycles, [afterRestart + 60, healthy]), [tenant]);
 });

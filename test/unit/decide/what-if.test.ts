@@ -1,3 +1,5 @@
+/** Decisions about hypothetical failures, and which hosts would be recovered at once. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { recoveredAtOnce, vectorAfterCrash, whatIf } from '../../../handlers/lib/decide/what-if.ts';
@@ -21,13 +23,17 @@ import {
 	worldOf,
 } from '../../fixtures/memory/world.ts';
 
-const well = viewOf({ hosts: quiet });
+const healthyView = viewOf({ hosts: quiet });
 
-/** What is supposed of n1, and what would hold it. */
-function supposed(changes: Vector, given: Given = {}, others: Readonly<Record<string, View>> = {}) {
+/** Returns the verdict on n1 after these changes, followed by the gates that would hold it. */
+function outcomeIf(
+	changes: Vector,
+	given: Given = {},
+	others: Readonly<Record<string, View>> = {},
+) {
 	const { world, view } = planAfter(30, given, others);
-	const seen = { ...world, states: new Map(Object.entries(view.hosts)) };
-	const { facts, holds } = whatIf('n1', changes, seen);
+	const context = { ...world, states: new Map(Object.entries(view.hosts)) };
+	const { facts, holds } = whatIf('n1', changes, context);
 	return [facts.verdict, ...holds.map(({ gate }) => gate)];
 }
 
@@ -49,30 +55,38 @@ for (const [what, changes, given, expected] of [
 		['recovery', 'maintenance'],
 	],
 ] as const) {
-	test(`suppose that ${what}: ${expected.join(', held by ')}`, () => {
-		assert.deepEqual(supposed(changes, given, { c2: well, c3: well }), expected);
+	test(`the outcome if ${what} is: ${expected.join(', held by ')}`, () => {
+		assert.deepEqual(outcomeIf(changes, given, { c2: healthyView, c3: healthyView }), expected);
 	});
 }
 
-test('a living host whose records were lost is held for an hour, and nobody is told to recover it', () => {
+test('a running host whose records were lost is held for an hour, and recover is not suggested', () => {
 	const { world, view } = planAfter(30, { masakari: masakariOf(['n1'], [rowOf('n1', -600)]) });
-	const seen = { ...world, states: new Map(Object.entries(view.hosts)) };
-	const { holds } = whatIf('n1', { storage: 'down' }, seen);
+	const context = { ...world, states: new Map(Object.entries(view.hosts)) };
+	const { holds } = whatIf('n1', { storage: 'down' }, context);
 	assert.deepEqual(
 		holds.map((hold) => [hold.kind, wayOutOf({ name: 'n1' }, hold).fix]),
 		[['told-by-others', null]],
 	);
 });
 
-test('controllers that cannot read the network that matters do not vote on what is supposed', () => {
-	const blind = { ...well, networks: { ...well.networks, storage: 'no leader' } };
-	const other = { ...well, configuration: 'other' };
+test('controllers that cannot read the deciding network abstain in a what-if', () => {
+	const storageUnreadable = {
+		...healthyView,
+		networks: { ...healthyView.networks, storage: 'no leader' },
+	};
+	const otherConfiguration = { ...healthyView, configuration: 'other' };
 	const dead = { storage: 'down' } as const;
-	assert.deepEqual(supposed(dead, {}, { c2: blind, c3: blind }), ['recovery']);
-	assert.deepEqual(supposed(dead, {}, { c2: other, c3: other }), ['recovery', 'outvoted']);
+	assert.deepEqual(outcomeIf(dead, {}, { c2: storageUnreadable, c3: storageUnreadable }), [
+		'recovery',
+	]);
+	assert.deepEqual(outcomeIf(dead, {}, { c2: otherConfiguration, c3: otherConfiguration }), [
+		'recovery',
+		'outvoted',
+	]);
 });
 
-test('a host that dies is down wherever it was seen, and nothing else changes', () => {
+test('a crash makes a host down on each network that has it up, and changes no other', () => {
 	const world = worldOf(but({ n1: 'up/left/absent' }));
 	assert.deepEqual(vectorAfterCrash('n1', world), {
 		management: 'down',
@@ -91,11 +105,11 @@ test('no more hosts are recovered at once than the limits allow', () => {
 	assert.deepEqual(atOnce({ hosts, settings: { storm } }), ['n001', 'n002', 'n003']);
 });
 
-test('a host that is powered off first counts as recovered at once, too', () => {
+test('a host that must be powered off first also counts as recovered at once', () => {
 	assert.deepEqual(atOnce({ ...but({ n1: 'down/down/down' }), settings: { fencing } }), ['n1']);
 });
 
-test('a host that is proven off, and that Nova is told of first, counts as well', () => {
+test('a host that is proven off and must be forced down first also counts as recovered at once', () => {
 	const proof = { readings: 3, power: 'off', read_at: now, proven_at: now } as const;
 	const given = {
 		...but({ n1: 'down/down/down' }),
@@ -105,14 +119,14 @@ test('a host that is proven off, and that Nova is told of first, counts as well'
 	assert.deepEqual(atOnce(given), ['n1']);
 });
 
-test('what this controller alone cannot do, another one does', () => {
-	const { world } = planAfter(60, but({ n1: 'down/down/down' }), { c2: well });
-	const own = world.stored.views['c1'] ?? assert.fail('no view');
+test('a host counts as recovered if this controller cannot act and another can', () => {
+	const { world } = planAfter(60, but({ n1: 'down/down/down' }), { c2: healthyView });
+	const ownView = world.stored.views['c1'] ?? assert.fail('no view');
 	const stands_back = { until: world.uptime + 30, reason: 'Masakari does not answer' };
 	const dead = viewOf(but({ n1: 'down/down/down' }));
 	const views = {
-		c1: { ...own, value: { ...own.value, stands_back } },
-		c2: { ...own, value: dead },
+		c1: { ...ownView, value: { ...ownView.value, stands_back } },
+		c2: { ...ownView, value: dead },
 	};
 	const settings = { ...world.settings, mode: 'observe' } as const;
 	const hosts = recoveredAtOnce({ ...world, settings, stored: { ...world.stored, views } });

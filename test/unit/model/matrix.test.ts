@@ -1,3 +1,5 @@
+/** The verdicts of the decision matrix, and how a matrix file is read. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -26,19 +28,25 @@ test('every vector of the default matrix has the verdict on which all its comple
 	for (const row of rows) {
 		const verdict = decideVerdict(defaultMatrix(networks), vectorOf(networks, row));
 		assert.equal(verdict, unanimous(defaultMatrix(networks), row), row.join('/'));
-		// In the default table's own words: storage alone decides. A gate holds a host that left.
-		const spoken = { up: 'none', down: 'recovery', left: 'recovery', unknown: 'undecided' };
-		assert.equal(verdict, spoken[row[2] ?? 'unknown'], row.join('/'));
+		// In the default matrix only storage decides. `left` counts as down, and a gate holds that
+		// host.
+		const verdictByStorage = {
+			up: 'none',
+			down: 'recovery',
+			left: 'recovery',
+			unknown: 'undecided',
+		};
+		assert.equal(verdict, verdictByStorage[row[2] ?? 'unknown'], row.join('/'));
 	}
 });
 
-test('a network without a word in the vector is unknown, never down (I5)', () => {
+test('a network that is missing from the vector is unknown, never down (I5)', () => {
 	assert.equal(decideVerdict(defaultMatrix(networks), {}), 'undecided');
 	assert.equal(decideVerdict(defaultMatrix(networks), { management: 'down' }), 'undecided');
 	assert.equal(decideVerdict(defaultMatrix(networks), { storage: 'down' }), 'recovery');
 });
 
-test('any matrix of one to four networks is read as it is written, and unanimous (I5)', () => {
+test('any matrix of one to four networks is read as written, and decides only if all completions agree (I5)', () => {
 	fc.assert(
 		fc.property(matrices, ({ sequence, actions }) => {
 			const matrix = parse(fileOf(sequence, rowsOf(sequence.length, actions)), sequence);
@@ -53,16 +61,16 @@ test('any matrix of one to four networks is read as it is written, and unanimous
 	);
 });
 
-test("masakari-monitors' own matrix.yaml means the default matrix, manage being management", () => {
+test("masakari-monitors' own matrix.yaml equals the default matrix, with manage read as management", () => {
 	assert.deepEqual(parse(operators), defaultMatrix(networks));
 });
 
-test('manage stays manage where a network is named so', () => {
+test('manage is not translated if a network has that name', () => {
 	const names = ['manage', 'tenant', 'storage'];
 	assert.deepEqual(parse(operators, names), defaultMatrix(names));
 });
 
-test("the file's order of networks may be another than the configuration's", () => {
+test('the file may order the networks differently from the configuration', () => {
 	const rows = rowsOf(2, ['none', 'recovery', 'none', 'recovery']);
 	const matrix = parse(fileOf(['storage', 'tenant'], rows), ['tenant', 'storage']);
 	assert.deepEqual(matrix.sequence, ['storage', 'tenant']);
@@ -70,13 +78,13 @@ test("the file's order of networks may be another than the configuration's", () 
 	assert.equal(decideVerdict(matrix, { tenant: 'up', storage: 'down' }), 'none');
 });
 
-test('what the matrix would say if a network were up', () => {
+test('verdictIfUp returns the verdict with the given networks up', () => {
 	const vector = { management: 'down', tenant: 'down', storage: 'down' } as const;
 	assert.equal(verdictIfUp(defaultMatrix(networks), vector, ['tenant']), 'recovery');
 	assert.equal(verdictIfUp(defaultMatrix(networks), vector, ['storage']), 'none');
 });
 
-test('columns that are one cable never differ: their other rows are gone', () => {
+test('merging the columns of one cable drops the rows in which they differ', () => {
 	const usual = defaultMatrix(networks);
 	assert.deepEqual(mergeColumns(usual, { storage: 'management' }), {
 		sequence: ['management', 'tenant'],

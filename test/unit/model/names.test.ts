@@ -1,3 +1,5 @@
+/** Conversions between node names, host names and KV keys. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -25,7 +27,7 @@ for (const [node, rule, host] of rules) {
 	});
 }
 
-test('Masakari takes a host of 1 to 255 plain letters', () => {
+test('Masakari accepts a name of 1 to 255 ASCII letters, digits, dots, dashes and underscores', () => {
 	for (const name of ['n', 'Compute-1.rack_2.example', '-._', 'n'.repeat(255)]) {
 		assert.ok(isNotifiable(name), name);
 	}
@@ -49,7 +51,7 @@ for (const [name, key] of keys) {
 		assert.equal(nameOfKey(key), name.toLowerCase());
 	});
 }
-test('a key holds only what Consul takes, and names its host', () => {
+test('a key has only characters that Consul accepts, and decodes to its host', () => {
 	fc.assert(
 		fc.property(fc.string({ unit: 'binary' }), (name) => {
 			const host = hostOf(name);
@@ -65,6 +67,6 @@ test('a key holds only what Consul takes, and names its host', () => {
 		{ seed: 26 },
 	);
 });
-test('a key that somebody wrote by hand is no error', () => {
+test('decoding a key that was written by hand does not throw', () => {
 	for (const key of ['_ffffff_', '_', '__proto__', 'a_zz_b']) assert.ok(nameOfKey(key).length > 0);
 });

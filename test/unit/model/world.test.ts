@@ -1,9 +1,11 @@
+/** How wall times are interpreted when clocks differ. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isClockInSync, isInForce, wallTime } from '../../../handlers/lib/model/world.ts';
 import { masakariOf, now, wordOf } from '../../fixtures/memory/world.ts';
 
-test('an override ends 10 s late rather than early: clocks differ', () => {
+test('an override ends 10 s late rather than early, because clocks differ', () => {
 	assert.deepEqual(
 		[undefined, 1, -9, -10].map((until) => isInForce(wordOf(until), now)),
 		[true, true, true, false],
@@ -11,21 +13,21 @@ test('an override ends 10 s late rather than early: clocks differ', () => {
 });
 
 const masakari = masakariOf(['n1']);
-for (const [offsetMs, isRight, time] of [
+for (const [offsetMs, isInSync, time] of [
 	[300, true, now],
-	// Masakari tells whole seconds: ours seems ahead by up to one.
+	// Masakari's time is rounded down to seconds, so ours seems up to one second ahead.
 	[6000, true, now],
 	[6001, false, now - 6001],
 	[-5000, true, now],
 	[-5001, false, now + 5001],
 	[null, true, now],
 ] as const) {
-	test(`a clock that is ${offsetMs} ms ahead of Masakari's is ${isRight ? 'right' : 'wrong'}`, () => {
+	test(`a clock that is ${offsetMs} ms ahead of Masakari's is ${isInSync ? 'in sync' : 'wrong'}`, () => {
 		const facts = { ...masakari, offsetMs };
-		assert.deepEqual([isClockInSync(facts), wallTime(now, facts)], [isRight, time]);
+		assert.deepEqual([isClockInSync(facts), wallTime(now, facts)], [isInSync, time]);
 	});
 }
-test('without Masakari nobody knows whether a clock is right', () => {
+test('the clock does not count as in sync unless Masakari was read', () => {
 	for (const facts of [null, { ok: false, error: 'refused' } as const]) {
 		assert.deepEqual([isClockInSync(facts), wallTime(now, facts)], [false, now]);
 	}

@@ -1,7 +1,15 @@
+/**
+ * The table of gates. A gate is one reason not to recover a failed host, and a closed gate "holds"
+ * the host. A host is recovered only while all gates are open.
+ *
+ * A new gate needs a name and a cause in `model/hold.ts`, and a row here with `storedAs`. Its
+ * finding is then `held-by-GATE`. The compiler and the tests report what else is missing: its
+ * messages, a heading in the runbook, and a row in `gates.test.ts`.
+ */
+
 import { holdText } from '../../messages/holds.ts';
 import { isUnreachable } from '../../model/health.ts';
-import type { Cause, GateName, Hold } from '../../model/hold.ts';
-import { gateNames } from '../../model/hold.ts';
+import { type Cause, type GateName, gateNames, type Hold } from '../../model/hold.ts';
 import { isPoweredOff, recordsOf } from '../../model/incident.ts';
 import { foreignBmc, type HostState } from '../../model/kv.ts';
 import { decideVerdict } from '../../model/matrix.ts';
@@ -19,7 +27,7 @@ import {
 } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
-import { againstRecovery, commonDigest, otherViews } from '../host/vote.ts';
+import { commonDigest, otherViews, votersAgainstRecovery } from '../host/vote.ts';
 import { doubtfulNames } from '../network/host-match.ts';
 import { isInRepair } from '../recovery/annotations.ts';
 import { isOwn } from '../recovery/notification.ts';
@@ -28,155 +36,220 @@ import { disksAtStake } from './disks.ts';
 import { stormHold } from './storm.ts';
 
 interface Gate {
-	/** Why it holds a host that is due; null while it is open. */
-	readonly holds: (facts: HostFacts, seen: PlanContext) => Cause | null;
-	/** An operator's `recover` opens it. */
+	/** Returns why the gate holds a failed host, or null if it is open. */
+	readonly check: (facts: HostFacts, context: PlanContext) => Cause | null;
+	/** An operator's `recover` opens the gate. */
 	readonly recover?: true;
-	/** A power-off opens it: the host is dead, whatever the networks say. */
-	readonly powerOff?: true;
-	/** Somebody asked for it: the check warns, and does not become critical. */
+	/** The gate opens once we have powered the host off, because it is then certainly down. */
+	readonly isOpenedByPowerOff?: true;
+	/** An operator asked for this hold, so the check only warns and never becomes critical. */
 	readonly wanted?: true;
-	/** While it holds a host, Masakari is asked all the same: its answer, or a moment, may open it. */
-	readonly asks?: true;
-	/** Release 0.2.0 does not know it: a view in KV has it under the name of this gate. */
+	/** Masakari is still read while this gate is closed: its answer, or a short wait, may open it. */
+	readonly needsMasakari?: true;
+	/** Compat 0.2.0: that release lacks this gate, so a view stores it under another gate's name. */
 	readonly storedAs?: GateName;
 }
 
-/**
- * When each gate holds a host, and what opens it. A new gate needs a name and a cause above, and a row here with
- * `storedAs`. Its finding is then `held-by-GATE`. The compiler and the tests name what else is missing: its words, a
- * heading in the runbook, and a line in gates.test.ts.
- */
 export const gates: Readonly<Record<GateName, Gate>> = {
+	// A KV value that the decision depends on does not parse (I8).
 	unreadable: {
-		holds: ({ host }, { stored, settings }) => {
-			const own = ['hosts', 'maintenance', 'recover'].map((folder) => `${folder}/${keyOf(host)}`);
-			const snapshots = settings.networks.map((network) => `networks/${network.toLowerCase()}`);
-			const needed = ['paused', ...snapshots, ...own.map((key) => keyIn(stored, key))];
-			const bad = stored.unreadable.find(({ key }) => needed.includes(key.toLowerCase()));
-			const kind = bad?.isLater ? 'key-too-new' : 'key-unreadable';
-			return bad ? { kind, key: bad.key, error: bad.error } : null;
-		},
+		check: unreadableKeyHold,
 	},
+	// An operator has paused all recoveries (I4).
 	paused: {
-		holds: (_, { stored, now }) => {
+		check: (_, { stored, now }) => {
 			const pauses = Object.entries(stored.paused?.value.pauses ?? {});
-			const [name, pause] = pauses.find(([, one]) => isInForce(one, now)) ?? [];
+			const [name, pause] = pauses.find(([, override]) => isInForce(override, now)) ?? [];
 			return pause && name !== undefined ? { kind: 'paused', pause: name, said: pause } : null;
 		},
 		wanted: true,
 	},
+	// The host is in maintenance (I4).
 	maintenance: {
-		holds: ({ maintenance }) => maintenance,
+		check: ({ maintenance }) => maintenance,
 		wanted: true,
 	},
+	// The host was down when its maintenance expired, so it may still be under repair (I4).
 	overdue: {
-		holds: ({ host }, seen) => {
-			const said = seen.stored.maintenance[host]?.value;
-			if (said === undefined || isInForce(said, seen.now)) return null;
-			return isInRepair(host, seen.states.get(host), seen) ? { kind: 'overdue', said } : null;
+		check: ({ host }, context) => {
+			const maintenance = context.stored.maintenance[host]?.value;
+			if (maintenance === undefined || isInForce(maintenance, context.now)) return null;
+			const isOverdue = isInRepair(host, context.states.get(host), context);
+			return isOverdue ? { kind: 'overdue', said: maintenance } : null;
 		},
 		recover: true,
-		// Every release counts that as a vote against the recovery.
+		// Compat 0.2.0: every release counts `leaving` as a vote against the recovery.
 		storedAs: 'leaving',
 	},
+	// An agent of the host left gracefully, as it does in a shutdown (I4).
 	leaving: {
-		holds: ({ left }) => (left.length > 0 ? { kind: 'left', networks: left } : null),
+		check: ({ left }) => (left.length > 0 ? { kind: 'left', networks: left } : null),
 		recover: true,
-		powerOff: true,
+		isOpenedByPowerOff: true,
 	},
+	// The readings of the host's BMC are contradicted, so the BMC may belong to another host.
 	power: {
-		holds: ({ host, incident }, { settings, stored, self }) => {
+		check: ({ host, incident }, { settings, stored, self }) => {
 			if (settings.fencing.mode === 'none') return null;
-			const doubt = incident?.fencing?.doubt;
-			if (doubt !== undefined) return { kind: 'stored', text: doubt };
+			const contradiction = incident?.fencing?.doubt;
+			if (contradiction !== undefined) return { kind: 'stored', text: contradiction };
 			return stored.bmcs[self]?.value.faults[host] === foreignBmc ? { kind: 'bmc-foreign' } : null;
 		},
 		recover: true,
 	},
+	// The storm gate: other hosts failed at about the same time, so a switch may be the cause (I6).
 	together: {
-		holds: (facts, seen) => stormHold(facts, seen),
+		check: (facts, context) => stormHold(facts, context),
 		recover: true,
-		powerOff: true,
+		isOpenedByPowerOff: true,
 	},
+	// No majority of the controllers votes for the recovery (I1).
 	outvoted: {
-		holds: ({ host }, seen) => {
-			const against = isProvenOff(host, seen) ? null : againstRecovery(host, seen);
-			return against && { kind: 'outvoted', controllers: against };
+		check: ({ host }, context) => {
+			const controllers = isProvenOff(host, context) ? null : votersAgainstRecovery(host, context);
+			return controllers && { kind: 'outvoted', controllers };
 		},
 		recover: true,
-		powerOff: true,
-		asks: true,
+		isOpenedByPowerOff: true,
+		needsMasakari: true,
 	},
+	// The host's agent answers the probes of another controller (I1).
 	alive: {
-		holds: ({ host }, seen) => {
-			const found = otherViews(seen).find(([, { hosts }]) => hosts[host]?.answered);
+		check: ({ host }, context) => {
+			const found = otherViews(context).find(([, { hosts }]) => hosts[host]?.answered);
 			return found ? { kind: 'answers', controller: found[0] } : null;
 		},
 	},
+	// This controller's clock differs from Masakari's, so it would misdate the notification.
 	clock: {
-		holds: (_, { masakari }) => {
+		check: (_, { masakari }) => {
 			if (!masakari?.ok || isClockInSync(masakari)) return null;
 			return { kind: 'clock-wrong', seconds: Math.round((masakari.offsetMs ?? 0) / 1000) };
 		},
-		asks: true,
+		needsMasakari: true,
 	},
+	// With `vm_disks: ask`: an evacuation would erase the local disks of VMs.
 	disks: {
-		holds: ({ host }, seen) => disksAtStake(host, seen),
+		check: ({ host }, context) => disksAtStake(host, context),
 		recover: true,
-		asks: true,
+		needsMasakari: true,
 		storedAs: 'masakari',
 	},
+	// Masakari cannot be read, or would refuse or ignore the notification.
 	masakari: {
-		holds: (facts, seen) => masakariHolds(facts, seen),
-		asks: true,
+		check: masakariHold,
+		needsMasakari: true,
 	},
+	// This controller runs with `mode: observe`.
 	mode: {
-		holds: (_, { settings }) => (settings.mode === 'observe' ? { kind: 'observing' } : null),
+		check: (_, { settings }) => (settings.mode === 'observe' ? { kind: 'observing' } : null),
 		wanted: true,
-		asks: true,
+		needsMasakari: true,
 	},
 };
 
-/** The gates that hold a host, in their order. */
-export function heldBy(facts: HostFacts, seen: PlanContext): Hold[] {
-	const isRecovered = hasRecoverOverride(seen, facts.host);
-	// An operator's word does not outvote those who see what this controller cannot, or have the right matrix.
-	const isSeenDead =
-		decideVerdict(seen.settings.matrix, facts.vector) === 'recovery' &&
-		commonDigest(seen) === seen.digest;
-	const isOff = isPoweredOff(facts.incident);
-	const held: Hold[] = [];
+/** Evaluates the gates for a failed host, and returns the closed ones in the order of the table. */
+export function heldBy(facts: HostFacts, context: PlanContext): Hold[] {
+	const hasOverride = hasRecoverOverride(context, facts.host);
+	// `recover` replaces the vote only on a controller that observes the failure itself and has the
+	// majority's configuration. Otherwise the others may have better data, or the correct matrix.
+	const maySkipVote =
+		decideVerdict(context.settings.matrix, facts.vector) === 'recovery' &&
+		commonDigest(context) === context.digest;
+	const isFenced = isPoweredOff(facts.incident);
+	const closedGates: Hold[] = [];
 	for (const name of gateNames) {
-		const { holds, recover, powerOff } = gates[name];
-		const isSaid = recover && isRecovered && (isSeenDead || name !== 'outvoted');
-		if (isSaid || (powerOff && isOff)) continue;
-		const cause = holds(facts, seen);
-		if (cause !== null) held.push({ gate: name, ...cause });
+		const gate = gates[name];
+		const isOverridden = gate.recover && hasOverride && (maySkipVote || name !== 'outvoted');
+		if (isOverridden || (gate.isOpenedByPowerOff && isFenced)) continue;
+		const cause = gate.check(facts, context);
+		if (cause !== null) closedGates.push({ gate: name, ...cause });
 	}
-	return held;
+	return closedGates;
 }
 
-/** Holds as a view in KV has them: by gate, a sentence. */
+// Holds in KV
+
+/** Converts holds to the form in which a view stores them: a message for each gate. */
 export const storedHolds = (holds: readonly Hold[]): HostState['held'] =>
 	Object.fromEntries(holds.map((hold) => [gates[hold.gate].storedAs ?? hold.gate, holdText(hold)]));
 
-/** What is still known of holds that were stored. */
+/** Converts stored holds back. Their facts are lost: only the gate and the message remain. */
 export const holdsIn = (held: HostState['held']): Hold[] =>
 	gateNames.flatMap((gate) => {
 		const text = held[gate];
 		return text === undefined ? [] : [{ gate, kind: 'stored', text }];
 	});
 
-/** STOPPED rows about this host, newest first. */
+// The gate `unreadable`
+
+function unreadableKeyHold({ host }: HostFacts, { stored, settings }: PlanContext): Cause | null {
+	const hostKeys = ['hosts', 'maintenance', 'recover'].map((folder) =>
+		keyIn(stored, `${folder}/${keyOf(host)}`),
+	);
+	const snapshotKeys = settings.networks.map((network) => `networks/${network.toLowerCase()}`);
+	const requiredKeys = ['paused', ...snapshotKeys, ...hostKeys];
+	const unreadable = stored.unreadable.find(({ key }) => requiredKeys.includes(key.toLowerCase()));
+	if (unreadable === undefined) return null;
+	const kind = unreadable.isLater ? 'key-too-new' : 'key-unreadable';
+	return { kind, key: unreadable.key, error: unreadable.error };
+}
+
+// The gate `masakari`
+
+function masakariHold({ host, name }: HostFacts, context: PlanContext): Cause | null {
+	const { masakari, stored, now } = context;
+	// Masakari was not read in this cycle. The plan then postpones the recovery to the next one.
+	if (masakari === null) return null;
+	if (!masakari.ok) return { kind: 'masakari-unreadable', error: masakari.error };
+	if (!isNotifiable(name)) return { kind: 'name-refused' };
+
+	const segmentHost = masakari.hosts.get(host);
+	if (segmentHost === undefined) {
+		const names = doubtfulNames(host, masakari.hosts, context.snapshots);
+		return names.length > 0 ? { kind: 'name-ambiguous', names } : { kind: 'no-segment', name };
+	}
+	const { segment } = segmentHost;
+	if (!segmentHost.segment_enabled) return { kind: 'segment-disabled', segment };
+
+	// Masakari must get only one notification for each outage (I2).
+	if (ownNotification(context, host)) return { kind: 'told-already' };
+	const rows = stoppedRows(context, host);
+	const foreignRow = hasRecoverOverride(context, host)
+		? undefined
+		: rows.find((row) => !isRecorded(stored, host, row));
+	// In a what-if the given facts are hypothetical, so the advice evaluates the real host.
+	if (foreignRow) {
+		const isReachable = !isUnreachable(evaluateHost(host, context).vector);
+		const { uuid, generated_time } = foreignRow;
+		return { kind: 'told-by-others', name, uuid, generated_time, well: isReachable };
+	}
+	if (segmentHost.on_maintenance) {
+		// The command `return` accepts only a host whose verdict is `none`.
+		const isHealthy = evaluateHost(host, context).verdict === 'none';
+		return { kind: 'out-of-service', name, segment, alive: isHealthy };
+	}
+
+	const duplicateWindowEnds = rows.map(
+		(row) => Date.parse(row.generated_time) + timersMs.duplicateWindow + 1000,
+	);
+	const until = Math.max(0, ...duplicateWindowEnds);
+	// A notification is dated by our clock or by Masakari's, whichever is behind.
+	const generatedAt = Math.min(now, masakari.date);
+	return until > generatedAt ? { kind: 'too-soon', until } : null;
+}
+
+/** Returns Masakari's STOPPED notifications of this host, newest first. */
 function stoppedRows({ masakari }: Pick<World, 'masakari'>, host: string) {
 	if (!masakari?.ok) return [];
 	const uuid = masakari.hosts.get(host)?.uuid;
 	return masakari.rows.filter((row) => row.source_host_uuid === uuid && row.event === 'STOPPED');
 }
 
-/** The row in Masakari that an open incident's POST left there, whatever its sender saw. */
-export function ownRow(
+/**
+ * Returns the notification that the open incident created in Masakari, even if its answer was lost.
+ */
+export function ownNotification(
 	world: Pick<World, 'stored' | 'masakari'>,
 	host: string,
 ): NotificationRow | undefined {
@@ -184,45 +257,11 @@ export function ownRow(
 	return incident && stoppedRows(world, host).find((row) => isOwn(row, incident));
 }
 
-/** Whether some record of ours, open or closed, stands behind this row. */
+/** Whether one of our incidents, open or closed, accounts for this notification. */
 function isRecorded(stored: Stored, host: string, row: NotificationRow): boolean {
 	const open = stored.incidents[host]?.value;
 	const closed = recordsOf(host, stored.history).map(([, record]) => record);
 	return [...(open ? [open] : []), ...closed].some(
 		(record) => record.uuid === row.uuid || isOwn(row, record),
 	);
-}
-
-/** Why Masakari would refuse or ignore a notification of this host. */
-function masakariHolds({ host, name }: HostFacts, seen: PlanContext): Cause | null {
-	const { masakari, stored, now } = seen;
-	if (masakari === null) return null;
-	if (!masakari.ok) return { kind: 'masakari-unreadable', error: masakari.error };
-	if (!isNotifiable(name)) return { kind: 'name-refused' };
-	const known = masakari.hosts.get(host);
-	if (known === undefined) {
-		const names = doubtfulNames(host, masakari.hosts, seen.snapshots);
-		return names.length > 0 ? { kind: 'name-ambiguous', names } : { kind: 'no-segment', name };
-	}
-	const { segment } = known;
-	if (!known.segment_enabled) return { kind: 'segment-disabled', segment };
-	if (ownRow(seen, host)) return { kind: 'told-already' };
-	const rows = stoppedRows(seen, host);
-	const foreign = hasRecoverOverride(seen, host)
-		? undefined
-		: rows.find((row) => !isRecorded(stored, host, row));
-	if (foreign) {
-		const isWell = !isUnreachable(evaluateHost(host, seen).vector);
-		const { uuid, generated_time } = foreign;
-		return { kind: 'told-by-others', name, uuid, generated_time, well: isWell };
-	}
-	if (known.on_maintenance) {
-		// `return` takes only a host that the matrix leaves alone.
-		const isAlive = evaluateHost(host, seen).verdict === 'none';
-		return { kind: 'out-of-service', name, segment, alive: isAlive };
-	}
-	const times = rows.map((row) => Date.parse(row.generated_time) + timersMs.duplicateWindow + 1000);
-	const until = Math.max(0, ...times);
-	// The next one is dated by whichever clock is behind.
-	return until > Math.min(now, masakari.date) ? { kind: 'too-soon', until } : null;
 }

@@ -45,7 +45,7 @@ interface Candidate extends Span {
 
 /** Another host, which may have failed for the same reason as the candidate. */
 interface Neighbour extends Span {
-	/** It is failed now, or only reach checks that are not believed say otherwise. */
+	/** It is failed now, or only reach checks that are not believed keep it from failing. */
 	readonly isDown: boolean;
 }
 
@@ -88,7 +88,7 @@ function correlatedHosts(host: string, limit: number, context: PlanContext): str
 		const neighbour = neighbourOf(name, state, candidate, context);
 		if (neighbour === null || !isWithinWindow(neighbour, candidate)) continue;
 		// A fault that left the neighbour one network cannot have cut the candidate off from all.
-		// Only the same moment speaks against that: a switch may carry more networks of one host.
+		// The exception is a simultaneous failure: one switch may carry more networks of one host.
 		const isOtherFault = candidate.hasCrashed && !isSameEvent(neighbour, candidate);
 		if (isOtherFault && keptOneNetwork(name, state, context)) continue;
 		correlated.push(name);

@@ -1,11 +1,13 @@
+/**
+ * Detects that a host's name and its address no longer belong together: the host has a new address,
+ * or a member of another name has its old one. A probe there may then reach a different machine.
+ */
+
 import type { AddressChange } from '../../model/health.ts';
-
-/** A name is not a machine, and neither is an address: what it means when the two part. */
-
 import type { HostFacts, World } from '../../model/world.ts';
 import { addressIn } from '../network/snapshot.ts';
 
-/** Every network on which no knock would count if the host fell silent, since its address has changed hands. */
+/** Returns a change for each network on which the host could not be validly probed if it failed. */
 export function addressChanges(
 	host: string,
 	{ settings, reads, snapshots }: World,
@@ -25,22 +27,30 @@ export function addressChanges(
 	});
 }
 
-/** Where somebody answers at the address of a host that is not up: it may be that host, under another name. */
+/**
+ * Returns an old address that still answers, on a network where the host is not up. The machine
+ * there may be this host under another name.
+ */
 export const answeringAddress = (
 	{ host, vector }: HostFacts,
 	world: World,
 ): AddressChange | undefined =>
 	addressChanges(host, world).find(({ network, answers }) => answers && vector[network] !== 'up');
 
-/** The networks whose snapshot lists a host like this, except where a member of another name has taken its place. */
+/**
+ * Returns the networks whose snapshot lists the host in this state, except those where a member of
+ * another name has taken its address.
+ */
 export function listedOn(host: string, state: 'up' | 'down', world: World): string[] {
 	const replaced = addressChanges(host, world).filter(({ moved_to }) => moved_to === null);
 	return world.settings.networks.filter((network) => {
 		const isListed = world.snapshots[network]?.[state][host] !== undefined;
-		return isListed && !replaced.some((one) => one.network === network);
+		return isListed && !replaced.some((change) => change.network === network);
 	});
 }
 
-/** Whether `forget` takes this host: no network has it up or down. */
+/**
+ * Whether no network lists the host as up or down. The command `forget` accepts only such a host.
+ */
 export const isGone = (host: string, world: World): boolean =>
 	listedOn(host, 'up', world).length + listedOn(host, 'down', world).length === 0;

@@ -1,13 +1,19 @@
-/** What is so of each host now: its health on every network, and the verdict of the matrix. */
+/**
+ * Evaluates hosts as this controller observes them now, in three steps:
+ *
+ * 1. Consul gives the host's health on each network.
+ * 2. A probe or a reach check can correct that to `up`, because an agent can die on a healthy host.
+ * 3. The matrix turns the resulting vector into a verdict.
+ */
 
-import { type Health, isUnreachable } from '../../model/health.ts';
+import { type Health, isUnreachable, type Vector } from '../../model/health.ts';
 import { isPoweredOff } from '../../model/incident.ts';
 import { decideVerdict, type Verdict } from '../../model/matrix.ts';
 import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { addressIn } from '../network/snapshot.ts';
 import { addressChanges } from './address.ts';
 import { hasFailedOn } from './outage.ts';
-import { isAlive, isPlanned } from './probes.ts';
+import { isPlanned, provesAlive } from './probes.ts';
 import { reachCheckPasses } from './reach-checks.ts';
 import { hasRecoverOverride } from './recover-override.ts';
 import {
@@ -19,132 +25,185 @@ import {
 	liveViews,
 } from './state.ts';
 
-/** What KV has of a host. */
-type Known = Pick<HostFacts, 'host' | 'incident' | 'last'>;
+/** A host with what KV holds about it: its open incident and this controller's last state. */
+type StoredHost = Pick<HostFacts, 'host' | 'incident' | 'last'>;
 
 /**
- * Whether a host that Consul has forgotten was dead on this network, and Masakari has yet to take it. It was not if any
- * controller has seen it alive since. Without an incident this controller goes by what it saw itself.
- */
-function wasDown({ host, incident, last: own }: Known, network: string, world: World): boolean {
-	const others = liveViews(world).flatMap(([, { hosts }]) => hosts[host] ?? []);
-	if (others.some(isSeenAlive) || (own && isSeenAlive(own))) return false;
-	if (incident) return awaitsNotification(world, host) && incident.vector[network] === 'down';
-	return own !== undefined && isFailed(own) && hasFailedOn(network, own);
-}
-
-/** Consul's word on a host, without knocks that were answered. */
-export function healthOn(network: string, known: Known, world: World): Health {
-	const { host, last } = known;
-	const { settings, reads, snapshots, probes, uptime } = world;
-	const reading = reads[network];
-	const node = reading?.ok ? reading.nodes.get(host) : undefined;
-	// Where gossip has it alive, the catalog is late, or lies.
-	if (node?.health === 'up' || node?.alive) return 'up';
-	if (snapshots[network]?.left[host] !== undefined) {
-		return isLongLost(last, network, uptime) ? 'unknown' : 'left';
-	}
-	if (probes[network]?.get(host) === 'none') return 'unknown';
-	if (node?.health === 'down') return 'down';
-	// Restarted servers forget who is dead: who was due stays so until somebody sees it alive.
-	const isForgotten = reading?.ok && !reading.registered.has(host) && (!node || node.suspect);
-	// The catalog loses a host whose clone has its node id. Then gossip and a silent door have to do.
-	const isListed = snapshots[network]?.up[host] ?? snapshots[network]?.unknown[host];
-	if (isForgotten && node && isListed && settings.agentProbe) return 'down';
-	return isForgotten && wasDown(known, network, world) ? 'down' : 'unknown';
-}
-
-/** The host's name as the hub spells it, or the first that knows it: a network, its incident, Masakari. */
-function nameOf({ host, incident }: Known, { settings, reads, masakari }: World): string {
-	for (const network of [settings.hub, ...settings.networks]) {
-		const reading = reads[network];
-		const name = reading?.ok && reading.nodes.get(host)?.name;
-		if (name) return name;
-	}
-	const known = masakari?.ok ? masakari.hosts.get(host)?.name : undefined;
-	const name = incident?.name ?? known;
-	return name?.toLowerCase() === host ? name : host;
-}
-
-/** The verdict of the matrix, unless a node of another name lives at a silent host's address: that may be the same machine. */
-export function verdictOn(
-	{ host, vector, left }: Pick<HostFacts, 'host' | 'vector' | 'left'>,
-	world: World,
-): Verdict {
-	const wanted = decideVerdict(world.settings.matrix, vector);
-	const isRenamed =
-		wanted === 'recovery' &&
-		isUnreachable(vector) &&
-		left.length === 0 &&
-		addressChanges(host, world).some(({ moved_to }) => moved_to === null);
-	return isRenamed ? 'undecided' : wanted;
-}
-
-/** One host as this controller sees it. */
-export function evaluateHost(host: string, world: World): HostFacts {
-	const { settings, snapshots, stored, probes, now } = world;
-	const { networks } = settings;
-	const known = { host, incident: stored.incidents[host]?.value, last: lastState(world, host) };
-	const consul = Object.fromEntries(networks.map((n) => [n, healthOn(n, known, world)]));
-	// Its kernel may answer for as long as a shutdown hangs.
-	const left = networks.filter((network) => consul[network] === 'left');
-	const vector = { ...consul };
-	const agentless: string[] = [];
-	for (const network of networks.filter((n) => consul[n] !== 'up')) {
-		const reaches = !left.includes(network) && reachCheckPasses(host, network, consul, world);
-		if (reaches === null) vector[network] = 'unknown';
-		if (reaches || isAlive(probes[network]?.get(host))) {
-			vector[network] = 'up';
-			agentless.push(network);
-		}
-	}
-	const seen = verdictOn({ host, vector, left }, world);
-	const isSaid = seen === 'undecided' && hasRecoverOverride(world, host);
-	// We powered it off: it is dead, whatever the matrix makes of a host that is up nowhere.
-	const isOff = isPoweredOff(known.incident) && isUnreachable(vector);
-	const word = stored.maintenance[host]?.value;
-	const consulMaint = networks.filter((n) => snapshots[n]?.maintenance.includes(host));
-	const said =
-		consulMaint.length > 0 ? ({ kind: 'consul-maint', networks: consulMaint } as const) : null;
-	return {
-		host,
-		incident: known.incident,
-		last: known.last,
-		name: nameOf(known, world),
-		vector,
-		verdict: isSaid || isOff ? 'recovery' : seen,
-		agentless,
-		left,
-		maintenance: word && isInForce(word, now) ? { kind: 'maintenance', said: word } : said,
-	};
-}
-
-/**
- * Every host that matters: a snapshot does not list it as up, or catalog or gossip call it dead, or an operator, an
- * incident or a view names it. Planned work comes last.
+ * Evaluates every host that may not be healthy. Planned outages come last, because the numbers of
+ * probes and of stored states are limited.
  */
 export function evaluateHosts(world: World): ReadonlyMap<string, HostFacts> {
-	const { reads, snapshots, stored } = world;
-	// A host that an operator forgot is in no snapshot, even while gossip still calls it left.
-	const isKnown = (host: string) =>
-		Object.values(snapshots).some((snapshot) => addressIn(snapshot, host) !== undefined);
+	const evaluated = [...hostsToEvaluate(world)].map((host) => evaluateHost(host, world));
+	evaluated.sort((a, b) => Number(isPlanned(a)) - Number(isPlanned(b)));
+	return new Map(evaluated.map((facts) => [facts.host, facts]));
+}
+
+/**
+ * Returns the hosts that have a `recover` override, an incident or a state in a view, that a
+ * snapshot lists as anything but up, or that catalog or gossip suspect.
+ */
+function hostsToEvaluate({ reads, snapshots, stored }: World): ReadonlySet<string> {
 	const hosts = new Set([...Object.keys(stored.recover), ...Object.keys(stored.incidents)]);
 	for (const { down, left, vanished, unknown } of Object.values(snapshots)) {
 		for (const listed of [down, left, vanished, unknown]) {
 			for (const host of Object.keys(listed)) hosts.add(host);
 		}
 	}
-	for (const { value } of Object.values(stored.views)) {
-		for (const host of Object.keys(value.hosts))
-			if (!hosts.has(host) && isKnown(host)) hosts.add(host);
+	// After `forget` a host is in no snapshot, although gossip may still list it as left.
+	const isInSnapshot = (host: string) =>
+		Object.values(snapshots).some((snapshot) => addressIn(snapshot, host) !== undefined);
+	for (const { value: view } of Object.values(stored.views)) {
+		for (const host of Object.keys(view.hosts)) {
+			if (!hosts.has(host) && isInSnapshot(host)) hosts.add(host);
+		}
 	}
 	for (const reading of Object.values(reads)) {
 		for (const [host, { suspect, alive }] of reading.ok ? reading.nodes : []) {
 			if (suspect && !alive) hosts.add(host);
 		}
 	}
-	const facts = [...hosts].map((host) => evaluateHost(host, world));
-	// There is a limit to how many are knocked at, and remembered.
-	const sorted = facts.sort((a, b) => Number(isPlanned(a)) - Number(isPlanned(b)));
-	return new Map(sorted.map((one) => [one.host, one]));
+	return hosts;
+}
+
+/** Returns the health vector, the verdict and the other facts of one host. */
+export function evaluateHost(host: string, world: World): HostFacts {
+	const { networks } = world.settings;
+	const incident = world.stored.incidents[host]?.value;
+	const last = lastState(world, host);
+	const storedHost = { host, incident, last };
+
+	const consulVector = Object.fromEntries(networks.map((n) => [n, healthOn(n, storedHost, world)]));
+	// Taken before the probes, because a kernel answers them for as long as a shutdown hangs.
+	const left = networks.filter((network) => consulVector[network] === 'left');
+	const { vector, agentless } = withSignsOfLife(host, consulVector, world);
+
+	const matrixVerdict = verdictOn({ host, vector, left }, world);
+	const isOverridden = matrixVerdict === 'undecided' && hasRecoverOverride(world, host);
+	// A host that we powered off and that is up nowhere is failed, whatever the matrix's verdict.
+	const isFenced = isPoweredOff(incident) && isUnreachable(vector);
+	return {
+		host,
+		incident,
+		last,
+		name: displayName(storedHost, world),
+		vector,
+		verdict: isOverridden || isFenced ? 'recovery' : matrixVerdict,
+		agentless,
+		left,
+		maintenance: maintenanceOf(host, world),
+	};
+}
+
+// Step 1: Consul
+
+/** Returns the host's health on one network according to Consul. No probe can make it `up` here. */
+export function healthOn(network: string, storedHost: StoredHost, world: World): Health {
+	const { host, last } = storedHost;
+	const { settings, reads, snapshots, probes, uptime } = world;
+	const reading = reads[network];
+	const snapshot = snapshots[network];
+	const node = reading?.ok ? reading.nodes.get(host) : undefined;
+
+	// If gossip has the host alive and the catalog does not, the catalog is late or wrong.
+	if (node?.health === 'up' || node?.alive) return 'up';
+	if (snapshot?.left[host] !== undefined) {
+		return isLongLost(last, network, uptime) ? 'unknown' : 'left';
+	}
+	// A host that could not be probed is not taken for down (I5).
+	if (probes[network]?.get(host) === 'none') return 'unknown';
+	if (node?.health === 'down') return 'down';
+
+	const isMissingFromCatalog =
+		reading?.ok && !reading.registered.has(host) && (!node || node.suspect);
+	if (!isMissingFromCatalog) return 'unknown';
+	// The catalog drops a host whose clone has the same node id. Then gossip and an unanswered probe
+	// have to suffice.
+	const lastAddress = snapshot?.up[host] ?? snapshot?.unknown[host];
+	if (node && lastAddress && settings.agentProbe) return 'down';
+	// Restarted Consul servers forget dead members.
+	return wasLastSeenDown(storedHost, network, world) ? 'down' : 'unknown';
+}
+
+/**
+ * Whether a host that Consul has forgotten was down on this network, and Masakari has yet to be
+ * notified. False once any controller has seen it alive. Without an incident, only this
+ * controller's own state counts as evidence that it was down.
+ */
+function wasLastSeenDown(storedHost: StoredHost, network: string, world: World): boolean {
+	const { host, incident, last } = storedHost;
+	const states = liveViews(world).flatMap(([, { hosts }]) => hosts[host] ?? []);
+	if (states.some(isSeenAlive) || (last && isSeenAlive(last))) return false;
+	if (incident) return awaitsNotification(world, host) && incident.vector[network] === 'down';
+	return last !== undefined && isFailed(last) && hasFailedOn(network, last);
+}
+
+// Step 2: probes and reach checks
+
+/**
+ * Corrects Consul's vector. A network becomes `up` if the host answers a probe there or its reach
+ * check passes. Otherwise it becomes `unknown` if the reach checks cannot be read.
+ */
+function withSignsOfLife(
+	host: string,
+	consulVector: Vector,
+	world: World,
+): Pick<HostFacts, 'vector' | 'agentless'> {
+	const vector = { ...consulVector };
+	const agentless: string[] = [];
+	for (const network of world.settings.networks) {
+		const health = consulVector[network];
+		if (health === 'up') continue;
+		const passes = health !== 'left' && reachCheckPasses(host, network, consulVector, world);
+		if (passes === null) vector[network] = 'unknown';
+		if (passes || provesAlive(world.probes[network]?.get(host))) {
+			vector[network] = 'up';
+			agentless.push(network);
+		}
+	}
+	return { vector, agentless };
+}
+
+// Step 3: the matrix
+
+/**
+ * Returns the matrix's verdict, with one exception. An unreachable host is `undecided` if a node of
+ * another name is alive at its address, because that may be the same machine after a rename.
+ */
+export function verdictOn(
+	{ host, vector, left }: Pick<HostFacts, 'host' | 'vector' | 'left'>,
+	world: World,
+): Verdict {
+	const verdict = decideVerdict(world.settings.matrix, vector);
+	const mayBeRenamed =
+		verdict === 'recovery' &&
+		isUnreachable(vector) &&
+		left.length === 0 &&
+		addressChanges(host, world).some(({ moved_to }) => moved_to === null);
+	return mayBeRenamed ? 'undecided' : verdict;
+}
+
+// Other facts
+
+/**
+ * Returns the host's name in its original case. The first source that has it counts: the hub,
+ * another network, the incident, Masakari.
+ */
+function displayName({ host, incident }: StoredHost, { settings, reads, masakari }: World): string {
+	for (const network of [settings.hub, ...settings.networks]) {
+		const reading = reads[network];
+		const name = reading?.ok && reading.nodes.get(host)?.name;
+		if (name) return name;
+	}
+	const nameInMasakari = masakari?.ok ? masakari.hosts.get(host)?.name : undefined;
+	const name = incident?.name ?? nameInMasakari;
+	return name?.toLowerCase() === host ? name : host;
+}
+
+/** A maintenance in our KV takes precedence over `consul maint`. */
+function maintenanceOf(host: string, world: World): HostFacts['maintenance'] {
+	const { settings, snapshots, stored, now } = world;
+	const override = stored.maintenance[host]?.value;
+	if (override && isInForce(override, now)) return { kind: 'maintenance', said: override };
+	const networks = settings.networks.filter((n) => snapshots[n]?.maintenance.includes(host));
+	return networks.length > 0 ? { kind: 'consul-maint', networks } : null;
 }

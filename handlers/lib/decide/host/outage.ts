@@ -1,4 +1,11 @@
-/** Which outage a host is in, network by network, and how long it has to last before the host is recovered. */
+/**
+ * How long an outage must last before the host is recovered, and whether two observations show the
+ * same outage.
+ *
+ * On each network an outage is identified by the catalog index of the write that made the host's
+ * `serfHealth` check critical. Consul's leader writes that check only when it changes, so an equal
+ * index means the same outage, however far apart the two reads are.
+ */
 
 import { isUnreachable, type Vector } from '../../model/health.ts';
 import type { HostState } from '../../model/kv.ts';
@@ -6,72 +13,88 @@ import { verdictIfUp } from '../../model/matrix.ts';
 import type { Settings } from '../../model/settings.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 
-/** A port that starts anew, a moved cable or a NIC that resets takes up to 50 s: four times the default of `confirm`. */
-const livingTimes = 4;
-
-/** How long the matrix has to want a host recovered, ms. A living host is given more time than a silent one. */
-export const gracePeriodMs = (
-	vector: Vector,
-	{ confirmMs, silentMs = confirmMs }: Settings,
-): number => (isUnreachable(vector) ? silentMs : livingTimes * confirmMs);
+// The grace period
 
 /**
- * Whether the controllers' agents are set to notice a death in half the time. That goes with `silentMs`, which is chosen
- * for it: a host has to be gone for 13 s in all. An operator's own `confirm` counts on Consul's usual times.
+ * A partly reachable host gets this many times `confirm`, which is 60 s by default. A restarting
+ * switch port, a moved cable or a NIC reset interrupts one network for up to 50 s.
+ */
+const partlyReachableFactor = 4;
+
+/** Returns how long a host with this vector must stay failed before it is recovered. */
+export function gracePeriodMs(vector: Vector, { confirmMs, silentMs }: Settings): number {
+	const unreachableMs = silentMs ?? confirmMs;
+	return isUnreachable(vector) ? unreachableMs : partlyReachableFactor * confirmMs;
+}
+
+/**
+ * Whether the controllers' agents are tuned to detect a failure in half the usual time. `silentMs`
+ * is chosen for that tuning, so that a host must be unreachable for 13 s in all. A `confirm` that
+ * an operator has set assumes Consul's default timing.
  */
 export const hasFastGossip = ({ silentMs }: Settings): boolean => silentMs !== undefined;
 
-/**
- * Marks in place of a catalog's index, since 0.2.0 refuses a view with further keys. `regained`: the host lost this network
- * minutes ago, and has it again. `undated`: the host is not up there, and the catalog does not say since when.
- */
-const [regained, undated] = [0, 1];
+// The identity of an outage
 
-/** Whether the catalog of this network has called the host dead, and has not taken that back. */
-export const hasFailedOn = (network: string, { outage }: Pick<HostState, 'outage'>): boolean =>
-	(outage[network] ?? regained) > undated;
+/** By network, a catalog index or one of the two marks below. */
+type Outage = HostState['outage'];
 
-/** The networks of an earlier outage, all marked as regained. */
-export const allRegained = (before: HostState['outage']): HostState['outage'] =>
-	Object.fromEntries(Object.keys(before).map((network) => [network, regained]));
+// Compat 0.2.0: these marks are stored in place of an index, because that release refuses a view
+// with additional keys.
 
-/** The outage with a mark for each other network on which the host is not up. */
-export function withUndated(outage: HostState['outage'], vector: Vector): HostState['outage'] {
-	const away = Object.keys(vector).filter((network) => vector[network] !== 'up');
-	return Object.fromEntries(away.map((network) => [network, outage[network] || undated]));
-}
-
-/** Whether a host has spoken on any of these networks since the last look, or at that look. */
-export const wasReachable = (now: HostState['outage'], last: HostState): boolean =>
-	Object.keys(now).some((n) => last.outage[n] !== undated && last.outage[n] !== now[n]);
+/** The host lost this network within the last minutes, and has it again. */
+const regained = 0;
+/** The host is not up on this network, and the catalog does not show since when. */
+const undated = 1;
 
 /**
- * By network on which the host is down, or was when that could last be told, the index of the write that made its
- * serfHealth critical. Consul's leader writes it at no other time, so the same index is the same outage, however far
- * apart the reads.
+ * Returns the catalog index of the host's outage on each network where it is not up. If a network
+ * cannot show one now, the entry from `previous` is kept.
  */
 export function outageOf(
 	{ host, vector }: Pick<HostFacts, 'host' | 'vector'>,
 	{ reads }: Pick<World, 'reads'>,
-	before: HostState['outage'] = {},
-): HostState['outage'] {
+	previous: Outage = {},
+): Outage {
 	const indexes: Record<string, number> = {};
 	for (const [network, health] of Object.entries(vector)) {
 		const reading = reads[network];
 		const node = reading?.ok ? reading.nodes.get(host) : undefined;
-		const index = (health === 'down' ? node?.checkIndex : undefined) ?? before[network];
+		const currentIndex = health === 'down' ? node?.checkIndex : undefined;
+		const index = currentIndex ?? previous[network];
 		if (health !== 'up' && index) indexes[network] = index;
 	}
 	return indexes;
 }
 
-/** Whether the outages that began since then are what the verdict rests on: the host was up in between. */
+/**
+ * Whether the host was healthy between two observations. That is so if it would be healthy now
+ * without the outages that began after `previous`.
+ */
 export function isNewOutage(
 	{ vector }: Pick<HostFacts, 'vector'>,
-	now: HostState['outage'],
-	before: HostState['outage'],
+	current: Outage,
+	previous: Outage,
 	{ settings }: Pick<World, 'settings'>,
 ): boolean {
-	const fresh = Object.keys(now).filter((network) => now[network] !== before[network]);
-	return fresh.length > 0 && verdictIfUp(settings.matrix, vector, fresh) === 'none';
+	const newlyLost = Object.keys(current).filter((n) => current[n] !== previous[n]);
+	return newlyLost.length > 0 && verdictIfUp(settings.matrix, vector, newlyLost) === 'none';
+}
+
+/** Whether the host was up on any network of `current`, in the last cycle or since. */
+export const wasReachable = (current: Outage, last: HostState): boolean =>
+	Object.keys(current).some((n) => last.outage[n] !== undated && last.outage[n] !== current[n]);
+
+/** Whether this network's catalog has reported the host down, and not up since. */
+export const hasFailedOn = (network: string, { outage }: Pick<HostState, 'outage'>): boolean =>
+	(outage[network] ?? regained) > undated;
+
+/** Returns the networks of an earlier outage, each marked as regained. */
+export const allRegained = (outage: Outage): Outage =>
+	Object.fromEntries(Object.keys(outage).map((network) => [network, regained]));
+
+/** Returns an entry for each network where the host is not up: its index, or else `undated`. */
+export function withUndated(outage: Outage, vector: Vector): Outage {
+	const notUp = Object.keys(vector).filter((network) => vector[network] !== 'up');
+	return Object.fromEntries(notUp.map((network) => [network, outage[network] || undated]));
 }

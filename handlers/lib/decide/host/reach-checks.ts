@@ -1,11 +1,12 @@
-import type { ReachChecks } from '../../model/health.ts';
-
 /**
- * A host's own word on its networks. Each of its agents connects to controllers on the other networks, by Consul's TCP
- * checks. So a host whose storage agent hangs, or has a new address, says on management that it still reaches storage.
+ * Reach checks distinguish a lost network from a lost Consul agent. Each agent of a host runs TCP
+ * checks that connect to the controllers over the host's other networks. If the storage agent hangs
+ * or gets a new address, the management catalog still shows that the host reaches storage.
+ *
+ * A host is "masked" while only its passing reach checks keep it from being failed.
  */
 
-import type { Vector } from '../../model/health.ts';
+import type { ReachChecks, Vector } from '../../model/health.ts';
 import type { HostState } from '../../model/kv.ts';
 import { type Matrix, verdictIfUp } from '../../model/matrix.ts';
 import { hostNameOf, hostOf } from '../../model/names.ts';
@@ -13,86 +14,108 @@ import type { HostFacts, World } from '../../model/world.ts';
 import type { CatalogCheck } from '../network/reading.ts';
 import { isFailed } from './state.ts';
 
-/** The service that these checks belong to. While a check of the node is critical, no service there is discovered. */
+// Defining the checks
+
+/**
+ * The Consul service that owns the checks. They are not checks of the node, because a critical node
+ * check takes all services of that node out of discovery.
+ */
 export const reachService = 'hostmonitor-reaches';
 
-/** The id of the check that connects to this controller, counted from 1. */
-export const reachCheckId = (network: string, number: number): string =>
-	`${reachService}-${network}-${number}`;
+/** Returns the id of the check that connects to one controller. Controllers are numbered from 1. */
+export const reachCheckId = (network: string, controllerNumber: number): string =>
+	`${reachService}-${network}-${controllerNumber}`;
 
-/** What these checks of one network's catalog say. `rule` is how that network calls its nodes. */
-export function passingReachChecks(checks: readonly CatalogCheck[], rule?: string): ReachChecks {
-	const reaches = new Map<string, string[]>();
-	for (const { Node, CheckID, Status } of checks) {
-		const host = hostOf(hostNameOf(Node, rule));
-		reaches.set(host, [...(reaches.get(host) ?? []), ...(Status === 'passing' ? [CheckID] : [])]);
-	}
-	return reaches;
-}
-
-/** The networks that the agent of `own` has to look at: losing one of them can have a host recovered that is up on `own`. */
-export function networksToReach({ sequence, actions }: Matrix, own: string): string[] {
-	const rows = Object.keys(actions)
+/**
+ * Returns the networks that the agent on `agentNetwork` must check: those whose loss can cause the
+ * recovery of a host that is still up on `agentNetwork`.
+ */
+export function networksToReach({ sequence, actions }: Matrix, agentNetwork: string): string[] {
+	const recoveryRows = Object.keys(actions)
 		.filter((row) => actions[row] === 'recovery')
 		.map((row) => row.split('/'))
-		.filter((row) => row[sequence.indexOf(own)] === 'up');
-	return sequence.filter((_, i) =>
-		rows.some((row) => actions[row.with(i, 'up').join('/')] === 'none'),
-	);
+		.filter((row) => row[sequence.indexOf(agentNetwork)] === 'up');
+	const decidesRecovery = (column: number) =>
+		recoveryRows.some((row) => actions[row.with(column, 'up').join('/')] === 'none');
+	return sequence.filter((_, column) => decidesRecovery(column));
 }
 
-/** By network, the hosts whose word is read there: Consul has them up, and the matrix does not leave them alone. */
+// Reading their results
+
+/**
+ * Returns, by network, the hosts whose reach checks must be read from its catalog: they are up
+ * there, and their verdict is `recovery` or `undecided`.
+ */
 export function hostsNeedingReachChecks(
 	hosts: ReadonlyMap<string, HostFacts>,
 	{ settings }: World,
 ): [string, string[]][] {
-	const accused = [...hosts.values()].filter(({ verdict }) => verdict !== 'none');
+	const suspects = [...hosts.values()].filter(({ verdict }) => verdict !== 'none');
 	return settings.networks.flatMap((network): [string, string[]][] => {
-		const up = accused.filter(({ vector }) => vector[network] === 'up');
+		const up = suspects.filter(({ vector }) => vector[network] === 'up');
 		return up.length > 0 ? [[network, up.map(({ host }) => host)]] : [];
 	});
 }
 
 /**
- * Whether a host says that it reaches this network; null if its word cannot be read. The word counts only where Consul has
- * the host up, since the catalog keeps the last word of a dead host.
+ * Groups one catalog's reach checks by host. `nameRule` is that network's entry of `node_names`.
+ */
+export function passingReachChecks(
+	checks: readonly CatalogCheck[],
+	nameRule?: string,
+): ReachChecks {
+	const passingByHost = new Map<string, string[]>();
+	for (const { Node, CheckID, Status } of checks) {
+		const host = hostOf(hostNameOf(Node, nameRule));
+		const passing = passingByHost.get(host) ?? [];
+		passingByHost.set(host, Status === 'passing' ? [...passing, CheckID] : passing);
+	}
+	return passingByHost;
+}
+
+// Using their results
+
+/**
+ * Whether the host's reach checks show that it reaches `network`; null if they cannot be read. A
+ * catalog counts only if it has the host up, because it keeps the last results of a dead host.
  */
 export function reachCheckPasses(
 	host: string,
 	network: string,
-	consul: Vector,
-	{ reachChecks: reaches, snapshots }: World,
+	consulVector: Vector,
+	{ reachChecks, snapshots }: World,
 ): boolean | null {
-	const heard = Object.keys(reaches).filter((other) => consul[other] === 'up');
-	// A controller reaches its own address without any cable.
-	const needed = snapshots[network]?.servers.includes(host) ? 2 : 1;
-	const passing = (other: string) =>
-		(reaches[other]?.get(host) ?? []).filter(
-			(id) => id.replace(/\d+$/, '1') === reachCheckId(network, 1),
-		);
-	if (heard.some((other) => passing(other).length >= needed)) return true;
-	return heard.some((other) => reaches[other] === null) ? null : false;
+	const catalogs = Object.keys(reachChecks).filter((other) => consulVector[other] === 'up');
+	// A host that is also a controller reaches its own address without a cable.
+	const minPassing = snapshots[network]?.servers.includes(host) ? 2 : 1;
+	const isCheckOfNetwork = (id: string) => id.replace(/\d+$/, '1') === reachCheckId(network, 1);
+	const countPassing = (catalog: string) =>
+		(reachChecks[catalog]?.get(host) ?? []).filter(isCheckOfNetwork).length;
+	if (catalogs.some((catalog) => countPassing(catalog) >= minPassing)) return true;
+	return catalogs.some((catalog) => reachChecks[catalog] === null) ? null : false;
 }
 
-/** Whether a host could speak for itself, and has no such checks yet. */
-export function lacksReachChecks(host: string, { reachChecks: reaches, reads }: World): boolean {
-	const speaks = Object.values(reads).some((read) => read.ok && read.nodes.get(host)?.alive);
-	return speaks && !Object.values(reaches).some((said) => said?.has(host));
+/** Whether the host has a live agent that could run reach checks, and no catalog shows any. */
+export function lacksReachChecks(host: string, { reachChecks, reads }: World): boolean {
+	const hasLiveAgent = Object.values(reads).some((read) => read.ok && read.nodes.get(host)?.alive);
+	const hasChecks = Object.values(reachChecks).some((checks) => checks?.has(host));
+	return hasLiveAgent && !hasChecks;
 }
 
-/** Since when only its own word keeps a host from being due, seconds since boot; null if that is not so. */
+/** Returns since when the host has been masked, in seconds since boot; null if it is not. */
 export function maskedSince(
 	host: string,
-	opinion: HostState,
+	state: HostState,
 	{ settings, snapshots }: World,
 ): number | null {
-	if (isFailed(opinion)) return null;
-	const lost = Object.entries(opinion.lives_on).filter(
-		([n]) => snapshots[n]?.left[host] === undefined,
+	if (isFailed(state)) return null;
+	// A network that the host left is not masked: reach checks do not count there.
+	const lostSince = Object.entries(state.lives_on).filter(
+		([network]) => snapshots[network]?.left[host] === undefined,
 	);
-	if (lost.length === 0) return null;
-	const down = Object.fromEntries(lost.map(([network]) => [network, 'down' as const]));
-	const others = settings.networks.filter((network) => !(network in down));
-	const isAccused = verdictIfUp(settings.matrix, down, others) === 'recovery';
-	return isAccused ? Math.max(...lost.map(([, since]) => since)) : null;
+	if (lostSince.length === 0) return null;
+	const down = Object.fromEntries(lostSince.map(([network]) => [network, 'down' as const]));
+	const otherNetworks = settings.networks.filter((network) => !(network in down));
+	const wouldBeFailed = verdictIfUp(settings.matrix, down, otherNetworks) === 'recovery';
+	return wouldBeFailed ? Math.max(...lostSince.map(([, since]) => since)) : null;
 }

@@ -1,4 +1,4 @@
-/** When an operator's `recover` is in force. */
+/** Decides whether an operator's `recover` override applies to a host. */
 
 import { isUnreachable } from '../../model/health.ts';
 import type { HostOverride } from '../../model/kv.ts';
@@ -6,40 +6,53 @@ import { timersMs } from '../../model/timers.ts';
 import { type HostFacts, isInForce, type Stored, type World } from '../../model/world.ts';
 import { lastState, returnedAt } from './state.ts';
 
-/** Whether an operator's `recover` ends within 15 minutes, as the command writes it: no other may open gates. */
+/**
+ * Whether an override lasts at most `timers.recoverLifetime` and is not dated in the future, as the
+ * command writes it. Any other must not open gates.
+ */
 export function isBounded({ at, until }: HostOverride, now: number): boolean {
 	return (
 		until !== undefined && until - at <= timersMs.recoverLifetime && at <= now + timersMs.clockSkew
 	);
 }
 
-/** Whether a `recover` in KV still stands. Nobody deletes one that ended without a notification. */
-export const isRecoverActive = (word: HostOverride | undefined, now: number): boolean =>
-	word !== undefined && isBounded(word, now) && isInForce(word, now);
+/**
+ * Whether a `recover` in KV is valid and has not expired. One that expires without a notification
+ * is never deleted.
+ */
+export const isRecoverActive = (override: HostOverride | undefined, now: number): boolean =>
+	override !== undefined && isBounded(override, now) && isInForce(override, now);
 
-/** An operator's `recover` for this host. An attempt that Masakari did not take has not used it up. */
+/**
+ * Returns the host's `recover` override. An attempt moves it into the incident, and it stays valid
+ * there until Masakari accepts a notification.
+ */
 function recoverOf(host: string, { recover, incidents }: Stored): HostOverride | undefined {
-	const { state, recover: used } = incidents[host]?.value ?? {};
-	const isUnused = used !== undefined && state !== 'notified';
-	const last = isUnused
-		? { version: 1 as const, ...used, until: used.at + timersMs.recoverLifetime }
+	const { state, recover: inIncident } = incidents[host]?.value ?? {};
+	const isUnused = inIncident !== undefined && state !== 'notified';
+	const carriedOver = isUnused
+		? { version: 1 as const, ...inIncident, until: inIncident.at + timersMs.recoverLifetime }
 		: undefined;
-	return recover[host]?.value ?? last;
+	return recover[host]?.value ?? carriedOver;
 }
 
-/** Whether an operator's `recover` is in force for this host: it ends with the host's return. */
+/** Whether a `recover` override applies to this host now. It ends early if the host comes back. */
 export function hasRecoverOverride(world: World, host: string): boolean {
 	const { stored, now, uptime } = world;
-	const word = recoverOf(host, stored);
-	if (word?.until === undefined || !isBounded(word, now)) return false;
-	if (now + timersMs.clockSkew >= word.until) return false;
-	const back = returnedAt(lastState(world, host));
-	return back === null || now - (uptime - back) * 1000 <= word.at + timersMs.clockSkew;
+	const override = recoverOf(host, stored);
+	if (override?.until === undefined || !isBounded(override, now)) return false;
+	if (now + timersMs.clockSkew >= override.until) return false;
+	const backAt = returnedAt(lastState(world, host));
+	return backAt === null || now - (uptime - backAt) * 1000 <= override.at + timersMs.clockSkew;
 }
 
-/** Whether an operator's `recover --is-off` is the proof that a host is off. It never is while a network has the host up. */
+/**
+ * Whether an operator's `recover --is-off` counts as proof that the host is off (I10). It never
+ * does while the host is up on any network.
+ */
 export function isDeclaredOff({ host, vector }: HostFacts, world: World): boolean {
-	const note = world.stored.annotations['said-off'][host]?.value;
-	if (note === undefined || note.at !== recoverOf(host, world.stored)?.at) return false;
+	const declaration = world.stored.annotations['said-off'][host]?.value;
+	if (declaration === undefined || declaration.at !== recoverOf(host, world.stored)?.at)
+		return false;
 	return hasRecoverOverride(world, host) && isUnreachable(vector);
 }

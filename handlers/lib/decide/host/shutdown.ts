@@ -1,6 +1,7 @@
 /**
- * A controller that is a compute host, too, cannot leave Consul for a reboot: Raft would lose a voter. So its unit puts it
- * into maintenance, and its own check ends that after the boot.
+ * The shutdown of a controller that is also a compute host. It cannot leave Consul for a reboot,
+ * because Raft would lose a voter. So its systemd unit puts it into maintenance, and its own check
+ * ends the maintenance after the boot.
  */
 
 import type { HostOverride } from '../../model/kv.ts';
@@ -10,27 +11,38 @@ import { isInForce, keyIn, type World } from '../../model/world.ts';
 import { evaluateHost } from './evaluate.ts';
 import { awaitsNotification } from './state.ts';
 
-/** Who says such a maintenance. An operator's name always has an `@`. */
-const who = 'shutdown';
+/** The `who` of such a maintenance. It cannot be an operator's name, which always contains `@`. */
+const shutdownAuthor = 'shutdown';
 
-/** The maintenance of a host that shuts down now. An operator's stays, unless it ends before the host is down. */
-export function withShutdown(before: HostOverride | null, now: number): HostOverride {
-	if (before && before.who !== who && isInForce(before, now + timersMs.shutdownAgentsStopped))
-		return before;
+/**
+ * Returns the maintenance of a host that is shutting down. An operator's maintenance is kept,
+ * unless it would end before the agents have stopped.
+ */
+export function withShutdown(existing: HostOverride | null, now: number): HostOverride {
+	if (
+		existing &&
+		existing.who !== shutdownAuthor &&
+		isInForce(existing, now + timersMs.shutdownAgentsStopped)
+	)
+		return existing;
 	return {
 		version: 1,
-		who,
+		who: shutdownAuthor,
 		why: 'it was shut down in good order',
 		at: now,
 		until: now + timersMs.shutdownMaintenance,
 	};
 }
 
-/** This controller's own maintenance for a shutdown, once all controllers have it back. */
+/**
+ * Returns the KV key of this controller's shutdown maintenance once it can be deleted, which is
+ * when the host is healthy again and failed for no controller.
+ */
 export function endedShutdown(world: World): { key: string; index: number }[] {
 	const { self, stored, now } = world;
 	const { value, index = 0 } = stored.maintenance[self] ?? {};
-	if (value?.who !== who || Math.abs(now - value.at) < timersMs.shutdownAgentsStopped) return [];
+	if (value?.who !== shutdownAuthor || Math.abs(now - value.at) < timersMs.shutdownAgentsStopped)
+		return [];
 	const isBack = !awaitsNotification(world, self) && evaluateHost(self, world).verdict === 'none';
 	return isBack ? [{ key: keyIn(stored, `maintenance/${keyOf(self)}`), index }] : [];
 }

@@ -119,7 +119,8 @@ export function lastPower(last: HostState | undefined, uptime: number): Power | 
 
 /**
  * Returns the views of all live controllers, including this one. A view counts if a session holds
- * it and its controller is a Raft peer of the hub. While the peers are unknown, a session is enough.
+ * it and its controller is a Raft peer of the hub. While the peers are unknown, a session is
+ * enough.
  */
 export function liveViews({ settings, stored, snapshots }: World): readonly [string, View][] {
 	const peers = snapshots[settings.hub]?.servers ?? [];

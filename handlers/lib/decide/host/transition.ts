@@ -1,3 +1,14 @@
+/**
+ * Computes a controller's next state of a host from its last state and the matrix's verdict:
+ *
+ * - `none`: the host is healthy, or in cooldown if it is back from an unplanned failure.
+ * - `recovery`: the host is failed. A new outage starts the grace period.
+ * - `undecided`: the phase is `unknown`, and the last state is kept.
+ *
+ * `state.ts` defines the phases, and `model/kv.ts` explains the stored fields. Times are seconds
+ * since this controller booted, except `fell_at`, `seen_at` and names that end in `Ms`.
+ */
+
 import { isUnreachable } from '../../model/health.ts';
 import { isPoweredOff } from '../../model/incident.ts';
 import type { HostState } from '../../model/kv.ts';
@@ -5,7 +16,7 @@ import { verdictIfUp } from '../../model/matrix.ts';
 import { timers } from '../../model/timers.ts';
 import { type HostFacts, unlessFarAhead, type World, wallTime } from '../../model/world.ts';
 import { allRegained, isNewOutage, outageOf, wasReachable, withUndated } from './outage.ts';
-import { isAlive } from './probes.ts';
+import { isPlanned, provesAlive } from './probes.ts';
 import { maskedSince } from './reach-checks.ts';
 import { isRecoverActive } from './recover-override.ts';
 import {
@@ -19,136 +30,183 @@ import {
 } from './state.ts';
 import { vectorWithOthers } from './vote.ts';
 
-/** Since when a host that lives is back. Nobody knows what it did while this controller did not see it, or did not look. */
-function backSince({ host, last, incident }: HostFacts, world: World): number {
-	const { endedAt, uptime, now, masakari } = world;
-	if (last?.back == null || !isSeenAlive(last) || last.unsure !== null) return endedAt;
-	const wall = wallTime(now, masakari);
-	const backAt = wall - (uptime - last.back) * 1000;
-	const reportedAt = unlessFarAhead(incident?.attempt.committed_at ?? 0, wall);
-	if (backAt < reportedAt) return endedAt;
-	// A host that regains one network may still show its word from before the outage. That word ends no incident.
-	const vouched = incident ? maskedSince(host, last, world) : null;
-	if (vouched === null) return last.back;
-	return Math.max(last.back, Math.min(endedAt, vouched + timers.reachCheckSettle));
+/**
+ * Returns the host's next state, or null if it is healthy and nothing about it has to be stored.
+ * The plan fills in `held` afterwards, because the gates need the states of all hosts.
+ */
+export function nextState(facts: HostFacts, world: World): HostState | null {
+	const state: HostState = {
+		...stateForVerdict(facts, world),
+		power: lastPower(facts.last, world.uptime),
+		lives_on: lostNetworksSince(facts, world),
+	};
+	return mustBeStored(state, facts, world) ? state : null;
 }
 
-/** What the host lost in the outages of the last minutes: a switch's ports come back one by one. */
-const lostLately = ({ last }: HostFacts, { uptime }: World): HostState['outage'] =>
-	last && isFailedOrCoolingDown(last, uptime) ? allRegained(last.outage) : {};
+function stateForVerdict(facts: HostFacts, world: World): HostState {
+	if (facts.verdict === 'none') return aliveState(facts, world);
+	if (facts.verdict === 'recovery') return failedState(facts, world);
+	return unknownState(facts, world);
+}
 
-/** The opinion on a host that the matrix leaves alone. */
-function opinionOnLiving(facts: HostFacts, world: World): HostState {
-	const [{ last }, { probes }] = [facts, world];
-	const wasOut = last && !last.planned;
-	// Gossip loses a dying host network by network. One look in that moment must not count as having seen it alive.
-	const isHeard = facts.agentless.some((n) => isAlive(probes[n]?.get(facts.host)));
-	const isGlimpse = !last && !isHeard && !facts.incident && !awaitsNotification(world, facts.host);
-	return {
+function mustBeStored(state: HostState, facts: HostFacts, world: World): boolean {
+	const { host, agentless, incident } = facts;
+	// The other controllers need this one's vote, to recover the host or to close its incident.
+	const isVoteNeeded = incident !== undefined || awaitsNotification(world, host);
+	const lacksAnAgent = agentless.length > 0 || Object.keys(state.lives_on).length > 0;
+	// A `recover` override ends when the host returns, and only this state records the return.
+	const hasOverride = isRecoverActive(world.stored.recover[host]?.value, world.now);
+	const isHealthy = state.unsure === null && !isFailedOrCoolingDown(state, world.uptime);
+	return isVoteNeeded || lacksAnAgent || hasOverride || !isHealthy;
+}
+
+// The verdict `none`
+
+function aliveState(facts: HostFacts, world: World): HostState {
+	const { host, last, agentless, incident } = facts;
+	const probes = agentless.map((network) => world.probes[network]?.get(host));
+	// Gossip loses a crashing host one network at a time. A single observation in between must not
+	// count as having seen the host alive.
+	const mayBeCrashing =
+		!last && !probes.some(provesAlive) && !incident && !awaitsNotification(world, host);
+	const state = {
 		...emptyState,
-		fell: wasOut ? last.fell : null,
-		began: wasOut ? last.began : null,
-		first: wasOut ? last.first : null,
-		outage: wasOut ? lostLately(facts, world) : {},
-		back: isGlimpse ? null : backSince(facts, world),
-		answered: facts.agentless.some((n) => probes[n]?.get(facts.host) === 'answered'),
+		back: mayBeCrashing ? null : backSince(facts, world),
+		answered: probes.includes('answered'),
 	};
-}
-
-/** What is known of when an outage began. */
-type Beginning = Pick<HostState, 'fell_at' | 'seen_at'>;
-
-/** When this outage began if it was reported, however long its networks could not be read since. Null if it was not. */
-function reportedBeginning(
-	facts: HostFacts,
-	outage: HostState['outage'],
-	world: World,
-): Beginning | null {
-	const { incident } = facts;
-	if (incident?.state !== 'notified') return null;
-	const { outages = outage, opened_at, fell_at = opened_at, seen_at = null } = incident;
-	return isNewOutage(facts, outage, outages, world) ? null : { fell_at, seen_at };
-}
-
-/** The opinion on a host that the matrix wants recovered; what holds it is added later. */
-function opinionOnDead(facts: HostFacts, world: World): HostState {
-	const { now, uptime, observedAt } = world;
-	const { last, incident } = facts;
-	const vector = vectorWithOthers(facts, world);
-	const outage = outageOf(facts, world, last?.outage);
-	const isSame = last && isFailed(last) && !isNewOutage(facts, outage, last.outage, world);
-	const isAsked = facts.maintenance !== null || facts.left.length > 0;
-	const common = {
-		...emptyState,
-		back: last?.back ?? null,
-		// Who tidies up a dead host has not planned its outage: it may still be a switch.
-		planned: isAsked && (!isSame || last.planned),
-		outage: { ...lostLately(facts, world), ...withUndated(outage, vector) },
-	};
-	if (isSame && last.fell) {
-		const { began, first, fell_at, seen_at } = last;
-		// Silence counts from its beginning, unless we caused it: the last switch that fails looks like a crash at first.
-		const isNews =
-			isUnreachable(vector) && wasReachable(common.outage, last) && !isPoweredOff(incident);
-		return { ...common, fell: isNews ? uptime : last.fell, began, first, fell_at, seen_at };
-	}
-	// After a reboot the clock has to tell. What was seen before it confirms nothing.
-	const known = isSame ? last : reportedBeginning(facts, outage, world);
-	const { fell_at, seen_at } = known ?? { fell_at: null, seen_at: observedAt };
-	// A host's word outlasts its link by some seconds. The outage began when Consul noticed, as it did for its neighbours.
-	const vouched = (last && maskedSince(facts.host, last, world)) ?? uptime;
-	const noticed = uptime - vouched < timers.reachCheckSettle ? vouched : uptime;
-	const began = Math.min(noticed, uptime - (now - (fell_at ?? now)) / 1000);
-	const first = last && isFailedOrCoolingDown(last, uptime) ? last.first : null;
-	return {
-		...common,
-		fell: uptime,
-		began,
-		// One that flaps for ever must not hold for ever.
-		first: Math.max(first ?? began, began - timers.stormCooldown),
-		fell_at: fell_at ?? now,
-		seen_at,
-	};
-}
-
-function opinionOn(facts: HostFacts, world: World): HostState {
-	if (facts.verdict === 'none') return opinionOnLiving(facts, world);
-	if (facts.verdict === 'recovery') return opinionOnDead(facts, world);
-	// Once reported it is not remembered as due: an operator may forget it.
-	const known = facts.incident?.state === 'notified' ? emptyState : (facts.last ?? emptyState);
-	// An old answer must not hold the host for the other controllers.
-	return { ...known, unsure: facts.last?.unsure ?? world.uptime, answered: false };
+	// Only an unplanned failure is followed by a cooldown, which needs the times of that failure.
+	if (!last || last.planned) return state;
+	const { fell, began, first } = last;
+	return { ...state, fell, began, first, outage: recentlyLostNetworks(facts, world) };
 }
 
 /**
- * By network that the host left or lost, since when it has lived on elsewhere. After five minutes that no longer changes. A host
- * that would be dead even with its agent there shuts down.
+ * Returns since when the host has been back without interruption. The time restarts if the host
+ * may have been down while this controller could not observe it, or ran no cycle.
  */
-function livesOn({ host, vector, agentless, last }: HostFacts, world: World) {
-	const { settings, snapshots, uptime } = world;
-	const left = Object.keys(vector).filter((n) => snapshots[n]?.left[host] !== undefined);
-	const isUp = Object.keys(vector).some((n) => vector[n] === 'up' && !agentless.includes(n));
-	const isLiving = isUp && verdictIfUp(settings.matrix, vector, left) !== 'recovery';
-	const down = Object.keys(vector).filter((n) => vector[n] === 'down');
-	const vouched = agentless.filter((n) => !isAlive(world.probes[n]?.get(host)));
-	const outlived = [...left, ...down, ...vouched].filter(
-		(network) => isLiving || isLongLost(last, network, uptime),
-	);
-	return Object.fromEntries(outlived.map((n) => [n, last?.lives_on[n] ?? uptime]));
+function backSince({ host, last, incident }: HostFacts, world: World): number {
+	const { endedAt, uptime, now, masakari } = world;
+	if (last?.back == null || !isSeenAlive(last) || last.unsure !== null) return endedAt;
+
+	// A later notification shows that another controller has seen the host failed meanwhile.
+	const nowMs = wallTime(now, masakari);
+	const backAtMs = nowMs - (uptime - last.back) * 1000;
+	const notifiedAtMs = unlessFarAhead(incident?.attempt.committed_at ?? 0, nowMs);
+	if (backAtMs < notifiedAtMs) return endedAt;
+
+	// On a network that the host has just regained, its reach checks may still show results from
+	// before the outage. Those must not close its incident.
+	const maskedAt = incident ? maskedSince(host, last, world) : null;
+	if (maskedAt === null) return last.back;
+	const checksTrustedAt = Math.min(endedAt, maskedAt + timers.reachCheckSettle);
+	return Math.max(last.back, checksTrustedAt);
 }
 
-/** What this controller thinks of a host now, except what holds it. Null if it matters to nobody any more. */
-export function nextState(facts: HostFacts, world: World): HostState | null {
-	const { host, agentless, last, incident } = facts;
-	const opinion: HostState = {
-		...opinionOn(facts, world),
-		power: lastPower(last, world.uptime),
-		lives_on: livesOn(facts, world),
+// The verdict `recovery`
+
+/** The wall times that date an outage. Unlike the other times, they survive a reboot. */
+type WallTimes = Pick<HostState, 'fell_at' | 'seen_at'>;
+
+function failedState(facts: HostFacts, world: World): HostState {
+	const { last, incident } = facts;
+	const vector = vectorWithOthers(facts, world);
+	const indexes = outageOf(facts, world, last?.outage);
+	const isSameOutage = last && isFailed(last) && !isNewOutage(facts, indexes, last.outage, world);
+	const state = {
+		...emptyState,
+		back: last?.back ?? null,
+		// A maintenance or a force-leave after the failure does not make the outage planned. Its
+		// cause may still be a switch.
+		planned: isPlanned(facts) && (!isSameOutage || last.planned),
+		outage: { ...recentlyLostNetworks(facts, world), ...withUndated(indexes, vector) },
 	};
-	const isWanted = incident !== undefined || awaitsNotification(world, host);
-	const isAgentless = agentless.length > 0 || Object.keys(opinion.lives_on).length > 0;
-	// An operator's `recover` ends with the host's return, and only this opinion knows of that.
-	const isSaid = isRecoverActive(world.stored.recover[host]?.value, world.now);
-	const isKept = isWanted || isAgentless || isSaid || opinion.unsure !== null;
-	return isKept || isFailedOrCoolingDown(opinion, world.uptime) ? opinion : null;
+
+	// After a reboot `fell` is 0, and the grace period starts again as for a new outage.
+	if (isSameOutage && last.fell) {
+		const { began, first, fell_at, seen_at } = last;
+		// The grace period restarts when the host loses its last network, unless we powered it off.
+		// Otherwise the last of several switches to fail would look like a confirmed crash.
+		const hasBecomeUnreachable =
+			isUnreachable(vector) && wasReachable(state.outage, last) && !isPoweredOff(incident);
+		const fell = hasBecomeUnreachable ? world.uptime : last.fell;
+		return { ...state, fell, began, first, fell_at, seen_at };
+	}
+
+	const recorded = isSameOutage ? last : notifiedOutageTimes(facts, indexes, world);
+	return { ...state, fell: world.uptime, ...outageStart(facts, recorded, world) };
+}
+
+/**
+ * Returns the incident's times if Masakari was already notified of this same outage, else null.
+ * Such an outage is not new, however long its networks have been unreadable since.
+ */
+function notifiedOutageTimes(
+	facts: HostFacts,
+	indexes: HostState['outage'],
+	world: World,
+): WallTimes | null {
+	const { incident } = facts;
+	if (incident?.state !== 'notified') return null;
+	const { outages = indexes, opened_at, fell_at = opened_at, seen_at = null } = incident;
+	return isNewOutage(facts, indexes, outages, world) ? null : { fell_at, seen_at };
+}
+
+/** Dates the outage for the storm gate. `recorded` is null unless the outage was dated before. */
+function outageStart(
+	{ host, last }: HostFacts,
+	recorded: WallTimes | null,
+	world: World,
+): WallTimes & Pick<HostState, 'began' | 'first'> {
+	const { now, uptime, observedAt } = world;
+	const { fell_at, seen_at } = recorded ?? { fell_at: null, seen_at: observedAt };
+	const recordedStart = uptime - (now - (fell_at ?? now)) / 1000;
+
+	// Reach checks pass for some seconds after their link has failed. The outage then began when
+	// Consul detected it, which is also how the outages of the host's neighbours are dated.
+	const maskedAt = (last && maskedSince(host, last, world)) ?? uptime;
+	const detectedAt = uptime - maskedAt < timers.reachCheckSettle ? maskedAt : uptime;
+	const began = Math.min(detectedAt, recordedStart);
+
+	// The limit keeps a host that flaps for ever from holding other hosts for ever.
+	const firstFlap = last && isFailedOrCoolingDown(last, uptime) ? last.first : null;
+	const first = Math.max(firstFlap ?? began, began - timers.stormCooldown);
+	return { began, first, fell_at: fell_at ?? now, seen_at };
+}
+
+// The verdict `undecided`
+
+function unknownState({ last, incident }: HostFacts, { uptime }: World): HostState {
+	// Once Masakari is notified the host does not stay failed, so that an operator can `forget` it.
+	const kept = incident?.state === 'notified' ? emptyState : (last ?? emptyState);
+	// An old answer to a probe must not close the `alive` gate of the other controllers.
+	return { ...kept, unsure: last?.unsure ?? uptime, answered: false };
+}
+
+// Lost networks
+
+/**
+ * Returns the networks of the host's recent outages, marked as regained. The ports of a switch come
+ * back one by one, and the storm gate must not conclude that the host never lost them.
+ */
+const recentlyLostNetworks = ({ last }: HostFacts, { uptime }: World): HostState['outage'] =>
+	last && isFailedOrCoolingDown(last, uptime) ? allRegained(last.outage) : {};
+
+/**
+ * Computes `lives_on`: for each network that the host left or lost, since when it has been up on
+ * another. An entry that has lasted `timers.longLost` stays even if the host then goes down.
+ */
+function lostNetworksSince({ host, vector, agentless, last }: HostFacts, world: World) {
+	const { settings, snapshots, probes, uptime } = world;
+	const networks = Object.keys(vector);
+	const left = networks.filter((n) => snapshots[n]?.left[host] !== undefined);
+	const down = networks.filter((n) => vector[n] === 'down');
+	const masked = agentless.filter((n) => !provesAlive(probes[n]?.get(host)));
+
+	const hasLiveAgent = networks.some((n) => vector[n] === 'up' && !agentless.includes(n));
+	// A host that would be failed even with the agents that left is shutting down.
+	const isRunning = hasLiveAgent && verdictIfUp(settings.matrix, vector, left) !== 'recovery';
+	const lost = [...left, ...down, ...masked].filter(
+		(network) => isRunning || isLongLost(last, network, uptime),
+	);
+	return Object.fromEntries(lost.map((network) => [network, last?.lives_on[network] ?? uptime]));
 }

@@ -1,7 +1,7 @@
 /**
- * Which hosts somebody means by a word: on the command line, in a file, or in Masakari. One rule for all of them: an exact
- * name counts first, in any case and with or without a dot at its end. Else a short name stands for a whole one, and a
- * whole name for a short one.
+ * Matches names from the command line, a file or Masakari against Consul's hosts. One rule applies
+ * to all: an exact name wins, ignoring case and a trailing dot. Otherwise a short name matches a
+ * fully qualified one, and the other way round.
  */
 
 import { hostOf, mayBeOneHost } from '../../model/names.ts';
@@ -10,14 +10,17 @@ import type { Settings } from '../../model/settings.ts';
 import type { World } from '../../model/world.ts';
 import { addressIn, states } from './snapshot.ts';
 
-/** A word stands for this many names at most. */
+/** One expression expands to at most this many names. */
 export const maxExpandedNames = 10_000;
 
-/** The members of `01:10`, `1:9:2`, `a:c`, `1..3` or `1-3`, or the text itself if it is no range. Null if they are too many. */
-function membersOf(text: string, dash: '-' | ''): string[] | null {
-	const to = `(?::|\\.\\.${dash && '|-'})`;
+/**
+ * Expands one range: `01:10`, `1:9:2`, `a:c`, `1..3` or `1-3`. Returns the text itself if it is not
+ * a range, and null if the range is too large.
+ */
+function expandRange(text: string, dash: '-' | ''): string[] | null {
+	const separator = `(?::|\\.\\.${dash && '|-'})`;
 	const range = new RegExp(
-		`^(?:(\\d{1,9})${to}(\\d{1,9})|([a-z])${to}([a-z]))(?:${to}([1-9]\\d*))?$`,
+		`^(?:(\\d{1,9})${separator}(\\d{1,9})|([a-z])${separator}([a-z]))(?:${separator}([1-9]\\d*))?$`,
 		'i',
 	);
 	const [whole, low = '', high = '', first = '', last = '', step = '1'] = range.exec(text) ?? [];
@@ -32,57 +35,66 @@ function membersOf(text: string, dash: '-' | ''): string[] | null {
 }
 
 /**
- * The names in one word: lists with commas, ranges as Ansible writes them (`n[01:12]`), and as shells do (`n{1..3}`,
- * `n{a,b}`). Null if they are more than `mostUnfolded`.
+ * Expands an expression to names. It may have commas, Ansible ranges (`n[01:12]`) and shell braces
+ * (`n{1..3}`, `n{a,b}`). Returns null if there are more than `maxExpandedNames`.
  */
-export function expandRanges(word: string): string[] | null {
-	const done: string[] = [];
+export function expandRanges(expression: string): string[] | null {
+	const completed: string[] = [];
 	let names = [''];
-	for (const [part, square, curly] of word.matchAll(/\[([^[\]]+)\]|\{([^{}]+)\}|[^,[{]+|./gs)) {
+	for (const [part, square, curly] of expression.matchAll(
+		/\[([^[\]]+)\]|\{([^{}]+)\}|[^,[{]+|./gs,
+	)) {
 		if (part === ',') {
-			done.push(...names);
+			completed.push(...names);
 			names = [''];
 			continue;
 		}
 		const inner = square ?? curly;
-		const ends: string[] = inner === undefined ? [part] : [];
+		const suffixes: string[] = inner === undefined ? [part] : [];
 		for (const text of inner?.split(',') ?? []) {
-			const members = membersOf(text.trim(), square ? '-' : '');
-			if (members === null || ends.push(...members) > maxExpandedNames) return null;
+			const members = expandRange(text.trim(), square ? '-' : '');
+			if (members === null || suffixes.push(...members) > maxExpandedNames) return null;
 		}
-		// Brackets around one text are no range: `n[12]` may mean n1 and n2, and must not become n12.
-		if (ends.length === 1 && ends[0] === inner) ends[0] = part;
-		if (done.length + names.length * ends.length > maxExpandedNames) return null;
-		names = names.flatMap((name) => ends.map((end) => name + end));
+		// Brackets around a single value are kept: `n[12]` may mean n1 and n2, and must not become n12.
+		if (suffixes.length === 1 && suffixes[0] === inner) suffixes[0] = part;
+		if (completed.length + names.length * suffixes.length > maxExpandedNames) return null;
+		names = names.flatMap((name) => suffixes.map((suffix) => name + suffix));
 	}
-	return [...done, ...names].map((name) => name.trim()).filter(Boolean);
+	return [...completed, ...names].map((name) => name.trim()).filter(Boolean);
 }
 
-/** Whether a name has `*` or `?`, and so may stand for many hosts. */
+/** Whether a name contains `*` or `?`, and so may match many hosts. */
 export const isPattern = (name: string): boolean => /[*?]/.test(name);
 
-/** Whether a pattern matches the whole text. A regular expression could take minutes over one with many stars. */
-function matches(pattern: string, text: string): boolean {
-	let [at, star, retry] = [0, -1, 0];
+/**
+ * Whether a glob pattern matches the whole text. A regular expression could take minutes on a
+ * pattern with many stars.
+ */
+function matchesGlob(pattern: string, text: string): boolean {
+	let [patternIndex, afterStar, retryIndex] = [0, -1, 0];
 	for (let i = 0; i < text.length; ) {
-		if (pattern[at] === '*') [star, retry] = [++at, i];
-		else if (pattern[at] === '?' || pattern[at] === text[i]) [at, i] = [at + 1, i + 1];
-		else if (star >= 0) [at, i] = [star, ++retry];
+		if (pattern[patternIndex] === '*') [afterStar, retryIndex] = [++patternIndex, i];
+		else if (pattern[patternIndex] === '?' || pattern[patternIndex] === text[i])
+			[patternIndex, i] = [patternIndex + 1, i + 1];
+		else if (afterStar >= 0) [patternIndex, i] = [afterStar, ++retryIndex];
 		else return false;
-		if (star === pattern.length) return true;
+		if (afterStar === pattern.length) return true;
 	}
-	return /^\**$/.test(pattern.slice(at));
+	return /^\**$/.test(pattern.slice(patternIndex));
 }
 
-/** A name without the dot that DNS writes at its end. */
+/** Removes the trailing dot of a DNS name. */
 export const withoutDot = (name: string): string => name.replace(/(?<=.)\.$/, '');
 
-/** A name without its domain. */
+/** Returns a name without its domain. */
 export const shortOf = (host: string): string => host.split('.', 1)[0] ?? '';
 
-/** Finds the hosts that a name or a pattern fits. A name that fits several is ambiguous. */
+/**
+ * Returns a function that finds the hosts that a name or a pattern matches. A name that matches
+ * several is ambiguous.
+ */
 export function searchIn(hosts: ReadonlySet<string>): (name: string) => string[] {
-	// Made when it is first needed: in most clouds all names are exact.
+	// Built on first use, because in most clouds all names are exact.
 	let byShort: Map<string, string[]> | undefined;
 	const sharingShortName = (name: string) => {
 		if (byShort === undefined) {
@@ -92,10 +104,12 @@ export function searchIn(hosts: ReadonlySet<string>): (name: string) => string[]
 		}
 		return byShort.get(shortOf(name)) ?? [];
 	};
-	return (written) => {
-		const name = hosts.has(hostOf(written)) ? hostOf(written) : withoutDot(hostOf(written));
+	return (input) => {
+		const name = hosts.has(hostOf(input)) ? hostOf(input) : withoutDot(hostOf(input));
 		if (isPattern(name)) {
-			return [...hosts].filter((host) => matches(name, host) || matches(name, shortOf(host)));
+			return [...hosts].filter(
+				(host) => matchesGlob(name, host) || matchesGlob(name, shortOf(host)),
+			);
 		}
 		return hosts.has(name)
 			? [name]
@@ -104,8 +118,9 @@ export function searchIn(hosts: ReadonlySet<string>): (name: string) => string[]
 }
 
 /**
- * Somebody else's entries by lower-cased name, each under the name of the host that it means. An entry moves only if it fits
- * one host, and that host fits no other entry: a host may lose its power by it.
+ * Takes entries by lower-cased name from another source, and rekeys each to the host that it refers
+ * to. An entry is rekeyed only if it matches one host and no other entry matches that host, because
+ * a wrong match could power off the wrong host.
  */
 export function underOwnNames<T>(
 	entries: ReadonlyMap<string, T>,
@@ -114,77 +129,90 @@ export function underOwnNames<T>(
 	if ([...entries.keys()].every((name) => hosts.has(name))) return entries;
 	const search = searchIn(hosts);
 	const claims = new Map<string, number>();
-	const fitting = [...entries].map(([name, entry]) => {
-		const fits = isPattern(name) ? [] : search(name);
-		for (const host of fits) claims.set(host, (claims.get(host) ?? 0) + 1);
-		return { name, entry, only: fits.length === 1 ? fits[0] : undefined };
+	const matched = [...entries].map(([name, entry]) => {
+		const matchingHosts = isPattern(name) ? [] : search(name);
+		for (const host of matchingHosts) claims.set(host, (claims.get(host) ?? 0) + 1);
+		return { name, entry, only: matchingHosts.length === 1 ? matchingHosts[0] : undefined };
 	});
 	return new Map(
-		fitting.map(({ name, entry, only }) => [only && claims.get(only) === 1 ? only : name, entry]),
+		matched.map(({ name, entry, only: soleHost }) => [
+			soleHost && claims.get(soleHost) === 1 ? soleHost : name,
+			entry,
+		]),
 	);
 }
 
-/** Every host that Consul has or had, monitored or not: its name must be taken for no other host. */
+/**
+ * Returns every host that Consul has or had, monitored or not. None of these names may be matched
+ * to another host.
+ */
 export function hostsOfConsul({
 	reads,
 	stored,
 }: Pick<World, 'reads' | 'stored'>): ReadonlySet<string> {
-	const seen = Object.values(reads).flatMap((one) =>
-		one.ok ? [...one.nodes.keys(), ...one.unmonitored] : [],
+	const current = Object.values(reads).flatMap((reading) =>
+		reading.ok ? [...reading.nodes.keys(), ...reading.unmonitored] : [],
 	);
 	const listed = Object.values(stored.snapshots).flatMap(({ value }) =>
 		states.flatMap((state) => Object.keys(value[state])),
 	);
-	return new Set([...seen, ...listed, ...Object.keys(stored.incidents)]);
+	return new Set([...current, ...listed, ...Object.keys(stored.incidents)]);
 }
 
-/** Masakari's hosts under Consul's names. Each keeps the `name` by which Masakari and Nova have to be told of it. */
+/**
+ * Rekeys Masakari's hosts to Consul's names. Each keeps the `name` that Masakari and Nova require.
+ */
 export function pairHosts(
 	facts: MasakariFacts,
 	world: Pick<World, 'reads' | 'stored'>,
 ): MasakariFacts {
 	if (!facts.ok) return facts;
-	const theirs = new Map([...facts.hosts.values()].map((one) => [hostOf(one.name), one]));
-	return { ...facts, hosts: underOwnNames(theirs, hostsOfConsul(world)) };
+	const byMasakariName = new Map(
+		[...facts.hosts.values()].map((segmentHost) => [hostOf(segmentHost.name), segmentHost]),
+	);
+	return { ...facts, hosts: underOwnNames(byMasakariName, hostsOfConsul(world)) };
 }
 
-/** Of Masakari's hosts that could not be paired, those that may be this host. */
+/** Returns the hosts in Masakari that are paired with no Consul host, and may be this one. */
 export function doubtfulNames(
 	host: string,
 	paired: ReadonlyMap<string, unknown>,
 	snapshots: World['snapshots'],
 ): string[] {
 	const isPaired = (name: string) =>
-		Object.values(snapshots).some((one) => addressIn(one, name) !== undefined);
+		Object.values(snapshots).some((snapshot) => addressIn(snapshot, name) !== undefined);
 	return [...paired.keys()].filter((name) => mayBeOneHost(name, host) && !isPaired(name));
 }
 
-/** One name or pattern of a list, and the hosts that it fits. */
+/** One name or pattern of a list, and the hosts that it matches. */
 export interface Match {
 	readonly name: string;
 	readonly hosts: readonly string[];
 	readonly isAmbiguous: boolean;
 }
 
-/** What each name in these words fits. A word that is a host's exact name is not taken apart. */
-export function matchesOf(words: readonly string[], known: ReadonlySet<string>): Match[] {
+/** Expands the expressions and matches each name. The exact name of a host is not expanded. */
+export function matchesOf(expressions: readonly string[], known: ReadonlySet<string>): Match[] {
 	const search = searchIn(known);
-	return words
-		.flatMap((word) => (known.has(hostOf(word)) ? [word] : (expandRanges(word) ?? [word])))
+	return expressions
+		.flatMap((expression) =>
+			known.has(hostOf(expression)) ? [expression] : (expandRanges(expression) ?? [expression]),
+		)
 		.map((name) => {
 			const hosts = search(name);
 			return { name, hosts, isAmbiguous: hosts.length > 1 && !isPattern(name) };
 		});
 }
 
-/** Names that a JSON object in KV could not hold as keys of its own. */
-const impossible = ['__proto__', 'constructor'];
-/** Masakari's bound on a host name; a value in KV with a longer one would not parse. */
-const longestName = 255;
+/** Names that are not safe as keys of a JSON object in KV. */
+const reservedNames = ['__proto__', 'constructor'];
+/** Masakari's limit on a host name. A KV value with a longer name would not parse. */
+const maxNameLength = 255;
 
 /**
- * Those of these hosts that the configuration's `hosts` names, and of which KV could hold anything. In doubt a host is left
- * alone: an ambiguous name includes nobody, and excludes all that it fits. Servers are decided by Raft's word.
+ * Returns the hosts that the setting `hosts` selects and whose names can be stored in KV. In doubt
+ * a host is not monitored: an ambiguous name includes no host, and excludes all that it matches.
+ * Servers are filtered later, by the Raft configuration.
  */
 export function includedOf(
 	known: ReadonlySet<string>,
@@ -192,9 +220,10 @@ export function includedOf(
 ): ReadonlySet<string> {
 	const included = new Set<string>();
 	for (const { hosts, isAmbiguous } of matchesOf(include, known)) {
-		for (const host of isAmbiguous ? [] : hosts) if (host.length <= longestName) included.add(host);
+		for (const host of isAmbiguous ? [] : hosts)
+			if (host.length <= maxNameLength) included.add(host);
 	}
 	const excluded = matchesOf(exclude, known).flatMap(({ hosts }) => hosts);
-	for (const host of [...impossible, ...excluded]) included.delete(host);
+	for (const host of [...reservedNames, ...excluded]) included.delete(host);
 	return included;
 }

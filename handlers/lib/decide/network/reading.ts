@@ -1,3 +1,9 @@
+/**
+ * Combines the catalog, the gossip members and the Raft peers of one network into a `Reading`. A
+ * compromised host can forge names and tags in gossip, so several rules here keep it from having
+ * another host recovered or left unmonitored.
+ */
+
 import { reasons } from '../../messages/reasons.ts';
 import type { Health, NodeReading, OwnAgent, Reading, Reads } from '../../model/health.ts';
 import type { Snapshot } from '../../model/kv.ts';
@@ -7,16 +13,16 @@ import * as shape from '../../shape.ts';
 import { includedOf } from './host-match.ts';
 import { addressIn } from './snapshot.ts';
 
-/** One entry of the catalog's `/v1/health/state/any`: only serfHealth and _node_maintenance matter. */
+/** One entry of `/v1/health/state/any`. Only `serfHealth` and `_node_maintenance` matter here. */
 export type CatalogCheck = shape.TypeOf<typeof catalogCheckShape>;
 export const catalogCheckShape = shape.object({
 	Node: shape.nonEmpty,
 	CheckID: shape.string,
-	/** `passing`, `warning` or `critical`; what else Consul may say one day proves nothing. */
+	/** `passing`, `warning` or `critical`. Any other value, from a future Consul, proves nothing. */
 	Status: shape.string,
-	/** Of `_node_maintenance`: the reason. */
+	/** For `_node_maintenance`, the reason. */
 	Notes: shape.optional(shape.string),
-	/** Of the last write of it. */
+	/** The index of the check's last write. */
 	ModifyIndex: shape.optional(shape.count),
 });
 
@@ -30,44 +36,46 @@ export const memberShape = shape.object({
 	Port: { ...shape.count, maximum: 65_535 },
 	/** serf.MemberStatus: 1 alive, 2 leaving, 3 left, 4 failed. */
 	Status: { ...shape.count, maximum: 4 },
-	/** Only those that we read. */
+	/** Only the tags that are used here. */
 	Tags: shape.orNull(shape.object({ id: tag, dc: tag, build: tag, role: tag })),
 });
 
-/** One of Raft's peers. Raft knows its address; the name is what gossip calls whoever is there. */
+/**
+ * A Raft peer. Raft records its address, and `node` is the name that gossip has for that address.
+ */
 export interface Peer {
 	readonly node: string;
 	readonly address: string;
 }
 
-/** What one agent answered of its network. */
-export interface Answers {
+/** The responses of one network's local agent. */
+export interface AgentResponses {
 	readonly checks: readonly CatalogCheck[];
 	readonly members: readonly Member[];
 	readonly peers: readonly Peer[];
-	/** `X-Consul-Results-Filtered-By-ACLs`, Consul 1.11 and later. */
+	/** The header `X-Consul-Results-Filtered-By-ACLs`, of Consul 1.11 and later. */
 	readonly filtered: boolean;
 }
 
-/** serf.MemberStatus. */
+/** The values of serf.MemberStatus. */
 export const [alive, leaving, left, failed] = [1, 2, 3, 4];
 
-/** Where agents gossip unless they are told otherwise. */
+/** Consul's default gossip port. */
 const defaultPort = 8301;
 
-/** An agent's address in one word: `10.0.0.5`, or `10.0.0.5:8311` where the port is not 8301. */
+/** Formats an agent's address: `10.0.0.5`, or `10.0.0.5:8311` if the port is not 8301. */
 export function memberAddress({ Addr, Port }: Pick<Member, 'Addr' | 'Port'>): string {
 	if (Port === defaultPort) return Addr;
 	return Addr.includes(':') ? `[${Addr}]:${Port}` : `${Addr}:${Port}`;
 }
 
-/** Address and port of a door. */
-export function parseAddress(door: string): { readonly address: string; readonly port: number } {
-	const [, six, four, port] = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(door) ?? [];
-	return { address: six ?? four ?? door, port: Number(port ?? defaultPort) };
+/** Splits the result of `memberAddress` into the IP address and the port. */
+export function parseAddress(text: string): { readonly address: string; readonly port: number } {
+	const [, ipv6, ipv4, port] = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(text) ?? [];
+	return { address: ipv6 ?? ipv4 ?? text, port: Number(port ?? defaultPort) };
 }
 
-/** Down only if catalog and gossip both say so: each alone has been seen to lie. */
+/** A host is down only if catalog and gossip agree, because each alone can be wrong. */
 function decideHealth(serfHealth: string | undefined, status: number | undefined): Health {
 	if (status === leaving || status === left) return 'left';
 	if (serfHealth === 'critical' && status === failed) return 'down';
@@ -75,37 +83,48 @@ function decideHealth(serfHealth: string | undefined, status: number | undefined
 	return 'unknown';
 }
 
-/** The catalog's checks by host. Two nodes of one host that say different things cancel each other. */
-function catalogOf(checks: readonly CatalogCheck[], nameOf: (node: string) => string) {
+/**
+ * Indexes the catalog's checks by host. If two nodes of one host disagree, neither status counts.
+ */
+function indexCatalog(checks: readonly CatalogCheck[], nameOf: (node: string) => string) {
 	const serfHealth = new Map<string, string>();
 	const indexes = new Map<string, number>();
-	const spelled = new Map<string, string>();
+	const spellings = new Map<string, string>();
 	const maintenance = new Set<string>();
 	for (const { Node, CheckID, Status, ModifyIndex } of checks) {
 		const name = nameOf(Node);
 		const host = hostOf(name);
 		if (CheckID === '_node_maintenance') maintenance.add(host);
 		if (CheckID !== 'serfHealth') continue;
-		spelled.set(host, name);
+		spellings.set(host, name);
 		if (ModifyIndex !== undefined) indexes.set(host, ModifyIndex);
-		const same = serfHealth.get(host) ?? Status;
-		serfHealth.set(host, same === Status ? Status : 'contradictory');
+		const earlierStatus = serfHealth.get(host) ?? Status;
+		serfHealth.set(host, earlierStatus === Status ? Status : 'contradictory');
 	}
-	return { serfHealth, indexes, spelled, maintenance };
+	return { serfHealth, indexes, spelled: spellings, maintenance };
 }
 
 /**
- * Gossip's members by host. Where the names of several differ only in case, a living one counts: somebody could
- * use the other name to have the host called dead. Among dead ones, the one counts that failed where the host was last
- * up, and otherwise the one that the catalog lists: somebody could have the other name die elsewhere, and no knock counts.
+ * Indexes the gossip members by host. If several map to one host, as `N1` and `n1` do, the first of
+ * these counts:
+ *
+ * 1. A live member. Otherwise an attacker could let the other name fail and have the host
+ *    recovered.
+ * 2. The member that failed at the host's last address. Otherwise an attacker could let the other
+ *    name fail elsewhere, which would make every probe of the host invalid.
+ * 3. The member that the catalog lists.
  */
-function membersOf(answers: Answers, nameOf: (node: string) => string, previous: Snapshot) {
-	const listed = new Set(answers.checks.map(({ Node }) => Node));
+function indexMembers(
+	answers: AgentResponses,
+	nameOf: (node: string) => string,
+	previous: Snapshot,
+) {
+	const inCatalog = new Set(answers.checks.map(({ Node }) => Node));
 	const rank = (host: string, member: Member) => {
 		if (member.Status === alive) return 0;
-		const isAtHome =
+		const failedAtLastAddress =
 			member.Status === failed && addressIn(previous, host) === memberAddress(member);
-		return isAtHome ? 1 : listed.has(member.Name) ? 2 : 3;
+		return failedAtLastAddress ? 1 : inCatalog.has(member.Name) ? 2 : 3;
 	};
 	const members = new Map<string, Member>();
 	const twins: string[][] = [];
@@ -119,25 +138,26 @@ function membersOf(answers: Answers, nameOf: (node: string) => string, previous:
 }
 
 /**
- * Whether Raft's peer is the host that it is called. Its name is hearsay: somebody could have gossip call a controller's
- * address by a neighbour's name, and the neighbour's death would be a server's. So a host that was seen up somewhere else
- * is no peer.
+ * Whether a Raft peer really is the host whose name it has. An attacker could make gossip give a
+ * controller's address the name of a compute host, whose failure would then be ignored as a
+ * server's. So a host that was last up at another address is not a peer.
  */
 function isAtHome(host: string, { address }: Peer, previous: Snapshot): boolean {
-	const door = addressIn(previous, host);
-	return !door || parseAddress(door).address === parseAddress(address).address;
+	const lastAddress = addressIn(previous, host);
+	return !lastAddress || parseAddress(lastAddress).address === parseAddress(address).address;
 }
 
 /**
- * Raft's peers, and former ones until they are seen alive as clients: a tag says what its agent likes. A former peer that
- * gossip has lost was replaced, if the peers are an odd number again.
+ * Returns the Raft peers, and former peers until they are seen alive as clients. The `role` tag
+ * alone makes no server, because an agent can set it freely. A former peer that gossip has lost
+ * counts as replaced once there is again an odd number of peers, at least three.
  */
 function serversOf(
 	peers: readonly string[],
-	before: readonly string[],
+	previousServers: readonly string[],
 	members: ReadonlyMap<string, Member>,
 ): ReadonlySet<string> {
-	const former = before.filter((host) => {
+	const former = previousServers.filter((host) => {
 		const member = members.get(host);
 		if (member === undefined) return peers.length < 3 || peers.length % 2 === 0;
 		return member.Status !== alive || member.Tags?.role === 'consul';
@@ -152,52 +172,58 @@ function ownAgent(member: Member | undefined): OwnAgent | null {
 }
 
 /**
- * One network as its own agent tells it. `self` is this controller's host name, `rule` how the network calls its
- * nodes. An answer is refused as a whole if an ACL left nodes out: Consul 1.11 and later say so in a header,
- * before that this agent's own node is missing.
+ * Returns the reading of one network. `self` is this controller's host name, and `rule` is the
+ * network's entry of `node_names`. The whole reading fails if ACLs filtered nodes out. Consul 1.11
+ * and later report that in a header. With older versions it shows in the agent's own node missing.
  */
 export function decideReading(
-	answers: Answers,
+	answers: AgentResponses,
 	self: string,
 	hosts: Settings['hosts'],
 	previous: Snapshot,
 	rule?: string,
 ): Reading {
 	const nameOf = (node: string) => hostNameOf(node, rule);
-	const { serfHealth, indexes, spelled, maintenance } = catalogOf(answers.checks, nameOf);
-	const { members, twins } = membersOf(answers, nameOf, previous);
-	const isTrimmed = answers.filtered || !serfHealth.has(hostOf(self)) || !members.has(hostOf(self));
-	if (isTrimmed) return { ok: false, error: reasons.trimmedByAcl };
+	const {
+		serfHealth,
+		indexes,
+		spelled: spellings,
+		maintenance,
+	} = indexCatalog(answers.checks, nameOf);
+	const { members, twins } = indexMembers(answers, nameOf, previous);
+	const isFiltered =
+		answers.filtered || !serfHealth.has(hostOf(self)) || !members.has(hostOf(self));
+	if (isFiltered) return { ok: false, error: reasons.trimmedByAcl };
 
 	const peers = answers.peers.flatMap((peer) => {
 		const host = hostOf(nameOf(peer.node));
 		return isAtHome(host, peer, previous) ? [host] : [];
 	});
 	const servers = serversOf(peers, previous.servers, members);
-	const { up, down, left: gone, vanished, unknown } = previous;
-	const known = new Set([up, down, gone, vanished, unknown].flatMap(Object.keys));
+	const { up, down, left: leftHosts, vanished, unknown } = previous;
+	const known = new Set([up, down, leftHosts, vanished, unknown].flatMap(Object.keys));
 	const nodes = new Map<string, NodeReading>();
 	const unmonitored = new Set<string>();
 	const all = new Set([...members.keys(), ...serfHealth.keys(), ...known]);
 	const included = includedOf(new Set([...all, ...maintenance]), hosts);
-	const livingAt = new Set(
+	const liveAddresses = new Set(
 		answers.members.filter(({ Status }) => Status === alive).map(memberAddress),
 	);
 	for (const host of all) {
 		const member = members.get(host);
-		// Gossip keeps the old name of a renamed host for days, also after an operator has said `forget`.
-		if (member?.Status === failed && !known.has(host) && livingAt.has(memberAddress(member)))
+		// Gossip keeps the old name of a renamed host for days, even after an operator's `forget`.
+		if (member?.Status === failed && !known.has(host) && liveAddresses.has(memberAddress(member)))
 			continue;
 		const isServer = servers.has(host) && !hosts.servers;
 		if (isServer || !included.has(host)) unmonitored.add(host);
 		else if (member !== undefined || (known.has(host) && serfHealth.has(host))) {
 			const status = serfHealth.get(host);
 			const health = decideHealth(status, member?.Status);
-			const isAccused = status === 'critical' || member?.Status === failed;
+			const isReportedFailed = status === 'critical' || member?.Status === failed;
 			nodes.set(host, {
-				name: member ? nameOf(member.Name) : (spelled.get(host) ?? host),
+				name: member ? nameOf(member.Name) : (spellings.get(host) ?? host),
 				health,
-				suspect: health === 'unknown' && isAccused,
+				suspect: health === 'unknown' && isReportedFailed,
 				alive: member?.Status === alive,
 				checkIndex: indexes.get(host),
 				door: member && memberAddress(member),
@@ -212,42 +238,46 @@ export function decideReading(
 		registered: new Set(serfHealth.keys()),
 		maintenance: new Set([...maintenance].filter((host) => included.has(host))),
 		servers,
-		livingAt,
+		livingAt: liveAddresses,
 		twins,
 		...(agent && { agent }),
 	};
 }
 
-/** Whether both are one agent: node ids may be derived from the host, and then differ in datacenter only. */
-const isSame = (a: OwnAgent, b: OwnAgent): boolean =>
+/**
+ * Whether both are the same agent. Node ids may be derived from the machine, and then the agents of
+ * one host differ only in their datacenter.
+ */
+const isSameAgent = (a: OwnAgent, b: OwnAgent): boolean =>
 	a.id !== undefined && a.id === b.id && a.dc === b.dc;
 
 /**
- * The reads without those of agents that stand for another network: if a storage cable's death is read as the
- * tenant's, a healthy host is recovered. An agent that does not say who it is proves nothing.
+ * Returns the reads, with an error for each network whose agent belongs to another network. If a
+ * failure of one network were attributed to another, a healthy host could be recovered. An agent
+ * without identifying tags is not rejected.
  */
 export function checkAgents(reads: Reads, networks: readonly string[]): Reads {
 	const agentOf = (network: string): OwnAgent => {
 		const read = reads[network];
 		return (read?.ok && read.agent) || {};
 	};
-	const wrongWith = (network: string): string | null => {
-		const own = agentOf(network);
+	const agentError = (network: string): string | null => {
+		const agent = agentOf(network);
 		const others = networks.filter((other) => other !== network);
-		const twin = others.find((other) => isSame(own, agentOf(other)));
+		const twin = others.find((other) => isSameAgent(agent, agentOf(other)));
 		if (twin !== undefined) return reasons.sharedAgent(network, twin);
-		const owner = others.find((other) => other.toLowerCase() === own.dc?.toLowerCase());
+		const owner = others.find((other) => other.toLowerCase() === agent.dc?.toLowerCase());
 		return owner === undefined ? null : reasons.foreignAgent(owner);
 	};
 	return Object.fromEntries(
 		Object.entries(reads).map(([network, read]) => {
-			const error = wrongWith(network);
+			const error = agentError(network);
 			return [network, error === null ? read : { ok: false, error }];
 		}),
 	);
 }
 
-/** Datacenters that several networks' own agents belong to, each with its networks. */
+/** Returns each datacenter name that several networks share, with those networks. */
 export function sharedDatacenters(reads: Reads): ReadonlyMap<string, readonly string[]> {
 	const byDc = new Map<string, string[]>();
 	for (const [network, read] of Object.entries(reads)) {

@@ -1,11 +1,16 @@
+/**
+ * Computes the snapshot of a network: the last known health and address of every host. It is stored
+ * in KV, and keeps what Consul forgets, such as hosts that left or vanished.
+ */
+
 import type { Readable, Reading, Reads, Vector } from '../../model/health.ts';
 import type { Snapshot } from '../../model/kv.ts';
 import type { Settings } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { ProbeResult, Stored } from '../../model/world.ts';
 
-type State = 'up' | 'down' | 'left' | 'vanished' | 'unknown';
-export const states: readonly State[] = ['up', 'down', 'left', 'vanished', 'unknown'];
+type ListName = 'up' | 'down' | 'left' | 'vanished' | 'unknown';
+export const states: readonly ListName[] = ['up', 'down', 'left', 'vanished', 'unknown'];
 
 export const emptySnapshot: Snapshot = {
 	version: 1,
@@ -19,64 +24,74 @@ export const emptySnapshot: Snapshot = {
 	servers: [],
 };
 
-/** What came of knocking at old doors, by network and host, and when (wall ms). */
-interface OldDoors {
+/**
+ * The results of probing the old addresses of moved hosts, by network and host, and the wall time.
+ */
+interface OldAddressProbes {
 	readonly probes: Readonly<Record<string, ReadonlyMap<string, ProbeResult>>>;
 	readonly now: number;
 }
 
-/** Where the host's agent was last up; undefined or empty if nobody knows. */
+/**
+ * Returns the address at which the host's agent was last up. Undefined if the snapshot does not
+ * list the host, and empty if it has no address for it.
+ */
 export function addressIn(snapshot: Snapshot | undefined, host: string): string | undefined {
-	const state = states.find((one) => snapshot?.[one][host] !== undefined);
+	const state = states.find((list) => snapshot?.[list][host] !== undefined);
 	return state && snapshot?.[state][host];
 }
 
-/** Hosts that gossip has at another address than before, and their old doors. */
+/** Returns the hosts that gossip lists at a new address, each with its old address. */
 export function movedHosts(
 	snapshot: Snapshot | undefined,
 	reading: Reading | undefined,
 ): ReadonlyMap<string, string> {
 	const moved = new Map<string, string>();
-	for (const [host, { door }] of reading?.ok ? reading.nodes : []) {
-		const before = addressIn(snapshot, host);
-		if (before && door !== undefined && door !== before) moved.set(host, before);
+	for (const [host, { door: address }] of reading?.ok ? reading.nodes : []) {
+		const oldAddress = addressIn(snapshot, host);
+		if (oldAddress && address !== undefined && address !== oldAddress) moved.set(host, oldAddress);
 	}
 	return moved;
 }
 
 /**
- * The doors after this read. With a forged address one host could have its neighbour's knocks go astray. So a door
- * follows its host only once the old address has been silent for five minutes, whoever knocks there.
+ * Returns the hosts' addresses after this read. With a forged address, one host could misdirect the
+ * probes of another. So a new address is adopted only once the old one has not answered any
+ * controller for `timers.addressChange`.
  */
-function decideDoors(
+function decideAddresses(
 	previous: Snapshot,
 	reading: Readable,
 	probes: ReadonlyMap<string, ProbeResult> | undefined,
 	now: number,
 ) {
-	const doors: Record<string, string> = Object.assign({}, ...states.map((s) => previous[s]));
+	const addresses: Record<string, string> = Object.assign(
+		{},
+		...states.map((list) => previous[list]),
+	);
 	const moving: Record<string, number> = {};
 	const moved = movedHosts(previous, reading);
-	for (const [host, { door }] of reading.nodes) {
-		if (door === undefined) continue;
+	for (const [host, { door: address }] of reading.nodes) {
+		if (address === undefined) continue;
 		if (!moved.has(host)) {
-			doors[host] = door;
+			addresses[host] = address;
 			continue;
 		}
 		const since = previous.moving[host] ?? now;
 		const probe = probes?.get(host);
-		if (probe === 'silent' && now - since >= timersMs.addressChange) doors[host] = door;
+		if (probe === 'silent' && now - since >= timersMs.addressChange) addresses[host] = address;
 		else if (probe === 'silent' || (probe === undefined && host in previous.moving)) {
 			moving[host] = since;
 		}
 	}
-	return { doors, moving };
+	return { addresses, moving };
 }
 
 /**
- * The next snapshot of a network that could be read. Controllers whose gossip differs must not overwrite each
- * other for ever. So a host that is unclear keeps its last clear state, and a leave is listed only of a host that
- * was listed before, until the host is seen again or an operator forgets it.
+ * Returns the next snapshot of a readable network. Controllers whose gossip differs must not
+ * overwrite each other for ever. So a host whose health is `unknown` keeps its last state, and only
+ * a host that was listed before can become `left`. It stays so until it is seen again or an
+ * operator runs `forget`.
  */
 export function decideSnapshot(
 	previous: Snapshot,
@@ -84,21 +99,21 @@ export function decideSnapshot(
 	probes?: ReadonlyMap<string, ProbeResult>,
 	now = 0,
 ): Snapshot {
-	const before = new Map<string, State>();
+	const before = new Map<string, ListName>();
 	for (const state of states) {
 		for (const host of Object.keys(previous[state])) before.set(host, state);
 	}
-	const after = new Map<string, State>();
+	const after = new Map<string, ListName>();
 	for (const [host, { health }] of reading.nodes) {
 		if (health === 'unknown') after.set(host, before.get(host) ?? 'unknown');
 		else if (health !== 'left' || before.has(host)) after.set(host, health);
 	}
 	for (const [host, state] of before) {
-		const isGone = !reading.nodes.has(host) && !reading.unmonitored.has(host);
-		if (isGone) after.set(host, state === 'left' ? 'left' : 'vanished');
+		const hasDisappeared = !reading.nodes.has(host) && !reading.unmonitored.has(host);
+		if (hasDisappeared) after.set(host, state === 'left' ? 'left' : 'vanished');
 	}
-	const { doors, moving } = decideDoors(previous, reading, probes, now);
-	const hosts: Record<State, Record<string, string>> = {
+	const { addresses, moving } = decideAddresses(previous, reading, probes, now);
+	const hosts: Record<ListName, Record<string, string>> = {
 		up: {},
 		down: {},
 		left: {},
@@ -106,62 +121,69 @@ export function decideSnapshot(
 		unknown: {},
 	};
 	for (const [host, state] of [...after].sort(([a], [b]) => (a < b ? -1 : 1))) {
-		hosts[state][host] = doors[host] ?? '';
+		hosts[state][host] = addresses[host] ?? '';
 	}
-	const remembered = previous.maintenance.filter((host) => !reading.registered.has(host));
+	const keptInMaintenance = previous.maintenance.filter((host) => !reading.registered.has(host));
 	return {
 		...previous,
 		...hosts,
 		moving,
-		maintenance: [...new Set([...remembered, ...reading.maintenance])].sort(),
+		maintenance: [...new Set([...keptInMaintenance, ...reading.maintenance])].sort(),
 		servers: [...reading.servers].sort(),
 	};
 }
 
-/** Snapshots by network as they stand after these reads: the stored one where a network is unreadable. */
+/**
+ * Returns each network's snapshot after these reads. An unreadable network keeps its stored one.
+ */
 export function currentSnapshots(
 	{ networks }: Pick<Settings, 'networks'>,
 	reads: Reads,
 	stored: Pick<Stored, 'snapshots'>,
-	old?: OldDoors,
+	oldAddressProbes?: OldAddressProbes,
 ): Readonly<Record<string, Snapshot>> {
 	return Object.fromEntries(
 		networks.map((network) => {
-			const before = stored.snapshots[network]?.value ?? emptySnapshot;
+			const previous = stored.snapshots[network]?.value ?? emptySnapshot;
 			const reading = reads[network];
-			if (!reading?.ok) return [network, before];
-			return [network, decideSnapshot(before, reading, old?.probes[network], old?.now)];
+			if (!reading?.ok) return [network, previous];
+			return [
+				network,
+				decideSnapshot(previous, reading, oldAddressProbes?.probes[network], oldAddressProbes?.now),
+			];
 		}),
 	);
 }
 
-/** Every host that a snapshot lists, and what each network says of it. */
+/** Returns the health vector of every host that a snapshot lists. */
 export function vectorsOf(
 	{ networks }: Pick<Settings, 'networks'>,
 	snapshots: Readonly<Record<string, Snapshot>>,
 ): ReadonlyMap<string, Vector> {
 	const vectors = new Map<string, Vector>();
-	const nothing: Vector = Object.fromEntries(networks.map((network) => [network, 'unknown']));
+	const allUnknown: Vector = Object.fromEntries(networks.map((network) => [network, 'unknown']));
 	for (const network of networks) {
 		const snapshot = snapshots[network] ?? emptySnapshot;
 		for (const state of states) {
 			const health = state === 'vanished' ? 'unknown' : state;
 			for (const host of Object.keys(snapshot[state])) {
-				vectors.set(host, { ...(vectors.get(host) ?? nothing), [network]: health });
+				vectors.set(host, { ...(vectors.get(host) ?? allUnknown), [network]: health });
 			}
 		}
 	}
 	return vectors;
 }
 
-/** A snapshot that takes the address which gossip has of a host for its own, since an operator says so. */
-export function withoutOldAddress(snapshot: Snapshot, host: string, door: string): Snapshot {
-	const state = states.find((one) => snapshot[one][host] !== undefined);
+/** Returns the snapshot with the host's new address adopted at once, for `forget --address`. */
+export function withoutOldAddress(snapshot: Snapshot, host: string, address: string): Snapshot {
+	const state = states.find((list) => snapshot[list][host] !== undefined);
 	const { [host]: _, ...moving } = snapshot.moving;
-	return state ? { ...snapshot, moving, [state]: { ...snapshot[state], [host]: door } } : snapshot;
+	return state
+		? { ...snapshot, moving, [state]: { ...snapshot[state], [host]: address } }
+		: snapshot;
 }
 
-/** A snapshot without a host that an operator forgets. */
+/** Returns the snapshot without the host, for `forget`. */
 export function forgetHost(snapshot: Snapshot, host: string): Snapshot {
 	const without = <T>(hosts: Readonly<Record<string, T>>) =>
 		Object.fromEntries(Object.entries(hosts).filter(([name]) => name !== host));

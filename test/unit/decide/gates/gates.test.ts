@@ -1,3 +1,5 @@
+/** When each gate holds a failed host, and which gates an operator's `recover` opens. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
@@ -27,38 +29,40 @@ import {
 } from '../../../fixtures/memory/world.ts';
 
 const dead = but({ n1: 'down/down/down' });
-const storage = but({ n1: 'up/up/down' });
+const storageDown = but({ n1: 'up/up/down' });
 const left = but({ n1: 'left/left/left' });
-const both = but({ n1: 'down/down/down', n2: 'down/down/down' });
-const yes = viewOf(dead);
-const no = viewOf({ hosts: quiet });
-/** What a live controller says that was asked about c1's host. */
-const answered = plan(
-	beside(worldOf({ ...storage, self: 'c9', probes: { 'n1/storage': 'answered' } }), { c1: yes }),
+const twoDead = but({ n1: 'down/down/down', n2: 'down/down/down' });
+const yesView = viewOf(dead);
+const noView = viewOf({ hosts: quiet });
+/** The view of another controller whose probe of n1 is answered. */
+const answeredView = plan(
+	beside(worldOf({ ...storageDown, self: 'c9', probes: { 'n1/storage': 'answered' } }), {
+		c1: yesView,
+	}),
 ).view;
 
-const holds: readonly (readonly [gate: string, why: string, given: Given])[] = [
+const cases: readonly (readonly [gate: string, reason: string, given: Given])[] = [
 	[
 		'unreadable',
-		'a snapshot is no JSON',
+		'a snapshot is not JSON',
 		{ kept: { unreadable: [{ key: 'networks/storage', error: 'no JSON' }] } },
 	],
 	[
 		'unreadable',
-		'its incident is no JSON',
+		'its incident is not JSON',
 		{ kept: { unreadable: [{ key: 'hosts/n1', error: 'no JSON' }] } },
 	],
 	[
 		'unreadable',
-		'the pauses are no JSON',
+		'the pauses are not JSON',
 		{ kept: { unreadable: [{ key: 'paused', error: 'no JSON' }] } },
 	],
 	[
 		'paused',
-		'one of two pauses is over',
+		'one of two pauses is still in force',
 		{ kept: { pauses: { night: wordOf(-3600), deploy: wordOf(600) } } },
 	],
-	['maintenance', 'an operator said so', { kept: { maintenance: { n1: wordOf() } } }],
+	['maintenance', 'an operator has set it', { kept: { maintenance: { n1: wordOf() } } }],
 	['maintenance', 'consul maint on one agent', { consulMaint: { tenant: ['n1'] } }],
 	[
 		'leaving',
@@ -73,7 +77,11 @@ const holds: readonly (readonly [gate: string, why: string, given: Given])[] = [
 			kept: { incidents: { n1: fencedOf('n1', -90, { doubt: 'on again' }) } },
 		},
 	],
-	['clock', 'ours is ahead', { masakari: { ...masakariOf(['n1']), offsetMs: 11_000 } }],
+	[
+		'clock',
+		'this controller’s clock is ahead',
+		{ masakari: { ...masakariOf(['n1']), offsetMs: 11_000 } },
+	],
 	['masakari', 'it does not answer', { masakari: { ok: false, error: 'refused' } }],
 	['masakari', 'the host is in no segment', { masakari: masakariOf([]) }],
 	[
@@ -93,26 +101,26 @@ const holds: readonly (readonly [gate: string, why: string, given: Given])[] = [
 	],
 	[
 		'masakari',
-		'told, and no record of ours says so',
+		'it has a notification that is in none of our records',
 		{ masakari: masakariOf(['n1'], [rowOf('n1', -600)]) },
 	],
-	['mode', 'observe', { settings: { mode: 'observe' } }],
+	['mode', 'the mode is observe', { settings: { mode: 'observe' } }],
 ];
-for (const [gate, why, given] of holds) {
-	test(`the gate ${gate} holds a dead host: ${why}`, () => {
-		const planned = planAfter(30, { ...dead, ...given });
-		assert.deepEqual([gatesOf(planned), notified(planned)], [[gate], []]);
+for (const [gate, reason, given] of cases) {
+	test(`the gate ${gate} holds a failed host: ${reason}`, () => {
+		const result = planAfter(30, { ...dead, ...given });
+		assert.deepEqual([gatesOf(result), notified(result)], [[gate], []]);
 	});
 }
 test('the gate alive holds a host whose agent answers another controller', () => {
-	const planned = planAfter(30, dead, { c2: yes, c3: answered });
-	assert.deepEqual([gatesOf(planned), notified(planned)], [['alive'], []]);
+	const result = planAfter(30, dead, { c2: yesView, c3: answeredView });
+	assert.deepEqual([gatesOf(result), notified(result)], [['alive'], []]);
 });
-test('without a clock of Masakari, the gate clock is open', () => {
+test("the gate clock is open if Masakari's time is not available", () => {
 	const masakari = { ...masakariOf(['n1']), offsetMs: null };
 	assert.deepEqual(notified(planAfter(30, { ...dead, masakari })), ['n1']);
 });
-test('the next notification of a host waits until Masakari takes it', () => {
+test("a host's next notification waits until Masakari would not refuse it as a duplicate", () => {
 	const closed = {
 		...notifiedOf('n1', -100),
 		closed_at: now - 50_000,
@@ -120,103 +128,112 @@ test('the next notification of a host waits until Masakari takes it', () => {
 	} as const;
 	const history = { old: closed };
 	const masakari = masakariOf(['n1'], [rowOf('n1', -100)]);
-	const planned = planAfter(30, { ...dead, kept: { history }, masakari });
-	assert.deepEqual(planned.holds.get('n1'), [
+	const result = planAfter(30, { ...dead, kept: { history }, masakari });
+	assert.deepEqual(result.holds.get('n1'), [
 		{ gate: 'masakari', kind: 'too-soon', until: now + 81_000 },
 	]);
 });
 
-test('the next notification is dated by whichever clock is behind, and waits for that', () => {
+test('the duplicate window is measured by whichever clock is behind', () => {
 	const history = { old: closedIncident(notifiedOf('n1', -184), 'returned', now - 60_000) };
 	const masakari = masakariOf(['n1'], [rowOf('n1', -184)]);
-	const behind = { ...masakari, date: now - 4000, offsetMs: 4000 };
+	const clockBehind = { ...masakari, date: now - 4000, offsetMs: 4000 };
 	assert.deepEqual(notified(planAfter(30, { ...dead, kept: { history }, masakari })), ['n1']);
-	const planned = planAfter(30, { ...dead, kept: { history }, masakari: behind });
-	assert.deepEqual(gatesOf(planned), ['masakari']);
+	const result = planAfter(30, { ...dead, kept: { history }, masakari: clockBehind });
+	assert.deepEqual(gatesOf(result), ['masakari']);
 });
 
 const recover = { recover: { n1: { ...wordOf(840), at: now - 60_000 } } };
 for (const [what, given, others] of [
-	['together', both, {}],
+	['together', twoDead, {}],
 	['leaving', left, {}],
-	['outvoted', dead, { c2: no, c3: no }],
+	['outvoted', dead, { c2: noView, c3: noView }],
 	['undecided', but({ n1: 'up/up/suspect' }), {}],
 	[
-		'a notification of somebody else',
+		'a notification that is not ours',
 		{ ...dead, masakari: masakariOf(['n1'], [rowOf('n1', -600)]) },
 		{},
 	],
 ] as const) {
-	test(`recover opens: ${what}`, () => {
+	test(`recover overrides: ${what}`, () => {
 		assert.deepEqual(notified(planAfter(60, given, others)), []);
 		assert.deepEqual(notified(planAfter(60, { ...given, kept: recover }, others)), ['n1']);
 	});
 }
-test('recover does nothing while the matrix leaves the host alone, or after 15 minutes', () => {
+test('recover has no effect on a healthy host, after 15 minutes, or if it would last longer', () => {
 	assert.deepEqual(notified(planAfter(60, { ...but({ n1: 'down/down/up' }), kept: recover })), []);
-	const alive: Given = { ...storage, probes: { 'n1/storage': 'answered' }, kept: recover };
+	const alive: Given = { ...storageDown, probes: { 'n1/storage': 'answered' }, kept: recover };
 	assert.deepEqual(notified(planAfter(60, alive)), []);
 	const old = { recover: { n1: { ...wordOf(-60), at: now - 960_000 } } };
 	assert.deepEqual(gatesOf(planAfter(60, { ...left, kept: old })), ['leaving']);
 	const endless = { recover: { n1: { ...wordOf(86_400), at: now - 60_000 } } };
 	assert.deepEqual(gatesOf(planAfter(60, { ...left, kept: endless })), ['leaving']);
 });
-test('recover outvotes nobody for the one controller that has another configuration (I1)', () => {
+test('recover does not replace the vote on the only controller with a different configuration (I1)', () => {
 	const given = { ...dead, kept: recover };
-	const other = { ...no, configuration: 'other' };
-	assert.deepEqual(gatesOf(planAfter(60, given, { c2: other, c3: other })), ['outvoted']);
-	// Of two controllers nobody knows which of them is wrong.
-	assert.deepEqual(notified(planAfter(60, given, { c2: other })), ['n1']);
+	const otherConfiguration = { ...noView, configuration: 'other' };
+	assert.deepEqual(
+		gatesOf(planAfter(60, given, { c2: otherConfiguration, c3: otherConfiguration })),
+		['outvoted'],
+	);
+	// With two controllers it is not known which configuration is wrong.
+	assert.deepEqual(notified(planAfter(60, given, { c2: otherConfiguration })), ['n1']);
 });
-test('recover opens neither a pause nor maintenance', () => {
+test('recover overrides neither a pause nor a maintenance', () => {
 	const pauses = { deploy: wordOf() };
-	assert.deepEqual(gatesOf(planAfter(60, { ...both, kept: { ...recover, pauses } })), ['paused']);
+	assert.deepEqual(gatesOf(planAfter(60, { ...twoDead, kept: { ...recover, pauses } })), [
+		'paused',
+	]);
 	const kept = { ...recover, maintenance: { n1: wordOf() } };
-	assert.deepEqual(gatesOf(planAfter(60, { ...both, kept })), ['maintenance']);
+	assert.deepEqual(gatesOf(planAfter(60, { ...twoDead, kept })), ['maintenance']);
 });
-test('recover holds for the next attempt if Masakari did not take the last', () => {
+test('recover also applies to the next attempt if Masakari did not accept the last', () => {
 	const { who, why, at } = wordOf();
 	const attempt = { outcome: 'refused' } as const;
-	const of = (recover?: Statement) => ({
+	const kvWith = (recover?: Statement) => ({
 		incidents: { n1: incidentOf('n1', -60, { attempt, ...(recover && { recover }) }) },
 	});
-	const said = { who, why, at: at - 60_000 };
-	assert.deepEqual(notified(planAfter(60, { ...both, kept: of() })), []);
-	assert.deepEqual(notified(planAfter(60, { ...both, kept: of(said) })), ['n1']);
-	const old = { ...said, at: at - 960_000 };
-	assert.deepEqual(notified(planAfter(60, { ...both, kept: of(old) })), []);
+	const override = { who, why, at: at - 60_000 };
+	assert.deepEqual(notified(planAfter(60, { ...twoDead, kept: kvWith() })), []);
+	assert.deepEqual(notified(planAfter(60, { ...twoDead, kept: kvWith(override) })), ['n1']);
+	const old = { ...override, at: at - 960_000 };
+	assert.deepEqual(notified(planAfter(60, { ...twoDead, kept: kvWith(old) })), []);
 });
-test('recover does not outvote those who see a host alive where this controller is blind (I1, I5)', () => {
-	const said = { ...but({ n1: 'up/up/up' }), kept: recover };
-	const blind = { ...said, unreadable: ['storage'] };
-	assert.deepEqual(gatesOf(planAfter(60, blind, { c2: no, c3: no })), ['outvoted']);
-	const alsoBlind = viewOf(blind);
-	assert.deepEqual(notified(planAfter(60, blind, { c2: alsoBlind, c3: alsoBlind })), ['n1']);
+test('recover does not outvote controllers that see the host alive on a network that this one cannot read (I1, I5)', () => {
+	const overridden = { ...but({ n1: 'up/up/up' }), kept: recover };
+	const storageUnreadable = { ...overridden, unreadable: ['storage'] };
+	assert.deepEqual(gatesOf(planAfter(60, storageUnreadable, { c2: noView, c3: noView })), [
+		'outvoted',
+	]);
+	const peerView = viewOf(storageUnreadable);
+	assert.deepEqual(notified(planAfter(60, storageUnreadable, { c2: peerView, c3: peerView })), [
+		'n1',
+	]);
 });
-test('recover ends with its outage', () => {
+test('recover ends when the host comes back', () => {
 	const kept = { recover: { n1: wordOf(840) } };
-	const away = { ...both, kept, masakari: { ok: false, error: 'refused' } } as const;
+	const masakariDown = { ...twoDead, kept, masakari: { ok: false, error: 'refused' } } as const;
 	const steps = [
-		[0, away],
+		[0, masakariDown],
 		[100, { hosts: quiet, kept }],
-		[400, { ...both, kept }],
-		[430, { ...both, kept }],
+		[400, { ...twoDead, kept }],
+		[430, { ...twoDead, kept }],
 	] as const;
 	assert.deepEqual(gatesOf(play(steps)), ['together']);
 });
-test('recover does not count again once its host has been back for five minutes', () => {
+test('recover does not apply again after the host has been back for five minutes', () => {
 	const kept = { recover: { n1: wordOf(900) } };
 	const back = { hosts: quiet, kept };
 	const steps = [
-		[0, { ...both, kept }],
+		[0, { ...twoDead, kept }],
 		[100, back],
 		[410, back],
-		[500, { ...both, kept }],
-		[530, { ...both, kept }],
+		[500, { ...twoDead, kept }],
+		[530, { ...twoDead, kept }],
 	] as const;
 	assert.deepEqual(gatesOf(play(steps)), ['together']);
 });
-test('recover works for a host that Consul does not know, by the name that Masakari has', () => {
+test('recover works for a host that is not in Consul, and uses its name in Masakari', () => {
 	const kept = { recover: { n9: { ...wordOf(840), at: now - 60_000 } } };
 	const { steps } = planAfter(30, { kept, masakari: masakariOf(['N9']) });
 	assert.deepEqual(
@@ -224,32 +241,32 @@ test('recover works for a host that Consul does not know, by the name that Masak
 		['N9'],
 	);
 });
-test('what somebody left in KV holds nobody', () => {
+test('unparsable KV keys that the decision does not need hold no host', () => {
 	for (const key of ['controllers/notes', 'networks/old', 'hosts/n2', 'notes']) {
 		const kept = { unreadable: [{ key, error: 'is empty' }] };
 		assert.deepEqual(notified(planAfter(30, { ...dead, kept })), ['n1'], key);
 	}
 });
-test('a host in maintenance is reported when that ends, at once if it has been dead for long', () => {
+test('a host that failed during its maintenance is recovered as soon as that is cleared', () => {
 	const kept = { maintenance: { n1: wordOf() } };
 	assert.deepEqual(notified(later(dead, 10, planAfter(600, { ...dead, kept }).view)), ['n1']);
 });
-test('hosts that were reported while all clocks were a day ahead hold nobody', () => {
-	const ahead = (host: string) =>
+test('recoveries recorded while all clocks were a day ahead do not count towards the rate limit', () => {
+	const futureRecord = (host: string) =>
 		closedIncident(notifiedOf(host, 86_400), 'returned', now + 87_000_000);
-	const history = { a: ahead('n2'), b: ahead('n3') };
+	const history = { a: futureRecord('n2'), b: futureRecord('n3') };
 	assert.deepEqual(notified(planAfter(30, { ...dead, kept: { history } })), ['n1']);
 });
 test('a host that is out of service and has lost storage is not offered return, which would refuse it', () => {
 	const masakari = masakariOf(['n1'], [], { n1: { on_maintenance: true } });
-	assert.deepEqual(planAfter(60, { ...storage, masakari }).holds.get('n1'), [
+	assert.deepEqual(planAfter(60, { ...storageDown, masakari }).holds.get('n1'), [
 		{ gate: 'masakari', kind: 'out-of-service', name: 'n1', segment: 'rack-1', alive: false },
 	]);
 });
-test('a host that is out of service and well is offered return', () => {
+test('a healthy host that is out of service is offered return', () => {
 	const masakari = masakariOf(['n1'], [], { n1: { on_maintenance: true } });
-	const seen = { ...worldOf({ masakari }), states: new Map() };
-	assert.deepEqual(whatIf('n1', { storage: 'down' }, seen).holds, [
+	const context = { ...worldOf({ masakari }), states: new Map() };
+	assert.deepEqual(whatIf('n1', { storage: 'down' }, context).holds, [
 		{ gate: 'masakari', kind: 'out-of-service', name: 'n1', segment: 'rack-1', alive: true },
 	]);
 });

@@ -1,3 +1,5 @@
+/** How a host's reach checks change its health on a network where Consul has lost its agent. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { evaluateHost, evaluateHosts } from '../../../../handlers/lib/decide/host/evaluate.ts';
@@ -15,8 +17,8 @@ import { brief } from '../../../fixtures/findings.ts';
 import { but, networks, planAfter, worldOf } from '../../../fixtures/memory/world.ts';
 import { incident } from '../../../fixtures/samples/values.ts';
 
-/** What one catalog has of n1: these checks pass, and one more does not. */
-const says = (...passing: readonly string[]) =>
+/** The reach checks of n1 in one catalog: the given ones pass, and one more fails. */
+const checksPassing = (...passing: readonly string[]) =>
 	passingReachChecks([
 		...passing.map((id) => ({
 			Node: 'N1',
@@ -26,32 +28,42 @@ const says = (...passing: readonly string[]) =>
 		{ Node: 'N1', CheckID: 'hostmonitor-reaches-storage-3', Status: 'critical' },
 	]);
 
-for (const [what, healths, reaches, storage] of [
+for (const [what, healths, reachChecks, storage] of [
 	[
-		'says that it reaches a controller',
+		'reaches a controller',
 		'up/up/down',
-		{ management: says(), tenant: says('storage-2') },
+		{ management: checksPassing(), tenant: checksPassing('storage-2') },
 		'up',
 	],
-	['reaches no controller', 'up/up/down', { management: says() }, 'down'],
+	['reaches no controller', 'up/up/down', { management: checksPassing() }, 'down'],
 	[
 		'reaches only other networks',
 		'up/up/down',
-		{ management: says('tenant-1', 'storage-2-1') },
+		{ management: checksPassing('tenant-1', 'storage-2-1') },
 		'down',
 	],
-	['has no such checks', 'up/up/down', { management: passingReachChecks([]) }, 'down'],
-	['said so where it is silent now', 'down/up/down', { management: says('storage-1') }, 'down'],
-	['cannot be asked', 'up/up/down', { management: null, tenant: says() }, 'unknown'],
-	['has left storage', 'up/up/left', { management: says('storage-1') }, 'left'],
+	['has no reach checks', 'up/up/down', { management: passingReachChecks([]) }, 'down'],
+	[
+		'passes a check only in a catalog where it is down',
+		'down/up/down',
+		{ management: checksPassing('storage-1') },
+		'down',
+	],
+	[
+		'has checks that cannot be read',
+		'up/up/down',
+		{ management: null, tenant: checksPassing() },
+		'unknown',
+	],
+	['has left storage', 'up/up/left', { management: checksPassing('storage-1') }, 'left'],
 ] as const) {
 	test(`storage is ${storage} for a host that ${what}`, () => {
-		const world = worldOf({ ...but({ n1: healths }), reachChecks: reaches });
+		const world = worldOf({ ...but({ n1: healths }), reachChecks });
 		assert.equal(evaluateHost('n1', world).vector['storage'], storage);
 	});
 }
 
-test('a controller has to reach two controllers, since one may be itself', () => {
+test('a host that is a controller must reach two controllers, because one may be itself', () => {
 	const snapshots = { storage: { ...emptySnapshot, servers: ['n1'] } };
 	const verdictOf = (management: ReachChecks) =>
 		evaluateHost('n1', {
@@ -59,17 +71,19 @@ test('a controller has to reach two controllers, since one may be itself', () =>
 			snapshots,
 			reachChecks: { management },
 		}).verdict;
-	assert.equal(verdictOf(says('storage-1')), 'recovery');
-	assert.equal(verdictOf(says('storage-1', 'storage-2')), 'none');
+	assert.equal(verdictOf(checksPassing('storage-1')), 'recovery');
+	assert.equal(verdictOf(checksPassing('storage-1', 'storage-2')), 'none');
 });
 
-test('only hosts that the matrix accuses are asked, and only where they are up', () => {
+test('reach checks are read only for suspect hosts, and only on networks where they are up', () => {
 	const world = worldOf(but({ n1: 'up/down/down', n2: 'down/down/down', n3: 'down/up/up' }));
 	assert.deepEqual(hostsNeedingReachChecks(evaluateHosts(world), world), [['management', ['n1']]]);
 });
 
-test('an agent looks only at networks whose loss can have its living host recovered', () => {
-	const byDefault = networks.map((own) => networksToReach(defaultMatrix(networks), own));
+test('an agent checks only the networks whose loss can cause the recovery of its running host', () => {
+	const byDefault = networks.map((agentNetwork) =>
+		networksToReach(defaultMatrix(networks), agentNetwork),
+	);
 	assert.deepEqual(byDefault, [['storage'], ['storage'], []]);
 	const actions = {
 		'up/up': 'none',
@@ -80,17 +94,17 @@ test('an agent looks only at networks whose loss can have its living host recove
 	assert.deepEqual(networksToReach({ sequence: ['a', 'b'], actions }, 'a'), []);
 });
 
-test('a host whose word cannot be read becomes critical (I9)', () => {
-	const planned = planAfter(30, { ...but({ n1: 'up/up/down' }), reachChecks: { tenant: null } });
-	assert.deepEqual(decideFindings(planned).map(brief), ['2 host-undecided n1']);
+test('a host whose reach checks cannot be read becomes critical (I9)', () => {
+	const result = planAfter(30, { ...but({ n1: 'up/up/down' }), reachChecks: { tenant: null } });
+	assert.deepEqual(decideFindings(result).map(brief), ['2 host-undecided n1']);
 });
 
-test('a reported host is back by its word only once that word cannot be an old one (I2)', () => {
-	const reported = { ...incident, attempt: { ...incident.attempt, committed_at: 0 } };
+test('a recovered host counts as back by its reach checks only once they cannot be stale (I2)', () => {
+	const notifiedIncident = { ...incident, attempt: { ...incident.attempt, committed_at: 0 } };
 	const given = {
 		...but({ n1: 'down/up/down' }),
-		reachChecks: { tenant: says('storage-1') },
-		kept: { incidents: { n1: reported } },
+		reachChecks: { tenant: checksPassing('storage-1') },
+		kept: { incidents: { n1: notifiedIncident } },
 	};
 	const first = worldOf(given);
 	const last = nextState(evaluateHost('n1', first), first) ?? undefined;

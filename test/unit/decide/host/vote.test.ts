@@ -1,3 +1,5 @@
+/** The vote among controllers, and the grace period of a host that only the others see up. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
@@ -15,77 +17,85 @@ import {
 } from '../../../fixtures/memory/world.ts';
 
 const dead = but({ n1: 'down/down/down' });
-const yes = viewOf(dead);
-const no = viewOf({ hosts: quiet });
-/** What a live controller says that knows of c1's outage. */
-const asked = (given: Given) => plan(beside(worldOf({ self: 'c9', ...given }), { c1: yes })).view;
+const yesView = viewOf(dead);
+const noView = viewOf({ hosts: quiet });
+/** The view of another controller that observes `given` while n1 is failed for c1. */
+const peerView = (given: Given) =>
+	plan(beside(worldOf({ self: 'c9', ...given }), { c1: yesView })).view;
 
-const other = { ...yes, configuration: 'other' };
-const restarted = asked(but({ n1: 'suspect/suspect/suspect' }));
-const blind = asked({ ...dead, unreadable: ['storage'] });
-/** It has looked at the host since c1 had it due, and cannot read its storage now. */
+const otherConfiguration = { ...yesView, configuration: 'other' };
+const restarted = peerView(but({ n1: 'suspect/suspect/suspect' }));
+const storageUnreadable = peerView({ ...dead, unreadable: ['storage'] });
+/** A controller that saw n1 alive after it failed for c1, and now cannot read storage. */
 const unreadable = worldOf({ hosts: quiet, self: 'c9', unreadable: ['storage'], at: 10 });
-const sawAlive = plan(beside(unreadable, { c1: yes, c9: asked({ hosts: quiet }) })).view;
-const otherBlind = { ...blind, configuration: 'other' };
-const gossips = asked(but({ n1: 'alive/alive/alive' }));
+const sawAlive = plan(beside(unreadable, { c1: yesView, c9: peerView({ hosts: quiet }) })).view;
+const otherAndUnreadable = { ...storageUnreadable, configuration: 'other' };
+const aliveInGossip = peerView(but({ n1: 'alive/alive/alive' }));
 const storm = viewOf(but({ n1: 'down/down/down', n2: 'down/down/down' }));
 const left = viewOf(but({ n1: 'left/left/left' }));
 for (const [what, others, isReported] of [
-	['nobody else lives', {}, true],
-	['both others see it', { c2: yes, c3: yes }, true],
-	['one of two does not', { c2: yes, c3: no }, true],
-	['the only other one does not', { c2: no }, false],
-	['both others do not (I1)', { c2: no, c3: no }, false],
-	['both others were restarted and do not know it', { c2: restarted, c3: restarted }, true],
-	['both others cannot read storage', { c2: blind, c3: blind }, true],
+	['no other controller is alive', {}, true],
+	['both others have it failed', { c2: yesView, c3: yesView }, true],
+	['one of two others sees it healthy', { c2: yesView, c3: noView }, true],
+	['the only other one sees it healthy', { c2: noView }, false],
+	['both others see it healthy (I1)', { c2: noView, c3: noView }, false],
+	['both others were restarted and cannot evaluate it', { c2: restarted, c3: restarted }, true],
+	['both others cannot read storage', { c2: storageUnreadable, c3: storageUnreadable }, true],
 	[
-		'both cannot tell now, and saw it alive before that (I1)',
+		'both others cannot evaluate it now, and saw it alive before that (I1)',
 		{ c2: sawAlive, c3: sawAlive },
 		false,
 	],
-	['one is blind and one does not see it', { c2: blind, c3: no }, false],
-	['one has another configuration', { c2: yes, c3: other }, true],
-	['both have another configuration', { c2: other, c3: other }, false],
-	['both have another one, and cannot tell', { c2: otherBlind, c3: otherBlind }, false],
-	['both others saw it fall with another (I6)', { c2: storm, c3: storm }, false],
+	['one cannot read storage and one sees it healthy', { c2: storageUnreadable, c3: noView }, false],
+	['one has another configuration', { c2: yesView, c3: otherConfiguration }, true],
+	['both have another configuration', { c2: otherConfiguration, c3: otherConfiguration }, false],
+	[
+		'both have another configuration, and cannot evaluate it',
+		{ c2: otherAndUnreadable, c3: otherAndUnreadable },
+		false,
+	],
+	['both others saw it fail with another host (I6)', { c2: storm, c3: storm }, false],
 	['both others saw it leave (I4)', { c2: left, c3: left }, false],
-	['the gossip of both others knows it alive (I5)', { c2: gossips, c3: gossips }, false],
+	['the gossip of both others has it alive (I5)', { c2: aliveInGossip, c3: aliveInGossip }, false],
 ] as const) {
-	test(`the vote: ${what}: ${isReported ? 'reported' : 'held'}`, () => {
-		const planned = planAfter(30, dead, others);
+	test(`a failed host is ${isReported ? 'recovered' : 'held'} if ${what}`, () => {
+		const result = planAfter(30, dead, others);
 		const expected = isReported ? [['n1'], []] : [[], ['outvoted']];
-		assert.deepEqual([notified(planned), gatesOf(planned)], expected);
+		assert.deepEqual([notified(result), gatesOf(result)], expected);
 	});
 }
-test('a view that does not parse is a no while its controller lives, and nothing otherwise', () => {
+test('a view that does not parse votes no while its controller is alive, and is ignored otherwise', () => {
 	const broken = { key: 'controllers/c2', error: 'no JSON' };
 	const live = { unreadable: [{ ...broken, session: 's' }] };
 	assert.deepEqual(gatesOf(planAfter(30, { ...dead, kept: live })), ['outvoted']);
 	assert.deepEqual(notified(planAfter(30, { ...dead, kept: { unreadable: [broken] } })), ['n1']);
 });
-test('a controller that waits for the votes looks again within a second', () => {
-	const planned = planAfter(30, dead, { c2: no, c3: no });
-	assert.equal(planned.next, planned.world.uptime + 1);
+test('a controller that waits for votes evaluates again within a second', () => {
+	const result = planAfter(30, dead, { c2: noView, c3: noView });
+	assert.equal(result.next, result.world.uptime + 1);
 });
 
-const onTenant = but({ n1: 'down/up/down' });
+const upOnTenantOnly = but({ n1: 'down/up/down' });
 const withoutTenant = (given: Given): Given => ({ ...given, unreadable: ['tenant'] });
 
-test('a host that only the others see up is given the time of a living host (I1)', () => {
-	const others = { c2: viewOf(onTenant) };
-	assert.deepEqual(notified(planAfter(50, withoutTenant(onTenant), others)), []);
-	assert.deepEqual(notified(planAfter(60, withoutTenant(onTenant), others)), ['n1']);
+test('a host that only the others see up gets the grace period of a partly reachable host (I1)', () => {
+	const others = { c2: viewOf(upOnTenantOnly) };
+	assert.deepEqual(notified(planAfter(50, withoutTenant(upOnTenantOnly), others)), []);
+	assert.deepEqual(notified(planAfter(60, withoutTenant(upOnTenantOnly), others)), ['n1']);
 });
 
-test('its silence counts from when the others lose it, too', () => {
-	const silent = but({ n1: 'down/down/down' });
-	const look = (at: number, c1: View) =>
-		plan(beside(worldOf({ ...withoutTenant(silent), at }), { c1, c2: viewOf(silent) }));
-	const first = look(0, planAfter(30, withoutTenant(onTenant), { c2: viewOf(onTenant) }).view);
-	assert.deepEqual([notified(first), notified(look(15, first.view))], [[], ['n1']]);
+test('its grace period restarts when the others lose it, too', () => {
+	const unreachable = but({ n1: 'down/down/down' });
+	const cycleAt = (at: number, c1: View) =>
+		plan(beside(worldOf({ ...withoutTenant(unreachable), at }), { c1, c2: viewOf(unreachable) }));
+	const first = cycleAt(
+		0,
+		planAfter(30, withoutTenant(upOnTenantOnly), { c2: viewOf(upOnTenantOnly) }).view,
+	);
+	assert.deepEqual([notified(first), notified(cycleAt(15, first.view))], [[], ['n1']]);
 });
 
-test('a snapshot that no controller renews does not make a host living', () => {
-	const others = { c2: viewOf(withoutTenant(onTenant)) };
-	assert.deepEqual(notified(planAfter(20, withoutTenant(onTenant), others)), ['n1']);
+test('a snapshot that no controller can update does not make a host partly reachable', () => {
+	const others = { c2: viewOf(withoutTenant(upOnTenantOnly)) };
+	assert.deepEqual(notified(planAfter(20, withoutTenant(upOnTenantOnly), others)), ['n1']);
 });

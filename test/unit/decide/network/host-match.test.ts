@@ -1,3 +1,5 @@
+/** How names, ranges and patterns are expanded and matched against Consul's hosts. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -12,7 +14,7 @@ import {
 
 const seeded = { seed: 26, numRuns: 300 };
 
-for (const [word, names] of [
+for (const [expression, names] of [
 	['n1, n2,', 'n1 n2'],
 	['n[8:10]', 'n8 n9 n10'],
 	['n[08:10].lab', 'n08.lab n09.lab n10.lab'],
@@ -22,20 +24,20 @@ for (const [word, names] of [
 	['n{1..3}', 'n1 n2 n3'],
 	['r{1-2,a}', 'r1-2 ra'],
 	['n[3:3]', 'n3'],
-	// No ranges: they fit no host, and are refused for that.
+	// These are not ranges. They stay as they are, match no host, and are refused for that.
 	['n[12]', 'n[12]'],
 	['n[3:1]', 'n[3:1]'],
 	['n[1:3', 'n[1:3'],
 ] as const) {
-	test(`${word} stands for ${names}`, () => {
-		assert.deepEqual(expandRanges(word), names.split(' '));
+	test(`${expression} expands to ${names}`, () => {
+		assert.deepEqual(expandRanges(expression), names.split(' '));
 	});
 }
 
-test('a word that stands for too many names is not unfolded', () => {
+test('an expression with too many names is not expanded', () => {
 	assert.equal(expandRanges(`n[1:${maxExpandedNames}]`)?.length, maxExpandedNames);
-	for (const word of ['n[0:999999999]', 'n[1:999][1:999][1:999]', 'a[1:9000],b[1:9000]']) {
-		assert.equal(expandRanges(word), null, word);
+	for (const expression of ['n[0:999999999]', 'n[1:999][1:999][1:999]', 'a[1:9000],b[1:9000]']) {
+		assert.equal(expandRanges(expression), null, expression);
 	}
 });
 
@@ -54,12 +56,12 @@ for (const [name, hosts] of [
 	['*-GPU', ['a-gpu.lab']],
 	['n.*', []],
 ] as const) {
-	test(`${name} fits ${hosts.join(' and ') || 'no host'}`, () => {
+	test(`${name} matches ${hosts.join(' and ') || 'no host'}`, () => {
 		assert.deepEqual(searchIn(known)(name), hosts);
 	});
 }
 
-test('an ambiguous name includes nobody, and excludes all that it fits', () => {
+test('an ambiguous name includes no host, and excludes all that it matches', () => {
 	const included = (include: string[], exclude: string[]) => [
 		...includedOf(known, { include, exclude, servers: false }),
 	];
@@ -67,17 +69,21 @@ test('an ambiguous name includes nobody, and excludes all that it fits', () => {
 	assert.deepEqual(included(['n*'], ['n5', 'N1', 'n2,n3.example.org']), ['n1.lab']);
 });
 
-test('a name that KV could not hold is no host', () => {
+test('a host whose name cannot be stored in KV is not monitored', () => {
 	const names = new Set(['__proto__', 'constructor', 'n'.repeat(256)]);
 	assert.equal(includedOf(names, { include: ['*'], exclude: [], servers: false }).size, 0);
 });
 
 for (const [what, names, hosts] of [
-	['a short or a whole name is the one host that it fits', 'n2 n3.lab.', 'n2.example.org n3'],
-	['a name that fits two hosts is neither', 'n5', 'n5'],
-	['two names that fit one host are not that host', 'n3.east n3.west', 'n3.east n3.west'],
+	[
+		'a short or qualified name refers to the only host that it matches',
+		'n2 n3.lab.',
+		'n2.example.org n3',
+	],
+	['a name that matches two hosts refers to neither', 'n5', 'n5'],
+	['two names that match one host do not refer to it', 'n3.east n3.west', 'n3.east n3.west'],
 	['an exact name keeps its host', 'n3.east n3', 'n3.east n3'],
-	['a pattern is no host', 'a-*', 'a-*'],
+	['a pattern refers to no host', 'a-*', 'a-*'],
 ] as const) {
 	test(`in Masakari and fencing.yaml, ${what}`, () => {
 		const entries = new Map(names.split(' ').map((name) => [name, name]));
@@ -87,19 +93,27 @@ for (const [what, names, hosts] of [
 
 const textOf = (letters: string) => fc.string({ unit: fc.constantFrom(...letters), minLength: 1 });
 
-test('any word is taken without an error, and an exact name is that host alone', () => {
-	const property = fc.property(textOf('a1:.,-[]{}'), textOf('a1:.,-[]{}*? '), (host, word) => {
-		const hosts = new Set([host, `${host}.a`, 'a']);
-		assert.deepEqual(
-			matchesOf([host.toUpperCase()], hosts).map((fit) => fit.hosts),
-			[[host]],
-		);
-		assert.ok(matchesOf([word], hosts).every((fit) => fit.hosts.every((one) => hosts.has(one))));
-	});
+test('no expression causes an error, and an exact name matches only that host', () => {
+	const property = fc.property(
+		textOf('a1:.,-[]{}'),
+		textOf('a1:.,-[]{}*? '),
+		(host, expression) => {
+			const hosts = new Set([host, `${host}.a`, 'a']);
+			assert.deepEqual(
+				matchesOf([host.toUpperCase()], hosts).map((match) => match.hosts),
+				[[host]],
+			);
+			assert.ok(
+				matchesOf([expression], hosts).every((match) =>
+					match.hosts.every((name) => hosts.has(name)),
+				),
+			);
+		},
+	);
 	fc.assert(property, seeded);
 });
 
-test('a pattern matches what a regular expression of it matches', () => {
+test('a pattern matches the same names as the equivalent regular expression', () => {
 	const property = fc.property(textOf('ab**?'), textOf('ab'), (pattern, host) => {
 		const expression = new RegExp(`^${pattern.replaceAll('?', '.').replaceAll('*', '.*')}$`);
 		assert.equal(searchIn(new Set([host]))(pattern).length === 1, expression.test(host));
@@ -107,11 +121,11 @@ test('a pattern matches what a regular expression of it matches', () => {
 	fc.assert(property, seeded);
 });
 
-test('no entry is lost when it moves to its host', () => {
+test('no entry is lost when entries are rekeyed to their hosts', () => {
 	const names = fc.array(fc.constantFrom('a', 'a.', 'a.b', 'a.c', 'a.b.c', 'b'));
-	const property = fc.property(names, names, (theirs, ours) => {
-		const entries = new Map(theirs.map((name) => [name, name]));
-		assert.deepEqual([...underOwnNames(entries, new Set(ours)).values()], [...entries.keys()]);
+	const property = fc.property(names, names, (entryNames, hostNames) => {
+		const entries = new Map(entryNames.map((name) => [name, name]));
+		assert.deepEqual([...underOwnNames(entries, new Set(hostNames)).values()], [...entries.keys()]);
 	});
 	fc.assert(property, seeded);
 });

@@ -1,7 +1,11 @@
+/**
+ * How the catalog, gossip and Raft of one network are combined, also if names or tags are forged.
+ */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
-	type Answers,
+	type AgentResponses,
 	alive,
 	checkAgents,
 	decideReading,
@@ -20,13 +24,13 @@ const member = (Name: string, Status: number, role = 'node') => {
 };
 const check = (Node: string, Status: string, CheckID = 'serfHealth') => ({ Node, CheckID, Status });
 const peer = (node: string, address = node) => ({ node, address: `${address}:8300` });
-const answersOf = (answers: Partial<Answers>): Answers => ({
+const answersOf = (answers: Partial<AgentResponses>): AgentResponses => ({
 	checks: [check('c1', 'passing'), ...(answers.checks ?? [])],
 	members: [member('c1', alive, 'consul'), ...(answers.members ?? [])],
 	peers: answers.peers ?? [peer('c1')],
 	filtered: answers.filtered ?? false,
 });
-const read = (answers: Partial<Answers>, previous = emptySnapshot, rule?: string) => {
+const read = (answers: Partial<AgentResponses>, previous = emptySnapshot, rule?: string) => {
 	const reading = decideReading(answersOf(answers), 'c1', settings.hosts, previous, rule);
 	assert.ok(reading.ok);
 	return reading;
@@ -42,7 +46,7 @@ for (const [status, serf, health] of [
 	[undefined, alive, 'unknown'],
 	[undefined, failed, 'unknown'],
 ] as const) {
-	test(`catalog ${status}, gossip ${serf}: ${health}`, () => {
+	test(`the catalog status ${status} and the gossip status ${serf} give the health ${health}`, () => {
 		const checks = status ? [check('n1', status)] : [];
 		const reading = read({ checks, members: [member('n1', serf)] });
 		assert.equal(reading.nodes.get('n1')?.health, health);
@@ -54,8 +58,8 @@ for (const [node, twin, status, rule] of [
 	['n1', 'N1', left, undefined],
 	['n1-stor', 'n1', left, '*-stor'],
 ] as const) {
-	const counts = status === alive ? 'the living one counts' : 'the one in the catalog counts';
-	test(`${node} is dead, and ${twin} is the same host: ${counts}`, () => {
+	const counts = status === alive ? 'the live one counts' : 'the one in the catalog counts';
+	test(`if ${node} has failed and ${twin} is the same host, ${counts}`, () => {
 		const members = [member(node, failed), member(twin, status)];
 		for (const order of [members, members.toReversed()]) {
 			const reading = read(
@@ -70,7 +74,7 @@ for (const [node, twin, status, rule] of [
 	});
 }
 
-test('a dead host is where it was last up, though its name in capitals died elsewhere', () => {
+test('a failed host keeps its last address, even if its name in capitals failed elsewhere', () => {
 	const previous = { ...emptySnapshot, up: { n1: 'n1' } };
 	const members = [member('n1', failed), member('N1', failed)];
 	for (const order of [members, members.toReversed()]) {
@@ -79,7 +83,7 @@ test('a dead host is where it was last up, though its name in capitals died else
 	}
 });
 
-test('a node that left as N1, came back as n1 and died is dead, not left', () => {
+test('a node that left as N1, came back as n1 and then failed is down, not left', () => {
 	const checks = [check('n1', 'critical')];
 	const before = { ...emptySnapshot, left: { n1: 'n1' } };
 	const back = read(
@@ -91,9 +95,9 @@ test('a node that left as N1, came back as n1 and died is dead, not left', () =>
 	assert.equal(died.nodes.get('n1')?.health, 'down');
 });
 
-test('a controller that died and left Raft is no dead compute host, until it has lived as one', () => {
+test('a controller that failed and left Raft is not monitored until it has been alive as a client', () => {
 	let previous = emptySnapshot;
-	const look = (peers: readonly string[], status: number, role: string) => {
+	const observe = (peers: readonly string[], status: number, role: string) => {
 		const checks = [check('c3', status === alive ? 'passing' : 'critical')];
 		const reading = read(
 			{ checks, members: [member('c3', status, role)], peers: peers.map((node) => peer(node)) },
@@ -106,56 +110,60 @@ test('a controller that died and left Raft is no dead compute host, until it has
 		['c1', 'c2', 'c3'],
 		['c1', 'c2', 'c4'],
 	];
-	assert.equal(look(three, alive, 'consul'), undefined);
-	assert.equal(look(three, failed, 'consul'), undefined);
-	assert.equal(look(replaced, failed, 'consul'), undefined);
-	assert.equal(look(replaced, failed, 'node'), undefined);
-	assert.equal(look(replaced, alive, 'node'), 'up');
-	assert.equal(look(replaced, failed, 'consul'), 'down');
+	assert.equal(observe(three, alive, 'consul'), undefined);
+	assert.equal(observe(three, failed, 'consul'), undefined);
+	assert.equal(observe(replaced, failed, 'consul'), undefined);
+	assert.equal(observe(replaced, failed, 'node'), undefined);
+	assert.equal(observe(replaced, alive, 'node'), 'up');
+	assert.equal(observe(replaced, failed, 'consul'), 'down');
 });
-test('a host is no server because gossip calls a server’s address by its name', () => {
+test('a host does not become a server because gossip gives its name to a server’s address', () => {
 	const previous = { ...emptySnapshot, up: { n1: '10.0.0.5' }, servers: ['c1'] };
-	const look = (address: string) => {
+	const observe = (address: string) => {
 		const members = [member('n1', failed), member('N1', alive, 'consul')];
 		return read({ members, peers: [peer('N1', address)] }, previous).servers;
 	};
-	assert.deepEqual([...look('10.0.0.1')], ['c1']);
-	assert.deepEqual([...look('10.0.0.5')], ['n1', 'c1'], 'it became a controller where it was');
+	assert.deepEqual([...observe('10.0.0.1')], ['c1']);
+	assert.deepEqual(
+		[...observe('10.0.0.5')],
+		['n1', 'c1'],
+		'it became a controller at its own address',
+	);
 });
 
-test('a host that calls itself a server is monitored all the same: Raft does not know it', () => {
+test('a host that tags itself as a server is still monitored, because it is not a Raft peer', () => {
 	const reading = read({
 		checks: [check('n1', 'critical')],
 		members: [member('n1', failed, 'consul')],
 	});
 	assert.equal(reading.nodes.get('n1')?.health, 'down');
 });
-test('an answer that an ACL trimmed makes the network unreadable', () => {
+test('a response that ACLs have filtered makes the network unreadable', () => {
 	const { hosts } = settings;
 	const without = { ...answersOf({}), members: [] };
 	assert.equal(decideReading(without, 'c1', hosts, emptySnapshot).ok, false);
 	const filtered = answersOf({ filtered: true });
 	assert.equal(decideReading(filtered, 'c1', hosts, emptySnapshot).ok, false);
 });
-test('consul maint counts also for a host whose serfHealth is gone', () => {
+test('consul maint also counts for a host whose serfHealth is gone', () => {
 	const reading = read({ checks: [check('n1', 'critical', '_node_maintenance')] });
 	assert.deepEqual([...reading.maintenance], ['n1']);
 });
-test('a door is an address, with its port if that is not 8301', () => {
-	for (const [Addr, Port, door] of [
+test('an agent address includes the port only if that is not 8301', () => {
+	for (const [Addr, Port, address] of [
 		['10.0.0.5', 8301, '10.0.0.5'],
 		['10.0.0.5', 8311, '10.0.0.5:8311'],
 		['fd00::5', 8301, 'fd00::5'],
 		['fd00::5', 8311, '[fd00::5]:8311'],
 	] as const) {
-		assert.equal(memberAddress({ Addr, Port }), door);
-		assert.deepEqual(parseAddress(door), { address: Addr, port: Port });
+		assert.equal(memberAddress({ Addr, Port }), address);
+		assert.deepEqual(parseAddress(address), { address: Addr, port: Port });
 	}
 });
 
-const agents = (own: Readonly<Record<string, { id?: string; dc?: string }>>) =>
+const agents = (byNetwork: Readonly<Record<string, { id?: string; dc?: string }>>) =>
 	Object.fromEntries(
-		Object.entries(own).map(([network, agent]) => [network, { ...read({}), agent }]),
+		Object.entries(byNetwork).map(([network, agent]) => [network, { ...read({}), agent }]),
 	);
 test('one agent for two networks makes both unreadable', () => {
 	const reads = agents({ management: { id: 'a', dc: 'one' }, storage: { id: 'a', dc: 'one' } });
@@ -176,7 +184,7 @@ test('an agent that belongs to the datacenter of another network is refused', ()
 	assert.equal(checked['storage']?.ok, true);
 });
 
-test('a former controller that gossip has lost is missed until another one has taken its place', () => {
+test('a former controller that gossip has lost stays a server until another has replaced it', () => {
 	const serversWith = (...names: string[]) => {
 		const members = names.map((Name) => ({ Name, Addr: Name, Port: 8301, Status: 1, Tags: null }));
 		const checks = names.map((Node) => ({ Node, CheckID: 'serfHealth', Status: 'passing' }));

@@ -1,3 +1,5 @@
+/** How a network's snapshot changes with each read, including the addresses of hosts that move. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
@@ -13,24 +15,24 @@ import { all, hostNames, now, readingOf, settings } from '../../../fixtures/memo
 
 const states = ['up', 'down', 'left', 'vanished', 'unknown'] as const;
 const stateOf = (snapshot: Snapshot) => states.filter((state) => 'n1' in snapshot[state]).join();
-/** A network's snapshot that has n1 in this state. */
-const before = (state: string, door = 'n1'): Snapshot => ({
+/** A snapshot that lists n1 in this state. */
+const snapshotWith = (state: string, address = 'n1'): Snapshot => ({
 	...emptySnapshot,
-	...(state !== 'nothing' && { [state]: { n1: door } }),
+	...(state !== 'nothing' && { [state]: { n1: address } }),
 });
 
-for (const [was, says, becomes] of [
+for (const [previous, health, becomes] of [
 	['nothing', 'up', 'up'],
 	['up', 'down', 'down'],
 	['down', 'up', 'up'],
 	['up', 'left', 'left'],
-	// Who left before it was ever listed is gone, or was forgotten.
+	// A host that left and was never listed has been removed, or forgotten by an operator.
 	['nothing', 'left', ''],
 	// Controllers whose gossip differs must not overwrite each other for ever.
 	['up', 'suspect', 'up'],
 	['down', 'suspect', 'down'],
 	['nothing', 'suspect', 'unknown'],
-	// A restarted server does not know dead members.
+	// A restarted server forgets dead members.
 	['up', 'absent', 'vanished'],
 	['down', 'absent', 'vanished'],
 	['left', 'absent', 'left'],
@@ -38,102 +40,109 @@ for (const [was, says, becomes] of [
 	['left', 'up', 'up'],
 	['vanished', 'down', 'down'],
 ] as const) {
-	test(`a host that was ${was} and now is ${says}: ${becomes || 'not listed'}`, () => {
-		const after = decideSnapshot(before(was), readingOf({ n1: says }));
+	test(`a host that was listed as ${previous} and is now ${health} becomes: ${becomes || 'not listed'}`, () => {
+		const after = decideSnapshot(snapshotWith(previous), readingOf({ n1: health }));
 		assert.equal(stateOf(after), becomes);
 	});
 }
-test('a host that is not monitored any more is not listed', () => {
+test('a host that is no longer monitored is not listed', () => {
 	const reading = { ...readingOf({}), unmonitored: new Set(['n1']) };
-	assert.equal(stateOf(decideSnapshot(before('down'), reading)), '');
+	assert.equal(stateOf(decideSnapshot(snapshotWith('down'), reading)), '');
 });
 test('`consul maint` stays until a read shows the host without it', () => {
 	const maintenance = ['n1'];
-	const kept = { ...before('up'), maintenance };
+	const kept = { ...snapshotWith('up'), maintenance };
 	assert.deepEqual(decideSnapshot(kept, readingOf({ n1: 'absent' })).maintenance, ['n1']);
 	assert.deepEqual(decideSnapshot(kept, readingOf({ n1: 'down' })).maintenance, []);
-	assert.deepEqual(decideSnapshot(before('up'), readingOf({ n1: 'up' }, ['n1'])).maintenance, [
-		'n1',
-	]);
+	assert.deepEqual(
+		decideSnapshot(snapshotWith('up'), readingOf({ n1: 'up' }, ['n1'])).maintenance,
+		['n1'],
+	);
 });
 
-// Doors
+// Addresses
 
-/** The snapshot after looks at a host that gossip has at another address: seconds, and what its old door says. */
-function moved(...looks: readonly (readonly [at: number, knock?: ProbeResult])[]): Snapshot {
-	let snapshot = before('up', 'old');
-	for (const [at, probe] of looks) {
+/**
+ * Returns the snapshot after cycles in which gossip has n1 at a new address. Each cycle is a time
+ * in seconds and the result of probing the old address.
+ */
+function afterMove(...cycles: readonly (readonly [at: number, probe?: ProbeResult])[]): Snapshot {
+	let snapshot = snapshotWith('up', 'old');
+	for (const [at, probe] of cycles) {
 		const probes = new Map(probe ? [['n1', probe]] : []);
 		snapshot = decideSnapshot(snapshot, readingOf({ n1: 'up' }), probes, now + at * 1000);
 	}
 	return snapshot;
 }
-for (const { name, looks, door } of [
-	{ name: 'has not been knocked at', looks: [[0], [400]], door: 'old' },
+for (const { name, cycles, address } of [
+	{ name: 'has not been probed', cycles: [[0], [400]], address: 'old' },
 	{
-		name: 'has been silent for 299 s',
-		looks: [
+		name: 'has not answered for 299 s',
+		cycles: [
 			[0, 'silent'],
 			[299, 'silent'],
 		],
-		door: 'old',
+		address: 'old',
 	},
 	{
-		name: 'has been silent for 300 s',
-		looks: [
+		name: 'has not answered for 300 s',
+		cycles: [
 			[0, 'silent'],
 			[300, 'silent'],
 		],
-		door: 'n1',
+		address: 'n1',
 	},
 	{
 		name: 'answers',
-		looks: [
+		cycles: [
 			[0, 'answered'],
 			[400, 'answered'],
 		],
-		door: 'old',
+		address: 'old',
 	},
 	{
 		name: 'answered once in five minutes',
-		looks: [
+		cycles: [
 			[0, 'silent'],
 			[200, 'answered'],
 			[210, 'silent'],
 			[400, 'silent'],
 		],
-		door: 'old',
+		address: 'old',
 	},
 	{
-		name: 'was silent, and a handler read the network without a knock',
-		looks: [[0, 'silent'], [200], [300, 'silent']],
-		door: 'n1',
+		name: 'did not answer, and a handler read the network without a probe',
+		cycles: [[0, 'silent'], [200], [300, 'silent']],
+		address: 'n1',
 	},
 ] as const) {
-	test(`a host's door is ${door === 'old' ? 'the old one' : 'the new one'} if the old one ${name}`, () => {
-		assert.equal(moved(...looks).up['n1'], door);
+	test(`a moved host has its ${address === 'old' ? 'old' : 'new'} address if the old one ${name}`, () => {
+		assert.equal(afterMove(...cycles).up['n1'], address);
 	});
 }
-test('nobody is knocked at where nobody knows a door', () => {
+test('a host counts as moved only if it has an old address and the network is readable', () => {
 	const reading = readingOf({ n1: 'up', n2: 'up' });
-	assert.deepEqual([...movedHosts(before('up', 'old'), reading)], [['n1', 'old']]);
-	assert.deepEqual([...movedHosts(before('up', ''), reading)], []);
-	assert.deepEqual([...movedHosts(before('up', 'old'), { ok: false, error: 'no leader' })], []);
+	assert.deepEqual([...movedHosts(snapshotWith('up', 'old'), reading)], [['n1', 'old']]);
+	assert.deepEqual([...movedHosts(snapshotWith('up', ''), reading)], []);
+	assert.deepEqual(
+		[...movedHosts(snapshotWith('up', 'old'), { ok: false, error: 'no leader' })],
+		[],
+	);
 });
 
-test('what each network says of a host; vanished is unknown, and so is a network that never knew it', () => {
-	const snapshots = { management: before('down'), storage: before('vanished') };
+test("a host's vector is unknown on a network where it vanished or was never listed", () => {
+	const snapshots = { management: snapshotWith('down'), storage: snapshotWith('vanished') };
 	assert.deepEqual(Object.fromEntries(vectorsOf(settings, snapshots)), {
 		n1: { management: 'down', tenant: 'unknown', storage: 'unknown' },
 	});
 });
-test('the same read gives the same snapshot: nobody writes for nothing', () => {
+test('the same read gives the same snapshot, so that KV is not written needlessly', () => {
 	const reading = readingOf({ n2: 'up', n1: 'down', n3: 'suspect' }, ['n2']);
 	const once = decideSnapshot(emptySnapshot, reading);
 	assert.ok(isSame(once, decideSnapshot(once, reading)));
 	assert.ok(!isSame(once, decideSnapshot(once, readingOf({ n2: 'down' }))));
 });
-test('10,000 nodes fit into one value of KV', () => {
+test('10,000 nodes fit into one KV value', () => {
 	const names = hostNames(10_000, 'compute-rack12-');
 	const reading = readingOf(all(names, 'up'));
 	const nodes = [...reading.nodes].map(([host, node], i) => {
@@ -145,7 +154,7 @@ test('10,000 nodes fit into one value of KV', () => {
 });
 test('a host that an operator forgets is in no list', () => {
 	for (const state of ['left', 'vanished', 'up', 'down', 'unknown'] as const) {
-		const kept = { ...before(state), moving: { n1: now }, maintenance: ['n1', 'n2'] };
+		const kept = { ...snapshotWith(state), moving: { n1: now }, maintenance: ['n1', 'n2'] };
 		const after = forgetHost(kept, 'n1');
 		assert.deepEqual(after, { ...emptySnapshot, maintenance: ['n2'] });
 	}
