@@ -1,6 +1,7 @@
 /**
- * `npm run build`: bundles each executable into a file of `dist/` that needs nothing but Node, and a launcher.
- * A file of `dist/` is only ever replaced by its successor: an agent may run it at any moment.
+ * `npm run build`: writes two files to `dist/` for each executable, a bundle that needs only Node,
+ * and its launcher. Files are replaced atomically, because a Consul agent may run them at any
+ * moment.
  */
 import { createHash } from 'node:crypto';
 import { chmod, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -17,21 +18,21 @@ const dist = join(root, 'dist');
 await main();
 
 async function main(): Promise<void> {
-	const entryPoints = await executables();
+	const entryPoints = await findExecutables();
 	await mkdir(join(root, '.cache'), { recursive: true });
-	const work = await mkdtemp(join(root, '.cache/build-'));
+	const workDir = await mkdtemp(join(root, '.cache/build-'));
 	try {
-		const files = [...(await bundle(entryPoints, work)), 'package.json'];
-		await writeFile(join(work, 'package.json'), '{ "type": "commonjs" }\n');
-		await publish(work, files);
-		// On stderr: before `npm run demo -- --json` it would be no line of JSON.
+		const files = [...(await bundle(entryPoints, workDir)), 'package.json'];
+		await writeFile(join(workDir, 'package.json'), '{ "type": "commonjs" }\n');
+		await publish(workDir, files);
+		// On stderr, because this line would corrupt the JSON output of `npm run demo -- --json`.
 		console.error(`dist: ${entryPoints.length} executables`);
 	} finally {
-		await rm(work, { recursive: true, force: true });
+		await rm(workDir, { recursive: true, force: true });
 	}
 }
 
-async function executables(): Promise<string[]> {
+async function findExecutables(): Promise<string[]> {
 	const found = ['scripts/hostmonitor.ts'];
 	for (const directory of ['handlers', 'checks']) {
 		for (const entry of await readdir(join(root, directory), { withFileTypes: true })) {
@@ -41,17 +42,17 @@ async function executables(): Promise<string[]> {
 	return found.sort();
 }
 
-async function bundle(entryPoints: readonly string[], work: string): Promise<string[]> {
+async function bundle(entryPoints: readonly string[], workDir: string): Promise<string[]> {
 	const { outputFiles, metafile } = await build({
 		absWorkingDir: root,
 		entryPoints: [...entryPoints],
 		outbase: root,
-		outdir: work,
+		outdir: workDir,
 		bundle: true,
 		platform: 'node',
 		target: 'node20',
 		format: 'cjs',
-		// Node's own loader for import() takes longer than what is loaded by it.
+		// Turn import() into require(). Starting Node's ESM loader takes longer than the imports do.
 		supported: { 'dynamic-import': false },
 		metafile: true,
 		write: false,
@@ -59,9 +60,9 @@ async function bundle(entryPoints: readonly string[], work: string): Promise<str
 		logOverride: { 'empty-import-meta': 'error' },
 		plugins: [await standaloneValidators(root), pageAssets()],
 	});
-	refuse(metafile);
+	checkBundles(metafile);
 	const launcher = await readFile(join(root, 'scripts/lib/build/launcher.ts'), 'utf8');
-	const { code: start } = await transform(launcher, {
+	const { code: launcherCode } = await transform(launcher, {
 		loader: 'ts',
 		format: 'cjs',
 		target: 'node20',
@@ -70,36 +71,41 @@ async function bundle(entryPoints: readonly string[], work: string): Promise<str
 	for (const { path, text } of outputFiles) {
 		const codePath = path.replace(/\.js$/, '.code.js');
 		await mkdir(dirname(path), { recursive: true });
-		// Read every few seconds, and by nobody. Only in a step of its own do top-level names stay, for traces.
+		// The bundle is loaded every few seconds, so it is minified. Doing that in a separate step
+		// keeps the top-level names for stack traces.
 		const { code } = await transform(text.replace(/^#!.*\n/, ''), {
 			minify: true,
 			target: 'node20',
 		});
 		const hash = createHash('sha256').update(code).digest('hex');
 		await writeFile(codePath, `${code}// ${hash}`);
-		await writeFile(path, `#!/usr/bin/env node\n${start}`);
+		await writeFile(path, `#!/usr/bin/env node\n${launcherCode}`);
 		await chmod(path, 0o755);
 		files.push(codePath, path);
 	}
-	return files.map((path) => path.slice(work.length + 1));
+	return files.map((path) => path.slice(workDir.length + 1));
 }
 
-/** The page of `rehearse` is a part of the bundle. It is packed, since few runs need it. */
+/**
+ * Embeds the files of the `rehearse` page in the bundle, in place of `assets.ts`, which needs
+ * esbuild. They are compressed, since few runs use them.
+ */
 function pageAssets(): Plugin {
 	const minify = async (text: string, loader: 'css' | 'js') =>
 		(await transform(text, { loader, minify: true, format: 'esm' })).code;
 	const load = async () => {
 		const assets = readAssets();
 		const [style, script] = [await minify(assets.style, 'css'), await minify(assets.script, 'js')];
-		const packed = deflateSync(JSON.stringify({ ...assets, style, script })).toString('base64');
-		const unpack = `require('node:zlib').inflateSync(Buffer.from('${packed}', 'base64'))`;
-		return { contents: `export const readAssets = () => JSON.parse(${unpack});` };
+		const compressed = deflateSync(JSON.stringify({ ...assets, style, script })).toString('base64');
+		const decompress = `require('node:zlib').inflateSync(Buffer.from('${compressed}', 'base64'))`;
+		return { contents: `export const readAssets = () => JSON.parse(${decompress});` };
 	};
 	return { name: 'page', setup: ({ onLoad }) => onLoad({ filter: /\/page\/assets\.ts$/ }, load) };
 }
 
-// Loading the schema compiler takes longer than all else a handler does.
-function refuse({ inputs, outputs }: Metafile): void {
+// Fails the build if a bundle needs a package at run time, or contains the schema compiler. Loading
+// that compiler takes longer than everything else that a handler does.
+function checkBundles({ inputs, outputs }: Metafile): void {
 	const compiler = Object.keys(inputs).find((path) => /\/ajv\/(?!dist\/runtime\/)/.test(path));
 	if (compiler !== undefined) throw new Error(`the schema compiler is in a bundle: ${compiler}`);
 	const imports = Object.values(outputs).flatMap((output) => output.imports);
@@ -107,10 +113,10 @@ function refuse({ inputs, outputs }: Metafile): void {
 	if (missing !== undefined) throw new Error(`a bundle would need ${missing.path} beside it`);
 }
 
-async function publish(work: string, files: readonly string[]): Promise<void> {
+async function publish(workDir: string, files: readonly string[]): Promise<void> {
 	for (const file of files) {
 		await mkdir(dirname(join(dist, file)), { recursive: true });
-		await rename(join(work, file), join(dist, file));
+		await rename(join(workDir, file), join(dist, file));
 	}
 	for (const file of await readdir(dist, { recursive: true, withFileTypes: true })) {
 		const path = join(file.parentPath, file.name);

@@ -1,30 +1,33 @@
-/** `npm run picture`: rehearses an invented cloud, and writes the README's picture of the page and its lines of the card. */
+/**
+ * `npm run picture`: rehearses an invented cloud, and updates the README's screenshot of the HTML
+ * page and its excerpt of the text report.
+ */
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
 import { openBrowser } from '../test/harness/page/browser.ts';
-import { writeInvented } from '../test/harness/page/invented-cloud.ts';
-import { linesText } from './lib/rehearse/card.ts';
+import { writeInventedCloud } from '../test/harness/page/invented-cloud.ts';
+import { resultTableText } from './lib/rehearse/card.ts';
 import type { Report } from './lib/rehearse/report.ts';
 
-const shown = ['crash', 'power', 'switch-restart', 'switch', 'three-crashes'];
+const failuresInReadme = ['crash', 'power', 'switch-restart', 'switch', 'three-crashes'];
 const root = resolve(import.meta.dirname, '..');
 const browser = await openBrowser();
 const dir = await mkdtemp(join(tmpdir(), 'hostmonitor-picture-'));
 try {
 	const [html, readme] = [join(dir, 'page.html'), join(root, 'README.md')];
-	const argv = ['rehearse', ...writeInvented(dir), '--html', html, '--json'];
+	const argv = ['rehearse', ...writeInventedCloud(dir), '--html', html, '--json'];
 	const report: Report = JSON.parse(
 		(await execa(join(root, 'dist/scripts/hostmonitor.js'), argv)).stdout,
 	);
 	const page = await browser.newPage({ viewport: { width: 1320, height: 1110 } });
 	await page.goto(`${pathToFileURL(html)}#switch-and-crash`);
 	await page.screenshot({ path: join(root, 'scripts/rehearse.png') });
-	const lines = linesText({
+	const lines = resultTableText({
 		set: [],
-		failures: report.failures.filter(({ id }) => shown.includes(id)),
+		failures: report.failures.filter(({ id }) => failuresInReadme.includes(id)),
 	});
 	await writeFile(
 		readme,

@@ -1,29 +1,29 @@
 /**
- * The real cycle and the real effects of three controllers, on a KV, networks and a Masakari in memory: random schedules
- * of faults, in virtual time. SCHEDULES says how many. A failure prints how to play that schedule again, and a replay
- * prints what happened in it.
+ * The model test runs the real cycles of three controllers in the simulator, under random schedules
+ * of faults, and checks the invariants. SCHEDULES sets their number. A failure prints the command
+ * that replays its schedule, and the replay prints every event.
  */
 import assert from 'node:assert/strict';
 import { availableParallelism } from 'node:os';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
-import { type Bundled, bundlePlayer } from '../fixtures/simulator/bundle.ts';
-import { type Coverage, isNoted, leastPerThousand } from './schedule.ts';
+import { type Bundled, bundleRunner } from '../fixtures/simulator/bundle.ts';
+import { type Coverage, isCoverageEvent, minCoveragePerThousand } from './schedule.ts';
 
 const replay = process.env['REPLAY'];
 const workers = replay === undefined ? Number(process.env['WORKERS'] ?? availableParallelism()) : 1;
 const schedules = Number(process.env['SCHEDULES'] ?? 100);
 const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 0x7fffffff));
-/** Among fewer schedules, how often something was met says nothing. */
-const enough = 20_000;
+/** With fewer schedules than this, the coverage counts are too random to be checked. */
+const minSchedulesForCoverage = 20_000;
 
-/** What one worker says in its last line. */
-interface Played {
+/** The last line of a worker's output, which `run-schedules.ts` writes. */
+interface WorkerResult {
 	readonly coverage: Coverage;
-	readonly broken: {
+	readonly failure: {
 		readonly seed: number;
 		readonly path: string | null;
-		/** Whether an assertion failed: anything else is the model's own mistake. */
+		/** Whether an assertion failed. Any other error is a bug in the model. */
 		readonly isAsserted: boolean;
 		readonly report: string;
 	} | null;
@@ -31,37 +31,43 @@ interface Played {
 
 let bundled: Bundled;
 before(async () => {
-	bundled = await bundlePlayer('model/play.ts');
+	bundled = await bundleRunner('model/run-schedules.ts');
 });
 after(() => bundled.remove());
 
-/** Plays a share of the schedules in a process of its own. */
-async function play(count: number, from: number): Promise<Coverage> {
-	const traces = replay === undefined ? '--stack-trace-limit=0' : '--enable-source-maps';
-	const { stdout } = await execa('node', [traces, '--max-semi-space-size=32', bundled.file], {
-		env: { SCHEDULES: String(count), SEED: String(from) },
-	});
+/** Runs a share of the schedules in a worker process. */
+async function runWorker(count: number, firstSeed: number): Promise<Coverage> {
+	const stackTraceOption = replay === undefined ? '--stack-trace-limit=0' : '--enable-source-maps';
+	const { stdout } = await execa(
+		'node',
+		[stackTraceOption, '--max-semi-space-size=32', bundled.file],
+		{
+			env: { SCHEDULES: String(count), SEED: String(firstSeed) },
+		},
+	);
 	const lines = stdout.split('\n');
-	const { coverage, broken }: Played = JSON.parse(lines.pop() ?? '');
+	const { coverage, failure }: WorkerResult = JSON.parse(lines.pop() ?? '');
 	if (lines.length > 0) console.log(lines.join('\n'));
-	if (broken === null) return coverage;
-	const again = `SEED=${broken.seed} REPLAY=${broken.path} npm run -s test:model`;
-	const text = `${broken.report}\nplay it again: ${again}`;
-	if (!broken.isAsserted) throw new Error(text);
+	if (failure === null) return coverage;
+	const replayCommand = `SEED=${failure.seed} REPLAY=${failure.path} npm run -s test:model`;
+	const text = `${failure.report}\nreplay it with: ${replayCommand}`;
+	if (!failure.isAsserted) throw new Error(text);
 	return assert.fail(text);
 }
 
 test(`I1 to I9 hold in ${schedules} schedules, seed ${seed}`, async (t) => {
-	const begun = performance.now();
+	const startedAt = performance.now();
 	const share = Math.ceil(schedules / workers);
-	const all = await Promise.all(Array.from({ length: workers }, (_, i) => play(share, seed + i)));
-	const seconds = (performance.now() - begun) / 1000;
+	const coverages = await Promise.all(
+		Array.from({ length: workers }, (_, i) => runWorker(share, seed + i)),
+	);
+	const seconds = (performance.now() - startedAt) / 1000;
 	t.diagnostic(`${(schedules / seconds).toFixed(0)} schedules a second`);
-	for (const what of Object.keys(leastPerThousand).filter(isNoted)) {
-		const met = all.reduce((sum, coverage) => sum + (coverage[what] ?? 0), 0);
-		t.diagnostic(`${met} ${what}`);
-		if (replay !== undefined || schedules < enough) continue;
-		const least = Math.floor((leastPerThousand[what] * schedules) / 1000);
-		assert.ok(met >= least, `${what}: ${met}, and at least ${least} are expected`);
+	for (const event of Object.keys(minCoveragePerThousand).filter(isCoverageEvent)) {
+		const count = coverages.reduce((sum, coverage) => sum + (coverage[event] ?? 0), 0);
+		t.diagnostic(`${count} ${event}`);
+		if (replay !== undefined || schedules < minSchedulesForCoverage) continue;
+		const minimum = Math.floor((minCoveragePerThousand[event] * schedules) / 1000);
+		assert.ok(count >= minimum, `${event}: ${count}, and at least ${minimum} are expected`);
 	}
 });

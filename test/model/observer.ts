@@ -1,73 +1,81 @@
-/** Tells the model's rules what one process of the cloud does. */
+/** Forwards the effects of one simulated process to the model's invariant checker. */
 
 import { decideAnswer } from '../../handlers/lib/decide/recovery/notification.ts';
 import type { Machine, Observer } from '../../scripts/lib/simulator/context.ts';
 import type { Timeline } from '../../scripts/lib/simulator/timeline.ts';
-import type { Actor, Rules } from './rules.ts';
-import type { Note } from './schedule.ts';
+import type { Actor, InvariantChecker } from './rules.ts';
+import type { CountCoverage } from './schedule.ts';
 
-/** Who wants to know. */
-export interface Audience {
+/** The parts of a simulation that receive the observed effects. */
+export interface Listeners {
 	readonly time: Timeline;
-	readonly rules: Rules;
-	readonly note: Note;
-	/** Tells whoever plays a schedule again what happens. */
-	readonly tell: (text: string) => void;
-	/** Wants to come between a look under the lock and the commit that rests on it. */
-	readonly betweenLookAndCommit: (() => void)[];
+	readonly invariants: InvariantChecker;
+	readonly countCoverage: CountCoverage;
+	/** Prints a line during a replay. */
+	readonly log: (text: string) => void;
+	/**
+	 * Hooks for actions that should happen between a read under the lock and the commit based on it.
+	 */
+	readonly beforeCommitHooks: (() => void)[];
 }
 
-/** A clock that is off by more is surely beyond the gate's limit, and by less surely within it, ms. */
-const offLimitMs = 7500;
-/** What KV says of a transaction that an operator's word has undone. */
-const isWord = /^(paused|maintenance|recover)\b/;
+/**
+ * Clock offsets above this are certainly beyond the gate's limit, and the schedules' smaller ones
+ * certainly within it.
+ */
+const clockLimitMs = 7500;
+/** Matches the error of a transaction that failed because an operator's override had changed. */
+const overrideConflict = /^(paused|maintenance|recover)\b/;
 
-export function onlookerOf(machine: Machine, audience: Audience): Observer {
-	const { time, rules, note, tell, betweenLookAndCommit } = audience;
+export function createObserver(machine: Machine, listeners: Listeners): Observer {
+	const { time, invariants, countCoverage, log, beforeCommitHooks } = listeners;
 	const actor: Actor = {
 		controller: machine.name,
 		configuration: machine.digest,
-		isClockOff: () => Math.abs(machine.offsetMs) > offLimitMs,
-		heard: { entries: [], published: new Map() },
-		look: { at: -1, answers: new Map(), probes: new Map(), words: new Map() },
+		isClockOff: () => Math.abs(machine.offsetMs) > clockLimitMs,
+		kvContent: { entries: [], published: new Map() },
+		observation: { at: -1, answers: new Map(), probes: new Map(), reachChecks: new Map() },
 		session: null,
 		waitedUntil: 0,
 	};
 	const viewKey = `controllers/${machine.name}`;
-	// A view that was read by itself is changed, and no newer look stands in it.
+	// If a process reads only its view's key, the next write updates it without a new observation.
 	let isUpdate = false;
 	return {
-		log: (_level, text, { host = '' } = {}) => tell(`${machine.name}: ${text} ${host}`),
-		met: note,
-		readAll: () => Object.assign(actor, { heard: rules.hear() }),
+		log: (_level, text, { host = '' } = {}) => log(`${machine.name}: ${text} ${host}`),
+		sawFault: countCoverage,
+		readAll: () => Object.assign(actor, { kvContent: invariants.readKv() }),
 		read: (key) => {
 			if (key === viewKey) isUpdate = true;
 		},
 		wrote: (key, session) => {
 			if (key === 'lock' && session) Object.assign(actor, { session, waitedUntil: time.time });
 			if (key !== viewKey) return;
-			if (!isUpdate) rules.publish(actor);
+			if (!isUpdate) invariants.onViewStored(actor);
 			isUpdate = false;
 		},
 		transacted: (operations, committed) => {
-			if (committed.ok) rules.committed(actor, operations);
-			else if (committed.error.endsWith('is not ours')) note('commits fenced off by the lock');
-			else if (isWord.test(committed.error)) note('commits undone by a word');
-			const keys = operations.flatMap((one) => ('value' in one ? [one.key] : []));
-			tell(`${machine.name} writes ${keys}: ${committed.ok || committed.error}`);
+			if (committed.ok) invariants.onCommit(actor, operations);
+			else if (committed.error.endsWith('is not ours'))
+				countCoverage('commits fenced off by the lock');
+			else if (overrideConflict.test(committed.error))
+				countCoverage('commits stopped by an override');
+			const keys = operations.flatMap((operation) => ('value' in operation ? [operation.key] : []));
+			log(`${machine.name} writes ${keys}: ${committed.ok || committed.error}`);
 		},
-		looked: (agents) => {
-			if (actor.session !== null) for (const act of betweenLookAndCommit) act();
+		readNetworks: (agents) => {
+			if (actor.session !== null) for (const hook of beforeCommitHooks) hook();
 			const answers = new Map(agents.map((agent) => [agent.network, { ...agent }]));
-			actor.look = { at: time.time, answers, probes: new Map(), words: new Map() };
+			actor.observation = { at: time.time, answers, probes: new Map(), reachChecks: new Map() };
 		},
-		asked: (network, reaches) => actor.look.words.set(network, reaches),
-		probed: (door, answer) => actor.look.probes.set(door, answer),
+		readReachChecks: (network, reachChecks) =>
+			actor.observation.reachChecks.set(network, reachChecks),
+		probed: (address, result) => actor.observation.probes.set(address, result),
 		waited: () => Object.assign(actor, { waitedUntil: time.time }),
-		lookedUp: (uuid) => rules.lookedUp(uuid),
+		lookedUp: (uuid) => invariants.onLookUp(uuid),
 		posted: (body) => {
-			const request = rules.wrote(actor, body);
-			tell(`${machine.name} posts ${JSON.stringify(body.notification)}`);
+			const request = invariants.onPost(actor, body);
+			log(`${machine.name} posts ${JSON.stringify(body.notification)}`);
 			return (end) => {
 				request.isRefused = ['refused', 'conflict'].includes(decideAnswer(end).kind);
 			};

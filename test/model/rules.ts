@@ -1,7 +1,8 @@
 /**
- * What must never happen, in words of its own: nothing of the product's judges here. The onlooker sees every request,
- * remembers what each controller has published, and knows what is really so of the hosts.
- * `handlers/README.md` numbers the rules.
+ * Checks the invariants (numbered in `handlers/README.md`) at each commit and each POST of a
+ * simulation. It uses none of the product's decision code. Instead it observes every request,
+ * tracks what each controller has published, and compares that with the ground truth about the
+ * hosts.
  */
 
 import type { Notification } from '../../handlers/lib/decide/recovery/notification.ts';
@@ -9,368 +10,440 @@ import type { KvOperation } from '../../handlers/lib/io/kv.ts';
 import type { ClosedIncident, Incident } from '../../handlers/lib/model/incident.ts';
 import type { KvEntry } from '../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
-import { networks as names } from '../fixtures/memory/world.ts';
-import type { Note } from './schedule.ts';
+import { networks } from '../fixtures/memory/world.ts';
+import type { CountCoverage } from './schedule.ts';
 import {
+	aliveConditions,
+	type GroundTruth,
 	hasLeft,
-	type Look,
-	latestNews,
-	living,
-	type Seen,
-	seemsSilent,
-	sees,
-	speaksOn,
-	type Truth,
+	type Liveness,
+	livenessOf,
+	maxGossipLagSeconds,
+	networksWithLiveAgent,
+	type Observation,
+	seemsUnreachable,
 } from './truth.ts';
 
-/** What a controller sees of one host, or saw when it last could. */
-interface Sight {
-	readonly seen: Seen;
-	/** Since when. */
+/** What a controller observes of one host, or observed when it last could. */
+interface HostRecord {
+	readonly liveness: Liveness;
+	/** When it first observed that. */
 	readonly since: number;
-	/** When that was last clear. */
+	/** When it last observed that clearly. */
 	readonly at: number;
 	readonly isClear: boolean;
 }
 
-/** What a controller has published. */
-interface Published {
+/** The model's record of the view that a controller has published. */
+interface PublishedView {
 	readonly configuration: string;
-	readonly hosts: ReadonlyMap<string, Sight>;
+	readonly hosts: ReadonlyMap<string, HostRecord>;
 }
 
-/** What KV said when a look began. */
-interface Heard {
+/** The content of KV when a cycle began. */
+interface KvContent {
 	readonly entries: readonly KvEntry[];
-	readonly published: ReadonlyMap<string, Published>;
+	readonly published: ReadonlyMap<string, PublishedView>;
 }
 
-/** One process as the onlooker knows it. */
+/** What the checker tracks about one process. */
 export interface Actor {
 	readonly controller: string;
 	readonly configuration: string;
-	/** Whether its clock is so far off that it may not act. */
+	/** Whether its clock is so far off that it must not act. */
 	readonly isClockOff: () => boolean;
-	heard: Heard;
-	look: Look;
-	/** The session with which it took the lock. */
+	kvContent: KvContent;
+	observation: Observation;
+	/** The session with which it acquired the lock. */
 	session: string | null;
-	/** Since then it needs a new look at everything. */
+	/** When it last waited. It may act only on an observation made since. */
 	waitedUntil: number;
 }
 
-/** One POST of a STOPPED, from the moment it was written. */
+/** One POST of a STOPPED notification. */
 interface Request {
 	readonly writtenAt: number;
-	/** Masakari said no, and the sender heard it. */
+	/** Masakari has refused it, and the sender got that answer. */
 	isRefused: boolean;
 }
 
-/** The last attempt for a host: what is known of it decides what the next one may be. */
-interface Attempted {
+/**
+ * The last attempt to notify Masakari of a host. Its result limits what the next attempt may do.
+ */
+interface LastAttempt {
 	readonly actor: Actor;
 	readonly incident: Incident;
 	request: Request | null;
 	readonly lookUps: number[];
 }
 
-/** What the onlooker watches. */
-interface Watched extends Pick<Cloud, 'time' | 'kv' | 'masakari' | 'hosts'> {
-	readonly truth: Truth;
-	/** How many hosts may fall together, and be reported within an hour. */
+/** The parts of a simulation that the checker reads. */
+interface CheckerInput extends Pick<Cloud, 'time' | 'kv' | 'masakari' | 'hosts'> {
+	readonly truth: GroundTruth;
+	/** How many hosts may fail at once, and how many may be reported within an hour. */
 	readonly storm: { readonly atOnce: number; readonly perHour: number };
-	readonly note: Note;
-	readonly isNoisy: () => boolean;
+	readonly countCoverage: CountCoverage;
+	readonly hasFaults: () => boolean;
 }
 
-/** How long a host is dead before anybody is told, and back before that is believed, seconds. */
+/** How long a host must be dead before it is reported, and up before it counts as back. */
 const confirmSeconds = 15;
-/** The same for a host that shows life on another network. */
-const livingSeconds = 60;
-/** The reads that authorise a POST are at most this old when it is written: 8 s, and 2 s to write it. */
-const freshSeconds = 10;
-/** A request that is on its way has arrived by then, seconds. */
-const onItsWaySeconds = 15;
-/** Hosts that fall within two minutes fell together. A controller may have noticed them up to 30 s apart. */
-const togetherSeconds = 90;
-/** After five minutes without an agent on one network a host lives without it. Controllers notice its death later. */
-const livesOnSeconds = 240;
-/** An operator's `recover` ends after 15 minutes. */
-const wordMs = 900_000;
-/** One return is told this often at most: a lost answer is no proof. */
-const mostStarts = 3;
+/** How long a failure must last if the host is still reachable on another network. */
+const partlyReachableSeconds = 60;
+/** The maximum age of the reads that authorise a POST: 8 s, plus 2 s to write it. */
+const maxObservationAgeSeconds = 10;
+/** A request in transit has arrived after this time. */
+const maxTransitSeconds = 15;
+/** The storm window of two minutes, less the 30 s by which a controller's detections can differ. */
+const stormWindowSeconds = 90;
+/**
+ * After five minutes without an agent on one network, a host no longer counts as leaving. This is
+ * shorter, because controllers detect its death late.
+ */
+const longLostSeconds = 240;
+/** An operator's `recover` expires after 15 minutes. */
+const recoverLifetimeMs = 900_000;
+/**
+ * How often STARTED may be sent for one return. It is retried, since a lost answer proves nothing.
+ */
+const maxStartedPosts = 3;
 
-const neverSeen: Sight = { seen: 'unclear', since: 0, at: 0, isClear: false };
+const neverObserved: HostRecord = { liveness: 'unclear', since: 0, at: 0, isClear: false };
 
-/** What somebody wrote into KV by mistake: it is JSON, and means nothing. */
+/** A value written to KV by mistake: valid JSON that matches no schema. */
 export const junk = 'junk';
 
 export const jsonIn = (entry: KvEntry | null | undefined) =>
 	JSON.parse(Buffer.from(entry?.Value ?? '', 'base64').toString() || 'null');
 
-export class Rules {
-	/** By the name of the invariant: empty if all is well. */
-	readonly broken: string[] = [];
-	readonly #watched: Watched;
-	#published: ReadonlyMap<string, Published> = new Map();
-	readonly #attempts = new Map<string, Attempted>();
-	readonly #starts = new Map<string, number>();
-	/** When an old KV was restored, if one was. */
+export class InvariantChecker {
+	/** The violations so far. Each starts with the number of its invariant. */
+	readonly violations: string[] = [];
+	readonly #simulation: CheckerInput;
+	#published: ReadonlyMap<string, PublishedView> = new Map();
+	readonly #attempts = new Map<string, LastAttempt>();
+	readonly #startedCounts = new Map<string, number>();
+	/** When an old KV was restored, or -1. */
 	#restoredAt = -1;
 	get #isRestored(): boolean {
 		return this.#restoredAt >= 0;
 	}
-	/** History records of a KV that was replaced by an older one: who has read them may still act on them. */
-	readonly #lost: ClosedIncident[] = [];
+	/**
+	 * History records that a restore has removed. A process that has read them may still act on them.
+	 */
+	readonly #recordsLostByRestore: ClosedIncident[] = [];
 
-	constructor(watched: Watched) {
-		this.#watched = watched;
+	constructor(simulation: CheckerInput) {
+		this.#simulation = simulation;
 	}
 
 	#expect(isTrue: boolean, text: string): void {
-		if (!isTrue) this.broken.push(`${text} at ${this.#watched.time.time.toFixed(3)}`);
+		if (!isTrue) this.violations.push(`${text} at ${this.#simulation.time.time.toFixed(3)}`);
 	}
 
-	/** An old KV is about to be restored, with the views of that time: what was attempted counts no more. */
-	forget({ published }: Heard): void {
-		this.#restoredAt = this.#watched.time.time;
+	/**
+	 * Call this just before an old KV is restored. The views are reset to its time, and earlier
+	 * attempts no longer count.
+	 */
+	onRestore({ published }: KvContent): void {
+		this.#restoredAt = this.#simulation.time.time;
 		this.#published = published;
 		this.#attempts.clear();
-		this.#lost.push(...this.#records());
+		this.#recordsLostByRestore.push(...this.#historyRecords());
 	}
 
-	/** What KV says when a look begins. */
-	hear(): Heard {
-		return { entries: this.#watched.kv.readAll().entries, published: this.#published };
+	/** Returns the current content of KV, for a cycle that begins. */
+	readKv(): KvContent {
+		return { entries: this.#simulation.kv.readAll().entries, published: this.#published };
 	}
 
-	/** A controller has stored its view of this look. */
-	publish({ controller, configuration, look, heard }: Actor): void {
-		const before = this.#published.get(controller)?.hosts;
-		const hosts = this.#watched.hosts.map((host): [string, Sight] => {
-			const seen = sees(look, host, configuration);
-			const last = before?.get(host);
-			// Where a controller cannot tell, an operator's word replaces what it saw, also if the word is taken back later.
-			const isSaid = heard.entries.some(({ Key }) => Key === `recover/${host}`);
-			if (seen === 'unclear' && isSaid && last?.seen === 'alive') return [host, neverSeen];
-			if (seen === 'unclear' && last) return [host, { ...last, isClear: false }];
-			const since = last?.seen === seen ? last.since : look.at;
-			return [host, { seen, since, at: look.at, isClear: seen !== 'unclear' }];
+	/** Records that a controller has stored its view of its last observation. */
+	onViewStored({ controller, configuration, observation, kvContent }: Actor): void {
+		const previous = this.#published.get(controller)?.hosts;
+		const hosts = this.#simulation.hosts.map((host): [string, HostRecord] => {
+			const liveness = livenessOf(observation, host, configuration);
+			const last = previous?.get(host);
+			// If a controller cannot observe a host, `recover` erases that it saw the host alive, even if
+			// the override is removed later.
+			const hasOverride = kvContent.entries.some(({ Key }) => Key === `recover/${host}`);
+			if (liveness === 'unclear' && hasOverride && last?.liveness === 'alive')
+				return [host, neverObserved];
+			if (liveness === 'unclear' && last) return [host, { ...last, isClear: false }];
+			const since = last?.liveness === liveness ? last.since : observation.at;
+			return [host, { liveness, since, at: observation.at, isClear: liveness !== 'unclear' }];
 		});
 		const published = { configuration, hosts: new Map(hosts) };
 		this.#published = new Map([...this.#published, [controller, published]]);
 	}
 
-	/** What the other controllers that live had published when this look began. */
-	#others({ controller, heard }: Actor): Published[] {
-		return [...heard.published].flatMap(([name, published]) => {
-			const entry = heard.entries.find(({ Key }) => Key === `controllers/${name}`);
+	/** Returns what the other live controllers had published when this cycle began. */
+	#otherViews({ controller, kvContent }: Actor): PublishedView[] {
+		return [...kvContent.published].flatMap(([name, published]) => {
+			const entry = kvContent.entries.find(({ Key }) => Key === `controllers/${name}`);
 			return name !== controller && entry?.Session !== undefined ? [published] : [];
 		});
 	}
 
-	/** A transaction was carried out. */
-	committed(actor: Actor, operations: readonly KvOperation[]): void {
-		const { kv, note, isNoisy } = this.#watched;
-		const own = actor.session !== null && kv.read('lock')?.Session === actor.session;
+	/** Checks a transaction that has been committed. */
+	onCommit(actor: Actor, operations: readonly KvOperation[]): void {
+		const { kv, countCoverage, hasFaults } = this.#simulation;
+		const holdsLock = actor.session !== null && kv.read('lock')?.Session === actor.session;
 		for (const operation of operations) {
 			if (operation.verb !== 'cas') continue;
 			const [folder, host = ''] = operation.key.split('/');
 			const value = JSON.parse(operation.value);
 			if (folder === 'history' && value.reason !== 'held') {
-				note('closes');
-				if (isNoisy()) note('closes under faults');
+				countCoverage('closes');
+				if (hasFaults()) countCoverage('closes under faults');
 				this.#checkClosing(actor, value);
 			}
 			if (folder !== 'hosts') continue;
-			this.#expect(own, `I2: ${actor.controller} committed to ${host} without the lock`);
-			this.#checkWords(host);
+			this.#expect(
+				holdsLock,
+				`I2: ${actor.controller} committed an attempt for ${host} without the lock`,
+			);
+			this.#checkOverrides(host);
 			this.#checkOverdue(actor, host, value);
-			this.#checkNext(host, value);
-			if (value.attempt.number > 1) note('attempts after the first');
+			this.#checkNextAttempt(host, value);
+			if (value.attempt.number > 1) countCoverage('attempts after the first');
 			this.#attempts.set(host, { actor, incident: value, request: null, lookUps: [] });
 		}
 	}
 
-	/** I4: nobody asked that this host, or all, be left alone. */
-	#checkWords(host: string): void {
-		const { kv, time } = this.#watched;
+	/** I4: no pause, and no maintenance of this host, is in force. */
+	#checkOverrides(host: string): void {
+		const { kv, time } = this.#simulation;
 		// The controllers' clocks are off by less than 5 s.
 		const now = time.now + 5000;
-		const isMeant = ({ until = Infinity }: { readonly until?: number }) => now < until;
+		const isInForce = ({ until = Infinity }: { readonly until?: number }) => now < until;
 		const paused = jsonIn(kv.read('paused'));
-		this.#expect(paused !== junk, `I8: ${host} was committed to, and the pauses are junk`);
+		this.#expect(
+			paused !== junk,
+			`I8: an attempt for ${host} was committed while the pauses were unreadable`,
+		);
 		const pauses: { readonly until?: number }[] = Object.values(paused?.pauses ?? {});
-		this.#expect(!pauses.some(isMeant), `I4: ${host} was committed to while paused`);
-		const word = jsonIn(kv.read(`maintenance/${host}`));
-		this.#expect(!word || !isMeant(word), `I4: ${host} was committed to in maintenance`);
+		this.#expect(
+			!pauses.some(isInForce),
+			`I4: an attempt for ${host} was committed during a pause`,
+		);
+		const maintenance = jsonIn(kv.read(`maintenance/${host}`));
+		this.#expect(
+			!maintenance || !isInForce(maintenance),
+			`I4: an attempt for ${host} was committed during its maintenance`,
+		);
 	}
 
-	/** I4: only an operator frees a host that was known to be down when its maintenance ended. */
-	#checkOverdue({ heard }: Actor, host: string, { recover }: Incident): void {
-		const endIn = (key: string) =>
-			jsonIn(heard.entries.find(({ Key }) => Key === key) ?? null)?.until;
-		const end = endIn(`maintenance/${host}`);
-		const isOverdue = end !== undefined && end === endIn(`in-repair/${host}/`);
-		this.#expect(!isOverdue || recover !== undefined, `I4: time alone has freed ${host}`);
+	/** I4: only an operator releases a host that was known to be down when its maintenance ended. */
+	#checkOverdue({ kvContent }: Actor, host: string, { recover }: Incident): void {
+		const expiryOf = (key: string) =>
+			jsonIn(kvContent.entries.find(({ Key }) => Key === key) ?? null)?.until;
+		const end = expiryOf(`maintenance/${host}`);
+		const isOverdue = end !== undefined && end === expiryOf(`in-repair/${host}/`);
+		this.#expect(
+			!isOverdue || recover !== undefined,
+			`I4: ${host} was released only because its maintenance ended`,
+		);
 	}
 
 	/** I2: no second POST while the first may have arrived, or may still arrive. */
-	#checkNext(host: string, next: Incident): void {
+	#checkNextAttempt(host: string, next: Incident): void {
 		const last = this.#attempts.get(host);
 		if (last === undefined || last.incident.opened_at !== next.opened_at) return;
 		const { incident, request, lookUps } = last;
 		if (request?.isRefused) return;
 		const isSame = incident.attempt.generated_time === next.attempt.generated_time;
-		this.#expect(isSame, `I2: ${host} has a new generated_time, and the last may be on its way`);
-		const proof = lookUps.at(-1) ?? -1;
-		const isThere = this.#watched.masakari.rows.some((row) => {
-			const isOurs = row.host === host && incident.generated_times.includes(row.generated_time);
-			return isOurs && row.createdAt < proof;
+		this.#expect(
+			isSame,
+			`I2: ${host} has a new generated_time, but the last POST may still arrive`,
+		);
+		const lastLookUpAt = lookUps.at(-1) ?? -1;
+		const wasStoredBeforeLookUp = this.#simulation.masakari.rows.some((row) => {
+			const isOfIncident =
+				row.host === host && incident.generated_times.includes(row.generated_time);
+			return isOfIncident && row.createdAt < lastLookUpAt;
 		});
-		this.#expect(!isThere, `I2: ${host} is posted again though a look-up must have found its row`);
+		this.#expect(
+			!wasStoredBeforeLookUp,
+			`I2: ${host} is posted again though a look-up must have found its row`,
+		);
 		if (request === null) return;
-		const isProven = lookUps.length >= 2 && proof > request.writtenAt + onItsWaySeconds;
+		const isProven = lookUps.length >= 2 && lastLookUpAt > request.writtenAt + maxTransitSeconds;
 		this.#expect(isProven, `I2: ${host} is posted again without two look-ups`);
 	}
 
-	/** I2: an incident ends once its host is back for `confirm`, for most controllers that can tell. */
+	/**
+	 * I2: an incident closes only once its host is back for `confirm`, and most controllers that can
+	 * observe it agree.
+	 */
 	#checkClosing(actor: Actor, { name, reason }: ClosedIncident): void {
-		// What looked before a restore acts on what it saw.
-		if (reason !== 'returned' || actor.look.at < this.#restoredAt) return;
+		// A process that observed before a restore acts on what it saw then.
+		if (reason !== 'returned' || actor.observation.at < this.#restoredAt) return;
 		const own = this.#published.get(actor.controller)?.hosts.get(name);
-		const since = this.#watched.time.time - (own?.since ?? Infinity);
-		const isBack = own?.seen === 'alive' && since >= confirmSeconds;
+		const secondsBack = this.#simulation.time.time - (own?.since ?? Infinity);
+		const isBack = own?.liveness === 'alive' && secondsBack >= confirmSeconds;
 		this.#expect(isBack, `I2: ${actor.controller} closed ${name}, which is not back`);
-		const others = this.#others(actor).map(({ hosts, configuration }): Seen => {
+		const others = this.#otherViews(actor).map(({ hosts, configuration }): Liveness => {
 			if (configuration !== actor.configuration) return 'dead';
-			const { seen, isClear } = hosts.get(name) ?? neverSeen;
-			return isClear ? seen : 'unclear';
+			const { liveness, isClear } = hosts.get(name) ?? neverObserved;
+			return isClear ? liveness : 'unclear';
 		});
-		const count = (seen: Seen) => others.filter((other) => other === seen).length;
-		const isMost = 1 + count('alive') > count('dead');
-		this.#expect(isMost, `I2: ${actor.controller} closed ${name}, which most others see dead`);
+		const count = (liveness: Liveness) => others.filter((other) => other === liveness).length;
+		const hasMajority = 1 + count('alive') > count('dead');
+		this.#expect(hasMajority, `I2: ${actor.controller} closed ${name}, which most others see dead`);
 	}
 
-	/** A look-up of a host's rows has reached Masakari. */
-	lookedUp(hostUuid: string): void {
-		const { note, isNoisy, time } = this.#watched;
-		note('look-ups');
-		if (isNoisy()) note('look-ups under faults');
+	/** Records that a look-up of a host's notifications has reached Masakari. */
+	onLookUp(hostUuid: string): void {
+		const { countCoverage, hasFaults, time } = this.#simulation;
+		countCoverage('look-ups');
+		if (hasFaults()) countCoverage('look-ups under faults');
 		this.#attempts.get(hostUuid.replace(/^uuid-/, ''))?.lookUps.push(time.time);
 	}
 
-	/** A POST was written. */
-	wrote(actor: Actor, { notification }: Notification): Request {
-		const { time } = this.#watched;
+	/** Checks a POST that has been written. */
+	onPost(actor: Actor, { notification }: Notification): Request {
+		const { time } = this.#simulation;
 		const request: Request = { writtenAt: time.time, isRefused: false };
 		if (notification.payload.event === 'STARTED') {
 			this.#checkStarted(notification);
 			return request;
 		}
 		const { hostname: host, generated_time } = notification;
-		const { controller, look, waitedUntil } = actor;
+		const { controller, observation, waitedUntil } = actor;
 		const last = this.#attempts.get(host);
 		const { attempt, recover } = last?.incident ?? {};
 		const isRecorded = last?.actor === actor && attempt?.generated_time === generated_time;
-		this.#expect(isRecorded || this.#isRestored, `I2: ${host} was posted, and KV does not know`);
+		this.#expect(
+			isRecorded || this.#isRestored,
+			`I2: ${host} was posted, but KV has no such attempt`,
+		);
 		if (last) last.request = request;
-		// Also after a POST: each host has a look of its own.
-		this.#expect(look.at >= waitedUntil, `I1: ${host} was posted on a look from before a wait`);
-		const age = time.time - look.at;
-		this.#expect(age <= freshSeconds, `I1: ${host} was posted on a look ${age} s old`);
+		// A POST counts as a wait, too: each host needs an observation of its own.
+		this.#expect(
+			observation.at >= waitedUntil,
+			`I1: ${host} was posted on an observation from before a wait`,
+		);
+		const age = time.time - observation.at;
+		this.#expect(
+			age <= maxObservationAgeSeconds,
+			`I1: ${host} was posted on an observation that is ${age} s old`,
+		);
 		actor.waitedUntil = time.time;
 		this.#expect(!actor.isClockOff(), `I2: ${controller} posted ${host}, and its clock is off`);
-		const isSaid = recover !== undefined && time.now < recover.at + wordMs;
-		this.#checkDead(host, actor, isSaid);
-		// An old KV holds old views.
-		if (!isSaid && !this.#isRestored) this.#checkAgreed(host, actor);
+		const hasOverride = recover !== undefined && time.now < recover.at + recoverLifetimeMs;
+		this.#checkDead(host, actor, hasOverride);
+		// A restored KV contains old views.
+		if (!hasOverride && !this.#isRestored) this.#checkAgreed(host, actor);
 		return request;
 	}
 
-	/** I1, I4, I5: the host is dead, for `confirm`, and nobody planned that. An operator's word stands for doubts only. */
-	#checkDead(host: string, { controller, look }: Actor, isSaid: boolean): void {
-		const { truth, time } = this.#watched;
-		const then = look.at - truth.lagOf(controller, host, 'storage');
-		const { fact } = truth.factOf(host, 'storage', then);
-		// Only a controller that reads a network on which the host is up can hear its word.
-		const isUnheard = fact === 'hung' && speaksOn(look, host).length === 0;
-		if (isSaid) {
-			const isAlive = living.includes(fact) && !isUnheard;
-			this.#expect(!isAlive, `I1: ${host} was posted on an operator's word, and its storage lives`);
+	/**
+	 * I1, I4, I5: the host has been dead for `confirm`, and that was not planned. `recover` may
+	 * resolve doubt, but must not get a live host reported.
+	 */
+	#checkDead(host: string, { controller, observation }: Actor, hasOverride: boolean): void {
+		const { truth, time } = this.#simulation;
+		const observedAt = observation.at - truth.lagOf(controller, host, 'storage');
+		const { condition } = truth.conditionOf(host, 'storage', observedAt);
+		// Reach checks are visible only to a controller that reads a network on which the host is up.
+		const areReachChecksHidden =
+			condition === 'hung' && networksWithLiveAgent(observation, host).length === 0;
+		if (hasOverride) {
+			const isAlive = aliveConditions.includes(condition) && !areReachChecksHidden;
+			this.#expect(!isAlive, `I1: ${host} was posted after recover, but its storage works`);
 			return;
 		}
-		// A host that Consul has forgotten may have been up too shortly for anybody to see, or an old KV remembers it dead.
-		const last = this.#published.get(controller)?.hosts.get(host)?.seen;
-		const isForgotten = fact === 'absent' && (last === 'dead' || this.#isRestored);
-		const isDead = isForgotten || isUnheard || truth.isDead(host, 'storage', then);
-		this.#expect(isDead, `I1, I5: ${host} was posted, and its storage is ${fact}`);
-		const seconds = time.time - (truth.fellAt(host, 'storage', then) ?? Infinity);
-		const least = seemsSilent(look, host) ? confirmSeconds : livingSeconds;
-		const isLong = isForgotten || seconds >= least;
-		this.#expect(isLong, `I1: ${host} was posted after ${seconds} s`);
-		for (const name of names) {
-			const livedOn = time.time - seconds - truth.factOf(host, name, then).when;
-			const isLeaving = hasLeft(look, host, name) && livedOn < livesOnSeconds;
+		// A host that Consul has forgotten may have been up too briefly to be observed, or a restored
+		// KV has it dead.
+		const last = this.#published.get(controller)?.hosts.get(host)?.liveness;
+		const isForgotten = condition === 'absent' && (last === 'dead' || this.#isRestored);
+		const isDead = isForgotten || areReachChecksHidden || truth.isDead(host, 'storage', observedAt);
+		this.#expect(isDead, `I1, I5: ${host} was posted, and its storage is ${condition}`);
+		const seconds = time.time - (truth.outageStart(host, 'storage', observedAt) ?? Infinity);
+		const minSeconds = seemsUnreachable(observation, host)
+			? confirmSeconds
+			: partlyReachableSeconds;
+		const isLongEnough = isForgotten || seconds >= minSeconds;
+		this.#expect(isLongEnough, `I1: ${host} was posted after ${seconds} s`);
+		for (const name of networks) {
+			const secondsFromLeaveToFailure =
+				time.time - seconds - truth.conditionOf(host, name, observedAt).when;
+			const isLeaving =
+				hasLeft(observation, host, name) && secondsFromLeaveToFailure < longLostSeconds;
 			this.#expect(!isLeaving, `I4: ${host} was posted though it left ${name}`);
-			const isMaintained = look.answers.get(name)?.checks.has(`${host}/_node_maintenance`);
+			const isMaintained = observation.answers.get(name)?.checks.has(`${host}/_node_maintenance`);
 			this.#expect(!isMaintained, `I4: ${host} was posted in consul maint on ${name}`);
 		}
 	}
 
-	/** I1, I6: most controllers that can tell see the host dead, and it fell alone. */
+	/**
+	 * I1, I6: most controllers that can observe the host see it dead, and its failure is not part of
+	 * a storm.
+	 */
 	#checkAgreed(host: string, actor: Actor): void {
-		const { storm, truth } = this.#watched;
-		const own = actor.heard.published.get(actor.controller)?.hosts;
-		const fell = own?.get(host)?.since ?? 0;
-		const votes = this.#others(actor).map(({ hosts, configuration }): Seen => {
+		const { storm, truth } = this.#simulation;
+		const own = actor.kvContent.published.get(actor.controller)?.hosts;
+		const failedAt = own?.get(host)?.since ?? 0;
+		const votes = this.#otherViews(actor).map(({ hosts, configuration }): Liveness => {
 			if (configuration !== actor.configuration) return 'alive';
-			const { seen, at, isClear } = hosts.get(host) ?? neverSeen;
-			if (isClear) return seen;
-			// One that cannot tell any more may have seen the host alive since all knew that it fell, or remember that it is dead.
-			if (seen === 'alive' && at >= fell + latestNews) return seen;
-			const isDead = seen === 'dead' || truth.isDead(host, 'storage', actor.look.at);
+			const { liveness, at, isClear } = hosts.get(host) ?? neverObserved;
+			if (isClear) return liveness;
+			// A controller that cannot observe the host now may have seen it alive after its failure had
+			// reached all controllers, or may remember it as dead.
+			if (liveness === 'alive' && at >= failedAt + maxGossipLagSeconds) return liveness;
+			const isDead = liveness === 'dead' || truth.isDead(host, 'storage', actor.observation.at);
 			return isDead ? 'dead' : 'unclear';
 		});
-		const votesFor = (seen: Seen) => votes.filter((vote) => vote === seen).length;
-		const isMost = 1 + votesFor('dead') > votesFor('alive');
-		this.#expect(isMost, `I1: ${actor.controller} posted ${host}, and others see ${votes.join()}`);
-		const near = [...(own ?? [])].filter(([other, { seen, since }]) => {
-			const isNear = seen === 'dead' && Math.abs(since - fell) < togetherSeconds;
-			// What has left another host a network has not silenced this one.
-			const isAlike = !seemsSilent(actor.look, host) || seemsSilent(actor.look, other);
-			return other !== host && isNear && isAlike && !this.#isPlanned(other, actor);
+		const votesFor = (liveness: Liveness) => votes.filter((vote) => vote === liveness).length;
+		const hasMajority = 1 + votesFor('dead') > votesFor('alive');
+		this.#expect(
+			hasMajority,
+			`I1: ${actor.controller} posted ${host}, and others see ${votes.join()}`,
+		);
+		const correlated = [...(own ?? [])].filter(([other, { liveness, since }]) => {
+			const isInWindow = liveness === 'dead' && Math.abs(since - failedAt) < stormWindowSeconds;
+			// A fault that left another host one network cannot have made this one unreachable on all.
+			const mayShareFault =
+				!seemsUnreachable(actor.observation, host) || seemsUnreachable(actor.observation, other);
+			return other !== host && isInWindow && mayShareFault && !this.#isPlanned(other, actor);
 		});
-		const names = near.map(([name]) => name).join(', ');
-		this.#expect(near.length < storm.atOnce, `I6: ${host} was posted, and fell with ${names}`);
-		const records = actor.heard.entries.filter(({ Key }) => /^(hosts|history)\//.test(Key));
-		const told = records.map(jsonIn).filter(({ name, uuid }) => uuid && name !== host);
-		const count = new Set(told.map(({ name }) => name)).size;
+		const names = correlated.map(([name]) => name).join(', ');
+		this.#expect(
+			correlated.length < storm.atOnce,
+			`I6: ${host} was posted, but failed together with ${names}`,
+		);
+		const records = actor.kvContent.entries.filter(({ Key }) => /^(hosts|history)\//.test(Key));
+		const notified = records.map(jsonIn).filter(({ name, uuid }) => uuid && name !== host);
+		const count = new Set(notified.map(({ name }) => name)).size;
 		this.#expect(count < storm.perHour, `I6: ${host} was posted after ${count} others in an hour`);
 	}
 
-	/** Whether the host's outage is somebody's work, as far as KV or this look shows. */
-	#isPlanned(host: string, { heard, look }: Actor): boolean {
-		const isSaid = heard.entries.some(({ Key }) => Key === `maintenance/${host}`);
-		const isLeaving = names.some((name) => hasLeft(look, host, name));
-		return isSaid || isLeaving || this.#watched.truth.wasMaintained(host, look.at);
+	/** Whether the host's outage is planned, as far as KV or this observation shows. */
+	#isPlanned(host: string, { kvContent, observation }: Actor): boolean {
+		const hasOverride = kvContent.entries.some(({ Key }) => Key === `maintenance/${host}`);
+		const isLeaving = networks.some((name) => hasLeft(observation, host, name));
+		return hasOverride || isLeaving || this.#simulation.truth.wasMaintained(host, observation.at);
 	}
 
-	#records(): ClosedIncident[] {
-		const entries = this.#watched.kv.readAll().entries;
+	#historyRecords(): ClosedIncident[] {
+		const entries = this.#simulation.kv.readAll().entries;
 		return entries.filter(({ Key }) => Key.startsWith('history/')).map(jsonIn);
 	}
 
-	/** I2: Masakari hears of a return once, and only of a host whose death it was told. */
+	/**
+	 * I2: STARTED is sent only for a reported host that has returned, and a limited number of times.
+	 */
 	#checkStarted({ hostname, generated_time }: Notification['notification']): void {
 		const key = `${hostname} ${generated_time}`;
-		const times = (this.#starts.get(key) ?? 0) + 1;
-		this.#starts.set(key, times);
-		const record = [...this.#records(), ...this.#lost].find(({ name, started }) => {
-			return name === hostname && started?.generated_time === generated_time;
-		});
+		const times = (this.#startedCounts.get(key) ?? 0) + 1;
+		this.#startedCounts.set(key, times);
+		const record = [...this.#historyRecords(), ...this.#recordsLostByRestore].find(
+			({ name, started }) => {
+				return name === hostname && started?.generated_time === generated_time;
+			},
+		);
 		const isReturned = record?.state === 'notified' && record.reason === 'returned';
-		this.#expect(isReturned, `I2: ${hostname} is told back, and no record says so`);
-		this.#expect(times <= mostStarts, `I2: ${hostname} is told back ${times} times`);
+		this.#expect(isReturned, `I2: ${hostname} got a STARTED, but no record shows its return`);
+		this.#expect(times <= maxStartedPosts, `I2: ${hostname} got STARTED ${times} times`);
 	}
 }

@@ -1,4 +1,7 @@
-/** What happens in a schedule, whatever the controllers do: to hosts, networks, machines, and by operators. */
+/**
+ * Sets up the simulation of one schedule: everything that happens to hosts, networks and
+ * controllers, and what operators do, regardless of how the controllers react.
+ */
 
 import { forgetHost } from '../../handlers/lib/decide/network/snapshot.ts';
 import type { Incident } from '../../handlers/lib/model/incident.ts';
@@ -8,62 +11,75 @@ import { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { noFaults } from '../../scripts/lib/simulator/process.ts';
 import type { Timeline } from '../../scripts/lib/simulator/timeline.ts';
 import { networks, settings } from '../fixtures/memory/world.ts';
-import { type Audience, onlookerOf } from './observer.ts';
-import { jsonIn, junk, Rules } from './rules.ts';
-import type { Note, Placement, Schedule, Troubles, Word } from './schedule.ts';
-import { type Fact, Truth } from './truth.ts';
+import { createObserver, type Listeners } from './observer.ts';
+import { InvariantChecker, jsonIn, junk } from './rules.ts';
+import type {
+	CountCoverage,
+	HostScript,
+	Schedule,
+	ScheduledFaults,
+	ScheduledOverride,
+} from './schedule.ts';
+import { type Condition, GroundTruth } from './truth.ts';
 
-/** A schedule that has begun. */
-export interface Story extends Audience {
+/** A schedule that has been set up in the simulator. */
+export interface Simulation extends Listeners {
 	readonly cloud: Cloud;
-	readonly truth: Truth;
-	/** The hosts that have a fate. */
+	readonly truth: GroundTruth;
+	/** The hosts that have a script. The cloud also has two that stay healthy. */
 	readonly hosts: readonly string[];
-	/** When the KV becomes an older one; 0: never. */
+	/** When an older KV is restored, or 0 for never. */
 	restoredAt: number;
-	/** Faults happen until then. */
-	noisyUntil: number;
+	/** Faults happen until this second. */
+	faultsUntil: number;
 }
 
 // Hosts
 
-/** What can come after each fact. A host that was dead and answers without its agent is booting. */
-const next: Readonly<Record<Fact, readonly Fact[]>> = {
-	up: ['dead', 'dead', 'dead', 'dead', 'agentless', 'slandered', 'unclear', 'left', 'absent'],
+/** The conditions that can follow each condition. From `dead` to `agentless` is a booting host. */
+const successors: Readonly<Record<Condition, readonly Condition[]>> = {
+	up: ['dead', 'dead', 'dead', 'dead', 'agentless', 'falselyFailed', 'unclear', 'left', 'absent'],
 	dead: ['up', 'up', 'up', 'agentless', 'unclear', 'left', 'absent'],
 	agentless: ['up'],
-	slandered: ['up'],
+	falselyFailed: ['up'],
 	hung: ['up'],
 	unclear: ['up', 'dead'],
 	left: ['up', 'absent'],
 	absent: ['up'],
 };
 
-function randomHistory(time: Timeline, begin: number) {
-	const history: { when: number; fact: Fact }[] = [];
-	let fact: Fact = 'up';
-	let when = begin;
-	for (let left = Math.floor(time.between(0, 4)); left > 0; left--) {
-		fact = time.pick(next[fact]) ?? 'up';
-		history.push({ when, fact });
-		// Around `confirm`, and well beyond it.
+function randomHistory(time: Timeline, startAt: number) {
+	const history: { when: number; condition: Condition }[] = [];
+	let condition: Condition = 'up';
+	let when = startAt;
+	for (let remaining = Math.floor(time.between(0, 4)); remaining > 0; remaining--) {
+		condition = time.pick(successors[condition]) ?? 'up';
+		history.push({ when, condition });
+		// Either around `confirm`, or well beyond it.
 		when += time.chance(0.5) ? time.between(0.5, 25) : time.between(20, 40);
 	}
 	return history;
 }
 
-/** Lets one host have its fate. What is down stays down unless the fate says otherwise. */
-function begin(fate: Placement, name: string, at: number, { truth, time }: Story) {
-	// A dying host is noticed network by network.
-	const all = (fact: Fact, when: number, spread = 3) => {
+/**
+ * Schedules the script of one host. What goes down stays down, unless the script brings it back.
+ */
+function scheduleHostScript(
+	script: HostScript,
+	name: string,
+	at: number,
+	{ truth, time }: Simulation,
+) {
+	// A dying host is detected on one network after another.
+	const setOnAllNetworks = (condition: Condition, when: number, spread = 3) => {
 		for (const network of networks)
-			truth.set(name, [network], fact, when + time.between(0, spread));
+			truth.set(name, [network], condition, when + time.between(0, spread));
 	};
-	switch (fate) {
+	switch (script) {
 		case 'fine':
 			break;
 		case 'dead':
-			return all('dead', at);
+			return setOnAllNetworks('dead', at);
 		case 'storage':
 			return truth.set(name, ['storage'], 'dead', at);
 		case 'isolated':
@@ -77,27 +93,28 @@ function begin(fate: Placement, name: string, at: number, { truth, time }: Story
 		case 'vanishes':
 			return truth.set(name, time.chance(0.5) ? networks : ['storage'], 'absent', at);
 		case 'forgotten':
-			all('dead', at);
-			return all('absent', at + time.between(10, 50));
+			setOnAllNetworks('dead', at);
+			return setOnAllNetworks('absent', at + time.between(10, 50));
 		case 'brief':
-			all('dead', at, 0);
-			return all('up', at + time.between(3, 60), 0);
+			setOnAllNetworks('dead', at, 0);
+			return setOnAllNetworks('up', at + time.between(3, 60), 0);
 		case 'agentless':
-		case 'slandered':
-			all(fate, at);
-			return time.chance(0.5) ? all('dead', at + time.between(10, 40)) : undefined;
+		case 'falselyFailed':
+			setOnAllNetworks(script, at);
+			return time.chance(0.5) ? setOnAllNetworks('dead', at + time.between(10, 40)) : undefined;
 		case 'hung': {
 			truth.set(name, [...new Set([time.pick(networks) ?? 'storage', 'storage'])], 'hung', at);
-			const then = time.pick(['up', 'dead', null] as const);
-			return then && all(then, at + time.between(10, 100));
+			const finalCondition = time.pick(['up', 'dead', null] as const);
+			return finalCondition && setOnAllNetworks(finalCondition, at + time.between(10, 100));
 		}
 		case 'random': {
-			// Often much the same on all networks, as its power or a switch makes it.
+			// Often the history is about the same on all networks, as with a fault of power or of a
+			// switch.
 			const shared = time.chance(0.5) ? randomHistory(time, at) : null;
 			for (const network of networks) {
 				const jitter = time.between(0, 3);
-				for (const { when, fact } of shared ?? randomHistory(time, at)) {
-					truth.set(name, [network], fact, shared ? when + jitter : when);
+				for (const { when, condition } of shared ?? randomHistory(time, at)) {
+					truth.set(name, [network], condition, shared ? when + jitter : when);
 				}
 			}
 		}
@@ -106,21 +123,25 @@ function begin(fate: Placement, name: string, at: number, { truth, time }: Story
 
 // Operators
 
-/** A pause or a maintenance. A pause that is over stands beside the new one. */
-function say(cloud: Cloud, key: string, seconds?: number): void {
-	const said = cloud.word(seconds);
-	const value = key === 'paused' ? { pauses: { night: cloud.word(-60), ann: said } } : said;
+/** Writes a pause or a maintenance. A new pause is stored beside an expired one. */
+function putOverride(cloud: Cloud, key: string, seconds?: number): void {
+	const override = cloud.newOverride(seconds);
+	const value =
+		key === 'paused' ? { pauses: { night: cloud.newOverride(-60), ann: override } } : override;
 	cloud.put(key, { version: 1, ...value });
 }
 
-/** `hostmonitor forget`. */
+/** Writes what `hostmonitor forget` would write. */
 export function forget(cloud: Cloud, host: string): void {
 	const { kv } = cloud;
-	const change = <T>(key: string, next: (value: T) => T) => {
+	const change = <T>(key: string, update: (value: T) => T) => {
 		const entry = kv.read(key);
-		if (entry) cloud.put(key, next(jsonIn(entry)));
+		if (entry) cloud.put(key, update(jsonIn(entry)));
 	};
-	change<Incident>(`hosts/${host}`, (incident) => ({ ...incident, forgotten: cloud.word() }));
+	change<Incident>(`hosts/${host}`, (incident) => ({
+		...incident,
+		forgotten: cloud.newOverride(),
+	}));
 	for (const network of networks) {
 		change<Snapshot>(`networks/${network}`, (snapshot) => forgetHost(snapshot, host));
 	}
@@ -129,134 +150,170 @@ export function forget(cloud: Cloud, host: string): void {
 	}
 }
 
-/** An operator says something for a while, and takes it back before `quietAt` if it does not end by itself. */
-function beginWord(
-	{ key, host: number, isEnding, isBetween, while: during }: Word,
-	{ hosts, cloud, time, truth, betweenLookAndCommit, noisyUntil: quietAt }: Story,
+/**
+ * Schedules an override. Unless it expires by itself, it is removed again before the faults end.
+ */
+function scheduleOverride(
+	{ key, host: index, expires, isBeforeCommit, while: during }: ScheduledOverride,
+	{ hosts, cloud, time, truth, beforeCommitHooks, faultsUntil }: Simulation,
 ): void {
-	const host = hosts[number % hosts.length] ?? '';
+	const host = hosts[index % hosts.length] ?? '';
 	const path = key === 'paused' || key === 'junk' ? 'paused' : `${key}/${host}`;
-	const isLasting = !isEnding || key === 'recover' || key === 'junk';
-	let isSaid = false;
-	const begin = () => {
-		if (isSaid || time.time >= quietAt) return;
-		isSaid = true;
-		const seconds = Math.min(during.for, quietAt - time.time);
+	const needsRemoval = !expires || key === 'recover' || key === 'junk';
+	let isSet = false;
+	const setOverride = () => {
+		if (isSet || time.time >= faultsUntil) return;
+		isSet = true;
+		const seconds = Math.min(during.for, faultsUntil - time.time);
 		if (key === 'consul') {
-			const network = networks[number] ?? 'tenant';
-			truth.maintain(host, network, time.time, time.time + seconds);
+			const network = networks[index] ?? 'tenant';
+			truth.startConsulMaint(host, network, time.time, time.time + seconds);
 		} else if (key === 'masakari') {
-			cloud.masakari.maintain(host, true);
-			time.after(seconds, () => cloud.masakari.maintain(host, false));
+			cloud.masakari.setMaintenance(host, true);
+			time.after(seconds, () => cloud.masakari.setMaintenance(host, false));
 		} else {
 			if (key === 'recover') cloud.recoverAt(time.time, [host]);
 			else if (key === 'junk') cloud.put(path, junk);
-			else say(cloud, path, isEnding ? seconds : undefined);
-			const takeBack = () => cloud.kv.deleteCas(path, cloud.kv.read(path)?.ModifyIndex ?? 0);
-			if (isLasting) time.after(seconds, takeBack);
+			else putOverride(cloud, path, expires ? seconds : undefined);
+			const remove = () => cloud.kv.deleteCas(path, cloud.kv.read(path)?.ModifyIndex ?? 0);
+			if (needsRemoval) time.after(seconds, remove);
 		}
 	};
-	if (isBetween) {
-		betweenLookAndCommit.push(() => time.after(time.between(0, 0.6), begin));
+	if (isBeforeCommit) {
+		beforeCommitHooks.push(() => time.after(time.between(0, 0.6), setOverride));
 	} else {
-		time.at(during.at, begin);
+		time.at(during.at, setOverride);
 	}
 }
 
 // Controllers
 
-export const oddController = 'c3';
+export const faultyController = 'c3';
 
-/** A matrix that recovers on other grounds than the default: hosts that are down everywhere, or whose management is. */
+/**
+ * Returns a matrix other than the default. `strict` recovers hosts that are down on all networks,
+ * and `eager` those that are down on management.
+ */
 function otherMatrix(how: 'strict' | 'eager') {
 	const { sequence, actions } = defaultMatrix(networks);
 	const rows = Object.keys(actions).map((row) => {
-		const isMeant = how === 'strict' ? !row.includes('up') : row.startsWith('down');
-		return [row, isMeant ? 'recovery' : 'none'] as const;
+		const recovers = how === 'strict' ? !row.includes('up') : row.startsWith('down');
+		return [row, recovers ? 'recovery' : 'none'] as const;
 	});
 	return { sequence, actions: Object.fromEntries(rows) };
 }
 
-/** Gives each controller its clock, and the third one what is odd about it. */
-function beginControllers({ offsets, odd, troubles }: Schedule, { cloud, time }: Story): void {
-	for (const [i, one] of cloud.controllers.entries()) {
-		const what = one.name === oddController ? odd : null;
-		one.reachesMasakari = what !== 'unconnected';
-		if (what === 'strict' || what === 'eager') {
-			one.settings = { ...one.settings, matrix: otherMatrix(what) };
-			one.digest = what;
+/** Gives each controller its clock offset, and the third one its permanent fault. */
+function setUpControllers(
+	{ offsets, permanentFault, faults }: Schedule,
+	{ cloud, time }: Simulation,
+): void {
+	for (const [i, machine] of cloud.controllers.entries()) {
+		const fault = machine.name === faultyController ? permanentFault : null;
+		machine.reachesMasakari = fault !== 'unconnected';
+		if (fault === 'strict' || fault === 'eager') {
+			machine.settings = { ...machine.settings, matrix: otherMatrix(fault) };
+			machine.digest = fault;
 		}
-		one.offsetMs = typeof what === 'number' ? what : (offsets[i] ?? 0);
-		if (typeof what === 'number') continue;
-		for (const { controller, at, to } of troubles?.steps ?? []) {
-			if (controller === i) time.at(at, () => Object.assign(one, { offsetMs: to }));
+		machine.offsetMs = typeof fault === 'number' ? fault : (offsets[i] ?? 0);
+		if (typeof fault === 'number') continue;
+		for (const { controller, at, to } of faults?.clockSteps ?? []) {
+			if (controller === i) time.at(at, () => Object.assign(machine, { offsetMs: to }));
 		}
 	}
 }
 
-/** A KV that was saved in the middle of it comes back. */
-function beginRestore({ time, cloud, rules, note }: Story): number {
+/** Schedules a KV snapshot and its restore. Returns the time of the restore. */
+function scheduleRestore({ time, cloud, invariants, countCoverage }: Simulation): number {
 	const savedAt = time.between(5, 50);
 	const restoredAt = savedAt + time.between(1, 50);
 	time.at(savedAt, () => {
 		const restore = cloud.kv.save();
-		const heard = rules.hear();
+		const savedKv = invariants.readKv();
 		time.at(restoredAt, () => {
-			if (cloud.masakari.rows.length > 0) note('restores after a row was made');
-			rules.forget(heard);
+			if (cloud.masakari.rows.length > 0) countCoverage('restores after a row was made');
+			invariants.onRestore(savedKv);
 			restore();
 		});
 	});
 	return restoredAt;
 }
 
-function beginTroubles(troubles: Troubles, { cloud, time, truth, note }: Story): void {
-	const { hubAway, outage, cuts, restarts, reloads } = troubles;
+function scheduleFaults(
+	faults: ScheduledFaults,
+	{ cloud, time, truth, countCoverage }: Simulation,
+): void {
+	const { hubLeaderless, masakariOutage, cuts, restarts, reloads } = faults;
 	const nameOf = (controller: number) => `c${controller + 1}`;
 	for (const { controller, network, how, while: during } of cuts) {
 		const name = networks[network] ?? 'storage';
 		truth.cut(nameOf(controller), name, how, during.at, during.at + during.for);
 	}
-	if (hubAway) cloud.networks.stall(settings.hub, hubAway.at, hubAway.at + hubAway.for);
-	if (outage) cloud.masakari.silence(outage.at, outage.at + outage.for);
+	if (hubLeaderless)
+		cloud.networks.stallLeader(
+			settings.hub,
+			hubLeaderless.at,
+			hubLeaderless.at + hubLeaderless.for,
+		);
+	if (masakariOutage)
+		cloud.masakari.makeUnreachable(masakariOutage.at, masakariOutage.at + masakariOutage.for);
 	for (const { controller, at, isReboot } of restarts) {
 		time.at(at, () => cloud.kill(nameOf(controller), isReboot));
 	}
 	for (const { controller, at } of reloads) {
 		time.at(at, () => {
-			if (cloud.reload(nameOf(controller))) note('second handlers');
+			if (cloud.reload(nameOf(controller))) countCoverage('second handlers');
 		});
 	}
 }
 
-/** Everything that comes by itself. */
-export function beginStory(schedule: Schedule, note: Note, print: (text: string) => void): Story {
-	const { kind, troubles } = schedule;
-	const fates =
-		kind === 'together' ? [...schedule.fates, 'dead' as const].slice(-3) : schedule.fates;
-	const hosts = fates.map((_, i) => `n${i + 1}`);
+/** Creates the cloud of a schedule, and schedules all of its events. */
+export function setUpSimulation(
+	schedule: Schedule,
+	countCoverage: CountCoverage,
+	print: (text: string) => void,
+): Simulation {
+	const { kind, faults } = schedule;
+	const scripts =
+		kind === 'together' ? [...schedule.scripts, 'dead' as const].slice(-3) : schedule.scripts;
+	const hosts = scripts.map((_, i) => `n${i + 1}`);
 	const storm = kind === 'together' ? settings.storm : { atOnce: 3, perHour: 100 };
-	// Two hosts are always well: a controller that is cut off notices it by them.
+	// Two hosts are always healthy. By probing them a controller detects that it is isolated.
 	const cloud = new Cloud(schedule.seed, [...hosts, 'w1', 'w2'], { ...settings, storm });
 	const { time, kv, masakari } = cloud;
-	const tell = (text: string) => print(`${time.time.toFixed(2).padStart(7)} ${text}`);
-	const isNoisy = () => time.time < story.noisyUntil;
-	const truth = new Truth(cloud, tell);
-	const rules = new Rules({ time, kv, masakari, hosts, truth, storm, note, isNoisy });
-	const audience = { time, rules, note, tell, betweenLookAndCommit: [] };
-	const noisyUntil = troubles?.quietAt ?? 0;
-	const story: Story = { ...audience, cloud, truth, hosts, restoredAt: 0, noisyUntil };
-	cloud.faults = () => (troubles && isNoisy() ? troubles : noFaults);
-	cloud.observerOf = (machine) => onlookerOf(machine, audience);
-	beginControllers(schedule, story);
+	const log = (text: string) => print(`${time.time.toFixed(2).padStart(7)} ${text}`);
+	const hasFaults = () => time.time < simulation.faultsUntil;
+	const truth = new GroundTruth(cloud, log);
+	const invariants = new InvariantChecker({
+		time,
+		kv,
+		masakari,
+		hosts,
+		truth,
+		storm,
+		countCoverage,
+		hasFaults,
+	});
+	const listeners = {
+		time,
+		invariants,
+		countCoverage,
+		log,
+		beforeCommitHooks: [],
+	};
+	const faultsUntil = faults?.endAt ?? 0;
+	const simulation: Simulation = { ...listeners, cloud, truth, hosts, restoredAt: 0, faultsUntil };
+	cloud.faults = () => (faults && hasFaults() ? faults : noFaults);
+	cloud.observerOf = (machine) => createObserver(machine, listeners);
+	setUpControllers(schedule, simulation);
 	const firstAt = time.between(4, 12);
-	for (const [i, fate] of fates.entries()) {
+	for (const [i, script] of scripts.entries()) {
 		const at = kind === 'together' ? firstAt + i * schedule.gap : time.between(4, 12);
-		begin(kind === 'together' ? 'dead' : fate, hosts[i] ?? '', at, story);
+		scheduleHostScript(kind === 'together' ? 'dead' : script, hosts[i] ?? '', at, simulation);
 	}
-	if (troubles) beginTroubles(troubles, story);
-	// A restored KV would bring back a word that nobody means any more.
-	if (kind === 'restore') story.restoredAt = beginRestore(story);
-	else for (const word of troubles?.words ?? []) beginWord(word, story);
-	return story;
+	if (faults) scheduleFaults(faults, simulation);
+	// No overrides with a restore, which would bring back one that the operator has removed.
+	if (kind === 'restore') simulation.restoredAt = scheduleRestore(simulation);
+	else for (const override of faults?.overrides ?? []) scheduleOverride(override, simulation);
+	return simulation;
 }

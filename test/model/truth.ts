@@ -1,6 +1,7 @@
 /**
- * What is really so of the model's hosts at each moment. The cloud's agents and doors are made to show it, and the rules
- * ask here: no code of the product has a say in it.
+ * The ground truth of the model test: the real condition of every host at each moment. The
+ * simulated agents and probes are made to reflect it, and the invariant checker compares the
+ * controllers' actions with it. It uses none of the product's decision code.
  */
 
 import { alive, failed, left } from '../../handlers/lib/decide/network/reading.ts';
@@ -10,134 +11,172 @@ import { type Agent, addressOn } from '../../scripts/lib/simulator/agent.ts';
 import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { networks } from '../fixtures/memory/world.ts';
 
-/** What gossip, the catalog and its door say of a host on one network. */
-const facts = {
-	up: { gossip: alive, catalog: 'passing', door: 'answered' },
-	/** Without power, or without that cable. */
-	dead: { gossip: failed, catalog: 'critical', door: 'silent' },
-	/** Its agent died, and its kernel lives. */
-	agentless: { gossip: failed, catalog: 'critical', door: 'refused' },
-	/** It is well, and Consul calls it dead. */
-	slandered: { gossip: failed, catalog: 'critical', door: 'answered' },
-	/** Its agent hangs, or Consul refuses its new address. The link is well, and only the host can say so. */
-	hung: { gossip: failed, catalog: 'critical', door: 'silent' },
-	unclear: { gossip: null, catalog: 'critical', door: 'silent' },
-	left: { gossip: left, catalog: null, door: 'refused' },
+/** For each condition of a host on one network, what gossip, the catalog and a probe show. */
+const conditions = {
+	up: { gossip: alive, catalog: 'passing', probe: 'answered' },
+	/** The host has no power, or no link to this network. */
+	dead: { gossip: failed, catalog: 'critical', probe: 'silent' },
+	/** Its agent has died, but its kernel is running. */
+	agentless: { gossip: failed, catalog: 'critical', probe: 'refused' },
+	/** It is healthy, but Consul reports it as failed. */
+	falselyFailed: { gossip: failed, catalog: 'critical', probe: 'answered' },
+	/**
+	 * Its agent hangs, or Consul refuses its new address. Only its reach checks show that the link
+	 * works.
+	 */
+	hung: { gossip: failed, catalog: 'critical', probe: 'silent' },
+	unclear: { gossip: null, catalog: 'critical', probe: 'silent' },
+	left: { gossip: left, catalog: null, probe: 'refused' },
 	/** Consul has forgotten it. */
-	absent: { gossip: null, catalog: null, door: 'silent' },
+	absent: { gossip: null, catalog: null, probe: 'silent' },
 } as const;
-export type Fact = keyof typeof facts;
+export type Condition = keyof typeof conditions;
 
-/** Facts of a host that can do its work on that network. */
-export const living: readonly Fact[] = ['up', 'agentless', 'slandered', 'hung'];
+/** The conditions in which a host can do its work on that network. */
+export const aliveConditions: readonly Condition[] = ['up', 'agentless', 'falselyFailed', 'hung'];
 
-/** Something is so from a moment on. */
+/** A host's condition from a moment on. */
 interface Change {
 	readonly when: number;
-	readonly fact: Fact;
+	readonly condition: Condition;
 }
 
-/** How long gossip takes to tell a controller, seconds. */
-export const latestNews = 2;
-/** How old a host's word on its other networks may be, seconds: the checks' interval and timeout. */
-export const latestWord = 13;
-/** How long a deaf controller takes to lose a host, and how often each controller looks, seconds. */
-const [latestLoss, lookSeconds] = [40, 10];
+/** The longest time that gossip takes to reach a controller. */
+export const maxGossipLagSeconds = 2;
+/** The maximum age of a reach check's result: its interval plus its timeout. */
+export const maxReachCheckAgeSeconds = 13;
+/**
+ * How long an isolated controller takes to lose a host, and the interval of each controller's
+ * cycles.
+ */
+const [maxIsolationLossSeconds, cycleSeconds] = [40, 10];
 
-export class Truth {
+export class GroundTruth {
 	readonly #cloud: Cloud;
-	readonly #tell: (text: string) => void;
-	/** By `<host>/<network>`, oldest first; a host is up before. */
+	readonly #log: (text: string) => void;
+	/** By `<host>/<network>`, oldest first. Before its first change a host is up. */
 	readonly #changes = new Map<string, Change[]>();
 	readonly #lags = new Map<string, number>();
-	readonly #maintained: { host: string; network: string; from: number; until: number }[] = [];
-	/** Hosts that a deaf agent calls dead. */
-	readonly #lost: { host: string; agent: Agent; from: number; until: number }[] = [];
+	readonly #maintenances: { host: string; network: string; from: number; until: number }[] = [];
+	/** Hosts that an isolated agent wrongly reports as failed. */
+	readonly #falseFailures: { host: string; agent: Agent; from: number; until: number }[] = [];
 
-	constructor(cloud: Cloud, tell: (text: string) => void) {
+	constructor(cloud: Cloud, log: (text: string) => void) {
 		this.#cloud = cloud;
-		this.#tell = tell;
+		this.#log = log;
 	}
 
-	/** From then on this is so of a host on these networks. */
-	set(host: string, on: readonly string[], fact: Fact, when: number): void {
-		this.#cloud.time.at(when, () => this.#tell(`${host} is ${fact} on ${on}`));
-		this.#cloud.networks.answer(host, when, facts[fact].door, on);
-		for (const network of networks) this.#say(host, network, when);
+	/** Sets a host's condition on these networks from that time on. */
+	set(host: string, on: readonly string[], condition: Condition, when: number): void {
+		this.#cloud.time.at(when, () => this.#log(`${host} is ${condition} on ${on}`));
+		this.#cloud.networks.setProbeResult(host, when, conditions[condition].probe, on);
+		for (const network of networks) this.#updateReachChecks(host, network, when);
 		for (const network of on) {
-			const changes = [...this.historyOf(host, network), { when, fact }];
+			const changes = [...this.historyOf(host, network), { when, condition }];
 			changes.sort((a, b) => a.when - b.when);
 			this.#changes.set(`${host}/${network}`, changes);
 			for (const { name } of this.#cloud.controllers) {
-				this.#show(name, host, network, when + this.lagOf(name, host, network));
+				this.#syncAgent(name, host, network, when + this.lagOf(name, host, network));
 			}
 		}
 	}
 
-	/** Soon after a change, a host's agent says which networks it reaches, if that agent is up. */
-	#say(host: string, network: string, when: number): void {
+	/** Soon after a change, a host's agent updates its reach checks, provided that it is up. */
+	#updateReachChecks(host: string, network: string, when: number): void {
 		const { time } = this.#cloud;
-		time.at(when + time.between(0, latestWord), () => {
-			if (this.factOf(host, network).fact !== 'up') return;
+		time.at(when + time.between(0, maxReachCheckAgeSeconds), () => {
+			if (this.conditionOf(host, network).condition !== 'up') return;
 			const reached = networks.filter((n) =>
-				[...living, 'left'].includes(this.factOf(host, n).fact),
+				[...aliveConditions, 'left'].includes(this.conditionOf(host, n).condition),
 			);
-			this.#cloud.networks.say(host, network, reached);
+			this.#cloud.networks.setReachChecks(host, network, reached);
 		});
 	}
 
-	/** A controller is cut off from a network for a while. If it is deaf, it calls one host after the other dead. */
-	cut(name: string, network: string, how: 'blind' | 'deaf', begin: number, until: number): void {
+	/**
+	 * Cuts a controller off from a network for a while. An isolated agent marks one host after
+	 * another as failed.
+	 */
+	cut(
+		name: string,
+		network: string,
+		fault: 'unreadable' | 'isolated',
+		begin: number,
+		until: number,
+	): void {
 		const { time, hosts } = this.#cloud;
 		const agent = this.#cloud.networks.agentOf(name, network);
-		time.at(begin, () => agent.faults[how]++);
-		time.at(until, () => agent.faults[how]--);
-		for (const host of how === 'deaf' ? hosts : []) {
-			const from = begin + time.between(0, latestLoss);
-			this.#lost.push({ host, agent, from, until });
-			if (from < until) this.#show(name, host, network, from, until);
+		time.at(begin, () => agent.faults[fault]++);
+		time.at(until, () => agent.faults[fault]--);
+		for (const host of fault === 'isolated' ? hosts : []) {
+			const from = begin + time.between(0, maxIsolationLossSeconds);
+			this.#falseFailures.push({ host, agent, from, until });
+			if (from < until) this.#syncAgent(name, host, network, from, until);
 		}
 	}
 
-	/** `consul maint` on the host's agent of this network, for a while. */
-	maintain(host: string, network: string, from: number, until: number): void {
-		this.#maintained.push({ host, network, from, until });
-		for (const { name } of this.#cloud.controllers) this.#show(name, host, network, from, until);
+	/** Puts the host's agent on this network in `consul maint` for a while. */
+	startConsulMaint(host: string, network: string, from: number, until: number): void {
+		this.#maintenances.push({ host, network, from, until });
+		for (const { name } of this.#cloud.controllers)
+			this.#syncAgent(name, host, network, from, until);
 	}
 
-	/** At these moments a controller's agent is brought up to what has reached it of a host. */
-	#show(name: string, host: string, network: string, ...moments: number[]): void {
+	/**
+	 * At each of these moments, updates a controller's agent with what gossip has delivered of a
+	 * host.
+	 */
+	#syncAgent(name: string, host: string, network: string, ...moments: number[]): void {
 		const { time } = this.#cloud;
 		const agent = this.#cloud.networks.agentOf(name, network);
-		const isNow = (span: { host: string; from: number; until: number }) =>
+		const isActive = (span: { host: string; from: number; until: number }) =>
 			span.host === host && span.from <= time.time && time.time < span.until;
-		const show = () => {
+		const sync = () => {
 			const lag = this.lagOf(name, host, network);
-			const heard = this.historyOf(host, network).findLast(({ when }) => when + lag <= time.time);
-			const { fact = 'up', when = 0 } = heard ?? {};
-			const lost = fact === 'up' && this.#lost.find((one) => one.agent === agent && isNow(one));
-			const { gossip, catalog } = facts[lost ? 'dead' : fact];
-			// The leader writes serfHealth once an outage.
-			const fell = lost ? lost.from : (this.fellAt(host, network, when) ?? 0);
-			const isMaintained = this.#maintained.some((one) => one.network === network && isNow(one));
-			agent.hear([host], gossip);
-			agent.record([host], 'serfHealth', catalog, Math.round(2 + 1000 * fell));
-			agent.record([host], '_node_maintenance', catalog && isMaintained ? 'critical' : null);
+			const delivered = this.historyOf(host, network).findLast(
+				({ when }) => when + lag <= time.time,
+			);
+			const { condition = 'up', when = 0 } = delivered ?? {};
+			const falseFailure =
+				condition === 'up' &&
+				this.#falseFailures.find((entry) => entry.agent === agent && isActive(entry));
+			const { gossip, catalog } = conditions[falseFailure ? 'dead' : condition];
+			// The leader writes serfHealth once for each outage, so its index identifies the outage.
+			const outageStart = falseFailure
+				? falseFailure.from
+				: (this.outageStart(host, network, when) ?? 0);
+			const isMaintained = this.#maintenances.some(
+				(entry) => entry.network === network && isActive(entry),
+			);
+			agent.setMemberStatus([host], gossip);
+			agent.setCheckStatus([host], 'serfHealth', catalog, Math.round(2 + 1000 * outageStart));
+			agent.setCheckStatus(
+				[host],
+				'_node_maintenance',
+				catalog && isMaintained ? 'critical' : null,
+			);
 		};
-		for (const moment of moments) time.at(moment, show);
+		for (const moment of moments) time.at(moment, sync);
 	}
 
-	/** Whether it is in `consul maint` anywhere, or was when somebody last looked. */
+	/** Whether the host is in `consul maint` on any network, or was in the previous cycle. */
 	wasMaintained(host: string, at: number): boolean {
-		const spans = this.#maintained.filter((span) => span.host === host);
-		return spans.some(({ from, until }) => from <= at && at < until + lookSeconds);
+		const spans = this.#maintenances.filter((span) => span.host === host);
+		return spans.some(({ from, until }) => from <= at && at < until + cycleSeconds);
 	}
 
-	/** Whether an agent of it is gone that had been in `consul maint`. No read can show that this has ended. */
+	/**
+	 * Whether one of the host's agents vanished while in `consul maint`. No read can then show its
+	 * end.
+	 */
 	isGoneInMaintenance(host: string): boolean {
-		return this.#maintained.some((span) => {
-			const { fact, when } = this.factOf(host, span.network);
-			return span.host === host && facts[fact].catalog === null && span.from <= when + latestNews;
+		return this.#maintenances.some((span) => {
+			const { condition, when } = this.conditionOf(host, span.network);
+			return (
+				span.host === host &&
+				conditions[condition].catalog === null &&
+				span.from <= when + maxGossipLagSeconds
+			);
 		});
 	}
 
@@ -145,89 +184,117 @@ export class Truth {
 		return this.#changes.get(`${host}/${network}`) ?? [];
 	}
 
-	/** What is so of a host now, or was at that time, and since when. */
-	factOf(host: string, network: string, at = this.#cloud.time.time): Change {
+	/** Returns a host's condition at a time, by default now, and since when it holds. */
+	conditionOf(host: string, network: string, at = this.#cloud.time.time): Change {
 		const last = this.historyOf(host, network).findLast(({ when }) => when <= at);
-		return last ?? { when: 0, fact: 'up' };
+		return last ?? { when: 0, condition: 'up' };
 	}
 
-	/** Whether it is dead there, also if somebody has tidied it away since, or Consul has forgotten it. */
+	/**
+	 * Whether the host is dead on this network, even if it was since removed or Consul has forgotten
+	 * it.
+	 */
 	isDead(host: string, network: string, at: number): boolean {
 		const changes = this.historyOf(host, network).filter(({ when }) => when <= at);
-		return changes.findLast(({ fact }) => fact !== 'absent' && fact !== 'left')?.fact === 'dead';
+		return (
+			changes.findLast(({ condition }) => condition !== 'absent' && condition !== 'left')
+				?.condition === 'dead'
+		);
 	}
 
-	/** Since when Consul has had a host critical on this network; null if it has not. */
-	fellAt(host: string, network: string, at: number): number | null {
-		if (this.factOf(host, network, at).fact === 'up') return null;
+	/** Returns since when Consul has had a host critical on this network, or null if it is up. */
+	outageStart(host: string, network: string, at: number): number | null {
+		if (this.conditionOf(host, network, at).condition === 'up') return null;
 		const changes = this.historyOf(host, network).filter(({ when }) => when <= at);
-		return changes[changes.findLastIndex(({ fact }) => fact === 'up') + 1]?.when ?? null;
+		return changes[changes.findLastIndex(({ condition }) => condition === 'up') + 1]?.when ?? null;
 	}
 
-	/** How late this controller hears of a host's changes, seconds. */
+	/** Returns how many seconds late a host's changes reach this controller. */
 	lagOf(controller: string, host: string, network: string): number {
 		const key = `${controller}/${network}/${host}`;
-		const lag = this.#lags.get(key) ?? this.#cloud.time.between(0, latestNews);
+		const lag = this.#lags.get(key) ?? this.#cloud.time.between(0, maxGossipLagSeconds);
 		this.#lags.set(key, lag);
 		return lag;
 	}
 
-	/** When the last change of all comes. */
+	/** The time of the last scheduled change. */
 	get lastChange(): number {
 		return Math.max(0, ...[...this.#changes.values()].flat().map(({ when }) => when));
 	}
 }
 
-/** What a controller makes of a host. */
-export type Seen = 'dead' | 'alive' | 'unclear';
+/** What a controller can conclude about a host. */
+export type Liveness = 'dead' | 'alive' | 'unclear';
 
-/** One look at everything: what agents answered by network, and what doors did. */
-export interface Look {
+/**
+ * One cycle's observation: the answers of the agents by network, and the probe results by address.
+ */
+export interface Observation {
 	readonly at: number;
 	readonly answers: ReadonlyMap<string, Pick<Agent, 'members' | 'checks'>>;
 	readonly probes: Map<string, ProbeResult>;
-	/** By the network on which hosts said it. */
-	readonly words: Map<string, ReachChecks | null>;
+	/** The reach checks, by the network from which they were read. Null if the read failed. */
+	readonly reachChecks: Map<string, ReachChecks | null>;
 }
 
-export const hasLeft = ({ answers }: Look, host: string, network: string): boolean =>
+export const hasLeft = ({ answers }: Observation, host: string, network: string): boolean =>
 	answers.get(network)?.members.get(host)?.Status === left;
 
-/** What gossip says of a host in a look. A controller that nobody answers is cut off, and sees nothing. */
-function statusOn(network: string, { answers, probes }: Look, host: string): number | undefined {
-	const heard = [...probes].filter(([name]) => name.endsWith(`.${network}`));
-	const isCutOff = heard.length > 1 && heard.every(([, answer]) => answer === 'silent');
+/**
+ * Returns a host's gossip status in an observation. If none of its probes on the network is
+ * answered, the controller is isolated and observes nothing there.
+ */
+function statusOn(
+	network: string,
+	{ answers, probes }: Observation,
+	host: string,
+): number | undefined {
+	const probesOnNetwork = [...probes].filter(([name]) => name.endsWith(`.${network}`));
+	const isCutOff =
+		probesOnNetwork.length > 1 && probesOnNetwork.every(([, answer]) => answer === 'silent');
 	return isCutOff ? undefined : answers.get(network)?.members.get(host)?.Status;
 }
 
-/** The networks on which a look has a host's agent alive. */
-export const speaksOn = (look: Look, host: string): string[] =>
-	networks.filter((network) => statusOn(network, look, host) === alive);
+/** Returns the networks on which an observation has the host's agent alive. */
+export const networksWithLiveAgent = (observation: Observation, host: string): string[] =>
+	networks.filter((network) => statusOn(network, observation, host) === alive);
 
-/** What a look shows of a host on one network. */
-function seesOn(network: string, look: Look, host: string): Seen {
-	const door = look.probes.get(addressOn(network, host));
-	const status = statusOn(network, look, host);
-	if (door === 'answered' || door === 'refused' || status === alive) return 'alive';
-	const isAsked = look.words.size > 0 && status !== left;
-	const words = isAsked ? speaksOn(look, host).map((other) => look.words.get(other)) : [];
-	if (words.some((word) => word?.get(host)?.some((id) => id.includes(network)))) return 'alive';
-	return status === failed && !words.includes(null) ? 'dead' : 'unclear';
+/** Returns what an observation shows of a host on one network. */
+function livenessOn(network: string, observation: Observation, host: string): Liveness {
+	const probeResult = observation.probes.get(addressOn(network, host));
+	const status = statusOn(network, observation, host);
+	if (probeResult === 'answered' || probeResult === 'refused' || status === alive) return 'alive';
+	const hasReadReachChecks = observation.reachChecks.size > 0 && status !== left;
+	const reachChecks = hasReadReachChecks
+		? networksWithLiveAgent(observation, host).map((other) => observation.reachChecks.get(other))
+		: [];
+	if (reachChecks.some((checks) => checks?.get(host)?.some((id) => id.includes(network))))
+		return 'alive';
+	return status === failed && !reachChecks.includes(null) ? 'dead' : 'unclear';
 }
 
-/** Whether a look shows no sign of life of a host. */
-export const seemsSilent = (look: Look, host: string): boolean =>
-	networks.every((network) => seesOn(network, look, host) !== 'alive');
+/** Whether an observation shows no sign of life of a host. */
+export const seemsUnreachable = (observation: Observation, host: string): boolean =>
+	networks.every((network) => livenessOn(network, observation, host) !== 'alive');
 
-/** By configuration, the networks on all of which a host has to be dead. The default matrix asks for its storage alone. */
-const asked: Readonly<Record<string, readonly string[]>> = {
+/**
+ * By configuration, the networks on all of which a host must be dead. The default matrix needs only
+ * storage.
+ */
+const requiredNetworks: Readonly<Record<string, readonly string[]>> = {
 	strict: networks,
 	eager: ['management'],
 };
 
-/** What a controller of this configuration makes of a host. */
-export function sees(look: Look, host: string, configuration: string): Seen {
-	const seen = (asked[configuration] ?? ['storage']).map((network) => seesOn(network, look, host));
-	if (seen.includes('alive')) return 'alive';
-	return seen.includes('unclear') ? 'unclear' : 'dead';
+/** Returns what a controller with this configuration should conclude about a host. */
+export function livenessOf(
+	observation: Observation,
+	host: string,
+	configuration: string,
+): Liveness {
+	const perNetwork = (requiredNetworks[configuration] ?? ['storage']).map((network) =>
+		livenessOn(network, observation, host),
+	);
+	if (perNetwork.includes('alive')) return 'alive';
+	return perNetwork.includes('unclear') ? 'unclear' : 'dead';
 }

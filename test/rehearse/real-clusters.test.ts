@@ -1,132 +1,146 @@
 /**
- * Five lines of the card, each also done to the real Consul clusters whose KV the card was made from: the same hosts are
- * reported, within 5 s.
+ * Compares five rehearsed failures with the same failures on the real Consul clusters whose KV the
+ * rehearsal read. The same hosts must be reported, within 5 s of the predicted time.
  *
- * Two things are luck, and are printed but not compared: when gossip notices a death, and how long this machine's processes
- * wait for a processor.
+ * Two delays depend on chance, so they are printed but not compared: when gossip detects a failure,
+ * and how long this machine's processes wait for a CPU.
  */
 
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { after, before, type TestContext, test } from 'node:test';
-import type { Story } from '../../scripts/lib/rehearse/failure-report.ts';
-import type { Row } from '../../scripts/lib/rehearse/report.ts';
+import type { FailureReport } from '../../scripts/lib/rehearse/failure-report.ts';
+import type { FailureRow } from '../../scripts/lib/rehearse/report.ts';
 import { heldFor, operate } from '../fixtures/clusters/held.ts';
 import { posted } from '../fixtures/clusters/notified.ts';
-import { inTurn, type PartitionCloud, startPartition } from '../partition/partition.ts';
+import { type PartitionCloud, startPartition } from '../partition/partition.ts';
 
-const withinSeconds = 5;
+const toleranceSeconds = 5;
 let cloud: PartitionCloud;
-const card: Row[] = [];
+const rehearsed: FailureRow[] = [];
 
 before(async () => {
 	cloud = await startPartition({ computes: 4, gossip: 'default' }, { confirm: '15s' });
 	for (const { name } of cloud.computes) await cloud.listed(name, 'up');
 	for (const id of ['crash', 'link', 'shutdown', 'rack-power', 'switch']) {
 		const json = await operate(cloud, 'rehearse', '--failure', id, '--rack', '2', '--json');
-		card.push(...JSON.parse(json).failures);
+		rehearsed.push(...JSON.parse(json).failures);
 	}
 });
 after(() => cloud?.close());
 
-const lineOf = (id: string): Story => card.find((row) => row.id === id)?.now ?? assert.fail(id);
-const hostsOf = ({ fates }: Story) => fates.map(({ host }) => host);
-const toAll = (line: Story, act: (host: string) => Promise<unknown>) =>
-	Promise.all(hostsOf(line).map((host) => act(host)));
+const predictionOf = (id: string): FailureReport =>
+	rehearsed.find((row) => row.id === id)?.now ?? assert.fail(id);
+const hostsOf = ({ fates: outcomes }: FailureReport) => outcomes.map(({ host }) => host);
+const forAllHosts = (prediction: FailureReport, action: (host: string) => Promise<unknown>) =>
+	Promise.all(hostsOf(prediction).map((host) => action(host)));
 
-/** Seconds in which a process waited for a processor. A kernel that does not count them may have been busy all the time. */
-async function readStalled(): Promise<number> {
+/**
+ * Returns the total time that processes have waited for a CPU. If the kernel does not count it, the
+ * machine is assumed to be busy all the time.
+ */
+async function readCpuStallSeconds(): Promise<number> {
 	const text = await readFile('/proc/pressure/cpu', 'utf8').catch(() => '');
 	return Number(/total=(\d+)/.exec(text)?.[1] ?? Date.now() * 1000) / 1e6;
 }
 
-/** Harms the hosts of a line that has them reported, and compares. */
-async function assertReported(t: TestContext, line: Story, harm: (host: string) => Promise<void>) {
+/**
+ * Fails the hosts that the rehearsal reports, and compares the real times with the predicted ones.
+ */
+async function assertReported(
+	t: TestContext,
+	prediction: FailureReport,
+	failHost: (host: string) => Promise<void>,
+) {
 	await cloud.forgetThePast();
-	const [begun, stalled] = [Date.now(), await readStalled()];
-	await toAll(line, harm);
-	for (const { host, after: told } of line.fates) {
-		const noticed = line.states.find(({ hosts }) => hosts.includes(host))?.at;
+	const [startedAt, stalledBefore] = [Date.now(), await readCpuStallSeconds()];
+	await forAllHosts(prediction, failHost);
+	for (const { host, after: predictedSeconds } of prediction.fates) {
+		const predictedDetection = prediction.states.find(({ hosts }) => hosts.includes(host))?.at;
 		const { fell_at, notified_at } = await cloud.assertRecovered(host);
-		assert.ok(told && noticed && fell_at && notified_at);
-		const busy = (await readStalled()) - stalled;
-		const real = (at: number) => ((at - begun) / 1000).toFixed(1);
-		const text = `noticed after ${real(fell_at)} s (card: ${noticed}), reported after ${real(notified_at)} s (card: ${told}), busy for ${busy.toFixed(1)} s`;
-		const late = (notified_at - fell_at) / 1000 - (told - noticed);
+		assert.ok(predictedSeconds && predictedDetection && fell_at && notified_at);
+		const stalledSeconds = (await readCpuStallSeconds()) - stalledBefore;
+		const secondsSinceStart = (at: number) => ((at - startedAt) / 1000).toFixed(1);
+		const text = `noticed after ${secondsSinceStart(fell_at)} s (card: ${predictedDetection}), reported after ${secondsSinceStart(notified_at)} s (card: ${predictedSeconds}), busy for ${stalledSeconds.toFixed(1)} s`;
+		const lateSeconds = (notified_at - fell_at) / 1000 - (predictedSeconds - predictedDetection);
 		t.diagnostic(text);
-		assert.ok(late >= -withinSeconds && late <= withinSeconds + busy, text);
+		assert.ok(
+			lateSeconds >= -toleranceSeconds && lateSeconds <= toleranceSeconds + stalledSeconds,
+			text,
+		);
 	}
-	cloud.assertTold(...hostsOf(line));
+	cloud.assertTold(...hostsOf(prediction));
 }
 
-/** Harms the hosts of a line that has nobody reported, and watches for longer than the report in the line `than` takes. */
+/**
+ * Fails the hosts that the rehearsal holds. They must stay held for as long as it takes to report a
+ * host in the failure `referenceId`.
+ */
 async function assertHeld(
-	line: Story,
+	prediction: FailureReport,
 	gate: string,
-	than: string,
-	harm: (host: string) => Promise<void>,
+	referenceId: string,
+	failHost: (host: string) => Promise<void>,
 ) {
-	assert.ok(line.fates.every((fate) => fate.after === null));
+	assert.ok(prediction.fates.every((outcome) => outcome.after === null));
 	await cloud.forgetThePast();
-	await toAll(line, harm);
-	const seconds = lineOf(than).fates[0]?.after ?? assert.fail(than);
-	await toAll(line, (host) => cloud.until(`${host} held`, heldFor(seconds, host, gate)));
+	await forAllHosts(prediction, failHost);
+	const seconds = predictionOf(referenceId).fates[0]?.after ?? assert.fail(referenceId);
+	await forAllHosts(prediction, (host) =>
+		cloud.until(`${host} held`, heldFor(seconds, host, gate)),
+	);
 	cloud.assertTold();
 }
 
 const loseStorage = (host: string) => cloud.nets.cut(host, 'storage');
 
-test('a host crashes', inTurn(0, 5), async (t) => {
-	await assertReported(t, lineOf('crash'), cloud.powerOff);
-	await toAll(lineOf('crash'), cloud.powerOn);
+test('a crashed host is reported at the predicted time', async (t) => {
+	await assertReported(t, predictionOf('crash'), cloud.powerOff);
+	await forAllHosts(predictionOf('crash'), cloud.powerOn);
 });
 
-test('a host loses only its storage network', inTurn(1, 5), async (t) => {
-	await assertReported(t, lineOf('link'), loseStorage);
-	await toAll(lineOf('link'), cloud.nets.mend);
+test('a host that loses only its storage network is reported at the predicted time', async (t) => {
+	await assertReported(t, predictionOf('link'), loseStorage);
+	await forAllHosts(predictionOf('link'), cloud.nets.mend);
 });
 
-test('a host is shut down by hand', inTurn(2, 5), async () => {
-	await assertHeld(lineOf('shutdown'), 'leaving', 'crash', async (host) => {
+test('a host that is shut down by hand is held, as predicted', async () => {
+	await assertHeld(predictionOf('shutdown'), 'leaving', 'crash', async (host) => {
 		await cloud.host(host).leave();
 		await cloud.nets.cut(host);
 	});
-	await toAll(lineOf('shutdown'), cloud.powerOn);
+	await forAllHosts(predictionOf('shutdown'), cloud.powerOn);
 });
 
-test(
-	"a rack loses its power, and the card's command has its hosts reported",
-	inTurn(3, 5),
-	async (t) => {
-		const line = lineOf('rack-power');
-		await assertHeld(line, 'together', 'crash', cloud.powerOff);
-		const [{ command, reported } = assert.fail('nothing to type')] = line.attempts;
-		const { views } = await cloud.until('the views', (stored) => stored);
-		await operate(cloud, ...(command?.split(' ').slice(1) ?? []));
-		const typed = Date.now();
-		for (const { host, after: told } of reported) {
-			const { notified_at = 0 } = await cloud.assertRecovered(host);
-			// This depends on when each check looks next.
-			t.diagnostic(
-				`${host} reported ${((notified_at - typed) / 1000).toFixed(1)} s after the command (card: ${told})`,
-			);
-		}
-		cloud.assertTold(...reported.map(({ host }) => host));
-		// Both die at once, and gossip chooses whom a controller misses first. That host is reported first.
-		const order = posted(cloud.masakari)
-			.slice(-2)
-			.map(({ notification }) => notification.hostname);
-		const falls = Object.values(views).map(({ value }) =>
-			order.map((host) => value.hosts[host]?.began),
+test("a rack without power is held, and the rehearsal's command gets its hosts reported", async (t) => {
+	const prediction = predictionOf('rack-power');
+	await assertHeld(prediction, 'together', 'crash', cloud.powerOff);
+	const [{ command, reported } = assert.fail('nothing to type')] = prediction.attempts;
+	const { views } = await cloud.until('the views', (stored) => stored);
+	await operate(cloud, ...(command?.split(' ').slice(1) ?? []));
+	const commandAt = Date.now();
+	for (const { host, after: predictedSeconds } of reported) {
+		const { notified_at = 0 } = await cloud.assertRecovered(host);
+		// Not compared, because it depends on when each check runs next.
+		t.diagnostic(
+			`${host} reported ${((notified_at - commandAt) / 1000).toFixed(1)} s after the command (card: ${predictedSeconds})`,
 		);
-		assert.ok(
-			falls.some(([first, second]) => first && second && first <= second),
-			`reported ${order}, which fell at ${falls.join(' or ')}`,
-		);
-		await toAll(line, cloud.powerOn);
-	},
-);
+	}
+	cloud.assertTold(...reported.map(({ host }) => host));
+	// Both hosts fail at once. The one that a controller's gossip detects first is reported first.
+	const order = posted(cloud.masakari)
+		.slice(-2)
+		.map(({ notification }) => notification.hostname);
+	const failureTimes = Object.values(views).map(({ value }) =>
+		order.map((host) => value.hosts[host]?.began),
+	);
+	assert.ok(
+		failureTimes.some(([first, second]) => first && second && first <= second),
+		`reported ${order}, which fell at ${failureTimes.join(' or ')}`,
+	);
+	await forAllHosts(prediction, cloud.powerOn);
+});
 
-test("a rack's storage switch dies", inTurn(4, 5), async () => {
-	await assertHeld(lineOf('switch'), 'together', 'link', loseStorage);
+test('the hosts behind a dead storage switch are held, as predicted', async () => {
+	await assertHeld(predictionOf('switch'), 'together', 'link', loseStorage);
 });

@@ -1,14 +1,14 @@
-/** The golden file of the simulator's trace, and how the current code's trace is made. */
+/** Locates the golden file of the simulator's trace, and produces the trace of the current code. */
 
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { bundlePlayer } from '../fixtures/simulator/bundle.ts';
+import { bundleRunner } from '../fixtures/simulator/bundle.ts';
 
 export const goldenFile = join(import.meta.dirname, 'golden-trace.txt');
 
 /** Returns the output of `trace.ts` for these arguments. */
 export async function runTrace(args: readonly string[] = []): Promise<string> {
-	const { file, remove } = await bundlePlayer('simulation/trace.ts');
+	const { file, remove } = await bundleRunner('simulation/trace.ts');
 	try {
 		const { stdout } = await execa(process.execPath, ['--max-semi-space-size=32', file, ...args], {
 			stripFinalNewline: false,

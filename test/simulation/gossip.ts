@@ -1,35 +1,35 @@
-/** Scenes of agents that leave, change their address, or are lied about. */
+/** Scenarios in which agents leave or change their address, or gossip is forged. */
 
 import { alive, failed } from '../../handlers/lib/decide/network/reading.ts';
 import {
 	crash,
 	hostNames,
-	n01,
-	only,
+	loseOnly,
+	n01Reported,
 	rack,
 	returnToService,
 	type Scenario,
 	type Script,
 } from './scenario.ts';
 
-const addresses: readonly Scenario[] = [
+const addressChanges: readonly Scenario[] = [
 	{
 		name: 'reinstalled with a new address, it dies',
 		until: 1300,
 		expected: [['n01', 1000]],
-		play: (cloud) => {
+		script: (cloud) => {
 			cloud.networks.leave('n01', 100, 700);
-			cloud.networks.move('n01', 600, 'new');
+			cloud.networks.changeAddress('n01', 600, 'new');
 			cloud.networks.cut('n01', 1000);
 		},
 	},
 	{
 		name: 'the same after a crash',
 		until: 5300,
-		expected: [...n01, ['n01', 5000]],
-		play: (cloud) => {
+		expected: [...n01Reported, ['n01', 5000]],
+		script: (cloud) => {
 			cloud.networks.cut('n01', 100, 700);
-			cloud.networks.move('n01', 600, 'new');
+			cloud.networks.changeAddress('n01', 600, 'new');
 			returnToService(cloud, 'n01', 900);
 			cloud.networks.cut('n01', 5000);
 		},
@@ -38,10 +38,10 @@ const addresses: readonly Scenario[] = [
 		name: 'another gets the address of a dead, unreported host: held until recover',
 		until: 1300,
 		expected: [['n01', 1000]],
-		play: (cloud) => {
-			cloud.masakari.silence(90, 600);
+		script: (cloud) => {
+			cloud.masakari.makeUnreachable(90, 600);
 			crash(cloud);
-			cloud.networks.move('n12', 300, 'n01');
+			cloud.networks.changeAddress('n12', 300, 'n01');
 			cloud.recoverAt(1000, ['n01']);
 		},
 	},
@@ -49,8 +49,9 @@ const addresses: readonly Scenario[] = [
 		name: 'all get new storage addresses, one dies',
 		until: 900,
 		expected: [['n01', 600]],
-		play: (cloud) => {
-			for (const host of cloud.hosts) cloud.networks.move(host, 300, `new-${host}`, ['storage']);
+		script: (cloud) => {
+			for (const host of cloud.hosts)
+				cloud.networks.changeAddress(host, 300, `new-${host}`, ['storage']);
 			cloud.networks.cut('n01', 600);
 		},
 	},
@@ -58,12 +59,12 @@ const addresses: readonly Scenario[] = [
 		name: 'all get new storage addresses and keep the old ones, one dies',
 		until: 1300,
 		expected: [['n01', 600]],
-		play: (cloud) => {
+		script: (cloud) => {
 			for (const host of cloud.hosts) {
-				cloud.networks.move(host, 300, `new-${host}`, ['storage']);
-				cloud.networks.answer(host, 0, 'refused');
+				cloud.networks.changeAddress(host, 300, `new-${host}`, ['storage']);
+				cloud.networks.setProbeResult(host, 0, 'refused');
 			}
-			cloud.networks.answer('n01', 600, null);
+			cloud.networks.setProbeResult('n01', 600, null);
 			cloud.networks.cut('n01', 600);
 		},
 	},
@@ -71,9 +72,9 @@ const addresses: readonly Scenario[] = [
 		name: 'all swap their storage addresses, one dies: held until recover',
 		until: 1300,
 		expected: [['n01', 1000]],
-		play: (cloud) => {
+		script: (cloud) => {
 			for (const [i, host] of cloud.hosts.entries()) {
-				cloud.networks.move(host, 300, cloud.hosts.at(i - 1) ?? '', ['storage']);
+				cloud.networks.changeAddress(host, 300, cloud.hosts.at(i - 1) ?? '', ['storage']);
 			}
 			cloud.networks.cut('n01', 600);
 			cloud.recoverAt(1000, ['n01']);
@@ -81,12 +82,12 @@ const addresses: readonly Scenario[] = [
 	},
 ];
 
-const leaving: readonly Scenario[] = [
+const leavingAgents: readonly Scenario[] = [
 	{
 		name: 'a rack reboots, one of its hosts never returns, another crashes',
 		until: 8000,
 		expected: [['n05', 400]],
-		play: (cloud) => {
+		script: (cloud) => {
 			for (const host of rack.slice(1)) {
 				cloud.networks.leave(host, cloud.time.between(100, 130), cloud.time.between(300, 700));
 			}
@@ -98,7 +99,7 @@ const leaving: readonly Scenario[] = [
 		name: 'all agents restart, a host every 10 s, another crashes',
 		until: 900,
 		expected: [['n12', 165]],
-		play: (cloud) => {
+		script: (cloud) => {
 			for (const [i, host] of hostNames(11).entries()) {
 				cloud.networks.leave(host, 100 + i * 10, 101 + i * 10 + cloud.time.between(0, 8));
 			}
@@ -109,8 +110,8 @@ const leaving: readonly Scenario[] = [
 		name: 'its management agent left an hour before it dies',
 		until: 4600,
 		expected: [['n01', 3700]],
-		play: (cloud) => {
-			cloud.networks.quit('n01', 100, 'management');
+		script: (cloud) => {
+			cloud.networks.leaveNetwork('n01', 100, 'management');
 			cloud.networks.cut('n01', 3700);
 		},
 	},
@@ -118,8 +119,8 @@ const leaving: readonly Scenario[] = [
 		name: 'its storage agent left an hour before it dies: held until recover',
 		until: 4600,
 		expected: [['n01', 4300]],
-		play: (cloud) => {
-			cloud.networks.quit('n01', 100, 'storage');
+		script: (cloud) => {
+			cloud.networks.leaveNetwork('n01', 100, 'storage');
 			cloud.networks.cut('n01', 3700);
 			cloud.recoverAt(4300, ['n01']);
 		},
@@ -128,47 +129,53 @@ const leaving: readonly Scenario[] = [
 		name: 'its storage is dead, its agent there answers: held until it is off',
 		until: 1300,
 		expected: [['n01', 1000]],
-		play: (cloud) => {
-			only('storage')(cloud);
-			cloud.networks.answer('n01', 0, 'answered');
-			cloud.networks.answer('n01', 1000, null);
+		script: (cloud) => {
+			loseOnly('storage')(cloud);
+			cloud.networks.setProbeResult('n01', 0, 'answered');
+			cloud.networks.setProbeResult('n01', 1000, null);
 			cloud.networks.cut('n01', 1000);
 		},
 	},
 ];
 
-/** What root on one host can have gossip say of a healthy one, whose port may flap meanwhile. */
-const lies: Readonly<Record<string, Script>> = {
-	'is dead': (cloud) => cloud.networks.forge('n01', 100, failed),
+/**
+ * The gossip that root on one host can forge about a healthy host, whose port may flap meanwhile.
+ */
+const forgeries: Readonly<Record<string, Script>> = {
+	'is dead': (cloud) => cloud.networks.forgeGossip('n01', 100, failed),
 	'is dead, its address is of a made-up one': (cloud) => {
-		cloud.networks.forge('n01', 100, failed);
-		cloud.networks.forge('x1', 100, alive, 'n01');
+		cloud.networks.forgeGossip('n01', 100, failed);
+		cloud.networks.forgeGossip('x1', 100, alive, 'n01');
 	},
 	'moves to a silent address': (cloud) => {
-		cloud.networks.forge('n01', 100, alive, 'nowhere');
-		cloud.networks.forge('n01', 110, failed);
+		cloud.networks.forgeGossip('n01', 100, alive, 'nowhere');
+		cloud.networks.forgeGossip('n01', 110, failed);
 	},
 	'moves to a living address that falls silent': (cloud) => {
-		cloud.networks.answer('fake', 0, 'answered');
-		cloud.networks.forge('n01', 100, alive, 'fake');
+		cloud.networks.setProbeResult('fake', 0, 'answered');
+		cloud.networks.forgeGossip('n01', 100, alive, 'fake');
 		cloud.networks.cut('n01', 1000, 1010, ['storage']);
-		cloud.networks.forge('n01', 1012, alive, 'fake');
-		cloud.networks.answer('fake', 3000, null);
-		cloud.networks.forge('n01', 3000, failed);
+		cloud.networks.forgeGossip('n01', 1012, alive, 'fake');
+		cloud.networks.setProbeResult('fake', 3000, null);
+		cloud.networks.forgeGossip('n01', 3000, failed);
 	},
 };
-const forged = Object.entries(lies).map(
-	([what, lie]): Scenario => ({
+const forged = Object.entries(forgeries).map(
+	([what, forge]): Scenario => ({
 		name: `forged: a host ${what}; another dies`,
 		until: 4000,
 		expected: [['n02', 2000]],
-		play: (cloud) => {
-			cloud.networks.loss = 0.01;
-			lie(cloud);
+		script: (cloud) => {
+			cloud.networks.probeLossRate = 0.01;
+			forge(cloud);
 			cloud.networks.cut('n02', 2000);
 		},
 	}),
 );
 
-/** What gossip says is true but old, or false. */
-export const gossipScenarios: readonly Scenario[] = [...addresses, ...leaving, ...forged];
+/** In all of these, gossip is outdated or false. */
+export const gossipScenarios: readonly Scenario[] = [
+	...addressChanges,
+	...leavingAgents,
+	...forged,
+];

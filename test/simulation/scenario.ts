@@ -1,44 +1,52 @@
-/** A scene is what happens to a cloud, and which hosts have to be reported; it is played many times with other dice. */
+/**
+ * Defines a scenario: what happens to a cloud, and which hosts must be reported to Masakari as a
+ * result. Each scenario runs many times with different seeds. Times are seconds since its start.
+ */
 
 import type { Settings } from '../../handlers/lib/model/settings.ts';
 import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 
-/** A host that has to be reported, since when, and after how long at the soonest. No other host may be. */
+/**
+ * A host that must be reported, when it failed, and the minimum delay. No other host may be
+ * reported.
+ */
 export type Expected = readonly [host: string, since: number, soonest?: number];
 
-/** What happens to a cloud that is well. */
+/** Schedules what happens to a healthy cloud. */
 export type Script = (cloud: Cloud) => void;
 
 export interface Scenario {
 	readonly name: string;
-	/** Seconds. */
+	/** When the scenario ends. Everything that is expected must have happened by then. */
 	readonly until: number;
 	readonly expected: readonly Expected[];
-	/** The hosts whose power is cut, and those that Nova is told are down: none, unless they are named. */
+	/** The hosts that must be powered off, and forced down in Nova. By default none may be. */
 	readonly poweredOff?: readonly string[];
 	readonly forcedDown?: readonly string[];
-	readonly play: Script;
-	/** What differs from three controllers, twelve hosts and the default settings. */
+	readonly script: Script;
+	/** Deviations from the default of three controllers, twelve hosts and the default settings. */
 	readonly options?: { controllers?: number; hosts?: number; settings?: Partial<Settings> };
 }
 
-/** `n01`, `n02` … */
+/** Returns `n01`, `n02` and so on. */
 export const hostNames = (count: number): string[] =>
 	Array.from({ length: count }, (_, i) => `n${String(i + 1).padStart(2, '0')}`);
 
 /** The first host dies at 100 s. */
 export const crash: Script = (cloud) => cloud.networks.cut('n01', 100);
-export const n01: readonly Expected[] = [['n01', 100]];
+export const n01Reported: readonly Expected[] = [['n01', 100]];
 
-/** Only this network of it dies. */
-export const only =
+/** The first host loses only this network at 100 s. */
+export const loseOnly =
 	(network: string): Script =>
 	(cloud) =>
 		cloud.networks.cut('n01', 100, Infinity, [network]);
 
-/** Hosts behind one switch. */
+/** The hosts behind one switch. */
 export const rack = hostNames(4);
 
-/** Until an operator does this, Masakari takes no second notification of a host. */
+/**
+ * Clears a host's maintenance in Masakari, which accepts no second notification for it until then.
+ */
 export const returnToService = ({ time, masakari }: Cloud, host: string, at: number): void =>
-	time.at(at, () => masakari.maintain(host, false));
+	time.at(at, () => masakari.setMaintenance(host, false));

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { settings } from '../fixtures/memory/world.ts';
-import { forgetAll } from '../fixtures/simulator/memo.ts';
+import { clearCaches } from '../fixtures/simulator/memo.ts';
 import { gossipScenarios } from './gossip.ts';
 import { partialFailureScenarios } from './partial-failures.ts';
 import { hostNames, type Scenario } from './scenario.ts';
@@ -26,14 +26,14 @@ export async function runScenario(
 	run: number,
 	prepare?: (cloud: Cloud) => void,
 ): Promise<Cloud> {
-	forgetAll();
+	clearCaches();
 	const { hosts = 12, controllers, settings: changed } = scenario.options ?? {};
 	const seed = createHash('sha256').update(`${scenario.name} ${run}`).digest().readInt32BE();
 	const cloud = new Cloud(seed, hostNames(hosts), { ...settings, ...changed }, controllers);
 	// Every 20th run skips no cycle, so that no scenario passes only because cycles are skipped.
 	cloud.skipsIdleCycles = run % 20 !== 0;
 	prepare?.(cloud);
-	scenario.play(cloud);
+	scenario.script(cloud);
 	await cloud.time.play(scenario.until);
 	if (cloud.bugs.length > 0) throw cloud.bugs[0];
 	return cloud;

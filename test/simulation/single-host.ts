@@ -1,4 +1,7 @@
-/** Scenes of hosts that fall alone, and of controllers that are dead, cut off, wrong or restarted meanwhile. */
+/**
+ * Scenarios in which a single host fails, also while controllers are dead, isolated, restarted or
+ * configured differently, or while its BMC is faulty.
+ */
 
 import type { Settings } from '../../handlers/lib/model/settings.ts';
 import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
@@ -6,8 +9,8 @@ import { fencing, networks, settings } from '../fixtures/memory/world.ts';
 import {
 	crash,
 	type Expected,
-	n01,
-	only,
+	loseOnly,
+	n01Reported,
 	rack,
 	returnToService,
 	type Scenario,
@@ -19,8 +22,8 @@ const oneHost: readonly Scenario[] = [
 		(controllers): Scenario => ({
 			name: `a host crashes, ${controllers} controllers`,
 			until: 300,
-			expected: n01,
-			play: crash,
+			expected: n01Reported,
+			script: crash,
 			options: { controllers },
 		}),
 	),
@@ -28,31 +31,31 @@ const oneHost: readonly Scenario[] = [
 		(controllers): Scenario => ({
 			name: `the same with watches on ${controllers} of ${controllers}: at most 3 s more than gossip and confirm`,
 			until: 100 + 13 + 15 + 3,
-			expected: n01,
-			play: (cloud) => {
-				for (const one of cloud.controllers) one.hasWatches = true;
+			expected: n01Reported,
+			script: (cloud) => {
+				for (const controller of cloud.controllers) controller.hasWatches = true;
 				crash(cloud);
 			},
 			options: { controllers },
 		}),
 	),
-	{ name: 'only its storage dies', until: 300, expected: n01, play: only('storage') },
-	{ name: 'only its management dies', until: 300, expected: [], play: only('management') },
-	{ name: 'only its tenant network dies', until: 300, expected: [], play: only('tenant') },
+	{ name: 'only its storage dies', until: 300, expected: n01Reported, script: loseOnly('storage') },
+	{ name: 'only its management dies', until: 300, expected: [], script: loseOnly('management') },
+	{ name: 'only its tenant network dies', until: 300, expected: [], script: loseOnly('tenant') },
 	{
 		name: 'its agents die, its kernel answers',
 		until: 300,
 		expected: [],
-		play: (cloud) => {
-			cloud.networks.answer('n01', 0, 'refused');
+		script: (cloud) => {
+			cloud.networks.setProbeResult('n01', 0, 'refused');
 			crash(cloud);
 		},
 	},
 	{
 		name: 'back without its tenant agent, it crashes again',
 		until: 5300,
-		expected: [...n01, ['n01', 5000]],
-		play: (cloud) => {
+		expected: [...n01Reported, ['n01', 5000]],
+		script: (cloud) => {
 			cloud.networks.cut('n01', 100, 600, ['management', 'storage']);
 			cloud.networks.cut('n01', 100, Infinity, ['tenant']);
 			returnToService(cloud, 'n01', 900);
@@ -63,7 +66,7 @@ const oneHost: readonly Scenario[] = [
 		name: 'it leaves and never returns, another reboots',
 		until: 1000,
 		expected: [],
-		play: (cloud) => {
+		script: (cloud) => {
 			cloud.networks.leave('n01', 100);
 			cloud.networks.leave('n02', 200, 400);
 		},
@@ -72,10 +75,11 @@ const oneHost: readonly Scenario[] = [
 		name: 'a pause until 600 and four hosts in maintenance, a crash at 300',
 		until: 900,
 		expected: [['n05', 300]],
-		play: (cloud) => {
+		script: (cloud) => {
 			cloud.time.at(50, () => {
-				for (const host of rack) cloud.put(`maintenance/${host}`, { version: 1, ...cloud.word() });
-				cloud.put('paused', { version: 1, pauses: { deploy: cloud.word(550) } });
+				for (const host of rack)
+					cloud.put(`maintenance/${host}`, { version: 1, ...cloud.newOverride() });
+				cloud.put('paused', { version: 1, pauses: { deploy: cloud.newOverride(550) } });
 			});
 			for (const host of rack) cloud.networks.cut(host, 290);
 			cloud.networks.cut('n05', 300);
@@ -83,26 +87,33 @@ const oneHost: readonly Scenario[] = [
 	},
 ];
 
-/** A controller was alone on storage until its gossip gave up one host, and then leads the cluster. */
-const stale: Script = (cloud) => {
-	const healed = 100 + cloud.time.between(26, 29);
-	cloud.networks.cut('c1', 100, healed, ['storage']);
-	cloud.time.at(healed, () => cloud.networks.lead('c1', 'storage'));
+/**
+ * A controller is isolated on storage until its gossip has failed a host, and then becomes leader.
+ */
+const staleLeader: Script = (cloud) => {
+	const reconnectedAt = 100 + cloud.time.between(26, 29);
+	cloud.networks.cut('c1', 100, reconnectedAt, ['storage']);
+	cloud.time.at(reconnectedAt, () => cloud.networks.makeLeader('c1', 'storage'));
 };
 
-/** Masakari is away until 400. Meanwhile each controller is away for a while, one after the other. */
-const allRestart =
-	(every: number, seconds: number, isReboot: boolean): Script =>
+/** Masakari is unreachable until 400 s. Meanwhile the controllers are stopped one after another. */
+const restartAllControllers =
+	(intervalSeconds: number, downSeconds: number, isReboot: boolean): Script =>
 	(cloud) => {
-		cloud.masakari.silence(90, 400);
+		cloud.masakari.makeUnreachable(90, 400);
 		crash(cloud);
 		for (const [i, { name }] of cloud.controllers.entries()) {
-			cloud.stop(name, 120 + i * every, 120 + i * every + seconds, isReboot);
+			cloud.stop(
+				name,
+				120 + i * intervalSeconds,
+				120 + i * intervalSeconds + downSeconds,
+				isReboot,
+			);
 		}
 	};
 
-/** Eight things that happen in any cloud. */
-const anything: Script = (cloud) => {
+/** One host is dead from the start and one dies later, amid eight random everyday faults. */
+const randomFaults: Script = (cloud) => {
 	cloud.networks.cut('n12', 20);
 	cloud.networks.cut('n01', 400);
 	for (let i = 0; i < 8; i++) {
@@ -115,18 +126,18 @@ const anything: Script = (cloud) => {
 			() => cloud.stop(name, at, at + 5),
 			() => cloud.stop(name, at, at + 60, true),
 			() => cloud.networks.cut(host, at, at + cloud.time.between(1, 15), [network]),
-			() => cloud.time.at(at, () => cloud.networks.lead(name, network)),
+			() => cloud.time.at(at, () => cloud.networks.makeLeader(name, network)),
 		])?.();
 	}
 };
 
-const controllers: readonly Scenario[] = [
+const controllerFaults: readonly Scenario[] = [
 	...[1, 2, 3, 5].map(
 		(count): Scenario => ({
 			name: `a controller of ${count} loses storage until 700, a host crashes at 300`,
 			until: 1300,
 			expected: [['n01', 300]],
-			play: (cloud) => {
+			script: (cloud) => {
 				cloud.networks.cut('c1', 100, 700, ['storage']);
 				cloud.networks.cut('n01', 300);
 			},
@@ -136,10 +147,12 @@ const controllers: readonly Scenario[] = [
 	{
 		name: 'the acting controller is cut off, then a host crashes',
 		until: 1300,
-		expected: [...n01, ['n02', 1010]],
-		play: (cloud) => {
+		expected: [...n01Reported, ['n02', 1010]],
+		script: (cloud) => {
 			crash(cloud);
-			cloud.time.at(1000, () => cloud.networks.cut(cloud.masakari.told[0]?.by ?? 'c1', 1000));
+			cloud.time.at(1000, () =>
+				cloud.networks.cut(cloud.masakari.stoppedRows[0]?.sender ?? 'c1', 1000),
+			);
 			cloud.networks.cut('n02', 1010);
 		},
 	},
@@ -147,8 +160,8 @@ const controllers: readonly Scenario[] = [
 		(count): Scenario => ({
 			name: `a controller of ${count} dies with the host`,
 			until: 400,
-			expected: n01,
-			play: (cloud) => {
+			expected: n01Reported,
+			script: (cloud) => {
 				cloud.stop('c1', 100);
 				crash(cloud);
 			},
@@ -159,7 +172,7 @@ const controllers: readonly Scenario[] = [
 		name: 'two of three are left',
 		until: 700,
 		expected: [['n01', 400]],
-		play: (cloud) => {
+		script: (cloud) => {
 			cloud.stop('c3', 100);
 			cloud.networks.cut('n01', 400);
 		},
@@ -168,7 +181,7 @@ const controllers: readonly Scenario[] = [
 		name: 'one of three is left, and has no quorum until 900',
 		until: 1200,
 		expected: [['n01', 400]],
-		play: (cloud) => {
+		script: (cloud) => {
 			cloud.stop('c2', 100, 900);
 			cloud.stop('c3', 200);
 			cloud.networks.cut('n01', 400);
@@ -177,8 +190,8 @@ const controllers: readonly Scenario[] = [
 	{
 		name: 'one was restarted since the host died',
 		until: 1300,
-		expected: [...n01, ['n02', 1000]],
-		play: (cloud) => {
+		expected: [...n01Reported, ['n02', 1000]],
+		script: (cloud) => {
 			crash(cloud);
 			cloud.stop('c1', 112, 117);
 			cloud.networks.cut('n02', 1000);
@@ -187,26 +200,26 @@ const controllers: readonly Scenario[] = [
 	{
 		name: 'Masakari is away until 400, all servers restart meanwhile',
 		until: 700,
-		expected: n01,
-		play: allRestart(30, 5, false),
+		expected: n01Reported,
+		script: restartAllControllers(30, 5, false),
 	},
 	{
 		name: 'Masakari is away until 400, all controllers reboot meanwhile',
 		until: 700,
-		expected: n01,
-		play: allRestart(90, 60, true),
+		expected: n01Reported,
+		script: restartAllControllers(90, 60, true),
 	},
 	{
 		name: 'one with stale gossip leads, and calls a healthy host critical',
 		until: 400,
 		expected: [],
-		play: stale,
+		script: staleLeader,
 	},
 	{
 		name: 'the same with knocks off',
 		until: 400,
 		expected: [],
-		play: stale,
+		script: staleLeader,
 		options: { settings: { agentProbe: false } },
 	},
 	{
@@ -216,12 +229,12 @@ const controllers: readonly Scenario[] = [
 			['n12', 20],
 			['n01', 400],
 		],
-		play: anything,
+		script: randomFaults,
 	},
 ];
 
-/** Recovers only hosts that are down everywhere. */
-const strict: Settings['matrix'] = {
+/** A matrix that recovers only hosts that are down on all networks. */
+const strictMatrix: Settings['matrix'] = {
 	sequence: settings.networks,
 	actions: Object.fromEntries(
 		Object.keys(settings.matrix.actions).map((row) => {
@@ -230,71 +243,83 @@ const strict: Settings['matrix'] = {
 	),
 };
 
-/** The first controllers get it. */
-const rollOut = (cloud: Cloud, at: number, count: number) =>
+/** Gives the strict matrix to the first `count` controllers. */
+const rollOutStrictMatrix = (cloud: Cloud, at: number, count: number) =>
 	cloud.time.at(at, () => {
 		for (const controller of cloud.controllers.slice(0, count)) {
-			controller.settings = { ...controller.settings, matrix: strict };
+			controller.settings = { ...controller.settings, matrix: strictMatrix };
 			controller.digest = 'second';
 		}
 	});
 
-const both: readonly Expected[] = [...n01, ['n02', 300]];
-const matrices = (
+const bothReported: readonly Expected[] = [...n01Reported, ['n02', 300]];
+const matrixRollouts = (
 	[
 		[1, 3],
 		[2, 3],
 		[1, 2],
 	] as const
 ).map(
-	([count, all]): Scenario => ({
-		name: `a stricter matrix on ${count} of ${all} until 600; a storage dies, then a host`,
+	([count, total]): Scenario => ({
+		name: `a stricter matrix on ${count} of ${total} until 600; a storage dies, then a host`,
 		until: 900,
-		// Without most controllers on the old matrix, a host whose storage alone is dead is no longer to be recovered.
-		expected: count * 2 < all ? both : both.slice(1),
-		play: (cloud) => {
-			rollOut(cloud, 50, count);
-			only('storage')(cloud);
+		// A host that has lost only storage is recovered only while most controllers have the old
+		// matrix.
+		expected: count * 2 < total ? bothReported : bothReported.slice(1),
+		script: (cloud) => {
+			rollOutStrictMatrix(cloud, 50, count);
+			loseOnly('storage')(cloud);
 			cloud.networks.cut('n02', 300);
-			rollOut(cloud, 600, all);
+			rollOutStrictMatrix(cloud, 600, total);
 		},
-		options: { controllers: all },
+		options: { controllers: total },
 	}),
 );
 
-/** The host loses its storage, and its VMs run on until its power is cut. Only then may Nova and Masakari hear of it. */
-const fenced = (what: string, poweredOff: string[], isProven: boolean, harm: Script): Scenario => ({
-	name: `its storage dies, its BMC ${what}`,
+/**
+ * The host loses its storage, and its VMs keep running until its power is cut. Only then may Nova
+ * and Masakari be notified.
+ */
+const fencingScenario = (
+	bmcBehaviour: string,
+	poweredOff: string[],
+	isProven: boolean,
+	breakBmc: Script,
+): Scenario => ({
+	name: `its storage dies, its BMC ${bmcBehaviour}`,
 	until: 600,
-	expected: isProven ? n01 : [],
+	expected: isProven ? n01Reported : [],
 	poweredOff,
 	forcedDown: isProven ? ['n01'] : [],
-	play: (cloud) => {
-		only('storage')(cloud);
-		harm(cloud);
+	script: (cloud) => {
+		loseOnly('storage')(cloud);
+		breakBmc(cloud);
 	},
 	options: { settings: { fencing: { ...fencing, forceDown: true } } },
 });
 
-const bmcs: readonly Scenario[] = [
-	fenced('works', ['n01'], true, () => {}),
-	fenced('is dead', [], false, ({ power }) => {
-		power.says = () => 'nothing';
+const bmcFaults: readonly Scenario[] = [
+	fencingScenario('works', ['n01'], true, () => {}),
+	fencingScenario('is dead', [], false, ({ power }) => {
+		power.bmcReading = () => 'nothing';
 	}),
-	fenced('is slow', ['n01'], true, ({ power }) => power.slow.set('n01', 8)),
-	fenced('is slower than the timeout', ['n01'], false, ({ power }) => power.slow.set('n01', 12)),
+	fencingScenario('is slow', ['n01'], true, ({ power }) => power.slowBmcSeconds.set('n01', 8)),
+	fencingScenario('is slower than the timeout', ['n01'], false, ({ power }) =>
+		power.slowBmcSeconds.set('n01', 12),
+	),
 	{
-		...fenced("is another host's", ['n02'], false, ({ power }) => power.mistaken.set('n01', 'n02')),
-		// The other host is really off, and is recovered. The first one runs on, and is not.
+		...fencingScenario("is another host's", ['n02'], false, ({ power }) =>
+			power.wrongBmcs.set('n01', 'n02'),
+		),
+		// The other host is really off, and is recovered. The first one keeps running, and is not.
 		expected: [['n02', 100, 60]],
 		forcedDown: ['n02'],
 	},
 ];
 
-/** One host falls, whatever is wrong with the controllers or its BMC. */
 export const singleHostScenarios: readonly Scenario[] = [
 	...oneHost,
-	...controllers,
-	...matrices,
-	...bmcs,
+	...controllerFaults,
+	...matrixRollouts,
+	...bmcFaults,
 ];

@@ -1,4 +1,7 @@
-/** Scenes of hosts that fall together: switches that die, flap and are repaired, and power that fails. */
+/**
+ * Scenarios in which several hosts fail, at once or one after another: switches that die, flap and
+ * are repaired, and power outages.
+ */
 
 import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { fencing, networks } from '../fixtures/memory/world.ts';
@@ -6,13 +9,13 @@ import {
 	crash,
 	type Expected,
 	hostNames,
-	n01,
+	n01Reported,
 	rack,
 	type Scenario,
 	type Script,
 } from './scenario.ts';
 
-/** A switch of all networks, or only of storage, is dead in these spans. */
+/** A switch is dead in these periods. It carries all networks or only storage, chosen at random. */
 const switchDies =
 	(hosts: readonly string[], ...spans: readonly (readonly [number, number])[]): Script =>
 	(cloud) => {
@@ -23,7 +26,7 @@ const switchDies =
 
 const switches = [2, 3, 10].flatMap((count): Scenario[] => {
 	const hosts = hostNames(count);
-	const rest = { expected: [], options: { hosts: 40 } };
+	const common = { expected: [], options: { hosts: 40 } };
 	const flaps = [
 		[100, 120],
 		[300, 325],
@@ -34,28 +37,28 @@ const switches = [2, 3, 10].flatMap((count): Scenario[] => {
 		{
 			name: `a switch with ${count} of 40 hosts dies`,
 			until: 1500,
-			play: switchDies(hosts, [100, Infinity]),
-			...rest,
+			script: switchDies(hosts, [100, Infinity]),
+			...common,
 		},
 		{
 			name: `a switch with ${count} of 40 hosts flaps, and dies`,
 			until: 2600,
-			play: switchDies(hosts, ...flaps),
-			...rest,
+			script: switchDies(hosts, ...flaps),
+			...common,
 		},
 		{
 			name: `a switch with ${count} of 40 hosts is repaired, a port every 10 to 250 s`,
 			until: 500 + count * 250,
-			play: (cloud) => {
+			script: (cloud) => {
 				const gap = cloud.time.between(10, 250);
 				for (const [i, host] of hosts.entries()) cloud.networks.cut(host, 100, 400 + i * gap);
 			},
-			...rest,
+			...common,
 		},
 		{
 			name: `a switch with ${count} of 40 hosts starts twice, ports are up to 250 s late`,
 			until: 1200,
-			play: (cloud) => {
+			script: (cloud) => {
 				const again = cloud.time.between(200, 300);
 				for (const host of hosts) {
 					const back = 150 + cloud.time.between(0, 250);
@@ -63,16 +66,17 @@ const switches = [2, 3, 10].flatMap((count): Scenario[] => {
 					cloud.networks.cut(host, back < again ? again : 100, 350 + cloud.time.between(0, 250));
 				}
 			},
-			...rest,
+			...common,
 		},
 	];
 });
 
-/** Storage dies for these nodes at 100 s, and is repaired at 500 s. The port of the first host is back only then. */
+/** These nodes lose storage from 100 s to 500 s. The first host's port is back at `n01BackAt`. */
 const storageDies =
-	(nodes: readonly string[], late: number): Script =>
+	(nodes: readonly string[], n01BackAt: number): Script =>
 	({ networks }) => {
-		for (const node of nodes) networks.cut(node, 100, node === 'n01' ? late : 500, ['storage']);
+		for (const node of nodes)
+			networks.cut(node, 100, node === 'n01' ? n01BackAt : 500, ['storage']);
 	};
 
 const wholeNetworks = (
@@ -85,24 +89,24 @@ const wholeNetworks = (
 		name: `${who} lose storage; one port is 120 s late`,
 		until: 1000,
 		expected: [],
-		play: storageDies(nodes, 620),
+		script: storageDies(nodes, 620),
 		options: { settings: { fencing } },
 	},
 	{
 		name: `${who} lose storage; one port stays dead`,
 		until: 900,
 		expected: [['n01', 500, 300]],
-		play: storageDies(nodes, Infinity),
+		script: storageDies(nodes, Infinity),
 	},
 ]);
 
 const severalHosts: readonly Scenario[] = [
 	{
-		// That is more hosts than are knocked at in one look.
+		// More hosts fail than can be probed in one cycle.
 		name: 'a storage switch with 140 of 160 hosts dies, and another host crashes',
 		until: 260,
 		expected: [['n01', 200]],
-		play: ({ networks }) => {
+		script: ({ networks }) => {
 			for (const host of hostNames(160).slice(20)) networks.cut(host, 50, Infinity, ['storage']);
 			networks.cut('n01', 200);
 		},
@@ -115,7 +119,7 @@ const severalHosts: readonly Scenario[] = [
 			['n01', 1000],
 			['n02', 1100],
 		],
-		play: (cloud) => {
+		script: (cloud) => {
 			crash(cloud);
 			cloud.networks.cut('n02', 110);
 			cloud.recoverAt(1000, ['n01']);
@@ -132,7 +136,7 @@ const severalHosts: readonly Scenario[] = [
 			name: `a host crashes beside one that ${what}`,
 			until: 2000,
 			expected: [['n01', 500]],
-			play: (cloud) => {
+			script: (cloud) => {
 				for (let at = since; at < 2000; at += 50) cloud.networks.cut('n02', at, at + 20);
 				cloud.networks.cut('n01', 500);
 			},
@@ -141,68 +145,69 @@ const severalHosts: readonly Scenario[] = [
 	{
 		name: 'a third host within the hour: held until it is over',
 		until: 4000,
-		expected: [...n01, ['n02', 700], ['n03', 1300]],
-		play: (cloud) => {
+		expected: [...n01Reported, ['n02', 700], ['n03', 1300]],
+		script: (cloud) => {
 			for (const [i, host] of hostNames(3).entries()) cloud.networks.cut(host, 100 + i * 600);
 		},
 	},
 	{
 		name: 'a virtual machine crashes every host that it is moved to',
 		until: 3600,
-		expected: [...n01, ['n02', 310]],
-		play: (cloud) => {
+		expected: [...n01Reported, ['n02', 310]],
+		script: (cloud) => {
 			for (const [i, host] of cloud.hosts.entries())
 				cloud.networks.cut(host, 100 + i * 210, 340 + i * 210);
 		},
 	},
 ];
 
-// Power: hosts are fenced, and the BMCs of those that `together` holds are read
+// Power outages. Fencing is on, so the BMCs of the hosts that the storm gate holds are read.
 
-const fenced = (hosts: number) => ({ hosts, settings: { fencing } });
+const withFencing = (hosts: number) => ({ hosts, settings: { fencing } });
 
-/** Hosts fall for ever, and their BMCs say this. */
-const fall =
-	(hosts: readonly string[], power: Cloud['power']['says']): Script =>
+/** The hosts fail for good at 100 s, and their BMCs give this reading. */
+const failWithBmcs =
+	(hosts: readonly string[], bmcReading: Cloud['power']['bmcReading']): Script =>
 	(cloud) => {
 		for (const host of hosts) cloud.networks.cut(host, 100);
-		cloud.power.says = power;
+		cloud.power.bmcReading = bmcReading;
 	};
 
-/** They are reported, and none of them within five minutes. */
-const proven = (hosts: readonly string[]): Expected[] => hosts.map((host) => [host, 100, 300]);
+/** The hosts must be reported, but only after five minutes, when they are proven off. */
+const reportedOnceProvenOff = (hosts: readonly string[]): Expected[] =>
+	hosts.map((host) => [host, 100, 300]);
 
 const racks = (
 	[
 		[4, 16],
 		[10, 40],
 	] as const
-).flatMap(([count, all]): Scenario[] => {
+).flatMap(([count, total]): Scenario[] => {
 	const hosts = hostNames(count);
-	const name = `${count} of ${all} hosts`;
-	const options = fenced(all);
+	const name = `${count} of ${total} hosts`;
+	const options = withFencing(total);
 	return [
 		{
 			name: `a switch with ${name} dies, BMCs say on`,
 			until: 1200,
 			expected: [],
-			play: fall(hosts, () => 'on'),
+			script: failWithBmcs(hosts, () => 'on'),
 			options,
 		},
 		{
 			name: `${name} lose power, BMCs say off`,
 			until: 600,
-			expected: proven(hosts),
-			play: fall(hosts, () => 'off'),
+			expected: reportedOnceProvenOff(hosts),
+			script: failWithBmcs(hosts, () => 'off'),
 			options,
 		},
 		{
-			// Nothing proves that they are off, and an operator's word is no such proof.
+			// Nothing proves that they are off, and a plain `recover` is no such proof.
 			name: `${name} lose power with their BMCs: recover does not help`,
 			until: 1100,
 			expected: [],
-			play: (cloud) => {
-				fall(hosts, () => 'nothing')(cloud);
+			script: (cloud) => {
+				failWithBmcs(hosts, () => 'nothing')(cloud);
 				cloud.recoverAt(1000, hosts);
 			},
 			options,
@@ -210,87 +215,93 @@ const racks = (
 	];
 });
 
-/** A room has no power until 280. Each host is switched on this much later, and has booted after `boot` seconds. */
-const darkRoom =
-	(boot: number, wait: (cloud: Cloud, i: number) => number): Script =>
+/**
+ * A room has no power until 280 s. Each host is switched on `powerOnDelay` later, and then boots.
+ */
+const roomPowerOutage =
+	(bootSeconds: number, powerOnDelay: (cloud: Cloud, i: number) => number): Script =>
 	(cloud) => {
-		const on = new Map(hostNames(16).map((host, i) => [host, 280 + wait(cloud, i)]));
-		for (const [host, at] of on) cloud.networks.cut(host, 100, at + boot);
-		cloud.power.says = (host) => {
+		const poweredOnAt = new Map(
+			hostNames(16).map((host, i) => [host, 280 + powerOnDelay(cloud, i)]),
+		);
+		for (const [host, at] of poweredOnAt) cloud.networks.cut(host, 100, at + bootSeconds);
+		cloud.power.bmcReading = (host) => {
 			if (cloud.time.time < 280) return 'nothing';
-			return cloud.time.time < (on.get(host) ?? 0) ? 'off' : 'on';
+			return cloud.time.time < (poweredOnAt.get(host) ?? 0) ? 'off' : 'on';
 		};
 	};
 
-const power: readonly Scenario[] = [
+const powerOutages: readonly Scenario[] = [
 	{
 		name: '4 of 16 hosts lose power, another crashes half an hour later',
 		until: 2200,
-		expected: [...proven(rack), ['n05', 1900]],
+		expected: [...reportedOnceProvenOff(rack), ['n05', 1900]],
 		poweredOff: ['n05'],
-		play: (cloud) => {
-			fall(rack, () => 'off')(cloud);
-			cloud.power.says = (host) => (rack.includes(host) ? 'off' : 'on');
+		script: (cloud) => {
+			failWithBmcs(rack, () => 'off')(cloud);
+			cloud.power.bmcReading = (host) => (rack.includes(host) ? 'off' : 'on');
 			cloud.networks.cut('n05', 1900);
 		},
-		options: fenced(16),
+		options: withFencing(16),
 	},
 	{
 		name: '4 of 16 hosts are shut down, BMCs say off',
 		until: 900,
 		expected: [],
-		play: (cloud) => {
+		script: (cloud) => {
 			for (const host of rack) cloud.networks.leave(host, 100);
-			cloud.power.says = () => 'off';
+			cloud.power.bmcReading = () => 'off';
 		},
-		options: fenced(16),
+		options: withFencing(16),
 	},
 	{
 		name: 'a virtual machine switches off every host that it is moved to',
 		until: 3600,
-		expected: [...n01, ['n02', 500]],
-		play: (cloud) => {
+		expected: [...n01Reported, ['n02', 500]],
+		script: (cloud) => {
 			for (const [i, host] of cloud.hosts.entries()) cloud.networks.cut(host, 100 + i * 400);
-			cloud.power.says = () => 'off';
+			cloud.power.bmcReading = () => 'off';
 		},
-		options: fenced(12),
+		options: withFencing(12),
 	},
 	...[60, 600].map(
-		(boot): Scenario => ({
-			name: `a room is dark for 3 min, hosts are on 30 to 240 s later, boot ${boot} s`,
+		(bootSeconds): Scenario => ({
+			name: `a room is dark for 3 min, hosts are on 30 to 240 s later, boot ${bootSeconds} s`,
 			until: 1300,
 			expected: [],
-			play: darkRoom(boot, (cloud) => cloud.time.between(30, 240)),
-			options: fenced(40),
+			script: roomPowerOutage(bootSeconds, (cloud) => cloud.time.between(30, 240)),
+			options: withFencing(40),
 		}),
 	),
 	{
-		// No host is off for just over 5 min: dice would decide whether most controllers have read that in time.
+		// No host is off for just over 5 min, where chance would decide whether most controllers read
+		// that in time.
 		name: 'the same, one is on every 100 s: those that are off for 5 min',
 		until: 800,
 		expected: hostNames(16).flatMap((host, i) => (i * 100 > 300 ? [[host, 280, 300]] : [])),
-		play: darkRoom(60, (_, i) => i * 100),
-		options: fenced(40),
+		script: roomPowerOutage(60, (_, i) => i * 100),
+		options: withFencing(40),
 	},
 ];
 
-/** What a BMC says to each of the three controllers. */
-type Says = readonly ReturnType<Cloud['power']['says']>[];
-const saying = (says: Says, controller: string) => says[Number(controller.slice(1)) - 1] ?? 'on';
+/** The reading that each of the three controllers gets from a BMC. */
+type Readings = readonly ReturnType<Cloud['power']['bmcReading']>[];
+const readingFor = (readings: Readings, controller: string) =>
+	readings[Number(controller.slice(1)) - 1] ?? 'on';
 
-const disagreeing: readonly Scenario[] = [
+const disagreeingBmcs: readonly Scenario[] = [
 	...(
 		[
 			['off', 'off', 'nothing'],
 			['off', 'nothing', 'nothing'],
 		] as const
 	).map(
-		(says): Scenario => ({
-			name: `4 of 16 hosts lose power, BMCs say ${says.join(', ')}`,
+		(readings): Scenario => ({
+			name: `4 of 16 hosts lose power, BMCs say ${readings.join(', ')}`,
 			until: 600,
-			expected: proven(rack),
-			play: fall(rack, (_, controller) => saying(says, controller)),
-			options: fenced(16),
+			expected: reportedOnceProvenOff(rack),
+			script: failWithBmcs(rack, (_, controller) => readingFor(readings, controller)),
+			options: withFencing(16),
 		}),
 	),
 	...(
@@ -300,22 +311,23 @@ const disagreeing: readonly Scenario[] = [
 			[['off', 'off', 'on'], true],
 		] as const
 	).map(
-		([says, isReported]): Scenario => ({
-			name: `a dead switch, a living host's BMC says ${says.join(', ')}`,
+		([readings, isReported]): Scenario => ({
+			name: `a dead switch, a living host's BMC says ${readings.join(', ')}`,
 			until: 1000,
-			expected: isReported ? proven(['n01']) : [],
-			play: fall(rack, (host, controller) => (host === 'n01' ? saying(says, controller) : 'on')),
-			options: fenced(16),
+			expected: isReported ? reportedOnceProvenOff(['n01']) : [],
+			script: failWithBmcs(rack, (host, controller) =>
+				host === 'n01' ? readingFor(readings, controller) : 'on',
+			),
+			options: withFencing(16),
 		}),
 	),
 ];
 
-/** Several hosts fall, or one after the other. */
 export const stormScenarios: readonly Scenario[] = [
 	...switches,
 	...wholeNetworks,
 	...severalHosts,
 	...racks,
-	...power,
-	...disagreeing,
+	...powerOutages,
+	...disagreeingBmcs,
 ];

@@ -1,67 +1,91 @@
-/** The report as text: one line for each failure, then what needs a person. */
+/**
+ * Renders the report as text, called the card: one line for each failure, followed by the details
+ * of those that need an operator.
+ */
 
 import { sectionText, tableText } from '../cli/tables.ts';
-import { about, type Story } from './failure-report.ts';
-import type { Report, Row } from './report.ts';
+import { type FailureReport, roughDurationText } from './failure-report.ts';
+import type { FailureRow, Report } from './report.ts';
 
-const resultText = ({ result }: Story): string => result.map(({ text }) => text).join(', ');
+const resultText = ({ result }: FailureReport): string => result.map(({ text }) => text).join(', ');
 
-/** Prose in lines that fit beside the table. Commands and the check's lines stay whole, to be copied. */
-const wrap = (text: string, head = '  '): string =>
-	head + text.replace(/(?=.{101})(.{1,100}) (?!s\b|min\b)/gy, `$1\n${' '.repeat(head.length)}`);
+/**
+ * Wraps prose to fit the table. Commands and check output are not wrapped, so they can be copied.
+ */
+const wrap = (text: string, prefix = '  '): string =>
+	prefix + text.replace(/(?=.{101})(.{1,100}) (?!s\b|min\b)/gy, `$1\n${' '.repeat(prefix.length)}`);
 
 const listText = (items: readonly string[]): string =>
 	items.map((item) => wrap(item, '  - ')).join('\n');
 
-/** One line for each failure, with a second column for `--set`. */
-export function linesText({ failures, set }: Pick<Report, 'failures' | 'set'>): string {
+/** Returns one line for each failure, with a second result column for `--set`. */
+export function resultTableText({ failures, set }: Pick<Report, 'failures' | 'set'>): string {
 	const rows = failures.map(({ name, now, changed }) => {
-		const [shape, becomes] = [resultText(now), changed ? resultText(changed) : ''];
-		return [name, shape, shape === becomes ? 'the same' : becomes];
+		const [before, after] = [resultText(now), changed ? resultText(changed) : ''];
+		return [name, before, before === after ? 'the same' : after];
 	});
 	return tableText(set.length > 0 ? [['', 'now', `with ${set.join(', ')}`], ...rows] : rows, '');
 }
 
-/** What the check says, what the person does, and what comes of it. */
-function helpText({ why, alarm, comes, attempts }: Story): string {
+/** Describes what the check reports, what the operator does, and the result. */
+function operatorStepsText({
+	why,
+	alarm,
+	comes: operatorArrivesAt,
+	attempts,
+}: FailureReport): string {
 	const steps = attempts.flatMap(({ check, action, command, result }, i) => [
-		i === 0 ? `  You come after ${about(comes)}, and read:` : '  Now you read:',
+		i === 0
+			? `  You come after ${roughDurationText(operatorArrivesAt)}, and read:`
+			: '  Now you read:',
 		...check.map((line) => `    ${line}`),
 		...(command
 			? [`  ${action}:`, `    ${command}`, `  Then: ${result}.`]
 			: [`  ${action}. Then: ${result}.`]),
 	]);
-	const loud = alarm ? [`The check is critical ${alarm.text}.`] : [];
-	return [wrap([...why, ...loud].join(' ')), ...steps].join('\n');
+	const alarmSentences = alarm ? [`The check is critical ${alarm.text}.`] : [];
+	return [wrap([...why, ...alarmSentences].join(' ')), ...steps].join('\n');
 }
 
-const secondsText = ({ lines }: Story): string =>
+const timelineText = ({ lines }: FailureReport): string =>
 	tableText(lines.map(({ at, text }) => [`${at} s`.padStart(6), text]));
 
 export function cardText(report: Report): string {
-	const { summary, today, failures, set, legend, words, advice, not_played, assumed } = report;
-	const isOne = failures.length === 1;
-	const storiesOf = ({ name, now, changed }: Row): [string, Story][] =>
-		changed && (isOne || resultText(changed) !== resultText(now))
+	const {
+		summary,
+		today,
+		failures,
+		set,
+		legend,
+		words: glossary,
+		advice,
+		not_played,
+		assumed,
+	} = report;
+	const isSingleFailure = failures.length === 1;
+	const variantsOf = ({ name, now, changed }: FailureRow): [string, FailureReport][] =>
+		changed && (isSingleFailure || resultText(changed) !== resultText(now))
 			? [
 					[name, now],
 					[`${name}, with ${set.join(', ')}`, changed],
 				]
 			: [[name, now]];
-	const stories = failures.flatMap(storiesOf);
-	const details = stories.flatMap(([name, story]) => {
-		if (isOne) return [`${name}\n${secondsText(story)}`, helpText(story)];
-		return story.needs_person ? [`${name}\n${helpText(story)}`] : [];
+	const variants = failures.flatMap(variantsOf);
+	const details = variants.flatMap(([name, variant]) => {
+		if (isSingleFailure) return [`${name}\n${timelineText(variant)}`, operatorStepsText(variant)];
+		return variant.needs_person ? [`${name}\n${operatorStepsText(variant)}`] : [];
 	});
-	const alarms = stories.flatMap(([name, { alarm, needs_person }]) =>
-		alarm && !needs_person && !isOne ? [[name, alarm.text]] : [],
+	const alarms = variants.flatMap(([name, { alarm, needs_person }]) =>
+		alarm && !needs_person && !isSingleFailure ? [[name, alarm.text]] : [],
 	);
-	const played =
+	const disclaimer =
 		'Played in virtual time by the code that runs on the controllers. Nothing was touched.';
 	return [
-		[...summary, ...today, played].join('\n'),
-		linesText(report),
-		...[legend, words].map((list) => tableText(list.map(({ word, meaning }) => [word, meaning]))),
+		[...summary, ...today, disclaimer].join('\n'),
+		resultTableText(report),
+		...[legend, glossary].map((list) =>
+			tableText(list.map(({ word, meaning }) => [word, meaning])),
+		),
 		...sectionText(
 			'Before you sleep well',
 			listText(advice.map(({ what, why }) => `${what} ${why}`)),

@@ -1,112 +1,138 @@
-/** The failures that are played, from what happens each month to bad luck. Each may surprise whoever approves `mode: act`. */
+/**
+ * The catalogue of failures that are rehearsed, from the common to the unlikely. Each has an
+ * outcome that may surprise an operator who is about to set `mode: act`.
+ */
 
 import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
-import { assumed } from '../simulator/times.ts';
-import type { Subject } from './input.ts';
-import type { Stage } from './testbed.ts';
+import { assumedTimes } from '../simulator/times.ts';
+import type { RehearsalInput } from './input.ts';
+import type { Testbed } from './testbed.ts';
 
 export interface Failure {
 	readonly id: string;
 	readonly name: string;
-	/** Every host that it may strike. */
+	/** Every host that the failure may affect. */
 	readonly hosts: readonly string[];
-	readonly play: (stage: Stage, repairSeconds?: number) => void;
-	/** After how many minutes somebody comes, if the failure needs longer than others to unfold. */
-	readonly minutes?: number;
-	/** It is over soon, and the hosts are well: whoever is reported is reported needlessly. */
+	readonly inject: (testbed: Testbed, repairSeconds?: number) => void;
+	/** When the operator arrives, for a failure that takes longer than usual to unfold. */
+	readonly operatorArrivalMinutes?: number;
+	/** The failure ends soon and the hosts keep running, so any report is needless. */
 	readonly isHarmless?: true;
-	/** What somebody repairs at `stage.comes`. */
+	/** What the operator repairs at `testbed.operatorArrivesAt`. */
 	readonly repair?: string;
-	/** The repair takes this many seconds, and the person sees to dead hosts meanwhile. */
+	/** How long the repair takes. The operator deals with dead hosts meanwhile. */
 	readonly repairSeconds?: number;
 }
 
 const minute = 60;
 
-/** Where failures strike: at `wanted` and its rack, or else at a host like most in the largest rack. */
-function placeOf({ hosts, racks, controllers, maintained, brokenBmcs }: Subject, wanted?: string) {
-	const well = new Set(hosts);
-	const odd = new Set([...controllers, ...maintained, ...brokenBmcs]);
-	const rank = (host: string) => (host === wanted ? -1 : Number(odd.has(host)));
-	const inOrder = (names: readonly string[]) => names.toSorted((a, b) => rank(a) - rank(b));
-	const [rack = [], ...rest] = racks
-		.map((one) => inOrder(one.hosts.filter((host) => well.has(host))))
+/**
+ * Chooses the hosts that fail: `chosenHost` and its rack, or else an ordinary host in the largest
+ * rack. `firstHost` and `otherRackHost` are lists of at most one host.
+ */
+function chooseVictims(
+	{ hosts, racks, controllers, inMaintenance, brokenBmcs }: RehearsalInput,
+	chosenHost?: string,
+) {
+	const healthy = new Set(hosts);
+	const special = new Set([...controllers, ...inMaintenance, ...brokenBmcs]);
+	const rank = (host: string) => (host === chosenHost ? -1 : Number(special.has(host)));
+	const byRank = (names: readonly string[]) => names.toSorted((a, b) => rank(a) - rank(b));
+	const [rack = [], ...otherRacks] = racks
+		.map((candidate) => byRank(candidate.hosts.filter((host) => healthy.has(host))))
 		.filter(({ length }) => length > 0)
 		.sort((a, b) => rank(a[0] ?? '') - rank(b[0] ?? '') || b.length - a.length);
-	const others = inOrder(rest.flat());
+	const others = byRank(otherRacks.flat());
 	return {
 		rack,
-		one: rack.slice(0, 1),
-		other: others.slice(0, 1),
-		row: inOrder([...rack, ...others]),
+		firstHost: rack.slice(0, 1),
+		otherRackHost: others.slice(0, 1),
+		rankedHosts: byRank([...rack, ...others]),
 	};
 }
 
-/** The network whose loss alone has a host recovered, or else the last one, and another one. A single network is neither. */
-function networksOf({ settings: { networks, matrix, hub } }: Subject): string[] {
+/**
+ * Returns the network whose loss alone causes a recovery (or else the last network), and one other
+ * network. A cloud with a single network gets an empty list.
+ */
+function chooseNetworks({ settings: { networks, matrix, hub } }: RehearsalInput): string[] {
 	const up = Object.fromEntries(networks.map((network) => [network, 'up' as const]));
 	const isVital = (network: string) =>
 		decideVerdict(matrix, { ...up, [network]: 'down' }) === 'recovery';
 	const vital = networks.findLast(isVital) ?? networks.at(-1);
 	const others = networks.filter((network) => network !== vital);
-	const lesser = others.find((network) => network !== hub) ?? others[0];
-	return vital && lesser ? [vital, lesser] : [];
+	const secondary = others.find((network) => network !== hub) ?? others[0];
+	return vital && secondary ? [vital, secondary] : [];
 }
 
-/** A host crashes and boots again. If Masakari is told meanwhile, the next host gets the VM, and crashes, too. */
-function followVm(stage: Stage, [host, ...rest]: readonly string[], at = 0): void {
-	if (host === undefined || at > stage.comes - 10 * minute) return;
-	stage.cut([host], 'the VM crashes this host', { at, until: at + assumed.boot.seconds });
-	stage.whenReported(host, (told) => followVm(stage, rest, told + assumed.deadlyVm.seconds));
+/**
+ * Crashes a host, which then reboots. If it is reported meanwhile, its VM moves to the next host
+ * and crashes that one, too.
+ */
+function crashHostAfterHost(
+	testbed: Testbed,
+	[host, ...otherRacks]: readonly string[],
+	at = 0,
+): void {
+	if (host === undefined || at > testbed.operatorArrivesAt - 10 * minute) return;
+	testbed.cut([host], 'the VM crashes this host', { at, until: at + assumedTimes.boot.seconds });
+	testbed.whenReported(host, (reportedAt) =>
+		crashHostAfterHost(testbed, otherRacks, reportedAt + assumedTimes.deadlyVm.seconds),
+	);
 }
 
-/** The failures that can happen to this cloud. */
-export function failuresOf(subject: Subject, wanted?: string): Failure[] {
-	const { rack, one, other, row } = placeOf(subject, wanted);
-	const [vital, lesser] = networksOf(subject);
-	const { hosts, controllers, brokenBmcs, settings } = subject;
+/** Returns the failures that can happen to this cloud. */
+export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[] {
+	const { rack, firstHost, otherRackHost, rankedHosts } = chooseVictims(input, chosenHost);
+	const [vital, secondary] = chooseNetworks(input);
+	const { hosts, controllers, brokenBmcs, settings } = input;
 	const broken = settings.fencing.mode === 'none' ? [] : brokenBmcs.slice(0, 1);
-	const crash = (stage: Stage, who = one, at = 0) => stage.cut(who, 'crashes', { at });
-	const loseSwitch = (stage: Stage, on: string, who = rack, seconds = 0) =>
-		stage.cut(who, `the ${on} switch dies`, { until: stage.comes + seconds, on });
+	const crash = (testbed: Testbed, victims = firstHost, at = 0) =>
+		testbed.cut(victims, 'crashes', { at });
+	const loseSwitch = (testbed: Testbed, on: string, victims = rack, seconds = 0) =>
+		testbed.cut(victims, `the ${on} switch dies`, {
+			until: testbed.operatorArrivesAt + seconds,
+			on,
+		});
 	const loseCable = (id: string, on: string): Failure => ({
 		id,
 		name: `a host loses only its ${on} network`,
-		hosts: one,
-		play: (stage) => stage.cut(one, `loses its ${on} link, and lives on`, { on }),
+		hosts: firstHost,
+		inject: (testbed) => testbed.cut(firstHost, `loses its ${on} link, and lives on`, { on }),
 	});
 	const all: (Failure | false)[] = [
-		{ id: 'crash', name: 'a host crashes', hosts: one, play: (stage) => crash(stage) },
+		{ id: 'crash', name: 'a host crashes', hosts: firstHost, inject: (testbed) => crash(testbed) },
 		broken.length > 0 && {
 			id: 'broken-bmc',
 			name: 'a host crashes whose BMC does not work today',
 			hosts: broken,
-			play: (stage) => crash(stage, broken),
+			inject: (testbed) => crash(testbed, broken),
 		},
 		{
 			id: 'power',
 			name: 'a host loses its power, and its BMC too',
-			hosts: one,
-			play: (stage) => stage.cut(one, 'loses its power; its BMC is silent', { bmc: 'nothing' }),
+			hosts: firstHost,
+			inject: (testbed) =>
+				testbed.cut(firstHost, 'loses its power; its BMC is silent', { bmc: 'nothing' }),
 		},
 		!!vital && loseCable('link', vital),
-		!!lesser && loseCable('other-link', lesser),
+		!!secondary && loseCable('other-link', secondary),
 		{
 			id: 'shutdown',
 			name: 'a host is shut down by hand, and stays off',
-			hosts: one,
-			minutes: 130,
-			play: (stage) => stage.shutDown(one),
+			hosts: firstHost,
+			operatorArrivalMinutes: 130,
+			inject: (testbed) => testbed.shutDown(firstHost),
 		},
 		{
 			id: 'switch-restart',
 			name: "a rack's switches restart, 3 min",
 			hosts: rack,
 			isHarmless: true,
-			play: (stage) =>
-				stage.cut(rack, 'the switches restart; the hosts live on', {
+			inject: (testbed) =>
+				testbed.cut(rack, 'the switches restart; the hosts live on', {
 					until: 3 * minute,
-					lives: true,
+					keepsRunning: true,
 				}),
 		},
 		!!vital && {
@@ -114,58 +140,58 @@ export function failuresOf(subject: Subject, wanted?: string): Failure[] {
 			name: `a rack's ${vital} switch dies`,
 			hosts: rack,
 			repair: 'repair the switch',
-			play: (stage) => loseSwitch(stage, vital),
+			inject: (testbed) => loseSwitch(testbed, vital),
 		},
 		!!vital &&
-			other.length > 0 && {
+			otherRackHost.length > 0 && {
 				id: 'network',
 				name: `all hosts lose their ${vital} network, then one crashes`,
 				hosts,
 				repair: 'repair the network',
-				play: (stage) => {
-					loseSwitch(stage, vital, [...hosts]);
-					crash(stage, one, 5 * minute);
+				inject: (testbed) => {
+					loseSwitch(testbed, vital, [...hosts]);
+					crash(testbed, firstHost, 5 * minute);
 				},
 			},
 		{
 			id: 'overheat',
 			name: 'a rack overheats and switches itself off',
 			hosts: rack,
-			play: (stage) =>
-				stage.cut(rack, 'too hot: the hosts switch off, their BMCs live on', { bmc: 'off' }),
+			inject: (testbed) =>
+				testbed.cut(rack, 'too hot: the hosts switch off, their BMCs live on', { bmc: 'off' }),
 		},
 		{
 			id: 'rack-power',
 			name: 'a rack loses its power, and its BMCs too',
 			hosts: rack,
-			play: (stage) =>
-				stage.cut(rack, 'the rack loses its power; its BMCs are silent', { bmc: 'nothing' }),
+			inject: (testbed) =>
+				testbed.cut(rack, 'the rack loses its power; its BMCs are silent', { bmc: 'nothing' }),
 		},
-		row.length > 3 && {
+		rankedHosts.length > 3 && {
 			id: 'three-crashes',
 			name: 'three hosts crash, 10 min apart',
-			hosts: row.slice(0, 3),
-			minutes: 75,
-			play: (stage) => {
-				for (const i of [0, 1, 2]) crash(stage, row.slice(i, i + 1), i * 10 * minute);
+			hosts: rankedHosts.slice(0, 3),
+			operatorArrivalMinutes: 75,
+			inject: (testbed) => {
+				for (const i of [0, 1, 2]) crash(testbed, rankedHosts.slice(i, i + 1), i * 10 * minute);
 			},
 		},
-		row.length > 3 && {
+		rankedHosts.length > 3 && {
 			id: 'deadly-vm',
 			name: 'a VM crashes each host that it is moved to',
-			hosts: row.slice(0, 15),
-			minutes: 75,
-			play: (stage) => followVm(stage, row.slice(0, 15)),
+			hosts: rankedHosts.slice(0, 15),
+			operatorArrivalMinutes: 75,
+			inject: (testbed) => crashHostAfterHost(testbed, rankedHosts.slice(0, 15)),
 		},
 		!!vital &&
-			other.length > 0 && {
+			otherRackHost.length > 0 && {
 				id: 'switch-and-crash',
 				name: `a ${vital} switch is dead, a host in another rack crashes`,
-				hosts: [...rack, ...other],
+				hosts: [...rack, ...otherRackHost],
 				repair: 'repair the switch',
-				play: (stage) => {
-					loseSwitch(stage, vital);
-					stage.cut(other, 'crashes, in another rack', { at: 5 * minute });
+				inject: (testbed) => {
+					loseSwitch(testbed, vital);
+					testbed.cut(otherRackHost, 'crashes, in another rack', { at: 5 * minute });
 				},
 			},
 		!!vital &&
@@ -175,28 +201,28 @@ export function failuresOf(subject: Subject, wanted?: string): Failure[] {
 				hosts: rack,
 				repair: 'repair the switch',
 				repairSeconds: 3 * minute,
-				play: (stage, seconds) => {
-					loseSwitch(stage, vital, rack, seconds);
-					crash(stage, one, 5 * minute);
+				inject: (testbed, seconds) => {
+					loseSwitch(testbed, vital, rack, seconds);
+					crash(testbed, firstHost, 5 * minute);
 				},
 			},
 		{
 			id: 'masakari-away',
 			name: 'a host crashes while Masakari is away for 10 min',
-			hosts: one,
-			play: (stage) => {
-				stage.silenceMasakari(10 * minute);
-				crash(stage);
+			hosts: firstHost,
+			inject: (testbed) => {
+				testbed.makeMasakariUnreachable(10 * minute);
+				crash(testbed);
 			},
 		},
 		{
 			id: 'controllers-off',
 			name: 'a host crashes while most controllers are off',
-			hosts: one,
+			hosts: firstHost,
 			repair: 'start the controllers',
-			play: (stage) => {
-				stage.stopControllers(controllers.slice(-Math.ceil(controllers.length / 2)));
-				crash(stage);
+			inject: (testbed) => {
+				testbed.stopControllers(controllers.slice(-Math.ceil(controllers.length / 2)));
+				crash(testbed);
 			},
 		},
 	];

@@ -1,4 +1,7 @@
-/** The cloud that is rehearsed, as KV and the configuration have it. */
+/**
+ * Describes the cloud that is rehearsed, from its KV and its configuration: hosts, racks,
+ * controllers, and what is wrong with them today.
+ */
 
 import { emptySnapshot, vectorsOf } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { timeText } from '../../../handlers/lib/messages/text.ts';
@@ -14,62 +17,69 @@ export interface Rack {
 	readonly hosts: readonly string[];
 }
 
-export interface Subject {
+export interface RehearsalInput {
 	readonly settings: Settings;
 	readonly stored: Stored;
-	/** When each failure begins, wall ms. */
+	/** The wall time at which each failure begins, in ms. */
 	readonly now: number;
 	readonly controllers: readonly string[];
 	readonly racks: readonly Rack[];
-	/** Whether the hosts' names tell the racks. */
-	readonly isByName: boolean;
-	/** Hosts that are well: only they can fail. */
+	/** Whether the racks were derived from the host names. */
+	readonly areRacksByName: boolean;
+	/** The healthy hosts. Only these can fail in a rehearsal. */
 	readonly hosts: readonly string[];
 	/** Hosts that have an open incident, or are not up on all networks. */
-	readonly unwell: readonly string[];
-	readonly maintained: readonly string[];
-	/** Hosts whose BMCs work for no controller that has asked them. */
+	readonly unhealthy: readonly string[];
+	readonly inMaintenance: readonly string[];
+	/** Hosts whose BMC fails for every controller that has stored BMC test results. */
 	readonly brokenBmcs: readonly string[];
-	/** The incidents of the last hour by their keys: `storm.per_hour` counts them. */
-	readonly lately: Readonly<Record<string, ClosedIncident>>;
+	/** The incidents of the last hour, by history key. They count towards `storm.per_hour`. */
+	readonly recentIncidents: Readonly<Record<string, ClosedIncident>>;
 }
 
-/** Made when first needed: it would slow the start of every command. */
+/** Created on first use, because creating it would slow the start of every command. */
 let collator: Intl.Collator | undefined;
 
-/** `n9` before `n10`. */
-export function byNumber(a: string, b: string): number {
+/** Compares names in natural order: `n9` before `n10`. */
+export function compareNaturally(a: string, b: string): number {
 	collator ??= new Intl.Collator('en', { numeric: true });
 	return collator.compare(a, b);
 }
 
-const [usualRack, largestRack] = [10, 64];
+const [defaultRackSize, maxRackSize] = [10, 64];
 
-/** `r7` of `r7-n12.dc1.example.org`, `r7n12` and `r7-12`: the short name without its last number. */
+/**
+ * Returns the short name without its last number: `r7` for `r7-n12.dc1.example.org`, `r7n12` and
+ * `r7-12`.
+ */
 function rackOf(host: string): string {
 	const [short = ''] = host.split('.');
 	const stem = short.replace(/\d+\D*$/, '');
 	return /\d/.test(stem) ? stem.replace(/(?<=\d)\D+$/, '') : stem.replace(/[-_]$/, '');
 }
 
-/** Racks by the hosts' names. If the names tell none, or a size is given, hosts in a row are a rack. */
+/**
+ * Groups hosts into racks by their names. If the names show no racks, or `size` is given,
+ * consecutive hosts form a rack.
+ */
 export function racksOf(
 	names: readonly string[],
 	size?: number,
-): Pick<Subject, 'racks' | 'isByName'> {
-	const all = names.toSorted(byNumber);
-	const named = new Map<string, string[]>();
-	for (const host of all) named.set(rackOf(host), [...(named.get(rackOf(host)) ?? []), host]);
-	const most = Math.max(...[...named.values()].map(({ length }) => length));
-	const isTold = named.size * 2 <= all.length && most <= Math.min(largestRack, all.length * 0.7);
-	if (isTold && size === undefined) {
-		return { isByName: true, racks: [...named].map(([name, hosts]) => ({ name, hosts })) };
+): Pick<RehearsalInput, 'racks' | 'areRacksByName'> {
+	const all = names.toSorted(compareNaturally);
+	const byRack = new Map<string, string[]>();
+	for (const host of all) byRack.set(rackOf(host), [...(byRack.get(rackOf(host)) ?? []), host]);
+	const largestSize = Math.max(...[...byRack.values()].map(({ length }) => length));
+	const namesShowRacks =
+		byRack.size * 2 <= all.length && largestSize <= Math.min(maxRackSize, all.length * 0.7);
+	if (namesShowRacks && size === undefined) {
+		return { areRacksByName: true, racks: [...byRack].map(([name, hosts]) => ({ name, hosts })) };
 	}
-	const length = size ?? usualRack;
+	const length = size ?? defaultRackSize;
 	const racks = Array.from({ length: Math.ceil(all.length / length) }, (_, i) => {
 		return { name: `rack ${i + 1}`, hosts: all.slice(i * length, (i + 1) * length) };
 	});
-	return { isByName: false, racks };
+	return { areRacksByName: false, racks };
 }
 
 function storedOf(
@@ -82,51 +92,63 @@ function storedOf(
 	return { ...parseStored([], 1), snapshots: Object.fromEntries(networks.map((n) => [n, entry])) };
 }
 
-/** The KV of a cloud that does not exist yet. */
-export function invented({ networks }: Settings, hosts: number, controllers: number): Stored {
+/** Returns the KV of an invented cloud, for `--hosts`. */
+export function inventedKv({ networks }: Settings, hosts: number, controllers: number): Stored {
 	const names = (stem: string, length: number) =>
 		Array.from({ length }, (_, i) => `${stem}-${`${i + 1}`.padStart(`${length}`.length, '0')}`);
 	return storedOf(networks, names('compute', hosts), names('controller', controllers));
 }
 
-/** The KV of the same hosts on a day when nothing is wrong, and nobody holds anything. */
-export const allWell = ({ settings, hosts, unwell, controllers }: Subject): Stored =>
-	storedOf(settings.networks, [...hosts, ...unwell], controllers);
+/**
+ * Returns the KV of the same hosts without any faults, incidents or overrides, for `--all-well`.
+ */
+export const healthyKv = ({ settings, hosts, unhealthy, controllers }: RehearsalInput): Stored =>
+	storedOf(settings.networks, [...hosts, ...unhealthy], controllers);
 
 const valuesOf = <T>(folder: Readonly<Record<string, Entry<T>>>): [string, T][] =>
 	Object.entries(folder).map(([name, { value }]) => [name, value]);
 
-/** Open incidents are played as closed ones: they count, and nobody follows them in a Masakari that never had them. */
-function latelyIn({ incidents, history }: Stored, now: number): Subject['lately'] {
+/**
+ * Open incidents are turned into closed ones. They still count towards the rate limit, but are not
+ * followed up in the simulated Masakari, which never received them.
+ */
+function recentIncidentsIn(
+	{ incidents, history }: Stored,
+	now: number,
+): RehearsalInput['recentIncidents'] {
 	const open = valuesOf(incidents).map(
-		([host, one]) => [`${timeText(now)}-${keyOf(host)}`, one] as const,
+		([host, incident]) => [`${timeText(now)}-${keyOf(host)}`, incident] as const,
 	);
-	const closed = valuesOf(history).map(([key, { started: _, ...one }]) => [key, one] as const);
+	const closed = valuesOf(history).map(
+		([key, { started: _, ...incident }]) => [key, incident] as const,
+	);
 	const recent = [...open, ...closed].filter(
 		([, { notified_at, fencing }]) => now - (notified_at ?? fencing?.off_at ?? 0) < 3_600_000,
 	);
 	return Object.fromEntries(
-		recent.map(([key, one]) => [key, { ...one, reason: 'forgotten', closed_at: now }]),
+		recent.map(([key, incident]) => [key, { ...incident, reason: 'forgotten', closed_at: now }]),
 	);
 }
 
-export function subjectOf(
+export function rehearsalInputOf(
 	settings: Settings,
 	stored: Stored,
 	now: number,
 	rackSize?: number,
-): Subject {
+): RehearsalInput {
 	const snapshots = Object.fromEntries(valuesOf(stored.snapshots));
 	const vectors = vectorsOf(settings, snapshots);
-	const all = [...new Set([...vectors.keys(), ...Object.keys(stored.incidents)])].sort(byNumber);
-	const isWell = (host: string) =>
+	const all = [...new Set([...vectors.keys(), ...Object.keys(stored.incidents)])].sort(
+		compareNaturally,
+	);
+	const isHealthy = (host: string) =>
 		!stored.incidents[host] && settings.networks.every((n) => vectors.get(host)?.[n] === 'up');
-	const hosts = all.filter(isWell);
+	const hosts = all.filter(isHealthy);
 	const controllers = snapshots[settings.hub]?.servers ?? [];
-	const asked = controllers.flatMap((name) => stored.bmcs[name]?.value ?? []);
-	const isMaintained = (host: string) => {
-		const said = stored.maintenance[host]?.value;
-		if (said && isInForce(said, now)) return true;
+	const bmcResults = controllers.flatMap((name) => stored.bmcs[name]?.value ?? []);
+	const isInMaintenance = (host: string) => {
+		const override = stored.maintenance[host]?.value;
+		if (override && isInForce(override, now)) return true;
 		return Object.values(snapshots).some(({ maintenance }) => maintenance.includes(host));
 	};
 	return {
@@ -136,11 +158,12 @@ export function subjectOf(
 		controllers,
 		...racksOf(all, rackSize),
 		hosts,
-		unwell: all.filter((host) => !isWell(host)),
-		maintained: hosts.filter(isMaintained),
+		unhealthy: all.filter((host) => !isHealthy(host)),
+		inMaintenance: hosts.filter(isInMaintenance),
 		brokenBmcs: hosts.filter(
-			(host) => asked.length > 0 && asked.every(({ faults }) => Object.hasOwn(faults, host)),
+			(host) =>
+				bmcResults.length > 0 && bmcResults.every(({ faults }) => Object.hasOwn(faults, host)),
 		),
-		lately: latelyIn(stored, now),
+		recentIncidents: recentIncidentsIn(stored, now),
 	};
 }

@@ -1,4 +1,7 @@
-/** What `consul kv export` wrote, read as KV itself would be. With it a rehearsal needs no Consul. */
+/**
+ * Reads the output of `consul kv export` in place of the live KV, so that a rehearsal needs no
+ * Consul.
+ */
 
 import { createReadStream } from 'node:fs';
 import { addAbortSignal } from 'node:stream';
@@ -7,7 +10,7 @@ import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 
-const mostMiB = 256;
+const maxMiB = 256;
 
 async function readJson(file: string, signal: AbortSignal): Promise<unknown> {
 	const chunks: Buffer[] = [];
@@ -18,7 +21,7 @@ async function readJson(file: string, signal: AbortSignal): Promise<unknown> {
 			file === '-' ? process.stdin : createReadStream(file),
 		)) {
 			size += chunk.length;
-			if (size > mostMiB * 2 ** 20) throw new Error(`it is larger than ${mostMiB} MiB`);
+			if (size > maxMiB * 2 ** 20) throw new Error(`it is larger than ${maxMiB} MiB`);
 			chunks.push(chunk);
 		}
 	} catch (cause) {
@@ -31,26 +34,28 @@ async function readJson(file: string, signal: AbortSignal): Promise<unknown> {
 		// PowerShell's `>` writes UTF-16.
 		return JSON.parse(new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : 'utf-8').decode(bytes));
 	} catch {
-		// The parser's error would quote the file, which may be one with secrets (I7).
+		// The parser's error would quote the file, and a wrong file may contain secrets (I7).
 		return null;
 	}
 }
 
-/** Our keys in an export, or in an answer of `/v1/kv/?recurse`. The file `-` is stdin. */
+/**
+ * Reads hostmonitor's keys from an export, or from an answer of `/v1/kv/?recurse`. `-` is stdin.
+ */
 export async function readExport(
 	file: string,
 	prefix: string,
 	signal: AbortSignal,
 ): Promise<Stored> {
 	const rows = await readJson(file, signal);
-	const wrong = new InputError(
+	const formatError = new InputError(
 		`--kv ${file}: expected the JSON that consul kv export ${prefix}/ writes`,
 	);
-	if (!Array.isArray(rows)) throw wrong;
+	if (!Array.isArray(rows)) throw formatError;
 	const entries = rows.flatMap((row: unknown) => {
 		const key = valueAt(row, '/key') ?? valueAt(row, '/Key');
 		const Value = valueAt(row, '/value') ?? valueAt(row, '/Value') ?? '';
-		if (typeof key !== 'string' || typeof Value !== 'string') throw wrong;
+		if (typeof key !== 'string' || typeof Value !== 'string') throw formatError;
 		const Key = key.slice(prefix.length + 1);
 		return key.startsWith(`${prefix}/`) ? [{ Key, Value, ModifyIndex: 1, Flags: 0 }] : [];
 	});

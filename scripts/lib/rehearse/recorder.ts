@@ -1,4 +1,7 @@
-/** Writes down each second of one failure: which links are down, what the controllers make of it, and what the check says. */
+/**
+ * Records one failure second by second: which links are down, the state of each host's recovery,
+ * and the findings of the pipeline check.
+ */
 
 import { isFailed } from '../../../handlers/lib/decide/host/state.ts';
 import type { Plan } from '../../../handlers/lib/decide/plan.ts';
@@ -8,127 +11,133 @@ import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
-import type { Stage } from './testbed.ts';
+import type { Testbed } from './testbed.ts';
 
-/** What most controllers make of a host. `unproven`: fencing has failed so far. */
-export type State = 'calm' | 'suspect' | 'held' | 'fencing' | 'unproven' | 'reported';
+/**
+ * A host's state according to most controllers. These values are part of the `--json` output.
+ * `calm`: not failed. `suspect`: failed, and neither held nor reported yet. `unproven`: fencing has
+ * failed so far.
+ */
+export type RecoveryState = 'calm' | 'suspect' | 'held' | 'fencing' | 'unproven' | 'reported';
 
-/** From this second on, that is so of these hosts. */
+/** From the second `at` on, these hosts have the value `is`. */
 export interface Change<T> {
 	readonly at: number;
 	readonly is: T;
 	readonly hosts: string[];
 }
 
-/** From this second on, the check says that. */
-export interface Check {
+/** The result of the check from the second `at` on. */
+export interface CheckResult {
 	readonly at: number;
 	readonly level: number;
 	readonly findings: readonly Finding[];
 }
 
 /** One property of all hosts over time. */
-class Track<T extends string | readonly string[]> {
+class HostHistory<T extends string | readonly string[]> {
 	readonly changes: Change<T>[] = [];
-	readonly #now = new Map<string, T>();
-	readonly #first: T;
+	readonly #current = new Map<string, T>();
+	readonly #initial: T;
 
-	constructor(first: T) {
-		this.#first = first;
+	constructor(initial: T) {
+		this.#initial = initial;
 	}
 
 	of(host: string): T {
-		return this.#now.get(host) ?? this.#first;
+		return this.#current.get(host) ?? this.#initial;
 	}
 
-	set(at: number, host: string, shape: T): void {
-		if (`${this.of(host)}` === `${shape}`) return;
-		this.#now.set(host, shape);
-		const same = this.changes.findLast((one) => one.at === at && `${one.is}` === `${shape}`);
+	set(at: number, host: string, value: T): void {
+		if (`${this.of(host)}` === `${value}`) return;
+		this.#current.set(host, value);
+		const same = this.changes.findLast(
+			(change) => change.at === at && `${change.is}` === `${value}`,
+		);
 		if (same) same.hosts.push(host);
-		else this.changes.push({ at, is: shape, hosts: [host] });
+		else this.changes.push({ at, is: value, hosts: [host] });
 	}
 }
 
-function stateOf(host: string, { incidents, views }: Stored, last: State): State {
+function stateOf(host: string, { incidents, views }: Stored, last: RecoveryState): RecoveryState {
 	const fencing = incidents[host]?.value.fencing;
 	if (fencing) return fencing.failures > 0 || last === 'unproven' ? 'unproven' : 'fencing';
-	const opinions = Object.values(views).map(({ value }) => value.hosts[host]);
-	const due = opinions.flatMap((opinion) => (opinion && isFailed(opinion) ? [opinion] : []));
-	if (due.length * 2 <= opinions.length) return 'calm';
-	// Whoever sees a death first is outvoted for a moment.
-	const holding = due.filter(({ held }) => Object.keys(held).some((gate) => gate !== 'outvoted'));
-	return holding.length * 2 > due.length ? 'held' : 'suspect';
+	const states = Object.values(views).map(({ value }) => value.hosts[host]);
+	const failed = states.flatMap((state) => (state && isFailed(state) ? [state] : []));
+	if (failed.length * 2 <= states.length) return 'calm';
+	// The first controller to detect a failure is outvoted for a moment. That is no real hold.
+	const holding = failed.filter(({ held }) =>
+		Object.keys(held).some((gate) => gate !== 'outvoted'),
+	);
+	return holding.length * 2 > failed.length ? 'held' : 'suspect';
 }
 
-const hubSilent = [finding('hub-silent', 2, {})];
-const gistOf = (findings: readonly Finding[]) =>
+const hubUnreachableFindings = [finding('hub-silent', 2, {})];
+const fingerprintOf = (findings: readonly Finding[]) =>
 	findings.map(({ code, level, host, fix }) => `${code} ${level} ${host} ${fix}`).join();
 
-export class Chronicle {
-	/** The networks that a host has lost. */
-	readonly links = new Track<readonly string[]>([]);
-	readonly states = new Track<State>('calm');
-	readonly checks: Check[] = [];
-	/** By host, the first gate that held it when it was last held. */
+export class Recorder {
+	/** The networks that each host has lost. */
+	readonly links = new HostHistory<readonly string[]>([]);
+	readonly states = new HostHistory<RecoveryState>('calm');
+	readonly checks: CheckResult[] = [];
+	/** By host, the first closed gate of the last cycle in which it was held. */
 	readonly holds = new Map<string, Hold>();
-	/** What the check says now. */
+	/** The current findings of the check. */
 	findings: readonly Finding[] = [];
-	readonly #stage: Stage;
-	#seen: { links?: number; states?: string; planned?: Plan | null } = {};
+	readonly #testbed: Testbed;
+	#lastRecorded: { links?: number; states?: string; plan?: Plan | null } = {};
 
-	constructor(stage: Stage) {
-		this.#stage = stage;
+	constructor(testbed: Testbed) {
+		this.#testbed = testbed;
 	}
 
-	/** Notes what has changed since the last call. */
-	write(): void {
-		const { cloud, now, witness } = this.#stage;
-		const links = cloud.networks.changes;
-		const states = `${cloud.kv.readAll().index} ${cloud.masakari.changes}`;
-		const planned = witness?.planned ?? null;
-		if (links !== this.#seen.links) this.#writeLinks(now);
-		if (states !== this.#seen.states) this.#writeStates(now);
-		if (planned !== this.#seen.planned) this.#writeCheck(now, planned);
-		this.#seen = { links, states, planned };
+	/** Records what has changed since the last call. */
+	record(): void {
+		const { cloud, now, decidingController } = this.#testbed;
+		const links = cloud.networks.changeCount;
+		const states = `${cloud.kv.readAll().index} ${cloud.masakari.changeCount}`;
+		const plan = decidingController?.lastPlan ?? null;
+		if (links !== this.#lastRecorded.links) this.#recordLinks(now);
+		if (states !== this.#lastRecorded.states) this.#recordStates(now);
+		if (plan !== this.#lastRecorded.plan) this.#recordCheck(now, plan);
+		this.#lastRecorded = { links, states, plan };
 	}
 
-	#writeLinks(at: number): void {
-		const { cloud, subject } = this.#stage;
-		for (const host of [...cloud.hosts, ...subject.controllers]) {
-			const lost = subject.settings.networks.filter(
-				(n) => cloud.networks.cutSince(host, n) !== null,
-			);
+	#recordLinks(at: number): void {
+		const { cloud, input } = this.#testbed;
+		for (const host of [...cloud.hosts, ...input.controllers]) {
+			const lost = input.settings.networks.filter((n) => cloud.networks.cutSince(host, n) !== null);
 			this.links.set(at, host, lost);
 		}
 	}
 
-	#writeStates(at: number): void {
-		const { kv, masakari, hosts } = this.#stage.cloud;
+	#recordStates(at: number): void {
+		const { kv, masakari, hosts } = this.#testbed.cloud;
 		const { entries, index } = kv.readAll();
 		const stored = parseStored(
 			entries.filter(({ Key }) => /^(controllers|hosts)\//.test(Key)),
 			index,
 		);
-		const told = new Set(masakari.told.map(({ host }) => host));
+		const reported = new Set(masakari.stoppedRows.map(({ host }) => host));
 		for (const host of hosts)
 			this.states.set(
 				at,
 				host,
-				told.has(host) ? 'reported' : stateOf(host, stored, this.states.of(host)),
+				reported.has(host) ? 'reported' : stateOf(host, stored, this.states.of(host)),
 			);
 	}
 
-	#writeCheck(at: number, planned: Plan | null): void {
-		for (const [host, [hold]] of planned?.holds ?? []) {
+	#recordCheck(at: number, plan: Plan | null): void {
+		for (const [host, [hold]] of plan?.holds ?? []) {
 			if (hold && hold.gate !== 'outvoted') this.holds.set(host, hold);
 		}
-		const { unwell } = this.#stage.subject;
-		const all = planned ? decideFindings(planned) : hubSilent;
-		const findings = all.filter(({ host }) => host === null || !unwell.includes(host));
+		const { unhealthy } = this.#testbed.input;
+		const all = plan ? decideFindings(plan) : hubUnreachableFindings;
+		const findings = all.filter(({ host }) => host === null || !unhealthy.includes(host));
 		const last = this.checks.at(-1);
 		this.findings = findings;
-		if (last && gistOf(last.findings) === gistOf(findings)) return;
+		if (last && fingerprintOf(last.findings) === fingerprintOf(findings)) return;
 		this.checks.push({ at, level: findings[0]?.level ?? 0, findings });
 	}
 }

@@ -1,4 +1,7 @@
-/** `hostmonitor rehearse`: the failures that everybody fears, played on this cloud's hosts and settings. */
+/**
+ * `hostmonitor rehearse`: simulates typical failures with this cloud's hosts and settings, and
+ * reports what hostmonitor would do. It changes nothing in the real cloud.
+ */
 
 import { writeFile } from 'node:fs/promises';
 import { ConfigError, InputError, messageOf, UsageError } from '../../../handlers/lib/errors.ts';
@@ -13,13 +16,13 @@ import { type Call, type Command, none } from '../cli/command.ts';
 import { findHost } from '../cli/host-arguments.ts';
 import { tableText } from '../cli/tables.ts';
 import { cardText } from './card.ts';
-import { storyOf } from './failure-report.ts';
+import { failureReportOf } from './failure-report.ts';
 import { type Failure, failuresOf } from './failures.ts';
-import { allWell, invented, type Subject, subjectOf } from './input.ts';
+import { healthyKv, inventedKv, type RehearsalInput, rehearsalInputOf } from './input.ts';
 import { readExport } from './kv-export.ts';
 import { pageOf } from './page/html.ts';
-import { type Row, reportOf } from './report.ts';
-import { playFailure } from './run-failure.ts';
+import { type FailureRow, reportOf } from './report.ts';
+import { runFailure } from './run-failure.ts';
 
 const options = {
 	set: { type: 'string', multiple: true },
@@ -35,19 +38,26 @@ const options = {
 
 type Values = ReturnType<typeof parseOptions<typeof options>>['values'];
 
-function parseCount(option: string, text: string | undefined, most: number): number | undefined {
+function parseCount(option: string, text: string | undefined, max: number): number | undefined {
 	if (text === undefined) return undefined;
-	if (/^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= most) return Number(text);
-	throw new UsageError(`${option} ${text}: expected a number from 1 to ${most}`);
+	if (/^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= max) return Number(text);
+	throw new UsageError(`${option} ${text}: expected a number from 1 to ${max}`);
 }
 
-/** The value with another one at this path. A section keeps the keys that `to` does not name. */
-function withValue(value: unknown, [key, ...rest]: readonly string[], to: unknown): unknown {
-	const isSection = (one: unknown): one is object =>
-		typeof one === 'object' && one !== null && !Array.isArray(one);
+/**
+ * Returns a copy of `value` with `replacement` at this path. A section keeps the keys that
+ * `replacement` lacks.
+ */
+function withValue(
+	value: unknown,
+	[key, ...rest]: readonly string[],
+	replacement: unknown,
+): unknown {
+	const isSection = (candidate: unknown): candidate is object =>
+		typeof candidate === 'object' && candidate !== null && !Array.isArray(candidate);
 	const old = isSection(value) ? value : {};
-	if (key === undefined) return isSection(to) ? { ...old, ...to } : to;
-	return { ...old, [key]: withValue(Reflect.get(old, key), rest, to) };
+	if (key === undefined) return isSection(replacement) ? { ...old, ...replacement } : replacement;
+	return { ...old, [key]: withValue(Reflect.get(old, key), rest, replacement) };
 }
 
 function withSetting(value: unknown, setting: string): unknown {
@@ -56,14 +66,14 @@ function withSetting(value: unknown, setting: string): unknown {
 	return withValue(value, path.split('.'), parseYaml('--set', text).value);
 }
 
-/** The settings with those of `--set`, checked as the file itself is. */
-async function readChanged(config: Config, set: readonly string[]): Promise<Settings> {
+/** Returns the settings with `--set` applied, validated like the file itself. */
+async function readChangedSettings(config: Config, set: readonly string[]): Promise<Settings> {
 	try {
 		const { settings } = await loadConfig(config.file, (value) => set.reduce(withSetting, value));
 		if (isSame(settings.networks, config.settings.networks)) return settings;
 	} catch (cause) {
 		if (!(cause instanceof ConfigError)) throw cause;
-		// The file itself is right, so its line numbers would mislead.
+		// The file itself is valid, so its name and line numbers would mislead.
 		throw new UsageError(
 			cause.message.replaceAll(config.file, '--set').replace(/^--set:\d+:\d+/gm, '--set'),
 			{ cause },
@@ -72,17 +82,17 @@ async function readChanged(config: Config, set: readonly string[]): Promise<Sett
 	throw new UsageError('--set cannot change the networks: name another file with --config');
 }
 
-async function readSubject(config: Config, values: Values, call: Call): Promise<Subject> {
+async function readInput(config: Config, values: Values, call: Call): Promise<RehearsalInput> {
 	const { settings, agents, kvPrefix } = config;
-	const count = parseCount('--hosts', values.hosts, 5000);
-	const size = parseCount('--rack', values.rack, 100);
+	const hostCount = parseCount('--hosts', values.hosts, 5000);
+	const rackSize = parseCount('--rack', values.rack, 100);
 	const now = Math.floor(Date.now() / 1000) * 1000;
-	if (count !== undefined) {
+	if (hostCount !== undefined) {
 		if (values.kv !== undefined) throw new UsageError('either --kv FILE or --hosts NUMBER');
-		const stored = invented(settings, count, agents?.controllers ?? 3);
-		// The configuration's lists name other hosts than the invented ones.
+		const stored = inventedKv(settings, hostCount, agents?.controllers ?? 3);
+		// The configuration's host filters do not match the invented hosts.
 		const hosts = { include: ['*'], exclude: [], servers: false };
-		return subjectOf({ ...settings, hosts }, stored, now, size);
+		return rehearsalInputOf({ ...settings, hosts }, stored, now, rackSize);
 	}
 	const stored =
 		values.kv === undefined
@@ -94,33 +104,37 @@ async function readSubject(config: Config, values: Values, call: Call): Promise<
 			stored.unreadable.find(({ key }) => key === `networks/${missing}`) ?? {};
 		throw new InputError(`KV networks/${missing}: ${error}. --hosts 40 plays invented hosts`);
 	}
-	const today = subjectOf(settings, stored, now, size);
-	const subject = values['all-well'] ? subjectOf(settings, allWell(today), now, size) : today;
-	if (subject.hosts.length > 0 && subject.controllers.length > 0) return subject;
+	const today = rehearsalInputOf(settings, stored, now, rackSize);
+	const input = values['all-well']
+		? rehearsalInputOf(settings, healthyKv(today), now, rackSize)
+		: today;
+	if (input.hosts.length > 0 && input.controllers.length > 0) return input;
 	throw new InputError(
 		'KV lists no controller, or no host that is well: try --all-well, or --hosts 40',
 	);
 }
 
-function findWell(word: string, { hosts, unwell }: Subject): string {
-	const host = findHost(word, new Set([...hosts, ...unwell]));
-	if (unwell.includes(host)) throw new InputError(`${host} is not well now: add --all-well`);
+function findHealthyHost(argument: string, { hosts, unhealthy }: RehearsalInput): string {
+	const host = findHost(argument, new Set([...hosts, ...unhealthy]));
+	if (unhealthy.includes(host)) throw new InputError(`${host} is not well now: add --all-well`);
 	return host;
 }
 
-/** The failure of this id or name, or else all that have these words. */
-function findFailures(typed: string, all: readonly Failure[]): readonly Failure[] {
-	const messageFor = (text: string): string[] => text.toLowerCase().match(/[\p{L}\d]+/gu) ?? [];
-	const words = messageFor(typed);
+/** Returns the failure with this id or name, or else all whose names contain these words. */
+function findFailures(query: string, all: readonly Failure[]): readonly Failure[] {
+	const wordsOf = (text: string): string[] => text.toLowerCase().match(/[\p{L}\d]+/gu) ?? [];
+	const words = wordsOf(query);
 	const exact = all.filter(({ id, name }) =>
-		[id, name].some((one) => isSame(messageFor(one), words)),
+		[id, name].some((label) => isSame(wordsOf(label), words)),
 	);
-	const near = all.filter(({ name }) => words.every((word) => name.toLowerCase().includes(word)));
+	const partial = all.filter(({ name }) =>
+		words.every((word) => name.toLowerCase().includes(word)),
+	);
 	if (exact.length > 0) return exact;
-	if (near.length > 0 && words.length > 0) return near;
+	if (partial.length > 0 && words.length > 0) return partial;
 	const list = tableText(all.map(({ id, name }) => [id, name]));
 	throw new UsageError(
-		`--failure ${typed}: expected words of one of these, or its short name:\n${list}`,
+		`--failure ${query}: expected words of one of these, or its short name:\n${list}`,
 	);
 }
 
@@ -129,21 +143,22 @@ async function run(call: Call): Promise<CommandResult> {
 	none(positionals, 'name a failure with --failure "WORDS", and a host with --host');
 	const { set = [], html } = values;
 	const config = await loadConfig(configPath(values.config, call.env));
-	const settings = set.length > 0 ? await readChanged(config, set) : null;
-	const subject = await readSubject(config, values, call);
-	const { hosts } = settings && values.hosts === undefined ? settings : subject.settings;
+	const settings = set.length > 0 ? await readChangedSettings(config, set) : null;
+	const input = await readInput(config, values, call);
+	const { hosts } = settings && values.hosts === undefined ? settings : input.settings;
 	const all = failuresOf(
-		subject,
-		values.host === undefined ? undefined : findWell(values.host, subject),
+		input,
+		values.host === undefined ? undefined : findHealthyHost(values.host, input),
 	);
-	const rows: Row[] = [];
+	const rows: FailureRow[] = [];
 	for (const failure of values.failure === undefined ? all : findFailures(values.failure, all)) {
-		const tell = async (one: Subject) => storyOf(await playFailure(failure, one, call.signal));
-		const now = await tell(subject);
-		const changed = settings && (await tell({ ...subject, settings: { ...settings, hosts } }));
+		const simulate = async (variant: RehearsalInput) =>
+			failureReportOf(await runFailure(failure, variant, call.signal));
+		const now = await simulate(input);
+		const changed = settings && (await simulate({ ...input, settings: { ...settings, hosts } }));
 		rows.push({ id: failure.id, name: failure.name, now, changed });
 	}
-	const report = reportOf(subject, rows, set, rows.length === all.length);
+	const report = reportOf(input, rows, set, rows.length === all.length);
 	const text = values.json ? JSON.stringify(report) : cardText(report);
 	if (html === undefined) return { text };
 	if (html === '-') return { text: pageOf(report) };

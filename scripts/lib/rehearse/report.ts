@@ -1,19 +1,22 @@
-/** All that a rehearsal found. `--json` prints it, and the card and the page are drawn from it alone. */
+/**
+ * Builds the report of a rehearsal. `--json` prints it, so its keys are public. The text output and
+ * the HTML page are rendered from it alone.
+ */
 
 import { firstNames, overrideText, timeText } from '../../../handlers/lib/messages/text.ts';
 import { isInForce } from '../../../handlers/lib/model/world.ts';
 import { durationText } from '../cli/tables.ts';
-import { assumed } from '../simulator/times.ts';
-import { about, countText, type Story } from './failure-report.ts';
-import type { Subject } from './input.ts';
-import type { Placement } from './run-failure.ts';
+import { assumedTimes } from '../simulator/times.ts';
+import { countText, type FailureReport, roughDurationText } from './failure-report.ts';
+import type { RehearsalInput } from './input.ts';
+import type { HostOutcome } from './run-failure.ts';
 
-/** One failure with today's settings, and with those of `--set`. */
-export interface Row {
+/** One failure with the current settings (`now`), and with those of `--set` (`changed`). */
+export interface FailureRow {
 	readonly id: string;
 	readonly name: string;
-	readonly now: Story;
-	readonly changed: Story | null;
+	readonly now: FailureReport;
+	readonly changed: FailureReport | null;
 }
 
 interface Advice {
@@ -24,7 +27,9 @@ interface Advice {
 
 export type Report = ReturnType<typeof reportOf>;
 
-const meanings: Readonly<Record<Placement['kind'], readonly [word: string, meaning: string]>> = {
+const outcomeLegend: Readonly<
+	Record<HostOutcome['kind'], readonly [word: string, meaning: string]>
+> = {
 	reported: [
 		'reported',
 		'Masakari is told. The VMs are down for longer: by default it waits 3 min, then moves them.',
@@ -39,8 +44,8 @@ const meanings: Readonly<Record<Placement['kind'], readonly [word: string, meani
 	back: ['back', 'The host returned, and no VM was moved.'],
 };
 
-/** Words of the card and of the check that a newcomer does not know. */
-const words = Object.entries({
+/** Explains the terms in the report and in the check's output. */
+const glossary = Object.entries({
 	'the check': 'What your monitoring sees of hostmonitor.',
 	BMC: "A host's remote power switch: IPMI, iDRAC, iLO.",
 	fencing: 'Making sure that a host is off before its VMs start elsewhere.',
@@ -49,52 +54,54 @@ const words = Object.entries({
 	hub: 'The Consul cluster in which the controllers keep their state.',
 }).map(([word, meaning]) => ({ word, meaning }));
 
-const notPlayed = [
+const notSimulated = [
 	'VMs: whether other hosts have room (hostmonitor status says that), and how long they need to start. By default Masakari first waits for 180 s (wait_period_after_service_update).',
 	'Your Masakari, Nova and BMCs, and fallback fence agents. Here Masakari knows every host, and all controllers work: hostmonitor status says whether that is so.',
 	'Your cabling. Here a rack has one switch for each network, BMCs do not depend on those, and only controllers that are compute hosts stand in a rack.',
 	'Other luck. Each failure is played once: in life its times differ by some seconds.',
 ];
 
-const pausesOf = ({ stored, now }: Subject) =>
-	Object.values(stored.paused?.value.pauses ?? {}).filter((said) => isInForce(said, now));
+const activePauses = ({ stored, now }: RehearsalInput) =>
+	Object.values(stored.paused?.value.pauses ?? {}).filter((pause) => isInForce(pause, now));
 
-/** The sentence about these things; none if there are none. */
-const ofAny = (names: readonly string[], what: string) =>
+/** Returns one sentence that lists the names, or none if the list is empty. */
+const listIfAny = (names: readonly string[], what: string) =>
 	names.length > 0 ? [`${what}: ${firstNames(names)}.`] : [];
 
-/** What is special about the cloud today. */
-function todayOf(subject: Subject): string[] {
-	const { settings, stored, unwell, maintained, brokenBmcs, lately } = subject;
+/** Describes how today's cloud differs from a healthy one in normal operation. */
+function todayOf(input: RehearsalInput): string[] {
+	const { settings, stored, unhealthy, inMaintenance, brokenBmcs, recentIncidents } = input;
 	return [
 		...(settings.mode === 'observe'
 			? ['mode is observe, so nobody is reported yet. This is what mode: act would do.']
 			: []),
-		...ofAny(pausesOf(subject).map(overrideText), 'Recoveries are paused'),
-		...ofAny(maintained, 'In maintenance'),
-		...ofAny(settings.fencing.mode === 'none' ? [] : brokenBmcs, 'BMCs that do not work'),
-		...ofAny(
-			Object.values(lately).map(({ name }) => name),
+		...listIfAny(activePauses(input).map(overrideText), 'Recoveries are paused'),
+		...listIfAny(inMaintenance, 'In maintenance'),
+		...listIfAny(settings.fencing.mode === 'none' ? [] : brokenBmcs, 'BMCs that do not work'),
+		...listIfAny(
+			Object.values(recentIncidents).map(({ name }) => name),
 			'Reported or powered off within the last hour',
 		),
-		...ofAny(unwell, 'Not well now, and so struck by no failure here'),
-		...ofAny(
+		...listIfAny(unhealthy, 'Not well now, and so struck by no failure here'),
+		...listIfAny(
 			stored.unreadable.map(({ key }) => key),
 			'Unreadable in KV and not played, though it may hold hosts',
 		),
 	];
 }
 
-/** What the stories with today's settings suggest, the most urgent first. */
-function adviceOf(subject: Subject, rows: readonly Row[]): Advice[] {
-	const { settings, brokenBmcs, controllers } = subject;
+/**
+ * Returns the advice that follows from the results with the current settings, most urgent first.
+ */
+function adviceOf(input: RehearsalInput, rows: readonly FailureRow[]): Advice[] {
+	const { settings, brokenBmcs, controllers } = input;
 	const { fencing, storm, mode } = settings;
-	const fateIn = (id: string, cause: Placement['cause']) =>
-		rows.find((row) => row.id === id)?.now.fates.find((fate) => fate.cause === cause);
-	const needing = rows.filter(({ now }) => now.needs_person).length;
+	const outcomeIn = (id: string, cause: HostOutcome['cause']) =>
+		rows.find((row) => row.id === id)?.now.fates.find((outcome) => outcome.cause === cause);
+	const needingOperator = rows.filter(({ now }) => now.needs_person).length;
 	const waiting = rows.filter(({ now }) => now.fates.some(({ kind }) => kind === 'waits')).length;
-	const limited = fateIn('three-crashes', 'per-hour');
-	const all: [isSo: unknown, code: string, what: string, why: string][] = [
+	const rateLimited = outcomeIn('three-crashes', 'per-hour');
+	const candidates: [isSo: unknown, code: string, what: string, why: string][] = [
 		[
 			rows.some(({ now }) => now.fates.some(({ kind }) => kind === 'needless')),
 			'needless',
@@ -102,7 +109,7 @@ function adviceOf(subject: Subject, rows: readonly Row[]): Advice[] {
 			'A switch that restarts has healthy hosts evacuated.',
 		],
 		[
-			pausesOf(subject).length > 0,
+			activePauses(input).length > 0,
 			'paused',
 			'End the pause when its work is done.',
 			'No host is protected until then. --all-well plays the cloud without it.',
@@ -132,64 +139,79 @@ function adviceOf(subject: Subject, rows: readonly Row[]): Advice[] {
 			'With fewer, nothing is decided while one is off.',
 		],
 		[
-			needing > 0,
+			needingOperator > 0,
 			'pager',
 			'Have a critical check wake somebody.',
-			`A host WAITS FOR YOU in ${countText(waiting, 'failure')}${needing > waiting ? `, and hosts wait for a repair in ${needing - waiting} more` : ''}. Set events: in hostmonitor.yaml, as in "Have it wake you" of consul.d/README.md.`,
+			`A host WAITS FOR YOU in ${countText(waiting, 'failure')}${needingOperator > waiting ? `, and hosts wait for a repair in ${needingOperator - waiting} more` : ''}. Set events: in hostmonitor.yaml, as in "Have it wake you" of consul.d/README.md.`,
 		],
 		[
-			fateIn('power', 'unproven'),
+			outcomeIn('power', 'unproven'),
 			'fallback',
 			'Give each host a fallback fence agent, if it has none.',
 			'A switched PDU in fencing.yaml proves a host off whose BMC died with it.',
 		],
 		[
-			limited,
+			rateLimited,
 			'per-hour',
 			`Decide whether storm.per_hour: ${storm.perHour} suits you.`,
-			`One crash too many waits ${limited?.after ? about(limited.after) : 'for you'}, but the same limit stops a VM that crashes host after host. Try --set storm.per_hour=${storm.perHour + 1}.`,
+			`One crash too many waits ${rateLimited?.after ? roughDurationText(rateLimited.after) : 'for you'}, but the same limit stops a VM that crashes host after host. Try --set storm.per_hour=${storm.perHour + 1}.`,
 		],
 		[mode === 'observe', 'observe', 'Then set mode: act.', 'Until then no host is recovered.'],
 	];
-	return all.flatMap(([isSo, code, what, why]) => (isSo ? [{ code, what, why }] : []));
+	return candidates.flatMap(([applies, code, what, why]) => (applies ? [{ code, what, why }] : []));
 }
 
-function summaryOf({ settings, hosts, unwell, racks, isByName, controllers }: Subject): string[] {
+function summaryOf({
+	settings,
+	hosts,
+	unhealthy,
+	racks,
+	areRacksByName,
+	controllers,
+}: RehearsalInput): string[] {
 	const { confirmMs, silentMs, storm, fencing } = settings;
-	const fenced = {
+	const fencingTexts = {
 		none: 'No fencing: dead hosts are not powered off',
 		verify: 'A dead host must be off before Masakari is told',
 		off: 'A dead host is powered off before Masakari is told',
 	};
-	const how = isByName ? 'by their names' : `assumed: ${racks[0]?.hosts.length} in a row`;
+	const rackSource = areRacksByName
+		? 'by their names'
+		: `assumed: ${racks[0]?.hosts.length} in a row`;
 	return [
-		`${countText(hosts.length + unwell.length, 'host')} in ${countText(racks.length, 'rack')} (${how}), ${countText(controllers.length, 'controller')}.`,
-		`${fenced[fencing.mode]}. confirm: ${durationText(confirmMs)}${silentMs ? ` (${durationText(silentMs)} if all networks are down)` : ''}, storm.at_once: ${storm.atOnce}, storm.per_hour: ${storm.perHour}.`,
+		`${countText(hosts.length + unhealthy.length, 'host')} in ${countText(racks.length, 'rack')} (${rackSource}), ${countText(controllers.length, 'controller')}.`,
+		`${fencingTexts[fencing.mode]}. confirm: ${durationText(confirmMs)}${silentMs ? ` (${durationText(silentMs)} if all networks are down)` : ''}, storm.at_once: ${storm.atOnce}, storm.per_hour: ${storm.perHour}.`,
 	];
 }
 
-/** `isWhole`: every failure was played. Advice needs them all. */
+/** `hasAllFailures` is true if every failure was simulated. Advice is given only then. */
 export function reportOf(
-	subject: Subject,
-	failures: readonly Row[],
+	input: RehearsalInput,
+	failures: readonly FailureRow[],
 	set: readonly string[],
-	isWhole: boolean,
+	hasAllFailures: boolean,
 ) {
-	const { racks, controllers, settings, unwell, maintained, now } = subject;
+	const { racks, controllers, settings, unhealthy, inMaintenance, now } = input;
 	const parts = failures.flatMap((row) => [...row.now.result, ...(row.changed?.result ?? [])]);
 	return {
 		at: timeText(now),
-		summary: summaryOf(subject),
-		today: todayOf(subject),
-		cloud: { networks: settings.networks, controllers, racks, unwell, maintained },
+		summary: summaryOf(input),
+		today: todayOf(input),
+		cloud: {
+			networks: settings.networks,
+			controllers,
+			racks,
+			unwell: unhealthy,
+			maintained: inMaintenance,
+		},
 		set,
 		failures,
-		legend: Object.entries(meanings).flatMap(([kind, [word, meaning]]) =>
+		legend: Object.entries(outcomeLegend).flatMap(([kind, [word, meaning]]) =>
 			parts.some((part) => part.kind === kind) ? [{ kind, word, meaning }] : [],
 		),
-		words,
-		advice: isWhole ? adviceOf(subject, failures) : [],
-		not_played: notPlayed,
-		assumed: Object.values(assumed),
+		words: glossary,
+		advice: hasAllFailures ? adviceOf(input, failures) : [],
+		not_played: notSimulated,
+		assumed: Object.values(assumedTimes),
 	};
 }

@@ -1,176 +1,221 @@
-/** Plays one failure: first nobody does anything, then a person comes and does what the check says. */
+/**
+ * Simulates one failure. At first the controllers are left alone with it. Then an operator arrives,
+ * and does what the check advises.
+ */
 
-import { setImmediate as breathe } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
 import { fixes } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Hold } from '../../../handlers/lib/model/hold.ts';
-import { later } from '../simulator/quiet.ts';
+import { planAfter } from '../simulator/quiet.ts';
 import type { Failure } from './failures.ts';
-import type { Subject } from './input.ts';
-import { Chronicle } from './recorder.ts';
-import { Stage } from './testbed.ts';
+import type { RehearsalInput } from './input.ts';
+import { Recorder } from './recorder.ts';
+import { Testbed } from './testbed.ts';
 
-/** What has become of a host when the person comes. */
-export interface Placement {
+/**
+ * What has become of a host when the operator arrives. `report.ts` explains each `kind`. The keys
+ * and values are part of the `--json` output.
+ */
+export interface HostOutcome {
 	readonly host: string;
 	readonly kind: 'needless' | 'reported' | 'waits' | 'repair' | 'alone' | 'back';
-	/** Seconds from its own failure to its report. */
+	/** Seconds from the host's own failure until it was reported. */
 	readonly after: number | null;
-	/** What held it, for a while or until the end. */
+	/**
+	 * What held the host, for a while or until the end. `no-hub`: the hub has no leader. `blind`: the
+	 * controller cannot observe a network that the host has lost.
+	 */
 	readonly cause: Hold['kind'] | 'unproven' | 'matrix' | 'unmonitored' | 'no-hub' | 'blind' | null;
 }
 
-/** What the person does, and what comes of it. Seconds count from `at`. */
+/** One action of the operator, and its result. Durations are seconds since `at`. */
 export interface Attempt {
 	readonly at: number;
-	/** What the check says then. */
+	/** The findings of the check just before the action. */
 	readonly findings: readonly Finding[];
 	readonly kind: 'repair' | 'recover' | 'recoverOff' | 'switchOff';
 	readonly hosts: readonly string[];
 	readonly refusal: string | null;
 	readonly reported: readonly { readonly host: string; readonly after: number }[];
-	/** Null: the check stays critical. */
-	readonly calmAfter: number | null;
+	/** Null if the check stays critical. */
+	readonly alarmEndsAfter: number | null;
 }
 
-export interface Played {
+export interface FinishedRun {
 	readonly failure: Failure;
-	readonly stage: Stage;
-	readonly chronicle: Chronicle;
-	readonly fates: readonly Placement[];
+	readonly testbed: Testbed;
+	readonly recorder: Recorder;
+	readonly outcomes: readonly HostOutcome[];
 	readonly attempts: readonly Attempt[];
-	/** If the person types a command before the repair: what the repair would have done without it. */
-	readonly repairAlone?: Attempt | undefined;
+	/**
+	 * If the operator runs a command before the repair: the result of the repair without that
+	 * command.
+	 */
+	readonly repairOnly?: Attempt | undefined;
 }
 
-type Play = Pick<Played, 'failure' | 'stage' | 'chronicle'> & { readonly signal: AbortSignal };
+type ActiveRun = Pick<FinishedRun, 'failure' | 'testbed' | 'recorder'> & {
+	readonly signal: AbortSignal;
+};
 
-/** A person comes after the short time, unless time alone still changes something, as the hour of `per_hour` does. Seconds. */
-const [shortSeconds, longSeconds] = [900, 4500];
-/** The person gives up if no host's state has changed for this long: that outlasts each back-off. Seconds. */
-const patienceSeconds = 400;
+/**
+ * When the operator arrives. The late time is used if waiting longer still changes the outcome, as
+ * it does with the hour of `per_hour`.
+ */
+const [earlyArrivalSeconds, lateArrivalSeconds] = [900, 4500];
+/**
+ * The operator gives up if no host's state has changed for this long. It exceeds every back-off.
+ */
+const giveUpSeconds = 400;
 
-/** Hosts that are held have their BMCs read at each look. After this long without news most of those looks are left out. */
-const stillSeconds = 70;
+/**
+ * The BMCs of held hosts are read in every cycle, so those cycles are never idle. After this long
+ * without a change, most of them are skipped anyway.
+ */
+const throttleAfterSeconds = 70;
 
 /** Whether nothing has happened for a while, and no host is about to be reported. */
-function isStill({ stage, chronicle: { links, states, checks } }: Play): boolean {
-	const news = [...stage.deeds, links.changes.at(-1), states.changes.at(-1), checks.at(-1)];
-	if (news.some((one) => one && one.at <= stage.now && stage.now - one.at < stillSeconds))
+function canThrottle({ testbed, recorder: { links, states, checks } }: ActiveRun): boolean {
+	const latestEvents = [
+		...testbed.events,
+		links.changes.at(-1),
+		states.changes.at(-1),
+		checks.at(-1),
+	];
+	if (
+		latestEvents.some(
+			(event) => event && event.at <= testbed.now && testbed.now - event.at < throttleAfterSeconds,
+		)
+	)
 		return false;
-	const { holds, view } = stage.witness?.planned ?? {};
-	const isNear = (host: string) =>
+	const { holds, view } = testbed.decidingController?.lastPlan ?? {};
+	const isAboutToBeReported = (host: string) =>
 		['suspect', 'fencing'].includes(states.of(host)) || view?.hosts[host]?.power?.says === 'off';
-	return stage.now > 0 && stage.now < stage.comes - 10 && ![...(holds?.keys() ?? [])].some(isNear);
+	return (
+		testbed.now > 0 &&
+		testbed.now < testbed.operatorArrivesAt - 10 &&
+		![...(holds?.keys() ?? [])].some(isAboutToBeReported)
+	);
 }
 
-async function playUntil(play: Play, isOver: () => boolean): Promise<void> {
-	const { stage, chronicle, signal } = play;
-	const { time, bugs } = stage.cloud;
+async function simulateUntil(run: ActiveRun, isOver: () => boolean): Promise<void> {
+	const { testbed, recorder, signal } = run;
+	const { time, bugs } = testbed.cloud;
 	while (!isOver()) {
-		stage.cloud.isDrowsy = stage.cloud.skipsIdleCycles && isStill(play);
+		testbed.cloud.isThrottled = testbed.cloud.skipsIdleCycles && canThrottle(run);
 		await time.play(time.time + 1);
 		if (bugs.length > 0) throw bugs[0];
-		if (stage.now >= 0) chronicle.write();
-		// Virtual time never waits, so Ctrl-C would not be heard.
-		if (stage.now % 10 === 0) await breathe();
+		if (testbed.now >= 0) recorder.record();
+		// The simulation never waits for I/O, so it must yield for Ctrl-C to be handled.
+		if (testbed.now % 10 === 0) await yieldToEventLoop();
 		signal.throwIfAborted();
 	}
 }
 
-/** Whether a host is on its way to a report, or the controllers' own plan says that time alone frees one. */
-function isUnsettled({ stage, chronicle: { states } }: Play): boolean {
-	const planned = stage.witness?.planned;
-	if (!planned) return false;
-	const then = later(planned, longSeconds - shortSeconds);
-	return [...planned.holds].some(([host, [hold]]) =>
-		hold ? hold.gate !== then.holds.get(host)?.[0]?.gate : states.of(host) !== 'unproven',
+/** Whether a host is about to be reported, or the plan shows that waiting alone opens its gate. */
+function isUnsettled({ testbed, recorder: { states } }: ActiveRun): boolean {
+	const plan = testbed.decidingController?.lastPlan;
+	if (!plan) return false;
+	const future = planAfter(plan, lateArrivalSeconds - earlyArrivalSeconds);
+	return [...plan.holds].some(([host, [hold]]) =>
+		hold ? hold.gate !== future.holds.get(host)?.[0]?.gate : states.of(host) !== 'unproven',
 	);
 }
 
-const reportsIn = ({ states }: Chronicle) =>
-	states.changes.flatMap(({ at, is: shape, hosts }) =>
-		shape === 'reported' ? hosts.map((host) => ({ host, at })) : [],
+const reportsIn = ({ states }: Recorder) =>
+	states.changes.flatMap(({ at, is: state, hosts }) =>
+		state === 'reported' ? hosts.map((host) => ({ host, at })) : [],
 	);
 
-function fateOf(host: string, { failure, stage, chronicle }: Play): Placement {
-	const hold = chronicle.holds.get(host);
-	const fate = (kind: Placement['kind'], cause: Placement['cause'] = hold?.kind ?? null) => ({
+function outcomeOf(host: string, { failure, testbed, recorder }: ActiveRun): HostOutcome {
+	const hold = recorder.holds.get(host);
+	const outcome = (
+		kind: HostOutcome['kind'],
+		cause: HostOutcome['cause'] = hold?.kind ?? null,
+	) => ({
 		host,
 		kind,
 		after: null,
 		cause,
 	});
-	const report = reportsIn(chronicle).find((one) => one.host === host);
+	const report = reportsIn(recorder).find((candidate) => candidate.host === host);
 	if (report) {
-		const fell = stage.deeds.findLast(({ at, hosts }) => at < report.at && hosts.includes(host));
+		const hostFailure = testbed.events.findLast(
+			({ at, hosts }) => at < report.at && hosts.includes(host),
+		);
 		return {
-			...fate(failure.isHarmless ? 'needless' : 'reported'),
-			after: report.at - (fell?.at ?? 0),
+			...outcome(failure.isHarmless ? 'needless' : 'reported'),
+			after: report.at - (hostFailure?.at ?? 0),
 		};
 	}
-	const lost = chronicle.links.of(host);
-	const planned = stage.witness?.planned;
-	const isLiving = lost.length < stage.subject.settings.networks.length;
-	const waits = isLiving && failure.repair ? 'repair' : 'waits';
-	if (lost.length === 0) return fate('back');
-	if (!planned) return fate(waits, 'no-hub');
-	if (chronicle.states.of(host) === 'unproven') return fate(waits, 'unproven');
-	if (hold) return fate(gates[hold.gate].wanted || hold.gate === 'leaving' ? 'alone' : waits);
-	const isUnmonitored = Object.values(planned.world.reads).some(
-		(r) => r.ok && r.unmonitored.has(host),
+	const lost = recorder.links.of(host);
+	const plan = testbed.decidingController?.lastPlan;
+	const isPartlyReachable = lost.length < testbed.input.settings.networks.length;
+	const waitingKind = isPartlyReachable && failure.repair ? 'repair' : 'waits';
+	if (lost.length === 0) return outcome('back');
+	if (!plan) return outcome(waitingKind, 'no-hub');
+	if (recorder.states.of(host) === 'unproven') return outcome(waitingKind, 'unproven');
+	if (hold)
+		return outcome(gates[hold.gate].wanted || hold.gate === 'leaving' ? 'alone' : waitingKind);
+	const isUnmonitored = Object.values(plan.world.reads).some(
+		(read) => read.ok && read.unmonitored.has(host),
 	);
-	if (isUnmonitored) return fate('alone', 'unmonitored');
-	if (planned.hosts.get(host)?.verdict === 'none') return fate('alone', 'matrix');
-	return fate(waits, lost.some((network) => planned.view.networks[network]) ? 'blind' : null);
+	if (isUnmonitored) return outcome('alone', 'unmonitored');
+	if (plan.hosts.get(host)?.verdict === 'none') return outcome('alone', 'matrix');
+	return outcome(waitingKind, lost.some((network) => plan.view.networks[network]) ? 'blind' : null);
 }
 
-/** Whether the check names this command for one of these hosts. */
+/** Whether the check advises this command for one of these hosts. */
 const isAdvised = (
 	kind: 'recover' | 'recoverOff',
 	hosts: readonly string[],
-	{ findings }: Chronicle,
+	{ findings }: Recorder,
 ) =>
 	hosts.some((name) =>
 		findings.some(({ host, fix }) => host === name && fix === fixes[kind]({ name })),
 	);
 
-async function attempt(
+async function runAttempt(
 	kind: Attempt['kind'],
 	hosts: readonly string[],
-	play: Play,
+	run: ActiveRun,
 ): Promise<Attempt> {
-	const { stage, chronicle, signal } = play;
-	const { findings, states, checks } = chronicle;
-	const at = stage.now + 1;
+	const { testbed, recorder, signal } = run;
+	const { findings, states, checks } = recorder;
+	const at = testbed.now + 1;
 	let refusal: string | null = null;
-	await playUntil(play, () => stage.now >= at);
-	if (kind === 'switchOff') stage.switchOff(hosts);
+	await simulateUntil(run, () => testbed.now >= at);
+	if (kind === 'switchOff') testbed.switchOff(hosts);
 	else if (kind !== 'repair') {
 		const options = [...(kind === 'recoverOff' ? ['--is-off'] : []), '--reason', 'a rehearsal'];
-		if (stage.subject.settings.holdsForDisks) options.push('--yes');
-		stage.recover([...options, '--', ...hosts], signal, (text) => {
+		if (testbed.input.settings.holdsForDisks) options.push('--yes');
+		testbed.recover([...options, '--', ...hosts], signal, (text) => {
 			refusal = text;
 		});
 	}
-	const isCalm = () => chronicle.findings.every(({ level }) => level < 2);
+	const isAlarmOver = () => recorder.findings.every(({ level }) => level < 2);
 	const isBusy = (host: string) => !['calm', 'reported'].includes(states.of(host));
-	await playUntil(play, () => {
-		const stillFor = stage.now - Math.max(at, states.changes.at(-1)?.at ?? 0);
-		if (stillFor < 45) return false;
-		const open = hosts.filter((host) => states.of(host) !== 'reported');
-		const isNext =
-			(kind === 'recover' && isAdvised('recoverOff', open, chronicle)) ||
-			(kind === 'switchOff' && isAdvised('recover', open, chronicle));
-		const isWell =
-			kind === 'repair' ? isCalm() && !stage.cloud.hosts.some(isBusy) : open.length === 0;
-		return isWell || isNext || refusal !== null || stillFor > patienceSeconds;
+	await simulateUntil(run, () => {
+		const unchangedSeconds = testbed.now - Math.max(at, states.changes.at(-1)?.at ?? 0);
+		if (unchangedSeconds < 45) return false;
+		const unreported = hosts.filter((host) => states.of(host) !== 'reported');
+		const isNextCommandAdvised =
+			(kind === 'recover' && isAdvised('recoverOff', unreported, recorder)) ||
+			(kind === 'switchOff' && isAdvised('recover', unreported, recorder));
+		const isResolved =
+			kind === 'repair'
+				? isAlarmOver() && !testbed.cloud.hosts.some(isBusy)
+				: unreported.length === 0;
+		return (
+			isResolved || isNextCommandAdvised || refusal !== null || unchangedSeconds > giveUpSeconds
+		);
 	});
-	const reported = reportsIn(chronicle).flatMap((one) =>
-		one.at >= at ? [{ host: one.host, after: one.at - at }] : [],
+	const reported = reportsIn(recorder).flatMap((report) =>
+		report.at >= at ? [{ host: report.host, after: report.at - at }] : [],
 	);
-	const calm = checks[checks.findLastIndex(({ level }) => level === 2) + 1];
+	const alarmEnd = checks[checks.findLastIndex(({ level }) => level === 2) + 1];
 	return {
 		at,
 		findings,
@@ -178,66 +223,79 @@ async function attempt(
 		hosts,
 		refusal,
 		reported,
-		calmAfter: calm ? Math.max(0, calm.at - at) : null,
+		alarmEndsAfter: alarmEnd ? Math.max(0, alarmEnd.at - at) : null,
 	};
 }
 
-/** The person repairs what is broken, and then types what the check says, for all hosts that still wait. */
-async function help(fates: readonly Placement[], play: Play): Promise<Attempt[]> {
-	const { failure, stage, chronicle } = play;
+/**
+ * Simulates the operator, who repairs what is broken, and runs the commands that the check advises
+ * for all hosts that still wait.
+ */
+async function simulateOperator(
+	outcomes: readonly HostOutcome[],
+	run: ActiveRun,
+): Promise<Attempt[]> {
+	const { failure, testbed, recorder } = run;
 	const { repairSeconds = 0 } = failure;
-	const isOpen = (host: string) =>
-		chronicle.states.of(host) !== 'reported' && chronicle.links.of(host).length > 0;
+	const isUnreportedAndDown = (host: string) =>
+		recorder.states.of(host) !== 'reported' && recorder.links.of(host).length > 0;
 	const waiting = () =>
-		fates.flatMap(({ host, kind }) => (kind === 'waits' && isOpen(host) ? [host] : []));
+		outcomes.flatMap(({ host, kind }) =>
+			kind === 'waits' && isUnreportedAndDown(host) ? [host] : [],
+		);
 	const attempts: Attempt[] = [];
-	const type = async () => {
+	const runAdvisedCommands = async () => {
 		for (;;) {
-			const kind = (['recoverOff', 'recover'] as const).find((one) =>
-				isAdvised(one, waiting(), chronicle),
+			const kind = (['recoverOff', 'recover'] as const).find((candidate) =>
+				isAdvised(candidate, waiting(), recorder),
 			);
-			// A command that has helped is typed again: its word may end before a whole rack is reported.
-			if (!kind || attempts.findLast((one) => one.kind === kind)?.reported.length === 0) break;
-			attempts.push(await attempt(kind, waiting(), play));
+			// A command that has helped is repeated: its override may expire before a whole rack is
+			// reported.
+			if (!kind || attempts.findLast((candidate) => candidate.kind === kind)?.reported.length === 0)
+				break;
+			attempts.push(await runAttempt(kind, waiting(), run));
 		}
 	};
-	if (failure.repair && fates.some(({ kind }) => kind === 'repair' || kind === 'waits')) {
-		if (repairSeconds > 0) await type();
-		await playUntil(play, () => stage.now >= stage.comes + repairSeconds - 1);
-		attempts.push(await attempt('repair', waiting(), play));
+	if (failure.repair && outcomes.some(({ kind }) => kind === 'repair' || kind === 'waits')) {
+		if (repairSeconds > 0) await runAdvisedCommands();
+		await simulateUntil(run, () => testbed.now >= testbed.operatorArrivesAt + repairSeconds - 1);
+		attempts.push(await runAttempt('repair', waiting(), run));
 	}
-	await type();
+	await runAdvisedCommands();
 	const running = waiting().filter(
-		(host) =>
-			chronicle.states.of(host) === 'unproven' || chronicle.holds.get(host)?.gate === 'disks',
+		(host) => recorder.states.of(host) === 'unproven' || recorder.holds.get(host)?.gate === 'disks',
 	);
-	if (running.length > 0) attempts.push(await attempt('switchOff', running, play));
-	await type();
+	if (running.length > 0) attempts.push(await runAttempt('switchOff', running, run));
+	await runAdvisedCommands();
 	return attempts;
 }
 
-export async function playFailure(
+export async function runFailure(
 	failure: Failure,
-	subject: Subject,
+	input: RehearsalInput,
 	signal: AbortSignal,
-): Promise<Played> {
-	const stage = new Stage(
-		subject,
+): Promise<FinishedRun> {
+	const testbed = new Testbed(
+		input,
 		failure.hosts,
-		failure.minutes ? failure.minutes * 60 : shortSeconds,
+		failure.operatorArrivalMinutes ? failure.operatorArrivalMinutes * 60 : earlyArrivalSeconds,
 	);
-	const play = { failure, stage, chronicle: new Chronicle(stage), signal };
-	failure.play(stage, failure.repairSeconds);
-	await playUntil(play, () => stage.now >= stage.comes - 1);
-	if (!failure.minutes && isUnsettled(play)) {
-		return playFailure({ ...failure, minutes: longSeconds / 60 }, subject, signal);
+	const run = { failure, testbed, recorder: new Recorder(testbed), signal };
+	failure.inject(testbed, failure.repairSeconds);
+	await simulateUntil(run, () => testbed.now >= testbed.operatorArrivesAt - 1);
+	if (!failure.operatorArrivalMinutes && isUnsettled(run)) {
+		return runFailure(
+			{ ...failure, operatorArrivalMinutes: lateArrivalSeconds / 60 },
+			input,
+			signal,
+		);
 	}
-	const struck = new Set(stage.deeds.flatMap(({ hosts }) => hosts));
-	const fates = stage.cloud.hosts
-		.filter((host) => struck.has(host))
-		.map((host) => fateOf(host, play));
-	const played = { ...play, fates, attempts: await help(fates, play) };
-	if (played.attempts.findIndex(({ kind }) => kind === 'repair') < 1) return played;
-	const { attempts } = await playFailure({ ...failure, repairSeconds: 0 }, subject, signal);
-	return { ...played, repairAlone: attempts[0] };
+	const affected = new Set(testbed.events.flatMap(({ hosts }) => hosts));
+	const outcomes = testbed.cloud.hosts
+		.filter((host) => affected.has(host))
+		.map((host) => outcomeOf(host, run));
+	const finished = { ...run, outcomes, attempts: await simulateOperator(outcomes, run) };
+	if (finished.attempts.findIndex(({ kind }) => kind === 'repair') < 1) return finished;
+	const { attempts } = await runFailure({ ...failure, repairSeconds: 0 }, input, signal);
+	return { ...finished, repairOnly: attempts[0] };
 }

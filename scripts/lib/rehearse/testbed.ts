@@ -1,4 +1,7 @@
-/** A virtual cloud like the operator's own, and what a failure or a person can do to it. Times count from the failure. */
+/**
+ * A simulated copy of the operator's cloud, with the actions that a failure or an operator can
+ * apply to it. Times are seconds since the failure began.
+ */
 
 import { HostmonitorError } from '../../../handlers/lib/errors.ts';
 import { foreignBmc, type Power } from '../../../handlers/lib/model/kv.ts';
@@ -7,66 +10,68 @@ import { recover } from '../operate/recover.ts';
 import { Cloud, type Controller } from '../simulator/cloud.ts';
 import { openContext } from '../simulator/context.ts';
 import { Process } from '../simulator/process.ts';
-import { assumed } from '../simulator/times.ts';
-import type { Subject } from './input.ts';
+import { assumedTimes } from '../simulator/times.ts';
+import type { RehearsalInput } from './input.ts';
 
-/** What befalls the cloud. */
-export interface Deed {
+/** An event that a failure injects, with its text for the timeline. */
+export interface InjectedEvent {
 	readonly at: number;
 	readonly hosts: readonly string[];
 	readonly text: string;
 }
 
-interface Cut {
+interface CutOptions {
 	readonly at?: number;
 	readonly until?: number;
 	/** Only this network is lost. */
 	readonly on?: string;
-	/** All networks are lost, and the machine runs on. */
-	readonly lives?: true;
-	/** What the BMC says from then on. */
+	/** All networks are lost, but the machine keeps running. */
+	readonly keepsRunning?: true;
+	/** The BMC's reading from then on. */
 	readonly bmc?: Power['says'];
 }
 
-/** The controllers have looked at a well cloud for this long when a failure begins, seconds. */
-const begin = 30;
-/** Hosts to which nothing happens are all alike: this many are played. */
-const mostBystanders = 6;
-/** The same cloud gets the same card each time. */
+/** The controllers observe a healthy cloud for this long before a failure begins. */
+const warmUpSeconds = 30;
+/** Unaffected hosts all behave alike, so only this many are simulated. */
+const maxBystanders = 6;
+/** Fixed, so that the same cloud always gets the same report. */
 const seed = 7;
-/** The dice of gossip lie between these times, seconds. */
-const [soonestNotice, latestNotice] = [5, 13];
-/** With `vm_disks: ask`, every host has this VM, whose disk lies on the host. */
+/** The range in which the simulator's gossip detects a failure. */
+const [minDetectionSeconds, maxDetectionSeconds] = [5, 13];
+/** With `vm_disks: ask`, every host has this VM with a local disk. */
 const localVm = { id: 'vm', name: 'vm', status: 'SHUTOFF', fault: null };
 
-export class Stage {
+export class Testbed {
 	readonly cloud: Cloud;
-	readonly subject: Subject;
-	/** When a person comes. */
-	readonly comes: number;
-	readonly deeds: Deed[] = [];
-	readonly #bmcs = new Map<string, Power['says']>();
+	readonly input: RehearsalInput;
+	/** When the operator arrives. */
+	readonly operatorArrivesAt: number;
+	readonly events: InjectedEvent[] = [];
+	readonly #bmcReadings = new Map<string, Power['says']>();
 
-	constructor(subject: Subject, struck: readonly string[], comes: number) {
-		const { controllers, now, stored } = subject;
-		const taking = new Set([...struck, ...controllers]);
-		const bystanders = subject.hosts.filter((host) => !taking.has(host)).slice(0, mostBystanders);
-		const hosts = subject.hosts.filter((host) => taking.has(host) || bystanders.includes(host));
-		const settings = { ...subject.settings, mode: 'act' } as const;
-		const cloud = new Cloud(seed, hosts, settings, controllers, now - begin * 1000);
+	constructor(input: RehearsalInput, affected: readonly string[], operatorArrivesAt: number) {
+		const { controllers, now, stored } = input;
+		const involved = new Set([...affected, ...controllers]);
+		const bystanders = input.hosts.filter((host) => !involved.has(host)).slice(0, maxBystanders);
+		const hosts = input.hosts.filter((host) => involved.has(host) || bystanders.includes(host));
+		const settings = { ...input.settings, mode: 'act' } as const;
+		const cloud = new Cloud(seed, hosts, settings, controllers, now - warmUpSeconds * 1000);
 		this.cloud = cloud;
-		this.subject = subject;
-		this.comes = comes;
+		this.input = input;
+		this.operatorArrivesAt = operatorArrivesAt;
 		cloud.skipsIdleCycles = true;
-		cloud.masakari.succeeds = 1;
-		// Watches only bring news some seconds sooner than checks do. Where all hosts fall, they would take most of the time.
+		cloud.masakari.successRate = 1;
+		// Watches react only seconds sooner than checks do. If all hosts of a large cloud fail, their
+		// handlers would take most of the run time.
 		const hasWatches = bystanders.length > 0 || hosts.length <= 20;
-		for (const one of cloud.controllers) Object.assign(one, { hasWatches, offsetMs: 0 });
-		cloud.power.says = (host, controller) => {
+		for (const controller of cloud.controllers)
+			Object.assign(controller, { hasWatches, offsetMs: 0 });
+		cloud.power.bmcReading = (host, controller) => {
 			const faults = stored.bmcs[controller]?.value.faults;
 			if (faults?.[host] === foreignBmc) return 'off';
-			const isBroken = faults ? Object.hasOwn(faults, host) : subject.brokenBmcs.includes(host);
-			return isBroken ? 'nothing' : (this.#bmcs.get(host) ?? 'on');
+			const isBroken = faults ? Object.hasOwn(faults, host) : input.brokenBmcs.includes(host);
+			return isBroken ? 'nothing' : (this.#bmcReadings.get(host) ?? 'on');
 		};
 		for (const host of settings.holdsForDisks ? hosts : []) cloud.power.vms.set(host, [localVm]);
 		this.#copyKv();
@@ -74,9 +79,10 @@ export class Stage {
 
 	#copyKv(): void {
 		const { cloud } = this;
-		const { stored, lately, controllers, settings } = this.subject;
+		const { stored, recentIncidents, controllers, settings } = this.input;
 		if (stored.paused) cloud.put('paused', stored.paused.value);
-		for (const [key, record] of Object.entries(lately)) cloud.put(`history/${key}`, record);
+		for (const [key, record] of Object.entries(recentIncidents))
+			cloud.put(`history/${key}`, record);
 		for (const folder of ['maintenance', 'bmcs'] as const) {
 			for (const name of [...cloud.hosts, ...controllers]) {
 				const entry = stored[folder][name];
@@ -87,91 +93,99 @@ export class Stage {
 			const listed = stored.snapshots[network]?.value.maintenance ?? [];
 			const hosts = listed.filter((host) => cloud.hosts.includes(host));
 			for (const name of controllers) {
-				cloud.networks.agentOf(name, network).record(hosts, '_node_maintenance', 'critical');
+				cloud.networks
+					.agentOf(name, network)
+					.setCheckStatus(hosts, '_node_maintenance', 'critical');
 			}
 		}
 	}
 
 	get now(): number {
-		return this.cloud.time.time - begin;
+		return this.cloud.time.time - warmUpSeconds;
 	}
 
-	/** The controller whose check a person reads: the first that can decide. */
-	get witness(): Controller | undefined {
+	/** The controller whose check the operator reads: the first that reaches the hub's leader. */
+	get decidingController(): Controller | undefined {
 		const { controllers, networks } = this.cloud;
 		return controllers.find(({ name, settings }) => networks.reachesLeader(name, settings.hub));
 	}
 
-	// What a failure does
+	// Failures
 
-	#tell(at: number, hosts: readonly string[], text: string): void {
-		this.deeds.push({ at, hosts, text });
+	#addEvent(at: number, hosts: readonly string[], text: string): void {
+		this.events.push({ at, hosts, text });
 	}
 
-	/** Hosts fall silent, or lose one network. */
+	/** Disconnects hosts from all networks, or from one. */
 	cut(
 		hosts: readonly string[],
 		text: string,
-		{ at = 0, until = Infinity, on, lives, bmc }: Cut,
+		{ at = 0, until = Infinity, on, keepsRunning, bmc }: CutOptions,
 	): void {
 		const { cloud } = this;
-		const [from, to] = [begin + at, begin + until];
+		const [from, to] = [warmUpSeconds + at, warmUpSeconds + until];
 		const cutAll = () => {
 			for (const host of hosts) {
-				if (bmc) this.#bmcs.set(host, bmc);
-				const isController = this.subject.controllers.includes(host);
-				if (isController && !on && !lives) cloud.stop(host, from, to, true);
+				if (bmc) this.#bmcReadings.set(host, bmc);
+				const isController = this.input.controllers.includes(host);
+				if (isController && !on && !keepsRunning) cloud.stop(host, from, to, true);
 				else cloud.networks.cut(host, from, to, on === undefined ? undefined : [on]);
 			}
 		};
-		// Several hosts are noticed seconds apart, which a short `confirm` gets wrong. One alone takes the usual time.
-		const usual = (assumed.gossip.seconds - soonestNotice) / (latestNotice - soonestNotice);
+		// Several hosts are detected seconds apart, which matters with a short `confirm`. A single host
+		// is detected after the typical time.
+		const typicalRandom =
+			(assumedTimes.gossip.seconds - minDetectionSeconds) /
+			(maxDetectionSeconds - minDetectionSeconds);
 		if (hosts.length > 1) cutAll();
-		else cloud.time.withLoadedDice(usual, cutAll);
-		this.#tell(at, hosts, text);
+		else cloud.time.withFixedRandom(typicalRandom, cutAll);
+		this.#addEvent(at, hosts, text);
 	}
 
 	shutDown(hosts: readonly string[]): void {
 		for (const host of hosts) {
-			this.cloud.networks.leave(host, begin);
-			this.#bmcs.set(host, 'off');
+			this.cloud.networks.leave(host, warmUpSeconds);
+			this.#bmcReadings.set(host, 'off');
 		}
-		this.#tell(0, hosts, 'is shut down in good order');
+		this.#addEvent(0, hosts, 'is shut down in good order');
 	}
 
-	silenceMasakari(until: number): void {
-		this.cloud.masakari.silence(begin, begin + until);
-		this.#tell(0, [], 'Masakari stops answering');
-		this.#tell(until, [], 'Masakari answers again');
+	makeMasakariUnreachable(until: number): void {
+		this.cloud.masakari.makeUnreachable(warmUpSeconds, warmUpSeconds + until);
+		this.#addEvent(0, [], 'Masakari stops answering');
+		this.#addEvent(until, [], 'Masakari answers again');
 	}
 
-	/** They stay off until a person comes. */
+	/** The controllers stay off until the operator arrives. */
 	stopControllers(names: readonly string[]): void {
-		for (const name of names) this.cloud.stop(name, begin, begin + this.comes, true);
-		this.#tell(0, names, 'switched off');
+		for (const name of names)
+			this.cloud.stop(name, warmUpSeconds, warmUpSeconds + this.operatorArrivesAt, true);
+		this.#addEvent(0, names, 'switched off');
 	}
 
-	whenReported(host: string, act: (at: number) => void): void {
+	whenReported(host: string, action: (at: number) => void): void {
 		const { masakari, time } = this.cloud;
-		if (masakari.told.some((row) => row.host === host)) act(Math.round(this.now));
-		else time.after(5, () => this.whenReported(host, act));
+		if (masakari.stoppedRows.some((row) => row.host === host)) action(Math.round(this.now));
+		else time.after(5, () => this.whenReported(host, action));
 	}
 
-	// What a person does
+	// Operator actions
 
 	switchOff(hosts: readonly string[]): void {
 		for (const host of hosts) {
-			this.#bmcs.set(host, 'off');
+			this.#bmcReadings.set(host, 'off');
 			this.cloud.networks.cut(host, this.cloud.time.time);
 		}
 	}
 
-	/** Runs the real `hostmonitor recover` on a virtual controller. It ends while time is played. */
+	/**
+	 * Starts the real `hostmonitor recover` on a simulated controller. It proceeds with virtual time.
+	 */
 	recover(argv: readonly string[], signal: AbortSignal, onRefusal: (text: string) => void): void {
-		const { cloud, witness: machine } = this;
+		const { cloud, decidingController: machine } = this;
 		if (!machine) return;
 		const process = new Process(cloud.time, cloud.faults);
-		const context = openContext({ outside: cloud, machine, process, observer: {} }, 0, 0);
+		const context = openContext({ environment: cloud, machine, process, observer: {} }, 0, 0);
 		const open = async () => ({ ...context, config: { kvPrefix: 'hostmonitor' }, requester: null });
 		const call = { argv, env: { SUDO_USER: 'you' }, signal, open, log: () => {}, tell: () => {} };
 		process

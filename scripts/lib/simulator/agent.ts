@@ -1,4 +1,7 @@
-/** One controller's Consul agent in one network: what gossip has told it, and its copy of the catalog. */
+/**
+ * Simulates one controller's Consul agent on one network: its gossip members and its copy of the
+ * catalog.
+ */
 
 import {
 	type CatalogCheck,
@@ -10,22 +13,27 @@ import type { Reading } from '../../../handlers/lib/model/health.ts';
 import type { Snapshot } from '../../../handlers/lib/model/kv.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 
-/** An address says on which network it is. A node's first address is its name. */
+/** Returns an address that includes its network. A node's initial address is its name. */
 export const addressOn = (network: string, address: string): string => `${address}.${network}`;
 
 export class Agent {
 	readonly controller: string;
 	readonly network: string;
-	/** By node. Each change makes a new map: whoever keeps the old map knows what the agent said then. */
+	/**
+	 * Gossip members by node. Each change makes a new map, so an old map remains a valid snapshot.
+	 */
 	members: ReadonlyMap<string, Member> = new Map();
-	/** The same by `<node>/<check>`. */
+	/** Catalog checks by `<node>/<check>`. This map is replaced on each change, too. */
 	checks: ReadonlyMap<string, CatalogCheck> = new Map();
-	/** How many faults keep it from listing nodes (`blind`), and swallow its controller's knocks (`deaf`). */
-	readonly faults = { blind: 0, deaf: 0 };
-	/** Its catalog has changed: a watch fires. */
-	onRecord = () => {};
+	/**
+	 * The number of active faults of each kind. While `unreadable`, the agent cannot list nodes.
+	 * While `isolated`, its controller's probes on this network get no answer.
+	 */
+	readonly faults = { unreadable: 0, isolated: 0 };
+	/** Called when the catalog has changed, to fire a watch. */
+	onCatalogChange = () => {};
 	readonly #peers: readonly Peer[];
-	#last: { readonly of: readonly object[]; readonly reading: Reading } | null = null;
+	#cached: { readonly inputs: readonly object[]; readonly reading: Reading } | null = null;
 
 	constructor(controller: string, network: string, servers: readonly string[]) {
 		this.controller = controller;
@@ -33,8 +41,10 @@ export class Agent {
 		this.#peers = servers.map((node) => ({ node, address: addressOn(network, node) }));
 	}
 
-	/** Gossip gives these nodes a status, or forgets them (null). Without an address they keep theirs. */
-	hear(nodes: readonly string[], Status: number | null, address?: string): void {
+	/**
+	 * Sets the gossip status of nodes, or removes them (null). Without `address` they keep theirs.
+	 */
+	setMemberStatus(nodes: readonly string[], Status: number | null, address?: string): void {
 		const members = new Map(this.members);
 		for (const Name of nodes) {
 			const role = this.#peers.some(({ node }) => node === Name) ? 'consul' : 'node';
@@ -46,8 +56,13 @@ export class Agent {
 		this.members = members;
 	}
 
-	/** The catalog gives a check of these nodes a status, or loses that check (null). */
-	record(nodes: readonly string[], CheckID: string, Status: string | null, ModifyIndex = 2): void {
+	/** Sets the status of one catalog check on these nodes, or removes the check (null). */
+	setCheckStatus(
+		nodes: readonly string[],
+		CheckID: string,
+		Status: string | null,
+		ModifyIndex = 2,
+	): void {
 		if (Status === null && !nodes.some((node) => this.checks.has(`${node}/${CheckID}`))) return;
 		const checks = new Map(this.checks);
 		for (const Node of nodes) {
@@ -55,16 +70,16 @@ export class Agent {
 			else checks.set(`${Node}/${CheckID}`, { Node, CheckID, Status, ModifyIndex });
 		}
 		this.checks = checks;
-		this.onRecord();
+		this.onCatalogChange();
 	}
 
-	/** What the product makes of this agent's answers. */
-	read(hosts: Settings['hosts'], before: Snapshot): Reading {
-		const of = [this.members, this.checks, hosts, before];
-		if (this.#last?.of.every((part, i) => part === of[i])) return this.#last.reading;
+	/** Parses this agent's answers with the product's code. Cached until an input changes. */
+	read(hosts: Settings['hosts'], previous: Snapshot): Reading {
+		const inputs = [this.members, this.checks, hosts, previous];
+		if (this.#cached?.inputs.every((part, i) => part === inputs[i])) return this.#cached.reading;
 		const [members, checks] = [[...this.members.values()], [...this.checks.values()]];
 		const answers = { checks, members, peers: this.#peers, filtered: false };
-		this.#last = { of, reading: decideReading(answers, this.controller, hosts, before) };
-		return this.#last.reading;
+		this.#cached = { inputs, reading: decideReading(answers, this.controller, hosts, previous) };
+		return this.#cached.reading;
 	}
 }

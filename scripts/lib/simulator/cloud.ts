@@ -1,4 +1,7 @@
-/** A cloud in virtual time. Its controllers run the product's own checks and handlers, as Consul's agents run them. */
+/**
+ * Simulates a cloud in virtual time. Its controllers run the product's real checks and handlers,
+ * started the way Consul agents start them.
+ */
 
 import type { Context } from '../../../handlers/lib/context.ts';
 import { refreshSnapshot, runCycle, runUntilQuiet } from '../../../handlers/lib/cycle.ts';
@@ -10,41 +13,46 @@ import type { Override } from '../../../handlers/lib/model/kv.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { recordHandlerRun } from '../../../handlers/lib/store.ts';
 import { addressOn } from './agent.ts';
-import { type Machine, type Observer, type Outside, openContext } from './context.ts';
+import { type Environment, type Machine, type Observer, openContext } from './context.ts';
 import { Networks } from './networks.ts';
 import { VirtualPower } from './power.ts';
 import { noFaults, Process } from './process.ts';
-import { quietSeconds } from './quiet.ts';
+import { idleSeconds } from './quiet.ts';
 import { Timeline } from './timeline.ts';
-import { assumed } from './times.ts';
+import { assumedTimes } from './times.ts';
 import { createExpiringKv, type VirtualKv } from './virtual-kv.ts';
 import { VirtualMasakari } from './virtual-masakari.ts';
 
-/** One controller, and what runs on it. */
+/** One controller, and the processes that run on it. */
 export interface Controller extends Machine {
-	/** Its watches may be dead: the check alone is enough. */
+	/** False if its watches never fire. The periodic check must then be enough for a recovery. */
 	hasWatches: boolean;
-	/** By what is watched, the last handler, and whether something has changed since it began. */
-	readonly handlers: Map<string, { readonly process: Process; isLate: boolean }>;
+	/**
+	 * The last handler of each watch. `needsRerun` is set if the watch fired while it was running.
+	 */
+	readonly handlers: Map<string, { readonly process: Process; needsRerun: boolean }>;
 	readonly running: Set<Process>;
-	/** What its last check came to. */
-	planned: Plan | null;
-	/** While the cloud is in this state, its checks come to the same until then. */
-	quiet: { readonly state: string; readonly until: number } | null;
+	/** The plan of its last check. */
+	lastPlan: Plan | null;
+	/** Its checks can be skipped until that time, as long as the cloud's fingerprint is unchanged. */
+	idle: { readonly fingerprint: string; readonly until: number } | null;
 }
 
-/** Deadlines as the executables and their agents have them, seconds. `killed` is the agent's SIGKILL. */
-const limits = {
-	check: { own: 25, killed: 30, lastPost: 9, fence: 22 },
-	aggregate: { own: 90, killed: Infinity, lastPost: 60, fence: 85 },
-	snapshot: { own: 20, killed: Infinity, lastPost: 0, fence: 0 },
+/**
+ * The time limits of the executables, in seconds from their start: their own timeout, the agent's
+ * SIGKILL, and the deadlines for a POST to Masakari and for fencing.
+ */
+const timeLimits = {
+	check: { timeout: 25, killed: 30, lastPost: 9, fence: 22 },
+	aggregate: { timeout: 90, killed: Infinity, lastPost: 60, fence: 85 },
+	snapshot: { timeout: 20, killed: Infinity, lastPost: 0, fence: 0 },
 };
-const [checkSeconds, drowsySeconds] = [10, 35];
-/** What aggregate-hosts watches. Every other watch is that of a network. */
-const snapshots = 'networks/';
+const [checkIntervalSeconds, throttledIntervalSeconds] = [10, 35];
+/** The KV prefix that `aggregate-hosts` watches. Every other watch is named after its network. */
+const snapshotsPrefix = 'networks/';
 
-/** A cloud that has been well for long, and stays so until a script harms it. */
-export class Cloud implements Outside {
+/** A cloud that has been healthy for a long time, and stays so until a fault is injected. */
+export class Cloud implements Environment {
 	readonly time: Timeline;
 	readonly hosts: readonly string[];
 	readonly controllers: readonly Controller[];
@@ -52,15 +60,18 @@ export class Cloud implements Outside {
 	readonly kv: VirtualKv;
 	readonly masakari: VirtualMasakari;
 	readonly power: VirtualPower;
-	readonly waiting = new Map<() => void, string>();
-	/** Errors that only a bug can throw. */
+	readonly blockingQueries = new Map<() => void, string>();
+	/** Unexpected errors that the product has thrown. */
 	readonly bugs: unknown[] = [];
-	/** Whether checks are left out that would come to the same as the last one. */
+	/** Whether to skip checks that would have the same result as the previous one. */
 	skipsIdleCycles = false;
-	/** While this is set, a controller looks only as often as keeps its view and its readings of BMCs alive. */
-	isDrowsy = false;
+	/**
+	 * While true, a controller runs its check only as often as is needed to keep its view and its BMC
+	 * readings from expiring.
+	 */
+	isThrottled = false;
 	faults = () => noFaults;
-	/** Gives each new process somebody who watches it. */
+	/** Creates the observer of each new process. */
 	observerOf: (machine: Machine) => Observer = () => ({});
 
 	constructor(
@@ -77,7 +88,7 @@ export class Cloud implements Outside {
 				: controllers;
 		const networks = new Networks(time, settings.networks, servers, hosts);
 		if (hasFastGossip(settings))
-			networks.pace = assumed.fastGossip.seconds / assumed.gossip.seconds;
+			networks.detectionTimeFactor = assumedTimes.fastGossip.seconds / assumedTimes.gossip.seconds;
 		const hasLeader = () => servers.some((name) => networks.reachesLeader(name, settings.hub));
 		this.time = time;
 		this.hosts = hosts;
@@ -95,79 +106,93 @@ export class Cloud implements Outside {
 			hasWatches: time.chance(0.5),
 			handlers: new Map(),
 			running: new Set(),
-			planned: null,
-			quiet: null,
+			lastPlan: null,
+			idle: null,
 		}));
 		for (const network of settings.networks) {
 			const up = Object.fromEntries(hosts.map((host) => [host, addressOn(network, host)]));
-			this.put(`${snapshots}${network}`, { ...emptySnapshot, up, servers });
-			for (const one of this.controllers) {
-				networks.agentOf(one.name, network).onRecord = () => this.#fire(one, network);
+			this.put(`${snapshotsPrefix}${network}`, { ...emptySnapshot, up, servers });
+			for (const controller of this.controllers) {
+				networks.agentOf(controller.name, network).onCatalogChange = () =>
+					this.#fireWatch(controller, network);
 			}
 		}
-		for (const one of this.controllers) {
-			time.after(time.between(0, checkSeconds), () => this.#check(one, null));
+		for (const controller of this.controllers) {
+			time.after(time.between(0, checkIntervalSeconds), () => this.#runCheck(controller, null));
 		}
 	}
 
-	// What operators do
+	// Operator actions
 
 	put(key: string, value: unknown): void {
 		this.kv.putCas(key, JSON.stringify(value), this.kv.read(key)?.ModifyIndex ?? 0);
 	}
 
-	/** What an operator says now. Without an end it holds until it is taken back. */
-	word(seconds?: number): Override {
-		const said = { who: 'ann', why: 'work', at: this.time.now };
-		return seconds === undefined ? said : { ...said, until: said.at + seconds * 1000 };
+	/** Returns an override that an operator sets now. Without `seconds` it never expires. */
+	newOverride(seconds?: number): Override {
+		const override = { who: 'ann', why: 'work', at: this.time.now };
+		return seconds === undefined ? override : { ...override, until: override.at + seconds * 1000 };
 	}
 
-	/** `hostmonitor recover` at that time. */
+	/** Writes what `hostmonitor recover` would write, at that time. */
 	recoverAt(at: number, hosts: readonly string[]): void {
 		this.time.at(at, () => {
-			for (const host of hosts) this.put(`recover/${host}`, { version: 1, ...this.word(900) });
+			for (const host of hosts)
+				this.put(`recover/${host}`, { version: 1, ...this.newOverride(900) });
 		});
 	}
 
-	// What happens to controllers
+	// Controller faults
 
 	controller(name: string): Controller {
-		const one = this.controllers.find((controller) => controller.name === name);
-		if (one === undefined) throw new Error(`no controller is called ${name}`);
-		return one;
+		const controller = this.controllers.find((candidate) => candidate.name === name);
+		if (controller === undefined) throw new Error(`no controller is called ${name}`);
+		return controller;
 	}
 
-	/** Kills every process of a controller now. After a reboot its clock begins anew. */
+	/** Kills every process of a controller now. A reboot also resets its uptime. */
 	kill(name: string, isReboot: boolean): void {
-		const one = this.controller(name);
-		for (const process of [...one.running]) process.end('killed');
-		if (isReboot) one.bootedAt = this.time.time;
+		const controller = this.controller(name);
+		for (const process of [...controller.running]) process.end('killed');
+		if (isReboot) controller.bootedAt = this.time.time;
 	}
 
-	/** A controller is off for a while, and so are its agents. */
+	/** Switches a controller off for a while, including its Consul agents. */
 	stop(name: string, from: number, to = Infinity, isReboot = false): void {
 		this.networks.stop(name, from, to);
 		this.time.at(from, () => this.kill(name, false));
 		this.time.at(to, () => this.kill(name, isReboot));
 	}
 
-	/** Its hub agent is reloaded, and starts a handler. Returns whether the last handler still runs beside it. */
+	/**
+	 * Reloads the controller's hub agent, which starts a handler. Returns whether the previous
+	 * handler is still running beside the new one.
+	 */
 	reload(name: string): boolean {
-		const one = this.controller(name);
-		const last = one.handlers.get(snapshots);
-		this.#handle(one, snapshots);
-		return last?.process.isAlive === true;
+		const controller = this.controller(name);
+		const previous = controller.handlers.get(snapshotsPrefix);
+		this.#startHandler(controller, snapshotsPrefix);
+		return previous?.process.isAlive === true;
 	}
 
-	// What Consul's agents run
+	// Checks and handlers, as Consul agents run them
 
-	#run(one: Controller, what: keyof typeof limits, body: (context: Context) => Promise<void>) {
-		const { own, killed, lastPost, fence } = limits[what];
+	#spawn(
+		controller: Controller,
+		executable: keyof typeof timeLimits,
+		body: (context: Context) => Promise<void>,
+	) {
+		const { timeout, killed, lastPost, fence } = timeLimits[executable];
 		const process = new Process(this.time, this.faults);
-		const run = { outside: this, machine: one, process, observer: this.observerOf(one) };
-		one.running.add(process);
-		process.onEnd(() => one.running.delete(process));
-		process.after(own, () => process.end('exit'));
+		const run = {
+			environment: this,
+			machine: controller,
+			process,
+			observer: this.observerOf(controller),
+		};
+		controller.running.add(process);
+		process.onEnd(() => controller.running.delete(process));
+		process.after(timeout, () => process.end('exit'));
 		this.time.after(killed, () => process.end('killed'));
 		process
 			.effect(() => openContext(run, lastPost, fence))
@@ -179,67 +204,91 @@ export class Cloud implements Outside {
 		return process;
 	}
 
-	/** The agent starts no check beside one that still runs. */
-	#check(one: Controller, last: Process | null): void {
-		const look = async (context: Context) => {
-			const [state, begun] = [this.#stateFor(one), this.time.time];
-			const { planned } = await runCycle(context, { isCheck: true });
-			const isStill = this.skipsIdleCycles && state === this.#stateFor(one);
-			one.planned = planned;
-			one.quiet = isStill ? { state, until: begun + quietSeconds(planned) } : null;
+	/**
+	 * Runs the check at its interval. Like Consul, it starts none while the previous one is running.
+	 */
+	#runCheck(controller: Controller, previous: Process | null): void {
+		const runCheckCycle = async (context: Context) => {
+			const [fingerprint, startedAt] = [this.#fingerprintFor(controller), this.time.time];
+			const { planned: lastPlan } = await runCycle(context, { isCheck: true });
+			const isUnchanged = this.skipsIdleCycles && fingerprint === this.#fingerprintFor(controller);
+			controller.lastPlan = lastPlan;
+			controller.idle = isUnchanged
+				? { fingerprint, until: startedAt + idleSeconds(lastPlan) }
+				: null;
 		};
-		const isLeftOut = last?.isAlive || this.networks.stopped.has(one.name) || this.#rest(one);
-		const process = isLeftOut ? last : this.#run(one, 'check', look);
-		this.time.after(checkSeconds, () => this.#check(one, process));
+		const isSkipped =
+			previous?.isAlive ||
+			this.networks.stopped.has(controller.name) ||
+			this.#trySkipCycle(controller);
+		const process = isSkipped ? previous : this.#spawn(controller, 'check', runCheckCycle);
+		this.time.after(checkIntervalSeconds, () => this.#runCheck(controller, process));
 	}
 
-	/** Differs once anything has changed that a look may rest on, except time. */
-	#stateFor({ digest, bootedAt, offsetMs, reachesMasakari }: Controller): string {
+	/** Returns a text that changes whenever an input of a cycle changes, apart from the time. */
+	#fingerprintFor({ digest, bootedAt, offsetMs, reachesMasakari }: Controller): string {
 		const { kv, networks, masakari } = this;
 		const own = [digest, bootedAt, offsetMs, reachesMasakari];
-		return [kv.readAll().index, networks.changes, masakari.changes, masakari.isAway, own].join();
+		return [
+			kv.readAll().index,
+			networks.changeCount,
+			masakari.changeCount,
+			masakari.isUnreachable,
+			own,
+		].join();
 	}
 
-	/** In place of a look that would bring nothing new, only the view is kept alive. False if the look is needed. */
-	#rest(one: Controller): boolean {
-		const { name, quiet, planned, bootedAt } = one;
-		const age = this.time.time - bootedAt - (planned?.world.uptime ?? -Infinity);
-		if (this.isDrowsy && age > 0 && age < drowsySeconds) return true;
-		if (!quiet || quiet.until < this.time.time || quiet.state !== this.#stateFor(one)) return false;
+	/**
+	 * Returns true if the next cycle can be skipped. For an idle cycle it renews the session of the
+	 * controller's view instead.
+	 */
+	#trySkipCycle(controller: Controller): boolean {
+		const { name, idle, lastPlan, bootedAt } = controller;
+		const secondsSinceCycle = this.time.time - bootedAt - (lastPlan?.world.uptime ?? -Infinity);
+		if (this.isThrottled && secondsSinceCycle > 0 && secondsSinceCycle < throttledIntervalSeconds)
+			return true;
+		if (
+			!idle ||
+			idle.until < this.time.time ||
+			idle.fingerprint !== this.#fingerprintFor(controller)
+		)
+			return false;
 		return this.kv.renewSession(this.kv.read(`controllers/${name}`)?.Session ?? '');
 	}
 
-	written(key: string): void {
-		for (const [wake, folder] of this.waiting) {
-			if (key.startsWith(folder) && this.waiting.delete(wake)) wake();
+	onWritten(key: string): void {
+		for (const [wake, folder] of this.blockingQueries) {
+			if (key.startsWith(folder) && this.blockingQueries.delete(wake)) wake();
 		}
-		if (!key.startsWith(snapshots)) return;
-		for (const one of this.controllers) this.#fire(one, snapshots);
+		if (!key.startsWith(snapshotsPrefix)) return;
+		for (const controller of this.controllers) this.#fireWatch(controller, snapshotsPrefix);
 	}
 
-	/** A watch runs one handler at a time, and again if something has changed meanwhile. */
-	#fire(one: Controller, watched: string): void {
-		if (!one.hasWatches) return;
+	/**
+	 * A watch runs one handler at a time. If it fires meanwhile, the handler runs again afterwards.
+	 */
+	#fireWatch(controller: Controller, watch: string): void {
+		if (!controller.hasWatches) return;
 		this.time.after(this.time.between(0.01, 0.1), () => {
-			const last = one.handlers.get(watched);
-			if (last?.process.isAlive) last.isLate = true;
-			else if (!this.networks.stopped.has(one.name)) this.#handle(one, watched);
+			const previous = controller.handlers.get(watch);
+			if (previous?.process.isAlive) previous.needsRerun = true;
+			else if (!this.networks.stopped.has(controller.name)) this.#startHandler(controller, watch);
 		});
 	}
 
-	#handle(one: Controller, watched: string): void {
+	#startHandler(controller: Controller, watch: string): void {
 		const aggregate = async (context: Context) => {
-			const { saw } = await runUntilQuiet(context, limits.aggregate.lastPost);
-			await recordHandlerRun(context, aggregateWatch, saw);
+			const { saw: observed } = await runUntilQuiet(context, timeLimits.aggregate.lastPost);
+			await recordHandlerRun(context, aggregateWatch, observed);
 		};
 		const process =
-			watched === snapshots
-				? this.#run(one, 'aggregate', aggregate)
-				: this.#run(one, 'snapshot', (context) => refreshSnapshot(context, watched));
-		const handler = { process, isLate: false };
-		one.handlers.set(watched, handler);
+			watch === snapshotsPrefix
+				? this.#spawn(controller, 'aggregate', aggregate)
+				: this.#spawn(controller, 'snapshot', (context) => refreshSnapshot(context, watch));
+		const handler = { process, needsRerun: false };
+		controller.handlers.set(watch, handler);
 		process.onEnd(() => {
-			if (handler.isLate) this.#fire(one, watched);
+			if (handler.needsRerun) this.#fireWatch(controller, watch);
 		});
 	}
 }

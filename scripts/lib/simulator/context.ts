@@ -1,4 +1,7 @@
-/** The seam: a process gets a `Context` of doubles in place of KV, networks, Masakari, Nova, BMCs and clock. */
+/**
+ * Builds the `Context` of a simulated process. This is where the product meets the simulator: KV,
+ * the networks, Masakari, Nova, the BMCs and the clock are replaced by test doubles.
+ */
 
 import type { Context } from '../../../handlers/lib/context.ts';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
@@ -21,107 +24,117 @@ import type { Timeline } from './timeline.ts';
 import type { VirtualKv } from './virtual-kv.ts';
 import type { VirtualMasakari } from './virtual-masakari.ts';
 
-/** One controller's machine: seconds since its boot mean nothing after the next one. */
+/**
+ * The machine of one controller. Its uptime counts from `bootedAt`, and so restarts at a reboot.
+ */
 export interface Machine {
 	readonly name: string;
 	bootedAt: number;
 	settings: Settings;
 	digest: string;
-	/** By how much its wall clock is off. */
+	/** The error of its wall clock. */
 	offsetMs: number;
 	reachesMasakari: boolean;
 }
 
-/** Everything outside of the processes. */
-export interface Outside {
+/** The simulated systems that all processes share. */
+export interface Environment {
 	readonly time: Timeline;
 	readonly kv: VirtualKv;
 	readonly networks: Networks;
 	readonly masakari: VirtualMasakari;
 	readonly power: VirtualPower;
-	/** What may go wrong with an effect now. */
+	/** Returns the current fault probabilities. */
 	readonly faults: () => Faults;
-	/** Processes that wait for a change, each below its folder. */
-	readonly waiting: Map<() => void, string>;
-	/** A process has written this key: watches may fire. */
-	written(key: string): void;
+	/**
+	 * The blocking KV queries: the function that wakes each one, and the prefix that it waits for.
+	 */
+	readonly blockingQueries: Map<() => void, string>;
+	/** Called after a process has written a key, so that watches can fire. */
+	onWritten(key: string): void;
 }
 
-type Mishap =
+type FaultEvent =
 	| 'KV writes applied after their timeout'
 	| 'requests to a hub without a leader'
 	| 'POSTs reset'
 	| 'POSTs that arrived when their sender was dead'
 	| 'POSTs refused';
 
-/** Somebody who sees the effects of one process as they happen, also those whose answers are lost. */
+/**
+ * Receives the effects of one process as they happen, even if the process never gets the answer.
+ */
 export interface Observer {
 	readonly log?: Context['log'];
 	readAll?(): void;
 	read?(key: string): void;
-	/** With a session, the key was acquired. */
+	/** `session` is given if the key was acquired with it. */
 	wrote?(key: string, session?: string): void;
 	transacted?(operations: readonly KvOperation[], committed: KvCommitted): void;
-	/** Networks are read, and these agents answer. */
-	looked?(agents: readonly Agent[]): void;
-	asked?(network: string, reaches: ReachChecks | null): void;
-	probed?(door: string, answer: ProbeResult): void;
-	/** The process has waited for KV or for a connection. */
+	/** The process reads the networks. These are the agents that answer. */
+	readNetworks?(agents: readonly Agent[]): void;
+	readReachChecks?(network: string, reachChecks: ReachChecks | null): void;
+	probed?(address: string, answer: ProbeResult): void;
+	/** The process has waited for a KV change or for a connection to Masakari. */
 	waited?(): void;
 	lookedUp?(hostUuid: string): void;
-	/** A POST is written. The returned function hears how it ends for the sender. */
+	/**
+	 * A POST has been written. The returned function is called with the result that the sender gets.
+	 */
 	posted?(body: Notification): (end: PostEnd) => void;
-	met?(mishap: Mishap): void;
+	sawFault?(fault: FaultEvent): void;
 }
 
 /** One run of an executable. */
-interface Run {
-	readonly outside: Outside;
+interface ProcessRun {
+	readonly environment: Environment;
 	readonly machine: Machine;
 	readonly process: Process;
 	readonly observer: Observer;
 }
 
-/** Our client's patience with Masakari, and the longest that a request is on its way, seconds. */
-const [timeoutSeconds, longestWay] = [15, 30];
-/** How long a look's knocks take together, seconds. */
-const knockSeconds = 0.4;
+/**
+ * The timeout of the product's Masakari client, and the longest time that a request is in transit.
+ */
+const [masakariTimeoutSeconds, maxTransitSeconds] = [15, 30];
+/** How long the probes of one cycle take in total. */
+const probeSeconds = 0.4;
 const unanswered = { ok: false, error: 'no answer' } as const;
 const leaderless: Reading = { ok: false, error: 'no leader' };
 
-function openKv({ outside, machine, process, observer }: Run): Kv {
-	const { kv, networks, waiting } = outside;
-	const ask = <T>(apply: () => T, onBehind?: () => void): Promise<T> =>
+function openKv({ environment, machine, process, observer }: ProcessRun): Kv {
+	const { kv, networks, blockingQueries } = environment;
+	const request = <T>(apply: () => T, onLateWrite?: () => void): Promise<T> =>
 		process.effect(() => {
 			if (networks.reachesLeader(machine.name, machine.settings.hub)) return apply();
-			observer.met?.('requests to a hub without a leader');
+			observer.sawFault?.('requests to a hub without a leader');
 			throw new ConsulError('no leader');
-		}, onBehind);
+		}, onLateWrite);
 	const write = <T>(apply: () => T) =>
-		ask(apply, () => observer.met?.('KV writes applied after their timeout'));
-	const announce = (isWritten: boolean, key: string, session?: string) => {
+		request(apply, () => observer.sawFault?.('KV writes applied after their timeout'));
+	const announceWrite = (isWritten: boolean, key: string, session?: string) => {
 		if (!isWritten) return false;
-		outside.written(key);
+		environment.onWritten(key);
 		observer.wrote?.(key, session);
 		return true;
 	};
 	return {
 		readAll: () =>
-			ask(() => {
+			request(() => {
 				observer.readAll?.();
 				return kv.readAll();
 			}),
 		read: (key) => {
 			observer.read?.(key);
-			return ask(() => kv.read(key));
+			return request(() => kv.read(key));
 		},
-		putCas: (key, value, index) => write(() => announce(kv.putCas(key, value, index), key)),
+		putCas: (key, value, index) => write(() => announceWrite(kv.putCas(key, value, index), key)),
 		deleteCas: (key, index) => write(() => kv.deleteCas(key, index)),
-		acquire: (key, value, id) => write(() => announce(kv.acquire(key, value, id), key, id)),
+		acquire: (key, value, id) => write(() => announceWrite(kv.acquire(key, value, id), key, id)),
 		release: (key, id) =>
 			write(() => {
 				kv.release(key, id);
-				outside.written(key);
+				environment.onWritten(key);
 			}),
 		createSession: (terms) => write(() => kv.createSession(terms)),
 		renewSession: (id) => write(() => kv.renewSession(id)),
@@ -135,7 +148,7 @@ function openKv({ outside, machine, process, observer }: Run): Kv {
 		waitForChange: async (folder, index, waitMs) => {
 			if (kv.indexOf(folder) > index) return true;
 			await new Promise<void>((resolve) => {
-				waiting.set(() => process.after(0, resolve), folder);
+				blockingQueries.set(() => process.after(0, resolve), folder);
 				process.after(waitMs / 1000, resolve);
 			});
 			observer.waited?.();
@@ -144,52 +157,55 @@ function openKv({ outside, machine, process, observer }: Run): Kv {
 	};
 }
 
-const isConnected = ({ machine, outside }: Run) =>
-	machine.reachesMasakari && !outside.masakari.isAway;
+const isConnected = ({ machine, environment }: ProcessRun) =>
+	machine.reachesMasakari && !environment.masakari.isUnreachable;
 
 /**
- * Writes a POST: from then on it is acted on whatever becomes of its sender, maybe late. Only a connection that is reset
- * takes it back: by the sender's timeout, or when it ends itself. That a reset does so is taken for granted here;
- * partition-reset shows it on a broken link, and the tests of HTTP that ours are reset.
+ * Sends a POST. Once it is written Masakari processes it, possibly late, even if the sender is
+ * killed. Only a connection reset withdraws it, which happens on the sender's timeout and when it
+ * exits by itself.
+ *
+ * The simulator assumes that a reset has this effect. The partition-reset test shows it on a broken
+ * link, and the HTTP tests show that the product resets its connections.
  */
-function post(run: Run, body: Notification): Promise<PostEnd> {
-	const { outside, machine, process, observer } = run;
-	const { time, masakari } = outside;
+function post(run: ProcessRun, body: Notification): Promise<PostEnd> {
+	const { environment, machine, process, observer } = run;
+	const { time, masakari } = environment;
 	return new Promise((resolve) => {
 		if (!process.isAlive) return;
-		const { late, lost, failed, refusals } = outside.faults();
-		process.shake();
+		const { late, lost, failed, refusals } = environment.faults();
+		process.maybeKillOrSuspend();
 		if (time.chance(failed / 2)) {
 			const error = 'closed before it was written';
 			process.after(0.01, () => resolve({ kind: 'failed', phase: 'connect', error }));
 			return;
 		}
-		const ended = observer.posted?.(body);
+		const onResult = observer.posted?.(body);
 		let [isOver, isReset] = [false, false];
 		const finish = (end: PostEnd) => {
 			if (isOver) return;
 			isOver = true;
-			ended?.(end);
+			onResult?.(end);
 			resolve(end);
 		};
 		const reset = () => {
 			if (isOver) return;
-			observer.met?.('POSTs reset');
+			observer.sawFault?.('POSTs reset');
 			isReset = true;
 		};
-		process.after(timeoutSeconds, () => {
+		process.after(masakariTimeoutSeconds, () => {
 			reset();
 			finish({ kind: 'failed', phase: 'written', error: 'no answer within 15 s' });
 		});
 		process.onEnd((end) => {
 			if (end === 'exit') reset();
 		});
-		time.after(time.chance(late) ? time.between(0.05, longestWay) : 0.02, () => {
-			// What a reset has overtaken never arrives; what finds nobody is lost.
+		time.after(time.chance(late) ? time.between(0.05, maxTransitSeconds) : 0.02, () => {
+			// The request is lost if a reset has overtaken it, or if Masakari is unreachable.
 			if (isReset || !isConnected(run)) return;
-			if (!process.isAlive) observer.met?.('POSTs that arrived when their sender was dead');
+			if (!process.isAlive) observer.sawFault?.('POSTs that arrived when their sender was dead');
 			const isRefused = time.chance(refusals);
-			if (isRefused) observer.met?.('POSTs refused');
+			if (isRefused) observer.sawFault?.('POSTs refused');
 			const end = masakari[isRefused ? 'refuse' : 'post'](body, machine.name);
 			if (end === null || time.chance(lost)) return;
 			process.after(0.02, () => finish(end));
@@ -197,28 +213,28 @@ function post(run: Run, body: Notification): Promise<PostEnd> {
 	});
 }
 
-function openMasakari(run: Run): Masakari {
-	const { outside, process, observer } = run;
-	const { masakari } = outside;
-	const ask = <T>(apply: () => T): Promise<T | null> =>
+function openMasakari(run: ProcessRun): Masakari {
+	const { environment, process, observer } = run;
+	const { masakari } = environment;
+	const request = <T>(apply: () => T): Promise<T | null> =>
 		process.effect(isConnected(run) ? apply : () => null).catch(() => null);
 	return {
-		readFacts: async (now) => (await ask(() => masakari.facts(now))) ?? unanswered,
+		readFacts: async (now) => (await request(() => masakari.facts(now))) ?? unanswered,
 		lookUp: async (uuid = '', since) => {
-			const rows = await ask(() => {
+			const rows = await request(() => {
 				observer.lookedUp?.(uuid);
 				return masakari.lookUp(uuid, since);
 			});
 			return rows ? { ok: true, rows } : unanswered;
 		},
 		readStatus: async (uuid) => {
-			const status = await ask(() => masakari.status(uuid));
+			const status = await request(() => masakari.status(uuid));
 			return status ? { ok: true, status } : unanswered;
 		},
-		mayNotify: async () => ((await ask(() => true)) ? { ok: true } : unanswered),
+		mayNotify: async () => ((await request(() => true)) ? { ok: true } : unanswered),
 		endMaintenance: async () => unanswered,
 		connect: async () => {
-			if (!(await ask(() => true))) return unanswered;
+			if (!(await request(() => true))) return unanswered;
 			observer.waited?.();
 			return {
 				ok: true,
@@ -230,33 +246,37 @@ function openMasakari(run: Run): Masakari {
 }
 
 function readNetworks(
-	{ outside, machine, observer }: Run,
+	{ environment, machine, observer }: ProcessRun,
 	stored: Stored,
 	only: readonly string[],
 ) {
 	const { name, settings } = machine;
 	const reads = Object.fromEntries(only.map((network) => [network, leaderless]));
 	const agents = only
-		.filter((network) => outside.networks.reachesLeader(name, network))
-		.map((network) => outside.networks.agentOf(name, network))
-		.filter(({ faults }) => faults.blind === 0);
-	observer.looked?.(agents);
+		.filter((network) => environment.networks.reachesLeader(name, network))
+		.map((network) => environment.networks.agentOf(name, network))
+		.filter(({ faults }) => faults.unreadable === 0);
+	observer.readNetworks?.(agents);
 	for (const agent of agents) {
-		const before = stored.snapshots[agent.network]?.value ?? emptySnapshot;
-		reads[agent.network] = agent.read(settings.hosts, before);
+		const previous = stored.snapshots[agent.network]?.value ?? emptySnapshot;
+		reads[agent.network] = agent.read(settings.hosts, previous);
 	}
 	return reads;
 }
 
-/** Everything that a run touches. It knows nothing of the runs before it, except what KV says (I3). */
-export function openContext(run: Run, lastPostSeconds: number, fenceSeconds: number): Context {
-	const { outside, machine, process, observer } = run;
-	const { time, networks, power } = outside;
+/** Returns the context of one run. It shares no state with earlier runs except through KV (I3). */
+export function openContext(
+	run: ProcessRun,
+	lastPostSeconds: number,
+	fenceSeconds: number,
+): Context {
+	const { environment, machine, process, observer } = run;
+	const { time, networks, power } = environment;
 	const { name, bootedAt, settings, digest } = machine;
 	const uptime = () => time.time - bootedAt;
 	const kv = openKv(run);
-	// All knocks of one look are on their way at the same time.
-	let knocking = { at: -1, done: Promise.resolve() };
+	// All probes of one cycle run concurrently, so they share one delay.
+	let probing = { at: -1, done: Promise.resolve() };
 	return {
 		settings,
 		digest,
@@ -276,18 +296,20 @@ export function openContext(run: Run, lastPostSeconds: number, fenceSeconds: num
 		readNetworks: (stored, { only = settings.networks } = {}) =>
 			process.effect(() => readNetworks(run, stored, only)),
 		readReachChecks: async (network, hosts) => {
-			const reaches = await process
-				.effect(() => networks.reaches(network, hosts))
+			const reachChecks = await process
+				.effect(() => networks.reachChecks(network, hosts))
 				.catch(() => null);
-			observer.asked?.(network, reaches);
-			return reaches;
+			observer.readReachChecks?.(network, reachChecks);
+			return reachChecks;
 		},
-		probe: async (door) => {
+		probe: async (address) => {
 			const at = time.time;
-			if (knocking.at !== at) knocking = { at, done: process.sleep(knockSeconds) };
-			await knocking.done;
-			const answer = time.chance(outside.faults().lost) ? 'silent' : networks.probe(name, door);
-			observer.probed?.(door, answer);
+			if (probing.at !== at) probing = { at, done: process.sleep(probeSeconds) };
+			await probing.done;
+			const answer = time.chance(environment.faults().lost)
+				? 'silent'
+				: networks.probe(name, address);
+			observer.probed?.(address, answer);
 			return answer;
 		},
 		postUntil: uptime() + lastPostSeconds,

@@ -1,4 +1,7 @@
-/** Links, doors, gossip and Consul's leaders in virtual time: how each controller's agents come to know of every host. */
+/**
+ * Simulates links, probes, gossip and Consul's leader elections in virtual time. Together they
+ * determine what each controller's agents report about every host.
+ */
 
 import { reachCheckId } from '../../../handlers/lib/decide/host/reach-checks.ts';
 import { alive, failed, left } from '../../../handlers/lib/decide/network/reading.ts';
@@ -7,82 +10,88 @@ import type { ProbeResult } from '../../../handlers/lib/model/world.ts';
 import { Agent, addressOn } from './agent.ts';
 import type { Timeline } from './timeline.ts';
 
-/** One network, and its Consul cluster. Each controller's agent is a server. */
+/** One network and its Consul cluster. Each controller's agent is a server. */
 interface Cluster {
 	readonly agents: readonly Agent[];
 	leader: Agent | null;
-	/** By host, its address now. */
+	/** The current address of each host. */
 	readonly addresses: Map<string, string>;
-	/** By node, how many faults cut it off, and since when. */
+	/** By node, the number of faults that disconnect it, and since when it is disconnected. */
 	readonly cuts: Map<string, { readonly count: number; readonly since: number }>;
-	/** By host, the status that gossip agrees on, once anything has happened to it. */
-	readonly agreed: Map<string, number>;
-	/** Hosts whose agent is lost while their link is well. */
+	/** By host, the status that gossip converges on. A host that has never changed has no entry. */
+	readonly gossipStatus: Map<string, number>;
+	/** Hosts whose agent is unreachable although their link works. */
 	readonly hung: Set<string>;
-	/** By host, the networks that it last said here that it reaches. Before anything has happened, all. */
-	readonly said: Map<string, readonly string[]>;
+	/** By host, the networks whose reach checks pass in this catalog. No entry means all networks. */
+	readonly reachedNetworks: Map<string, readonly string[]>;
 }
 
-/** Hosts and servers that live until a script harms them. */
+/** The networks of a cloud. All hosts and servers are up until a fault is injected. */
 export class Networks {
-	/** Share of knocks that get lost. */
-	loss = 0;
-	/** Share of its usual time that gossip takes to notice a cut. */
-	pace = 1;
-	/** Counts what has changed of links, doors, gossip, leaders and catalogs. */
-	changes = 1;
-	/** Controllers whose agents do not run. */
+	/** The fraction of probes that get lost. */
+	probeLossRate = 0;
+	/** Multiplies the time that gossip takes to detect a disconnected node. */
+	detectionTimeFactor = 1;
+	/** Increases with each change of links, probe results, gossip, leaders or catalogs. */
+	changeCount = 1;
+	/** Controllers whose agents are not running. */
 	readonly stopped = new Set<string>();
-	/** Whether the hosts' agents have the checks by which they say what they reach. */
-	hasReaches = true;
-	/** Hosts whose agents gossip, and can write to no catalog any more. */
-	readonly mute = new Set<string>();
+	/** Whether the hosts' agents have reach checks. */
+	hasReachChecks = true;
+	/** Hosts whose agents still gossip, but can no longer write to any catalog. */
+	readonly hostsWithoutCatalogAccess = new Set<string>();
 	readonly #time: Timeline;
-	readonly #names: readonly string[];
+	readonly #networkNames: readonly string[];
 	readonly #hosts: readonly string[];
 	readonly #clusters = new Map<string, Cluster>();
-	readonly #answers = new Map<string, ProbeResult | null>();
+	readonly #fixedProbeResults = new Map<string, ProbeResult | null>();
 
 	constructor(
 		time: Timeline,
-		names: readonly string[],
+		networkNames: readonly string[],
 		servers: readonly string[],
 		hosts: readonly string[],
 	) {
 		this.#time = time;
-		this.#names = names;
+		this.#networkNames = networkNames;
 		this.#hosts = hosts;
-		for (const network of names) {
+		for (const network of networkNames) {
 			const agents = servers.map((name) => new Agent(name, network, servers));
 			for (const agent of agents) {
-				agent.hear([...servers, ...hosts], alive);
-				agent.record([...servers, ...hosts], 'serfHealth', 'passing');
+				agent.setMemberStatus([...servers, ...hosts], alive);
+				agent.setCheckStatus([...servers, ...hosts], 'serfHealth', 'passing');
 			}
 			const addresses = new Map(hosts.map((host) => [host, host]));
 			const leader = time.pick(agents) ?? null;
-			const cluster = { agents, leader, addresses, cuts: new Map(), agreed: new Map() };
-			this.#clusters.set(network, { ...cluster, hung: new Set(), said: new Map() });
+			const cluster = { agents, leader, addresses, cuts: new Map(), gossipStatus: new Map() };
+			this.#clusters.set(network, { ...cluster, hung: new Set(), reachedNetworks: new Map() });
 		}
 	}
 
-	// What happens
+	// Injecting faults and events
 
-	/** Cuts a node off; at its usual pace gossip notices after 5 to 13 s, on all networks of one host within 2.5 s. */
-	cut(node: string, from: number, to = Infinity, on = this.#names): void {
+	/**
+	 * Disconnects a node from these networks for a while. By default gossip detects that after 5 to
+	 * 13 s, and on all networks of one host within 2.5 s of each other.
+	 */
+	cut(node: string, from: number, to = Infinity, on = this.#networkNames): void {
 		const time = this.#time;
-		const noticed = from + this.pace * time.between(5, on.length > 1 ? 10.5 : 13);
+		const detectedAt = from + this.detectionTimeFactor * time.between(5, on.length > 1 ? 10.5 : 13);
 		for (const network of on) {
-			time.at(from, () => this.#link(node, network, 1));
-			time.at(to, () => this.#link(node, network, -1));
-			const at = noticed + (on.length > 1 ? this.pace * time.between(0, 2.5) : 0);
+			time.at(from, () => this.#changeLink(node, network, 1));
+			time.at(to, () => this.#changeLink(node, network, -1));
+			const at = detectedAt + (on.length > 1 ? this.detectionTimeFactor * time.between(0, 2.5) : 0);
 			if (!this.#hosts.includes(node) || at >= to) continue;
-			time.at(at, () => this.#agree(network, node, failed, [0, 0.2]));
-			time.at(to, () => this.#agree(network, node, alive, [1, 25]));
+			time.at(at, () => this.#spreadStatus(network, node, failed, [0, 0.2]));
+			time.at(to, () => this.#spreadStatus(network, node, alive, [1, 25]));
 		}
 	}
 
-	/** A host's agents hang, or the cluster refuses their new addresses. Its links are well. */
-	hang(host: string, from: number, to = Infinity, on = this.#names): void {
+	/**
+	 * Makes a host's agents unreachable while its links work: they hang, or the cluster refuses their
+	 * new addresses.
+	 */
+	hang(host: string, from: number, to = Infinity, on = this.#networkNames): void {
 		for (const { hung } of on.map((network) => this.#cluster(network))) {
 			this.#time.at(from, () => hung.add(host));
 			this.#time.at(to, () => hung.delete(host));
@@ -90,99 +99,115 @@ export class Networks {
 		this.cut(host, from, to, on);
 	}
 
-	/** A host's agent tells its catalog which networks it reaches. */
-	say(host: string, network: string, reached: readonly string[]): void {
-		this.#cluster(network).said.set(host, reached);
-		this.changes++;
+	/** Sets the networks whose reach checks pass for a host in one network's catalog. */
+	setReachChecks(host: string, network: string, reached: readonly string[]): void {
+		this.#cluster(network).reachedNetworks.set(host, reached);
+		this.changeCount++;
 	}
 
-	/** Stops a controller's agents. Once they are started again, they will never hear of hosts that are dead already. */
+	/**
+	 * Stops a controller's agents for a while. After the restart their gossip lacks the hosts that
+	 * are already dead.
+	 */
 	stop(name: string, from: number, to: number): void {
 		this.#time.at(from, () => this.stopped.add(name));
 		this.#time.at(to, () => {
 			this.stopped.delete(name);
 			for (const [network, { leader }] of this.#clusters) {
 				const agent = this.agentOf(name, network);
-				const dead = [...agent.members].flatMap(([node, m]) => (m.Status === alive ? [] : [node]));
-				agent.hear(dead, null);
-				// A server that is alone elects itself.
-				if (leader === agent) this.lead(name, network);
+				const dead = [...agent.members].flatMap(([node, member]) =>
+					member.Status === alive ? [] : [node],
+				);
+				agent.setMemberStatus(dead, null);
+				// A single server elects itself.
+				if (leader === agent) this.makeLeader(name, network);
 			}
 		});
 		this.cut(name, from, to);
 	}
 
-	/** A host's agents leave, and it is switched off. */
+	/** Shuts a host down gracefully: its agents leave, and then it is switched off. */
 	leave(host: string, at: number, back = Infinity): void {
-		for (const network of this.#names) {
-			this.quit(host, at, network);
-			this.#time.at(at + 10, () => this.#link(host, network, 1));
+		for (const network of this.#networkNames) {
+			this.leaveNetwork(host, at, network);
+			this.#time.at(at + 10, () => this.#changeLink(host, network, 1));
 			this.#time.at(back, () => {
-				this.#link(host, network, -1);
-				this.#agree(network, host, alive, [0, 1]);
+				this.#changeLink(host, network, -1);
+				this.#spreadStatus(network, host, alive, [0, 1]);
 			});
 		}
 	}
 
-	/** One of its agents leaves, and nobody starts it again. */
-	quit(host: string, at: number, network: string): void {
-		this.#time.at(at, () => this.#agree(network, host, left, [0, 0.2]));
+	/** Makes one agent of a host leave for good. */
+	leaveNetwork(host: string, at: number, network: string): void {
+		this.#time.at(at, () => this.#spreadStatus(network, host, left, [0, 0.2]));
 	}
 
-	/** A host gets another address; its agent restarts there. */
-	move(host: string, at: number, address: string, on = this.#names): void {
+	/** Gives a host another address, and restarts its agent there. */
+	changeAddress(host: string, at: number, address: string, on = this.#networkNames): void {
 		for (const network of on) {
 			this.#time.at(at, () => {
 				this.#cluster(network).addresses.set(host, address);
-				this.#cluster(network).agreed.set(host, alive);
-				this.#agree(network, host, alive, [0, 1]);
+				this.#cluster(network).gossipStatus.set(host, alive);
+				this.#spreadStatus(network, host, alive, [0, 1]);
 			});
 		}
 	}
 
-	/** From then on an address says this to a knock, whatever gossip thinks. Null: it answers while a host is there. */
-	answer(address: string, at: number, probe: ProbeResult | null, on = this.#names): void {
+	/**
+	 * Fixes the result of probes to an address from that time on, regardless of gossip. Null restores
+	 * the default: the address answers while a connected host has it.
+	 */
+	setProbeResult(
+		address: string,
+		at: number,
+		result: ProbeResult | null,
+		on = this.#networkNames,
+	): void {
 		this.#time.at(at, () => {
-			for (const network of on) this.#answers.set(addressOn(network, address), probe);
-			this.changes++;
+			for (const network of on) this.#fixedProbeResults.set(addressOn(network, address), result);
+			this.changeCount++;
 		});
 	}
 
-	/** Somebody has gossip say so of a node, and nobody refutes it. */
-	forge(node: string, at: number, status: number, address?: string): void {
+	/** Injects a false gossip status for a node, which is never refuted. */
+	forgeGossip(node: string, at: number, status: number, address?: string): void {
 		const time = this.#time;
 		for (const agent of [...this.#clusters.values()].flatMap(({ agents }) => agents)) {
-			time.at(at + time.between(0, 0.2), () => this.#hear(agent, node, status, address));
+			time.at(at + time.between(0, 0.2), () => this.#deliverStatus(agent, node, status, address));
 		}
 	}
 
-	/** A new leader writes what its gossip says, and after 41 s forgets the hosts that it does not know. */
-	lead(name: string, network: string): void {
+	/**
+	 * Makes a controller the leader. A new leader writes its gossip state to the catalog, and after
+	 * 41 s removes the hosts that its gossip lacks.
+	 */
+	makeLeader(name: string, network: string): void {
 		const leader = this.agentOf(name, network);
 		this.#cluster(network).leader = leader;
-		this.changes++;
-		for (const late of [0.3, 41]) {
-			this.#time.after(late, () => {
-				for (const host of this.#hosts) this.#write(leader, host, late > 1);
+		this.changeCount++;
+		for (const delaySeconds of [0.3, 41]) {
+			this.#time.after(delaySeconds, () => {
+				for (const host of this.#hosts) this.#syncCatalog(leader, host, delaySeconds > 1);
 			});
 		}
 	}
 
-	/** A network's leader hangs for a while, and nobody takes its place. */
-	stall(network: string, from: number, to: number): void {
+	/** Makes a network's leader hang for a while, without a new election. */
+	stallLeader(network: string, from: number, to: number): void {
 		const cluster = this.#cluster(network);
 		this.#time.at(from, () => {
 			const { leader } = cluster;
 			cluster.leader = null;
-			this.changes++;
+			this.changeCount++;
 			this.#time.at(to, () => {
 				cluster.leader = leader;
-				this.changes++;
+				this.changeCount++;
 			});
 		});
 	}
 
-	// What is so
+	// Queries
 
 	#cluster(network: string): Cluster {
 		const cluster = this.#clusters.get(network);
@@ -196,14 +221,14 @@ export class Networks {
 		return agent;
 	}
 
-	/** Whether this controller runs, and its agent of this network reaches a leader. */
+	/** Whether this controller is running, and its agent on this network reaches a leader. */
 	reachesLeader(name: string, network: string): boolean {
 		const { leader } = this.#cluster(network);
 		if (leader === null || this.stopped.has(name)) return false;
 		return leader.controller === name || !this.#isCut(name, network);
 	}
 
-	/** Since when a node is cut off from this network; null if it is not. */
+	/** Returns since when a node is disconnected from this network, or null if it is connected. */
 	cutSince(node: string, network: string): number | null {
 		const cut = this.#cluster(network).cuts.get(node);
 		return cut && cut.count > 0 ? cut.since : null;
@@ -213,104 +238,119 @@ export class Networks {
 		return this.cutSince(node, network) !== null;
 	}
 
-	/** A controller knocks at whoever is at this door. */
-	probe(name: string, door: string): ProbeResult {
-		const dot = door.lastIndexOf('.');
-		const [address, network] = [door.slice(0, dot), door.slice(dot + 1)];
-		const isDeaf = this.#isCut(name, network) || this.agentOf(name, network).faults.deaf > 0;
-		if (isDeaf || this.#time.chance(this.loss)) return 'silent';
+	/** Returns the result of a controller's probe of an address. */
+	probe(name: string, target: string): ProbeResult {
+		const dot = target.lastIndexOf('.');
+		const [address, network] = [target.slice(0, dot), target.slice(dot + 1)];
+		const isIsolated =
+			this.#isCut(name, network) || this.agentOf(name, network).faults.isolated > 0;
+		if (isIsolated || this.#time.chance(this.probeLossRate)) return 'silent';
 		const { addresses } = this.#cluster(network);
-		const isHome = (host: string) => addresses.get(host) === address && !this.#isCut(host, network);
+		const isReachableThere = (host: string) =>
+			addresses.get(host) === address && !this.#isCut(host, network);
 		return (
-			this.#answers.get(door) ??
-			(isHome(address) || this.#hosts.some(isHome) ? 'answered' : 'silent')
+			this.#fixedProbeResults.get(target) ??
+			(isReachableThere(address) || this.#hosts.some(isReachableThere) ? 'answered' : 'silent')
 		);
 	}
 
-	/** What a catalog has of these hosts' own words. */
-	reaches(network: string, hosts: readonly string[]): ReachChecks {
-		const { said } = this.#cluster(network);
+	/** Returns the passing reach checks of these hosts in one network's catalog. */
+	reachChecks(network: string, hosts: readonly string[]): ReachChecks {
+		const { reachedNetworks } = this.#cluster(network);
 		const passing = (host: string) =>
-			(said.get(host) ?? this.#names).map((n) => reachCheckId(n, 1));
-		return new Map(this.hasReaches ? hosts.map((host) => [host, passing(host)]) : []);
+			(reachedNetworks.get(host) ?? this.#networkNames).map((name) => reachCheckId(name, 1));
+		return new Map(this.hasReachChecks ? hosts.map((host) => [host, passing(host)]) : []);
 	}
 
-	/** Within their interval and timeout, the checks of each agent of a host find out what it reaches. */
-	#check(host: string): void {
+	/** Updates the reach checks of each agent of a host, within their interval plus timeout. */
+	#updateReachChecks(host: string): void {
 		const isReached = (network: string) => {
 			const { cuts, hung } = this.#cluster(network);
 			return (cuts.get(host)?.count ?? 0) <= (hung.has(host) ? 1 : 0);
 		};
-		for (const network of this.#names) {
+		for (const network of this.#networkNames) {
 			this.#time.after(this.#time.between(1, 13), () => {
-				if (this.#isCut(host, network) || this.mute.has(host)) return;
-				this.say(host, network, this.#names.filter(isReached));
+				if (this.#isCut(host, network) || this.hostsWithoutCatalogAccess.has(host)) return;
+				this.setReachChecks(host, network, this.#networkNames.filter(isReached));
 			});
 		}
 	}
 
 	// Gossip
 
-	/** The cluster comes to know it, and each controller that it reaches a little later. */
-	#agree(network: string, host: string, status: number, late: readonly [number, number]): void {
-		const { agents, agreed } = this.#cluster(network);
-		const isTrue = () => status === left || this.#isCut(host, network) === (status === failed);
-		if (!isTrue() || agreed.get(host) === (status === alive ? undefined : left)) return;
-		agreed.set(host, status);
+	/**
+	 * Spreads a host's status. Each connected controller gets it after a delay in the given range.
+	 */
+	#spreadStatus(
+		network: string,
+		host: string,
+		status: number,
+		delaySeconds: readonly [number, number],
+	): void {
+		const { agents, gossipStatus } = this.#cluster(network);
+		const isStillTrue = () => status === left || this.#isCut(host, network) === (status === failed);
+		if (!isStillTrue() || gossipStatus.get(host) === (status === alive ? undefined : left)) return;
+		gossipStatus.set(host, status);
 		for (const agent of agents) {
-			this.#time.after(this.#time.between(...late), () => {
-				const isNews = isTrue() && agreed.get(host) === status;
-				if (isNews && !this.#isCut(agent.controller, network)) this.#hear(agent, host, status);
+			this.#time.after(this.#time.between(...delaySeconds), () => {
+				const isCurrent = isStillTrue() && gossipStatus.get(host) === status;
+				if (isCurrent && !this.#isCut(agent.controller, network))
+					this.#deliverStatus(agent, host, status);
 			});
 		}
 	}
 
-	#hear(agent: Agent, host: string, status: number, address?: string): void {
+	#deliverStatus(agent: Agent, host: string, status: number, address?: string): void {
 		if (status === failed && !agent.members.has(host)) return;
 		const { addresses, leader } = this.#cluster(agent.network);
-		agent.hear([host], status, status === alive ? (address ?? addresses.get(host)) : undefined);
-		this.changes++;
-		if (leader === agent) this.#time.after(0.2, () => this.#write(agent, host));
+		agent.setMemberStatus(
+			[host],
+			status,
+			status === alive ? (address ?? addresses.get(host)) : undefined,
+		);
+		this.changeCount++;
+		if (leader === agent) this.#time.after(0.2, () => this.#syncCatalog(agent, host));
 	}
 
-	/** A node's link goes or comes. */
-	#link(node: string, network: string, change: 1 | -1): void {
+	/** Adds (1) or removes (-1) one fault on a node's link. */
+	#changeLink(node: string, network: string, change: 1 | -1): void {
 		const time = this.#time;
 		const cluster = this.#cluster(network);
-		const { agents, cuts, agreed } = cluster;
+		const { agents, cuts, gossipStatus } = cluster;
 		const since = this.cutSince(node, network) ?? time.time;
 		cuts.set(node, { count: (cuts.get(node)?.count ?? 0) + change, since });
-		this.changes++;
+		this.changeCount++;
 		const agent = agents.find(({ controller }) => controller === node);
-		if (cluster.addresses.has(node)) this.#check(node);
+		if (cluster.addresses.has(node)) this.#updateReachChecks(node);
 		if (agent === undefined) return;
 		if (this.#isCut(node, network)) {
-			const isLost = cluster.leader === agent || this.#majority(network).length === 0;
-			if (isLost && agents.length > 1) cluster.leader = null;
-			time.after(25, () => this.#doubt(agent));
+			const losesLeader = cluster.leader === agent || this.#majority(network).length === 0;
+			if (losesLeader && agents.length > 1) cluster.leader = null;
+			time.after(25, () => this.#failMembersWhileIsolated(agent));
 		} else {
 			for (const host of this.#hosts) {
 				time.after(time.between(1, 25), () => {
-					if (!this.#isCut(node, network)) this.#hear(agent, host, agreed.get(host) ?? alive);
+					if (!this.#isCut(node, network))
+						this.#deliverStatus(agent, host, gossipStatus.get(host) ?? alive);
 				});
 			}
 		}
 		if (cluster.leader === null) time.after(time.between(3, 11), () => this.#elect(network));
 	}
 
-	/** A server that is alone calls one host after the other failed. */
-	#doubt(agent: Agent): void {
+	/** The gossip of an isolated server marks one host after another as failed. */
+	#failMembersWhileIsolated(agent: Agent): void {
 		const { controller, network, members } = agent;
 		if (this.stopped.has(controller) || !this.#isCut(controller, network)) return;
 		const next = this.#time.pick(this.#hosts.filter((host) => members.get(host)?.Status === alive));
 		if (next === undefined) return;
-		this.#hear(agent, next, failed);
-		this.#time.after(this.#time.between(4, 32), () => this.#doubt(agent));
+		this.#deliverStatus(agent, next, failed);
+		this.#time.after(this.#time.between(4, 32), () => this.#failMembersWhileIsolated(agent));
 	}
 
-	// Consul's servers
+	// Consul servers
 
-	/** The servers that reach each other; none if they are too few to elect a leader. */
+	/** Returns the servers that reach each other, or none if they are too few to elect a leader. */
 	#majority(network: string): Agent[] {
 		const { agents } = this.#cluster(network);
 		const voters = agents.filter(({ controller }) => !this.#isCut(controller, network));
@@ -319,17 +359,18 @@ export class Networks {
 
 	#elect(network: string): void {
 		const next = this.#time.pick(this.#majority(network));
-		if (next && this.#cluster(network).leader === null) this.lead(next.controller, network);
+		if (next && this.#cluster(network).leader === null) this.makeLeader(next.controller, network);
 	}
 
-	/** A leader brings the catalog up to what its gossip says of a host. */
-	#write(agent: Agent, host: string, forgets = false): void {
+	/** The leader updates a host's `serfHealth` in the catalog from its own gossip state. */
+	#syncCatalog(agent: Agent, host: string, removesUnknown = false): void {
 		const { leader, agents } = this.#cluster(agent.network);
 		const status = agent.members.get(host)?.Status;
-		if (leader !== agent || (status === undefined && !forgets)) return;
+		if (leader !== agent || (status === undefined && !removesUnknown)) return;
 		const health = status === alive ? 'passing' : status === failed ? 'critical' : null;
 		if ((agent.checks.get(`${host}/serfHealth`)?.Status ?? null) === health) return;
-		this.changes++;
-		for (const one of agents) one.record([host], 'serfHealth', health, this.changes);
+		this.changeCount++;
+		for (const server of agents)
+			server.setCheckStatus([host], 'serfHealth', health, this.changeCount);
 	}
 }

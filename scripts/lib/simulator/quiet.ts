@@ -1,12 +1,15 @@
-/** Most looks of a long scene come to the same as the last one. The product's own plan says which need not be played. */
+/**
+ * Finds the cycles that the simulator can skip. Most cycles of a long scenario have the same result
+ * as the previous one. Running the product's `plan` with a later clock shows for how long.
+ */
 
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { bmcsToRead } from '../../../handlers/lib/decide/recovery/power-loss.ts';
 import { isSame } from '../../../handlers/lib/model/world.ts';
 import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 
-/** The same look this many seconds later. */
-export function later({ world }: Plan, seconds: number): Plan {
+/** Returns the plan for the same observation, this many seconds later. */
+export function planAfter({ world }: Plan, seconds: number): Plan {
 	const { readAt, endedAt, uptime, now, masakari } = world;
 	return plan({
 		...world,
@@ -18,17 +21,21 @@ export function later({ world }: Plan, seconds: number): Plan {
 	});
 }
 
-/** For how many seconds after this look time alone brings nothing new. */
-export function quietSeconds(planned: Plan): number {
-	const { view, world, steps } = planned;
-	// BMCs, and the old doors of hosts that move, are asked outside of the plan.
-	const isMoving = Object.values(world.snapshots).some((one) => Object.keys(one.moving).length > 0);
-	if (steps.length > 0 || isMoving || bmcsToRead(view, world).length > 0) return 0;
-	const loudness = (one: Plan) =>
-		decideFindings(one)
+/** Returns for how long after this cycle the passing of time alone changes nothing. */
+export function idleSeconds(current: Plan): number {
+	const { view, world, steps } = current;
+	// BMCs, and the old addresses of hosts that change address, are polled outside of the plan.
+	const isAddressChanging = Object.values(world.snapshots).some(
+		(snapshot) => Object.keys(snapshot.moving).length > 0,
+	);
+	if (steps.length > 0 || isAddressChanging || bmcsToRead(view, world).length > 0) return 0;
+	const findingLevels = (snapshot: Plan) =>
+		decideFindings(snapshot)
 			.map(({ level }) => level)
 			.join();
-	const isQuiet = (then: Plan) =>
-		then.steps.length === 0 && isSame(then.view, view) && loudness(then) === loudness(planned);
-	return [280, 40].find((seconds) => isQuiet(later(planned, seconds))) ?? 0;
+	const isUnchanged = (future: Plan) =>
+		future.steps.length === 0 &&
+		isSame(future.view, view) &&
+		findingLevels(future) === findingLevels(current);
+	return [280, 40].find((seconds) => isUnchanged(planAfter(current, seconds))) ?? 0;
 }

@@ -1,6 +1,9 @@
-/** Every time of BMCs, Masakari and Nova that the virtual cloud assumes, and its source. The card prints this table. */
+/**
+ * The durations that the simulator assumes for BMCs, Consul, Masakari and Nova, each with its
+ * source. `hostmonitor rehearse` prints this table.
+ */
 
-export const assumed = {
+export const assumedTimes = {
 	bmc: { seconds: 0.5, what: 'a BMC answers', source: 'a guess: yours may need seconds' },
 	request: {
 		seconds: 0.1,

@@ -1,25 +1,33 @@
-/** The hub's KV and its sessions in memory; a test gives a real agent the same operations. */
+/**
+ * An in-memory Consul KV store with sessions, which stands in for the hub.
+ * `test/integration/kv.test.ts` compares it with a real agent.
+ */
 
 import { ConsulError } from '../../../handlers/lib/errors.ts';
 import type { Kv, KvCommitted, KvOperation, SessionTerms } from '../../../handlers/lib/io/kv.ts';
 import type { KvEntry } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Timeline } from './timeline.ts';
 
-/** `Kv` without time: every call happens at once. Sessions end when a virtual clock says so. */
+/** The synchronous form of `Kv`: every call takes effect at once, and none blocks. */
 export type AtOnce = {
 	[K in keyof Omit<Kv, 'waitForChange'>]: (
 		...args: Parameters<Kv[K]>
 	) => Awaited<ReturnType<Kv[K]>>;
 };
 
-/** Consul's KV and sessions as far as we use them. */
+/** The part of Consul's KV and sessions that the product uses, and controls for tests. */
 export interface VirtualKv extends AtOnce {
-	/** What Consul does when a TTL has passed: keys go or are released, as the behaviour says. */
+	/**
+	 * Ends a session as its TTL would. Its keys are deleted or released, according to its behaviour.
+	 */
 	expire(session: string): void;
 	sessions(): readonly string[];
-	/** Highest index below a folder. */
+	/** Returns the highest index below a folder. */
 	indexOf(folder: string): number;
-	/** A snapshot as Consul takes it; what it returns restores it: keys and sessions, with old indexes. */
+	/**
+	 * Takes a snapshot, like Consul's. The returned function restores its sessions, and its keys with
+	 * their old indexes.
+	 */
 	save(): () => void;
 }
 
@@ -27,29 +35,32 @@ interface Session extends SessionTerms {
 	readonly id: string;
 }
 
-export function createVirtualKv(onSession: (id: string, terms: SessionTerms) => void): VirtualKv {
+export function createVirtualKv(
+	onCreateOrRenew: (id: string, terms: SessionTerms) => void,
+): VirtualKv {
 	const keys = new Map<string, KvEntry>();
 	const sessions = new Map<string, Session>();
-	const folders = new Map<string, number>();
+	const folderIndexes = new Map<string, number>();
 	let index = 1;
-	let all: ReturnType<AtOnce['readAll']> | null = null;
+	let cachedListing: ReturnType<AtOnce['readAll']> | null = null;
 	const touch = (key: string) => {
 		index++;
-		all = null;
+		cachedListing = null;
 		const [folder = ''] = key.split('/');
-		folders.set(`${folder}/`, index).set('', index);
+		folderIndexes.set(`${folder}/`, index).set('', index);
 	};
 	const set = (key: string, value: string, session: string | undefined) => {
 		touch(key);
 		const Value = value === '' ? null : Buffer.from(value).toString('base64');
-		const held = session === undefined ? {} : { Session: session };
-		keys.set(key, { Key: key, Value, ModifyIndex: index, Flags: 0, ...held });
+		const holder = session === undefined ? {} : { Session: session };
+		keys.set(key, { Key: key, Value, ModifyIndex: index, Flags: 0, ...holder });
 	};
 	const remove = (key: string) => {
 		if (keys.delete(key)) touch(key);
 	};
-	const matches = (key: string, at: number) => (keys.get(key)?.ModifyIndex ?? 0) === at;
-	const end = (id: string) => {
+	const hasIndex = (key: string, expectedIndex: number) =>
+		(keys.get(key)?.ModifyIndex ?? 0) === expectedIndex;
+	const endSession = (id: string) => {
 		const session = sessions.get(id);
 		if (!sessions.delete(id)) return;
 		for (const [key, entry] of [...keys]) {
@@ -58,31 +69,31 @@ export function createVirtualKv(onSession: (id: string, terms: SessionTerms) => 
 			else set(key, Buffer.from(entry.Value ?? '', 'base64').toString(), undefined);
 		}
 	};
-	const refusal = (operation: KvOperation): string | null => {
+	const errorOf = (operation: KvOperation): string | null => {
 		const { verb, key } = operation;
 		if (verb === 'check-not-exists') return keys.has(key) ? `${key} exists` : null;
 		if (verb === 'check-session') {
 			return keys.get(key)?.Session === operation.session ? null : `${key} is not ours`;
 		}
-		const missing = verb !== 'cas' && !keys.has(key);
-		// delete-cas of a key that is not there succeeds, check-index does not.
-		if (missing) return verb === 'check-index' ? `${key} does not exist` : null;
-		return matches(key, operation.index) ? null : `${key}: index is stale`;
+		const isMissing = verb !== 'cas' && !keys.has(key);
+		// On a missing key delete-cas succeeds, but check-index fails.
+		if (isMissing) return verb === 'check-index' ? `${key} does not exist` : null;
+		return hasIndex(key, operation.index) ? null : `${key}: index is stale`;
 	};
 	return {
 		readAll: () => {
-			all ??= { entries: [...keys.values()], index };
-			return all;
+			cachedListing ??= { entries: [...keys.values()], index };
+			return cachedListing;
 		},
 		read: (key) => keys.get(key) ?? null,
-		putCas: (key, value, at) => {
-			if (!matches(key, at)) return false;
+		putCas: (key, value, expectedIndex) => {
+			if (!hasIndex(key, expectedIndex)) return false;
 			set(key, value, keys.get(key)?.Session);
 			return true;
 		},
-		deleteCas: (key, at) => {
+		deleteCas: (key, expectedIndex) => {
 			if (!keys.has(key)) return true;
-			if (!matches(key, at)) return false;
+			if (!hasIndex(key, expectedIndex)) return false;
 			remove(key);
 			return true;
 		},
@@ -100,25 +111,25 @@ export function createVirtualKv(onSession: (id: string, terms: SessionTerms) => 
 		createSession: (terms) => {
 			const id = `session-${++index}`;
 			sessions.set(id, { ...terms, id });
-			onSession(id, terms);
+			onCreateOrRenew(id, terms);
 			return id;
 		},
 		renewSession: (id) => {
 			const session = sessions.get(id);
-			if (session) onSession(id, session);
+			if (session) onCreateOrRenew(id, session);
 			return session !== undefined;
 		},
-		destroySession: end,
+		destroySession: endSession,
 		transact: (operations): KvCommitted => {
-			// One after the other, each on what those before it did; all or nothing.
+			// Each operation sees the result of those before it. If one fails, all are rolled back.
 			const before = new Map(keys);
 			const indexes: Record<string, number> = {};
 			for (const operation of operations) {
-				const error = refusal(operation);
+				const error = errorOf(operation);
 				if (error !== null) {
 					keys.clear();
 					for (const [key, entry] of before) keys.set(key, entry);
-					all = null;
+					cachedListing = null;
 					return { ok: false, error };
 				}
 				if (operation.verb === 'delete-cas') remove(operation.key);
@@ -128,9 +139,9 @@ export function createVirtualKv(onSession: (id: string, terms: SessionTerms) => 
 			}
 			return { ok: true, indexes };
 		},
-		expire: end,
+		expire: endSession,
 		sessions: () => [...sessions.keys()],
-		indexOf: (folder) => folders.get(folder) ?? 0,
+		indexOf: (folder) => folderIndexes.get(folder) ?? 0,
 		save: () => {
 			const [savedKeys, savedSessions] = [[...keys], [...sessions]];
 			return () => {
@@ -139,29 +150,32 @@ export function createVirtualKv(onSession: (id: string, terms: SessionTerms) => 
 				for (const [key, entry] of savedKeys) keys.set(key, entry);
 				for (const [id, session] of savedSessions) {
 					sessions.set(id, session);
-					onSession(id, session);
+					onCreateOrRenew(id, session);
 				}
-				// Later writes go on from the highest index there ever was.
-				for (const folder of [...folders.keys()]) touch(folder);
+				// Later writes continue from the highest index that was ever used.
+				for (const folder of [...folderIndexes.keys()]) touch(folder);
 			};
 		},
 	};
 }
 
-/** The same with sessions that end by the clock, while the hub has a leader. */
+/**
+ * Returns a virtual KV whose sessions expire in virtual time, but only while the hub has a leader.
+ */
 export function createExpiringKv(time: Timeline, hasLeader: () => boolean): VirtualKv {
-	const renewed = new Map<string, number>();
-	const kv = createVirtualKv((id, { ttlSeconds }) => begin(id, ttlSeconds));
-	function begin(id: string, ttlSeconds: number): void {
+	const renewedAt = new Map<string, number>();
+	const kv = createVirtualKv((id, { ttlSeconds }) => startTtl(id, ttlSeconds));
+	function startTtl(id: string, ttlSeconds: number): void {
 		const at = time.time;
-		renewed.set(id, at);
-		// A new leader gives every session its whole TTL again.
-		const beginAnew = (): void => (hasLeader() ? begin(id, ttlSeconds) : time.after(1, beginAnew));
+		renewedAt.set(id, at);
+		// A new leader restarts the TTL of every session.
+		const restartWithLeader = (): void =>
+			hasLeader() ? startTtl(id, ttlSeconds) : time.after(1, restartWithLeader);
 		// Consul ends a session between one and two TTLs after its last renewal.
 		time.after(ttlSeconds * time.between(1, 2), () => {
-			if (renewed.get(id) !== at) return;
+			if (renewedAt.get(id) !== at) return;
 			if (hasLeader()) kv.expire(id);
-			else beginAnew();
+			else restartWithLeader();
 		});
 	}
 	return kv;

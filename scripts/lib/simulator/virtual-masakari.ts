@@ -1,4 +1,7 @@
-/** Masakari as far as it concerns hosts, without HTTP: rows, both 409s, maintenance after STOPPED, and refusals. */
+/**
+ * Simulates Masakari's host notifications, without HTTP: the stored rows, the two kinds of 409, the
+ * maintenance flag that follows a STOPPED, and error answers.
+ */
 
 import type { Notification, PostEnd } from '../../../handlers/lib/decide/recovery/notification.ts';
 import type {
@@ -7,39 +10,39 @@ import type {
 	SegmentHost,
 } from '../../../handlers/lib/model/openstack.ts';
 import type { Timeline } from './timeline.ts';
-import { assumed } from './times.ts';
+import { assumedTimes } from './times.ts';
 
 export interface VirtualRow extends NotificationRow {
 	status: NotificationRow['status'];
 	readonly host: string;
 	readonly createdAt: number;
-	/** The controller that sent it. */
-	readonly by: string;
+	/** The controller that sent the notification. */
+	readonly sender: string;
 }
 
-/** What Masakari, or a proxy before it, makes of a POST instead of answering it properly. */
-interface Refusal {
-	/** Null: it never answers. */
+/** An irregular answer to a POST, from Masakari or from a proxy in front of it. */
+interface IrregularAnswer {
+	/** The HTTP status, or null if no answer comes. */
 	readonly status: number | null;
-	/** Whether the notification is taken nevertheless. */
-	readonly isTaken: boolean;
+	/** Whether Masakari stores the notification all the same. */
+	readonly isStored: boolean;
 }
 
-const refused = (status: number): Refusal => ({ status, isTaken: false });
-const taken = (status: number | null): Refusal => ({ status, isTaken: true });
+const dropped = (status: number): IrregularAnswer => ({ status, isStored: false });
+const stored = (status: number | null): IrregularAnswer => ({ status, isStored: true });
 
-/** 400 is rare: it makes everybody wait for five minutes. */
-const refusals: readonly Refusal[] = [
-	refused(400),
-	...[401, 401, 403, 403, 404, 429, 503, 503].map(refused),
-	// What proves nothing: the row may be there or not.
-	...[500, 502, 504, null, null, 202].map(taken),
-	...[500, 502, 504].map(refused),
-	{ status: null, isTaken: false },
+/** The irregular answers to pick from. 400 is rare, because it delays all controllers for 5 min. */
+const irregularAnswers: readonly IrregularAnswer[] = [
+	dropped(400),
+	...[401, 401, 403, 403, 404, 429, 503, 503].map(dropped),
+	// These answers are ambiguous: the notification may or may not be stored.
+	...[500, 502, 504, null, null, 202].map(stored),
+	...[500, 502, 504].map(dropped),
+	{ status: null, isStored: false },
 ];
 
-/** An answer as our client reads it; without a notification in it, whatever its status. */
-function answered(status: number, message: string): PostEnd {
+/** Returns an HTTP answer that contains no notification, whatever its status. */
+function errorAnswer(status: number, message: string): PostEnd {
 	return {
 		kind: 'answered',
 		status,
@@ -49,45 +52,45 @@ function answered(status: number, message: string): PostEnd {
 	};
 }
 
-const datedAt = (row: { readonly generated_time: string }) => Date.parse(row.generated_time);
+const generatedAt = (row: { readonly generated_time: string }) => Date.parse(row.generated_time);
 
 export class VirtualMasakari {
 	readonly rows: VirtualRow[] = [];
-	isAway = false;
-	/** Share of recoveries that finish. */
-	succeeds = 0.9;
-	/** Counts what has changed in its lists. */
-	changes = 0;
+	isUnreachable = false;
+	/** The fraction of recoveries that finish successfully. */
+	successRate = 0.9;
+	/** Increases with each change of its notifications or hosts. */
+	changeCount = 0;
 	readonly #hosts: readonly string[];
 	readonly #time: Timeline;
-	readonly #maintained = new Set<string>();
+	readonly #onMaintenance = new Set<string>();
 
 	constructor(hosts: readonly string[], time: Timeline) {
 		this.#hosts = hosts;
 		this.#time = time;
 	}
 
-	/** The notifications of dead hosts that it took. */
-	get told(): VirtualRow[] {
+	/** The STOPPED notifications that it has accepted. */
+	get stoppedRows(): VirtualRow[] {
 		return this.rows.filter(({ event }) => event === 'STOPPED');
 	}
 
-	/** Nobody reaches it for a while. */
-	silence(from: number, to: number): void {
-		this.#time.at(from, () => Object.assign(this, { isAway: true }));
-		this.#time.at(to, () => Object.assign(this, { isAway: false }));
+	/** Makes Masakari unreachable for a while. */
+	makeUnreachable(from: number, to: number): void {
+		this.#time.at(from, () => Object.assign(this, { isUnreachable: true }));
+		this.#time.at(to, () => Object.assign(this, { isUnreachable: false }));
 	}
 
-	/** Copies, newest first: an answer does not change after it was given. */
+	/** Returns copies, newest first, so that an answer does not change after it was given. */
 	#rowsSince(since: number): NotificationRow[] {
-		return this.rows.flatMap((row) => (datedAt(row) >= since ? [{ ...row }] : [])).reverse();
+		return this.rows.flatMap((row) => (generatedAt(row) >= since ? [{ ...row }] : [])).reverse();
 	}
 
-	/** What it says to a controller whose wall clock this is. */
+	/** Returns Masakari's hosts and recent notifications. `now` is the caller's wall clock. */
 	facts(now: () => number): MasakariFacts {
 		const date = Math.floor(this.#time.now / 1000) * 1000;
 		const hosts = this.#hosts.map((name): [string, SegmentHost] => {
-			const on_maintenance = this.#maintained.has(name);
+			const on_maintenance = this.#onMaintenance.has(name);
 			const segment = { segment: 'az1', segment_enabled: true };
 			return [name, { uuid: `uuid-${name}`, name, on_maintenance, ...segment }];
 		});
@@ -103,18 +106,18 @@ export class VirtualMasakari {
 		return this.rows.find((row) => row.uuid === uuid)?.status ?? null;
 	}
 
-	/** What becomes of a POST. */
-	post({ notification }: Notification, by: string): PostEnd {
+	/** Processes a POST regularly, and returns the answer. */
+	post({ notification }: Notification, sender: string): PostEnd {
 		const { hostname, generated_time, payload } = notification;
 		const { event, host_status } = payload;
-		if (this.#maintained.has(hostname)) {
-			return answered(409, `Host ${hostname} is already under maintenance.`);
+		if (this.#onMaintenance.has(hostname)) {
+			return errorAnswer(409, `Host ${hostname} is already under maintenance.`);
 		}
 		const isDuplicate = this.rows.some((row) => {
-			const isSame = row.host === hostname && row.event === event;
-			return isSame && datedAt(row) >= Date.parse(generated_time) - 180_000;
+			const isSameEvent = row.host === hostname && row.event === event;
+			return isSameEvent && generatedAt(row) >= Date.parse(generated_time) - 180_000;
 		});
-		if (isDuplicate) return answered(409, 'Notification received is duplicate.');
+		if (isDuplicate) return errorAnswer(409, 'Notification received is duplicate.');
 		const row: VirtualRow = {
 			uuid: `row-${this.rows.length}`,
 			source_host_uuid: `uuid-${hostname}`,
@@ -124,10 +127,10 @@ export class VirtualMasakari {
 			status: 'new',
 			host: hostname,
 			createdAt: this.#time.time,
-			by,
+			sender,
 		};
 		this.rows.push(row);
-		this.changes++;
+		this.changeCount++;
 		this.#recover(row);
 		const { uuid, status } = row;
 		return {
@@ -139,30 +142,32 @@ export class VirtualMasakari {
 		};
 	}
 
-	/** The same where something else answers than Masakari's word on it; null where nobody ever does. */
-	refuse(body: Notification, by: string): PostEnd | null {
-		const { status, isTaken } = this.#time.pick(refusals) ?? taken(null);
-		if (isTaken) this.post(body, by);
-		return status === null ? null : answered(status, 'refused');
+	/** Processes a POST with a random irregular answer. Returns null if no answer comes. */
+	refuse(body: Notification, sender: string): PostEnd | null {
+		const { status, isStored } = this.#time.pick(irregularAnswers) ?? stored(null);
+		if (isStored) this.post(body, sender);
+		return status === null ? null : errorAnswer(status, 'refused');
 	}
 
 	#recover(row: VirtualRow): void {
 		const time = this.#time;
 		time.after(time.between(0, 2), () => {
 			row.status = 'running';
-			this.changes++;
-			if (row.event === 'STOPPED') this.maintain(row.host, true);
-			time.after(time.between(1, assumed.recovery.seconds), () => {
-				row.status = time.chance(this.succeeds) ? 'finished' : 'failed';
-				this.changes++;
+			this.changeCount++;
+			if (row.event === 'STOPPED') this.setMaintenance(row.host, true);
+			time.after(time.between(1, assumedTimes.recovery.seconds), () => {
+				row.status = time.chance(this.successRate) ? 'finished' : 'failed';
+				this.changeCount++;
 			});
 		});
 	}
 
-	/** What an operator does to a host by hand, too: it is taken back before the host returns to service. */
-	maintain(host: string, isOn: boolean): void {
-		this.changes++;
-		if (isOn) this.#maintained.add(host);
-		else this.#maintained.delete(host);
+	/**
+	 * Sets a host's `on_maintenance`. An operator has to clear it before the host returns to service.
+	 */
+	setMaintenance(host: string, isOn: boolean): void {
+		this.changeCount++;
+		if (isOn) this.#onMaintenance.add(host);
+		else this.#onMaintenance.delete(host);
 	}
 }

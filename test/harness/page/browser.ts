@@ -1,4 +1,6 @@
-/** The machine's own Chromium, without a window: for the page's test, and for its picture. */
+/**
+ * Launches the installed Chromium headless, for the test of the HTML page and for its screenshot.
+ */
 
 import { execa } from 'execa';
 import { type Browser, chromium } from 'playwright-core';

@@ -1,33 +1,39 @@
-/** The two files that `hostmonitor rehearse` needs, of a cloud that does not exist. */
+/**
+ * Writes the two files that `hostmonitor rehearse` needs, a configuration and a KV export, for an
+ * invented cloud.
+ */
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 
-export interface Invented {
+export interface InventedCloud {
 	readonly hosts?: readonly string[];
-	/** More keys of the configuration, of each snapshot, and of KV. */
+	/** Additional keys for the configuration, for each snapshot, and for KV. */
 	readonly settings?: object;
 	readonly snapshot?: object;
 	readonly kv?: Readonly<Record<string, unknown>>;
 }
 
-/** `r1-n1`, `r1-n2` … */
-export const inRacks = (racks: number, size: number): string[] =>
+/** Returns the host names `r1-n1`, `r1-n2` and so on. */
+export const hostsInRacks = (racks: number, size: number): string[] =>
 	Array.from({ length: racks * size }, (_, i) => `r${Math.floor(i / size) + 1}-n${(i % size) + 1}`);
 
-/** Writes a configuration with fencing and an export of KV, and returns the arguments that name them. */
-export function writeInvented(
+/** Writes a configuration with fencing and a KV export. Returns the arguments that name them. */
+export function writeInventedCloud(
 	dir: string,
-	{ hosts = inRacks(4, 10), settings, snapshot, kv }: Invented = {},
+	{ hosts = hostsInRacks(4, 10), settings, snapshot, kv }: InventedCloud = {},
 ): string[] {
 	const names = ['management', 'tenant', 'storage'];
 	const networks = Object.fromEntries(
 		names.map((n) => [n, { http_addr: `unix://${dir}/${n}.sock` }]),
 	);
 	const up = Object.fromEntries(hosts.map((host) => [host, '']));
-	const listed = { ...emptySnapshot, up, servers: ['ctl1', 'ctl2', 'ctl3'], ...snapshot };
-	const values = { ...Object.fromEntries(names.map((n) => [`networks/${n}`, listed])), ...kv };
+	const networkSnapshot = { ...emptySnapshot, up, servers: ['ctl1', 'ctl2', 'ctl3'], ...snapshot };
+	const values = {
+		...Object.fromEntries(names.map((n) => [`networks/${n}`, networkSnapshot])),
+		...kv,
+	};
 	const rows = Object.entries(values).map(([key, value]) => {
 		return {
 			key: `hostmonitor/${key}`,

@@ -1,4 +1,7 @@
-/** `hostmonitor rehearse` on small invented clouds. How soon a host is reported is for the scenes to say. */
+/**
+ * Tests `hostmonitor rehearse` on small invented clouds. How soon a host is reported is tested by
+ * the scenarios in `test/simulation`.
+ */
 
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,12 +12,17 @@ import { dispatch } from '../../../scripts/lib/main.ts';
 import { racksOf } from '../../../scripts/lib/rehearse/input.ts';
 import type { Report } from '../../../scripts/lib/rehearse/report.ts';
 import { incident } from '../../fixtures/samples/values.ts';
-import { type Invented, inRacks, writeInvented } from '../../harness/page/invented-cloud.ts';
+import {
+	hostsInRacks,
+	type InventedCloud,
+	writeInventedCloud,
+} from '../../harness/page/invented-cloud.ts';
 
 describe('rehearse', () => {
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-rehearse-'));
 	after(() => rmSync(dir, { recursive: true }));
-	const filesOf = (cloud: Invented) => writeInvented(dir, { hosts: inRacks(3, 2), ...cloud });
+	const filesOf = (cloud: InventedCloud) =>
+		writeInventedCloud(dir, { hosts: hostsInRacks(3, 2), ...cloud });
 
 	async function run(
 		argv: readonly string[],
@@ -29,13 +37,13 @@ describe('rehearse', () => {
 		if (error) throw error;
 		return text;
 	}
-	const card = (cloud: Invented, ...argv: string[]) => run([...filesOf(cloud), ...argv]);
-	const report = async (cloud: Invented, ...argv: string[]): Promise<Report> =>
-		JSON.parse(await card(cloud, ...argv, '--json'));
-	const story = async (cloud: Invented, id: string, ...argv: string[]) =>
+	const outputOf = (cloud: InventedCloud, ...argv: string[]) => run([...filesOf(cloud), ...argv]);
+	const report = async (cloud: InventedCloud, ...argv: string[]): Promise<Report> =>
+		JSON.parse(await outputOf(cloud, ...argv, '--json'));
+	const failureReport = async (cloud: InventedCloud, id: string, ...argv: string[]) =>
 		(await report(cloud, '--failure', id, ...argv)).failures[0]?.now ?? assert.fail(id);
 
-	test('each failure has its result, and what the person does leaves no host waiting', async () => {
+	test("each failure has the expected outcome, and the operator's actions leave no host waiting", async () => {
 		const { failures, advice } = await report({ settings: { mode: 'observe' } });
 		const results = failures.map(({ id, now }) => [
 			id,
@@ -60,9 +68,11 @@ describe('rehearse', () => {
 			'controllers-off': 'waits',
 		});
 		for (const { id, now } of failures) {
-			const helped = now.attempts.flatMap(({ reported }) => reported.map(({ host }) => host));
+			const reportedByOperator = now.attempts.flatMap(({ reported }) =>
+				reported.map(({ host }) => host),
+			);
 			const waiting = now.fates.flatMap(({ host, kind }) => (kind === 'waits' ? [host] : []));
-			assert.deepEqual(helped.sort(), waiting, id);
+			assert.deepEqual(reportedByOperator.sort(), waiting, id);
 			assert.notEqual(now.attempts.at(-1)?.calm_after, null, id);
 			assert.notDeepEqual(now.why, [], id);
 		}
@@ -77,8 +87,8 @@ describe('rehearse', () => {
 		);
 	});
 
-	test("one failure is told by the second, with the check's words, the command, and what comes of it", async () => {
-		const text = await card({}, '--failure', 'Host POWER');
+	test("a single failure is shown as a timeline, with the check's output, the command and its result", async () => {
+		const text = await outputOf({}, '--failure', 'Host POWER');
 		assert.match(text, /^ +0 s +r1-n1: loses its power/m);
 		assert.match(
 			text,
@@ -86,14 +96,19 @@ describe('rehearse', () => {
 		);
 	});
 
-	test('--set shows both columns, and names a setting that evacuates healthy hosts', async () => {
-		const text = await card({}, '--failure', 'switch-restart', '--set', 'storm.at_once=5');
+	test('--set shows both columns, and reveals a setting that evacuates healthy hosts', async () => {
+		const text = await outputOf({}, '--failure', 'switch-restart', '--set', 'storm.at_once=5');
 		assert.match(text, /2 back by themselves +2 REPORTED NEEDLESSLY/);
 	});
 
-	test('with vm_disks: ask a host waits for a person, who switches it off and has it reported', async () => {
-		const { fates, attempts } = await story({ settings: { vm_disks: 'ask' } }, 'link');
-		assert.deepEqual(fates, [{ host: 'r1-n1', kind: 'waits', cause: 'local-disks', after: null }]);
+	test('with vm_disks: ask a host waits for the operator, who switches it off and runs recover', async () => {
+		const { fates: outcomes, attempts } = await failureReport(
+			{ settings: { vm_disks: 'ask' } },
+			'link',
+		);
+		assert.deepEqual(outcomes, [
+			{ host: 'r1-n1', kind: 'waits', cause: 'local-disks', after: null },
+		]);
 		assert.deepEqual(
 			attempts.map(({ command, reported }) => [command, reported.length]),
 			[
@@ -103,12 +118,12 @@ describe('rehearse', () => {
 		);
 	});
 
-	const said = { who: 'ann', why: 'work', at: Date.now() };
-	const paused = (more = {}) => ({
-		kv: { paused: { version: 1, pauses: { ann: { ...said, ...more } } } },
+	const override = { who: 'ann', why: 'work', at: Date.now() };
+	const paused = (extra = {}) => ({
+		kv: { paused: { version: 1, pauses: { ann: { ...override, ...extra } } } },
 	});
 	const reported = (name: string) => ({ ...incident, name, notified_at: Date.now() });
-	const today: [string, Invented, kind: string, cause: string | null][] = [
+	const crashCases: [string, InventedCloud, kind: string, cause: string | null][] = [
 		['during a pause', paused(), 'alone', 'paused'],
 		[
 			'during a pause that ends within the hour',
@@ -118,7 +133,7 @@ describe('rehearse', () => {
 		],
 		[
 			'in maintenance',
-			{ kv: { 'maintenance/r2-n1': { version: 1, ...said } } },
+			{ kv: { 'maintenance/r2-n1': { version: 1, ...override } } },
 			'alone',
 			'maintenance',
 		],
@@ -146,42 +161,45 @@ describe('rehearse', () => {
 			null,
 		],
 	];
-	for (const [when, cloud, kind, cause] of today) {
-		test(`a host that crashes ${when}: ${kind}`, async () => {
-			const [fate] = (await story(cloud, 'crash', '--host', 'R2-N1')).fates;
-			assert.deepEqual([fate?.host, fate?.kind, fate?.cause], ['r2-n1', kind, cause]);
+	for (const [when, cloud, kind, cause] of crashCases) {
+		test(`a host that crashes ${when} has the outcome "${kind}"`, async () => {
+			const [outcome] = (await failureReport(cloud, 'crash', '--host', 'R2-N1')).fates;
+			assert.deepEqual([outcome?.host, outcome?.kind, outcome?.cause], ['r2-n1', kind, cause]);
 		});
 	}
 
-	test("--all-well leaves out today's pause", async () => {
-		assert.equal((await story(paused(), 'crash', '--all-well')).fates[0]?.kind, 'reported');
+	test('--all-well ignores an active pause', async () => {
+		assert.equal((await failureReport(paused(), 'crash', '--all-well')).fates[0]?.kind, 'reported');
 	});
 
-	test('where fencing only verifies, the person switches a crashed host off', async () => {
-		const last = (await story({ settings: { fencing: { mode: 'verify' } } }, 'crash')).attempts.at(
-			-1,
-		);
+	test('with fencing.mode: verify the operator switches a crashed host off', async () => {
+		const last = (
+			await failureReport({ settings: { fencing: { mode: 'verify' } } }, 'crash')
+		).attempts.at(-1);
 		assert.deepEqual([last?.kind, last?.reported.length], ['switchOff', 1]);
 	});
 
-	test('invented hosts are monitored, whatever the configuration includes', async () => {
+	test('invented hosts are monitored regardless of hosts.include', async () => {
 		const config = filesOf({ settings: { hosts: { include: ['r1-*'] } } }).slice(0, 2);
 		assert.match(await run([...config, '--hosts', '4', '--failure', 'crash']), /1 reported/);
 	});
 
-	test('an export that PowerShell wrote is read', async () => {
+	test('a UTF-16 export from PowerShell is read', async () => {
 		const [argv, file] = [filesOf({}), join(dir, 'kv.json')];
 		writeFileSync(file, `\ufeff${readFileSync(file)}`, 'utf16le');
 		assert.match(await run([...argv, '--failure', 'other-link']), /^6 hosts in 3 racks/);
 	});
 
-	test('Ctrl-C is heard while failures are played', async () => {
-		const ending = new AbortController();
-		setImmediate(() => ending.abort(new Error('ended')));
-		await assert.rejects(run([...filesOf({}).slice(0, 2), '--hosts', '4'], ending.signal), /ended/);
+	test('Ctrl-C aborts the simulation', async () => {
+		const abortController = new AbortController();
+		setImmediate(() => abortController.abort(new Error('ended')));
+		await assert.rejects(
+			run([...filesOf({}).slice(0, 2), '--hosts', '4'], abortController.signal),
+			/ended/,
+		);
 	});
 
-	const refused: [Invented, string[], RegExp][] = [
+	const invalidInputs: [InventedCloud, string[], RegExp][] = [
 		[{}, ['--set', 'confirm'], /expected KEY=VALUE/],
 		[{}, ['--set', 'confirm=soon'], /--set: confirm: /],
 		[{}, ['--set', 'storm.atonce=2'], /--set: .*at_once/],
@@ -193,8 +211,9 @@ describe('rehearse', () => {
 		[{ kv: { 'networks/storage': 'torn' } }, [], /KV networks\/storage: /],
 		[{ hosts: [] }, [], /no host/],
 	];
-	for (const [cloud, argv, error] of refused) {
-		test(`it refuses with ${error}`, () => assert.rejects(card(cloud, ...argv), error));
+	for (const [cloud, argv, error] of invalidInputs) {
+		test(`invalid input is refused with ${error}`, () =>
+			assert.rejects(outputOf(cloud, ...argv), error));
 	}
 
 	for (const [hosts, racks] of [
@@ -204,7 +223,7 @@ describe('rehearse', () => {
 		['compute1 compute2 compute3 compute4 gpu1', 'rack 1'],
 		['ash birch cedar', 'rack 1'],
 	] as const) {
-		test(`${hosts} stand in ${racks}`, () => {
+		test(`the hosts ${hosts} are grouped into ${racks}`, () => {
 			assert.equal(
 				racksOf(hosts.split(' '))
 					.racks.map(({ name }) => name)

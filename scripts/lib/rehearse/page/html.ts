@@ -1,10 +1,14 @@
-/** The report as one HTML file that loads nothing. Names and reasons are data in it, and never markup. */
+/**
+ * Renders the report as one self-contained HTML file. Host names and reasons are embedded as
+ * escaped data, so they cannot inject markup.
+ */
 
 import { cardText } from '../card.ts';
 import type { Report } from '../report.ts';
 import { readAssets } from './assets.ts';
 
-const policy = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'";
+const contentSecurityPolicy =
+	"default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'";
 
 export function pageOf(report: Report): string {
 	const { body, script, style } = readAssets();
@@ -12,7 +16,7 @@ export function pageOf(report: Report): string {
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
-<meta http-equiv="Content-Security-Policy" content="${policy}">
+<meta http-equiv="Content-Security-Policy" content="${contentSecurityPolicy}">
 <title>Your cloud's worst day</title>
 <style>${style}</style>
 <body>

@@ -1,0 +1,90 @@
+/** Selects a failure, and draws its panel: result, explanation, events and the operator's steps. */
+
+import type { FailureReport } from '../../failure-report.ts';
+import type { FailureRow } from '../../report.ts';
+import { button, buttonsIn, element, fill, listItems } from './dom.ts';
+import { badge, durationText, tileTexts } from './labels.ts';
+import { drawSliderMarks, outcomeTime, seek } from './player.ts';
+import { excludedHosts } from './racks.ts';
+import { firstFailure, report, selectedReport, selection } from './selection.ts';
+import { timeScaleOf } from './time-scale.ts';
+
+/** Marks the buttons of the selected failure and settings. Tab reaches only that failure. */
+function markSelectedButtons(): void {
+	for (const [i, failureButton] of buttonsIn('failures').entries()) {
+		const isSelected = report.failures[i] === selection.row;
+		failureButton.ariaCurrent = String(isSelected);
+		failureButton.tabIndex = isSelected ? 0 : -1;
+	}
+	for (const variantButton of buttonsIn('variants')) {
+		variantButton.ariaCurrent = String(variantButton.value === selection.variant);
+	}
+}
+
+function drawResult({ result, why, alarm }: FailureReport): void {
+	const paragraphs = result.map((part) => {
+		const meaning = report.legend.find(({ kind }) => kind === part.kind)?.meaning ?? '';
+		return element('p', {}, badge(part), ` ${meaning}`);
+	});
+	fill('result', paragraphs);
+	fill('why', why.join(' '), alarm ? ` The check is critical ${alarm.text}.` : '');
+}
+
+/** Draws the key below the racks. It lists only the kinds of tile that occur in this failure. */
+function drawTileKey({ result, states }: FailureReport): void {
+	const kinds = new Set<string>(['disconnected', ...states.map(({ is: state }) => state)]);
+	if (excludedHosts.size > 0) kinds.add('excluded');
+	if (kinds.has('held') && result.some(({ kind }) => kind === 'waits')) kinds.add('waits');
+	const badges = Object.entries(tileTexts)
+		.filter(([kind]) => kinds.has(kind))
+		.map(([kind, { long }]) => badge({ kind, text: long }));
+	fill('key', badges, `Links (● up, × down): ${report.cloud.networks.join(', ')}`);
+}
+
+function drawEvents({ lines: events }: FailureReport): void {
+	const buttons = events.map(({ at, by, text }) =>
+		button(
+			() => seek(at),
+			element('time', {}, durationText(at)),
+			element('small', {}, by),
+			element(by === 'cloud' || by === 'you' ? 'b' : 'span', {}, text),
+		),
+	);
+	fill('lines', listItems(buttons));
+}
+
+function drawOperatorSteps({ attempts, comes: operatorArrivesAt }: FailureReport): void {
+	const heading = `What you do, played here after ${durationText(operatorArrivesAt)}`;
+	const steps = attempts.map(({ action, command, result }) => [
+		element('p', {}, action, command ? ':' : '.'),
+		command ? element('pre', {}, command) : '',
+		element('p', {}, 'Then: ', element('b', {}, result), '.'),
+	]);
+	fill('help', steps.length > 0 ? element('h3', {}, heading) : '', steps);
+}
+
+/** Shows a failure at the second `at`, or by default at its outcome. */
+export function selectFailure(row: FailureRow, variant = selection.variant, at?: number): void {
+	selection.row = row;
+	selection.variant = variant;
+	const failure = selectedReport();
+	markSelectedButtons();
+	fill('name', row.name);
+	drawResult(failure);
+	drawTileKey(failure);
+	drawEvents(failure);
+	drawOperatorSteps(failure);
+	drawSliderMarks();
+	seek(Math.min(at ?? outcomeTime(), timeScaleOf(failure).times.at(-1) ?? 0));
+}
+
+/**
+ * Shows what the URL's fragment names. `#switch@60` is the failure `switch` after 60 s, and
+ * `#switch+@60` is that moment with the settings of `--set`.
+ */
+export function selectFromUrl(): void {
+	const [, id, plus, seconds] = /^#([\w-]+)(\+)?(?:@(\d+))?$/.exec(location.hash) ?? [];
+	const row = report.failures.find((failure) => failure.id === id) ?? firstFailure();
+	const variant = plus && row.changed ? 'changed' : 'now';
+	selectFailure(row, variant, seconds === undefined ? undefined : Number(seconds));
+}

@@ -1,0 +1,53 @@
+/** The symbols and texts by which the page shows outcomes, host states and times. */
+
+import { element } from './dom.ts';
+
+/** The symbol of each outcome and each kind of tile. The keys are also CSS classes. */
+const symbols: Readonly<Record<string, string>> = {
+	reported: '✓',
+	needless: '!!',
+	waits: '!',
+	repair: '‖',
+	alone: '–',
+	back: '↺',
+	held: '‖',
+	unproven: '!',
+	suspect: '?',
+	fencing: '↓',
+	disconnected: '×',
+	excluded: '–',
+};
+
+export const symbolOf = (kind: string): string => symbols[kind] ?? '';
+
+/** The texts for each kind of host tile: a short one on the tile, a long one for title and key. */
+export const tileTexts = {
+	disconnected: { short: 'cut off', long: 'cut off or down' },
+	suspect: { short: 'dead?', long: 'taken for dead' },
+	held: { short: 'held', long: 'held: VMs stay' },
+	waits: { short: 'waits', long: 'dead, and held' },
+	fencing: { short: 'fencing', long: 'fencing' },
+	unproven: { short: 'no proof', long: 'not proven off' },
+	reported: { short: 'reported', long: 'reported: VMs move' },
+	excluded: { short: '', long: 'in maintenance, or not well today' },
+	healthy: { short: '', long: 'well' },
+} as const;
+
+export type TileKind = keyof typeof tileTexts;
+
+/** Returns a coloured label with the symbol of its kind. */
+export function badge({
+	kind,
+	text,
+}: {
+	readonly kind: string;
+	readonly text: string;
+}): HTMLElement {
+	const symbol = element('b', { ariaHidden: 'true' }, symbolOf(kind));
+	return element('span', { className: `tag ${kind}` }, symbol, ` ${text}`);
+}
+
+export function durationText(seconds: number): string {
+	if (seconds < 100) return `${seconds} s`;
+	return `${Math.floor(seconds / 60)} min${seconds % 60 ? ` ${seconds % 60} s` : ''}`;
+}

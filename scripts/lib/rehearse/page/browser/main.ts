@@ -1,0 +1,57 @@
+/**
+ * The entry point of the page's script: it draws the report, and connects the controls. The script
+ * only displays what the rehearsal recorded, and contains none of hostmonitor's rules.
+ *
+ * This folder runs in the browser. It has its own `tsconfig.json` with the DOM's types, and may
+ * import only types from outside. `../assets.ts` bundles it.
+ */
+
+import { buttonsIn, byId, jumpTo } from './dom.ts';
+import { selectFailure, selectFromUrl } from './failure-panel.ts';
+import { drawOverview } from './overview.ts';
+import {
+	drawSliderMarks,
+	drawSliderMoment,
+	pause,
+	slider,
+	step,
+	togglePlayback,
+} from './player.ts';
+import { drawRacks } from './racks.ts';
+import { report, selection } from './selection.ts';
+
+const selectedIndex = () => report.failures.indexOf(selection.row);
+const selectedButton = () => buttonsIn('failures')[selectedIndex()];
+
+/** Left and right step through the events. In the list, up and down select another failure. */
+function onKeyDown(event: KeyboardEvent): void {
+	const { key, target } = event;
+	if (event.altKey || event.ctrlKey || event.metaKey || event.shiftKey) return;
+	const isInList = target instanceof Node && byId('failures').contains(target);
+	if (key === 'ArrowLeft' || key === 'ArrowRight') {
+		event.preventDefault();
+		step(key === 'ArrowLeft' ? -1 : 1);
+	} else if (isInList && (key === 'ArrowUp' || key === 'ArrowDown')) {
+		event.preventDefault();
+		const neighbour = report.failures[selectedIndex() + (key === 'ArrowUp' ? -1 : 1)];
+		selectFailure(neighbour ?? selection.row);
+		selectedButton()?.focus();
+	}
+}
+
+drawOverview();
+selectFromUrl();
+
+byId('play').onclick = togglePlayback;
+byId('previous').onclick = () => step(-1);
+byId('next').onclick = () => step(1);
+byId('to-list').onclick = () => jumpTo(byId('choose'), selectedButton());
+slider.oninput = drawSliderMoment;
+slider.onpointerdown = pause;
+slider.onchange = pause;
+window.addEventListener('keydown', onKeyDown);
+window.addEventListener('hashchange', selectFromUrl);
+window.addEventListener('resize', () => {
+	drawSliderMarks();
+	drawRacks();
+});

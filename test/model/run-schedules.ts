@@ -1,0 +1,410 @@
+/**
+ * The worker of the model test. It runs SCHEDULES random schedules, starting from SEED, and checks
+ * the invariants that concern a whole schedule: no dead host is missed, and none is reported twice.
+ * REPLAY repeats one schedule by its fast-check path, and prints its events.
+ *
+ * The last line of output is JSON, with the coverage counts and the smallest failing schedule. This
+ * is not a test file, because the async hooks of node:test make every promise five times slower.
+ */
+
+import assert from 'node:assert/strict';
+import fc from 'fast-check';
+import type { Plan } from '../../handlers/lib/decide/plan.ts';
+import { holdsOn } from '../../handlers/lib/decide/plan.ts';
+import { isUnresolved, nextLookUp } from '../../handlers/lib/decide/recovery/attempts.ts';
+import type { Stored } from '../../handlers/lib/model/world.ts';
+import { decideFindings } from '../../handlers/lib/report/pipeline-check.ts';
+import { parseStored } from '../../handlers/lib/schema/kv/stored.ts';
+import { epoch } from '../../scripts/lib/simulator/timeline.ts';
+import type { VirtualRow } from '../../scripts/lib/simulator/virtual-masakari.ts';
+import { networks } from '../fixtures/memory/world.ts';
+import { clearCaches } from '../fixtures/simulator/memo.ts';
+import { type CountCoverage, type Coverage, type Schedule, schedules } from './schedule.ts';
+import { faultyController, forget, type Simulation, setUpSimulation } from './story.ts';
+import { aliveConditions, type Condition, maxReachCheckAgeSeconds } from './truth.ts';
+
+/**
+ * I9: if everything works, a single dead host that most controllers see is reported within this
+ * time. It covers gossip, the check that detects the failure, `confirm`, and the check after that.
+ */
+const reportDeadlineSeconds = 35;
+/** Within this time a held host is critical in every controller's check. */
+const alarmDeadlineSeconds = 55;
+/**
+ * The extra time for a host that is still up on another network. It includes the time until its
+ * reach checks fail.
+ */
+const partlyReachableExtraSeconds = 45 + maxReachCheckAgeSeconds;
+/** The deadline after faults, which allows for back-offs of five minutes and for look-ups. */
+const deadlineAfterFaultsSeconds = 700;
+/** Every controller runs one more cycle within this time. */
+const cycleSeconds = 12;
+const confirmSeconds = 15;
+/** A host that is up for only this long, less than `confirm`, does not count as back. */
+const blinkSeconds = 6;
+/** Faults continue for this long while hosts come back. */
+const faultySeconds = 40;
+
+class ScheduleRun {
+	readonly #schedule: Schedule;
+	readonly #simulation: Simulation;
+	readonly #countCoverage: CountCoverage;
+	/** Held hosts for which an operator has run `recover`. */
+	readonly #recovered = new Set<string>();
+	/** Hosts that an operator has taken out of maintenance in Masakari. */
+	readonly #releasedInMasakari = new Set<string>();
+
+	constructor(schedule: Schedule, countCoverage: CountCoverage, log: (text: string) => void) {
+		this.#schedule = schedule;
+		this.#simulation = setUpSimulation(schedule, countCoverage, log);
+		this.#countCoverage = countCoverage;
+	}
+
+	get #stored(): Stored {
+		const { entries, index } = this.#simulation.cloud.kv.readAll();
+		return parseStored(entries, index);
+	}
+
+	#rowsOf(host: string): VirtualRow[] {
+		return this.#simulation.cloud.masakari.stoppedRows.filter((row) => row.host === host);
+	}
+
+	/**
+	 * Whether the host is really dead on the storage network, which is what the default matrix tests.
+	 */
+	#isDead(host: string): boolean {
+		const { truth } = this.#simulation;
+		return truth.conditionOf(host, 'storage').condition === 'dead';
+	}
+
+	/** Returns how many seconds later than a wholly unreachable host this one may be reported. */
+	#extraSecondsOf(host: string): number {
+		const { truth } = this.#simulation;
+		return networks.some((name) =>
+			aliveConditions.includes(truth.conditionOf(host, name).condition),
+		)
+			? partlyReachableExtraSeconds
+			: 0;
+	}
+
+	/** I9: whether only faults can keep this host from being reported. */
+	#mustBeReported(host: string): boolean {
+		const { truth } = this.#simulation;
+		if (!this.#isDead(host)) return false;
+		const { at = 0, for: awaySeconds = 0 } = this.#schedule.faults?.hubLeaderless ?? {};
+		const histories = networks.map((network) => {
+			// Ignore unclear periods, and times up that controllers can miss: short ones, or while the
+			// hub has no leader.
+			const changes = truth.historyOf(host, network).filter(({ when, condition }, i, all) => {
+				const isShort =
+					(all[i + 1]?.when ?? Infinity) - Math.max(when, at + awaySeconds) < cycleSeconds;
+				return condition !== 'unclear' && !(condition === 'up' && isShort);
+			});
+			return changes.map(({ condition }) => condition);
+		});
+		const isGone = (conditions: readonly Condition[]) =>
+			['left', 'absent'].includes(conditions.at(-1) ?? 'up');
+		// `consul maint` ends only when a read shows the host without it, and this host is gone.
+		const overrides = this.#schedule.faults?.overrides ?? [];
+		if (overrides.some(({ key }) => key === 'consul') && histories.some(isGone)) return false;
+		// A controller with another matrix may probe another network, get an answer there, and hold it.
+		const isAnswering = histories.some((conditions) => conditions.at(-1) === 'falselyFailed');
+		if (isAnswering && typeof this.#schedule.permanentFault === 'string') return false;
+		if (this.#recovered.has(host)) return true;
+		// The end of a maintenance does not release a host that is down.
+		if (this.#stored.maintenance[host]) return this.#isReported(host);
+		// Masakari keeps a reported host in maintenance until an operator takes it out.
+		if (this.#rowsOf(host).length > 0 && !this.#releasedInMasakari.has(host))
+			return this.#isReported(host);
+		const hasLeft = networks.some((network, i) => {
+			const conditions = histories[i] ?? [];
+			if (this.#simulation.restoredAt === 0)
+				return isGone(conditions) && conditions.slice(-2).includes('left');
+			// A restored KV may record that the host had left, and only a clear reading corrects that.
+			const isUnclear = truth.conditionOf(host, network).condition === 'unclear';
+			return (isGone(conditions) || isUnclear) && conditions.includes('left');
+		});
+		return !hasLeft && this.#schedule.kind !== 'together';
+	}
+
+	#isReported(host: string): boolean {
+		if (this.#stored.incidents[host]?.value.state === 'notified') return true;
+		return this.#simulation.restoredAt > 0 && this.#rowsOf(host).length > 0;
+	}
+
+	/** Whether no POST or look-up is pending, so that it is known what Masakari has accepted. */
+	#isSettled(host: string): boolean {
+		const incident = this.#stored.incidents[host]?.value;
+		return !incident || !isUnresolved(incident) || nextLookUp(incident) === null;
+	}
+
+	/** Runs the simulation to `from`, and then until the condition holds or the timeout is over. */
+	async #runUntil(from: number, timeoutSeconds: number, isDone: () => boolean): Promise<void> {
+		const { time } = this.#simulation;
+		await time.play(from);
+		while (time.time < from + timeoutSeconds && !isDone()) await time.play(time.time + 2);
+	}
+
+	/** Whether a controller's last check is critical about a host, and names a command that helps. */
+	#raisesAlarm(host: string, plan: Plan): boolean {
+		const held = holdsOn(host, plan).map(({ gate }) => gate);
+		// This hold is reported only after half an hour, because the host may be rebooting.
+		if (held.includes('leaving')) return true;
+		// An intended hold only warns.
+		const isIntended =
+			held.includes('maintenance') && this.#simulation.truth.isGoneInMaintenance(host);
+		return decideFindings(plan).some(({ code, level, why, fix, host: findingHost }) => {
+			// These findings have no command: an agent is restarted, and a network repaired, by hand.
+			const needsManualRepair =
+				code === 'agent-dead' || ('holds' in why && why.holds.some(({ gate }) => gate === 'alive'));
+			return (
+				(level === 2 || isIntended) &&
+				findingHost === host &&
+				code !== 'host-lost' &&
+				(fix !== null || needsManualRepair || 'only' in why)
+			);
+		});
+	}
+
+	/** I9: whether the host is alive, reported, or critical in every controller's check. */
+	#isReportedOrAlarmed(host: string): boolean {
+		if (!this.#isDead(host) || this.#isReported(host)) return true;
+		return this.#simulation.cloud.controllers.every(({ name, lastPlan }) => {
+			const isFaulty = this.#schedule.permanentFault !== null && name === faultyController;
+			return isFaulty || lastPlan === null || this.#raisesAlarm(host, lastPlan);
+		});
+	}
+
+	/**
+	 * I9: asserts that every dead host is reported or alarmed in time, and reported if nothing holds
+	 * it. Then an operator runs `recover` for the held ones, which must be reported, too.
+	 */
+	async #expectHandled(from: number, timeoutSeconds: number): Promise<void> {
+		const { cloud, hosts, time } = this.#simulation;
+		await time.play(from);
+		const delay = Math.max(
+			...hosts.map((host) => (this.#isDead(host) ? this.#extraSecondsOf(host) : 0)),
+		);
+		await this.#runUntil(from, timeoutSeconds + 2 * delay, () =>
+			hosts.every((host) =>
+				this.#mustBeReported(host) ? this.#isReported(host) : this.#isReportedOrAlarmed(host),
+			),
+		);
+		for (const host of hosts) {
+			assert.ok(
+				this.#isReportedOrAlarmed(host),
+				`I9: ${host} is dead, and a check raises no alarm for it`,
+			);
+		}
+		this.#checkReported(timeoutSeconds === alarmDeadlineSeconds);
+		const held = hosts.filter((host) => this.#isDead(host) && !this.#isReported(host));
+		if (held.length === 0) return;
+		for (const host of held) {
+			this.#countCoverage('held hosts that an operator recovers');
+			this.#recovered.add(host);
+			this.#releaseInMasakari(host);
+			cloud.recoverAt(time.time, [host]);
+		}
+		await this.#runUntil(time.time, deadlineAfterFaultsSeconds, () =>
+			held.every((host) => !this.#mustBeReported(host) || this.#isReported(host)),
+		);
+		this.#checkReported(false);
+	}
+
+	#checkReported(isFaultFree: boolean): void {
+		const { hosts, truth } = this.#simulation;
+		for (const host of hosts.filter((name) => this.#mustBeReported(name))) {
+			this.#countCoverage(
+				isFaultFree ? 'hosts that must be reported promptly' : 'hosts that must be reported',
+			);
+			assert.ok(
+				this.#isReported(host),
+				`I9: ${host} is dead, nothing holds it, and it is not reported`,
+			);
+			// Count from the last change on any network: having left one, the host was held until then.
+			const when = Math.max(...networks.map((name) => truth.conditionOf(host, name).when));
+			const tookSeconds = (this.#rowsOf(host).at(-1)?.createdAt ?? 0) - when;
+			// Each cycle reports only one host.
+			const maxSeconds =
+				reportDeadlineSeconds + this.#extraSecondsOf(host) + cycleSeconds * (hosts.length - 1);
+			assert.ok(
+				!isFaultFree || tookSeconds <= maxSeconds,
+				`I9: ${host} was reported after ${tookSeconds} s`,
+			);
+		}
+	}
+
+	#releaseInMasakari(host: string): void {
+		this.#releasedInMasakari.add(host);
+		this.#simulation.cloud.masakari.setMaintenance(host, false);
+	}
+
+	/** Reported hosts come back, and their incidents must close. */
+	async #comeBack(hosts: readonly string[]): Promise<void> {
+		const { time, truth } = this.#simulation;
+		for (const host of hosts) {
+			if (this.#schedule.isReleasedInMasakari) this.#releaseInMasakari(host);
+			truth.set(host, networks, 'up', time.time);
+		}
+		this.#resumeFaults();
+		await this.#untilClosed(hosts);
+	}
+
+	/**
+	 * Hosts never return. Consul forgets them and an operator runs `forget`, so their incidents must
+	 * close.
+	 */
+	async #loseForGood(hosts: readonly string[]): Promise<void> {
+		const { time, truth, cloud } = this.#simulation;
+		for (const host of hosts) truth.set(host, networks, 'absent', time.time);
+		await time.play(time.time + cycleSeconds);
+		for (const host of hosts) forget(cloud, host);
+		this.#resumeFaults();
+		await this.#untilClosed(hosts);
+	}
+
+	async #untilClosed(hosts: readonly string[]): Promise<void> {
+		const isClosed = () => hosts.every((host) => !this.#stored.incidents[host]);
+		await this.#runUntil(this.#simulation.time.time, deadlineAfterFaultsSeconds, isClosed);
+		assert.ok(isClosed(), `I2: incidents of ${hosts.join(', ')} do not close`);
+	}
+
+	/** Hosts that came back die again, and must be reported again. */
+	async #dieAgain(hosts: readonly string[]): Promise<void> {
+		const { time, truth } = this.#simulation;
+		this.#recovered.clear();
+		for (const host of hosts) {
+			this.#releaseInMasakari(host);
+			truth.set(host, networks, 'dead', time.time + time.between(0, 10));
+		}
+		this.#resumeFaults();
+		await this.#expectHandled(time.time + confirmSeconds, deadlineAfterFaultsSeconds);
+	}
+
+	/** Reported hosts are up for a moment. That must neither end their outage nor start a new one. */
+	async #blink(hosts: readonly string[]): Promise<void> {
+		const { time, truth } = this.#simulation;
+		for (const host of hosts) {
+			truth.set(host, networks, 'up', time.time);
+			truth.set(host, networks, 'dead', time.time + time.between(1, blinkSeconds));
+		}
+		this.#resumeFaults();
+		await time.play(time.time + blinkSeconds + reportDeadlineSeconds);
+	}
+
+	#resumeFaults(): void {
+		const { hasFaultsAfterwards, faults } = this.#schedule;
+		const { time } = this.#simulation;
+		if (hasFaultsAfterwards && faults) this.#simulation.faultsUntil = time.time + faultySeconds;
+	}
+
+	async run(): Promise<void> {
+		const { time, cloud, truth, hosts, restoredAt } = this.#simulation;
+		const { faults, afterwards, kind } = this.#schedule;
+		const faultsEndAt = Math.max(faults?.endAt ?? 0, restoredAt, truth.lastChange);
+		const isFaultFree = faults === null && kind !== 'restore';
+		await this.#expectHandled(
+			faultsEndAt,
+			isFaultFree ? alarmDeadlineSeconds : deadlineAfterFaultsSeconds,
+		);
+		const reported = hosts.filter((host) => this.#isDead(host) && this.#isReported(host));
+		if (reported.length > 0 && kind !== 'restore') {
+			if (afterwards === 'blink') await this.#blink(reported);
+			if (afterwards === 'return' || afterwards === 'again') await this.#comeBack(reported);
+			if (afterwards === 'again') await this.#dieAgain(reported);
+			if (afterwards === 'lost') await this.#loseForGood(reported);
+		}
+		// Wait for the running processes, which may still act on what they read earlier.
+		const running = cloud.controllers.flatMap((controller) => [...controller.running]);
+		while (running.some(({ isAlive }) => isAlive)) await time.play(time.time + 1);
+		await time.play(time.time + cycleSeconds);
+		await this.#runUntil(time.time, deadlineAfterFaultsSeconds, () =>
+			hosts.every((host) => this.#isSettled(host)),
+		);
+		this.#checkEnd();
+	}
+
+	/** Asserts what must hold at the end of every schedule, whatever happened in it. */
+	#checkEnd(): void {
+		const { cloud, invariants, hosts, restoredAt } = this.#simulation;
+		const { masakari, bugs } = cloud;
+		const { incidents, history, unreadable } = this.#stored;
+		assert.deepEqual(bugs, []);
+		assert.deepEqual(invariants.violations, []);
+		assert.deepEqual(unreadable, [], 'I8: KV contains a value that does not parse');
+		const records = [...Object.values(incidents), ...Object.values(history)].map(
+			({ value }) => value,
+		);
+		for (const { host, event, generated_time: date, createdAt } of masakari.rows) {
+			const isPast = Date.parse(date) <= epoch + createdAt * 1000;
+			assert.ok(isPast, `I2: ${event} of ${host} is dated ${date}, ${createdAt} s after the epoch`);
+			this.#countCoverage(event === 'STOPPED' ? 'STOPPED rows' : 'STARTED rows');
+		}
+		for (const host of hosts) {
+			const rows = this.#rowsOf(host);
+			for (const [i, { createdAt }] of rows.slice(1).entries()) {
+				// Use the generated time, because the request may have arrived when the host was already
+				// back.
+				const reported = (Date.parse(rows[i]?.generated_time ?? '') - epoch) / 1000;
+				const secondsBack = this.#secondsAlive(host, reported, createdAt);
+				const text = `I2: ${host} was reported twice, and was back for ${secondsBack} s in between`;
+				assert.ok(secondsBack >= confirmSeconds, text);
+			}
+			// A restored KV may lack notifications that Masakari has.
+			for (const { uuid } of restoredAt > 0 ? [] : rows) {
+				const matching = records.filter(
+					(record) => record.uuid === uuid && record.state === 'notified',
+				);
+				assert.equal(
+					matching.length,
+					1,
+					`I2: exactly one record must have ${host}'s notification ${uuid}`,
+				);
+			}
+		}
+	}
+
+	/** Returns for how long the host was alive on the storage network between these times. */
+	#secondsAlive(host: string, from: number, until: number): number {
+		const { truth } = this.#simulation;
+		const changes = truth
+			.historyOf(host, 'storage')
+			.filter(({ when }) => when > from && when < until);
+		const moments = [from, ...changes.map(({ when }) => when), until];
+		return moments.slice(1).reduce((sum, moment, i) => {
+			const since = moments[i] ?? from;
+			return aliveConditions.includes(truth.conditionOf(host, 'storage', since).condition)
+				? sum + moment - since
+				: sum;
+		}, 0);
+	}
+}
+
+const { env } = process;
+const replay = env['REPLAY'];
+const coverage: Coverage = {};
+const countCoverage: CountCoverage = (event, times = 1) => {
+	coverage[event] = (coverage[event] ?? 0) + times;
+};
+const property = fc.asyncProperty(schedules, (schedule) => {
+	clearCaches();
+	return new ScheduleRun(
+		schedule,
+		countCoverage,
+		replay === undefined ? () => {} : console.log,
+	).run();
+});
+const details = await fc.check(property, {
+	numRuns: replay === undefined ? Number(env['SCHEDULES']) : 1,
+	seed: Number(env['SEED']),
+	...(replay !== undefined && { path: replay }),
+	// Shrinking costs far more than finding a failure, and a caller may only want to know if there is
+	// one.
+	endOnFailure: replay !== undefined || env['SHRINK'] === 'no',
+});
+const { failed, seed, counterexamplePath: path, errorInstance: error } = details;
+const report = async () =>
+	`${await fc.asyncDefaultReportMessage(details)}\n${error instanceof Error ? error.stack : error}`;
+const isAsserted = error instanceof assert.AssertionError;
+const failure = failed ? { seed, path, isAsserted, report: await report() } : null;
+process.stdout.write(`${JSON.stringify({ coverage, failure })}\n`);
