@@ -1,67 +1,133 @@
-/**
- * `npm test [PART…]`: runs these parts side by side, all by default, and says what each took. What real clusters do is
- * mostly waiting, so the parts that compute run beside them, one after the other, and two at a time once the story is over.
- */
+/** `npm test`: chooses suites from `suites/table.ts`, sets them up, and runs them side by side. */
+
+import { mkdirSync, readFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { join, resolve } from 'node:path';
+import { parseArgs } from 'node:util';
 import { execa } from 'execa';
+import { messageOf } from '../handlers/lib/errors.ts';
+import { runSideBySide } from './suites/schedule.ts';
+import { suitesCovering, suitesNamed, suitesUpTo } from './suites/select.ts';
+import { type Suite, setups, suites } from './suites/table.ts';
 
-/** Files below this folder, each a process of its own, and what its environment adds. */
-interface Part {
-	readonly file: string;
-	readonly env?: Readonly<Record<string, string>>;
+const usage = `usage: npm test -- [SUITE… | --changed REF | --ci | --all] [--list [--json]] [-- ARGUMENT…]
+
+  SUITE…         these suites; by default the fast ones, which need no root
+  --changed REF  the suites that cover what differs from the git revision REF
+  --ci           what .ci/run runs on every commit
+  --all          every suite, in full
+  --list         print the suites instead of running them; alone, it prints all
+  -- ARGUMENT…   passed on to the suite, if only one is chosen`;
+
+const root = resolve(import.meta.dirname, '..');
+const logs = join(root, '.cache/logs');
+/** How many lines of a failed suite's log are printed. */
+const shownLines = 200;
+
+type ChosenSuite = Suite & { readonly name: string };
+
+async function changedFiles(ref: string): Promise<string[]> {
+	const git = async (...args: string[]) =>
+		(await execa('git', args, { cwd: root, timeout: 60_000 })).stdout.split('\0').filter(Boolean);
+	return [
+		...(await git('diff', '-z', '--name-only', '--no-renames', '--end-of-options', ref, '--')),
+		...(await git('ls-files', '-z', '--others', '--exclude-standard')),
+	];
 }
 
-const waiting: Readonly<Record<string, Part>> = {
-	story: { file: 'story.test.ts' },
-	integration: { file: 'integration/all.ts' },
-};
-const computing: Readonly<Record<string, Part>> = {
-	units: { file: 'unit/all.ts' },
-	simulation: { file: 'simulation/run.ts', env: { RUNS: '1' } },
-	// A second process would take longer to warm up than to play its share.
-	model: { file: 'model/model.test.ts', env: { SCHEDULES: '100', WORKERS: '1' } },
-};
-
-/** A part that takes longer hangs, however busy the machine is. */
-const hangsMs = 1_800_000;
-
-const begin = performance.now();
-const secondsSince = (ms: number) => `${((performance.now() - ms) / 1000).toFixed(0)} s`;
-
-/** One line for a part that passed. For one that did not, what failed stands above it. */
-async function run(name: string, { file, env = {} }: Part): Promise<void> {
-	const since = performance.now();
-	const args = ['--import', 'tsx', '--test-reporter=spec', `--test-timeout=${hangsMs}`];
-	const path = `${import.meta.dirname}/${file}`;
-	const ran = await execa(process.execPath, [...args, path], {
-		env: { NO_COLOR: '1', ...env },
-		all: true,
-		reject: false,
-		timeout: hangsMs,
+/** Throws if the arguments are not as `usage` says. */
+async function readRequest(argv: readonly string[]) {
+	const end = argv.includes('--') ? argv.indexOf('--') : argv.length;
+	const flag = { type: 'boolean' } as const;
+	const { values, positionals } = parseArgs({
+		args: argv.slice(0, end),
+		allowPositionals: true,
+		options: { changed: { type: 'string' }, ci: flag, all: flag, list: flag, json: flag },
 	});
-	const tests = /^\S+ pass (\d+)$/m.exec(ran.all)?.[1];
-	const count = tests === undefined ? '' : `, ${tests} tests`;
-	if (ran.failed) {
-		process.exitCode = 1;
-		const [said, failures = said] = ran.all.split('failing tests:\n');
-		console.log(`\n${failures}`);
+	const unknown = positionals.find((name) => suitesNamed(name).length === 0);
+	if (unknown !== undefined) throw new Error(`there is no suite "${unknown}": see --list`);
+	const selections = [
+		...(positionals.length > 0 ? [positionals.flatMap(suitesNamed)] : []),
+		...(values.changed === undefined ? [] : [suitesCovering(await changedFiles(values.changed))]),
+		...(values.ci ? [suitesUpTo('ci')] : []),
+		...(values.all ? [suitesUpTo('nightly')] : []),
+	];
+	if (selections.length > 1) throw new Error('choose the suites in only one way');
+	const [names = suitesUpTo(values.list ? 'nightly' : 'default')] = selections;
+	const chosen = Object.entries(suites)
+		.filter(([name]) => names.includes(name))
+		.map(([name, suite]): ChosenSuite => {
+			const command = (values.ci && suite.commandInCi) || suite.command;
+			return { ...suite, name, command };
+		});
+	const args = argv.slice(end + 1);
+	if (args.length > 0 && chosen.length !== 1) throw new Error('arguments need exactly one suite');
+	return { ...values, chosen, args };
+}
+
+/** Runs a shell command in the foreground, and returns its exit code. */
+async function runVisibly(command: string, args: readonly string[] = []): Promise<number> {
+	const options = { cwd: root, stdio: 'inherit', reject: false } as const;
+	return (await execa('sh', ['-c', `${command} "$@"`, 'sh', ...args], options)).exitCode ?? 1;
+}
+
+const secondsSince = (startMs: number) => `${((performance.now() - startMs) / 1000).toFixed(0)} s`;
+
+/** Runs a suite with its output in a log, and prints one line. Returns whether it passed. */
+async function runLogged({ name, command, cores }: ChosenSuite): Promise<boolean> {
+	const startMs = performance.now();
+	const log = join(logs, `${name.replace('/', '-')}.log`);
+	const niceness = cores === 'spare' ? '15' : '0';
+	const { failed } = await execa(
+		'nice',
+		['-n', niceness, 'sh', '-c', `${command} >"$1" 2>&1`, 'sh', log],
+		{ cwd: root, env: { NO_COLOR: '1' }, stdin: 'ignore', reject: false },
+	);
+	const output = readFileSync(log, 'utf8');
+	if (failed) {
+		const failures = output.split('failing tests:\n').at(-1) ?? output;
+		console.log(`\n${failures.split('\n').slice(-shownLines).join('\n')}\nThe whole log: ${log}`);
 	}
-	console.log(`${ran.failed ? '✖' : '✔'} ${name}: ${secondsSince(since)}${count}`);
+	const tests = /^\S+ pass (\d+)$/m.exec(output)?.[1];
+	const count = tests === undefined ? '' : `, ${tests} tests`;
+	console.log(`${failed ? '✖' : '✔'} ${name}: ${secondsSince(startMs)}${count}`);
+	return !failed;
 }
 
-const wanted = process.argv.slice(2);
-const known = [...Object.keys(waiting), ...Object.keys(computing)];
-const unknown = wanted.find((name) => !known.includes(name));
-if (unknown !== undefined) {
-	console.error(`there is no part "${unknown}": npm test -- [${known.join('] [')}]`);
-	process.exit(64);
+async function runAll(chosen: readonly ChosenSuite[]): Promise<number> {
+	const startMs = performance.now();
+	const failed: string[] = [];
+	mkdirSync(logs, { recursive: true });
+	await runSideBySide(chosen, availableParallelism(), async (suite) => {
+		if (!(await runLogged(suite))) failed.push(suite.name);
+	});
+	console.log(`The suites took ${secondsSince(startMs)}.`);
+	if (failed.length > 0) console.log(`Failed: ${failed.join(', ')}`);
+	console.log(`suites: ${chosen.length - failed.length} passed, ${failed.length} failed`);
+	return failed.length > 0 ? 1 : 0;
 }
-const chosen = (parts: Readonly<Record<string, Part>>) =>
-	Object.entries(parts).filter(([name]) => wanted.length === 0 || wanted.includes(name));
 
-const queue = chosen(computing);
-const inTurn = async () => {
-	for (let next = queue.shift(); next; next = queue.shift()) await run(...next);
-};
-const clusters = chosen(waiting).map(([name, part]) => run(name, part));
-await Promise.all([...clusters, inTurn(), clusters[0]?.then(inTurn)]);
-console.log(`npm test took ${secondsSince(begin)}`);
+async function main(): Promise<number> {
+	const request = await readRequest(process.argv.slice(2)).catch((error: unknown) => {
+		console.error(`${messageOf(error)}\n\n${usage}`);
+	});
+	if (!request) return 64;
+	const { chosen, args } = request;
+	if (request.list) {
+		const lines = chosen.map(({ name, tier, proves }) => name.padEnd(34) + tier.padEnd(9) + proves);
+		console.log(request.json ? JSON.stringify(chosen.map(({ name }) => name)) : lines.join('\n'));
+		return 0;
+	}
+	// A run that stands for a whole tier must not pass by skipping OpenStack.
+	if (request.ci || request.all) process.env['HOSTMONITOR_REQUIRE_OPENSTACK'] = '1';
+	const needed = new Set<string>(chosen.flatMap(({ setup }) => setup));
+	for (const [name, command] of Object.entries(setups)) {
+		if (!needed.has(name) || (await runVisibly(command)) === 0) continue;
+		console.error(`The set-up "${name}" failed, so no suite was run: ${command}`);
+		return 1;
+	}
+	const [only] = chosen;
+	return only && chosen.length === 1 ? runVisibly(only.command, args) : runAll(chosen);
+}
+
+process.exitCode = await main();

@@ -12,7 +12,7 @@ import { changeText, journal as words } from '../../handlers/lib/report/journal.
 import manifest from '../../package.json' with { type: 'json' };
 import { consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
-import { inTurn } from '../partition/partition.ts';
+import { slowIf } from '../suites/slow.ts';
 import { type Hosts, startHosts } from './hosts.ts';
 
 const packagesDir = mkdtempSync(join(tmpdir(), 'hostmonitor-packages-'));
@@ -60,8 +60,8 @@ agents: { controllers: 1, tls: false, networks: { management: { interface: host0
 const versionLoop = `while [ ! -e /tmp/enough ]; do hostmonitor --version 2>&1 || echo "ended with $?"; done |
 	uniq -c >/tmp/answers`;
 
-for (const [turn, suite] of (['bookworm', 'trixie'] as const).entries()) {
-	describe(`on Debian ${suite}`, inTurn(turn, 2), () => {
+for (const [index, suite] of (['bookworm', 'trixie'] as const).entries()) {
+	describe(`on Debian ${suite}`, slowIf(index > 0), () => {
 		let hosts: Hosts;
 		let initialState: string;
 		const sh = (text: string) => hosts.sh('h1', text);

@@ -15,10 +15,9 @@ import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
 import { type Hosts, sshKey, startHosts } from '../hosts/hosts.ts';
-import { inTurn } from '../partition/partition.ts';
 
 const root = resolve(import.meta.dirname, '../..');
-const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-living-'));
+const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-manual-'));
 const controllers = ['h1', 'h3', 'h4'];
 const compute = 'h2';
 const allHosts = [...controllers, compute];
@@ -208,75 +207,59 @@ test('the check names a CA that expires soon, and no new certificate outlives th
 	assert.ok(Date.parse(second.validTo) <= Date.parse(ca.validTo));
 });
 
-test(
-	'a CA is replaced in three steps, and a step is refused until the previous one has reached every host',
-	inTurn(0, 3),
-	async () => {
-		const old = await readCertificate('ca');
-		await rotate('ca');
-		await installOn(controllers);
-		await assert.rejects(rotate('ca'), { exitCode: 65, stderr: /reached h2:/ });
-		await install(compute);
-		await rotate('ca');
-		await installOn(allHosts);
-		await rotate('ca');
-		await installOn(allHosts);
-		assert.ok(!(await sh('cat /etc/consul.d/storage/ca.pem')).includes(old.toString().trim()));
-		assert.doesNotMatch(await runPipelineCheck(), linePattern('ca-ends'));
-	},
-);
+test('a CA is replaced in three steps, and a step is refused until the previous one has reached every host', async () => {
+	const old = await readCertificate('ca');
+	await rotate('ca');
+	await installOn(controllers);
+	await assert.rejects(rotate('ca'), { exitCode: 65, stderr: /reached h2:/ });
+	await install(compute);
+	await rotate('ca');
+	await installOn(allHosts);
+	await rotate('ca');
+	await installOn(allHosts);
+	assert.ok(!(await sh('cat /etc/consul.d/storage/ca.pem')).includes(old.toString().trim()));
+	assert.doesNotMatch(await runPipelineCheck(), linePattern('ca-ends'));
+});
 
-test(
-	'gossip keys and tokens are replaced, and an agent that was stopped meanwhile rejoins',
-	inTurn(1, 3),
-	async () => {
-		const old = JSON.parse(await sh('cat /etc/consul.d/management/local.json'));
-		await hosts.sh(compute, 'systemctl stop consul@management');
-		await until('a failed agent', () => consul('members -status failed'));
-		await rotate('keys');
-		await installOn(allHosts);
-		await rotate('keys');
-		assert.ok(!(await consul('keyring -list')).includes(old.encrypt));
-		for (const token of Object.values(old.acl.tokens)) {
-			await sh(`echo ${token} >old.token`);
-			await assert.rejects(consul('acl token read -self -token-file old.token'), { stderr: /403/ });
-		}
-		await untilProtected();
-	},
-);
+test('gossip keys and tokens are replaced, and an agent that was stopped meanwhile rejoins', async () => {
+	const old = JSON.parse(await sh('cat /etc/consul.d/management/local.json'));
+	await hosts.sh(compute, 'systemctl stop consul@management');
+	await until('a failed agent', () => consul('members -status failed'));
+	await rotate('keys');
+	await installOn(allHosts);
+	await rotate('keys');
+	assert.ok(!(await consul('keyring -list')).includes(old.encrypt));
+	for (const token of Object.values(old.acl.tokens)) {
+		await sh(`echo ${token} >old.token`);
+		await assert.rejects(consul('acl token read -self -token-file old.token'), { stderr: /403/ });
+	}
+	await untilProtected();
+});
 
-test(
-	'while a controller is off no other server is restarted, on a socket or on https',
-	inTurn(2, 3),
-	async () => {
-		await hosts.powerOff('h4');
-		// The installers check from the first second, when gossip still has h4 alive, until autopilot
-		// has had time to notice.
-		await Promise.all([
-			assertRefused('h1', /consul@management .*2 of 3/, { edit: 's/10.78.0.4/10.78.0.9/' }),
-			assertRefused('h3', /consul@storage .*2 of 3/, { edit: 's/10.79.0.4/10.79.0.9/' }),
-		]);
-	},
-);
+test('while a controller is off no other server is restarted, on a socket or on https', async () => {
+	await hosts.powerOff('h4');
+	// The installers check from the first second, when gossip still has h4 alive, until autopilot
+	// has had time to notice.
+	await Promise.all([
+		assertRefused('h1', /consul@management .*2 of 3/, { edit: 's/10.78.0.4/10.78.0.9/' }),
+		assertRefused('h3', /consul@storage .*2 of 3/, { edit: 's/10.79.0.4/10.79.0.9/' }),
+	]);
+});
 
-test(
-	'a controller that is replaced under the same name becomes a voter, whether the runbook is followed before or after',
-	inTurn(2, 3),
-	async () => {
-		const [block = assert.fail()] = commandsOf('checks/README.md', 'A controller is replaced');
-		const removeController = () => sh(`${managementEnv}; ${block.replace('=NAME', '=h4')}`);
-		await untilVoters(2);
-		await removeController();
-		await hosts.powerOn('h4');
-		await hosts.sh('h4', "systemctl stop 'consul@*'; rm -r /var/lib/consul /etc/consul.d");
-		await addInterfaces('h4');
-		await install('h4');
-		await untilVoters(3);
-		await removeController();
-		assert.match(await consul('members'), /^h4 .* alive/m);
-		await untilVoters(3);
-	},
-);
+test('a controller that is replaced under the same name becomes a voter, whether the runbook is followed before or after', async () => {
+	const [block = assert.fail()] = commandsOf('checks/README.md', 'A controller is replaced');
+	const removeController = () => sh(`${managementEnv}; ${block.replace('=NAME', '=h4')}`);
+	await untilVoters(2);
+	await removeController();
+	await hosts.powerOn('h4');
+	await hosts.sh('h4', "systemctl stop 'consul@*'; rm -r /var/lib/consul /etc/consul.d");
+	await addInterfaces('h4');
+	await install('h4');
+	await untilVoters(3);
+	await removeController();
+	assert.match(await consul('members'), /^h4 .* alive/m);
+	await untilVoters(3);
+});
 
 test("uninstalling leaves the operator's own Consul intact", async () => {
 	const [stop, , remove] = commandsOf('consul.d/README.md', 'Taking it away again');

@@ -13,7 +13,8 @@ import { untilFaultTolerant, waitTimeoutMs } from '../fixtures/clusters/installe
 import { isStoppedFor } from '../fixtures/clusters/notified.ts';
 import { fileOf, networks, rowsOf } from '../fixtures/samples/matrix.ts';
 import { eventually } from '../harness/eventually.ts';
-import { inTurn, type PartitionCloud, startPartition } from './partition.ts';
+import { slow, slowIf } from '../suites/slow.ts';
+import { type PartitionCloud, startPartition } from './partition.ts';
 
 let cloud: PartitionCloud;
 const confirmSeconds = 6;
@@ -106,7 +107,7 @@ test('if the storage leader loses its storage link, the others recover a dead ho
 	await cloud.nets.mend(name, 'storage');
 });
 
-for (const [turn, { network, host, expectedLine }] of [
+for (const [index, { network, host, expectedLine }] of [
 	{ network: 'management', host: 'compute-5', expectedLine: linePattern('hub-silent', 2) },
 	{
 		network: 'storage',
@@ -115,7 +116,7 @@ for (const [turn, { network, host, expectedLine }] of [
 	},
 ].entries()) {
 	const name = `${network} loses its quorum, and a host dies: recovered once the quorum is back`;
-	test(name, inTurn(turn, 4), async () => {
+	test(name, slowIf(index > 0), async () => {
 		for (const name of [second, third]) await cloud.nets.cut(name, network);
 		await cloud.untilCheckMatches(cloud.host(first), expectedLine);
 		await powerOff(host);
@@ -130,7 +131,7 @@ for (const [turn, { network, host, expectedLine }] of [
 
 test(
 	'a host is reported once if the controller that reports it is cut off (I2)',
-	inTurn(2, 4),
+	slow,
 	async () => {
 		const { masakari } = cloud;
 		const hangingPost = masakari.fault({
@@ -155,7 +156,7 @@ test(
 
 test(
 	"if a firewall blocks the gossip of the hub's leader, a dead host is recovered once there is a new leader",
-	inTurn(3, 4),
+	slow,
 	async () => {
 		const { name } = await cloud.leader('management');
 		await cloud.nets.blockGossip(name, 'management');

@@ -6,13 +6,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../handlers/lib/io/clock.ts';
-import { inTurn, startPartition } from './partition.ts';
+import { slowIf } from '../suites/slow.ts';
+import { startPartition } from './partition.ts';
 
 const confirmSeconds = 15;
 
 for (const controllers of [1, 2, 3]) {
 	const name = `with ${controllers} of ${controllers} controllers agreeing, a crash is reported, but not before confirm has passed`;
-	test(name, inTurn(controllers - 1, 3), async (t) => {
+	test(name, slowIf(controllers < 3), async (t) => {
 		const size = { controllers, computes: 2, gossip: 'default' } as const;
 		const cloud = await startPartition(size, { confirm: `${confirmSeconds}s` });
 		t.after(cloud.close);

@@ -26,16 +26,6 @@ import { makeNets, type Nets } from './nets.ts';
 
 const networks = ['management', 'tenant', 'storage'];
 
-/**
- * Scenes that wait for long take turns in CI: one of so many is played, by the number of commits. Without TURN, as in
- * `npm run test:partition`, all are.
- */
-export function inTurn(index: number, all: number): { readonly skip: string | false } {
-	const { TURN } = process.env;
-	const isOn = TURN === undefined || Number(TURN) % all === index;
-	return { skip: !isOn && 'it is played with another commit' };
-}
-
 /** A cloud of namespaces. Each host can be powered off, and has one link for each network. */
 export interface PartitionCloud extends InstalledCloud {
 	readonly nets: Nets;

@@ -12,7 +12,7 @@ import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { renderReaches } from '../../scripts/lib/install/reach-checks-file.ts';
 import { settings } from '../fixtures/memory/world.ts';
 import { consulUntil, type NodeCheck } from '../harness/consul/api.ts';
-import { inTurn, type PartitionCloud, startPartition } from './partition.ts';
+import { type PartitionCloud, startPartition } from './partition.ts';
 
 /**
  * Installs the reach checks (`reaches.json`) on the compute hosts' agents, and waits until they
@@ -41,36 +41,32 @@ async function installReachChecks({ controllers, computes }: PartitionCloud): Pr
 	await Promise.all(agents);
 }
 
-test(
-	'a hung agent, a new address and 40 s without a link cause no recovery, but a crash meanwhile does',
-	inTurn(0, 2),
-	async (t) => {
-		const computes = ['hung', 'moved', 'away', 'dead', 'well', 'witness'];
-		const cloud = await startPartition({ computes, gossip: 'default' }, { confirm: '15s' });
-		t.after(cloud.close);
-		const { nets, host } = cloud;
-		await installReachChecks(cloud);
-		host('hung').agent('storage').pause();
-		const moved = host('moved').agent('storage');
-		await moved.stop();
-		await moved.start(undefined, await nets.readdress('moved', 'storage'));
-		await nets.cut('away', 'storage');
-		const reconnected = pass(40_000).then(() => nets.mend('away', 'storage'));
-		// Hosts that fail within 15 s of each other look like one switch failure.
-		await pass(35_000);
-		const diedAt = Date.now();
-		await cloud.powerOff('dead');
-		const { notified_at = 0 } = await cloud.assertRecovered('dead');
-		t.diagnostic(`reported ${((notified_at - diedAt) / 1000).toFixed(0)} s after its death`);
-		await reconnected;
-		await cloud.listed('away', 'up');
-		await cloud.untilAllChecksMatch(linePattern('agent-dead', 2, 'hung'));
-		// They must be left alone because they are up, not because the storm gate holds them.
-		const views = await cloud.until('views', (stored) => Object.values(stored.views));
-		const failed = views.flatMap(({ value }) =>
-			['hung', 'moved'].filter((name) => value.hosts[name]?.fell),
-		);
-		assert.deepEqual(failed, []);
-		cloud.assertTold('dead');
-	},
-);
+test('a hung agent, a new address and 40 s without a link cause no recovery, but a crash meanwhile does', async (t) => {
+	const computes = ['hung', 'moved', 'away', 'dead', 'well', 'witness'];
+	const cloud = await startPartition({ computes, gossip: 'default' }, { confirm: '15s' });
+	t.after(cloud.close);
+	const { nets, host } = cloud;
+	await installReachChecks(cloud);
+	host('hung').agent('storage').pause();
+	const moved = host('moved').agent('storage');
+	await moved.stop();
+	await moved.start(undefined, await nets.readdress('moved', 'storage'));
+	await nets.cut('away', 'storage');
+	const reconnected = pass(40_000).then(() => nets.mend('away', 'storage'));
+	// Hosts that fail within 15 s of each other look like one switch failure.
+	await pass(35_000);
+	const diedAt = Date.now();
+	await cloud.powerOff('dead');
+	const { notified_at = 0 } = await cloud.assertRecovered('dead');
+	t.diagnostic(`reported ${((notified_at - diedAt) / 1000).toFixed(0)} s after its death`);
+	await reconnected;
+	await cloud.listed('away', 'up');
+	await cloud.untilAllChecksMatch(linePattern('agent-dead', 2, 'hung'));
+	// They must be left alone because they are up, not because the storm gate holds them.
+	const views = await cloud.until('views', (stored) => Object.values(stored.views));
+	const failed = views.flatMap(({ value }) =>
+		['hung', 'moved'].filter((name) => value.hosts[name]?.fell),
+	);
+	assert.deepEqual(failed, []);
+	cloud.assertTold('dead');
+});

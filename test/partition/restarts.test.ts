@@ -8,7 +8,8 @@ import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { operate } from '../fixtures/clusters/held.ts';
 import { untilFaultTolerant, waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
 import { eventually } from '../harness/eventually.ts';
-import { inTurn, type PartitionCloud, startPartition } from './partition.ts';
+import { slow } from '../suites/slow.ts';
+import { type PartitionCloud, startPartition } from './partition.ts';
 
 let cloud: PartitionCloud;
 
@@ -17,34 +18,30 @@ before(async () => {
 });
 after(() => cloud?.close());
 
-test(
-	'a dead host is reported once if all controllers restart while Masakari is down',
-	inTurn(0, 2),
-	async () => {
-		const { masakari, controllers } = cloud;
-		await masakari.stopListening();
-		await cloud.powerOff('compute-1');
-		await cloud.untilAllChecksMatch(linePattern('held-by-masakari', undefined, 'compute-1'));
-		for (const controller of controllers) {
-			await untilFaultTolerant(cloud);
-			await controller.stop();
-			await controller.start();
-		}
-		await cloud.until('Consul forgot it', ({ snapshots }) =>
-			cloud.networks.every(
-				(network) => snapshots[network]?.value.vanished['compute-1'] !== undefined,
-			),
-		);
-		await masakari.listenAgain();
-		await cloud.assertRecovered('compute-1');
-		cloud.assertTold('compute-1');
-		await cloud.powerOn('compute-1');
-	},
-);
+test('a dead host is reported once if all controllers restart while Masakari is down', async () => {
+	const { masakari, controllers } = cloud;
+	await masakari.stopListening();
+	await cloud.powerOff('compute-1');
+	await cloud.untilAllChecksMatch(linePattern('held-by-masakari', undefined, 'compute-1'));
+	for (const controller of controllers) {
+		await untilFaultTolerant(cloud);
+		await controller.stop();
+		await controller.start();
+	}
+	await cloud.until('Consul forgot it', ({ snapshots }) =>
+		cloud.networks.every(
+			(network) => snapshots[network]?.value.vanished['compute-1'] !== undefined,
+		),
+	);
+	await masakari.listenAgain();
+	await cloud.assertRecovered('compute-1');
+	cloud.assertTold('compute-1');
+	await cloud.powerOn('compute-1');
+});
 
 test(
 	'a host that stays dead after a site-wide power cut is named by the checks, and waits for an operator',
-	inTurn(1, 2),
+	slow,
 	async () => {
 		const { controllers, computes } = cloud;
 		await cloud.forgetThePast();

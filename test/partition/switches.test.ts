@@ -9,7 +9,8 @@ import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { heldBy, heldFor, operate } from '../fixtures/clusters/held.ts';
 import { notifiedIncident } from '../fixtures/clusters/notified.ts';
 import { wellPattern } from '../fixtures/findings.ts';
-import { failLeafSwitch, inTurn, type PartitionCloud, startPartition } from './partition.ts';
+import { slow, slowIf } from '../suites/slow.ts';
+import { failLeafSwitch, type PartitionCloud, startPartition } from './partition.ts';
 
 let cloud: PartitionCloud;
 
@@ -18,48 +19,44 @@ before(async () => {
 });
 after(() => cloud?.close());
 
-for (const [turn, { hosts, on }] of [
+for (const [index, { hosts, on }] of [
 	{ hosts: [1, 2], on: ['management', 'tenant', 'storage'] },
 	{ hosts: [3, 4, 5], on: ['management', 'storage'] },
 	{ hosts: [1, 2, 3, 4, 5, 6], on: ['storage'] },
 ].entries()) {
 	const name = `${hosts.length} of 8 hosts lose ${on.join(', ')} at a leaf switch: none is reported`;
-	test(name, inTurn(turn, 4), async () => {
+	test(name, slowIf(index > 0), async () => {
 		const names = hosts.map((i) => `compute-${i}`);
 		await failLeafSwitch(cloud, names, ...on);
 	});
 }
 
-test(
-	'a host that dies while another keeps flapping is eventually reported',
-	inTurn(3, 4),
-	async (t) => {
-		await cloud.forgetThePast();
-		const stopFlapping = new AbortController();
-		t.after(() => stopFlapping.abort());
-		const flapping = (async () => {
-			while (!stopFlapping.signal.aborted) {
-				await cloud.nets.cut('compute-1');
-				await pass(20_000);
-				await cloud.nets.mend('compute-1');
-				await pass(30_000, null, { signal: stopFlapping.signal }).catch(() => {});
-			}
-		})();
-		await cloud.until('the port flaps', ({ views }) =>
-			Object.values(views).some(({ value }) => value.hosts['compute-1']),
-		);
-		await cloud.powerOff('compute-2');
-		await cloud.until('held', heldBy('compute-2', 'together'));
-		// For seven minutes the cause could be one switch that keeps rebooting.
-		await cloud.until('reported', notifiedIncident('compute-2'), 600_000);
-		await cloud.assertRecovered('compute-2');
-		stopFlapping.abort();
-		await flapping;
-		await cloud.listed('compute-1', 'up');
-		cloud.assertTold('compute-2');
-		await cloud.powerOn('compute-2');
-	},
-);
+test('a host that dies while another keeps flapping is eventually reported', slow, async (t) => {
+	await cloud.forgetThePast();
+	const stopFlapping = new AbortController();
+	t.after(() => stopFlapping.abort());
+	const flapping = (async () => {
+		while (!stopFlapping.signal.aborted) {
+			await cloud.nets.cut('compute-1');
+			await pass(20_000);
+			await cloud.nets.mend('compute-1');
+			await pass(30_000, null, { signal: stopFlapping.signal }).catch(() => {});
+		}
+	})();
+	await cloud.until('the port flaps', ({ views }) =>
+		Object.values(views).some(({ value }) => value.hosts['compute-1']),
+	);
+	await cloud.powerOff('compute-2');
+	await cloud.until('held', heldBy('compute-2', 'together'));
+	// For seven minutes the cause could be one switch that keeps rebooting.
+	await cloud.until('reported', notifiedIncident('compute-2'), 600_000);
+	await cloud.assertRecovered('compute-2');
+	stopFlapping.abort();
+	await flapping;
+	await cloud.listed('compute-1', 'up');
+	cloud.assertTold('compute-2');
+	await cloud.powerOn('compute-2');
+});
 
 test('no host is reported when the whole storage switch dies and comes back (I5)', async () => {
 	await cloud.forgetThePast();

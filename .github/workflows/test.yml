@@ -1,0 +1,71 @@
+# Runs .ci/run on each push and pull request, and every suite each night, one job for each.
+name: test
+
+on:
+  push:
+  pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  plan:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    outputs:
+      commands: ${{ steps.plan.outputs.commands }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - id: plan
+        name: Choose the commands
+        env:
+          ALL_SUITES: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
+        run: |
+          commands='[".ci/run"]'
+          if [ "$ALL_SUITES" = true ]; then
+            commands=$(npm test -s -- --list --json | jq -c 'map("npm test -- " + .)')
+          fi
+          echo "commands=$commands" >>"$GITHUB_OUTPUT"
+
+  test:
+    name: ${{ matrix.command }}
+    needs: plan
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        command: ${{ fromJSON(needs.plan.outputs.commands) }}
+    # The suites install Debian 12's OpenStack, create network namespaces, and boot hosts with systemd.
+    container:
+      image: node:24-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The rolling upgrade builds earlier releases from the history.
+          fetch-depth: 0
+      - uses: actions/setup-go@v5
+        with:
+          go-version: stable
+          cache: false
+      - name: Trust the checkout, which belongs to the runner's user
+        run: git config --global --add safe.directory '*'
+      - run: ${{ matrix.command }}
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ strategy.job-index }}
+          path: .cache/logs
+          include-hidden-files: true
+          if-no-files-found: ignore

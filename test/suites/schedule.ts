@@ -1,0 +1,37 @@
+/** Runs suites side by side, as far as the machine's cores and the suites' resources allow. */
+
+import type { Suite } from './table.ts';
+
+type Demand = Pick<Suite, 'cores' | 'exclusive'>;
+
+/** Whether a suite may start beside those that are running. Any suite may run alone. */
+export function canStart(suite: Demand, running: readonly Demand[], cores: number): boolean {
+	if (running.length === 0) return true;
+	if (suite.exclusive && running.some(({ exclusive }) => exclusive === suite.exclusive))
+		return false;
+	const reserved = running.reduce((sum, one) => sum + (one.cores === 'spare' ? 0 : one.cores), 0);
+	if (suite.cores !== 'spare') return reserved + suite.cores <= cores;
+	const computing = running.filter((one) => one.cores === 'spare').length;
+	return computing < Math.max(1, cores - Math.floor(reserved));
+}
+
+/** Calls `run` once for each suite, the earlier ones first where they fit. `run` must not reject. */
+export async function runSideBySide<T extends Demand>(
+	suites: readonly T[],
+	cores: number,
+	run: (suite: T) => Promise<void>,
+): Promise<void> {
+	const waiting = new Set(suites);
+	const running = new Map<T, Promise<unknown>>();
+	while (waiting.size + running.size > 0) {
+		for (const suite of waiting) {
+			if (!canStart(suite, [...running.keys()], cores)) continue;
+			waiting.delete(suite);
+			running.set(
+				suite,
+				run(suite).then(() => running.delete(suite)),
+			);
+		}
+		await Promise.race(running.values());
+	}
+}

@@ -1,0 +1,24 @@
+/** Chooses suites from the table: by tier, by name, or by the files that have changed. */
+
+import { coveredByAll, suites, type Tier, tiers } from './table.ts';
+
+const names = Object.keys(suites);
+
+/** The suites of this tier and of those before it. */
+export const suitesUpTo = (tier: Tier): string[] =>
+	Object.entries(suites)
+		.filter(([, suite]) => tiers.indexOf(suite.tier) <= tiers.indexOf(tier))
+		.map(([name]) => name);
+
+/** The suite with this name, or the members of this family. Empty if there is neither. */
+export const suitesNamed = (wanted: string): string[] =>
+	names.filter((name) => name === wanted || name.startsWith(`${wanted}/`));
+
+/** The suites that cover at least one of these files. Only unit tests read the documents. */
+export function suitesCovering(files: readonly string[]): string[] {
+	const isCovered = (file: string, prefixes: readonly string[]) =>
+		prefixes.some((prefix) => file.startsWith(prefix) && (prefix === '' || !file.endsWith('.md')));
+	return Object.entries(suites)
+		.filter(([, { covers }]) => files.some((file) => isCovered(file, [...covers, ...coveredByAll])))
+		.map(([name]) => name);
+}

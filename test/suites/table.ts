@@ -1,0 +1,356 @@
+/** Every test suite: what it proves, what it needs, how it is run, and which paths it covers. */
+
+/**
+ * When a suite runs without being named. Each tier includes those before it: `default` is
+ * `npm test`, `ci` is `.ci/run`, and `nightly` is `npm run test:all`.
+ */
+export const tiers = ['default', 'ci', 'nightly'] as const;
+export type Tier = (typeof tiers)[number];
+
+/** Shell commands that prepare a suite, in the order in which they run. Each may run again. */
+export const setups = {
+	consul: 'sh scripts/setup',
+	build: 'npm run -s build',
+	prometheus: 'sh scripts/setup-prometheus',
+	chromium: 'sh scripts/setup-chromium',
+	fencing: 'sh scripts/setup-fencing',
+	ansible: 'sh scripts/setup-ansible',
+	namespaces: 'sh scripts/partition true',
+	openstack: 'sh scripts/openstack true',
+	masakari22: 'MASAKARI=22 sh scripts/openstack true',
+	newConsul: 'sh scripts/setup-consul 1.14.11 true',
+	actionlint: 'sh scripts/setup-actionlint',
+} as const;
+export type Setup = keyof typeof setups;
+
+export interface Suite {
+	readonly proves: string;
+	readonly tier: Tier;
+	readonly setup: readonly Setup[];
+	/** A shell command, run in the repository's root. Arguments after `--` are appended. */
+	readonly command: string;
+	/** Replaces `command` in CI. `QUICK=1` skips the tests that are marked as slow. */
+	readonly commandInCi?: string;
+	/** Prefixes of the paths whose change selects the suite for `--changed`. */
+	readonly covers: readonly string[];
+	/**
+	 * A suite on real clusters mostly waits, and this many cores are reserved for it. A suite that
+	 * only computes has `spare`: it runs at a low priority, on what the others leave.
+	 */
+	readonly cores: number | 'spare';
+	/** Suites with the same value never run at the same time. */
+	readonly exclusive?: 'hosts' | 'openstack';
+}
+
+const tsx = 'node --import tsx';
+const nodeTest = (files: string, concurrency = 1) =>
+	`${tsx} --test --test-reporter=spec --test-concurrency=${concurrency} --test-timeout=1800000 ${files}`;
+const inNamespaces = (command: string) => `sh scripts/partition ${command}`;
+const onOpenStack = (file: string) => `sh scripts/openstack ${nodeTest(`test/openstack/${file}`)}`;
+const onNewConsul = (command: string) => `sh scripts/setup-consul 1.14.11 ${command}`;
+
+const lib = (...paths: string[]) => paths.map((path) => `handlers/lib/${path}`);
+const product = ['handlers/', 'checks/', 'scripts/lib/', 'scripts/hostmonitor.ts', 'consul.d/'];
+const simulator = ['handlers/', 'scripts/lib/simulator/', 'test/fixtures/'];
+/** What every suite on real Consul depends on. */
+const clusters = ['handlers/', 'checks/', 'test/harness/', 'test/fixtures/', 'scripts/build.ts'];
+const installation = ['scripts/lib/install/', 'consul.d/'];
+const hosts = [
+	...installation,
+	'scripts/package',
+	'scripts/ansible/',
+	'scripts/hosts',
+	'test/hosts/',
+];
+const openstack = [...clusters, 'scripts/lib/', 'test/openstack/', 'test/contract/'];
+
+const unitsOnNode = (major: number, tier: Tier): Suite => ({
+	proves: `The unit tests pass on Node ${major}`,
+	tier,
+	setup: ['consul', 'build'],
+	command: `sh scripts/setup-node ${major} ${nodeTest('test/unit/all.ts')}`,
+	covers: [...lib('io/', 'run.ts'), 'scripts/setup-node'],
+	cores: 'spare',
+});
+
+const recoveryOn = (masakari: 14 | 22, consul: 'old' | 'new'): Suite => {
+	const command = onOpenStack('dead-host.ts');
+	return {
+		proves: `A host is recovered by Masakari ${masakari}, on ${consul === 'new' ? 'Consul 1.14' : 'the default Consul'}`,
+		tier: 'nightly',
+		setup: [
+			'consul',
+			'build',
+			masakari === 22 ? 'masakari22' : 'openstack',
+			...(consul === 'new' ? (['newConsul'] as const) : []),
+		],
+		command: `MASAKARI=${masakari} ${consul === 'new' ? onNewConsul(command) : command}`,
+		covers: [...lib('io/'), 'test/harness/openstack/', 'scripts/setup-', 'scripts/openstack'],
+		cores: 0.75,
+		exclusive: 'openstack',
+	};
+};
+
+const rollingUpgradeFrom = (version: string): Suite => ({
+	proves: `A cloud is upgraded from ${version} and rolled back while hosts fail`,
+	tier: 'ci',
+	setup: ['consul', 'build'],
+	command: `UPGRADE_FROM=${version} ${nodeTest('test/releases/rolling-upgrade.test.ts')}`,
+	covers: [...clusters, ...installation, 'test/releases/'],
+	cores: 0.5,
+});
+
+/**
+ * Suites start in this order as cores become free, so the long ones come first. The name of a
+ * family, such as `rolling`, selects all suites whose names start with it and a slash.
+ */
+export const suites: Readonly<Record<string, Suite>> = {
+	hosts: {
+		proves: 'The package and the Ansible play work on Debian hosts with systemd',
+		tier: 'ci',
+		setup: ['consul', 'build', 'ansible', 'openstack'],
+		command: nodeTest('test/hosts/*.test.ts'),
+		commandInCi: `QUICK=1 ${nodeTest('test/hosts/*.test.ts')}`,
+		covers: [...hosts, ...lib('run.ts', 'io/journal.ts'), 'scripts/lib/', 'scripts/setup-ansible'],
+		cores: 1,
+		exclusive: 'hosts',
+	},
+	partition: {
+		proves: 'Switches, links and controllers fail in network namespaces',
+		tier: 'ci',
+		setup: ['consul', 'build', 'namespaces'],
+		command: inNamespaces(nodeTest('test/partition/*.test.ts', 2)),
+		commandInCi: `QUICK=1 ${inNamespaces(nodeTest('test/partition/*.test.ts', 2))}`,
+		covers: [...clusters, ...installation, 'test/partition/', 'scripts/partition'],
+		cores: 1,
+	},
+	openstack: {
+		proves: 'Recoveries, the clients and the forecast work with real Keystone, Masakari and Nova',
+		tier: 'ci',
+		setup: ['consul', 'build', 'openstack'],
+		command: onOpenStack(`\${OPENSTACK_TESTS:-all.ts}`),
+		covers: [...openstack, 'scripts/openstack', 'scripts/setup-openstack'],
+		cores: 1,
+		exclusive: 'openstack',
+	},
+	nemesis: {
+		proves: 'Random faults of controllers and Masakari lose or repeat no notification',
+		tier: 'ci',
+		setup: ['consul', 'build'],
+		command: `${tsx} test/nemesis/run.ts \${SEED:+--seed $SEED}`,
+		commandInCi: `${tsx} test/nemesis/run.ts \${SEED:+--seed $SEED} --rounds 4`,
+		covers: [...clusters, 'test/nemesis/'],
+		cores: 0.5,
+	},
+	cloud: {
+		proves: 'The runbook repairs five incidents while Prometheus watches, and watches back off',
+		tier: 'ci',
+		setup: ['consul', 'build', 'prometheus'],
+		command: nodeTest('test/cloud/*.test.ts', 2),
+		covers: [
+			...clusters,
+			...product,
+			'test/cloud/',
+			'scripts/night.ts',
+			'scripts/setup-prometheus',
+		],
+		cores: 0.5,
+	},
+	fencing: {
+		proves: 'A real fence agent powers hosts off through simulated BMCs',
+		tier: 'ci',
+		setup: ['consul', 'build', 'namespaces', 'fencing'],
+		command: inNamespaces(nodeTest('test/fencing/*.test.ts', 3)),
+		covers: [...clusters, 'test/fencing/', 'test/partition/', 'scripts/setup-fencing'],
+		cores: 0.5,
+	},
+	'manual-install': {
+		proves: 'The guide for a manual installation works on Debian hosts, key rotation included',
+		tier: 'nightly',
+		setup: ['consul', 'build'],
+		command: nodeTest('test/manual-install/*.test.ts'),
+		covers: [...hosts, 'test/manual-install/'],
+		cores: 0.75,
+		exclusive: 'hosts',
+	},
+	rehearse: {
+		proves: 'Real clusters behave as `rehearse` predicts',
+		tier: 'nightly',
+		setup: ['consul', 'build', 'namespaces'],
+		command: inNamespaces(nodeTest('test/rehearse/real-clusters.test.ts')),
+		covers: [
+			'scripts/lib/rehearse/',
+			'scripts/lib/simulator/',
+			'test/rehearse/',
+			'test/partition/',
+		],
+		cores: 0.5,
+	},
+	'versions/masakari-22': recoveryOn(22, 'old'),
+	'versions/consul-1.14': recoveryOn(14, 'new'),
+	'versions/masakari-22-consul-1.14': recoveryOn(22, 'new'),
+	'events-on-hosts': {
+		proves: "Mail and webhook are sent from within the agent's systemd unit",
+		tier: 'nightly',
+		setup: ['consul', 'build', 'ansible'],
+		command: nodeTest('test/events/on-hosts.ts'),
+		covers: [...hosts, 'checks/events.ts', 'test/events/'],
+		cores: 0.75,
+		exclusive: 'hosts',
+	},
+	'rolling/0.2.0': rollingUpgradeFrom('0.2.0'),
+	'rolling/0.3.0': rollingUpgradeFrom('0.3.0'),
+	attacks: {
+		proves: 'Each attack of `.github/SECURITY.md` is stopped or reported',
+		tier: 'ci',
+		setup: ['consul', 'build', 'namespaces'],
+		command: inNamespaces(nodeTest('test/attacks/attacks.test.ts')),
+		covers: [...clusters, ...installation, 'test/attacks/'],
+		cores: 0.5,
+	},
+	'attacks-consul-1.14': {
+		proves: 'The same holds on Consul 1.14',
+		tier: 'nightly',
+		setup: ['consul', 'build', 'namespaces', 'newConsul'],
+		command: onNewConsul(inNamespaces(nodeTest('test/attacks/attacks.test.ts'))),
+		covers: [...installation, 'test/attacks/', 'scripts/setup-consul'],
+		cores: 0.5,
+	},
+	defenceless: {
+		proves: 'The same attacks succeed once the defences are removed',
+		tier: 'nightly',
+		setup: ['consul', 'namespaces'],
+		command: inNamespaces(`${tsx} test/attacks/defenceless.ts`),
+		covers: [...installation, 'test/attacks/', 'test/mutations/'],
+		cores: 0.5,
+	},
+	'consul-upgrade': {
+		proves: 'Consul is upgraded to 1.14 while a host fails',
+		tier: 'nightly',
+		setup: ['consul', 'build', 'newConsul'],
+		command: nodeTest('test/releases/consul-upgrade.test.ts'),
+		covers: [...installation, ...lib('io/'), 'test/releases/', 'scripts/setup-consul'],
+		cores: 0.5,
+	},
+	events: {
+		proves: 'After `npm install`, a failed host raises alarms by mail and webhook',
+		tier: 'ci',
+		setup: ['consul', 'build'],
+		command: nodeTest('test/events/*.test.ts'),
+		covers: [...clusters, ...product, 'test/events/', 'scripts/prepare'],
+		cores: 0.5,
+	},
+	demo: {
+		proves: '`npm run demo` runs to its end',
+		tier: 'ci',
+		setup: ['consul', 'build'],
+		command: `${tsx} scripts/demo.ts`,
+		covers: [...clusters, 'scripts/demo.ts'],
+		cores: 0.5,
+	},
+	story: {
+		proves: 'With three controllers a host crashes, is recovered, and comes back',
+		tier: 'default',
+		setup: ['consul', 'build'],
+		command: nodeTest('test/story.test.ts'),
+		covers: [...clusters, ...product, 'test/story.test.ts'],
+		cores: 0.5,
+	},
+	integration: {
+		proves: "The executables, the agents' files and the command work on real Consul",
+		tier: 'default',
+		setup: ['consul', 'build'],
+		command: nodeTest('test/integration/all.ts'),
+		covers: [...clusters, ...product, 'test/integration/'],
+		cores: 0.5,
+	},
+	page: {
+		proves: 'The page of `rehearse` works in Chromium, by mouse and keyboard',
+		tier: 'ci',
+		setup: ['build', 'chromium'],
+		command: nodeTest('test/rehearse/page.test.ts'),
+		covers: ['scripts/lib/rehearse/', 'scripts/build.ts', 'test/rehearse/', 'test/harness/page/'],
+		cores: 0.5,
+	},
+	units: {
+		proves: 'Each module by itself, the layers, and the data of earlier releases',
+		tier: 'default',
+		setup: ['consul', 'build'],
+		command: nodeTest('test/unit/all.ts'),
+		// Unit tests read the guides, the playbook and the list of scripts, too.
+		covers: [''],
+		cores: 'spare',
+	},
+	simulation: {
+		proves: 'Each scenario, run once, recovers exactly the expected hosts',
+		tier: 'default',
+		setup: [],
+		command: `RUNS=\${RUNS:-1} ${tsx} test/simulation/run.ts`,
+		covers: [...simulator, 'test/simulation/'],
+		cores: 'spare',
+	},
+	model: {
+		proves: 'The invariants hold in 100 random schedules of faults',
+		tier: 'default',
+		setup: [],
+		// A second process would take longer to warm up than to run its share.
+		command: `SCHEDULES=\${SCHEDULES:-100} WORKERS=1 ${nodeTest('test/model/model.test.ts')}`,
+		covers: [...simulator, 'test/model/'],
+		cores: 'spare',
+	},
+	trace: {
+		proves: 'The controllers do exactly what the golden trace has recorded',
+		tier: 'ci',
+		setup: [],
+		command: nodeTest('test/simulation/trace.test.ts'),
+		covers: [...simulator, 'test/simulation/'],
+		cores: 'spare',
+	},
+	mutations: {
+		proves: 'A test fails for each safety rule that is broken on purpose',
+		tier: 'ci',
+		setup: [],
+		command: `${tsx} test/mutations/run.ts`,
+		covers: [...product, 'test/mutations/', 'test/unit/', 'test/model/', 'test/fixtures/'],
+		cores: 'spare',
+	},
+	'simulation-long': {
+		proves: 'The scenarios pass with 20 seeds each',
+		tier: 'ci',
+		setup: [],
+		command: `${tsx} test/simulation/run.ts`,
+		covers: [...simulator, 'test/simulation/'],
+		cores: 'spare',
+	},
+	'model-long': {
+		proves: 'The invariants hold in 20,000 schedules, or 1,000 in CI',
+		tier: 'ci',
+		setup: [],
+		command: `SCHEDULES=\${SCHEDULES:-20000} ${tsx} --test --test-reporter=spec test/model/model.test.ts`,
+		commandInCi: `SCHEDULES=1000 ${nodeTest('test/model/model.test.ts')}`,
+		covers: [...simulator, 'test/model/'],
+		cores: 'spare',
+	},
+	'node/20': unitsOnNode(20, 'ci'),
+	'node/22': unitsOnNode(22, 'nightly'),
+	'node/24': unitsOnNode(24, 'ci'),
+	alerts: {
+		proves: 'promtool accepts the alert rules and the dashboard, and the alerts fire',
+		tier: 'ci',
+		setup: ['prometheus'],
+		command: `PATH=$PATH:$PWD/.cache/prometheus/usr/bin ${nodeTest('test/unit/messages/monitoring.test.ts')}`,
+		covers: [...lib('report/'), 'consul.d/monitoring/', 'test/unit/messages/'],
+		cores: 'spare',
+	},
+	workflow: {
+		proves: 'actionlint accepts the GitHub workflow',
+		tier: 'ci',
+		setup: ['actionlint'],
+		command: '.cache/actionlint/actionlint .github/workflows/*.yml',
+		covers: ['.github/workflows/', 'scripts/setup-actionlint'],
+		cores: 'spare',
+	},
+};
+
+/** A change to one of these can break any suite. */
+export const coveredByAll = ['package.json', 'package-lock.json', 'test/suites/', 'test/run.ts'];
