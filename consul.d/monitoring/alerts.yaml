@@ -1,9 +1,11 @@
-# Prometheus' alert rules. README.md says how the numbers get there. One problem fires one alert, however many
-# controllers see it: what a controller alone believes counts only if half of them believe it.
+# Prometheus alert rules. README.md describes how the metrics are collected. One problem fires one
+# alert, however many controllers report it. A controller's own finding counts only if half of the
+# controllers report it.
 groups:
   - name: hostmonitor
     rules:
-      # Controllers that could tell Masakari of a dead host now: they run, reach it, and have the right time.
+      # Controllers that could notify Masakari now: they run, reach it, and their clocks are in
+      # sync.
       - record: hostmonitor:works
         expr: |
           (time() - max by (instance) (hostmonitor_check_last_run_timestamp_seconds{check="pipeline"}) < 120)
@@ -11,7 +13,7 @@ groups:
             unless on (instance) (hostmonitor_masakari_up == 0)
             unless on (instance) (abs(hostmonitor_clock_offset_seconds) > 6)
 
-      # Somebody has to get up.
+      # Critical alerts, which should page.
       - alert: HostmonitorNobodyWorks
         expr: |
           absent(hostmonitor:works)
@@ -66,7 +68,7 @@ groups:
             Cut its power by hand, now. Then see whose BMC fencing.yaml names for it.
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#vms-run-twice
 
-      # Somebody should know it in the morning.
+      # Warnings, which can wait until the morning.
       - alert: HostmonitorHostRecovered
         expr: |
           max by (host) (

@@ -1,4 +1,4 @@
-# What is in the .deb and in the .rpm. `npm run package` fills in what stands in ${…}.
+# The content of the .deb and the .rpm. `npm run package` substitutes the variables.
 name: hostmonitor
 version: ${VERSION}
 arch: ${ARCH}
@@ -8,7 +8,7 @@ description: "${DESCRIPTION}"
 license: Apache-2.0
 
 contents:
-  # rpm removes only the folders that it is told of.
+  # rpm removes only the directories that are listed.
   - { dst: /usr/lib/hostmonitor, type: dir }
   - { dst: /usr/lib/hostmonitor/bin, type: dir }
   - { dst: /usr/lib/hostmonitor/checks, type: dir }
@@ -35,7 +35,7 @@ contents:
   - { src: "${NODE}/bin/node", dst: /usr/lib/hostmonitor/bin/node, file_info: *program }
   - { src: "${NODE}/LICENSE", dst: /usr/share/doc/hostmonitor/LICENSE.node, file_info: *text }
   - { src: consul.d/hostmonitor.yaml, dst: /usr/lib/hostmonitor/hostmonitor.yaml, file_info: *text }
-  # Where they are in the repository: they name each other.
+  # The guides keep their paths from the repository, because they link to each other.
   - { src: CHANGELOG.md, dst: /usr/share/doc/hostmonitor/, file_info: *text }
   - { src: checks/README.md, dst: /usr/share/doc/hostmonitor/checks/, file_info: *text }
   - { src: consul.d/fast-gossip.json, dst: /usr/share/doc/hostmonitor/consul.d/, file_info: *text }
@@ -49,7 +49,7 @@ contents:
     dst: /usr/share/doc/hostmonitor/consul.d/events/
     file_info: *text
   - { src: .github/SECURITY.md, dst: /usr/share/doc/hostmonitor/.github/, file_info: *text }
-  # Where release 0.2.0 has it.
+  # Compat 0.2.0: the path in that release.
   - {
       src: ../.github/SECURITY.md,
       dst: /usr/share/doc/hostmonitor/consul.d/SECURITY.md,
@@ -65,7 +65,7 @@ contents:
     dst: /usr/lib/systemd/system/consul@.service
     file_info: *text
 
-  # The agents run our code as the user consul, whom preinstall makes if he is missing.
+  # The agents run hostmonitor as the user consul, which preinstall creates if it is missing.
   - { dst: /etc/hostmonitor, type: dir, file_info: { mode: 0750, owner: root, group: consul } }
   - {
       dst: /var/cache/hostmonitor,
@@ -73,14 +73,15 @@ contents:
       file_info: { mode: 0700, owner: consul, group: consul },
     }
 
-# The same for both: dpkg calls them with a word, rpm with the number of versions that will be there.
+# Both formats share the scripts. dpkg passes the action's name, rpm the number of versions that
+# will be installed.
 scripts:
   preinstall: scripts/package/preinstall
   postinstall: scripts/package/postinstall
   preremove: scripts/package/preremove
   postremove: scripts/package/postremove
 
-# What Node needs. Consul is not among it: it may come from anywhere.
+# Node's libraries. Consul is not a dependency, because it may be installed in any way.
 overrides:
   deb: { depends: [libc6 (>= 2.28), libstdc++6 (>= 5.2)] }
   rpm: { depends: [glibc >= 2.28, libstdc++ >= 5.2] }

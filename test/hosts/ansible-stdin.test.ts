@@ -49,14 +49,17 @@ const writeFakeProgram = (name: string, text: string) =>
 test('if the keys cannot be saved, the output names the cause', async () => {
 	const vars = { hostmonitor_keys: join(workDir, 'none/keys'), hostmonitor_to_keep: largeInput };
 	assert.match(
-		await runFailingTasks('keep', vars),
+		await runFailingTasks('save-keys', vars),
 		/cannot be written on this machine: .*keys\.new/,
 	);
 });
 
 test("if the first controller cannot create the keys' directory, the output names the cause", async () => {
 	writeFakeProgram('consul', 'true');
-	const vars = { hostmonitor_work: join(workDir, 'play.yml/work'), hostmonitor_told: largeInput };
+	const vars = {
+		hostmonitor_work: join(workDir, 'play.yml/work'),
+		hostmonitor_input_files: largeInput,
+	};
 	const output = await runFailingTasks('keys', vars);
 	assert.match(output, /Not a directory/);
 });

@@ -102,7 +102,7 @@ export function installerText({
 		...(managementToken ? [`export CONSUL_HTTP_TOKEN=${managementToken}`] : []),
 		installerSteps,
 		...files.map(putCommand),
-		...agents.map((agent) => `${agentCommand(agent)}; look`),
+		...agents.map((agent) => `${agentCommand(agent)}; check_agent`),
 		createUserCommands,
 		'write',
 		'[ "$CHECK" ] || systemctl daemon-reload',

@@ -1,5 +1,5 @@
 /**
- * The shell functions of the installer script. The script first checks all agents (`look`), then
+ * The shell functions of the installer script. The script first checks all agents (`check_agent`), then
  * writes all files (`write`), and then starts, reloads or restarts the agents (`apply`).
  */
 
@@ -19,13 +19,14 @@ fail() {
 version=$(consul version 2>/dev/null | awk -F '[v.]' 'NR == 1 { printf "%d", $2 * 1000000 + $3 * 1000 + $4 }')
 [ "$version$CHECK" ] || fail 'this host has no program consul: see "Versions" in consul.d/README.md'
 
-# NUMBER: this host's Consul is older. 1014000 is 1.14.0.
+# NUMBER: succeeds if this host's Consul is older than that. 1014000 is 1.14.0.
 is_before() { [ "0$version" -lt "$1" ]; }
 
-# What the agents have to do, NETWORK by NETWORK. An interrupted run is continued by the next one.
+# Prefix of the files that list each agent's pending restarts and reloads, so that the next run
+# completes an interrupted one.
 todo=/run/hostmonitor
 
-# MODE PATH [NETWORK restart|reload]: stdin belongs there. A later text for the same path counts.
+# MODE PATH [NETWORK restart|reload]: stages stdin for that path. The last call for a path wins.
 put() {
 	[ $# = 4 ] || set -- "$@" - -
 	[ -e "$work/new$2" ] || echo "$3 $4 $1 $2" >>"$work/files"
@@ -47,7 +48,7 @@ write() {
 			continue
 		fi
 		[ "$reader" = - ] || echo "$how" >>"$todo-$reader"
-		# What nobody but the agent may read is its own.
+		# A file that only the agent may read must belong to the agent's user.
 		owner=root
 		[ "$mode" != 0600 ] || owner=consul
 		install -D -m "$mode" -o "$owner" -g consul "$work/new$path" "$path.new"
@@ -62,12 +63,12 @@ write() {
  * depend on it.
  */
 const guardFunctions = String.raw`
-ask() { timeout 40 consul "$@" 2>"$work/error" </dev/null; }
-has_leader() { ask operator raft list-peers >"$work/peers"; }
+run_consul() { timeout 40 consul "$@" 2>"$work/error" </dev/null; }
+has_leader() { run_consul operator raft list-peers >"$work/peers"; }
 was_leaderless() { grep -q 'No cluster leader' "$work/error"; }
 votes() { has_leader && awk '$5 == "true" { print $1 }' "$work/peers" | grep -qxF "$HOST"; }
 
-# SECONDS COMMAND: whether it comes true in that time.
+# SECONDS COMMAND: repeats the command until it succeeds, or fails after that time.
 within() {
 	end=$(($(cut -d . -f 1 /proc/uptime) + $1))
 	until "$2"; do
@@ -76,28 +77,29 @@ within() {
 	done
 }
 
-# Autopilot takes a dead server out of Raft, and gossip calls it alive for some seconds. So all controllers count, and
-# a living one has to take a connection.
-can_be_missed() {
-	living=''
-	has_leader && ask members -status=alive >"$work/members" || return 1
-	living=0 all=0
-	while read -r node _ door _ is_voter _; do
+# Succeeds if the other servers keep a quorum without this one. Autopilot removes a dead server from
+# Raft, and gossip reports it alive for some seconds. So the total is that of all controllers, and a
+# server counts as live only if it accepts a connection.
+keeps_quorum() {
+	live=''
+	has_leader && run_consul members -status=alive >"$work/members" || return 1
+	live=0 all=0
+	while read -r node _ peer_address _ is_voter _; do
 		[ "$is_voter" = true ] || continue
 		all=$((all + 1))
 		cut -d ' ' -f 1 "$work/members" | grep -qxF "$node" || continue
-		door=$(echo "$door" | sed 's/[][]//g; s|:\([0-9]*\)$|/\1|')
-		! timeout 2 bash -c ': <"/dev/tcp/$0"' "$door" 2>/dev/null || living=$((living + 1))
+		peer_address=$(echo "$peer_address" | sed 's/[][]//g; s|:\([0-9]*\)$|/\1|')
+		! timeout 2 bash -c ': <"/dev/tcp/$0"' "$peer_address" 2>/dev/null || live=$((live + 1))
 	done <"$work/peers"
 	[ "$all" -ge "$SERVERS" ] || all=$SERVERS
-	[ "$all" = 1 ] || [ $((2 * (living - 1))) -gt "$all" ]
+	[ "$all" = 1 ] || [ $((2 * (live - 1))) -gt "$all" ]
 }
 
-# A server that has no leader for longer than an election takes is no part of a majority.
-guard_majority() {
-	if within 20 can_be_missed || was_leaderless; then return 0; fi
-	[ "$living" ] || fail "$unit is not restarted, since it cannot be asked: $(cat "$work/error"). $anyway"
-	fail "$unit is not restarted: $living of $all servers vote, and without this one they are no majority." \
+# A server that has had no leader for longer than an election is not part of a quorum, and may restart.
+guard_quorum() {
+	if within 20 keeps_quorum || was_leaderless; then return 0; fi
+	[ "$live" ] || fail "$unit is not restarted, since it cannot be asked: $(cat "$work/error"). $anyway"
+	fail "$unit is not restarted: $live of $all servers vote, and without this one they are no majority." \
 		'Bring the missing controller back, and run this again.'
 }
 
@@ -107,7 +109,7 @@ other_keys() {
 		"To replace them, see hostmonitor rotate --help. $anyway"
 }
 
-# An agent that is cut off already takes any CA.
+# Refuses a CA that the cluster does not trust, unless the agent is already cut off.
 guard_authority() {
 	[ -e "$folder/ca.pem" ] && [ -e "$work/new$folder/ca.pem" ] || return 0
 	authorities "$folder/ca.pem" >"$work/trusted" || return 0
@@ -115,7 +117,7 @@ guard_authority() {
 	if has_leader || { [ "$SERVERS" ] && ! was_leaderless; }; then other_keys CA; fi
 }
 
-lists_keys() { ask keyring -list >"$work/keyring"; }
+lists_keys() { run_consul keyring -list >"$work/keyring"; }
 guard_gossip_key() {
 	! was_leaderless || return 0
 	sed -n 's/.*"encrypt": "\(.*\)".*/\1/p' "$work/new$folder/local.json" >"$work/key"
@@ -123,7 +125,7 @@ guard_gossip_key() {
 	grep -qFf "$work/key" "$known" || other_keys 'gossip key'
 }
 
-# An agent whose port is taken starts again and again, and takes the port when its owner restarts.
+# An agent whose port is in use would restart for ever, and take the port when its owner restarts.
 guard_ports() {
 	own=$(ip -o addr show dev "$interface" 2>/dev/null | awk '{ sub("/.*", "", $4); print $4 }')
 	for port in $ports; do
@@ -134,7 +136,7 @@ guard_ports() {
 	done
 }
 
-# With a client's certificate a server is cut off. A controller's unit comes with the package.
+# A client's certificate would cut a server off. A controller's unit comes with the package.
 guard_role() {
 	if [ -z "$SERVERS" ]; then
 		[ ! -e "$folder/server.json" ] ||
@@ -151,29 +153,29 @@ guard_files() {
 	[ ! -d "$folder" ] || cp -RL "$folder/." "$work/all-$network"
 	cp -R "$work/new$folder/." "$work/all-$network"
 	echo '{ "data_dir": "/tmp" }' >"$work/data.json"
-	! ask validate "$work/all-$network" "$work/data.json" >/dev/null || return 0
+	! run_consul validate "$work/all-$network" "$work/data.json" >/dev/null || return 0
 	! grep -q bind_addr "$work/error" || fail "$unit: this host has no interface $interface with an address."
 	fail "$unit: $(cat "$work/error")"
 }`;
 
 const agentFunctions = `
-# NETWORK ADDRESS FOLDER INTERFACE PORTS: the agent that the next step is about.
+# NETWORK ADDRESS FOLDER INTERFACE PORTS: selects the agent for the next step.
 agent() {
 	network=$1 address=$2 folder=$3 interface=$4 ports=$5 unit=consul@$1
 	anyway="To go on all the same: systemctl stop $unit, and run this again."
 	[ -e "$work/address-$1" ] || running_address >"$work/address-$1"
-	reach "$(cat "$work/address-$1")"
+	use_address "$(cat "$work/address-$1")"
 }
 
-# Until its restart an agent answers where its earlier files say.
+# Prints the HTTP address in the installed files, which an agent keeps until it restarts.
 running_address() {
 	cat "$folder/server.json" "$folder/client.json" 2>/dev/null | tr -d '",' | awk -v new="$address" '
 		$1 ~ /^https?:$/ { if ($2 ~ /^-?[0-9]+$/) port[$1] = $2; else { scheme = $1; at = $2 } }
 		END { print at == "" ? new : at ~ /^unix:/ ? at : scheme "//" (at ~ /:/ ? "[" at "]" : at) ":" port[scheme] }'
 }
 
-# ADDRESS: an agent on https wants a certificate, and is shown its own.
-reach() {
+# ADDRESS: points the consul command there. Over https it presents the agent's own certificate.
+use_address() {
 	export CONSUL_HTTP_ADDR="$1"
 	unset CONSUL_CACERT CONSUL_CLIENT_CERT CONSUL_CLIENT_KEY
 	case $1 in https:*)
@@ -182,10 +184,10 @@ reach() {
 }
 
 # Prints start, restart, reload, or nothing.
-need() {
+needed_action() {
 	systemctl -q is-active "$unit" || { echo start; return; }
 	{
-		# Its program was replaced: it runs the old one.
+		# The binary was replaced, and the agent still runs the old one.
 		case $(readlink "/proc/$(systemctl show -p MainPID --value "$unit")/exe") in *' (deleted)') echo restart ;; esac
 		[ ! -e "$todo-$network" ] || cat "$todo-$network"
 		changed | awk -v network="$network" '$1 == network { print $2 }'
@@ -193,34 +195,34 @@ need() {
 }
 
 # Ends the run if the new files would do harm.
-look() {
+check_agent() {
 	guard_role
-	what=$(need)
+	what=$(needed_action)
 	[ "$what" ] && [ -z "$CHECK" ] || return 0
 	guard_files
 	if [ "$what" = start ]; then guard_ports; else guard_authority; fi
 	[ "$what" = restart ] && [ "$SERVERS" ] || return 0
-	guard_majority
+	guard_quorum
 	guard_gossip_key
 }
 
-# Starts the agent, or has it read what has changed.
+# Starts, restarts or reloads the agent, and waits until it has joined its cluster.
 apply() {
-	what=$(need) is_back=has_leader
+	what=$(needed_action) is_back=has_leader
 	[ "$what" ] || return 0
 	# The first servers have to wait for each other.
 	[ -z "$SERVERS" ] || is_back=true
 	if [ "$what" = restart ] && [ "$SERVERS" ] && [ -z "$CHECK" ]; then
-		guard_majority
+		guard_quorum
 		was_leaderless || is_back=votes
 	fi
 	echo "$what: $unit"
 	[ -z "$CHECK" ] || return 0
 	systemctl -q enable "$unit"
 	systemctl "$what" "$unit"
-	# With the files of release 0.2.0, an old keyring would count again.
+	# Compat 0.2.0: with that release's files, an old keyring would take effect again.
 	rm -f "$todo-$network" "/var/lib/consul/$network/serf/local.keyring"
-	reach "$address"
+	use_address "$address"
 	within 60 "$is_back" || fail "$unit does not find the controllers: see journalctl -u $unit. $(cat "$work/error")"
 }`;
 

@@ -1,9 +1,11 @@
+# Builds each host's installer on the first controller, and runs the installers batch by batch.
 - name: Know each host's configuration
   ansible.builtin.set_fact:
     hostmonitor_own_settings: "{{ hostmonitor_settings | to_nice_yaml }}"
 
-# All by one task of one host: where another host's task is delegated, `ansible_host` may still be that host's.
-# The braces make sh read all of it first. Ansible reads no output until then, and both would wait for ever.
+# One task of one host does it for all, because in a delegated task `ansible_host` may still be the
+# delegating host's. The braces make sh read the whole script first. Ansible reads no output before
+# it has written all input, so the two could otherwise deadlock.
 - name: Write each host's installer
   ansible.builtin.command:
     cmd: sh

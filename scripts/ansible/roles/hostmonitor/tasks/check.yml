@@ -1,13 +1,13 @@
-# Nothing is changed before all of this is right. Each message begins with the variable.
+# Validates the variables before anything is changed. Each message begins with the variable's name.
 - name: Check that every host answers
   ansible.builtin.assert:
-    that: hostmonitor_away | length == 0
+    that: hostmonitor_unreachable | length == 0
     fail_msg: >-
-      Not reached: {{ hostmonitor_away | join(', ') }}. Is the name right in the inventory? A compute host that is off can
+      Not reached: {{ hostmonitor_unreachable | join(', ') }}. Is the name right in the inventory? A compute host that is off can
       be left out: --limit 'all:!NAME'. Every run needs all controllers.
     quiet: true
   vars:
-    hostmonitor_away: "{{ ansible_play_hosts_all | union(hostmonitor_controllers) | difference(ansible_play_hosts) }}"
+    hostmonitor_unreachable: "{{ ansible_play_hosts_all | union(hostmonitor_controllers) | difference(ansible_play_hosts) }}"
   run_once: true
 
 - name: Check the files on this machine
@@ -61,6 +61,6 @@
   run_once: true
 
 - name: Check that keys can be kept
-  ansible.builtin.import_tasks: keep.yml
+  ansible.builtin.import_tasks: save-keys.yml
   vars:
     hostmonitor_to_keep: ""

@@ -1,17 +1,19 @@
-# Where VM disks lie, by the variables of kolla-ansible or openstack-ansible. `vm_disks` in hostmonitor_config counts first.
+# Derives where VM disks are stored from the variables of kolla-ansible or openstack-ansible.
+# `vm_disks` in hostmonitor_config takes precedence.
 - name: See whether this release knows vm_disks
   ansible.builtin.stat:
     path: /usr/lib/hostmonitor/checks/room.js
   delegate_to: "{{ hostmonitor_first }}"
   run_once: true
-  register: hostmonitor_room_check
+  register: hostmonitor_capacity_check
 
 - name: Know where VM disks lie
   ansible.builtin.set_fact:
     hostmonitor_found_disks: >-
       {{ 'local' if 'local' in hostmonitor_disks else '' if 'unknown' in hostmonitor_disks else 'shared' }}
   vars:
-    # One word for each compute host. A folder of kolla-ansible's may be a mount of NFS, or not.
+    # One value for each compute host. A directory of kolla-ansible's may or may not be an NFS
+    # mount.
     hostmonitor_disks: >-
       {% for host in hostmonitor_computes | map('extract', hostvars) %}
       {% if host.nova_backend_ceph | default(false) | bool
@@ -22,5 +24,5 @@
       {% else %} unknown
       {% endif %}
       {% endfor %}
-  when: hostmonitor_room_check.stat.exists
+  when: hostmonitor_capacity_check.stat.exists
   run_once: true

@@ -1,4 +1,6 @@
-# What it prints has no secrets; what it is has. The braces make sh read all of it, also if it ends early.
+# Runs the installer on one batch of hosts.
+# The installer contains secrets, but its output does not. The braces make sh read the whole script,
+# even if it exits early.
 - name: Run the installer
   ansible.builtin.command:
     cmd: sh
@@ -20,10 +22,11 @@
     msg: "{{ hostmonitor_installed.stdout_lines }}"
   when: hostmonitor_installed.stdout | default('') | length > 0
 
-# Only a task that runs once ends the play for all hosts. So no task above may fail: no host might be left to run this one.
+# Only a run_once task ends the play for all hosts. No task above may fail, or no host might be left
+# to run this one.
 - name: Go on only if all of them are done
   ansible.builtin.assert:
-    that: not hostmonitor_undone
-    fail_msg: "Not done: {{ hostmonitor_undone }}"
+    that: not hostmonitor_failed_installs
+    fail_msg: "Not done: {{ hostmonitor_failed_installs }}"
     quiet: true
   run_once: true

@@ -1,10 +1,11 @@
+# Creates or renews the cloud's keys and credential on the first controller.
 - name: Learn Consul's version
   ansible.builtin.command: consul version
-  register: hostmonitor_consul_says
+  register: hostmonitor_consul_version
   changed_when: false
   check_mode: false
 
-# A host that failed in a block still counts as being in the play, and the others would go on.
+# A host that failed inside a block still counts as part of the play, so the others would go on.
 - name: Go on only if all hosts have their packages
   ansible.builtin.assert:
     that: not hostmonitor_lacking
@@ -13,7 +14,7 @@
   vars:
     hostmonitor_lacking: >-
       {%- set comma = joiner(', ') -%}
-      {%- for host in ansible_play_hosts if hostvars[host].hostmonitor_consul_says.rc | default(1) != 0 -%}
+      {%- for host in ansible_play_hosts if hostvars[host].hostmonitor_consul_version.rc | default(1) != 0 -%}
       {{ comma() }}{{ host }}
       {%- endfor -%}
   run_once: true
@@ -21,7 +22,7 @@
 - name: Bring the keys, and make those that are missing
   ansible.builtin.shell:
     cmd: |
-      {{ hostmonitor_begin }}
+      {{ hostmonitor_script_prelude }}
       trap 'rm -f clouds.yaml' EXIT # an administrator's password is in it
       cat >hostmonitor.yaml <<'END'
       {{ hostmonitor_settings | to_nice_yaml }}
@@ -40,7 +41,7 @@
       hostmonitor installer --role controller --keys keys --config hostmonitor.yaml any >/dev/null
       tar -czf keys.tgz --sort=name -C keys .
       base64 keys.tgz
-    stdin: "{{ hostmonitor_told }}"
+    stdin: "{{ hostmonitor_input_files }}"
   delegate_to: "{{ hostmonitor_first }}"
   run_once: true
   no_log: true
@@ -58,7 +59,7 @@
   run_once: true
 
 - name: Keep new keys
-  ansible.builtin.include_tasks: keep.yml
-  when: hostmonitor_all_keys.stdout not in hostmonitor_told
+  ansible.builtin.include_tasks: save-keys.yml
+  when: hostmonitor_all_keys.stdout not in hostmonitor_input_files
   vars:
     hostmonitor_to_keep: "{{ hostmonitor_all_keys.stdout }}"

@@ -1,3 +1,4 @@
+# The steps of the role, in their order.
 - name: Check the groups
   ansible.builtin.assert:
     that: hostmonitor_controllers | length in [1, 3, 5] and hostmonitor_computes | length > 0
@@ -24,7 +25,7 @@
       | map('replace', '-', '_') | map('extract', ansible_facts, ['ipv4', 'address']))) }}
 
 - name: Try the configuration
-  ansible.builtin.import_tasks: try.yml
+  ansible.builtin.import_tasks: preflight.yml
   any_errors_fatal: true
 
 - name: Look first, and pause recoveries

@@ -1,4 +1,5 @@
-# The play would write over the configuration of such a cloud, and give its agents keys that their clusters do not know.
+# Detects a cloud that was installed by hand. The play would overwrite its configuration, and give
+# its agents keys that their clusters do not accept.
 - name: Look for an installation, and for its gossip keys
   ansible.builtin.command:
     cmd: sh
@@ -18,13 +19,13 @@
 - name: Learn the gossip keys of this play
   ansible.builtin.shell:
     cmd: |
-      {{ hostmonitor_trial }}
-      rm -f keys/*/ca-key.pem # of this copy, so that no certificate is renewed: Consul may not be here yet
+      {{ hostmonitor_preflight_script }}
+      rm -f keys/*/ca-key.pem # in this copy only, so that no certificate is renewed: Consul may be missing
       hostmonitor render --role compute --host any --certificates keys --config hostmonitor.yaml --out any >/dev/null
       {{ hostmonitor_key_hashes }}
       key_hashes any/*/local.json
       [ ! -e keys/earlier-gossip ] || cat keys/earlier-gossip
-    stdin: "{{ hostmonitor_told }}"
+    stdin: "{{ hostmonitor_input_files }}"
   when: hostmonitor_keys is ansible.builtin.exists
   delegate_to: "{{ hostmonitor_first }}"
   run_once: true
@@ -36,16 +37,16 @@
 
 - name: Go on only if each host with an installation has a key of this play
   ansible.builtin.assert:
-    that: not hostmonitor_strangers
+    that: not hostmonitor_foreign_agents
     fail_msg: >-
       hostmonitor_keys: this cloud was installed by hand, or with other keys than {{ hostmonitor_keys }}:
-      {{ hostmonitor_strangers }}. Nothing was changed. If this play installed it, name the keys of that run in
+      {{ hostmonitor_foreign_agents }}. Nothing was changed. If this play installed it, name the keys of that run in
       hostmonitor_keys. If not, upgrade it by hand ("Upgrade" in consul.d/README.md), or hand it over to the play
       ("A cloud that was installed by hand" in scripts/ansible/README.md).
       {{ hostmonitor_own_keys.stderr | default('') }}
     quiet: true
   vars:
-    hostmonitor_strangers: >-
+    hostmonitor_foreign_agents: >-
       {%- set comma = joiner(', ') -%}
       {%- set own = hostmonitor_own_keys.stdout_lines | default([]) -%}
       {%- for host in ansible_play_hosts -%}

@@ -1,3 +1,4 @@
+# Installs Consul on all hosts, and the hostmonitor package on the controllers.
 - name: Add the repository that has Consul
   ansible.builtin.copy:
     content: "{{ hostmonitor_repository }}"
@@ -27,7 +28,7 @@
 - name: Install the .deb
   ansible.builtin.apt:
     deb: "{{ hostmonitor_copy }}"
-    allow_downgrade: true # the way back
+    allow_downgrade: true # for a rollback
   when: hostmonitor_role == 'controller' and ansible_facts.pkg_mgr == 'apt'
 
 - name: Install the .rpm
@@ -37,7 +38,7 @@
     allow_downgrade: true
   when: hostmonitor_role == 'controller' and ansible_facts.pkg_mgr != 'apt'
 
-# 0.2.0 refuses this key, and the whole file is replaced only minutes later.
+# Compat 0.2.0: that release refuses this key, and the whole file is replaced only minutes later.
 - name: On the way back, take vm_disks out of the configuration # noqa: command-instead-of-module
   ansible.builtin.command:
     cmd: sed -i /^vm_disks:/d /etc/hostmonitor/hostmonitor.yaml

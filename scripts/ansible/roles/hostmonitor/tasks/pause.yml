@@ -1,4 +1,5 @@
-# On a cloud that is protected already. Where the first run was interrupted, the next one goes on with it.
+# Pauses recoveries on a cloud that is already protected. An interrupted first run is continued by
+# the next one.
 - name: Look for an earlier installation
   ansible.builtin.command: sh -c '[ -e /etc/hostmonitor/consul.token ] && [ ! -e /etc/hostmonitor/unfinished ]'
   delegate_to: "{{ hostmonitor_first }}"
@@ -13,18 +14,18 @@
   when: hostmonitor_before.rc == 0 and hostmonitor_look_first | bool
   delegate_to: "{{ hostmonitor_first }}"
   run_once: true
-  register: hostmonitor_well
+  register: hostmonitor_validation
   changed_when: false
   failed_when: false
   check_mode: false
 
 - name: Leave a cloud alone that has a problem
   ansible.builtin.assert:
-    that: hostmonitor_well.rc == 0
+    that: hostmonitor_validation.rc == 0
     fail_msg: >-
-      {{ hostmonitor_well.stderr }} Nothing was changed. If this play shall repair it: -e hostmonitor_look_first=false
+      {{ hostmonitor_validation.stderr }} Nothing was changed. If this play shall repair it: -e hostmonitor_look_first=false
     quiet: true
-  when: hostmonitor_well is not skipped
+  when: hostmonitor_validation is not skipped
   run_once: true
 
 - name: Look for dead hosts
@@ -46,7 +47,7 @@
   when: hostmonitor_status is not skipped
   run_once: true
 
-# Where the agents do not answer, nobody is recovered either.
+# If the agents do not answer, no host can be recovered anyway.
 - name: Pause recoveries
   ansible.builtin.command: >-
     hostmonitor pause --name ansible --for {{ hostmonitor_pause }} --reason 'Ansible installs hostmonitor'

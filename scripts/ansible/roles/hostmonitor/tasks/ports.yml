@@ -1,11 +1,12 @@
-# The installer would find a port that is taken only after OpenStack was changed. Ports follow the order of the networks
-# in hostmonitor.yaml, which this play sorts by name. So a cloud that is handed over may have other ports.
+# Checks the ports early: the installer would find a conflict only after OpenStack was changed.
+# Ports follow the order of the networks in hostmonitor.yaml, which this play sorts by name, so a
+# cloud that was installed by hand may use other ports.
 - name: Look for ports that are taken, or that would move unasked
   ansible.builtin.command:
     cmd: sh
     stdin: |
       # NETWORK ADDRESS PORT named|default
-      look() {
+      check_port() {
         if systemctl -q is-active "consul@$1"; then
           gossip=$(cat /etc/consul.d/"$1"/*.json | sed -n 's/.*"serf_lan": \([0-9]*\).*/\1/p' | tail -n 1)
           [ "$4" = named ] || [ -z "$gossip" ] || [ "$gossip" = $(($3 + 1)) ] ||
@@ -21,7 +22,7 @@
       {% set settings = hostmonitor_settings %}
       {% for name in settings.networks | sort if 'same_as' not in settings.networks[name] %}
       {% set port = settings.agents.networks[name].port | default(0) %}
-      look {{ name | quote }} {{ hostmonitor_addresses[name] | default('0.0.0.0') }} \
+      check_port {{ name | quote }} {{ hostmonitor_addresses[name] | default('0.0.0.0') }} \
         {{ port or 8300 + 10 * loop.index0 }} {{ 'named' if port else 'default' }}
       {% endfor %}
   register: hostmonitor_ports

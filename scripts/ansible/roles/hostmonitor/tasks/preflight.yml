@@ -1,4 +1,4 @@
-# The package is unpacked in memory and asked what it thinks of the variables. Nothing is installed yet.
+# Unpacks the package into memory and validates the variables with it. Nothing is installed yet.
 - name: Copy the package
   ansible.builtin.copy:
     src: "{{ hostmonitor_package }}"
@@ -11,34 +11,35 @@
 - name: Ask hostmonitor, Masakari and Nova
   ansible.builtin.shell:
     cmd: |
-      {{ hostmonitor_trial }}
-      # Made by this play, later.
+      {{ hostmonitor_preflight_script }}
+      # This play creates it later.
       [ -e /etc/hostmonitor/consul.token ] || sed -i /token_file/d hostmonitor.yaml
-      # Its complaints go to stdout. On bare hosts it has some: no network and no KV answers yet.
+      # Its findings go to stdout. Some are expected on bare hosts, where no network and no KV
+      # answers yet.
       hostmonitor validate --online --config hostmonitor.yaml 2>&1 >/dev/null || [ $? = 69 ]
       echo valid
       {% if hostmonitor_has_keystone %}
       dry_run=--dry-run
       {{ hostmonitor_protect }}
       {% endif %}
-    stdin: "{{ hostmonitor_told }}"
+    stdin: "{{ hostmonitor_input_files }}"
   delegate_to: "{{ hostmonitor_first }}"
   run_once: true
   no_log: true
-  register: hostmonitor_tried
+  register: hostmonitor_preflight
   changed_when: false
   failed_when: false
   check_mode: false
 
 - name: Go on only with a valid configuration
   ansible.builtin.assert:
-    that: "'valid' in hostmonitor_tried.stdout_lines"
-    fail_msg: "hostmonitor_config, or another variable of hostmonitor.yaml: {{ hostmonitor_tried.stdout }} {{ hostmonitor_tried.stderr }}"
+    that: "'valid' in hostmonitor_preflight.stdout_lines"
+    fail_msg: "hostmonitor_config, or another variable of hostmonitor.yaml: {{ hostmonitor_preflight.stdout }} {{ hostmonitor_preflight.stderr }}"
     quiet: true
   run_once: true
 
 - name: Leave a cloud alone that was installed by hand
-  ansible.builtin.import_tasks: by-hand.yml
+  ansible.builtin.import_tasks: manual-install.yml
 
 - name: Check the ports
   ansible.builtin.import_tasks: ports.yml
@@ -55,7 +56,7 @@
   when: "'/' in hostmonitor_consul"
   run_once: true
 
-# Its next start would be an upgrade, or a step back, that nobody has planned.
+# Replacing that binary would upgrade or downgrade the other Consul at its next start, unplanned.
 - name: Leave the program of another Consul alone
   ansible.builtin.command:
     cmd: sh
@@ -79,9 +80,10 @@
   vars:
     hostmonitor_by: >-
       {{ 'hostmonitor_admin' if hostmonitor_admin else 'hostmonitor_clouds' if hostmonitor_clouds else 'hostmonitor_masakari' }}
-    # A line ends with its [code]. Lines of release 0.2.0 have none, and are known by how they begin.
+    # A line ends with its [code]. Compat 0.2.0: lines of that release have none, and are matched by
+    # their beginning.
     hostmonitor_complaints: >-
-      {{ hostmonitor_tried.stdout_lines | map('regex_replace', '^hostmonitor: ', '')
+      {{ hostmonitor_preflight.stdout_lines | map('regex_replace', '^hostmonitor: ', '')
       | reject('search', ' .(' ~ hostmonitor_bare_codes | join('|') ~ ')]$')
       | reject('match', '(?!.*[a-z]]$)(valid$|' ~ hostmonitor_interfaces.keys() | join('|') ~ '|KV|the agents of this host)') }}
   when: hostmonitor_look_first | bool
@@ -89,8 +91,8 @@
 
 - name: Go on only if OpenStack can be given what it lacks
   ansible.builtin.assert:
-    that: hostmonitor_tried.rc == 0
-    fail_msg: "hostmonitor_admin, or hostmonitor_name of a compute host: {{ hostmonitor_tried.stderr }}"
-    success_msg: "{{ hostmonitor_tried.stderr_lines }}"
+    that: hostmonitor_preflight.rc == 0
+    fail_msg: "hostmonitor_admin, or hostmonitor_name of a compute host: {{ hostmonitor_preflight.stderr }}"
+    success_msg: "{{ hostmonitor_preflight.stderr_lines }}"
     quiet: "{{ not ansible_check_mode }}"
   run_once: true

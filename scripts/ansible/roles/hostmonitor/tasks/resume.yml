@@ -1,3 +1,4 @@
+# Verifies the installed cloud, and ends the pause of recoveries.
 - name: Check everything
   ansible.builtin.command: runuser -u consul -- hostmonitor validate --online
   delegate_to: "{{ hostmonitor_first }}"
@@ -12,7 +13,7 @@
   changed_when: false
   check_mode: false
 
-# With --limit nobody knows which hosts are missing.
+# With --limit it is unknown which hosts are missing.
 - name: Forget those that are no longer in the inventory
   ansible.builtin.command: hostmonitor forget {{ item | quote }} --reason 'no longer in the inventory'
   loop: "{{ hostmonitor_gone }}"
@@ -36,7 +37,7 @@
   run_once: true
   changed_when: false
 
-# Release 0.2.0 has no `findings`. A host that --limit leaves out may be off.
+# Compat 0.2.0: that release has no `findings`. A host that --limit leaves out may be off.
 - name: Wait until all hosts are protected
   ansible.builtin.command: hostmonitor status --json
   when: not ansible_check_mode
@@ -58,7 +59,7 @@
     hostmonitor_in_play: "{{ ansible_play_hosts_all | map('extract', hostvars, 'hostmonitor_host') | map('lower') | list }}"
   retries: 20
   delay: 3
-  # If the wait fails, the last task says why in words. The JSON would fill many screens.
+  # If the wait fails, the last task prints the reason as text. The JSON would fill many screens.
   no_log: true
   ignore_errors: true
   changed_when: false

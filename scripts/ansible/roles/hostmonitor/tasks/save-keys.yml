@@ -1,11 +1,13 @@
-# An inventory may name localhost, as kolla-ansible's does. Then it has the variables of all hosts, which do not fit it.
+# Saves the cloud's keys on this machine.
+# An inventory may list localhost, as kolla-ansible's does. It then inherits the variables of all
+# hosts, which are wrong for it.
 - name: Write keys on this machine, in the vault if it has a password
   ansible.builtin.shell:
     cmd: |
       set -e
       umask 077
       keys={{ hostmonitor_keys | quote }}
-      trap 'cat >/dev/null; rm -f "$keys.new"' EXIT # with stdin unread, Ansible would lose the cause
+      trap 'cat >/dev/null; rm -f "$keys.new"' EXIT # with stdin unread, Ansible would lose the error message
       {{ ansible_playbook_python | quote ~ ' -m ansible vault encrypt' if hostmonitor_vault_file else 'cat' }} >"$keys.new"
       {{ 'mv "$keys.new" "$keys"' if hostmonitor_to_keep else '' }}
     stdin: "{{ hostmonitor_to_keep or 'a trial' }}"

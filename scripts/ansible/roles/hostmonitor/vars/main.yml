@@ -1,29 +1,31 @@
+# Values that the tasks share. They are internal: operators set those in defaults/main.yml.
 hostmonitor_interfaces:
   management: "{{ hostmonitor_management_interface }}"
   tenant: "{{ hostmonitor_tenant_interface }}"
   storage: "{{ hostmonitor_storage_interface }}"
-# openstack-ansible's bridges, by the network that they are of.
+# openstack-ansible's bridge for each network.
 hostmonitor_bridges: >-
   {{ provider_networks | default([]) | map(attribute='network') | selectattr('ip_from_q', 'defined')
   | items2dict('ip_from_q', 'container_bridge') }}
 hostmonitor_role: "{{ 'controller' if inventory_hostname in hostmonitor_controllers else 'compute' }}"
 hostmonitor_settings: >-
   {{ lookup('ansible.builtin.template', 'hostmonitor.yaml.j2') | from_yaml | combine(hostmonitor_config, recursive=True) }}
-# Where apt and dnf look for nothing, and clean up.
+# A place that apt and dnf neither search nor clean up.
 hostmonitor_copy: "/var/cache/{{ hostmonitor_package | basename }}"
 hostmonitor_first: "{{ hostmonitor_controllers | first }}"
-# On the first controller and in memory, while the play runs.
+# A directory in the first controller's memory, which exists while the play runs.
 hostmonitor_work: /run/hostmonitor-install
 hostmonitor_has_keystone: "{{ hostmonitor_masakari.auth | default('') != 'none' }}"
 hostmonitor_vault_file: "{{ lookup('ansible.builtin.config', 'DEFAULT_VAULT_PASSWORD_FILE') or '' }}"
-# What the first controller is told, and forgets: the keys that are kept here, and an operator's clouds.yaml.
-hostmonitor_told: |
+# Sent to the first controller and deleted there afterwards: the keys from this machine, and an
+# operator's clouds.yaml.
+hostmonitor_input_files: |
   {{ lookup('ansible.builtin.file', hostmonitor_keys) if hostmonitor_keys is ansible.builtin.exists else '' }}
   ---
   {{ lookup('ansible.builtin.file', hostmonitor_clouds) if hostmonitor_clouds else '' }}
-hostmonitor_begin: |
+hostmonitor_script_prelude: |
   set -e
-  trap 'cat >/dev/null' EXIT # with stdin unread, Ansible would lose the cause
+  trap 'cat >/dev/null' EXIT # with stdin unread, Ansible would lose the error message
   umask 077
   rm -rf {{ hostmonitor_work }}
   mkdir -p {{ hostmonitor_work }}/keys
@@ -35,9 +37,9 @@ hostmonitor_begin: |
   rm told
   [ ! -s keys.tgz ] || tar -xzf keys.tgz -C keys
   grep -q . clouds.yaml || rm clouds.yaml
-# Before anything is installed: `hostmonitor` is that of the package.
-hostmonitor_trial: |
-  {{ hostmonitor_begin }}
+# Before anything is installed, `hostmonitor` runs the command of the unpacked package.
+hostmonitor_preflight_script: |
+  {{ hostmonitor_script_prelude }}
   trap 'rm -rf {{ hostmonitor_work }}' EXIT
   [ -e clouds.yaml ] || [ ! -e /etc/hostmonitor/clouds.yaml ] || cp /etc/hostmonitor/clouds.yaml .
   cat >hostmonitor.yaml <<'END'
@@ -55,7 +57,7 @@ hostmonitor_trial: |
 hostmonitor_key_hashes: >-
   key_hashes() { sed -n 's/.*"encrypt": *"\([^"]*\)".*/\1/p' "$@" |
   while read -r key; do echo "$key" | sha256sum | cut -c 1-16; done; }
-# As the administrator, or else as the controllers, who may only look.
+# Runs as the administrator, or else with the controllers' credential, which can only read.
 hostmonitor_protect: |
   export OS_CLOUD={{ (hostmonitor_admin or hostmonitor_masakari.cloud) | quote }}
   [ ! -e clouds.yaml ] || export OS_CLIENT_CONFIG_FILE=clouds.yaml
@@ -85,16 +87,18 @@ hostmonitor_bare_codes:
     write-refused,
     bmc-unreadable,
   ]
-# A host that was taken out is in its segment until somebody deletes it there. Nova may have hosts that the play has not.
+# A removed host stays in its segment until an operator deletes it there. Nova may also have hosts
+# that are not in the play.
 hostmonitor_leftover_codes:
   [segment-host-unknown, segment-host-unseen, segment-host-server, host-unmonitored, nova-unlisted]
-# In mode observe no host is protected, and that is what was asked for.
+# In mode observe no host is protected, as intended.
 hostmonitor_wanted_holds: "{{ ['mode'] if hostmonitor_settings.mode == 'observe' else [] }}"
 hostmonitor_control_names: "{{ hostmonitor_controllers | map('extract', hostvars, 'hostmonitor_host') | join(' ') }}"
 hostmonitor_compute_names: >-
   {{ hostmonitor_computes | intersect(ansible_play_hosts) | map('extract', hostvars, 'hostmonitor_host') | join(' ') }}
-# Hosts whose agents were not installed, and why: a host that failed in a block still counts as being in the play.
-hostmonitor_undone: >-
+# Hosts whose agents were not installed, and why. A host that failed inside a block still counts as
+# part of the play.
+hostmonitor_failed_installs: >-
   {%- set comma = joiner('; ') -%}
   {%- for host in hostmonitor_expected if hostvars[host].hostmonitor_installed.rc | default(1) != 0 -%}
   {%- set result = hostvars[host].hostmonitor_installed | default({}) -%}
