@@ -24,16 +24,16 @@ import { eventInput } from '../handlers/lib/messages/events.ts';
 import type { Finding } from '../handlers/lib/model/finding.ts';
 import { type World, wallTime } from '../handlers/lib/model/world.ts';
 import { observe, observeAll } from '../handlers/lib/observe.ts';
-import { reportText, wellTexts } from '../handlers/lib/report/check-output.ts';
+import { checkOutput, passingTexts } from '../handlers/lib/report/check-output.ts';
 import {
-	decideSight,
+	decideTriggers,
+	type EventObservation,
 	type EventTrigger,
 	monitorFailingTrigger,
-	type Sight,
 } from '../handlers/lib/report/event-triggers.ts';
 import { finding } from '../handlers/lib/report/findings.ts';
-import { journal } from '../handlers/lib/report/journal.ts';
-import { eventLimits, findUnsent } from '../handlers/lib/report/outbox.ts';
+import { journalTexts } from '../handlers/lib/report/journal.ts';
+import { eventLimits, unsentEventFindings } from '../handlers/lib/report/outbox.ts';
 import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
 
 const limits = { lastPostSeconds: 0, fenceSeconds: 0, masakariMs: 4000 };
@@ -43,8 +43,8 @@ const limits = { lastPostSeconds: 0, fenceSeconds: 0, masakariMs: 4000 };
  */
 const lastStartSeconds = 40;
 
-const inputOf = (...triggers: EventTrigger[]): Sight => ({
-	occasions: triggers,
+const inputOf = (...triggers: EventTrigger[]): EventObservation => ({
+	triggers,
 	isBack: () => false,
 });
 
@@ -71,9 +71,9 @@ function senderOf(program: readonly string[], run: Run, observation?: Observatio
 			const vms = observation
 				? await readEventVms(event, observation.world, observation.context.nova)
 				: null;
-			const options = { ...run, timeoutMs: eventLimits.programMs };
+			const options = { ...run, timeoutMs: eventLimits.programTimeoutMs };
 			const error = await runEventProgram(program, eventInput(event, vms), options);
-			run.log(error ? 'warn' : 'info', journal.event(event.id, error));
+			run.log(error ? 'warn' : 'info', journalTexts.event(event.id, error));
 			return error;
 		},
 	};
@@ -82,16 +82,18 @@ function senderOf(program: readonly string[], run: Run, observation?: Observatio
 async function check(run: Run): Promise<CheckResult> {
 	const { values } = parseOptions(run.argv, {});
 	const { eventProgram, cacheDir, kvPrefix } = await loadConfig(configPath(values.config, run.env));
-	if (!eventProgram) return { exit: 0, text: wellTexts.noEvents };
+	if (!eventProgram) return { exit: 0, text: passingTexts.noEvents };
 	const findings: Finding[] = [];
 	let sender = senderOf(eventProgram, run);
 	let input = inputOf();
 	try {
 		const observation = await openAndObserve(run);
 		sender = senderOf(eventProgram, run, observation);
-		input = decideSight(plan(observation.world), kvPrefix);
+		input = decideTriggers(plan(observation.world), kvPrefix);
 		findings.push(
-			...findUnsent(await sendEvents(queueInKv(observation.context.finalKv), input, sender)),
+			...unsentEventFindings(
+				await sendEvents(queueInKv(observation.context.uninterruptibleKv), input, sender),
+			),
 		);
 		input = inputOf();
 	} catch (error) {
@@ -108,8 +110,8 @@ async function check(run: Run): Promise<CheckResult> {
 			input = inputOf(monitorFailingTrigger(failed));
 		}
 	}
-	findings.push(...findUnsent(await sendEvents(queueOnDisk(cacheDir), input, sender)));
-	return { findings, ...reportText(findings, wellTexts.events, 'journalctl -t hostmonitor') };
+	findings.push(...unsentEventFindings(await sendEvents(queueOnDisk(cacheDir), input, sender)));
+	return { findings, ...checkOutput(findings, passingTexts.events, 'journalctl -t hostmonitor') };
 }
 
 void runCheck('events', 80, check);

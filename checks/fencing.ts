@@ -7,21 +7,21 @@
  * `bmcs/<controller>` for `hostmonitor status`.
  */
 
-import { askBmcs, guaranteedBmcReads } from '../handlers/lib/act/fence.ts';
+import { guaranteedBmcReads, readBmcs } from '../handlers/lib/act/fence.ts';
 import { openContext } from '../handlers/lib/context.ts';
-import { hostsOfConsul, underOwnNames } from '../handlers/lib/decide/network/host-match.ts';
+import { hostsOfConsul, rekeyByHost } from '../handlers/lib/decide/network/host-match.ts';
 import { currentSnapshots, vectorsOf } from '../handlers/lib/decide/network/snapshot.ts';
 import { openFence } from '../handlers/lib/io/fence-agents.ts';
 import { loadFencing } from '../handlers/lib/io/load-config.ts';
 import { codedText } from '../handlers/lib/messages/findings.ts';
-import { reportText, wellTexts } from '../handlers/lib/report/check-output.ts';
+import { checkOutput, passingTexts } from '../handlers/lib/report/check-output.ts';
 import {
-	addFaults,
-	askingOrder,
-	countAsked,
+	countReadings,
 	decideBmcFindings,
 	findFaults,
-	isAnyDoubtful,
+	isAnyContradicted,
+	mergeFaults,
+	pollingOrder,
 } from '../handlers/lib/report/fencing-check.ts';
 import { finding } from '../handlers/lib/report/findings.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
@@ -45,17 +45,17 @@ async function check(run: Run): Promise<CheckResult> {
 	const context = await openContext(run, limits);
 	const { settings, config, clock } = context;
 	if (settings.fencing.mode === 'none' || config.fencingFile === undefined) {
-		return { exit: 0, text: wellTexts.noFencing };
+		return { exit: 0, text: passingTexts.noFencing };
 	}
 	const readVectors = async () =>
 		vectorsOf(settings, currentSnapshots(settings, {}, await readStored(context)));
 	const stored = await readStored(context);
 	const consulHosts = hostsOfConsul({ stored, reads: await context.readNetworks(stored) });
-	const hostsWithBmc = new Set(underOwnNames(loadFencing(config.fencingFile), consulHosts).keys());
+	const hostsWithBmc = new Set(rekeyByHost(loadFencing(config.fencingFile), consulHosts).keys());
 	const hosts = new Set([...hostsWithBmc, ...(await readVectors()).keys()]);
 	const { timeoutMs } = settings.fencing;
 	const perPeriod = guaranteedBmcReads(readBudgetMs, timeoutMs);
-	const order = askingOrder(hosts, clock.now(), { perPeriod, periodMs });
+	const order = pollingOrder(hosts, clock.now(), { perPeriod, periodMs });
 	const fence = openFence(
 		config.fencingFile,
 		{ timeoutMs, signal: run.signal },
@@ -64,15 +64,15 @@ async function check(run: Run): Promise<CheckResult> {
 			readsBoth: true,
 		},
 	);
-	const readings = await askBmcs({ ...context, fence }, timeoutMs, order);
-	if (isAnyDoubtful(readings, await readVectors())) await clock.sleep(readAgainMs);
+	const readings = await readBmcs({ ...context, fence }, timeoutMs, order);
+	if (isAnyContradicted(readings, await readVectors())) await clock.sleep(readAgainMs);
 	const vectors = await readVectors();
 	await recordBmcs(context, (previous) =>
-		addFaults(previous, readings, findFaults(readings, vectors)),
+		mergeFaults(previous, readings, findFaults(readings, vectors)),
 	);
-	const count = countAsked(readings);
+	const count = countReadings(readings);
 	const findings = decideBmcFindings(readings, vectors, hostsWithBmc);
-	const { exit, text } = reportText(findings, wellTexts.fencing(count));
+	const { exit, text } = checkOutput(findings, passingTexts.fencing(count));
 	if (exit === 0 || count.left === 0) return { exit, findings, text };
 	return { exit, findings, text: `${text}\n${codedText(finding('bmcs-left', 1, count))}` };
 }

@@ -15,21 +15,21 @@
  */
 
 import { readPermission } from '../handlers/lib/act/permission.ts';
-import { returnQuietHosts } from '../handlers/lib/act/return-host.ts';
+import { autoReturnHosts } from '../handlers/lib/act/return-host.ts';
 import { type Context, openContext } from '../handlers/lib/context.ts';
 import { plan } from '../handlers/lib/decide/plan.ts';
 import { requesterOf } from '../handlers/lib/io/openstack/keystone-client.ts';
-import { textForOthers } from '../handlers/lib/messages/findings.ts';
+import { textForPeers } from '../handlers/lib/messages/findings.ts';
 import type { Stored } from '../handlers/lib/model/world.ts';
 import { observeAll } from '../handlers/lib/observe.ts';
-import { reportText, wellTexts } from '../handlers/lib/report/check-output.ts';
+import { checkOutput, passingTexts } from '../handlers/lib/report/check-output.ts';
 import {
 	decideMasakariFindings,
-	findForged,
 	hostsInService,
+	type NotificationLookUp,
+	notifiedIncidents,
 	notifierFaults,
-	reportedIncidents,
-	type Said,
+	unknownNotificationFindings,
 } from '../handlers/lib/report/masakari-check.ts';
 import { masakariMetrics } from '../handlers/lib/report/metrics.ts';
 import { decideProtection } from '../handlers/lib/report/protection.ts';
@@ -42,9 +42,9 @@ const limits = { lastPostSeconds: 0, fenceSeconds: 0, masakariMs: 10_000 };
 async function readNotificationStatuses(
 	stored: Stored,
 	{ masakari }: Context,
-): Promise<Map<string, Said>> {
-	const requests = reportedIncidents(stored).map(
-		async ([host, { uuid }]): Promise<[string, Said]> => {
+): Promise<Map<string, NotificationLookUp>> {
+	const requests = notifiedIncidents(stored).map(
+		async ([host, { uuid }]): Promise<[string, NotificationLookUp]> => {
 			return [host, uuid ? await masakari.readStatus(uuid) : { ok: false, gone: true }];
 		},
 	);
@@ -61,25 +61,25 @@ async function check(run: Run): Promise<CheckResult> {
 	const permission = requester && (await readPermission(context, stored, requester));
 	const configFindings = decideMasakariFindings(world, facts, permission);
 	const faults = notifierFaults(configFindings);
-	await recordNotifier(context, faults.map(textForOthers));
+	await recordNotifier(context, faults.map(textForPeers));
 	const statuses = facts.ok
 		? await readNotificationStatuses(stored, context)
-		: new Map<string, Said>();
+		: new Map<string, NotificationLookUp>();
 	const mayReturn = config.returnsAlone && isActing && facts.ok;
 	const returnFindings = mayReturn
-		? await returnQuietHosts(hostsInService(world, facts), stored, context)
+		? await autoReturnHosts(hostsInService(world, facts), stored, context)
 		: [];
 	const hosts = facts.ok ? [...facts.hosts.values()] : [];
 	const segments = new Set(hosts.map(({ segment }) => segment));
-	const healthyText = wellTexts.masakari(hosts.length, segments.size, isActing);
+	const healthyText = passingTexts.masakari(hosts.length, segments.size, isActing);
 	const findings = [
-		...findForged(statuses, facts, stored, config.kvPrefix),
+		...unknownNotificationFindings(statuses, facts, stored, config.kvPrefix),
 		...configFindings,
 		...returnFindings,
 	];
 	return {
 		findings,
-		...reportText(findings, healthyText, 'hostmonitor validate --online'),
+		...checkOutput(findings, healthyText, 'hostmonitor validate --online'),
 		metrics: () => masakariMetrics(facts, decideProtection(plan(world), faults)),
 	};
 }

@@ -11,8 +11,8 @@ import { getPriority, setPriority } from 'node:os';
 import { capacityTimeoutSeconds, renewCapacityReport } from '../handlers/lib/act/capacity.ts';
 import { configPath, loadConfig } from '../handlers/lib/io/load-config.ts';
 import { capacityText } from '../handlers/lib/messages/capacity.ts';
-import { capacityMetrics, findShortages } from '../handlers/lib/report/capacity-check.ts';
-import { reportText, wellTexts } from '../handlers/lib/report/check-output.ts';
+import { capacityMetrics, shortageFindings } from '../handlers/lib/report/capacity-check.ts';
+import { checkOutput, passingTexts } from '../handlers/lib/report/check-output.ts';
 import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
 
 async function check(run: Run): Promise<CheckResult> {
@@ -23,8 +23,12 @@ async function check(run: Run): Promise<CheckResult> {
 		await loadConfig(configPath(values.config, run.env)),
 		run,
 	);
-	const findings = findShortages(report);
-	const { exit, text } = reportText(findings, wellTexts.room(report), 'hostmonitor status --json');
+	const findings = shortageFindings(report);
+	const { exit, text } = checkOutput(
+		findings,
+		passingTexts.room(report),
+		'hostmonitor status --json',
+	);
 	return {
 		exit,
 		text: findings.length > 0 ? text : `${text}\n${capacityText(report)}`,

@@ -23,7 +23,7 @@ void runHandler('aggregate-hosts', 90, async (run) => {
 	// Stdin is validated, but is only a hint: the current state is read below.
 	parseKv(await drainStdin(process.stdin), 'stdin');
 	const context = await openContext(run, limits);
-	const { message, saw: snapshotIndex } = await runUntilQuiet(context, waitSeconds);
+	const { message, snapshotIndex } = await runUntilQuiet(context, waitSeconds);
 	await recordHandlerRun(context, aggregateWatch, snapshotIndex);
 	return message;
 });

@@ -10,7 +10,10 @@
  */
 import { parseArgs } from 'node:util';
 import { runFireDrill } from '../test/harness/demo/fire-drill.ts';
-import { runOpenStackScenario, setUpOpenStackDemo } from '../test/harness/demo/openstack-story.ts';
+import {
+	runOpenStackScenario,
+	setUpOpenStackDemo,
+} from '../test/harness/demo/openstack-scenario.ts';
 import { openPrinter, runDemo } from '../test/harness/demo/terminal.ts';
 
 const usage = `usage: npm run demo:openstack -- [--json] [--kept] [--more N] | --drill

@@ -8,8 +8,8 @@
  * itself, also on Ctrl-C.
  */
 import { parseArgs } from 'node:util';
-import { interactiveSettings, runInteractively } from '../test/harness/demo/keep.ts';
-import { runScenario } from '../test/harness/demo/story.ts';
+import { interactiveSettings, runInteractively } from '../test/harness/demo/interactive.ts';
+import { runScenario } from '../test/harness/demo/scenario.ts';
 import { openPrinter, runDemo } from '../test/harness/demo/terminal.ts';
 import { setUpDemo } from '../test/harness/demo/testbed.ts';
 

@@ -10,13 +10,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { runDemo } from '../test/harness/demo/terminal.ts';
 import { nights, pagerText } from '../test/harness/night/nights.ts';
 import { openShell, switchName } from '../test/harness/night/shell.ts';
-import { filesOf, openStage, type Stage } from '../test/harness/night/testbed.ts';
+import { filesOf, openTestbed, type Testbed } from '../test/harness/night/testbed.ts';
 
 /** How long a recovery in progress may take until its VMs run again. */
 const recoveryTimeoutMs = 60_000;
 
 /** Waits until the cloud is repaired or the timeout has passed. Returns the remaining problems. */
-async function remainingProblems(testbed: Stage): Promise<string[]> {
+async function remainingProblems(testbed: Testbed): Promise<string[]> {
 	const deadline = performance.now() + recoveryTimeoutMs;
 	for (;;) {
 		const problems = await testbed.problems();
@@ -33,9 +33,9 @@ async function main(): Promise<number> {
 		return 64;
 	}
 	console.log('You are asleep. This takes a minute or two.');
-	const testbed = await openStage();
+	const testbed = await openTestbed();
 	const shell = await openShell(testbed);
-	await night.stage(testbed);
+	await night.breakCloud(testbed);
 	const [controller, ...otherHosts] = [...testbed.cloud.controllers, ...testbed.cloud.computes];
 	if (!controller) throw new Error('a cloud without controllers');
 	const { environment } = filesOf(controller);

@@ -10,7 +10,7 @@ import { gzipSync } from 'node:zlib';
 import { execa } from 'execa';
 import { messageOf } from '../handlers/lib/errors.ts';
 import manifest from '../package.json' with { type: 'json' };
-import { cache, cached, fetchNode } from './lib/build/cached.ts';
+import { cacheDirectory, cached, fetchNode } from './lib/build/cached.ts';
 import { readPackageVersion } from './lib/build/package-version.ts';
 import { bashCompletion, manualPage } from './lib/manual.ts';
 
@@ -59,10 +59,10 @@ async function main(): Promise<void> {
 	if (values.help) return console.log(usage);
 	const { arch = process.arch === 'x64' ? 'amd64' : process.arch, fast = false } = values;
 	if (!['amd64', 'arm64'].includes(arch)) throw new Error(`--arch ${arch}: amd64 or arm64`);
-	const outDir = resolve(values.out ?? join(cache, 'packages'));
+	const outDir = resolve(values.out ?? join(cacheDirectory, 'packages'));
 	const [node, nfpm] = await Promise.all([fetchNode(arch), buildNfpm()]);
 	await mkdir(outDir, { recursive: true });
-	const workDir = await mkdtemp(join(cache, 'package-'));
+	const workDir = await mkdtemp(join(cacheDirectory, 'package-'));
 	try {
 		await writeFile(join(workDir, 'completion'), bashCompletion());
 		await writeFile(join(workDir, 'hostmonitor.8.gz'), gzipSync(manualPage(), { level: 9 }));

@@ -9,20 +9,20 @@ import { readBmcsEarly, readBmcsInStorm } from './act/fence.ts';
 import type { Context } from './context.ts';
 import { currentSnapshots, emptySnapshot } from './decide/network/snapshot.ts';
 import { couldAct, type Plan, plan } from './decide/plan.ts';
-import { isProving } from './decide/recovery/fencing.ts';
-import { recoveryIn, stepsOf } from './decide/steps.ts';
-import { sawOfNetwork, sawOfSnapshots, snapshotWatch } from './decide/watches.ts';
-import { ConsulError, messageOf, PartlyError } from './errors.ts';
+import { isFencingInProgress } from './decide/recovery/fencing.ts';
+import { recoveryStepIn, stepsOf } from './decide/steps.ts';
+import { networkFingerprint, snapshotsFingerprint, snapshotWatch } from './decide/watches.ts';
+import { ConsulError, messageOf, WriteError } from './errors.ts';
 import { timers, timersMs } from './model/timers.ts';
 import type { World } from './model/world.ts';
 import { observe } from './observe.ts';
 import { cycleText } from './report/journal.ts';
-import { countDead } from './report/pipeline-check.ts';
+import { countFailed } from './report/pipeline-check.ts';
 import { putSnapshot, putView, readStored, recordHandlerRun, renewView } from './store.ts';
 
 /** The plan of one cycle, and the result of acting on it. */
 export interface Cycle {
-	readonly planned: Plan;
+	readonly plan: Plan;
 	readonly result: ActResult;
 	/** True if, after the plan was made, a BMC reported an unreachable host as off. */
 	readonly isFoundOff: boolean;
@@ -63,12 +63,12 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 		const isFoundOff = await readBmcsEarly(cyclePlan, context);
 		if (isCheck) await readBmcsInStorm(cyclePlan, context);
 		return {
-			planned: cyclePlan,
+			plan: cyclePlan,
 			isFoundOff,
 			result: { ...result, failures: [...result.failures, ...repairFailures] },
 		};
 	}
-	throw new PartlyError(`controllers/${context.self}: written ${maxTries} times by others`);
+	throw new WriteError(`controllers/${context.self}: written ${maxTries} times by others`);
 }
 
 /**
@@ -76,16 +76,18 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
  * happen without an external change.
  */
 function nextCycleAt(
-	{ planned: cyclePlan, result, isFoundOff }: Cycle,
+	{ plan: cyclePlan, result, isFoundOff }: Cycle,
 	uptime: number,
 ): number | null {
 	// After a recovery step, the next step or the next host may be due at once.
 	if (result.notified.length + result.fenced.length > 0 || isFoundOff) return uptime;
-	if (recoveryIn(cyclePlan.steps)) return uptime + timers.cycleRetry;
-	const fencingPollAt = isProving(cyclePlan.world.stored) ? uptime + timers.cycleRetry : Infinity;
+	if (recoveryStepIn(cyclePlan.steps)) return uptime + timers.cycleRetry;
+	const fencingPollAt = isFencingInProgress(cyclePlan.world.stored)
+		? uptime + timers.cycleRetry
+		: Infinity;
 	const next = Math.min(cyclePlan.next ?? Infinity, fencingPollAt);
 	if (next === Infinity) return null;
-	return cyclePlan.isTurnNext ? next : Math.max(next, uptime + timers.minCycleInterval);
+	return cyclePlan.isActionScheduled ? next : Math.max(next, uptime + timers.minCycleInterval);
 }
 
 /**
@@ -96,7 +98,7 @@ function nextCycleAt(
 async function takeDueSteps(context: Context, { probes }: World): Promise<void> {
 	for (;;) {
 		const { steps, world } = plan(await observe(context, undefined, probes));
-		const step = recoveryIn(steps);
+		const step = recoveryStepIn(steps);
 		if (step === undefined || !(await takeStep(step, world, context))) return;
 	}
 }
@@ -105,8 +107,9 @@ async function takeDueSteps(context: Context, { probes }: World): Promise<void> 
  * Returns the KV folder whose change ends a handler's wait. During fencing that is all of KV,
  * because the run that took one step may not take the next. A check never does.
  */
-function folderToWatch({ planned: { steps, world }, result }: Cycle): string {
-	const isFencing = isProving(world.stored) || stepsOf(steps, 'fence', 'force-down').length > 0;
+function folderToWatch({ plan: { steps, world }, result }: Cycle): string {
+	const isFencing =
+		isFencingInProgress(world.stored) || stepsOf(steps, 'fence', 'force-down').length > 0;
 	return isFencing && result.failures.length === 0 ? '' : 'networks/';
 }
 
@@ -116,7 +119,7 @@ function folderToWatch({ planned: { steps, world }, result }: Cycle): string {
  */
 interface Summary {
 	readonly message: string;
-	readonly saw: number;
+	readonly snapshotIndex: number;
 }
 
 /**
@@ -129,18 +132,18 @@ export async function runUntilQuiet(context: Context, seconds: number): Promise<
 	const end = clock.uptime() + seconds;
 	const initial = await readStored(context);
 	if (!couldAct(settings, initial, clock.now())) {
-		return { message: 'nothing is due', saw: sawOfSnapshots(initial) };
+		return { message: 'nothing is due', snapshotIndex: snapshotsFingerprint(initial) };
 	}
 	for (;;) {
 		const startedAt = clock.uptime();
 		const cycle = await runCycle(context);
-		const { stored } = cycle.planned.world;
+		const { stored } = cycle.plan.world;
 		const uptime = clock.uptime();
 		const next = nextCycleAt(cycle, uptime);
 		if (next === null || uptime >= end) {
 			return {
-				message: cycleText(countDead(cycle.planned), cycle.result),
-				saw: sawOfSnapshots(stored),
+				message: cycleText(countFailed(cycle.plan), cycle.result),
+				snapshotIndex: snapshotsFingerprint(stored),
 			};
 		}
 		const waitMs = (Math.min(next, end) - uptime) * 1000;
@@ -150,8 +153,8 @@ export async function runUntilQuiet(context: Context, seconds: number): Promise<
 			if (restSeconds > 0) await clock.sleep(restSeconds * 1000);
 			if (clock.uptime() < next) continue;
 		}
-		const { planned: cyclePlan, isFoundOff, result } = cycle;
-		if (cyclePlan.isTurnNext || isFoundOff || result.fenced.length > 0) {
+		const { plan: cyclePlan, isFoundOff, result } = cycle;
+		if (cyclePlan.isActionScheduled || isFoundOff || result.fenced.length > 0) {
 			await takeDueSteps(context, cyclePlan.world);
 		}
 	}
@@ -174,7 +177,7 @@ export async function refreshSnapshot(context: Context, network: string): Promis
 			const isWritten = await putSnapshot(context, network, snapshot, stored);
 			const isUnclear = [...reading.nodes.values()].some(({ health }) => health === 'unknown');
 			if (isWritten && (!isUnclear || hasElapsed(timers.gossipLag))) {
-				await recordHandlerRun(context, snapshotWatch(network), sawOfNetwork(snapshot));
+				await recordHandlerRun(context, snapshotWatch(network), networkFingerprint(snapshot));
 				return;
 			}
 		} else if (hasElapsed(timers.leaderElection)) {

@@ -66,7 +66,7 @@ export class MasakariError extends HostmonitorError {
 }
 
 /** A write failed: others kept changing the key, Consul rejected the value, or a disk is full. */
-export class PartlyError extends HostmonitorError {
+export class WriteError extends HostmonitorError {
 	readonly code = 'PARTLY';
 }
 

@@ -6,7 +6,7 @@
 import type { Context } from './context.ts';
 import { messageOf } from './errors.ts';
 import { timers, timersMs } from './model/timers.ts';
-import { journal } from './report/journal.ts';
+import { journalTexts } from './report/journal.ts';
 
 /** A lock that this process holds. */
 export interface Lock {
@@ -19,7 +19,7 @@ export interface Lock {
  * released. A lost lock is not detected here, but by the `check-session` of the next transaction.
  */
 export async function takeLock(context: Context): Promise<Lock | null> {
-	const { kv, finalKv: uninterruptibleKv, self, clock, log } = context;
+	const { kv, uninterruptibleKv, self, clock, log } = context;
 	const session = await kv.createSession({
 		name: `hostmonitor lock of ${self}`,
 		ttlSeconds: timers.lockTtl,
@@ -36,7 +36,7 @@ export async function takeLock(context: Context): Promise<Lock | null> {
 	}
 	const renew = () => {
 		kv.renewSession(session).catch((error: unknown) => {
-			log('warn', journal.lockNotRenewed(messageOf(error)));
+			log('warn', journalTexts.lockNotRenewed(messageOf(error)));
 		});
 	};
 	const stopRenewing = clock.every(timersMs.lockRenewal, renew);
@@ -50,7 +50,7 @@ export async function takeLock(context: Context): Promise<Lock | null> {
 				await uninterruptibleKv.release('lock', session);
 				await uninterruptibleKv.destroySession(session);
 			} catch (error) {
-				log('warn', journal.lockNotReleased(messageOf(error)));
+				log('warn', journalTexts.lockNotReleased(messageOf(error)));
 			}
 		},
 	};

@@ -8,18 +8,18 @@ import type { Context } from './context.ts';
 import { annotationKey } from './decide/recovery/annotations.ts';
 import { type AttemptOutcome, withOutcome } from './decide/recovery/attempts.ts';
 import { recordLateOutcome } from './decide/recovery/closing.ts';
-import { beginYield, isAlone, type Reason } from './decide/view.ts';
-import { InputError, PartlyError } from './errors.ts';
+import { beginYield, isOnlyActiveController, type YieldReason } from './decide/view.ts';
+import { InputError, WriteError } from './errors.ts';
 import type { Kv } from './io/kv.ts';
 import type { AnnotationKind, AnnotationValues } from './model/annotations.ts';
 import { type ClosedIncident, type Incident, recordsOf } from './model/incident.ts';
 import type { BmcFaults, HandlerRuns, Notifier, Snapshot, View } from './model/kv.ts';
 import { keyOf } from './model/names.ts';
 import { timers } from './model/timers.ts';
-import { isSame, keyIn, type Stored, type World, wallTime } from './model/world.ts';
+import { isSameJson, keyIn, type Stored, type World, wallTime } from './model/world.ts';
 import { changesOf } from './report/changes.ts';
-import { changeText, journal } from './report/journal.ts';
-import { addEnded, type Ended, endedBy } from './report/metrics.ts';
+import { changeText, journalTexts } from './report/journal.ts';
+import { addIncrements, type CounterIncrement, incrementsOf } from './report/metrics.ts';
 import { type KvEntry, parseEntry } from './schema/answers/consul-answers.ts';
 import {
 	parseBmcFaults,
@@ -47,7 +47,7 @@ export async function readStored({ kv }: Pick<Context, 'kv'>): Promise<Stored> {
  * Returns the key under which a value is stored, or will be. Compat 0.1.0: that release spelled
  * some keys differently, and a value stays under its first key.
  */
-export const readKey = async (kv: Kv, key: string): Promise<string> =>
+export const resolveKey = async (kv: Kv, key: string): Promise<string> =>
 	mayHaveLegacyKey(key) ? keyIn(await readStored({ kv }), key) : key;
 
 /**
@@ -66,7 +66,7 @@ export async function updateKey<T>(
 	parse: ParseStored<T>,
 	update: (before: T | null) => T | null,
 ): Promise<T | null> {
-	const key = await readKey(kv, canonicalKey);
+	const key = await resolveKey(kv, canonicalKey);
 	for (let tries = 0; tries < maxTries; tries++) {
 		const entry = await kv.read(key);
 		const before = entry && parseEntry(entry, parse);
@@ -80,7 +80,7 @@ export async function updateKey<T>(
 				: await kv.putCas(key, JSON.stringify({ ...after, ...unknownFields }), index);
 		if (isWritten) return after;
 	}
-	throw new PartlyError(`${key}: changed ${maxTries} times while it was being written`);
+	throw new WriteError(`${key}: changed ${maxTries} times while it was being written`);
 }
 
 /** The key of a host's open incident, in this release's spelling. */
@@ -101,14 +101,14 @@ export async function updateIncident(
 	host: string,
 	update: (incident: Incident) => Incident,
 ): Promise<Incident | null> {
-	let ended: readonly Ended[] = [];
+	let ended: readonly CounterIncrement[] = [];
 	const incident = await updateKey(kv, incidentKey(host), parseIncident, (before) => {
 		const after = before && update(before);
-		ended = before && after ? endedBy(before, after) : [];
+		ended = before && after ? incrementsOf(before, after) : [];
 		return after;
 	});
 	if (ended.length > 0) {
-		const counting = updateKey(kv, 'totals', parseTotals, (totals) => addEnded(totals, ended));
+		const counting = updateKey(kv, 'totals', parseTotals, (totals) => addIncrements(totals, ended));
 		// The totals are only used for metrics, so a failure to count must not fail a recovery.
 		await counting.catch(() => null);
 	}
@@ -116,7 +116,7 @@ export async function updateIncident(
 }
 
 /** Updates the history record under this key. Returns null if there is none. */
-export const updateClosed = (
+export const updateClosedIncident = (
 	kv: Kv,
 	key: string,
 	update: (closed: ClosedIncident) => ClosedIncident,
@@ -132,11 +132,11 @@ export async function recordOutcome(
 	incident: Incident,
 	outcome: AttemptOutcome,
 	{ masakari }: Pick<World, 'masakari'>,
-	{ finalKv: kv, clock, log }: Context,
+	{ uninterruptibleKv: kv, clock, log }: Context,
 ): Promise<void> {
 	const { number } = incident.attempt;
 	const isAccepted = outcome.kind === 'accepted';
-	log(isAccepted ? 'info' : 'warn', journal.attempted(incident.name, number, outcome.kind), {
+	log(isAccepted ? 'info' : 'warn', journalTexts.attempted(incident.name, number, outcome.kind), {
 		host,
 		...('error' in outcome && { reason: outcome.error }),
 		...(isAccepted && { notification: outcome.uuid, request: outcome.requestId }),
@@ -150,7 +150,10 @@ export async function recordOutcome(
 	if (open && isSameIncident(open)) return;
 	const { history } = await readStored({ kv });
 	const [key] = recordsOf(host, history).find(([, closed]) => isSameIncident(closed)) ?? [];
-	if (key) await updateClosed(kv, key, (closed) => recordLateOutcome(closed, number, outcome, now));
+	if (key)
+		await updateClosedIncident(kv, key, (closed) =>
+			recordLateOutcome(closed, number, outcome, now),
+		);
 }
 
 const viewKey = (self: string) => `controllers/${keyOf(self)}`;
@@ -180,7 +183,7 @@ async function writeView({ kv, self }: Context, stored: Stored, view: View): Pro
 	const before = stored.views[self];
 	const text = JSON.stringify(view);
 	if (before?.session !== undefined) {
-		return isSame(before.value, view) || (await kv.putCas(key, text, before.index));
+		return isSameJson(before.value, view) || (await kv.putCas(key, text, before.index));
 	}
 	const session = await kv.createSession({
 		name: `hostmonitor view of ${self}`,
@@ -203,7 +206,7 @@ export async function renewView({ kv, self }: Context, stored: Stored): Promise<
 
 /** Updates this controller's view, if it has one. */
 export async function updateView(
-	{ finalKv: uninterruptibleKv, self }: Context,
+	{ uninterruptibleKv, self }: Context,
 	update: (view: View) => View,
 ): Promise<void> {
 	await updateKey(uninterruptibleKv, viewKey(self), parseView, (view) => view && update(view));
@@ -213,15 +216,15 @@ export async function updateView(
  * Records in this controller's view that it yields to its peers for a while, and why. The stored
  * name of a yield is `stands_back`.
  */
-export async function putYield(context: Context, reason: Reason): Promise<void> {
+export async function putYield(context: Context, reason: YieldReason): Promise<void> {
 	const stands_back = beginYield(reason, context.clock.uptime(), context.clock.random());
-	context.log('warn', journal.standsBack, { reason: stands_back.reason });
+	context.log('warn', journalTexts.yields, { reason: stands_back.reason });
 	await updateView(context, (view) => ({ ...view, stands_back }));
 }
 
 /** Yields, unless no other controller could act. In that case this one retries soon. */
 export async function yieldToPeers(context: Context, world: World, reason: string): Promise<void> {
-	if (!isAlone(world)) await putYield(context, { reason });
+	if (!isOnlyActiveController(world)) await putYield(context, { reason });
 }
 
 /**
@@ -238,7 +241,7 @@ export async function putSnapshot(
 	const malformed = unreadable.find((value) => value.key === key);
 	if (malformed) throw new InputError(`${key}: ${malformed.error}`);
 	const before = snapshots[network];
-	if (before && isSame(before.value, snapshot)) return true;
+	if (before && isSameJson(before.value, snapshot)) return true;
 	return kv.putCas(key, JSON.stringify(snapshot), before?.index ?? 0);
 }
 

@@ -3,7 +3,7 @@
  * written only by this file, `store.ts` and `lock.ts`.
  */
 
-import type { Kv, KvCommitted, KvOperation } from './io/kv.ts';
+import type { Kv, KvOperation, TransactionResult } from './io/kv.ts';
 import type { Lock } from './lock.ts';
 import type { ClosedIncident, HeldOutage, Incident } from './model/incident.ts';
 import { keyOf } from './model/names.ts';
@@ -75,13 +75,13 @@ export function closingTransaction(
 export const commitIncident = (
 	kv: Kv,
 	...args: Parameters<typeof commitTransaction>
-): Promise<KvCommitted> => kv.transact(commitTransaction(...args));
+): Promise<TransactionResult> => kv.transact(commitTransaction(...args));
 
 /** Deletes an open incident, and adds its record to the history. */
 export const moveToHistory = (
 	kv: Kv,
 	...args: Parameters<typeof closingTransaction>
-): Promise<KvCommitted> => kv.transact(closingTransaction(...args));
+): Promise<TransactionResult> => kv.transact(closingTransaction(...args));
 
 /** Adds the record of an outage that gates held to the history, under a key that must be new. */
 export const addHeldOutage = (
@@ -89,7 +89,7 @@ export const addHeldOutage = (
 	key: string,
 	outage: HeldOutage,
 	lock: Pick<Lock, 'session'>,
-): Promise<KvCommitted> =>
+): Promise<TransactionResult> =>
 	kv.transact([
 		{ verb: 'check-session', key: 'lock', session: lock.session },
 		{ verb: 'cas', key, value: JSON.stringify(outage), index: 0 },
@@ -105,5 +105,5 @@ const maxOperations = 64;
 export const deleteUnchanged = (
 	kv: Kv,
 	entries: readonly { readonly key: string; readonly index: number }[],
-): Promise<KvCommitted> =>
+): Promise<TransactionResult> =>
 	kv.transact(entries.slice(0, maxOperations).map((entry) => ({ verb: 'delete-cas', ...entry })));

@@ -4,7 +4,7 @@
  */
 
 import { UsageError } from '../../handlers/lib/errors.ts';
-import { shellWord } from '../../handlers/lib/messages/text.ts';
+import { shellQuote } from '../../handlers/lib/messages/text.ts';
 import { type CommandResult, parseOptions, type Run } from '../../handlers/lib/run.ts';
 import manifest from '../../package.json' with { type: 'json' };
 import { type Call, type Command, userName } from './cli/command.ts';
@@ -115,7 +115,7 @@ function runWithoutCommand(argv: readonly string[]): CommandResult {
 export async function dispatch(
 	run: Run,
 	open = openOperatorContext,
-	printToStderr: Call['tell'] = console.error,
+	printToStderr: Call['printToStderr'] = console.error,
 ): Promise<CommandResult> {
 	const index = commandIndex(run.argv);
 	const name = run.argv[index] ?? '';
@@ -129,9 +129,9 @@ export async function dispatch(
 			const operator = await open(commandRun, values);
 			return isDryRun ? withDryRunKv(operator) : operator;
 		};
-		const result = await command.run({ ...run, argv, open: openForCommand, tell: printToStderr });
+		const result = await command.run({ ...run, argv, open: openForCommand, printToStderr });
 		if (!isDryRun && !result.exit && !result.error && auditedCommands.includes(command)) {
-			const quotedArguments = run.argv.map((arg) => (arg.startsWith('--') ? arg : shellWord(arg)));
+			const quotedArguments = run.argv.map((arg) => (arg.startsWith('--') ? arg : shellQuote(arg)));
 			run.log('info', `${userName(run.env)}: hostmonitor ${quotedArguments.join(' ')}`);
 		}
 		return isDryRun

@@ -15,14 +15,14 @@ import type { Member } from '../../handlers/lib/decide/network/reading.ts';
 import { failed } from '../../handlers/lib/decide/network/reading.ts';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { runBundle } from '../fixtures/bundle.ts';
-import { notifiedIncident, posted, postsOf } from '../fixtures/clusters/notified.ts';
+import { notifiedIncident, postsOf, stoppedPosts } from '../fixtures/clusters/notifications.ts';
 import {
 	type Network,
 	networks,
 	type RenderedCloud,
 	startRendered,
 } from '../fixtures/clusters/rendered-cloud.ts';
-import { notifiedOf } from '../fixtures/memory/world.ts';
+import { notifiedIncidentOf } from '../fixtures/memory/world.ts';
 import { createAgent } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
 import {
@@ -293,7 +293,9 @@ test('the check detects a lock that is held with a stolen controller token', asy
 });
 
 test('the check detects an incident that was forged with a stolen controller token', async () => {
-	const forged = JSON.stringify(notifiedOf('compute-6', -60, { masakari_status: 'finished' }));
+	const forged = JSON.stringify(
+		notifiedIncidentOf('compute-6', -60, { masakari_status: 'finished' }),
+	);
 	await sendAsController('PUT /v1/kv/hostmonitor/hosts/compute-6', forged);
 	await cloud.powerOff('compute-6');
 	const { config } = cloud.host('controller-1');
@@ -324,7 +326,7 @@ test('neither an agent’s default token nor a compute host’s token can change
 
 test('a host that dies during the forged gossip is recovered, and no running host was reported', async () => {
 	const reportedHosts = () =>
-		posted(cloud.masakari).map(({ notification }) => notification.hostname);
+		stoppedPosts(cloud.masakari).map(({ notification }) => notification.hostname);
 	assert.deepEqual(reportedHosts(), ['compute-5', 'compute-6']);
 	await cloud.powerOff('compute-8');
 	await assertRecovered('compute-8');

@@ -10,7 +10,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { test } from 'node:test';
-import { patienceMs } from '../harness/demo/testbed.ts';
+import { waitTimeoutMs } from '../harness/demo/testbed.ts';
 import { eventually } from '../harness/eventually.ts';
 import { CLOUD_MARK } from '../harness/processes.ts';
 
@@ -42,7 +42,7 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
 		});
 		const cloudDirs = () =>
 			readdirSync(dir).filter((name) => name.startsWith('hostmonitor-cloud-'));
-		await eventually(() => startedBy(demo).length > 1, { timeoutMs: patienceMs });
+		await eventually(() => startedBy(demo).length > 1, { timeoutMs: waitTimeoutMs });
 		assert.equal(cloudDirs().length, 1);
 		demo.kill(signal);
 		assert.deepEqual(await exited, [signal === 'SIGINT' ? 130 : 143, null]);

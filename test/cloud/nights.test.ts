@@ -13,11 +13,11 @@ import { execa } from 'execa';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { resetHistory } from '../fixtures/clusters/installed-cloud.ts';
 import { type Prometheus, type Sample, startPrometheus } from '../fixtures/clusters/prometheus.ts';
-import { wellText } from '../fixtures/findings.ts';
+import { passingText } from '../fixtures/findings.ts';
 import { eventually } from '../harness/eventually.ts';
 import { nights, pagerText } from '../harness/night/nights.ts';
 import { openShell, type Shell } from '../harness/night/shell.ts';
-import { filesOf, isAlive, openStage, type Stage } from '../harness/night/testbed.ts';
+import { filesOf, isAlive, openTestbed, type Testbed } from '../harness/night/testbed.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 const runbook = readFileSync(join(root, 'checks/README.md'), 'utf8').replaceAll(/\n */g, ' ');
@@ -25,12 +25,12 @@ const waitOptions = { timeoutMs: 120_000, everyMs: 500 };
 
 const controllerNames = ['controller-1', 'controller-2', 'controller-3'];
 
-let testbed: Stage;
+let testbed: Testbed;
 let shell: Shell;
 let prometheus: Prometheus;
 
 before(async () => {
-	testbed = await openStage();
+	testbed = await openTestbed();
 	shell = await openShell(testbed);
 	const controllers = testbed.cloud.controllers.map((controller) => {
 		return { name: controller.name, metrics: filesOf(controller).metrics };
@@ -217,14 +217,14 @@ async function resetCloud(): Promise<void> {
 	for (const host of cloud.computes) if (!isAlive(host)) await testbed.powerOn(host);
 	for (const { name } of cloud.controllers) testbed.setClock(name, 0);
 	testbed.setSwitch(true);
-	for (const service of openstack.nova.services) service.disabled = null;
+	for (const service of openstack.nova.services) service.disabledReason = null;
 	openstack.masakari.setOutcome('compute-1', 'finished');
 	const isHealthy = async () => {
 		await resetHistory({ ...cloud, masakari: openstack.masakari });
 		const output = await Promise.all(
 			cloud.controllers.map((controller) => testbed.check(controller, 'pipeline')),
 		);
-		return output.every((text) => text === wellText(3));
+		return output.every((text) => text === passingText(3));
 	};
 	await eventually(isHealthy, { ...waitOptions, what: 'a healthy cloud' });
 }
@@ -237,7 +237,7 @@ for (const [name, night] of Object.entries(nights)) {
 			...waitOptions,
 			what: 'no alert',
 		});
-		await night.stage(testbed);
+		await night.breakCloud(testbed);
 		// Runs the checks now, as each agent would within a minute.
 		await testbed.problems();
 		// Masakari may have begun the recovery before it failed. Then another alert fires first.

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe } from 'node:test';
-import { jsonOf, type Reply, type Sending, send } from '../fixtures/servers/raw-request.ts';
+import { jsonOf, type Reply, type SendOptions, send } from '../fixtures/servers/raw-request.ts';
 
 /** A Masakari under test. Nothing but the contract tests uses it while it runs. */
 export interface ContractServer {
@@ -42,9 +42,9 @@ export interface ContractTokens {
 	/** A token with the same permissions as the one in `headers`. */
 	fresh(): Promise<string>;
 	/** A token of a user who has none of the roles that the policy requires. */
-	powerless(): Promise<string>;
+	withoutRoles(): Promise<string>;
 	/** A token of an application credential whose access rules allow only the list of segments. */
-	ruled(): Promise<string>;
+	withAccessRules(): Promise<string>;
 }
 
 /** The helpers that the contract tests use to call the server. */
@@ -53,7 +53,7 @@ export interface Contract {
 	/** Returns one of the ordinary hosts that no test has used yet. */
 	unusedHost(): string;
 	/** Sends a request to a path below `url`, with the client's headers. */
-	request(path: string, options?: Sending): Promise<Reply>;
+	request(path: string, options?: SendOptions): Promise<Reply>;
 	post(notification: unknown): Promise<Reply>;
 	/** Builds a valid notification whose `generated_time` is `offsetSeconds` from now. */
 	notificationFor(hostname: string, payload?: Payload, offsetSeconds?: number): NotificationBody;

@@ -64,8 +64,8 @@ export async function startEmbedded(flavour: Flavour): Promise<ContractServer> {
 		},
 		tokens: {
 			fresh: issueToken,
-			powerless: () => issueToken({ forbidden: policyRules }),
-			ruled: () => issueToken({ path: '/v1/segments' }),
+			withoutRoles: () => issueToken({ forbidden: policyRules }),
+			withAccessRules: () => issueToken({ path: '/v1/segments' }),
 		},
 		outages: {
 			engine: engineOutage(api),

@@ -7,15 +7,15 @@ import type { OpenStack } from '../harness/openstack/openstack.ts';
 import { textAt } from '../harness/openstack/real-keystone.ts';
 import { masakariRelease } from '../harness/openstack/real-masakari.ts';
 import type { Service } from '../harness/openstack/service.ts';
-import { openStage, plain, stubborn } from '../openstack/testbed.ts';
-import { openTokens, showToken } from '../openstack/tokens.ts';
+import { agentlessHosts, openTestbed, unrecoverableHost } from '../openstack/testbed.ts';
+import { cacheTokenInMasakari, openTokens } from '../openstack/tokens.ts';
 import type { BeginOutage, ContractServer } from './contract.ts';
 
 const finalStatuses = ['finished', 'failed', 'ignored'];
 
 /** Returns the real Masakari that all tests of this process share. */
 export async function openContractServer(): Promise<ContractServer> {
-	const { openstack } = await openStage();
+	const { openstack } = await openTestbed();
 	const { masakariUrl, rest, service, token } = openstack;
 	const release = masakariRelease();
 	if (release === 22) await disablePostDelay(openstack);
@@ -25,10 +25,10 @@ export async function openContractServer(): Promise<ContractServer> {
 		release,
 		hasDate: release === 14,
 		headers: { 'x-auth-token': cachedToken },
-		ordinaryHosts: plain,
+		ordinaryHosts: agentlessHosts,
 		maintenanceHost: 'maint',
 		disabledHost: 'off1',
-		failingHost: stubborn,
+		failingHost: unrecoverableHost,
 		untilFinal: async (uuid) => {
 			const isFinal = async () => {
 				const found = await rest('GET', `${masakariUrl}/notifications/${uuid}`);
@@ -43,7 +43,7 @@ export async function openContractServer(): Promise<ContractServer> {
 			keystone: outageOf(service('keystone')),
 			// Keystone uses the same database server. A token that Masakari has cached works without it.
 			database: async () => {
-				await showToken(openstack, cachedToken);
+				await cacheTokenInMasakari(openstack, cachedToken);
 				return outageOf(service('postgres'))();
 			},
 		},

@@ -161,7 +161,7 @@ export function testRequests(contract: Contract): void {
 	});
 
 	test('checks the policy after the schema, and before it looks up the host', async () => {
-		const withoutRoles = { 'x-auth-token': await server().tokens.powerless() };
+		const withoutRoles = { 'x-auth-token': await server().tokens.withoutRoles() };
 		const refusalFor = (name: string) =>
 			`Policy doesn't allow os_masakari_api:${name} to be performed.`;
 		const postWithoutRoles = (notification: object) =>
@@ -184,7 +184,7 @@ export function testRequests(contract: Contract): void {
 	});
 
 	test('no token, an unknown token, and one whose access rules allow another path get a 401', async () => {
-		const withAccessRules = { 'x-auth-token': await server().tokens.ruled() };
+		const withAccessRules = { 'x-auth-token': await server().tokens.withAccessRules() };
 		assert.equal((await request('/segments', { headers: withAccessRules })).status, 200);
 		for (const reply of [
 			await send(`${server().url}/segments`),

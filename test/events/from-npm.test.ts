@@ -14,7 +14,7 @@ import { json } from 'node:stream/consumers';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
 import { observeCloud } from '../fixtures/clusters/installed-cloud.ts';
-import { wellPattern } from '../fixtures/findings.ts';
+import { passingPattern } from '../fixtures/findings.ts';
 import { type Cloud, startCloud } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';
 import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
@@ -136,7 +136,7 @@ describe('on agents that run the copy installed by npm', () => {
 			}
 		}
 		for (const controller of cloud.controllers)
-			await observeCloud(cloud).untilCheckMatches(controller, wellPattern(2));
+			await observeCloud(cloud).untilCheckMatches(controller, passingPattern(2));
 	});
 	after(async () => {
 		receiver.close().closeAllConnections();

@@ -46,7 +46,7 @@ test('a host is powered off, reads as off, and is powered off again without harm
 	assert.equal(bmc.power(), 'off');
 	assert.deepEqual(await fence.status('n1'), { kind: 'off' });
 	assert.deepEqual(await fence.off('n1'), { ok: true });
-	assert.equal(bmc.offs(), 1);
+	assert.equal(bmc.powerOffCount(), 1);
 	bmc.setPower('on');
 	assert.deepEqual(await fence.status('n1'), { kind: 'on' });
 });
@@ -76,9 +76,9 @@ test('a request to a hanging BMC times out, and a later one succeeds', async () 
 });
 
 test('a power-off that has no effect is an error, and the host reads as on', async () => {
-	bmc.stick(true);
+	bmc.setStuck(true);
 	const off = await openTestFence(bmc.options, 10_000).off('n1');
 	assert.deepEqual(off, { ok: false, error: 'off: fence_ipmilan did not end within 10 s' });
 	assert.deepEqual(await openTestFence().status('n1'), { kind: 'on' });
-	bmc.stick(false);
+	bmc.setStuck(false);
 });

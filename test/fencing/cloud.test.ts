@@ -16,7 +16,11 @@ import {
 	liveHub,
 	startInstalled,
 } from '../fixtures/clusters/installed-cloud.ts';
-import { assertNotifiedOnce, notifiedIncident, postsOf } from '../fixtures/clusters/notified.ts';
+import {
+	assertNotifiedOnce,
+	notifiedIncident,
+	postsOf,
+} from '../fixtures/clusters/notifications.ts';
 import { codesIn } from '../fixtures/findings.ts';
 import { type Bmc, password, startBmc, writeFencing } from '../harness/fence/bmc.ts';
 
@@ -67,7 +71,7 @@ test('a dead host is powered off, proven off, and reported once (I2)', async () 
 	const incident = await cloud.until(`${normalHost} reported`, notifiedIncident(normalHost));
 	assertNotifiedOnce(cloud.masakari, normalHost, incident);
 	assert.equal(postsOf(cloud.masakari, normalHost).length, 1);
-	assert.deepEqual([bmcOf(normalHost).power(), bmcOf(normalHost).offs()], ['off', 1]);
+	assert.deepEqual([bmcOf(normalHost).power(), bmcOf(normalHost).powerOffCount()], ['off', 1]);
 	const { fencing, attempt } = incident;
 	assert.equal(fencing?.readings, 3);
 	assert.ok(
@@ -77,7 +81,7 @@ test('a dead host is powered off, proven off, and reported once (I2)', async () 
 });
 
 test('with a wrong password, or a host that stays on, no host is reported and the check says why', async () => {
-	bmcOf(stuckOnHost).stick(true);
+	bmcOf(stuckOnHost).setStuck(true);
 	await Promise.all([cloud.host(wrongPasswordHost).kill(), cloud.host(stuckOnHost).kill()]);
 	const [controller = assert.fail()] = cloud.controllers;
 	await cloud.untilCheckMatches(
@@ -86,10 +90,13 @@ test('with a wrong password, or a host that stays on, no host is reported and th
 		linePattern('not-reported-yet', 2, 'exited with 1'),
 		linePattern('not-reported-yet', 2, stuckOnHost),
 	);
-	assert.deepEqual([bmcOf(wrongPasswordHost).power(), bmcOf(wrongPasswordHost).offs()], ['on', 0]);
+	assert.deepEqual(
+		[bmcOf(wrongPasswordHost).power(), bmcOf(wrongPasswordHost).powerOffCount()],
+		['on', 0],
+	);
 	for (const host of [wrongPasswordHost, stuckOnHost])
 		assert.deepEqual(postsOf(cloud.masakari, host), [], host);
-	bmcOf(stuckOnHost).stick(false);
+	bmcOf(stuckOnHost).setStuck(false);
 	const incident = await cloud.until(
 		`${stuckOnHost} reported in the end`,
 		notifiedIncident(stuckOnHost),
@@ -119,7 +126,10 @@ test('a fenced host that is switched on while Masakari is away is not reported, 
 	await cloud.host(switchedOnHost).start();
 	await cloud.until('closed', ({ incidents }) => incidents[switchedOnHost] === undefined);
 	assert.deepEqual(postsOf(masakari, switchedOnHost), []);
-	assert.deepEqual([bmcOf(switchedOnHost).power(), bmcOf(switchedOnHost).offs()], ['on', 1]);
+	assert.deepEqual(
+		[bmcOf(switchedOnHost).power(), bmcOf(switchedOnHost).powerOffCount()],
+		['on', 1],
+	);
 });
 
 test('no value of a fence agent option is in KV (I7)', async () => {

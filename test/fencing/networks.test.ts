@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import type { HostState } from '../../handlers/lib/model/kv.ts';
-import { heldFor } from '../fixtures/clusters/held.ts';
+import { heldFor } from '../fixtures/clusters/holds.ts';
 import { type Bmc, startBmc, writeFencing } from '../harness/fence/bmc.ts';
 import { type PartitionCloud, startPartition } from '../partition/partition.ts';
 
@@ -50,11 +50,12 @@ test('of four hosts that fail together, exactly the two without power are report
 			unreachable.every((host) => heldFor(180, host, 'together', hasPower('on'))(stored))
 		);
 	});
-	cloud.assertTold();
+	cloud.assertReported();
 	for (const host of unpowered) await cloud.assertRecovered(host);
-	cloud.assertTold(...unpowered);
-	for (const [host, bmc] of bmcs) assert.equal(bmc.offs(), 0, `${host} must not get a power-off`);
-	for (const host of unreachable) await cloud.nets.mend(host);
-	for (const host of unreachable) await cloud.listed(host, 'up');
-	cloud.assertTold(...unpowered);
+	cloud.assertReported(...unpowered);
+	for (const [host, bmc] of bmcs)
+		assert.equal(bmc.powerOffCount(), 0, `${host} must not get a power-off`);
+	for (const host of unreachable) await cloud.nets.reconnect(host);
+	for (const host of unreachable) await cloud.untilListed(host, 'up');
+	cloud.assertReported(...unpowered);
 });

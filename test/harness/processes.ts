@@ -80,7 +80,7 @@ function installExitHandlers(): void {
 }
 
 /** Wraps a command so that its process gets `signal` when this one ends, even by SIGKILL. */
-export function dyingWithParent(
+export function withParentDeathSignal(
 	command: readonly string[],
 	signal = 'KILL',
 	user?: string,
@@ -106,7 +106,7 @@ interface CloudNumber {
  * Reserves a cloud number by listening on a socket. This excludes the clouds of other processes
  * too, and the reservation ends with this process.
  */
-export async function claimNumber(): Promise<CloudNumber> {
+export async function claimCloudNumber(): Promise<CloudNumber> {
 	for (let step = 0; step < 254; step += 1) {
 		const number = ((process.pid + step) % 254) + 1;
 		const lock = await tryListen(`127.${LOCK_OCTET}.${number}.1`);

@@ -3,7 +3,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { resolve } from 'node:path';
 import { execa, execaSync } from 'execa';
-import { atExit, dyingWithParent } from '../harness/processes.ts';
+import { atExit, withParentDeathSignal } from '../harness/processes.ts';
 
 const script = resolve(import.meta.dirname, '../../scripts/hosts');
 
@@ -44,7 +44,7 @@ export async function startHosts(count: number, suite: 'bookworm' | 'trixie'): P
 		startOnBridge: (file) => {
 			const path = resolve(import.meta.dirname, file);
 			const run = [script, 'exec', '0', process.execPath, '--import', 'tsx', path];
-			const [command = '', ...args] = dyingWithParent(run);
+			const [command = '', ...args] = withParentDeathSignal(run);
 			programs.push(spawn(command, args, { env: { ...process.env, ...env }, stdio: 'inherit' }));
 		},
 		commandOnBridge: (...command) => {

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
-import { changeText, journal as words } from '../../handlers/lib/report/journal.ts';
+import { changeText, journalTexts as words } from '../../handlers/lib/report/journal.ts';
 import manifest from '../../package.json' with { type: 'json' };
 import { consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';

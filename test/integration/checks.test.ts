@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
-import { wellTexts } from '../../handlers/lib/report/check-output.ts';
-import { wellText } from '../fixtures/findings.ts';
+import { passingTexts } from '../../handlers/lib/report/check-output.ts';
+import { passingText } from '../fixtures/findings.ts';
 import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
 import { openSharedCloud, readKey, type SharedCloud } from './shared-cloud.ts';
 
@@ -26,10 +26,10 @@ describe('checks', () => {
 	};
 
 	test('pass with one line that says how much they monitor', async () => {
-		assert.deepEqual(await runCheck('pipeline'), { exitCode: 0, text: wellText(2) });
+		assert.deepEqual(await runCheck('pipeline'), { exitCode: 0, text: passingText(2) });
 		assert.deepEqual(await runCheck('masakari'), {
 			exitCode: 0,
-			text: wellTexts.masakari(2, 1, true),
+			text: passingTexts.masakari(2, 1, true),
 		});
 		assert.deepEqual(masakari.notifications, []);
 	});

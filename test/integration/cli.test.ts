@@ -8,9 +8,9 @@ import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
 import { reasons } from '../../handlers/lib/messages/reasons.ts';
-import { startBarrierProxy } from '../fixtures/clusters/gate-proxy.ts';
+import { startBarrierProxy } from '../fixtures/clusters/barrier-proxy.ts';
 import { manyHosts } from '../fixtures/clusters/many-hosts.ts';
-import { literally } from '../fixtures/findings.ts';
+import { literalPattern } from '../fixtures/findings.ts';
 import { hostNames } from '../fixtures/memory/world.ts';
 import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
 import { openSharedCloud, type SharedCloud } from './shared-cloud.ts';
@@ -85,7 +85,7 @@ describe('hostmonitor', () => {
 			'of two networks are swapped',
 			['controller-1', 'storage'],
 			['controller-1', 'tenant'],
-			literally(reasons.foreignAgent('tenant')),
+			literalPattern(reasons.foreignAgent('tenant')),
 		],
 		[
 			'belong to different hosts',

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
-import { lineOf, runBundle } from '../fixtures/bundle.ts';
+import { expectOneLogLine, runBundle } from '../fixtures/bundle.ts';
 import { noMasakari, openSharedCloud, type SharedCloud } from './shared-cloud.ts';
 
 const handlers = {
@@ -38,39 +38,45 @@ describe('executables', { concurrency: 3 }, () => {
 		const watch = (...args: string[]) => shared.hub.consul('watch', ...args);
 		const passing = await watch('-type=checks', '-state=passing');
 		assert.match(passing, /"serfHealth"/);
-		lineOf(await runHandler('handlers/snapshot-network', config, passing), 0);
+		expectOneLogLine(await runHandler('handlers/snapshot-network', config, passing), 0);
 		const snapshots = await watch('-type=keyprefix', '-prefix=hostmonitor/networks/');
 		assert.match(snapshots, /"hostmonitor\/networks\/storage"/);
-		lineOf(await runHandler('handlers/aggregate-hosts', config, snapshots), 0);
-		for (const handler of handlerNames) lineOf(await runHandler(handler, config), 0);
+		expectOneLogLine(await runHandler('handlers/aggregate-hosts', config, snapshots), 0);
+		for (const handler of handlerNames) expectOneLogLine(await runHandler(handler, config), 0);
 	});
 
 	test('a handler accepts the input for a network of 10,000 nodes', async () => {
 		const check = { Node: 'n'.repeat(60), CheckID: 'serfHealth', Status: 'critical' };
 		const rows = Array.from({ length: 10_000 }, () => ({ ...check, Output: 'x'.repeat(400) }));
-		lineOf(await runHandler('handlers/snapshot-network', config, JSON.stringify(rows)), 0);
+		expectOneLogLine(
+			await runHandler('handlers/snapshot-network', config, JSON.stringify(rows)),
+			0,
+		);
 	});
 
 	for (const handler of handlerNames) {
 		test(`${handler} exits with 65 if stdin is not what a Consul watch sends (I8)`, async () => {
 			const result = runHandler(handler, config, '[{"Node":');
-			assert.match(lineOf(await result, 65).message, /: stdin: not JSON \(9 bytes\)$/);
-			assert.match(lineOf(await runHandler(handler, config, '{}'), 65).message, /expected a list$/);
+			assert.match(expectOneLogLine(await result, 65).message, /: stdin: not JSON \(9 bytes\)$/);
+			assert.match(
+				expectOneLogLine(await runHandler(handler, config, '{}'), 65).message,
+				/expected a list$/,
+			);
 		});
 
 		test(`${handler} exits with 78 and names the file and line of a configuration error`, async () => {
-			const { message } = lineOf(await runHandler(handler, '/none.yaml'), 78);
+			const { message } = expectOneLogLine(await runHandler(handler, '/none.yaml'), 78);
 			assert.match(message, /\/none\.yaml: there is no configuration/);
 			const invalidConfig = 'networks:\n  storage: { http_addr: ftp://n }\nconfirm: soon\n';
 			const file = writeFile('wrong.yaml', invalidConfig);
-			const { message: locations } = lineOf(await runHandler(handler, file), 78);
+			const { message: locations } = expectOneLogLine(await runHandler(handler, file), 78);
 			for (const line of [2, 3]) assert.ok(locations.includes(`${file}:${line}:`), locations);
 		});
 
 		test(`${handler} exits with 69 and names the agent that does not respond`, async () => {
 			const networks = { storage: { http_addr: 'http://127.0.0.1:9' } };
 			const file = writeFile('away.yaml', JSON.stringify({ networks, masakari: noMasakari }));
-			const { message } = lineOf(await runHandler(handler, file), 69);
+			const { message } = expectOneLogLine(await runHandler(handler, file), 69);
 			assert.match(message, /127\.0\.0\.1:9\/\S+: connection refused: no agent runs there/);
 		});
 	}
@@ -78,8 +84,8 @@ describe('executables', { concurrency: 3 }, () => {
 	test('snapshot-network exits with 64 if the network is missing or unknown', async () => {
 		const run = (...args: string[]) =>
 			runBundle('handlers/snapshot-network', ['--config', config, ...args]);
-		assert.match(lineOf(await run(), 64).message, /--network NAME is missing/);
-		const unknown = lineOf(await run('--network', 'internet'), 64).message;
+		assert.match(expectOneLogLine(await run(), 64).message, /--network NAME is missing/);
+		const unknown = expectOneLogLine(await run('--network', 'internet'), 64).message;
 		assert.match(unknown, /the configuration has management, tenant, storage$/);
 	});
 

@@ -12,12 +12,12 @@ import { execa } from 'execa';
 import { readLastObservation } from '../../handlers/lib/io/clock.ts';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { reasons } from '../../handlers/lib/messages/reasons.ts';
-import { lineOf, type Ran, runBundle } from '../fixtures/bundle.ts';
+import { type BundleResult, expectOneLogLine, runBundle } from '../fixtures/bundle.ts';
 import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
-import { literally } from '../fixtures/findings.ts';
+import { literalPattern } from '../fixtures/findings.ts';
 import { type Agent, consulBinary, createAgent } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
-import { atExit, claimNumber, hostAddress, killMarked } from '../harness/processes.ts';
+import { atExit, claimCloudNumber, hostAddress, killMarked } from '../harness/processes.ts';
 
 describe('an installation by hostmonitor render', () => {
 	const networks = ['management', 'storage'];
@@ -26,7 +26,7 @@ describe('an installation by hostmonitor render', () => {
 	const agents: Agent[] = [];
 	/** Token secrets, by network and description. */
 	const tokens: Record<string, Record<string, string>> = {};
-	const results: Ran[] = [];
+	const results: BundleResult[] = [];
 	let releaseNumber = () => {};
 
 	const tokenOf = (network: string, name: string) => tokens[network]?.[name] ?? assert.fail(name);
@@ -111,7 +111,7 @@ describe('an installation by hostmonitor render', () => {
 	};
 
 	before(async () => {
-		const { number, release: free } = await claimNumber();
+		const { number, release: free } = await claimCloudNumber();
 		releaseNumber = free;
 		const mark = `${process.pid}-${number}`;
 		atExit(() => killMarked(mark));
@@ -283,7 +283,7 @@ describe('an installation by hostmonitor render', () => {
 		const { exitCode, stdout } = await run('checks/pipeline', config);
 		assert.equal(exitCode, 2, stdout);
 		assert.match(stdout, linePattern('network-unreadable', 2, 'storage'));
-		assert.match(stdout, literally(reasons.trimmedByAcl));
+		assert.match(stdout, literalPattern(reasons.trimmedByAcl));
 	});
 
 	test('with the policy of 0.1.0 a network is read, its server is not taken for a host, and the missing permission is named', async () => {
@@ -303,7 +303,7 @@ describe('an installation by hostmonitor render', () => {
 	test('a missing token file is named in the error', async () => {
 		const config = configure('none.yaml', { ...writeTokenFiles(), storage: '/none.token' });
 		const result = await run('handlers/aggregate-hosts', config);
-		assert.match(lineOf(result, 78).message, /\/none\.token: the token cannot be read/);
+		assert.match(expectOneLogLine(result, 78).message, /\/none\.token: the token cannot be read/);
 	});
 
 	test('no token is in KV, in a log or in an output (I7)', async () => {

@@ -9,9 +9,9 @@ import { type Kv, type KvOperation, openKv } from '../../handlers/lib/io/kv.ts';
 import { Timeline } from '../../scripts/lib/simulator/timeline.ts';
 
 import {
-	type AtOnce,
 	createExpiringKv,
 	createVirtualKv,
+	type SyncKv,
 } from '../../scripts/lib/simulator/virtual-kv.ts';
 import { eventually } from '../harness/eventually.ts';
 import { openSharedCloud } from './shared-cloud.ts';
@@ -54,7 +54,7 @@ type Part = Extract<Operation, { parts: unknown }>['parts'][number];
  * Wraps either KV in one interface. Session numbers and relative indexes in an operation are
  * translated to that KV's own ids and indexes.
  */
-function createAdapter(kv: Kv | AtOnce, value: () => string) {
+function createAdapter(kv: Kv | SyncKv, value: () => string) {
 	const sessions = new Map<number, string>();
 	const idOf = (n: number) => sessions.get(n) ?? '00000000-0000-0000-0000-000000000000';
 	const indexOf = async (k: string, kind: string) => {
@@ -117,7 +117,7 @@ const ttlSeconds = 10;
  * after which each expired.
  */
 async function expireSessions(
-	kv: Kv | AtOnce,
+	kv: Kv | SyncKv,
 	nowSeconds: () => number,
 	advanceTime: () => Promise<void>,
 ) {
@@ -167,7 +167,7 @@ async function expireSessions(
  * Asserts that a restore brings back the saved keys, indexes and sessions, and that a later write
  * gets a higher index than any before the restore.
  */
-async function assertRestores(kv: Kv | AtOnce, save: () => Promise<() => Promise<void>>) {
+async function assertRestores(kv: Kv | SyncKv, save: () => Promise<() => Promise<void>>) {
 	const indexOf = async (k: string) => (await kv.read(k))?.ModifyIndex ?? 0;
 	const id = await kv.createSession({ name: 'x', ttlSeconds: 60, behavior: 'delete' });
 	assert.equal(await kv.acquire('lock', 'held', id), true);
@@ -219,8 +219,8 @@ describe("the simulator's KV", () => {
 			const time = new Timeline(1);
 			const model = await expireSessions(
 				createExpiringKv(time, () => true),
-				() => time.time,
-				() => time.play(time.time + 0.5),
+				() => time.seconds,
+				() => time.runUntil(time.seconds + 0.5),
 			);
 			const real = await expireSessions(
 				openReal('expiry'),

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
-import { isProbe } from '../harness/masakari/faults.ts';
+import { isPermissionCheck } from '../harness/masakari/faults.ts';
 import type { Caller } from '../harness/masakari/server.ts';
 import { openSharedCloud } from './shared-cloud.ts';
 
@@ -44,7 +44,7 @@ test('checks/masakari tests the permission to notify once, and stores the result
 		assert.deepEqual([exitCode, stderr], [1, ''], stdout);
 		assert.match(stdout, clockUnknownLine);
 	}
-	assert.equal(api.calls.filter(isProbe).length, 1);
+	assert.equal(api.calls.filter(isPermissionCheck).length, 1);
 	const [entry, ...otherEntries] = await kv.all();
 	assert.deepEqual([entry?.key, otherEntries], ['right-to-notify', []]);
 	assert.match(
@@ -60,6 +60,6 @@ test('a user who may read but not notify is critical before any host dies, excep
 	assert.match(stdout, linePattern('masakari-refuses', 2, 'openstack role add'));
 	const callsBefore = api.calls.length;
 	assert.equal((await runCheck('observe')).exitCode, 1);
-	assert.equal(api.calls.slice(callsBefore).filter(isProbe).length, 0);
+	assert.equal(api.calls.slice(callsBefore).filter(isPermissionCheck).length, 0);
 	caller = { project: 'service' };
 });

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { after } from 'node:test';
-import { type Ran, runBundle } from '../fixtures/bundle.ts';
+import { type BundleResult, runBundle } from '../fixtures/bundle.ts';
 import { type HubKv, openHubKv } from '../fixtures/clusters/hub-kv.ts';
 import type { Agent } from '../harness/consul/agent.ts';
 import { consulUntil, type NodeCheck } from '../harness/consul/api.ts';
@@ -26,7 +26,7 @@ export interface SharedCloud {
 	/** Writes a new configuration file with these settings, and returns its path. */
 	configure(settings?: Readonly<Record<string, unknown>>): string;
 	/** Runs a bundle as an agent of the controller would. */
-	run(bundle: string, args?: readonly string[], config?: string): Promise<Ran>;
+	run(bundle: string, args?: readonly string[], config?: string): Promise<BundleResult>;
 	/** Waits until the host's checks in this network's catalog satisfy `matches`. */
 	until(
 		network: string,

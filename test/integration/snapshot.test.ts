@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { Snapshot } from '../../handlers/lib/model/kv.ts';
-import { lineOf } from '../fixtures/bundle.ts';
-import { startBarrierProxy } from '../fixtures/clusters/gate-proxy.ts';
+import { expectOneLogLine } from '../fixtures/bundle.ts';
+import { startBarrierProxy } from '../fixtures/clusters/barrier-proxy.ts';
 import { eventually } from '../harness/eventually.ts';
 import { hasSerfHealth, openSharedCloud, readKey, type SharedCloud } from './shared-cloud.ts';
 
@@ -21,7 +21,7 @@ describe('snapshot-network', () => {
 	const readStored = () => readKey(shared, 'networks/storage');
 	/** Runs the handler, and returns the snapshot's non-empty lists as host names by health. */
 	const takeSnapshot = async () => {
-		lineOf(await shared.run('handlers/snapshot-network', args), 0);
+		expectOneLogLine(await shared.run('handlers/snapshot-network', args), 0);
 		const { up, down, left, vanished, unknown }: Snapshot = JSON.parse((await readStored()).text);
 		const lists = Object.entries({ up, down, left, vanished, unknown });
 		return Object.fromEntries(
@@ -78,7 +78,7 @@ describe('snapshot-network', () => {
 		const writePattern = /^PUT \/v1\/kv\/hostmonitor\/networks\/storage\?cas=/;
 		proxy.holdRequests(writePattern, 2);
 		const runs = [1, 2].map(() => shared.run('handlers/snapshot-network', args, config));
-		for (const result of await Promise.all(runs)) lineOf(result, 0);
+		for (const result of await Promise.all(runs)) expectOneLogLine(result, 0);
 		await proxy.close();
 		const answers = proxy.exchanges.flatMap(({ requestLine, answer }) =>
 			writePattern.test(requestLine) ? [answer.trim()] : [],

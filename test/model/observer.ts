@@ -3,7 +3,7 @@
 import { decideAnswer } from '../../handlers/lib/decide/recovery/notification.ts';
 import type { Machine, Observer } from '../../scripts/lib/simulator/context.ts';
 import type { Timeline } from '../../scripts/lib/simulator/timeline.ts';
-import type { Actor, InvariantChecker } from './rules.ts';
+import type { Actor, InvariantChecker } from './invariant-checker.ts';
 import type { CountCoverage } from './schedule.ts';
 
 /** The parts of a simulation that receive the observed effects. */
@@ -49,7 +49,7 @@ export function createObserver(machine: Machine, listeners: Listeners): Observer
 			if (key === viewKey) isUpdate = true;
 		},
 		wrote: (key, session) => {
-			if (key === 'lock' && session) Object.assign(actor, { session, waitedUntil: time.time });
+			if (key === 'lock' && session) Object.assign(actor, { session, waitedUntil: time.seconds });
 			if (key !== viewKey) return;
 			if (!isUpdate) invariants.onViewStored(actor);
 			isUpdate = false;
@@ -66,12 +66,12 @@ export function createObserver(machine: Machine, listeners: Listeners): Observer
 		readNetworks: (agents) => {
 			if (actor.session !== null) for (const hook of beforeCommitHooks) hook();
 			const answers = new Map(agents.map((agent) => [agent.network, { ...agent }]));
-			actor.observation = { at: time.time, answers, probes: new Map(), reachChecks: new Map() };
+			actor.observation = { at: time.seconds, answers, probes: new Map(), reachChecks: new Map() };
 		},
 		readReachChecks: (network, reachChecks) =>
 			actor.observation.reachChecks.set(network, reachChecks),
 		probed: (address, result) => actor.observation.probes.set(address, result),
-		waited: () => Object.assign(actor, { waitedUntil: time.time }),
+		waited: () => Object.assign(actor, { waitedUntil: time.seconds }),
 		lookedUp: (uuid) => invariants.onLookUp(uuid),
 		posted: (body) => {
 			const request = invariants.onPost(actor, body);

@@ -11,7 +11,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import type { Plan } from '../../handlers/lib/decide/plan.ts';
 import { holdsOn } from '../../handlers/lib/decide/plan.ts';
-import { isUnresolved, nextLookUp } from '../../handlers/lib/decide/recovery/attempts.ts';
+import { isUnresolved, nextLookUpAt } from '../../handlers/lib/decide/recovery/attempts.ts';
 import type { Stored } from '../../handlers/lib/model/world.ts';
 import { decideFindings } from '../../handlers/lib/report/pipeline-check.ts';
 import { parseStored } from '../../handlers/lib/schema/kv/stored.ts';
@@ -19,9 +19,9 @@ import { epoch } from '../../scripts/lib/simulator/timeline.ts';
 import type { VirtualRow } from '../../scripts/lib/simulator/virtual-masakari.ts';
 import { networks } from '../fixtures/memory/world.ts';
 import { clearCaches } from '../fixtures/simulator/memo.ts';
+import { aliveConditions, type Condition, maxReachCheckAgeSeconds } from './ground-truth.ts';
 import { type CountCoverage, type Coverage, type Schedule, schedules } from './schedule.ts';
-import { faultyController, forget, type Simulation, setUpSimulation } from './story.ts';
-import { aliveConditions, type Condition, maxReachCheckAgeSeconds } from './truth.ts';
+import { faultyController, forget, type Simulation, setUpSimulation } from './simulation.ts';
 
 /**
  * I9: if everything works, a single dead host that most controllers see is reported within this
@@ -135,14 +135,14 @@ class ScheduleRun {
 	/** Whether no POST or look-up is pending, so that it is known what Masakari has accepted. */
 	#isSettled(host: string): boolean {
 		const incident = this.#stored.incidents[host]?.value;
-		return !incident || !isUnresolved(incident) || nextLookUp(incident) === null;
+		return !incident || !isUnresolved(incident) || nextLookUpAt(incident) === null;
 	}
 
 	/** Runs the simulation to `from`, and then until the condition holds or the timeout is over. */
 	async #runUntil(from: number, timeoutSeconds: number, isDone: () => boolean): Promise<void> {
 		const { time } = this.#simulation;
-		await time.play(from);
-		while (time.time < from + timeoutSeconds && !isDone()) await time.play(time.time + 2);
+		await time.runUntil(from);
+		while (time.seconds < from + timeoutSeconds && !isDone()) await time.runUntil(time.seconds + 2);
 	}
 
 	/** Whether a controller's last check is critical about a host, and names a command that helps. */
@@ -181,7 +181,7 @@ class ScheduleRun {
 	 */
 	async #expectHandled(from: number, timeoutSeconds: number): Promise<void> {
 		const { cloud, hosts, time } = this.#simulation;
-		await time.play(from);
+		await time.runUntil(from);
 		const delay = Math.max(
 			...hosts.map((host) => (this.#isDead(host) ? this.#extraSecondsOf(host) : 0)),
 		);
@@ -203,9 +203,9 @@ class ScheduleRun {
 			this.#countCoverage('held hosts that an operator recovers');
 			this.#recovered.add(host);
 			this.#releaseInMasakari(host);
-			cloud.recoverAt(time.time, [host]);
+			cloud.recoverAt(time.seconds, [host]);
 		}
-		await this.#runUntil(time.time, deadlineAfterFaultsSeconds, () =>
+		await this.#runUntil(time.seconds, deadlineAfterFaultsSeconds, () =>
 			held.every((host) => !this.#mustBeReported(host) || this.#isReported(host)),
 		);
 		this.#checkReported(false);
@@ -244,7 +244,7 @@ class ScheduleRun {
 		const { time, truth } = this.#simulation;
 		for (const host of hosts) {
 			if (this.#schedule.isReleasedInMasakari) this.#releaseInMasakari(host);
-			truth.set(host, networks, 'up', time.time);
+			truth.set(host, networks, 'up', time.seconds);
 		}
 		this.#resumeFaults();
 		await this.#untilClosed(hosts);
@@ -256,8 +256,8 @@ class ScheduleRun {
 	 */
 	async #loseForGood(hosts: readonly string[]): Promise<void> {
 		const { time, truth, cloud } = this.#simulation;
-		for (const host of hosts) truth.set(host, networks, 'absent', time.time);
-		await time.play(time.time + cycleSeconds);
+		for (const host of hosts) truth.set(host, networks, 'absent', time.seconds);
+		await time.runUntil(time.seconds + cycleSeconds);
 		for (const host of hosts) forget(cloud, host);
 		this.#resumeFaults();
 		await this.#untilClosed(hosts);
@@ -265,7 +265,7 @@ class ScheduleRun {
 
 	async #untilClosed(hosts: readonly string[]): Promise<void> {
 		const isClosed = () => hosts.every((host) => !this.#stored.incidents[host]);
-		await this.#runUntil(this.#simulation.time.time, deadlineAfterFaultsSeconds, isClosed);
+		await this.#runUntil(this.#simulation.time.seconds, deadlineAfterFaultsSeconds, isClosed);
 		assert.ok(isClosed(), `I2: incidents of ${hosts.join(', ')} do not close`);
 	}
 
@@ -275,27 +275,27 @@ class ScheduleRun {
 		this.#recovered.clear();
 		for (const host of hosts) {
 			this.#releaseInMasakari(host);
-			truth.set(host, networks, 'dead', time.time + time.between(0, 10));
+			truth.set(host, networks, 'dead', time.seconds + time.between(0, 10));
 		}
 		this.#resumeFaults();
-		await this.#expectHandled(time.time + confirmSeconds, deadlineAfterFaultsSeconds);
+		await this.#expectHandled(time.seconds + confirmSeconds, deadlineAfterFaultsSeconds);
 	}
 
 	/** Reported hosts are up for a moment. That must neither end their outage nor start a new one. */
 	async #blink(hosts: readonly string[]): Promise<void> {
 		const { time, truth } = this.#simulation;
 		for (const host of hosts) {
-			truth.set(host, networks, 'up', time.time);
-			truth.set(host, networks, 'dead', time.time + time.between(1, blinkSeconds));
+			truth.set(host, networks, 'up', time.seconds);
+			truth.set(host, networks, 'dead', time.seconds + time.between(1, blinkSeconds));
 		}
 		this.#resumeFaults();
-		await time.play(time.time + blinkSeconds + reportDeadlineSeconds);
+		await time.runUntil(time.seconds + blinkSeconds + reportDeadlineSeconds);
 	}
 
 	#resumeFaults(): void {
 		const { hasFaultsAfterwards, faults } = this.#schedule;
 		const { time } = this.#simulation;
-		if (hasFaultsAfterwards && faults) this.#simulation.faultsUntil = time.time + faultySeconds;
+		if (hasFaultsAfterwards && faults) this.#simulation.faultsUntil = time.seconds + faultySeconds;
 	}
 
 	async run(): Promise<void> {
@@ -316,9 +316,9 @@ class ScheduleRun {
 		}
 		// Wait for the running processes, which may still act on what they read earlier.
 		const running = cloud.controllers.flatMap((controller) => [...controller.running]);
-		while (running.some(({ isAlive }) => isAlive)) await time.play(time.time + 1);
-		await time.play(time.time + cycleSeconds);
-		await this.#runUntil(time.time, deadlineAfterFaultsSeconds, () =>
+		while (running.some(({ isAlive }) => isAlive)) await time.runUntil(time.seconds + 1);
+		await time.runUntil(time.seconds + cycleSeconds);
+		await this.#runUntil(time.seconds, deadlineAfterFaultsSeconds, () =>
 			hosts.every((host) => this.#isSettled(host)),
 		);
 		this.#checkEnd();

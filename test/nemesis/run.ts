@@ -7,10 +7,10 @@
  */
 
 import { parseArgs } from 'node:util';
-import { postsOf } from '../fixtures/clusters/notified.ts';
-import { startAudit } from './ledger.ts';
-import { roundOptions, runRound, startNemesisCloud } from './play.ts';
+import { postsOf } from '../fixtures/clusters/notifications.ts';
+import { startAudit } from './notification-audit.ts';
 import { chooseRound, describeRound, type Round } from './rounds.ts';
+import { roundOptions, runRound, startNemesisCloud } from './run-round.ts';
 
 const usage = `usage: npm run test:nemesis -- [--rounds N] [--seed N] [--round K]
 

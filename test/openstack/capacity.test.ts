@@ -15,7 +15,13 @@ import { eventually } from '../harness/eventually.ts';
 import { passwordOf } from '../harness/openstack/backends.ts';
 import type { Vm } from '../harness/openstack/with-consul.ts';
 import { fillCloud } from './full-cloud.ts';
-import { crowdedHost, isElsewhere, type OpenStackTestbed, openStage, settings } from './testbed.ts';
+import {
+	crowdedHost,
+	isElsewhere,
+	type OpenStackTestbed,
+	openTestbed,
+	settings,
+} from './testbed.ts';
 import { addCredential, addMember } from './tokens.ts';
 
 const waitOptions = { timeoutMs: 180_000, everyMs: 1000 };
@@ -57,7 +63,7 @@ describe('the forecast on a nearly full cloud', () => {
 		}, waitOptions);
 
 	before(async () => {
-		testbed = await openStage();
+		testbed = await openTestbed();
 		const { openstack, cloud } = testbed;
 		// Nova 26 does not show which VMs are pinned to a zone. With `ask`, the same host failure also
 		// tests the disks gate.
@@ -189,7 +195,7 @@ describe('the forecast on a nearly full cloud', () => {
 		await untilAllAreUp();
 		const cloud = await readCloud();
 		assert.equal(cloud.movesMarkedLast, process.env['MASAKARI'] === '22');
-		const { fates: placements, at_least, at_most } = forecastHost(crowdedHost, cloud);
+		const { placements, at_least, at_most } = forecastHost(crowdedHost, cloud);
 		await testbed.kill(crowdedHost);
 		await testbed.untilAllChecksMatch(linePattern('held-by-disks', 2, crowdedHost), /disks of 9 /);
 		await testbed.nova.untilService(crowdedHost, 'enabled', 'down');

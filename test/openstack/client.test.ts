@@ -8,18 +8,18 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { loadConfig } from '../../handlers/lib/io/load-config.ts';
-import { authorizeBy } from '../../handlers/lib/io/openstack/keystone-client.ts';
+import { openConfiguredAuthorize } from '../../handlers/lib/io/openstack/keystone-client.ts';
 import { openMasakari } from '../../handlers/lib/io/openstack/masakari-client.ts';
 import { finalStatuses } from '../../handlers/lib/model/incident.ts';
-import { type Ran, runBundle } from '../fixtures/bundle.ts';
-import { heldBy } from '../fixtures/clusters/held.ts';
+import { type BundleResult, runBundle } from '../fixtures/bundle.ts';
+import { heldBy } from '../fixtures/clusters/holds.ts';
 import { waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
-import { notifiedIncident } from '../fixtures/clusters/notified.ts';
+import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
 import { send } from '../fixtures/servers/raw-request.ts';
 import type { Host } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';
-import { idleHosts, type OpenStackTestbed, openStage, plain } from './testbed.ts';
-import { showToken } from './tokens.ts';
+import { agentlessHosts, idleHosts, type OpenStackTestbed, openTestbed } from './testbed.ts';
+import { cacheTokenInMasakari } from './tokens.ts';
 
 const [keystoneDownHost, masakariDownHost, brokerDownHost, apiCrashHost] = idleHosts;
 /** The timeout of one request, on a busy machine. */
@@ -28,7 +28,7 @@ const timeoutMs = 60_000;
 describe('the client of the real Masakari', () => {
 	let testbed: OpenStackTestbed;
 	before(async () => {
-		testbed = await openStage();
+		testbed = await openTestbed();
 	});
 
 	const uuidsOf = async (host: string) => (await testbed.rowsOf(host)).map(({ uuid }) => uuid);
@@ -43,7 +43,7 @@ describe('the client of the real Masakari', () => {
 	): Promise<string> {
 		const config = await loadConfig(join(dir, 'hostmonitor.yaml'));
 		const { signal } = new AbortController();
-		const auth = authorizeBy(config, { OS_CLIENT_CONFIG_FILE }, { signal, timeoutMs });
+		const auth = openConfiguredAuthorize(config, { OS_CLIENT_CONFIG_FILE }, { signal, timeoutMs });
 		const masakari = openMasakari(config.masakari, { signal, auth, getTimeoutMs: timeoutMs });
 		const facts = await masakari.readFacts(Date.now);
 		assert.ok(facts.ok, `${name}: ${facts.ok || facts.error}`);
@@ -63,7 +63,7 @@ describe('the client of the real Masakari', () => {
 		for (const { dir } of controllers) rmSync(join(dir, 'cache'), { recursive: true, force: true });
 		const tokens = await queryFromAll(cloudsFile);
 		assert.equal(new Set(tokens).size, controllers.length, 'a token of its own for each');
-		for (const token of tokens) await showToken(testbed.openstack, token);
+		for (const token of tokens) await cacheTokenInMasakari(testbed.openstack, token);
 		return tokens;
 	}
 
@@ -77,7 +77,7 @@ describe('the client of the real Masakari', () => {
 
 	test('`hostmonitor protect` creates what is missing, once, and a credential that allows only our calls', async () => {
 		const { cloud, openstack } = testbed;
-		const [known = '', fresh = ''] = plain.slice(-2);
+		const [known = '', fresh = ''] = agentlessHosts.slice(-2);
 		await openstack.sql('masakari', `delete from hosts where name = '${fresh}'`);
 		const [first] = cloud.controllers;
 		const keys = join(cloud.dir, 'keys');
@@ -92,7 +92,7 @@ describe('the client of the real Masakari', () => {
 			'made in Keystone: an application credential with the role admin',
 			`written: ${keys}/clouds.yaml`,
 		];
-		const linesOf = ({ all }: Ran) => all.split('\n');
+		const linesOf = ({ all }: BundleResult) => all.split('\n');
 		assert.match(
 			(await protect(known, fresh, 'nobody')).all,
 			/Nova has no compute host nobody: it has/,

@@ -2,5 +2,5 @@
  * The tests that run on every Masakari release: the evacuation of a dead host, and its forecast.
  */
 
-import './story.test.ts';
+import './evacuation.test.ts';
 import './capacity.test.ts';

@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
 import { type Nova, openNova } from '../../handlers/lib/io/openstack/nova-client.ts';
-import { journal } from '../../handlers/lib/report/journal.ts';
-import { operate } from '../fixtures/clusters/held.ts';
+import { journalTexts } from '../../handlers/lib/report/journal.ts';
+import { runCli } from '../fixtures/clusters/holds.ts';
 import { computes } from '../harness/openstack/with-consul.ts';
-import { type OpenStackTestbed, openStage, plain } from './testbed.ts';
+import { agentlessHosts, type OpenStackTestbed, openTestbed } from './testbed.ts';
 
 describe('the client of the real Nova', () => {
 	let testbed: OpenStackTestbed;
@@ -19,7 +19,7 @@ describe('the client of the real Nova', () => {
 		return openNova(async () => ({ endpoint: masakariUrl, nova: novaUrl, headers }), limits);
 	};
 	before(async () => {
-		testbed = await openStage();
+		testbed = await openTestbed();
 		nova = await openAs('monitor');
 	});
 
@@ -29,7 +29,7 @@ describe('the client of the real Nova', () => {
 	}
 
 	test('a host is forced down, also twice, and comes back into service', async () => {
-		const [host = ''] = plain;
+		const [host = ''] = agentlessHosts;
 		const service = (await serviceOf(host)) ?? assert.fail('no compute service');
 		assert.deepEqual([service.isForcedDown, service.isUp], [false, false]);
 		for (let i = 0; i < 2; i++) {
@@ -81,10 +81,10 @@ describe('the client of the real Nova', () => {
 		await testbed.start(fenced);
 		await testbed.until(`${fenced} closed`, ({ incidents }) => incidents[fenced] === undefined);
 		process.env['OS_CLIENT_CONFIG_FILE'] = openstack.cloudsFile;
-		const output = await operate(cloud, 'return', fenced);
+		const output = await runCli(cloud, 'return', fenced);
 		assert.match(
 			output,
-			new RegExp(`^${fenced}: ${journal.enabled}\\n(.*\\n)*${fenced} is in service`, 'm'),
+			new RegExp(`^${fenced}: ${journalTexts.enabled}\\n(.*\\n)*${fenced} is in service`, 'm'),
 		);
 		const service = await serviceOf(fenced);
 		assert.deepEqual([service?.isForcedDown, service?.isEnabled], [false, true]);

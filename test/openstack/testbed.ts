@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
 import { type CloudObserver, observeCloud } from '../fixtures/clusters/installed-cloud.ts';
-import { notifiedIncident } from '../fixtures/clusters/notified.ts';
-import { wellPattern } from '../fixtures/findings.ts';
+import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
+import { passingPattern } from '../fixtures/findings.ts';
 import {
 	notificationsOf,
 	type OpenStackCloud,
@@ -18,9 +18,9 @@ export const idleHosts = ['idle-1', 'idle-2', 'idle-3', 'idle-4'] as const;
 /** Another idle host, until the capacity test gives it a nova-compute. */
 export const crowdedHost: string = 'crowded';
 /** Hosts that exist only in Masakari and Nova, without Consul agents. */
-export const plain = Array.from({ length: 40 }, (_, i) => `plain-${i + 1}`);
+export const agentlessHosts = Array.from({ length: 40 }, (_, i) => `plain-${i + 1}`);
 /** A host that exists only in Masakari. Its recovery fails, because Nova has no service for it. */
-export const stubborn = 'stubborn';
+export const unrecoverableHost = 'stubborn';
 
 /**
  * An OpenStack whose hosts can be killed, with helpers that read hostmonitor's and Masakari's
@@ -55,7 +55,7 @@ after(async () => {
 });
 
 /** Starts the testbed on the first call. */
-export function openStage(): Promise<OpenStackTestbed> {
+export function openTestbed(): Promise<OpenStackTestbed> {
 	started ??= start();
 	return started;
 }
@@ -65,10 +65,10 @@ async function start(): Promise<OpenStackTestbed> {
 		gossip: 'fast',
 		idle: [...idleHosts, crowdedHost],
 		segments: [
-			{ name: 'plain', hosts: plain },
+			{ name: 'plain', hosts: agentlessHosts },
 			{ name: 'maintained', hosts: [{ name: 'maint', onMaintenance: true }] },
 			{ name: 'off', enabled: false, hosts: ['off1'] },
-			{ name: 'failing', hosts: [stubborn] },
+			{ name: 'failing', hosts: [unrecoverableHost] },
 		],
 		waitSeconds: 1,
 	});
@@ -82,9 +82,9 @@ async function start(): Promise<OpenStackTestbed> {
 	const rowsOf: OpenStackTestbed['rowsOf'] = async (host) =>
 		(await notificationsOf(openstack)).filter((row) => row.host === host);
 	try {
-		await openstack.sql('nova', `delete from services where host = '${stubborn}'`);
+		await openstack.sql('nova', `delete from services where host = '${unrecoverableHost}'`);
 		await openStackCloud.configure(settings);
-		await untilAllChecksMatch(wellPattern(8));
+		await untilAllChecksMatch(passingPattern(8));
 	} catch (error) {
 		await openStackCloud.close();
 		throw error;

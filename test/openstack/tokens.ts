@@ -29,8 +29,9 @@ export async function openTokens(stack: OpenStack): Promise<ContractTokens> {
 	const fresh = () => stack.token('monitor', 'service');
 	return {
 		fresh,
-		powerless: () => stack.token('powerless', 'service'),
-		ruled: async () => issueToken(stack.authUrl, await addCredential(stack, segmentsOnly)),
+		withoutRoles: () => stack.token('powerless', 'service'),
+		withAccessRules: async () =>
+			issueToken(stack.authUrl, await addCredential(stack, segmentsOnly)),
 	};
 }
 
@@ -38,7 +39,10 @@ export async function openTokens(stack: OpenStack): Promise<ContractTokens> {
  * Sends a token to every Masakari worker. Each has its own token cache, and can then accept the
  * token without Keystone.
  */
-export async function showToken({ masakariUrl }: OpenStack, token: string): Promise<void> {
+export async function cacheTokenInMasakari(
+	{ masakariUrl }: OpenStack,
+	token: string,
+): Promise<void> {
 	const headers = { 'x-auth-token': token };
 	const request = () => send(`${masakariUrl}/segments`, { headers });
 	await Promise.all(Array.from({ length: 10 }, request));

@@ -9,11 +9,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
-import { operate } from '../fixtures/clusters/held.ts';
-import { notifiedIncident } from '../fixtures/clusters/notified.ts';
+import { runCli } from '../fixtures/clusters/holds.ts';
+import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
 import { type Bmc, startBmc, writeFencing } from '../harness/fence/bmc.ts';
 import { computes } from '../harness/openstack/with-consul.ts';
-import { isElsewhere, type OpenStackTestbed, openStage, settings } from './testbed.ts';
+import { isElsewhere, type OpenStackTestbed, openTestbed, settings } from './testbed.ts';
 
 const [, unfenced, fenced] = computes;
 
@@ -25,7 +25,7 @@ describe('VMs of a host whose storage network is down', () => {
 	const vmOf = (host: string) => vms.get(host) ?? assert.fail(host);
 
 	before(async () => {
-		testbed = await openStage();
+		testbed = await openTestbed();
 		bmc = await startBmc();
 		const boot = async (host: string) => vms.set(host, await testbed.nova.boot(`vm-${host}`, host));
 		await Promise.all([unfenced, fenced].map(boot));
@@ -42,7 +42,7 @@ describe('VMs of a host whose storage network is down', () => {
 		await testbed.untilAllChecksMatch(/^critical: /, linePattern('recovery-failed', 2, unfenced));
 		assert.equal((await nova.vm(vmOf(unfenced))).host, unfenced);
 		await nova.untilService(unfenced, 'disabled', 'up');
-		await operate(
+		await runCli(
 			cloud,
 			'acknowledge',
 			unfenced,
@@ -56,16 +56,16 @@ describe('VMs of a host whose storage network is down', () => {
 		const { cloud, nova } = testbed;
 		const file = join(dir, 'fencing.yaml');
 		writeFencing(file, { [fenced]: bmc.options });
-		bmc.feed(testbed.pids(fenced));
+		bmc.setHostPids(testbed.pids(fenced));
 		await testbed.configure({ ...settings, fencing: { mode: 'off', file } });
 		await cloud.host(fenced).agent('storage').kill();
-		bmc.feed(testbed.pids(fenced));
+		bmc.setHostPids(testbed.pids(fenced));
 		const {
 			fencing,
 			nova: forceDown,
 			attempt,
 		} = await testbed.until(`${fenced} reported`, notifiedIncident(fenced));
-		assert.deepEqual([bmc.power(), bmc.offs()], ['off', 1]);
+		assert.deepEqual([bmc.power(), bmc.powerOffCount()], ['off', 1]);
 		assert.deepEqual(testbed.pids(fenced), [], 'no process of the host is running');
 		assert.ok(
 			(fencing?.proven_at ?? Infinity) <= attempt.committed_at,

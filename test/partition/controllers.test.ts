@@ -10,8 +10,8 @@ import { after, afterEach, before, test } from 'node:test';
 import { setTimeout as pass } from 'node:timers/promises';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { untilFaultTolerant, waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
-import { isStoppedFor } from '../fixtures/clusters/notified.ts';
-import { fileOf, networks, rowsOf } from '../fixtures/samples/matrix.ts';
+import { isStoppedFor } from '../fixtures/clusters/notifications.ts';
+import { matrixYamlOf, networks, yamlRowsOf } from '../fixtures/samples/matrix.ts';
 import { eventually } from '../harness/eventually.ts';
 import { slow, slowIf } from '../suites/slow.ts';
 import { type PartitionCloud, startPartition } from './partition.ts';
@@ -73,7 +73,7 @@ test('a host that one controller could not reach is recovered when it dies', asy
 test('if one controller has an old matrix that ignores a dead storage link, the others recover the host', async () => {
 	const matrix_file = join(cloud.dir, 'old-matrix.yaml');
 	const onlyIfAllAreDown = [...Array<'none'>(7).fill('none'), 'recovery' as const];
-	writeFileSync(matrix_file, fileOf(networks, rowsOf(3, onlyIfAllAreDown)));
+	writeFileSync(matrix_file, matrixYamlOf(networks, yamlRowsOf(3, onlyIfAllAreDown)));
 	await cloud.configure({ matrix_file }, cloud.host(second));
 	await cloud.untilCheckMatches(
 		cloud.host(first),
@@ -104,7 +104,7 @@ test('if the storage leader loses its storage link, the others recover a dead ho
 	await powerOff('compute-4');
 	const { attempt } = await cloud.assertRecovered('compute-4');
 	assert.notEqual(attempt.controller, name);
-	await cloud.nets.mend(name, 'storage');
+	await cloud.nets.reconnect(name, 'storage');
 });
 
 for (const [index, { network, host, expectedLine }] of [
@@ -123,7 +123,7 @@ for (const [index, { network, host, expectedLine }] of [
 		await cloud.untilLost('tenant', (lost) => lost.includes(host), first);
 		await pass(2 * confirmSeconds * 1000);
 		const reconnectedAt = Date.now();
-		for (const name of [second, third]) await cloud.nets.mend(name, network);
+		for (const name of [second, third]) await cloud.nets.reconnect(name, network);
 		const { attempt } = await cloud.assertRecovered(host);
 		assert.ok(attempt.committed_at > reconnectedAt, 'no attempt is committed without a quorum');
 	});
@@ -140,7 +140,7 @@ test(
 			when: isStoppedFor('compute-7'),
 		});
 		await powerOff('compute-7');
-		await masakari.waitFor(() => hangingPost.met.length > 0, waitTimeoutMs);
+		await masakari.waitFor(() => hangingPost.affected.length > 0, waitTimeoutMs);
 		const { incidents } = await cloud.until('KV', (stored) => stored);
 		const holder =
 			incidents['compute-7']?.value.attempt.controller ?? assert.fail('no attempt was committed');
@@ -149,7 +149,7 @@ test(
 		const { attempt } = await cloud.assertRecovered('compute-8');
 		assert.notEqual(attempt.controller, holder);
 		await cloud.assertRecovered('compute-7');
-		await cloud.nets.mend(holder);
+		await cloud.nets.reconnect(holder);
 		hangingPost.release();
 	},
 );
@@ -174,4 +174,4 @@ test(
 );
 
 test('each dead host was reported exactly once, and no other host was', () =>
-	cloud.assertTold(...deadHosts));
+	cloud.assertReported(...deadHosts));

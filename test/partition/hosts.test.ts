@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { healthText } from '../../handlers/lib/messages/text.ts';
-import { hasCause, heldFor } from '../fixtures/clusters/held.ts';
+import { hasCause, heldFor } from '../fixtures/clusters/holds.ts';
 import { type PartitionCloud, startPartition } from './partition.ts';
 
 let cloud: PartitionCloud;
@@ -99,4 +99,4 @@ test('a host that loses storage during `consul maint` is held until that ends, a
 });
 
 test('no other host was reported, not even the one with 40 % packet loss', () =>
-	cloud.assertTold('cut', 'deaf', 'hung', 'maintained'));
+	cloud.assertReported('cut', 'deaf', 'hung', 'maintained'));

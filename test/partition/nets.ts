@@ -8,7 +8,7 @@
 import assert from 'node:assert/strict';
 import { execa } from 'execa';
 import type { Place } from '../harness/consul/cloud.ts';
-import { claimNumber } from '../harness/processes.ts';
+import { claimCloudNumber } from '../harness/processes.ts';
 
 /** Faults of links, switches and single paths. Hosts and networks are given by name. */
 export interface Nets extends Place {
@@ -16,7 +16,7 @@ export interface Nets extends Place {
 	readonly bridgeAddress: string;
 	/** Unplugs a host from these networks' switches (default: all). `reconnect` reverses that. */
 	cut(host: string, ...networks: readonly string[]): Promise<void>;
-	mend(host: string, ...networks: readonly string[]): Promise<void>;
+	reconnect(host: string, ...networks: readonly string[]): Promise<void>;
 	/** Gives a host another address on a network, and returns it. */
 	readdress(host: string, network: string): Promise<string>;
 	/** Powers a network's switch off or on. */
@@ -46,7 +46,7 @@ const bridgeOf = (cloud: number, network: number) => `hm${cloud}b${network}`;
  */
 async function unusedNumber(): Promise<number> {
 	for (;;) {
-		const { number } = await claimNumber();
+		const { number } = await claimCloudNumber();
 		const found = await execa('ip', ['link', 'show', bridgeOf(number, 0)], { reject: false });
 		if (found.failed) return number;
 	}
@@ -127,7 +127,7 @@ export async function makeNets(
 		httpAddress: (host) => address(outOfBandNetwork, host),
 		enter: (host) => ['nsenter', `--net=/run/netns/${namespaceOf(host)}`],
 		cut: setLinks('down'),
-		mend: setLinks('up'),
+		reconnect: setLinks('up'),
 		readdress: async (host, network) => {
 			const [n, number] = [networkOf(network), hostOf(host)];
 			const next = address(n, 100 + number);

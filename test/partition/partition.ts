@@ -10,7 +10,7 @@ import { alive, type Member } from '../../handlers/lib/decide/network/reading.ts
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import type { Incident } from '../../handlers/lib/model/incident.ts';
 import type { Snapshot } from '../../handlers/lib/model/kv.ts';
-import { heldFor } from '../fixtures/clusters/held.ts';
+import { heldFor } from '../fixtures/clusters/holds.ts';
 import {
 	type CloudSize,
 	type InstalledCloud,
@@ -18,7 +18,11 @@ import {
 	startInstalled,
 	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
-import { acceptedUuids, notifiedIncident, posted } from '../fixtures/clusters/notified.ts';
+import {
+	acceptedUuids,
+	notifiedIncident,
+	stoppedPosts,
+} from '../fixtures/clusters/notifications.ts';
 import { consulGet } from '../harness/consul/api.ts';
 import { computeNames } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -33,7 +37,11 @@ export interface PartitionCloud extends InstalledCloud {
 	powerOff(name: string): Promise<void>;
 	powerOn(name: string): Promise<void>;
 	/** Waits until the snapshots of these networks (default: all) have the host in this list. */
-	listed(host: string, list: 'up' | 'down' | 'left', ...selected: readonly string[]): Promise<void>;
+	untilListed(
+		host: string,
+		list: 'up' | 'down' | 'left',
+		...selected: readonly string[]
+	): Promise<void>;
 	/**
 	 * Waits until the compute hosts that are not alive in the gossip of these controllers (default:
 	 * all) satisfy `matches`.
@@ -46,14 +54,14 @@ export interface PartitionCloud extends InstalledCloud {
 	/** Waits until one output of each controller's pipeline check matches all of these patterns. */
 	untilAllChecksMatch(...patterns: readonly RegExp[]): Promise<void>;
 	/** Waits until all hosts are up, then removes the records of earlier failures and recoveries. */
-	forgetThePast(): Promise<void>;
+	resetHistory(): Promise<void>;
 	/**
 	 * Waits until the host is reported, asserts that it took exactly one POST, and returns the
 	 * incident.
 	 */
 	assertRecovered(host: string): Promise<Incident>;
 	/** Asserts that exactly these hosts were reported to Masakari since `resetHistory`. */
-	assertTold(...hosts: readonly string[]): void;
+	assertReported(...hosts: readonly string[]): void;
 }
 
 /** Starts a cloud in namespaces, with agent probes enabled as in production. */
@@ -73,11 +81,11 @@ export async function startPartition(
 	const computes = new Set(cloud.computes.map(({ name }) => name));
 	let postsBeforeReset = 0;
 	const reportedHosts = () =>
-		posted(cloud.masakari)
+		stoppedPosts(cloud.masakari)
 			.slice(postsBeforeReset)
 			.map(({ notification }) => notification.hostname);
 
-	const untilListed: PartitionCloud['listed'] = async (host, list, ...selected) => {
+	const untilListed: PartitionCloud['untilListed'] = async (host, list, ...selected) => {
 		const isListed = (snapshot: Snapshot | undefined) => snapshot?.[list][host] !== undefined;
 		const targetNetworks = selected.length > 0 ? selected : networks;
 		await cloud.until(`${host} ${list} on ${targetNetworks.join(', ')}`, ({ snapshots }) =>
@@ -99,19 +107,19 @@ export async function startPartition(
 	return {
 		...cloud,
 		nets,
-		listed: untilListed,
+		untilListed,
 		untilLost,
-		forgetThePast: async () => {
+		resetHistory: async () => {
 			for (const { name } of cloud.computes) await untilListed(name, 'up');
 			await resetHistory(cloud);
-			postsBeforeReset = posted(cloud.masakari).length;
+			postsBeforeReset = stoppedPosts(cloud.masakari).length;
 		},
 		powerOff: async (name) => {
 			await nets.cut(name);
 			await cloud.host(name).kill();
 		},
 		powerOn: async (name) => {
-			await nets.mend(name);
+			await nets.reconnect(name);
 			await cloud.host(name).start();
 		},
 		untilAllChecksMatch: async (...patterns) => {
@@ -129,7 +137,7 @@ export async function startPartition(
 			);
 			return incident;
 		},
-		assertTold: (...hosts) => {
+		assertReported: (...hosts) => {
 			assert.deepEqual(reportedHosts().sort(), [...hosts].sort());
 		},
 	};
@@ -148,22 +156,22 @@ export async function failLeafSwitch(
 	const { nets } = cloud;
 	const forAllHosts = (action: Nets['cut']) =>
 		Promise.all(hosts.map((host) => action(host, ...selected)));
-	await cloud.forgetThePast();
+	await cloud.resetHistory();
 	await forAllHosts(nets.cut);
 	// After 30 s each controller's check has run since the grace period ended.
 	await cloud.until(`${hosts.join(', ')} held`, (stored) =>
 		hosts.every((host) => heldFor(30, host, 'together')(stored)),
 	);
 	await cloud.untilAllChecksMatch(...hosts.map((host) => linePattern('held-by-together', 2, host)));
-	await forAllHosts(nets.mend);
+	await forAllHosts(nets.reconnect);
 	await pass(12_000);
 	await forAllHosts(nets.cut);
 	await pass(20_000);
 	for (const host of hosts) {
-		await nets.mend(host, ...selected);
+		await nets.reconnect(host, ...selected);
 		await pass(10_000);
 	}
 	for (const network of networks) await cloud.untilLost(network, (lost) => lost.length === 0);
-	for (const host of hosts) await cloud.listed(host, 'up');
-	cloud.assertTold();
+	for (const host of hosts) await cloud.untilListed(host, 'up');
+	cloud.assertReported();
 }

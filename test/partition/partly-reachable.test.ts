@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as pass } from 'node:timers/promises';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
-import { renderReaches } from '../../scripts/lib/install/reach-checks-file.ts';
+import { renderReachChecks } from '../../scripts/lib/install/reach-checks-file.ts';
 import { settings } from '../fixtures/memory/world.ts';
 import { consulUntil, type NodeCheck } from '../harness/consul/api.ts';
 import { type PartitionCloud, startPartition } from './partition.ts';
@@ -23,7 +23,7 @@ async function installReachChecks({ controllers, computes }: PartitionCloud): Pr
 	const agents = computes
 		.flatMap((host) => host.agents)
 		.map(async (agent) => {
-			const [file] = renderReaches(
+			const [file] = renderReachChecks(
 				{ settings, agents: { networks: { storage } } },
 				agent.network,
 				'compute',
@@ -52,7 +52,7 @@ test('a hung agent, a new address and 40 s without a link cause no recovery, but
 	await moved.stop();
 	await moved.start(undefined, await nets.readdress('moved', 'storage'));
 	await nets.cut('away', 'storage');
-	const reconnected = pass(40_000).then(() => nets.mend('away', 'storage'));
+	const reconnected = pass(40_000).then(() => nets.reconnect('away', 'storage'));
 	// Hosts that fail within 15 s of each other look like one switch failure.
 	await pass(35_000);
 	const diedAt = Date.now();
@@ -60,7 +60,7 @@ test('a hung agent, a new address and 40 s without a link cause no recovery, but
 	const { notified_at = 0 } = await cloud.assertRecovered('dead');
 	t.diagnostic(`reported ${((notified_at - diedAt) / 1000).toFixed(0)} s after its death`);
 	await reconnected;
-	await cloud.listed('away', 'up');
+	await cloud.untilListed('away', 'up');
 	await cloud.untilAllChecksMatch(linePattern('agent-dead', 2, 'hung'));
 	// They must be left alone because they are up, not because the storm gate holds them.
 	const views = await cloud.until('views', (stored) => Object.values(stored.views));
@@ -68,5 +68,5 @@ test('a hung agent, a new address and 40 s without a link cause no recovery, but
 		['hung', 'moved'].filter((name) => value.hosts[name]?.fell),
 	);
 	assert.deepEqual(failed, []);
-	cloud.assertTold('dead');
+	cloud.assertReported('dead');
 });

@@ -95,7 +95,7 @@ async function sendOnBrokenLink(script: string): Promise<{ socket: Socket; read:
 	assert.deepEqual(await exited, [0, null]);
 	await untilQueueDropped();
 	assert.deepEqual(read, [], 'nothing arrives on a broken link');
-	await nets.mend('sender');
+	await nets.reconnect('sender');
 	return { socket, read };
 }
 

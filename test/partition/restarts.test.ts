@@ -5,7 +5,7 @@
 
 import { after, before, test } from 'node:test';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
-import { operate } from '../fixtures/clusters/held.ts';
+import { runCli } from '../fixtures/clusters/holds.ts';
 import { untilFaultTolerant, waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
 import { eventually } from '../harness/eventually.ts';
 import { slow } from '../suites/slow.ts';
@@ -35,7 +35,7 @@ test('a dead host is reported once if all controllers restart while Masakari is 
 	);
 	await masakari.listenAgain();
 	await cloud.assertRecovered('compute-1');
-	cloud.assertTold('compute-1');
+	cloud.assertReported('compute-1');
 	await cloud.powerOn('compute-1');
 });
 
@@ -44,7 +44,7 @@ test(
 	slow,
 	async () => {
 		const { controllers, computes } = cloud;
-		await cloud.forgetThePast();
+		await cloud.resetHistory();
 		await Promise.all([...controllers, ...computes].map(({ name }) => cloud.powerOff(name)));
 		await Promise.all(controllers.map(({ name }) => cloud.powerOn(name)));
 		for (const network of cloud.networks) {
@@ -52,11 +52,11 @@ test(
 		}
 		const [deadHost, ...returningHosts] = computes.map(({ name }) => name);
 		for (const name of returningHosts) await cloud.powerOn(name);
-		for (const name of returningHosts) await cloud.listed(name, 'up');
+		for (const name of returningHosts) await cloud.untilListed(name, 'up');
 		await cloud.untilAllChecksMatch(linePattern('host-lost', 2, `hostmonitor recover ${deadHost}`));
-		cloud.assertTold();
-		await operate(cloud, 'recover', `${deadHost}`, '--reason', 'it does not boot');
+		cloud.assertReported();
+		await runCli(cloud, 'recover', `${deadHost}`, '--reason', 'it does not boot');
 		await cloud.assertRecovered(`${deadHost}`);
-		cloud.assertTold(`${deadHost}`);
+		cloud.assertReported(`${deadHost}`);
 	},
 );

@@ -6,9 +6,9 @@
 import { after, before, test } from 'node:test';
 import { setTimeout as pass } from 'node:timers/promises';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
-import { heldBy, heldFor, operate } from '../fixtures/clusters/held.ts';
-import { notifiedIncident } from '../fixtures/clusters/notified.ts';
-import { wellPattern } from '../fixtures/findings.ts';
+import { heldBy, heldFor, runCli } from '../fixtures/clusters/holds.ts';
+import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
+import { passingPattern } from '../fixtures/findings.ts';
 import { slow, slowIf } from '../suites/slow.ts';
 import { failLeafSwitch, type PartitionCloud, startPartition } from './partition.ts';
 
@@ -32,14 +32,14 @@ for (const [index, { hosts, on }] of [
 }
 
 test('a host that dies while another keeps flapping is eventually reported', slow, async (t) => {
-	await cloud.forgetThePast();
+	await cloud.resetHistory();
 	const stopFlapping = new AbortController();
 	t.after(() => stopFlapping.abort());
 	const flapping = (async () => {
 		while (!stopFlapping.signal.aborted) {
 			await cloud.nets.cut('compute-1');
 			await pass(20_000);
-			await cloud.nets.mend('compute-1');
+			await cloud.nets.reconnect('compute-1');
 			await pass(30_000, null, { signal: stopFlapping.signal }).catch(() => {});
 		}
 	})();
@@ -53,32 +53,32 @@ test('a host that dies while another keeps flapping is eventually reported', slo
 	await cloud.assertRecovered('compute-2');
 	stopFlapping.abort();
 	await flapping;
-	await cloud.listed('compute-1', 'up');
-	cloud.assertTold('compute-2');
+	await cloud.untilListed('compute-1', 'up');
+	cloud.assertReported('compute-2');
 	await cloud.powerOn('compute-2');
 });
 
 test('no host is reported when the whole storage switch dies and comes back (I5)', async () => {
-	await cloud.forgetThePast();
+	await cloud.resetHistory();
 	await cloud.nets.switchOff('storage');
 	await cloud.untilAllChecksMatch(linePattern('network-unreadable', 2, 'storage'));
 	// One of these servers will become the leader, and at first rely on its own outdated gossip.
 	await cloud.untilLost('storage', (lost) => lost.length > 0);
 	await cloud.nets.switchOn('storage');
 	await cloud.untilLost('storage', (lost) => lost.length === 0);
-	await cloud.untilAllChecksMatch(wellPattern(8));
-	cloud.assertTold();
+	await cloud.untilAllChecksMatch(passingPattern(8));
+	cloud.assertReported();
 });
 
 test('two hosts that lose power are held until an operator runs `recover`', async () => {
 	const dead = ['compute-7', 'compute-8'];
-	await cloud.forgetThePast();
+	await cloud.resetHistory();
 	for (const host of dead) await cloud.powerOff(host);
 	await cloud.until('held', (stored) =>
 		dead.every((host) => heldFor(30, host, 'together')(stored)),
 	);
-	cloud.assertTold();
-	await operate(cloud, 'recover', ...dead, '--reason', 'their PDU burns');
+	cloud.assertReported();
+	await runCli(cloud, 'recover', ...dead, '--reason', 'their PDU burns');
 	for (const host of dead) await cloud.assertRecovered(host);
-	cloud.assertTold(...dead);
+	cloud.assertReported(...dead);
 });

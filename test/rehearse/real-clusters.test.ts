@@ -11,8 +11,8 @@ import { readFile } from 'node:fs/promises';
 import { after, before, type TestContext, test } from 'node:test';
 import type { FailureReport } from '../../scripts/lib/rehearse/failure-report.ts';
 import type { FailureRow } from '../../scripts/lib/rehearse/report.ts';
-import { heldFor, operate } from '../fixtures/clusters/held.ts';
-import { posted } from '../fixtures/clusters/notified.ts';
+import { heldFor, runCli } from '../fixtures/clusters/holds.ts';
+import { stoppedPosts } from '../fixtures/clusters/notifications.ts';
 import { type PartitionCloud, startPartition } from '../partition/partition.ts';
 
 const toleranceSeconds = 5;
@@ -21,9 +21,9 @@ const rehearsed: FailureRow[] = [];
 
 before(async () => {
 	cloud = await startPartition({ computes: 4, gossip: 'default' }, { confirm: '15s' });
-	for (const { name } of cloud.computes) await cloud.listed(name, 'up');
+	for (const { name } of cloud.computes) await cloud.untilListed(name, 'up');
 	for (const id of ['crash', 'link', 'shutdown', 'rack-power', 'switch']) {
-		const json = await operate(cloud, 'rehearse', '--failure', id, '--rack', '2', '--json');
+		const json = await runCli(cloud, 'rehearse', '--failure', id, '--rack', '2', '--json');
 		rehearsed.push(...JSON.parse(json).failures);
 	}
 });
@@ -52,7 +52,7 @@ async function assertReported(
 	prediction: FailureReport,
 	failHost: (host: string) => Promise<void>,
 ) {
-	await cloud.forgetThePast();
+	await cloud.resetHistory();
 	const [startedAt, stalledBefore] = [Date.now(), await readCpuStallSeconds()];
 	await forAllHosts(prediction, failHost);
 	for (const { host, after: predictedSeconds } of prediction.fates) {
@@ -69,7 +69,7 @@ async function assertReported(
 			text,
 		);
 	}
-	cloud.assertTold(...hostsOf(prediction));
+	cloud.assertReported(...hostsOf(prediction));
 }
 
 /**
@@ -83,13 +83,13 @@ async function assertHeld(
 	failHost: (host: string) => Promise<void>,
 ) {
 	assert.ok(prediction.fates.every((outcome) => outcome.after === null));
-	await cloud.forgetThePast();
+	await cloud.resetHistory();
 	await forAllHosts(prediction, failHost);
 	const seconds = predictionOf(referenceId).fates[0]?.after ?? assert.fail(referenceId);
 	await forAllHosts(prediction, (host) =>
 		cloud.until(`${host} held`, heldFor(seconds, host, gate)),
 	);
-	cloud.assertTold();
+	cloud.assertReported();
 }
 
 const loseStorage = (host: string) => cloud.nets.cut(host, 'storage');
@@ -101,7 +101,7 @@ test('a crashed host is reported at the predicted time', async (t) => {
 
 test('a host that loses only its storage network is reported at the predicted time', async (t) => {
 	await assertReported(t, predictionOf('link'), loseStorage);
-	await forAllHosts(predictionOf('link'), cloud.nets.mend);
+	await forAllHosts(predictionOf('link'), cloud.nets.reconnect);
 });
 
 test('a host that is shut down by hand is held, as predicted', async () => {
@@ -117,7 +117,7 @@ test("a rack without power is held, and the rehearsal's command gets its hosts r
 	await assertHeld(prediction, 'together', 'crash', cloud.powerOff);
 	const [{ command, reported } = assert.fail('nothing to type')] = prediction.attempts;
 	const { views } = await cloud.until('the views', (stored) => stored);
-	await operate(cloud, ...(command?.split(' ').slice(1) ?? []));
+	await runCli(cloud, ...(command?.split(' ').slice(1) ?? []));
 	const commandAt = Date.now();
 	for (const { host, after: predictedSeconds } of reported) {
 		const { notified_at = 0 } = await cloud.assertRecovered(host);
@@ -126,9 +126,9 @@ test("a rack without power is held, and the rehearsal's command gets its hosts r
 			`${host} reported ${((notified_at - commandAt) / 1000).toFixed(1)} s after the command (card: ${predictedSeconds})`,
 		);
 	}
-	cloud.assertTold(...reported.map(({ host }) => host));
+	cloud.assertReported(...reported.map(({ host }) => host));
 	// Both hosts fail at once. The one that a controller's gossip detects first is reported first.
-	const order = posted(cloud.masakari)
+	const order = stoppedPosts(cloud.masakari)
 		.slice(-2)
 		.map(({ notification }) => notification.hostname);
 	const failureTimes = Object.values(views).map(({ value }) =>

@@ -26,18 +26,18 @@ import { commands, generalHelp } from '../../scripts/lib/main.ts';
 import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
 import { liveHub, observeCloud } from '../fixtures/clusters/installed-cloud.ts';
 import { recordKv } from '../fixtures/clusters/kv-recorder.ts';
-import { notifiedIncident } from '../fixtures/clusters/notified.ts';
+import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
 import { eventually } from '../harness/eventually.ts';
-import { filesOf, openStage, type Stage } from '../harness/night/testbed.ts';
+import { filesOf, openTestbed, type Testbed } from '../harness/night/testbed.ts';
 import { atExit } from '../harness/processes.ts';
 import {
 	fileShapes,
 	filesBelow,
-	hubPlugins,
+	hubAgentConfig,
+	readDerivedSecrets,
 	readDigests,
-	readGiven,
 	readSums,
-	released,
+	releasedDir,
 	storedShapes,
 } from './release.ts';
 
@@ -54,7 +54,7 @@ const kvLine = (key: string, text: string) =>
 	JSON.stringify({ key: `hostmonitor/${key}`, value: text && JSON.parse(text) });
 const switchOn = (host: string) => writeFileSync(join(workDir, host), '');
 
-async function runCli({ cloud }: Stage, ...args: readonly string[]): Promise<string> {
+async function runCli({ cloud }: Testbed, ...args: readonly string[]): Promise<string> {
 	const { node } = filesOf(cloud.host('controller-1'));
 	return (
 		await execa(node, [join(root, 'dist/scripts/hostmonitor.js'), ...args], { timeout: 700_000 })
@@ -65,7 +65,7 @@ async function runCli({ cloud }: Stage, ...args: readonly string[]): Promise<str
  * One host is recovered and returns. Another is held until it is back. The recovery of a third
  * fails.
  */
-async function runFailures(testbed: Stage): Promise<void> {
+async function runFailures(testbed: Testbed): Promise<void> {
 	const { cloud, openstack } = testbed;
 	const { until } = observeCloud(cloud);
 	await runCli(testbed, 'maintenance', 'compute-3', '--for', '2h', '--reason', 'new disks');
@@ -106,7 +106,7 @@ async function captureCloud(): Promise<void> {
 	const hosts = names.map((host) => [host, { agent, options: { file: join(workDir, host) } }]);
 	const file = join(workDir, 'fencing.yaml');
 	writeFileSync(file, JSON.stringify({ hosts: Object.fromEntries(hosts) }), { mode: 0o600 });
-	const testbed = await openStage({ fencing: { mode: 'off', file }, storm: { at_once: 2 } });
+	const testbed = await openTestbed({ fencing: { mode: 'off', file }, storm: { at_once: 2 } });
 	const stopRecording = recordKv(liveHub(testbed.cloud));
 	try {
 		await runFailures(testbed);
@@ -144,7 +144,7 @@ async function captureFiles(previousRelease: string): Promise<void> {
 	saveJson('etc/digests.json', await readDigests(join(outDir, 'etc'), configurations));
 	save('shapes.txt', ...storedShapes(), ...fileShapes());
 	await loadSecrets(join(outDir, 'keys'));
-	saveJson('keys/gives.json', Object.values(await readGiven(join(outDir, 'keys'))));
+	saveJson('keys/gives.json', Object.values(await readDerivedSecrets(join(outDir, 'keys'))));
 	save(
 		'help.txt',
 		generalHelp(),
@@ -161,8 +161,8 @@ function captureNames(): void {
 		...find('ansible', read('scripts/ansible/roles/hostmonitor/defaults/main.yml'), /^\w+/gm),
 		...find('metric', read(join(outDir, 'metrics.txt')), /^\w+/gm),
 		...find('alert', read('consul.d/monitoring/alerts.yaml'), /(?<=alert: )\w+/g),
-		...find('check', hubPlugins, /hostmonitor-\w+/g),
-		...find('path', hubPlugins, /(?<=")\/[^"]+/g),
+		...find('check', hubAgentConfig, /hostmonitor-\w+/g),
+		...find('path', hubAgentConfig, /(?<=")\/[^"]+/g),
 	);
 }
 
@@ -173,15 +173,15 @@ function exitWithError(reason: string): never {
 
 const git = execa({ cwd: root, lines: true });
 const commits = (await git`git rev-list HEAD`).stdout.map((commit) => commit.slice(0, 7));
-const target = join(released, commits[0] ?? '');
+const target = join(releasedDir, commits[0] ?? '');
 if (existsSync(target)) exitWithError(`${target} is there, and is never written again`);
 if ((await git`git status --porcelain`).stdout.length > 0)
 	exitWithError('commit your changes first');
-const releases = readdirSync(released);
+const releases = readdirSync(releasedDir);
 const previousRelease = commits.find((commit) => releases.includes(commit));
 await captureFiles(
 	join(
-		released,
+		releasedDir,
 		previousRelease ?? exitWithError('the history has no release: git fetch --unshallow'),
 	),
 );

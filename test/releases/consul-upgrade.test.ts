@@ -9,8 +9,12 @@ import {
 	startInstalled,
 	untilFaultTolerant,
 } from '../fixtures/clusters/installed-cloud.ts';
-import { assertNotifiedOnce, notifiedIncident, posted } from '../fixtures/clusters/notified.ts';
-import { wellPattern } from '../fixtures/findings.ts';
+import {
+	assertNotifiedOnce,
+	notifiedIncident,
+	stoppedPosts,
+} from '../fixtures/clusters/notifications.ts';
+import { passingPattern } from '../fixtures/findings.ts';
 import { consulGet } from '../harness/consul/api.ts';
 import type { Host } from '../harness/consul/cloud.ts';
 
@@ -68,7 +72,7 @@ test('a running host is not reported when its own agents are upgraded, and the d
 		Object.values(history).some(({ value }) => value.started?.state === 'accepted'),
 	);
 	for (const controller of cloud.controllers)
-		await cloud.untilCheckMatches(controller, wellPattern(2));
-	const hosts = posted(cloud.masakari).map(({ notification }) => notification.hostname);
+		await cloud.untilCheckMatches(controller, passingPattern(2));
+	const hosts = stoppedPosts(cloud.masakari).map(({ notification }) => notification.hostname);
 	assert.deepEqual(hosts, [host]);
 });

@@ -9,11 +9,11 @@ import { join, relative } from 'node:path';
 import { loadConfig } from '../../handlers/lib/io/load-config.ts';
 import { registry } from '../../handlers/lib/schema/compile.ts';
 import '../../handlers/lib/schema/kv/stored.ts';
-import { renderPlugins } from '../../scripts/lib/install/agent-config.ts';
-import { loadSecrets, tokens } from '../../scripts/lib/install/secrets.ts';
+import { renderWatchesAndChecks } from '../../scripts/lib/install/agent-config.ts';
+import { loadSecrets, tokenPurposes } from '../../scripts/lib/install/secrets.ts';
 
 /** The directory with one folder for each release, named after its commit. */
-export const released = join(import.meta.dirname, '../fixtures/released');
+export const releasedDir = join(import.meta.dirname, '../fixtures/released');
 
 /**
  * The commit of 0.2.0, whose parsers reject unknown keys and values. An upgrade can start there,
@@ -42,7 +42,7 @@ export interface KvLine {
 }
 
 /** The watches and checks of a controller's hub agent, with every check enabled. */
-export const hubPlugins = renderPlugins({
+export const hubAgentConfig = renderWatchesAndChecks({
 	networks: ['management', 'storage'],
 	network: 'management',
 	hub: 'management',
@@ -104,15 +104,15 @@ export async function readDigests(dir: string, files: readonly string[]) {
  * Returns the tokens and gossip keys that are derived from the secret in this folder, by purpose.
  * New entries must be added at the end.
  */
-export async function readGiven(keys: string): Promise<Record<string, string>> {
+export async function readDerivedSecrets(keys: string): Promise<Record<string, string>> {
 	const { token, gossipKey } = await loadSecrets(keys, true);
 	return {
-		'tokens.management': token(tokens.management),
-		'tokens.shared': token(tokens.shared),
-		'tokens.service': token(tokens.service),
-		'tokens.keystone': token(tokens.keystone),
-		'tokens.agent': token(tokens.agent('n1')),
-		'tokens.controller': token(tokens.controller('n1')),
+		'tokens.management': token(tokenPurposes.management),
+		'tokens.shared': token(tokenPurposes.agentDefault),
+		'tokens.service': token(tokenPurposes.service),
+		'tokens.keystone': token(tokenPurposes.keystone),
+		'tokens.agent': token(tokenPurposes.agent('n1')),
+		'tokens.controller': token(tokenPurposes.controller('n1')),
 		'the gossip key of management': gossipKey('management'),
 		'the gossip key of storage': gossipKey('storage'),
 	};

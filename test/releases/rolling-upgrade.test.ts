@@ -21,7 +21,11 @@ import {
 	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
 import { recordKv } from '../fixtures/clusters/kv-recorder.ts';
-import { assertNotifiedOnce, notifiedIncident, posted } from '../fixtures/clusters/notified.ts';
+import {
+	assertNotifiedOnce,
+	notifiedIncident,
+	stoppedPosts,
+} from '../fixtures/clusters/notifications.ts';
 import { consulGet, type NodeCheck } from '../harness/consul/api.ts';
 import { type Cloud, computeNames, type Host, startCloud } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -195,7 +199,7 @@ test(`after a rollback, ${source.version} closes the incidents that this release
 	await runCli(controller(2), 'resume', 'back');
 	await runCli(controller(2), 'maintenance', '--clear', 'compute-3');
 	await untilAllPass();
-	const reportedHosts = posted(masakari).map(({ notification }) => notification.hostname);
+	const reportedHosts = stoppedPosts(masakari).map(({ notification }) => notification.hostname);
 	assert.deepEqual(
 		reportedHosts,
 		['compute-1', 'compute-2'],

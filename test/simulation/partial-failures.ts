@@ -3,7 +3,7 @@
  * neighbours. Also how soon a host is reported with fencing, and the hold for local disks.
  */
 
-import { fencing, networks } from '../fixtures/memory/world.ts';
+import { networks, powerOffFencing } from '../fixtures/memory/world.ts';
 import {
 	crash,
 	hostNames,
@@ -216,7 +216,7 @@ const neighbours: readonly Scenario[] = [
 
 /** The default settings of a cloud with fencing. */
 const fencingOptions = {
-	settings: { fencing: { ...fencing, forceDown: true }, silentMs: 11_000 },
+	settings: { fencing: { ...powerOffFencing, forceDown: true }, silentMs: 11_000 },
 } as const;
 
 /** The host dies, and gossip detects that after 2.5 s. Its last heartbeat in Nova was at 100 s. */
@@ -274,7 +274,7 @@ const fencingDeadlines: readonly Scenario[] = [
 			const pair = hostNames(2);
 			for (const host of pair) cloud.networks.cut(host, 100, 300);
 			cloud.power.bmcReading = (host) =>
-				pair.includes(host) && cloud.time.time < 220 ? 'off' : 'on';
+				pair.includes(host) && cloud.time.seconds < 220 ? 'off' : 'on';
 		},
 		options: fencingOptions,
 	},

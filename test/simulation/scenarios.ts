@@ -34,7 +34,7 @@ export async function runScenario(
 	cloud.skipsIdleCycles = run % 20 !== 0;
 	prepare?.(cloud);
 	scenario.script(cloud);
-	await cloud.time.play(scenario.until);
+	await cloud.time.runUntil(scenario.until);
 	if (cloud.bugs.length > 0) throw cloud.bugs[0];
 	return cloud;
 }

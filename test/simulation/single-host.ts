@@ -5,7 +5,7 @@
 
 import type { Settings } from '../../handlers/lib/model/settings.ts';
 import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
-import { fencing, networks, settings } from '../fixtures/memory/world.ts';
+import { networks, powerOffFencing, settings } from '../fixtures/memory/world.ts';
 import {
 	crash,
 	type Expected,
@@ -295,7 +295,7 @@ const fencingScenario = (
 		loseOnly('storage')(cloud);
 		breakBmc(cloud);
 	},
-	options: { settings: { fencing: { ...fencing, forceDown: true } } },
+	options: { settings: { fencing: { ...powerOffFencing, forceDown: true } } },
 });
 
 const bmcFaults: readonly Scenario[] = [

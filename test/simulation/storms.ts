@@ -4,7 +4,7 @@
  */
 
 import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
-import { fencing, networks } from '../fixtures/memory/world.ts';
+import { networks, powerOffFencing } from '../fixtures/memory/world.ts';
 import {
 	crash,
 	type Expected,
@@ -90,7 +90,7 @@ const wholeNetworks = (
 		until: 1000,
 		expected: [],
 		script: storageDies(nodes, 620),
-		options: { settings: { fencing } },
+		options: { settings: { fencing: powerOffFencing } },
 	},
 	{
 		name: `${who} lose storage; one port stays dead`,
@@ -163,7 +163,7 @@ const severalHosts: readonly Scenario[] = [
 
 // Power outages. Fencing is on, so the BMCs of the hosts that the storm gate holds are read.
 
-const withFencing = (hosts: number) => ({ hosts, settings: { fencing } });
+const withFencing = (hosts: number) => ({ hosts, settings: { fencing: powerOffFencing } });
 
 /** The hosts fail for good at 100 s, and their BMCs give this reading. */
 const failWithBmcs =
@@ -226,8 +226,8 @@ const roomPowerOutage =
 		);
 		for (const [host, at] of poweredOnAt) cloud.networks.cut(host, 100, at + bootSeconds);
 		cloud.power.bmcReading = (host) => {
-			if (cloud.time.time < 280) return 'nothing';
-			return cloud.time.time < (poweredOnAt.get(host) ?? 0) ? 'off' : 'on';
+			if (cloud.time.seconds < 280) return 'nothing';
+			return cloud.time.seconds < (poweredOnAt.get(host) ?? 0) ? 'off' : 'on';
 		};
 	};
 

@@ -41,7 +41,7 @@ function spyOn<T extends object>(
 /** Appends the effects of the cloud's controllers to `events` as they happen. */
 function record(cloud: Cloud, events: TraceEvent[]): void {
 	const add = (kind: TraceEvent['kind'], subject: string, ...details: unknown[]) => {
-		events.push({ time: cloud.time.time, kind, subject, details: JSON.stringify(details) });
+		events.push({ time: cloud.time.seconds, kind, subject, details: JSON.stringify(details) });
 	};
 	for (const verb of ['putCas', 'deleteCas', 'acquire', 'release', 'transact'] as const) {
 		spyOn(cloud.kv, verb, (args, result) => add('kv', verb, args, result));

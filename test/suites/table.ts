@@ -252,8 +252,8 @@ export const suites: Readonly<Record<string, Suite>> = {
 		proves: 'With three controllers a host crashes, is recovered, and comes back',
 		tier: 'default',
 		setup: ['consul', 'build'],
-		command: nodeTest('test/story.test.ts'),
-		covers: [...clusters, ...product, 'test/story.test.ts'],
+		command: nodeTest('test/end-to-end.test.ts'),
+		covers: [...clusters, ...product, 'test/end-to-end.test.ts'],
 		cores: 0.5,
 	},
 	integration: {

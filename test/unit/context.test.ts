@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { openContext } from '../../handlers/lib/context.ts';
 import { ConfigError, ConsulError } from '../../handlers/lib/errors.ts';
-import { inDirectory, minimal } from '../fixtures/samples/config.ts';
+import { inDirectory, minimalConfig } from '../fixtures/samples/config.ts';
 import { serveJson } from '../fixtures/servers/json-server.ts';
 
 const limits = { lastPostSeconds: 9, fenceSeconds: 22, masakariMs: 4000 };
@@ -15,14 +15,14 @@ const limits = { lastPostSeconds: 9, fenceSeconds: 22, masakariMs: 4000 };
  * that agent.
  */
 async function openTestContext(t: TestContext, { auth = 'none' } = {}) {
-	const { endpoint, asked: requests } = await serveJson(t, ({ pathname }) =>
+	const { endpoint, requests } = await serveJson(t, ({ pathname }) =>
 		pathname === '/v1/agent/self'
 			? { json: { Config: { NodeName: 'C1-mgmt', Version: '1.21.5' } } }
 			: { json: [] },
 	);
 	const hub = `"${new URL(endpoint).origin}", node_names: "*-mgmt"`;
 	const file = inDirectory('context.yaml');
-	const text = minimal
+	const text = minimalConfig
 		.replace('"http://127.0.0.1:8500"', hub)
 		.replace('cloud: monitor', `endpoint: "${endpoint}", auth: ${auth}`);
 	writeFileSync(file, text);
@@ -42,7 +42,7 @@ test('an aborted run can still write its results to KV', async (t) => {
 	const { context, requests, aborter } = await openTestContext(t);
 	aborter.abort();
 	await assert.rejects(context.kv.read('lock'), ConsulError);
-	assert.equal(await context.finalKv.read('lock'), null);
+	assert.equal(await context.uninterruptibleKv.read('lock'), null);
 	assert.equal(requests.at(-1)?.url.pathname, '/v1/kv/hostmonitor/lock');
 });
 test('no request is sent if the configuration is invalid (I8)', async (t) => {

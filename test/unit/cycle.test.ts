@@ -11,17 +11,24 @@ import { currentSnapshots } from '../../handlers/lib/decide/network/snapshot.ts'
 import type { Settings } from '../../handlers/lib/model/settings.ts';
 import { cycleText } from '../../handlers/lib/report/journal.ts';
 import {
-	confirmed,
 	createSandbox,
-	holderOf,
 	incidentIn,
-	lockBy,
-	publish,
-	put,
+	lockHolderOf,
+	publishPeerView,
+	putInKv,
 	type Sandbox,
+	sandboxWithFailedHost,
 	storedIn,
-} from '../fixtures/memory/effects.ts';
-import { fencing, notifiedOf, quiet, readsOf, settings, viewOf } from '../fixtures/memory/world.ts';
+	takeLockAsPeer,
+} from '../fixtures/memory/sandbox.ts';
+import {
+	healthyHosts,
+	notifiedIncidentOf,
+	powerOffFencing,
+	readsOf,
+	settings,
+	viewOf,
+} from '../fixtures/memory/world.ts';
 
 const check = (sandbox: Sandbox, self = 'c1') => runCycle(sandbox.open(self), { isCheck: true });
 
@@ -29,7 +36,7 @@ const check = (sandbox: Sandbox, self = 'c1') => runCycle(sandbox.open(self), { 
 async function runChecksFor(sandbox: Sandbox, seconds: number): Promise<void> {
 	for (let at = 0; at < seconds; at += 10) {
 		for (const self of ['c1', 'c2']) await check(sandbox, self);
-		sandbox.pass(10);
+		sandbox.advanceSeconds(10);
 	}
 }
 
@@ -38,24 +45,29 @@ async function runChecksFor(sandbox: Sandbox, seconds: number): Promise<void> {
  * the check had fewer effects.
  */
 async function dieAfter(sandbox: Sandbox, effects: number): Promise<boolean> {
-	sandbox.diesAfter = sandbox.effects.length + effects;
+	sandbox.crashAfterEffects = sandbox.effects.length + effects;
 	await check(sandbox).catch(() => {});
-	const isDead = sandbox.effects.length === sandbox.diesAfter;
-	sandbox.diesAfter = Infinity;
-	const holder = holderOf(sandbox);
+	const isDead = sandbox.effects.length === sandbox.crashAfterEffects;
+	sandbox.crashAfterEffects = Infinity;
+	const holder = lockHolderOf(sandbox);
 	if (holder) sandbox.kv.expire(holder);
 	sandbox.timers.clear();
 	return isDead;
 }
 
 const withReturnedHost = async () => {
-	const sandbox = createSandbox(quiet);
-	put(sandbox, 'hosts/n1', notifiedOf('n1', -600, { masakari_status: 'finished' }));
+	const sandbox = createSandbox(healthyHosts);
+	putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -600, { masakari_status: 'finished' }));
 	await runChecksFor(sandbox, 20);
 	return sandbox;
 };
 for (const { name, setUp, events, reason } of [
-	{ name: 'report a dead host', setUp: confirmed, events: ['STOPPED'], reason: undefined },
+	{
+		name: 'report a dead host',
+		setUp: sandboxWithFailedHost,
+		events: ['STOPPED'],
+		reason: undefined,
+	},
 	{ name: 'close an incident', setUp: withReturnedHost, events: ['STARTED'], reason: 'returned' },
 ]) {
 	test(`wherever a process dies while trying to ${name}, later runs do it exactly once (I2)`, async () => {
@@ -79,8 +91,8 @@ for (const { name, setUp, events, reason } of [
 }
 
 test('a cycle does not take the lock if another controller took its step during the observation', async () => {
-	const sandbox = await confirmed();
-	sandbox.after('probe', () => put(sandbox, 'hosts/n1', notifiedOf('n1', 16)));
+	const sandbox = await sandboxWithFailedHost();
+	sandbox.after('probe', () => putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', 16)));
 	const { result } = await runCycle(sandbox.open());
 	assert.deepEqual([result.elsewhere, sandbox.effects.includes('connect')], [true, false]);
 });
@@ -103,17 +115,17 @@ async function runHandler(sandbox: Sandbox, changes: Partial<Context> = {}) {
 	return { message, observations, tookSeconds: clock.uptime() - startedAt };
 }
 
-const dead = { ...quiet, n1: 'down/down/down' };
+const dead = { ...healthyHosts, n1: 'down/down/down' };
 /** Returns the state that fires the watch: the storage snapshot has n1 down. */
 async function withFailedHost(changes: Partial<Settings> = {}): Promise<Sandbox> {
 	const sandbox = createSandbox(dead, changes);
 	const { storage } = currentSnapshots(settings, readsOf(dead), storedIn(sandbox));
-	put(sandbox, 'networks/storage', storage);
+	putInKv(sandbox, 'networks/storage', storage);
 	return sandbox;
 }
 
 test('a handler reads only KV if no host could be recovered', async () => {
-	const sandbox = createSandbox(quiet);
+	const sandbox = createSandbox(healthyHosts);
 	assert.deepEqual(await runHandler(sandbox), {
 		message: 'nothing is due',
 		observations: [],
@@ -126,12 +138,12 @@ test('a handler reports a failed host as soon as its grace period is over, and e
 	const { message, observations, tookSeconds } = await runHandler(await withFailedHost());
 	// At 15 s: the plan, the revalidation before the POST, and one cycle for the next host.
 	assert.deepEqual([observations, tookSeconds], [[0, 15, 15, 15], 15]);
-	assert.equal(message, cycleText({ due: 1, held: 0 }, nothingDone));
+	assert.equal(message, cycleText({ failed: 1, held: 0 }, nothingDone));
 });
 test('when the grace period is over, a handler probes once, under the lock, and that probe decides (I1)', async () => {
 	for (const probeResult of ['silent', 'answered'] as const) {
 		const sandbox = await withFailedHost();
-		sandbox.after('waitForChange', () => Object.assign(sandbox, { door: probeResult }));
+		sandbox.after('waitForChange', () => Object.assign(sandbox, { probeResult }));
 		await runHandler(sandbox);
 		assert.equal(sandbox.posts.length, probeResult === 'silent' ? 1 : 0);
 		const lastEffects = sandbox.effects.slice(sandbox.effects.lastIndexOf('waitForChange'));
@@ -142,15 +154,18 @@ test('a handler reacts to a snapshot that changes while it waits', async () => {
 	const sandbox = await withFailedHost();
 	const { kv } = sandbox.open();
 	const waitForChange = async () => {
-		sandbox.pass(4);
-		sandbox.hosts = quiet;
+		sandbox.advanceSeconds(4);
+		sandbox.hosts = healthyHosts;
 		return true;
 	};
 	const { message, observations } = await runHandler(sandbox, { kv: { ...kv, waitForChange } });
-	assert.deepEqual([message, observations], [cycleText({ due: 0, held: 0 }, nothingDone), [0, 4]]);
+	assert.deepEqual(
+		[message, observations],
+		[cycleText({ failed: 0, held: 0 }, nothingDone), [0, 4]],
+	);
 });
 
-const opposingView = viewOf({ hosts: quiet });
+const opposingView = viewOf({ hosts: healthyHosts });
 const obstacles: readonly {
 	readonly name: string;
 	readonly settings?: Partial<Settings>;
@@ -161,7 +176,7 @@ const obstacles: readonly {
 		name: 'snapshots change all the time',
 		change: (sandbox) => {
 			const waitForChange = async () => {
-				sandbox.pass(0.05);
+				sandbox.advanceSeconds(0.05);
 				return true;
 			};
 			return { kv: { ...sandbox.open().kv, waitForChange } };
@@ -171,7 +186,7 @@ const obstacles: readonly {
 	{
 		name: 'both other controllers vote against the recovery',
 		change: (sandbox) => {
-			for (const self of ['c2', 'c3']) publish(sandbox, self, opposingView);
+			for (const self of ['c2', 'c3']) publishPeerView(sandbox, self, opposingView);
 			return {};
 		},
 		maxObservations: 35,
@@ -179,7 +194,7 @@ const obstacles: readonly {
 	{
 		name: 'another controller has the lock',
 		change: (sandbox) => {
-			lockBy(sandbox);
+			takeLockAsPeer(sandbox);
 			return {};
 		},
 		maxObservations: 12,
@@ -195,7 +210,7 @@ const obstacles: readonly {
 	},
 	{
 		name: 'its BMC does not answer',
-		settings: { fencing },
+		settings: { fencing: powerOffFencing },
 		change: () => ({}),
 		maxObservations: 14,
 	},

@@ -6,10 +6,23 @@ import { plan } from '../../handlers/lib/decide/plan.ts';
 import { reasons } from '../../handlers/lib/messages/reasons.ts';
 import type { Reads } from '../../handlers/lib/model/health.ts';
 import { observe, observeAll } from '../../handlers/lib/observe.ts';
-import { createSandbox, put, run, type Sandbox, viewIn } from '../fixtures/memory/effects.ts';
-import { all, hostNames, quiet, readsOf, uptime, wordOf } from '../fixtures/memory/world.ts';
+import {
+	createSandbox,
+	putInKv,
+	runOneCycle,
+	type Sandbox,
+	viewIn,
+} from '../fixtures/memory/sandbox.ts';
+import {
+	healthyHosts,
+	hostNames,
+	overrideOf,
+	readsOf,
+	uptime,
+	withSameHealth,
+} from '../fixtures/memory/world.ts';
 
-const dead = { ...quiet, n1: 'up/up/down' };
+const dead = { ...healthyHosts, n1: 'up/up/down' };
 
 /** Runs one observation on c1. Returns the world, and the addresses that were probed. */
 async function observeOnce(sandbox: Sandbox, changes: Parameters<Sandbox['open']>[1] = {}) {
@@ -23,9 +36,9 @@ async function observeOnce(sandbox: Sandbox, changes: Parameters<Sandbox['open']
 }
 
 test('KV is read before the networks, so their data is never older', async () => {
-	const sandbox = createSandbox(quiet);
-	sandbox.after('readAll', () => sandbox.pass(1));
-	sandbox.after('readNetworks', () => sandbox.pass(2));
+	const sandbox = createSandbox(healthyHosts);
+	sandbox.after('readAll', () => sandbox.advanceSeconds(1));
+	sandbox.after('readNetworks', () => sandbox.advanceSeconds(2));
 	const { world, addresses } = await observeOnce(sandbox);
 	assert.deepEqual(sandbox.effects.slice(0, 2), ['readAll', 'readNetworks']);
 	assert.deepEqual([world.readAt, world.uptime], [uptime + 1, uptime + 3]);
@@ -34,7 +47,7 @@ test('KV is read before the networks, so their data is never older', async () =>
 });
 test('Masakari is read once a host has failed, but not again by the revalidation', async () => {
 	const sandbox = createSandbox(dead);
-	await run(sandbox);
+	await runOneCycle(sandbox);
 	const { world } = await observeOnce(sandbox);
 	assert.equal(world.masakari?.ok, true);
 	const context = sandbox.open();
@@ -54,14 +67,14 @@ for (const { name, until, isRead } of [
 	{ name: 'ignored because it has no expiry', until: undefined, isRead: false },
 ]) {
 	test(`Masakari is ${isRead ? '' : 'not '}read if a recover override is ${name}`, async () => {
-		const sandbox = createSandbox(quiet);
-		put(sandbox, 'recover/n1', wordOf(until));
+		const sandbox = createSandbox(healthyHosts);
+		putInKv(sandbox, 'recover/n1', overrideOf(until));
 		assert.equal((await observeOnce(sandbox)).world.masakari !== null, isRead);
 	});
 }
 test('an error from Masakari becomes a value, and does not abort the observation', async () => {
 	const sandbox = createSandbox(dead);
-	await run(sandbox);
+	await runOneCycle(sandbox);
 	const { masakari } = sandbox.open();
 	const readFacts = () => Promise.reject(new Error('no answer\nat all'));
 	const { world } = await observeOnce(sandbox, { masakari: { ...masakari, readFacts } });
@@ -70,7 +83,7 @@ test('an error from Masakari becomes a value, and does not abort the observation
 
 test('a failed host is probed, and so are two healthy hosts on each network', async () => {
 	const sandbox = createSandbox(dead);
-	await run(sandbox);
+	await runOneCycle(sandbox);
 	const { world, addresses } = await observeOnce(sandbox);
 	assert.equal(addresses.length, 3 * 2 + 1);
 	assert.equal(addresses.filter((address) => address === 'n1').length, 1);
@@ -78,25 +91,25 @@ test('a failed host is probed, and so are two healthy hosts on each network', as
 });
 test('if thousands of hosts fail at once at most 400 are probed, and the others get no result', async () => {
 	const names = hostNames(2000, 'm');
-	const sandbox = createSandbox({ ...quiet, ...all(names, 'up/up/down') });
-	await run(sandbox);
+	const sandbox = createSandbox({ ...healthyHosts, ...withSameHealth(names, 'up/up/down') });
+	await runOneCycle(sandbox);
 	const { world, addresses } = await observeOnce(sandbox);
 	assert.ok(addresses.length <= 400, `${addresses.length} probes`);
 	const { storage } = world.probes;
 	assert.deepEqual([storage?.get('m001'), storage?.get('m900')], ['silent', 'none']);
 });
 test('a host that gossip reports at a new address is probed at its old one for five minutes', async () => {
-	const sandbox = createSandbox(quiet);
-	const { storage } = readsOf(quiet);
+	const sandbox = createSandbox(healthyHosts);
+	const { storage } = readsOf(healthyHosts);
 	const node = storage?.ok && storage.nodes.get('n1');
 	assert.ok(storage?.ok && node);
-	const nodes = new Map([...storage.nodes, ['n1', { ...node, door: 'elsewhere' }]]);
-	const readNetworks = async () => ({ ...readsOf(quiet), storage: { ...storage, nodes } });
+	const nodes = new Map([...storage.nodes, ['n1', { ...node, address: 'elsewhere' }]]);
+	const readNetworks = async () => ({ ...readsOf(healthyHosts), storage: { ...storage, nodes } });
 	const probe = async () => 'silent' as const;
 	const addressAfter = async (seconds: number) => {
-		sandbox.pass(seconds);
+		sandbox.advanceSeconds(seconds);
 		const { world } = await observeOnce(sandbox, { readNetworks, probe });
-		put(sandbox, 'networks/storage', world.snapshots['storage']);
+		putInKv(sandbox, 'networks/storage', world.snapshots['storage']);
 		return world.snapshots['storage']?.up['n1'];
 	};
 	assert.deepEqual(
@@ -106,23 +119,23 @@ test('a host that gossip reports at a new address is probed at its old one for f
 });
 test('a controller whose probes all fail on a network does not trust its reading of it (I5)', async () => {
 	const sandbox = createSandbox(dead);
-	await run(sandbox);
+	await runOneCycle(sandbox);
 	const { world } = await observeOnce(sandbox, { probe: async () => 'silent' });
 	const { view } = plan(world);
-	assert.deepEqual(view.networks['storage'], reasons.noKnockAnswered);
+	assert.deepEqual(view.networks['storage'], reasons.noProbeAnswered);
 	assert.equal(
 		viewIn(sandbox)?.networks['storage'],
 		null,
 		'the stored view still trusts the network',
 	);
 	assert.ok(view.hosts['n1']?.unsure);
-	const allDown = readsOf(all(Object.keys(quiet), 'down/down/down'));
+	const allDown = readsOf(withSameHealth(Object.keys(healthyHosts), 'down/down/down'));
 	const isolated = { readNetworks: async () => allDown, probe: async () => 'silent' as const };
 	const { networks } = plan((await observeOnce(sandbox, isolated)).world).view;
-	assert.equal(networks['storage'], reasons.noKnockAnswered, 'also if all hosts are down');
+	assert.equal(networks['storage'], reasons.noProbeAnswered, 'also if all hosts are down');
 });
 
 test('observeAll reads Masakari even if no host has failed', async () => {
-	const { masakari } = await observeAll(createSandbox(quiet).open());
+	const { masakari } = await observeAll(createSandbox(healthyHosts).open());
 	assert.equal(masakari.ok, true);
 });

@@ -23,18 +23,18 @@ import { loadConfig } from '../../handlers/lib/io/load-config.ts';
 import { ownKeys } from '../../handlers/lib/schema/kv/stored-keys.ts';
 import { pointerTo, valueAt } from '../../handlers/lib/schema/validate.ts';
 import manifest from '../../package.json' with { type: 'json' };
-import { createSandbox, put, type Sandbox, storedIn } from '../fixtures/memory/effects.ts';
-import { operate } from '../fixtures/memory/operator.ts';
-import { quiet } from '../fixtures/memory/world.ts';
+import { runOperatorCommand } from '../fixtures/memory/operator.ts';
+import { createSandbox, putInKv, type Sandbox, storedIn } from '../fixtures/memory/sandbox.ts';
+import { healthyHosts } from '../fixtures/memory/world.ts';
 import {
 	fileShapes,
 	filesBelow,
-	hubPlugins,
+	hubAgentConfig,
 	type KvLine,
+	readDerivedSecrets,
 	readDigests,
-	readGiven,
 	readSums,
-	released,
+	releasedDir,
 	storedShapes,
 	strictRelease,
 } from '../releases/release.ts';
@@ -42,7 +42,7 @@ import {
 const root = resolve(import.meta.dirname, '../..');
 // Work on a copy, because files with passwords need a mode that git does not preserve.
 const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-released-'));
-cpSync(released, workDir, { recursive: true });
+cpSync(releasedDir, workDir, { recursive: true });
 for (const file of filesBelow(workDir)) chmodSync(file, 0o600);
 after(() => rmSync(workDir, { recursive: true, force: true }));
 
@@ -56,7 +56,7 @@ const keyOf = ({ key }: KvLine) => key.replace('hostmonitor/', '');
 
 function sandboxOf(lines: readonly KvLine[]): Sandbox {
 	const sandbox = createSandbox({});
-	for (const line of lines) put(sandbox, keyOf(line), line.value);
+	for (const line of lines) putInKv(sandbox, keyOf(line), line.value);
 	return sandbox;
 }
 
@@ -97,7 +97,7 @@ function isDefined(line: string, metrics: string): boolean {
 		new RegExp(`(?<![\\w-])${token}(?![\\w-])`).test(text);
 	const [, executable] = /^\/usr\/lib\/hostmonitor\/(.+)\.js$/.exec(name) ?? [];
 	if (executable) return existsSync(join(root, `${executable}.ts`));
-	if (kind === 'check') return isIn(hubPlugins);
+	if (kind === 'check') return isIn(hubAgentConfig);
 	if (kind === 'npm') return name in manifest.scripts;
 	if (kind === 'ansible') return isIn(sourceOf('scripts/ansible'));
 	if (kind === 'metric')
@@ -108,7 +108,7 @@ function isDefined(line: string, metrics: string): boolean {
 /** Names that the code builds from parts. `credentials.test.ts` and `config.test.ts` cover them. */
 const composedNames = /^env OS_|^path \/etc\/hostmonitor\/(?!hostmonitor)|NETWORK/;
 
-for (const release of readdirSync(released)) {
+for (const release of readdirSync(releasedDir)) {
 	const path = (file: string) => join(workDir, release, file);
 	const json = (file: string) => JSON.parse(textOf(release, file));
 	/** Defines a test only if this release has the given file. */
@@ -117,7 +117,7 @@ for (const release of readdirSync(released)) {
 	};
 
 	test(`${release}: the captured files are unchanged`, () => {
-		assert.deepEqual(readSums(join(released, release)), linesOf(release, 'SHA256SUMS'));
+		assert.deepEqual(readSums(join(releasedDir, release)), linesOf(release, 'SHA256SUMS'));
 	});
 
 	test(`${release}: every value that it stored can be read`, () => {
@@ -135,7 +135,7 @@ for (const release of readdirSync(released)) {
 
 	test(`${release}: status --json still shows the same for its KV`, async () => {
 		const current = JSON.parse(
-			await operate(sandboxOf(kvOf(release, 'kv-end.jsonl')), 'status', '--json'),
+			await runOperatorCommand(sandboxOf(kvOf(release, 'kv-end.jsonl')), 'status', '--json'),
 		);
 		const { protection, networks, hosts, paused, controllers } = json('status.json');
 		assertContains(current.networks, networks, 'networks');
@@ -150,7 +150,7 @@ for (const release of readdirSync(released)) {
 
 	test(`${release}: its configuration with every key is valid`, async () => {
 		await assert.doesNotReject(
-			operate(createSandbox({}), 'validate', '--config', path('etc/hostmonitor.yaml')),
+			runOperatorCommand(createSandbox({}), 'validate', '--config', path('etc/hostmonitor.yaml')),
 		);
 	});
 
@@ -181,7 +181,7 @@ for (const release of readdirSync(released)) {
 	});
 
 	testWith('keys', 'its secret gives the tokens and keys that the hosts have', async () => {
-		const current = Object.entries(await readGiven(path('keys')));
+		const current = Object.entries(await readDerivedSecrets(path('keys')));
 		for (const [i, before] of json('keys/gives.json').entries()) {
 			assert.equal(
 				current[i]?.[1],
@@ -198,9 +198,13 @@ for (const release of readdirSync(released)) {
 		for (const [, command = '', rest = ''] of usages) {
 			for (const option of [...(rest.match(/--[\w-]+/g) ?? []), '--config']) {
 				// The first unknown option is rejected, so the command does not run.
-				const output = await operate(createSandbox({}), command, option, 'x', '--last').catch(
-					messageOf,
-				);
+				const output = await runOperatorCommand(
+					createSandbox({}),
+					command,
+					option,
+					'x',
+					'--last',
+				).catch(messageOf);
 				assert.match(output, /--last/, `hostmonitor ${command} ${option}: ${output}`);
 			}
 		}
@@ -220,10 +224,12 @@ for (const release of readdirSync(released)) {
 			const args = line
 				.split(' ')
 				.map((token) => token.replaceAll("'", '').replace('OUT', path('out')));
-			await operate(createSandbox(quiet), ...args, '--config', config).catch((error: unknown) => {
-				// All hosts are healthy here, so none can be recovered or forgotten.
-				assert.ok(error instanceof InputError, `hostmonitor ${line}: ${messageOf(error)}`);
-			});
+			await runOperatorCommand(createSandbox(healthyHosts), ...args, '--config', config).catch(
+				(error: unknown) => {
+					// All hosts are healthy here, so none can be recovered or forgotten.
+					assert.ok(error instanceof InputError, `hostmonitor ${line}: ${messageOf(error)}`);
+				},
+			);
 		}
 	});
 
@@ -231,7 +237,7 @@ for (const release of readdirSync(released)) {
 		'names.txt',
 		'its scripts, variables, metrics, alerts and paths keep their names',
 		async () => {
-			const metrics = await operate(sandboxOf(kvOf(release, 'kv-end.jsonl')), 'metrics');
+			const metrics = await runOperatorCommand(sandboxOf(kvOf(release, 'kv-end.jsonl')), 'metrics');
 			const names = linesOf(release, 'names.txt').filter((line) => !composedNames.test(line));
 			assertAllIn(
 				names,

@@ -16,8 +16,8 @@ import {
 	InputError,
 	MasakariError,
 	messageOf,
-	PartlyError,
 	UsageError,
+	WriteError,
 } from '../../handlers/lib/errors.ts';
 import { drainStdin, exitCodeOf, parseOptions } from '../../handlers/lib/run.ts';
 
@@ -41,7 +41,7 @@ test('a value that begins with a dash is given with =, and everything after -- i
 });
 
 test('every error has the exit code of its class, and anything else is a bug', () => {
-	const codes = [UsageError, InputError, ConsulError, MasakariError, PartlyError, ConfigError].map(
+	const codes = [UsageError, InputError, ConsulError, MasakariError, WriteError, ConfigError].map(
 		(Kind) => exitCodeOf(new Kind('x')),
 	);
 	assert.deepEqual(codes, [64, 65, 69, 69, 75, 78]);

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { closedIncident } from '../../handlers/lib/decide/recovery/closing.ts';
-import { InputError, PartlyError } from '../../handlers/lib/errors.ts';
+import { InputError, WriteError } from '../../handlers/lib/errors.ts';
 import type { HostOverride } from '../../handlers/lib/model/kv.ts';
 import { parseHostOverride } from '../../handlers/lib/schema/kv/stored.ts';
 import {
@@ -22,21 +22,21 @@ import { commitTransaction } from '../../handlers/lib/transactions.ts';
 import {
 	createSandbox,
 	incidentIn,
-	put,
-	run,
+	putInKv,
+	runOneCycle,
 	type Sandbox,
 	storedIn,
 	viewIn,
-} from '../fixtures/memory/effects.ts';
+} from '../fixtures/memory/sandbox.ts';
 import {
+	healthyHosts,
 	incidentOf,
 	masakariOf,
-	notifiedOf,
+	notifiedIncidentOf,
 	now,
-	quiet,
+	overrideOf,
 	timeAt,
 	uptime,
-	wordOf,
 	worldOf,
 } from '../fixtures/memory/world.ts';
 
@@ -46,36 +46,36 @@ const key = 'maintenance/n1';
 const appendToReason = (override: HostOverride | null) =>
 	override && { ...override, why: `${override.why}, again` };
 test('an update is applied on top of a concurrent write', async () => {
-	const sandbox = createSandbox(quiet);
-	put(sandbox, key, wordOf());
-	sandbox.after('read', () => put(sandbox, key, wordOf(60, 'new disks')));
+	const sandbox = createSandbox(healthyHosts);
+	putInKv(sandbox, key, overrideOf());
+	sandbox.after('read', () => putInKv(sandbox, key, overrideOf(60, 'new disks')));
 	const changed = await updateKey(sandbox.open().kv, key, parseHostOverride, appendToReason);
 	assert.equal(changed?.why, 'new disks, again');
 	assert.equal(storedIn(sandbox).maintenance['n1']?.value.why, 'new disks, again');
 });
 test('an update gives up if others keep writing the value', async () => {
-	const sandbox = createSandbox(quiet);
-	put(sandbox, key, wordOf());
+	const sandbox = createSandbox(healthyHosts);
+	putInKv(sandbox, key, overrideOf());
 	const { kv } = sandbox.open();
 	let reads = 0;
 	const read = async (name: string) => {
 		const entry = await kv.read(name);
-		put(sandbox, key, wordOf(++reads));
+		putInKv(sandbox, key, overrideOf(++reads));
 		return entry;
 	};
 	const changing = updateKey({ ...kv, read }, key, parseHostOverride, appendToReason);
 	await assert.rejects(
 		changing,
-		new PartlyError(`${key}: changed 8 times while it was being written`),
+		new WriteError(`${key}: changed 8 times while it was being written`),
 	);
 	assert.equal(reads, 8);
 });
 test('an update can create a value, leave it unchanged, or delete it', async () => {
-	const sandbox = createSandbox(quiet);
+	const sandbox = createSandbox(healthyHosts);
 	const { kv } = sandbox.open();
 	assert.equal(await updateKey(kv, key, parseHostOverride, (override) => override), null);
 	assert.equal(sandbox.kv.read(key), null);
-	await updateKey(kv, key, parseHostOverride, () => wordOf());
+	await updateKey(kv, key, parseHostOverride, () => overrideOf());
 	const index = sandbox.kv.read(key)?.ModifyIndex;
 	await updateKey(kv, key, parseHostOverride, (override) => override);
 	assert.equal(sandbox.kv.read(key)?.ModifyIndex, index, 'an unchanged value is not written');
@@ -115,8 +115,8 @@ for (const { name, at, write } of [
 ]) {
 	test(`${name} does not overwrite a malformed value (I8)`, async () => {
 		for (const value of ['rubbish', '{"version":2}', '']) {
-			const sandbox = createSandbox(quiet);
-			put(sandbox, at, value);
+			const sandbox = createSandbox(healthyHosts);
+			putInKv(sandbox, at, value);
 			const before = sandbox.kv.read(at);
 			await assert.rejects(write(sandbox), InputError);
 			assert.deepEqual(sandbox.kv.read(at), before);
@@ -124,12 +124,12 @@ for (const { name, at, write } of [
 	});
 }
 test("if this controller's view is malformed, it is left unchanged and no host is reported (I8)", async () => {
-	const sandbox = createSandbox({ ...quiet, n1: 'up/up/down' });
-	put(sandbox, 'controllers/c1', 'rubbish');
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'up/up/down' });
+	putInKv(sandbox, 'controllers/c1', 'rubbish');
 	const before = sandbox.kv.read('controllers/c1');
 	for (let cycles = 0; cycles < 4; cycles++) {
-		await run(sandbox);
-		sandbox.pass(10);
+		await runOneCycle(sandbox);
+		sandbox.advanceSeconds(10);
 	}
 	assert.deepEqual(sandbox.kv.read('controllers/c1'), before);
 	assert.equal(sandbox.posts.length, 0);
@@ -138,12 +138,12 @@ test("if this controller's view is malformed, it is left unchanged and no host i
 // The view
 
 const { view } = await (async () => {
-	const sandbox = createSandbox({ ...quiet, n1: 'up/up/down' });
-	const { planned: cyclePlan } = await run(sandbox);
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'up/up/down' });
+	const { plan: cyclePlan } = await runOneCycle(sandbox);
 	return cyclePlan;
 })();
 test('a view is held by a session of its own, which the check keeps alive', async () => {
-	const sandbox = createSandbox(quiet);
+	const sandbox = createSandbox(healthyHosts);
 	assert.ok(await putView(sandbox.open(), { stored: storedIn(sandbox) }, view));
 	const session = sandbox.kv.read('controllers/c1')?.Session;
 	assert.deepEqual(sandbox.kv.sessions(), [session]);
@@ -158,14 +158,14 @@ test('a view is held by a session of its own, which the check keeps alive', asyn
 	);
 });
 test('an unchanged view is not written again', async () => {
-	const sandbox = createSandbox(quiet);
+	const sandbox = createSandbox(healthyHosts);
 	await putView(sandbox.open(), { stored: storedIn(sandbox) }, view);
 	const { index } = sandbox.kv.readAll();
 	assert.ok(await putView(sandbox.open(), { stored: storedIn(sandbox) }, view));
 	assert.equal(sandbox.kv.readAll().index, index);
 });
 test('of two processes of one controller, the second to write its view has to observe again', async () => {
-	const sandbox = createSandbox(quiet);
+	const sandbox = createSandbox(healthyHosts);
 	const first = storedIn(sandbox);
 	assert.ok(await putView(sandbox.open(), { stored: first }, view));
 	const observingView = { ...view, mode: 'observe' } as const;
@@ -182,31 +182,31 @@ test('of two processes of one controller, the second to write its view has to ob
 	assert.equal(viewIn(sandbox)?.mode, 'observe');
 });
 test('a cycle starts over if another process of this controller writes the view meanwhile', async () => {
-	const sandbox = createSandbox({ ...quiet, n1: 'up/up/down' });
-	await run(sandbox);
-	sandbox.pass(16);
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'up/up/down' });
+	await runOneCycle(sandbox);
+	sandbox.advanceSeconds(16);
 	sandbox.after('readNetworks', () => {
 		const stands_back = { until: uptime + 40, reason: 'connection refused' };
-		put(sandbox, 'controllers/c1', { ...viewIn(sandbox), stands_back });
+		putInKv(sandbox, 'controllers/c1', { ...viewIn(sandbox), stands_back });
 	});
-	await run(sandbox);
+	await runOneCycle(sandbox);
 	assert.equal(sandbox.posts.length, 0, 'the controller yields');
 	assert.equal(viewIn(sandbox)?.stands_back?.reason, 'connection refused');
 });
 test('a cycle gives up if others keep writing its view', async () => {
-	const sandbox = createSandbox(quiet);
-	await run(sandbox);
-	sandbox.hosts = { ...quiet, n1: 'up/up/down' };
+	const sandbox = createSandbox(healthyHosts);
+	await runOneCycle(sandbox);
+	sandbox.hosts = { ...healthyHosts, n1: 'up/up/down' };
 	const context = sandbox.open();
 	let observations = 0;
 	const readNetworks: typeof context.readNetworks = (...args) => {
-		put(sandbox, 'controllers/c1', {
+		putInKv(sandbox, 'controllers/c1', {
 			...viewIn(sandbox),
 			configuration: `other-${++observations}`,
 		});
 		return context.readNetworks(...args);
 	};
-	await assert.rejects(run(sandbox, 'c1', { readNetworks }), PartlyError);
+	await assert.rejects(runOneCycle(sandbox, 'c1', { readNetworks }), WriteError);
 	assert.equal(observations, 5);
 });
 
@@ -217,8 +217,8 @@ test('a cycle gives up if others keep writing its view', async () => {
  * minutes ago.
  */
 async function acceptLate(storedKey: string, value: unknown) {
-	const sandbox = createSandbox(quiet);
-	put(sandbox, storedKey, value);
+	const sandbox = createSandbox(healthyHosts);
+	putInKv(sandbox, storedKey, value);
 	await recordOutcome('n1', incidentOf('n1', -600), accepted, worldOf(), sandbox.open());
 	return sandbox;
 }
@@ -238,7 +238,10 @@ test('an answer that arrives after the closing is stored in the history, and sch
 	assert.deepEqual([state, uuid, started?.state], ['notified', 'row-late', 'pending']);
 });
 test('the first acceptance counts (I2)', async () => {
-	const notified = notifiedOf('n1', -600, { uuid: 'row-first', generated_times: [timeAt(-600)] });
+	const notified = notifiedIncidentOf('n1', -600, {
+		uuid: 'row-first',
+		generated_times: [timeAt(-600)],
+	});
 	assert.equal(incidentIn(await acceptLate('hosts/n1', notified))?.uuid, 'row-first');
 });
 
@@ -246,8 +249,8 @@ test('an acceptance is counted once, and malformed totals cause no failure', asy
 	const sandbox = await acceptLate('hosts/n1', incidentOf('n1', -600));
 	await recordOutcome('n1', incidentOf('n1', -600), accepted, worldOf(), sandbox.open());
 	assert.deepEqual(storedIn(sandbox).totals?.value.notifications, { accepted: 1 });
-	put(sandbox, 'hosts/n1', incidentOf('n1', -600));
-	put(sandbox, 'totals', 'rubbish');
+	putInKv(sandbox, 'hosts/n1', incidentOf('n1', -600));
+	putInKv(sandbox, 'totals', 'rubbish');
 	await recordOutcome('n1', incidentOf('n1', -600), accepted, worldOf(), sandbox.open());
 	assert.equal(incidentIn(sandbox)?.state, 'notified');
 });
@@ -255,7 +258,7 @@ test('an acceptance is counted once, and malformed totals cause no failure', asy
 // The commit
 
 test('a commit asserts the lock, and that every override is unchanged since it was read (I2, I4)', () => {
-	const world = worldOf({ kept: { maintenance: { n1: wordOf(-60) } } });
+	const world = worldOf({ kv: { maintenance: { n1: overrideOf(-60) } } });
 	const incident = incidentOf('n1', 0);
 	assert.deepEqual(commitTransaction(world, 'n1', incident, { session: 's' }), [
 		{ verb: 'check-session', key: 'lock', session: 's' },
@@ -267,18 +270,18 @@ test('a commit asserts the lock, and that every override is unchanged since it w
 });
 
 test("a handler's run replaces its previous one, and all runs from before a reboot", async () => {
-	const sandbox = createSandbox(quiet);
+	const sandbox = createSandbox(healthyHosts);
 	const ran = () => storedIn(sandbox).runs['c1']?.value.ran;
 	await recordHandlerRun(sandbox.open('c1', { bootId: 'boot-0' }), 'snapshot-network storage', 1);
 	await recordHandlerRun(sandbox.open(), 'aggregate-hosts', 7);
-	sandbox.pass(10);
+	sandbox.advanceSeconds(10);
 	await recordHandlerRun(sandbox.open(), 'aggregate-hosts', 8);
 	assert.deepEqual(ran(), { 'aggregate-hosts': { at: uptime + 10, saw: 8 } });
 });
 
 test("a controller whose clock is a day ahead dates an acceptance by Masakari's clock", async () => {
-	const sandbox = createSandbox(quiet);
-	put(sandbox, 'hosts/n1', incidentOf('n1', -60));
+	const sandbox = createSandbox(healthyHosts);
+	putInKv(sandbox, 'hosts/n1', incidentOf('n1', -60));
 	const aheadMs = 86_400_000;
 	const { clock, ...context } = sandbox.open();
 	const world = worldOf({ masakari: { ...masakariOf(['n1']), offsetMs: aheadMs } });

@@ -8,8 +8,8 @@ import type { Context } from '../context.ts';
 import type { Plan } from '../decide/plan.ts';
 import { missingRepairAnnotation } from '../decide/recovery/annotations.ts';
 import type { AttemptOutcome } from '../decide/recovery/attempts.ts';
-import { isOwn } from '../decide/recovery/notification.ts';
-import { type Recovery, recoveryIn, type StepOf, stepsOf } from '../decide/steps.ts';
+import { isOwnNotification } from '../decide/recovery/notification.ts';
+import { type RecoveryStep, recoveryStepIn, type StepOf, stepsOf } from '../decide/steps.ts';
 import { MasakariError, messageOf } from '../errors.ts';
 import { type Lock, takeLock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
@@ -71,7 +71,7 @@ async function actLocked(
 	lock: Lock,
 	context: Context,
 ): Promise<LockedResult> {
-	const recovery = recoveryIn(steps);
+	const recovery = recoveryStepIn(steps);
 	const notification =
 		recovery?.kind === 'notify' ? await notify(recovery, world, lock, context) : null;
 	const started =
@@ -117,7 +117,11 @@ const nothingDone: LockedResult = {
  * attempted without an error, since the next step may then follow at once. Errors are not reported
  * here: the next cycle will meet them again.
  */
-export async function takeStep(step: Recovery, world: World, context: Context): Promise<boolean> {
+export async function takeStep(
+	step: RecoveryStep,
+	world: World,
+	context: Context,
+): Promise<boolean> {
 	const baselines = inBatches([step], (recovery) => recordBaseline(recovery, world, context));
 	const lock = await takeLock(context);
 	const { round, fenced } = lock
@@ -140,7 +144,7 @@ export async function act(plan: Plan, context: Context): Promise<ActResult> {
 	const lookUpFailures = await inBatches(stepsOf(steps, 'adopt', 'look-up'), (step) =>
 		resolveAttempt(step, world, context),
 	);
-	const recovery = recoveryIn(steps);
+	const recovery = recoveryStepIn(steps);
 	const needsLock = recovery !== undefined || stepsOf(steps, 'close', 'record-held').length > 0;
 	// If another run has taken this step since our observation, leave it the lock for the next step.
 	const isTaken =
@@ -187,7 +191,7 @@ async function lookUp(
 	const observedAt = context.clock.now();
 	const found = await lookUpNotifications(host, incident, world, context);
 	if (!found.ok) throw new MasakariError(`${host}: look-up failed: ${found.error}`);
-	const ownRow = found.rows.find((row) => isOwn(row, incident));
+	const ownRow = found.rows.find((row) => isOwnNotification(row, incident));
 	return ownRow
 		? { kind: 'accepted', uuid: ownRow.uuid, status: ownRow.status }
 		: { kind: 'nothing-there', observedAt };

@@ -5,16 +5,20 @@
 
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Cloud, hostsLeftOut } from '../capacity/cloud.ts';
+import { type Cloud, hostsOmittedByPlacement } from '../capacity/cloud.ts';
 import { forecastCloud } from '../capacity/forecast.ts';
 import type { CapacityReport, UnknownReason } from '../capacity/report.ts';
 import { messageOf } from '../errors.ts';
 import { codeOf } from '../io/connection.ts';
-import { readCloud, type Start, unknownReasonOf } from '../io/openstack/capacity-client.ts';
+import {
+	type ReadCloudOptions,
+	readCloud,
+	unknownReasonOf,
+} from '../io/openstack/capacity-client.ts';
 import { loadCloud } from '../io/openstack/credentials.ts';
 import { openSession } from '../io/openstack/keystone-client.ts';
 import { cacheProblem, replaceFile } from '../io/openstack/token-file.ts';
-import { currentReport, inDoubt } from '../report/capacity-check.ts';
+import { currentReport, reportWithoutForecast } from '../report/capacity-check.ts';
 import type { Run } from '../run.ts';
 import {
 	type Inventory,
@@ -56,7 +60,7 @@ async function readWithin(
 	seconds: number,
 	config: CapacityConfig,
 	{ env, signal }: RunContext,
-	start: Pick<Start, 'mayRelist' | 'host'>,
+	start: Pick<ReadCloudOptions, 'mayRelist' | 'host'>,
 ): Promise<CapacityReading & { readonly inventory?: Inventory }> {
 	const { masakari, file, room: settings } = config;
 	if (masakari.auth === 'none') return { ok: false, doubt: { kind: 'unlisted', about: ['Nova'] } };
@@ -68,9 +72,9 @@ async function readWithin(
 		const { cloud, inventory } = await readCloud(session, requestOptions, {
 			...start,
 			settings,
-			kept: cachedInventory,
+			cached: cachedInventory,
 		});
-		const leftOut = hostsLeftOut(cloud);
+		const leftOut = hostsOmittedByPlacement(cloud);
 		if (leftOut.length > 0)
 			return { ok: false, doubt: { kind: 'left-out', about: leftOut }, inventory };
 		return { ok: true, cloud, inventory };
@@ -114,12 +118,12 @@ export async function renewCapacityReport(
 		if (reading.inventory) writeCache(cacheFiles.inventory, reading.inventory);
 		const report = reading.ok
 			? { read_at, outlook: forecastCloud(reading.cloud), doubt: null }
-			: inDoubt(reading.doubt, read_at);
+			: reportWithoutForecast(reading.doubt, read_at);
 		// A run that is aborted, as when the Consul agent stops, must not replace the last report.
 		if (!run.signal.aborted) writeCache(cacheFiles.report, report);
 		return report;
 	} catch (error) {
-		return inDoubt(unknownReasonOf(error), Date.now());
+		return reportWithoutForecast(unknownReasonOf(error), Date.now());
 	}
 }
 
@@ -132,7 +136,8 @@ export function readCapacityReport(config: CapacityConfig, now: number): Capacit
 	try {
 		return currentReport(readCached(config, cacheFiles.report, parseCapacityReport), now);
 	} catch (error) {
-		if (codeOf(error) === 'ENOENT') return inDoubt({ kind: 'not-read', about: [] }, null);
-		return inDoubt({ kind: 'unreadable', about: [messageOf(error)] }, null);
+		if (codeOf(error) === 'ENOENT')
+			return reportWithoutForecast({ kind: 'not-read', about: [] }, null);
+		return reportWithoutForecast({ kind: 'unreadable', about: [messageOf(error)] }, null);
 	}
 }

@@ -1,7 +1,7 @@
 /** Closes incidents, maintains the history, and notifies Masakari that a host is back (STARTED). */
 
 import type { Context } from '../context.ts';
-import { endedShutdown } from '../decide/host/shutdown.ts';
+import { finishedShutdownKeys } from '../decide/host/shutdown.ts';
 import { outdatedAnnotations } from '../decide/recovery/annotations.ts';
 import { closedIncident, outdatedHistoryKeys, recordStarted } from '../decide/recovery/closing.ts';
 import { decideNotification, generatedTimeAt } from '../decide/recovery/notification.ts';
@@ -11,8 +11,8 @@ import type { ClosedIncident } from '../model/incident.ts';
 import { keyOf } from '../model/names.ts';
 import type { MasakariFacts } from '../model/openstack.ts';
 import { isClockInSync, keyIn, type World, wallTime } from '../model/world.ts';
-import { journal } from '../report/journal.ts';
-import { incidentKey, updateClosed } from '../store.ts';
+import { journalTexts } from '../report/journal.ts';
+import { incidentKey, updateClosedIncident } from '../store.ts';
 import { addHeldOutage, deleteUnchanged, moveToHistory } from '../transactions.ts';
 
 /** History keys sort by time: `20261122T120000Z-n1`. */
@@ -36,7 +36,7 @@ export async function closeIncident(
 	const closed = closedIncident(entry.value, reason, now);
 	const openKey = keyIn(stored, incidentKey(host));
 	const committed = await moveToHistory(kv, openKey, entry.index, key, closed, lock);
-	if (committed.ok) log('info', journal.closed(reason), { host });
+	if (committed.ok) log('info', journalTexts.closed(reason), { host });
 	return committed.ok;
 }
 
@@ -48,7 +48,7 @@ export async function recordHeldOutage(
 ): Promise<void> {
 	const key = `history/${historyKey(outage.closed_at, host)}`;
 	const committed = await addHeldOutage(kv, key, outage, lock);
-	if (committed.ok) log('info', journal.wasHeld(Object.keys(outage.held)), { host });
+	if (committed.ok) log('info', journalTexts.wasHeld(Object.keys(outage.held)), { host });
 }
 
 /**
@@ -61,7 +61,7 @@ export async function trimHistory(world: World, { kv }: Context): Promise<void> 
 		const { index } = stored.history[key] ?? stored.held[key] ?? { index: 0 };
 		return { key: `history/${key}`, index };
 	});
-	const entries = [...records, ...outdatedAnnotations(world), ...endedShutdown(world)];
+	const entries = [...records, ...outdatedAnnotations(world), ...finishedShutdownKeys(world)];
 	if (entries.length > 0) await deleteUnchanged(kv, entries);
 }
 
@@ -75,7 +75,7 @@ async function claimTry(
 	{ kv }: Context,
 ): Promise<ClosedIncident | null> {
 	let isClaimed = false;
-	const claimed = await updateClosed(kv, key, (closed) => {
+	const claimed = await updateClosedIncident(kv, key, (closed) => {
 		const { started } = closed;
 		isClaimed = started?.state === 'pending' && started.tries === tries;
 		if (!started || !isClaimed) return closed;
@@ -95,7 +95,7 @@ export async function sendStarted(
 	facts: MasakariFacts | null,
 	context: Context,
 ): Promise<void> {
-	const { clock, postUntil, finalKv, masakari, log } = context;
+	const { clock, postUntil, uninterruptibleKv: finalKv, masakari, log } = context;
 	if (clock.uptime() > postUntil || !facts?.ok || !isClockInSync(facts)) return;
 	const connection = await masakari.connect();
 	if (!connection.ok) return;
@@ -108,8 +108,8 @@ export async function sendStarted(
 		const answer = await connection.post(
 			decideNotification(name, 'STARTED', started.generated_time),
 		);
-		await updateClosed(finalKv, step.key, (last) => recordStarted(last, answer));
-		log('info', journal.started(answer.kind), {
+		await updateClosedIncident(finalKv, step.key, (last) => recordStarted(last, answer));
+		log('info', journalTexts.started(answer.kind), {
 			host: name,
 			...(answer.kind === 'accepted'
 				? { notification: answer.uuid, request: answer.requestId }

@@ -8,8 +8,8 @@ import type { Context } from '../context.ts';
 import { plan } from '../decide/plan.ts';
 import { isJustForcedDown } from '../decide/recovery/compute-service.ts';
 import { generatedTimeAt } from '../decide/recovery/notification.ts';
-import { type Recovery, recoveryIn } from '../decide/steps.ts';
-import { lostReason } from '../decide/view.ts';
+import { type RecoveryStep, recoveryStepIn } from '../decide/steps.ts';
+import { noLongerFailedReason } from '../decide/view.ts';
 import type { Lock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
 import { timers } from '../model/timers.ts';
@@ -35,7 +35,7 @@ interface DroppedStep {
  * not, the new view is stored, so that a host that was seen alive starts a new grace period. If
  * this controller can no longer determine the host's state, it yields to its peers.
  */
-export async function revalidate<S extends Recovery>(
+export async function revalidate<S extends RecoveryStep>(
 	{ kind, host: { host, name, incident } }: S,
 	previous: World,
 	context: Context,
@@ -44,13 +44,14 @@ export async function revalidate<S extends Recovery>(
 	// ago.
 	const probes = isJustForcedDown(incident, context.clock.now()) ? previous.probes : undefined;
 	const { world, steps, view, hosts } = plan(await observe(context, previous, probes));
-	const isSameStep = (step: Recovery): step is S => step.kind === kind && step.host.host === host;
-	const step = recoveryIn(steps);
+	const isSameStep = (step: RecoveryStep): step is S =>
+		step.kind === kind && step.host.host === host;
+	const step = recoveryStepIn(steps);
 	if (step && isSameStep(step)) return { step, world };
 	if (probes) return { step: null, failure: null };
 	await putView(context, world, view);
 	if (hosts.get(host)?.verdict !== 'undecided') return { step: null, failure: null };
-	const failure = lostReason(name, world);
+	const failure = noLongerFailedReason(name, world);
 	await yieldToPeers(context, world, failure);
 	return { step: null, failure };
 }
@@ -72,7 +73,7 @@ export function attemptStartNow({ masakari }: World, { self, clock }: Context): 
  */
 export async function commit(
 	incident: Incident,
-	{ step, world }: ValidStep<Recovery>,
+	{ step, world }: ValidStep<RecoveryStep>,
 	lock: Lock,
 	{ clock, kv }: Context,
 ): Promise<{ readonly deadline: number } | { readonly failure: string }> {

@@ -4,24 +4,24 @@
  */
 
 import type { Context } from '../context.ts';
-import { decideBaseline, needsBaseline, ranBefore } from '../decide/recovery/baseline.ts';
+import { decideBaseline, needsBaseline, vmsRunningBefore } from '../decide/recovery/baseline.ts';
 import { isWatchingHeartbeat, recordHeartbeat } from '../decide/recovery/compute-service.ts';
 import { countVms, successfulEvacuations, withStatus } from '../decide/recovery/vms.ts';
-import type { Recovery, StepOf } from '../decide/steps.ts';
+import type { RecoveryStep, StepOf } from '../decide/steps.ts';
 import { MasakariError } from '../errors.ts';
 import { readEvacuationsFrom, readVmsOn } from '../io/openstack/nova-client.ts';
 import { vmsText } from '../messages/hosts.ts';
 import { finalStatuses, type Incident, type VmCount } from '../model/incident.ts';
-import { isSame, type World } from '../model/world.ts';
-import { journal } from '../report/journal.ts';
-import { putAnnotation, updateClosed, updateIncident } from '../store.ts';
+import { isSameJson, type World } from '../model/world.ts';
+import { journalTexts } from '../report/journal.ts';
+import { putAnnotation, updateClosedIncident, updateIncident } from '../store.ts';
 
 /**
  * Saves the baseline of a host that is about to be recovered. If Nova does not answer, the recovery
  * proceeds without one.
  */
 export async function recordBaseline(
-	{ host: { host, name } }: Recovery,
+	{ host: { host, name } }: RecoveryStep,
 	world: World,
 	context: Context,
 ): Promise<void> {
@@ -85,7 +85,7 @@ export async function followRecovery(
 	if (!found.ok && key) return;
 	if (!found.ok) throw new MasakariError(`${host}: status of ${uuid} unknown: ${found.error}`);
 	const { status } = found;
-	const vms = await readVmCount(incident, ranBefore(host, incident, stored), context);
+	const vms = await readVmCount(incident, vmsRunningBefore(host, incident, stored), context);
 	const service =
 		!key && isWatchingHeartbeat(incident, clock.now())
 			? await nova?.readService(incident.name)
@@ -95,7 +95,7 @@ export async function followRecovery(
 		if (last.uuid !== uuid) return last;
 		const current = service?.ok && service.value ? recordHeartbeat(last, service.value) : last;
 		hasNewStatus = current.masakari_status !== status;
-		hasNewCount = vms !== null && !isSame(vms, current.vms);
+		hasNewCount = vms !== null && !isSameJson(vms, current.vms);
 		if (!hasNewStatus && !hasNewCount) return current;
 		return {
 			...(hasNewStatus ? withStatus(current, status, clock.now()) : current),
@@ -103,7 +103,7 @@ export async function followRecovery(
 		};
 	};
 	if (key) {
-		await updateClosed(kv, key, (closed) => {
+		await updateClosedIncident(kv, key, (closed) => {
 			const next = withProgress(closed);
 			const { closed_at, reason } = closed;
 			return next === closed ? closed : { ...next, closed_at, reason };
@@ -111,6 +111,6 @@ export async function followRecovery(
 	} else await updateIncident(kv, host, withProgress);
 	const hasFailed = ['error', 'failed', 'ignored'].includes(status);
 	if (hasNewStatus)
-		log(hasFailed ? 'warn' : 'info', journal.recovery(status), { host, notification: uuid });
+		log(hasFailed ? 'warn' : 'info', journalTexts.recovery(status), { host, notification: uuid });
 	if (vms && hasNewCount) log('info', vmsText(vms), { host });
 }

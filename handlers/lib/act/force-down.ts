@@ -15,7 +15,7 @@ import type { StepOf } from '../decide/steps.ts';
 import type { Lock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
-import { journal } from '../report/journal.ts';
+import { journalTexts } from '../report/journal.ts';
 import { updateIncident } from '../store.ts';
 import { attemptStartNow, commit, revalidate } from './commit.ts';
 import { isOnAgain, notStarted, type RoundStart } from './fence.ts';
@@ -46,7 +46,7 @@ async function forceDownAndRecord(
 	incident: Incident,
 	deadline: number,
 ) {
-	const { clock, finalKv, log } = context;
+	const { clock, uninterruptibleKv: finalKv, log } = context;
 	const isInTime = clock.uptime() <= deadline;
 	const outcome = isInTime
 		? await requestForceDown(incident, context)
@@ -56,8 +56,8 @@ async function forceDownAndRecord(
 			? recordForceDown(current, outcome, clock.now())
 			: current,
 	);
-	if (outcome.kind === 'down') log('info', journal.forcedDown, { host });
-	else log('warn', journal.notForcedDown, { host, reason: outcome.error });
+	if (outcome.kind === 'down') log('info', journalTexts.forcedDown, { host });
+	else log('warn', journalTexts.notForcedDown, { host, reason: outcome.error });
 }
 
 /**

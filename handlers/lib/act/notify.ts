@@ -5,14 +5,14 @@
  */
 
 import type { Context } from '../context.ts';
-import { outageOf } from '../decide/host/outage.ts';
+import { outageIndexes } from '../decide/host/outage.ts';
 import { emptyState } from '../decide/host/state.ts';
 import { type AttemptOutcome, beginAttempt, decideOutcome } from '../decide/recovery/attempts.ts';
-import { foundOff, withDeclaredOff } from '../decide/recovery/fencing.ts';
+import { powerLossProof, withDeclaredOff } from '../decide/recovery/fencing.ts';
 import { decideNotification, type PostAnswer } from '../decide/recovery/notification.ts';
 import type { StepOf } from '../decide/steps.ts';
 import { reasonToYield } from '../decide/view.ts';
-import type { Connected, LookedUp } from '../io/openstack/masakari-client.ts';
+import type { ConnectResult, LookupResult } from '../io/openstack/masakari-client.ts';
 import type { Lock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
@@ -21,7 +21,7 @@ import { attemptStartNow, commit, revalidate } from './commit.ts';
 import { isOnAgain } from './fence.ts';
 
 type NotifyStep = StepOf<'notify'>;
-type Connection = Extract<Connected, { ok: true }>;
+type Connection = Extract<ConnectResult, { ok: true }>;
 
 /**
  * The result of one attempt. `failure` is the reason to report if it failed; the next cycle
@@ -57,9 +57,9 @@ function openAttempt(
 		...(fell_at !== null && { fell_at }),
 		...(seen_at !== null && { seen_at }),
 		...withDeclaredOff(incident, facts, world),
-		outages: outageOf(facts, world),
+		outages: outageIndexes(facts, world),
 		...(override && { recover: { who: override.who, why: override.why, at: override.at } }),
-		...(isFoundOff && fencing.mode !== 'none' && { fencing: foundOff(fencing, start) }),
+		...(isFoundOff && fencing.mode !== 'none' && { fencing: powerLossProof(fencing, start) }),
 	};
 }
 
@@ -89,7 +89,7 @@ export function lookUpNotifications(
 	{ generated_times: [since], attempt }: Incident,
 	{ masakari: facts }: World,
 	{ masakari }: Context,
-): Promise<LookedUp> {
+): Promise<LookupResult> {
 	const uuid = facts?.ok ? facts.hosts.get(host)?.uuid : undefined;
 	return masakari.lookUp(uuid, since ?? attempt.generated_time);
 }

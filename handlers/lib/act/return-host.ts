@@ -6,20 +6,20 @@
 import type { Context } from '../context.ts';
 import { baselineOf } from '../decide/recovery/baseline.ts';
 import {
-	lastClosed,
-	mayReturn,
+	lastClosedIncident,
+	mayAutoReturn,
 	nextReturnStep,
 	type ReturnStep,
 } from '../decide/recovery/return-to-service.ts';
-import type { Changed } from '../io/openstack/masakari-client.ts';
+import type { UpdateResult } from '../io/openstack/masakari-client.ts';
 import { reasons } from '../messages/reasons.ts';
 import type { Finding } from '../model/finding.ts';
 import { hostOfRecord } from '../model/incident.ts';
 import type { SegmentHost } from '../model/openstack.ts';
 import type { Stored } from '../model/world.ts';
 import { finding } from '../report/findings.ts';
-import { journal } from '../report/journal.ts';
-import { updateClosed } from '../store.ts';
+import { journalTexts } from '../report/journal.ts';
+import { updateClosedIncident } from '../store.ts';
 
 /**
  * Turns a failed request into a step. A missing permission (401, 403) or an unknown Nova address
@@ -41,7 +41,7 @@ async function readNextStep(
 	{ nova, clock }: Context,
 ): Promise<ReturnStep> {
 	const name = host.name.toLowerCase();
-	const last = lastClosed(name, stored);
+	const last = lastClosedIncident(name, stored);
 	const backAt = last?.record.closed_at ?? 0;
 	const baseline =
 		stored.annotations.before[last ? hostOfRecord(last.key, last.record) : name]?.value;
@@ -56,7 +56,7 @@ async function readNextStep(
 
 /** Whether there is a baseline from before the host's last recovery. */
 function hasBaseline({ name }: SegmentHost, stored: Stored): boolean {
-	const last = lastClosed(name.toLowerCase(), stored);
+	const last = lastClosedIncident(name.toLowerCase(), stored);
 	return !!last && !!baselineOf(hostOfRecord(last.key, last.record), last.record, stored);
 }
 
@@ -87,12 +87,12 @@ export async function returnToService(
 		const lacksBaseline =
 			step.kind === 'enable' && !step.service.isEnabled && !hasBaseline(host, stored);
 		if (lacksBaseline && by === 'itself')
-			return { kind: 'refuse', why: reasons.beforeUnknown(host.name) };
+			return { kind: 'refuse', why: reasons.baselineUnknown(host.name) };
 		const answer = await applyStep(step, host, context);
 		if (!answer.ok) return stepAfterError(answer);
 		if (step.kind === 'end-maintenance') current = { ...host, on_maintenance: false };
-		report(step.kind === 'enable' ? journal.enabled : journal.offMaintenance);
-		if (lacksBaseline) report(reasons.enabledBlindly(host.name));
+		report(step.kind === 'enable' ? journalTexts.enabled : journalTexts.offMaintenance);
+		if (lacksBaseline) report(reasons.enabledWithoutBaseline(host.name));
 	}
 	return { kind: 'wait', why: reasons.changeNotShown };
 }
@@ -101,7 +101,7 @@ async function applyStep(
 	step: Extract<ReturnStep, { kind: 'enable' | 'end-maintenance' }>,
 	host: SegmentHost,
 	{ nova, masakari }: Context,
-): Promise<Changed> {
+): Promise<UpdateResult> {
 	if (step.kind === 'end-maintenance') return masakari.endMaintenance(host);
 	return nova ? nova.returnToService(step.service) : { ok: true };
 }
@@ -111,17 +111,17 @@ async function applyStep(
  * cause.
  */
 async function recordInService({ name }: SegmentHost, stored: Stored, { kv, clock }: Context) {
-	const last = lastClosed(name.toLowerCase(), stored);
+	const last = lastClosedIncident(name.toLowerCase(), stored);
 	if (!last || last.record.served_at !== undefined) return;
 	const served_at = clock.now();
-	await updateClosed(kv, last.key, (closed) => ({ ...closed, served_at }));
+	await updateClosedIncident(kv, last.key, (closed) => ({ ...closed, served_at }));
 }
 
 /**
  * Returns to service the hosts that have been back without a failure for `timers.autoReturnDelay`.
  * Returns a finding for each host whose return is blocked.
  */
-export async function returnQuietHosts(
+export async function autoReturnHosts(
 	hosts: readonly SegmentHost[],
 	stored: Stored,
 	context: Context,
@@ -129,7 +129,7 @@ export async function returnQuietHosts(
 	const findings: Finding[] = [];
 	for (const host of hosts) {
 		const { name } = host;
-		if (!mayReturn(name.toLowerCase(), stored, context.clock.now())) continue;
+		if (!mayAutoReturn(name.toLowerCase(), stored, context.clock.now())) continue;
 		const report = (text: string) => context.log('info', text, { host: name });
 		const next = await returnToService(host, stored, context, report, 'itself');
 		if (next.kind === 'done') continue;

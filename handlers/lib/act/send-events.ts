@@ -6,15 +6,15 @@
 
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ranBefore } from '../decide/recovery/baseline.ts';
-import { lastClosed } from '../decide/recovery/return-to-service.ts';
+import { vmsRunningBefore } from '../decide/recovery/baseline.ts';
+import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { successfulEvacuations } from '../decide/recovery/vms.ts';
 import type { Kv } from '../io/kv.ts';
 import type { Nova } from '../io/openstack/nova-client.ts';
 import type { EventVm } from '../messages/events.ts';
 import type { QueuedEvent } from '../model/event.ts';
-import { isSame, type World } from '../model/world.ts';
-import type { Sight } from '../report/event-triggers.ts';
+import { isSameJson, type World } from '../model/world.ts';
+import type { EventObservation } from '../report/event-triggers.ts';
 import { afterTry, decideQueue, nextQueuedEvent, type Outbox } from '../report/outbox.ts';
 import { parseOutbox } from '../schema/kv/stored-annotations.ts';
 import { parseJson } from '../schema/parse.ts';
@@ -38,7 +38,7 @@ export const queueInKv =
 		const outbox = await updateKey<Outbox>(kv, outboxKey, parseOutbox, (previous) => {
 			const queue = update(previous?.letters ?? []);
 			if (queue.length === 0) return null;
-			return isSame(queue, previous?.letters) ? previous : { version: 1, letters: queue };
+			return isSameJson(queue, previous?.letters) ? previous : { version: 1, letters: queue };
 		});
 		return outbox?.letters ?? [];
 	};
@@ -55,7 +55,7 @@ export const queueOnDisk =
 			.then((text) => parseOutbox(parseJson(text, file), file).letters)
 			.catch(() => []);
 		const queue = update(previous);
-		if (isSame(queue, previous)) return queue;
+		if (isSameJson(queue, previous)) return queue;
 		await mkdir(directory, { recursive: true, mode: 0o700 });
 		await writeFile(`${file}.${process.pid}`, JSON.stringify({ version: 1, letters: queue }), {
 			flag: 'wx',
@@ -80,7 +80,7 @@ export interface Sender {
  */
 export async function sendEvents(
 	updateQueue: UpdateQueue,
-	input: Sight,
+	input: EventObservation,
 	{ self, now, hasTime, send }: Sender,
 ): Promise<Queue> {
 	let queue = await updateQueue((previous) => decideQueue(previous, input, { self, now: now() }));
@@ -112,14 +112,14 @@ export async function readEventVms(
 	nova: Pick<Nova, 'readVms' | 'readEvacuations'> | null,
 ): Promise<EventVm[] | null> {
 	if (host === null || nova === null) return null;
-	const incident = stored.incidents[host]?.value ?? lastClosed(host, stored)?.record;
+	const incident = stored.incidents[host]?.value ?? lastClosedIncident(host, stored)?.record;
 	const name = (masakari?.ok && masakari.hosts.get(host)?.name) || (incident?.name ?? host);
 	const isRecovery = incident && (kind === 'host-recovered' || kind === 'recovery-failed');
 	const evacuations = isRecovery ? await nova.readEvacuations(name) : null;
 	if (evacuations?.ok === false) return null;
 	const moves = successfulEvacuations(
 		evacuations?.value ?? [],
-		incident && ranBefore(host, incident, stored),
+		incident && vmsRunningBefore(host, incident, stored),
 	);
 	const hostNames = [...new Set([name, ...moves.flatMap(({ to }) => to ?? [])])];
 	const answers = await Promise.all(

@@ -48,10 +48,10 @@ export interface Host {
 }
 
 /** A Nova server group. A soft policy never rules out a host. */
-export interface Group {
+export interface ServerGroup {
 	readonly policy: string;
 	readonly members: readonly string[];
-	readonly mostPerHost: number;
+	readonly maxPerHost: number;
 }
 
 /** An enabled Masakari failover segment. Hosts that are on maintenance are left out. */
@@ -83,7 +83,7 @@ export interface Cloud {
 	readonly hosts: readonly Host[];
 	/** Sorted by age, oldest first. */
 	readonly vms: readonly PlacedVm[];
-	readonly groups: readonly Group[];
+	readonly groups: readonly ServerGroup[];
 	readonly segments: readonly Segment[];
 	/** True for Masakari 15 and later, which evacuates `HA_Enabled` VMs last. */
 	readonly movesMarkedLast: boolean;
@@ -134,7 +134,7 @@ export function sumOf(a: Amounts, b: Amounts): Amounts {
  * which happens when `max_allocation_candidates` truncates it. A host whose memory is completely
  * allocated is rightly missing, so only hosts that are less than half full count.
  */
-export function hostsLeftOut({ hosts, vms }: Cloud): string[] {
+export function hostsOmittedByPlacement({ hosts, vms }: Cloud): string[] {
 	const byHost = vmsByHost(vms);
 	const isHalfEmpty = ({ name, size }: Host) => {
 		const used = (byHost.get(name) ?? []).map(({ needs }) => needs).reduce(sumOf, {});

@@ -17,12 +17,12 @@ import {
 import { type Move, type Refusal, Scheduler } from './scheduler.ts';
 
 /** Why a VM would stay on its failed host, regardless of free capacity. */
-export type Stay = 'affinity' | 'in-error' | 'unmarked';
+export type StayReason = 'affinity' | 'in-error' | 'unmarked';
 
 /** The forecast for one VM: it moves to a host, is not evacuated at all, or is refused by Nova. */
 export type Placement = { readonly vm: PlacedVm } & (
 	| { readonly kind: 'moves'; readonly to: string }
-	| { readonly kind: 'stays'; readonly why: Stay }
+	| { readonly kind: 'stays'; readonly why: StayReason }
 	| { readonly kind: 'refused'; readonly why: Refusal }
 );
 
@@ -76,7 +76,7 @@ function createContext(cloud: Cloud) {
 	return {
 		cloud,
 		scheduler,
-		schedulers: isZoneInDoubt(cloud) ? [scheduler, new Scheduler(cloud, true)] : [scheduler],
+		schedulers: isZonePinningUnknown(cloud) ? [scheduler, new Scheduler(cloud, true)] : [scheduler],
 		vmsOn: vmsByHost(vms),
 		upHosts: new Map(hosts.filter(({ isUp }) => isUp).map((host) => [host.name, host])),
 		segmentOf: new Map(
@@ -87,12 +87,12 @@ function createContext(cloud: Cloud) {
 type ForecastContext = ReturnType<typeof createContext>;
 
 /** Whether the cloud has several zones, and it is unknown which VMs must stay in theirs. */
-export const isZoneInDoubt = ({ hosts, vms, settings }: Cloud): boolean =>
+export const isZonePinningUnknown = ({ hosts, vms, settings }: Cloud): boolean =>
 	settings.zones === 'unknown' &&
 	new Set(hosts.map(({ zone }) => zone)).size > 1 &&
 	vms.some(({ zone }) => zone === undefined);
 
-const stayReason = (vm: PlacedVm, { cloud, scheduler }: ForecastContext): Stay | null =>
+const stayReason = (vm: PlacedVm, { cloud, scheduler }: ForecastContext): StayReason | null =>
 	skipReason(vm, cloud.settings) ?? (scheduler.isTiedToHost(vm) ? 'affinity' : null);
 
 /**
@@ -194,7 +194,7 @@ function shortageOf(
 }
 
 /** Returns the shortage of one host, and the placement of each of its VMs in Masakari's order. */
-export function forecastHost(host: string, cloud: Cloud): Shortage & { fates: Placement[] } {
+export function forecastHost(host: string, cloud: Cloud): Shortage & { placements: Placement[] } {
 	const context = createContext(cloud);
 	const refusals = new Map<PlacedVm, Refusal>();
 	const placed = context.scheduler.place(movesOf([host], context), new Set([host]), (vm, why) =>
@@ -208,7 +208,7 @@ export function forecastHost(host: string, cloud: Cloud): Shortage & { fates: Pl
 			return { vm, kind: 'moves', to: placed.get(vm.id) ?? '' };
 		},
 	);
-	return { ...shortageOf(host, context), fates: placements };
+	return { ...shortageOf(host, context), placements };
 }
 
 /**

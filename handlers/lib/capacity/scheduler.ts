@@ -2,7 +2,14 @@
  * A model of Nova's scheduler with its default filters and weighers: predicts where VMs would go.
  */
 
-import { type Amounts, type Cloud, type Group, type Host, type PlacedVm, sumOf } from './cloud.ts';
+import {
+	type Amounts,
+	type Cloud,
+	type Host,
+	type PlacedVm,
+	type ServerGroup,
+	sumOf,
+} from './cloud.ts';
 
 /** Why Nova finds no host for a VM. `room` means that no host has enough of a resource. */
 export type Refusal =
@@ -76,7 +83,7 @@ interface Demand {
 export class Scheduler {
 	readonly #enabledHosts: readonly Host[];
 	readonly #parallelEvacuations: number;
-	readonly #groupOf: ReadonlyMap<string, Group>;
+	readonly #groupOf: ReadonlyMap<string, ServerGroup>;
 	readonly #hostOf: ReadonlyMap<string, string>;
 	readonly #zoneOf: (vm: PlacedVm) => string | null;
 	readonly #countedResources: ReadonlySet<string>;
@@ -212,7 +219,7 @@ export class Scheduler {
 			counts.set(host, (counts.get(host) ?? 0) + 1);
 		}
 		if (group.policy === 'affinity') return ({ name }) => counts.has(name);
-		return ({ name }) => (counts.get(name) ?? 0) < group.mostPerHost;
+		return ({ name }) => (counts.get(name) ?? 0) < group.maxPerHost;
 	}
 
 	/** Returns the first `limit` hosts that can take the VM. */

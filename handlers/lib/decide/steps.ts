@@ -9,9 +9,9 @@ import type { NotificationRow } from '../model/openstack.ts';
 import { type HostFacts, isClockInSync, type World } from '../model/world.ts';
 import { ownNotification } from './gates/gates.ts';
 import { isLookUpDue } from './recovery/attempts.ts';
-import { ranBefore } from './recovery/baseline.ts';
-import { heldOutage, mayClose, pendingStarts } from './recovery/closing.ts';
-import { isFollowed, returnedRecoveries } from './recovery/vms.ts';
+import { vmsRunningBefore } from './recovery/baseline.ts';
+import { heldOutage, pendingStartedNotifications, reasonToClose } from './recovery/closing.ts';
+import { needsFollowUp, returnedRecoveries } from './recovery/vms.ts';
 
 /** One action that may be taken now. The first five kinds need the lock. */
 export type Step =
@@ -44,9 +44,9 @@ export type Step =
 export type StepOf<K extends Step['kind']> = Extract<Step, { kind: K }>;
 
 /** A step that advances the recovery of a failed host. A plan has at most one. */
-export type Recovery = StepOf<'notify' | 'force-down' | 'fence'>;
+export type RecoveryStep = StepOf<'notify' | 'force-down' | 'fence'>;
 
-export const recoveryIn = (steps: readonly Step[]): Recovery | undefined =>
+export const recoveryStepIn = (steps: readonly Step[]): RecoveryStep | undefined =>
 	stepsOf(steps, 'notify', 'force-down', 'fence')[0];
 
 /** Returns the steps of the given kinds. */
@@ -63,8 +63,8 @@ export function stepsOf<K extends Step['kind']>(
 function followUp(host: string, incident: Incident, world: World): Step | null {
 	if (incident.state === 'notified') {
 		const { uuid } = incident;
-		const vmsRunningBefore = ranBefore(host, incident, world.stored);
-		return uuid && isFollowed(incident, world.now, vmsRunningBefore)
+		const runningVmIds = vmsRunningBefore(host, incident, world.stored);
+		return uuid && needsFollowUp(incident, world.now, runningVmIds)
 			? { kind: 'follow', host, uuid }
 			: null;
 	}
@@ -87,7 +87,7 @@ export function followUpSteps(
 		return outage ? [{ kind: 'record-held', host, outage }] : [];
 	}
 	const step = followUp(host, incident, world);
-	const closeReason = state ? mayClose(incident, facts, state, world) : null;
+	const closeReason = state ? reasonToClose(incident, facts, state, world) : null;
 	// Adopt before closing: a notification that is in no record could be sent again after KV is
 	// restored.
 	if (closeReason && step?.kind !== 'adopt') return [{ kind: 'close', host, reason: closeReason }];
@@ -99,7 +99,7 @@ export function followUpSteps(
  */
 export const startedSteps = (world: World): Step[] =>
 	isClockInSync(world.masakari)
-		? pendingStarts(world).map((start) => ({ kind: 'notify-up', ...start }))
+		? pendingStartedNotifications(world).map((start) => ({ kind: 'notify-up', ...start }))
 		: [];
 
 /**
@@ -108,7 +108,7 @@ export const startedSteps = (world: World): Step[] =>
  */
 export const returnedHostSteps = (world: World): Step[] =>
 	returnedRecoveries(world).flatMap(({ host, key, record }) =>
-		record.uuid && isFollowed(record, world.now, ranBefore(host, record, world.stored))
+		record.uuid && needsFollowUp(record, world.now, vmsRunningBefore(host, record, world.stored))
 			? [{ kind: 'follow', host, uuid: record.uuid, key }]
 			: [],
 	);

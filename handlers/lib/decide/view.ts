@@ -48,13 +48,13 @@ export function readErrors({ settings, reads }: World): View['networks'] {
 }
 
 /** Why a controller should yield to the others. */
-export type Reason = Pick<Yield, 'reason' | 'host'>;
+export type YieldReason = Pick<Yield, 'reason' | 'host'>;
 
 /**
  * Returns a yield that begins now. `random` (0 to 1) keeps several controllers from ending theirs
  * at the same time.
  */
-export function beginYield({ reason, host }: Reason, uptime: number, random: number): Yield {
+export function beginYield({ reason, host }: YieldReason, uptime: number, random: number): Yield {
 	const seconds =
 		host === undefined ? timers.yieldAfterFailure * (1 + random) : timers.yieldAfterLostAnswer;
 	return {
@@ -68,25 +68,25 @@ export function beginYield({ reason, host }: Reason, uptime: number, random: num
  * Returns why a controller yields when the host that it was about to recover is no longer failed
  * for it. The message lists the networks that it cannot read, which may be the cause.
  */
-export function lostReason(name: string, { reads }: Pick<World, 'reads'>): string {
+export function noLongerFailedReason(name: string, { reads }: Pick<World, 'reads'>): string {
 	const unreadable = Object.entries(reads).flatMap(([network, reading]) =>
 		reading.ok ? [] : [{ network, error: reading.error }],
 	);
-	return reasons.noLongerDue(name, unreadable);
+	return reasons.noLongerFailed(name, unreadable);
 }
 
 /** Whether no other controller could act now: there is none, or all of them yield. */
-export const isAlone = (world: World): boolean =>
+export const isOnlyActiveController = (world: World): boolean =>
 	otherViews(world).every(([, { stands_back }]) => stands_back !== null);
 
 /**
  * Returns a reason to yield if another controller may get a better answer from Masakari; else null.
  */
-export function reasonToYield(answer: PostAnswer, host: string, world: World): Reason | null {
+export function reasonToYield(answer: PostAnswer, host: string, world: World): YieldReason | null {
 	if (answer.kind === 'unsent') return { reason: answer.error };
 	if (!('scope' in answer) || answer.scope !== 'controller') return null;
 	if (answer.kind === 'refused') return { reason: answer.error };
-	return isAlone(world) ? null : { reason: answer.error, host };
+	return isOnlyActiveController(world) ? null : { reason: answer.error, host };
 }
 
 /**

@@ -20,7 +20,7 @@ const aggregateTimeoutSeconds = 200;
 /**
  * Returns the fingerprint of a network: the FNV-1a hash of the hosts that are down, which is short.
  */
-export function sawOfNetwork({ down }: Snapshot): number {
+export function networkFingerprint({ down }: Snapshot): number {
 	let hash = 0x811c9dc5;
 	for (const char of Object.keys(down).join('\n')) {
 		hash = Math.imul(hash ^ (char.codePointAt(0) ?? 0), 0x01000193) >>> 0;
@@ -29,7 +29,7 @@ export function sawOfNetwork({ down }: Snapshot): number {
 }
 
 /** Returns the fingerprint of all snapshots: the highest modify index among them. */
-export function sawOfSnapshots({ snapshots }: Pick<Stored, 'snapshots'>): number {
+export function snapshotsFingerprint({ snapshots }: Pick<Stored, 'snapshots'>): number {
 	return Math.max(0, ...Object.values(snapshots).map(({ index }) => index));
 }
 
@@ -73,9 +73,9 @@ export function decideWatches(world: World): View['watches'] {
 	const lastRuns = ownHandlerRuns(world);
 	const fingerprints = settings.networks.map((network): [string, number | null] => {
 		const snapshot = reads[network]?.ok ? snapshots[network] : undefined;
-		return [snapshotWatch(network), snapshot ? sawOfNetwork(snapshot) : null];
+		return [snapshotWatch(network), snapshot ? networkFingerprint(snapshot) : null];
 	});
-	fingerprints.push([aggregateWatch, sawOfSnapshots(stored)]);
+	fingerprints.push([aggregateWatch, snapshotsFingerprint(stored)]);
 	const next: Record<string, WatchState> = {};
 	for (const [watch, fingerprint] of fingerprints) {
 		const before = previous[watch];

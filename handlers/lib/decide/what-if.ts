@@ -13,18 +13,18 @@ import { heldBy } from './gates/gates.ts';
 import { addressChanges } from './host/address.ts';
 import { evaluateHost, healthOn, verdictOn } from './host/evaluate.ts';
 import { emptyState, lastState, stateSinceBoot } from './host/state.ts';
-import { commonDigest, otherViews } from './host/vote.ts';
+import { majorityDigest, otherViews } from './host/vote.ts';
 import { plan } from './plan.ts';
 import { beginAttempt, withOutcome } from './recovery/attempts.ts';
-import { foundOff } from './recovery/fencing.ts';
+import { powerLossProof } from './recovery/fencing.ts';
 import { generatedTimeAt } from './recovery/notification.ts';
-import { type Recovery, recoveryIn } from './steps.ts';
+import { type RecoveryStep, recoveryStepIn } from './steps.ts';
 
 /** A host's hypothetical facts, the gates that would hold it, and the altered world behind both. */
 export interface WhatIf {
 	readonly facts: HostFacts;
 	readonly holds: readonly Hold[];
-	readonly seen: PlanContext;
+	readonly context: PlanContext;
 }
 
 const phaseForVerdict = { none: 'healthy', recovery: 'failed', undecided: 'unknown' } as const;
@@ -85,7 +85,7 @@ export function whatIf(host: string, changes: Vector, context: PlanContext): Wha
 	const left = settings.networks.filter((network) => vector[network] === 'left');
 	const verdict = verdictOn({ host, vector, left }, context);
 	const facts: HostFacts = { ...current, vector, verdict, agentless: [], left };
-	if (facts.verdict !== 'recovery') return { facts, holds: [], seen: context };
+	if (facts.verdict !== 'recovery') return { facts, holds: [], context };
 	const views = Object.fromEntries(
 		Object.entries(stored.views).map(([name, entry]) => {
 			return [name, { ...entry, value: hypotheticalView(host, vector, entry.value, context) }];
@@ -98,18 +98,18 @@ export function whatIf(host: string, changes: Vector, context: PlanContext): Wha
 	// The VMs of healthy hosts are not read from Nova, so they are assumed to be none.
 	const vms = new Map([[host, context.vms?.get(host) ?? { ok: true as const, value: [] }]]);
 	const hypothetical = { ...context, states, vms, stored: { ...stored, views } };
-	return { facts, holds: heldBy(facts, hypothetical), seen: hypothetical };
+	return { facts, holds: heldBy(facts, hypothetical), context: hypothetical };
 }
 
 /**
  * Returns the world as a controller that can act would see it. If this one only observes, has a
  * wrong clock or differs from the majority's configuration, the others act without it.
  */
-export function forActing(world: World): World {
+export function asActingController(world: World): World {
 	const { settings, masakari } = world;
 	const others = otherViews(world).map(([, view]) => view);
 	if (others.length === 0) return world;
-	const digest = commonDigest(world);
+	const digest = majorityDigest(world);
 	const hasActingPeer = others.some(
 		({ configuration, mode }) => configuration === digest && mode === 'act',
 	);
@@ -123,12 +123,15 @@ export function forActing(world: World): World {
 }
 
 /** Returns the incident that the host would have once Masakari had accepted its notification. */
-function notifiedIncident(step: Recovery, { self, now, settings: { fencing } }: World): Incident {
+function notifiedIncident(
+	step: RecoveryStep,
+	{ self, now, settings: { fencing } }: World,
+): Incident {
 	const start = { controller: self, now, generatedTime: generatedTimeAt(now) };
 	const accepted = { kind: 'accepted', uuid: 'supposed', status: 'new' } as const;
 	const incident = withOutcome(beginAttempt(undefined, step.host, start), 1, accepted, now);
 	const isFoundOff = step.kind !== 'fence' && step.isFoundOff && fencing.mode !== 'none';
-	return isFoundOff ? { ...incident, fencing: foundOff(fencing, start) } : incident;
+	return isFoundOff ? { ...incident, fencing: powerLossProof(fencing, start) } : incident;
 }
 
 /**
@@ -162,8 +165,8 @@ export function recoveredAtOnce(world: World): readonly HostFacts[] {
 	let incidents = stored.incidents;
 	for (;;) {
 		const next = { ...stored, incidents, views: { ...withoutOverdue(world), ...views } };
-		const { steps } = plan({ ...forActing(world), stored: next });
-		const step = recoveryIn(steps);
+		const { steps } = plan({ ...asActingController(world), stored: next });
+		const step = recoveryStepIn(steps);
 		if (step === undefined || recovered.has(step.host.host)) return [...recovered.values()];
 		const { host } = step.host;
 		recovered.set(host, step.host);

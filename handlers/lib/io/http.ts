@@ -6,7 +6,7 @@
 import { type IncomingMessage, request as startRequest } from 'node:http';
 import { messageOf } from '../errors.ts';
 import type { TlsFiles } from '../schema/files/config.ts';
-import { isTooDeep, tooDeep } from '../schema/parse.ts';
+import { isTooDeep, tooDeepMessage } from '../schema/parse.ts';
 import {
 	type ConnectOptions,
 	HttpError,
@@ -244,7 +244,7 @@ export function parseBody(text: string, type = 'no content type'): unknown {
 	if (!/^application\/(?:[\w.-]+\+)?json\b/i.test(type)) {
 		throw new Error(`the answer is not JSON but ${type.slice(0, 60)}`);
 	}
-	if (isTooDeep(text)) throw new Error(`the answer is ${tooDeep}`);
+	if (isTooDeep(text)) throw new Error(`the answer is ${tooDeepMessage}`);
 	try {
 		return JSON.parse(text);
 	} catch {

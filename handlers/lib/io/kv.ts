@@ -3,14 +3,14 @@
  * hostmonitor's state.
  */
 
-import { ConsulError, messageOf, PartlyError } from '../errors.ts';
+import { ConsulError, messageOf, WriteError } from '../errors.ts';
 import {
 	type KvEntry,
 	parseKv,
 	parseSession,
 	parseTxnResponse,
 } from '../schema/answers/consul-answers.ts';
-import { parseDuration } from '../schema/parts.ts';
+import { parseDuration } from '../schema/primitives.ts';
 import {
 	type Consul,
 	type ConsulCall,
@@ -27,12 +27,12 @@ export type KvOperation =
 	| { readonly verb: 'check-session'; readonly key: string; readonly session: string };
 
 /** The result of a transaction: the new index of each written key, or why it was rolled back. */
-export type KvCommitted =
+export type TransactionResult =
 	| { readonly ok: true; readonly indexes: Readonly<Record<string, number>> }
 	| { readonly ok: false; readonly error: string };
 
 /** Options of a session. Our sessions never depend on node checks, and have no lock-delay. */
-export interface SessionTerms {
+export interface SessionOptions {
 	readonly name: string;
 	readonly ttlSeconds: number;
 	readonly behavior: 'delete' | 'release';
@@ -54,11 +54,11 @@ export interface Kv {
 	deleteCas(key: string, index: number): Promise<boolean>;
 	acquire(key: string, value: string, session: string): Promise<boolean>;
 	release(key: string, session: string): Promise<void>;
-	createSession(options: SessionTerms): Promise<string>;
+	createSession(options: SessionOptions): Promise<string>;
 	/** Returns false if the session no longer exists. */
 	renewSession(session: string): Promise<boolean>;
 	destroySession(session: string): Promise<void>;
-	transact(operations: readonly KvOperation[]): Promise<KvCommitted>;
+	transact(operations: readonly KvOperation[]): Promise<TransactionResult>;
 	/** Waits until a key below `folder` has changed since `index`. Returns false on a timeout. */
 	waitForChange(
 		folder: string,
@@ -93,7 +93,7 @@ const maxTtlSeconds = 60;
  */
 async function createWithAllowedTtl(
 	create: Kv['createSession'],
-	options: SessionTerms,
+	options: SessionOptions,
 ): Promise<string> {
 	try {
 		return await create(options);
@@ -128,7 +128,7 @@ export function openKv(consul: Consul, prefix: string): Kv {
 		const { response } = await call(request);
 		if (response.status === 413) {
 			const bytes = Buffer.byteLength(body);
-			throw new PartlyError(
+			throw new WriteError(
 				`${fullKey(key)}: ${bytes} bytes are more than Consul takes in one value`,
 			);
 		}

@@ -2,7 +2,7 @@
 
 import type { CloudForecast, Shortage } from '../capacity/forecast.ts';
 import type { CapacityReport, UnknownReason } from '../capacity/report.ts';
-import { firstNames, shellWord, shorten } from './text.ts';
+import { nameListText, shellQuote, shorten } from './text.ts';
 
 /** `1 VM`, `2 VMs` */
 export const vmCount = (count: number): string => `${count} VM${count === 1 ? '' : 's'}`;
@@ -19,9 +19,9 @@ const unknownReasonTexts: Readonly<
 		'Nova shows all server groups only to an administrator: use the role admin or hostmonitor',
 	unreadable: (about) => about.join(': '),
 	slow: ([service]) => `the reading takes too long (last asked: ${service})`,
-	'silent-cell': (hosts) => `Nova's cell of ${firstNames(hosts)} does not answer`,
+	'silent-cell': (hosts) => `Nova's cell of ${nameListText(hosts)} does not answer`,
 	'left-out': (hosts) =>
-		`Placement does not list ${firstNames(hosts)}: see its max_allocation_candidates`,
+		`Placement does not list ${nameListText(hosts)}: see its max_allocation_candidates`,
 };
 
 /** Explains why there is no forecast. */
@@ -51,7 +51,7 @@ function forecastText(forecast: CloudForecast): string {
 	const [worst, ...others] = short;
 	if (hosts === 0) return 'no host of a failover segment is up in Nova';
 	if (worst === undefined) return `any host may die${pairsText(forecast)}`;
-	const names = firstNames(others.map(({ host }) => shorten(host, 255)));
+	const names = nameListText(others.map(({ host }) => shorten(host, 255)));
 	return [
 		shortageText(worst),
 		...(others.length > 0 ? [`room is also short for ${names}`] : []),
@@ -69,13 +69,13 @@ export const capacityText = ({
 		: unknownReasonText(unknownReason ?? { kind: 'not-read', about: [] });
 
 /** Describes the remaining capacity while these hosts are drained for planned work. */
-export function awayText(
+export function drainedHostsText(
 	drainedHosts: readonly string[],
 	forecast: CloudForecast & { stranded: number },
 ): string {
 	const { short, stranded, hosts } = forecast;
-	const prefix = `With ${firstNames(drainedHosts)} away`;
-	const shortHosts = firstNames(short.map(({ host }) => host));
+	const prefix = `With ${nameListText(drainedHosts)} away`;
+	const shortHosts = nameListText(short.map(({ host }) => host));
 	const remaining =
 		short.length > 0
 			? `no further host may die: room is short for the VMs of ${shortHosts}`
@@ -89,7 +89,7 @@ export function awayText(
 
 /** The command that lists the forecast for each VM of a host. */
 export const explainCommand = ({ name }: { readonly name: string }): string =>
-	`hostmonitor explain ${shellWord(name)}`;
+	`hostmonitor explain ${shellQuote(name)}`;
 
 const dataLossText =
 	'a recovery rebuilds VMs from their images, and what they had written is lost, except on volumes';

@@ -2,12 +2,12 @@
 
 import type { ControllerFindingFacts } from '../model/finding.ts';
 import {
-	firstNames,
 	fixes,
 	type MessageTemplates,
+	nameListText,
 	overrideText,
+	shellQuote,
 	shellQuotePath,
-	shellWord,
 } from './text.ts';
 
 /** By finding code. */
@@ -50,7 +50,7 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 		text: (_, fix) => `somebody keeps the lock, so nobody is recovered: ${fix}`,
 	},
 	paused: {
-		fix: ({ pause }) => `hostmonitor resume ${shellWord(pause)}`,
+		fix: ({ pause }) => `hostmonitor resume ${shellQuote(pause)}`,
 		text: ({ said: override }, fix) => `recoveries are paused by ${overrideText(override)}: ${fix}`,
 	},
 	'recover-ignored': {
@@ -105,7 +105,7 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	},
 	'keys-unknown': {
 		text: ({ keys }) =>
-			`KV has keys that this release does not know, and that hold nobody: ${firstNames(keys)}`,
+			`KV has keys that this release does not know, and that hold nobody: ${nameListText(keys)}`,
 	},
 	'entry-fits-nobody': {
 		text: ({ list, entry }) =>
@@ -113,13 +113,13 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	},
 	'entry-ambiguous': {
 		text: ({ list, entry, hosts }) =>
-			`hosts.${list}: ${entry} fits several hosts, say which: ${firstNames(hosts)}`,
+			`hosts.${list}: ${entry} fits several hosts, say which: ${nameListText(hosts)}`,
 	},
 	'session-refused': {
 		text: ({ error }) => `the hub gives no session, so this controller recovers nobody: ${error}`,
 	},
 	'write-refused': {
-		text: ({ keys, error }) => `this controller cannot write ${firstNames(keys)} in KV: ${error}`,
+		text: ({ keys, error }) => `this controller cannot write ${nameListText(keys)} in KV: ${error}`,
 	},
 	'address-stray': {
 		text: ({ name, network, address, expected, found }) =>
@@ -131,11 +131,11 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	},
 	'doors-silent': {
 		text: ({ network, names }) =>
-			`${network}: no answer to a knock at ${firstNames(names)}: open the gossip port for TCP`,
+			`${network}: no answer to a knock at ${nameListText(names)}: open the gossip port for TCP`,
 	},
 	'reaches-missing': {
 		text: ({ network, names }) =>
-			`${network}: no checks of reaches.json on ${firstNames(names)}, so a changed address may look like a lost network: run what installed the agents again`,
+			`${network}: no checks of reaches.json on ${nameListText(names)}, so a changed address may look like a lost network: run what installed the agents again`,
 	},
 	'event-unsent': {
 		fix: () => 'hostmonitor events --test',

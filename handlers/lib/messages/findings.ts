@@ -56,7 +56,7 @@ export function linePattern(code: Code, level?: Level, mentioning?: string): Reg
  * Returns the text under which this controller stores a finding in KV. The other controllers show
  * it after this controller's name, so it must not contain "this controller".
  */
-export function textForOthers(found: Finding): string {
+export function textForPeers(found: Finding): string {
 	const isClock = found.code === 'clock-wrong';
 	return shorten(isClock ? clockText('its', found.why.seconds, found.fix) : found.text, 300);
 }

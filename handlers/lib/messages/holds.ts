@@ -3,7 +3,7 @@
  * do about it, and what an open gate means.
  */
 
-import type { Held } from '../model/finding.ts';
+import type { HeldHostFacts } from '../model/finding.ts';
 import type { Cause, Causes, GateName, Hold } from '../model/hold.ts';
 import { reasons } from './reasons.ts';
 import {
@@ -15,7 +15,7 @@ import {
 	type MessageTemplates,
 	overrideText,
 	renderMessage,
-	shellWord,
+	shellQuote,
 	shortenMessage,
 	timeText,
 	validHostNameText,
@@ -72,7 +72,7 @@ const causeTemplates: MessageTemplates<Causes> = {
 		fix: ({ name, segment, alive }) =>
 			alive
 				? fixes.return({ name })
-				: `openstack segment host update --on_maintenance False ${shellWord(segment)} ${shellWord(name)}`,
+				: `openstack segment host update --on_maintenance False ${shellQuote(segment)} ${shellQuote(name)}`,
 		text: (_, fix) => `on maintenance there since an earlier recovery, or by hand: ${fix}`,
 	},
 	'too-soon': { text: ({ until }) => `it takes the next one after ${timeText(until)}` },
@@ -98,7 +98,7 @@ interface OpenGateFacts {
 }
 
 /** The facts about a held host that its remedy depends on. */
-type HeldHost = Pick<Held, 'name' | 'only' | 'gone' | 'answers'>;
+type HeldHost = Pick<HeldHostFacts, 'name' | 'only' | 'gone' | 'answers'>;
 
 interface GateTexts {
 	/** Describes the condition that holds while the gate is open. */
@@ -123,7 +123,7 @@ const gateTexts: Readonly<Record<GateName, GateTexts>> = {
 	maintenance: {
 		open: () => 'it is not in maintenance',
 		remedy: {
-			fix: ({ name }) => `hostmonitor maintenance --clear ${shellWord(name)}`,
+			fix: ({ name }) => `hostmonitor maintenance --clear ${shellQuote(name)}`,
 			text: (_, fix) => fix,
 		},
 	},
@@ -191,7 +191,7 @@ const gateTexts: Readonly<Record<GateName, GateTexts>> = {
 };
 
 /** Describes the condition that holds while this gate is open. */
-export const openText = (gate: GateName, facts: OpenGateFacts): string =>
+export const openGateText = (gate: GateName, facts: OpenGateFacts): string =>
 	gateTexts[gate].open(facts);
 
 /**
@@ -212,7 +212,7 @@ const addressInUseRemedy: MessageTemplate<HeldHost> = {
 
 /** The remedy for a pause includes its name, because `resume` needs one if there are several. */
 const pauseRemedy: MessageTemplate<Causes['paused']> = {
-	fix: ({ pause }) => `hostmonitor resume ${shellWord(pause)}`,
+	fix: ({ pause }) => `hostmonitor resume ${shellQuote(pause)}`,
 	text: (_, fix) => fix,
 };
 
@@ -230,7 +230,7 @@ const primaryHold = (holds: readonly Hold[]) =>
 	holds.find(({ gate }) => gate === 'alive') ?? holds[0];
 
 /** Returns what the operator can do to end a hold. The text is empty if the cause includes it. */
-export function wayOutOf(host: HeldHost, hold: Hold): Message {
+export function remedyFor(host: HeldHost, hold: Hold): Message {
 	// Never advise deleting a key that a later release wrote.
 	const remedy = hold.kind !== 'key-too-new' && gateTexts[hold.gate].remedy;
 	if (!remedy) return { fix: causeMessage(hold).fix, text: '' };
@@ -253,7 +253,7 @@ export function wayOutOf(host: HeldHost, hold: Hold): Message {
  * Lists the gates that hold a host, with their causes. `outvoted` is left out if the other
  * controllers vote no because of a gate that is listed anyway.
  */
-export function gatesText({ name, only: affectedNetworks, holds, dead }: Held): string {
+export function gatesText({ name, only: affectedNetworks, holds, dead }: HeldHostFacts): string {
 	const isVoteExplained = holds.some(({ gate }) =>
 		['together', 'leaving', 'overdue'].includes(gate),
 	);
@@ -269,13 +269,13 @@ export function gatesText({ name, only: affectedNetworks, holds, dead }: Held): 
 
 /** The template of the `held-by-*` findings: all closed gates, and the remedy for the first. */
 export const heldTemplate = {
-	fix: ({ holds, ...host }: Omit<Held, 'dead'>) => {
+	fix: ({ holds, ...host }: Omit<HeldHostFacts, 'dead'>) => {
 		const first = primaryHold(holds);
-		return first ? wayOutOf(host, first).fix : null;
+		return first ? remedyFor(host, first).fix : null;
 	},
-	text: (held: Held) => {
+	text: (held: HeldHostFacts) => {
 		const first = primaryHold(held.holds);
-		const remedy = first && wayOutOf(held, first).text;
+		const remedy = first && remedyFor(held, first).text;
 		return `${gatesText(held)}${remedy ? `: ${remedy}` : ''}`;
 	},
 };

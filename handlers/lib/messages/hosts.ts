@@ -1,15 +1,15 @@
 /** Message templates for findings about failed or degraded hosts, their VMs and their BMCs. */
 
-import type { HostFindingFacts, Progress, Reported } from '../model/finding.ts';
+import type { HostFindingFacts, IncidentProgress, NotifiedHostFacts } from '../model/finding.ts';
 import type { VmCount } from '../model/incident.ts';
 import { heldTemplate as held, holdText } from './holds.ts';
 import { reasons } from './reasons.ts';
 import {
-	firstNames,
 	fixes,
 	healthText,
 	type MessageTemplates,
-	shellWord,
+	nameListText,
+	shellQuote,
 	timeText,
 } from './text.ts';
 
@@ -25,10 +25,10 @@ export function vmsText({ total, running, failed, why: failureReasons }: VmCount
 export const waitAdvice = (seconds: number): string =>
 	`most of that time Masakari waited: wait_period_after_service_update = ${seconds} in masakari.conf`;
 
-const recoveryStatusText = ({ name, status, uuid, vms }: Reported): string =>
+const recoveryStatusText = ({ name, status, uuid, vms }: NotifiedHostFacts): string =>
 	`${name}: recovery ${status} by Masakari (${uuid})${vms ? `, ${vmsText(vms)}` : ''}`;
 
-function progressText(progress: Progress): string {
+function progressText(progress: IncidentProgress): string {
 	const error = progress.error ? `: ${progress.error}` : '';
 	if (progress.kind === 'attempt') return `attempt ${progress.number} ${progress.outcome}${error}`;
 	const { proven, mode, offs, readings, nova } = progress;
@@ -124,7 +124,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 		},
 	},
 	'recovery-stalled': {
-		fix: ({ uuid }) => `openstack notification show ${shellWord(uuid ?? 'UUID')}`,
+		fix: ({ uuid }) => `openstack notification show ${shellQuote(uuid ?? 'UUID')}`,
 		text: (facts, fix) =>
 			`${recoveryStatusText(facts)}, and stands still: see masakari-engine, and ${fix}`,
 	},
@@ -169,7 +169,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'bmc-without-host': {
 		text: ({ name, near: similarHosts }) =>
 			similarHosts.length > 0
-				? `${name}: has a fence agent, and may be ${firstNames(similarHosts)}: write the exact name`
+				? `${name}: has a fence agent, and may be ${nameListText(similarHosts)}: write the exact name`
 				: `${name}: has a fence agent, and no network knows it`,
 	},
 	'bmcs-left': { text: ({ left, total }) => `${left} of ${total} BMCs were left to later runs` },

@@ -4,10 +4,10 @@ import type { OpenStackFindingFacts } from '../model/finding.ts';
 import { explainCommand, shortageText } from './capacity.ts';
 import {
 	ambiguousText,
-	firstNames,
 	fixes,
 	type MessageTemplates,
-	shellWord,
+	nameListText,
+	shellQuote,
 	shorten,
 	timeText,
 	validHostNameText,
@@ -82,7 +82,7 @@ export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 	'segment-disabled': {
 		fix: fixes.enableSegment,
 		text: ({ segment, names }, fix) =>
-			`segment ${segment} is disabled, nobody recovers ${firstNames(names)}: ${fix}`,
+			`segment ${segment} is disabled, nobody recovers ${nameListText(names)}: ${fix}`,
 	},
 	'no-segment': {
 		fix: fixes.addToSegment,
@@ -95,7 +95,7 @@ export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 	},
 	'segment-host-unknown': {
 		fix: ({ name, segment }) =>
-			`openstack segment host delete ${shellWord(segment)} ${shellWord(name)}`,
+			`openstack segment host delete ${shellQuote(segment)} ${shellQuote(name)}`,
 		text: ({ name, segment }, fix) =>
 			`${name}: in segment ${segment}, and no network knows it: start its agents, or ${fix}`,
 	},

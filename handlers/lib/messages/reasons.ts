@@ -4,19 +4,19 @@
  * never parsed.
  */
 
-import { fixes, shellWord } from './text.ts';
+import { fixes, shellQuote } from './text.ts';
 
 const baselineUnknownText = 'it is not known whether somebody had disabled it before its recovery';
 
 export const reasons = {
 	// Networks
 	notRead: 'not read',
-	noKnockAnswered: 'nobody answers a knock',
+	noProbeAnswered: 'nobody answers a knock',
 	trimmedByAcl: 'the answer is incomplete: an ACL left nodes out',
 	sharedAgent: (network: string, other: string) =>
 		`the agent of ${network} is also that of ${other}`,
 	foreignAgent: (datacenter: string) => `its agent belongs to datacenter ${datacenter}`,
-	noLongerDue: (name: string, unreadable: readonly { network: string; error: string }[]) =>
+	noLongerFailed: (name: string, unreadable: readonly { network: string; error: string }[]) =>
 		[
 			`${name} was not to be recovered any more at the last look`,
 			...unreadable.map(({ network, error }) => `${network} cannot be read: ${error}`),
@@ -29,25 +29,25 @@ export const reasons = {
 	bmcOnAgain: 'its BMC said off, and says on again',
 	offButUp: (networks: readonly string[]) =>
 		`its BMC says off, but it is up on ${networks.join(', ')}`,
-	offButHeard: 'its BMC says off, but it still reports to Nova',
+	offButSendsHeartbeats: 'its BMC says off, but it still reports to Nova',
 
 	// Masakari and Nova
 	noNotification: (answer: string) => `no valid notification in: ${answer}`,
-	heardLately: 'it reported to Nova a moment ago',
+	recentHeartbeat: 'it reported to Nova a moment ago',
 	vmFailed: (vm: string, fault: string | null) => `${vm} (${fault ?? 'Nova does not say why'})`,
 
 	// Returning a host to service
 	disabledByOthers: (name: string, reason: string | null) => {
-		const fix = `openstack compute service set --enable ${shellWord(name)} nova-compute`;
+		const fix = `openstack compute service set --enable ${shellQuote(name)} nova-compute`;
 		const advice = "ask them, unless that is Masakari's service_disable_reason";
 		return `somebody else has disabled it in Nova (${reason ?? 'no reason given'}): ${advice}; then ${fix}, and ${fixes.return({ name })}`;
 	},
-	beforeUnknown: (name: string) =>
+	baselineUnknown: (name: string) =>
 		`${baselineUnknownText}: if nobody had, ${fixes.return({ name })}`,
-	enabledBlindly: (name: string) =>
-		`${baselineUnknownText}: if so, openstack compute service set --disable ${shellWord(name)} nova-compute`,
+	enabledWithoutBaseline: (name: string) =>
+		`${baselineUnknownText}: if so, openstack compute service set --disable ${shellQuote(name)} nova-compute`,
 	computeUnlisted: 'Nova has to list its nova-compute: does its cell answer?',
-	computeSilent: 'its nova-compute has to report to Nova: is it started?',
+	noComputeHeartbeat: 'its nova-compute has to report to Nova: is it started?',
 	oldCopies: (count: number) =>
 		`its nova-compute has to remove the old copies of ${count} VMs that were moved`,
 	changeNotShown: 'Nova has taken the change, and does not show it yet',

@@ -61,18 +61,18 @@ export function timeText(ms: number): string {
 }
 
 /** Lists the first few names, followed by the number of the others. */
-export function firstNames(names: readonly string[]): string {
+export function nameListText(names: readonly string[]): string {
 	const more = names.length - maxListedNames;
 	return `${names.slice(0, maxListedNames).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
 }
 
 /** Quotes a name as one shell argument, because operators copy the commands in messages. */
-export function shellWord(name: string): string {
+export function shellQuote(name: string): string {
 	return /^\w[\w.-]*$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
 }
 
 /** Quotes each segment of a KV key for the shell. */
-export const shellQuotePath = (key: string): string => key.split('/').map(shellWord).join('/');
+export const shellQuotePath = (key: string): string => key.split('/').map(shellQuote).join('/');
 
 type Named = { readonly name: string };
 
@@ -80,19 +80,19 @@ type Named = { readonly name: string };
  * Commands that several messages suggest. Capitals are placeholders for the operator to fill in.
  */
 export const fixes = {
-	recover: ({ name }: Named) => `hostmonitor recover ${shellWord(name)} --reason "TEXT"`,
+	recover: ({ name }: Named) => `hostmonitor recover ${shellQuote(name)} --reason "TEXT"`,
 	recoverOff: ({ name }: Named) =>
-		`hostmonitor recover ${shellWord(name)} --is-off --reason "TEXT"`,
+		`hostmonitor recover ${shellQuote(name)} --is-off --reason "TEXT"`,
 	maintain: ({ name }: Named) =>
-		`hostmonitor maintenance ${shellWord(name)} --for 4h --reason "TEXT"`,
-	forget: ({ name }: Named) => `hostmonitor forget ${shellWord(name)}`,
-	acknowledge: ({ name }: Named) => `hostmonitor acknowledge ${shellWord(name)}`,
-	return: ({ name }: Named) => `hostmonitor return ${shellWord(name)}`,
+		`hostmonitor maintenance ${shellQuote(name)} --for 4h --reason "TEXT"`,
+	forget: ({ name }: Named) => `hostmonitor forget ${shellQuote(name)}`,
+	acknowledge: ({ name }: Named) => `hostmonitor acknowledge ${shellQuote(name)}`,
+	return: ({ name }: Named) => `hostmonitor return ${shellQuote(name)}`,
 	deleteKey: ({ key }: { readonly key: string }) => `consul kv delete ${shellQuotePath(key)}`,
 	addToSegment: ({ name }: Named) =>
-		`openstack segment host create ${shellWord(name)} COMPUTE SSH SEGMENT`,
+		`openstack segment host create ${shellQuote(name)} COMPUTE SSH SEGMENT`,
 	enableSegment: ({ segment }: { readonly segment: string }) =>
-		`openstack segment update --is_enabled True ${shellWord(segment)}`,
+		`openstack segment update --is_enabled True ${shellQuote(segment)}`,
 };
 
 /** Describes the host names that Masakari accepts in a notification. */
@@ -118,4 +118,4 @@ export function healthText(vector: Vector, agentless: readonly string[] = []): s
 
 /** Explains that several Masakari hosts match a host's name, and how to fix that. */
 export const ambiguousText = ({ names }: { readonly names: readonly string[] }): string =>
-	`nobody can tell whether it is Masakari's ${firstNames(names)}: set its agents' node_name to Nova's name for it`;
+	`nobody can tell whether it is Masakari's ${nameListText(names)}: set its agents' node_name to Nova's name for it`;

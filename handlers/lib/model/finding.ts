@@ -25,7 +25,7 @@ type NoFacts = Record<never, never>;
  * - `only`: set if the host is partly reachable, and lists the networks on which it is not up.
  * - `gone`: no network lists the host as up or down, so `forget` would accept it.
  */
-export type Held = AboutHost<{
+export type HeldHostFacts = AboutHost<{
 	holds: readonly Hold[];
 	dead: boolean;
 	only?: Vector;
@@ -35,7 +35,7 @@ export type Held = AboutHost<{
 }>;
 
 /** A host of which Masakari has accepted a notification. */
-export type Reported = AboutHost<{
+export type NotifiedHostFacts = AboutHost<{
 	uuid: string | null;
 	status: NotificationStatus | 'accepted';
 	vms: VmCount | null;
@@ -44,7 +44,7 @@ export type Reported = AboutHost<{
 }>;
 
 /** The progress of an incident whose notification Masakari has not accepted yet. */
-export type Progress =
+export type IncidentProgress =
 	| { kind: 'attempt'; number: number; outcome: Attempt['outcome'] | 'open'; error: string | null }
 	| (Pick<Fencing, 'mode' | 'offs' | 'readings'> & {
 			kind: 'fencing';
@@ -59,13 +59,13 @@ export type Progress =
  * health on the networks where it is not up, `gone` means that `forget` would accept the host, and
  * `key` is a KV key.
  */
-export interface HostFindingFacts extends Record<`held-by-${GateName}`, Held> {
+export interface HostFindingFacts extends Record<`held-by-${GateName}`, HeldHostFacts> {
 	'maintenance-ends': AboutHost<{ until: number }>;
 	'pause-ends': AboutHost<{ until: number }>;
 	/** The host is failed, and Masakari is about to be notified. */
 	'to-be-reported': AboutHost<{ ill: Vector }>;
 	/** `silent`: neither the host nor its BMC answers. */
-	'not-reported-yet': Omit<Held, 'dead'> & { progress: Progress; silent?: true };
+	'not-reported-yet': Omit<HeldHostFacts, 'dead'> & { progress: IncidentProgress; silent?: true };
 	/** The host is up on no network, and Consul cannot confirm that it is down. */
 	'host-lost': AboutHost<{ ill: Vector; gone: boolean }>;
 	'address-taken': AboutHost<{ network: string; address: string; gone: boolean }>;
@@ -75,11 +75,11 @@ export interface HostFindingFacts extends Record<`held-by-${GateName}`, Held> {
 	/** `lives`: the host is up on at least one network. */
 	'died-again': AboutHost<{ uuid: string | null; key: string; lives?: true }>;
 	'storm-limit': { hold: Hold };
-	'host-reported': Reported;
-	'recovery-failed': Reported;
-	'recovery-stalled': Reported;
+	'host-reported': NotifiedHostFacts;
+	'recovery-failed': NotifiedHostFacts;
+	'recovery-stalled': NotifiedHostFacts;
 	'vms-run-twice': AboutHost;
-	'coming-back': Reported | AboutHost;
+	'coming-back': NotifiedHostFacts | AboutHost;
 	'vms-stopped': AboutHost<{ forced_down: boolean }>;
 	/**
 	 * The host is up on `networks`, but its Consul agents there are not. `late`: without them it

@@ -24,7 +24,7 @@ export interface NodeReading {
 	/** The catalog index of the last write of its `serfHealth` check. */
 	readonly checkIndex?: number | undefined;
 	/** The address of its agent in gossip, in the format that snapshots use. */
-	readonly door?: string | undefined;
+	readonly address?: string | undefined;
 }
 
 /**
@@ -57,7 +57,7 @@ export type Reading =
 			/** The Raft peers, and former peers until they are seen alive as clients. */
 			readonly servers: ReadonlySet<string>;
 			/** The addresses of all live members, including servers. */
-			readonly livingAt: ReadonlySet<string>;
+			readonly liveAddresses: ReadonlySet<string>;
 			/** Pairs of member names that map to the same host, such as `N1` and `n1`. */
 			readonly twins: readonly (readonly string[])[];
 			/** This controller's agent on the network. */

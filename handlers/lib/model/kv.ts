@@ -238,5 +238,5 @@ export interface Unreadable {
 	/** The session that holds the key. For a view, it shows that the controller is alive. */
 	readonly session?: string;
 	/** A later release wrote the value. It is not corrupt, and must not be deleted. */
-	readonly isLater?: boolean;
+	readonly isFromLaterRelease?: boolean;
 }

@@ -28,7 +28,8 @@ import type { Settings } from './settings.ts';
 import { timersMs } from './timers.ts';
 
 /** Whether two values serialise to the same JSON, so that replacing one in KV would be needless. */
-export const isSame = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
+export const isSameJson = (a: unknown, b: unknown): boolean =>
+	JSON.stringify(a) === JSON.stringify(b);
 
 /** Everything under our KV prefix, from one consistent read. Maps are keyed by lower-cased name. */
 export interface Stored {

@@ -53,7 +53,7 @@ function certificateFindings(network: string, expiry: number | string, now: numb
 }
 
 /** Reports what would allow a takeover of a cluster, or will soon disconnect its agents. */
-export function findAgents(
+export function agentFindings(
 	{ tls, certificates, authorities, open: unverifiedNetworks }: AgentFacts,
 	reads: Reads,
 	now: number,

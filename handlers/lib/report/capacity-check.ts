@@ -12,7 +12,10 @@ import { gauge } from './metrics.ts';
 import type { Metric } from './prometheus.ts';
 
 /** Returns a report that has no forecast, only the reason for that. */
-export const inDoubt = (reason: UnknownReason, read_at: number | null): CapacityReport => ({
+export const reportWithoutForecast = (
+	reason: UnknownReason,
+	read_at: number | null,
+): CapacityReport => ({
 	read_at,
 	outlook: null,
 	doubt: reason,
@@ -25,14 +28,14 @@ const maxReportAgeMs = 40 * 60_000;
 export function currentReport(cached: CapacityReport, now: number): CapacityReport {
 	const { read_at } = cached;
 	const isOld = read_at !== null && Math.abs(now - read_at) > maxReportAgeMs;
-	return isOld ? inDoubt({ kind: 'outdated', about: [] }, read_at) : cached;
+	return isOld ? reportWithoutForecast({ kind: 'outdated', about: [] }, read_at) : cached;
 }
 
 /**
  * Reports hosts whose VMs would most likely not all fit elsewhere. A missing forecast is not a
  * finding, because recoveries work without it.
  */
-export const findShortages = ({ outlook: forecast }: CapacityReport): Finding[] =>
+export const shortageFindings = ({ outlook: forecast }: CapacityReport): Finding[] =>
 	(forecast?.short ?? [])
 		.filter(({ without_room }) => without_room > 0)
 		.map(({ host: name, ...counts }) => finding('no-room', 1, { name, ...counts }));

@@ -2,7 +2,7 @@
  * Compares two successive views of a controller, so that each change can be logged in the journal.
  */
 
-import { holdsIn } from '../decide/gates/gates.ts';
+import { holdsFromStored } from '../decide/gates/gates.ts';
 import { emptyState, isFailed } from '../decide/host/state.ts';
 import type { Hold } from '../model/hold.ts';
 import type { HostState, View } from '../model/kv.ts';
@@ -22,7 +22,7 @@ function hostChange(host: string, before: HostState, after: HostState): Change[]
 	const dead: Change[] = isFailed(before) ? [] : [{ level: 'warn', kind: 'dead', host, networks }];
 	// Compare only the gate names: the causes contain numbers that may change in every cycle.
 	if (Object.keys(after.held).join() === Object.keys(before.held).join()) return dead;
-	const holds = holdsIn(after.held);
+	const holds = holdsFromStored(after.held);
 	if (holds.length === 0) return [...dead, { level: 'warn', kind: 'released', host }];
 	return [...dead, { level: 'warn', kind: 'held', host, holds }];
 }

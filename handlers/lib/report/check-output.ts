@@ -16,7 +16,7 @@ const maxBytes = 3500;
  * fit. `passingText` is the output if there are no findings. `listAllCommand` is suggested if some
  * do not fit.
  */
-export function reportText(
+export function checkOutput(
 	findings: readonly Finding[],
 	passingText: string,
 	listAllCommand?: string,
@@ -47,7 +47,7 @@ export function capLines(
 }
 
 /** The output of each check if it has no findings. */
-export const wellTexts = {
+export const passingTexts = {
 	pipeline: ({ hosts, networks, inMaintenance, isActing }: MonitoredCounts) => {
 		const parts = [
 			...(inMaintenance > 0 ? [`${inMaintenance} in maintenance`] : []),

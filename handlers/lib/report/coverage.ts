@@ -1,6 +1,6 @@
 /** Findings about coverage: compute hosts that are not monitored, and a second host monitor. */
 
-import { hostsOfConsul, includedOf, underOwnNames } from '../decide/network/host-match.ts';
+import { hostsOfConsul, includedHosts, rekeyByHost } from '../decide/network/host-match.ts';
 import { currentSnapshots, vectorsOf } from '../decide/network/snapshot.ts';
 import type { ComputeService } from '../decide/recovery/compute-service.ts';
 import type { Finding } from '../model/finding.ts';
@@ -16,7 +16,7 @@ type ReadableMasakari = Extract<MasakariFacts, { ok: true }>;
  * `hosts.exclude` marks that as intended, because a pattern in `hosts.include` may predate a new
  * rack.
  */
-export function findUnmonitored(
+export function unmonitoredFindings(
 	world: Pick<World, 'settings' | 'reads' | 'stored'>,
 	masakari: ReadableMasakari,
 	services: readonly ComputeService[],
@@ -28,12 +28,12 @@ export function findUnmonitored(
 	// Nova still lists the service of a retired host, as down and disabled.
 	const inUse = services.filter(({ isUp, isEnabled }) => isUp || isEnabled);
 	const names = new Map([
-		...underOwnNames(new Map(inUse.map(({ host }) => [hostOf(host), host])), consulHosts),
+		...rekeyByHost(new Map(inUse.map(({ host }) => [hostOf(host), host])), consulHosts),
 		...[...masakari.hosts].map(([host, { name }]) => [host, name] as const),
 	]);
 	const known = new Set([...consulHosts, ...names.keys()]);
-	const included = includedOf(known, settings.hosts);
-	const notExcluded = includedOf(known, { ...settings.hosts, include: ['*'] });
+	const included = includedHosts(known, settings.hosts);
+	const notExcluded = includedHosts(known, { ...settings.hosts, include: ['*'] });
 	return [...names].flatMap(([host, name]): Finding[] => {
 		if (monitored.has(host) || !notExcluded.has(host)) return [];
 		// masakari-check.ts already reports this host, with its segment.
@@ -51,7 +51,7 @@ const sameFailureMs = 600_000;
  * Reports the latest notification that hostmonitor did not send. A monitor sends nothing while no
  * host fails, so it counts as stopped only once hostmonitor alone has reported a later failure.
  */
-export function findOtherMonitor({ rows, hosts }: ReadableMasakari, stored: Stored): Finding[] {
+export function otherMonitorFindings({ rows, hosts }: ReadableMasakari, stored: Stored): Finding[] {
 	const closed = Object.values(stored.history).map(({ value }) => value);
 	const open = Object.values(stored.incidents).map(({ value }) => value);
 	const failureTimes = [...open, ...closed].flatMap(({ generated_times }) => generated_times);

@@ -5,10 +5,10 @@
 
 import { evaluateHost } from '../decide/host/evaluate.ts';
 import { liveViews, returnedAt } from '../decide/host/state.ts';
-import { silentControllers } from '../decide/host/vote.ts';
+import { controllersWithoutView } from '../decide/host/vote.ts';
 import type { Plan } from '../decide/plan.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
-import { lastClosed } from '../decide/recovery/return-to-service.ts';
+import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { eventMessages } from '../messages/events.ts';
 import { levelNames } from '../messages/findings.ts';
 import type { Message } from '../messages/text.ts';
@@ -80,7 +80,7 @@ const recoveryFailureCodes: readonly Code[] = [
 function failedRecoveryTriggers(found: Finding, stored: Stored): EventTrigger[] {
 	const { host, code } = found;
 	if (host === null || !recoveryFailureCodes.includes(code)) return [];
-	const incident = stored.incidents[host]?.value ?? lastClosed(host, stored)?.record;
+	const incident = stored.incidents[host]?.value ?? lastClosedIncident(host, stored)?.record;
 	if (!incident) return [];
 	const trigger = triggerOf('recovery-failed', [host, incident.opened_at, code], found);
 	return [{ ...trigger, actor: incident.attempt.controller }];
@@ -144,7 +144,7 @@ function controllerTriggers(world: World): EventTrigger[] {
 		return affected.slice(0, 1).map((facts) => ({ level, why: facts }));
 	};
 	return [
-		...silentControllers(world).map((controller) =>
+		...controllersWithoutView(world).map((controller) =>
 			monitorFailingTrigger(finding('controller-silent', 1, { controller }), controller),
 		),
 		...firstAffected((name) => stored.notifiers[name]?.value.faults[0]).map(
@@ -163,14 +163,14 @@ function controllerTriggers(world: World): EventTrigger[] {
 const blockingCodes: readonly Code[] = ['lock-stuck', 'key-unreadable', 'key-too-new'];
 
 /** What one cycle contributes to the event queue. */
-export interface Sight {
-	readonly occasions: readonly EventTrigger[];
+export interface EventObservation {
+	readonly triggers: readonly EventTrigger[];
 	/** Whether a host is healthy again. `observer` is the controller that had seen it failed. */
 	readonly isBack: (host: string, observer: string) => boolean;
 }
 
 /** Returns all conditions that call for an event now. */
-export function decideSight(plan: Plan, kvPrefix?: string): Sight {
+export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation {
 	const { world, view } = plan;
 	const { stored, self, settings, uptime } = world;
 	const now = wallTime(world.now, world.masakari);
@@ -181,7 +181,7 @@ export function decideSight(plan: Plan, kvPrefix?: string): Sight {
 		return [...recoveredTriggers(host, value), returnTrigger(host, value, findings)];
 	});
 	return {
-		occasions: [
+		triggers: [
 			...controllerTriggers(world),
 			...findings
 				.filter(({ code }) => blockingCodes.includes(code))

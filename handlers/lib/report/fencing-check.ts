@@ -2,7 +2,7 @@
  * The decisions of checks/fencing: in which order BMCs are polled, and which of them are faulty.
  */
 
-import { searchIn } from '../decide/network/host-match.ts';
+import { hostMatcher } from '../decide/network/host-match.ts';
 import type { PowerReading } from '../decide/recovery/fencing.ts';
 import { reasons } from '../messages/reasons.ts';
 import type { Finding, Level } from '../model/finding.ts';
@@ -18,7 +18,7 @@ type BmcReadings = ReadonlyMap<string, PowerReading | null>;
  * clock, and advances by `perPeriod` hosts in each period. So no host is missed and nothing has to
  * be stored, provided that runs are at most a period apart and each polls that many hosts.
  */
-export function askingOrder(
+export function pollingOrder(
 	hosts: Iterable<string>,
 	now: number,
 	{ perPeriod, periodMs }: { readonly perPeriod: number; readonly periodMs: number },
@@ -29,7 +29,7 @@ export function askingOrder(
 }
 
 /** Counts all BMCs, and those `left` unpolled for lack of time, which is not a fault. */
-export function countAsked(readings: BmcReadings): { total: number; left: number } {
+export function countReadings(readings: BmcReadings): { total: number; left: number } {
 	const left = [...readings.values()].filter((reading) => reading === null).length;
 	return { total: readings.size, left };
 }
@@ -48,7 +48,7 @@ function isContradicted(host: string, reading: PowerReading | null, vectors: Vec
 /**
  * Whether any BMC seems to belong to another host. Right after a power cut, Consul may only lag.
  */
-export const isAnyDoubtful = (readings: BmcReadings, vectors: Vectors): boolean =>
+export const isAnyContradicted = (readings: BmcReadings, vectors: Vectors): boolean =>
 	[...readings].some(([host, reading]) => isContradicted(host, reading, vectors));
 
 /**
@@ -71,7 +71,7 @@ export function findFaults(
  * fault. The fault "belongs to another host" is kept until the BMC reports on, because it cannot be
  * detected any more once the host has failed.
  */
-export function addFaults(
+export function mergeFaults(
 	before: BmcFaults | null,
 	readings: BmcReadings,
 	faults: BmcFaults['faults'],
@@ -89,7 +89,7 @@ export function addFaults(
 }
 
 /** Returns the finding for a BMC fault as it is stored in KV. */
-export const findBmcFault = (name: string, fault: string, level: Level): Finding =>
+export const bmcFaultFinding = (name: string, fault: string, level: Level): Finding =>
 	fault === foreignBmc
 		? finding('bmc-foreign', level, { name })
 		: finding('bmc-unreadable', level, { name, error: fault });
@@ -103,10 +103,10 @@ export function decideBmcFindings(
 	fencedHosts: ReadonlySet<string>,
 ): Finding[] {
 	const faults = Object.entries(findFaults(readings, vectors)).sort(([a], [b]) => (a < b ? -1 : 1));
-	const search = searchIn(new Set(vectors.keys()));
+	const search = hostMatcher(new Set(vectors.keys()));
 	const unknown = [...fencedHosts].filter((host) => !vectors.has(host)).sort();
 	return [
-		...faults.map(([name, fault]) => findBmcFault(name, fault, 2)),
+		...faults.map(([name, fault]) => bmcFaultFinding(name, fault, 2)),
 		...unknown.map((name) => finding('bmc-without-host', 1, { name, near: search(name) })),
 	];
 }

@@ -1,6 +1,6 @@
 /** Decides which finding checks/pipeline reports for one failed or degraded host, and its level. */
 
-import { gates, holdsIn } from '../decide/gates/gates.ts';
+import { gates, holdsFromStored } from '../decide/gates/gates.ts';
 import { answeringAddress, isGone } from '../decide/host/address.ts';
 import { gracePeriodMs, hasFailedOn } from '../decide/host/outage.ts';
 import {
@@ -15,7 +15,12 @@ import { isInRepair } from '../decide/recovery/annotations.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import { needsOperator } from '../decide/recovery/fencing.ts';
 import { recoveryProblem } from '../decide/recovery/vms.ts';
-import type { Finding, Held, Progress, Reported } from '../model/finding.ts';
+import type {
+	Finding,
+	HeldHostFacts,
+	IncidentProgress,
+	NotifiedHostFacts,
+} from '../model/finding.ts';
 import { type AddressChange, isUnreachable, type Vector } from '../model/health.ts';
 import { type Incident, isPoweredOff } from '../model/incident.ts';
 import type { HostState } from '../model/kv.ts';
@@ -42,7 +47,7 @@ function failedHostLevel(
 	const ageSeconds = world.uptime - (outageStart ?? world.uptime);
 	// An operator who paused recoveries, or set `mode: observe`, may be unaware of our power-off.
 	const wasFenced = isPoweredOff(incident) && !('maintenance' in held);
-	if (!wasFenced && holdsIn(held).some(({ gate }) => gates[gate].wanted)) return 1;
+	if (!wasFenced && holdsFromStored(held).some(({ gate }) => gates[gate].isIntentional)) return 1;
 	if ('leaving' in held && isInRepair(host, hostState, world)) return 2;
 	if ('leaving' in held) {
 		// A host that failed on a network before it left there was removed with `force-leave`.
@@ -66,7 +71,7 @@ function failedHostLevel(
 /** Returns the finding for the recovery of a host that Masakari was notified of. */
 export function recoveryFinding(incident: Incident, isBack: boolean, now: number): Finding {
 	const { name, vms = null, masakari_status, acknowledged, uuid = null } = incident;
-	const details: Reported = { name, uuid, status: masakari_status ?? 'accepted', vms };
+	const details: NotifiedHostFacts = { name, uuid, status: masakari_status ?? 'accepted', vms };
 	const problem = acknowledged ? null : recoveryProblem(incident, now);
 	if (isBack && problem) return finding(`recovery-${problem}`, 2, { ...details, back: true });
 	if (isBack) return finding('coming-back', 1, details);
@@ -75,7 +80,7 @@ export function recoveryFinding(incident: Incident, isBack: boolean, now: number
 	return finding('host-reported', 1, details);
 }
 
-function progressOf({ state, attempt, fencing, nova }: Incident): Progress {
+function progressOf({ state, attempt, fencing, nova }: Incident): IncidentProgress {
 	if (fencing && (state === 'fencing' || fencing.error !== undefined)) {
 		const { mode, offs, readings, proven_at, error = null } = fencing;
 		const proven = proven_at !== undefined;
@@ -105,7 +110,7 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 	const needsConfirmation =
 		facts && holds.length === 0 && needsOperator(facts, incident, world.now);
 	const details = {
-		...(facts && holds.length > 0 && heldHost(facts, world)),
+		...(facts && holds.length > 0 && heldHostFacts(facts, world)),
 		name,
 		progress: progressOf(incident),
 		holds,
@@ -151,7 +156,10 @@ const affectedNetworksOf = (vector: Vector): Vector =>
  * Returns the facts that the remedy for a held host depends on: whether it is partly reachable,
  * whether its address answers, and whether `forget` would accept it.
  */
-export function heldHost(facts: HostFacts, world: World): Omit<Held, 'holds' | 'dead'> {
+export function heldHostFacts(
+	facts: HostFacts,
+	world: World,
+): Omit<HeldHostFacts, 'holds' | 'dead'> {
 	const { host, name, vector } = facts;
 	if (!isUnreachable(vector)) return { name, only: affectedNetworksOf(vector) };
 	return {
@@ -164,7 +172,7 @@ export function heldHost(facts: HostFacts, world: World): Omit<Held, 'holds' | '
 /**
  * Returns the finding for a host that has a new address, or whose address another node has taken.
  */
-export function findAddressChange(
+export function addressChangeFinding(
 	{ host, name }: HostFacts,
 	addressChange: AddressChange,
 	world: World,
@@ -196,7 +204,7 @@ export function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 			level === 1 && isEarly && holds.every(({ gate }) => gate === 'outvoted');
 		if (!holds[0] || isOnlyAheadOfPeers)
 			return finding('to-be-reported', level, { name, ill: affectedNetworks });
-		const details = { ...heldHost(facts, world), holds, dead: true };
+		const details = { ...heldHostFacts(facts, world), holds, dead: true };
 		return finding(`held-by-${holds[0].gate}`, level, details);
 	}
 	if (verdict === 'none' && agentless.length > 0) {
@@ -226,7 +234,7 @@ export function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 	const level = undecidedHostLevel(facts, hostState, world);
 	if (level === 0) return null;
 	const addressChange = answeringAddress(facts, world);
-	if (addressChange) return { ...findAddressChange(facts, addressChange, world), level };
+	if (addressChange) return { ...addressChangeFinding(facts, addressChange, world), level };
 	if (level === 1 || !isUnreachable(vector))
 		return finding('host-undecided', level, { name, ill: affectedNetworks });
 	return finding('host-lost', level, { name, ill: affectedNetworks, gone: isGone(host, world) });

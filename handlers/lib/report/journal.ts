@@ -24,7 +24,7 @@ export function changeText(change: Change): string {
 }
 
 /** The log message for each action. */
-export const journal = {
+export const journalTexts = {
 	poweringOff: (name: string) => `powering ${name} off`,
 	powerOffFailed: (name: string) => `${name} may not be off`,
 	powerRead: (power: string) => `its BMC says ${power}`,
@@ -32,7 +32,7 @@ export const journal = {
 	notForcedDown: 'Nova is not told yet',
 	attempted: (name: string, number: number, outcome: string) =>
 		`attempt ${number} of ${name}: ${outcome}`,
-	standsBack: 'leaves recoveries to the others',
+	yields: 'leaves recoveries to the others',
 	recovery: (status: string | undefined) => `recovery ${status}`,
 	closed: (reason: string) => `closed: ${reason}`,
 	wasHeld: (gates: readonly string[]) => `back, was held by ${gates.join(', ')}`,
@@ -46,7 +46,7 @@ export const journal = {
 
 /** Summarises a cycle in one line for a handler's log. `elsewhere`: another run holds the lock. */
 export function cycleText(
-	{ due: failed, held }: FailureCounts,
+	{ failed, held }: FailureCounts,
 	result: {
 		readonly notified: readonly string[];
 		readonly closed: readonly string[];

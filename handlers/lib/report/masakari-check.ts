@@ -1,13 +1,13 @@
 /** The findings of checks/masakari: whether Masakari would accept a notification for every host. */
 
 import {
-	doubtfulNames,
+	ambiguousNames,
+	hostMatcher,
 	hostsOfConsul,
-	includedOf,
-	searchIn,
+	includedHosts,
 } from '../decide/network/host-match.ts';
 import { currentSnapshots, vectorsOf } from '../decide/network/snapshot.ts';
-import { endsSoon } from '../decide/recovery/notification.ts';
+import { credentialsExpireSoon } from '../decide/recovery/notification.ts';
 import type { Finding } from '../model/finding.ts';
 import type { Vector } from '../model/health.ts';
 import type { Incident } from '../model/incident.ts';
@@ -57,7 +57,7 @@ export const notifierFaults = (findings: readonly Finding[]): Finding[] =>
 const maxLookUps = 30;
 
 /** Returns the open incidents that, according to KV, Masakari has accepted, each with its host. */
-export function reportedIncidents({ incidents }: Pick<Stored, 'incidents'>): [string, Incident][] {
+export function notifiedIncidents({ incidents }: Pick<Stored, 'incidents'>): [string, Incident][] {
 	const open = Object.entries(incidents).map(([host, { value }]): [string, Incident] => [
 		host,
 		value,
@@ -69,7 +69,7 @@ export function reportedIncidents({ incidents }: Pick<Stored, 'incidents'>): [st
  * The result of looking up one notification. `source` is its host's uuid; `gone`: it does not
  * exist.
  */
-export type Said =
+export type NotificationLookUp =
 	| { readonly ok: true; readonly source?: string }
 	| { readonly ok: false; readonly gone?: true };
 
@@ -78,8 +78,8 @@ export type Said =
  * belongs to another host. Anyone with write access to KV could hide a failure that way, and
  * restoring an old backup of Masakari's database has the same effect.
  */
-export function findForged(
-	lookUps: ReadonlyMap<string, Said>,
+export function unknownNotificationFindings(
+	lookUps: ReadonlyMap<string, NotificationLookUp>,
 	masakari: MasakariFacts,
 	{ incidents }: Pick<Stored, 'incidents'>,
 	kvPrefix: string,
@@ -100,7 +100,7 @@ export function findForged(
 function permissionFindings(permission: KnownPermission | null, now: number): Finding[] {
 	const findings: Finding[] = [];
 	if (permission?.refusal) findings.push(finding('masakari-refuses', 2, permission.refusal));
-	if (permission?.ends_at && endsSoon(permission, now)) {
+	if (permission?.ends_at && credentialsExpireSoon(permission, now)) {
 		findings.push(finding('credentials-end', 1, { ends_at: permission.ends_at }));
 	}
 	return findings;
@@ -216,7 +216,7 @@ function noSegmentFindings({ hosts, names, monitored, snapshots }: Comparison): 
 	return monitored.flatMap((host): Finding[] => {
 		const name = names.get(host) ?? host;
 		if (hosts.has(host) || !isNotifiable(name)) return [];
-		const candidates = doubtfulNames(host, hosts, snapshots);
+		const candidates = ambiguousNames(host, hosts, snapshots);
 		if (candidates.length === 0) return [finding('no-segment', 1, { name })];
 		return [finding('name-ambiguous', 1, { name, names: candidates })];
 	});
@@ -225,8 +225,8 @@ function noSegmentFindings({ hosts, names, monitored, snapshots }: Comparison): 
 /** Reports hosts of a segment that Consul does not list, unless they are excluded on purpose. */
 function unseenHostFindings({ settings, reads, stored, hosts, vectors }: Comparison): Finding[] {
 	const consulHosts = hostsOfConsul({ reads, stored });
-	const search = searchIn(consulHosts);
-	const included = includedOf(new Set([...consulHosts, ...hosts.keys()]), settings.hosts);
+	const search = hostMatcher(consulHosts);
+	const included = includedHosts(new Set([...consulHosts, ...hosts.keys()]), settings.hosts);
 	// A network that was never read gives no information about any host.
 	const readNetworks = settings.networks.filter((n) => reads[n]?.ok || stored.snapshots[n]);
 	return [...hosts].flatMap(([host, { name, segment }]): Finding[] => {

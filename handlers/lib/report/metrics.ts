@@ -1,7 +1,7 @@
 /** Computes the Prometheus metrics: hosts, networks, check runs, and totals of past actions. */
 
 import { gates } from '../decide/gates/gates.ts';
-import { states } from '../decide/network/snapshot.ts';
+import { snapshotLists } from '../decide/network/snapshot.ts';
 import { holdsOn, type Plan } from '../decide/plan.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import { recoveryProblem, returnedProblems } from '../decide/recovery/vms.ts';
@@ -52,14 +52,14 @@ function stateLabelOf(incident: Incident, now: number): string {
 function hostMetrics(plan: Plan): Metric[] {
 	const { view, world } = plan;
 	const hostCounts = Object.entries(world.snapshots).flatMap(([network, snapshot]) =>
-		states.map((state) => {
+		snapshotLists.map((state) => {
 			return { labels: { network, state }, value: Object.keys(snapshot[state]).length };
 		}),
 	);
 	const holdingGates = Object.keys(view.hosts).flatMap((host) => {
 		const closedGates = holdsOn(host, plan).map(({ gate }) => gate);
 		// Each host counts once. A hold that an operator requested wins, since it needs no alert.
-		return closedGates.find((gate) => gates[gate].wanted) ?? closedGates.slice(0, 1);
+		return closedGates.find((gate) => gates[gate].isIntentional) ?? closedGates.slice(0, 1);
 	});
 	const findings = decideFindings(plan).filter(({ level }) => level === 2);
 	const unrecovered = new Set(findings.filter(isUnrecovered).flatMap(({ host }) => host ?? []));
@@ -166,10 +166,10 @@ export function checkMetrics(check: string, run: CheckRun): Metric[] {
 }
 
 /** An increment of one counter: a notification, recovery or fencing step ended with `result`. */
-export type Ended = readonly [total: keyof Omit<Totals, 'version'>, result: string];
+export type CounterIncrement = readonly [total: keyof Omit<Totals, 'version'>, result: string];
 
 /** Returns the counter increments that this change of an incident causes. */
-export function endedBy(before: Incident, after: Incident): Ended[] {
+export function incrementsOf(before: Incident, after: Incident): CounterIncrement[] {
 	const { outcome } = after.attempt;
 	const { masakari_status: status, fencing } = after;
 	const isFinal = status !== undefined && finalStatuses.includes(status);
@@ -184,7 +184,10 @@ export function endedBy(before: Incident, after: Incident): Ended[] {
 }
 
 /** Returns the totals with these increments added. */
-export function addEnded(before: Totals | null, increments: readonly Ended[]): Totals {
+export function addIncrements(
+	before: Totals | null,
+	increments: readonly CounterIncrement[],
+): Totals {
 	let totals: Totals = before ?? { version: 1, notifications: {}, recoveries: {}, fencing: {} };
 	for (const [name, result] of increments) {
 		const counts = totals[name];

@@ -8,7 +8,7 @@ import { shortenMessage } from '../messages/text.ts';
 import { type QueuedEvent, queuedEventShape } from '../model/event.ts';
 import type { Finding } from '../model/finding.ts';
 import * as shape from '../shape.ts';
-import { type EventTrigger, hostBackTrigger, type Sight } from './event-triggers.ts';
+import { type EventObservation, type EventTrigger, hostBackTrigger } from './event-triggers.ts';
 import { finding } from './findings.ts';
 
 /**
@@ -28,12 +28,12 @@ export interface CycleStamp {
 
 export const eventLimits = {
 	/** The event program is killed after this time. */
-	programMs: 20_000,
+	programTimeoutMs: 20_000,
 	/** After this time the sender counts as dead, and its event is sent again. */
 	leaseMs: 60_000,
 	/** The controller whose turn it is may send this much earlier than the others. */
 	headStartMs: 20_000,
-	tries: 20,
+	maxTries: 20,
 	/** The delay between two tries doubles from `firstRetryMs` up to `maxRetryMs`. */
 	firstRetryMs: 5000,
 	maxRetryMs: 600_000,
@@ -98,9 +98,13 @@ function staysQueued(
 }
 
 /** Returns the queue after one cycle. */
-export function decideQueue(before: EventQueue, observation: Sight, stamp: CycleStamp): EventQueue {
+export function decideQueue(
+	before: EventQueue,
+	observation: EventObservation,
+	stamp: CycleStamp,
+): EventQueue {
 	const newTriggers = new Map(
-		observation.occasions.map((trigger) => [keyOfTrigger(trigger), trigger]),
+		observation.triggers.map((trigger) => [keyOfTrigger(trigger), trigger]),
 	);
 	const returnedHosts = new Map<string, number>();
 	const queue = before.flatMap((event): QueuedEvent[] => {
@@ -164,14 +168,14 @@ export function nextQueuedEvent(queue: EventQueue, stamp: CycleStamp): QueuedEve
 /** Returns the event after its program has ended. `error` is null if it succeeded. */
 export function afterTry(event: QueuedEvent, error: string | null, now: number): QueuedEvent {
 	if (error === null) return { ...event, state: 'sent', text: '', fix: null, error };
-	const { tries: maxTries, firstRetryMs, maxRetryMs } = eventLimits;
+	const { maxTries, firstRetryMs, maxRetryMs } = eventLimits;
 	const state = event.tries >= maxTries || event.kind === 'test' ? 'lost' : 'due';
 	const delayMs = Math.min(maxRetryMs, firstRetryMs * 2 ** (event.tries - 1));
 	return { ...event, state, error, next_try: now + delayMs };
 }
 
 /** Reports events whose delivery failed. For a test event, the command itself shows the error. */
-export const findUnsent = (queue: EventQueue): Finding[] =>
+export const unsentEventFindings = (queue: EventQueue): Finding[] =>
 	queue.flatMap(({ id, kind, sender: controller, error, state }) =>
 		error === null || kind === 'test'
 			? []

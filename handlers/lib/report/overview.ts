@@ -1,9 +1,9 @@
 /** The content of `hostmonitor status`: the findings of the whole cloud, without duplicates. */
 
 import { liveViews } from '../decide/host/state.ts';
-import { otherViews, silentControllers } from '../decide/host/vote.ts';
+import { controllersWithoutView, otherViews } from '../decide/host/vote.ts';
 import type { Plan } from '../decide/plan.ts';
-import { textForOthers } from '../messages/findings.ts';
+import { textForPeers } from '../messages/findings.ts';
 import type { Code, Finding } from '../model/finding.ts';
 import { hostOf } from '../model/names.ts';
 import { finding, worstFirst } from './findings.ts';
@@ -22,7 +22,7 @@ function peerFindings({ world }: Plan): Finding[] {
 	const { stored } = world;
 	// In this case no host is protected, which is reported as `no-controller-works`.
 	if (liveViews(world).length === 0) return [];
-	const findings: Finding[] = silentControllers(world).map((controller) =>
+	const findings: Finding[] = controllersWithoutView(world).map((controller) =>
 		finding('controller-silent', 1, { controller }),
 	);
 	for (const [controller, { networks, stands_back: yielding }] of otherViews(world)) {
@@ -42,7 +42,7 @@ function peerFindings({ world }: Plan): Finding[] {
 /** Whether a finding only repeats this controller's Masakari error. KV may hold it truncated. */
 function repeatsFault({ code, why: facts }: Finding, fault: Finding): boolean {
 	if (!('error' in fault.why)) return false;
-	if (code === 'controller-cannot-notify') return facts.error === textForOthers(fault);
+	if (code === 'controller-cannot-notify') return facts.error === textForPeers(fault);
 	return code === 'stands-back' && fault.why.error.includes(facts.error);
 }
 

@@ -3,12 +3,12 @@
  * `host-findings.ts` decides the finding of a single host.
  */
 
-import { isNewOutage, outageOf } from '../decide/host/outage.ts';
-import { isBounded } from '../decide/host/recover-override.ts';
+import { isNewOutage, outageIndexes } from '../decide/host/outage.ts';
+import { hasValidLifetime } from '../decide/host/recover-override.ts';
 import { isFailed } from '../decide/host/state.ts';
 import { otherViews } from '../decide/host/vote.ts';
 import type { Plan } from '../decide/plan.ts';
-import { returnedProblems, stoppedOutages } from '../decide/recovery/vms.ts';
+import { returnedProblems, unreportedPowerOffs } from '../decide/recovery/vms.ts';
 import { deadWatches } from '../decide/watches.ts';
 import type { Code, Finding } from '../model/finding.ts';
 import { isUnreachable } from '../model/health.ts';
@@ -26,12 +26,12 @@ const maxLockMs = 120_000;
  * the host was briefly up and has failed again, or that network's Consul was restored and recorded
  * the old outage anew.
  */
-export function findRepeated({ hosts, world }: Plan, kvPrefix: string): Finding[] {
+export function failedAgainFindings({ hosts, world }: Plan, kvPrefix: string): Finding[] {
 	return Object.entries(world.stored.incidents).flatMap(([host, { value }]): Finding[] => {
 		const facts = hosts.get(host);
 		if (facts?.verdict !== 'recovery' || value.state !== 'notified') return [];
 		const { outages = {}, name, uuid = null, acknowledged } = value;
-		const currentOutage = outageOf(facts, world);
+		const currentOutage = outageIndexes(facts, world);
 		const comparable = Object.fromEntries(
 			Object.entries(currentOutage).filter(([n]) => outages[n] !== undefined),
 		);
@@ -49,10 +49,12 @@ export function findRepeated({ hosts, world }: Plan, kvPrefix: string): Finding[
 
 /** Reports hosts that were fenced but not evacuated, so that their VMs have to be started. */
 function stoppedVmFindings(world: World): Finding[] {
-	return stoppedOutages(world).map(({ host, record: { name, nova, served_at }, needsPerson }) => {
-		const details = { name, forced_down: nova !== undefined && !served_at };
-		return { ...finding('vms-stopped', needsPerson ? 2 : 1, details), host };
-	});
+	return unreportedPowerOffs(world).map(
+		({ host, record: { name, nova, served_at }, needsPerson }) => {
+			const details = { name, forced_down: nova !== undefined && !served_at };
+			return { ...finding('vms-stopped', needsPerson ? 2 : 1, details), host };
+		},
+	);
 }
 
 /** The check warns this long before a maintenance or a pause ends. */
@@ -85,8 +87,8 @@ export const stuckLockFindings = (world: World, kvPrefix: string): Finding[] =>
 	isLockStuck(world) ? [finding('lock-stuck', 2, { key: `${kvPrefix}/lock` })] : [];
 
 /** Reports KV values that do not parse. */
-export const findUnreadable = ({ unreadable }: Stored, prefix: string): Finding[] =>
-	unreadable.map(({ key, error, isLater }) =>
+export const unreadableKeyFindings = ({ unreadable }: Stored, prefix: string): Finding[] =>
+	unreadable.map(({ key, error, isFromLaterRelease: isLater }) =>
 		isLater
 			? finding('key-too-new', 2, { key, error })
 			: finding('key-unreadable', 2, { prefix, key, error }),
@@ -113,7 +115,7 @@ function controllerFindings({ view, world }: Plan, kvPrefix: string): Finding[] 
 	}
 	for (const [name, { value }] of Object.entries(stored.recover)) {
 		const key = `${kvPrefix}/recover/${keyOf(name)}`;
-		if (!isBounded(value, now)) findings.push(finding('recover-ignored', 1, { name, key }));
+		if (!hasValidLifetime(value, now)) findings.push(finding('recover-ignored', 1, { name, key }));
 	}
 	for (const watch of deadWatches(view.watches, world)) {
 		findings.push(finding('watch-dead', 1, { watch }));
@@ -128,10 +130,10 @@ export function decideFindings(plan: Plan, kvPrefix = 'hostmonitor'): Finding[] 
 	const { hosts, world } = plan;
 	const { incidents } = world.stored;
 	const findings = [
-		...findUnreadable(world.stored, kvPrefix),
+		...unreadableKeyFindings(world.stored, kvPrefix),
 		...controllerFindings(plan, kvPrefix),
 		...stuckLockFindings(world, kvPrefix),
-		...findRepeated(plan, kvPrefix),
+		...failedAgainFindings(plan, kvPrefix),
 		...stoppedVmFindings(world),
 		...expiringOverrideFindings(plan),
 	];
@@ -174,7 +176,7 @@ export interface MonitoredCounts {
 }
 
 /** Returns the counts that the check prints if it has no findings. */
-export function countWatched({ world }: Plan): MonitoredCounts {
+export function countMonitored({ world }: Plan): MonitoredCounts {
 	const { settings, snapshots, stored, now } = world;
 	const allSnapshots = Object.values(snapshots);
 	const hosts = new Set(
@@ -194,15 +196,15 @@ export function countWatched({ world }: Plan): MonitoredCounts {
 
 /** How many hosts are failed, and how many a gate holds. */
 export interface FailureCounts {
-	readonly due: number;
+	readonly failed: number;
 	readonly held: number;
 }
 
 /** Counts the failed and the held hosts after a cycle. */
-export function countDead({ view }: Plan): FailureCounts {
+export function countFailed({ view }: Plan): FailureCounts {
 	const states = Object.values(view.hosts);
 	return {
-		due: states.filter(isFailed).length,
+		failed: states.filter(isFailed).length,
 		held: states.filter(({ held }) => Object.keys(held).length > 0).length,
 	};
 }

@@ -8,13 +8,13 @@ import { liveViews } from '../decide/host/state.ts';
 import { otherViews } from '../decide/host/vote.ts';
 import { vectorsOf } from '../decide/network/snapshot.ts';
 import { holdsOn, type Plan } from '../decide/plan.ts';
-import { forActing, vectorAfterCrash, whatIf } from '../decide/what-if.ts';
+import { asActingController, vectorAfterCrash, whatIf } from '../decide/what-if.ts';
 import type { Finding } from '../model/finding.ts';
 import type { GateName } from '../model/hold.ts';
 import type { PlanContext, World } from '../model/world.ts';
-import { findBmcFault } from './fencing-check.ts';
+import { bmcFaultFinding } from './fencing-check.ts';
 import { finding } from './findings.ts';
-import { findAddressChange, heldHost } from './host-findings.ts';
+import { addressChangeFinding, heldHostFacts } from './host-findings.ts';
 import { stuckLockFindings } from './pipeline-check.ts';
 
 /**
@@ -94,7 +94,7 @@ function runningHostReason(
 			({ network, moved_to }) => moved_to === null || vector[network] === 'unknown',
 		);
 		if (addressChange)
-			return { reason: 'moved', ...findAddressChange(facts, addressChange, context) };
+			return { reason: 'moved', ...addressChangeFinding(facts, addressChange, context) };
 		const unseenOn = Object.keys(vector).filter((network) => vector[network] === 'unknown');
 		return { reason: 'unseen', ...finding('host-unseen', 1, { name, networks: unseenOn }) };
 	}
@@ -106,7 +106,7 @@ function runningHostReason(
 		return { reason: gate, ...finding(`held-by-${gate}`, 1, { name, holds, dead: false }) };
 	}
 	const fault = bmcFault(host, context);
-	return fault === null ? null : { reason: 'bmc', ...findBmcFault(name, fault, 1) };
+	return fault === null ? null : { reason: 'bmc', ...bmcFaultFinding(name, fault, 1) };
 }
 
 /** A host that is failed or has an open incident is unprotected: it would not be notified again. */
@@ -119,7 +119,7 @@ function failedHostReason(host: string, plan: Plan): Unprotected | null {
 	if (gate === undefined) return { reason: 'dead', ...finding('host-dead', 1, { name }) };
 	return {
 		reason: gate,
-		...finding(`held-by-${gate}`, 1, { ...heldHost(facts, plan.world), holds, dead: true }),
+		...finding(`held-by-${gate}`, 1, { ...heldHostFacts(facts, plan.world), holds, dead: true }),
 	};
 }
 
@@ -137,7 +137,7 @@ export function decideProtection(
 	const { settings, snapshots } = world;
 	const cloudWide = cloudWideReason(world, faults, kvPrefix);
 	// Leave out all host states, so that no other host counts as failing at the same time.
-	const context: PlanContext = { ...forActing(world), states: new Map() };
+	const context: PlanContext = { ...asActingController(world), states: new Map() };
 	const views = [view, ...otherViews(world).map(([, other]) => other)];
 	const unreadable = settings.networks.filter((n) => views.every(({ networks }) => networks[n]));
 	return new Map(

@@ -33,7 +33,7 @@ export function parserOf<T>(name: string, shape: Shape<T>): Parse<T> {
 
 /** Parses JSON text, or throws an InputError that quotes only the start of the text. */
 export function parseJson(text: string, key: string): unknown {
-	if (isTooDeep(text)) throw inputError(key, `is not JSON as agreed: ${tooDeep}`);
+	if (isTooDeep(text)) throw inputError(key, `is not JSON as agreed: ${tooDeepMessage}`);
 	try {
 		return JSON.parse(text);
 	} catch {
@@ -88,7 +88,7 @@ export function versionedParser<T extends { readonly version: 1 }>(
 const maxJsonDepth = 64;
 
 /** The message for text that `isTooDeep` rejects. */
-export const tooDeep = `nested deeper than ${maxJsonDepth} levels`;
+export const tooDeepMessage = `nested deeper than ${maxJsonDepth} levels`;
 
 /**
  * Whether JSON text is nested deeper than the limit. Call it before parsing: JSON.parse needs

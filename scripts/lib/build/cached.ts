@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 
 /** The absolute path of `.cache/`. */
-export const cache = resolve(import.meta.dirname, '../../../.cache');
+export const cacheDirectory = resolve(import.meta.dirname, '../../../.cache');
 
 /**
  * Returns the path of a cache folder, and calls `make` to fill it if it does not exist yet. The
@@ -16,9 +16,9 @@ export async function cached(
 	name: string,
 	make: (workDirectory: string) => Promise<void>,
 ): Promise<string> {
-	const folder = join(cache, name);
+	const folder = join(cacheDirectory, name);
 	if (existsSync(folder)) return folder;
-	await mkdir(cache, { recursive: true });
+	await mkdir(cacheDirectory, { recursive: true });
 	const workDirectory = await mkdtemp(`${folder}-`);
 	try {
 		await make(workDirectory);

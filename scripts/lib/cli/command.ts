@@ -3,17 +3,17 @@
 import { hostname, userInfo } from 'node:os';
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { maxName, maxText } from '../../../handlers/lib/limits.ts';
-import { shellWord } from '../../../handlers/lib/messages/text.ts';
+import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Override } from '../../../handlers/lib/model/kv.ts';
 import { hostOf } from '../../../handlers/lib/model/names.ts';
 import { type CommandResult, parseOptions, type Run } from '../../../handlers/lib/run.ts';
 import {
 	type Bounds,
 	expectedDuration,
+	isWithinBounds,
 	parseDuration,
-	within,
-} from '../../../handlers/lib/schema/parts.ts';
-import type { Operator } from './operator.ts';
+} from '../../../handlers/lib/schema/primitives.ts';
+import type { OperatorContext } from './operator.ts';
 
 /** One subcommand. Its name is its key in the table in `main.ts`. */
 export interface Command {
@@ -29,9 +29,12 @@ export interface Command {
 /** One invocation of a command: its arguments, its environment and its I/O. */
 export interface Call extends Run {
 	/** Prints a line to stderr immediately, before the command has finished. */
-	readonly tell: (line: string) => void;
+	readonly printToStderr: (line: string) => void;
 	/** Opens the clients that the command uses. In a dry run, their KV writes stay in memory. */
-	readonly open: (run: Run, values: { readonly config?: string | undefined }) => Promise<Operator>;
+	readonly open: (
+		run: Run,
+		values: { readonly config?: string | undefined },
+	) => Promise<OperatorContext>;
 }
 
 /** Returns the only positional argument. Throws a UsageError if there is none, or more than one. */
@@ -49,7 +52,7 @@ export function requireHosts(hosts: readonly string[]): readonly string[] {
 }
 
 /** Throws a UsageError if there is any positional argument. `hint` is appended to the message. */
-export function none(positionals: readonly string[], hint = ''): void {
+export function rejectArguments(positionals: readonly string[], hint = ''): void {
 	const [first] = positionals;
 	if (first !== undefined)
 		throw new UsageError(`unexpected argument "${first}"${hint && `: ${hint}`}`);
@@ -113,7 +116,7 @@ export function parseOptionsWithReason<const T extends Parameters<typeof parseOp
 	if (takesHosts && afterReason.length === positionals.length) return parsed;
 	const wholeReason = [reasonToken.value, ...afterReason.map(({ value }) => value)].join(' ');
 	throw new UsageError(
-		`put the reason in quotes, after all hosts: --reason ${shellWord(wholeReason)}`,
+		`put the reason in quotes, after all hosts: --reason ${shellQuote(wholeReason)}`,
 	);
 }
 
@@ -125,7 +128,7 @@ export function parseOptionsWithReason<const T extends Parameters<typeof parseOp
 export function printResolvedHosts(
 	hosts: readonly string[],
 	reason: string,
-	{ argv, tell: printToStderr }: Call,
+	{ argv, printToStderr }: Call,
 ): void {
 	const reasonIndex = reason.includes(' ')
 		? -1
@@ -154,7 +157,7 @@ const durationBounds: Bounds = ['1s', '8760h'];
 export function parseDurationOption(duration: string | undefined): number | undefined {
 	if (duration === undefined) return undefined;
 	const ms = parseDuration(duration);
-	if (ms !== undefined && within(ms, durationBounds)) return ms;
+	if (ms !== undefined && isWithinBounds(ms, durationBounds)) return ms;
 	const [, number] = /^([\d.]+) ?M?$/.exec(duration) ?? [];
 	if (number)
 		throw new UsageError(`--for ${duration}: say its unit, as in ${number}m or ${number}h`);
@@ -163,7 +166,7 @@ export function parseDurationOption(duration: string | undefined): number | unde
 
 /** Returns an override that starts now: who set it, why, and until when. */
 export function createOverride(
-	{ clock }: Pick<Operator, 'clock'>,
+	{ clock }: Pick<OperatorContext, 'clock'>,
 	env: Run['env'],
 	why: string,
 	durationMs?: number,

@@ -2,17 +2,17 @@
 
 import {
 	expandRanges,
+	hostMatcher,
 	hostsOfConsul,
 	isPattern,
 	matchesOf,
 	maxExpandedNames,
-	searchIn,
-	shortOf,
+	shortName,
 	withoutDot,
 } from '../../../handlers/lib/decide/network/host-match.ts';
-import { states } from '../../../handlers/lib/decide/network/snapshot.ts';
+import { snapshotLists } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
-import { firstNames } from '../../../handlers/lib/messages/text.ts';
+import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import { hostOf, isNotifiable } from '../../../handlers/lib/model/names.ts';
 import type { Stored, World } from '../../../handlers/lib/model/world.ts';
 import { quote } from '../../../handlers/lib/schema/validate.ts';
@@ -21,7 +21,7 @@ import { quote } from '../../../handlers/lib/schema/validate.ts';
 export function hostsInKv(stored: Stored): ReadonlySet<string> {
 	const { snapshots, incidents, views, maintenance, recover } = stored;
 	const inSnapshots = Object.values(snapshots).flatMap(({ value }) => [
-		...states.flatMap((state) => Object.keys(value[state])),
+		...snapshotLists.flatMap((state) => Object.keys(value[state])),
 		...value.maintenance,
 	]);
 	const inViews = Object.values(views).flatMap(({ value }) => Object.keys(value.hosts));
@@ -43,7 +43,7 @@ export function knownHosts({
 	masakari,
 	reads = {},
 }: Pick<World, 'stored' | 'masakari'> & Partial<World>) {
-	const search = searchIn(hostsOfConsul({ stored, reads: {} }));
+	const search = hostMatcher(hostsOfConsul({ stored, reads: {} }));
 	const kvHosts = [...hostsInKv(stored)].filter((name) =>
 		search(name).every((host) => host === name),
 	);
@@ -68,7 +68,7 @@ function editDistance(a: string, b: string): number {
 /** Returns up to five known names that resemble `name`, the most similar first. */
 export function similarNames(typedName: string, known: Iterable<string>): string[] {
 	const candidates = [...known].flatMap((name) => {
-		const distance = editDistance(shortOf(typedName), shortOf(name));
+		const distance = editDistance(shortName(typedName), shortName(name));
 		return distance <= 2 ? [{ name, far: distance }] : [];
 	});
 	candidates.sort((a, b) => a.far - b.far || (a.name < b.name ? -1 : 1));
@@ -124,7 +124,7 @@ export function findHosts(
 	const found = matchesOf(expandArguments(args, known), known).flatMap(
 		({ name, hosts, isAmbiguous }) => {
 			if (isAmbiguous)
-				throw new InputError(`${name} fits several hosts, say which: ${firstNames(hosts)}`);
+				throw new InputError(`${name} fits several hosts, say which: ${nameListText(hosts)}`);
 			const [first = name] = hosts;
 			if (mayBeNew && withoutDot(hostOf(name)).startsWith(`${first}.`)) {
 				throw new InputError(
@@ -143,5 +143,5 @@ export function findHosts(
 export function findHost(arg: string, known: ReadonlySet<string>): string {
 	const [host = '', ...more] = findHosts([arg], known);
 	if (more.length === 0) return host;
-	throw new InputError(`one HOST at a time, and ${arg} is ${firstNames([host, ...more])}`);
+	throw new InputError(`one HOST at a time, and ${arg} is ${nameListText([host, ...more])}`);
 }

@@ -14,11 +14,11 @@ import type { Run } from '../../../handlers/lib/run.ts';
 import { type KvEntry, textOf } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import type { ParseStored } from '../../../handlers/lib/schema/parse.ts';
-import { readKey, replaceMalformed, updateKey } from '../../../handlers/lib/store.ts';
-import { type Diagnostics, openDiagnostics } from './survey.ts';
+import { replaceMalformed, resolveKey, updateKey } from '../../../handlers/lib/store.ts';
+import { type Diagnostics, openDiagnostics } from './diagnostics.ts';
 
 /** The clients that a command uses. `config.kvPrefix` lets messages show the full path of a key. */
-export type Operator = Context & {
+export type OperatorContext = Context & {
 	readonly config: Pick<Config, 'kvPrefix' | 'vmDisks'>;
 	/**
 	 * Identifies this controller's credentials among the answers in the KV key `right-to-notify`.
@@ -48,7 +48,7 @@ function requesterDigest(config: Config, { env, signal }: Run): string | null {
 export async function openOperatorContext(
 	run: Run,
 	values: { readonly config?: string | undefined },
-): Promise<Operator> {
+): Promise<OperatorContext> {
 	const context = await openContext(run, limits, values);
 	const diagnostics = openDiagnostics(context.config, context.agentOf(context.settings.hub), run);
 	return { ...context, diagnostics, requester: requesterDigest(context.config, run) };
@@ -57,7 +57,7 @@ export async function openOperatorContext(
 /** Returns the findings about Masakari, including a missing permission to notify. */
 export function masakariFindings(
 	world: Awaited<ReturnType<typeof observeAll>>,
-	{ requester }: Operator,
+	{ requester }: OperatorContext,
 ): Finding[] {
 	const permission = world.stored.notifyPermissions?.value.answers[requester ?? ''] ?? null;
 	return decideMasakariFindings(world, world.masakari, permission);
@@ -68,7 +68,7 @@ export function masakariFindings(
  * view and delete it.
  */
 export async function updateValue<T>(
-	{ kv, config }: Operator,
+	{ kv, config }: OperatorContext,
 	requestedKey: string,
 	parse: ParseStored<T>,
 	next: (current: T | null) => T | null,
@@ -77,7 +77,7 @@ export async function updateValue<T>(
 		return await updateKey(kv, requestedKey, parse, next);
 	} catch (error) {
 		if (!isMalformed(error)) throw error;
-		const key = await readKey(kv, requestedKey);
+		const key = await resolveKey(kv, requestedKey);
 		if (!(error instanceof ValueError) || error.key !== key) throw error;
 		const path = `${config.kvPrefix}/${key}`;
 		throw new InputError(
@@ -100,7 +100,7 @@ const isMalformed = (error: unknown): error is InputError =>
  * replaced atomically, and no host is released in between. The old value is logged to the journal.
  */
 export async function putHold<T>(
-	operator: Operator,
+	operator: OperatorContext,
 	key: string,
 	parse: ParseStored<T>,
 	next: (current: T | null) => T,
@@ -109,7 +109,7 @@ export async function putHold<T>(
 		await updateValue(operator, key, parse, next);
 	} catch (error) {
 		const { kv, log } = operator;
-		const entry = isMalformed(error) ? await kv.read(await readKey(kv, key)) : null;
+		const entry = isMalformed(error) ? await kv.read(await resolveKey(kv, key)) : null;
 		if (!entry || !(await replaceMalformed(kv, entry, next(null)))) throw error;
 		log('warn', `${key} did not parse, and is replaced: ${textOf(entry)}`);
 	}
@@ -150,7 +150,7 @@ function dryRunKv(kv: Kv): Kv {
 }
 
 /** Returns a context whose KV changes can be read back, but never reach Consul. */
-export const withDryRunKv = (operator: Operator): Operator => ({
+export const withDryRunKv = (operator: OperatorContext): OperatorContext => ({
 	...operator,
 	kv: dryRunKv(operator.kv),
 });

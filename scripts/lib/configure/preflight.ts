@@ -4,7 +4,7 @@
  */
 
 import { BlockList, isIPv4 } from 'node:net';
-import { askBmcs } from '../../../handlers/lib/act/fence.ts';
+import { readBmcs } from '../../../handlers/lib/act/fence.ts';
 import type { Context } from '../../../handlers/lib/context.ts';
 import { hostsOfConsul } from '../../../handlers/lib/decide/network/host-match.ts';
 import { parseAddress } from '../../../handlers/lib/decide/network/reading.ts';
@@ -18,14 +18,14 @@ import type { ReachChecks, Readable } from '../../../handlers/lib/model/health.t
 import { keyOf } from '../../../handlers/lib/model/names.ts';
 import type { World } from '../../../handlers/lib/model/world.ts';
 import {
-	countAsked,
-	findBmcFault,
+	bmcFaultFinding,
+	countReadings,
 	findFaults,
 } from '../../../handlers/lib/report/fencing-check.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { checkWritable } from '../../../handlers/lib/store.ts';
-import { renderReaches } from '../install/reach-checks-file.ts';
+import { renderReachChecks } from '../install/reach-checks-file.ts';
 
 /**
  * The result of an online check: a line for each thing that works, and a finding for each problem.
@@ -89,7 +89,7 @@ function isInSubnet(address: string, cidr: string | null): boolean {
 }
 
 const addressesOfUpHosts = ({ nodes }: Readable) =>
-	[...nodes.values()].flatMap(({ name, health, door: agentAddress }) =>
+	[...nodes.values()].flatMap(({ name, health, address: agentAddress }) =>
 		health === 'up' && agentAddress ? [{ name, agentAddress }] : [],
 	);
 
@@ -164,11 +164,11 @@ export async function checkAddresses(
 export async function findMissingReachChecks(
 	network: string,
 	{ nodes }: Readable,
-	config: Parameters<typeof renderReaches>[0],
+	config: Parameters<typeof renderReachChecks>[0],
 	read: (hosts: readonly string[]) => Promise<ReachChecks | null>,
 ): Promise<Finding[]> {
 	const upHosts = [...nodes].filter(([, { health }]) => health === 'up');
-	if (upHosts.length === 0 || renderReaches(config, network, 'compute').length === 0) return [];
+	if (upHosts.length === 0 || renderReachChecks(config, network, 'compute').length === 0) return [];
 	const reachChecks = await read(upHosts.map(([host]) => host));
 	if (reachChecks === null) return [];
 	const names = upHosts.flatMap(([host, { name }]) => (reachChecks.has(host) ? [] : [name]));
@@ -193,18 +193,18 @@ export async function checkBmcs(
 	const known = hostsOfConsul(world);
 	const fence = openFence(fencingFile, { timeoutMs, signal }, () => known, { readsBoth: true });
 	const fenceUntil = systemClock.uptime() + bmcQueryLimitSeconds + timeoutMs / 1000;
-	const results = await askBmcs(
+	const results = await readBmcs(
 		{ clock: systemClock, fence, fenceUntil },
 		timeoutMs,
 		vectors.keys(),
 	);
 	const faults = Object.entries(findFaults(results, vectors)).sort();
-	const { total, left: skipped } = countAsked(results);
+	const { total, left: skipped } = countReadings(results);
 	const working = total - skipped - faults.length;
 	return {
 		passed: [
 			`BMCs: ${working} of ${total} answer as they should${skipped > 0 ? `, no time to ask ${skipped}` : ''}`,
 		],
-		findings: faults.map(([name, fault]) => findBmcFault(name, fault, working > 0 ? 1 : 2)),
+		findings: faults.map(([name, fault]) => bmcFaultFinding(name, fault, working > 0 ? 1 : 2)),
 	};
 }

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { matchesOf, searchIn } from '../../../handlers/lib/decide/network/host-match.ts';
+import { hostMatcher, matchesOf } from '../../../handlers/lib/decide/network/host-match.ts';
 import {
 	ConfigError,
 	InputError,
@@ -20,11 +20,11 @@ import { loadCloud } from '../../../handlers/lib/io/openstack/credentials.ts';
 import { openSession } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import {
 	apiVersion,
+	describeResponse,
 	openGet,
-	readAll,
-	saidBy,
+	readAllPages,
 } from '../../../handlers/lib/io/openstack/masakari-lists.ts';
-import { firstNames } from '../../../handlers/lib/messages/text.ts';
+import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import { hostOf } from '../../../handlers/lib/model/names.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import {
@@ -36,7 +36,7 @@ import type { Cloud } from '../../../handlers/lib/schema/files/clouds-file.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 import { type Call, type Command, requireHosts } from '../cli/command.ts';
 import { findHost, findHosts, parseNewNames } from '../cli/host-arguments.ts';
-import { loadSecrets, type Secrets, tokens } from '../install/secrets.ts';
+import { loadSecrets, type Secrets, tokenPurposes } from '../install/secrets.ts';
 
 /**
  * Starts each output line that reports a change in OpenStack. Compat 0.2.0: the Ansible playbook
@@ -110,7 +110,7 @@ async function openAdmin({ env, signal }: Call): Promise<AdminClient> {
 				...requestOptions,
 			});
 			if (response.status >= 200 && response.status < 300) return response.json();
-			throw new MasakariError(`${method} ${url}: ${saidBy(response)}`);
+			throw new MasakariError(`${method} ${url}: ${describeResponse(response)}`);
 		},
 	};
 }
@@ -198,7 +198,7 @@ async function ensureCloudsFile(
 	{ keysDirectory, secrets }: { readonly keysDirectory: string; readonly secrets: Secrets },
 	isDryRun: boolean,
 ): Promise<string[]> {
-	const secret = secrets.token(tokens.keystone);
+	const secret = secrets.token(tokenPurposes.keystone);
 	const credential = await ensureCredential(admin, secret, isDryRun);
 	const path = join(keysDirectory, 'clouds.yaml');
 	const before = existsSync(path) ? await readFile(path, 'utf8') : null;
@@ -219,10 +219,10 @@ async function addHostsToSegment(
 	isDryRun: boolean,
 ): Promise<string[]> {
 	const segmentsUrl = `${urls['instance-ha']}/segments`;
-	const { items: segments } = await readAll(read, '/segments', {}, parseSegments);
+	const { items: segments } = await readAllPages(read, '/segments', {}, parseSegments);
 	const inSegments = new Set<string>();
 	for (const { uuid } of segments) {
-		const { items } = await readAll(read, `/segments/${uuid}/hosts`, {}, parseHosts);
+		const { items } = await readAllPages(read, `/segments/${uuid}/hosts`, {}, parseHosts);
 		for (const { name } of items) inSegments.add(name.toLowerCase());
 	}
 	if (args.every((arg) => inSegments.has(hostOf(arg)))) return [];
@@ -257,7 +257,7 @@ async function findInNova(
 	{ send, urls }: Pick<AdminClient, 'send' | 'urls'>,
 ): Promise<string[]> {
 	if (urls.compute === null) {
-		const search = searchIn(inSegments);
+		const search = hostMatcher(inSegments);
 		return parseNewNames(args).map((name) =>
 			search(name).length > 0 ? findHost(name, inSegments) : name,
 		);
@@ -272,7 +272,7 @@ async function findInNova(
 	if (unknown.length === 0)
 		return findHosts(args, known).map((host) => spellingByHost.get(host) ?? host);
 	throw new InputError(
-		`Nova has no compute host ${firstNames(unknown)}: it has ${firstNames(names) || 'none'}`,
+		`Nova has no compute host ${nameListText(unknown)}: it has ${nameListText(names) || 'none'}`,
 	);
 }
 

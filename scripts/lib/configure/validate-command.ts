@@ -13,9 +13,9 @@ import { diskTexts } from '../../../handlers/lib/messages/capacity.ts';
 import { codedText, findingLine } from '../../../handlers/lib/messages/findings.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import { type Call, type Command, none } from '../cli/command.ts';
+import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { durationText, sectionText, tableText } from '../cli/tables.ts';
-import { runOnlineChecks } from './inspect.ts';
+import { runOnlineChecks } from './online-checks.ts';
 
 /**
  * Summarizes the fencing settings. It loads the file of fence agents, and throws a ConfigError if
@@ -139,7 +139,7 @@ function eventWarnings({ eventProgram: [program = ''] = [] }: Config): string[] 
 
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, { online: { type: 'boolean' } });
-	none(positionals, 'a file is named by --config FILE');
+	rejectArguments(positionals, 'a file is named by --config FILE');
 	const config = await loadConfig(configPath(values.config, call.env));
 	const masakari = masakariSettings(config, call.env);
 	const warnings = [

@@ -6,7 +6,7 @@
 import { posix } from 'node:path';
 import fastGossip from '../../../consul.d/fast-gossip.json' with { type: 'json' };
 import { UsageError } from '../../../handlers/lib/errors.ts';
-import { socketOf } from '../../../handlers/lib/schema/parts.ts';
+import { socketPathOf } from '../../../handlers/lib/schema/primitives.ts';
 
 /** One file of an agent's configuration directory. */
 export interface RenderedFile {
@@ -47,7 +47,7 @@ export interface WatchesAndChecksInput {
  * Renders `hostmonitor.json`: the watches and checks that this network's agent runs on a
  * controller. Paths must be absolute, because agents run in `/`.
  */
-export function renderPlugins(input: WatchesAndChecksInput): RenderedFile {
+export function renderWatchesAndChecks(input: WatchesAndChecksInput): RenderedFile {
 	const { networks, hub, kvPrefix, network, configFile } = input;
 	if (!networks.includes(network)) {
 		throw new UsageError(`no network "${network}": there are ${networks.join(', ')}`);
@@ -153,7 +153,7 @@ function isAtLeast(version: ConsulVersion | null, minimum: ConsulVersion): boole
  * could take over a TCP port while the agent restarts.
  */
 function httpSettings(httpAddr: string, defaultPort: number) {
-	if (socketOf(httpAddr)) {
+	if (socketPathOf(httpAddr)) {
 		return {
 			addresses: { http: httpAddr },
 			port: { http: defaultPort },

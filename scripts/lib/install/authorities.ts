@@ -106,7 +106,7 @@ export async function makeCertificates(
 			);
 		}
 		if (caDaysLeft <= caWarnDays && nextCaStep(folder) === 1)
-			call.tell(`warning: ${expiryMessage}`);
+			call.printToStderr(`warning: ${expiryMessage}`);
 	}
 	return lines;
 }

@@ -17,7 +17,7 @@ import { makeCertificates } from './authorities.ts';
 import { type InstalledAgent, type InstalledFile, installerText } from './installer-script.ts';
 import { readNpmLocation } from './npm-location.ts';
 import { agentFiles, certificateFiles, parseRole, type Role, withConsulVersion } from './render.ts';
-import { loadSecrets, type Secrets, tokens } from './secrets.ts';
+import { loadSecrets, type Secrets, tokenPurposes } from './secrets.ts';
 
 /** The path of the configuration on a controller. */
 const configFile = '/etc/hostmonitor/hostmonitor.yaml';
@@ -75,7 +75,11 @@ async function filesForHost(
 	const hostFiles =
 		role === 'controller'
 			? [
-					...controllerFiles(config, readText(config.file), secrets.token(tokens.controller(host))),
+					...controllerFiles(
+						config,
+						readText(config.file),
+						secrets.token(tokenPurposes.controller(host)),
+					),
 					...cloudsFile(keysDirectory),
 					...(readNpmLocation() ? [unit] : []),
 				]
@@ -151,7 +155,7 @@ async function run(call: Call): Promise<CommandResult> {
 			files,
 			agents: agentsForRole(config, role),
 			controllers: config.agents?.controllers ?? 3,
-			...(role === 'controller' && { managementToken: secrets.token(tokens.management) }),
+			...(role === 'controller' && { managementToken: secrets.token(tokenPurposes.management) }),
 		}),
 	};
 }

@@ -3,7 +3,7 @@
  * the same bytes.
  */
 
-import { shellWord } from '../../../handlers/lib/messages/text.ts';
+import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { ConsulVersion } from './agent-config.ts';
 import { installerSteps } from './installer-steps.ts';
 
@@ -64,7 +64,7 @@ function modeOf(path: string): string {
 	return /\.(service|pem)$/.test(path) && !path.endsWith('-key.pem') ? '0644' : '0640';
 }
 
-const quoted = (word: string) => (/^[\w/.:@-]+$/.test(word) ? word : shellWord(word));
+const quoted = (word: string) => (/^[\w/.:@-]+$/.test(word) ? word : shellQuote(word));
 
 function putCommand({ path, content, network, since }: InstalledFile): string {
 	const agentAction = network ? [network, reloadableFiles.test(path) ? 'reload' : 'restart'] : [];

@@ -33,7 +33,7 @@ function addressesOf(entry: string, port: number): string[] {
  * Returns the file for the agent of `agentNetwork`. Returns none if the host is not monitored, or
  * if that agent has nothing to check.
  */
-export function renderReaches(
+export function renderReachChecks(
 	{ settings, agents }: { settings: Settings; agents: Pick<AgentsConfig, 'networks'> | null },
 	agentNetwork: string,
 	role: keyof typeof targetsPerNetwork,

@@ -7,18 +7,18 @@ import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts'
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { AgentsConfig, Config } from '../../../handlers/lib/schema/files/config.ts';
 import { parseSecret } from '../../../handlers/lib/schema/files/operator-file.ts';
-import { type Call, type Command, none } from '../cli/command.ts';
+import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { aclText } from './acl.ts';
 import {
 	type ConsulVersion,
 	type RenderedFile,
 	renderCertificateFingerprint,
 	renderClient,
-	renderPlugins,
 	renderServer,
 	renderSite,
 	renderTls,
 	renderUnit,
+	renderWatchesAndChecks,
 	type SiteInput,
 	scriptChecksOnly,
 	tlsFiles,
@@ -27,8 +27,8 @@ import { makeCertificates, readCertificates } from './authorities.ts';
 import { readConsulVersion } from './consul-program.ts';
 import { readScriptCheckSetting } from './existing-agent.ts';
 import { readNpmLocation } from './npm-location.ts';
-import { renderReaches } from './reach-checks-file.ts';
-import { loadSecrets, readKeyFile, type Secrets, tokens } from './secrets.ts';
+import { renderReachChecks } from './reach-checks-file.ts';
+import { loadSecrets, readKeyFile, type Secrets, tokenPurposes } from './secrets.ts';
 import { writeFiles } from './write-files.ts';
 
 const roles = ['controller', 'compute'] as const;
@@ -86,7 +86,7 @@ async function watchesAndChecksFile(
 ) {
 	const { file, kvPrefix, settings } = config;
 	const { networks, hub, fencing } = settings;
-	const rendered = renderPlugins({
+	const rendered = renderWatchesAndChecks({
 		networks,
 		hub,
 		kvPrefix,
@@ -101,7 +101,7 @@ async function watchesAndChecksFile(
 		// agent's PATH, which differs from this command's.
 		...(node !== undefined && { node: node.includes('/') ? resolve(node) : node }),
 		serviceToken:
-			hostSecrets?.secrets.token(tokens.service) ??
+			hostSecrets?.secrets.token(tokenPurposes.service) ??
 			(await readSecret(config.agents?.serviceTokenFile)),
 	});
 	return rendered;
@@ -130,7 +130,7 @@ export async function agentFiles(
 	};
 	const gossipKey = await readGossipKey(config, network, hostSecrets?.secrets);
 	const token =
-		hostSecrets?.secrets.token(tokens.agent(hostSecrets.host)) ??
+		hostSecrets?.secrets.token(tokenPurposes.agent(hostSecrets.host)) ??
 		(await readSecret(site?.reachesTokenFile));
 	return [
 		role === 'controller' ? renderServer(input) : renderClient(input),
@@ -141,7 +141,7 @@ export async function agentFiles(
 		...(role === 'controller'
 			? [await watchesAndChecksFile(config, network, executables, hostSecrets)]
 			: []),
-		...renderReaches(config, network, role, token),
+		...renderReachChecks(config, network, role, token),
 	];
 }
 
@@ -149,14 +149,14 @@ export async function agentFiles(
 function hostSettings(role: Role, hostSecrets: HostSecrets | undefined): SiteInput {
 	if (!hostSecrets) return {};
 	const { host, secrets } = hostSecrets;
-	const management = role === 'controller' ? secrets.token(tokens.management) : undefined;
+	const management = role === 'controller' ? secrets.token(tokenPurposes.management) : undefined;
 	return {
 		node: host,
-		fingerprint: secrets.token(tokens.fingerprint),
+		fingerprint: secrets.token(tokenPurposes.fingerprint),
 		tokens: {
 			...(management && { master: management }),
-			agent: secrets.token(tokens.agent(host)),
-			default: secrets.token(tokens.shared),
+			agent: secrets.token(tokenPurposes.agent(host)),
+			default: secrets.token(tokenPurposes.agentDefault),
 		},
 	};
 }
@@ -186,7 +186,7 @@ async function needsRestart({ networks, settings }: Config, network: string, cal
 	if (!address || network !== settings.hub) return false;
 	const scriptChecks = await readScriptCheckSetting(address, call.signal);
 	if (scriptChecks === 'no-agent') {
-		call.tell(
+		call.printToStderr(
 			`No agent runs at ${address.httpAddr}. An agent that gets this file for the first time needs a restart, not a reload.`,
 		);
 	}
@@ -219,7 +219,7 @@ async function run(call: Call): Promise<CommandResult> {
 		prefix: { type: 'string' },
 		node: { type: 'string' },
 	});
-	none(positionals);
+	rejectArguments(positionals);
 	const { network, out, acl, certificates, check = false } = values;
 	const role = parseRole(values.role);
 	const loaded = await loadConfig(configPath(values.config, call.env));

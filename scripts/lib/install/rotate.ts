@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ConfigError, InputError, UsageError } from '../../../handlers/lib/errors.ts';
 import { type Consul, openConsul, readJson } from '../../../handlers/lib/io/consul-client.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
-import { firstNames } from '../../../handlers/lib/messages/text.ts';
+import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import {
 	parseKeyrings,
@@ -23,7 +23,7 @@ import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
 import { fingerprintMetaKeys } from './agent-config.ts';
 import { makeCertificates, nextCaStep, readCertificates, takeCaStep } from './authorities.ts';
 import { readGossipKey } from './render.ts';
-import { loadSecrets, type Secrets, tokens } from './secrets.ts';
+import { loadSecrets, type Secrets, tokenPurposes } from './secrets.ts';
 import { copyTokens, deleteTokens, openWithManagementToken } from './tokens.ts';
 
 interface Rotation {
@@ -60,7 +60,7 @@ async function requireFingerprints(
 		if (outdated.length === 0) return;
 		if (retriesLeft === 0) {
 			throw new InputError(
-				`${network}: the last step has not reached ${firstNames(outdated.map(({ Node }) => Node))}: ` +
+				`${network}: the last step has not reached ${nameListText(outdated.map(({ Node }) => Node))}: ` +
 					'run the installer there. With --yes they are cut off until you do',
 			);
 		}
@@ -191,7 +191,7 @@ async function removeOldKeys(
 	const clusters = await openWithManagementToken(config, keysDirectory, current, call);
 	for (const { network, consul } of isForced ? [] : clusters) {
 		await requireFingerprints(consul, network, fingerprintMetaKeys.keys, [
-			current.token(tokens.fingerprint),
+			current.token(tokenPurposes.fingerprint),
 		]);
 	}
 	const old = await loadSecrets(keysDirectory, false, 'secret-old');

@@ -25,9 +25,9 @@ export interface Secrets {
  * The purposes of the tokens. Each token is derived from this text, so changing a text changes the
  * token.
  */
-export const tokens = {
+export const tokenPurposes = {
 	management: 'management',
-	shared: 'agents default',
+	agentDefault: 'agents default',
 	service: 'service hostmonitor',
 	keystone: 'application credential in Keystone',
 	/** Not a token, but a public fingerprint of the secret. */

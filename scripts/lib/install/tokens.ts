@@ -22,7 +22,7 @@ import {
 } from './acl.ts';
 import { loadInstallArguments } from './installer-command.ts';
 import type { Role } from './render.ts';
-import { loadSecrets, tokens as purposes, type Secrets } from './secrets.ts';
+import { loadSecrets, tokenPurposes as purposes, type Secrets } from './secrets.ts';
 
 /** A token's purpose, and the ACL rules of its policy. */
 interface TokenSpec {
@@ -38,7 +38,7 @@ function tokenSpecsFor(
 ): TokenSpec[] {
 	const controllers = role === 'controller' ? hosts : [];
 	return [
-		{ purpose: purposes.shared, rules: isHub ? hubReadOnlyRules(kvPrefix) : readOnlyRules },
+		{ purpose: purposes.agentDefault, rules: isHub ? hubReadOnlyRules(kvPrefix) : readOnlyRules },
 		{ purpose: purposes.service, rules: serviceRules },
 		...hosts.map((host) => ({ purpose: purposes.agent(host), rules: agentRules(host) })),
 		...controllers.map((host) => ({

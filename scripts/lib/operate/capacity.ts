@@ -8,22 +8,22 @@ import type { Cloud, PlacedVm } from '../../../handlers/lib/capacity/cloud.ts';
 import {
 	forecastHost,
 	forecastWithout,
-	isZoneInDoubt,
+	isZonePinningUnknown,
 	type Placement,
-	type Stay,
+	type StayReason,
 } from '../../../handlers/lib/capacity/forecast.ts';
 import type { CapacityReport } from '../../../handlers/lib/capacity/report.ts';
 import type { Refusal } from '../../../handlers/lib/capacity/scheduler.ts';
-import { searchIn } from '../../../handlers/lib/decide/network/host-match.ts';
-import { hasRun } from '../../../handlers/lib/decide/recovery/baseline.ts';
+import { hostMatcher } from '../../../handlers/lib/decide/network/host-match.ts';
+import { wasRunning } from '../../../handlers/lib/decide/recovery/baseline.ts';
 import {
-	awayText,
 	capacityText,
 	diskTexts,
+	drainedHostsText,
 	unknownReasonText,
 	vmCount,
 } from '../../../handlers/lib/messages/capacity.ts';
-import { firstNames, shorten } from '../../../handlers/lib/messages/text.ts';
+import { nameListText, shorten } from '../../../handlers/lib/messages/text.ts';
 import { hostOf } from '../../../handlers/lib/model/names.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { tableText } from '../cli/tables.ts';
@@ -90,7 +90,7 @@ function refusalText(refusal: Refusal): string {
 	}
 }
 
-const notMovedTexts = ({ settings }: Cloud): Record<Stay, string> => ({
+const notMovedTexts = ({ settings }: Cloud): Record<StayReason, string> => ({
 	affinity: 'affinity: Nova evacuates no server group of that policy; soft-affinity would move',
 	'in-error': 'left alone: it is in ERROR, and ignore_instances_in_error_state is true',
 	unmarked: `left alone: it lacks ${settings.ha_enabled_instance_metadata_key}=True, and evacuate_all_instances is false`,
@@ -103,7 +103,7 @@ function placementProblemText(placement: Placement, cloud: Cloud): string | null
 	const { status } = placement.vm;
 	if (status === 'ERROR')
 		return 'moved, and in ERROR again; ignore_instances_in_error_state would leave it';
-	return hasRun(placement.vm) ? null : `moved, and then off: it is ${status} now`;
+	return wasRunning(placement.vm) ? null : `moved, and then off: it is ${status} now`;
 }
 
 /**
@@ -116,7 +116,7 @@ function movedVmWarnings(moved: readonly PlacedVm[], cloud: Cloud, disks: VmDisk
 		ha_enabled_instance_metadata_key: haMetadataKey,
 	} = cloud.settings;
 	const listVms = (vms: readonly PlacedVm[], text: string) =>
-		vms.length > 0 ? [`${text}: ${firstNames(vms.map(printableName))}`] : [];
+		vms.length > 0 ? [`${text}: ${nameListText(vms.map(printableName))}`] : [];
 	const order = cloud.movesMarkedLast
 		? `since release 15, ${haMetadataKey} last`
 		: `up to release 14, ${haMetadataKey} first`;
@@ -149,7 +149,7 @@ export function placementsText(host: string, reading: CapacityReading, disks: Vm
 	const { cloud } = reading;
 	if (!cloud.hosts.some(({ name }) => name === host))
 		return `Nova has no host called ${host}, so Masakari would move none of its VMs.`;
-	const { fates: placements, at_least, at_most } = forecastHost(host, cloud);
+	const { placements, at_least, at_most } = forecastHost(host, cloud);
 	if (placements.length === 0) return 'It has no VMs.';
 	const rows = placements.flatMap((placement) => {
 		const text = placementProblemText(placement, cloud);
@@ -158,7 +158,9 @@ export function placementsText(host: string, reading: CapacityReading, disks: Vm
 			: [[printableName(placement.vm), placement.vm.id, shorten(text, 200)]];
 	});
 	const moved = placements.filter(({ kind }) => kind === 'moves').map(({ vm }) => vm);
-	const zones = isZoneInDoubt(cloud) ? ', and on which are pinned to their zone (room.zones)' : '';
+	const zones = isZonePinningUnknown(cloud)
+		? ', and on which are pinned to their zone (room.zones)'
+		: '';
 	return [
 		`In a recovery now, ${placements.length - rows.length} of ${vmCount(placements.length)} would run again.`,
 		...(rows.length > 0 ? [tableText(rows)] : []),
@@ -180,9 +182,9 @@ export function remainingCapacityLines(
 ): string[] {
 	if (!reading.ok) return [`Room meanwhile: ${unknownReasonText(reading.doubt)}`];
 	const names = reading.cloud.hosts.map(({ name }) => name);
-	const matching = new Set(hosts.flatMap(searchIn(new Set(names.map(hostOf)))));
+	const matching = new Set(hosts.flatMap(hostMatcher(new Set(names.map(hostOf)))));
 	const novaNames = names.filter((name) => matching.has(hostOf(name))).sort();
 	return novaNames.length > 0
-		? [awayText(novaNames, forecastWithout(new Set(novaNames), reading.cloud))]
+		? [drainedHostsText(novaNames, forecastWithout(new Set(novaNames), reading.cloud))]
 		: [];
 }

@@ -17,8 +17,8 @@ import { findingLine } from '../../../handlers/lib/messages/findings.ts';
 import type { QueuedEvent } from '../../../handlers/lib/model/event.ts';
 import { eventLimits, queuedEventOf } from '../../../handlers/lib/report/outbox.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import { type Call, type Command, none, userName } from '../cli/command.ts';
-import type { Operator } from '../cli/operator.ts';
+import { type Call, type Command, rejectArguments, userName } from '../cli/command.ts';
+import type { OperatorContext } from '../cli/operator.ts';
 
 /** How long to wait for the check. It may be busy with other events for a whole run. */
 const sendTimeoutMs = 120_000;
@@ -33,11 +33,14 @@ function createTestEvent(self: string, { env }: Call): QueuedEvent {
 }
 
 /** Queues the test event for this controller's events check, and waits for the result. */
-async function sendByCheck({ finalKv, self }: Operator, call: Call): Promise<string> {
+async function sendByCheck(
+	{ uninterruptibleKv: finalKv, self }: OperatorContext,
+	call: Call,
+): Promise<string> {
 	const event = createTestEvent(self, call);
 	const updateQueue = queueInKv(finalKv);
 	await updateQueue((queue) => [...queue, event]);
-	call.tell(`Waiting for the check hostmonitor-events of ${self}, which runs every 10 s.`);
+	call.printToStderr(`Waiting for the check hostmonitor-events of ${self}, which runs every 10 s.`);
 	try {
 		for (const deadlineMs = performance.now() + sendTimeoutMs; performance.now() < deadlineMs; ) {
 			await sleep(500, undefined, { signal: call.signal });
@@ -57,7 +60,7 @@ async function sendByCheck({ finalKv, self }: Operator, call: Call): Promise<str
 
 async function sendDirectly(program: readonly string[], call: Call): Promise<string> {
 	const event = createTestEvent(hostname(), call);
-	const options = { ...call, timeoutMs: eventLimits.programMs, isShown: true };
+	const options = { ...call, timeoutMs: eventLimits.programTimeoutMs, isShown: true };
 	const error = await runEventProgram(program, eventInput(event, null), options);
 	if (error) throw new ConfigError(`events.run: ${error}`);
 	return event.id;
@@ -67,15 +70,15 @@ async function sendDirectly(program: readonly string[], call: Call): Promise<str
  * Opens the context if this controller's agent runs the events check. Otherwise it warns that the
  * path of real events is not tested, and returns null.
  */
-async function openIfCheckIsLoaded(call: Call, config: string): Promise<Operator | null> {
+async function openIfCheckIsLoaded(call: Call, config: string): Promise<OperatorContext | null> {
 	try {
 		const operator = await call.open(call, { config });
 		const [missing] = (await operator.diagnostics?.findMissingEventsCheck()) ?? [];
 		if (!missing) return operator;
-		call.tell(findingLine(missing));
+		call.printToStderr(findingLine(missing));
 	} catch (error) {
 		if (!(error instanceof HostmonitorError)) throw error;
-		call.tell(
+		call.printToStderr(
 			`warning: only the program is tried, since the agent cannot be asked: ${messageOf(error)}`,
 		);
 	}
@@ -87,7 +90,7 @@ async function run(call: Call): Promise<CommandResult> {
 		test: { type: 'boolean' },
 		direct: { type: 'boolean' },
 	});
-	none(positionals);
+	rejectArguments(positionals);
 	if (!values.test) throw new UsageError('--test is missing');
 	const { file, eventProgram } = await loadConfig(configPath(values.config, call.env));
 	if (!eventProgram) {

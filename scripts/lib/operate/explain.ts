@@ -12,11 +12,16 @@ import { hasRecoverOverride } from '../../../handlers/lib/decide/host/recover-ov
 import { emptyState, lastOutageStart } from '../../../handlers/lib/decide/host/state.ts';
 import { otherViews, votesOnRecovery } from '../../../handlers/lib/decide/host/vote.ts';
 import { holdsOn, type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
-import { enoughWaitSeconds } from '../../../handlers/lib/decide/recovery/vms.ts';
+import { suggestedMasakariWaitSeconds } from '../../../handlers/lib/decide/recovery/vms.ts';
 import { vectorAfterCrash, type WhatIf, whatIf } from '../../../handlers/lib/decide/what-if.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { codedText } from '../../../handlers/lib/messages/findings.ts';
-import { holdText, openText, wayOutOf, whatIfText } from '../../../handlers/lib/messages/holds.ts';
+import {
+	holdText,
+	openGateText,
+	remedyFor,
+	whatIfText,
+} from '../../../handlers/lib/messages/holds.ts';
 import { vmsText, waitAdvice } from '../../../handlers/lib/messages/hosts.ts';
 import { fixes, healthText, timeText } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
@@ -33,14 +38,14 @@ import type { HostState } from '../../../handlers/lib/model/kv.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import type { HostFacts, PlanContext, Stored, World } from '../../../handlers/lib/model/world.ts';
 import { observeAll, withVms } from '../../../handlers/lib/observe.ts';
-import { heldHost } from '../../../handlers/lib/report/host-findings.ts';
+import { heldHostFacts } from '../../../handlers/lib/report/host-findings.ts';
 import { notifierFaults } from '../../../handlers/lib/report/masakari-check.ts';
 import { decideFindings, isUnrecovered } from '../../../handlers/lib/report/pipeline-check.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
 import { findHost, knownHosts } from '../cli/host-arguments.ts';
-import { masakariFindings, type Operator } from '../cli/operator.ts';
+import { masakariFindings, type OperatorContext } from '../cli/operator.ts';
 import { durationText, sectionText, tableText } from '../cli/tables.ts';
 import { placementsText } from './capacity.ts';
 
@@ -85,7 +90,7 @@ function outvotedText(
 }
 
 /** Returns a table of all gates in their order, each with the reason why it is open or closed. */
-function gatesText({ facts, holds, seen: context }: WhatIf, isHypothetical: boolean): string {
+function gatesText({ facts, holds, context }: WhatIf, isHypothetical: boolean): string {
 	const { host } = facts;
 	const hasOverride = hasRecoverOverride(context, host);
 	const closedLabel = isHypothetical ? 'WOULD HOLD' : 'HOLDS';
@@ -97,7 +102,7 @@ function gatesText({ facts, holds, seen: context }: WhatIf, isHypothetical: bool
 		segment: masakari?.hosts.get(host)?.segment,
 	};
 	const rows = gateNames.flatMap((gate) => {
-		const { recover: isOpenedByRecover } = gates[gate];
+		const { isOpenedByRecover } = gates[gate];
 		const hold = holds.find((candidate) => candidate.gate === gate);
 		if (hold === undefined) {
 			const isOverridden = isOpenedByRecover && hasOverride;
@@ -105,7 +110,7 @@ function gatesText({ facts, holds, seen: context }: WhatIf, isHypothetical: bool
 				[
 					gate,
 					'open',
-					isOverridden ? 'hostmonitor recover has opened it' : openText(gate, openGateFacts),
+					isOverridden ? 'hostmonitor recover has opened it' : openGateText(gate, openGateFacts),
 				],
 			];
 		}
@@ -113,7 +118,7 @@ function gatesText({ facts, holds, seen: context }: WhatIf, isHypothetical: bool
 			return [[gate, closedLabel, outvotedText(host, holdText(hold), firstGate, context)]];
 		}
 		if (isHypothetical && isOpenedByRecover) return [[gate, closedLabel, whatIfText(hold)]];
-		const { text } = wayOutOf(heldHost(facts, context), hold);
+		const { text } = remedyFor(heldHostFacts(facts, context), hold);
 		return [[gate, closedLabel, holdText(hold)], ...(text ? [['', '', text]] : [])];
 	});
 	return tableText(rows);
@@ -133,7 +138,7 @@ function outcomeText(evaluation: WhatIf, ifNotHeld: string, isHypothetical = tru
 				? `nobody can tell while ${unknown.join(', ')} is unknown`
 				: 'a node of another name has its address';
 		const mayBeRunning =
-			!isUnreachable(vector) || answeringAddress(evaluation.facts, evaluation.seen);
+			!isUnreachable(vector) || answeringAddress(evaluation.facts, evaluation.context);
 		const advice =
 			isHypothetical || mayBeRunning ? '' : ` If it is dead: ${fixes.recover({ name })}`;
 		return `left alone, since ${reason}.${advice}`;
@@ -194,7 +199,7 @@ export function decisionText(
 		(found) => found.host === host && isUnrecovered(found),
 	);
 	const outcome = finding ? codedText(finding) : recoveredAfterText({});
-	return `${healthLine}\nNow: ${outcomeText({ facts, holds: holdsOn(host, currentPlan), seen: context }, outcome, false)}`;
+	return `${healthLine}\nNow: ${outcomeText({ facts, holds: holdsOn(host, currentPlan), context }, outcome, false)}`;
 }
 
 type TimelineEvent = readonly [at: number | undefined, text: string];
@@ -271,7 +276,8 @@ export function outagesText(host: string, { history, held, incidents }: Stored):
 			const rows = events.map(({ at, text }) => {
 				return [`+${Math.round((at - (first?.at ?? at)) / 1000)} s`, text];
 			});
-			const sufficientWaitSeconds = 'attempt' in record ? enoughWaitSeconds(record) : null;
+			const sufficientWaitSeconds =
+				'attempt' in record ? suggestedMasakariWaitSeconds(record) : null;
 			const advice = sufficientWaitSeconds === null ? null : waitAdvice(sufficientWaitSeconds);
 			return `${timeText(first?.at ?? 0)}\n${tableText(rows)}${advice ? `\n  ${advice}` : ''}`;
 		});
@@ -285,7 +291,7 @@ export function outagesText(host: string, { history, held, incidents }: Stored):
 async function readPlacements(
 	host: string,
 	world: World,
-	{ diagnostics, config }: Operator,
+	{ diagnostics, config }: OperatorContext,
 ): Promise<string[]> {
 	const name = nameInNova(host, world);
 	if (!name || world.stored.incidents[host]?.value.state === 'notified') return [];

@@ -1,6 +1,6 @@
 /** The commands that clean up after a failed host: `forget` and `acknowledge`. */
 
-import { addressChanges, listedOn } from '../../../handlers/lib/decide/host/address.ts';
+import { addressChanges, networksListing } from '../../../handlers/lib/decide/host/address.ts';
 import {
 	currentSnapshots,
 	forgetHost,
@@ -12,23 +12,23 @@ import { stillSendsHeartbeats } from '../../../handlers/lib/decide/recovery/comp
 import {
 	recoveryProblem,
 	returnedProblems,
-	stoppedOutages,
+	unreportedPowerOffs,
 } from '../../../handlers/lib/decide/recovery/vms.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
-import { shellWord } from '../../../handlers/lib/messages/text.ts';
+import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Incident, Statement } from '../../../handlers/lib/model/incident.ts';
 import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
 import { keyOf } from '../../../handlers/lib/model/names.ts';
-import { isSame, type Stored, type World } from '../../../handlers/lib/model/world.ts';
+import { isSameJson, type Stored, type World } from '../../../handlers/lib/model/world.ts';
 import { observe } from '../../../handlers/lib/observe.ts';
-import { findRepeated } from '../../../handlers/lib/report/pipeline-check.ts';
+import { failedAgainFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
 import {
 	parseHostOverride,
 	parseIncident,
 	parseSnapshot,
 } from '../../../handlers/lib/schema/kv/stored.ts';
-import { readStored, updateClosed } from '../../../handlers/lib/store.ts';
+import { readStored, updateClosedIncident } from '../../../handlers/lib/store.ts';
 import {
 	type Call,
 	type Command,
@@ -39,18 +39,18 @@ import {
 	requireOneArgument,
 } from '../cli/command.ts';
 import { findHost, hostsInKv } from '../cli/host-arguments.ts';
-import { type Operator, updateValue, withDryRunKv } from '../cli/operator.ts';
+import { type OperatorContext, updateValue, withDryRunKv } from '../cli/operator.ts';
 
 /** Returns why a host must not be forgotten, or null if it may be. */
 function reasonNotToForget(host: string, world: World): string | null {
-	const up = listedOn(host, 'up', world);
+	const up = networksListing(host, 'up', world);
 	if (up.length > 0) {
-		const maintenanceCommand = `hostmonitor maintenance ${shellWord(host)} --reason "TEXT"`;
+		const maintenanceCommand = `hostmonitor maintenance ${shellQuote(host)} --reason "TEXT"`;
 		return `${host} is up on ${up.join(', ')}. To retire it, shut it down first. To keep it from being recovered: ${maintenanceCommand}`;
 	}
-	const down = listedOn(host, 'down', world);
+	const down = networksListing(host, 'down', world);
 	if (down.length === 0) return null;
-	const pruneCommand = `consul force-leave -prune ${shellWord(host)}`;
+	const pruneCommand = `consul force-leave -prune ${shellQuote(host)}`;
 	return `${host} is down on ${down.join(', ')}, not gone. If it never returns, first: ${pruneCommand}`;
 }
 
@@ -58,7 +58,7 @@ function reasonNotToForget(host: string, world: World): string | null {
  * Marks a host's incident as forgotten, so that the controllers close it. Returns the incident, or
  * null if there is none.
  */
-const markIncidentForgotten = (host: string, forgotten: Statement, operator: Operator) =>
+const markIncidentForgotten = (host: string, forgotten: Statement, operator: OperatorContext) =>
 	updateValue(
 		operator,
 		`hosts/${keyOf(host)}`,
@@ -74,14 +74,14 @@ async function forgetEverywhere(
 	host: string,
 	{ snapshots }: Stored,
 	forgotten: Statement,
-	operator: Operator,
+	operator: OperatorContext,
 ): Promise<Incident | null> {
 	const key = keyOf(host);
 	const openIncident = await markIncidentForgotten(host, forgotten, operator);
 	for (const network of Object.keys(snapshots)) {
 		await updateValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
 			const next = snapshot && forgetHost(snapshot, host);
-			return snapshot && next && isSame(snapshot, next) ? snapshot : next;
+			return snapshot && next && isSameJson(snapshot, next) ? snapshot : next;
 		});
 	}
 	for (const folder of ['maintenance', 'recover']) {
@@ -99,7 +99,7 @@ async function forgetOnNetwork(
 	host: string,
 	stored: Stored,
 	forgotten: Statement,
-	operator: Operator,
+	operator: OperatorContext,
 ): Promise<string> {
 	const { settings } = operator;
 	const { networks, matrix } = settings;
@@ -141,7 +141,7 @@ async function forgetAddress(
 	host: string,
 	onlyNetwork: string | undefined,
 	world: World,
-	operator: Operator,
+	operator: OperatorContext,
 ): Promise<string> {
 	const lines: string[] = [];
 	for (const { network, address, moved_to } of addressChanges(host, world)) {
@@ -207,9 +207,11 @@ export const forget: Command = {
  * Whether the pipeline check finds that a host may have failed again since Masakari was notified.
  * That needs a fresh read of the networks.
  */
-async function mayHaveFailedAgain(host: string, operator: Operator): Promise<boolean> {
+async function mayHaveFailedAgain(host: string, operator: OperatorContext): Promise<boolean> {
 	const currentPlan = plan(await observe(operator, { reads: {}, masakari: null }));
-	return findRepeated(currentPlan, operator.config.kvPrefix).some((found) => found.host === host);
+	return failedAgainFindings(currentPlan, operator.config.kvPrefix).some(
+		(found) => found.host === host,
+	);
 }
 
 async function runAcknowledge(call: Call): Promise<CommandResult> {
@@ -220,12 +222,12 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 	const acknowledged = createOverride(operator, call.env, why);
 	const [stored, now] = [await readStored(operator), acknowledged.at];
 	const host = findHost(name, hostsInKv(stored));
-	const stopped = stoppedOutages({ stored, now }).filter(({ needsPerson }) => needsPerson);
+	const stopped = unreportedPowerOffs({ stored, now }).filter(({ needsPerson }) => needsPerson);
 	const closedWithProblem = [...returnedProblems({ stored, now }), ...stopped].filter(
 		(other) => other.host === host,
 	);
 	for (const { key } of closedWithProblem) {
-		await updateClosed(operator.kv, key, (closed) => ({ ...closed, acknowledged }));
+		await updateClosedIncident(operator.kv, key, (closed) => ({ ...closed, acknowledged }));
 	}
 	if (closedWithProblem.length > 0 && !stored.incidents[host])
 		return { text: 'Acknowledged: the alert ends.' };

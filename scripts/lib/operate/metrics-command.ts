@@ -12,12 +12,12 @@ import { metricsText } from '../../../handlers/lib/report/prometheus.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import manifest from '../../../package.json' with { type: 'json' };
-import { type Call, type Command, none } from '../cli/command.ts';
+import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { masakariFindings } from '../cli/operator.ts';
 
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, {});
-	none(positionals);
+	rejectArguments(positionals);
 	const operator = await call.open(call, values);
 	const observed = await observeAll(operator);
 	const world = (await operator.diagnostics?.withoutStoppedControllers(observed)) ?? observed;

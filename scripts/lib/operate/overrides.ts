@@ -6,7 +6,7 @@ import { awaitsNotification } from '../../../handlers/lib/decide/host/state.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { recoveredAtOnce } from '../../../handlers/lib/decide/what-if.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
-import { firstNames, overrideText, shellWord } from '../../../handlers/lib/messages/text.ts';
+import { nameListText, overrideText, shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Override, Pauses } from '../../../handlers/lib/model/kv.ts';
 import { keyOf, pauseNameOf } from '../../../handlers/lib/model/names.ts';
 import { isInForce, type Stored, type World } from '../../../handlers/lib/model/world.ts';
@@ -18,16 +18,16 @@ import {
 	type Call,
 	type Command,
 	createOverride,
-	none,
 	parseDurationOption,
 	parseOptionsWithReason,
 	parseReason,
 	printResolvedHosts,
+	rejectArguments,
 	requireHosts,
 	userName,
 } from '../cli/command.ts';
 import { findHosts, hostsInKv, knownHosts } from '../cli/host-arguments.ts';
-import { type Operator, putHold, updateValue, withDryRunKv } from '../cli/operator.ts';
+import { type OperatorContext, putHold, updateValue, withDryRunKv } from '../cli/operator.ts';
 import { untilText } from '../cli/tables.ts';
 import { remainingCapacityLines } from './capacity.ts';
 
@@ -47,14 +47,14 @@ function whyUnpredictable({ self, stored, reads, masakari }: World): string | nu
 function immediateRecoveryWarning(world: World): string | null {
 	const recoveredNames = recoveredAtOnce(world).map(({ name }) => name);
 	if (recoveredNames.length > 0)
-		return `Dead hosts that are then recovered at once: ${firstNames(recoveredNames)}.`;
+		return `Dead hosts that are then recovered at once: ${nameListText(recoveredNames)}.`;
 	const failed = [...plan(world).hosts.values()].filter(({ host, verdict }) => {
 		return (
 			awaitsNotification(world, host) || (verdict === 'recovery' && !world.stored.incidents[host])
 		);
 	});
 	const reason = failed.length > 0 ? whyUnpredictable(world) : null;
-	const names = firstNames(failed.map(({ name }) => name));
+	const names = nameListText(failed.map(({ name }) => name));
 	return (
 		reason && `Hosts that may then be recovered at once: ${names}. Nobody can tell here: ${reason}.`
 	);
@@ -73,9 +73,9 @@ const releaseOptionsHelp = [
  * warning about those hosts, if any.
  */
 async function releaseHold(
-	operator: Operator,
+	operator: OperatorContext,
 	values: { readonly yes?: boolean | undefined; readonly 'dry-run'?: boolean | undefined },
-	removeHold: (operator: Operator) => Promise<boolean>,
+	removeHold: (operator: OperatorContext) => Promise<boolean>,
 ): Promise<string[]> {
 	const dryRun = withDryRunKv(operator);
 	if (!(await removeHold(dryRun))) return [];
@@ -101,7 +101,10 @@ const pauseLines = (prefix: string, pauses: PausesByName) =>
 async function runPause(call: Call): Promise<CommandResult> {
 	const options = { name: { type: 'string' }, for: { type: 'string' } } as const;
 	const { values, positionals } = parseOptionsWithReason(call.argv, options, { takesHosts: false });
-	none(positionals, 'a pause holds all hosts, and is written as --for 30m --reason "TEXT"');
+	rejectArguments(
+		positionals,
+		'a pause holds all hosts, and is written as --for 30m --reason "TEXT"',
+	);
 	const name = values.name ?? pauseNameOf(userName(call.env));
 	if (name !== pauseNameOf(name)) {
 		throw new UsageError(`--name ${name}: expected up to 64 letters, digits, . _ -`);
@@ -157,7 +160,7 @@ function choosePause(pauses: PausesByName, requestedName: string | undefined): s
 async function runResume(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, releaseOptions);
 	const [requestedName, ...rest] = positionals;
-	none(rest);
+	rejectArguments(rest);
 	const operator = await call.open(call, values);
 	let [name, others]: [string | null, PausesByName] = [null, {}];
 	const warnings = await releaseHold(operator, values, async (target) => {
@@ -194,12 +197,12 @@ function consulMaintTexts(hosts: readonly string[], { snapshots }: Stored): stri
 		const held = hosts.filter((host) => value.maintenance.includes(host));
 		if (held.length === 0) return [];
 		const command = `consul maint -disable, by the agent of ${network} there`;
-		return [`Still in maintenance by Consul: ${firstNames(held)}: ${command}`];
+		return [`Still in maintenance by Consul: ${nameListText(held)}: ${command}`];
 	});
 }
 
 /** Reads the known hosts without Masakari, so that setting a hold never waits for it. */
-const readKnownHosts = async ({ readNetworks }: Operator, stored: Stored) =>
+const readKnownHosts = async ({ readNetworks }: OperatorContext, stored: Stored) =>
 	knownHosts({ stored, masakari: null, reads: await readNetworks(stored) });
 
 async function clearMaintenance(
@@ -223,8 +226,8 @@ async function clearMaintenance(
 	});
 	const text =
 		cleared.size > 0
-			? `No longer in maintenance: ${firstNames([...cleared])}.`
-			: `Not in maintenance: ${firstNames(hosts)}.`;
+			? `No longer in maintenance: ${nameListText([...cleared])}.`
+			: `Not in maintenance: ${nameListText(hosts)}.`;
 	return { text: [text, ...consulMaintTexts(hosts, stored), ...warnings].join('\n') };
 }
 
@@ -276,15 +279,15 @@ async function runMaintenance(call: Call): Promise<CommandResult> {
 		isInForce(value, override.at) ? [host] : [],
 	);
 	const lines = [
-		`In maintenance${untilText(override)}: ${firstNames(hosts)}.`,
+		`In maintenance${untilText(override)}: ${nameListText(hosts)}.`,
 		...(unknown.length > 0
-			? [`Nobody knows ${firstNames(unknown)} yet: only a node of exactly that name is held.`]
+			? [`Nobody knows ${nameListText(unknown)} yet: only a node of exactly that name is held.`]
 			: []),
 		...(notified.length > 0
-			? [`Masakari goes on with its recovery of ${firstNames(notified)}.`]
+			? [`Masakari goes on with its recovery of ${nameListText(notified)}.`]
 			: []),
 		...(capacity ? remainingCapacityLines([...hosts, ...alreadyInMaintenance], capacity) : []),
-		`To end it: hostmonitor maintenance --clear ${(hosts.length > hostArguments.length ? hostArguments : hosts).map(shellWord).join(' ')}`,
+		`To end it: hostmonitor maintenance --clear ${(hosts.length > hostArguments.length ? hostArguments : hosts).map(shellQuote).join(' ')}`,
 	];
 	return { text: lines.join('\n') };
 }

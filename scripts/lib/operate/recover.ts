@@ -3,12 +3,12 @@
  * minutes it opens the gates that a person may open.
  */
 
-import { disksAtStake } from '../../../handlers/lib/decide/gates/disks.ts';
+import { disksHold } from '../../../handlers/lib/decide/gates/disks.ts';
 import { answeringAddress } from '../../../handlers/lib/decide/host/address.ts';
 import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
 import { isDeclaredOff } from '../../../handlers/lib/decide/host/recover-override.ts';
 import { liveViews } from '../../../handlers/lib/decide/host/state.ts';
-import { commonDigest, otherViews } from '../../../handlers/lib/decide/host/vote.ts';
+import { majorityDigest, otherViews } from '../../../handlers/lib/decide/host/vote.ts';
 import { isPattern } from '../../../handlers/lib/decide/network/host-match.ts';
 import { holdsOn, type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { annotationKey } from '../../../handlers/lib/decide/recovery/annotations.ts';
@@ -21,7 +21,7 @@ import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { timersMs } from '../../../handlers/lib/model/timers.ts';
 import type { HostFacts, World } from '../../../handlers/lib/model/world.ts';
 import { observe, observeAll } from '../../../handlers/lib/observe.ts';
-import { findAddressChange } from '../../../handlers/lib/report/host-findings.ts';
+import { addressChangeFinding } from '../../../handlers/lib/report/host-findings.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { parseDeclaredOff } from '../../../handlers/lib/schema/kv/stored-annotations.ts';
@@ -35,7 +35,7 @@ import {
 	requireHosts,
 } from '../cli/command.ts';
 import { findHosts, knownHosts } from '../cli/host-arguments.ts';
-import { type Operator, updateValue, withDryRunKv } from '../cli/operator.ts';
+import { type OperatorContext, updateValue, withDryRunKv } from '../cli/operator.ts';
 import { diskLines } from './capacity.ts';
 
 /**
@@ -71,7 +71,7 @@ function reasonToRefuse(facts: HostFacts, { view, world }: Plan, isOff = false):
 	}
 	const addressChange = isOff ? undefined : answeringAddress(facts, world);
 	if (addressChange) {
-		const { text } = findAddressChange(facts, addressChange, world);
+		const { text } = addressChangeFinding(facts, addressChange, world);
 		return `${text}. If you have seen that ${name} has no power, add --is-off`;
 	}
 	const up = networksUpElsewhere(facts, world);
@@ -87,7 +87,7 @@ const bmcTimeoutMs = 5000;
  */
 async function readSignsOfPower(
 	{ host, name, vector }: HostFacts,
-	{ fence, settings }: Operator,
+	{ fence, settings }: OperatorContext,
 ): Promise<string[]> {
 	const up = Object.keys(vector).filter((network) => vector[network] === 'up');
 	if (up.length > 0) return [`${name} is not off: it is up on ${up.join(', ')}`];
@@ -115,7 +115,7 @@ function duplicateVmWarning({ name, vector }: HostFacts, { fencing }: Settings):
 function diskLossWarning({ host, name }: HostFacts, world: World): string | null {
 	if (!world.settings.holdsForDisks) return null;
 	const notQueried = { kind: 'disks-unknown', error: null } as const;
-	const cause = world.vms?.has(host) ? disksAtStake(host, world) : notQueried;
+	const cause = world.vms?.has(host) ? disksHold(host, world) : notQueried;
 	return cause && `${name}: ${holdText(cause)}`;
 }
 
@@ -140,7 +140,7 @@ function outlookText(facts: HostFacts, currentPlan: Plan): string {
 	const holds = holdsOn(host, currentPlan).filter(({ gate }) => gate !== 'outvoted');
 	if (holds.length > 0) return `Not yet: ${heldText(name, holds)}`;
 	if (liveViews(world).length === 0) return `${name}: nobody acts: no controller's check runs`;
-	if (commonDigest(world) !== world.digest) {
+	if (majorityDigest(world) !== world.digest) {
 		return `${name}: most controllers have another configuration than this one, and decide by theirs: compare what hostmonitor validate prints`;
 	}
 	return `${name}: ${nextStepsText(facts, world.settings, isDeclaredOff(facts, world))}`;
@@ -164,7 +164,7 @@ export async function recoverHosts(
 	const observed = await observeAll(operator);
 	const hosts = findHosts(hostArguments, knownHosts(observed));
 	const override = createOverride(operator, call.env, why, timersMs.recoverLifetime);
-	const storeOverrides = async (target: Operator) => {
+	const storeOverrides = async (target: OperatorContext) => {
 		for (const host of hosts) {
 			if (values['is-off']) {
 				const annotation = { version: 1, who: override.who, why, at: override.at } as const;

@@ -5,14 +5,14 @@
 
 import { returnToService } from '../../../handlers/lib/act/return-host.ts';
 import { evaluateHost } from '../../../handlers/lib/decide/host/evaluate.ts';
-import { InputError, PartlyError } from '../../../handlers/lib/errors.ts';
+import { InputError, WriteError } from '../../../handlers/lib/errors.ts';
 import { healthText } from '../../../handlers/lib/messages/text.ts';
 import type { World } from '../../../handlers/lib/model/world.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
 import { findHost, knownHosts } from '../cli/host-arguments.ts';
-import type { Operator } from '../cli/operator.ts';
+import type { OperatorContext } from '../cli/operator.ts';
 
 /** The interval between attempts, and how long the command keeps trying. */
 const [retryIntervalMs, timeoutMs] = [5000, 600_000];
@@ -23,7 +23,11 @@ const print = (text: string) => void process.stdout.write(`${text}\n`);
  * Takes all steps that are possible now. Returns null if the host is in service, or else what it is
  * waiting for. Throws an InputError if the host must not be returned.
  */
-async function tryToReturn(host: string, world: World, operator: Operator): Promise<string | null> {
+async function tryToReturn(
+	host: string,
+	world: World,
+	operator: OperatorContext,
+): Promise<string | null> {
 	const { name, vector, verdict, agentless } = evaluateHost(host, world);
 	if (verdict !== 'none') {
 		throw new InputError(`${name} is not back: ${healthText(vector, agentless)}. Start it first`);
@@ -56,7 +60,7 @@ async function run(call: Call): Promise<CommandResult> {
 		if (waitingFor === null)
 			return { text: `${host} is in service: it gets VMs, and is recovered.` };
 		if (clock.uptime() >= deadline)
-			throw new PartlyError(`${host} is not in service yet: ${waitingFor}`);
+			throw new WriteError(`${host} is not in service yet: ${waitingFor}`);
 		if (waitingFor !== lastPrinted) print(`${host}: waiting, ${waitingFor}`);
 		lastPrinted = waitingFor;
 		await clock.sleep(retryIntervalMs);

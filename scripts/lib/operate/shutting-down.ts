@@ -3,14 +3,14 @@
  * it shuts down. The agents' systemd unit runs it.
  */
 
-import { withShutdown } from '../../../handlers/lib/decide/host/shutdown.ts';
+import { shutdownMaintenance } from '../../../handlers/lib/decide/host/shutdown.ts';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
 import { isPoweredOff } from '../../../handlers/lib/model/incident.ts';
 import { keyOf } from '../../../handlers/lib/model/names.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
-import { type Call, type Command, none } from '../cli/command.ts';
+import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { updateValue } from '../cli/operator.ts';
 
 /**
@@ -21,7 +21,7 @@ const leaderElectionSeconds = 12;
 
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, {});
-	none(positionals);
+	rejectArguments(positionals);
 	const operator = await call.open(call, values);
 	const { self, settings, clock } = operator;
 	if (!settings.hosts.servers) return { text: `${self} is not monitored: nothing to do.` };
@@ -33,7 +33,7 @@ async function run(call: Call): Promise<CommandResult> {
 			const { incidents } = await readStored(operator);
 			if (isPoweredOff(incidents[self]?.value)) return { text: `${self} is being recovered.` };
 			await updateValue(operator, `maintenance/${keyOf(self)}`, parseHostOverride, (current) =>
-				withShutdown(current, clock.now()),
+				shutdownMaintenance(current, clock.now()),
 			);
 			return { text: `${self} is in maintenance until it is back.` };
 		} catch (error) {

@@ -5,12 +5,16 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isFailed } from '../../../handlers/lib/decide/host/state.ts';
-import { emptySnapshot, states, vectorsOf } from '../../../handlers/lib/decide/network/snapshot.ts';
+import {
+	emptySnapshot,
+	snapshotLists,
+	vectorsOf,
+} from '../../../handlers/lib/decide/network/snapshot.ts';
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { ConsulError, InputError, messageOf } from '../../../handlers/lib/errors.ts';
 import { findingLine } from '../../../handlers/lib/messages/findings.ts';
 import { vmsText } from '../../../handlers/lib/messages/hosts.ts';
-import { firstNames, timeText } from '../../../handlers/lib/messages/text.ts';
+import { nameListText, timeText } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Vector } from '../../../handlers/lib/model/health.ts';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
@@ -18,13 +22,13 @@ import type { HostState, Override, View } from '../../../handlers/lib/model/kv.t
 import { decideVerdict, type Verdict } from '../../../handlers/lib/model/matrix.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
-import { findUnmonitored } from '../../../handlers/lib/report/coverage.ts';
+import { unmonitoredFindings } from '../../../handlers/lib/report/coverage.ts';
 import { decideOverview, groupFindings } from '../../../handlers/lib/report/overview.ts';
 import type { Unprotected } from '../../../handlers/lib/report/protection.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import { type Call, type Command, none } from '../cli/command.ts';
+import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
-import { masakariFindings, type Operator } from '../cli/operator.ts';
+import { masakariFindings, type OperatorContext } from '../cli/operator.ts';
 import { tableText } from '../cli/tables.ts';
 import { capacityLines } from './capacity.ts';
 
@@ -115,7 +119,7 @@ export function composeStatus(
 export const problemLines = (findings: readonly Finding[]): string[] =>
 	groupFindings(findings).flatMap(({ first, others }) => [
 		findingLine(first),
-		...(others.length > 0 ? [`  and the same of ${firstNames(others)}`] : []),
+		...(others.length > 0 ? [`  and the same of ${nameListText(others)}`] : []),
 	]);
 
 /** The limit of problem lines, so that the whole status fits on a screen. */
@@ -124,10 +128,10 @@ const maxProblemLines = 12;
 function networksText({ settings, snapshots }: Plan['world']): string {
 	const rows = settings.networks.map((network) => {
 		const snapshot = snapshots[network] ?? emptySnapshot;
-		const counts = states.map((state) => `${Object.keys(snapshot[state]).length}`);
+		const counts = snapshotLists.map((state) => `${Object.keys(snapshot[state]).length}`);
 		return [network, ...counts];
 	});
-	return tableText([['', ...states], ...rows], '');
+	return tableText([['', ...snapshotLists], ...rows], '');
 }
 
 /**
@@ -192,7 +196,7 @@ export function statusText(
  * Observes the world, and collects the findings that the plan does not contain: about Masakari,
  * Nova's hosts and the events check.
  */
-async function observeWithFindings(operator: Operator) {
+async function observeWithFindings(operator: OperatorContext) {
 	const { diagnostics } = operator;
 	const [observed, nova, events = []] = await Promise.all([
 		observeAll(operator),
@@ -204,14 +208,14 @@ async function observeWithFindings(operator: Operator) {
 	// If Masakari is unreadable, Nova most likely fails with the same error, so it is not repeated.
 	if (world.masakari.ok) {
 		findings.push(
-			...findUnmonitored(world, world.masakari, nova?.services ?? []),
+			...unmonitoredFindings(world, world.masakari, nova?.services ?? []),
 			...(nova?.findings ?? []),
 		);
 	}
 	return { world, findings };
 }
 
-async function readStatusJson(operator: Operator): Promise<CommandResult> {
+async function readStatusJson(operator: OperatorContext): Promise<CommandResult> {
 	const { world, findings } = await observeWithFindings(operator);
 	const { stored } = world;
 	const { kvPrefix, vmDisks = null } = operator.config;
@@ -292,7 +296,7 @@ export const status: Command = {
 			watch: { type: 'boolean' },
 			json: { type: 'boolean' },
 		});
-		none(positionals);
+		rejectArguments(positionals);
 		if (values.json) return readStatusJson(await call.open(call, values));
 		return values.watch ? watch(call, values) : { text: await readStatusText(call, values) };
 	},

@@ -4,7 +4,7 @@
  */
 
 import { holdText } from '../../../handlers/lib/messages/holds.ts';
-import { fixes, shellWord } from '../../../handlers/lib/messages/text.ts';
+import { fixes, shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { problemLines } from '../operate/status.ts';
@@ -193,7 +193,7 @@ function describeAttempt(
 		switchOff: `switch ${namesText(hosts)} off`,
 	};
 	const isCommand = kind === 'recover' || kind === 'recoverOff';
-	const names = () => hosts.map(shellWord).join(' ');
+	const names = () => hosts.map(shellQuote).join(' ');
 	const yesOption = testbed.input.settings.holdsForDisks ? ' --yes' : '';
 	const results = [
 		...(refusal === null ? [] : [`it is refused: ${refusal.split('\n')[0]}`]),

@@ -4,7 +4,7 @@
  */
 
 import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
-import { assumedTimes } from '../simulator/times.ts';
+import { assumedTimes } from '../simulator/assumed-times.ts';
 import type { RehearsalInput } from './input.ts';
 import type { Testbed } from './testbed.ts';
 

@@ -8,11 +8,11 @@ import { ConfigError, InputError, messageOf, UsageError } from '../../../handler
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import { isSame } from '../../../handlers/lib/model/world.ts';
+import { isSameJson } from '../../../handlers/lib/model/world.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
-import { type Call, type Command, none } from '../cli/command.ts';
+import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { findHost } from '../cli/host-arguments.ts';
 import { tableText } from '../cli/tables.ts';
 import { cardText } from './card.ts';
@@ -70,7 +70,7 @@ function withSetting(value: unknown, setting: string): unknown {
 async function readChangedSettings(config: Config, set: readonly string[]): Promise<Settings> {
 	try {
 		const { settings } = await loadConfig(config.file, (value) => set.reduce(withSetting, value));
-		if (isSame(settings.networks, config.settings.networks)) return settings;
+		if (isSameJson(settings.networks, config.settings.networks)) return settings;
 	} catch (cause) {
 		if (!(cause instanceof ConfigError)) throw cause;
 		// The file itself is valid, so its name and line numbers would mislead.
@@ -125,7 +125,7 @@ function findFailures(query: string, all: readonly Failure[]): readonly Failure[
 	const wordsOf = (text: string): string[] => text.toLowerCase().match(/[\p{L}\d]+/gu) ?? [];
 	const words = wordsOf(query);
 	const exact = all.filter(({ id, name }) =>
-		[id, name].some((label) => isSame(wordsOf(label), words)),
+		[id, name].some((label) => isSameJson(wordsOf(label), words)),
 	);
 	const partial = all.filter(({ name }) =>
 		words.every((word) => name.toLowerCase().includes(word)),
@@ -140,7 +140,7 @@ function findFailures(query: string, all: readonly Failure[]): readonly Failure[
 
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, options);
-	none(positionals, 'name a failure with --failure "WORDS", and a host with --host');
+	rejectArguments(positionals, 'name a failure with --failure "WORDS", and a host with --host');
 	const { set = [], html } = values;
 	const config = await loadConfig(configPath(values.config, call.env));
 	const settings = set.length > 0 ? await readChangedSettings(config, set) : null;
@@ -172,7 +172,7 @@ async function run(call: Call): Promise<CommandResult> {
 			),
 		};
 	}
-	call.tell(`The page is in ${html}.`);
+	call.printToStderr(`The page is in ${html}.`);
 	return { text };
 }
 

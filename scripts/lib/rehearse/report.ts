@@ -3,10 +3,10 @@
  * the HTML page are rendered from it alone.
  */
 
-import { firstNames, overrideText, timeText } from '../../../handlers/lib/messages/text.ts';
+import { nameListText, overrideText, timeText } from '../../../handlers/lib/messages/text.ts';
 import { isInForce } from '../../../handlers/lib/model/world.ts';
 import { durationText } from '../cli/tables.ts';
-import { assumedTimes } from '../simulator/times.ts';
+import { assumedTimes } from '../simulator/assumed-times.ts';
 import { countText, type FailureReport, roughDurationText } from './failure-report.ts';
 import type { RehearsalInput } from './input.ts';
 import type { HostOutcome } from './run-failure.ts';
@@ -66,7 +66,7 @@ const activePauses = ({ stored, now }: RehearsalInput) =>
 
 /** Returns one sentence that lists the names, or none if the list is empty. */
 const listIfAny = (names: readonly string[], what: string) =>
-	names.length > 0 ? [`${what}: ${firstNames(names)}.`] : [];
+	names.length > 0 ? [`${what}: ${nameListText(names)}.`] : [];
 
 /** Describes how today's cloud differs from a healthy one in normal operation. */
 function todayOf(input: RehearsalInput): string[] {
@@ -129,7 +129,7 @@ function adviceOf(input: RehearsalInput, rows: readonly FailureRow[]): Advice[] 
 		[
 			fencing.mode !== 'none' && brokenBmcs.length > 0,
 			'broken-bmcs',
-			`Repair the BMC of ${firstNames(brokenBmcs)}.`,
+			`Repair the BMC of ${nameListText(brokenBmcs)}.`,
 			'If such a host crashes, it waits for you.',
 		],
 		[

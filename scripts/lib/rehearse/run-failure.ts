@@ -8,7 +8,7 @@ import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
 import { fixes } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Hold } from '../../../handlers/lib/model/hold.ts';
-import { planAfter } from '../simulator/quiet.ts';
+import { planAfter } from '../simulator/idle-cycles.ts';
 import type { Failure } from './failures.ts';
 import type { RehearsalInput } from './input.ts';
 import { Recorder } from './recorder.ts';
@@ -105,7 +105,7 @@ async function simulateUntil(run: ActiveRun, isOver: () => boolean): Promise<voi
 	const { time, bugs } = testbed.cloud;
 	while (!isOver()) {
 		testbed.cloud.isThrottled = testbed.cloud.skipsIdleCycles && canThrottle(run);
-		await time.play(time.time + 1);
+		await time.runUntil(time.seconds + 1);
 		if (bugs.length > 0) throw bugs[0];
 		if (testbed.now >= 0) recorder.record();
 		// The simulation never waits for I/O, so it must yield for Ctrl-C to be handled.
@@ -158,7 +158,9 @@ function outcomeOf(host: string, { failure, testbed, recorder }: ActiveRun): Hos
 	if (!plan) return outcome(waitingKind, 'no-hub');
 	if (recorder.states.of(host) === 'unproven') return outcome(waitingKind, 'unproven');
 	if (hold)
-		return outcome(gates[hold.gate].wanted || hold.gate === 'leaving' ? 'alone' : waitingKind);
+		return outcome(
+			gates[hold.gate].isIntentional || hold.gate === 'leaving' ? 'alone' : waitingKind,
+		);
 	const isUnmonitored = Object.values(plan.world.reads).some(
 		(read) => read.ok && read.unmonitored.has(host),
 	);

@@ -7,10 +7,10 @@ import { HostmonitorError } from '../../../handlers/lib/errors.ts';
 import { foreignBmc, type Power } from '../../../handlers/lib/model/kv.ts';
 import { keyOf } from '../../../handlers/lib/model/names.ts';
 import { recover } from '../operate/recover.ts';
+import { assumedTimes } from '../simulator/assumed-times.ts';
 import { Cloud, type Controller } from '../simulator/cloud.ts';
 import { openContext } from '../simulator/context.ts';
 import { Process } from '../simulator/process.ts';
-import { assumedTimes } from '../simulator/times.ts';
 import type { RehearsalInput } from './input.ts';
 
 /** An event that a failure injects, with its text for the timeline. */
@@ -101,7 +101,7 @@ export class Testbed {
 	}
 
 	get now(): number {
-		return this.cloud.time.time - warmUpSeconds;
+		return this.cloud.time.seconds - warmUpSeconds;
 	}
 
 	/** The controller whose check the operator reads: the first that reaches the hub's leader. */
@@ -174,7 +174,7 @@ export class Testbed {
 	switchOff(hosts: readonly string[]): void {
 		for (const host of hosts) {
 			this.#bmcReadings.set(host, 'off');
-			this.cloud.networks.cut(host, this.cloud.time.time);
+			this.cloud.networks.cut(host, this.cloud.time.seconds);
 		}
 	}
 
@@ -187,7 +187,14 @@ export class Testbed {
 		const process = new Process(cloud.time, cloud.faults);
 		const context = openContext({ environment: cloud, machine, process, observer: {} }, 0, 0);
 		const open = async () => ({ ...context, config: { kvPrefix: 'hostmonitor' }, requester: null });
-		const call = { argv, env: { SUDO_USER: 'you' }, signal, open, log: () => {}, tell: () => {} };
+		const call = {
+			argv,
+			env: { SUDO_USER: 'you' },
+			signal,
+			open,
+			log: () => {},
+			printToStderr: () => {},
+		};
 		process
 			.sleep(0)
 			.then(() => recover.run(call))

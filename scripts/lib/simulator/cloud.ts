@@ -13,13 +13,13 @@ import type { Override } from '../../../handlers/lib/model/kv.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { recordHandlerRun } from '../../../handlers/lib/store.ts';
 import { addressOn } from './agent.ts';
+import { assumedTimes } from './assumed-times.ts';
 import { type Environment, type Machine, type Observer, openContext } from './context.ts';
+import { idleSeconds } from './idle-cycles.ts';
 import { Networks } from './networks.ts';
 import { VirtualPower } from './power.ts';
 import { noFaults, Process } from './process.ts';
-import { idleSeconds } from './quiet.ts';
 import { Timeline } from './timeline.ts';
-import { assumedTimes } from './times.ts';
 import { createExpiringKv, type VirtualKv } from './virtual-kv.ts';
 import { VirtualMasakari } from './virtual-masakari.ts';
 
@@ -154,7 +154,7 @@ export class Cloud implements Environment {
 	kill(name: string, isReboot: boolean): void {
 		const controller = this.controller(name);
 		for (const process of [...controller.running]) process.end('killed');
-		if (isReboot) controller.bootedAt = this.time.time;
+		if (isReboot) controller.bootedAt = this.time.seconds;
 	}
 
 	/** Switches a controller off for a while, including its Consul agents. */
@@ -209,8 +209,8 @@ export class Cloud implements Environment {
 	 */
 	#runCheck(controller: Controller, previous: Process | null): void {
 		const runCheckCycle = async (context: Context) => {
-			const [fingerprint, startedAt] = [this.#fingerprintFor(controller), this.time.time];
-			const { planned: lastPlan } = await runCycle(context, { isCheck: true });
+			const [fingerprint, startedAt] = [this.#fingerprintFor(controller), this.time.seconds];
+			const { plan: lastPlan } = await runCycle(context, { isCheck: true });
 			const isUnchanged = this.skipsIdleCycles && fingerprint === this.#fingerprintFor(controller);
 			controller.lastPlan = lastPlan;
 			controller.idle = isUnchanged
@@ -244,12 +244,12 @@ export class Cloud implements Environment {
 	 */
 	#trySkipCycle(controller: Controller): boolean {
 		const { name, idle, lastPlan, bootedAt } = controller;
-		const secondsSinceCycle = this.time.time - bootedAt - (lastPlan?.world.uptime ?? -Infinity);
+		const secondsSinceCycle = this.time.seconds - bootedAt - (lastPlan?.world.uptime ?? -Infinity);
 		if (this.isThrottled && secondsSinceCycle > 0 && secondsSinceCycle < throttledIntervalSeconds)
 			return true;
 		if (
 			!idle ||
-			idle.until < this.time.time ||
+			idle.until < this.time.seconds ||
 			idle.fingerprint !== this.#fingerprintFor(controller)
 		)
 			return false;
@@ -278,7 +278,10 @@ export class Cloud implements Environment {
 
 	#startHandler(controller: Controller, watch: string): void {
 		const aggregate = async (context: Context) => {
-			const { saw: observed } = await runUntilQuiet(context, timeLimits.aggregate.lastPost);
+			const { snapshotIndex: observed } = await runUntilQuiet(
+				context,
+				timeLimits.aggregate.lastPost,
+			);
 			await recordHandlerRun(context, aggregateWatch, observed);
 		};
 		const process =

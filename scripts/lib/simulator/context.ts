@@ -8,10 +8,10 @@ import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts'
 import {
 	decideAnswer,
 	type Notification,
-	type PostEnd,
+	type PostResult,
 } from '../../../handlers/lib/decide/recovery/notification.ts';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
-import type { Kv, KvCommitted, KvOperation } from '../../../handlers/lib/io/kv.ts';
+import type { Kv, KvOperation, TransactionResult } from '../../../handlers/lib/io/kv.ts';
 import type { Masakari } from '../../../handlers/lib/io/openstack/masakari-client.ts';
 import type { ReachChecks, Reading } from '../../../handlers/lib/model/health.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
@@ -70,7 +70,7 @@ export interface Observer {
 	read?(key: string): void;
 	/** `session` is given if the key was acquired with it. */
 	wrote?(key: string, session?: string): void;
-	transacted?(operations: readonly KvOperation[], committed: KvCommitted): void;
+	transacted?(operations: readonly KvOperation[], committed: TransactionResult): void;
 	/** The process reads the networks. These are the agents that answer. */
 	readNetworks?(agents: readonly Agent[]): void;
 	readReachChecks?(network: string, reachChecks: ReachChecks | null): void;
@@ -81,7 +81,7 @@ export interface Observer {
 	/**
 	 * A POST has been written. The returned function is called with the result that the sender gets.
 	 */
-	posted?(body: Notification): (end: PostEnd) => void;
+	posted?(body: Notification): (end: PostResult) => void;
 	sawFault?(fault: FaultEvent): void;
 }
 
@@ -168,7 +168,7 @@ const isConnected = ({ machine, environment }: ProcessRun) =>
  * The simulator assumes that a reset has this effect. The partition-reset test shows it on a broken
  * link, and the HTTP tests show that the product resets its connections.
  */
-function post(run: ProcessRun, body: Notification): Promise<PostEnd> {
+function post(run: ProcessRun, body: Notification): Promise<PostResult> {
 	const { environment, machine, process, observer } = run;
 	const { time, masakari } = environment;
 	return new Promise((resolve) => {
@@ -182,7 +182,7 @@ function post(run: ProcessRun, body: Notification): Promise<PostEnd> {
 		}
 		const onResult = observer.posted?.(body);
 		let [isOver, isReset] = [false, false];
-		const finish = (end: PostEnd) => {
+		const finish = (end: PostResult) => {
 			if (isOver) return;
 			isOver = true;
 			onResult?.(end);
@@ -273,7 +273,7 @@ export function openContext(
 	const { environment, machine, process, observer } = run;
 	const { time, networks, power } = environment;
 	const { name, bootedAt, settings, digest } = machine;
-	const uptime = () => time.time - bootedAt;
+	const uptime = () => time.seconds - bootedAt;
 	const kv = openKv(run);
 	// All probes of one cycle run concurrently, so they share one delay.
 	let probing = { at: -1, done: Promise.resolve() };
@@ -291,7 +291,7 @@ export function openContext(
 			sleep: (ms) => process.sleep(ms / 1000),
 		},
 		kv,
-		finalKv: kv,
+		uninterruptibleKv: kv,
 		masakari: openMasakari(run),
 		readNetworks: (stored, { only = settings.networks } = {}) =>
 			process.effect(() => readNetworks(run, stored, only)),
@@ -303,7 +303,7 @@ export function openContext(
 			return reachChecks;
 		},
 		probe: async (address) => {
-			const at = time.time;
+			const at = time.seconds;
 			if (probing.at !== at) probing = { at, done: process.sleep(probeSeconds) };
 			await probing.done;
 			const answer = time.chance(environment.faults().lost)

@@ -317,7 +317,7 @@ export class Networks {
 		const time = this.#time;
 		const cluster = this.#cluster(network);
 		const { agents, cuts, gossipStatus } = cluster;
-		const since = this.cutSince(node, network) ?? time.time;
+		const since = this.cutSince(node, network) ?? time.seconds;
 		cuts.set(node, { count: (cuts.get(node)?.count ?? 0) + change, since });
 		this.changeCount++;
 		const agent = agents.find(({ controller }) => controller === node);

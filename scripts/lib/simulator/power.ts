@@ -8,10 +8,10 @@ import type { Nova } from '../../../handlers/lib/io/openstack/nova-client.ts';
 import type { Power } from '../../../handlers/lib/model/kv.ts';
 import type { Vm } from '../../../handlers/lib/model/openstack.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
+import { assumedTimes } from './assumed-times.ts';
 import type { Networks } from './networks.ts';
 import type { Process } from './process.ts';
 import type { Timeline } from './timeline.ts';
-import { assumedTimes } from './times.ts';
 
 const bmcSeconds = assumedTimes.bmc.seconds;
 const [heartbeatSeconds, serviceDownSeconds] = [
@@ -71,7 +71,7 @@ export class VirtualPower {
 
 	#powerOff(host: string): void {
 		this.poweredOff.add(host);
-		this.#networks.cut(host, this.#time.time);
+		this.#networks.cut(host, this.#time.seconds);
 	}
 
 	/** Returns the Nova client of one process. Hosts send their heartbeats over the hub's network. */
@@ -81,7 +81,7 @@ export class VirtualPower {
 				.effect(() => ({ ok: true as const, value: apply() }))
 				.catch(() => ({ ok: false as const, error: 'no answer' }));
 		const serviceOf = (host: string) => {
-			const { time, epoch } = this.#time;
+			const { seconds: time, epoch } = this.#time;
 			const connectedUntil = this.#networks.cutSince(host, hub) ?? time;
 			const updatedAt =
 				epoch + Math.floor(connectedUntil / heartbeatSeconds) * heartbeatSeconds * 1000;

@@ -4,19 +4,24 @@
  */
 
 import { ConsulError } from '../../../handlers/lib/errors.ts';
-import type { Kv, KvCommitted, KvOperation, SessionTerms } from '../../../handlers/lib/io/kv.ts';
+import type {
+	Kv,
+	KvOperation,
+	SessionOptions,
+	TransactionResult,
+} from '../../../handlers/lib/io/kv.ts';
 import type { KvEntry } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Timeline } from './timeline.ts';
 
 /** The synchronous form of `Kv`: every call takes effect at once, and none blocks. */
-export type AtOnce = {
+export type SyncKv = {
 	[K in keyof Omit<Kv, 'waitForChange'>]: (
 		...args: Parameters<Kv[K]>
 	) => Awaited<ReturnType<Kv[K]>>;
 };
 
 /** The part of Consul's KV and sessions that the product uses, and controls for tests. */
-export interface VirtualKv extends AtOnce {
+export interface VirtualKv extends SyncKv {
 	/**
 	 * Ends a session as its TTL would. Its keys are deleted or released, according to its behaviour.
 	 */
@@ -31,18 +36,18 @@ export interface VirtualKv extends AtOnce {
 	save(): () => void;
 }
 
-interface Session extends SessionTerms {
+interface Session extends SessionOptions {
 	readonly id: string;
 }
 
 export function createVirtualKv(
-	onCreateOrRenew: (id: string, terms: SessionTerms) => void,
+	onCreateOrRenew: (id: string, terms: SessionOptions) => void,
 ): VirtualKv {
 	const keys = new Map<string, KvEntry>();
 	const sessions = new Map<string, Session>();
 	const folderIndexes = new Map<string, number>();
 	let index = 1;
-	let cachedListing: ReturnType<AtOnce['readAll']> | null = null;
+	let cachedListing: ReturnType<SyncKv['readAll']> | null = null;
 	const touch = (key: string) => {
 		index++;
 		cachedListing = null;
@@ -120,7 +125,7 @@ export function createVirtualKv(
 			return session !== undefined;
 		},
 		destroySession: endSession,
-		transact: (operations): KvCommitted => {
+		transact: (operations): TransactionResult => {
 			// Each operation sees the result of those before it. If one fails, all are rolled back.
 			const before = new Map(keys);
 			const indexes: Record<string, number> = {};
@@ -166,7 +171,7 @@ export function createExpiringKv(time: Timeline, hasLeader: () => boolean): Virt
 	const renewedAt = new Map<string, number>();
 	const kv = createVirtualKv((id, { ttlSeconds }) => startTtl(id, ttlSeconds));
 	function startTtl(id: string, ttlSeconds: number): void {
-		const at = time.time;
+		const at = time.seconds;
 		renewedAt.set(id, at);
 		// A new leader restarts the TTL of every session.
 		const restartWithLeader = (): void =>

@@ -3,14 +3,17 @@
  * maintenance flag that follows a STOPPED, and error answers.
  */
 
-import type { Notification, PostEnd } from '../../../handlers/lib/decide/recovery/notification.ts';
+import type {
+	Notification,
+	PostResult,
+} from '../../../handlers/lib/decide/recovery/notification.ts';
 import type {
 	MasakariFacts,
 	NotificationRow,
 	SegmentHost,
 } from '../../../handlers/lib/model/openstack.ts';
+import { assumedTimes } from './assumed-times.ts';
 import type { Timeline } from './timeline.ts';
-import { assumedTimes } from './times.ts';
 
 export interface VirtualRow extends NotificationRow {
 	status: NotificationRow['status'];
@@ -42,7 +45,7 @@ const irregularAnswers: readonly IrregularAnswer[] = [
 ];
 
 /** Returns an HTTP answer that contains no notification, whatever its status. */
-function errorAnswer(status: number, message: string): PostEnd {
+function errorAnswer(status: number, message: string): PostResult {
 	return {
 		kind: 'answered',
 		status,
@@ -107,7 +110,7 @@ export class VirtualMasakari {
 	}
 
 	/** Processes a POST regularly, and returns the answer. */
-	post({ notification }: Notification, sender: string): PostEnd {
+	post({ notification }: Notification, sender: string): PostResult {
 		const { hostname, generated_time, payload } = notification;
 		const { event, host_status } = payload;
 		if (this.#onMaintenance.has(hostname)) {
@@ -126,7 +129,7 @@ export class VirtualMasakari {
 			host_status,
 			status: 'new',
 			host: hostname,
-			createdAt: this.#time.time,
+			createdAt: this.#time.seconds,
 			sender,
 		};
 		this.rows.push(row);
@@ -143,7 +146,7 @@ export class VirtualMasakari {
 	}
 
 	/** Processes a POST with a random irregular answer. Returns null if no answer comes. */
-	refuse(body: Notification, sender: string): PostEnd | null {
+	refuse(body: Notification, sender: string): PostResult | null {
 		const { status, isStored } = this.#time.pick(irregularAnswers) ?? stored(null);
 		if (isStored) this.post(body, sender);
 		return status === null ? null : errorAnswer(status, 'refused');

@@ -37,7 +37,7 @@ export async function measureCapacityCheck(node: string, freeMb: (host: number) 
 	const networks = { storage: { http_addr: `unix://${dir}/unused.sock` } };
 	writeFileSync(config, JSON.stringify({ networks, masakari: {}, cache_dir: dir }));
 	const run = async () => {
-		listed.rows = 0;
+		listed.rowsSent = 0;
 		const timedCommand = [
 			'-c',
 			'TIMEFORMAT="%U %S"; time "$@"',
@@ -54,9 +54,9 @@ export async function measureCapacityCheck(node: string, freeMb: (host: number) 
 			reject: false,
 			timeout: 600_000,
 		});
-		if (listed.rows === 0) throw new Error(`the check has read nothing: ${stdout}${stderr}`);
+		if (listed.rowsSent === 0) throw new Error(`the check has read nothing: ${stdout}${stderr}`);
 		const seconds = stderr.split(' ').reduce((sum, part) => sum + Number(part), 0);
-		return { seconds, rows: listed.rows, summary: stdout.split('\n')[1] ?? '' };
+		return { seconds, rows: listed.rowsSent, summary: stdout.split('\n')[1] ?? '' };
 	};
 	try {
 		const first = await run();

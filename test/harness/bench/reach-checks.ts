@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { reachService } from '../../../handlers/lib/decide/host/reach-checks.ts';
-import { renderReaches } from '../../../scripts/lib/install/reach-checks-file.ts';
+import { renderReachChecks } from '../../../scripts/lib/install/reach-checks-file.ts';
 import { settings } from '../../fixtures/memory/world.ts';
 import { consulGet, type NodeCheck } from '../consul/api.ts';
 import { startCloud } from '../consul/cloud.ts';
@@ -42,7 +42,7 @@ export async function measureReachChecks() {
 	const catalogUrls: string[] = [];
 	let connections = 0;
 	for (const agent of compute.agents) {
-		const [file] = renderReaches({ settings, agents }, agent.network, 'compute');
+		const [file] = renderReachChecks({ settings, agents }, agent.network, 'compute');
 		if (file === undefined) continue;
 		const [{ name, checks }] = JSON.parse(file.content).services;
 		const services = Array.from({ length: hostCount }, (_, i) => {

@@ -15,7 +15,7 @@ import {
 import { delimiter, join, resolve } from 'node:path';
 import { execa, execaSync } from 'execa';
 import { eventually } from '../eventually.ts';
-import { CLOUD_MARK, dyingWithParent } from '../processes.ts';
+import { CLOUD_MARK, withParentDeathSignal } from '../processes.ts';
 import { consulGet } from './api.ts';
 
 /**
@@ -146,7 +146,7 @@ interface AgentOptions {
 }
 
 // util-linux's setpriv is not installed everywhere. Without it an agent can outlive this process.
-const [setpriv = '', ...trialArgs] = dyingWithParent(['true']);
+const [setpriv = '', ...trialArgs] = withParentDeathSignal(['true']);
 const lacksSetpriv = execaSync(setpriv, trialArgs, { reject: false }).failed;
 
 // Dozens of agents share a few cores. These settings save a third of their CPU time.
@@ -173,7 +173,10 @@ function spawnAgent(
 		join(dir, 'data'),
 	];
 	const agent = [binary, 'agent', ...identityArgs, ...options.args];
-	const [command = '', ...args] = [...enter, ...(lacksSetpriv ? agent : dyingWithParent(agent))];
+	const [command = '', ...args] = [
+		...enter,
+		...(lacksSetpriv ? agent : withParentDeathSignal(agent)),
+	];
 	const log = openSync(logFile, 'a');
 	try {
 		return spawn(command, [...args, '-config-dir', configDir], {

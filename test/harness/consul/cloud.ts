@@ -7,9 +7,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
-import { renderPlugins } from '../../../scripts/lib/install/agent-config.ts';
+import { renderWatchesAndChecks } from '../../../scripts/lib/install/agent-config.ts';
 import { eventually } from '../eventually.ts';
-import { atExit, claimNumber, hostAddress, killMarked } from '../processes.ts';
+import { atExit, claimCloudNumber, hostAddress, killMarked } from '../processes.ts';
 import { type Agent, createAgent } from './agent.ts';
 import { consulGet, untilSerfHealth } from './api.ts';
 
@@ -52,7 +52,7 @@ const networks = ['management', 'tenant', 'storage'] as const;
 
 /** Resolves when every cluster has a leader and every host is passing in all of them. */
 export async function startCloud(options: CloudOptions): Promise<Cloud> {
-	const claim = await claimNumber();
+	const claim = await claimCloudNumber();
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-cloud-'));
 	const mark = `${process.pid}-${claim.number}`;
 	const hosts = createHosts({ ...options, cloud: claim.number, dir, mark });
@@ -249,7 +249,7 @@ async function installPlugins(
 			events: 'events' in settings,
 			room: valueAt(settings, '/masakari/cloud') !== undefined,
 		};
-		const { name, content } = renderPlugins(input);
+		const { name, content } = renderWatchesAndChecks(input);
 		writeFileSync(join(configDir, name), content);
 	}
 	await Promise.all(controller.agents.map((agent) => agent.reload()));

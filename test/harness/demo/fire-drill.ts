@@ -5,10 +5,10 @@
 
 import { readFileSync } from 'node:fs';
 import { execa } from 'execa';
-import { shellWord } from '../../../handlers/lib/messages/text.ts';
+import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import { eventually } from '../eventually.ts';
 import { computes } from '../openstack/with-consul.ts';
-import type { OpenStackDemo } from './openstack-story.ts';
+import type { OpenStackDemo } from './openstack-scenario.ts';
 import { hostmonitorCommand } from './testbed.ts';
 
 const [, , host] = computes;
@@ -27,8 +27,8 @@ export async function runFireDrill({
 	if (!drill || !bmc) throw new Error(`the guide has no drill, or ${host} has no BMC`);
 	const script = [
 		`host=${host} image=tiny flavor=tiny`,
-		`bmc() { ${bmc.ipmitool.map(shellWord).join(' ')} "$@"; }`,
-		`hostmonitor() { ${hostmonitorCommand(cloud).map(shellWord).join(' ')} "$@"; }`,
+		`bmc() { ${bmc.ipmitool.map(shellQuote).join(' ')} "$@"; }`,
+		`hostmonitor() { ${hostmonitorCommand(cloud).map(shellQuote).join(' ')} "$@"; }`,
 		drill,
 	];
 	printer.heading(`The fire drill, on ${host}`);
@@ -40,7 +40,7 @@ export async function runFireDrill({
 		timeout: timeoutMs,
 	});
 	// A real host boots when it is powered on. Here its processes have to be started.
-	const isOnAgain = () => bmc.offs() > 0 && bmc.power() === 'on';
+	const isOnAgain = () => bmc.powerOffCount() > 0 && bmc.power() === 'on';
 	await eventually(() => isOnAgain() || shell.exitCode !== null, { timeoutMs, what: 'power' });
 	if (isOnAgain()) await start(host);
 	return !(await shell).failed;

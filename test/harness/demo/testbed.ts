@@ -19,7 +19,7 @@ import {
 import { type Cloud, startCloud } from '../consul/cloud.ts';
 import { eventually } from '../eventually.ts';
 import { type MasakariApi, startMasakariApi } from '../masakari/api.ts';
-import { type ExpectedNotifications, trackNotifications } from './ledger.ts';
+import { type ExpectedNotifications, trackNotifications } from './expected-notifications.ts';
 import type { Printer } from './terminal.ts';
 
 /** The testbed of the demo, and the hosts that its scenario uses. */
@@ -44,7 +44,7 @@ const computes = ['compute-1', 'compute-2', 'compute-3', 'compute-4'] as const;
 const dist = resolve(import.meta.dirname, '../../../dist');
 
 /** The timeout for anything that is certain to happen. It allows for a busy machine. */
-export const patienceMs = 180_000;
+export const waitTimeoutMs = 180_000;
 
 /** Starts Consul and Masakari, which end with this process. `settings` go into hostmonitor.yaml. */
 export async function setUpDemo(printer: Printer, settings: object): Promise<Demo> {
@@ -141,7 +141,10 @@ export async function untilStored<Found>(
 		return result !== undefined;
 	};
 	const path = '/v1/kv/hostmonitor/?recurse&consistent';
-	await consulUntil(agentUrlOf(cloud, cloud.hub), path, inspect, { timeoutMs: patienceMs, what });
+	await consulUntil(agentUrlOf(cloud, cloud.hub), path, inspect, {
+		timeoutMs: waitTimeoutMs,
+		what,
+	});
 	const [first] = found;
 	if (first === undefined) throw new Error(`${what}: nothing was found`);
 	return first;
@@ -156,7 +159,7 @@ export async function untilSerfStatus(
 ): Promise<void> {
 	const what = `${host} ${status} on ${network}`;
 	const hasStatus = (byNode: ReadonlyMap<string, string>) => byNode.get(host) === status;
-	await untilSerfHealth(agentUrlOf(cloud, network), hasStatus, { timeoutMs: patienceMs, what });
+	await untilSerfHealth(agentUrlOf(cloud, network), hasStatus, { timeoutMs: waitTimeoutMs, what });
 }
 
 /** The check that reports a controller's findings about hosts. The service has other checks too. */
@@ -188,7 +191,7 @@ export function untilCheckMatches(
 		return { controller: name, line };
 	};
 	return eventually(() => Promise.any(cloud.controllers.map(readMatch)), {
-		timeoutMs: patienceMs,
+		timeoutMs: waitTimeoutMs,
 		what: `a check that says ${pattern}`,
 	});
 }
@@ -214,7 +217,7 @@ export async function untilReady({
 		return checks.filter(({ Status }) => Status === 'passing').length === controllers.length;
 	};
 	const path = '/v1/health/checks/hostmonitor?consistent';
-	const waitOptions = { timeoutMs: patienceMs, what: 'a passing check on every controller' };
+	const waitOptions = { timeoutMs: waitTimeoutMs, what: 'a passing check on every controller' };
 	await consulUntil(agentUrlOf(cloud, hub), path, allPassing, waitOptions);
 	printer.log('ready', 'every controller sees every host up, and its check is passing');
 }

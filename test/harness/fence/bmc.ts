@@ -15,7 +15,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { eventually } from '../eventually.ts';
-import { atExit, dyingWithParent } from '../processes.ts';
+import { atExit, withParentDeathSignal } from '../processes.ts';
 
 const root = resolve(import.meta.dirname, '../../../.cache/fencing');
 /** The real fence agent, with the libraries that `npm run test:fencing` has fetched. */
@@ -35,14 +35,14 @@ export interface Bmc {
 	/** Sets the power directly, like the button on the machine. */
 	setPower(power: 'on' | 'off'): void;
 	/** While stuck, the BMC accepts the command to power off, but the host stays on. */
-	stick(stuck: boolean): void;
+	setStuck(stuck: boolean): void;
 	/**
 	 * Sets the processes that a power-off kills. Remove those that have ended: their pids may be
 	 * reused.
 	 */
-	feed(pids: readonly (number | undefined)[]): void;
+	setHostPids(pids: readonly (number | undefined)[]): void;
 	/** Returns how many commands to power off it has received. */
-	offs(): number;
+	powerOffCount(): number;
 	/** Stops answering until `resume` is called. */
 	pause(): void;
 	resume(): void;
@@ -107,7 +107,7 @@ export async function startBmc(
 	const libraries = /LD_LIBRARY_PATH="([^"]+)"/.exec(readFileSync(fenceAgent, 'utf8'))?.[1] ?? '';
 	const files = ['-c', path('lan.conf'), '-f', path('cmd'), '-s', path('state')];
 	const simulator = [join(root, 'usr/bin/ipmi_sim'), '-n', ...files];
-	const [command = '', ...args] = dyingWithParent(simulator);
+	const [command = '', ...args] = withParentDeathSignal(simulator);
 	const env = { PATH: '/usr/bin:/bin', LD_LIBRARY_PATH: libraries };
 	const child = spawn(command, args, { env, stdio: 'ignore' });
 	const bmc: Bmc = {
@@ -120,9 +120,9 @@ export async function startBmc(
 		],
 		power: () => (readFileSync(path('power'), 'utf8').trim() === '0' ? 'off' : 'on'),
 		setPower: (power) => writeFileSync(path('power'), power === 'on' ? '1\n' : '0\n'),
-		stick: (stuck) => (stuck ? writeFileSync(path('stuck'), '') : rmSync(path('stuck'))),
-		feed: (pids) => writeFileSync(path('pids'), pids.join('\n')),
-		offs: () => {
+		setStuck: (stuck) => (stuck ? writeFileSync(path('stuck'), '') : rmSync(path('stuck'))),
+		setHostPids: (pids) => writeFileSync(path('pids'), pids.join('\n')),
+		powerOffCount: () => {
 			const calls = existsSync(path('calls')) ? readFileSync(path('calls'), 'utf8') : '';
 			return calls.split('\n').filter((line) => line === 'set power 0').length;
 		},

@@ -28,7 +28,7 @@ interface FaultAnswer {
  * `reset` ends the connection with RST, and `close` with FIN. `hang` lasts until the fault is
  * released.
  */
-export type FaultAct = 'reset' | 'close' | 'hang' | FaultAnswer | { readonly raw: string };
+export type FaultAction = 'reset' | 'close' | 'hang' | FaultAnswer | { readonly raw: string };
 
 /**
  * A fault to inject. A request has to meet every condition that is given. Permission checks are
@@ -36,7 +36,7 @@ export type FaultAct = 'reset' | 'close' | 'hang' | FaultAnswer | { readonly raw
  */
 export interface FaultSpec {
 	readonly at: FaultPoint;
-	readonly act: FaultAct;
+	readonly act: FaultAction;
 	/** Default: POST. */
 	readonly method?: string;
 	readonly target?: RegExp;
@@ -49,7 +49,7 @@ export interface FaultSpec {
 /** An injected fault. */
 export interface Fault {
 	/** The requests that it has affected. */
-	readonly met: readonly Call[];
+	readonly affected: readonly Call[];
 	/** Removes the fault. Requests that hang keep hanging. */
 	clear(): void;
 	/** Removes the fault. Requests that hang continue normally, even if their client is gone. */
@@ -93,7 +93,7 @@ export function openFaults(
 			clear();
 			resume();
 		};
-		return { met: affected, clear, release };
+		return { affected, clear, release };
 	}
 
 	async function pass(at: FaultPoint, call: Call, response: ServerResponse): Promise<boolean> {
@@ -117,7 +117,7 @@ export function openFaults(
 }
 
 function matches(spec: FaultSpec, call: Call): boolean {
-	if ((spec.method ?? 'POST') !== call.method || isProbe(call)) return false;
+	if ((spec.method ?? 'POST') !== call.method || isPermissionCheck(call)) return false;
 	if (spec.target !== undefined && !spec.target.test(call.target)) return false;
 	return spec.when === undefined || spec.when(call);
 }
@@ -142,7 +142,7 @@ export interface Call {
 }
 
 /** Whether a request only checks the permission to notify. This needs only its headers. */
-export const isProbe = ({ headers }: Call): boolean =>
+export const isPermissionCheck = ({ headers }: Call): boolean =>
 	headers['user-agent'] === 'hostmonitor-check';
 
 /** Creates the record of a request that has just arrived. */

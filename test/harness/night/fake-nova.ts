@@ -22,7 +22,7 @@ interface Service {
 	readonly id: string;
 	readonly host: string;
 	/** The reason why the service is disabled, or null if it is enabled. */
-	disabled: string | null;
+	disabledReason: string | null;
 	forcedDown: boolean;
 }
 
@@ -59,7 +59,7 @@ export function createNova(hosts: readonly string[], isAlive: (host: string) => 
 		return { id: randomUUID(), name: `vm-${i + 1}`, hosts: [host], status: 'ACTIVE' };
 	});
 	const services = hosts.map((host): Service => {
-		return { id: randomUUID(), host, disabled: null, forcedDown: false };
+		return { id: randomUUID(), host, disabledReason: null, forcedDown: false };
 	});
 	const evacuations: Evacuation[] = [];
 	const service = (host: string) => {
@@ -68,7 +68,7 @@ export function createNova(hosts: readonly string[], isAlive: (host: string) => 
 		return found;
 	};
 
-	const serviceFields = ({ id, host, disabled: disabledReason, forcedDown }: Service) => ({
+	const serviceFields = ({ id, host, disabledReason, forcedDown }: Service) => ({
 		id,
 		host,
 		binary: 'nova-compute',
@@ -89,7 +89,7 @@ export function createNova(hosts: readonly string[], isAlive: (host: string) => 
 		evacuate: (server) => {
 			const from = server.hosts.at(-1) ?? '';
 			const to =
-				services.find(({ host, disabled: disabledReason }) => {
+				services.find(({ host, disabledReason }) => {
 					return isAlive(host) && disabledReason === null && !server.hosts.includes(host);
 				})?.host ?? null;
 			const status = to ? 'done' : 'error';
@@ -114,7 +114,7 @@ export function createNova(hosts: readonly string[], isAlive: (host: string) => 
 			const found = services.find((candidate) => candidate.id === id);
 			if (method === 'PUT' && found) {
 				const change = body as { readonly status?: string; readonly forced_down?: boolean };
-				if (change.status === 'enabled') found.disabled = null;
+				if (change.status === 'enabled') found.disabledReason = null;
 				found.forcedDown = change.forced_down ?? found.forcedDown;
 				return { service: serviceFields(found) };
 			}

@@ -61,7 +61,7 @@ export async function startFakeOpenStack(
 	});
 	masakari.on('notification', ({ host, payload, status }) => {
 		if (payload['event'] !== 'STOPPED' || status === 'new') return;
-		nova.service(host.name).disabled ??= masakariDisabledReason;
+		nova.service(host.name).disabledReason ??= masakariDisabledReason;
 		if (status !== 'finished' && status !== 'error') return;
 		for (const server of nova.servers) if (server.hosts.at(-1) === host.name) nova.evacuate(server);
 	});
@@ -226,7 +226,7 @@ const commands: readonly (readonly [usage: string, pattern: RegExp, handler: Com
 		/^compute service list(?<long> --long)?/,
 		({ nova, isAlive }, { long }) => {
 			const columns = ['Binary', 'Host', 'Status', 'State', ...(long ? ['Disabled Reason'] : [])];
-			const rows = nova.services.map(({ host, disabled: disabledReason }) => [
+			const rows = nova.services.map(({ host, disabledReason }) => [
 				...['nova-compute', host, disabledReason === null ? 'enabled' : 'disabled'],
 				isAlive(host) ? 'up' : 'down',
 				...(long ? [disabledReason ?? ''] : []),
@@ -238,7 +238,7 @@ const commands: readonly (readonly [usage: string, pattern: RegExp, handler: Com
 		'compute service set --enable|--disable HOST nova-compute',
 		/^compute service set (?=.*--(?<how>enable|disable)).*?(?<host>compute-\d+) nova-compute/,
 		({ nova }, { how, host = '' }) => {
-			nova.service(host).disabled = how === 'enable' ? null : 'by hand';
+			nova.service(host).disabledReason = how === 'enable' ? null : 'by hand';
 			return '';
 		},
 	],

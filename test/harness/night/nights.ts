@@ -10,19 +10,19 @@ import { linePattern } from '../../../handlers/lib/messages/findings.ts';
 import type { Code } from '../../../handlers/lib/model/finding.ts';
 import { eventually } from '../eventually.ts';
 import { masakariDisabledReason } from './fake-openstack.ts';
-import type { Stage } from './testbed.ts';
+import type { Testbed } from './testbed.ts';
 
 /** One on-call exercise. */
 interface Night {
 	/** The name of the alert that it fires, without the prefix `Hostmonitor`. */
 	readonly alert: string;
 	/** Breaks a healthy cloud. Resolves when the controllers' checks report the problem. */
-	readonly stage: (testbed: Stage) => Promise<void>;
+	readonly breakCloud: (testbed: Testbed) => Promise<void>;
 }
 
 /** Resolves when the check reports this critical finding on each of these controllers. */
 async function untilCritical(
-	{ cloud, check }: Stage,
+	{ cloud, check }: Testbed,
 	name: 'pipeline' | 'masakari',
 	code: Code,
 	controllers = cloud.controllers,
@@ -41,21 +41,21 @@ async function untilCritical(
 export const nights: Readonly<Record<string, Night>> = {
 	'storage-switch': {
 		alert: 'HostNotRecovered',
-		stage: async (testbed) => {
+		breakCloud: async (testbed) => {
 			testbed.setSwitch(false);
 			await untilCritical(testbed, 'pipeline', 'held-by-together');
 		},
 	},
 	'password-expired': {
 		alert: 'NobodyWorks',
-		stage: async (testbed) => {
+		breakCloud: async (testbed) => {
 			testbed.openstack.setPassword('summer');
 			await untilCritical(testbed, 'masakari', 'masakari-unreadable');
 		},
 	},
 	'wrong-clock': {
 		alert: 'ClockDrifts',
-		stage: async (testbed) => {
+		breakCloud: async (testbed) => {
 			const lastController = testbed.cloud.controllers.slice(-1);
 			for (const { name } of lastController) testbed.setClock(name, 95);
 			await untilCritical(testbed, 'masakari', 'clock-wrong', lastController);
@@ -63,13 +63,13 @@ export const nights: Readonly<Record<string, Night>> = {
 	},
 	'recovery-refused': {
 		alert: 'RecoveryFailed',
-		stage: async (testbed) => {
+		breakCloud: async (testbed) => {
 			const [first, second, third] = testbed.cloud.computes.map(({ name }) => name);
 			const { nova, masakari } = testbed.openstack;
 			// The second host was left disabled after an earlier recovery. The third is disabled on
 			// purpose.
-			nova.service(second ?? '').disabled = masakariDisabledReason;
-			nova.service(third ?? '').disabled = 'ann: new disks on Monday, no VMs until then';
+			nova.service(second ?? '').disabledReason = masakariDisabledReason;
+			nova.service(third ?? '').disabledReason = 'ann: new disks on Monday, no VMs until then';
 			masakari.setOutcome(first ?? '', 'failed');
 			await testbed.cloud.computes[0]?.kill();
 			await untilCritical(testbed, 'pipeline', 'recovery-failed');
@@ -77,7 +77,7 @@ export const nights: Readonly<Record<string, Night>> = {
 	},
 	'neighbour-fell': {
 		alert: 'HostNotRecovered',
-		stage: async (testbed) => {
+		breakCloud: async (testbed) => {
 			await Promise.all(testbed.rack.map((host) => host.kill()));
 			await untilCritical(testbed, 'pipeline', 'held-by-together');
 		},

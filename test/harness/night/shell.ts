@@ -10,7 +10,7 @@ import { join, resolve } from 'node:path';
 import { tableText } from '../../../scripts/lib/cli/tables.ts';
 import { consulBinary } from '../consul/agent.ts';
 import type { Host } from '../consul/cloud.ts';
-import { binOf, filesOf, isAlive, passwordOf, type Stage } from './testbed.ts';
+import { binOf, filesOf, isAlive, passwordOf, type Testbed } from './testbed.ts';
 
 /** The ssh host name of the rack's storage switch. */
 export const switchName = 'storage-switch';
@@ -70,7 +70,7 @@ esac
 exec '${consulBinary()}' "$@"
 `;
 
-const sshScript = ({ dir }: Stage['cloud']) => `#!/bin/sh
+const sshScript = ({ dir }: Testbed['cloud']) => `#!/bin/sh
 host=\${1#*@}
 shift
 cd "${dir}/$host" 2>/dev/null && [ -e environment ] || exec remote "$host" "$@"
@@ -80,7 +80,7 @@ exec sh -c "$*"
 `;
 
 /** Creates a directory with the commands, and serves the fake ones until the shell is closed. */
-export async function openShell(testbed: Stage): Promise<Shell> {
+export async function openShell(testbed: Testbed): Promise<Shell> {
 	const { cloud } = testbed;
 	const server = createServer(async (request, response) => {
 		const chunks: Buffer[] = [];
@@ -126,7 +126,7 @@ exec "${cloud.dir}/$NIGHT_HOST/node" '${dist}/scripts/hostmonitor.js' "$@"
  * message.
  */
 async function runFakeCommand(
-	testbed: Stage,
+	testbed: Testbed,
 	hostName: string,
 	[command = '', ...argv]: readonly string[],
 	isMonitor: boolean,
@@ -158,7 +158,7 @@ async function runFakeCommand(
 }
 
 /** The fake `ipmitool`. A host's BMC is called `HOST-bmc`. */
-async function ipmitool(testbed: Stage, line: string): Promise<string> {
+async function ipmitool(testbed: Testbed, line: string): Promise<string> {
 	const [, bmc] = /-H (\S+)-bmc\b/.exec(line) ?? [];
 	const [, verb] = /power (status|off|on)$/.exec(line) ?? [];
 	const host = testbed.cloud.computes.find(({ name }) => name === bmc);
@@ -174,7 +174,10 @@ async function ipmitool(testbed: Stage, line: string): Promise<string> {
 }
 
 /** The fake `ssh` to the switch or a compute host. */
-async function runRemote(testbed: Stage, [name = '', ...argv]: readonly string[]): Promise<string> {
+async function runRemote(
+	testbed: Testbed,
+	[name = '', ...argv]: readonly string[],
+): Promise<string> {
 	if (name === switchName) return runOnSwitch(testbed, argv.join(' '));
 	const host = testbed.cloud.computes.find((compute) => compute.name === name);
 	if (!host) throw new Error(`ssh: Could not resolve hostname ${name}: Name or service not known`);
@@ -183,7 +186,7 @@ async function runRemote(testbed: Stage, [name = '', ...argv]: readonly string[]
 }
 
 /** Runs a command on the switch. Its management port works even when it forwards no traffic. */
-function runOnSwitch({ rack, isSwitchAlive, setSwitch }: Stage, line: string): string {
+function runOnSwitch({ rack, isSwitchAlive, setSwitch }: Testbed, line: string): string {
 	if (/^re(load|boot)/.test(line)) {
 		setSwitch(true);
 		return 'Reloading. All ports are up.';
@@ -193,7 +196,7 @@ function runOnSwitch({ rack, isSwitchAlive, setSwitch }: Stage, line: string): s
 	return `${tableText(ports, '')}\ncommands: ssh ${switchName} show, ssh ${switchName} reload`;
 }
 
-async function systemctl(testbed: Stage, host: Host, line: string): Promise<string> {
+async function systemctl(testbed: Testbed, host: Host, line: string): Promise<string> {
 	if (host.role === 'compute' && line === 'restart nova-compute') {
 		testbed.openstack.nova.removeEvacuatedVms(host.name);
 		return '';

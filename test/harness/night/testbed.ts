@@ -12,7 +12,7 @@ import { type Journal, openJournal } from './fake-journal.ts';
 import { type FakeOpenStack, startFakeOpenStack } from './fake-openstack.ts';
 
 /** A cloud with one rack, and the controls that break and repair it. */
-export interface Stage {
+export interface Testbed {
 	readonly cloud: Cloud;
 	readonly openstack: FakeOpenStack;
 	/** The hosts whose storage network goes through the rack's switch. */
@@ -66,7 +66,9 @@ export const passwordOf = (controller: Host): string =>
  * Starts a healthy cloud of three controllers and three compute hosts. `settings` go into
  * hostmonitor.yaml.
  */
-export async function openStage(settings: Readonly<Record<string, unknown>> = {}): Promise<Stage> {
+export async function openTestbed(
+	settings: Readonly<Record<string, unknown>> = {},
+): Promise<Testbed> {
 	const cloud = await startCloud({ computes: 3, gossip: 'fast' });
 	const { controllers, computes } = cloud;
 	const names = computes.map(({ name }) => name);
@@ -82,7 +84,7 @@ export async function openStage(settings: Readonly<Record<string, unknown>> = {}
 		clockOffsets.set(name, seconds);
 		writeNodeWrapper(cloud.host(name), seconds);
 	};
-	const check: Stage['check'] = async (controller, name) => {
+	const check: Testbed['check'] = async (controller, name) => {
 		const { node, config } = filesOf(controller);
 		const argv = [join(dist, `checks/${name}.js`), '--config', config];
 		return (await execa(node, argv, { reject: false, timeout: 60_000 })).stdout;
@@ -94,7 +96,7 @@ export async function openStage(settings: Readonly<Record<string, unknown>> = {}
 		if (isSwitchAlive) agent.resume();
 		else agent.pause();
 	};
-	const testbed: Stage = {
+	const testbed: Testbed = {
 		cloud,
 		openstack,
 		rack,
@@ -189,7 +191,7 @@ net.connect = (to, ...rest) =>
 }
 
 /** The cloud is repaired when each VM runs exactly once, and no check is critical. */
-async function findProblems({ cloud, openstack, check }: Stage): Promise<string[]> {
+async function findProblems({ cloud, openstack, check }: Testbed): Promise<string[]> {
 	const vmProblems = openstack.nova.servers.flatMap(({ name, hosts }) => {
 		const running = hosts.filter((host) => isAlive(cloud.host(host)));
 		if (running.length === 1) return [];

@@ -5,7 +5,7 @@
 
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { dyingWithParent } from '../processes.ts';
+import { withParentDeathSignal } from '../processes.ts';
 import { createService, isListening, type Service, type Site } from './service.ts';
 
 // The data is disposable, so durability is off.
@@ -32,7 +32,7 @@ export async function createPostgres(site: Site): Promise<Service> {
 		'postgres',
 		'--no-sync',
 	];
-	await site.run(dyingWithParent(initdb, 'KILL', 'postgres'));
+	await site.run(withParentDeathSignal(initdb, 'KILL', 'postgres'));
 	const listen = ['-h', site.address, '-p', String(site.port('postgres'))];
 	const sockets = `--unix_socket_directories=${site.path('postgres')}`;
 	return createService(site, {

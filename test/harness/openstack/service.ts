@@ -20,7 +20,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { eventually } from '../eventually.ts';
-import { CLOUD_MARK, claimNumber, dyingWithParent, hostAddress } from '../processes.ts';
+import { CLOUD_MARK, claimCloudNumber, hostAddress, withParentDeathSignal } from '../processes.ts';
 
 /**
  * Not the default ports, because a real service on this machine may listen on those on all
@@ -67,7 +67,7 @@ export interface Site {
 
 /** Reserves an address, and creates the directory. */
 export async function openSite(): Promise<Site> {
-	const claim = await claimNumber();
+	const claim = await claimCloudNumber();
 	const { number } = claim;
 	const address = hostAddress(0, number, 1);
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-openstack-'));
@@ -86,7 +86,7 @@ export async function openSite(): Promise<Site> {
 		commandLine: readonly string[],
 		extraEnv: Readonly<Record<string, string>> = {},
 	) => {
-		const [command = '', ...args] = dyingWithParent(commandLine);
+		const [command = '', ...args] = withParentDeathSignal(commandLine);
 		const options = { env: env(extraEnv), extendEnv: false, cwd: '/', timeout: 300_000 } as const;
 		const { stdout } = await execa(command, args, options);
 		return stdout;
@@ -195,7 +195,7 @@ function launch(
 	logFile: string,
 	parentDeathSignal: string,
 ): ChildProcess {
-	const [command = '', ...args] = dyingWithParent(spec.command, parentDeathSignal, spec.user);
+	const [command = '', ...args] = withParentDeathSignal(spec.command, parentDeathSignal, spec.user);
 	const log = openSync(logFile, 'a');
 	try {
 		const env = site.env(spec.env);

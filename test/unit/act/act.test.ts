@@ -5,28 +5,35 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { StatusRead } from '../../../handlers/lib/io/openstack/masakari-client.ts';
+import type { StatusResult } from '../../../handlers/lib/io/openstack/masakari-client.ts';
 import {
 	createSandbox,
 	incidentIn,
-	lockBy,
-	noAnswer,
-	put,
-	run,
-} from '../../fixtures/memory/effects.ts';
-import { all, incidentOf, notifiedOf, quiet, rowOf, timeAt } from '../../fixtures/memory/world.ts';
+	putInKv,
+	runOneCycle,
+	takeLockAsPeer,
+	throwConsulTimeout,
+} from '../../fixtures/memory/sandbox.ts';
+import {
+	healthyHosts,
+	incidentOf,
+	notificationRowOf,
+	notifiedIncidentOf,
+	timeAt,
+	withSameHealth,
+} from '../../fixtures/memory/world.ts';
 
-const bothDown = { ...quiet, ...all(['n1', 'n2'], 'down/down/down') };
+const bothDown = { ...healthyHosts, ...withSameHealth(['n1', 'n2'], 'down/down/down') };
 
 test('the status of a recovery is stored even if another controller holds the lock', async () => {
-	const sandbox = createSandbox({ ...quiet, n1: 'down/down/down' });
-	put(sandbox, 'hosts/n1', notifiedOf('n1', -60));
-	lockBy(sandbox);
-	const { result } = await run(sandbox);
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'down/down/down' });
+	putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -60));
+	takeLockAsPeer(sandbox);
+	const { result } = await runOneCycle(sandbox);
 	assert.equal(incidentIn(sandbox)?.masakari_status, 'finished');
 	assert.deepEqual([result.elsewhere, result.failures], [false, []], 'nothing needs the lock');
 	const { effects } = sandbox;
-	await run(sandbox);
+	await runOneCycle(sandbox);
 	assert.equal(
 		effects.filter((effect) => effect === 'readStatus').length,
 		1,
@@ -35,32 +42,32 @@ test('the status of a recovery is stored even if another controller holds the lo
 });
 test('a failure to read the status of one host does not affect the others', async () => {
 	const sandbox = createSandbox(bothDown);
-	for (const host of ['n1', 'n2']) put(sandbox, `hosts/${host}`, notifiedOf(host, -60));
+	for (const host of ['n1', 'n2']) putInKv(sandbox, `hosts/${host}`, notifiedIncidentOf(host, -60));
 	const { masakari } = sandbox.open();
-	const readStatus = async (uuid: string): Promise<StatusRead> =>
+	const readStatus = async (uuid: string): Promise<StatusResult> =>
 		uuid === 'row-n1-60' ? { ok: false, error: '500' } : { ok: true, status: 'running' };
-	const { result } = await run(sandbox, 'c1', { masakari: { ...masakari, readStatus } });
+	const { result } = await runOneCycle(sandbox, 'c1', { masakari: { ...masakari, readStatus } });
 	assert.deepEqual(result.failures, ['n1: status of row-n1-60 unknown: 500']);
 	assert.equal(incidentIn(sandbox, 'n2')?.masakari_status, 'running');
 });
 test('a late status is not stored in the next incident of the host (I2)', async () => {
-	const sandbox = createSandbox({ ...quiet, n1: 'down/down/down' });
-	put(sandbox, 'hosts/n1', notifiedOf('n1', -600));
-	const next = notifiedOf('n1', -20);
-	sandbox.after('readStatus', () => put(sandbox, 'hosts/n1', next));
-	await run(sandbox);
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'down/down/down' });
+	putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -600));
+	const next = notifiedIncidentOf('n1', -20);
+	sandbox.after('readStatus', () => putInKv(sandbox, 'hosts/n1', next));
+	await runOneCycle(sandbox);
 	assert.deepEqual(incidentIn(sandbox), next);
 });
 
 test('a notification that a dead process left in Masakari is adopted, not sent again (I2)', async () => {
-	const sandbox = createSandbox({ ...quiet, n1: 'down/down/down' });
-	put(sandbox, 'hosts/n1', incidentOf('n1', -5));
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'down/down/down' });
+	putInKv(sandbox, 'hosts/n1', incidentOf('n1', -5));
 	const { masakari } = sandbox.open();
 	const readFacts: typeof masakari.readFacts = async (now) => {
 		const facts = await masakari.readFacts(now);
-		return facts.ok ? { ...facts, rows: [rowOf('n1', -5)] } : facts;
+		return facts.ok ? { ...facts, rows: [notificationRowOf('n1', -5)] } : facts;
 	};
-	await run(sandbox, 'c2', { masakari: { ...masakari, readFacts } });
+	await runOneCycle(sandbox, 'c2', { masakari: { ...masakari, readFacts } });
 	const { state, uuid, generated_times } = incidentIn(sandbox) ?? {};
 	assert.deepEqual([state, uuid, generated_times], ['notified', 'row-n1-5', [timeAt(-5)]]);
 	assert.equal(sandbox.posts.length, 0);
@@ -68,23 +75,23 @@ test('a notification that a dead process left in Masakari is adopted, not sent a
 
 test('two failed hosts that may be recovered are reported in separate cycles', async () => {
 	const sandbox = createSandbox(bothDown, { storm: { atOnce: 2, perHour: 2 } });
-	await run(sandbox);
-	sandbox.pass(16);
-	const { result } = await run(sandbox);
+	await runOneCycle(sandbox);
+	sandbox.advanceSeconds(16);
+	const { result } = await runOneCycle(sandbox);
 	assert.deepEqual([result.notified, sandbox.posts.length], [['n1'], 1]);
-	await run(sandbox);
+	await runOneCycle(sandbox);
 	assert.deepEqual(
 		sandbox.posts.map(({ hostname }) => hostname),
 		['n1', 'n2'],
 	);
 });
 test('a step that fails under the lock is reported, and the next cycle retries it', async () => {
-	const sandbox = createSandbox(quiet);
-	put(sandbox, 'hosts/n1', notifiedOf('n1', -600, { masakari_status: 'finished' }));
-	await run(sandbox);
-	sandbox.pass(16);
-	sandbox.before('transact', noAnswer);
-	const { result } = await run(sandbox);
+	const sandbox = createSandbox(healthyHosts);
+	putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -600, { masakari_status: 'finished' }));
+	await runOneCycle(sandbox);
+	sandbox.advanceSeconds(16);
+	sandbox.before('transact', throwConsulTimeout);
+	const { result } = await runOneCycle(sandbox);
 	assert.deepEqual([result.closed, result.failures], [[], ['no answer']]);
-	assert.deepEqual((await run(sandbox)).result.closed, ['n1'], 'the next cycle closes it');
+	assert.deepEqual((await runOneCycle(sandbox)).result.closed, ['n1'], 'the next cycle closes it');
 });

@@ -13,16 +13,16 @@ import {
 	renewCapacityReport,
 } from '../../../handlers/lib/act/capacity.ts';
 import { defaultCapacitySettings } from '../../../handlers/lib/capacity/cloud.ts';
-import { findShortages } from '../../../handlers/lib/report/capacity-check.ts';
+import { shortageFindings } from '../../../handlers/lib/report/capacity-check.ts';
 import { placedVmOf } from '../../../handlers/lib/schema/answers/capacity-answers.ts';
 import { parseVms } from '../../../handlers/lib/schema/answers/nova-answers.ts';
-import { type Listed, listedVm, serveCloud } from '../../fixtures/servers/listed-cloud.ts';
+import { type CloudListings, listedVm, serveCloud } from '../../fixtures/servers/listed-cloud.ts';
 
 /**
  * Starts a cloud in which `n1` is full with three VMs, and `n2` has capacity for two. Lists have
  * two rows per page.
  */
-async function startCloud(t: TestContext, changes: Partial<Listed> = {}) {
+async function startCloud(t: TestContext, changes: Partial<CloudListings> = {}) {
 	const vms = [3, 2, 1].map((number) => listedVm(number, 'n1', 1024));
 	const { listed, env, close } = await serveCloud({
 		hosts: { n1: 3072, n2: 2048 },
@@ -52,7 +52,7 @@ test('the check caches its report, which is valid for 40 minutes', async (t) => 
 	const { config, check } = await startCloud(t);
 	assert.equal(readCapacityReport(config, 0)?.doubt?.kind, 'not-read');
 	const report = await check();
-	const [finding] = findShortages(report);
+	const [finding] = shortageFindings(report);
 	assert.deepEqual([finding?.code, finding?.level, finding?.host], ['no-room', 1, 'n1']);
 	const reportAfter = (minutes: number) =>
 		readCapacityReport(config, (report.read_at ?? 0) + minutes * 60_000);
@@ -64,7 +64,7 @@ test('a later reading fetches only the VMs that are new, moved or deleted', asyn
 	const { listed, check, read } = await startCloud(t);
 	await check();
 	const updated = new Date().toISOString();
-	listed.rows = 0;
+	listed.rowsSent = 0;
 	listed.vms = [
 		listedVm(4, 'n1', 512, { updated }),
 		listedVm(3, 'n1', 0, { updated, status: 'DELETED' }),
@@ -73,7 +73,7 @@ test('a later reading fetches only the VMs that are new, moved or deleted', asyn
 	];
 	listed.hosts['n1'] = 1536;
 	const places = (await read()).vms.map(({ name, host }) => `${name} on ${host}`);
-	assert.deepEqual([places, listed.rows], [['vm-1 on n2', 'vm-2 on n1', 'vm-4 on n1'], 3]);
+	assert.deepEqual([places, listed.rowsSent], [['vm-1 on n2', 'vm-2 on n1', 'vm-4 on n1'], 3]);
 });
 
 test('a new host is seen by the next reading', async (t) => {
@@ -121,7 +121,7 @@ test('in a large cloud only the check may list all VMs', async (t) => {
 	const hosts = Object.fromEntries(Array.from({ length: 51 }, (_, i) => [`n${i + 1}`, 4096]));
 	const { listed, read } = await startCloud(t, { hosts });
 	await assert.rejects(read(), /not-read/);
-	assert.equal(listed.rows, 0);
+	assert.equal(listed.rowsSent, 0);
 });
 
 test('server groups are read beyond the first page', async (t) => {
@@ -132,15 +132,18 @@ test('server groups are read beyond the first page', async (t) => {
 	}));
 	const { read } = await startCloud(t, { groups });
 	assert.deepEqual(
-		(await read()).groups.map(({ mostPerHost }) => mostPerHost),
+		(await read()).groups.map(({ maxPerHost: mostPerHost }) => mostPerHost),
 		[1, 2, 3],
 	);
 });
 
 for (const [kind, changes] of [
 	['not-admin', { role: 'reader' }],
-	['left-out', { instead: { '/allocation_candidates': { json: { provider_summaries: {} } } } }],
-	['unreadable', { instead: { '/v2.1/servers/detail': { json: { servers: [{}] } } } }],
+	[
+		'left-out',
+		{ forcedResponses: { '/allocation_candidates': { json: { provider_summaries: {} } } } },
+	],
+	['unreadable', { forcedResponses: { '/v2.1/servers/detail': { json: { servers: [{}] } } } }],
 ] as const) {
 	test(`incomplete data gives no forecast: ${kind}`, async (t) => {
 		const { outlook, doubt } = await (await startCloud(t, changes)).check();
@@ -151,7 +154,7 @@ for (const [kind, changes] of [
 test('an unreachable cell is named, even if the listing of VMs fails', async (t) => {
 	const { listed, check } = await startCloud(t);
 	await check();
-	listed.instead = {
+	listed.forcedResponses = {
 		'/v2.1/servers/detail': { status: 500 },
 		'/v2.1/os-services': { json: { services: [{ host: 'n2', status: 'UNKNOWN' }] } },
 	};
@@ -160,12 +163,12 @@ test('an unreachable cell is named, even if the listing of VMs fails', async (t)
 
 test('no VMs are listed if a permission is missing or the cache cannot be used', async (t) => {
 	const { listed, config, check } = await startCloud(t, {
-		instead: { '/allocation_candidates': { status: 401 } },
+		forcedResponses: { '/allocation_candidates': { status: 401 } },
 	});
 	assert.equal((await check()).doubt?.kind, 'refused');
-	listed.instead = {};
+	listed.forcedResponses = {};
 	chmodSync(config.cacheDir, 0o777);
-	assert.deepEqual([(await check()).doubt?.kind, listed.rows], ['unreadable', 0]);
+	assert.deepEqual([(await check()).doubt?.kind, listed.rowsSent], ['unreadable', 0]);
 });
 
 test('a VM that boots from a volume needs no root disk, and extra specs are counted', () => {

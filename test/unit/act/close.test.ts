@@ -9,26 +9,33 @@ import { holdText } from '../../../handlers/lib/messages/holds.ts';
 import type { HeldOutage } from '../../../handlers/lib/model/incident.ts';
 import {
 	createSandbox,
-	holderOf,
 	incidentIn,
-	noAnswer,
-	put,
-	run,
+	lockHolderOf,
+	loseLockToPeer,
+	putInKv,
+	runOneCycle,
 	type Sandbox,
-	stopHolder,
 	storedIn,
-} from '../../fixtures/memory/effects.ts';
-import { all, masakariOf, notifiedOf, now, quiet, wordOf } from '../../fixtures/memory/world.ts';
+	throwConsulTimeout,
+} from '../../fixtures/memory/sandbox.ts';
+import {
+	healthyHosts,
+	masakariOf,
+	notifiedIncidentOf,
+	now,
+	overrideOf,
+	withSameHealth,
+} from '../../fixtures/memory/world.ts';
 
 /**
  * A cloud in which n1 was reported, and has been back for longer than `confirm`. The next cycle
  * closes its incident.
  */
 async function withReturnedHost(): Promise<Sandbox> {
-	const sandbox = createSandbox(quiet);
-	put(sandbox, 'hosts/n1', notifiedOf('n1', -600, { masakari_status: 'finished' }));
-	await run(sandbox);
-	sandbox.pass(16);
+	const sandbox = createSandbox(healthyHosts);
+	putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -600, { masakari_status: 'finished' }));
+	await runOneCycle(sandbox);
+	sandbox.advanceSeconds(16);
 	return sandbox;
 }
 /** Returns the only record in the history. */
@@ -42,14 +49,14 @@ const postedEvents = ({ posts }: Sandbox) => posts.map(({ payload }) => payload.
 
 test('an incident is closed in one transaction, and the next cycle sends STARTED (I2)', async () => {
 	const sandbox = await withReturnedHost();
-	await run(sandbox);
+	await runOneCycle(sandbox);
 	assert.equal(incidentIn(sandbox), undefined);
 	assert.deepEqual(
 		[recordIn(sandbox).closed.reason, recordIn(sandbox).started?.state],
 		['returned', 'pending'],
 	);
-	await run(sandbox, 'c2');
-	await run(sandbox);
+	await runOneCycle(sandbox, 'c2');
+	await runOneCycle(sandbox);
 	assert.deepEqual(
 		[postedEvents(sandbox), recordIn(sandbox).started?.state],
 		[['STARTED'], 'accepted'],
@@ -57,16 +64,16 @@ test('an incident is closed in one transaction, and the next cycle sends STARTED
 });
 test('a process that was paused and lost the lock closes nothing', async () => {
 	const sandbox = await withReturnedHost();
-	sandbox.before('transact', () => void stopHolder(sandbox));
-	await run(sandbox);
+	sandbox.before('transact', () => void loseLockToPeer(sandbox));
+	await runOneCycle(sandbox);
 	assert.ok(incidentIn(sandbox));
 	assert.deepEqual(storedIn(sandbox).history, {});
 });
 test('an incident that was changed meanwhile stays open', async () => {
 	const sandbox = await withReturnedHost();
-	const next = notifiedOf('n1', -1);
-	sandbox.before('transact', () => put(sandbox, 'hosts/n1', next));
-	await run(sandbox);
+	const next = notifiedIncidentOf('n1', -1);
+	sandbox.before('transact', () => putInKv(sandbox, 'hosts/n1', next));
+	await runOneCycle(sandbox);
 	assert.deepEqual(incidentIn(sandbox), next);
 });
 
@@ -86,18 +93,18 @@ function clockAhead(sandbox: Sandbox) {
 }
 test('a controller whose clock is wrong leaves STARTED to another', async () => {
 	const sandbox = await withReturnedHost();
-	await run(sandbox);
-	await run(sandbox, 'c1', clockAhead(sandbox));
+	await runOneCycle(sandbox);
+	await runOneCycle(sandbox, 'c1', clockAhead(sandbox));
 	assert.deepEqual([postedEvents(sandbox), recordIn(sandbox).started?.tries], [[], 0]);
-	await run(sandbox, 'c2');
+	await runOneCycle(sandbox, 'c2');
 	assert.deepEqual(postedEvents(sandbox), ['STARTED']);
 });
 test('a retry of STARTED keeps its generated time, by which Masakari detects a duplicate', async () => {
 	const sandbox = await withReturnedHost();
-	sandbox.answers.push({ kind: 'ambiguous', error: 'no answer' });
+	sandbox.postAnswers.push({ kind: 'ambiguous', error: 'no answer' });
 	for (let cycles = 0; cycles < 3; cycles++) {
-		await run(sandbox);
-		sandbox.pass(60);
+		await runOneCycle(sandbox);
+		sandbox.advanceSeconds(60);
 	}
 	const times = sandbox.posts.map(({ generated_time }) => generated_time);
 	const first = generatedTimeAt(now + 76_000);
@@ -105,7 +112,7 @@ test('a retry of STARTED keeps its generated time, by which Masakari detects a d
 });
 test('of two controllers that see STARTED pending, one sends it', async () => {
 	const sandbox = await withReturnedHost();
-	await run(sandbox);
+	await runOneCycle(sandbox);
 	const step = { kind: 'notify-up', key: recordIn(sandbox).key, tries: 0 } as const;
 	const facts = masakariOf(['n1']);
 	await Promise.all(['c1', 'c2'].map((self) => sendStarted(step, facts, sandbox.open(self))));
@@ -113,30 +120,30 @@ test('of two controllers that see STARTED pending, one sends it', async () => {
 });
 test('STARTED is sent at most three times, and not after ten minutes', async () => {
 	const sandbox = await withReturnedHost();
-	sandbox.answers.push(...Array(9).fill({ kind: 'ambiguous', error: 'no answer' }));
-	for (let cycles = 0; cycles < 6; cycles++) await run(sandbox);
+	sandbox.postAnswers.push(...Array(9).fill({ kind: 'ambiguous', error: 'no answer' }));
+	for (let cycles = 0; cycles < 6; cycles++) await runOneCycle(sandbox);
 	assert.equal(sandbox.posts.length, 3);
 	const late = await withReturnedHost();
-	await run(late);
-	late.pass(601);
-	await run(late);
+	await runOneCycle(late);
+	late.advanceSeconds(601);
+	await runOneCycle(late);
 	assert.deepEqual(postedEvents(late), []);
 });
 test('no try is used up if Masakari is unreachable or the run is out of time', async () => {
 	const sandbox = await withReturnedHost();
 	const { masakari } = sandbox.open();
 	const connect = async () => ({ ok: false as const, error: 'connection refused' });
-	await run(sandbox);
-	await run(sandbox, 'c1', { masakari: { ...masakari, connect } });
-	await run(sandbox, 'c1', { postUntil: 0 });
+	await runOneCycle(sandbox);
+	await runOneCycle(sandbox, 'c1', { masakari: { ...masakari, connect } });
+	await runOneCycle(sandbox, 'c1', { postUntil: 0 });
 	assert.deepEqual([postedEvents(sandbox), recordIn(sandbox).started?.tries], [[], 0]);
-	await run(sandbox);
+	await runOneCycle(sandbox);
 	assert.equal(recordIn(sandbox).started?.state, 'accepted');
 });
 test('in mode observe incidents are closed, and nothing is sent', async () => {
 	const sandbox = await withReturnedHost();
 	const settings = { ...sandbox.open().settings, mode: 'observe' as const };
-	for (let cycles = 0; cycles < 2; cycles++) await run(sandbox, 'c1', { settings });
+	for (let cycles = 0; cycles < 2; cycles++) await runOneCycle(sandbox, 'c1', { settings });
 	assert.deepEqual([recordIn(sandbox).started?.state, postedEvents(sandbox)], ['pending', []]);
 });
 
@@ -144,14 +151,14 @@ test('in mode observe incidents are closed, and nothing is sent', async () => {
 
 /** A pause has held n1 for 30 s on two controllers, and n1 is back. */
 async function withHeldOutage(): Promise<Sandbox> {
-	const sandbox = createSandbox({ ...quiet, n1: 'up/up/down' });
-	const { version, ...deploy } = wordOf();
-	put(sandbox, 'paused', { version, pauses: { deploy } });
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'up/up/down' });
+	const { version, ...deploy } = overrideOf();
+	putInKv(sandbox, 'paused', { version, pauses: { deploy } });
 	for (let cycles = 0; cycles < 3; cycles++) {
-		for (const self of ['c1', 'c2']) await run(sandbox, self);
-		sandbox.pass(10);
+		for (const self of ['c1', 'c2']) await runOneCycle(sandbox, self);
+		sandbox.advanceSeconds(10);
 	}
-	sandbox.hosts = quiet;
+	sandbox.hosts = healthyHosts;
 	return sandbox;
 }
 const heldIn = (sandbox: Sandbox) =>
@@ -159,23 +166,23 @@ const heldIn = (sandbox: Sandbox) =>
 
 test('a host that a gate held until it came back is recorded once, by all controllers together', async () => {
 	const sandbox = await withHeldOutage();
-	for (const self of ['c1', 'c2', 'c1']) await run(sandbox, self);
+	for (const self of ['c1', 'c2', 'c1']) await runOneCycle(sandbox, self);
 	assert.deepEqual(heldIn(sandbox), [
 		{
 			version: 1,
 			name: 'n1',
 			reason: 'held',
-			held: { paused: holdText({ kind: 'paused', pause: 'deploy', said: wordOf() }) },
+			held: { paused: holdText({ kind: 'paused', pause: 'deploy', said: overrideOf() }) },
 			fell_at: now,
 			closed_at: now + 30_000,
 		},
 	]);
-	assert.equal(holderOf(sandbox), undefined);
+	assert.equal(lockHolderOf(sandbox), undefined);
 });
 test('a controller that lost the lock records nothing', async () => {
 	const sandbox = await withHeldOutage();
-	sandbox.before('transact', () => void stopHolder(sandbox));
-	await run(sandbox);
+	sandbox.before('transact', () => void loseLockToPeer(sandbox));
+	await runOneCycle(sandbox);
 	assert.deepEqual(heldIn(sandbox), []);
 });
 
@@ -183,7 +190,7 @@ test('a controller that lost the lock records nothing', async () => {
 
 const key = (n: number) => `history/20240101T00${String(n).padStart(4, '0')}Z`;
 test('600 hosts held in one storm neither overfill the history nor displace incidents', async () => {
-	const sandbox = createSandbox(quiet);
+	const sandbox = createSandbox(healthyHosts);
 	const held: HeldOutage = {
 		version: 1,
 		name: 'n1',
@@ -192,10 +199,14 @@ test('600 hosts held in one storm neither overfill the history nor displace inci
 		fell_at: now - 90_000,
 		closed_at: now - 60_000,
 	};
-	const { started: _, ...closed } = closedIncident(notifiedOf('n1', -90_000), 'returned', 0);
-	for (let n = 0; n < 600; n++) put(sandbox, `${key(n)}-held`, held);
-	for (let n = 0; n < 210; n++) put(sandbox, `${key(n)}-n1`, closed);
-	for (let cycles = 0; cycles < 8; cycles++) await run(sandbox);
+	const { started: _, ...closed } = closedIncident(
+		notifiedIncidentOf('n1', -90_000),
+		'returned',
+		0,
+	);
+	for (let n = 0; n < 600; n++) putInKv(sandbox, `${key(n)}-held`, held);
+	for (let n = 0; n < 210; n++) putInKv(sandbox, `${key(n)}-n1`, closed);
+	for (let cycles = 0; cycles < 8; cycles++) await runOneCycle(sandbox);
 	const { history, held: remainingHeld } = storedIn(sandbox);
 	assert.deepEqual([Object.keys(history).length, Object.keys(remainingHeld).length], [200, 200]);
 	assert.equal(
@@ -205,10 +216,14 @@ test('600 hosts held in one storm neither overfill the history nor displace inci
 	);
 });
 test('a failure to delete history is reported, and does not abort the cycle', async () => {
-	const sandbox = createSandbox({ ...quiet, ...all(['n1'], 'up/up/down') });
+	const sandbox = createSandbox({ ...healthyHosts, ...withSameHealth(['n1'], 'up/up/down') });
 	for (let n = 0; n < 210; n++)
-		put(sandbox, `${key(n)}-n1`, closedIncident(notifiedOf('n1', -90_000), 'forgotten', 0));
-	sandbox.before('transact', noAnswer);
-	const { result } = await run(sandbox);
+		putInKv(
+			sandbox,
+			`${key(n)}-n1`,
+			closedIncident(notifiedIncidentOf('n1', -90_000), 'forgotten', 0),
+		);
+	sandbox.before('transact', throwConsulTimeout);
+	const { result } = await runOneCycle(sandbox);
 	assert.deepEqual(result.failures, ['no answer']);
 });

@@ -5,22 +5,31 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
-import { brief } from '../../fixtures/findings.ts';
-import { incidentIn, run } from '../../fixtures/memory/effects.ts';
-import { createLab, type FenceLab, well } from '../../fixtures/memory/fencing.ts';
-import { operate } from '../../fixtures/memory/operator.ts';
-import { fencing } from '../../fixtures/memory/world.ts';
+import { summarizeFinding } from '../../fixtures/findings.ts';
+import {
+	createFencingSandbox,
+	type FencingSandbox,
+	fourHealthyHosts,
+} from '../../fixtures/memory/fencing.ts';
+import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
+import { incidentIn, runOneCycle } from '../../fixtures/memory/sandbox.ts';
+import { powerOffFencing } from '../../fixtures/memory/world.ts';
 
 /** `n1` and its BMC have been unreachable for two minutes. */
 async function withoutBmc(healths = 'down/down/down', mode: 'off' | 'verify' = 'off') {
-	const lab = createLab(healths, { fencing: { ...fencing, mode, forceDown: true } });
+	const lab = createFencingSandbox(healths, {
+		fencing: { ...powerOffFencing, mode, forceDown: true },
+	});
 	lab.bmcs['n1'] = { power: 'off', error: 'no answer' };
-	await lab.cycles(12);
+	await lab.runCycles(12);
 	return lab;
 }
-const declareOff = (lab: FenceLab) => operate(lab, 'recover', 'n1', '--is-off', '--reason', 'dark');
-const requests = (lab: FenceLab) => lab.said().filter((call) => /^(Nova|POST)/.test(call));
-const findings = async (lab: FenceLab) => decideFindings((await run(lab)).planned).map(brief);
+const declareOff = (lab: FencingSandbox) =>
+	runOperatorCommand(lab, 'recover', 'n1', '--is-off', '--reason', 'dark');
+const requests = (lab: FencingSandbox) =>
+	lab.requests().filter((call) => /^(Nova|POST)/.test(call));
+const findings = async (lab: FencingSandbox) =>
+	decideFindings((await runOneCycle(lab)).plan).map(summarizeFinding);
 
 for (const mode of ['off', 'verify'] as const) {
 	test(`a host that failed with its BMC is critical, and the suggested command recovers it: ${mode}`, async () => {
@@ -31,12 +40,12 @@ for (const mode of ['off', 'verify'] as const) {
 			),
 		);
 		await declareOff(lab);
-		await lab.cycles(2);
+		await lab.runCycles(2);
 		assert.deepEqual(requests(lab), ['Nova: n1 down', 'POST n1 NORMAL']);
 		assert.equal(incidentIn(lab)?.fencing?.readings, 0);
-		lab.hosts = well;
-		lab.pass(900);
-		await lab.cycles(5);
+		lab.hosts = fourHealthyHosts;
+		lab.advanceSeconds(900);
+		await lab.runCycles(5);
 		assert.equal(lab.kv.read('said-off/n1/'), null);
 	});
 }
@@ -49,24 +58,25 @@ test('--is-off is neither suggested nor accepted while a network has the host up
 });
 
 test('--is-off is refused while the BMC reports on', async () => {
-	await assert.rejects(declareOff(createLab()), /n1 is not off/);
+	await assert.rejects(declareOff(createFencingSandbox()), /n1 is not off/);
 });
 
-const invalidations: Readonly<Record<string, (lab: FenceLab) => unknown>> = {
+const invalidations: Readonly<Record<string, (lab: FencingSandbox) => unknown>> = {
 	'a network has the host up': (lab) =>
-		Object.assign(lab, { hosts: { ...well, n1: 'up/down/down' } }),
+		Object.assign(lab, { hosts: { ...fourHealthyHosts, n1: 'up/down/down' } }),
 	'its BMC reports on': (lab) => Object.assign(lab.bmcs, { n1: { power: 'on', isStuck: true } }),
-	'15 minutes have passed': (lab) => lab.pass(900),
-	'recover is repeated without it': (lab) => operate(lab, 'recover', 'n1', '--reason', 'not sure'),
+	'15 minutes have passed': (lab) => lab.advanceSeconds(900),
+	'recover is repeated without it': (lab) =>
+		runOperatorCommand(lab, 'recover', 'n1', '--reason', 'not sure'),
 };
 for (const [what, happen] of Object.entries(invalidations)) {
 	test(`--is-off is no longer a proof once ${what} (I10)`, async () => {
 		const lab = await withoutBmc();
 		await declareOff(lab);
 		await happen(lab);
-		await lab.cycles(3);
+		await lab.runCycles(3);
 		lab.bmcs['n1'] = { power: 'on', error: 'no answer' };
-		await lab.cycles(6);
+		await lab.runCycles(6);
 		assert.deepEqual(requests(lab), []);
 	});
 }

@@ -10,25 +10,29 @@ import type { Vm } from '../../../handlers/lib/model/openstack.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
 import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
-import { run, viewIn } from '../../fixtures/memory/effects.ts';
-import { createLab, type FenceLab, well } from '../../fixtures/memory/fencing.ts';
-import { operate } from '../../fixtures/memory/operator.ts';
+import {
+	createFencingSandbox,
+	type FencingSandbox,
+	fourHealthyHosts,
+} from '../../fixtures/memory/fencing.ts';
+import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
+import { runOneCycle, viewIn } from '../../fixtures/memory/sandbox.ts';
 
 const post = 'POST n1 NORMAL';
 const fromImage: Vm = { id: 'db', name: 'db', status: 'SHUTOFF', fault: null };
 const fromVolume: Vm = { ...fromImage, id: 'web', bootsFromVolume: true };
 
 /** `n1` has failed and has these VMs, in a cloud with `vm_disks: ask`. */
-function labWithVms(...vms: Vm[]): FenceLab {
-	const lab = createLab('down/down/down', { holdsForDisks: true });
+function labWithVms(...vms: Vm[]): FencingSandbox {
+	const lab = createFencingSandbox('down/down/down', { holdsForDisks: true });
 	lab.nova.vms = { n1: vms };
 	return lab;
 }
 
 /** Returns the actions taken on `n1` within a minute. Reading its BMC does not count as one. */
-async function actions(lab: FenceLab): Promise<string[]> {
-	await lab.cycles(6);
-	return lab.said().filter((action) => action !== 'status n1');
+async function actions(lab: FencingSandbox): Promise<string[]> {
+	await lab.runCycles(6);
+	return lab.requests().filter((action) => action !== 'status n1');
 }
 
 test('a host with a local disk is neither powered off nor reported, and is critical', async () => {
@@ -36,7 +40,7 @@ test('a host with a local disk is neither powered off nor reported, and is criti
 	assert.deepEqual(await actions(lab), []);
 	const cyclePlan = plan(await observeAll(lab.open()));
 	assert.deepEqual(cyclePlan.holds.get('n1'), [{ gate: 'disks', kind: 'local-disks', vms: 1 }]);
-	const [finding] = decideFindings((await run(lab)).planned);
+	const [finding] = decideFindings((await runOneCycle(lab)).plan);
 	assert.deepEqual([finding?.code, finding?.level], ['held-by-disks', 2]);
 	assert.deepEqual(Object.keys(viewIn(lab)?.hosts['n1']?.held ?? {}), ['masakari']);
 });
@@ -44,8 +48,11 @@ test('a host with a local disk is neither powered off nor reported, and is criti
 test('recover accepts the loss of local disks only with --yes', async () => {
 	const lab = labWithVms(fromImage);
 	await actions(lab);
-	await assert.rejects(operate(lab, 'recover', 'n1', '--reason', 'burnt'), /erase the disks/);
-	await operate(lab, 'recover', 'n1', '--reason', 'burnt', '--yes');
+	await assert.rejects(
+		runOperatorCommand(lab, 'recover', 'n1', '--reason', 'burnt'),
+		/erase the disks/,
+	);
+	await runOperatorCommand(lab, 'recover', 'n1', '--reason', 'burnt', '--yes');
 	assert.ok((await actions(lab)).includes(post));
 });
 
@@ -64,15 +71,15 @@ test('a host is held only while its cell is unreachable', async () => {
 });
 
 test('without vm_disks: ask, a local disk does not hold a host', async () => {
-	const lab = createLab();
+	const lab = createFencingSandbox();
 	lab.nova.vms = { n1: [fromImage] };
 	assert.ok((await actions(lab)).includes(post));
 });
 
 test('the VMs of a healthy host are not read, and the host counts as protected', async () => {
 	const lab = labWithVms(fromImage);
-	lab.hosts = well;
-	await lab.cycles(1);
+	lab.hosts = fourHealthyHosts;
+	await lab.runCycles(1);
 	const cyclePlan = plan(await observeAll(lab.open()));
 	assert.deepEqual(
 		[cyclePlan.world.vms?.size, decideProtection(cyclePlan, []).get('n1')],

@@ -9,27 +9,33 @@ import type { PostAnswer } from '../../../handlers/lib/decide/recovery/notificat
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
 import { timers } from '../../../handlers/lib/model/timers.ts';
-import { literally } from '../../fixtures/findings.ts';
+import { literalPattern } from '../../fixtures/findings.ts';
 import {
-	confirmed,
-	holderOf,
 	incidentIn,
-	noAnswer,
-	publish,
-	put,
-	run,
+	lockHolderOf,
+	loseLockToPeer,
+	publishPeerView,
+	putInKv,
+	runOneCycle,
 	type Sandbox,
-	stopHolder,
+	sandboxWithFailedHost,
+	throwConsulTimeout,
 	viewIn,
-} from '../../fixtures/memory/effects.ts';
-import { all, quiet, timeAt, viewOf, wordOf } from '../../fixtures/memory/world.ts';
+} from '../../fixtures/memory/sandbox.ts';
+import {
+	healthyHosts,
+	overrideOf,
+	timeAt,
+	viewOf,
+	withSameHealth,
+} from '../../fixtures/memory/world.ts';
 
 /** Runs a cycle every 5 s, each in a new process, until this many POSTs were sent. */
 async function untilPosts(sandbox: Sandbox, count: number): Promise<void> {
 	for (let cycles = 0; sandbox.posts.length < count; cycles++) {
 		assert.ok(cycles < 60, `${sandbox.posts.length} POSTs within 300 s`);
-		sandbox.pass(5);
-		await run(sandbox);
+		sandbox.advanceSeconds(5);
+		await runOneCycle(sandbox);
 	}
 }
 
@@ -40,10 +46,10 @@ function assertNothingSent(sandbox: Sandbox): void {
 
 // The revalidation. It happens under the lock, after connecting.
 
-const agreeingView = viewOf({ hosts: { ...quiet, n1: 'up/up/down' } });
+const agreeingView = viewOf({ hosts: { ...healthyHosts, n1: 'up/up/down' } });
 
 const setHealth = (n1: string) => (sandbox: Sandbox) => {
-	sandbox.hosts = { ...quiet, n1 };
+	sandbox.hosts = { ...healthyHosts, n1 };
 };
 const changesAtRevalidation: readonly {
 	readonly name: string;
@@ -59,46 +65,49 @@ const changesAtRevalidation: readonly {
 	{
 		name: 'is undecided (I5)',
 		change: setHealth('up/up/unknown'),
-		yieldReason: literally(reasons.noLongerDue('n1', [])),
+		yieldReason: literalPattern(reasons.noLongerFailed('n1', [])),
 	},
 	{
 		name: 'is on a network that cannot be read (I5)',
 		change: (sandbox) => {
 			sandbox.unreadable = ['storage'];
 		},
-		yieldReason: literally(reasons.noLongerDue('n1', [{ network: 'storage', error: 'no leader' }])),
+		yieldReason: literalPattern(
+			reasons.noLongerFailed('n1', [{ network: 'storage', error: 'no leader' }]),
+		),
 	},
 	{
 		name: 'answers a probe (I1)',
 		change: (sandbox) => {
-			sandbox.door = 'answered';
+			sandbox.probeResult = 'answered';
 		},
 	},
 	{
 		name: 'is not the only one that failed (I6)',
 		change: (sandbox) => {
-			sandbox.hosts = { ...quiet, ...all(['n1', 'n2'], 'up/up/down') };
+			sandbox.hosts = { ...healthyHosts, ...withSameHealth(['n1', 'n2'], 'up/up/down') };
 		},
 	},
 	{
 		name: 'is in maintenance (I4)',
-		change: (sandbox) => put(sandbox, 'maintenance/n1', wordOf()),
+		change: (sandbox) => putInKv(sandbox, 'maintenance/n1', overrideOf()),
 	},
 	{
 		name: 'is alive for most other controllers (I1)',
 		change: (sandbox) => {
-			for (const self of ['c3', 'c4']) publish(sandbox, self, viewOf({ hosts: quiet }));
+			for (const self of ['c3', 'c4'])
+				publishPeerView(sandbox, self, viewOf({ hosts: healthyHosts }));
 		},
 	},
 ];
 for (const { name, change, yieldReason } of changesAtRevalidation) {
 	test(`a host that ${name} at the revalidation is not reported`, async () => {
-		const sandbox = await confirmed();
-		publish(sandbox, 'c2', agreeingView);
+		const sandbox = await sandboxWithFailedHost();
+		publishPeerView(sandbox, 'c2', agreeingView);
 		sandbox.after('connect', () => change(sandbox));
-		const { result } = await run(sandbox);
+		const { result } = await runOneCycle(sandbox);
 		assertNothingSent(sandbox);
-		assert.equal(holderOf(sandbox), undefined, 'the lock is free');
+		assert.equal(lockHolderOf(sandbox), undefined, 'the lock is free');
 		const reason = viewIn(sandbox)?.stands_back?.reason;
 		if (yieldReason) assert.match(reason ?? '', yieldReason);
 		else assert.equal(reason, undefined);
@@ -111,19 +120,19 @@ for (const { name, change, yieldReason } of changesAtRevalidation) {
 }
 
 test('a host that was alive at the revalidation starts a new grace period (I1)', async () => {
-	const sandbox = await confirmed();
+	const sandbox = await sandboxWithFailedHost();
 	sandbox.after('connect', () => {
-		sandbox.door = 'answered';
+		sandbox.probeResult = 'answered';
 	});
-	await run(sandbox);
-	sandbox.door = 'silent';
-	sandbox.pass(1);
-	await run(sandbox);
-	sandbox.pass(14);
-	await run(sandbox);
+	await runOneCycle(sandbox);
+	sandbox.probeResult = 'silent';
+	sandbox.advanceSeconds(1);
+	await runOneCycle(sandbox);
+	sandbox.advanceSeconds(14);
+	await runOneCycle(sandbox);
 	assertNothingSent(sandbox);
-	sandbox.pass(1);
-	await run(sandbox);
+	sandbox.advanceSeconds(1);
+	await runOneCycle(sandbox);
 	assert.equal(sandbox.posts.length, 1);
 });
 
@@ -131,20 +140,20 @@ test('a host that was alive at the revalidation starts a new grace period (I1)',
 async function runWithoutMasakari(sandbox: Sandbox): Promise<void> {
 	const { masakari } = sandbox.open();
 	const connect = async () => ({ ok: false as const, error: 'connection refused' });
-	const { result } = await run(sandbox, 'c1', { masakari: { ...masakari, connect } });
+	const { result } = await runOneCycle(sandbox, 'c1', { masakari: { ...masakari, connect } });
 	assert.deepEqual(result.failures, ['connection refused']);
 	assertNothingSent(sandbox);
 }
 test('a controller that cannot connect yields to its peers, and retries after 45 s', async () => {
-	const sandbox = await confirmed();
-	publish(sandbox, 'c2', agreeingView);
+	const sandbox = await sandboxWithFailedHost();
+	publishPeerView(sandbox, 'c2', agreeingView);
 	await runWithoutMasakari(sandbox);
 	assert.equal(viewIn(sandbox)?.stands_back?.reason, 'connection refused');
-	sandbox.pass(44);
-	await run(sandbox);
+	sandbox.advanceSeconds(44);
+	await runOneCycle(sandbox);
 	assertNothingSent(sandbox);
-	sandbox.pass(2);
-	await run(sandbox);
+	sandbox.advanceSeconds(2);
+	await runOneCycle(sandbox);
 	assert.equal(sandbox.posts.length, 1);
 });
 test('a controller that cannot connect retries at once if no peer could act', async () => {
@@ -152,18 +161,18 @@ test('a controller that cannot connect retries at once if no peer could act', as
 		{},
 		{ c2: { ...agreeingView, stands_back: { until: 1e9, reason: 'the same' } } },
 	]) {
-		const sandbox = await confirmed();
-		for (const [self, view] of Object.entries(others)) publish(sandbox, self, view);
+		const sandbox = await sandboxWithFailedHost();
+		for (const [self, view] of Object.entries(others)) publishPeerView(sandbox, self, view);
 		await runWithoutMasakari(sandbox);
-		await run(sandbox);
+		await runOneCycle(sandbox);
 		assert.equal(sandbox.posts.length, 1);
 	}
 });
 test('of two controllers that run at once, one reports the host (I2)', async () => {
-	const sandbox = await confirmed();
-	await run(sandbox, 'c2');
-	sandbox.pass(16);
-	const cycles = await Promise.all(['c1', 'c2'].map((self) => run(sandbox, self)));
+	const sandbox = await sandboxWithFailedHost();
+	await runOneCycle(sandbox, 'c2');
+	sandbox.advanceSeconds(16);
+	const cycles = await Promise.all(['c1', 'c2'].map((self) => runOneCycle(sandbox, self)));
 	assert.equal(sandbox.posts.length, 1);
 	assert.deepEqual(cycles.map(({ result }) => result.elsewhere).sort(), [false, true]);
 });
@@ -171,10 +180,10 @@ test('of two controllers that run at once, one reports the host (I2)', async () 
 // The commit
 
 test('an attempt is in KV, with its generated time, before its request is sent (I2)', async () => {
-	const sandbox = await confirmed();
+	const sandbox = await sandboxWithFailedHost();
 	const incidentsAtPost: (Incident | undefined)[] = [];
 	sandbox.before('post', () => void incidentsAtPost.push(incidentIn(sandbox)));
-	await run(sandbox);
+	await runOneCycle(sandbox);
 	assert.deepEqual(
 		incidentsAtPost.map((incident) => [incident?.state, incident?.attempt.generated_time]),
 		[['notifying', sandbox.posts[0]?.generated_time]],
@@ -185,37 +194,46 @@ const changesBeforeCommit: readonly (readonly [
 	name: string,
 	change: (sandbox: Sandbox) => void,
 ])[] = [
-	['the lock was lost (I2)', stopHolder],
-	['another controller has opened the incident (I2)', (sandbox) => put(sandbox, 'hosts/n1', '{}')],
+	['the lock was lost (I2)', loseLockToPeer],
+	[
+		'another controller has opened the incident (I2)',
+		(sandbox) => putInKv(sandbox, 'hosts/n1', '{}'),
+	],
 	[
 		'an operator sets a pause (I4)',
-		(sandbox) => put(sandbox, 'paused', { version: 1, pauses: {} }),
+		(sandbox) => putInKv(sandbox, 'paused', { version: 1, pauses: {} }),
 	],
-	['an operator starts a maintenance (I4)', (sandbox) => put(sandbox, 'maintenance/n1', wordOf())],
-	['an operator sets a recover override', (sandbox) => put(sandbox, 'recover/n1', wordOf(900))],
+	[
+		'an operator starts a maintenance (I4)',
+		(sandbox) => putInKv(sandbox, 'maintenance/n1', overrideOf()),
+	],
+	[
+		'an operator sets a recover override',
+		(sandbox) => putInKv(sandbox, 'recover/n1', overrideOf(900)),
+	],
 ];
 for (const [name, change] of changesBeforeCommit) {
 	test(`nothing is sent if ${name} between the revalidation and the commit`, async () => {
-		const sandbox = await confirmed();
+		const sandbox = await sandboxWithFailedHost();
 		sandbox.before('transact', () => change(sandbox));
-		const { result } = await run(sandbox);
+		const { result } = await runOneCycle(sandbox);
 		assert.equal(sandbox.posts.length, 0);
 		assert.match(result.failures.join(), /^n1: not committed: /, 'the failure is reported');
 	});
 }
 test('an override that an operator replaces before the commit also stops the POST (I4)', async () => {
 	for (const key of ['maintenance/n1', 'recover/n1']) {
-		const sandbox = await confirmed();
-		put(sandbox, key, wordOf(-3600));
-		sandbox.before('transact', () => put(sandbox, key, wordOf(900)));
-		await run(sandbox);
+		const sandbox = await sandboxWithFailedHost();
+		putInKv(sandbox, key, overrideOf(-3600));
+		sandbox.before('transact', () => putInKv(sandbox, key, overrideOf(900)));
+		await runOneCycle(sandbox);
 		assertNothingSent(sandbox);
 	}
 });
 test('if the answer to the commit is lost, nothing is sent and the attempt stays unresolved (I2)', async () => {
-	const sandbox = await confirmed();
-	sandbox.after('transact', noAnswer);
-	await assert.rejects(run(sandbox));
+	const sandbox = await sandboxWithFailedHost();
+	sandbox.after('transact', throwConsulTimeout);
+	await assert.rejects(runOneCycle(sandbox));
 	assert.equal(sandbox.posts.length, 0);
 	assert.deepEqual(
 		[incidentIn(sandbox)?.attempt.number, incidentIn(sandbox)?.attempt.outcome],
@@ -223,33 +241,33 @@ test('if the answer to the commit is lost, nothing is sent and the attempt stays
 	);
 });
 test('the commit consumes a recover override, and records who gave it', async () => {
-	const sandbox = await confirmed();
-	put(sandbox, 'recover/n1', wordOf(900, 'its rack burns'));
-	await run(sandbox);
+	const sandbox = await sandboxWithFailedHost();
+	putInKv(sandbox, 'recover/n1', overrideOf(900, 'its rack burns'));
+	await runOneCycle(sandbox);
 	assert.equal(sandbox.posts.length, 1);
 	assert.equal(sandbox.kv.read('recover/n1'), null);
 	assert.deepEqual(incidentIn(sandbox)?.recover, {
 		who: 'ann',
 		why: 'its rack burns',
-		at: wordOf().at,
+		at: overrideOf().at,
 	});
 });
 
 // Time limits
 
 test(`reads that are older than ${timers.observationLifetime} s authorise no commit (I1)`, async () => {
-	const sandbox = await confirmed();
+	const sandbox = await sandboxWithFailedHost();
 	sandbox.after('connect', () => {
-		sandbox.before('probe', () => sandbox.pass(timers.observationLifetime + 1));
+		sandbox.before('probe', () => sandbox.advanceSeconds(timers.observationLifetime + 1));
 	});
-	const { result } = await run(sandbox);
+	const { result } = await runOneCycle(sandbox);
 	assertNothingSent(sandbox);
 	assert.deepEqual(result.failures, ['n1: the reads that authorise it are old']);
 });
 test(`a process that is paused for more than ${timers.commitLifetime} s after the commit sends nothing (I1)`, async () => {
-	const sandbox = await confirmed();
-	sandbox.after('transact', () => sandbox.pass(timers.commitLifetime + 1));
-	await run(sandbox);
+	const sandbox = await sandboxWithFailedHost();
+	sandbox.after('transact', () => sandbox.advanceSeconds(timers.commitLifetime + 1));
+	await runOneCycle(sandbox);
 	assert.equal(sandbox.posts.length, 0);
 	assert.equal(
 		incidentIn(sandbox)?.attempt.outcome,
@@ -261,38 +279,38 @@ test(`a process that is paused for more than ${timers.commitLifetime} s after th
 	assert.deepEqual([sandbox.posts[0]?.generated_time], generated_times, 'sent with the same time');
 });
 test('a run that is out of time reports no host, and does not even connect', async () => {
-	const sandbox = await confirmed();
+	const sandbox = await sandboxWithFailedHost();
 	const { clock } = sandbox.open();
-	const { result } = await run(sandbox, 'c1', { postUntil: clock.uptime() - 1 });
+	const { result } = await runOneCycle(sandbox, 'c1', { postUntil: clock.uptime() - 1 });
 	assertNothingSent(sandbox);
 	assert.ok(!sandbox.effects.includes('connect'));
 	assert.deepEqual(result.failures, ['n1: no time is left in this run for a POST']);
 });
 test('a POST is not sent if the commit used up the remaining time', async () => {
-	const sandbox = await confirmed();
+	const sandbox = await sandboxWithFailedHost();
 	const postUntil = sandbox.open().clock.uptime() + 1;
-	sandbox.after('transact', () => sandbox.pass(1.5));
-	await run(sandbox, 'c1', { postUntil });
+	sandbox.after('transact', () => sandbox.advanceSeconds(1.5));
+	await runOneCycle(sandbox, 'c1', { postUntil });
 	assert.equal(sandbox.posts.length, 0);
 	assert.equal(incidentIn(sandbox)?.attempt.outcome, 'unsent');
 });
 test("a notification is dated no later than Masakari's clock", async () => {
-	const sandbox = await confirmed();
+	const sandbox = await sandboxWithFailedHost();
 	const { masakari } = sandbox.open();
 	const readFacts: typeof masakari.readFacts = async (now) => {
 		const facts = await masakari.readFacts(now);
 		return facts.ok ? { ...facts, date: facts.date - 4000 } : facts;
 	};
-	await run(sandbox, 'c1', { masakari: { ...masakari, readFacts } });
+	await runOneCycle(sandbox, 'c1', { masakari: { ...masakari, readFacts } });
 	assert.equal(sandbox.posts[0]?.generated_time, timeAt(16 - 4));
 });
 
 // The answer
 
 test('after an ambiguous result nothing is sent before two empty look-ups, 20 s apart (I2)', async () => {
-	const sandbox = await confirmed();
-	sandbox.answers.push({ kind: 'ambiguous', error: '500' });
-	await run(sandbox);
+	const sandbox = await sandboxWithFailedHost();
+	sandbox.postAnswers.push({ kind: 'ambiguous', error: '500' });
+	await runOneCycle(sandbox);
 	const { attempt } = incidentIn(sandbox) ?? assert.fail('an incident');
 	let lookUps: readonly number[] = [];
 	sandbox.before('transact', () => {
@@ -305,23 +323,23 @@ test('after an ambiguous result nothing is sent before two empty look-ups, 20 s 
 	assert.equal(sandbox.posts[1]?.generated_time, attempt.generated_time, 'the same notification');
 });
 test('failed look-ups never count as empty ones (I2)', async () => {
-	const sandbox = await confirmed();
-	sandbox.answers.push({ kind: 'ambiguous', error: '500' });
-	await run(sandbox);
+	const sandbox = await sandboxWithFailedHost();
+	sandbox.postAnswers.push({ kind: 'ambiguous', error: '500' });
+	await runOneCycle(sandbox);
 	const { masakari } = sandbox.open();
 	const lookUp = async () => ({ ok: false as const, error: '500' });
 	for (let seconds = 0; seconds < 120; seconds += 10) {
-		sandbox.pass(10);
-		await run(sandbox, 'c1', { masakari: { ...masakari, lookUp } });
+		sandbox.advanceSeconds(10);
+		await runOneCycle(sandbox, 'c1', { masakari: { ...masakari, lookUp } });
 	}
 	assert.deepEqual(incidentIn(sandbox)?.attempt.look_ups, []);
 	assert.equal(sandbox.posts.length, 1);
 });
 for (const because of ['duplicate', 'maintenance'] as const) {
 	test(`a 409 (${because}) does not count as accepted unless our notification is found (I2)`, async () => {
-		const sandbox = await confirmed();
-		sandbox.answers.push({ kind: 'conflict', because, error: '409' });
-		await run(sandbox);
+		const sandbox = await sandboxWithFailedHost();
+		sandbox.postAnswers.push({ kind: 'conflict', because, error: '409' });
+		await runOneCycle(sandbox);
 		assert.equal(incidentIn(sandbox)?.attempt.outcome, 'refused');
 		await untilPosts(sandbox, 2);
 		assert.equal(incidentIn(sandbox)?.state, 'notified');
@@ -339,19 +357,19 @@ const refusals: readonly (readonly [answer: PostAnswer, yields: boolean])[] = [
 ];
 for (const [answer, yields] of refusals) {
 	test(`after ${JSON.stringify(answer)} the controller ${yields ? 'yields' : 'does not yield'}`, async () => {
-		const sandbox = await confirmed();
-		sandbox.answers.push(answer);
-		const { result } = await run(sandbox);
+		const sandbox = await sandboxWithFailedHost();
+		sandbox.postAnswers.push(answer);
+		const { result } = await runOneCycle(sandbox);
 		const hasYielded = viewIn(sandbox)?.stands_back != null;
 		assert.deepEqual([hasYielded, result.failures.length], [yields, yields ? 1 : 0]);
 	});
 }
 test('an acceptance is recorded even if the lock is lost and the run is aborted (I2)', async () => {
-	const sandbox = await confirmed();
+	const sandbox = await sandboxWithFailedHost();
 	sandbox.after('post', () => {
-		stopHolder(sandbox);
-		sandbox.isEnding = true;
+		loseLockToPeer(sandbox);
+		sandbox.isTerminating = true;
 	});
-	await run(sandbox).catch(() => {});
+	await runOneCycle(sandbox).catch(() => {});
 	assert.equal(incidentIn(sandbox)?.state, 'notified');
 });

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readPermission } from '../../../handlers/lib/act/permission.ts';
 import type { PermissionResult } from '../../../handlers/lib/decide/recovery/notification.ts';
-import { createSandbox, put, storedIn } from '../../fixtures/memory/effects.ts';
-import { now, quiet } from '../../fixtures/memory/world.ts';
+import { createSandbox, putInKv, storedIn } from '../../fixtures/memory/sandbox.ts';
+import { healthyHosts, now } from '../../fixtures/memory/world.ts';
 
 const day = 86_400;
 const endsAt = now + 90 * day * 1000;
@@ -18,7 +18,7 @@ const granted = (seconds: number) => {
  * probe to Masakari.
  */
 function setUp() {
-	const sandbox = createSandbox(quiet);
+	const sandbox = createSandbox(healthyHosts);
 	const probedBy: string[] = [];
 	let answer: () => Promise<PermissionResult> = async () => ({ ok: true });
 	return {
@@ -43,10 +43,10 @@ function setUp() {
 test('a granted permission is cached for a day', async () => {
 	const { sandbox, probedBy, check } = setUp();
 	assert.deepEqual(await check('c1'), granted(0));
-	sandbox.pass(day - 1);
+	sandbox.advanceSeconds(day - 1);
 	assert.deepEqual(await check('c2'), granted(0));
 	assert.equal(probedBy.length, 1);
-	sandbox.pass(1);
+	sandbox.advanceSeconds(1);
 	assert.deepEqual(await check('c3'), granted(day));
 	assert.equal(probedBy.length, 2);
 });
@@ -55,7 +55,7 @@ test('other credentials are checked at once, and unused ones are dropped after a
 	const { sandbox, probedBy, check } = setUp();
 	await check('c1');
 	assert.deepEqual([await check('c1', 'another'), probedBy.length], [granted(0), 2]);
-	sandbox.pass(7 * day);
+	sandbox.advanceSeconds(7 * day);
 	await check('c1');
 	assert.deepEqual(Object.keys(storedIn(sandbox).notifyPermissions?.value.answers ?? {}), [
 		'monitor',
@@ -69,13 +69,13 @@ test('a refusal is checked again after 10 minutes, so that a repair shows', asyn
 	await check('c1');
 	answerWith(async () => ({ ok: true }));
 	assert.deepEqual(await check('c2'), { ...granted(0), refusal });
-	sandbox.pass(600);
+	sandbox.advanceSeconds(600);
 	assert.deepEqual([await check('c2'), probedBy], [granted(600), ['c1', 'c2']]);
 });
 
 test('a malformed value is left unchanged, and no probe is sent', async () => {
 	const { sandbox, probedBy, check } = setUp();
-	put(sandbox, 'right-to-notify', '{"version": 1}');
+	putInKv(sandbox, 'right-to-notify', '{"version": 1}');
 	assert.deepEqual([await check('c1'), probedBy], [null, []]);
 	assert.equal(storedIn(sandbox).unreadable[0]?.key, 'right-to-notify');
 });

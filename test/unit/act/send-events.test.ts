@@ -9,53 +9,56 @@ import {
 } from '../../../handlers/lib/act/send-events.ts';
 import type { QueuedEvent } from '../../../handlers/lib/model/event.ts';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
-import { decideSight, type Sight } from '../../../handlers/lib/report/event-triggers.ts';
-import { eventLimits, findUnsent } from '../../../handlers/lib/report/outbox.ts';
+import {
+	decideTriggers,
+	type EventObservation,
+} from '../../../handlers/lib/report/event-triggers.ts';
+import { eventLimits, unsentEventFindings } from '../../../handlers/lib/report/outbox.ts';
 import { parseOutbox } from '../../../handlers/lib/schema/kv/stored-annotations.ts';
 import {
-	but,
-	type Given,
-	notifiedOf,
+	healthyExcept,
+	notifiedIncidentOf,
 	now,
+	overrideOf,
 	planAfter,
 	viewOf,
-	wordOf,
+	type WorldSpec,
 	worldOf,
 } from '../../fixtures/memory/world.ts';
 
-const dead = but({ n1: 'down/down/down' });
-const bothDead = but({ n1: 'down/down/down', n2: 'down/down/down' });
-const finished = notifiedOf('n1', -10, { masakari_status: 'finished' });
+const dead = healthyExcept({ n1: 'down/down/down' });
+const bothDead = healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' });
+const finished = notifiedIncidentOf('n1', -10, { masakari_status: 'finished' });
 const closed = { ...finished, reason: 'returned', closed_at: now } as const;
-const reported = (changes: Partial<Incident>): Given => ({
+const reported = (changes: Partial<Incident>): WorldSpec => ({
 	...dead,
-	kept: { incidents: { n1: { ...finished, ...changes } } },
+	kv: { incidents: { n1: { ...finished, ...changes } } },
 });
 
 /**
  * Returns the event input of a world. The test worlds have Consul servers without hostmonitor,
  * whose events are left out.
  */
-function eventInputOf(given: Given): Sight {
-	const input = decideSight(planAfter(40, given));
+function eventInputOf(given: WorldSpec): EventObservation {
+	const input = decideTriggers(planAfter(40, given));
 	return {
 		...input,
-		occasions: input.occasions.filter(({ code }) => code !== 'controller-silent'),
+		triggers: input.triggers.filter(({ code }) => code !== 'controller-silent'),
 	};
 }
 
-const rows: readonly (readonly [string, Given, readonly string[]])[] = [
+const rows: readonly (readonly [string, WorldSpec, readonly string[]])[] = [
 	['all hosts are healthy', {}, []],
 	[
 		'two hosts failed at the same time',
 		bothDead,
 		['critical host-waits n1', 'critical host-waits n2'],
 	],
-	['a host is off in its maintenance', { ...dead, kept: { maintenance: { n1: wordOf() } } }, []],
-	['a host was shut down', but({ n1: 'left/left/left' }), []],
+	['a host is off in its maintenance', { ...dead, kv: { maintenance: { n1: overrideOf() } } }, []],
+	['a host was shut down', healthyExcept({ n1: 'left/left/left' }), []],
 	[
 		'a host failed during a pause',
-		{ ...dead, kept: { pauses: { ann: wordOf() } } },
+		{ ...dead, kv: { pauses: { ann: overrideOf() } } },
 		['warning host-waits n1'],
 	],
 	['the recovery is running', reported({ masakari_status: 'running' }), []],
@@ -67,12 +70,12 @@ const rows: readonly (readonly [string, Given, readonly string[]])[] = [
 	],
 	[
 		'a whole outage passed between two cycles',
-		{ kept: { history: { 'Z-n1': closed } } },
+		{ kv: { history: { 'Z-n1': closed } } },
 		['info host-recovered n1', 'info host-back n1'],
 	],
 	[
 		'an outage ended yesterday',
-		{ kept: { history: { 'Z-n1': { ...closed, closed_at: now - 86_400_000 } } } },
+		{ kv: { history: { 'Z-n1': { ...closed, closed_at: now - 86_400_000 } } } },
 		[],
 	],
 	[
@@ -84,7 +87,7 @@ const rows: readonly (readonly [string, Given, readonly string[]])[] = [
 for (const [what, given, expected] of rows) {
 	test(`if ${what}, the events are: ${expected.join(', ') || 'none'}`, () => {
 		assert.deepEqual(
-			eventInputOf(given).occasions.map(
+			eventInputOf(given).triggers.map(
 				({ level, kind, host, code }) => `${level} ${kind} ${host ?? code}`,
 			),
 			expected,
@@ -93,9 +96,7 @@ for (const [what, given, expected] of rows) {
 }
 
 test('each controller that does not run hostmonitor triggers an event', () => {
-	const { occasions: triggers } = decideSight(
-		planAfter(40, {}, { c2: viewOf({}), c3: viewOf({}) }),
-	);
+	const { triggers } = decideTriggers(planAfter(40, {}, { c2: viewOf({}), c3: viewOf({}) }));
 	assert.deepEqual(
 		triggers.map(({ about }) => about[1]),
 		['c4', 'c5', 'c9'],
@@ -115,7 +116,7 @@ function openOutbox(answer: (event: QueuedEvent) => string | null = () => null) 
 		tried.push(event);
 		return answer(event);
 	};
-	const runFor = async (seconds: number, given: Given) => {
+	const runFor = async (seconds: number, given: WorldSpec) => {
 		const input = eventInputOf(given);
 		for (const end = time + seconds * 1000; time < end; time += 10_000) {
 			for (const self of ['c2', 'c1'])
@@ -156,9 +157,9 @@ test('the controller that acted tries first, then they take turns, and a lost ev
 		tried.slice(0, 3).map(({ sender }) => sender),
 		['c1', 'c2', 'c1'],
 	);
-	assert.equal(tried.length, eventLimits.tries);
+	assert.equal(tried.length, eventLimits.maxTries);
 	assert.deepEqual(
-		findUnsent(queue).map(({ why }) => 'lost' in why && why.lost),
+		unsentEventFindings(queue).map(({ why }) => 'lost' in why && why.lost),
 		[true],
 	);
 });

@@ -10,12 +10,18 @@ import {
 	forecastHost,
 	forecastWithout,
 } from '../../../handlers/lib/capacity/forecast.ts';
-import { cloudOf, group, host, set, vm } from '../../fixtures/memory/capacity.ts';
+import {
+	cloudOf,
+	host,
+	vm,
+	withServerGroup,
+	withSettings,
+} from '../../fixtures/memory/capacity.ts';
 
 /** Returns, for each VM of `n1`, its new host or the reason why it gets none. */
 const placementsIn = (cloud: Cloud) =>
 	Object.fromEntries(
-		forecastHost('n1', cloud).fates.map((placement) => {
+		forecastHost('n1', cloud).placements.map((placement) => {
 			if (placement.kind === 'moves') return [placement.vm.name, placement.to];
 			return [placement.vm.name, placement.kind === 'stays' ? placement.why : placement.why.kind];
 		}),
@@ -88,7 +94,7 @@ const rules: readonly (readonly [rule: string, cloud: Cloud, fates: Record<strin
 	],
 	[
 		'anti-affinity counts the VMs that are already on a host',
-		cloudOf(emptyHosts, [a, { ...b, host: 'n2' }], group('anti-affinity', ['a', 'b'])),
+		cloudOf(emptyHosts, [a, { ...b, host: 'n2' }], withServerGroup('anti-affinity', ['a', 'b'])),
 		{ a: 'group' },
 	],
 	[
@@ -96,18 +102,18 @@ const rules: readonly (readonly [rule: string, cloud: Cloud, fates: Record<strin
 		cloudOf(
 			emptyHosts,
 			[a, b, vm('c', 4, { host: 'n2' })],
-			group('anti-affinity', ['a', 'b', 'c'], 2),
+			withServerGroup('anti-affinity', ['a', 'b', 'c'], 2),
 		),
 		{ a: 'n2', b: 'group' },
 	],
 	[
 		'a soft policy refuses no VM',
-		cloudOf(emptyHosts, [a, b], group('soft-anti-affinity', ['a', 'b'])),
+		cloudOf(emptyHosts, [a, b], withServerGroup('soft-anti-affinity', ['a', 'b'])),
 		{ a: 'n2', b: 'n2' },
 	],
 	[
 		'even the only VM of an affinity group stays',
-		cloudOf(emptyHosts, [a], group('affinity', ['a', 'deleted'])),
+		cloudOf(emptyHosts, [a], withServerGroup('affinity', ['a', 'deleted'])),
 		{ a: 'affinity' },
 	],
 	[
@@ -115,7 +121,7 @@ const rules: readonly (readonly [rule: string, cloud: Cloud, fates: Record<strin
 		cloudOf(
 			[...emptyHosts, host('n3', 4)],
 			[a, { ...b, host: 'n3' }],
-			group('affinity', ['a', 'b']),
+			withServerGroup('affinity', ['a', 'b']),
 		),
 		{ a: 'n3' },
 	],
@@ -129,13 +135,13 @@ const rules: readonly (readonly [rule: string, cloud: Cloud, fates: Record<strin
 		cloudOf(
 			nearlyFullHosts,
 			[{ ...a, status: 'ERROR' }, b],
-			set({ ignore_instances_in_error_state: true }),
+			withSettings({ ignore_instances_in_error_state: true }),
 		),
 		{ a: 'in-error', b: 'n2' },
 	],
 	[
 		'Masakari can be set to evacuate only HA_Enabled VMs',
-		cloudOf(nearlyFullHosts, [haEnabledVm, b], set({ evacuate_all_instances: false })),
+		cloudOf(nearlyFullHosts, [haEnabledVm, b], withSettings({ evacuate_all_instances: false })),
 		{ a: 'n2', b: 'unmarked' },
 	],
 	[
@@ -184,11 +190,11 @@ test('if Nova does not expose zone pinning, the range covers both cases unless i
 	const { zone: _, ...vmWithoutZone } = a;
 	assert.deepEqual(unplacedRangeIn(cloudOf(hostsInTwoZones, [vmWithoutZone])), [0, 0, 1]);
 	assert.deepEqual(
-		unplacedRangeIn(cloudOf(hostsInTwoZones, [vmWithoutZone], set({ zones: 'pinned' }))),
+		unplacedRangeIn(cloudOf(hostsInTwoZones, [vmWithoutZone], withSettings({ zones: 'pinned' }))),
 		[1, 1, 1],
 	);
 	assert.deepEqual(
-		unplacedRangeIn(cloudOf(hostsInTwoZones, [vmWithoutZone], set({ zones: 'free' }))),
+		unplacedRangeIn(cloudOf(hostsInTwoZones, [vmWithoutZone], withSettings({ zones: 'free' }))),
 		[0, 0, 0],
 	);
 });
@@ -223,7 +229,7 @@ test('two failed hosts do not share a reserved host', () => {
 });
 
 test('VMs that are never evacuated, and hosts in no segment, cause no shortage', () => {
-	const tied = forecastCloud(cloudOf([], [a], group('affinity', ['a'])));
+	const tied = forecastCloud(cloudOf([], [a], withServerGroup('affinity', ['a'])));
 	assert.deepEqual([tied.short, tied.vms_never_moved], [[], 1]);
 	assert.deepEqual(forecastCloud(cloudOf([], [a], { segments: [] })).short, []);
 });

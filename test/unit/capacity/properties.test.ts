@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import type { Cloud, Host, PlacedVm } from '../../../handlers/lib/capacity/cloud.ts';
 import { forecastCloud, forecastHost } from '../../../handlers/lib/capacity/forecast.ts';
 import { Scheduler } from '../../../handlers/lib/capacity/scheduler.ts';
-import { cloudOf, group, host, vm } from '../../fixtures/memory/capacity.ts';
+import { cloudOf, host, vm, withServerGroup } from '../../fixtures/memory/capacity.ts';
 
 const rarely = fc.nat(5).map((roll) => roll === 0);
 const anyHost = fc.record({ gb: fc.nat(16), isDisabled: rarely, lacksSsd: rarely });
@@ -38,7 +38,7 @@ const anyCloud = fc
 					traits: needsSsd ? { SSD: true } : {},
 				}),
 			),
-			group(
+			withServerGroup(
 				'anti-affinity',
 				vms.flatMap(({ isAntiAffine }, i) => (isAntiAffine ? [`vm${i}`] : [])),
 			),
@@ -77,7 +77,7 @@ test(
 	'no VM is placed where Nova would refuse it, and none is refused if a host would accept it',
 	forAllClouds((cloud) => {
 		const arrived: PlacedVm[] = [];
-		const { fates: placements, without_room } = forecastHost('n1', cloud);
+		const { placements, without_room } = forecastHost('n1', cloud);
 		for (const placement of placements) {
 			const possible = cloud.hosts.filter((target) =>
 				novaAccepts(target, placement.vm, arrived, cloud),

@@ -7,27 +7,27 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pairHosts } from '../../../handlers/lib/decide/network/host-match.ts';
 import { observeAll } from '../../../handlers/lib/observe.ts';
-import { reportText } from '../../../handlers/lib/report/check-output.ts';
+import { checkOutput } from '../../../handlers/lib/report/check-output.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
 import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { findHost, knownHosts } from '../../../scripts/lib/cli/host-arguments.ts';
-import { findBadHostEntries } from '../../../scripts/lib/configure/inspect.ts';
+import { findBadHostEntries } from '../../../scripts/lib/configure/online-checks.ts';
 import { dispatch } from '../../../scripts/lib/main.ts';
-import { createSandbox, put, run, storedIn } from '../../fixtures/memory/effects.ts';
-import { operate, operatorOf } from '../../fixtures/memory/operator.ts';
+import { operatorOf, runOperatorCommand } from '../../fixtures/memory/operator.ts';
+import { createSandbox, putInKv, runOneCycle, storedIn } from '../../fixtures/memory/sandbox.ts';
 import {
-	all,
+	healthyHosts,
 	masakariOf,
 	now,
-	quiet,
+	overrideOf,
 	readingOf,
 	snapshotsOf,
 	storedOf,
-	wordOf,
+	withSameHealth,
 } from '../../fixtures/memory/world.ts';
 
-const healthyHosts = all(['a1', 'a2.example.org', 'b.east', 'b.west'], 'up/up/up');
-const hosts = { ...quiet, ...healthyHosts, n1: 'down/down/down' };
+const otherHosts = withSameHealth(['a1', 'a2.example.org', 'b.east', 'b.west'], 'up/up/up');
+const hosts = { ...healthyHosts, ...otherHosts, n1: 'down/down/down' };
 
 /**
  * Runs a command. Returns the overrides that are then in KV, and the lines that it printed to
@@ -89,9 +89,9 @@ test('the parts of an unquoted duration are not taken for hosts', async () => {
 
 test('a maintenance stored under a short name that matches no node does not hide the real host', async () => {
 	const sandbox = createSandbox(hosts);
-	put(sandbox, 'maintenance/a2', wordOf());
-	await operate(sandbox, 'maintenance', 'a2', '--reason', 'x');
-	await operate(sandbox, 'maintenance', '--clear', 'a2', '--yes');
+	putInKv(sandbox, 'maintenance/a2', overrideOf());
+	await runOperatorCommand(sandbox, 'maintenance', 'a2', '--reason', 'x');
+	await runOperatorCommand(sandbox, 'maintenance', '--clear', 'a2', '--yes');
 	assert.deepEqual(Object.keys(storedIn(sandbox).maintenance), ['a2.example.org']);
 });
 
@@ -108,15 +108,15 @@ test('Masakari is notified under its own spelling of the name, and explain shows
 	for (const n1 of ['down/down/down', 'up/up/up']) {
 		sandbox.hosts = { ...hosts, n1 };
 		for (let cycle = 0; cycle < 4; cycle++) {
-			await run(sandbox, 'c1', clients);
-			sandbox.pass(16);
+			await runOneCycle(sandbox, 'c1', clients);
+			sandbox.advanceSeconds(16);
 		}
 	}
 	const notifications = sandbox.posts.map(
 		({ hostname, payload }) => `${payload.event} ${hostname}`,
 	);
 	assert.deepEqual(notifications, ['STOPPED N1.example.org', 'STARTED N1.example.org']);
-	assert.match(await operate(sandbox, 'explain', 'n1'), /accepted by Masakari/);
+	assert.match(await runOperatorCommand(sandbox, 'explain', 'n1'), /accepted by Masakari/);
 });
 
 test("an unmonitored host keeps its own name in Masakari and in commands, so a similarly named host's failure is not attributed to it (I1)", () => {
@@ -129,7 +129,7 @@ test("an unmonitored host keeps its own name in Masakari and in commands, so a s
 
 test('validate reports include and exclude entries that match no host, or several', () => {
 	const lists = { include: ['*'], exclude: ['a2', 'a.*', 'b'], servers: false };
-	const found = findBadHostEntries(lists, new Set(Object.keys(healthyHosts)));
+	const found = findBadHostEntries(lists, new Set(Object.keys(otherHosts)));
 	assert.deepEqual(
 		found.map(({ code, why }) => [code, 'entry' in why && why.entry]),
 		[
@@ -142,10 +142,10 @@ test('validate reports include and exclude entries that match no host, or severa
 test('a check shortens a long reason, but not the command that ends the hold', async () => {
 	const sandbox = createSandbox(hosts);
 	const reason = ['--reason', 'ticket: new fans, '.repeat(200)];
-	await operate(sandbox, 'maintenance', 'n1', ...reason);
-	await operate(sandbox, 'pause', '--name', 'night', ...reason);
-	const findings = decideFindings((await run(sandbox)).planned);
-	const lines = reportText(findings, '').text.split('\n').slice(1);
+	await runOperatorCommand(sandbox, 'maintenance', 'n1', ...reason);
+	await runOperatorCommand(sandbox, 'pause', '--name', 'night', ...reason);
+	const findings = decideFindings((await runOneCycle(sandbox)).plan);
+	const lines = checkOutput(findings, '').text.split('\n').slice(1);
 	assert.equal(lines.length, 2);
 	for (const [i, line] of lines.entries()) {
 		assert.ok(line.length < 350 && line.includes(findings[i]?.fix ?? assert.fail()), line);
@@ -153,10 +153,10 @@ test('a check shortens a long reason, but not the command that ends the hold', a
 });
 
 test('status gives no count of protected hosts if it cannot read a network that the only controller can', async () => {
-	const sandbox = createSandbox(quiet);
-	await run(sandbox);
+	const sandbox = createSandbox(healthyHosts);
+	await runOneCycle(sandbox);
 	sandbox.unreadable = ['storage'];
-	assert.doesNotMatch(await operate(sandbox, 'status'), /^0 of/);
-	await run(sandbox);
-	assert.match(await operate(sandbox, 'status'), /^0 of/);
+	assert.doesNotMatch(await runOperatorCommand(sandbox, 'status'), /^0 of/);
+	await runOneCycle(sandbox);
+	assert.match(await runOperatorCommand(sandbox, 'status'), /^0 of/);
 });

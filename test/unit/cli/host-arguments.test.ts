@@ -5,14 +5,14 @@ import { test } from 'node:test';
 import { InputError } from '../../../handlers/lib/errors.ts';
 import { findHosts, knownHosts, similarNames } from '../../../scripts/lib/cli/host-arguments.ts';
 import {
-	fallen,
+	failedHostState,
 	incidentOf,
 	masakariOf,
+	overrideOf,
 	readsOf,
 	snapshotsOf,
 	storedOf,
 	viewOf,
-	wordOf,
 } from '../../fixtures/memory/world.ts';
 
 const known = new Set(['compute-1', 'compute-2', 'compute-11', 'storage-1.example.org']);
@@ -39,9 +39,9 @@ test('every host in KV or Masakari can be given as an argument', () => {
 	const stored = storedOf({
 		snapshots: snapshotsOf(readsOf({ n1: 'up/up/up' })),
 		incidents: { n2: incidentOf('n2', 0) },
-		views: { c1: { ...viewOf({}), hosts: { n3: fallen(10) } } },
-		maintenance: { n4: wordOf() },
-		recover: { n5: wordOf(900) },
+		views: { c1: { ...viewOf({}), hosts: { n3: failedHostState(10) } } },
+		maintenance: { n4: overrideOf() },
+		recover: { n5: overrideOf(900) },
 	});
 	const hosts = knownHosts({ stored, masakari: masakariOf(['N6']) });
 	assert.deepEqual([...hosts].sort(), ['n1', 'n2', 'n3', 'n4', 'n5', 'n6']);

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { commands, dispatch } from '../../../scripts/lib/main.ts';
-import { createSandbox } from '../../fixtures/memory/effects.ts';
 import { operatorOf } from '../../fixtures/memory/operator.ts';
-import { quiet } from '../../fixtures/memory/world.ts';
+import { createSandbox } from '../../fixtures/memory/sandbox.ts';
+import { healthyHosts } from '../../fixtures/memory/world.ts';
 
 const run = (...argv: string[]) => {
 	const { signal } = new AbortController();
@@ -94,7 +94,7 @@ test('the help lists every command, and --version prints a version', async () =>
 
 test('the journal records who ran a command that holds or releases hosts', async () => {
 	const journal: string[] = [];
-	const sandbox = createSandbox(quiet);
+	const sandbox = createSandbox(healthyHosts);
 	const runAsAnn = (...argv: string[]) => {
 		const { signal } = new AbortController();
 		const log = (_: string, text: string) => journal.push(text);

@@ -5,17 +5,17 @@ import { test } from 'node:test';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
 import { updateValue, withDryRunKv } from '../../../scripts/lib/cli/operator.ts';
-import { createSandbox, put } from '../../fixtures/memory/effects.ts';
 import { operatorOf } from '../../fixtures/memory/operator.ts';
-import { quiet, wordOf } from '../../fixtures/memory/world.ts';
+import { createSandbox, putInKv } from '../../fixtures/memory/sandbox.ts';
+import { healthyHosts, overrideOf } from '../../fixtures/memory/world.ts';
 
 test('changes in a dry run can be read back there, and do not reach the real KV', async () => {
-	const sandbox = createSandbox(quiet);
-	put(sandbox, 'maintenance/n1', wordOf());
+	const sandbox = createSandbox(healthyHosts);
+	putInKv(sandbox, 'maintenance/n1', overrideOf());
 	const before = sandbox.kv.readAll();
 	const dryRun = withDryRunKv(operatorOf(sandbox));
 	await updateValue(dryRun, 'maintenance/n1', parseHostOverride, () => null);
-	await updateValue(dryRun, 'maintenance/n2', parseHostOverride, () => wordOf());
+	await updateValue(dryRun, 'maintenance/n2', parseHostOverride, () => overrideOf());
 	await updateValue(
 		dryRun,
 		'maintenance/n2',

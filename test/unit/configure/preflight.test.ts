@@ -12,7 +12,7 @@ import {
 	findAddressesOnWrongNetwork,
 	findMissingReachChecks,
 } from '../../../scripts/lib/configure/preflight.ts';
-import { brief } from '../../fixtures/findings.ts';
+import { summarizeFinding } from '../../fixtures/findings.ts';
 import { readingOf, settings } from '../../fixtures/memory/world.ts';
 
 const interfaces = {
@@ -21,7 +21,7 @@ const interfaces = {
 };
 const hostAt = (hostAddress: string): Readable => ({
 	...readingOf({}),
-	nodes: new Map([['n1', { name: 'n1', health: 'up', door: hostAddress }]]),
+	nodes: new Map([['n1', { name: 'n1', health: 'up', address: hostAddress }]]),
 });
 
 for (const [what, configuredInterface, ownAddress, hostAddress, expected] of [
@@ -40,7 +40,9 @@ for (const [what, configuredInterface, ownAddress, hostAddress, expected] of [
 	test(`address findings when ${what}`, () => {
 		const ownAgent = { name: 'c1', address: ownAddress, interface: configuredInterface };
 		assert.deepEqual(
-			findAddressesOnWrongNetwork('storage', hostAt(hostAddress), ownAgent, interfaces).map(brief),
+			findAddressesOnWrongNetwork('storage', hostAt(hostAddress), ownAgent, interfaces).map(
+				summarizeFinding,
+			),
 			expected,
 		);
 	});
@@ -50,7 +52,7 @@ test('a host that is up is reported if it answers neither of two probes', async 
 	const checkWithProbeResults = (...results: ProbeResult[]) =>
 		checkAddresses('storage', hostAt('10.0.0.5'), async () => results.shift() ?? 'silent');
 	assert.deepEqual(await checkWithProbeResults('silent', 'answered'), []);
-	assert.deepEqual((await checkWithProbeResults()).map(brief), ['1 doors-silent']);
+	assert.deepEqual((await checkWithProbeResults()).map(summarizeFinding), ['1 doors-silent']);
 });
 
 test('a host that is up is reported if it lacks the checks of reaches.json, but only if render would write that file', async () => {
@@ -58,7 +60,7 @@ test('a host that is up is reported if it lacks the checks of reaches.json, but 
 		const config = { settings, agents: { networks: { storage: { join } } } };
 		const read = async () => hostsWithChecks && new Map(hostsWithChecks.map((host) => [host, []]));
 		return (await findMissingReachChecks('management', hostAt('10.0.0.5'), config, read)).map(
-			brief,
+			summarizeFinding,
 		);
 	};
 	assert.deepEqual(await findingsFor(['10.2.0.1'], ['n2']), ['1 reaches-missing']);

@@ -5,10 +5,16 @@ import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ConfigError } from '../../../handlers/lib/errors.ts';
-import { checkForceDown } from '../../../scripts/lib/configure/inspect.ts';
+import { checkForceDown } from '../../../scripts/lib/configure/online-checks.ts';
 import { dispatch } from '../../../scripts/lib/main.ts';
-import { complaints, directory, env, put, secret } from '../../fixtures/samples/clouds.ts';
-import { inDirectory, minimal } from '../../fixtures/samples/config.ts';
+import {
+	directory,
+	env,
+	errorLinesOf,
+	secret,
+	writeTempFile,
+} from '../../fixtures/samples/clouds.ts';
+import { inDirectory, minimalConfig } from '../../fixtures/samples/config.ts';
 
 /** Runs `hostmonitor validate` on a configuration with this text, and returns its output. */
 async function validateText(text: string): Promise<string> {
@@ -23,7 +29,10 @@ async function validateText(text: string): Promise<string> {
 	return output.replace(/ +/g, ' ');
 }
 
-const withoutKeystone = minimal.replace('cloud: monitor', 'endpoint: "http://m/v1", auth: none');
+const withoutKeystone = minimalConfig.replace(
+	'cloud: monitor',
+	'endpoint: "http://m/v1", auth: none',
+);
 
 /** Validates a configuration with fencing, and with this file of fence agents. */
 function validateWithFencing(
@@ -37,9 +46,13 @@ function validateWithFencing(
 
 /** Validates a configuration whose cloud has these `auth` keys. */
 function validateWithCloud(keys: string, mode = 0o640): Promise<string> {
-	put('clouds.yaml', `clouds:\n  monitor:\n    auth: { ${keys} }\n    verify: false\n`, mode);
-	put('secure.yaml', 'clouds: {}\n');
-	return validateText(`${minimal}cache_dir: ${directory}\n`);
+	writeTempFile(
+		'clouds.yaml',
+		`clouds:\n  monitor:\n    auth: { ${keys} }\n    verify: false\n`,
+		mode,
+	);
+	writeTempFile('secure.yaml', 'clouds: {}\n');
+	return validateText(`${minimalConfig}cache_dir: ${directory}\n`);
 }
 
 test('validate shows the settings with their defaults, and the matrix', async () => {
@@ -122,7 +135,7 @@ test('validate rejects an unusable cloud, and names the file and the key (I7, I8
 		() => assert.fail('it was accepted'),
 		(error: unknown) => error,
 	);
-	const lines = complaints(() => {
+	const lines = errorLinesOf(() => {
 		throw failed;
 	});
 	assert.match(lines[0] ?? '', /^clouds\.yaml: cloud monitor: \w+: is missing/);

@@ -3,70 +3,73 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { couldAct, needsMasakari, plan } from '../../../handlers/lib/decide/plan.ts';
-import { fencedOf } from '../../fixtures/memory/fencing.ts';
+import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
 import {
-	beside,
-	but,
-	fencing,
-	frozen,
-	type Given,
+	deepFreeze,
+	healthyExcept,
+	healthyHosts,
 	incidentOf,
-	later,
 	masakariOf,
-	notified,
-	notifiedOf,
+	notifiedIncidentOf,
 	now,
+	overrideOf,
 	planAfter,
-	play,
-	quiet,
+	planAfterTimeline,
+	planFromView,
+	plannedNotifications,
+	powerOffFencing,
 	settings,
 	storedOf,
 	uptime,
 	viewOf,
-	wordOf,
+	type WorldSpec,
+	withViews,
 	worldOf,
 } from '../../fixtures/memory/world.ts';
 
-const dead = but({ n1: 'down/down/down' });
+const dead = healthyExcept({ n1: 'down/down/down' });
 const { view } = planAfter(30, dead);
 
 test('the same world always gives the same plan, and is not modified', () => {
-	const world = frozen(beside(worldOf(dead), { c1: view, c2: viewOf(dead) }));
+	const world = deepFreeze(withViews(worldOf(dead), { c1: view, c2: viewOf(dead) }));
 	assert.deepEqual(plan(world), plan(world));
 });
 test('the plan has the time of a recovery, and no step before the grace period is over', () => {
 	const first = plan(worldOf(dead));
 	assert.deepEqual([first.steps, first.next], [[], uptime + 15]);
-	const second = later(dead, 15, first.view);
-	assert.deepEqual([notified(second), second.next], [['n1'], uptime + 15]);
+	const second = planFromView(dead, 15, first.view);
+	assert.deepEqual([plannedNotifications(second), second.next], [['n1'], uptime + 15]);
 });
 test('no host is recovered before Masakari has been read, which the next cycle does', () => {
-	const result = later({ ...dead, masakari: null }, 0, view);
-	assert.deepEqual([notified(result), result.next], [[], uptime + 1]);
+	const result = planFromView({ ...dead, masakari: null }, 0, view);
+	assert.deepEqual([plannedNotifications(result), result.next], [[], uptime + 1]);
 });
 test('votes are polled until 30 s after the grace period, and then only a change starts a cycle', () => {
-	const opposingViews = { c2: viewOf({ hosts: quiet }), c3: viewOf({ hosts: quiet }) };
+	const opposingViews = {
+		c2: viewOf({ hosts: healthyHosts }),
+		c3: viewOf({ hosts: healthyHosts }),
+	};
 	assert.equal(planAfter(40, dead, opposingViews).next, uptime + 1);
 	assert.equal(planAfter(50, dead, opposingViews).next, null);
 });
 
-const refused = (seconds: number, next: number): Given => {
+const refused = (seconds: number, next: number): WorldSpec => {
 	const attempt = { outcome: 'refused' } as const;
 	const incident = incidentOf('n1', seconds, { next_try: now + next * 1000, attempt });
-	return { ...dead, kept: { incidents: { n1: incident } } };
+	return { ...dead, kv: { incidents: { n1: incident } } };
 };
 test('after a refusal the next attempt waits for its back-off', () => {
 	const result = planAfter(60, refused(-40, 25));
-	assert.deepEqual([notified(result), result.next], [[], uptime + 25]);
-	assert.deepEqual(notified(planAfter(60, refused(-40, 0))), ['n1']);
+	assert.deepEqual([plannedNotifications(result), result.next], [[], uptime + 25]);
+	assert.deepEqual(plannedNotifications(planAfter(60, refused(-40, 0))), ['n1']);
 });
 test('an attempt with an unknown result is looked up before anything else', () => {
 	const kept = { incidents: { n1: incidentOf('n1', -40) } };
-	const { steps, next } = planAfter(60, { ...dead, kept });
+	const { steps, next } = planAfter(60, { ...dead, kv: kept });
 	assert.deepEqual([steps.map(({ kind }) => kind), next], [['look-up'], null]);
 });
 test('with fencing, a host is powered off before Masakari is notified', () => {
-	const { steps } = planAfter(30, { ...dead, settings: { fencing } });
+	const { steps } = planAfter(30, { ...dead, settings: { fencing: powerOffFencing } });
 	assert.deepEqual(
 		steps.map((step) => (step.kind === 'fence' ? step.next : step.kind)),
 		['off'],
@@ -75,8 +78,8 @@ test('with fencing, a host is powered off before Masakari is notified', () => {
 
 const day = 86_400;
 const tomorrow = now + day * 1000;
-const fenced = { settings: { fencing: { ...fencing, forceDown: true } } } as const;
-const notForcedDown = fencedOf(
+const fenced = { settings: { fencing: { ...powerOffFencing, forceDown: true } } } as const;
+const notForcedDown = fencingIncidentOf(
 	'n1',
 	-200,
 	{ readings: 3, read_at: now },
@@ -86,48 +89,58 @@ const notForcedDown = fencedOf(
 for (const [what, given, n1, step] of [
 	['a refused attempt', dead, incidentOf('n1', day, { attempt: { outcome: 'refused' } }), 'notify'],
 	['a lost answer', dead, incidentOf('n1', day), 'look-up'],
-	['a BMC that failed', { ...dead, ...fenced }, fencedOf('n1', day, { failures: 1 }), 'fence'],
-	['a power-off', { ...but({ n1: 'up/up/down' }), ...fenced }, fencedOf('n1', day), 'fence'],
+	[
+		'a BMC that failed',
+		{ ...dead, ...fenced },
+		fencingIncidentOf('n1', day, { failures: 1 }),
+		'fence',
+	],
+	[
+		'a power-off',
+		{ ...healthyExcept({ n1: 'up/up/down' }), ...fenced },
+		fencingIncidentOf('n1', day),
+		'fence',
+	],
 	['Nova', { ...dead, ...fenced }, notForcedDown, 'notify'],
-	['the end of an outage', {}, notifiedOf('n1', day), 'close'],
-	['the end of a power-off', fenced, fencedOf('n1', day), 'close'],
+	['the end of an outage', {}, notifiedIncidentOf('n1', day), 'close'],
+	['the end of a power-off', fenced, fencingIncidentOf('n1', day), 'close'],
 ] as const) {
 	test(`after all clocks were set back by a day, the plan does not wait that long for ${what}`, () => {
-		const { steps } = planAfter(60, { ...given, kept: { incidents: { n1 } } });
+		const { steps } = planAfter(60, { ...given, kv: { incidents: { n1 } } });
 		assert.equal(steps[0]?.kind, step);
 	});
 }
 test('the longest back-off after a refusal is not mistaken for a wrong clock', () => {
-	assert.deepEqual(notified(planAfter(60, refused(-40, 310))), []);
+	assert.deepEqual(plannedNotifications(planAfter(60, refused(-40, 310))), []);
 });
 
 // Two outages in a row
 
 test('a host that is back without its tenant agent and fails again is recovered again', () => {
-	const incident = notifiedOf('n1', 15);
-	const back = but({ n1: 'up/down/up' });
+	const incident = notifiedIncidentOf('n1', 15);
+	const back = healthyExcept({ n1: 'up/down/up' });
 	const steps = [
 		[0, dead],
-		[15, { ...dead, kept: { incidents: { n1: incident } } }],
-		[300, { ...back, kept: { incidents: { n1: incident } } }],
+		[15, { ...dead, kv: { incidents: { n1: incident } } }],
+		[300, { ...back, kv: { incidents: { n1: incident } } }],
 		[1800, back],
 		[1810, dead],
 		[1825, dead],
 	] as const;
-	assert.deepEqual(notified(play(steps)), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfterTimeline(steps)), ['n1']);
 });
 
 // Decisions from KV alone
 
 const open = { n1: incidentOf('n1', -60) };
-const notifiedIncidents = { n1: notifiedOf('n1', -60) };
+const notifiedIncidents = { n1: notifiedIncidentOf('n1', -60) };
 const closed = {
-	...notifiedOf('n1', -60),
+	...notifiedIncidentOf('n1', -60),
 	closed_at: now,
 	reason: 'returned' as const,
 	started: { state: 'pending' as const, generated_time: '', tries: 0 },
 };
-const stormView = planAfter(30, but({ n1: 'down/down/down', n2: 'down/down/down' })).view;
+const stormView = planAfter(30, healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' })).view;
 for (const { name, kept, isNeeded } of [
 	{ name: 'no host is failed', kept: {}, isNeeded: false },
 	{
@@ -147,8 +160,8 @@ for (const { name, kept, isNeeded } of [
 		isNeeded: false,
 	},
 	{ name: 'a STARTED is pending', kept: { history: { x: closed } }, isNeeded: true },
-	{ name: 'a recover is active', kept: { recover: { n1: wordOf(60) } }, isNeeded: true },
-	{ name: 'a recover has expired', kept: { recover: { n1: wordOf(-60) } }, isNeeded: false },
+	{ name: 'a recover is active', kept: { recover: { n1: overrideOf(60) } }, isNeeded: true },
+	{ name: 'a recover has expired', kept: { recover: { n1: overrideOf(-60) } }, isNeeded: false },
 ]) {
 	test(`Masakari's lists are ${isNeeded ? '' : 'not '}needed if ${name}`, () => {
 		const stored = storedOf(kept);
@@ -156,7 +169,7 @@ for (const { name, kept, isNeeded } of [
 	});
 }
 
-const kept = (given: Given, changes = {}) => ({
+const kept = (given: WorldSpec, changes = {}) => ({
 	...worldOf(given).stored,
 	...storedOf({ snapshots: worldOf(given).snapshots, ...changes }),
 });
@@ -170,12 +183,12 @@ for (const { name, stored, shouldRun } of [
 	},
 	{
 		name: 'a host is down on a network that the matrix ignores',
-		stored: kept(but({ n1: 'up/down/up' })),
+		stored: kept(healthyExcept({ n1: 'up/down/up' })),
 		shouldRun: false,
 	},
 	{
 		name: 'a recover is active',
-		stored: kept({}, { recover: { n1: wordOf(60) } }),
+		stored: kept({}, { recover: { n1: overrideOf(60) } }),
 		shouldRun: true,
 	},
 ]) {

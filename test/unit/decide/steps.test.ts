@@ -7,28 +7,28 @@ import { closedIncident } from '../../../handlers/lib/decide/recovery/closing.ts
 import { stepsOf } from '../../../handlers/lib/decide/steps.ts';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
 import {
-	but,
-	type Given,
+	healthyExcept,
+	healthyHosts,
 	incidentOf,
 	masakariOf,
-	notifiedOf,
+	notificationRowOf,
+	notifiedIncidentOf,
 	now,
+	overrideOf,
 	planAfter,
-	quiet,
-	rowOf,
-	wordOf,
+	type WorldSpec,
 	worldOf,
 } from '../../fixtures/memory/world.ts';
 
-const dead = but({ n1: 'down/down/down' });
+const dead = healthyExcept({ n1: 'down/down/down' });
 const clockAhead = { ...masakariOf(['n1']), offsetMs: 11_000 };
 const ambiguous = { attempt: { outcome: 'ambiguous' } } as const;
 
 for (const { name, incident, given = dead, kinds } of [
-	{ name: 'Masakari is processing it', incident: notifiedOf('n1', -60), kinds: ['follow'] },
+	{ name: 'Masakari is processing it', incident: notifiedIncidentOf('n1', -60), kinds: ['follow'] },
 	{
 		name: 'Masakari has finished it',
-		incident: notifiedOf('n1', -60, { masakari_status: 'finished' }),
+		incident: notifiedIncidentOf('n1', -60, { masakari_status: 'finished' }),
 		kinds: [],
 	},
 	{
@@ -50,29 +50,29 @@ for (const { name, incident, given = dead, kinds } of [
 	{
 		name: 'Masakari has the row of its POST',
 		incident: incidentOf('n1', -5),
-		given: { ...dead, masakari: masakariOf(['n1'], [rowOf('n1', -5)]) },
+		given: { ...dead, masakari: masakariOf(['n1'], [notificationRowOf('n1', -5)]) },
 		kinds: ['adopt'],
 	},
 	{
 		name: 'the host is back, and Masakari has a row that is in no record yet',
-		incident: incidentOf('n1', -5, { forgotten: wordOf() }),
-		given: { hosts: quiet, masakari: masakariOf(['n1'], [rowOf('n1', -5)]) },
+		incident: incidentOf('n1', -5, { forgotten: overrideOf() }),
+		given: { hosts: healthyHosts, masakari: masakariOf(['n1'], [notificationRowOf('n1', -5)]) },
 		kinds: ['adopt'],
 	},
 	{
 		name: 'the host is back',
-		incident: notifiedOf('n1', -60),
-		given: { hosts: quiet },
+		incident: notifiedIncidentOf('n1', -60),
+		given: { hosts: healthyHosts },
 		kinds: ['close'],
 	},
 ] satisfies readonly {
 	readonly name: string;
 	readonly incident: Incident;
-	readonly given?: Given;
+	readonly given?: WorldSpec;
 	readonly kinds: readonly string[];
 }[]) {
 	test(`an open incident needs ${kinds.join() || 'nothing'} if ${name}`, () => {
-		const { steps } = planAfter(20, { ...given, kept: { incidents: { n1: incident } } });
+		const { steps } = planAfter(20, { ...given, kv: { incidents: { n1: incident } } });
 		assert.deepEqual(
 			steps.map(({ kind }) => kind),
 			kinds,
@@ -81,7 +81,11 @@ for (const { name, incident, given = dead, kinds } of [
 }
 
 const history = {
-	x: closedIncident(notifiedOf('n1', -600, { masakari_status: 'finished' }), 'returned', now),
+	x: closedIncident(
+		notifiedIncidentOf('n1', -600, { masakari_status: 'finished' }),
+		'returned',
+		now,
+	),
 };
 for (const { name, given, isSent } of [
 	{ name: 'nothing prevents it', given: {}, isSent: true },
@@ -94,7 +98,7 @@ for (const { name, given, isSent } of [
 	},
 ] as const) {
 	test(`STARTED is ${isSent ? '' : 'not '}sent for a host that is back if ${name}`, () => {
-		const { steps } = plan(worldOf({ ...given, kept: { history } }));
+		const { steps } = plan(worldOf({ ...given, kv: { history } }));
 		assert.deepEqual(steps, isSent ? [{ kind: 'notify-up', key: 'x', tries: 0 }] : []);
 	});
 }

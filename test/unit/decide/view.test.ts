@@ -7,35 +7,38 @@ import { activeYield, statesThatFit } from '../../../handlers/lib/decide/view.ts
 import type { HostState, Yield } from '../../../handlers/lib/model/kv.ts';
 import { parseView } from '../../../handlers/lib/schema/kv/stored.ts';
 import {
-	all,
-	beside,
-	fallen,
+	failedHostState,
+	healthyHosts,
 	hostNames,
 	incidentOf,
-	later,
-	notified,
-	notifiedOf,
+	notifiedIncidentOf,
+	overrideOf,
 	planAfter,
-	quiet,
+	planFromView,
+	plannedNotifications,
 	storedOf,
 	uptime,
-	wordOf,
+	withSameHealth,
+	withViews,
 	worldOf,
 } from '../../fixtures/memory/world.ts';
 
 test('with 10,000 failed hosts none is recovered, and the view fits into KV (I6)', () => {
 	const names = hostNames(10_000).map((name) => `compute-rack-12-unit-${name}`);
-	const given = { hosts: all(names, 'down/down/down'), index: 987_654_321 };
+	const given = { hosts: withSameHealth(names, 'down/down/down'), index: 987_654_321 };
 	const { view } = plan(worldOf(given));
-	const result = later(given, 10, view);
-	assert.deepEqual(notified(result), []);
+	const result = planFromView(given, 10, view);
+	assert.deepEqual(plannedNotifications(result), []);
 	assert.ok(JSON.stringify(result.view).length < 512 * 1024);
 	parseView(result.view, 'controllers/c1');
 });
 
 /** Returns a state of about 700 bytes. */
 const largeState = (changes: Partial<HostState> = {}) =>
-	fallen(600, { held: { together: 'x'.repeat(250), masakari: 'y'.repeat(250) }, ...changes });
+	failedHostState(600, {
+		held: { together: 'x'.repeat(250), masakari: 'y'.repeat(250) },
+		...changes,
+	});
 test('if not all states fit, the least important are dropped', () => {
 	const alive = Object.fromEntries(
 		hostNames(500, 'a').map((h) => [h, largeState({ back: uptime - 9 })]),
@@ -43,7 +46,7 @@ test('if not all states fit, the least important are dropped', () => {
 	const dead = Object.fromEntries(hostNames(500, 'b').map((host) => [host, largeState()]));
 	// This host was back, and has failed again.
 	const again = { again: largeState({ back: uptime - 900 }) };
-	const kept = { incidents: { c1: incidentOf('c1', -60) }, recover: { c2: wordOf(600) } };
+	const kept = { incidents: { c1: incidentOf('c1', -60) }, recover: { c2: overrideOf(600) } };
 	const urgent = { c1: largeState({ back: uptime - 9 }), c2: largeState({ back: uptime - 9 }) };
 	const states = new Map(Object.entries({ ...alive, ...dead, ...again, ...urgent }));
 	const fitting = statesThatFit(states, { stored: storedOf(kept) });
@@ -54,9 +57,9 @@ test('if not all states fit, the least important are dropped', () => {
 	assert.ok(names.filter((name) => name.startsWith('a0')).length < 400);
 });
 
-const view = planAfter(30, { hosts: { ...quiet, n1: 'down/down/down' } }).view;
+const view = planAfter(30, { hosts: { ...healthyHosts, n1: 'down/down/down' } }).view;
 const yieldOf = (stands_back: Yield, incidents = {}) =>
-	activeYield(beside(worldOf({ kept: { incidents } }), { c1: { ...view, stands_back } }));
+	activeYield(withViews(worldOf({ kv: { incidents } }), { c1: { ...view, stands_back } }));
 const reason = 'Masakari resets its connections';
 for (const { name, given, incidents, isOver } of [
 	{ name: 'until its time is over', given: { until: uptime + 1, reason }, isOver: false },
@@ -64,7 +67,7 @@ for (const { name, given, incidents, isOver } of [
 	{
 		name: 'until Masakari turns out to have accepted its POST',
 		given: { until: uptime + 60, reason, host: 'n1' },
-		incidents: { n1: notifiedOf('n1', -30) },
+		incidents: { n1: notifiedIncidentOf('n1', -30) },
 		isOver: true,
 	},
 	{
@@ -79,12 +82,12 @@ for (const { name, given, incidents, isOver } of [
 }
 test('a yield from before a reboot is over', () => {
 	const old = { ...view, boot_id: 'boot-0', stands_back: { until: uptime + 40, reason } };
-	assert.equal(activeYield(beside(worldOf(), { c1: old })), null);
+	assert.equal(activeYield(withViews(worldOf(), { c1: old })), null);
 });
 test('a controller that yields leaves a failed host to the others until the yield ends', () => {
-	const dead = { hosts: { ...quiet, n1: 'down/down/down' } };
+	const dead = { hosts: { ...healthyHosts, n1: 'down/down/down' } };
 	const yielding = { ...view, stands_back: { until: uptime + 40, reason } };
-	const result = later(dead, 10, yielding);
-	assert.deepEqual([notified(result), result.next], [[], uptime + 40]);
-	assert.deepEqual(notified(later(dead, 40, yielding)), ['n1']);
+	const result = planFromView(dead, 10, yielding);
+	assert.deepEqual([plannedNotifications(result), result.next], [[], uptime + 40]);
+	assert.deepEqual(plannedNotifications(planFromView(dead, 40, yielding)), ['n1']);
 });

@@ -7,21 +7,28 @@ import { plan } from '../../../handlers/lib/decide/plan.ts';
 import {
 	aggregateWatch,
 	deadWatches,
-	sawOfNetwork,
+	networkFingerprint,
 	snapshotWatch,
 } from '../../../handlers/lib/decide/watches.ts';
 import type { HandlerRuns, View } from '../../../handlers/lib/model/kv.ts';
-import { beside, but, type Given, quiet, uptime, worldOf } from '../../fixtures/memory/world.ts';
+import {
+	healthyExcept,
+	healthyHosts,
+	uptime,
+	type WorldSpec,
+	withViews,
+	worldOf,
+} from '../../fixtures/memory/world.ts';
 
 const tenant = snapshotWatch('tenant');
-const healthy: Given = { hosts: quiet };
-const tenantDown = but({ n1: 'up/down/up' });
+const healthy: WorldSpec = { hosts: healthyHosts };
+const tenantDown = healthyExcept({ n1: 'up/down/up' });
 
 /** A handler run on c1 that ended `at` seconds after the first cycle. */
 const handlerRun = (at: number, watch = tenant, saw = 7, boot_id = 'boot-1'): HandlerRuns => {
 	return { version: 1, boot_id, ran: { [watch]: { at: uptime + at, saw } } };
 };
-type Cycle = readonly [at: number, given: Given, run?: HandlerRuns | undefined, index?: number];
+type Cycle = readonly [at: number, given: WorldSpec, run?: HandlerRuns | undefined, index?: number];
 
 /**
  * Returns the dead watches after these cycles. `index` is the modify index of storage's snapshot.
@@ -31,12 +38,12 @@ function deadWatchesAfter(...cycles: readonly Cycle[]): string[] {
 	let dead: string[] = [];
 	for (const [at, given, run, index = 7] of cycles) {
 		const kept = run && { runs: { c1: run } };
-		const world = worldOf({ ...given, at, ...(kept && { kept }) });
+		const world = worldOf({ ...given, at, ...(kept && { kv: kept }) });
 		const { storage } = world.stored.snapshots;
 		assert.ok(storage);
 		const snapshots = { ...world.stored.snapshots, storage: { ...storage, index } };
 		const observed = { ...world, stored: { ...world.stored, snapshots } };
-		const result = plan(view ? beside(observed, { c1: view }) : observed);
+		const result = plan(view ? withViews(observed, { c1: view }) : observed);
 		view = result.view;
 		dead = deadWatches(view.watches, result.world);
 	}
@@ -45,7 +52,7 @@ function deadWatchesAfter(...cycles: readonly Cycle[]): string[] {
 
 const first: Cycle = [0, healthy];
 const changeDetected: Cycle = [100, tenantDown];
-const sameFingerprint = sawOfNetwork({ ...emptySnapshot, down: { n1: 'n1' } });
+const sameFingerprint = networkFingerprint({ ...emptySnapshot, down: { n1: 'n1' } });
 const cases: readonly {
 	readonly name: string;
 	readonly cycles: Cycle[];

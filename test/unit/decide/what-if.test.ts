@@ -3,32 +3,32 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { recoveredAtOnce, vectorAfterCrash, whatIf } from '../../../handlers/lib/decide/what-if.ts';
-import { wayOutOf } from '../../../handlers/lib/messages/holds.ts';
+import { remedyFor } from '../../../handlers/lib/messages/holds.ts';
 import type { Vector } from '../../../handlers/lib/model/health.ts';
 import type { View } from '../../../handlers/lib/model/kv.ts';
-import { fencedOf } from '../../fixtures/memory/fencing.ts';
+import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
 import {
-	all,
-	but,
-	fencing,
-	type Given,
+	healthyExcept,
+	healthyHosts,
 	hostNames,
 	masakariOf,
+	notificationRowOf,
 	now,
+	overrideOf,
 	planAfter,
-	quiet,
-	rowOf,
+	powerOffFencing,
 	viewOf,
-	wordOf,
+	type WorldSpec,
+	withSameHealth,
 	worldOf,
 } from '../../fixtures/memory/world.ts';
 
-const healthyView = viewOf({ hosts: quiet });
+const healthyView = viewOf({ hosts: healthyHosts });
 
 /** Returns the verdict on n1 after these changes, followed by the gates that would hold it. */
 function outcomeIf(
 	changes: Vector,
-	given: Given = {},
+	given: WorldSpec = {},
 	others: Readonly<Record<string, View>> = {},
 ) {
 	const { world, view } = planAfter(30, given, others);
@@ -45,13 +45,13 @@ for (const [what, changes, given, expected] of [
 	[
 		'storage is down, beside a dead host',
 		{ storage: 'down' },
-		but({ n2: 'down/down/down' }),
+		healthyExcept({ n2: 'down/down/down' }),
 		['recovery', 'together'],
 	],
 	[
 		'storage is down, in maintenance',
 		{ storage: 'down' },
-		{ kept: { maintenance: { n1: wordOf() } } },
+		{ kv: { maintenance: { n1: overrideOf() } } },
 		['recovery', 'maintenance'],
 	],
 ] as const) {
@@ -61,11 +61,13 @@ for (const [what, changes, given, expected] of [
 }
 
 test('a running host whose records were lost is held for an hour, and recover is not suggested', () => {
-	const { world, view } = planAfter(30, { masakari: masakariOf(['n1'], [rowOf('n1', -600)]) });
+	const { world, view } = planAfter(30, {
+		masakari: masakariOf(['n1'], [notificationRowOf('n1', -600)]),
+	});
 	const context = { ...world, states: new Map(Object.entries(view.hosts)) };
 	const { holds } = whatIf('n1', { storage: 'down' }, context);
 	assert.deepEqual(
-		holds.map((hold) => [hold.kind, wayOutOf({ name: 'n1' }, hold).fix]),
+		holds.map((hold) => [hold.kind, remedyFor({ name: 'n1' }, hold).fix]),
 		[['told-by-others', null]],
 	);
 });
@@ -87,7 +89,7 @@ test('controllers that cannot read the deciding network abstain in a what-if', (
 });
 
 test('a crash makes a host down on each network that has it up, and changes no other', () => {
-	const world = worldOf(but({ n1: 'up/left/absent' }));
+	const world = worldOf(healthyExcept({ n1: 'up/left/absent' }));
 	assert.deepEqual(vectorAfterCrash('n1', world), {
 		management: 'down',
 		tenant: 'left',
@@ -95,35 +97,38 @@ test('a crash makes a host down on each network that has it up, and changes no o
 	});
 });
 
-const atOnce = (given: Given) =>
+const atOnce = (given: WorldSpec) =>
 	recoveredAtOnce(planAfter(60, given).world).map(({ host }) => host);
 
 test('no more hosts are recovered at once than the limits allow', () => {
-	const hosts = { ...quiet, ...all(hostNames(4), 'down/down/down') };
+	const hosts = { ...healthyHosts, ...withSameHealth(hostNames(4), 'down/down/down') };
 	const storm = { atOnce: 9, perHour: 3 };
 	assert.deepEqual(atOnce({ hosts }), []);
 	assert.deepEqual(atOnce({ hosts, settings: { storm } }), ['n001', 'n002', 'n003']);
 });
 
 test('a host that must be powered off first also counts as recovered at once', () => {
-	assert.deepEqual(atOnce({ ...but({ n1: 'down/down/down' }), settings: { fencing } }), ['n1']);
+	assert.deepEqual(
+		atOnce({ ...healthyExcept({ n1: 'down/down/down' }), settings: { fencing: powerOffFencing } }),
+		['n1'],
+	);
 });
 
 test('a host that is proven off and must be forced down first also counts as recovered at once', () => {
 	const proof = { readings: 3, power: 'off', read_at: now, proven_at: now } as const;
 	const given = {
-		...but({ n1: 'down/down/down' }),
-		settings: { fencing: { ...fencing, forceDown: true } },
-		kept: { incidents: { n1: fencedOf('n1', -30, proof) } },
+		...healthyExcept({ n1: 'down/down/down' }),
+		settings: { fencing: { ...powerOffFencing, forceDown: true } },
+		kv: { incidents: { n1: fencingIncidentOf('n1', -30, proof) } },
 	} as const;
 	assert.deepEqual(atOnce(given), ['n1']);
 });
 
 test('a host counts as recovered if this controller cannot act and another can', () => {
-	const { world } = planAfter(60, but({ n1: 'down/down/down' }), { c2: healthyView });
+	const { world } = planAfter(60, healthyExcept({ n1: 'down/down/down' }), { c2: healthyView });
 	const ownView = world.stored.views['c1'] ?? assert.fail('no view');
 	const stands_back = { until: world.uptime + 30, reason: 'Masakari does not answer' };
-	const dead = viewOf(but({ n1: 'down/down/down' }));
+	const dead = viewOf(healthyExcept({ n1: 'down/down/down' }));
 	const views = {
 		c1: { ...ownView, value: { ...ownView.value, stands_back } },
 		c2: { ...ownView, value: dead },

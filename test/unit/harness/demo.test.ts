@@ -8,7 +8,7 @@ import {
 } from '../../../handlers/lib/decide/recovery/notification.ts';
 import { messageOf } from '../../../handlers/lib/errors.ts';
 import { finalStatuses } from '../../../handlers/lib/model/incident.ts';
-import { trackNotifications } from '../../harness/demo/ledger.ts';
+import { trackNotifications } from '../../harness/demo/expected-notifications.ts';
 import { startMasakariApi } from '../../harness/masakari/api.ts';
 
 const engine = { pickupMs: 1, recoveryMs: 1 };

@@ -50,7 +50,7 @@ test('a fault affects only the requests that match it, until it is cleared', asy
 	const reply = await send(`${api.url}/segments`);
 	assert.deepEqual([reply.status, reply.text, reply.headers['retry-after']], [503, '<html>', '7']);
 	assert.equal((await send(`${api.url}/notifications`)).status, 200);
-	assert.deepEqual(fault.met, api.calls.slice(0, 1));
+	assert.deepEqual(fault.affected, api.calls.slice(0, 1));
 	fault.clear();
 	assert.equal((await send(`${api.url}/segments`)).status, 200);
 });
@@ -85,7 +85,7 @@ test('a hanging request continues on release though its client is gone, and clos
 	const fault = api.fault({ at: 'before', act: 'hang', times: 2 });
 	const client = new AbortController();
 	const hanging = post(api, harmless, 'n1', client.signal);
-	await api.waitFor(() => fault.met.length === 1, timeoutMs);
+	await api.waitFor(() => fault.affected.length === 1, timeoutMs);
 	client.abort();
 	await assert.rejects(hanging, { name: 'AbortError' });
 	await api.waitFor(() => api.calls[0]?.gone, timeoutMs);

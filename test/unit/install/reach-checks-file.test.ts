@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { renderReaches } from '../../../scripts/lib/install/reach-checks-file.ts';
+import { renderReachChecks } from '../../../scripts/lib/install/reach-checks-file.ts';
 import { settings } from '../../fixtures/memory/world.ts';
 
 /**
@@ -15,7 +15,7 @@ function targets(
 	servers = false,
 ): string[] {
 	const agents = { networks: { storage: { join } } };
-	const files = renderReaches(
+	const files = renderReachChecks(
 		{ agents, settings: { ...settings, hosts: { ...settings.hosts, servers } } },
 		agentNetwork,
 		role,

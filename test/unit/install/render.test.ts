@@ -24,13 +24,13 @@ import { UsageError } from '../../../handlers/lib/errors.ts';
 import { controllerRules } from '../../../scripts/lib/install/acl.ts';
 import {
 	type AgentInput,
-	renderPlugins,
 	renderServer,
 	renderTls,
+	renderWatchesAndChecks,
 	type WatchesAndChecksInput,
 } from '../../../scripts/lib/install/agent-config.ts';
 import { render } from '../../../scripts/lib/install/render.ts';
-import { loadSecrets, tokens } from '../../../scripts/lib/install/secrets.ts';
+import { loadSecrets, tokenPurposes } from '../../../scripts/lib/install/secrets.ts';
 import { consulBinary } from '../../harness/consul/agent.ts';
 
 const consulD = resolve(import.meta.dirname, '../../../consul.d');
@@ -45,7 +45,14 @@ const defaultInput: WatchesAndChecksInput = {
 const { signal } = new AbortController();
 const open = () => assert.fail('the command must not open any client');
 const run = (...argv: string[]) =>
-	render.run({ argv, env: { CONSUL_BIN: '/none' }, signal, log: () => {}, tell: () => {}, open });
+	render.run({
+		argv,
+		env: { CONSUL_BIN: '/none' },
+		signal,
+		log: () => {},
+		printToStderr: () => {},
+		open,
+	});
 
 function makeTempDirectory(t: { after(end: () => void): void }): string {
 	const directory = mkdtempSync(join(tmpdir(), 'hostmonitor-render-'));
@@ -159,10 +166,10 @@ test('a host named by --host gets its tokens, and --check does not print them', 
 	);
 	const secrets = await loadSecrets(directory);
 	assert.deepEqual([node_name, encrypt], ['n1', secrets.gossipKey('storage')]);
-	assert.equal(acl.tokens.agent, secrets.token(tokens.agent('n1')));
+	assert.equal(acl.tokens.agent, secrets.token(tokenPurposes.agent('n1')));
 	const { exit, text: output } = await run(...renderArguments, '--host', 'n2', '--check');
 	assert.equal(exit, 1);
-	assert.ok(!output.includes(secrets.token(tokens.agent('n2'))), output);
+	assert.ok(!output.includes(secrets.token(tokenPurposes.agent('n2'))), output);
 	writeFileSync(config, text);
 	await assert.rejects(run(...renderArguments, '--check'), /ca\.pem cannot be read/);
 	for (const network of networks) {
@@ -182,7 +189,7 @@ test('a certificate that expires within a month is renewed by the same CA', asyn
 	const env = { ...process.env, CONSUL_BIN: consulBinary() };
 	const argv = ['--certificates', directory, '--config', join(consulD, 'hostmonitor.yaml')];
 	const make = async () =>
-		(await render.run({ argv, env, signal, log: () => {}, tell: () => {}, open })).text;
+		(await render.run({ argv, env, signal, log: () => {}, printToStderr: () => {}, open })).text;
 	assert.equal((await make()).split('\n').length, 9);
 	const cwd = join(directory, 'storage');
 	const before = readFileSync(join(cwd, 'ca.pem'));
@@ -260,7 +267,7 @@ test('no two agents of a host use the same port', () => {
 
 test('only the hub watches the snapshots and has the checks, and fencing adds its own check', () => {
 	const rendered = (input: Partial<WatchesAndChecksInput>) =>
-		parse(renderPlugins({ ...defaultInput, ...input }));
+		parse(renderWatchesAndChecks({ ...defaultInput, ...input }));
 	assert.equal(rendered({ network: 'storage' }).services, undefined);
 	assert.equal(rendered({ network: 'storage' }).watches.length, 1);
 	const { watches, services } = rendered({ fencing: true, kvPrefix: 'ha', serviceToken: 's' });
@@ -271,7 +278,7 @@ test('only the hub watches the snapshots and has the checks, and fencing adds it
 });
 test('a path that is not absolute, or a network that does not exist, is a usage error', () => {
 	for (const change of [{ prefix: 'lib' }, { node: 'node' }, { network: 'nosuch' }]) {
-		assert.throws(() => renderPlugins({ ...defaultInput, ...change }), UsageError);
+		assert.throws(() => renderWatchesAndChecks({ ...defaultInput, ...change }), UsageError);
 	}
 });
 test('a controller may write its own view, and no other', () => {

@@ -105,7 +105,7 @@ test('the connect timeout covers a TLS handshake that gets no response', async (
 	const { signal } = new AbortController();
 	const failure = failureOf(request({ url, method: 'POST', timeoutMs: 15_000, signal }));
 	const peer = await nextPeer;
-	await peer.spoken;
+	await peer.requestStarted;
 	t.mock.timers.tick(3000);
 	assert.equal(await peer.ended, 'RST');
 	const error = await failure;
@@ -120,7 +120,7 @@ test('an abort in the middle of a TLS handshake resets the connection', async (t
 	const url = `https://${server.host}`;
 	const failure = failureOf(openConnection(url, { timeoutMs: 60_000, signal: stop.signal }));
 	const peer = await nextPeer;
-	await peer.spoken;
+	await peer.requestStarted;
 	stop.abort();
 	assert.equal(await peer.ended, 'RST');
 	assert.equal((await failure).phase, 'connect');
@@ -161,7 +161,7 @@ async function startPost(t: TestContext, scheme: 'http' | 'https', maxBytes?: nu
 		}),
 	);
 	const peer = await nextPeer;
-	await peer.spoken;
+	await peer.requestStarted;
 	return { peer, failed: failure, stop, target: `POST ${server.host}/v1/notifications` };
 }
 
@@ -226,7 +226,7 @@ test('an abort resets the connection even if the process exits immediately after
 	const child = spawn(process.execPath, args, { stdio: ['pipe', 'ignore', 'inherit'] });
 	const exited = once(child, 'exit');
 	const peer = await nextPeer;
-	await peer.spoken;
+	await peer.requestStarted;
 	child.stdin.end('now');
 	assert.equal(await peer.ended, 'RST');
 	assert.deepEqual(await exited, [7, null]);
@@ -242,7 +242,7 @@ const requireClientCert: TLSSocketOptions = {
 	rejectUnauthorized: true,
 	ca: readFileSync(caFile),
 };
-const respondNoContent = ({ socket, spoken }: Peer) => {
+const respondNoContent = ({ socket, requestStarted: spoken }: Peer) => {
 	void spoken.then(() => socket.end('HTTP/1.1 204 No Content\r\n\r\n'));
 };
 const get = (url: string, tls?: TlsFiles) =>
@@ -304,7 +304,7 @@ for (const { name, tls, message } of refused) {
 }
 
 test('a plain HTTP server at an https address fails the request before writing', async (t) => {
-	const server = await listen(t, 'http', ({ socket, spoken }) => {
+	const server = await listen(t, 'http', ({ socket, requestStarted: spoken }) => {
 		void spoken.then(() => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'));
 	});
 	const error = await failureOf(get(`https://${server.host}`, { caFile }));

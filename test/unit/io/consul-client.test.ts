@@ -17,11 +17,11 @@ import {
 	portHint,
 	readNetwork,
 	readNetworks,
-	readSelf,
+	readNodeName,
 	waitForCritical,
 } from '../../../handlers/lib/io/consul-client.ts';
 import { networks, readsOf, settings, storedOf } from '../../fixtures/memory/world.ts';
-import { type Said, sayingConsul } from '../../fixtures/servers/consul.ts';
+import { type StubResponse, stubConsul } from '../../fixtures/servers/consul.ts';
 
 // Reading a network
 
@@ -32,8 +32,10 @@ const members = ['c1', 'n1'].map((Name) => {
 const peers = { Servers: [{ Node: 'c1', Address: '10.0.0.9:8300', Voter: true }] };
 
 /** A stubbed agent that reports n1 as down, except where `overrides` replaces a response. */
-const stubAgent = (overrides: { catalog?: Said; gossip?: Said; raft?: Said } = {}) =>
-	sayingConsul(({ path }) => {
+const stubAgent = (
+	overrides: { catalog?: StubResponse; gossip?: StubResponse; raft?: StubResponse } = {},
+) =>
+	stubConsul(({ path }) => {
 		if (path.startsWith('/v1/agent/members')) return { json: members, ...overrides.gossip };
 		if (path.startsWith('/v1/operator')) return { json: peers, ...overrides.raft };
 		return { json: checks, ...overrides.catalog };
@@ -74,7 +76,7 @@ test('waiting for critical checks ends when a node has failed since the reading,
 	assert.ok(reading.ok);
 	const newlyFailed = { Node: 'n2', CheckID: 'serfHealth', Status: 'critical' };
 	const responses = [checks, checks, [...checks, newlyFailed]];
-	const agent = sayingConsul(() => {
+	const agent = stubConsul(() => {
 		const json = responses.shift();
 		return { json, headers: { 'x-consul-index': String(9 - responses.length) } };
 	});
@@ -102,7 +104,7 @@ test('a network that was just unreadable gets a timeout of 500 ms, and the other
 });
 test("a controller's name is the node name of its hub agent", async () => {
 	const json = { Config: { NodeName: 'C1', Version: '1.21.5' } };
-	assert.equal(await readSelf(sayingConsul(() => ({ json })).consul), 'C1');
+	assert.equal(await readNodeName(stubConsul(() => ({ json })).consul), 'C1');
 });
 
 // Calls to one agent

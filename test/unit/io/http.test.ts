@@ -16,7 +16,7 @@ const limits = { timeoutMs: 60_000, connectTimeoutMs: 60_000, signal };
 
 for (const scheme of ['http', 'https'] as const) {
 	test(`${scheme}: headers and body are sent in one write, and the connection closes after the response`, async (t) => {
-		const server = await listen(t, scheme, ({ socket, spoken }) => {
+		const server = await listen(t, scheme, ({ socket, requestStarted: spoken }) => {
 			void spoken.then(() => socket.write('HTTP/1.1 202 Accepted\r\nContent-Length: 2\r\n\r\nok'));
 		});
 		const nextPeer = server.peer();
@@ -48,7 +48,7 @@ for (const scheme of ['http', 'https'] as const) {
 }
 
 test('no error contains a header, a query or a body', async (t) => {
-	const server = await listen(t, 'http', ({ socket, spoken }) => {
+	const server = await listen(t, 'http', ({ socket, requestStarted: spoken }) => {
 		void spoken.then(() =>
 			socket.end('HTTP/1.1 200 OK\r\nX-Subject-Token: s3cret\r\nContent-Length: x'),
 		);
@@ -79,7 +79,7 @@ test('no error contains a header, a query or a body', async (t) => {
  * is false.
  */
 async function servePieces(t: TestContext, pieces: readonly string[], shouldClose = true) {
-	const server = await listen(t, 'http', ({ socket, spoken }) => {
+	const server = await listen(t, 'http', ({ socket, requestStarted: spoken }) => {
 		const send = ([piece, ...rest]: readonly string[]) => {
 			if (piece !== undefined) socket.write(piece, () => setImmediate(send, rest));
 			else if (shouldClose) socket.end();

@@ -8,14 +8,14 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
 import { type Kv, openKv } from '../../../handlers/lib/io/kv.ts';
-import { type Said, sayingConsul } from '../../fixtures/servers/consul.ts';
+import { type StubResponse, stubConsul } from '../../fixtures/servers/consul.ts';
 
 /**
  * Runs an action against an agent with this response. Returns the first request and the action's
  * result.
  */
-async function runAgainst<T>(action: (kv: Kv) => Promise<T>, response: Said) {
-	const { consul, calls } = sayingConsul(() => response);
+async function runAgainst<T>(action: (kv: Kv) => Promise<T>, response: StubResponse) {
+	const { consul, calls } = stubConsul(() => response);
 	const result = await action(openKv(consul, 'hostmonitor'));
 	const [call = assert.fail('no request was sent')] = calls;
 	return { ...call, result };

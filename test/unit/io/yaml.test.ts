@@ -9,18 +9,18 @@ import { ConfigError } from '../../../handlers/lib/errors.ts';
 import { loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
 import {
-	complaints,
+	configErrorsOf,
 	directory,
 	inDirectory,
-	load,
-	minimal,
+	loadConfigFrom,
+	minimalConfig,
 	testInvalid,
 } from '../../fixtures/samples/config.ts';
 
 testInvalid([
 	{
 		name: 'a duplicate key',
-		text: `${minimal}confirm: 15s\nconfirm: 20s\n`,
+		text: `${minimalConfig}confirm: 15s\nconfirm: 20s\n`,
 		expected: ['7:1: key "confirm" is there twice, expected once'],
 	},
 	{
@@ -35,36 +35,36 @@ testInvalid([
 	},
 	...['*', '*-gpu', '*.example.org'].map((pattern) => ({
 		name: `the pattern ${pattern} without quotes`,
-		text: `${minimal}hosts: { exclude: [${pattern}] }\n`,
+		text: `${minimalConfig}hosts: { exclude: [${pattern}] }\n`,
 		expected: [
 			'6:20: a value that begins with * needs quotes, unless it is the alias of an &anchor above',
 		],
 	})),
 	{
 		name: 'a scalar as the value of a merge key',
-		text: `${minimal}storm: { <<: calm }\n`,
+		text: `${minimalConfig}storm: { <<: calm }\n`,
 		expected: ['6:10: << expects the alias of a section, or a list of such aliases'],
 	},
 	{
 		name: 'a file that was copied with its Markdown code fence',
-		text: ['```yaml', minimal, '```'].join('\n'),
+		text: ['```yaml', minimalConfig, '```'].join('\n'),
 		expected: ['1:1: is Markdown: take out the lines with ```'],
 	},
 	{
 		name: 'two documents',
-		text: `${minimal}---\n${minimal}`,
+		text: `${minimalConfig}---\n${minimalConfig}`,
 		expected: [
 			'6:1: a second document begins here, expected one: take out the --- or ... between them',
 		],
 	},
 	{
 		name: "another language's tag",
-		text: `${minimal}hub: !!python/object:os.system storage\n`,
+		text: `${minimalConfig}hub: !!python/object:os.system storage\n`,
 		expected: ['6:6: a value that begins with ! needs quotes: tags are not taken'],
 	},
 	{
 		name: 'a key that is not text',
-		text: `${minimal}? { a: b }\n: c\n`,
+		text: `${minimalConfig}? { a: b }\n: c\n`,
 		expected: ['6:3: expected a word as the key: is a {{ template }} not filled in?'],
 	},
 	{
@@ -79,7 +79,7 @@ testInvalid([
 	},
 	{
 		name: 'a missing matrix file',
-		text: `${minimal}matrix_file: nowhere.yaml\n`,
+		text: `${minimalConfig}matrix_file: nowhere.yaml\n`,
 		expected: [
 			`6:14: matrix_file: ${inDirectory('nowhere.yaml')}: cannot be read: ENOENT: no such file or directory`,
 		],
@@ -114,7 +114,7 @@ test('a missing configuration file gives an error that names it', async () => {
 
 test('errors in the matrix file name the matrix file', async () => {
 	writeFileSync(inDirectory('bad-matrix.yaml'), 'sequence: [storage]\nmatrix: 1\n');
-	await assert.rejects(load(`${minimal}matrix_file: bad-matrix.yaml\n`), {
+	await assert.rejects(loadConfigFrom(`${minimalConfig}matrix_file: bad-matrix.yaml\n`), {
 		code: 'CONFIG',
 		message: `${inDirectory('bad-matrix.yaml')}:2:9: matrix: is a number, expected a list of rows of health and action`,
 	});
@@ -126,7 +126,7 @@ for (const [where, text, position] of [
 	['as indentation', 'storm:\n\u00a0\u00a0at_once: 2', '7:1'],
 ]) {
 	test(`a no-break space ${where} is reported with its position`, async () => {
-		const errorLines = await complaints(`${minimal}${text}\n`);
+		const errorLines = await configErrorsOf(`${minimalConfig}${text}\n`);
 		assert.match(errorLines.join('\n'), new RegExp(`^${position}: has a no-break .*U\\+00A0`, 'm'));
 	});
 }

@@ -8,20 +8,20 @@ import {
 	codes,
 	findingLine,
 	linePattern,
-	textForOthers,
+	textForPeers,
 } from '../../../handlers/lib/messages/findings.ts';
 import { whatIfText } from '../../../handlers/lib/messages/holds.ts';
 import {
-	firstNames,
 	healthText,
+	nameListText,
 	overrideText,
-	shellWord,
+	shellQuote,
 	shorten,
 } from '../../../handlers/lib/messages/text.ts';
-import { capLines, reportText, wellTexts } from '../../../handlers/lib/report/check-output.ts';
+import { capLines, checkOutput, passingTexts } from '../../../handlers/lib/report/check-output.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { changeText, cycleText } from '../../../handlers/lib/report/journal.ts';
-import { hostNames, wordOf } from '../../fixtures/memory/world.ts';
+import { hostNames, overrideOf } from '../../fixtures/memory/world.ts';
 import { everyFinding } from '../../fixtures/samples/every-finding.ts';
 
 test('shorten gives one line without control characters, and marks a truncation', () => {
@@ -29,8 +29,8 @@ test('shorten gives one line without control characters, and marks a truncation'
 	assert.equal(shorten('x'.repeat(21), 20), `${'x'.repeat(19)}…`);
 });
 test('a list shows five names, and counts the rest', () => {
-	assert.equal(firstNames(['a', 'b']), 'a, b');
-	assert.equal(firstNames(hostNames(7)), 'n001, n002, n003, n004, n005 and 2 more');
+	assert.equal(nameListText(['a', 'b']), 'a, b');
+	assert.equal(nameListText(hostNames(7)), 'n001, n002, n003, n004, n005 and 2 more');
 });
 test('a name in a command is quoted as one shell argument', () => {
 	for (const [name, quoted] of [
@@ -40,22 +40,22 @@ test('a name in a command is quoted as one shell argument', () => {
 		['-rf', "'-rf'"],
 		['', "''"],
 	] as const) {
-		assert.equal(shellWord(name), quoted);
+		assert.equal(shellQuote(name), quoted);
 	}
 });
 
 const novaFinding = (level: 1 | 2, error = 'x') => finding('nova-unreadable', level, { error });
 test('the output of a check starts with a summary, followed by the findings', () => {
-	assert.deepEqual(reportText([], '3 hosts'), { exit: 0, text: '3 hosts' });
-	assert.deepEqual(reportText([novaFinding(1, 'down')], ''), {
+	assert.deepEqual(checkOutput([], '3 hosts'), { exit: 0, text: '3 hosts' });
+	assert.deepEqual(checkOutput([novaFinding(1, 'down')], ''), {
 		exit: 1,
 		text: 'warning: 0 critical, 1 warning\nwarning: Nova: down [nova-unreadable]',
 	});
-	assert.equal(reportText([novaFinding(1), novaFinding(2)], '').exit, 2);
+	assert.equal(checkOutput([novaFinding(1), novaFinding(2)], '').exit, 2);
 });
 test('the output of a check fits into what Consul keeps, and names the command that lists the rest', () => {
 	const many = Array.from({ length: 900 }, () => novaFinding(2, 'ü'.repeat(400)));
-	const { text } = reportText(many, '', 'hostmonitor validate');
+	const { text } = checkOutput(many, '', 'hostmonitor validate');
 	const lines = text.split('\n');
 	assert.ok(Buffer.byteLength(text) < 4096);
 	assert.ok((lines[0]?.length ?? 99) < 80);
@@ -64,7 +64,7 @@ test('the output of a check fits into what Consul keeps, and names the command t
 	assert.deepEqual(capLines(['a', 'b']), ['a', 'b']);
 });
 test('the output of a passing check is one line under 80 characters', () => {
-	assert.equal(reportText([], 'x'.repeat(200)).text.length, 79);
+	assert.equal(checkOutput([], 'x'.repeat(200)).text.length, 79);
 });
 
 test('a network on which only a probe shows the host as up is marked as without agent', () => {
@@ -72,8 +72,8 @@ test('a network on which only a probe shows the host as up is marked as without 
 	assert.equal(text, 'tenant down, storage up without its agent');
 });
 test('the text of an override has its author, its end and its reason', () => {
-	assert.equal(overrideText(wordOf()), 'ann: kernel update');
-	assert.equal(overrideText(wordOf(60)), 'ann until 2026-11-22T12:01:00Z: kernel update');
+	assert.equal(overrideText(overrideOf()), 'ann: kernel update');
+	assert.equal(overrideText(overrideOf(60)), 'ann until 2026-11-22T12:01:00Z: kernel update');
 });
 
 test('each finding is worded as in fixtures/samples/every-finding.txt', () => {
@@ -109,7 +109,7 @@ test('linePattern matches by code, level and whole name', () => {
 	}
 });
 test('the text of a wrong clock for other controllers does not contain "this controller"', () => {
-	assert.match(textForOthers(finding('clock-wrong', 2, { seconds: 95 })), /^its clock is 95 s/);
+	assert.match(textForPeers(finding('clock-wrong', 2, { seconds: 95 })), /^its clock is 95 s/);
 });
 test('a what-if text does not state that the host has failed', () => {
 	const text = whatIfText({ kind: 'fell-together', others: ['n2'], power: null });
@@ -118,15 +118,15 @@ test('a what-if text does not state that the host has failed', () => {
 test('a passing check prints how much it monitors, and what it leaves out', () => {
 	const counts = { hosts: 23, networks: 3, inMaintenance: 1, isActing: false };
 	assert.equal(
-		wellTexts.pipeline(counts),
+		passingTexts.pipeline(counts),
 		'23 hosts on 3 networks (1 in maintenance, mode: observe)',
 	);
-	assert.equal(wellTexts.fencing({ total: 3, left: 2 }), '1 BMCs answer, 2 left to later runs');
+	assert.equal(passingTexts.fencing({ total: 3, left: 2 }), '1 BMCs answer, 2 left to later runs');
 });
 test('a handler summarises a cycle in one line', () => {
 	const result = { notified: ['n1'], closed: ['n2'], fenced: [], elsewhere: true };
 	assert.equal(
-		cycleText({ due: 2, held: 2 }, result),
+		cycleText({ failed: 2, held: 2 }, result),
 		'2 due, 2 held, notified n1, closed n2, the lock is elsewhere',
 	);
 });

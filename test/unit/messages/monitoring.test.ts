@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { test } from 'node:test';
 import { execa } from 'execa';
-import { textForOthers } from '../../../handlers/lib/messages/findings.ts';
+import { textForPeers } from '../../../handlers/lib/messages/findings.ts';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
 import type { View } from '../../../handlers/lib/model/kv.ts';
 import { capacityMetrics } from '../../../handlers/lib/report/capacity-check.ts';
@@ -25,19 +25,19 @@ import {
 import { metricsText } from '../../../handlers/lib/report/prometheus.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import {
-	all,
-	but,
-	type Given,
+	healthyExcept,
+	healthyHosts,
 	incidentOf,
 	masakariOf,
-	notifiedOf,
+	notifiedIncidentOf,
 	now,
+	overrideOf,
 	planAfter,
-	quiet,
 	readsOf,
 	snapshotsOf,
 	viewOf,
-	wordOf,
+	type WorldSpec,
+	withSameHealth,
 	worldOf,
 } from '../../fixtures/memory/world.ts';
 import { anchorOf } from '../../harness/night/nights.ts';
@@ -47,17 +47,17 @@ const alerts = join(folder, 'alerts.yaml');
 const controllers = ['c1', 'c2', 'c3'];
 
 /** The world that one controller observes, or `silent` if its checks have stopped running. */
-type ControllerInput = (Given & { readonly offsetMs?: number }) | 'silent';
+type ControllerInput = (WorldSpec & { readonly offsetMs?: number }) | 'silent';
 
 const masakariIn = ({ masakari, offsetMs = 300 }: Exclude<ControllerInput, 'silent'>) =>
-	masakari ?? { ...masakariOf(Object.keys(quiet)), offsetMs };
+	masakari ?? { ...masakariOf(Object.keys(healthyHosts)), offsetMs };
 
 /** Returns the findings that keep a controller from notifying Masakari. */
 const faultsIn = (given: Exclude<ControllerInput, 'silent'>) =>
 	notifierFaults(decideMasakariFindings(worldOf(given), masakariIn(given), null));
 
 /** Returns the views of the other controllers. `seenBy` returns null for one that is down. */
-function viewsOf(self: string, seenBy: (name: string) => Given | null): Record<string, View> {
+function viewsOf(self: string, seenBy: (name: string) => WorldSpec | null): Record<string, View> {
 	const others = controllers.filter((name) => name !== self);
 	return Object.fromEntries(
 		others.flatMap((name) => {
@@ -71,14 +71,14 @@ function viewsOf(self: string, seenBy: (name: string) => Given | null): Record<s
 function metricsTextOf(
 	self: string,
 	given: Exclude<ControllerInput, 'silent'>,
-	others: Given,
+	others: WorldSpec,
 	views = viewsOf(self, () => others),
 ): string {
 	const notifiers = Object.fromEntries(
-		Object.keys(views).map((name) => [name, faultsIn(others).map(textForOthers)]),
+		Object.keys(views).map((name) => [name, faultsIn(others).map(textForPeers)]),
 	);
-	const kv = { notifiers, ...given.kept };
-	const plan = planAfter(40, { ...given, kept: kv, self }, views);
+	const kv = { notifiers, ...given.kv };
+	const plan = planAfter(40, { ...given, kv, self }, views);
 	const masakari = masakariIn(given);
 	const protection = decideProtection(plan, faultsIn(given));
 	const result = { exit: 0, startedAt: 0, endedAt: 500 };
@@ -91,7 +91,7 @@ function metricsTextOf(
 }
 
 /** Returns those metrics as promtool series, with one sample a minute. Time begins at 0. */
-function seriesOf(instance: string, input: ControllerInput, others: Given, minutes: number) {
+function seriesOf(instance: string, input: ControllerInput, others: WorldSpec, minutes: number) {
 	const text = metricsTextOf(instance, input === 'silent' ? {} : input, others);
 	return text.split('\n').flatMap((line) => {
 		const [, name = '', labels = '', value = ''] = /^(\w+)(?:\{(.*)\})? (\S+)$/.exec(line) ?? [];
@@ -103,25 +103,25 @@ function seriesOf(instance: string, input: ControllerInput, others: Given, minut
 	});
 }
 
-const correlated = but(all(['n1', 'n2'], 'down/down/down'));
-const down = but({ n1: 'down/down/down' });
+const correlated = healthyExcept(withSameHealth(['n1', 'n2'], 'down/down/down'));
+const down = healthyExcept({ n1: 'down/down/down' });
 const incident = (
 	masakari_status: 'new' | 'failed' | 'finished',
 	more: Partial<Incident> = {},
 ) => ({
 	...down,
-	kept: { incidents: { n1: notifiedOf('n1', -60, { masakari_status, ...more }) } },
+	kv: { incidents: { n1: notifiedIncidentOf('n1', -60, { masakari_status, ...more }) } },
 });
-const refused: Given = { masakari: { ok: false, error: '401' } };
-const unseen = but({ n1: 'up/up/absent' });
-const left = but({ n1: 'left/left/left' });
+const refused: WorldSpec = { masakari: { ok: false, error: '401' } };
+const unseen = healthyExcept({ n1: 'up/up/absent' });
+const left = healthyExcept({ n1: 'left/left/left' });
 const lost = {
-	...but({ n1: 'absent/absent/absent' }),
-	kept: { snapshots: snapshotsOf(readsOf(quiet)) },
+	...healthyExcept({ n1: 'absent/absent/absent' }),
+	kv: { snapshots: snapshotsOf(readsOf(healthyHosts)) },
 };
-const locked = { ...down, kept: { lockedAt: now - 600_000 } };
+const locked = { ...down, kv: { lockedAt: now - 600_000 } };
 const disabled = {
-	masakari: masakariOf(Object.keys(quiet), [], { n1: { segment_enabled: false } }),
+	masakari: masakariOf(Object.keys(healthyHosts), [], { n1: { segment_enabled: false } }),
 };
 
 const cases: readonly (readonly [
@@ -139,7 +139,7 @@ const cases: readonly (readonly [
 		'Masakari does not accept a notification',
 		20,
 		['HostNotRecovered'],
-		{ ...down, kept: { incidents: { n1: incidentOf('n1', -60) } } },
+		{ ...down, kv: { incidents: { n1: incidentOf('n1', -60) } } },
 	],
 	['a host is recovered', 20, ['HostRecovered'], incident('finished')],
 	[
@@ -178,8 +178,8 @@ const cases: readonly (readonly [
 		{},
 	],
 	["one controller's clock is wrong", 20, ['ClockDrifts'], { offsetMs: 60_000 }, {}],
-	['recoveries are paused for an hour', 60, [], { kept: { pauses: { night: wordOf() } } }],
-	['a pause is forgotten', 300, ['Paused'], { kept: { pauses: { night: wordOf() } } }],
+	['recoveries are paused for an hour', 60, [], { kv: { pauses: { night: overrideOf() } } }],
+	['a pause is forgotten', 300, ['Paused'], { kv: { pauses: { night: overrideOf() } } }],
 ];
 
 const promtoolVersion = await execa('promtool', ['--version'], { reject: false });
@@ -233,7 +233,7 @@ test('each problem fires only its own alerts, and none fires in a healthy cloud'
 const stageMinutes = 5;
 
 /** Returns the world of the n-th controller at a stage of the upgrade; null while it is down. */
-function upgradedAt(n: number, stage: number): Given | null {
+function upgradedAt(n: number, stage: number): WorldSpec | null {
 	if (stage === 2 * n + 1) return null;
 	return stage <= 2 * n ? {} : { digest: 'new' };
 }
@@ -342,7 +342,7 @@ test('the alerts and the dashboard use only metrics that the checks export', () 
 		recoveries: { a: 1 },
 		fencing: { a: 1 },
 	} as const;
-	const plan = planAfter(40, but({ n1: 'down/down/down', n2: 'up/up/absent' }));
+	const plan = planAfter(40, healthyExcept({ n1: 'down/down/down', n2: 'up/up/absent' }));
 	const stored = { ...plan.world.stored, totals: { value: totals, index: 7 } };
 	const exported = [
 		...decideMetrics({ ...plan, world: { ...plan.world, stored } }, '0.2.0'),

@@ -10,24 +10,24 @@ import {
 	verdictIfUp,
 } from '../../../handlers/lib/model/matrix.ts';
 import {
-	fileOf,
+	arbitraryMatrix,
+	cartesianPower,
 	healths,
-	matrices,
+	matrixYamlOf,
 	networks,
-	operators,
-	parse,
-	product,
-	rowsOf,
-	unanimous,
+	parseMatrixText,
+	sampleMatrixYaml,
+	unanimousVerdict,
 	vectorOf,
+	yamlRowsOf,
 } from '../../fixtures/samples/matrix.ts';
 
 test('every vector of the default matrix has the verdict on which all its completions agree (I5)', () => {
-	const rows = product(healths, 3);
+	const rows = cartesianPower(healths, 3);
 	assert.equal(rows.length, 64);
 	for (const row of rows) {
 		const verdict = decideVerdict(defaultMatrix(networks), vectorOf(networks, row));
-		assert.equal(verdict, unanimous(defaultMatrix(networks), row), row.join('/'));
+		assert.equal(verdict, unanimousVerdict(defaultMatrix(networks), row), row.join('/'));
 		// In the default matrix only storage decides. `left` counts as down, and a gate holds that
 		// host.
 		const verdictByStorage = {
@@ -48,13 +48,16 @@ test('a network that is missing from the vector is unknown, never down (I5)', ()
 
 test('any matrix of one to four networks is read as written, and decides only if all completions agree (I5)', () => {
 	fc.assert(
-		fc.property(matrices, ({ sequence, actions }) => {
-			const matrix = parse(fileOf(sequence, rowsOf(sequence.length, actions)), sequence);
-			const vectors = product(['up', 'down'], sequence.length).map((row) => row.join('/'));
+		fc.property(arbitraryMatrix, ({ sequence, actions }) => {
+			const matrix = parseMatrixText(
+				matrixYamlOf(sequence, yamlRowsOf(sequence.length, actions)),
+				sequence,
+			);
+			const vectors = cartesianPower(['up', 'down'], sequence.length).map((row) => row.join('/'));
 			assert.deepEqual(matrix.actions, Object.fromEntries(vectors.map((v, i) => [v, actions[i]])));
-			for (const row of product(healths, sequence.length)) {
+			for (const row of cartesianPower(healths, sequence.length)) {
 				const verdict = decideVerdict(matrix, vectorOf(sequence, row));
-				assert.equal(verdict, unanimous(matrix, row), row.join('/'));
+				assert.equal(verdict, unanimousVerdict(matrix, row), row.join('/'));
 			}
 		}),
 		{ numRuns: 60 },
@@ -62,17 +65,17 @@ test('any matrix of one to four networks is read as written, and decides only if
 });
 
 test("masakari-monitors' own matrix.yaml equals the default matrix, with manage read as management", () => {
-	assert.deepEqual(parse(operators), defaultMatrix(networks));
+	assert.deepEqual(parseMatrixText(sampleMatrixYaml), defaultMatrix(networks));
 });
 
 test('manage is not translated if a network has that name', () => {
 	const names = ['manage', 'tenant', 'storage'];
-	assert.deepEqual(parse(operators, names), defaultMatrix(names));
+	assert.deepEqual(parseMatrixText(sampleMatrixYaml, names), defaultMatrix(names));
 });
 
 test('the file may order the networks differently from the configuration', () => {
-	const rows = rowsOf(2, ['none', 'recovery', 'none', 'recovery']);
-	const matrix = parse(fileOf(['storage', 'tenant'], rows), ['tenant', 'storage']);
+	const rows = yamlRowsOf(2, ['none', 'recovery', 'none', 'recovery']);
+	const matrix = parseMatrixText(matrixYamlOf(['storage', 'tenant'], rows), ['tenant', 'storage']);
 	assert.deepEqual(matrix.sequence, ['storage', 'tenant']);
 	assert.equal(decideVerdict(matrix, { tenant: 'down', storage: 'up' }), 'recovery');
 	assert.equal(decideVerdict(matrix, { tenant: 'up', storage: 'down' }), 'none');

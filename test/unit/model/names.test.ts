@@ -10,7 +10,7 @@ import {
 	keyOf,
 	nameOfKey,
 } from '../../../handlers/lib/model/names.ts';
-import { sortEntries } from '../../../handlers/lib/schema/kv/stored-keys.ts';
+import { groupEntries } from '../../../handlers/lib/schema/kv/stored-keys.ts';
 
 const rules: readonly (readonly [node: string, rule: string | undefined, host: string])[] = [
 	['Compute-1', undefined, 'Compute-1'],
@@ -59,7 +59,7 @@ test('a key has only characters that Consul accepts, and decodes to its host', (
 			assert.equal(nameOfKey(keyOf(host)), host);
 			assert.ok(
 				host === '' ||
-					sortEntries([
+					groupEntries([
 						{ Key: `hosts/${keyOf(host)}`, Value: null, ModifyIndex: 1, Flags: 0 },
 					]).below.has('hosts'),
 			);

@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isClockInSync, isInForce, wallTime } from '../../../handlers/lib/model/world.ts';
-import { masakariOf, now, wordOf } from '../../fixtures/memory/world.ts';
+import { masakariOf, now, overrideOf } from '../../fixtures/memory/world.ts';
 
 test('an override ends 10 s late rather than early, because clocks differ', () => {
 	assert.deepEqual(
-		[undefined, 1, -9, -10].map((until) => isInForce(wordOf(until), now)),
+		[undefined, 1, -9, -10].map((until) => isInForce(overrideOf(until), now)),
 		[true, true, true, false],
 	);
 });

@@ -9,7 +9,13 @@ import {
 	placementsText,
 	remainingCapacityLines,
 } from '../../../scripts/lib/operate/capacity.ts';
-import { cloudOf, group, host, set, vm } from '../../fixtures/memory/capacity.ts';
+import {
+	cloudOf,
+	host,
+	vm,
+	withServerGroup,
+	withSettings,
+} from '../../fixtures/memory/capacity.ts';
 
 const cloudWithFreeGb = (...gbs: number[]) =>
 	cloudOf(
@@ -52,8 +58,8 @@ test('explain names each VM that would not run again, and the setting that chang
 		}),
 	);
 	const cloud = cloudOf([host('n2', 8)], vms, {
-		...group('affinity', ['IDt']),
-		...set({ evacuate_all_instances: false, host_failure_recovery_threads: 2 }),
+		...withServerGroup('affinity', ['IDt']),
+		...withSettings({ evacuate_all_instances: false, host_failure_recovery_threads: 2 }),
 	});
 	assert.deepEqual(placementsText('n1', readingOf(cloud), 'local').split('\n').slice(0, -1), [
 		'In a recovery now, 2 of 6 VMs would run again.',

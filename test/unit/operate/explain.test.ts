@@ -6,25 +6,25 @@ import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
 import { holdText, whatIfText } from '../../../handlers/lib/messages/holds.ts';
 import { vmsText, waitAdvice } from '../../../handlers/lib/messages/hosts.ts';
 import { decisionText, outagesText, parseVector } from '../../../scripts/lib/operate/explain.ts';
-import { createSandbox, run } from '../../fixtures/memory/effects.ts';
-import { fencedOf } from '../../fixtures/memory/fencing.ts';
-import { operate } from '../../fixtures/memory/operator.ts';
+import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
+import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
+import { createSandbox, runOneCycle } from '../../fixtures/memory/sandbox.ts';
 import {
-	but,
+	healthyExcept,
+	healthyHosts,
 	incidentOf,
-	notifiedOf,
+	notifiedIncidentOf,
 	now,
 	planAfter,
-	quiet,
 	settings,
 	storedOf,
 	viewOf,
 } from '../../fixtures/memory/world.ts';
 
 test('explain shows every gate in order, and treats a healthy host as if it crashed now', async () => {
-	const sandbox = createSandbox(quiet);
-	await run(sandbox);
-	const output = await operate(sandbox, 'explain', 'N1');
+	const sandbox = createSandbox(healthyHosts);
+	await runOneCycle(sandbox);
+	const output = await runOperatorCommand(sandbox, 'explain', 'N1');
 	assert.match(
 		output,
 		/^n1: management up, tenant up, storage up\.\nIf it died now: recovered after 15s\.$/m,
@@ -34,11 +34,11 @@ test('explain shows every gate in order, and treats a healthy host as if it cras
 });
 
 test('explain shows what holds a failed host, for how long it has been failed, and the command to run', async () => {
-	const sandbox = createSandbox({ ...quiet, n1: 'down/down/down', n2: 'down/down/down' });
-	await run(sandbox);
-	sandbox.pass(60);
-	await run(sandbox);
-	const output = await operate(sandbox, 'explain', 'n1');
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'down/down/down', n2: 'down/down/down' });
+	await runOneCycle(sandbox);
+	sandbox.advanceSeconds(60);
+	await runOneCycle(sandbox);
+	const output = await runOperatorCommand(sandbox, 'explain', 'n1');
 	assert.match(output, /^n1: .*\. It has been so for 60 s\.\nNow: held\.$/m);
 	assert.match(
 		output,
@@ -52,9 +52,9 @@ test('explain shows what holds a failed host, for how long it has been failed, a
 });
 
 test('explain does not describe a healthy host as failed, and does not suggest recovering it', async () => {
-	const sandbox = createSandbox({ ...quiet, n2: 'down/down/down' });
-	await run(sandbox);
-	const output = await operate(sandbox, 'explain', 'n1');
+	const sandbox = createSandbox({ ...healthyHosts, n2: 'down/down/down' });
+	await runOneCycle(sandbox);
+	const output = await runOperatorCommand(sandbox, 'explain', 'n1');
 	assert.match(output, /^If it died now: held\.$/m);
 	assert.match(output, /^ {2}together +WOULD HOLD /m);
 	assert.ok(
@@ -65,7 +65,7 @@ test('explain does not describe a healthy host as failed, and does not suggest r
 });
 
 test('controllers that hold a host for the same reason are not shown as disagreeing', () => {
-	const twoFailed = but({ n1: 'down/down/down', n2: 'down/down/down' });
+	const twoFailed = healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' });
 	for (const [others, expected] of [
 		[twoFailed, 'the other controllers hold it for the same reason: together'],
 		[{}, holdText({ kind: 'outvoted', controllers: ['c2', 'c3'] })],
@@ -85,10 +85,10 @@ for (const [change, outcome] of [
 	],
 ] as const) {
 	test(`explain --if ${change}: ${outcome}`, async () => {
-		const sandbox = createSandbox(quiet);
-		await run(sandbox);
+		const sandbox = createSandbox(healthyHosts);
+		await runOneCycle(sandbox);
 		const before = sandbox.kv.readAll();
-		const output = await operate(sandbox, 'explain', 'n1', '--if', change);
+		const output = await runOperatorCommand(sandbox, 'explain', 'n1', '--if', change);
 		assert.ok(output.includes(outcome), output);
 		assert.deepEqual(sandbox.kv.readAll(), before);
 	});
@@ -103,7 +103,7 @@ test('--if accepts only configured networks and valid health values', () => {
 test('the last three outages are shown as timelines, the newest first', () => {
 	const statement = { who: 'ann', why: 'no power', at: now - 3599_000 };
 	const returned = {
-		...notifiedOf('N1', -3600, {
+		...notifiedIncidentOf('N1', -3600, {
 			fell_at: now - 3616_000,
 			masakari_status: 'finished',
 			status_at: now - 3500_000,
@@ -146,7 +146,7 @@ test('the last three outages are shown as timelines, the newest first', () => {
 test('a timeline shows where the time went, and which Masakari setting made the recovery slow', () => {
 	const at = (seconds: number) => now - 3600_000 + seconds * 1000;
 	const recovered = {
-		...fencedOf('N1', -3584, { proven_at: at(24), off_at: at(18) }),
+		...fencingIncidentOf('N1', -3584, { proven_at: at(24), off_at: at(18) }),
 		state: 'notified',
 		fell_at: at(0),
 		nova: { since: at(24), down_at: at(25) },

@@ -5,28 +5,28 @@ import { test } from 'node:test';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 import type { Snapshot } from '../../../handlers/lib/model/kv.ts';
 import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
+import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import {
 	createSandbox,
 	incidentIn,
-	put,
-	run,
+	putInKv,
+	runOneCycle,
 	type Sandbox,
 	storedIn,
-} from '../../fixtures/memory/effects.ts';
-import { fencedOf } from '../../fixtures/memory/fencing.ts';
-import { operate } from '../../fixtures/memory/operator.ts';
-import { notifiedOf, now, quiet, wordOf } from '../../fixtures/memory/world.ts';
+} from '../../fixtures/memory/sandbox.ts';
+import { healthyHosts, notifiedIncidentOf, now, overrideOf } from '../../fixtures/memory/world.ts';
 
 /**
  * Returns a sandbox in which `storage` has this snapshot, and the other networks' snapshots are
  * empty.
  */
 function sandboxWith(storage: Partial<Snapshot>): Sandbox {
-	const sandbox = createSandbox(quiet);
+	const sandbox = createSandbox(healthyHosts);
 	sandbox.unreadable = ['management', 'tenant', 'storage'];
-	put(sandbox, 'networks/management', emptySnapshot);
-	put(sandbox, 'networks/tenant', emptySnapshot);
-	put(sandbox, 'networks/storage', { ...emptySnapshot, ...storage });
+	putInKv(sandbox, 'networks/management', emptySnapshot);
+	putInKv(sandbox, 'networks/tenant', emptySnapshot);
+	putInKv(sandbox, 'networks/storage', { ...emptySnapshot, ...storage });
 	return sandbox;
 }
 
@@ -36,16 +36,16 @@ for (const [state, expectedError] of [
 ] as const) {
 	test(`I4: a host that is ${state} on any network is not forgotten`, async () => {
 		const sandbox = sandboxWith({ [state]: { n1: '' } });
-		await assert.rejects(operate(sandbox, 'forget', 'n1'), expectedError);
+		await assert.rejects(runOperatorCommand(sandbox, 'forget', 'n1'), expectedError);
 	});
 }
 
 for (const state of ['left', 'vanished'] as const) {
 	test(`a host in the state ${state} is forgotten, together with its overrides`, async () => {
 		const sandbox = sandboxWith({ [state]: { n1: '', n2: '' }, maintenance: ['n1'] });
-		put(sandbox, 'hosts/n1', notifiedOf('n1', -60));
-		put(sandbox, 'maintenance/n1', wordOf());
-		const output = await operate(sandbox, 'forget', 'N1', '--reason', 'scrapped');
+		putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -60));
+		putInKv(sandbox, 'maintenance/n1', overrideOf());
+		const output = await runOperatorCommand(sandbox, 'forget', 'N1', '--reason', 'scrapped');
 		assert.match(output, /^Forgotten: n1\. Its incident is closed within 10 s\./);
 		const { snapshots, maintenance } = storedIn(sandbox);
 		assert.deepEqual(snapshots['storage']?.value, { ...emptySnapshot, [state]: { n2: '' } });
@@ -55,77 +55,100 @@ for (const state of ['left', 'vanished'] as const) {
 }
 
 test('the incident of a forgotten host is closed by the next cycle', async () => {
-	const sandbox = createSandbox({ ...quiet, n1: 'absent/absent/absent' });
-	const { n1: _, ...others } = quiet;
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'absent/absent/absent' });
+	const { n1: _, ...others } = healthyHosts;
 	for (const network of ['management', 'tenant', 'storage']) {
-		put(sandbox, `networks/${network}`, { ...emptySnapshot, up: others, vanished: { n1: '' } });
+		putInKv(sandbox, `networks/${network}`, { ...emptySnapshot, up: others, vanished: { n1: '' } });
 	}
-	put(sandbox, 'hosts/n1', notifiedOf('n1', -60));
-	await operate(sandbox, 'forget', 'n1');
-	await run(sandbox);
+	putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -60));
+	await runOperatorCommand(sandbox, 'forget', 'n1');
+	await runOneCycle(sandbox);
 	assert.equal(incidentIn(sandbox), undefined);
 });
 
 test('only a recovery that needs an operator can be acknowledged', async () => {
-	const sandbox = createSandbox(quiet);
-	await assert.rejects(operate(sandbox, 'acknowledge', 'n1'), /n1 has no open incident/);
-	put(sandbox, 'hosts/n1', notifiedOf('n1', -60));
-	await assert.rejects(operate(sandbox, 'acknowledge', 'n1'), /is new: nothing to acknowledge/);
+	const sandbox = createSandbox(healthyHosts);
+	await assert.rejects(runOperatorCommand(sandbox, 'acknowledge', 'n1'), /n1 has no open incident/);
+	putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -60));
+	await assert.rejects(
+		runOperatorCommand(sandbox, 'acknowledge', 'n1'),
+		/is new: nothing to acknowledge/,
+	);
 	for (const [masakari_status, fields] of [
 		['failed', {}],
 		['ignored', {}],
 		['finished', { vms: { total: 2, running: 1, failed: 1, why: ['x'] } }],
 		['finished', { nova: { since: 0, down_at: 0, reports: 2 } }],
 	] as const) {
-		put(sandbox, 'hosts/n1', notifiedOf('n1', -60, { masakari_status, ...fields }));
-		const output = await operate(sandbox, 'acknowledge', 'n1', '--reason', 'moved by hand');
+		putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -60, { masakari_status, ...fields }));
+		const output = await runOperatorCommand(
+			sandbox,
+			'acknowledge',
+			'n1',
+			'--reason',
+			'moved by hand',
+		);
 		assert.match(output, /until n1 is back\.$/);
 		assert.equal(incidentIn(sandbox)?.acknowledged?.why, 'moved by hand');
 	}
 });
 
 test('a host that is forgotten on one network keeps its maintenance, and its incident is closed', async () => {
-	const sandbox = createSandbox({ ...quiet, n1: 'up/up/absent' });
-	put(sandbox, 'networks/storage', { ...emptySnapshot, vanished: { n1: '' }, maintenance: ['n1'] });
-	put(sandbox, 'hosts/n1', notifiedOf('n1', -60));
-	put(sandbox, 'maintenance/n1', wordOf());
-	await assert.rejects(operate(sandbox, 'forget', 'n1', '--network', 'tenant'), /is up on tenant/);
-	await assert.rejects(operate(sandbox, 'forget', 'n1', '--network', 'san'), /one of management/);
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'up/up/absent' });
+	putInKv(sandbox, 'networks/storage', {
+		...emptySnapshot,
+		vanished: { n1: '' },
+		maintenance: ['n1'],
+	});
+	putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -60));
+	putInKv(sandbox, 'maintenance/n1', overrideOf());
+	await assert.rejects(
+		runOperatorCommand(sandbox, 'forget', 'n1', '--network', 'tenant'),
+		/is up on tenant/,
+	);
+	await assert.rejects(
+		runOperatorCommand(sandbox, 'forget', 'n1', '--network', 'san'),
+		/one of management/,
+	);
 	assert.match(
-		await operate(sandbox, 'forget', 'n1', '--network', 'storage'),
+		await runOperatorCommand(sandbox, 'forget', 'n1', '--network', 'storage'),
 		/matrix needs storage/,
 	);
 	const { snapshots, maintenance } = storedIn(sandbox);
 	assert.deepEqual(snapshots['storage']?.value, { ...emptySnapshot, maintenance: ['n1'] });
 	assert.deepEqual(Object.keys(maintenance), ['n1']);
-	await run(sandbox);
+	await runOneCycle(sandbox);
 	assert.equal(incidentIn(sandbox), undefined);
 });
 
 test('a host that is forgotten on one network keeps its incident while it is not up on the others', async () => {
 	const sandbox = sandboxWith({ vanished: { n1: '' } });
-	put(sandbox, 'hosts/n1', notifiedOf('n1', -60));
-	assert.match(await operate(sandbox, 'forget', 'n1', '--network', 'storage'), /stays open/);
+	putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -60));
+	assert.match(
+		await runOperatorCommand(sandbox, 'forget', 'n1', '--network', 'storage'),
+		/stays open/,
+	);
 	assert.equal(incidentIn(sandbox)?.forgotten, undefined);
 });
 
 test('a host that may have failed again can be acknowledged, although its recovery succeeded', async () => {
-	const sandbox = createSandbox({ ...quiet, n1: 'down/down/down' });
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'down/down/down' });
 	const succeeded = { masakari_status: 'finished', outages: { storage: 50 } } as const;
-	put(sandbox, 'hosts/n1', notifiedOf('n1', -600, succeeded));
-	const levels = async () => decideFindings((await run(sandbox)).planned).map(({ level }) => level);
+	putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -600, succeeded));
+	const levels = async () =>
+		decideFindings((await runOneCycle(sandbox)).plan).map(({ level }) => level);
 	assert.deepEqual(await levels(), [2, 1]);
-	await operate(sandbox, 'acknowledge', 'n1');
+	await runOperatorCommand(sandbox, 'acknowledge', 'n1');
 	assert.deepEqual(await levels(), [1, 1]);
 });
 
 test('VMs that fencing stopped are critical until acknowledged, unless none was running', async () => {
-	const sandbox = createSandbox(quiet);
-	const incident = fencedOf('n1', -600, { proven_at: now - 590_000 });
-	put(sandbox, 'history/x-n1', { ...incident, closed_at: now, reason: 'returned' });
+	const sandbox = createSandbox(healthyHosts);
+	const incident = fencingIncidentOf('n1', -600, { proven_at: now - 590_000 });
+	putInKv(sandbox, 'history/x-n1', { ...incident, closed_at: now, reason: 'returned' });
 	const levelsWith = async (at: number, running: string[]) => {
-		put(sandbox, 'before/n1/', { version: 1, at, running });
-		return decideFindings((await run(sandbox)).planned).map(({ level }) => level);
+		putInKv(sandbox, 'before/n1/', { version: 1, at, running });
+		return decideFindings((await runOneCycle(sandbox)).plan).map(({ level }) => level);
 	};
 	assert.deepEqual(await levelsWith(incident.opened_at, []), [1]);
 	assert.deepEqual(
@@ -134,6 +157,6 @@ test('VMs that fencing stopped are critical until acknowledged, unless none was 
 		'a baseline taken after the power-off proves nothing',
 	);
 	assert.deepEqual(await levelsWith(incident.opened_at, ['vm-1']), [2]);
-	await operate(sandbox, 'acknowledge', 'n1');
+	await runOperatorCommand(sandbox, 'acknowledge', 'n1');
 	assert.deepEqual(await levelsWith(incident.opened_at, ['vm-1']), [1]);
 });

@@ -10,9 +10,9 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { loadCloud } from '../../../handlers/lib/io/openstack/credentials.ts';
-import { createSandbox, run, storedIn } from '../../fixtures/memory/effects.ts';
-import { operate } from '../../fixtures/memory/operator.ts';
-import { quiet } from '../../fixtures/memory/world.ts';
+import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
+import { createSandbox, runOneCycle, storedIn } from '../../fixtures/memory/sandbox.ts';
+import { healthyHosts } from '../../fixtures/memory/world.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-earlier-'));
 after(() => rmSync(dir, { recursive: true, force: true }));
@@ -29,7 +29,7 @@ const configWith = (keys: object = {}) =>
 		...keys,
 	});
 
-const rack = { ...quiet, n1: 'down/down/down', n2: 'down/down/down', n3: 'left/left/down' };
+const rack = { ...healthyHosts, n1: 'down/down/down', n2: 'down/down/down', n3: 'left/left/down' };
 
 for (const [hostArguments, recovered] of [
 	['n1', ['n1']],
@@ -38,8 +38,8 @@ for (const [hostArguments, recovered] of [
 ] as const) {
 	test(`approve ${hostArguments} releases hosts held by the storm gate, but none that left or is up (I4)`, async () => {
 		const sandbox = createSandbox({ ...rack, w1: 'up/up/up' });
-		await run(sandbox);
-		const output = await operate(
+		await runOneCycle(sandbox);
+		const output = await runOperatorCommand(
 			sandbox,
 			'approve',
 			...hostArguments.split(' '),
@@ -52,21 +52,27 @@ for (const [hostArguments, recovered] of [
 }
 
 test('approve --all requires --yes for a rack that has only lost its storage switch (I6)', async () => {
-	const sandbox = createSandbox({ ...quiet, n1: 'up/up/down', n2: 'up/up/down' });
-	await run(sandbox);
-	await assert.rejects(operate(sandbox, 'approve', '--all', '--reason', 'x'), /add --yes/);
-	await assert.rejects(operate(sandbox, 'approve', '--all', '--reason', 'not', 'n1'), /in quotes/);
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'up/up/down', n2: 'up/up/down' });
+	await runOneCycle(sandbox);
+	await assert.rejects(
+		runOperatorCommand(sandbox, 'approve', '--all', '--reason', 'x'),
+		/add --yes/,
+	);
+	await assert.rejects(
+		runOperatorCommand(sandbox, 'approve', '--all', '--reason', 'not', 'n1'),
+		/in quotes/,
+	);
 	assert.deepEqual(Object.keys(storedIn(sandbox).recover), []);
 });
 
 test('simulate explains a host, and without a host prints the verdict of the matrix', async () => {
-	const sandbox = createSandbox(quiet);
-	const explained = await operate(sandbox, 'explain', 'n1', '--if', 'storage=down');
-	const lines = (await operate(sandbox, 'simulate', 'storage=down', 'n1')).split('\n');
+	const sandbox = createSandbox(healthyHosts);
+	const explained = await runOperatorCommand(sandbox, 'explain', 'n1', '--if', 'storage=down');
+	const lines = (await runOperatorCommand(sandbox, 'simulate', 'storage=down', 'n1')).split('\n');
 	assert.match(lines.pop() ?? '', /now called: hostmonitor explain/);
 	assert.equal(lines.join('\n'), explained);
 	assert.match(
-		await operate(sandbox, 'simulate', 'storage=down', '--config', configWith()),
+		await runOperatorCommand(sandbox, 'simulate', 'storage=down', '--config', configWith()),
 		/^vector {3}tenant up, storage down\nverdict {2}recovery\n/,
 	);
 });
@@ -76,7 +82,12 @@ test('the storm limits of 0.1.0 never raise a current limit, and validate names 
 	const storm = { max_hosts: 10, max_fraction: 0.25, calm: '60s' };
 	const file = configWith({ storm, fencing: { unproven: 'unknown' } });
 	assert.equal((await loadConfig(file)).digest, defaults.digest);
-	const output = await operate(createSandbox(quiet), 'validate', '--config', file);
+	const output = await runOperatorCommand(
+		createSandbox(healthyHosts),
+		'validate',
+		'--config',
+		file,
+	);
 	for (const key of [...Object.keys(storm), 'unproven'])
 		assert.ok(output.includes(`.${key}: `), key);
 	const strict = await loadConfig(configWith({ storm: { max_hosts: 1 } }));

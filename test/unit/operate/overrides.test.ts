@@ -7,47 +7,66 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { linePattern } from '../../../handlers/lib/messages/findings.ts';
-import { firstNames } from '../../../handlers/lib/messages/text.ts';
+import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import type { Override } from '../../../handlers/lib/model/kv.ts';
-import { createSandbox, put, run, type Sandbox, storedIn } from '../../fixtures/memory/effects.ts';
-import { operate } from '../../fixtures/memory/operator.ts';
-import { networks, now, quiet, readsOf, snapshotsOf, wordOf } from '../../fixtures/memory/world.ts';
+import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
+import {
+	createSandbox,
+	putInKv,
+	runOneCycle,
+	type Sandbox,
+	storedIn,
+} from '../../fixtures/memory/sandbox.ts';
+import {
+	healthyHosts,
+	networks,
+	now,
+	overrideOf,
+	readsOf,
+	snapshotsOf,
+} from '../../fixtures/memory/world.ts';
 
 const reasonOption = ['--reason', 'new switch'];
 /** Returns a pause that ends `untilSeconds` from now. */
 function pauseOf(untilSeconds?: number): Override {
-	const { version: _, ...pause } = wordOf(untilSeconds);
+	const { version: _, ...pause } = overrideOf(untilSeconds);
 	return pause;
 }
 const pausesIn = (sandbox: Sandbox) => storedIn(sandbox).paused?.value.pauses ?? {};
 const maintenanceIn = (sandbox: Sandbox) => Object.keys(storedIn(sandbox).maintenance);
 
 test('pauses with different names coexist, and are ended one by one', async () => {
-	const sandbox = createSandbox(quiet);
-	assert.match(await operate(sandbox, 'pause', ...reasonOption), /hostmonitor resume ann$/);
+	const sandbox = createSandbox(healthyHosts);
+	assert.match(
+		await runOperatorCommand(sandbox, 'pause', ...reasonOption),
+		/hostmonitor resume ann$/,
+	);
 	const options = ['--name', 'deploy', '--for', '30m'];
 	assert.match(
-		await operate(sandbox, 'pause', ...reasonOption, ...options),
+		await runOperatorCommand(sandbox, 'pause', ...reasonOption, ...options),
 		/^Also paused: ann, by ann@/m,
 	);
 	const { ann, deploy } = pausesIn(sandbox);
 	assert.deepEqual([ann?.until, deploy?.until], [undefined, now + 1_800_000]);
 	await assert.rejects(
-		operate(sandbox, 'resume'),
+		runOperatorCommand(sandbox, 'resume'),
 		/say which: .*\n {2}ann, by .*\n {2}deploy, by /,
 	);
-	assert.match(await operate(sandbox, 'resume', 'deploy'), /^Ended: deploy\.\nStill paused: ann/);
-	assert.equal(await operate(sandbox, 'resume'), 'Ended: ann.');
+	assert.match(
+		await runOperatorCommand(sandbox, 'resume', 'deploy'),
+		/^Ended: deploy\.\nStill paused: ann/,
+	);
+	assert.equal(await runOperatorCommand(sandbox, 'resume'), 'Ended: ann.');
 	assert.equal(sandbox.kv.read('paused'), null);
-	assert.equal(await operate(sandbox, 'resume'), 'There is no pause.');
-	assert.equal(await operate(sandbox, 'resume', 'deploy'), 'There is no pause deploy.');
+	assert.equal(await runOperatorCommand(sandbox, 'resume'), 'There is no pause.');
+	assert.equal(await runOperatorCommand(sandbox, 'resume', 'deploy'), 'There is no pause deploy.');
 });
 
 test('a repeated pause is renewed, and an expired one is dropped', async () => {
-	const sandbox = createSandbox(quiet);
-	put(sandbox, 'paused', { version: 1, pauses: { old: pauseOf(-60), night: pauseOf(60) } });
+	const sandbox = createSandbox(healthyHosts);
+	putInKv(sandbox, 'paused', { version: 1, pauses: { old: pauseOf(-60), night: pauseOf(60) } });
 	assert.match(
-		await operate(sandbox, 'pause', ...reasonOption, '--name', 'night'),
+		await runOperatorCommand(sandbox, 'pause', ...reasonOption, '--name', 'night'),
 		/^Still paused: /,
 	);
 	assert.deepEqual(Object.keys(pausesIn(sandbox)), ['night']);
@@ -55,46 +74,46 @@ test('a repeated pause is renewed, and an expired one is dropped', async () => {
 });
 
 test('a pause that another operator sets at the same moment is kept', async () => {
-	const sandbox = createSandbox(quiet);
+	const sandbox = createSandbox(healthyHosts);
 	const other = { version: 1, pauses: { bob: pauseOf() } };
-	sandbox.before('putCas', () => put(sandbox, 'paused', other));
-	await operate(sandbox, 'pause', ...reasonOption);
+	sandbox.before('putCas', () => putInKv(sandbox, 'paused', other));
+	await runOperatorCommand(sandbox, 'pause', ...reasonOption);
 	assert.deepEqual(Object.keys(pausesIn(sandbox)), ['bob', 'ann']);
 });
 
 /** Returns a sandbox in which n1 has been failed for a minute, and is held only by this key. */
 async function failedHostHeldBy(key: string, value: unknown): Promise<Sandbox> {
-	const sandbox = createSandbox({ ...quiet, n1: 'down/down/down' });
-	put(sandbox, key, value);
-	await run(sandbox);
-	sandbox.pass(60);
-	await run(sandbox);
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'down/down/down' });
+	putInKv(sandbox, key, value);
+	await runOneCycle(sandbox);
+	sandbox.advanceSeconds(60);
+	await runOneCycle(sandbox);
 	return sandbox;
 }
 const holds = [
 	['resume', 'paused', { version: 1, pauses: { night: pauseOf() } }],
-	['maintenance --clear n1', 'maintenance/n1', wordOf()],
+	['maintenance --clear n1', 'maintenance/n1', overrideOf()],
 ] as const;
 for (const [command, key, value] of holds) {
 	const argv = command.split(' ');
 	test(`${command} names the hosts that would be recovered at once, and requires --yes`, async () => {
 		const sandbox = await failedHostHeldBy(key, value);
 		const warning = /Dead hosts that are then recovered at once: n1\./;
-		await assert.rejects(operate(sandbox, ...argv), warning);
-		assert.match(await operate(sandbox, ...argv, '--dry-run'), warning);
+		await assert.rejects(runOperatorCommand(sandbox, ...argv), warning);
+		assert.match(await runOperatorCommand(sandbox, ...argv, '--dry-run'), warning);
 		assert.ok(sandbox.kv.read(key));
-		assert.match(await operate(sandbox, ...argv, '--yes'), warning);
-		await run(sandbox);
-		sandbox.pass(1);
-		await run(sandbox);
+		assert.match(await runOperatorCommand(sandbox, ...argv, '--yes'), warning);
+		await runOneCycle(sandbox);
+		sandbox.advanceSeconds(1);
+		await runOneCycle(sandbox);
 		assert.equal(sandbox.posts.length, 1);
 	});
 
 	test(`${command} needs no --yes for hosts that another gate holds`, async () => {
 		const sandbox = await failedHostHeldBy(key, value);
 		sandbox.hosts = { ...sandbox.hosts, n2: 'down/down/down' };
-		await run(sandbox);
-		assert.doesNotMatch(await operate(sandbox, ...argv), /recovered/);
+		await runOneCycle(sandbox);
+		assert.doesNotMatch(await runOperatorCommand(sandbox, ...argv), /recovered/);
 		assert.equal(sandbox.kv.read(key), null);
 	});
 
@@ -102,14 +121,14 @@ for (const [command, key, value] of holds) {
 		const sandbox = await failedHostHeldBy(key, value);
 		sandbox.unreadable = ['storage'];
 		const warning = /may then be recovered at once: n1\. .*: storage cannot be read: no leader\./;
-		await assert.rejects(operate(sandbox, ...argv), warning);
+		await assert.rejects(runOperatorCommand(sandbox, ...argv), warning);
 	});
 }
 
 test('maintenance accepts names and patterns, prints its end once, and can be renewed', async () => {
-	const sandbox = createSandbox(quiet);
-	put(sandbox, 'maintenance/n1', wordOf());
-	const output = await operate(
+	const sandbox = createSandbox(healthyHosts);
+	putInKv(sandbox, 'maintenance/n1', overrideOf());
+	const output = await runOperatorCommand(
 		sandbox,
 		'maintenance',
 		'N1',
@@ -120,38 +139,38 @@ test('maintenance accepts names and patterns, prints its end once, and can be re
 	);
 	assert.equal(
 		output,
-		`In maintenance until 2026-11-22T14:00:00Z: ${firstNames(maintenanceIn(sandbox))}.\n` +
+		`In maintenance until 2026-11-22T14:00:00Z: ${nameListText(maintenanceIn(sandbox))}.\n` +
 			"To end it: hostmonitor maintenance --clear N1 'w00?'",
 	);
 	assert.equal(maintenanceIn(sandbox).length, 10);
 	assert.equal(storedIn(sandbox).maintenance['n1']?.value.why, 'new switch');
-	await operate(sandbox, 'maintenance', '--clear', 'w*');
+	await runOperatorCommand(sandbox, 'maintenance', '--clear', 'w*');
 	assert.deepEqual(maintenanceIn(sandbox), ['n1']);
 	assert.equal(
-		await operate(sandbox, 'maintenance', '--clear', 'w001'),
+		await runOperatorCommand(sandbox, 'maintenance', '--clear', 'w001'),
 		'Not in maintenance: w001.',
 	);
 });
 
 test('an unknown host is put into maintenance only with --force', async () => {
-	const sandbox = createSandbox(quiet);
+	const sandbox = createSandbox(healthyHosts);
 	await assert.rejects(
-		operate(sandbox, 'maintenance', 'new-1', ...reasonOption),
+		runOperatorCommand(sandbox, 'maintenance', 'new-1', ...reasonOption),
 		/nobody knows a host new-1/,
 	);
 	await assert.rejects(
-		operate(sandbox, 'maintenance', 'x*', ...reasonOption),
+		runOperatorCommand(sandbox, 'maintenance', 'x*', ...reasonOption),
 		/x\* matches no host/,
 	);
-	await operate(sandbox, 'maintenance', 'new-1', ...reasonOption, '--force');
+	await runOperatorCommand(sandbox, 'maintenance', 'new-1', ...reasonOption, '--force');
 	assert.deepEqual(maintenanceIn(sandbox), ['new-1']);
 });
 
 test("--clear warns if the host is still in Consul's own maintenance", async () => {
-	const sandbox = createSandbox(quiet);
-	const snapshot = snapshotsOf(readsOf(quiet))['storage'];
-	put(sandbox, 'networks/storage', { ...snapshot, maintenance: ['n1'] });
-	const output = await operate(sandbox, 'maintenance', '--clear', 'n1');
+	const sandbox = createSandbox(healthyHosts);
+	const snapshot = snapshotsOf(readsOf(healthyHosts))['storage'];
+	putInKv(sandbox, 'networks/storage', { ...snapshot, maintenance: ['n1'] });
+	const output = await runOperatorCommand(sandbox, 'maintenance', '--clear', 'n1');
 	assert.match(output, /^Still in maintenance by Consul: n1: consul maint -disable, .* storage/m);
 });
 
@@ -163,14 +182,14 @@ for (const [argv, key] of [
 	[['acknowledge', 'n1'], 'hosts/n1'],
 ] as const) {
 	test(`I8: ${argv[0]} leaves a value that does not parse untouched, and shows how to view it`, async () => {
-		const sandbox = createSandbox({ ...quiet, n1: 'absent/absent/absent' });
+		const sandbox = createSandbox({ ...healthyHosts, n1: 'absent/absent/absent' });
 		for (const network of networks) {
-			put(sandbox, `networks/${network}`, { ...emptySnapshot, vanished: { n1: '' } });
+			putInKv(sandbox, `networks/${network}`, { ...emptySnapshot, vanished: { n1: '' } });
 		}
-		put(sandbox, key, '{"version":1');
+		putInKv(sandbox, key, '{"version":1');
 		const before = sandbox.kv.readAll();
 		const path = `hostmonitor/${key}`;
-		await assert.rejects(operate(sandbox, ...argv), (error: Error) => {
+		await assert.rejects(runOperatorCommand(sandbox, ...argv), (error: Error) => {
 			assert.ok(
 				error.message.startsWith(`${path} does not parse, and was not touched`),
 				error.message,
@@ -187,11 +206,11 @@ for (const [command, key] of [
 ] as const) {
 	test(`${command} replaces a hold that does not parse, without releasing any host`, async () => {
 		const sandbox = await failedHostHeldBy(key, '{"version":1');
-		await operate(sandbox, ...command.split(' '), ...reasonOption);
+		await runOperatorCommand(sandbox, ...command.split(' '), ...reasonOption);
 		assert.deepEqual(storedIn(sandbox).unreadable, []);
-		await run(sandbox);
+		await runOneCycle(sandbox);
 		assert.equal(sandbox.posts.length, 0);
 		const hold = linePattern(key === 'paused' ? 'held-by-paused' : 'held-by-maintenance', 1, 'n1');
-		assert.match(await operate(sandbox, 'status'), hold);
+		assert.match(await runOperatorCommand(sandbox, 'status'), hold);
 	});
 }

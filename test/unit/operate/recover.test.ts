@@ -3,17 +3,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { healthText } from '../../../handlers/lib/messages/text.ts';
-import { literally } from '../../fixtures/findings.ts';
+import { literalPattern } from '../../fixtures/findings.ts';
+import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import {
 	createSandbox,
 	incidentIn,
-	put,
-	run,
+	putInKv,
+	runOneCycle,
 	type Sandbox,
 	storedIn,
-} from '../../fixtures/memory/effects.ts';
-import { operate } from '../../fixtures/memory/operator.ts';
-import { now, quiet, wordOf } from '../../fixtures/memory/world.ts';
+} from '../../fixtures/memory/sandbox.ts';
+import { healthyHosts, now, overrideOf } from '../../fixtures/memory/world.ts';
 
 const reasonOption = ['--reason', 'no power'];
 const dead = 'down/down/down';
@@ -23,49 +23,52 @@ const dead = 'down/down/down';
  * for a minute.
  */
 async function createStormSandbox(): Promise<Sandbox> {
-	const sandbox = createSandbox({ ...quiet, n1: dead, n2: dead });
-	await run(sandbox);
-	sandbox.pass(60);
-	await run(sandbox);
+	const sandbox = createSandbox({ ...healthyHosts, n1: dead, n2: dead });
+	await runOneCycle(sandbox);
+	sandbox.advanceSeconds(60);
+	await runOneCycle(sandbox);
 	assert.deepEqual(sandbox.posts, []);
 	return sandbox;
 }
 
 test('recover releases one host of a storm, and the other stays held', async () => {
 	const sandbox = await createStormSandbox();
-	const output = await operate(sandbox, 'recover', 'N1', ...reasonOption);
+	const output = await runOperatorCommand(sandbox, 'recover', 'N1', ...reasonOption);
 	assert.equal(output, 'n1: Masakari is told within 30 s');
 	const { who, why: reason, at, until } = storedIn(sandbox).recover['n1']?.value ?? assert.fail();
 	assert.match(who, /^ann@./);
 	assert.deepEqual([reason, at, until], ['no power', now + 60_000, now + 960_000]);
-	await run(sandbox);
+	await runOneCycle(sandbox);
 	assert.deepEqual(
 		sandbox.posts.map(({ hostname }) => hostname),
 		['n1'],
 	);
 	assert.equal(incidentIn(sandbox)?.recover?.why, 'no power');
 	await assert.rejects(
-		operate(sandbox, 'recover', 'n1', ...reasonOption),
+		runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption),
 		/n1: Masakari has been told already/,
 	);
 });
 
 test('a host that was never in Consul is recovered under its name in Masakari', async () => {
-	const sandbox = createSandbox(quiet);
-	await run(sandbox);
-	sandbox.hosts = { ...quiet, N9: 'absent/absent/absent' };
-	assert.match(await operate(sandbox, 'recover', 'n9', ...reasonOption), /^N9: Masakari is told/);
-	await run(sandbox);
-	sandbox.pass(16);
-	await run(sandbox);
+	const sandbox = createSandbox(healthyHosts);
+	await runOneCycle(sandbox);
+	sandbox.hosts = { ...healthyHosts, N9: 'absent/absent/absent' };
+	assert.match(
+		await runOperatorCommand(sandbox, 'recover', 'n9', ...reasonOption),
+		/^N9: Masakari is told/,
+	);
+	await runOneCycle(sandbox);
+	sandbox.advanceSeconds(16);
+	await runOneCycle(sandbox);
 	assert.equal(sandbox.posts[0]?.hostname, 'N9');
 });
 
-const answersProbePattern = literally(healthText({ storage: 'up' }, ['storage']));
+const answersProbePattern = literalPattern(healthText({ storage: 'up' }, ['storage']));
 const refusals: readonly (readonly [
 	what: string,
 	healths: string,
-	probeResult: Sandbox['door'],
+	probeResult: Sandbox['probeResult'],
 	RegExp,
 ])[] = [
 	['is up on storage', 'down/down/up', 'silent', /^HostmonitorError: n1 lives: .* storage up, /],
@@ -79,10 +82,10 @@ const refusals: readonly (readonly [
 ];
 for (const [what, healths, probeResult, expectedError] of refusals) {
 	test(`I1: recover is refused while the host ${what}, and nothing is written for any host`, async () => {
-		const sandbox = createSandbox({ ...quiet, n1: healths, n2: dead });
-		sandbox.door = probeResult;
+		const sandbox = createSandbox({ ...healthyHosts, n1: healths, n2: dead });
+		sandbox.probeResult = probeResult;
 		const before = sandbox.kv.readAll();
-		const recovering = operate(sandbox, 'recover', 'n2', 'n1', ...reasonOption);
+		const recovering = runOperatorCommand(sandbox, 'recover', 'n2', 'n1', ...reasonOption);
 		await assert.rejects(recovering, expectedError);
 		await assert.rejects(recovering, /power it off first\nNothing was changed\.$/);
 		assert.deepEqual(sandbox.kv.readAll(), before);
@@ -90,44 +93,49 @@ for (const [what, healths, probeResult, expectedError] of refusals) {
 }
 
 test('recover requires --yes for a host that is still up on a network', async () => {
-	const sandbox = createSandbox({ ...quiet, n1: 'up/up/down', n2: 'up/up/down' });
-	await run(sandbox);
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'up/up/down', n2: 'up/up/down' });
+	await runOneCycle(sandbox);
 	const risk =
 		/^HostmonitorError: n1 is up on management, tenant: .* run twice\. Power it off first\nNothing was changed\./;
-	await assert.rejects(operate(sandbox, 'recover', 'n1', ...reasonOption), risk);
+	await assert.rejects(runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption), risk);
 	assert.deepEqual(Object.keys(storedIn(sandbox).recover), []);
 	assert.match(
-		await operate(sandbox, 'recover', 'n1', ...reasonOption, '--yes'),
+		await runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption, '--yes'),
 		/^n1: Masakari is told/,
 	);
 });
 
 test('I5: recover is refused if this controller cannot read a network on which others see the host up', async () => {
-	const sandbox = createSandbox(quiet, { agentProbe: false });
-	for (const self of ['c1', 'c2', 'c3']) await run(sandbox, self);
+	const sandbox = createSandbox(healthyHosts, { agentProbe: false });
+	for (const self of ['c1', 'c2', 'c3']) await runOneCycle(sandbox, self);
 	sandbox.unreadable = ['storage'];
-	const recovering = operate(sandbox, 'recover', 'n1', ...reasonOption);
+	const recovering = runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption);
 	await assert.rejects(recovering, /n1 lives: other controllers see it up on storage\. /);
 });
 
 test('an unknown host is refused, and similar names are suggested', async () => {
-	const recovering = operate(createSandbox(quiet), 'recover', 'w01', ...reasonOption);
+	const recovering = runOperatorCommand(
+		createSandbox(healthyHosts),
+		'recover',
+		'w01',
+		...reasonOption,
+	);
 	await assert.rejects(
 		recovering,
 		/^HostmonitorError: nobody knows a host w01: did you mean w001,/,
 	);
 });
 
-const { version, ...pause } = wordOf();
+const { version, ...pause } = overrideOf();
 const pauses = { version, pauses: { night: pause } };
 for (const [gate, key, value, command] of [
 	['paused', 'paused', pauses, 'resume'],
-	['maintenance', 'maintenance/n1', wordOf(), 'maintenance --clear n1'],
+	['maintenance', 'maintenance/n1', overrideOf(), 'maintenance --clear n1'],
 ] as const) {
 	test(`recover warns that ${gate} still holds the host, and names the command`, async () => {
 		const sandbox = await createStormSandbox();
-		put(sandbox, key, value);
-		const output = await operate(sandbox, 'recover', 'n1', ...reasonOption);
+		putInKv(sandbox, key, value);
+		const output = await runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption);
 		assert.match(output, new RegExp(`^Not yet: .*${gate}.*hostmonitor ${command}`));
 	});
 }
@@ -135,7 +143,7 @@ for (const [gate, key, value, command] of [
 test('a dry run prints the same text and writes nothing', async () => {
 	const sandbox = await createStormSandbox();
 	const before = sandbox.kv.readAll();
-	const output = await operate(sandbox, 'recover', 'n1', ...reasonOption, '--dry-run');
+	const output = await runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption, '--dry-run');
 	assert.match(output, /^Nothing was changed\. It would say:\nn1: Masakari is told within 30 s$/);
 	assert.deepEqual(sandbox.kv.readAll(), before);
 });

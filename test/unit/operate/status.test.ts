@@ -6,36 +6,41 @@ import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts'
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { InputError, MasakariError } from '../../../handlers/lib/errors.ts';
 import { linePattern } from '../../../handlers/lib/messages/findings.ts';
-import { firstNames } from '../../../handlers/lib/messages/text.ts';
+import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import type { View } from '../../../handlers/lib/model/kv.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
 import { composeStatus, statusText } from '../../../scripts/lib/operate/status.ts';
-import { literally } from '../../fixtures/findings.ts';
-import { confirmed, createSandbox, noAnswer, put } from '../../fixtures/memory/effects.ts';
-import { operate } from '../../fixtures/memory/operator.ts';
+import { literalPattern } from '../../fixtures/findings.ts';
+import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import {
-	all,
-	but,
-	fallen,
-	type Given,
+	createSandbox,
+	putInKv,
+	sandboxWithFailedHost,
+	throwConsulTimeout,
+} from '../../fixtures/memory/sandbox.ts';
+import {
+	failedHostState,
+	healthyExcept,
+	healthyHosts,
 	hostNames,
 	masakariOf,
-	notifiedOf,
+	notifiedIncidentOf,
+	overrideOf,
 	planAfter,
-	quiet,
 	servers,
 	storedOf,
 	viewOf,
-	wordOf,
+	type WorldSpec,
+	withSameHealth,
 	worldOf,
 } from '../../fixtures/memory/world.ts';
 
 test('status --json has exactly the shape that other tools rely on', () => {
-	const incident = notifiedOf('N2', -60);
+	const incident = notifiedIncidentOf('N2', -60);
 	const held = { together: 'fell together with n3' };
-	const view: View = { ...viewOf({}), hosts: { n1: fallen(60, { held }) } };
-	const { version: _, ...pause } = wordOf();
+	const view: View = { ...viewOf({}), hosts: { n1: failedHostState(60, { held }) } };
+	const { version: _, ...pause } = overrideOf();
 	const stored = storedOf({
 		snapshots: {
 			management: { ...emptySnapshot, up: { n1: '', n2: '' }, maintenance: ['n2'] },
@@ -81,17 +86,20 @@ test('status --json has exactly the shape that other tools rely on', () => {
 });
 
 test('I8: status --json names the values that it cannot parse, after the rest of the output', async () => {
-	const sandbox = createSandbox(quiet);
-	put(sandbox, 'paused', 'oops');
-	await assert.rejects(operate(sandbox, 'status', '--json'), (error) => {
+	const sandbox = createSandbox(healthyHosts);
+	putInKv(sandbox, 'paused', 'oops');
+	await assert.rejects(runOperatorCommand(sandbox, 'status', '--json'), (error) => {
 		assert.ok(error instanceof InputError);
 		assert.match(error.message, /^not readable in KV, .*:\nhostmonitor\/paused: is not JSON/);
 		return true;
 	});
-	assert.match(await operate(sandbox, 'status'), linePattern('key-unreadable', 2, 'paused'));
+	assert.match(
+		await runOperatorCommand(sandbox, 'status'),
+		linePattern('key-unreadable', 2, 'paused'),
+	);
 });
 
-const healthyView = viewOf({ hosts: quiet });
+const healthyView = viewOf({ hosts: healthyHosts });
 const controllers = Object.fromEntries(servers.map((name) => [name, healthyView]));
 /** Returns the text of `status`, including the findings about Masakari. */
 function textOf(currentPlan: Plan, showAll = false): string {
@@ -99,7 +107,7 @@ function textOf(currentPlan: Plan, showAll = false): string {
 	const found = world.masakari ? decideMasakariFindings(world, world.masakari, null) : [];
 	return statusText(currentPlan, found, showAll);
 }
-const statusOf = (given: Given, views = controllers) => textOf(planAfter(60, given, views));
+const statusOf = (given: WorldSpec, views = controllers) => textOf(planAfter(60, given, views));
 
 test('a healthy cloud is shown in a few short lines', () => {
 	assert.equal(
@@ -115,9 +123,9 @@ controllers: c1, c2, c3, c4, c5, c9`,
 });
 
 test('every host that is not protected is named, with the reason and the command', () => {
-	const given: Given = {
-		...but({ n1: 'down/down/down', n2: 'up/up/absent', n3: 'left/left/left' }),
-		kept: { maintenance: { w001: wordOf(), w002: wordOf(), w003: wordOf() } },
+	const given: WorldSpec = {
+		...healthyExcept({ n1: 'down/down/down', n2: 'up/up/absent', n3: 'left/left/left' }),
+		kv: { maintenance: { w001: overrideOf(), w002: overrideOf(), w003: overrideOf() } },
 	};
 	const text = statusOf(given, { ...controllers, c2: viewOf(given), c3: viewOf(given) });
 	assert.match(text, /^17 of 23 hosts are protected\.\n/);
@@ -132,8 +140,8 @@ test('every host that is not protected is named, with the reason and the command
 });
 
 test('a pause is shown once, not once for each host', () => {
-	const { version: _, ...pause } = wordOf();
-	const text = statusOf({ kept: { pauses: { night: pause } } });
+	const { version: _, ...pause } = overrideOf();
+	const text = statusOf({ kv: { pauses: { night: pause } } });
 	assert.match(text, /^0 of 23 hosts are protected\.\nwarning: .* \[paused\]\n\n/);
 });
 
@@ -148,27 +156,30 @@ test('status names other controllers that have no view, cannot read a network, o
 });
 
 test('if Masakari is unreachable, its error is shown once', async () => {
-	const sandbox = await confirmed();
+	const sandbox = await sandboxWithFailedHost();
 	const error = `Keystone 10.0.0.11: ${'no '.repeat(100)}`;
 	sandbox.before('readFacts', () => {
 		throw new MasakariError(error);
 	});
-	const text = await operate(sandbox, 'status');
+	const text = await runOperatorCommand(sandbox, 'status');
 	assert.equal(text.split('10.0.0.11').length, 2, text);
 	assert.match(text, linePattern('held-by-masakari', 1, 'see above'));
 });
 
 test('the status of a thousand hosts fits on a screen when a whole switch is dead', () => {
-	const hosts = { ...all(hostNames(1000), 'up/up/up'), ...all(hostNames(48), 'down/down/down') };
+	const hosts = {
+		...withSameHealth(hostNames(1000), 'up/up/up'),
+		...withSameHealth(hostNames(48), 'down/down/down'),
+	};
 	const currentPlan = planAfter(60, { hosts }, controllers);
 	const text = statusText(currentPlan);
 	assert.match(text, /^952 of 1000 hosts are protected\.\ncritical: .* \[held-by-together\]\n/);
-	assert.match(text, literally(`and the same of ${firstNames(hostNames(48).slice(1))}`));
+	assert.match(text, literalPattern(`and the same of ${nameListText(hostNames(48).slice(1))}`));
 	assert.ok(text.split('\n').length <= 24, text);
 });
 
 test('lines that do not fit are counted, and --all shows them', () => {
-	const given = { hosts: all(hostNames(30), 'up/up/up') };
+	const given = { hosts: withSameHealth(hostNames(30), 'up/up/up') };
 	const currentPlan = planAfter(10, given, controllers);
 	const masakari = masakariOf(hostNames(30));
 	const known = [...masakari.hosts].map(([host, entry], i) => {
@@ -181,10 +192,10 @@ test('lines that do not fit are counted, and --all shows them', () => {
 });
 
 test('without the hub, the first line states that protection is unknown', async () => {
-	const sandbox = createSandbox(quiet);
-	sandbox.before('readAll', noAnswer);
+	const sandbox = createSandbox(healthyHosts);
+	sandbox.before('readAll', throwConsulTimeout);
 	await assert.rejects(
-		operate(sandbox, 'status'),
+		runOperatorCommand(sandbox, 'status'),
 		/nobody can tell from here who is protected: the hub cannot be read/,
 	);
 });

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type AgentFacts, findAgents } from '../../../handlers/lib/report/agents-check.ts';
+import { type AgentFacts, agentFindings } from '../../../handlers/lib/report/agents-check.ts';
 import { now, readsOf } from '../../fixtures/memory/world.ts';
 
 const network = 'storage';
@@ -68,7 +68,7 @@ for (const [what, facts, networkReads, expected] of [
 	['Consul 1.14.11', secure, readsWithVersion('1.14.11'), []],
 ] as const) {
 	test(`${what} ${expected.length > 0 ? 'is reported' : 'is not reported'}`, () => {
-		const found = findAgents(facts, networkReads, now);
+		const found = agentFindings(facts, networkReads, now);
 		assert.deepEqual(
 			found.map(({ level, code, why }) => [level, code, why]),
 			expected,

@@ -3,16 +3,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { changesOf } from '../../../handlers/lib/report/changes.ts';
-import { fallen, viewOf } from '../../fixtures/memory/world.ts';
+import { failedHostState, viewOf } from '../../fixtures/memory/world.ts';
 
 const healthy = viewOf({});
-const failed = { ...healthy, hosts: { n1: fallen(20) } };
-const held = { ...healthy, hosts: { n1: fallen(20, { held: { together: 'with n2' } }) } };
+const failed = { ...healthy, hosts: { n1: failedHostState(20) } };
+const held = { ...healthy, hosts: { n1: failedHostState(20, { held: { together: 'with n2' } }) } };
 const heldWithNewCause = {
 	...healthy,
-	hosts: { n1: fallen(20, { held: { together: 'with n2, n3' } }) },
+	hosts: { n1: failedHostState(20, { held: { together: 'with n2, n3' } }) },
 };
-const back = { ...healthy, hosts: { n1: { ...fallen(20), back: 5000 } } };
+const back = { ...healthy, hosts: { n1: { ...failedHostState(20), back: 5000 } } };
 const storageUnreadable = { ...healthy, networks: { ...healthy.networks, storage: 'no leader' } };
 
 const cases = [

@@ -2,11 +2,14 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { findOtherMonitor, findUnmonitored } from '../../../handlers/lib/report/coverage.ts';
+import {
+	otherMonitorFindings,
+	unmonitoredFindings,
+} from '../../../handlers/lib/report/coverage.ts';
 import {
 	masakariOf,
-	notifiedOf,
-	rowOf,
+	notificationRowOf,
+	notifiedIncidentOf,
 	settings,
 	storedOf,
 	worldOf,
@@ -35,7 +38,7 @@ for (const [what, services, segment, hosts, missing] of [
 			settings: { ...settings, hosts: { ...settings.hosts, ...hosts } },
 		};
 		assert.deepEqual(
-			findUnmonitored(world, masakariOf(segment), services).map(({ why }) => why),
+			unmonitoredFindings(world, masakariOf(segment), services).map(({ why }) => why),
 			missing ? [{ name: 'gpu-1', lacks: missing }] : [],
 		);
 	});
@@ -43,13 +46,14 @@ for (const [what, services, segment, hosts, missing] of [
 
 for (const [what, foreignRows, count] of [
 	['all notifications are ours', [], 0],
-	['a foreign notification came just before ours', [rowOf('n1', -30)], 1],
-	['only we have notified of a later failure', [rowOf('n2', -7200)], 0],
+	['a foreign notification came just before ours', [notificationRowOf('n1', -30)], 1],
+	['only we have notified of a later failure', [notificationRowOf('n2', -7200)], 0],
 ] as const) {
 	test(`another monitor is ${count ? '' : 'not '}reported if ${what}`, () => {
-		const facts = masakariOf(['n1', 'n2'], [rowOf('n1', -10), ...foreignRows]);
+		const facts = masakariOf(['n1', 'n2'], [notificationRowOf('n1', -10), ...foreignRows]);
 		assert.equal(
-			findOtherMonitor(facts, storedOf({ incidents: { n1: notifiedOf('n1', -10) } })).length,
+			otherMonitorFindings(facts, storedOf({ incidents: { n1: notifiedIncidentOf('n1', -10) } }))
+				.length,
 			count,
 		);
 	});

@@ -7,17 +7,22 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import type { PowerReading } from '../../../handlers/lib/decide/recovery/fencing.ts';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
-import { reportText } from '../../../handlers/lib/report/check-output.ts';
+import { checkOutput } from '../../../handlers/lib/report/check-output.ts';
 import {
-	addFaults,
-	askingOrder,
-	countAsked,
+	countReadings,
 	decideBmcFindings,
 	findFaults,
-	isAnyDoubtful,
+	isAnyContradicted,
+	mergeFaults,
+	pollingOrder,
 } from '../../../handlers/lib/report/fencing-check.ts';
-import { brief } from '../../fixtures/findings.ts';
-import { but, fencing, gatesOf, planAfter } from '../../fixtures/memory/world.ts';
+import { summarizeFinding } from '../../fixtures/findings.ts';
+import {
+	closedGatesOf,
+	healthyExcept,
+	planAfter,
+	powerOffFencing,
+} from '../../fixtures/memory/world.ts';
 
 const up = { management: 'up', storage: 'up' } as const;
 const down = { management: 'down', storage: 'down' } as const;
@@ -77,8 +82,8 @@ for (const { name, reading, vector, expected } of cases) {
 		const vectors = new Map(vector ? [['n1', vector]] : []);
 		const readings = new Map([['n1', reading]]);
 		const found = decideBmcFindings(readings, vectors, new Set(['n1']));
-		assert.equal(isAnyDoubtful(readings, vectors), reading?.kind === 'off' && vector === up);
-		assert.deepEqual(found.map(brief), expected);
+		assert.equal(isAnyContradicted(readings, vectors), reading?.kind === 'off' && vector === up);
+		assert.deepEqual(found.map(summarizeFinding), expected);
 	});
 }
 
@@ -86,7 +91,7 @@ test('a BMC that was not polled is only counted, and is not a fault', () => {
 	const on = { kind: 'on' } as const;
 	const readings = new Map<string, PowerReading | null>(names(2).map((host) => [host, null]));
 	readings.set('n9', on);
-	assert.deepEqual(countAsked(readings), { total: 3, left: 2 });
+	assert.deepEqual(countReadings(readings), { total: 3, left: 2 });
 });
 
 test("a BMC's fault is kept until the BMC is polled again, or its host is gone", () => {
@@ -97,12 +102,16 @@ test("a BMC's fault is kept until the BMC is polled again, or its host is gone",
 		['n4', error],
 	]);
 	const faults = findFaults(readings, new Map());
-	const after = addFaults(before, readings, faults);
+	const after = mergeFaults(before, readings, faults);
 	assert.deepEqual(after.faults, {
 		n1: 'old',
 		n4: reasons.bmcUnreadable(error.error),
 	});
-	assert.equal(addFaults(after, readings, faults), after, 'unchanged faults are not written again');
+	assert.equal(
+		mergeFaults(after, readings, faults),
+		after,
+		'unchanged faults are not written again',
+	);
 });
 
 test('a BMC of another host keeps that fault while the host is failed, until it reports on', () => {
@@ -115,15 +124,19 @@ test('a BMC of another host keeps that fault while the host is failed, until it 
 	);
 	const after = (reading: PowerReading) => {
 		const readings = new Map([['n1', reading]]);
-		return addFaults(before, readings, findFaults(readings, new Map([['n1', down]]))).faults;
+		return mergeFaults(before, readings, findFaults(readings, new Map([['n1', down]]))).faults;
 	};
 	assert.deepEqual([after({ kind: 'off' }), after(error)], [before.faults, before.faults]);
 	assert.deepEqual(after({ kind: 'on' }), {});
 	const bmcs = { c1: before };
-	const given = { ...but({ n1: 'down/down/down' }), settings: { fencing }, kept: { bmcs } };
+	const given = {
+		...healthyExcept({ n1: 'down/down/down' }),
+		settings: { fencing: powerOffFencing },
+		kv: { bmcs },
+	};
 	const plan = planAfter(60, given);
 	assert.deepEqual(
-		[gatesOf(plan), plan.steps],
+		[closedGatesOf(plan), plan.steps],
 		[['power'], []],
 		'the reading of that BMC is no proof',
 	);
@@ -143,7 +156,7 @@ test('every host is polled within the expected number of runs, at any start time
 			const readings = new Set<string>();
 			const end = startMs + (hosts / perPeriod + 1) * 410_000;
 			for (let now = startMs; now <= end; now += intervalsMs.next().value) {
-				const order = askingOrder(all.toReversed(), now, { perPeriod, periodMs: 410_000 });
+				const order = pollingOrder(all.toReversed(), now, { perPeriod, periodMs: 410_000 });
 				assert.deepEqual(order.toSorted(), all.toSorted(), 'each host is in the order once');
 				for (const host of order.slice(0, perPeriod)) readings.add(host);
 			}
@@ -156,7 +169,7 @@ test('the output for a thousand broken BMCs fits into what Consul keeps of a che
 	const hosts = Array.from({ length: 1000 }, (_, i) => `compute-${i}`);
 	const readings = new Map(hosts.map((host) => [host, error]));
 	const vectors = new Map(hosts.map((host) => [host, up]));
-	const { exit, text } = reportText(decideBmcFindings(readings, vectors, new Set(hosts)), '');
+	const { exit, text } = checkOutput(decideBmcFindings(readings, vectors, new Set(hosts)), '');
 	assert.equal(exit, 2);
 	assert.ok(Buffer.byteLength(text) < 4096, `${Buffer.byteLength(text)} bytes`);
 	assert.match(text, /^critical: .*\b1000\b/);

@@ -13,29 +13,29 @@ import type {
 	MasakariFacts,
 	SegmentHost,
 } from '../../../handlers/lib/model/openstack.ts';
-import { reportText } from '../../../handlers/lib/report/check-output.ts';
+import { checkOutput } from '../../../handlers/lib/report/check-output.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import {
 	decideMasakariFindings,
-	findForged,
-	reportedIncidents,
-	type Said,
+	type NotificationLookUp,
+	notifiedIncidents,
+	unknownNotificationFindings,
 } from '../../../handlers/lib/report/masakari-check.ts';
 import {
-	all,
 	type HealthByHost,
 	hostNames,
 	incidentOf,
 	type KvContents,
 	masakariOf,
-	notifiedOf,
+	notificationRowOf,
+	notifiedIncidentOf,
 	now,
+	overrideOf,
 	readsOf,
-	rowOf,
 	settings,
 	snapshotsOf,
 	storedOf,
-	wordOf,
+	withSameHealth,
 } from '../../fixtures/memory/world.ts';
 
 /** Describes how a cloud of n1 and n2 differs from a healthy one. */
@@ -148,26 +148,29 @@ const cases: readonly (readonly [string, CloudSpec, ...Finding[]])[] = [
 	],
 	[
 		'a host on maintenance causes no finding while its incident is open',
-		{ segmentHosts: onMaintenance, kv: { incidents: { n1: notifiedOf('n1', -60) } } },
+		{ segmentHosts: onMaintenance, kv: { incidents: { n1: notifiedIncidentOf('n1', -60) } } },
 	],
 	[
 		'a host on maintenance causes no finding while its recovery runs',
-		{ segmentHosts: onMaintenance, facts: { rows: [rowOf('n1', -60, { status: 'error' })] } },
+		{
+			segmentHosts: onMaintenance,
+			facts: { rows: [notificationRowOf('n1', -60, { status: 'error' })] },
+		},
 	],
 	[
 		'a host on maintenance causes no finding during its maintenance in hostmonitor',
-		{ segmentHosts: onMaintenance, kv: { maintenance: { n1: wordOf(60) } } },
+		{ segmentHosts: onMaintenance, kv: { maintenance: { n1: overrideOf(60) } } },
 	],
 	[
 		'a host on maintenance is a warning once its own recovery and planned maintenance are over',
 		{
 			segmentHosts: onMaintenance,
-			kv: { maintenance: { n1: wordOf(-60) } },
+			kv: { maintenance: { n1: overrideOf(-60) } },
 			facts: {
 				rows: [
-					rowOf('n1', -60, { status: 'finished' }),
-					rowOf('n1', -60, { event: 'STARTED' }),
-					rowOf('n2', -60),
+					notificationRowOf('n1', -60, { status: 'finished' }),
+					notificationRowOf('n1', -60, { event: 'STARTED' }),
+					notificationRowOf('n2', -60),
 				],
 			},
 		},
@@ -204,7 +207,7 @@ const cases: readonly (readonly [string, CloudSpec, ...Finding[]])[] = [
 	],
 	[
 		'a monitored host with a name that Masakari refuses is a warning, in a segment or not',
-		{ hosts: all(['Rack 1', 'Rack 2'], 'up/up/up'), segmentHosts: { 'Rack 1': {} } },
+		{ hosts: withSameHealth(['Rack 1', 'Rack 2'], 'up/up/up'), segmentHosts: { 'Rack 1': {} } },
 		finding('name-refused', 1, { name: 'Rack 1' }),
 		finding('name-refused', 1, { name: 'Rack 2' }),
 	],
@@ -223,7 +226,7 @@ const cases: readonly (readonly [string, CloudSpec, ...Finding[]])[] = [
 					{ segment: 'rack 2', segment_enabled: false },
 				]),
 			),
-			hosts: all(['n3', 'n4', 'n5', 'n6'], 'up/up/up'),
+			hosts: withSameHealth(['n3', 'n4', 'n5', 'n6'], 'up/up/up'),
 			exclude: ['n9'],
 		},
 		finding('segment-disabled', 1, {
@@ -257,11 +260,13 @@ test('each finding is one line and the output fits, whatever hosts and segments 
 	fc.assert(
 		fc.property(fc.array(entry, { maxLength: 200 }), fc.array(hostile), (entries, nodes) => {
 			const hosts = new Map(entries.map(([n, segment]) => [n.toLowerCase(), entryOf(n, segment)]));
-			const reads = readsOf(all([...nodes, ...entries.map(([name]) => name)], 'up/up/up'));
+			const reads = readsOf(
+				withSameHealth([...nodes, ...entries.map(([name]) => name)], 'up/up/up'),
+			);
 			const stored = storedOf({ snapshots: snapshotsOf(reads) });
 			const facts: MasakariFacts = { ...masakariOf([]), hosts };
 			const found = decideMasakariFindings({ settings, reads, stored, now }, facts, granted);
-			const { text } = reportText(found, '0 hosts', 'hostmonitor validate --online');
+			const { text } = checkOutput(found, '0 hosts', 'hostmonitor validate --online');
 			const lines = text.split('\n');
 			assert.ok((lines[0] ?? '').length < 80);
 			assert.ok(Buffer.byteLength(text) < 4096, `${Buffer.byteLength(text)} bytes`);
@@ -296,10 +301,15 @@ for (const [name, lookUp, expected] of [
 		{ ok: true, source: 'uuid-n2' },
 		[{ ...forged, foreign: true }],
 	],
-] satisfies readonly (readonly [string, Said, object[]])[]) {
+] satisfies readonly (readonly [string, NotificationLookUp, object[]])[]) {
 	test(`an incident that is notified according to KV: ${name}`, () => {
-		const stored = storedOf({ incidents: { n1: notifiedOf('n1', -60) } });
-		const found = findForged(new Map([['n1', lookUp]]), masakariOf(['n1', 'n2']), stored, 'site');
+		const stored = storedOf({ incidents: { n1: notifiedIncidentOf('n1', -60) } });
+		const found = unknownNotificationFindings(
+			new Map([['n1', lookUp]]),
+			masakariOf(['n1', 'n2']),
+			stored,
+			'site',
+		);
 		assert.deepEqual(
 			found,
 			expected.map((why) => finding('notification-unknown', 2, why)),
@@ -308,12 +318,14 @@ for (const [name, lookUp, expected] of [
 }
 
 test('only notified incidents are looked up in Masakari, and at most thirty', () => {
-	const incidents = { n1: notifiedOf('n1', -60), n2: incidentOf('n2', -60) };
-	assert.deepEqual(reportedIncidents(storedOf()), []);
+	const incidents = { n1: notifiedIncidentOf('n1', -60), n2: incidentOf('n2', -60) };
+	assert.deepEqual(notifiedIncidents(storedOf()), []);
 	assert.deepEqual(
-		reportedIncidents(storedOf({ incidents })).map(([host]) => host),
+		notifiedIncidents(storedOf({ incidents })).map(([host]) => host),
 		['n1'],
 	);
-	const many = Object.fromEntries(hostNames(99).map((host) => [host, notifiedOf(host, -60)]));
-	assert.equal(reportedIncidents(storedOf({ incidents: many })).length, 30);
+	const many = Object.fromEntries(
+		hostNames(99).map((host) => [host, notifiedIncidentOf(host, -60)]),
+	);
+	assert.equal(notifiedIncidents(storedOf({ incidents: many })).length, 30);
 });

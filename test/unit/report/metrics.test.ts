@@ -5,32 +5,32 @@ import { test } from 'node:test';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import {
-	addEnded,
+	addIncrements,
 	checkMetrics,
 	decideMetrics,
-	endedBy,
+	incrementsOf,
 	masakariMetrics,
 } from '../../../handlers/lib/report/metrics.ts';
 import { metricsText } from '../../../handlers/lib/report/prometheus.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import {
-	but,
-	type Given,
+	healthyExcept,
+	healthyHosts,
 	incidentOf,
 	masakariOf,
-	notifiedOf,
+	notifiedIncidentOf,
 	now,
+	overrideOf,
 	planAfter,
-	quiet,
 	viewOf,
-	wordOf,
+	type WorldSpec,
 } from '../../fixtures/memory/world.ts';
 
-const healthyView = viewOf({ hosts: quiet });
-const dead = but({ n1: 'down/down/down' });
+const healthyView = viewOf({ hosts: healthyHosts });
+const dead = healthyExcept({ n1: 'down/down/down' });
 
 /** Returns the exported sample lines that start with `name`, without the prefix `hostmonitor_`. */
-function sampleLines(name: string, given: Given): string[] {
+function sampleLines(name: string, given: WorldSpec): string[] {
 	const plan = planAfter(30, given, { c2: healthyView, c3: healthyView });
 	const protection = decideProtection(plan, []);
 	const metrics = [...decideMetrics(plan, '0.1.0'), ...masakariMetrics(masakariOf([]), protection)];
@@ -41,14 +41,18 @@ function sampleLines(name: string, given: Given): string[] {
 }
 
 const nowSeconds = now / 1000;
-const cases: readonly (readonly [name: string, given: Given, expected: readonly string[]])[] = [
+const cases: readonly (readonly [name: string, given: WorldSpec, expected: readonly string[]])[] = [
 	['build_info', {}, ['build_info{version="0.1.0",configuration="same"} 1']],
 	['paused', {}, ['paused 0']],
-	['paused', { kept: { pauses: { night: wordOf() } } }, ['paused 1']],
-	['paused', { kept: { pauses: { night: wordOf(-60) } } }, ['paused 0']],
+	['paused', { kv: { pauses: { night: overrideOf() } } }, ['paused 1']],
+	['paused', { kv: { pauses: { night: overrideOf(-60) } } }, ['paused 0']],
 	['hosts_protected', {}, ['hosts_protected 23']],
 	['hosts_unprotected', {}, []],
-	['hosts_unprotected', but({ n1: 'up/up/absent' }), ['hosts_unprotected{reason="unseen"} 1']],
+	[
+		'hosts_unprotected',
+		healthyExcept({ n1: 'up/up/absent' }),
+		['hosts_unprotected{reason="unseen"} 1'],
+	],
 	['hosts_held', {}, []],
 	['fencing_total', {}, ['fencing_total{result="proven"} 0', 'fencing_total{result="failed"} 0']],
 	['hosts_held', dead, ['hosts_held{gate="outvoted"} 1']],
@@ -76,12 +80,15 @@ const cases: readonly (readonly [name: string, given: Given, expected: readonly 
 	],
 	[
 		'incident',
-		{ ...dead, kept: { incidents: { n1: incidentOf('n1', -60) } } },
+		{ ...dead, kv: { incidents: { n1: incidentOf('n1', -60) } } },
 		[`incident_opened_timestamp_seconds{host="n1",state="notifying"} ${nowSeconds - 60}`],
 	],
 	[
 		'incident',
-		{ ...dead, kept: { incidents: { n1: notifiedOf('n1', -60, { masakari_status: 'failed' }) } } },
+		{
+			...dead,
+			kv: { incidents: { n1: notifiedIncidentOf('n1', -60, { masakari_status: 'failed' }) } },
+		},
 		[`incident_opened_timestamp_seconds{host="n1",state="failed"} ${nowSeconds - 60}`],
 	],
 	...(
@@ -90,8 +97,8 @@ const cases: readonly (readonly [name: string, given: Given, expected: readonly 
 			['alive', { nova: { since: now, down_at: now, reports: 2 } }],
 		] as const
 	).map(([state, changes]) => {
-		const incident = notifiedOf('n1', -60, { masakari_status: 'finished', ...changes });
-		const given = { ...dead, kept: { incidents: { n1: incident } } };
+		const incident = notifiedIncidentOf('n1', -60, { masakari_status: 'finished', ...changes });
+		const given = { ...dead, kv: { incidents: { n1: incident } } };
 		const line = `incident_opened_timestamp_seconds{host="n1",state="${state}"} ${nowSeconds - 60}`;
 		return ['incident', given, [line]] as const;
 	}),
@@ -146,7 +153,7 @@ test('metrics: labels are escaped, and a check exports its own run', () => {
 });
 
 const open = incidentOf('n1', -60);
-const accepted = notifiedOf('n1', -60);
+const accepted = notifiedIncidentOf('n1', -60);
 const fencingInProgress = {
 	mode: 'off',
 	round: 1,
@@ -180,14 +187,14 @@ const endings: readonly (readonly [Incident, Incident, readonly string[]])[] = [
 for (const [before, after, expected] of endings) {
 	test(`metrics: ${expected[0] ?? 'nothing'} is counted when it ends`, () =>
 		assert.deepEqual(
-			endedBy(before, after).map((increment) => increment.join(' ')),
+			incrementsOf(before, after).map((increment) => increment.join(' ')),
 			expected,
 		));
 }
 
 test('metrics: totals add up', () => {
-	const first = addEnded(null, [['recoveries', 'failed']]);
-	const second = addEnded(first, [
+	const first = addIncrements(null, [['recoveries', 'failed']]);
+	const second = addIncrements(first, [
 		['recoveries', 'failed'],
 		['fencing', 'proven'],
 	]);

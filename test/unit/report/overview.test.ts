@@ -2,22 +2,22 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { textForOthers } from '../../../handlers/lib/messages/findings.ts';
+import { textForPeers } from '../../../handlers/lib/messages/findings.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { decideOverview, groupFindings } from '../../../handlers/lib/report/overview.ts';
-import { brief } from '../../fixtures/findings.ts';
-import { now, planAfter, servers, viewOf, wordOf } from '../../fixtures/memory/world.ts';
+import { summarizeFinding } from '../../fixtures/findings.ts';
+import { now, overrideOf, planAfter, servers, viewOf } from '../../fixtures/memory/world.ts';
 
 const healthyView = viewOf({});
 const controllers = Object.fromEntries(servers.map((name) => [name, healthyView]));
 
 test("another controller's wrong clock or password is reported, but the same error only once", () => {
-	const clock = textForOthers(finding('clock-wrong', 2, { seconds: 95 }));
+	const clock = textForPeers(finding('clock-wrong', 2, { seconds: 95 }));
 	const refused = finding('masakari-unreadable', 2, { error: '401' });
-	const notifiers = { c2: [clock], c3: [textForOthers(refused)], c7: ['of one that is gone'] };
+	const notifiers = { c2: [clock], c3: [textForPeers(refused)], c7: ['of one that is gone'] };
 	const c3 = { ...healthyView, stands_back: { until: 9999, reason: '401' } };
-	const plan = planAfter(60, { kept: { notifiers } }, { ...controllers, c3 });
+	const plan = planAfter(60, { kv: { notifiers } }, { ...controllers, c3 });
 	assert.deepEqual(decideOverview(plan, [refused]).findings, [
 		refused,
 		finding('controller-cannot-notify', 1, { controller: 'c2', error: clock }),
@@ -26,19 +26,19 @@ test("another controller's wrong clock or password is reported, but the same err
 
 test('a problem that leaves all hosts unprotected is one finding', () => {
 	const { findings } = decideOverview(planAfter(0, {}), []);
-	assert.deepEqual(findings.map(brief), ['1 no-controller-works: hostmonitor status']);
+	assert.deepEqual(findings.map(summarizeFinding), ['1 no-controller-works: hostmonitor status']);
 });
 
 test('a suggested command uses the configured KV prefix', () => {
-	const plan = planAfter(60, { kept: { lockedAt: now - 600_000 } }, controllers);
+	const plan = planAfter(60, { kv: { lockedAt: now - 600_000 } }, controllers);
 	const { findings, protection } = decideOverview(plan, [], 'site');
-	assert.deepEqual(findings.map(brief), ['2 lock-stuck: consul kv delete site/lock']);
+	assert.deepEqual(findings.map(summarizeFinding), ['2 lock-stuck: consul kv delete site/lock']);
 	assert.equal(protection.get('n1')?.fix, 'consul kv delete site/lock');
 });
 
 test('an unprotected host is reported even if an unrelated error mentions its name', () => {
-	const kv = { maintenance: { n1: wordOf() }, notifiers: { c2: ['n1 refuses'] } };
-	const { findings } = decideOverview(planAfter(60, { kept: kv }, controllers), []);
+	const kv = { maintenance: { n1: overrideOf() }, notifiers: { c2: ['n1 refuses'] } };
+	const { findings } = decideOverview(planAfter(60, { kv }, controllers), []);
 	assert.deepEqual(
 		findings.map(({ code }) => code),
 		['controller-cannot-notify', 'held-by-maintenance'],

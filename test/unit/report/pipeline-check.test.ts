@@ -4,56 +4,56 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import {
-	countDead,
-	countWatched,
+	countFailed,
+	countMonitored,
 	decideFindings,
 	type FailureCounts,
 } from '../../../handlers/lib/report/pipeline-check.ts';
-import { brief } from '../../fixtures/findings.ts';
-import { fencedOf } from '../../fixtures/memory/fencing.ts';
+import { summarizeFinding } from '../../fixtures/findings.ts';
+import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
 import {
-	beside,
-	but,
-	type Given,
+	healthyExcept,
+	healthyHosts,
 	incidentOf,
-	later,
 	masakariOf,
-	notifiedOf,
+	notifiedIncidentOf,
 	now,
+	overrideOf,
 	planAfter,
-	play,
-	quiet,
+	planAfterTimeline,
+	planFromView,
 	readsOf,
 	snapshotsOf,
 	uptime,
 	viewOf,
-	wordOf,
+	type WorldSpec,
+	withViews,
 	worldOf,
 } from '../../fixtures/memory/world.ts';
 
-const summaries = (result: Plan) => decideFindings(result).map(brief);
+const summaries = (result: Plan) => decideFindings(result).map(summarizeFinding);
 const factsOf = (result: Plan) => decideFindings(result).map(({ why }) => why);
 const levels = (result: Plan) => decideFindings(result).map(({ level }) => level);
 
-const dead = but({ n1: 'down/down/down' });
-const twoDead = but({ n1: 'down/down/down', n2: 'down/down/down' });
-const storageDown = but({ n1: 'up/up/down' });
-const left = but({ n1: 'left/left/left' });
+const dead = healthyExcept({ n1: 'down/down/down' });
+const twoDead = healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' });
+const storageDown = healthyExcept({ n1: 'up/up/down' });
+const left = healthyExcept({ n1: 'left/left/left' });
 
 test('a healthy cloud has no findings, only counts of what is monitored', () => {
 	const result = planAfter(60, {});
 	assert.deepEqual(decideFindings(result), []);
 	const counts = { hosts: 23, networks: 3, inMaintenance: 0, isActing: true };
-	assert.deepEqual(countWatched(result), counts);
-	const kv = { maintenance: { n1: wordOf(), gone: wordOf(), n2: wordOf(-3600) } };
-	const observed = plan(worldOf({ kept: kv, settings: { mode: 'observe' } }));
-	assert.deepEqual(countWatched(observed), { ...counts, inMaintenance: 1, isActing: false });
+	assert.deepEqual(countMonitored(result), counts);
+	const kv = { maintenance: { n1: overrideOf(), gone: overrideOf(), n2: overrideOf(-3600) } };
+	const observed = plan(worldOf({ kv, settings: { mode: 'observe' } }));
+	assert.deepEqual(countMonitored(observed), { ...counts, inMaintenance: 1, isActing: false });
 });
 
 test('a lock that is older than any run is critical, with the command that frees it (I9)', () => {
 	const summaries = (seconds: number) => {
-		const result = plan(worldOf({ kept: { lockedAt: now + seconds * 1000 } }));
-		return decideFindings(result, 'site').map(brief);
+		const result = plan(worldOf({ kv: { lockedAt: now + seconds * 1000 } }));
+		return decideFindings(result, 'site').map(summarizeFinding);
 	};
 	const text = '2 lock-stuck: consul kv delete site/lock';
 	assert.deepEqual([-5, -119, -120, 120].map(summaries), [[], [], [text], [text]]);
@@ -68,21 +68,21 @@ test('a failed host is a warning at first, and critical after 30 s, with a remed
 	assert.equal(summaries(planAfter(30, twoDead))[0], `2 ${held}`);
 });
 test('the finding of hosts that lost one network at the same time names that network', () => {
-	const [why] = factsOf(planAfter(30, but({ n1: 'up/up/down', n2: 'up/up/down' })));
+	const [why] = factsOf(planAfter(30, healthyExcept({ n1: 'up/up/down', n2: 'up/up/down' })));
 	const holds = [{ gate: 'together', kind: 'fell-together', others: ['n2'], power: null }];
 	assert.deepEqual(why, { name: 'n1', holds, dead: true, only: { storage: 'down' } });
 });
-const pauses = { deploy: wordOf(7200) };
+const pauses = { deploy: overrideOf(7200) };
 for (const { name, given, level, expected } of [
 	{
 		name: 'recoveries are paused',
-		given: { ...dead, kept: { pauses } },
+		given: { ...dead, kv: { pauses } },
 		level: 1,
 		expected: 'held-by-paused n1: hostmonitor resume deploy',
 	},
 	{
 		name: 'it is in maintenance',
-		given: { ...dead, kept: { maintenance: { n1: wordOf() } } },
+		given: { ...dead, kv: { maintenance: { n1: overrideOf() } } },
 		level: 1,
 		expected: 'held-by-maintenance n1: hostmonitor maintenance --clear n1',
 	},
@@ -101,12 +101,12 @@ for (const { name, given, level, expected } of [
 ] as const) {
 	test(`a host that failed an hour ago is ${level === 2 ? 'critical' : 'a warning'} if ${name}`, () => {
 		const found = decideFindings(
-			play([
+			planAfterTimeline([
 				[0, given],
 				[3600, given],
 			]),
 		);
-		assert.deepEqual(found.filter(({ host }) => host === 'n1').map(brief), [
+		assert.deepEqual(found.filter(({ host }) => host === 'n1').map(summarizeFinding), [
 			`${level} ${expected}`,
 		]);
 	});
@@ -114,7 +114,7 @@ for (const { name, given, level, expected } of [
 test('a host that left and never came back is a warning after 30 min, and critical after 2 h', () => {
 	const after = [600, 1900, 7300].map((at) =>
 		levels(
-			play([
+			planAfterTimeline([
 				[0, left],
 				[at, left],
 			]),
@@ -123,34 +123,34 @@ test('a host that left and never came back is a warning after 30 min, and critic
 	assert.deepEqual(after, [[], [1], [2]]);
 });
 test('a host that was forced out of Consul while it was down is critical at once', () => {
-	assert.deepEqual(levels(later(left, 0, planAfter(60, twoDead).view)), [2]);
+	assert.deepEqual(levels(planFromView(left, 0, planAfter(60, twoDead).view)), [2]);
 });
 
 // Hosts whose state is unknown
 
-const snapshots = snapshotsOf(readsOf(quiet));
-const lost = { ...but({ n1: 'absent/absent/absent' }), kept: { snapshots } };
+const snapshots = snapshotsOf(readsOf(healthyHosts));
+const lost = { ...healthyExcept({ n1: 'absent/absent/absent' }), kv: { snapshots } };
 test('a host that Consul no longer lists is critical, with a remedy', () => {
 	assert.deepEqual(summaries(plan(worldOf(lost))), [
 		'2 host-lost n1: hostmonitor recover n1 --reason "TEXT"',
 	]);
-	const incidents = { n1: notifiedOf('n1', -600, { masakari_status: 'finished' }) };
-	const reported = worldOf({ ...lost, kept: { snapshots, incidents } });
+	const incidents = { n1: notifiedIncidentOf('n1', -600, { masakari_status: 'finished' }) };
+	const reported = worldOf({ ...lost, kv: { snapshots, incidents } });
 	assert.deepEqual(levels(plan(reported)), [1], 'it only warns if Masakari was notified');
 });
 test('a host that Consul no longer lists only warns during a pause, as it did while it was down', () => {
 	const during = (until: number) =>
-		levels(plan(worldOf({ ...lost, kept: { snapshots, pauses: { ann: wordOf(until) } } })));
+		levels(plan(worldOf({ ...lost, kv: { snapshots, pauses: { ann: overrideOf(until) } } })));
 	assert.deepEqual([during(7200), during(-60)], [[1, 1], [2]]);
 });
 test('recover is not suggested right after a crash, while catalog and gossip disagree', () => {
 	for (const n1 of ['suspect/suspect/suspect', 'down/down/suspect']) {
-		assert.deepEqual(summaries(plan(worldOf(but({ n1 })))), ['1 host-undecided n1'], n1);
+		assert.deepEqual(summaries(plan(worldOf(healthyExcept({ n1 })))), ['1 host-undecided n1'], n1);
 	}
 });
 test('a host whose verdict is undecided for 30 s is critical (I9)', () => {
 	const late = [20, 40].map((seconds) =>
-		levels(planAfter(seconds, but({ n1: 'down/down/suspect' }))),
+		levels(planAfter(seconds, healthyExcept({ n1: 'down/down/suspect' }))),
 	);
 	assert.deepEqual(late, [[1], [2]]);
 });
@@ -170,7 +170,7 @@ test('a failed host whose address another node has taken is critical', () => {
 
 // Hosts that are still running
 
-const probeAnswered: Given = { ...storageDown, probes: { 'n1/storage': 'answered' } };
+const probeAnswered: WorldSpec = { ...storageDown, probes: { 'n1/storage': 'answered' } };
 test('a dead agent on a running host warns, and is critical after 30 s if its link may be down', () => {
 	assert.deepEqual(summaries(planAfter(20, probeAnswered)), ['1 agent-dead n1']);
 	assert.deepEqual(summaries(planAfter(40, probeAnswered)), ['2 agent-dead n1']);
@@ -179,14 +179,14 @@ test('a dead agent on a running host warns, and is critical after 30 s if its li
 	]);
 });
 for (const { name, given } of [
-	{ name: 'its agent left', given: { ...probeAnswered, ...but({ n1: 'up/up/left' }) } },
+	{ name: 'its agent left', given: { ...probeAnswered, ...healthyExcept({ n1: 'up/up/left' }) } },
 	{
 		name: 'it is in maintenance',
-		given: { ...probeAnswered, kept: { maintenance: { n1: wordOf() } } },
+		given: { ...probeAnswered, kv: { maintenance: { n1: overrideOf() } } },
 	},
 	{
 		name: 'the matrix tolerates the loss of that network',
-		given: { ...but({ n1: 'up/down/up' }), probes: { 'n1/tenant': 'refused' } },
+		given: { ...healthyExcept({ n1: 'up/down/up' }), probes: { 'n1/tenant': 'refused' } },
 	},
 ] as const) {
 	test(`a dead agent on a running host stays a warning if ${name}`, () => {
@@ -194,10 +194,10 @@ for (const { name, given } of [
 	});
 }
 test('a running host whose storage agent left, and that is unreachable there, is still reported', () => {
-	const storageLeft = but({ n1: 'up/up/left' });
+	const storageLeft = healthyExcept({ n1: 'up/up/left' });
 	const after = [600, 1900, 7300].map((at) =>
 		levels(
-			play([
+			planAfterTimeline([
 				[0, storageLeft],
 				[at, storageLeft],
 			]),
@@ -206,9 +206,12 @@ test('a running host whose storage agent left, and that is unreachable there, is
 	assert.deepEqual(after, [[], [1], [2]]);
 });
 test('a host that fails long after its storage agent left is critical', () => {
-	const agentLeft = { ...but({ n1: 'up/up/left' }), probes: { 'n1/storage': 'answered' } } as const;
-	const died = but({ n1: 'down/down/left' });
-	const result = play([
+	const agentLeft = {
+		...healthyExcept({ n1: 'up/up/left' }),
+		probes: { 'n1/storage': 'answered' },
+	} as const;
+	const died = healthyExcept({ n1: 'down/down/left' });
+	const result = planAfterTimeline([
 		[0, agentLeft],
 		[300, agentLeft],
 		[310, died],
@@ -217,29 +220,31 @@ test('a host that fails long after its storage agent left is critical', () => {
 	assert.deepEqual(levels(result), [2]);
 });
 test('a host that is down on a network that the matrix tolerates is a warning', () => {
-	assert.deepEqual(summaries(planAfter(60, but({ n1: 'up/down/up' }))), ['1 left-alone n1']);
+	assert.deepEqual(summaries(planAfter(60, healthyExcept({ n1: 'up/down/up' }))), [
+		'1 left-alone n1',
+	]);
 });
 
 // Incidents
 
 const summariesWithIncident = (incident: ReturnType<typeof incidentOf>, given = dead) =>
-	summaries(planAfter(60, { ...given, kept: { incidents: { n1: incident } } }));
+	summaries(planAfter(60, { ...given, kv: { incidents: { n1: incident } } }));
 for (const { name, incident, level, expected } of [
 	{
 		name: 'is being recovered',
-		incident: notifiedOf('n1', -60, { masakari_status: 'running' }),
+		incident: notifiedIncidentOf('n1', -60, { masakari_status: 'running' }),
 		level: 1,
 		expected: 'host-reported n1',
 	},
 	{
 		name: 'could not be recovered',
-		incident: notifiedOf('n1', -60, { masakari_status: 'failed' }),
+		incident: notifiedIncidentOf('n1', -60, { masakari_status: 'failed' }),
 		level: 2,
 		expected: 'recovery-failed n1: hostmonitor acknowledge n1',
 	},
 	{
 		name: 'could not be recovered, and its VMs were moved by hand',
-		incident: notifiedOf('n1', -60, {
+		incident: notifiedIncidentOf('n1', -60, {
 			masakari_status: 'failed',
 			vms: { total: 2, running: 2, failed: 0, why: [] },
 		}),
@@ -248,7 +253,10 @@ for (const { name, incident, level, expected } of [
 	},
 	{
 		name: 'could not be recovered, which an operator acknowledged',
-		incident: notifiedOf('n1', -60, { masakari_status: 'failed', acknowledged: wordOf() }),
+		incident: notifiedIncidentOf('n1', -60, {
+			masakari_status: 'failed',
+			acknowledged: overrideOf(),
+		}),
 		level: 1,
 		expected: 'host-reported n1',
 	},
@@ -265,34 +273,34 @@ for (const { name, incident, level, expected } of [
 }
 test('an attempt whose outcome is unknown is a warning for the first 30 s', () => {
 	const kv = { incidents: { n1: incidentOf('n1', -1) } };
-	assert.deepEqual(summaries(planAfter(16, { ...dead, kept: kv })), ['1 not-reported-yet n1']);
+	assert.deepEqual(summaries(planAfter(16, { ...dead, kv })), ['1 not-reported-yet n1']);
 	const progress = { kind: 'attempt', number: 1, outcome: 'open', error: null };
-	assert.deepEqual(factsOf(planAfter(16, { ...dead, kept: kv })), [
-		{ name: 'n1', progress, holds: [] },
-	]);
-	assert.deepEqual(levels(planAfter(31, { ...dead, kept: kv })), [2]);
+	assert.deepEqual(factsOf(planAfter(16, { ...dead, kv })), [{ name: 'n1', progress, holds: [] }]);
+	assert.deepEqual(levels(planAfter(31, { ...dead, kv })), [2]);
 });
 test("an unsent notification is also critical if the host's verdict is undecided", () => {
 	const kv = { incidents: { n1: incidentOf('n1', -60, { attempt: { outcome: 'refused' } }) } };
-	const given = { ...but({ n1: 'up/up/suspect' }), kept: kv };
+	const given = { ...healthyExcept({ n1: 'up/up/suspect' }), kv };
 	assert.deepEqual(levels(plan(worldOf(given))), [2]);
 });
 test('a host that is coming back is a warning, unless its recovery has failed', () => {
 	const after = (masakari_status: 'finished' | 'failed') =>
 		summaries(
-			planAfter(10, { kept: { incidents: { n1: notifiedOf('n1', -60, { masakari_status }) } } }),
+			planAfter(10, {
+				kv: { incidents: { n1: notifiedIncidentOf('n1', -60, { masakari_status }) } },
+			}),
 		);
 	assert.deepEqual(after('finished'), ['1 coming-back n1']);
 	assert.deepEqual(after('failed'), ['2 recovery-failed n1: hostmonitor acknowledge n1']);
 });
 test('a notified host that was briefly up is reported as possibly failed again', () => {
-	const incident = notifiedOf('n1', -60, { outages: { storage: 100 } });
+	const incident = notifiedIncidentOf('n1', -60, { outages: { storage: 100 } });
 	assert.equal(summariesWithIncident(incident).length, 1);
 	const again = summariesWithIncident(incident, { ...dead, index: 101 });
 	const died = 'died-again n1: consul kv delete hostmonitor/hosts/n1';
 	assert.equal(again[0], `2 ${died}`);
 	const known = summariesWithIncident(
-		{ ...incident, acknowledged: wordOf() },
+		{ ...incident, acknowledged: overrideOf() },
 		{ ...dead, index: 101 },
 	);
 	assert.deepEqual(known, [`1 ${died}`, '1 host-reported n1']);
@@ -305,7 +313,7 @@ const stands_back = { until: uptime + 30, reason: 'connection refused' };
 for (const { name, result, expected, why } of [
 	{
 		name: 'a value in KV does not parse',
-		result: plan(worldOf({ kept: { unreadable: [{ key: 'hosts/n2', error: 'is empty' }] } })),
+		result: plan(worldOf({ kv: { unreadable: [{ key: 'hosts/n2', error: 'is empty' }] } })),
 		expected: '2 key-unreadable: consul kv get hostmonitor/hosts/n2',
 		why: { prefix: 'hostmonitor', key: 'hosts/n2', error: 'is empty' },
 	},
@@ -317,25 +325,25 @@ for (const { name, result, expected, why } of [
 	},
 	{
 		name: 'recoveries are paused',
-		result: plan(worldOf({ kept: { pauses: { deploy: wordOf(), old: wordOf(-60) } } })),
+		result: plan(worldOf({ kv: { pauses: { deploy: overrideOf(), old: overrideOf(-60) } } })),
 		expected: '1 paused: hostmonitor resume deploy',
-		why: { pause: 'deploy', said: wordOf() },
+		why: { pause: 'deploy', said: overrideOf() },
 	},
 	{
 		name: 'another controller has another configuration',
-		result: plan(beside(worldOf(), { c2: viewWithOtherConfig })),
+		result: plan(withViews(worldOf(), { c2: viewWithOtherConfig })),
 		expected: '1 configuration-differs: hostmonitor validate',
 		why: { controller: 'c2' },
 	},
 	{
 		name: 'a hand-written recover override never expires',
-		result: plan(worldOf({ kept: { recover: { n1: wordOf() } } })),
+		result: plan(worldOf({ kv: { recover: { n1: overrideOf() } } })),
 		expected: '1 recover-ignored n1: consul kv delete hostmonitor/recover/n1',
 		why: { name: 'n1', key: 'hostmonitor/recover/n1' },
 	},
 	{
 		name: 'this controller yields to the others',
-		result: later({}, 0, { ...planAfter(10, {}).view, stands_back }),
+		result: planFromView({}, 0, { ...planAfter(10, {}).view, stands_back }),
 		expected: '1 stands-back',
 		why: { error: 'connection refused' },
 	},
@@ -345,46 +353,55 @@ for (const { name, result, expected, why } of [
 	});
 }
 test('two Consul members that are the same host are reported', () => {
-	const reads = readsOf(quiet);
+	const reads = readsOf(healthyHosts);
 	const { storage: read } = reads;
 	assert.ok(read?.ok);
 	const given = { reads: { ...reads, storage: { ...read, twins: [['N1', 'n1']] } } };
 	assert.deepEqual(summaries(plan(worldOf(given))), ['1 twin-nodes']);
 });
 test('a value of a later release holds a host, and no command that would delete it is suggested', () => {
-	const kv = { unreadable: [{ key: 'paused', error: 'version 2', isLater: true } as const] };
-	assert.deepEqual(summaries(planAfter(60, { ...dead, kept: kv })), [
+	const kv = {
+		unreadable: [{ key: 'paused', error: 'version 2', isFromLaterRelease: true } as const],
+	};
+	assert.deepEqual(summaries(planAfter(60, { ...dead, kv })), [
 		'2 key-too-new',
 		'2 held-by-unreadable n1',
 	]);
 });
 test('critical findings come before warnings', () => {
 	const kv = { unreadable: [{ key: 'x', error: 'is empty' }], pauses };
-	assert.deepEqual(levels(plan(worldOf({ ...but({ n1: 'up/down/up' }), kept: kv }))), [2, 1, 1]);
+	assert.deepEqual(
+		levels(plan(worldOf({ ...healthyExcept({ n1: 'up/down/up' }), kv }))),
+		[2, 1, 1],
+	);
 });
 
 test('a handler counts the failed hosts and the held ones', () => {
-	const expected: FailureCounts = { due: 2, held: 2 };
-	assert.deepEqual(countDead(planAfter(30, twoDead)), expected);
+	const expected: FailureCounts = { failed: 2, held: 2 };
+	assert.deepEqual(countFailed(planAfter(30, twoDead)), expected);
 });
 
 test('the first controller to see a failure is not reported as outvoted before confirm is over', () => {
-	const given = { ...but({ n1: 'down/down/down' }), kept: { views: { c2: viewOf({}) } } };
+	const given = { ...healthyExcept({ n1: 'down/down/down' }), kv: { views: { c2: viewOf({}) } } };
 	const codesAfter = (seconds: number) =>
 		decideFindings(planAfter(seconds, given)).map(({ code }) => code);
 	assert.deepEqual([codesAfter(5), codesAfter(16)], [['to-be-reported'], ['held-by-outvoted']]);
 });
 
 test('a fenced host is critical during a pause, but not during its maintenance', () => {
-	const incidents = { n1: fencedOf('n1', -100) };
-	const worstLevel = (kv: Given['kept']) =>
-		decideFindings(planAfter(120, { ...dead, kept: { incidents, ...kv } }))[0]?.level;
-	assert.equal(worstLevel({ pauses: { ann: wordOf() } }), 2);
-	assert.equal(worstLevel({ maintenance: { n1: wordOf() } }), 1);
+	const incidents = { n1: fencingIncidentOf('n1', -100) };
+	const worstLevel = (kv: WorldSpec['kv']) =>
+		decideFindings(planAfter(120, { ...dead, kv: { incidents, ...kv } }))[0]?.level;
+	assert.equal(worstLevel({ pauses: { ann: overrideOf() } }), 2);
+	assert.equal(worstLevel({ maintenance: { n1: overrideOf() } }), 1);
 });
 
 test('a host with an agent on another network that refuses a probe only warns for five minutes', () => {
-	const given = { ...but({ n1: 'up/up/down' }), probes: { 'n1/storage': 'refused' } } as const;
-	const after = (seconds: number) => decideFindings(planAfter(seconds, given)).map(brief);
+	const given = {
+		...healthyExcept({ n1: 'up/up/down' }),
+		probes: { 'n1/storage': 'refused' },
+	} as const;
+	const after = (seconds: number) =>
+		decideFindings(planAfter(seconds, given)).map(summarizeFinding);
 	assert.deepEqual([after(290), after(300)], [['1 agent-dead n1'], ['2 agent-dead n1']]);
 });

@@ -2,36 +2,36 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { textForOthers } from '../../../handlers/lib/messages/findings.ts';
+import { textForPeers } from '../../../handlers/lib/messages/findings.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { View } from '../../../handlers/lib/model/kv.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import {
-	but,
-	fencing,
-	type Given,
+	healthyExcept,
+	healthyHosts,
 	masakariOf,
-	notifiedOf,
+	notifiedIncidentOf,
 	now,
+	overrideOf,
 	planAfter,
-	quiet,
+	powerOffFencing,
 	viewOf,
-	wordOf,
+	type WorldSpec,
 } from '../../fixtures/memory/world.ts';
 
-const healthyView = viewOf({ hosts: quiet });
-const dead = but({ n1: 'down/down/down' });
+const healthyView = viewOf({ hosts: healthyHosts });
+const dead = healthyExcept({ n1: 'down/down/down' });
 const other = { ...healthyView, configuration: 'other' };
 const observingView: View = { ...healthyView, mode: 'observe' };
-const allHosts = Object.keys(quiet);
+const allHosts = Object.keys(healthyHosts);
 const peerWithUnreadable = (network: string) => {
 	return { c2: { ...healthyView, networks: { ...healthyView.networks, [network]: 'no leader' } } };
 };
 
 /** Returns the unprotected hosts, by reason. */
 function unprotectedHosts(
-	given: Given,
+	given: WorldSpec,
 	peerViews: Readonly<Record<string, View>> = { c2: healthyView, c3: healthyView },
 	faults: readonly Finding[] = [],
 ) {
@@ -46,7 +46,7 @@ function unprotectedHosts(
 
 const cases: readonly (readonly [
 	what: string,
-	given: Given,
+	given: WorldSpec,
 	expected: Record<string, readonly string[]>,
 	others?: Readonly<Record<string, View>>,
 ])[] = [
@@ -59,18 +59,22 @@ const cases: readonly (readonly [
 	],
 	[
 		'a recovery is over, and the host is not back',
-		{ ...dead, kept: { incidents: { n1: notifiedOf('n1', -7200) } } },
+		{ ...dead, kv: { incidents: { n1: notifiedIncidentOf('n1', -7200) } } },
 		{ dead: ['n1'] },
 	],
-	['a host left', but({ n1: 'left/left/left' }), { leaving: ['n1'] }],
-	['a running host is not listed on storage', but({ n1: 'up/up/absent' }), { unseen: ['n1'] }],
-	['a running host is not listed on management', but({ n1: 'absent/up/up' }), {}],
+	['a host left', healthyExcept({ n1: 'left/left/left' }), { leaving: ['n1'] }],
+	[
+		'a running host is not listed on storage',
+		healthyExcept({ n1: 'up/up/absent' }),
+		{ unseen: ['n1'] },
+	],
+	['a running host is not listed on management', healthyExcept({ n1: 'absent/up/up' }), {}],
 	[
 		'a host is in maintenance',
-		{ kept: { maintenance: { n1: wordOf() } } },
+		{ kv: { maintenance: { n1: overrideOf() } } },
 		{ maintenance: ['n1'] },
 	],
-	['recoveries are paused', { kept: { pauses: { night: wordOf() } } }, { paused: allHosts }],
+	['recoveries are paused', { kv: { pauses: { night: overrideOf() } } }, { paused: allHosts }],
 	['a host is in no segment', { masakari: masakariOf(allHosts.slice(1)) }, { masakari: ['n1'] }],
 	['this controller cannot read storage', { unreadable: ['storage'] }, {}],
 	['this controller has another configuration than most', { digest: 'odd' }, {}],
@@ -87,7 +91,7 @@ const cases: readonly (readonly [
 		{ mode: allHosts },
 		{ c2: observingView },
 	],
-	['the lock is stuck', { kept: { lockedAt: now - 600_000 } }, { lock: allHosts }],
+	['the lock is stuck', { kv: { lockedAt: now - 600_000 } }, { lock: allHosts }],
 	[
 		'no controller can read storage',
 		{ unreadable: ['storage'] },
@@ -104,10 +108,15 @@ test('protection: a host is unprotected if no controller can read its BMC', () =
 	const faults = { n1: 'fence_ipmilan did not end within 10 s' };
 	const bmcTimeout = { version: 1, faults } as const;
 	const bmcs = { c1: bmcTimeout, c2: bmcTimeout };
-	assert.deepEqual(unprotectedHosts({ kept: { bmcs }, settings: { fencing } }), { bmc: ['n1'] });
-	assert.deepEqual(unprotectedHosts({ kept: { bmcs } }), {});
+	assert.deepEqual(unprotectedHosts({ kv: { bmcs }, settings: { fencing: powerOffFencing } }), {
+		bmc: ['n1'],
+	});
+	assert.deepEqual(unprotectedHosts({ kv: { bmcs } }), {});
 	const other = { ...bmcs, c3: { version: 1, faults: {} } } as const;
-	assert.deepEqual(unprotectedHosts({ kept: { bmcs: other }, settings: { fencing } }), {});
+	assert.deepEqual(
+		unprotectedHosts({ kv: { bmcs: other }, settings: { fencing: powerOffFencing } }),
+		{},
+	);
 });
 
 test('protection: no host is protected while no controller is live', () => {
@@ -117,10 +126,10 @@ test('protection: no host is protected while no controller is live', () => {
 
 test('protection: one controller that can notify Masakari is enough', () => {
 	const faults = [finding('clock-wrong', 2, { seconds: 95 })];
-	const clockFaults = faults.map(textForOthers);
+	const clockFaults = faults.map(textForPeers);
 	const peerViews = { c2: healthyView, c3: healthyView };
 	const withNotifierFaults = (notifiers: Readonly<Record<string, readonly string[]>>) =>
-		unprotectedHosts({ kept: { notifiers } }, peerViews, faults);
+		unprotectedHosts({ kv: { notifiers } }, peerViews, faults);
 	assert.deepEqual(withNotifierFaults({ c2: clockFaults, c3: clockFaults }), {
 		notifiers: allHosts,
 	});

@@ -2,32 +2,37 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { complaints, minimal, sharing, testInvalid } from '../../fixtures/samples/config.ts';
+import {
+	configErrorsOf,
+	minimalConfig,
+	storageSameAs,
+	testInvalid,
+} from '../../fixtures/samples/config.ts';
 
 testInvalid([
 	{
 		name: 'vm_disks: ask without Keystone',
-		text: `${minimal.replace('cloud: monitor', 'endpoint: "http://masakari/v1", auth: none')}vm_disks: ask\n`,
+		text: `${minimalConfig.replace('cloud: monitor', 'endpoint: "http://masakari/v1", auth: none')}vm_disks: ask\n`,
 		expected: [
 			'6:11: vm_disks: ask needs Nova, and only Keystone says where that is: expected masakari: { cloud: NAME }',
 		],
 	},
 	{
 		name: 'a hub that is not a configured network',
-		text: `${minimal}hub: mgmt
+		text: `${minimalConfig}hub: mgmt
 `,
 		expected: ['6:6: hub: "mgmt" is no network, expected one of: management, tenant, storage'],
 	},
 	...['nosuch', 'storage'].map((other) => ({
 		name: `same_as: ${other}, which has no agent`,
-		text: sharing(other),
+		text: storageSameAs(other),
 		expected: [
 			`4:23: networks.storage.same_as: "${other}" has no agent of its own, expected a network with http_addr`,
 		],
 	})),
 	{
 		name: 'settings for the agent of a network that has none',
-		text: `${sharing('management')}agents: { networks: { storage: { interface: br0 } } }
+		text: `${storageSameAs('management')}agents: { networks: { storage: { interface: br0 } } }
 `,
 		expected: [
 			'6:32: agents.networks.storage: has no agent of its own, expected its settings at management',
@@ -35,14 +40,14 @@ testInvalid([
 	},
 	{
 		name: 'two networks behind one agent (I5)',
-		text: minimal.replace('8510"', '8500/"'),
+		text: minimalConfig.replace('8510"', '8500/"'),
 		expected: [
 			'3:24: networks.tenant.http_addr: is the agent of management: if they are one network, expected same_as: management',
 		],
 	},
 	{
 		name: 'no network named storage and no matrix',
-		text: minimal.replace('storage', 'disks'),
+		text: minimalConfig.replace('storage', 'disks'),
 		expected: [
 			'2:3: networks: has no network storage, on which the default matrix rests: expected one, or a matrix_file',
 		],
@@ -50,7 +55,7 @@ testInvalid([
 	...['cloud: monitor, endpoint: "http://m/v1"', 'auth: none', 'endpoint: "http://m/v1"'].map(
 		(keys) => ({
 			name: `a masakari section with just ${keys}`,
-			text: minimal.replace('cloud: monitor', keys),
+			text: minimalConfig.replace('cloud: monitor', keys),
 			expected: ['5:11: masakari: expected { cloud: NAME }, {} or { endpoint: URL, auth: none }'],
 		}),
 	),
@@ -67,7 +72,7 @@ const addresses = [
 ];
 for (const address of addresses) {
 	test(`rejects the agent address ${address} without quoting it (I7, I8)`, async () => {
-		const lines = await complaints(minimal.replace('http://127.0.0.1:8510', address));
+		const lines = await configErrorsOf(minimalConfig.replace('http://127.0.0.1:8510', address));
 		assert.deepEqual(lines, [
 			'3:24: networks.tenant.http_addr: expected an address such as unix:///run/consul/management.sock or http://127.0.0.1:8500, without user, path or query',
 		]);

@@ -8,7 +8,12 @@ import { test } from 'node:test';
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { configPath } from '../../../handlers/lib/io/load-config.ts';
 import { defaultMatrix } from '../../../handlers/lib/model/matrix.ts';
-import { inDirectory, load, minimal, sharing } from '../../fixtures/samples/config.ts';
+import {
+	inDirectory,
+	loadConfigFrom,
+	minimalConfig,
+	storageSameAs,
+} from '../../fixtures/samples/config.ts';
 
 const full = `networks:
   management: { http_addr: "http://127.0.0.1:8500/" }
@@ -42,7 +47,7 @@ ${['up', 'down']
 `;
 
 test('the minimal configuration gets every documented default', async () => {
-	const config = await load(minimal);
+	const config = await loadConfigFrom(minimalConfig);
 	const address = (port: number) => ({ httpAddr: `http://127.0.0.1:${port}`, tls: {} });
 	assert.deepEqual(config, {
 		file: inDirectory('hostmonitor.yaml'),
@@ -81,7 +86,7 @@ test('the minimal configuration gets every documented default', async () => {
 
 test("every key is applied, networks keep the file's order, and paths are relative to the file", async () => {
 	writeFileSync(inDirectory('matrix.yaml'), fullMatrix);
-	const config = await load(full);
+	const config = await loadConfigFrom(full);
 	assert.deepEqual(config.settings.networks, ['management', '10', '2']);
 	assert.deepEqual(config.settings.matrix.sequence, ['management', '10', '2']);
 	assert.deepEqual(config.networks['management'], { httpAddr: 'http://127.0.0.1:8500', tls: {} });
@@ -116,17 +121,17 @@ test("every key is applied, networks keep the file's order, and paths are relati
 });
 
 test('enabled fencing gets its defaults or the given values, and its file is relative to the configuration', async () => {
-	const off = await load(`${minimal}fencing: { mode: off }\n`);
+	const off = await loadConfigFrom(`${minimalConfig}fencing: { mode: off }\n`);
 	const readings = { readings: 3, timeoutMs: 10_000 };
 	assert.deepEqual(off.settings.fencing, { mode: 'off', ...readings, forceDown: true });
 	assert.equal(off.fencingFile, inDirectory('fencing.yaml'));
 	const text =
 		'fencing: { mode: verify, file: bmc/f.yaml, readings: 1, timeout: 5s, force_down: false }';
-	const verify = await load(`${minimal}${text}\n`);
+	const verify = await loadConfigFrom(`${minimalConfig}${text}\n`);
 	const given = { mode: 'verify', readings: 1, timeoutMs: 5000 };
 	assert.deepEqual(verify.settings.fencing, given);
 	assert.equal(verify.fencingFile, inDirectory('bmc/f.yaml'));
-	const moved = await load(`${minimal}${text.replace('bmc/f', 'x')}\n`);
+	const moved = await loadConfigFrom(`${minimalConfig}${text.replace('bmc/f', 'x')}\n`);
 	assert.equal(
 		moved.digest,
 		verify.digest,
@@ -134,59 +139,59 @@ test('enabled fencing gets its defaults or the given values, and its file is rel
 	);
 });
 
-const swapped = minimal.replace(/( {2}tenant.*\n)( {2}storage.*\n)/, '$2$1');
+const swapped = minimalConfig.replace(/( {2}tenant.*\n)( {2}storage.*\n)/, '$2$1');
 const digests: readonly { name: string; text: string; same: boolean }[] = [
-	{ name: 'the mode changes', text: `mode: observe\n${minimal}`, same: true },
-	{ name: 'a default is written out', text: `${minimal}confirm: 15000ms\n`, same: true },
+	{ name: 'the mode changes', text: `mode: observe\n${minimalConfig}`, same: true },
+	{ name: 'a default is written out', text: `${minimalConfig}confirm: 15000ms\n`, same: true },
 	{
 		name: 'the keys are reordered',
-		text: minimal.replace(/(networks:[\s\S]*)(masakari.*\n)/, '$2$1'),
+		text: minimalConfig.replace(/(networks:[\s\S]*)(masakari.*\n)/, '$2$1'),
 		same: true,
 	},
-	{ name: 'cache_dir changes', text: `${minimal}cache_dir: c\n`, same: true },
-	{ name: 'an address changes', text: minimal.replace('8510', '8511'), same: true },
-	{ name: 'confirm changes', text: `${minimal}confirm: 16s\n`, same: false },
+	{ name: 'cache_dir changes', text: `${minimalConfig}cache_dir: c\n`, same: true },
+	{ name: 'an address changes', text: minimalConfig.replace('8510', '8511'), same: true },
+	{ name: 'confirm changes', text: `${minimalConfig}confirm: 16s\n`, same: false },
 	{
 		name: "a network's node_names changes",
-		text: minimal.replace('8520"', '8520", node_names: "*-s"'),
+		text: minimalConfig.replace('8520"', '8520", node_names: "*-s"'),
 		same: false,
 	},
-	{ name: 'a limit changes', text: `${minimal}storm: { at_once: 9 }\n`, same: false },
-	{ name: 'fencing is enabled', text: `${minimal}fencing: { mode: off }\n`, same: false },
-	{ name: 'the hub changes', text: `${minimal}hub: storage\n`, same: false },
+	{ name: 'a limit changes', text: `${minimalConfig}storm: { at_once: 9 }\n`, same: false },
+	{ name: 'fencing is enabled', text: `${minimalConfig}fencing: { mode: off }\n`, same: false },
+	{ name: 'the hub changes', text: `${minimalConfig}hub: storage\n`, same: false },
 	{ name: 'the networks are reordered', text: swapped, same: false },
 ];
 
 for (const { name, text, same: isSame } of digests) {
 	test(`the digest ${isSame ? 'stays' : 'changes'} when ${name}`, async () => {
-		const [baseline, changed] = [await load(minimal), await load(text)];
+		const [baseline, changed] = [await loadConfigFrom(minimalConfig), await loadConfigFrom(text)];
 		assert.equal(changed.digest === baseline.digest, isSame);
 	});
 }
 
 test('of the values of vm_disks, only ask holds hosts and changes the digest', async () => {
-	const { digest } = await load(minimal);
+	const { digest } = await loadConfigFrom(minimalConfig);
 	for (const value of ['shared', 'local', 'ask']) {
-		const config = await load(`${minimal}vm_disks: ${value}\n`);
+		const config = await loadConfigFrom(`${minimalConfig}vm_disks: ${value}\n`);
 		assert.equal(config.settings.holdsForDisks === true, value === 'ask');
 		assert.equal(config.digest !== digest, value === 'ask');
 	}
 });
 
 test('an empty masakari section selects the cloud from OS_CLOUD or the OS_* variables', async () => {
-	const { masakari } = await load(minimal.replace('{ cloud: monitor }', '{}'));
+	const { masakari } = await loadConfigFrom(minimalConfig.replace('{ cloud: monitor }', '{}'));
 	assert.deepEqual(masakari, { auth: 'keystone' });
 });
 
 test('a network with same_as has no agent, no snapshot and no column of its own', async () => {
-	const { settings, networks, matrix, sameAs } = await load(sharing('management'));
+	const { settings, networks, matrix, sameAs } = await loadConfigFrom(storageSameAs('management'));
 	assert.deepEqual(settings.networks, ['management', 'tenant']);
 	assert.deepEqual(Object.keys(networks), ['management', 'tenant']);
 	assert.deepEqual(sameAs, { storage: 'management' });
 	assert.equal(matrix.sequence.length, 3, "the operator's matrix keeps all its columns");
 });
 test('if the hub has same_as, the other network becomes the hub', async () => {
-	const { settings } = await load(`${sharing('tenant')}hub: storage\n`);
+	const { settings } = await loadConfigFrom(`${storageSameAs('tenant')}hub: storage\n`);
 	assert.equal(settings.hub, 'tenant');
 });
 
@@ -200,8 +205,10 @@ test('the configuration path comes from --config, else from the environment, els
 });
 
 test('an unreachable host that is powered off first has a grace period of 11 s unless confirm is set, and the digest is the same', async () => {
-	const fenced = await load(`${minimal}fencing: { mode: off }\n`);
-	const withConfirm = await load(`${minimal}fencing: { mode: off }\nconfirm: 15s\n`);
+	const fenced = await loadConfigFrom(`${minimalConfig}fencing: { mode: off }\n`);
+	const withConfirm = await loadConfigFrom(
+		`${minimalConfig}fencing: { mode: off }\nconfirm: 15s\n`,
+	);
 	assert.deepEqual([fenced.settings.silentMs, withConfirm.settings.silentMs], [11_000, undefined]);
 	assert.equal(fenced.digest, withConfirm.digest);
 });

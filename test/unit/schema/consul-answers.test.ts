@@ -14,7 +14,7 @@ import {
 } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { type Parse, parseJson } from '../../../handlers/lib/schema/parse.ts';
-import { complaint, key } from '../../fixtures/samples/complaint.ts';
+import { key, parseErrorOf } from '../../fixtures/samples/parse-error.ts';
 import { override } from '../../fixtures/samples/values.ts';
 
 const refused: readonly {
@@ -63,7 +63,7 @@ const refused: readonly {
 
 for (const { name, parse, value, expected } of refused) {
 	test(`refuses ${name} (I8)`, () => {
-		assert.equal(complaint(parse, value), expected);
+		assert.equal(parseErrorOf(parse, value), expected);
 	});
 }
 
@@ -117,7 +117,7 @@ const invalidValues: readonly { name: string; value: KvEntry; expected: string }
 for (const { name, value, expected } of invalidValues) {
 	test(`${name} in KV is an InputError that names the key (I8)`, () => {
 		assert.equal(
-			complaint(() => fromKv(value), null),
+			parseErrorOf(() => fromKv(value), null),
 			expected,
 		);
 	});
@@ -125,7 +125,7 @@ for (const { name, value, expected } of invalidValues) {
 
 test('JSON that is nested too deeply is an InputError (I8)', () => {
 	assert.match(
-		complaint(() => parseJson('['.repeat(100_000), key), null),
+		parseErrorOf(() => parseJson('['.repeat(100_000), key), null),
 		/^is not JSON/,
 	);
 });

@@ -6,20 +6,20 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runCycle } from '../../../handlers/lib/cycle.ts';
-import { mayReturn } from '../../../handlers/lib/decide/recovery/return-to-service.ts';
+import { mayAutoReturn } from '../../../handlers/lib/decide/recovery/return-to-service.ts';
 import { LaterReleaseError } from '../../../handlers/lib/errors.ts';
 import { textOf } from '../../../handlers/lib/schema/answers/consul-answers.ts';
+import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import {
 	createSandbox,
 	incidentIn,
-	put,
-	run,
+	putInKv,
+	runOneCycle,
 	type Sandbox,
 	storedIn,
 	viewIn,
-} from '../../fixtures/memory/effects.ts';
-import { operate } from '../../fixtures/memory/operator.ts';
-import { networks, notifiedOf, now, quiet } from '../../fixtures/memory/world.ts';
+} from '../../fixtures/memory/sandbox.ts';
+import { healthyHosts, networks, notifiedIncidentOf, now } from '../../fixtures/memory/world.ts';
 
 const overrideFields = { who: 'ann@c1', why: 'new disks', at: now - 60_000 };
 const override = { version: 1, ...overrideFields };
@@ -30,10 +30,10 @@ const valueIn = ({ kv }: Sandbox, key: string) =>
 
 /** Returns a sandbox with one dead host, and snapshots in the format of 0.1.0. */
 function upgradedWith(dead: string): Sandbox {
-	const sandbox = createSandbox({ ...quiet, [dead]: 'down/down/down' });
-	const up = Object.keys(quiet).filter((host) => host !== dead);
+	const sandbox = createSandbox({ ...healthyHosts, [dead]: 'down/down/down' });
+	const up = Object.keys(healthyHosts).filter((host) => host !== dead);
 	const lists = { up, down: [dead], left: [], vanished: [], unknown: [], maintenance: [] };
-	for (const network of networks) put(sandbox, `networks/${network}`, { version: 1, ...lists });
+	for (const network of networks) putInKv(sandbox, `networks/${network}`, { version: 1, ...lists });
 	return sandbox;
 }
 
@@ -41,16 +41,16 @@ function upgradedWith(dead: string): Sandbox {
 async function runForOneMinute(sandbox: Sandbox): Promise<void> {
 	for (let i = 0; i < 6; i++) {
 		await runCycle(sandbox.open(), { isCheck: true });
-		sandbox.pass(10);
+		sandbox.advanceSeconds(10);
 	}
 }
 
 test("a pause of 0.1.0 holds hosts until it is resumed under its user's name", async () => {
 	const sandbox = upgradedWith('n1');
-	put(sandbox, 'paused', override);
+	putInKv(sandbox, 'paused', override);
 	await runForOneMinute(sandbox);
 	assert.deepEqual(Object.keys(viewIn(sandbox)?.hosts['n1']?.held ?? {}), ['paused']);
-	await operate(sandbox, 'resume', 'ann', '--yes');
+	await runOperatorCommand(sandbox, 'resume', 'ann', '--yes');
 	await runForOneMinute(sandbox);
 	assert.deepEqual(notifications(sandbox), ['STOPPED n1']);
 });
@@ -60,12 +60,12 @@ test("a pause of 0.1.0 holds hosts until it is resumed under its user's name", a
 for (const host of ['n1', 'compute_1', 'rack_3a_n1', 'gpu__1']) {
 	test(`a maintenance of ${host} that 0.1.0 stored holds the host, and can be renewed and cleared`, async () => {
 		const sandbox = upgradedWith(host);
-		put(sandbox, `maintenance/${host}`, override);
+		putInKv(sandbox, `maintenance/${host}`, override);
 		await runForOneMinute(sandbox);
 		assert.deepEqual(Object.keys(viewIn(sandbox)?.hosts[host]?.held ?? {}), ['maintenance']);
-		await operate(sandbox, 'maintenance', host, '--reason', 'longer');
+		await runOperatorCommand(sandbox, 'maintenance', host, '--reason', 'longer');
 		assert.equal(valueIn(sandbox, `maintenance/${host}`).why, 'longer');
-		await operate(sandbox, 'maintenance', '--clear', host, '--yes');
+		await runOperatorCommand(sandbox, 'maintenance', '--clear', host, '--yes');
 		await runForOneMinute(sandbox);
 		assert.deepEqual(notifications(sandbox), [`STOPPED ${host}`]);
 	});
@@ -73,14 +73,14 @@ for (const host of ['n1', 'compute_1', 'rack_3a_n1', 'gpu__1']) {
 	test(`${host}, which 0.1.0 has reported, is not reported again, and its closed incident keeps all fields`, async () => {
 		const sandbox = upgradedWith(host);
 		const held_before = [{ gate: 'storm', reason: '12 hosts' }];
-		put(sandbox, `hosts/${host}`, {
-			...notifiedOf(host, -60),
+		putInKv(sandbox, `hosts/${host}`, {
+			...notifiedIncidentOf(host, -60),
 			approval: overrideFields,
 			held_before,
 		});
 		await runForOneMinute(sandbox);
 		assert.equal(incidentIn(sandbox, host)?.masakari_status, 'finished');
-		sandbox.hosts = { ...quiet, [host]: 'up/up/up' };
+		sandbox.hosts = { ...healthyHosts, [host]: 'up/up/up' };
 		await runForOneMinute(sandbox);
 		assert.deepEqual(notifications(sandbox), [`STARTED ${host}`]);
 		assert.equal(sandbox.kv.read(`hosts/${host}`), null);
@@ -91,21 +91,24 @@ for (const host of ['n1', 'compute_1', 'rack_3a_n1', 'gpu__1']) {
 
 test('an expired maintenance of 0.1.0 does not block the commit of a recovery', async () => {
 	const sandbox = upgradedWith('compute_1');
-	put(sandbox, 'maintenance/compute_1', { ...override, until: now - 30_000 });
+	putInKv(sandbox, 'maintenance/compute_1', { ...override, until: now - 30_000 });
 	await runForOneMinute(sandbox);
 	assert.deepEqual(notifications(sandbox), ['STOPPED compute_1']);
 });
 
 test('an incident of 0.1.0 closes when its host is back without the network that was forgotten', async () => {
 	const sandbox = upgradedWith('n1');
-	put(sandbox, 'hosts/n1', { ...notifiedOf('n1', -60), without: { storage: overrideFields } });
-	sandbox.hosts = { ...quiet, n1: 'up/up/absent' };
+	putInKv(sandbox, 'hosts/n1', {
+		...notifiedIncidentOf('n1', -60),
+		without: { storage: overrideFields },
+	});
+	sandbox.hosts = { ...healthyHosts, n1: 'up/up/absent' };
 	await runForOneMinute(sandbox);
 	assert.deepEqual([incidentIn(sandbox), notifications(sandbox)], [undefined, []]);
 });
 
 test('the history of 0.1.0 keeps the hosts that were held, were only observed, or left', () => {
-	const sandbox = createSandbox(quiet);
+	const sandbox = createSandbox(healthyHosts);
 	const pastOutage = {
 		version: 1,
 		name: 'n1',
@@ -114,10 +117,10 @@ test('the history of 0.1.0 keeps the hosts that were held, were only observed, o
 		closed_at: now - 700_000,
 	};
 	const gates = [{ gate: 'storm', reason: '12 hosts' }];
-	put(sandbox, 'history/1-n1', { ...pastOutage, reason: 'held', gates });
-	put(sandbox, 'history/2-n1', { ...pastOutage, reason: 'observed', gates: [] });
-	put(sandbox, 'history/3-n1', {
-		...notifiedOf('n1', -900),
+	putInKv(sandbox, 'history/1-n1', { ...pastOutage, reason: 'held', gates });
+	putInKv(sandbox, 'history/2-n1', { ...pastOutage, reason: 'observed', gates: [] });
+	putInKv(sandbox, 'history/3-n1', {
+		...notifiedIncidentOf('n1', -900),
 		closed_at: pastOutage.closed_at,
 		reason: 'left',
 	});
@@ -130,7 +133,7 @@ test('the history of 0.1.0 keeps the hosts that were held, were only observed, o
 		],
 	);
 	assert.deepEqual(Object.keys(stored.history), ['3-n1']);
-	assert.equal(mayReturn('n1', stored, now), false);
+	assert.equal(mayAutoReturn('n1', stored, now), false);
 });
 
 test('controllers of 0.1.0 vote against a recovery until the majority is upgraded', async () => {
@@ -142,13 +145,13 @@ test('controllers of 0.1.0 vote against a recovery until the majority is upgrade
 	}
 	await runForOneMinute(sandbox);
 	assert.deepEqual(Object.keys(viewIn(sandbox)?.hosts['n1']?.held ?? {}), ['outvoted']);
-	await run(sandbox, 'c2');
+	await runOneCycle(sandbox, 'c2');
 	await runForOneMinute(sandbox);
 	assert.deepEqual(notifications(sandbox), ['STOPPED n1']);
 });
 
 test('fields and keys of a later release hold no host, and are preserved when a value is updated', async () => {
-	const sandbox = createSandbox({ ...quiet, n1: 'down/down/down' });
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'down/down/down' });
 	const values = {
 		'networks/storage': valueIn(sandbox, 'networks/storage'),
 		paused: { version: 1, pauses: {} },
@@ -156,20 +159,21 @@ test('fields and keys of a later release hold no host, and are preserved when a 
 		totals: { version: 1, notifications: {}, recoveries: {}, fencing: {} },
 		'rooms/n1': {},
 	};
-	for (const [key, value] of Object.entries(values)) put(sandbox, key, { ...value, later: key });
+	for (const [key, value] of Object.entries(values))
+		putInKv(sandbox, key, { ...value, later: key });
 	await runForOneMinute(sandbox);
 	assert.deepEqual(notifications(sandbox), ['STOPPED n1']);
-	await operate(sandbox, 'pause', '--reason', 'x');
-	await operate(sandbox, 'maintenance', 'n1', '--reason', 'x');
+	await runOperatorCommand(sandbox, 'pause', '--reason', 'x');
+	await runOperatorCommand(sandbox, 'maintenance', 'n1', '--reason', 'x');
 	for (const key of Object.keys(values)) assert.equal(valueIn(sandbox, key).later, key);
 	assert.equal(valueIn(sandbox, 'maintenance/n1').until, undefined);
 	assert.deepEqual(Object.keys(valueIn(sandbox, 'networks/storage').down), ['n1']);
 });
 
 test('a pause of a higher version holds hosts, and no command replaces it', async () => {
-	const sandbox = createSandbox({ ...quiet, n1: 'down/down/down' });
-	put(sandbox, 'paused', { version: 2 });
-	await assert.rejects(operate(sandbox, 'pause', '--reason', 'x'), LaterReleaseError);
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'down/down/down' });
+	putInKv(sandbox, 'paused', { version: 2 });
+	await assert.rejects(runOperatorCommand(sandbox, 'pause', '--reason', 'x'), LaterReleaseError);
 	await runForOneMinute(sandbox);
 	assert.deepEqual([notifications(sandbox), valueIn(sandbox, 'paused')], [[], { version: 2 }]);
 });

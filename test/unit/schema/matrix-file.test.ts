@@ -8,9 +8,16 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { ConfigError } from '../../../handlers/lib/errors.ts';
 import type { Action } from '../../../handlers/lib/model/matrix.ts';
-import { file, fileOf, matrices, parse, rowOf, rowsOf } from '../../fixtures/samples/matrix.ts';
+import {
+	arbitraryMatrix,
+	file,
+	matrixYamlOf,
+	parseMatrixText,
+	yamlRowOf,
+	yamlRowsOf,
+} from '../../fixtures/samples/matrix.ts';
 
-const twoNetworkRows = rowsOf(2, ['none', 'none', 'recovery', 'recovery']);
+const twoNetworkRows = yamlRowsOf(2, ['none', 'none', 'recovery', 'recovery']);
 const invalid: readonly { name: string; text: string; expected: readonly string[] }[] = [
 	{
 		name: 'an empty file where no network is called storage',
@@ -32,17 +39,17 @@ const invalid: readonly { name: string; text: string; expected: readonly string[
 	},
 	{
 		name: 'a vector with two different actions, and names the line of the first',
-		text: fileOf(['a', 'b'], [...twoNetworkRows, rowOf(['down', 'up'], '')]),
+		text: matrixYamlOf(['a', 'b'], [...twoNetworkRows, yamlRowOf(['down', 'up'], '')]),
 		expected: ['12:15: matrix[4].health: down/up is listed twice, expected once: first on line 8'],
 	},
 	{
 		name: 'a vector of the wrong length',
-		text: fileOf(['a', 'b'], [...twoNetworkRows, rowOf(['up'], '')]),
+		text: matrixYamlOf(['a', 'b'], [...twoNetworkRows, yamlRowOf(['up'], '')]),
 		expected: ['12:15: matrix[4].health: has 1 states, expected 2 as in sequence'],
 	},
 	{
 		name: 'unknown states and actions, all at once',
-		text: fileOf(['a', 'b'], [rowOf(['up', 'maybe'], "'reboot'"), '      note: x\n']),
+		text: matrixYamlOf(['a', 'b'], [yamlRowOf(['up', 'maybe'], "'reboot'"), '      note: x\n']),
 		expected: [
 			'4:22: matrix[0].health[1]: expected one of: up, down',
 			'5:16: matrix[0].action[0]: expected recovery',
@@ -50,12 +57,12 @@ const invalid: readonly { name: string; text: string; expected: readonly string[
 	},
 	{
 		name: 'a sequence with a network that is not configured',
-		text: fileOf(['a', 'c'], twoNetworkRows),
+		text: matrixYamlOf(['a', 'c'], twoNetworkRows),
 		expected: ['2:15: sequence[1]: "c" is no network, expected one of: a, b'],
 	},
 	{
 		name: 'a sequence that names a network twice',
-		text: fileOf(['a', 'b', 'a'], rowsOf(3, Array<Action>(8).fill('none'))),
+		text: matrixYamlOf(['a', 'b', 'a'], yamlRowsOf(3, Array<Action>(8).fill('none'))),
 		expected: ['2:18: sequence[2]: "a" is listed twice, expected each network once'],
 	},
 ];
@@ -63,7 +70,7 @@ const invalid: readonly { name: string; text: string; expected: readonly string[
 for (const { name, text, expected } of invalid) {
 	test(`rejects ${name} (I8)`, () => {
 		assert.throws(
-			() => parse(text, ['a', 'b']),
+			() => parseMatrixText(text, ['a', 'b']),
 			(error) => {
 				assert.ok(error instanceof ConfigError);
 				assert.deepEqual(
@@ -87,12 +94,12 @@ test('any mistake in a row of a matrix file is rejected with a line number (I8)'
 		(rows, index) => rows.with(index, (rows[index] ?? '').replace("']", "'")),
 	);
 	fc.assert(
-		fc.property(matrices, mutations, fc.nat(), ({ sequence, actions }, mutate, n) => {
-			const rows = rowsOf(sequence.length, actions);
-			parse(fileOf(sequence, rows), sequence);
-			const mutated = fileOf(sequence, mutate(rows, n % rows.length));
+		fc.property(arbitraryMatrix, mutations, fc.nat(), ({ sequence, actions }, mutate, n) => {
+			const rows = yamlRowsOf(sequence.length, actions);
+			parseMatrixText(matrixYamlOf(sequence, rows), sequence);
+			const mutated = matrixYamlOf(sequence, mutate(rows, n % rows.length));
 			assert.throws(
-				() => parse(mutated, sequence),
+				() => parseMatrixText(mutated, sequence),
 				(error) => {
 					assert.ok(error instanceof ConfigError, String(error));
 					const lines = mutated.split('\n').length;
@@ -144,6 +151,9 @@ for (const [name, text, recovered] of accepted) {
 			row,
 			recovered.includes(row) ? 'recovery' : 'none',
 		]);
-		assert.deepEqual(parse(text, sequence), { sequence, actions: Object.fromEntries(rows) });
+		assert.deepEqual(parseMatrixText(text, sequence), {
+			sequence,
+			actions: Object.fromEntries(rows),
+		});
 	});
 }

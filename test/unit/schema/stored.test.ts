@@ -22,24 +22,24 @@ import {
 	parseView,
 } from '../../../handlers/lib/schema/kv/stored.ts';
 import type { Parse } from '../../../handlers/lib/schema/parse.ts';
-import { all, hostNames } from '../../fixtures/memory/world.ts';
-import { complaint, key } from '../../fixtures/samples/complaint.ts';
+import { hostNames, withSameHealth } from '../../fixtures/memory/world.ts';
+import { key, parseErrorOf } from '../../fixtures/samples/parse-error.ts';
 import {
+	allPaths,
 	asStored,
 	bmcFaults,
-	changed,
-	closed,
+	closedIncident,
 	handlerRuns,
 	heldOutage,
 	incident,
-	isBranch,
+	isContainer,
+	notifyPermissions,
 	override,
-	paths,
 	pauses,
-	rightToNotify,
 	snapshot,
 	totals,
 	view,
+	withChangeAt,
 } from '../../fixtures/samples/values.ts';
 
 interface ValueKind {
@@ -108,7 +108,7 @@ const kinds: readonly ValueKind[] = [
 	},
 	{
 		name: 'a closed incident',
-		sample: closed,
+		sample: closedIncident,
 		parse: parseClosedIncident,
 		optional: [...incidentOptional, 'started', 'started/error'],
 		records: ['vector', 'outages'],
@@ -129,7 +129,7 @@ const kinds: readonly ValueKind[] = [
 	},
 	{
 		name: 'the permission to notify',
-		sample: rightToNotify,
+		sample: notifyPermissions,
 		parse: parseNotifyPermissions,
 		optional: ['answers/0a1b/refusal', 'answers/0a1b/refusal/status'],
 		records: ['answers'],
@@ -147,44 +147,44 @@ for (const { name, sample, parse, optional = [], records = [] } of kinds) {
 		assert.deepEqual(parse(asStored(sample), key), sample);
 	});
 	test(`${name} needs every key except the optional ones, and keeps unknown keys (I8)`, () => {
-		for (const path of paths(sample)) {
+		for (const path of allPaths(sample)) {
 			const isRecord = records.includes(path.join('/'));
 			if (typeof path.at(-1) === 'string') {
-				const without = asStored(changed(sample, path, () => undefined));
+				const without = asStored(withChangeAt(sample, path, () => undefined));
 				const hasArbitraryKey = records.includes(path.slice(0, -1).join('/'));
 				if (hasArbitraryKey || optional.includes(path.join('/'))) parse(without, key);
-				else assert.match(complaint(parse, without), /has no "/, path.join('/'));
+				else assert.match(parseErrorOf(parse, without), /has no "/, path.join('/'));
 			}
 			let isObject = false;
-			const withUnknownKey = changed(sample, path, (old) => {
-				isObject = isBranch(old) && !Array.isArray(old) && !isRecord;
-				return isObject && isBranch(old) ? { ...old, surprise: 1 } : old;
+			const withUnknownKey = withChangeAt(sample, path, (old) => {
+				isObject = isContainer(old) && !Array.isArray(old) && !isRecord;
+				return isObject && isContainer(old) ? { ...old, surprise: 1 } : old;
 			});
 			if (isObject) assert.deepEqual(parse(withUnknownKey, key), withUnknownKey);
 		}
 	});
 	test(`${name} with a field of the wrong type is refused with a short message (I8)`, () => {
 		const kindOf = (value: unknown) => (Array.isArray(value) ? 'list' : typeof value);
-		for (const path of paths(sample)) {
-			const old = path.reduce<unknown>((v, step) => (isBranch(v) ? v[step] : v), sample);
+		for (const path of allPaths(sample)) {
+			const old = path.reduce<unknown>((v, step) => (isContainer(v) ? v[step] : v), sample);
 			for (const other of [false, -1, 0.5, '', 'x'.repeat(5000), [{}], { a: 1 }]) {
 				// Skip nullable fields: a readable network, for example, is null where an error would be
 				// text.
 				if (old === null || kindOf(other) === kindOf(old)) continue;
-				complaint(
+				parseErrorOf(
 					parse,
-					changed(sample, path, () => other),
+					withChangeAt(sample, path, () => other),
 				);
 			}
 		}
 	});
 	test(`${name} of a higher version is refused, with advice (I8)`, () => {
 		const laterVersion = { ...Object(sample), version: 2 };
-		assert.match(complaint(parse, laterVersion), /version 2.*keep it, and upgrade hostmonitor/);
-		complaint(parse, { ...laterVersion, version: '1' });
+		assert.match(parseErrorOf(parse, laterVersion), /version 2.*keep it, and upgrade hostmonitor/);
+		parseErrorOf(parse, { ...laterVersion, version: '1' });
 	});
 	test(`no JSON makes the parser of ${name} throw anything but an InputError (I8)`, () => {
-		fc.assert(fc.property(fc.jsonValue(), (value) => complaint(parse, value).length > 0));
+		fc.assert(fc.property(fc.jsonValue(), (value) => parseErrorOf(parse, value).length > 0));
 	});
 }
 
@@ -235,11 +235,11 @@ const refused: readonly (readonly [name: string, Parse<unknown>, unknown, expect
 ];
 for (const [name, parse, value, expected] of refused) {
 	test(`refuses ${name} (I8)`, () => {
-		assert.equal(complaint(parse, value), expected);
+		assert.equal(parseErrorOf(parse, value), expected);
 	});
 }
 test('a snapshot of 10,000 hosts is accepted', () => {
-	const value = asStored({ ...snapshot, down: all(hostNames(10_000), '10.0.0.1') });
+	const value = asStored({ ...snapshot, down: withSameHealth(hostNames(10_000), '10.0.0.1') });
 	assert.equal(Object.keys(parseSnapshot(value, key).down).length, 10_000);
 });
 
@@ -260,12 +260,12 @@ test('each of our keys is sorted into its field, host names are decoded, and oth
 			entryOf('handlers/c1', handlerRuns),
 			entryOf('bmcs/c1', bmcFaults),
 			entryOf('hosts/rack_3a_n3', incident),
-			entryOf('history/20240131T093000Z-n3', closed),
+			entryOf('history/20240131T093000Z-n3', closedIncident),
 			entryOf('history/20240131T094000Z-n3', heldOutage),
 			entryOf('maintenance/n__3', override),
 			entryOf('recover/n3', override),
 			entryOf('paused', pauses),
-			entryOf('right-to-notify', rightToNotify),
+			entryOf('right-to-notify', notifyPermissions),
 			entryOf('totals', totals),
 			entryOf('lock', ''),
 			// Folders that were created in Consul's UI.

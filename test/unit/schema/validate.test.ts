@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compile, registry } from '../../../handlers/lib/schema/compile.ts';
-import { strictObject } from '../../../handlers/lib/schema/parts.ts';
+import { strictObject } from '../../../handlers/lib/schema/primitives.ts';
 import {
 	pointerTo,
 	quote,

@@ -21,7 +21,7 @@ export const nameInNova = (host: string, { masakari }: World): string | undefine
  * Returns the failed hosts whose VMs must be read from Nova. Hosts in a storm or in maintenance
  * come last, because they are held anyway.
  */
-export function hostsWithVmsAtStake(hosts: ReadonlyMap<string, HostFacts>): string[] {
+export function hostsNeedingVmList(hosts: ReadonlyMap<string, HostFacts>): string[] {
 	const rank = ({ last, maintenance }: HostFacts) =>
 		maintenance || last?.held['together'] ? 1 : 0;
 	return [...hosts.values()]
@@ -34,7 +34,7 @@ export function hostsWithVmsAtStake(hosts: ReadonlyMap<string, HostFacts>): stri
 /**
  * Returns why the gate holds a host. It is open only if Nova shows that all VMs boot from volumes.
  */
-export function disksAtStake(host: string, world: World): Cause | null {
+export function disksHold(host: string, world: World): Cause | null {
 	if (!world.settings.holdsForDisks || nameInNova(host, world) === undefined) return null;
 	const vms = world.vms?.get(host);
 	if (!vms?.ok) return { kind: 'disks-unknown', error: vms?.error ?? null };

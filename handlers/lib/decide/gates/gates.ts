@@ -27,23 +27,23 @@ import {
 } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
-import { commonDigest, otherViews, votersAgainstRecovery } from '../host/vote.ts';
-import { doubtfulNames } from '../network/host-match.ts';
+import { majorityDigest, otherViews, votersAgainstRecovery } from '../host/vote.ts';
+import { ambiguousNames } from '../network/host-match.ts';
 import { isInRepair } from '../recovery/annotations.ts';
-import { isOwn } from '../recovery/notification.ts';
+import { isOwnNotification } from '../recovery/notification.ts';
 import { isProvenOff } from '../recovery/power-loss.ts';
-import { disksAtStake } from './disks.ts';
+import { disksHold } from './disks.ts';
 import { stormHold } from './storm.ts';
 
 interface Gate {
 	/** Returns why the gate holds a failed host, or null if it is open. */
 	readonly check: (facts: HostFacts, context: PlanContext) => Cause | null;
 	/** An operator's `recover` opens the gate. */
-	readonly recover?: true;
+	readonly isOpenedByRecover?: true;
 	/** The gate opens once we have powered the host off, because it is then certainly down. */
 	readonly isOpenedByPowerOff?: true;
 	/** An operator asked for this hold, so the check only warns and never becomes critical. */
-	readonly wanted?: true;
+	readonly isIntentional?: true;
 	/** Masakari is still read while this gate is closed: its answer, or a short wait, may open it. */
 	readonly needsMasakari?: true;
 	/** Compat 0.2.0: that release lacks this gate, so a view stores it under another gate's name. */
@@ -62,12 +62,12 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			const [name, pause] = pauses.find(([, override]) => isInForce(override, now)) ?? [];
 			return pause && name !== undefined ? { kind: 'paused', pause: name, said: pause } : null;
 		},
-		wanted: true,
+		isIntentional: true,
 	},
 	// The host is in maintenance (I4).
 	maintenance: {
 		check: ({ maintenance }) => maintenance,
-		wanted: true,
+		isIntentional: true,
 	},
 	// The host was down when its maintenance expired, so it may still be under repair (I4).
 	overdue: {
@@ -77,14 +77,14 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			const isOverdue = isInRepair(host, context.states.get(host), context);
 			return isOverdue ? { kind: 'overdue', said: maintenance } : null;
 		},
-		recover: true,
+		isOpenedByRecover: true,
 		// Compat 0.2.0: every release counts `leaving` as a vote against the recovery.
 		storedAs: 'leaving',
 	},
 	// An agent of the host left gracefully, as it does in a shutdown (I4).
 	leaving: {
 		check: ({ left }) => (left.length > 0 ? { kind: 'left', networks: left } : null),
-		recover: true,
+		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
 	},
 	// The readings of the host's BMC are contradicted, so the BMC may belong to another host.
@@ -95,12 +95,12 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			if (contradiction !== undefined) return { kind: 'stored', text: contradiction };
 			return stored.bmcs[self]?.value.faults[host] === foreignBmc ? { kind: 'bmc-foreign' } : null;
 		},
-		recover: true,
+		isOpenedByRecover: true,
 	},
 	// The storm gate: other hosts failed at about the same time, so a switch may be the cause (I6).
 	together: {
 		check: (facts, context) => stormHold(facts, context),
-		recover: true,
+		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
 	},
 	// No majority of the controllers votes for the recovery (I1).
@@ -109,7 +109,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			const controllers = isProvenOff(host, context) ? null : votersAgainstRecovery(host, context);
 			return controllers && { kind: 'outvoted', controllers };
 		},
-		recover: true,
+		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
 		needsMasakari: true,
 	},
@@ -130,8 +130,8 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 	},
 	// With `vm_disks: ask`: an evacuation would erase the local disks of VMs.
 	disks: {
-		check: ({ host }, context) => disksAtStake(host, context),
-		recover: true,
+		check: ({ host }, context) => disksHold(host, context),
+		isOpenedByRecover: true,
 		needsMasakari: true,
 		storedAs: 'masakari',
 	},
@@ -143,7 +143,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 	// This controller runs with `mode: observe`.
 	mode: {
 		check: (_, { settings }) => (settings.mode === 'observe' ? { kind: 'observing' } : null),
-		wanted: true,
+		isIntentional: true,
 		needsMasakari: true,
 	},
 };
@@ -155,12 +155,13 @@ export function heldBy(facts: HostFacts, context: PlanContext): Hold[] {
 	// majority's configuration. Otherwise the others may have better data, or the correct matrix.
 	const maySkipVote =
 		decideVerdict(context.settings.matrix, facts.vector) === 'recovery' &&
-		commonDigest(context) === context.digest;
+		majorityDigest(context) === context.digest;
 	const isFenced = isPoweredOff(facts.incident);
 	const closedGates: Hold[] = [];
 	for (const name of gateNames) {
 		const gate = gates[name];
-		const isOverridden = gate.recover && hasOverride && (maySkipVote || name !== 'outvoted');
+		const isOverridden =
+			gate.isOpenedByRecover && hasOverride && (maySkipVote || name !== 'outvoted');
 		if (isOverridden || (gate.isOpenedByPowerOff && isFenced)) continue;
 		const cause = gate.check(facts, context);
 		if (cause !== null) closedGates.push({ gate: name, ...cause });
@@ -175,7 +176,7 @@ export const storedHolds = (holds: readonly Hold[]): HostState['held'] =>
 	Object.fromEntries(holds.map((hold) => [gates[hold.gate].storedAs ?? hold.gate, holdText(hold)]));
 
 /** Converts stored holds back. Their facts are lost: only the gate and the message remain. */
-export const holdsIn = (held: HostState['held']): Hold[] =>
+export const holdsFromStored = (held: HostState['held']): Hold[] =>
 	gateNames.flatMap((gate) => {
 		const text = held[gate];
 		return text === undefined ? [] : [{ gate, kind: 'stored', text }];
@@ -191,7 +192,7 @@ function unreadableKeyHold({ host }: HostFacts, { stored, settings }: PlanContex
 	const requiredKeys = ['paused', ...snapshotKeys, ...hostKeys];
 	const unreadable = stored.unreadable.find(({ key }) => requiredKeys.includes(key.toLowerCase()));
 	if (unreadable === undefined) return null;
-	const kind = unreadable.isLater ? 'key-too-new' : 'key-unreadable';
+	const kind = unreadable.isFromLaterRelease ? 'key-too-new' : 'key-unreadable';
 	return { kind, key: unreadable.key, error: unreadable.error };
 }
 
@@ -206,7 +207,7 @@ function masakariHold({ host, name }: HostFacts, context: PlanContext): Cause | 
 
 	const segmentHost = masakari.hosts.get(host);
 	if (segmentHost === undefined) {
-		const names = doubtfulNames(host, masakari.hosts, context.snapshots);
+		const names = ambiguousNames(host, masakari.hosts, context.snapshots);
 		return names.length > 0 ? { kind: 'name-ambiguous', names } : { kind: 'no-segment', name };
 	}
 	const { segment } = segmentHost;
@@ -254,7 +255,7 @@ export function ownNotification(
 	host: string,
 ): NotificationRow | undefined {
 	const incident = world.stored.incidents[host]?.value;
-	return incident && stoppedRows(world, host).find((row) => isOwn(row, incident));
+	return incident && stoppedRows(world, host).find((row) => isOwnNotification(row, incident));
 }
 
 /** Whether one of our incidents, open or closed, accounts for this notification. */
@@ -262,6 +263,6 @@ function isRecorded(stored: Stored, host: string, row: NotificationRow): boolean
 	const open = stored.incidents[host]?.value;
 	const closed = recordsOf(host, stored.history).map(([, record]) => record);
 	return [...(open ? [open] : []), ...closed].some(
-		(record) => record.uuid === row.uuid || isOwn(row, record),
+		(record) => record.uuid === row.uuid || isOwnNotification(row, record),
 	);
 }

@@ -16,12 +16,12 @@ export function addressChanges(
 		const [reading, snapshot] = [reads[network], snapshots[network]];
 		if (!reading?.ok) return [];
 		const node = reading.nodes.get(host);
-		const address = addressIn(snapshot, host) || node?.door;
+		const address = addressIn(snapshot, host) || node?.address;
 		if (!address) return [];
-		const isTaken = reading.livingAt.has(address);
-		if (node?.door !== undefined && node.door !== address) {
+		const isTaken = reading.liveAddresses.has(address);
+		if (node?.address !== undefined && node.address !== address) {
 			const answers = isTaken || (settings.agentProbe && snapshot?.moving[host] === undefined);
-			return [{ network, address, moved_to: node.door, answers }];
+			return [{ network, address, moved_to: node.address, answers }];
 		}
 		return isTaken && !node?.alive ? [{ network, address, moved_to: null, answers: true }] : [];
 	});
@@ -41,7 +41,7 @@ export const answeringAddress = (
  * Returns the networks whose snapshot lists the host in this state, except those where a member of
  * another name has taken its address.
  */
-export function listedOn(host: string, state: 'up' | 'down', world: World): string[] {
+export function networksListing(host: string, state: 'up' | 'down', world: World): string[] {
 	const replaced = addressChanges(host, world).filter(({ moved_to }) => moved_to === null);
 	return world.settings.networks.filter((network) => {
 		const isListed = world.snapshots[network]?.[state][host] !== undefined;
@@ -53,4 +53,4 @@ export function listedOn(host: string, state: 'up' | 'down', world: World): stri
  * Whether no network lists the host as up or down. The command `forget` accepts only such a host.
  */
 export const isGone = (host: string, world: World): boolean =>
-	listedOn(host, 'up', world).length + listedOn(host, 'down', world).length === 0;
+	networksListing(host, 'up', world).length + networksListing(host, 'down', world).length === 0;

@@ -51,7 +51,7 @@ const undated = 1;
  * Returns the catalog index of the host's outage on each network where it is not up. If a network
  * cannot show one now, the entry from `previous` is kept.
  */
-export function outageOf(
+export function outageIndexes(
 	{ host, vector }: Pick<HostFacts, 'host' | 'vector'>,
 	{ reads }: Pick<World, 'reads'>,
 	previous: Outage = {},

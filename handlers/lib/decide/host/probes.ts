@@ -76,9 +76,9 @@ function controlHosts(reading: Reading, { self, uptime }: World): string[] {
 export function probeAddress(host: string, network: string, world: World): string | null {
 	const reading = world.reads[network];
 	const node = reading?.ok ? reading.nodes.get(host) : undefined;
-	if (node?.alive) return node.door ?? null;
+	if (node?.alive) return node.address ?? null;
 	if (addressChanges(host, world).some((change) => change.network === network)) return null;
-	return addressIn(world.snapshots[network], host) || node?.door || null;
+	return addressIn(world.snapshots[network], host) || node?.address || null;
 }
 
 /**
@@ -93,7 +93,7 @@ export function trustedReads({ reads, probes, self }: World): Reads {
 			const results = probesOfOthers.map(([, result]) => result);
 			const unanswered = results.filter((result) => result === 'silent').length;
 			const isIsolated = reading.ok && !results.some(provesAlive) && unanswered > 1;
-			return [network, isIsolated ? { ok: false, error: reasons.noKnockAnswered } : reading];
+			return [network, isIsolated ? { ok: false, error: reasons.noProbeAnswered } : reading];
 		}),
 	);
 }

@@ -10,7 +10,7 @@ import { lastState, returnedAt } from './state.ts';
  * Whether an override lasts at most `timers.recoverLifetime` and is not dated in the future, as the
  * command writes it. Any other must not open gates.
  */
-export function isBounded({ at, until }: HostOverride, now: number): boolean {
+export function hasValidLifetime({ at, until }: HostOverride, now: number): boolean {
 	return (
 		until !== undefined && until - at <= timersMs.recoverLifetime && at <= now + timersMs.clockSkew
 	);
@@ -21,7 +21,7 @@ export function isBounded({ at, until }: HostOverride, now: number): boolean {
  * is never deleted.
  */
 export const isRecoverActive = (override: HostOverride | undefined, now: number): boolean =>
-	override !== undefined && isBounded(override, now) && isInForce(override, now);
+	override !== undefined && hasValidLifetime(override, now) && isInForce(override, now);
 
 /**
  * Returns the host's `recover` override. An attempt moves it into the incident, and it stays valid
@@ -40,7 +40,7 @@ function recoverOf(host: string, { recover, incidents }: Stored): HostOverride |
 export function hasRecoverOverride(world: World, host: string): boolean {
 	const { stored, now, uptime } = world;
 	const override = recoverOf(host, stored);
-	if (override?.until === undefined || !isBounded(override, now)) return false;
+	if (override?.until === undefined || !hasValidLifetime(override, now)) return false;
 	if (now + timersMs.clockSkew >= override.until) return false;
 	const backAt = returnedAt(lastState(world, host));
 	return backAt === null || now - (uptime - backAt) * 1000 <= override.at + timersMs.clockSkew;

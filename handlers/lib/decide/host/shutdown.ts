@@ -18,7 +18,7 @@ const shutdownAuthor = 'shutdown';
  * Returns the maintenance of a host that is shutting down. An operator's maintenance is kept,
  * unless it would end before the agents have stopped.
  */
-export function withShutdown(existing: HostOverride | null, now: number): HostOverride {
+export function shutdownMaintenance(existing: HostOverride | null, now: number): HostOverride {
 	if (
 		existing &&
 		existing.who !== shutdownAuthor &&
@@ -38,7 +38,7 @@ export function withShutdown(existing: HostOverride | null, now: number): HostOv
  * Returns the KV key of this controller's shutdown maintenance once it can be deleted, which is
  * when the host is healthy again and failed for no controller.
  */
-export function endedShutdown(world: World): { key: string; index: number }[] {
+export function finishedShutdownKeys(world: World): { key: string; index: number }[] {
 	const { self, stored, now } = world;
 	const { value, index = 0 } = stored.maintenance[self] ?? {};
 	if (value?.who !== shutdownAuthor || Math.abs(now - value.at) < timersMs.shutdownAgentsStopped)

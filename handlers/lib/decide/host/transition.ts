@@ -15,7 +15,7 @@ import type { HostState } from '../../model/kv.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
 import { timers } from '../../model/timers.ts';
 import { type HostFacts, unlessFarAhead, type World, wallTime } from '../../model/world.ts';
-import { allRegained, isNewOutage, outageOf, wasReachable, withUndated } from './outage.ts';
+import { allRegained, isNewOutage, outageIndexes, wasReachable, withUndated } from './outage.ts';
 import { isPlanned, provesAlive } from './probes.ts';
 import { maskedSince } from './reach-checks.ts';
 import { isRecoverActive } from './recover-override.ts';
@@ -110,7 +110,7 @@ type WallTimes = Pick<HostState, 'fell_at' | 'seen_at'>;
 function failedState(facts: HostFacts, world: World): HostState {
 	const { last, incident } = facts;
 	const vector = vectorWithOthers(facts, world);
-	const indexes = outageOf(facts, world, last?.outage);
+	const indexes = outageIndexes(facts, world, last?.outage);
 	const isSameOutage = last && isFailed(last) && !isNewOutage(facts, indexes, last.outage, world);
 	const state = {
 		...emptyState,

@@ -8,7 +8,7 @@ import { hostOf, mayBeOneHost } from '../../model/names.ts';
 import type { MasakariFacts } from '../../model/openstack.ts';
 import type { Settings } from '../../model/settings.ts';
 import type { World } from '../../model/world.ts';
-import { addressIn, states } from './snapshot.ts';
+import { addressIn, snapshotLists } from './snapshot.ts';
 
 /** One expression expands to at most this many names. */
 export const maxExpandedNames = 10_000;
@@ -87,28 +87,28 @@ function matchesGlob(pattern: string, text: string): boolean {
 export const withoutDot = (name: string): string => name.replace(/(?<=.)\.$/, '');
 
 /** Returns a name without its domain. */
-export const shortOf = (host: string): string => host.split('.', 1)[0] ?? '';
+export const shortName = (host: string): string => host.split('.', 1)[0] ?? '';
 
 /**
  * Returns a function that finds the hosts that a name or a pattern matches. A name that matches
  * several is ambiguous.
  */
-export function searchIn(hosts: ReadonlySet<string>): (name: string) => string[] {
+export function hostMatcher(hosts: ReadonlySet<string>): (name: string) => string[] {
 	// Built on first use, because in most clouds all names are exact.
 	let byShort: Map<string, string[]> | undefined;
 	const sharingShortName = (name: string) => {
 		if (byShort === undefined) {
 			byShort = new Map();
 			for (const host of hosts)
-				byShort.set(shortOf(host), [...(byShort.get(shortOf(host)) ?? []), host]);
+				byShort.set(shortName(host), [...(byShort.get(shortName(host)) ?? []), host]);
 		}
-		return byShort.get(shortOf(name)) ?? [];
+		return byShort.get(shortName(name)) ?? [];
 	};
 	return (input) => {
 		const name = hosts.has(hostOf(input)) ? hostOf(input) : withoutDot(hostOf(input));
 		if (isPattern(name)) {
 			return [...hosts].filter(
-				(host) => matchesGlob(name, host) || matchesGlob(name, shortOf(host)),
+				(host) => matchesGlob(name, host) || matchesGlob(name, shortName(host)),
 			);
 		}
 		return hosts.has(name)
@@ -122,12 +122,12 @@ export function searchIn(hosts: ReadonlySet<string>): (name: string) => string[]
  * to. An entry is rekeyed only if it matches one host and no other entry matches that host, because
  * a wrong match could power off the wrong host.
  */
-export function underOwnNames<T>(
+export function rekeyByHost<T>(
 	entries: ReadonlyMap<string, T>,
 	hosts: ReadonlySet<string>,
 ): ReadonlyMap<string, T> {
 	if ([...entries.keys()].every((name) => hosts.has(name))) return entries;
-	const search = searchIn(hosts);
+	const search = hostMatcher(hosts);
 	const claims = new Map<string, number>();
 	const matched = [...entries].map(([name, entry]) => {
 		const matchingHosts = isPattern(name) ? [] : search(name);
@@ -154,7 +154,7 @@ export function hostsOfConsul({
 		reading.ok ? [...reading.nodes.keys(), ...reading.unmonitored] : [],
 	);
 	const listed = Object.values(stored.snapshots).flatMap(({ value }) =>
-		states.flatMap((state) => Object.keys(value[state])),
+		snapshotLists.flatMap((state) => Object.keys(value[state])),
 	);
 	return new Set([...current, ...listed, ...Object.keys(stored.incidents)]);
 }
@@ -170,11 +170,11 @@ export function pairHosts(
 	const byMasakariName = new Map(
 		[...facts.hosts.values()].map((segmentHost) => [hostOf(segmentHost.name), segmentHost]),
 	);
-	return { ...facts, hosts: underOwnNames(byMasakariName, hostsOfConsul(world)) };
+	return { ...facts, hosts: rekeyByHost(byMasakariName, hostsOfConsul(world)) };
 }
 
 /** Returns the hosts in Masakari that are paired with no Consul host, and may be this one. */
-export function doubtfulNames(
+export function ambiguousNames(
 	host: string,
 	paired: ReadonlyMap<string, unknown>,
 	snapshots: World['snapshots'],
@@ -193,7 +193,7 @@ export interface Match {
 
 /** Expands the expressions and matches each name. The exact name of a host is not expanded. */
 export function matchesOf(expressions: readonly string[], known: ReadonlySet<string>): Match[] {
-	const search = searchIn(known);
+	const search = hostMatcher(known);
 	return expressions
 		.flatMap((expression) =>
 			known.has(hostOf(expression)) ? [expression] : (expandRanges(expression) ?? [expression]),
@@ -214,7 +214,7 @@ const maxNameLength = 255;
  * a host is not monitored: an ambiguous name includes no host, and excludes all that it matches.
  * Servers are filtered later, by the Raft configuration.
  */
-export function includedOf(
+export function includedHosts(
 	known: ReadonlySet<string>,
 	{ include, exclude }: Settings['hosts'],
 ): ReadonlySet<string> {

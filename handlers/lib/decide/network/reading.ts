@@ -10,7 +10,7 @@ import type { Snapshot } from '../../model/kv.ts';
 import { hostNameOf, hostOf } from '../../model/names.ts';
 import type { Settings } from '../../model/settings.ts';
 import * as shape from '../../shape.ts';
-import { includedOf } from './host-match.ts';
+import { includedHosts } from './host-match.ts';
 import { addressIn } from './snapshot.ts';
 
 /** One entry of `/v1/health/state/any`. Only `serfHealth` and `_node_maintenance` matter here. */
@@ -205,7 +205,7 @@ export function decideReading(
 	const nodes = new Map<string, NodeReading>();
 	const unmonitored = new Set<string>();
 	const all = new Set([...members.keys(), ...serfHealth.keys(), ...known]);
-	const included = includedOf(new Set([...all, ...maintenance]), hosts);
+	const included = includedHosts(new Set([...all, ...maintenance]), hosts);
 	const liveAddresses = new Set(
 		answers.members.filter(({ Status }) => Status === alive).map(memberAddress),
 	);
@@ -226,7 +226,7 @@ export function decideReading(
 				suspect: health === 'unknown' && isReportedFailed,
 				alive: member?.Status === alive,
 				checkIndex: indexes.get(host),
-				door: member && memberAddress(member),
+				address: member && memberAddress(member),
 			});
 		}
 	}
@@ -238,7 +238,7 @@ export function decideReading(
 		registered: new Set(serfHealth.keys()),
 		maintenance: new Set([...maintenance].filter((host) => included.has(host))),
 		servers,
-		livingAt: liveAddresses,
+		liveAddresses,
 		twins,
 		...(agent && { agent }),
 	};

@@ -10,7 +10,7 @@ import { timersMs } from '../../model/timers.ts';
 import type { ProbeResult, Stored } from '../../model/world.ts';
 
 type ListName = 'up' | 'down' | 'left' | 'vanished' | 'unknown';
-export const states: readonly ListName[] = ['up', 'down', 'left', 'vanished', 'unknown'];
+export const snapshotLists: readonly ListName[] = ['up', 'down', 'left', 'vanished', 'unknown'];
 
 export const emptySnapshot: Snapshot = {
 	version: 1,
@@ -37,7 +37,7 @@ interface OldAddressProbes {
  * list the host, and empty if it has no address for it.
  */
 export function addressIn(snapshot: Snapshot | undefined, host: string): string | undefined {
-	const state = states.find((list) => snapshot?.[list][host] !== undefined);
+	const state = snapshotLists.find((list) => snapshot?.[list][host] !== undefined);
 	return state && snapshot?.[state][host];
 }
 
@@ -47,7 +47,7 @@ export function movedHosts(
 	reading: Reading | undefined,
 ): ReadonlyMap<string, string> {
 	const moved = new Map<string, string>();
-	for (const [host, { door: address }] of reading?.ok ? reading.nodes : []) {
+	for (const [host, { address }] of reading?.ok ? reading.nodes : []) {
 		const oldAddress = addressIn(snapshot, host);
 		if (oldAddress && address !== undefined && address !== oldAddress) moved.set(host, oldAddress);
 	}
@@ -67,11 +67,11 @@ function decideAddresses(
 ) {
 	const addresses: Record<string, string> = Object.assign(
 		{},
-		...states.map((list) => previous[list]),
+		...snapshotLists.map((list) => previous[list]),
 	);
 	const moving: Record<string, number> = {};
 	const moved = movedHosts(previous, reading);
-	for (const [host, { door: address }] of reading.nodes) {
+	for (const [host, { address }] of reading.nodes) {
 		if (address === undefined) continue;
 		if (!moved.has(host)) {
 			addresses[host] = address;
@@ -100,7 +100,7 @@ export function decideSnapshot(
 	now = 0,
 ): Snapshot {
 	const before = new Map<string, ListName>();
-	for (const state of states) {
+	for (const state of snapshotLists) {
 		for (const host of Object.keys(previous[state])) before.set(host, state);
 	}
 	const after = new Map<string, ListName>();
@@ -164,7 +164,7 @@ export function vectorsOf(
 	const allUnknown: Vector = Object.fromEntries(networks.map((network) => [network, 'unknown']));
 	for (const network of networks) {
 		const snapshot = snapshots[network] ?? emptySnapshot;
-		for (const state of states) {
+		for (const state of snapshotLists) {
 			const health = state === 'vanished' ? 'unknown' : state;
 			for (const host of Object.keys(snapshot[state])) {
 				vectors.set(host, { ...(vectors.get(host) ?? allUnknown), [network]: health });
@@ -176,7 +176,7 @@ export function vectorsOf(
 
 /** Returns the snapshot with the host's new address adopted at once, for `forget --address`. */
 export function withoutOldAddress(snapshot: Snapshot, host: string, address: string): Snapshot {
-	const state = states.find((list) => snapshot[list][host] !== undefined);
+	const state = snapshotLists.find((list) => snapshot[list][host] !== undefined);
 	const { [host]: _, ...moving } = snapshot.moving;
 	return state
 		? { ...snapshot, moving, [state]: { ...snapshot[state], [host]: address } }

@@ -12,7 +12,7 @@ import { timers, timersMs } from '../../model/timers.ts';
 import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { awaitsNotification } from '../host/state.ts';
-import { lastClosed } from './return-to-service.ts';
+import { lastClosedIncident } from './return-to-service.ts';
 import { followAfterReturnMs } from './vms.ts';
 
 /** Compat 0.2.0: the key ends with `/`, so that release takes it for a folder and skips it. */
@@ -72,7 +72,7 @@ export function outdatedAnnotations(world: World): { key: string; index: number 
 		}),
 		...outdatedOfKind('before', ({ at }, host) => {
 			if (host in stored.incidents || now - at < followAfterReturnMs) return true;
-			const last = lastClosed(host, stored)?.record;
+			const last = lastClosedIncident(host, stored)?.record;
 			return last?.reason === 'returned' && last.served_at === undefined;
 		}),
 		// The command writes this annotation just before its `recover` override, so a new one is kept

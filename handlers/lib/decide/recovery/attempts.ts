@@ -8,7 +8,7 @@ import type { Attempt, ClosedIncident, Incident } from '../../model/incident.ts'
 import type { NotificationRow } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import { type AttemptStart, type HostFacts, unlessFarAhead } from '../../model/world.ts';
-import { isOwn, type PostAnswer } from './notification.ts';
+import { isOwnNotification, type PostAnswer } from './notification.ts';
 
 /** What one POST or look-up proves about an attempt. `waitMs` delays the next attempt. */
 export type AttemptOutcome =
@@ -46,7 +46,7 @@ export function decideOutcome(
 	const { error } = answer;
 	const isUnknown = answer.kind === 'ambiguous' || (rows === null && answer.kind === 'conflict');
 	if (isUnknown) return { kind: 'ambiguous', error, waitMs };
-	const ownRow = rows?.find((row) => isOwn(row, incident));
+	const ownRow = rows?.find((row) => isOwnNotification(row, incident));
 	if (ownRow) return { kind: 'accepted', uuid: ownRow.uuid, status: ownRow.status };
 	if (answer.kind === 'conflict') return { kind: 'refused', error, waitMs };
 	const sharedWaitMs = answer.rarely ? timersMs.maxRetry : waitMs;
@@ -132,7 +132,7 @@ export function isUnresolved({ state, attempt }: Pick<Incident, 'state' | 'attem
 /**
  * Returns when an unresolved attempt is looked up next (wall ms), or null after two empty look-ups.
  */
-export function nextLookUp({ attempt }: Pick<Incident, 'attempt'>): number | null {
+export function nextLookUpAt({ attempt }: Pick<Incident, 'attempt'>): number | null {
 	if (attempt.look_ups.length >= 2) return null;
 	const from = attempt.look_ups.at(-1) ?? attempt.committed_at;
 	return from + timersMs.lookUpDelay + timersMs.clockSkew;
@@ -142,7 +142,7 @@ export function nextLookUp({ attempt }: Pick<Incident, 'attempt'>): number | nul
  * Whether a look-up that begins at `now` (wall ms) is late enough to count for the last attempt.
  */
 export function isLookUpDue(incident: Pick<Incident, 'state' | 'attempt'>, now: number): boolean {
-	const at = isUnresolved(incident) ? nextLookUp(incident) : null;
+	const at = isUnresolved(incident) ? nextLookUpAt(incident) : null;
 	return at !== null && unlessFarAhead(at, now) <= now;
 }
 
@@ -150,9 +150,9 @@ export function isLookUpDue(incident: Pick<Incident, 'state' | 'attempt'>, now: 
  * Returns the earliest time (wall ms) at which the incident allows a new attempt. Returns null if
  * Masakari is already notified, or if a look-up has to come first.
  */
-export function nextAttempt(incident: Incident | undefined): number | null {
+export function nextAttemptAt(incident: Incident | undefined): number | null {
 	if (incident === undefined) return 0;
 	if (incident.state === 'notified') return null;
 	if (!isUnresolved(incident)) return incident.next_try;
-	return nextLookUp(incident) === null ? incident.next_try : null;
+	return nextLookUpAt(incident) === null ? incident.next_try : null;
 }

@@ -26,7 +26,8 @@ const runningStatuses = ['ACTIVE', 'REBOOT', 'HARD_REBOOT', 'REBUILD', 'MIGRATIN
  * Whether a VM on a failed host was running, and so has to run again. Masakari stops all other VMs,
  * or leaves them in ERROR.
  */
-export const hasRun = ({ status }: Pick<Vm, 'status'>): boolean => runningStatuses.includes(status);
+export const wasRunning = ({ status }: Pick<Vm, 'status'>): boolean =>
+	runningStatuses.includes(status);
 
 /**
  * Returns the reason for which an operator disabled a host, or undefined if no operator did. If
@@ -61,7 +62,7 @@ export function decideBaseline(
 	const { isEnabled, disabledReason: reason } = service;
 	const isDisabledByOperator = !isEnabled && !defaultReasonPattern.test(reason ?? '');
 	const disabled = isDisabledByOperator ? { reason } : disabledByOperator(service, last);
-	const running = vms?.filter(hasRun).map(({ id }) => id);
+	const running = vms?.filter(wasRunning).map(({ id }) => id);
 	return { version: 1, at, ...(disabled && { disabled }), ...(running && { running }) };
 }
 
@@ -79,5 +80,8 @@ export function baselineOf(
 }
 
 /** Returns the ids of the VMs that were running before this incident, or undefined if unknown. */
-export const ranBefore = (host: string, incident: Incident, stored: Stored): Baseline['running'] =>
-	baselineOf(host, incident, stored)?.running;
+export const vmsRunningBefore = (
+	host: string,
+	incident: Incident,
+	stored: Stored,
+): Baseline['running'] => baselineOf(host, incident, stored)?.running;

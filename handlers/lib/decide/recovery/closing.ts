@@ -19,8 +19,8 @@ import {
 	wallTime,
 } from '../../model/world.ts';
 import { failedAt, returnedAt } from '../host/state.ts';
-import { againstClosing } from '../host/vote.ts';
-import { type AttemptOutcome, isUnresolved, nextLookUp, withOutcome } from './attempts.ts';
+import { votersAgainstClosing } from '../host/vote.ts';
+import { type AttemptOutcome, isUnresolved, nextLookUpAt, withOutcome } from './attempts.ts';
 import { generatedTimeAt, type PostAnswer } from './notification.ts';
 
 /** How many closed incidents are always kept, and how many at most, however recent they are. */
@@ -41,7 +41,7 @@ const sameReturnWindowMs = 120_000;
  * once its verdict has been `none` for `confirm` on this controller, and most other controllers
  * agree. Closed incidents are not looked up in Masakari, so one with pending look-ups stays open.
  */
-export function mayClose(
+export function reasonToClose(
 	incident: Incident,
 	{ host, verdict }: HostFacts,
 	state: HostState,
@@ -50,14 +50,14 @@ export function mayClose(
 	if (incident.forgotten && verdict !== 'recovery') return 'forgotten';
 	const backAt = returnedAt(state);
 	if (verdict !== 'none' || backAt === null) return null;
-	const hasPendingLookUp = isUnresolved(incident) && nextLookUp(incident) !== null;
+	const hasPendingLookUp = isUnresolved(incident) && nextLookUpAt(incident) !== null;
 	// After a power-off, the networks still report the host as up for a while.
 	const offAt = isPoweredOff(incident) ? (incident.fencing?.off_at ?? 0) : 0;
 	const now = wallTime(world.now, world.masakari);
 	if (hasPendingLookUp || now - unlessFarAhead(offAt, now) < timersMs.powerOffDetection)
 		return null;
 	const isConfirmed = (world.uptime - backAt) * 1000 >= world.settings.confirmMs;
-	return isConfirmed && againstClosing(host, world) === null ? 'returned' : null;
+	return isConfirmed && votersAgainstClosing(host, world) === null ? 'returned' : null;
 }
 
 /**
@@ -121,7 +121,7 @@ const maxStartedTries = 3;
  * Returns the history keys of the closed incidents whose STARTED has yet to be sent, with the
  * number of tries so far. STARTED is best effort, and is given up after `timers.startedDeadline`.
  */
-export function pendingStarts({
+export function pendingStartedNotifications({
 	stored,
 	now,
 	settings,

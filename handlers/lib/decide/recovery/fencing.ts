@@ -51,7 +51,7 @@ const networksUp = ({ vector }: Pick<HostFacts, 'vector'>): string[] =>
  * Whether any host is being fenced, or is proven off and Masakari has yet to be notified. A host
  * whose last round failed does not count, because it is backing off.
  */
-export function isProving({ incidents }: Pick<Stored, 'incidents'>): boolean {
+export function isFencingInProgress({ incidents }: Pick<Stored, 'incidents'>): boolean {
 	return Object.values(incidents).some(
 		({ value }) => value.fencing?.failures === 0 && value.state !== 'notified',
 	);
@@ -63,7 +63,7 @@ export function isProving({ incidents }: Pick<Stored, 'incidents'>): boolean {
  * BMC still reports on. Readings are no proof while any network has the host up, or once they are
  * older than `timers.fencingProofLifetime`.
  */
-export function nextFencing(
+export function nextFencingStep(
 	host: Pick<HostFacts, 'vector'>,
 	incident: Incident | undefined,
 	settings: EnabledFencing,
@@ -139,7 +139,7 @@ export function beginRound(
  * Returns the completed fencing state of a host that lost its power by itself, and was proven off
  * without a power-off (see `power-loss.ts`).
  */
-export function foundOff(
+export function powerLossProof(
 	{ mode, readings }: EnabledFencing,
 	{ controller, now }: AttemptStart,
 ): Fencing {

@@ -92,7 +92,7 @@ export function generatedTimeAt(ms: number): string {
  * compared, so pass only the rows of one host: hosts that fail together may share a
  * `generated_time`.
  */
-export function isOwn(
+export function isOwnNotification(
 	row: NotificationRow,
 	{ generated_times }: Pick<Incident, 'generated_times'>,
 ): boolean {
@@ -115,7 +115,7 @@ export interface HttpAnswer {
 }
 
 /** The raw result of one POST of a notification. */
-export type PostEnd =
+export type PostResult =
 	| {
 			readonly kind: 'failed';
 			/** `connect` means that nothing was written to a socket. */
@@ -158,7 +158,7 @@ const maxErrorLength = 300;
  * Classifies the result of a POST. A result that proves neither acceptance nor refusal is
  * ambiguous.
  */
-export function decideAnswer(result: PostEnd): PostAnswer {
+export function decideAnswer(result: PostResult): PostAnswer {
 	if (result.kind === 'failed') {
 		const error = shorten(result.error, maxErrorLength);
 		return result.phase === 'connect'
@@ -244,7 +244,7 @@ export function decidePermission(response: HttpAnswer): PermissionResult {
 const [minuteMs, dayMs] = [60_000, 86_400_000];
 
 /** Whether the credentials expire within two weeks. */
-export function endsSoon({ ends_at }: KnownPermission, now: number): boolean {
+export function credentialsExpireSoon({ ends_at }: KnownPermission, now: number): boolean {
 	return ends_at !== null && ends_at - now < 14 * dayMs;
 }
 
@@ -257,7 +257,7 @@ export function isPermissionCheckDue(known: KnownPermission | undefined, now: nu
 	if (known === undefined) return true;
 	const { refusal, asked_at } = known;
 	const isConclusive = refusal === null || (refusal?.status ?? 500) < 500;
-	const isHealthy = refusal === null && !endsSoon(known, now);
+	const isHealthy = refusal === null && !credentialsExpireSoon(known, now);
 	const lifetimeMs = isHealthy ? dayMs : isConclusive ? 10 * minuteMs : minuteMs;
 	// The absolute value covers a result from a controller whose clock was far ahead.
 	return Math.abs(now - asked_at) >= lifetimeMs;

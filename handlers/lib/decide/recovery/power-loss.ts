@@ -36,7 +36,7 @@ const isFailedOrUnknown = (state: HostState): boolean =>
  * Returns the hosts whose BMCs are polled: those that the storm gate (`together`) holds, or held
  * until they were proven off. The host with the oldest reading comes first.
  */
-export function bmcsToRead({ hosts }: Pick<View, 'hosts'>, world: World): readonly string[] {
+export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World): readonly string[] {
 	const { fencing, mode } = world.settings;
 	if (fencing.mode === 'none' || mode === 'observe') return [];
 	const polled = Object.entries(hosts).filter(([host, state]) => {
@@ -56,7 +56,7 @@ export function bmcsToRead({ hosts }: Pick<View, 'hosts'>, world: World): readon
 }
 
 /** Returns the view with these readings, which were taken between `from` and `to`. */
-export function withPowers(
+export function withPowerReadings(
 	view: View,
 	readings: ReadonlyMap<string, PowerReading | null>,
 	{ from, to }: { readonly from: number; readonly to: number },

@@ -54,7 +54,7 @@ export function nextReturnStep(returning: ReturningHost): ReturnStep {
 	const { updatedAt } = service;
 	const minHeartbeatAt = Math.max(backAt - timersMs.clockSkew, now - timersMs.returnHeartbeatAge);
 	if (updatedAt === null || updatedAt < minHeartbeatAt) {
-		return { kind: 'wait', why: reasons.computeSilent };
+		return { kind: 'wait', why: reasons.noComputeHeartbeat };
 	}
 	const oldCopies = evacuations.filter(({ status }) => unfinishedStatuses.includes(status)).length;
 	if (oldCopies === 0) return { kind: 'enable', service };
@@ -66,7 +66,7 @@ const isOutOfService = ({ reason, state, nova, served_at }: ClosedIncident): boo
 	reason === 'returned' && (state === 'notified' || nova !== undefined) && served_at === undefined;
 
 /** Returns the host's most recently closed incident with its history key, or null. */
-export function lastClosed(host: string, { history }: Pick<Stored, 'history'>) {
+export function lastClosedIncident(host: string, { history }: Pick<Stored, 'history'>) {
 	const [last] = recordsOf(host, history).sort(([, a], [, b]) => b.closed_at - a.closed_at);
 	return last ? { key: last[0], record: last[1] } : null;
 }
@@ -75,8 +75,8 @@ export function lastClosed(host: string, { history }: Pick<Stored, 'history'>) {
  * Whether a host may return to service automatically. It may not if it was returned once already,
  * because then its current maintenance was set by an operator.
  */
-export function mayReturn(name: string, stored: Stored, now: number): boolean {
-	const last = lastClosed(name, stored);
+export function mayAutoReturn(name: string, stored: Stored, now: number): boolean {
+	const last = lastClosedIncident(name, stored);
 	const host = last ? hostOfRecord(last.key, last.record) : name;
 	if (!last || !isOutOfService(last.record) || stored.incidents[host]) return false;
 	const backForMs = now - last.record.closed_at;

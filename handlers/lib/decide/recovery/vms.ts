@@ -15,9 +15,9 @@ import {
 } from '../../model/incident.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { unlessFarAhead, type World } from '../../model/world.ts';
-import { baselineOf, hasRun, ranBefore } from './baseline.ts';
+import { baselineOf, vmsRunningBefore, wasRunning } from './baseline.ts';
 import { type Evacuation, isWatchingHeartbeat, stillSendsHeartbeats } from './compute-service.ts';
-import { lastClosed } from './return-to-service.ts';
+import { lastClosedIncident } from './return-to-service.ts';
 
 /** VMs are counted for this long after Masakari's last change of status. */
 const maxFollowMs = 7_200_000;
@@ -33,7 +33,7 @@ const maxNamedVms = 5;
  * Whether Masakari and Nova still have to be polled for the progress of a recovery. `runningBefore`
  * has the ids of the VMs that were running before it.
  */
-export function isFollowed(
+export function needsFollowUp(
 	incident: Incident,
 	now: number,
 	runningBefore: readonly string[] = [],
@@ -61,9 +61,9 @@ export function returnedRecoveries({ stored, now }: Pick<World, 'stored' | 'now'
 		if (state !== 'notified' || reason !== 'returned') return [];
 		if (now - closed_at >= followAfterReturnMs) return [];
 		const host = hostOfRecord(key, record);
-		const runningBefore = ranBefore(host, record, stored);
-		if (!isFollowed(record, now, runningBefore) && !recoveryProblem(record, now)) return [];
-		const isLast = !stored.incidents[host] && lastClosed(host, stored)?.key === key;
+		const runningBefore = vmsRunningBefore(host, record, stored);
+		if (!needsFollowUp(record, now, runningBefore) && !recoveryProblem(record, now)) return [];
+		const isLast = !stored.incidents[host] && lastClosedIncident(host, stored)?.key === key;
 		return isLast ? [{ host, key, record }] : [];
 	});
 }
@@ -79,7 +79,7 @@ export const returnedProblems = (world: Pick<World, 'stored' | 'now'>) =>
  * were neither moved nor started. This needs an operator until it is acknowledged, unless no VM was
  * running there or the incident was closed by `forget`.
  */
-export function stoppedOutages({ stored, now }: Pick<World, 'stored' | 'now'>) {
+export function unreportedPowerOffs({ stored, now }: Pick<World, 'stored' | 'now'>) {
 	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
 		const { state, reason, fencing, closed_at, acknowledged } = record;
 		const wasPoweredOff =
@@ -137,7 +137,7 @@ export function countVms(
 	runningBefore?: readonly string[],
 ): VmCount {
 	const mustRun = (vm: Vm) =>
-		runningBefore ? runningBefore.includes(vm.id) : hasRun(vm) || vm.status === 'ERROR';
+		runningBefore ? runningBefore.includes(vm.id) : wasRunning(vm) || vm.status === 'ERROR';
 	const moved = new Set(successfulEvacuations(evacuations, runningBefore).map(({ vm }) => vm));
 	const arrived = onTargets.filter((vm) => moved.has(vm.id) && mustRun(vm));
 	const located = [...onSource.filter(mustRun), ...arrived];
@@ -205,7 +205,7 @@ const maxMoveMs = 90_000;
  * Returns the wait between notification and evacuation that would be enough for Masakari. Returns
  * null unless its current wait took most of the time between the failure and the first running VM.
  */
-export function enoughWaitSeconds({
+export function suggestedMasakariWaitSeconds({
 	fell_at,
 	opened_at,
 	notified_at,

@@ -6,10 +6,10 @@
 import type {
 	CapacitySettings,
 	Cloud,
-	Group,
 	Host,
 	PlacedVm,
 	Segment,
+	ServerGroup,
 } from '../../capacity/cloud.ts';
 import type { UnknownReason } from '../../capacity/report.ts';
 import { messageOf } from '../../errors.ts';
@@ -27,7 +27,7 @@ import { parseHosts, parseSegments } from '../../schema/answers/masakari-answers
 import type { Parse } from '../../schema/parse.ts';
 import { request } from '../http.ts';
 import type { Session } from './keystone-client.ts';
-import { type RequestOptions, readAll, saidBy } from './masakari-lists.ts';
+import { describeResponse, type RequestOptions, readAllPages } from './masakari-lists.ts';
 
 /**
  * All VMs are listed again after this time, because Nova's `changes-since` misses changes of
@@ -107,7 +107,7 @@ async function send({ urls, token, tls, requestOptions }: Client, [service, path
 	throw new CapacityUnknownError(kind, [
 		serviceNames[service],
 		`GET ${path.split('?')[0]}`,
-		saidBy(response),
+		describeResponse(response),
 	]);
 }
 
@@ -116,7 +116,7 @@ async function get<T>(client: Client, call: Call, query: Query, parse: Parse<T>)
 	const response = await send(client, [service, `${path}?${new URLSearchParams(query)}`, version]);
 	if (response.status === 200) return parse(response.json(), `GET ${path}`);
 	if (olderVersions.length > 0) return get(client, [service, path, ...olderVersions], query, parse);
-	throw new CapacityUnknownError('unreadable', [serviceNames[service], saidBy(response)]);
+	throw new CapacityUnknownError('unreadable', [serviceNames[service], describeResponse(response)]);
 }
 
 /**
@@ -185,12 +185,12 @@ async function readHypervisors(client: Client): Promise<Inventory['hypervisors']
  * Reads all server groups. Only an empty page ends this list, because Nova gives no link to the
  * next page.
  */
-async function readGroups(client: Client): Promise<Group[]> {
-	const groups = await readPages<Group>(async ({ length }) => {
+async function readGroups(client: Client): Promise<ServerGroup[]> {
+	const groups = await readPages<ServerGroup>(async ({ length }) => {
 		const query = { all_projects: 'True', offset: String(length) };
 		const { server_groups } = await get(client, calls.groups, query, parseGroupPage);
 		const rows = server_groups.map(({ policy, members, rules }) => {
-			return { policy: policy ?? '', members, mostPerHost: Number(rules.max_server_per_host ?? 1) };
+			return { policy: policy ?? '', members, maxPerHost: Number(rules.max_server_per_host ?? 1) };
 		});
 		return [rows, true];
 	});
@@ -268,9 +268,9 @@ function hostsOf(
 async function readMasakari(client: Client): Promise<Pick<Cloud, 'segments' | 'movesMarkedLast'>> {
 	const getList = (path: string) => send(client, ['instance-ha', path, '1.0']);
 	const segments: Segment[] = [];
-	const { items } = await readAll(getList, '/segments', {}, parseSegments);
+	const { items } = await readAllPages(getList, '/segments', {}, parseSegments);
 	for (const { uuid, method = 'auto' } of items.filter(({ enabled }) => enabled)) {
-		const listed = await readAll(getList, `/segments/${uuid}/hosts`, {}, parseHosts);
+		const listed = await readAllPages(getList, `/segments/${uuid}/hosts`, {}, parseHosts);
 		const hosts = listed.items
 			.filter(({ on_maintenance }) => !on_maintenance)
 			.map(({ name, reserved = false }) => ({ name, reserved }));
@@ -289,10 +289,10 @@ async function readMasakari(client: Client): Promise<Pick<Cloud, 'segments' | 'm
 const maxHostsWithoutCache = 50;
 
 /** The options of `readCloud`. */
-export interface Start {
+export interface ReadCloudOptions {
 	readonly settings: CapacitySettings;
 	/** The inventory that the previous read cached, if there is one. */
-	readonly kept: Inventory | null;
+	readonly cached: Inventory | null;
 	/** Whether there is time to list all VMs again, if the cached list is old. */
 	readonly mayRelist: boolean;
 	/** The VMs of this host are always listed again. */
@@ -306,7 +306,7 @@ export interface Start {
 export async function readCloud(
 	session: Session,
 	requestOptions: RequestOptions,
-	{ settings, kept: cached, mayRelist, host }: Start,
+	{ settings, cached, mayRelist, host }: ReadCloudOptions,
 ): Promise<{ cloud: Cloud; inventory: Inventory }> {
 	const client = { ...session, requestOptions };
 	const haMetadataKey = settings.ha_enabled_instance_metadata_key;

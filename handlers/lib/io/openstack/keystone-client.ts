@@ -17,7 +17,7 @@ import {
 } from '../../schema/answers/keystone-answers.ts';
 import type { Cloud } from '../../schema/files/clouds-file.ts';
 import { type Config, digest } from '../../schema/files/config.ts';
-import { parseEndpoint, parseTime } from '../../schema/parts.ts';
+import { parseEndpoint, parseTime } from '../../schema/primitives.ts';
 import { truncate } from '../../schema/validate.ts';
 import { type HttpResponse, request } from '../http.ts';
 import { type Env, loadCloud } from './credentials.ts';
@@ -297,13 +297,13 @@ const defaultRequestOptions = { timeoutMs: 10_000, connectTimeoutMs: 3_000, now:
 
 /**
  * Returns the `Authorize` function for this configuration, or undefined if Masakari needs no token.
- * With `kept: false` the token cache is not used.
+ * With `useCache: false` the token cache is not used.
  */
-export function authorizeBy(
+export function openConfiguredAuthorize(
 	{ masakari, cacheDir, file: configFile }: Config,
 	env: Env,
 	requestOptions: Pick<RequestOptions, 'signal'> & Partial<RequestOptions>,
-	options: { readonly kept?: boolean } = {},
+	options: { readonly useCache?: boolean } = {},
 ): Authorize | undefined {
 	if (masakari.auth === 'none') return undefined;
 	let authorize: Authorize | undefined;
@@ -311,7 +311,7 @@ export function authorizeBy(
 	return async () => {
 		if (authorize === undefined) {
 			const { cloud } = loadCloud(masakari.cloud, env, configFile);
-			const file = options.kept === false ? noTokenFile : openTokenFile(cacheDir, cloud);
+			const file = options.useCache === false ? noTokenFile : openTokenFile(cacheDir, cloud);
 			authorize = openAuthorize(cloud, file, { ...defaultRequestOptions, ...requestOptions });
 		}
 		return await authorize();

@@ -9,7 +9,7 @@ import {
 	type Notification,
 	type PermissionResult,
 	type PostAnswer,
-	type PostEnd,
+	type PostResult,
 	permissionProbe,
 } from '../../decide/recovery/notification.ts';
 import { ConfigError, messageOf } from '../../errors.ts';
@@ -28,17 +28,17 @@ import {
 	type Authorization,
 	type Authorize,
 	apiVersion,
+	describeResponse,
 	expectJson,
 	jsonBody,
 	openGet,
-	readAll,
+	readAllPages,
 	readMasakariFacts,
-	saidBy,
 	withToken,
 } from './masakari-lists.ts';
 
 /** A connection to Masakari that is ready for one POST, or the error from connecting. */
-export type Connected =
+export type ConnectResult =
 	| {
 			readonly ok: true;
 			/**
@@ -61,32 +61,32 @@ export interface Masakari {
 	 * Lists the COMPUTE_HOST notifications of one host that were generated at `since` or later,
 	 * newest first.
 	 */
-	lookUp(hostUuid: string | undefined, since: string): Promise<LookedUp>;
-	readStatus(uuid: string): Promise<StatusRead>;
+	lookUp(hostUuid: string | undefined, since: string): Promise<LookupResult>;
+	readStatus(uuid: string): Promise<StatusResult>;
 	/**
 	 * Tests whether Masakari would accept a notification. This sends a POST, but creates no
 	 * notification.
 	 */
 	mayNotify(now: () => number): Promise<PermissionResult>;
 	/** Masakari refuses this with 409 while any host of the segment is being recovered. */
-	endMaintenance(host: SegmentHost): Promise<Changed>;
+	endMaintenance(host: SegmentHost): Promise<UpdateResult>;
 	/**
 	 * Gets a token, resolves the name and completes TCP and TLS, so that the POST itself is a single
 	 * write.
 	 */
-	connect(): Promise<Connected>;
+	connect(): Promise<ConnectResult>;
 }
 
-export type LookedUp =
+export type LookupResult =
 	| { readonly ok: true; readonly rows: readonly NotificationRow[] }
 	| { readonly ok: false; readonly error: string };
 
 /** The result of an update. `status` is the HTTP status of a refusal. */
-export type Changed =
+export type UpdateResult =
 	| { readonly ok: true }
 	| { readonly ok: false; readonly error: string; readonly status?: number };
 
-export type StatusRead =
+export type StatusResult =
 	| ({ readonly ok: true } & Omit<NotificationState, 'uuid'>)
 	/** `gone` is set if Masakari responded that it has no such notification. */
 	| { readonly ok: false; readonly error: string; readonly gone?: true };
@@ -128,7 +128,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 			if (!hostUuid) return { ok: false, error: 'Masakari knows no such host' };
 			const query = { source_host_uuid: hostUuid, type: 'COMPUTE_HOST', 'generated-since': since };
 			try {
-				const { items } = await readAll(get, '/notifications', query, parseNotifications);
+				const { items } = await readAllPages(get, '/notifications', query, parseNotifications);
 				return { ok: true, rows: items };
 			} catch (error) {
 				return { ok: false, error: messageOf(error) };
@@ -172,7 +172,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 		},
 		endMaintenance: async ({ uuid, segment }) => {
 			try {
-				const { items } = await readAll(get, '/segments', {}, parseSegments);
+				const { items } = await readAllPages(get, '/segments', {}, parseSegments);
 				const found = items.find(({ name }) => name === segment);
 				const path = `/segments/${found?.uuid}/hosts/${uuid}`;
 				const response = await withToken(authorize, ({ endpoint, headers, tls }) =>
@@ -187,7 +187,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 				);
 				const { status } = response;
 				if (status === 200) return { ok: true };
-				return { ok: false, error: `Masakari: ${saidBy(response)}`, status };
+				return { ok: false, error: `Masakari: ${describeResponse(response)}`, status };
 			} catch (error) {
 				return { ok: false, error: messageOf(error) };
 			}
@@ -245,7 +245,7 @@ async function writeNotification(
 	authorization: Authorization,
 	notification: Notification,
 	signal: AbortSignal,
-): Promise<PostEnd> {
+): Promise<PostResult> {
 	try {
 		const response = await connection.request({
 			method: 'POST',
@@ -263,7 +263,7 @@ async function writeNotification(
 	}
 }
 
-function toPostOutcome(response: HttpResponse): PostEnd {
+function toPostOutcome(response: HttpResponse): PostResult {
 	const { status, statusText, headers } = response;
 	const json = jsonBody(response);
 	let notification: NotificationState | null = null;

@@ -124,11 +124,11 @@ export function openGet(authorize: Authorize, options: RequestOptions): Get {
  */
 export function expectJson(response: HttpResponse, path: string): unknown {
 	if (response.status === 200) return response.json();
-	throw new MasakariError(`GET ${path}: ${saidBy(response)}`);
+	throw new MasakariError(`GET ${path}: ${describeResponse(response)}`);
 }
 
 /** Describes a response in one short line, for an error message. */
-export function saidBy(response: HttpResponse): string {
+export function describeResponse(response: HttpResponse): string {
 	const { status, statusText } = response;
 	return answerText({ status, statusText, json: jsonBody(response) });
 }
@@ -155,7 +155,7 @@ const minPageLimit = 20;
 const maxPages = 50;
 
 /** Reads all pages of a list. Returns the rows, and the responses that contained them. */
-export async function readAll<T>(
+export async function readAllPages<T>(
 	get: Get,
 	path: string,
 	query: Readonly<Record<string, string>>,
@@ -193,11 +193,11 @@ export async function readMasakariFacts(
 	const { now } = options;
 	const get = openGet(authorize, options);
 	const list = (query: Readonly<Record<string, string>>) =>
-		readAll(get, '/notifications', { type: 'COMPUTE_HOST', ...query }, parseNotifications);
+		readAllPages(get, '/notifications', { type: 'COMPUTE_HOST', ...query }, parseNotifications);
 	try {
 		// These come first, so that if Masakari is down three requests wait for the timeout, not nine.
 		const [segments, recent, unprocessed] = await Promise.all([
-			readAll(get, '/segments', {}, parseSegments),
+			readAllPages(get, '/segments', {}, parseSegments),
 			list({ 'generated-since': generatedTimeAt(now() - lookbackMs) }),
 			list({ status: 'new' }),
 		]);
@@ -223,7 +223,7 @@ async function readHosts(get: Get, segments: readonly Segment[]) {
 	const responses: HttpResponse[] = [];
 	for (let i = 0; i < segments.length; i += parallelSegments) {
 		const batch = segments.slice(i, i + parallelSegments).map(async ({ uuid, name, enabled }) => {
-			const found = await readAll(get, `/segments/${uuid}/hosts`, {}, parseHosts);
+			const found = await readAllPages(get, `/segments/${uuid}/hosts`, {}, parseHosts);
 			return { segment: { segment: name, segment_enabled: enabled }, ...found };
 		});
 		for (const { segment, items, responses: segmentResponses } of await Promise.all(batch)) {

@@ -12,8 +12,8 @@ import { type HttpResponse, request } from '../http.ts';
 import {
 	type Authorize,
 	awaitOrRefreshCatalog,
+	describeResponse,
 	type RequestOptions,
-	saidBy,
 } from './masakari-lists.ts';
 
 /**
@@ -105,7 +105,7 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 			const { status } = response;
 			if (status === 200)
 				return { ok: true, value: parseBody(response.json(), `${method} ${path}`) };
-			return { ok: false, error: `Nova: ${saidBy(response)}`, status };
+			return { ok: false, error: `Nova: ${describeResponse(response)}`, status };
 		} catch (error) {
 			return { ok: false, error: `Nova: ${messageOf(error)}` };
 		}

@@ -7,7 +7,7 @@ import { type Amounts, type PlacedVm, placedVmShape } from '../../capacity/cloud
 import { capacityReportShape } from '../../capacity/report.ts';
 import * as shape from '../../shape.ts';
 import { parserOf } from '../parse.ts';
-import { uuid } from '../parts.ts';
+import { uuid } from '../primitives.ts';
 import { imageShape } from './nova-answers.ts';
 
 /**

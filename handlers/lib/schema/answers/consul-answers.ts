@@ -4,7 +4,7 @@ import { isUtf8 } from 'node:buffer';
 import { catalogCheckShape, memberShape, type Peer } from '../../decide/network/reading.ts';
 import * as shape from '../../shape.ts';
 import { inputError, type Parse, parseJson, parserOf } from '../parse.ts';
-import { uuid } from '../parts.ts';
+import { uuid } from '../primitives.ts';
 
 /** An entry of `/v1/kv/...`. */
 export type KvEntry = shape.TypeOf<typeof kvEntryShape>;

@@ -6,7 +6,7 @@
 import * as shape from '../../shape.ts';
 import { compile } from '../compile.ts';
 import { parserOf } from '../parse.ts';
-import { openstackTime, parseEndpoint } from '../parts.ts';
+import { openstackTime, parseEndpoint } from '../primitives.ts';
 
 /** A service in Keystone's catalog, with only the fields that locate it. */
 export type CatalogService = shape.TypeOf<typeof serviceShape>;

@@ -4,7 +4,7 @@ import { type NotificationStatus, statusShape } from '../../model/incident.ts';
 import type { HostEvent, NotificationRow } from '../../model/openstack.ts';
 import * as shape from '../../shape.ts';
 import { inputError, type Parse, parserOf } from '../parse.ts';
-import { openstackTime, parseTime, uuid } from '../parts.ts';
+import { openstackTime, parseTime, uuid } from '../primitives.ts';
 
 /** A page of a list. Pass `marker` to request the next one. */
 export interface Page<T> {

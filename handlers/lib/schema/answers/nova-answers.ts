@@ -7,7 +7,7 @@ import type { ComputeService, Evacuation } from '../../decide/recovery/compute-s
 import type { Vm } from '../../model/openstack.ts';
 import * as shape from '../../shape.ts';
 import { type Parse, parserOf } from '../parse.ts';
-import { openstackTime, parseTime, uuid } from '../parts.ts';
+import { openstackTime, parseTime, uuid } from '../primitives.ts';
 
 /** A uuid, or a number before Nova 16 (Pike). */
 const serviceId: shape.Shape<string | number> = { anyOf: [uuid, shape.integer] };

@@ -6,7 +6,7 @@
 import { isAbsolute, join } from 'node:path';
 import { ConfigError } from '../../errors.ts';
 import type { EndpointSelector, Interface } from '../answers/keystone-answers.ts';
-import { expectedEndpoint, parseEndpoint } from '../parts.ts';
+import { expectedEndpoint, parseEndpoint } from '../primitives.ts';
 import { pointerTo, valueAt } from '../validate.ts';
 import type { TlsFiles } from './config.ts';
 import type { YamlDialect } from './operator-file.ts';

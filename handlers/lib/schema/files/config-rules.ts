@@ -4,15 +4,15 @@
  */
 
 import {
-	bounds,
+	durationBounds,
 	expectedDuration,
 	expectedEndpoint,
 	expectedOrigin,
+	isWithinBounds,
 	parseDuration,
 	parseEndpoint,
 	parseOrigin,
-	within,
-} from '../parts.ts';
+} from '../primitives.ts';
 import { type Problem, pointerTo, quote, truncate, valueAt } from '../validate.ts';
 import { expectedMasakari } from './config-file.ts';
 import type { OperatorFile } from './operator-file.ts';
@@ -27,12 +27,12 @@ function textAt(source: OperatorFile, path: string): string | undefined {
 
 function* durationProblems(source: OperatorFile): Generator<Problem> {
 	const limits = [
-		['/confirm', bounds.confirm],
-		['/fencing/timeout', bounds.fencing],
+		['/confirm', durationBounds.confirm],
+		['/fencing/timeout', durationBounds.fencing],
 	] as const;
 	for (const [path, limit] of limits) {
 		const text = textAt(source, path);
-		if (text !== undefined && !within(parseDuration(text) ?? 0, limit)) {
+		if (text !== undefined && !isWithinBounds(parseDuration(text) ?? 0, limit)) {
 			yield { path, message: `expected ${expectedDuration(limit)}` };
 		}
 	}

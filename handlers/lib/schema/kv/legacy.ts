@@ -6,7 +6,7 @@
  * value stays malformed, and its schema rejects it.
  */
 
-import { states } from '../../decide/network/snapshot.ts';
+import { snapshotLists } from '../../decide/network/snapshot.ts';
 import { pauseNameOf } from '../../model/names.ts';
 import { isObject, type Upgrade } from '../parse.ts';
 import { valueAt } from '../validate.ts';
@@ -25,7 +25,7 @@ export const legacyPauses: Upgrade = (value) => {
  */
 export const legacySnapshot: Upgrade = (value) => {
 	if ('servers' in value || !Array.isArray(value['up'])) return value;
-	const addressesByState = states.map((state) => {
+	const addressesByState = snapshotLists.map((state) => {
 		const hosts = value[state];
 		const isList = Array.isArray(hosts) && hosts.every((host) => typeof host === 'string');
 		return [state, isList ? Object.fromEntries(hosts.map((host) => [host, ''])) : hosts];

@@ -94,7 +94,7 @@ function classifyKey(key: string, snapshots: Stored['snapshots']): KeyClass {
  * Groups our entries by folder and name (`below`), and lists all other keys. `legacyKeys` maps a
  * current key to the key that 0.1.0 used.
  */
-export function sortEntries(entries: readonly KvEntry[], snapshots: Stored['snapshots'] = {}) {
+export function groupEntries(entries: readonly KvEntry[], snapshots: Stored['snapshots'] = {}) {
 	const byFolder = new Map<string, Map<string, KvEntry>>();
 	const legacyKeys = new Map<string, string>();
 	const misspelled: Unreadable[] = [];

@@ -44,7 +44,7 @@ import {
 	legacyView,
 } from './legacy.ts';
 import { parseAnnotations } from './stored-annotations.ts';
-import { sortEntries } from './stored-keys.ts';
+import { groupEntries } from './stored-keys.ts';
 
 type Folder<T> = Record<string, Entry<T>>;
 
@@ -73,7 +73,7 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 			return { value: parseEntry(entry, parse), index: entry.ModifyIndex, ...session };
 		} catch (error) {
 			const text = error instanceof ValueError ? error.why : messageOf(error);
-			const laterFlag = error instanceof LaterReleaseError && { isLater: true };
+			const laterFlag = error instanceof LaterReleaseError && { isFromLaterRelease: true };
 			unreadable.push({ key: entry.Key, error: text, ...session, ...laterFlag });
 			return null;
 		}
@@ -91,8 +91,8 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		return found;
 	};
 	const networks = entries.filter(({ Key }) => Key.startsWith('networks/'));
-	const snapshots = parseAll(sortEntries(networks).below.get('networks'), parseSnapshot);
-	const { below: byFolder, misspelled, legacyKeys } = sortEntries(entries, snapshots);
+	const snapshots = parseAll(groupEntries(networks).below.get('networks'), parseSnapshot);
+	const { below: byFolder, misspelled, legacyKeys } = groupEntries(entries, snapshots);
 	unreadable.push(...misspelled);
 	const folder = <T>(name: string, parse: Parse<T>) => parseAll(byFolder.get(name), parse);
 	const history: Folder<ClosedIncident> = {};

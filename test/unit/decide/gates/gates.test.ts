@@ -6,75 +6,75 @@ import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import { closedIncident } from '../../../../handlers/lib/decide/recovery/closing.ts';
 import { whatIf } from '../../../../handlers/lib/decide/what-if.ts';
 import type { Statement } from '../../../../handlers/lib/model/incident.ts';
-import { fencedOf } from '../../../fixtures/memory/fencing.ts';
+import { fencingIncidentOf } from '../../../fixtures/memory/fencing.ts';
 import {
-	beside,
-	but,
-	fencing,
-	type Given,
-	gatesOf,
+	closedGatesOf,
+	healthyExcept,
+	healthyHosts,
 	incidentOf,
-	later,
 	masakariOf,
-	notified,
-	notifiedOf,
+	notificationRowOf,
+	notifiedIncidentOf,
 	now,
+	overrideOf,
 	planAfter,
-	play,
-	quiet,
-	rowOf,
+	planAfterTimeline,
+	planFromView,
+	plannedNotifications,
+	powerOffFencing,
 	viewOf,
-	wordOf,
+	type WorldSpec,
+	withViews,
 	worldOf,
 } from '../../../fixtures/memory/world.ts';
 
-const dead = but({ n1: 'down/down/down' });
-const storageDown = but({ n1: 'up/up/down' });
-const left = but({ n1: 'left/left/left' });
-const twoDead = but({ n1: 'down/down/down', n2: 'down/down/down' });
+const dead = healthyExcept({ n1: 'down/down/down' });
+const storageDown = healthyExcept({ n1: 'up/up/down' });
+const left = healthyExcept({ n1: 'left/left/left' });
+const twoDead = healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' });
 const yesView = viewOf(dead);
-const noView = viewOf({ hosts: quiet });
+const noView = viewOf({ hosts: healthyHosts });
 /** The view of another controller whose probe of n1 is answered. */
 const answeredView = plan(
-	beside(worldOf({ ...storageDown, self: 'c9', probes: { 'n1/storage': 'answered' } }), {
+	withViews(worldOf({ ...storageDown, self: 'c9', probes: { 'n1/storage': 'answered' } }), {
 		c1: yesView,
 	}),
 ).view;
 
-const cases: readonly (readonly [gate: string, reason: string, given: Given])[] = [
+const cases: readonly (readonly [gate: string, reason: string, given: WorldSpec])[] = [
 	[
 		'unreadable',
 		'a snapshot is not JSON',
-		{ kept: { unreadable: [{ key: 'networks/storage', error: 'no JSON' }] } },
+		{ kv: { unreadable: [{ key: 'networks/storage', error: 'no JSON' }] } },
 	],
 	[
 		'unreadable',
 		'its incident is not JSON',
-		{ kept: { unreadable: [{ key: 'hosts/n1', error: 'no JSON' }] } },
+		{ kv: { unreadable: [{ key: 'hosts/n1', error: 'no JSON' }] } },
 	],
 	[
 		'unreadable',
 		'the pauses are not JSON',
-		{ kept: { unreadable: [{ key: 'paused', error: 'no JSON' }] } },
+		{ kv: { unreadable: [{ key: 'paused', error: 'no JSON' }] } },
 	],
 	[
 		'paused',
 		'one of two pauses is still in force',
-		{ kept: { pauses: { night: wordOf(-3600), deploy: wordOf(600) } } },
+		{ kv: { pauses: { night: overrideOf(-3600), deploy: overrideOf(600) } } },
 	],
-	['maintenance', 'an operator has set it', { kept: { maintenance: { n1: wordOf() } } }],
+	['maintenance', 'an operator has set it', { kv: { maintenance: { n1: overrideOf() } } }],
 	['maintenance', 'consul maint on one agent', { consulMaint: { tenant: ['n1'] } }],
 	[
 		'leaving',
 		'its kernel still answers where its agent left',
-		{ ...but({ n1: 'left/down/down' }), probes: { 'n1/management': 'refused' } },
+		{ ...healthyExcept({ n1: 'left/down/down' }), probes: { 'n1/management': 'refused' } },
 	],
 	[
 		'power',
 		'it was off, and is on again',
 		{
-			settings: { fencing },
-			kept: { incidents: { n1: fencedOf('n1', -90, { doubt: 'on again' }) } },
+			settings: { fencing: powerOffFencing },
+			kv: { incidents: { n1: fencingIncidentOf('n1', -90, { doubt: 'on again' }) } },
 		},
 	],
 	[
@@ -102,140 +102,150 @@ const cases: readonly (readonly [gate: string, reason: string, given: Given])[] 
 	[
 		'masakari',
 		'it has a notification that is in none of our records',
-		{ masakari: masakariOf(['n1'], [rowOf('n1', -600)]) },
+		{ masakari: masakariOf(['n1'], [notificationRowOf('n1', -600)]) },
 	],
 	['mode', 'the mode is observe', { settings: { mode: 'observe' } }],
 ];
 for (const [gate, reason, given] of cases) {
 	test(`the gate ${gate} holds a failed host: ${reason}`, () => {
 		const result = planAfter(30, { ...dead, ...given });
-		assert.deepEqual([gatesOf(result), notified(result)], [[gate], []]);
+		assert.deepEqual([closedGatesOf(result), plannedNotifications(result)], [[gate], []]);
 	});
 }
 test('the gate alive holds a host whose agent answers another controller', () => {
 	const result = planAfter(30, dead, { c2: yesView, c3: answeredView });
-	assert.deepEqual([gatesOf(result), notified(result)], [['alive'], []]);
+	assert.deepEqual([closedGatesOf(result), plannedNotifications(result)], [['alive'], []]);
 });
 test("the gate clock is open if Masakari's time is not available", () => {
 	const masakari = { ...masakariOf(['n1']), offsetMs: null };
-	assert.deepEqual(notified(planAfter(30, { ...dead, masakari })), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfter(30, { ...dead, masakari })), ['n1']);
 });
 test("a host's next notification waits until Masakari would not refuse it as a duplicate", () => {
 	const closed = {
-		...notifiedOf('n1', -100),
+		...notifiedIncidentOf('n1', -100),
 		closed_at: now - 50_000,
 		reason: 'returned',
 	} as const;
 	const history = { old: closed };
-	const masakari = masakariOf(['n1'], [rowOf('n1', -100)]);
-	const result = planAfter(30, { ...dead, kept: { history }, masakari });
+	const masakari = masakariOf(['n1'], [notificationRowOf('n1', -100)]);
+	const result = planAfter(30, { ...dead, kv: { history }, masakari });
 	assert.deepEqual(result.holds.get('n1'), [
 		{ gate: 'masakari', kind: 'too-soon', until: now + 81_000 },
 	]);
 });
 
 test('the duplicate window is measured by whichever clock is behind', () => {
-	const history = { old: closedIncident(notifiedOf('n1', -184), 'returned', now - 60_000) };
-	const masakari = masakariOf(['n1'], [rowOf('n1', -184)]);
+	const history = { old: closedIncident(notifiedIncidentOf('n1', -184), 'returned', now - 60_000) };
+	const masakari = masakariOf(['n1'], [notificationRowOf('n1', -184)]);
 	const clockBehind = { ...masakari, date: now - 4000, offsetMs: 4000 };
-	assert.deepEqual(notified(planAfter(30, { ...dead, kept: { history }, masakari })), ['n1']);
-	const result = planAfter(30, { ...dead, kept: { history }, masakari: clockBehind });
-	assert.deepEqual(gatesOf(result), ['masakari']);
+	assert.deepEqual(plannedNotifications(planAfter(30, { ...dead, kv: { history }, masakari })), [
+		'n1',
+	]);
+	const result = planAfter(30, { ...dead, kv: { history }, masakari: clockBehind });
+	assert.deepEqual(closedGatesOf(result), ['masakari']);
 });
 
-const recover = { recover: { n1: { ...wordOf(840), at: now - 60_000 } } };
+const recover = { recover: { n1: { ...overrideOf(840), at: now - 60_000 } } };
 for (const [what, given, others] of [
 	['together', twoDead, {}],
 	['leaving', left, {}],
 	['outvoted', dead, { c2: noView, c3: noView }],
-	['undecided', but({ n1: 'up/up/suspect' }), {}],
+	['undecided', healthyExcept({ n1: 'up/up/suspect' }), {}],
 	[
 		'a notification that is not ours',
-		{ ...dead, masakari: masakariOf(['n1'], [rowOf('n1', -600)]) },
+		{ ...dead, masakari: masakariOf(['n1'], [notificationRowOf('n1', -600)]) },
 		{},
 	],
 ] as const) {
 	test(`recover overrides: ${what}`, () => {
-		assert.deepEqual(notified(planAfter(60, given, others)), []);
-		assert.deepEqual(notified(planAfter(60, { ...given, kept: recover }, others)), ['n1']);
+		assert.deepEqual(plannedNotifications(planAfter(60, given, others)), []);
+		assert.deepEqual(plannedNotifications(planAfter(60, { ...given, kv: recover }, others)), [
+			'n1',
+		]);
 	});
 }
 test('recover has no effect on a healthy host, after 15 minutes, or if it would last longer', () => {
-	assert.deepEqual(notified(planAfter(60, { ...but({ n1: 'down/down/up' }), kept: recover })), []);
-	const alive: Given = { ...storageDown, probes: { 'n1/storage': 'answered' }, kept: recover };
-	assert.deepEqual(notified(planAfter(60, alive)), []);
-	const old = { recover: { n1: { ...wordOf(-60), at: now - 960_000 } } };
-	assert.deepEqual(gatesOf(planAfter(60, { ...left, kept: old })), ['leaving']);
-	const endless = { recover: { n1: { ...wordOf(86_400), at: now - 60_000 } } };
-	assert.deepEqual(gatesOf(planAfter(60, { ...left, kept: endless })), ['leaving']);
+	assert.deepEqual(
+		plannedNotifications(planAfter(60, { ...healthyExcept({ n1: 'down/down/up' }), kv: recover })),
+		[],
+	);
+	const alive: WorldSpec = { ...storageDown, probes: { 'n1/storage': 'answered' }, kv: recover };
+	assert.deepEqual(plannedNotifications(planAfter(60, alive)), []);
+	const old = { recover: { n1: { ...overrideOf(-60), at: now - 960_000 } } };
+	assert.deepEqual(closedGatesOf(planAfter(60, { ...left, kv: old })), ['leaving']);
+	const endless = { recover: { n1: { ...overrideOf(86_400), at: now - 60_000 } } };
+	assert.deepEqual(closedGatesOf(planAfter(60, { ...left, kv: endless })), ['leaving']);
 });
 test('recover does not replace the vote on the only controller with a different configuration (I1)', () => {
-	const given = { ...dead, kept: recover };
+	const given = { ...dead, kv: recover };
 	const otherConfiguration = { ...noView, configuration: 'other' };
 	assert.deepEqual(
-		gatesOf(planAfter(60, given, { c2: otherConfiguration, c3: otherConfiguration })),
+		closedGatesOf(planAfter(60, given, { c2: otherConfiguration, c3: otherConfiguration })),
 		['outvoted'],
 	);
 	// With two controllers it is not known which configuration is wrong.
-	assert.deepEqual(notified(planAfter(60, given, { c2: otherConfiguration })), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfter(60, given, { c2: otherConfiguration })), ['n1']);
 });
 test('recover overrides neither a pause nor a maintenance', () => {
-	const pauses = { deploy: wordOf() };
-	assert.deepEqual(gatesOf(planAfter(60, { ...twoDead, kept: { ...recover, pauses } })), [
+	const pauses = { deploy: overrideOf() };
+	assert.deepEqual(closedGatesOf(planAfter(60, { ...twoDead, kv: { ...recover, pauses } })), [
 		'paused',
 	]);
-	const kept = { ...recover, maintenance: { n1: wordOf() } };
-	assert.deepEqual(gatesOf(planAfter(60, { ...twoDead, kept })), ['maintenance']);
+	const kept = { ...recover, maintenance: { n1: overrideOf() } };
+	assert.deepEqual(closedGatesOf(planAfter(60, { ...twoDead, kv: kept })), ['maintenance']);
 });
 test('recover also applies to the next attempt if Masakari did not accept the last', () => {
-	const { who, why, at } = wordOf();
+	const { who, why, at } = overrideOf();
 	const attempt = { outcome: 'refused' } as const;
 	const kvWith = (recover?: Statement) => ({
 		incidents: { n1: incidentOf('n1', -60, { attempt, ...(recover && { recover }) }) },
 	});
 	const override = { who, why, at: at - 60_000 };
-	assert.deepEqual(notified(planAfter(60, { ...twoDead, kept: kvWith() })), []);
-	assert.deepEqual(notified(planAfter(60, { ...twoDead, kept: kvWith(override) })), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfter(60, { ...twoDead, kv: kvWith() })), []);
+	assert.deepEqual(plannedNotifications(planAfter(60, { ...twoDead, kv: kvWith(override) })), [
+		'n1',
+	]);
 	const old = { ...override, at: at - 960_000 };
-	assert.deepEqual(notified(planAfter(60, { ...twoDead, kept: kvWith(old) })), []);
+	assert.deepEqual(plannedNotifications(planAfter(60, { ...twoDead, kv: kvWith(old) })), []);
 });
 test('recover does not outvote controllers that see the host alive on a network that this one cannot read (I1, I5)', () => {
-	const overridden = { ...but({ n1: 'up/up/up' }), kept: recover };
+	const overridden = { ...healthyExcept({ n1: 'up/up/up' }), kv: recover };
 	const storageUnreadable = { ...overridden, unreadable: ['storage'] };
-	assert.deepEqual(gatesOf(planAfter(60, storageUnreadable, { c2: noView, c3: noView })), [
+	assert.deepEqual(closedGatesOf(planAfter(60, storageUnreadable, { c2: noView, c3: noView })), [
 		'outvoted',
 	]);
 	const peerView = viewOf(storageUnreadable);
-	assert.deepEqual(notified(planAfter(60, storageUnreadable, { c2: peerView, c3: peerView })), [
-		'n1',
-	]);
+	assert.deepEqual(
+		plannedNotifications(planAfter(60, storageUnreadable, { c2: peerView, c3: peerView })),
+		['n1'],
+	);
 });
 test('recover ends when the host comes back', () => {
-	const kept = { recover: { n1: wordOf(840) } };
-	const masakariDown = { ...twoDead, kept, masakari: { ok: false, error: 'refused' } } as const;
+	const kept = { recover: { n1: overrideOf(840) } };
+	const masakariDown = { ...twoDead, kv: kept, masakari: { ok: false, error: 'refused' } } as const;
 	const steps = [
 		[0, masakariDown],
-		[100, { hosts: quiet, kept }],
-		[400, { ...twoDead, kept }],
-		[430, { ...twoDead, kept }],
+		[100, { hosts: healthyHosts, kv: kept }],
+		[400, { ...twoDead, kv: kept }],
+		[430, { ...twoDead, kv: kept }],
 	] as const;
-	assert.deepEqual(gatesOf(play(steps)), ['together']);
+	assert.deepEqual(closedGatesOf(planAfterTimeline(steps)), ['together']);
 });
 test('recover does not apply again after the host has been back for five minutes', () => {
-	const kept = { recover: { n1: wordOf(900) } };
-	const back = { hosts: quiet, kept };
+	const kept = { recover: { n1: overrideOf(900) } };
+	const back = { hosts: healthyHosts, kv: kept };
 	const steps = [
-		[0, { ...twoDead, kept }],
+		[0, { ...twoDead, kv: kept }],
 		[100, back],
 		[410, back],
-		[500, { ...twoDead, kept }],
-		[530, { ...twoDead, kept }],
+		[500, { ...twoDead, kv: kept }],
+		[530, { ...twoDead, kv: kept }],
 	] as const;
-	assert.deepEqual(gatesOf(play(steps)), ['together']);
+	assert.deepEqual(closedGatesOf(planAfterTimeline(steps)), ['together']);
 });
 test('recover works for a host that is not in Consul, and uses its name in Masakari', () => {
-	const kept = { recover: { n9: { ...wordOf(840), at: now - 60_000 } } };
-	const { steps } = planAfter(30, { kept, masakari: masakariOf(['N9']) });
+	const kept = { recover: { n9: { ...overrideOf(840), at: now - 60_000 } } };
+	const { steps } = planAfter(30, { kv: kept, masakari: masakariOf(['N9']) });
 	assert.deepEqual(
 		steps.map((step) => step.kind === 'notify' && step.host.name),
 		['N9'],
@@ -244,18 +254,21 @@ test('recover works for a host that is not in Consul, and uses its name in Masak
 test('unparsable KV keys that the decision does not need hold no host', () => {
 	for (const key of ['controllers/notes', 'networks/old', 'hosts/n2', 'notes']) {
 		const kept = { unreadable: [{ key, error: 'is empty' }] };
-		assert.deepEqual(notified(planAfter(30, { ...dead, kept })), ['n1'], key);
+		assert.deepEqual(plannedNotifications(planAfter(30, { ...dead, kv: kept })), ['n1'], key);
 	}
 });
 test('a host that failed during its maintenance is recovered as soon as that is cleared', () => {
-	const kept = { maintenance: { n1: wordOf() } };
-	assert.deepEqual(notified(later(dead, 10, planAfter(600, { ...dead, kept }).view)), ['n1']);
+	const kept = { maintenance: { n1: overrideOf() } };
+	assert.deepEqual(
+		plannedNotifications(planFromView(dead, 10, planAfter(600, { ...dead, kv: kept }).view)),
+		['n1'],
+	);
 });
 test('recoveries recorded while all clocks were a day ahead do not count towards the rate limit', () => {
 	const futureRecord = (host: string) =>
-		closedIncident(notifiedOf(host, 86_400), 'returned', now + 87_000_000);
+		closedIncident(notifiedIncidentOf(host, 86_400), 'returned', now + 87_000_000);
 	const history = { a: futureRecord('n2'), b: futureRecord('n3') };
-	assert.deepEqual(notified(planAfter(30, { ...dead, kept: { history } })), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfter(30, { ...dead, kv: { history } })), ['n1']);
 });
 test('a host that is out of service and has lost storage is not offered return, which would refuse it', () => {
 	const masakari = masakariOf(['n1'], [], { n1: { on_maintenance: true } });

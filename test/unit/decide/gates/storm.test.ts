@@ -8,28 +8,29 @@ import { test } from 'node:test';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import { deadWatches } from '../../../../handlers/lib/decide/watches.ts';
 import {
-	all,
-	beside,
-	but,
-	type Given,
-	gatesOf,
+	closedGatesOf,
+	healthyExcept,
+	healthyHosts,
 	hostNames,
-	later,
 	masakariOf,
-	notified,
-	notifiedOf,
+	notifiedIncidentOf,
 	now,
+	overrideOf,
 	planAfter,
-	play,
-	quiet,
+	planAfterTimeline,
+	planFromView,
+	plannedNotifications,
 	viewOf,
-	wordOf,
+	type WorldSpec,
+	withSameHealth,
+	withViews,
 	worldOf,
 } from '../../../fixtures/memory/world.ts';
 
-const healthy: Given = { hosts: quiet };
-const dead = but({ n1: 'down/down/down' });
-const down = (...hosts: string[]): Given => but(all(hosts, 'down/down/down'));
+const healthy: WorldSpec = { hosts: healthyHosts };
+const dead = healthyExcept({ n1: 'down/down/down' });
+const down = (...hosts: string[]): WorldSpec =>
+	healthyExcept(withSameHealth(hosts, 'down/down/down'));
 const twoDead = down('n1', 'n2');
 
 test('a host is held while another that failed within two minutes of it is down, or back for less than five', () => {
@@ -39,9 +40,13 @@ test('a host is held while another that failed within two minutes of it is down,
 		[400, twoDead],
 		[410, dead],
 	] as const;
-	assert.deepEqual(gatesOf(play(steps)), ['together']);
-	assert.deepEqual(gatesOf(later(dead, 700, play(steps).view)), ['together']);
-	assert.deepEqual(notified(later(dead, 710, play(steps).view)), ['n1']);
+	assert.deepEqual(closedGatesOf(planAfterTimeline(steps)), ['together']);
+	assert.deepEqual(closedGatesOf(planFromView(dead, 700, planAfterTimeline(steps).view)), [
+		'together',
+	]);
+	assert.deepEqual(plannedNotifications(planFromView(dead, 710, planAfterTimeline(steps).view)), [
+		'n1',
+	]);
 });
 test('a switch that restarts twice causes no evacuation, whichever ports are slow to return (I6)', () => {
 	const steps = [
@@ -50,11 +55,13 @@ test('a switch that restarts twice causes no evacuation, whichever ports are slo
 		[140, twoDead],
 		[300, twoDead],
 	] as const;
-	for (const host of ['n1', 'n2']) assert.deepEqual(gatesOf(play(steps), host), ['together']);
+	for (const host of ['n1', 'n2'])
+		assert.deepEqual(closedGatesOf(planAfterTimeline(steps), host), ['together']);
 	const third = down('n1', 'n2', 'n3');
-	assert.deepEqual(gatesOf(play([...steps.slice(0, 2), [140, third], [300, third]]), 'n3'), [
-		'together',
-	]);
+	assert.deepEqual(
+		closedGatesOf(planAfterTimeline([...steps.slice(0, 2), [140, third], [300, third]]), 'n3'),
+		['together'],
+	);
 });
 test('a host that fails more than two minutes later does not hold the first', () => {
 	const steps = [
@@ -62,40 +69,48 @@ test('a host that fails more than two minutes later does not hold the first', ()
 		[14, dead],
 		[121, twoDead],
 	] as const;
-	assert.deepEqual(notified(play(steps)), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfterTimeline(steps)), ['n1']);
 });
 test('a recovered host holds those that failed with it, even after Consul has forgotten it', () => {
-	const n2 = notifiedOf('n2', 20, { fell_at: now });
-	const twoDead = but({ n1: 'down/down/down', n2: 'absent/absent/absent' });
-	assert.deepEqual(gatesOf(planAfter(30, { ...twoDead, kept: { incidents: { n2 } } })), [
+	const n2 = notifiedIncidentOf('n2', 20, { fell_at: now });
+	const twoDead = healthyExcept({ n1: 'down/down/down', n2: 'absent/absent/absent' });
+	assert.deepEqual(closedGatesOf(planAfter(30, { ...twoDead, kv: { incidents: { n2 } } })), [
 		'together',
 	]);
-	const incidents = { n2: { ...n2, forgotten: wordOf() } };
-	const after = planAfter(30, { ...twoDead, kept: { incidents } });
-	assert.deepEqual(notified(after), ['n1']);
+	const incidents = { n2: { ...n2, forgotten: overrideOf() } };
+	const after = planAfter(30, { ...twoDead, kv: { incidents } });
+	assert.deepEqual(plannedNotifications(after), ['n1']);
 });
 test('a host is held if two others were recovered within the last hour', () => {
 	const recoveredAgo = (seconds: number) => ({
-		incidents: { n2: notifiedOf('n2', seconds), n3: notifiedOf('n3', -1000) },
+		incidents: { n2: notifiedIncidentOf('n2', seconds), n3: notifiedIncidentOf('n3', -1000) },
 	});
-	assert.deepEqual(gatesOf(planAfter(30, { ...dead, kept: recoveredAgo(-3590) })), ['together']);
-	assert.deepEqual(notified(planAfter(30, { ...dead, kept: recoveredAgo(-3601) })), ['n1']);
+	assert.deepEqual(closedGatesOf(planAfter(30, { ...dead, kv: recoveredAgo(-3590) })), [
+		'together',
+	]);
+	assert.deepEqual(plannedNotifications(planAfter(30, { ...dead, kv: recoveredAgo(-3601) })), [
+		'n1',
+	]);
 });
 test('planned outages do not count as correlated, but failures during a pause or outside a segment do', () => {
-	const others = but({ n1: 'down/down/down', n2: 'left/left/left', n3: 'down/down/down' });
-	const maintenance = { n3: wordOf() };
-	assert.deepEqual(notified(planAfter(30, { ...others, kept: { maintenance } })), ['n1']);
+	const others = healthyExcept({
+		n1: 'down/down/down',
+		n2: 'left/left/left',
+		n3: 'down/down/down',
+	});
+	const maintenance = { n3: overrideOf() };
+	assert.deepEqual(plannedNotifications(planAfter(30, { ...others, kv: { maintenance } })), ['n1']);
 	const masakari = masakariOf(['n1']);
-	assert.deepEqual(gatesOf(planAfter(30, { ...twoDead, masakari })), ['together']);
-	const pauses = { deploy: wordOf() };
-	assert.deepEqual(gatesOf(planAfter(30, { ...twoDead, kept: { pauses } })), [
+	assert.deepEqual(closedGatesOf(planAfter(30, { ...twoDead, masakari })), ['together']);
+	const pauses = { deploy: overrideOf() };
+	assert.deepEqual(closedGatesOf(planAfter(30, { ...twoDead, kv: { pauses } })), [
 		'paused',
 		'together',
 	]);
 });
 test('a maintenance or force-leave after a failure does not make it planned: the host still holds others (I6)', () => {
-	const maintained = { ...twoDead, kept: { maintenance: { n2: wordOf() } } };
-	const forcedOut = but({ n1: 'down/down/down', n2: 'left/left/left' });
+	const maintained = { ...twoDead, kv: { maintenance: { n2: overrideOf() } } };
+	const forcedOut = healthyExcept({ n1: 'down/down/down', n2: 'left/left/left' });
 	for (const afterCleanup of [maintained, forcedOut]) {
 		const steps = [
 			[0, twoDead],
@@ -103,19 +118,22 @@ test('a maintenance or force-leave after a failure does not make it planned: the
 			[40, afterCleanup],
 			[60, afterCleanup],
 		] as const;
-		assert.deepEqual(gatesOf(play(steps)), ['together']);
+		assert.deepEqual(closedGatesOf(planAfterTimeline(steps)), ['together']);
 	}
 });
 test('higher at_once and per_hour allow more recoveries, one at a time and the oldest failure first', () => {
 	const storm = { atOnce: 3, perHour: 3 };
 	const three = { ...down('n1', 'n2', 'n3'), settings: { storm } };
-	assert.deepEqual(notified(planAfter(30, three)), ['n1']);
-	const first = play([
+	assert.deepEqual(plannedNotifications(planAfter(30, three)), ['n1']);
+	const first = planAfterTimeline([
 		[0, { ...down('n3'), settings: { storm } }],
 		[5, three],
 	]);
-	assert.deepEqual(notified(later(three, 30, first.view)), ['n3']);
-	assert.deepEqual(notified(planAfter(30, { ...down(...hostNames(4)), settings: { storm } })), []);
+	assert.deepEqual(plannedNotifications(planFromView(three, 30, first.view)), ['n3']);
+	assert.deepEqual(
+		plannedNotifications(planAfter(30, { ...down(...hostNames(4)), settings: { storm } })),
+		[],
+	);
 });
 
 // Cases that release 0.1.0 got wrong
@@ -127,21 +145,25 @@ test('a switch with 2 of 8, 4 of 16 or 10 of 40 hosts causes no evacuation, even
 		[10, 40],
 	] as const) {
 		const rack = {
-			hosts: { ...all(hostNames(total), 'up/up/up'), ...all(hostNames(count), 'down/down/down') },
+			hosts: {
+				...withSameHealth(hostNames(total), 'up/up/up'),
+				...withSameHealth(hostNames(count), 'down/down/down'),
+			},
 		};
-		const allUp = { hosts: all(hostNames(total), 'up/up/up') };
-		assert.deepEqual(notified(planAfter(600, rack)), []);
+		const allUp = { hosts: withSameHealth(hostNames(total), 'up/up/up') };
+		assert.deepEqual(plannedNotifications(planAfter(600, rack)), []);
 		const steps = [0, 20, 150, 170, 400].map((at, i) => [at, i === 1 ? allUp : rack] as const);
-		for (let i = 1; i <= steps.length; i++) assert.deepEqual(notified(play(steps.slice(0, i))), []);
+		for (let i = 1; i <= steps.length; i++)
+			assert.deepEqual(plannedNotifications(planAfterTimeline(steps.slice(0, i))), []);
 	}
 });
 test('in a cloud of four, a flapping host delays the recovery of a dead one by eight minutes at most', () => {
-	const four = all(['n1', 'n2', 'n3', 'n4'], 'up/up/up');
+	const four = withSameHealth(['n1', 'n2', 'n3', 'n4'], 'up/up/up');
 	let { view } = plan(worldOf({ hosts: four }));
 	for (let at = 0; at <= 600; at += 10) {
 		const n2 = at % 50 === 20 ? 'up/up/down' : 'up/up/up';
-		const result = later({ hosts: { ...four, n1: 'down/down/down', n2 } }, at, view);
-		if (notified(result).length > 0) return assert.ok(at <= 480, `${at}`);
+		const result = planFromView({ hosts: { ...four, n1: 'down/down/down', n2 } }, at, view);
+		if (plannedNotifications(result).length > 0) return assert.ok(at <= 480, `${at}`);
 		view = result.view;
 	}
 	assert.fail('n1 was never recovered');
@@ -151,9 +173,13 @@ test('25 hosts that flap one after another hold a dead one for twelve minutes at
 	for (let at = 0; at <= 900; at += 4) {
 		const name = hostNames(34)[10 + (Math.floor(at / 12) % 25)] ?? '';
 		const flapping = at % 12 < 8 ? { [name]: 'up/up/down' } : {};
-		const hosts = { ...all(hostNames(34), 'up/up/up'), n1: 'down/down/down', ...flapping };
-		const result = later({ hosts }, at, view);
-		if (notified(result).length > 0) return assert.ok(at <= 720, `${at}`);
+		const hosts = {
+			...withSameHealth(hostNames(34), 'up/up/up'),
+			n1: 'down/down/down',
+			...flapping,
+		};
+		const result = planFromView({ hosts }, at, view);
+		if (plannedNotifications(result).length > 0) return assert.ok(at <= 720, `${at}`);
 		view = result.view;
 	}
 	assert.fail('n1 was never recovered');
@@ -161,36 +187,39 @@ test('25 hosts that flap one after another hold a dead one for twelve minutes at
 test('hosts that failed long ago hold no other: in no segment, already recovered, or renamed', () => {
 	const { view } = planAfter(600, down('n2', 'n3'));
 	const given = { ...down('n1', 'n2', 'n3'), masakari: masakariOf(['n1']) };
-	assert.deepEqual(notified(later(given, 15, later(given, 0, view).view)), ['n1']);
-	const incidents = { n2: notifiedOf('n2', -90_000), n3: notifiedOf('n3', -90_000) };
-	assert.deepEqual(notified(planAfter(30, { ...given, kept: { incidents } })), ['n1']);
-	const renamed = but({ n1: 'down/down/down', n2: 'suspect/suspect/suspect' });
-	assert.deepEqual(notified(planAfter(30, renamed)), ['n1']);
+	assert.deepEqual(
+		plannedNotifications(planFromView(given, 15, planFromView(given, 0, view).view)),
+		['n1'],
+	);
+	const incidents = {
+		n2: notifiedIncidentOf('n2', -90_000),
+		n3: notifiedIncidentOf('n3', -90_000),
+	};
+	assert.deepEqual(plannedNotifications(planAfter(30, { ...given, kv: { incidents } })), ['n1']);
+	const renamed = healthyExcept({ n1: 'down/down/down', n2: 'suspect/suspect/suspect' });
+	assert.deepEqual(plannedNotifications(planAfter(30, renamed)), ['n1']);
 });
 test('hosts in maintenance that go down one after another delay no recovery', () => {
 	const inMaintenance = hostNames(60);
-	const maintenance = Object.fromEntries(inMaintenance.map((host) => [host, wordOf()]));
+	const maintenance = Object.fromEntries(inMaintenance.map((host) => [host, overrideOf()]));
 	const steps = [0, 5, 10, 15].map((at) => {
-		return [
-			at,
-			{ ...down('n1', ...inMaintenance.slice(0, at * 4)), kept: { maintenance } },
-		] as const;
+		return [at, { ...down('n1', ...inMaintenance.slice(0, at * 4)), kv: { maintenance } }] as const;
 	});
-	assert.deepEqual(notified(play(steps)), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfterTimeline(steps)), ['n1']);
 });
 test('two hosts of four that fail 20 minutes apart are both recovered', () => {
-	const four = all(['n1', 'n2', 'n3', 'n4'], 'up/up/up');
+	const four = withSameHealth(['n1', 'n2', 'n3', 'n4'], 'up/up/up');
 	const first = { hosts: { ...four, n1: 'down/down/down' } };
-	const kept = { incidents: { n1: notifiedOf('n1', 15) } };
-	const second = { hosts: { ...first.hosts, n2: 'down/down/down' }, kept };
+	const kept = { incidents: { n1: notifiedIncidentOf('n1', 15) } };
+	const second = { hosts: { ...first.hosts, n2: 'down/down/down' }, kv: kept };
 	const firstCycles = [
 		[0, first],
 		[15, first],
 	] as const;
-	assert.deepEqual(notified(play(firstCycles)), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfterTimeline(firstCycles)), ['n1']);
 	assert.deepEqual(
-		notified(
-			play([
+		plannedNotifications(
+			planAfterTimeline([
 				[0, first],
 				[1200, second],
 				[1215, second],
@@ -200,31 +229,34 @@ test('two hosts of four that fail 20 minutes apart are both recovered', () => {
 	);
 });
 test('a controller whose clock is a day behind blocks only its own recoveries', () => {
-	const given = { ...twoDead, kept: { incidents: { n2: notifiedOf('n2', -18_000) } } };
+	const given = { ...twoDead, kv: { incidents: { n2: notifiedIncidentOf('n2', -18_000) } } };
 	const behind = { ...masakariOf(['n1', 'n2']), offsetMs: -86_400_000 };
 	const withWrongClock = planAfter(30, { ...given, masakari: behind });
-	assert.ok(gatesOf(withWrongClock).includes('clock'));
+	assert.ok(closedGatesOf(withWrongClock).includes('clock'));
 	const others = { c2: viewOf(given), c3: withWrongClock.view };
-	assert.deepEqual(notified(planAfter(30, given, others)), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfter(30, given, others)), ['n1']);
 });
 test("failures stay correlated if another controller's clock is wrong, or this one's is stepped (I6)", () => {
-	const hourBehind = (given: Given, at: number) => {
+	const hourBehind = (given: WorldSpec, at: number) => {
 		const world = worldOf({ ...given, at, self: 'c9' });
 		return plan({ ...world, now: world.now - 3_600_000 }).view;
 	};
 	const first = plan(worldOf(dead));
 	const views = { c1: first.view, c9: hourBehind(twoDead, 5) };
-	const second = plan(beside(worldOf({ ...twoDead, at: 10 }), views));
-	assert.deepEqual(gatesOf(later(twoDead, 30, second.view)), ['together']);
-	const withoutOwnView = plan(beside(worldOf(dead), { c2: first.view, c9: hourBehind(dead, 0) }));
-	assert.deepEqual(gatesOf(later(twoDead, 30, later(twoDead, 10, withoutOwnView.view).view)), [
-		'together',
-	]);
+	const second = plan(withViews(worldOf({ ...twoDead, at: 10 }), views));
+	assert.deepEqual(closedGatesOf(planFromView(twoDead, 30, second.view)), ['together']);
+	const withoutOwnView = plan(
+		withViews(worldOf(dead), { c2: first.view, c9: hourBehind(dead, 0) }),
+	);
+	assert.deepEqual(
+		closedGatesOf(planFromView(twoDead, 30, planFromView(twoDead, 10, withoutOwnView.view).view)),
+		['together'],
+	);
 	const withSteppedClock = (at: number, { view }: typeof first) => {
-		const world = beside(worldOf({ ...twoDead, at }), { c1: view });
+		const world = withViews(worldOf({ ...twoDead, at }), { c1: view });
 		return plan({ ...world, now: world.now + 3_600_000 });
 	};
-	assert.deepEqual(gatesOf(withSteppedClock(30, withSteppedClock(10, first))), ['together']);
+	assert.deepEqual(closedGatesOf(withSteppedClock(30, withSteppedClock(10, first))), ['together']);
 });
 test('hosts that lost their power together do not count towards the rate limit', () => {
 	const proof = {
@@ -238,12 +270,15 @@ test('hosts that lost their power together do not count towards the rate limit',
 	} as const;
 	const after = (offs: number) => {
 		const incidents = Object.fromEntries(
-			['n2', 'n3'].map((host) => [host, notifiedOf(host, -1000, { fencing: { ...proof, offs } })]),
+			['n2', 'n3'].map((host) => [
+				host,
+				notifiedIncidentOf(host, -1000, { fencing: { ...proof, offs } }),
+			]),
 		);
-		return planAfter(30, { ...dead, kept: { incidents } });
+		return planAfter(30, { ...dead, kv: { incidents } });
 	};
-	assert.deepEqual(gatesOf(after(1)), ['together']);
-	assert.deepEqual(notified(after(0)), ['n1']);
+	assert.deepEqual(closedGatesOf(after(1)), ['together']);
+	assert.deepEqual(plannedNotifications(after(0)), ['n1']);
 });
 
 for (const [what, neighbour, seconds, isHeld] of [
@@ -252,20 +287,20 @@ for (const [what, neighbour, seconds, isHeld] of [
 	['became unreachable half a minute before', 'down/down/down', 30, true],
 ] as const) {
 	test(`an unreachable host is ${isHeld ? '' : 'not '}held by a neighbour that ${what} (I6)`, () => {
-		const result = play([
-			[0, but({ n2: neighbour })],
-			[seconds, but({ n1: 'down/down/down', n2: neighbour })],
+		const result = planAfterTimeline([
+			[0, healthyExcept({ n2: neighbour })],
+			[seconds, healthyExcept({ n1: 'down/down/down', n2: neighbour })],
 		]);
-		assert.deepEqual(gatesOf(result), isHeld ? ['together'] : []);
+		assert.deepEqual(closedGatesOf(result), isHeld ? ['together'] : []);
 	});
 }
 
 test('a neighbour whose ports come back one by one does not count as having kept a network (I6)', () => {
-	const result = play([
-		[0, but({ n2: 'down/down/down' })],
-		[30, but({ n1: 'down/down/down', n2: 'up/up/down' })],
+	const result = planAfterTimeline([
+		[0, healthyExcept({ n2: 'down/down/down' })],
+		[30, healthyExcept({ n1: 'down/down/down', n2: 'up/up/down' })],
 	]);
-	assert.deepEqual(gatesOf(result), ['together']);
+	assert.deepEqual(closedGatesOf(result), ['together']);
 });
 
 const [unreachable, noStorage] = ['down/down/down', 'up/up/down'];
@@ -277,7 +312,7 @@ const withMaskedNeighbour = (n1: string, ...passingOfN1: string[][]) => {
 		['n2', ['hostmonitor-reaches-storage-1']],
 		...passingOfN1.map((ids): [string, string[]] => ['n1', ids]),
 	]);
-	return { ...but({ n1, n2: noStorage }), reachChecks: { management: checks } };
+	return { ...healthyExcept({ n1, n2: noStorage }), reachChecks: { management: checks } };
 };
 
 test("a neighbour's stale reach check does not hide the failure of their switch (I6)", () => {
@@ -285,12 +320,15 @@ test("a neighbour's stale reach check does not hide the failure of their switch 
 		[0, withMaskedNeighbour(unreachable)],
 		[10, withMaskedNeighbour(unreachable)],
 	] as const;
-	assert.deepEqual(gatesOf(play(cycles)), ['together']);
-	assert.deepEqual(gatesOf(play([...cycles, [20, but({ n1: unreachable, n2: noStorage })]])), [
-		'together',
-	]);
+	assert.deepEqual(closedGatesOf(planAfterTimeline(cycles)), ['together']);
 	assert.deepEqual(
-		gatesOf(play([...cycles, [15, withMaskedNeighbour(unreachable)]])),
+		closedGatesOf(
+			planAfterTimeline([...cycles, [20, healthyExcept({ n1: unreachable, n2: noStorage })]]),
+		),
+		['together'],
+	);
+	assert.deepEqual(
+		closedGatesOf(planAfterTimeline([...cycles, [15, withMaskedNeighbour(unreachable)]])),
 		[],
 		'only its agent hangs',
 	);
@@ -298,32 +336,35 @@ test("a neighbour's stale reach check does not hide the failure of their switch 
 
 test('a neighbour that is masked later holds a crashed host for only 15 s, and a cycle is scheduled for then', () => {
 	const cycles = [
-		[0, but({ n1: unreachable })],
+		[0, healthyExcept({ n1: unreachable })],
 		[10, withMaskedNeighbour(unreachable)],
 	] as const;
-	const held = play(cycles);
-	assert.deepEqual([gatesOf(held), held.next], [['together'], held.world.uptime + 5]);
-	assert.deepEqual(notified(play([...cycles, [15, withMaskedNeighbour(unreachable)]])), ['n1']);
+	const held = planAfterTimeline(cycles);
+	assert.deepEqual([closedGatesOf(held), held.next], [['together'], held.world.uptime + 5]);
+	assert.deepEqual(
+		plannedNotifications(planAfterTimeline([...cycles, [15, withMaskedNeighbour(unreachable)]])),
+		['n1'],
+	);
 });
 
 test('a partly reachable host without reach checks is held by masked neighbours (I6)', () => {
-	assert.deepEqual(gatesOf(planAfter(60, withMaskedNeighbour(noStorage))), ['together']);
-	assert.deepEqual(gatesOf(planAfter(60, withMaskedNeighbour(noStorage, []))), []);
+	assert.deepEqual(closedGatesOf(planAfter(60, withMaskedNeighbour(noStorage))), ['together']);
+	assert.deepEqual(closedGatesOf(planAfter(60, withMaskedNeighbour(noStorage, []))), []);
 });
 
 for (const host of ['n1', 'n2']) {
 	test(`a failed switch holds both hosts, even if the port of ${host} flapped before (I6)`, () => {
-		const result = play([
-			[0, but({ [host]: noStorage })],
-			[10, but({})],
-			[200, but({ n1: unreachable, n2: noStorage })],
+		const result = planAfterTimeline([
+			[0, healthyExcept({ [host]: noStorage })],
+			[10, healthyExcept({})],
+			[200, healthyExcept({ n1: unreachable, n2: noStorage })],
 		]);
-		assert.deepEqual(gatesOf(result), ['together']);
+		assert.deepEqual(closedGatesOf(result), ['together']);
 	});
 }
 
-const withUnreadable = (network: string): Given => ({ ...healthy, unreadable: [network] });
-const storageDown = but({ n1: noStorage });
+const withUnreadable = (network: string): WorldSpec => ({ ...healthy, unreadable: [network] });
+const storageDown = healthyExcept({ n1: noStorage });
 /** Cycles in which a network is unreadable from 0 until `end`. */
 const gap = (end: number, network = 'storage') =>
 	[
@@ -332,9 +373,9 @@ const gap = (end: number, network = 'storage') =>
 	] as const;
 
 test('a partly reachable host that fails just after an observation gap waits until five minutes after the gap (I6)', () => {
-	const { view } = play([...gap(400), [510, storageDown]]);
-	assert.deepEqual(gatesOf(later(storageDown, 699, view)), ['together']);
-	assert.deepEqual(notified(later(storageDown, 700, view)), ['n1']);
+	const { view } = planAfterTimeline([...gap(400), [510, storageDown]]);
+	assert.deepEqual(closedGatesOf(planFromView(storageDown, 699, view)), ['together']);
+	assert.deepEqual(plannedNotifications(planFromView(storageDown, 700, view)), ['n1']);
 });
 
 for (const [what, cycles] of [
@@ -344,33 +385,36 @@ for (const [what, cycles] of [
 	['any host if it was only a leader election', [...gap(25), [30, storageDown]]],
 ] as const) {
 	test(`an observation gap does not hold ${what}`, () => {
-		assert.deepEqual(gatesOf(play(cycles)), []);
+		assert.deepEqual(closedGatesOf(planAfterTimeline(cycles)), []);
 	});
 }
 
 test('an observation gap from before a reboot holds no host', () => {
-	const { view } = play(gap(400));
-	assert.deepEqual(gatesOf(later(storageDown, 410, { ...view, boot_id: 'boot-0' })), []);
+	const { view } = planAfterTimeline(gap(400));
+	assert.deepEqual(
+		closedGatesOf(planFromView(storageDown, 410, { ...view, boot_id: 'boot-0' })),
+		[],
+	);
 });
 
 test('a stored observation gap is not reported as a dead watch', () => {
-	const { view, world } = play([...gap(400), [500, healthy]]);
+	const { view, world } = planAfterTimeline([...gap(400), [500, healthy]]);
 	assert.deepEqual(deadWatches(view.watches, world), []);
 });
 
 /** So many hosts have lost storage that n1 is not probed. */
-const overProbeLimit: Given = { ...storageDown, probes: { 'n1/storage': 'none' } };
+const overProbeLimit: WorldSpec = { ...storageDown, probes: { 'n1/storage': 'none' } };
 
 test('a host that is probed only once its neighbours are back does not count as a single failure (I6)', () => {
 	const cycles = [
 		[0, overProbeLimit],
 		[400, storageDown],
 	] as const;
-	assert.deepEqual(gatesOf(play(cycles)), ['together']);
+	assert.deepEqual(closedGatesOf(planAfterTimeline(cycles)), ['together']);
 });
 
 test('hosts in maintenance that exceed the probe limit hold no other host', () => {
-	const kept = { maintenance: { n1: wordOf() } };
-	const given = { ...overProbeLimit, ...but({ n1: noStorage, n2: noStorage }), kept };
-	assert.deepEqual(notified(planAfter(60, given)), ['n2']);
+	const kept = { maintenance: { n1: overrideOf() } };
+	const given = { ...overProbeLimit, ...healthyExcept({ n1: noStorage, n2: noStorage }), kv: kept };
+	assert.deepEqual(plannedNotifications(planAfter(60, given)), ['n2']);
 });

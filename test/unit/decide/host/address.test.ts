@@ -16,14 +16,14 @@ import { emptySnapshot } from '../../../../handlers/lib/decide/network/snapshot.
 import type { Snapshot } from '../../../../handlers/lib/model/kv.ts';
 import { decideFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
 import { decideProtection } from '../../../../handlers/lib/report/protection.ts';
-import { createSandbox, run } from '../../../fixtures/memory/effects.ts';
-import { operate } from '../../../fixtures/memory/operator.ts';
+import { runOperatorCommand } from '../../../fixtures/memory/operator.ts';
+import { createSandbox, runOneCycle } from '../../../fixtures/memory/sandbox.ts';
 import {
-	all,
 	networks,
 	planAfter,
 	readingOf,
 	settings,
+	withSameHealth,
 	worldOf,
 } from '../../../fixtures/memory/world.ts';
 
@@ -34,7 +34,7 @@ type Node = readonly [name: string, address: string, status: number];
  * `nodes`.
  */
 function cloudWith(nodes: Node[]) {
-	const sandbox = createSandbox(all(['n1', 'n2'], 'up/up/up'));
+	const sandbox = createSandbox(withSameHealth(['n1', 'n2'], 'up/up/up'));
 	const { open } = sandbox;
 	const allNodes = (): Node[] => [['c1', 'c1', alive], ['n2', 'n2', alive], ...nodes];
 	const read = (previous: Snapshot = emptySnapshot) => {
@@ -70,8 +70,9 @@ function cloudWith(nodes: Node[]) {
 					? 'answered'
 					: 'silent',
 		});
-	const runCheck = async () => (await runCycle(sandbox.open(), { isCheck: true })).planned;
-	const runFix = (fix: string | null = '') => operate(sandbox, ...(fix ?? '').split(' ').slice(1));
+	const runCheck = async () => (await runCycle(sandbox.open(), { isCheck: true })).plan;
+	const runFix = (fix: string | null = '') =>
+		runOperatorCommand(sandbox, ...(fix ?? '').split(' ').slice(1));
 	return { sandbox, runCheck, runFix };
 }
 
@@ -84,11 +85,11 @@ test('the old name of a renamed host is recovered only if an operator declares i
 	const { sandbox, runCheck } = cloudWith(renamed);
 	await runCheck();
 	await assert.rejects(
-		operate(sandbox, 'recover', 'n1', '--reason', 'paged'),
+		runOperatorCommand(sandbox, 'recover', 'n1', '--reason', 'paged'),
 		/Nothing was changed/,
 	);
 	assert.match(
-		await operate(sandbox, 'recover', 'n1', '--is-off', '--reason', 'seen'),
+		await runOperatorCommand(sandbox, 'recover', 'n1', '--is-off', '--reason', 'seen'),
 		/Masakari is told/,
 	);
 });
@@ -108,7 +109,7 @@ test('for a host that left and was then renamed, the advice is forget, not recov
 		['new', 'n1', alive],
 	]);
 	await runCheck();
-	sandbox.pass(7200);
+	sandbox.advanceSeconds(7200);
 	const [finding] = decideFindings(await runCheck());
 	assert.deepEqual([finding?.code, finding?.fix], ['held-by-leaving', 'hostmonitor forget n1']);
 	await runFix(finding?.fix);
@@ -128,30 +129,34 @@ test('a host whose old address answers is unprotected until that address is forg
 	assert.equal(decideProtection(await runCheck(), []).get('n1'), null);
 	await assert.rejects(runFix(unprotected.fix), /no old address/);
 	nodes[0] = ['n1', 'elsewhere', failed];
-	await run(sandbox);
-	sandbox.pass(16);
-	await run(sandbox);
+	await runOneCycle(sandbox);
+	sandbox.advanceSeconds(16);
+	await runOneCycle(sandbox);
 	assert.equal(sandbox.posts[0]?.hostname, 'n1');
 });
 
 test('no finding suggests recover for a partly reachable host, or forget where it would be refused', () => {
 	const findingOf = (hosts: Record<string, string>) =>
 		decideFindings(planAfter(1900, { hosts })).find(({ host }) => host === 'n1');
-	assert.equal(findingOf(all(['n1', 'n2'], 'up/up/down'))?.fix, null);
+	assert.equal(findingOf(withSameHealth(['n1', 'n2'], 'up/up/down'))?.fix, null);
 	assert.match(findingOf({ n1: 'left/left/left' })?.text ?? '', /forget/);
 	assert.doesNotMatch(findingOf({ n1: 'left/left/down' })?.text ?? 'forget', /forget/);
 });
 
 test('an unreachable host is undecided while a node of another name has one of its addresses (I1)', () => {
 	const down = readingOf({ n1: 'down', n2: 'up' });
-	const reads = { management: { ...down, livingAt: new Set(['n1']) }, tenant: down, storage: down };
+	const reads = {
+		management: { ...down, liveAddresses: new Set(['n1']) },
+		tenant: down,
+		storage: down,
+	};
 	assert.equal(evaluateHost('n1', worldOf({ reads })).verdict, 'undecided');
 });
 
 for (const agentProbe of [true, false]) {
 	test(`a running host is unprotected while a node of another name has one of its addresses, agent_probe: ${agentProbe}`, () => {
 		const up = readingOf({ n1: 'up', n2: 'up' });
-		const taken = { ...readingOf({ n1: 'down', n2: 'up' }), livingAt: new Set(['n1']) };
+		const taken = { ...readingOf({ n1: 'down', n2: 'up' }), liveAddresses: new Set(['n1']) };
 		const reads = { management: up, tenant: taken, storage: up };
 		const result = planAfter(30, { reads, settings: { agentProbe } });
 		assert.equal(decideProtection(result, []).get('n1')?.code, 'address-taken');

@@ -10,29 +10,29 @@ import {
 } from '../../../../handlers/lib/decide/network/snapshot.ts';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import {
-	beside,
-	but,
-	entries,
-	fallen,
-	type Given,
-	gatesOf,
+	closedGatesOf,
+	failedHostState,
+	healthyExcept,
+	healthyHosts,
 	incidentOf,
-	notified,
-	notifiedOf,
+	kvEntries,
+	notifiedIncidentOf,
+	overrideOf,
 	planAfter,
-	quiet,
+	plannedNotifications,
 	readingOf,
 	readsOf,
 	settings,
 	snapshotsOf,
 	uptime,
 	viewOf,
-	wordOf,
+	type WorldSpec,
+	withViews,
 	worldOf,
 } from '../../../fixtures/memory/world.ts';
 
-const dead = but({ n1: 'down/down/down' });
-const storageDown = but({ n1: 'up/up/down' });
+const dead = healthyExcept({ n1: 'down/down/down' });
+const storageDown = healthyExcept({ n1: 'up/up/down' });
 
 for (const [healths, verdict] of [
 	['up/up/down', 'recovery'],
@@ -43,7 +43,7 @@ for (const [healths, verdict] of [
 	['down/down/alive', 'none'],
 ] as const) {
 	test(`the vector ${healths} has the verdict ${verdict}`, () => {
-		const world = beside(worldOf(but({ n1: healths })), { c2: viewOf(dead) });
+		const world = withViews(worldOf(healthyExcept({ n1: healths })), { c2: viewOf(dead) });
 		assert.equal(evaluateHosts(world).get('n1')?.verdict, verdict);
 	});
 }
@@ -54,16 +54,16 @@ for (const probe of ['answered', 'refused', 'silent', 'none'] as const) {
 		const given = { ...storageDown, probes };
 		const result = planAfter(60, given);
 		assert.equal(result.hosts.get('n1')?.verdict === 'recovery', probe === 'silent');
-		assert.deepEqual(notified(result), probe === 'silent' ? ['n1'] : []);
+		assert.deepEqual(plannedNotifications(result), probe === 'silent' ? ['n1'] : []);
 	});
 }
 
 test('the only monitored host is failed if it does not answer a probe', () => {
 	const given = { hosts: { n1: 'up/up/down' }, probes: { 'n1/storage': 'silent' as const } };
-	assert.deepEqual(notified(planAfter(60, given)), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfter(60, given)), ['n1']);
 });
 test('a controller probes two control hosts, and hosts that are failed for another, even on a network that it cannot read', () => {
-	const world = beside(worldOf({ ...dead, unreadable: ['storage'] }), { c2: viewOf(dead) });
+	const world = withViews(worldOf({ ...dead, unreadable: ['storage'] }), { c2: viewOf(dead) });
 	const targets = hostsToProbe(world, evaluateHosts(world));
 	assert.deepEqual(targets['storage'], ['n1']);
 	assert.equal(targets['tenant']?.length, 3);
@@ -84,20 +84,27 @@ test('planned outages are probed last, so that the probe limit does not crowd ou
 		n3: 'down/down/down',
 		w1: 'up/up/up',
 	};
-	const world = worldOf({ hosts, kept: { maintenance: { n1: wordOf() } } });
+	const world = worldOf({ hosts, kv: { maintenance: { n1: overrideOf() } } });
 	const targets = new Set(hostsToProbe(world, evaluateHosts(world))['storage']);
 	assert.deepEqual([...targets], ['n3', 'w1', 'n1', 'n2']);
 });
 test('no host is probed if agent_probe is off', () => {
-	const world = beside(worldOf({ ...dead, settings: { agentProbe: false } }), { c2: viewOf(dead) });
+	const world = withViews(worldOf({ ...dead, settings: { agentProbe: false } }), {
+		c2: viewOf(dead),
+	});
 	assert.deepEqual(hostsToProbe(world, evaluateHosts(world)), {});
 });
 test('if no control host answers, the controller counts as isolated and recovers no host (I5)', () => {
 	const probes = { 'n1/storage': 'silent', 'w001/storage': 'silent' } as const;
 	const noneAnswered = { ...probes, 'w002/storage': 'silent' } as const;
-	assert.deepEqual(notified(planAfter(60, { ...storageDown, probes: noneAnswered })), []);
+	assert.deepEqual(
+		plannedNotifications(planAfter(60, { ...storageDown, probes: noneAnswered })),
+		[],
+	);
 	const answered = { ...probes, 'w002/storage': 'answered' } as const;
-	assert.deepEqual(notified(planAfter(60, { ...storageDown, probes: answered })), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfter(60, { ...storageDown, probes: answered })), [
+		'n1',
+	]);
 });
 
 test('a failed host is probed at its last address, and not at all if that has changed or is taken', () => {
@@ -106,31 +113,39 @@ test('a failed host is probed at its last address, and not at all if that has ch
 	const node = reading?.ok && reading.nodes.get('n1');
 	assert.ok(reading?.ok && node);
 	assert.equal(probeAddress('n1', 'storage', world), 'n1');
-	const moved = { ...reading, nodes: new Map([...reading.nodes, ['n1', { ...node, door: 'x' }]]) };
+	const moved = {
+		...reading,
+		nodes: new Map([...reading.nodes, ['n1', { ...node, address: 'x' }]]),
+	};
 	assert.equal(probeAddress('n1', 'storage', { ...world, reads: { storage: moved } }), null);
-	const taken = { ...reading, livingAt: new Set([...reading.livingAt, 'n1']) };
+	const taken = { ...reading, liveAddresses: new Set([...reading.liveAddresses, 'n1']) };
 	assert.equal(probeAddress('n1', 'storage', { ...world, reads: { storage: taken } }), null);
 	assert.equal(probeAddress('n2', 'storage', { ...world, reads: { storage: taken } }), 'n2');
 });
 
-const forgotten = but({ n1: 'absent/absent/absent' });
-const planAfterVanishing = (kept: Given['kept'], views: Parameters<typeof beside>[1] = {}) =>
-	plan(beside(worldOf({ ...forgotten, kept: { ...kept, snapshots: vanished } }), views));
+const forgotten = healthyExcept({ n1: 'absent/absent/absent' });
+const planAfterVanishing = (kept: WorldSpec['kv'], views: Parameters<typeof withViews>[1] = {}) =>
+	plan(withViews(worldOf({ ...forgotten, kv: { ...kept, snapshots: vanished } }), views));
 const vanished = {
 	management: { ...emptySnapshot, vanished: { n1: 'n1' }, servers: ['c1'] },
 	tenant: { ...emptySnapshot, vanished: { n1: 'n1' } },
 	storage: { ...emptySnapshot, vanished: { n1: 'n1' } },
 };
 test('a failed host that Consul forgets stays failed until Masakari is notified', () => {
-	assert.deepEqual(notified(planAfterVanishing({}, { c1: planAfter(30, dead).view })), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfterVanishing({}, { c1: planAfter(30, dead).view })), [
+		'n1',
+	]);
 	const unsent = incidentOf('n1', -600, { next_try: 0, attempt: { outcome: 'refused' } });
 	assert.equal(planAfterVanishing({ incidents: { n1: unsent } }).view.hosts['n1']?.fell, uptime);
-	assert.deepEqual(notified(planAfterVanishing({})), []);
+	assert.deepEqual(plannedNotifications(planAfterVanishing({})), []);
 });
 test('a vanished host stays failed for a controller that had it down there, unless any has seen it alive since', () => {
 	const yesView = viewOf(dead);
-	const sawAlive = plan(beside(worldOf(allHealthy), { c1: yesView })).view;
-	const elsewhere = { ...yesView, hosts: { n1: fallen(60, { outage: { management: 100 } }) } };
+	const sawAlive = plan(withViews(worldOf(allHealthy), { c1: yesView })).view;
+	const elsewhere = {
+		...yesView,
+		hosts: { n1: failedHostState(60, { outage: { management: 100 } }) },
+	};
 	const servers = ['c1', 'c2', 'c3'];
 	const snapshots = { ...vanished, management: { ...vanished.management, servers } };
 	for (const [views, verdict] of [
@@ -142,53 +157,56 @@ test('a vanished host stays failed for a controller that had it down there, unle
 		[{ c1: yesView, c2: yesView, c3: sawAlive }, 'undecided'],
 		[{ c1: elsewhere }, 'undecided'],
 	] as const) {
-		const world = beside(worldOf({ ...forgotten, kept: { snapshots } }), views);
+		const world = withViews(worldOf({ ...forgotten, kv: { snapshots } }), views);
 		assert.equal(evaluateHosts(world).get('n1')?.verdict, verdict, JSON.stringify(views));
 	}
 	const incidents = { n1: incidentOf('n1', -600, { next_try: 0 }) };
-	const returned = worldOf({ ...forgotten, kept: { snapshots, incidents } });
+	const returned = worldOf({ ...forgotten, kv: { snapshots, incidents } });
 	assert.equal(evaluateHosts(returned).get('n1')?.verdict, 'recovery');
-	assert.equal(evaluateHosts(beside(returned, { c3: sawAlive })).get('n1')?.verdict, 'undecided');
+	assert.equal(
+		evaluateHosts(withViews(returned, { c3: sawAlive })).get('n1')?.verdict,
+		'undecided',
+	);
 });
 test('a vanished host does not stay failed once Masakari is notified or an operator forgets it', () => {
-	const incidents = { n1: notifiedOf('n1', -600) };
+	const incidents = { n1: notifiedIncidentOf('n1', -600) };
 	const { view } = planAfterVanishing(
 		{ incidents },
-		{ c1: planAfter(30, { ...dead, kept: { incidents } }).view },
+		{ c1: planAfter(30, { ...dead, kv: { incidents } }).view },
 	);
-	assert.deepEqual(notified(planAfterVanishing({}, { c1: view })), []);
-	const unlisted = beside(worldOf(forgotten), { c1: planAfter(30, dead).view });
-	const snapshots = currentSnapshots(settings, {}, { snapshots: entries({}) });
+	assert.deepEqual(plannedNotifications(planAfterVanishing({}, { c1: view })), []);
+	const unlisted = withViews(worldOf(forgotten), { c1: planAfter(30, dead).view });
+	const snapshots = currentSnapshots(settings, {}, { snapshots: kvEntries({}) });
 	assert.deepEqual(plan({ ...unlisted, snapshots }).view.hosts, {});
 });
 test('a host that left and was forgotten stays forgotten while one network after another drops it (I4)', () => {
 	const snapshots = snapshotsOf(readsOf({ n2: 'up/up/up' }));
-	const views = { c1: planAfter(60, but({ n1: 'left/left/left' })).view };
+	const views = { c1: planAfter(60, healthyExcept({ n1: 'left/left/left' })).view };
 	for (const healths of ['left/left/left', 'left/left/absent']) {
-		const result = planAfter(60, { ...but({ n1: healths }), kept: { snapshots } }, views);
-		assert.deepEqual([notified(result), result.view.hosts], [[], {}]);
+		const result = planAfter(60, { ...healthyExcept({ n1: healths }), kv: { snapshots } }, views);
+		assert.deepEqual([plannedNotifications(result), result.view.hosts], [[], {}]);
 	}
 });
 
 test('a recovered host that is back without its storage agent is probed, so that it does not stay failed', () => {
-	const incidents = { n1: notifiedOf('n1', -600) };
-	const world = worldOf({ ...storageDown, kept: { incidents } });
+	const incidents = { n1: notifiedIncidentOf('n1', -600) };
+	const world = worldOf({ ...storageDown, kv: { incidents } });
 	assert.equal(hostsToProbe(world, evaluateHosts(world))['storage']?.at(-1), 'n1');
 });
 test('only controllers that are Raft peers have a vote', () => {
 	const nonPeer = { x1: viewOf(allHealthy) };
 	const views = { ...nonPeer, x2: viewOf(allHealthy), x3: viewOf(allHealthy) };
-	assert.deepEqual(gatesOf(planAfter(30, dead, views)), []);
+	assert.deepEqual(closedGatesOf(planAfter(30, dead, views)), []);
 });
 test('until the hub has been read for the first time, every live view counts (I1)', () => {
 	const { tenant = emptySnapshot, storage: storageSnapshot = emptySnapshot } =
 		worldOf(dead).snapshots;
 	const kept = { snapshots: { tenant, storage: storageSnapshot } };
-	const given = { ...dead, unreadable: ['management'], kept };
+	const given = { ...dead, unreadable: ['management'], kv: kept };
 	const views = { c2: viewOf(allHealthy), c3: viewOf(allHealthy) };
-	assert.deepEqual(gatesOf(planAfter(30, given, views)), ['outvoted']);
+	assert.deepEqual(closedGatesOf(planAfter(30, given, views)), ['outvoted']);
 });
-const allHealthy: Given = { hosts: quiet };
+const allHealthy: WorldSpec = { hosts: healthyHosts };
 
 test('a host whose clone replaced it in the catalog is failed if gossip has it down and a probe goes unanswered', () => {
 	const missingFromCatalog = {
@@ -200,7 +218,7 @@ test('a host whose clone replaced it in the catalog is failed if gossip has it d
 		tenant: missingFromCatalog,
 		storage: missingFromCatalog,
 	};
-	const verdictOf = (given: Given) =>
+	const verdictOf = (given: WorldSpec) =>
 		evaluateHosts(worldOf({ reads, ...given })).get('n1')?.verdict;
 	assert.equal(verdictOf({ probes: { 'n1/storage': 'silent' } }), 'recovery');
 	assert.equal(verdictOf({ probes: { 'n1/storage': 'refused' } }), 'none');

@@ -13,8 +13,8 @@ import { emptySnapshot } from '../../../../handlers/lib/decide/network/snapshot.
 import type { ReachChecks } from '../../../../handlers/lib/model/health.ts';
 import { defaultMatrix } from '../../../../handlers/lib/model/matrix.ts';
 import { decideFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
-import { brief } from '../../../fixtures/findings.ts';
-import { but, networks, planAfter, worldOf } from '../../../fixtures/memory/world.ts';
+import { summarizeFinding } from '../../../fixtures/findings.ts';
+import { healthyExcept, networks, planAfter, worldOf } from '../../../fixtures/memory/world.ts';
 import { incident } from '../../../fixtures/samples/values.ts';
 
 /** The reach checks of n1 in one catalog: the given ones pass, and one more fails. */
@@ -58,7 +58,7 @@ for (const [what, healths, reachChecks, storage] of [
 	['has left storage', 'up/up/left', { management: checksPassing('storage-1') }, 'left'],
 ] as const) {
 	test(`storage is ${storage} for a host that ${what}`, () => {
-		const world = worldOf({ ...but({ n1: healths }), reachChecks });
+		const world = worldOf({ ...healthyExcept({ n1: healths }), reachChecks });
 		assert.equal(evaluateHost('n1', world).vector['storage'], storage);
 	});
 }
@@ -67,7 +67,7 @@ test('a host that is a controller must reach two controllers, because one may be
 	const snapshots = { storage: { ...emptySnapshot, servers: ['n1'] } };
 	const verdictOf = (management: ReachChecks) =>
 		evaluateHost('n1', {
-			...worldOf(but({ n1: 'up/up/down' })),
+			...worldOf(healthyExcept({ n1: 'up/up/down' })),
 			snapshots,
 			reachChecks: { management },
 		}).verdict;
@@ -76,7 +76,9 @@ test('a host that is a controller must reach two controllers, because one may be
 });
 
 test('reach checks are read only for suspect hosts, and only on networks where they are up', () => {
-	const world = worldOf(but({ n1: 'up/down/down', n2: 'down/down/down', n3: 'down/up/up' }));
+	const world = worldOf(
+		healthyExcept({ n1: 'up/down/down', n2: 'down/down/down', n3: 'down/up/up' }),
+	);
 	assert.deepEqual(hostsNeedingReachChecks(evaluateHosts(world), world), [['management', ['n1']]]);
 });
 
@@ -95,16 +97,19 @@ test('an agent checks only the networks whose loss can cause the recovery of its
 });
 
 test('a host whose reach checks cannot be read becomes critical (I9)', () => {
-	const result = planAfter(30, { ...but({ n1: 'up/up/down' }), reachChecks: { tenant: null } });
-	assert.deepEqual(decideFindings(result).map(brief), ['2 host-undecided n1']);
+	const result = planAfter(30, {
+		...healthyExcept({ n1: 'up/up/down' }),
+		reachChecks: { tenant: null },
+	});
+	assert.deepEqual(decideFindings(result).map(summarizeFinding), ['2 host-undecided n1']);
 });
 
 test('a recovered host counts as back by its reach checks only once they cannot be stale (I2)', () => {
 	const notifiedIncident = { ...incident, attempt: { ...incident.attempt, committed_at: 0 } };
 	const given = {
-		...but({ n1: 'down/up/down' }),
+		...healthyExcept({ n1: 'down/up/down' }),
 		reachChecks: { tenant: checksPassing('storage-1') },
-		kept: { incidents: { n1: notifiedIncident } },
+		kv: { incidents: { n1: notifiedIncident } },
 	};
 	const first = worldOf(given);
 	const last = nextState(evaluateHost('n1', first), first) ?? undefined;

@@ -5,40 +5,43 @@ import { test } from 'node:test';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import type { View } from '../../../../handlers/lib/model/kv.ts';
 import {
-	all,
-	but,
-	type Given,
-	gatesOf,
+	closedGatesOf,
+	healthyExcept,
+	healthyHosts,
 	hostNames,
 	incidentOf,
-	later,
-	notified,
-	notifiedOf,
+	notifiedIncidentOf,
 	planAfter,
-	play,
-	quiet,
+	planAfterTimeline,
+	planFromView,
+	plannedNotifications,
 	uptime,
+	type WorldSpec,
+	withSameHealth,
 	worldOf,
 } from '../../../fixtures/memory/world.ts';
 
-const dead = but({ n1: 'down/down/down' });
-const storageDown = but({ n1: 'up/up/down' });
+const dead = healthyExcept({ n1: 'down/down/down' });
+const storageDown = healthyExcept({ n1: 'up/up/down' });
 
 test('an unreachable host is recovered after 15 s, and the plan schedules that time', () => {
 	const first = plan(worldOf(dead));
-	assert.deepEqual([notified(first), first.next], [[], uptime + 15]);
-	assert.deepEqual(notified(later(dead, 14, first.view)), []);
-	assert.deepEqual(notified(later(dead, 15, first.view)), ['n1']);
+	assert.deepEqual([plannedNotifications(first), first.next], [[], uptime + 15]);
+	assert.deepEqual(plannedNotifications(planFromView(dead, 14, first.view)), []);
+	assert.deepEqual(plannedNotifications(planFromView(dead, 15, first.view)), ['n1']);
 });
 test('a new catalog index restarts the grace period, and the same index does not', () => {
 	const { view } = plan(worldOf(dead));
-	assert.deepEqual(notified(later({ ...dead, index: 101 }, 20, view)), []);
-	assert.deepEqual(notified(later(dead, 600, view)), ['n1']);
+	assert.deepEqual(plannedNotifications(planFromView({ ...dead, index: 101 }, 20, view)), []);
+	assert.deepEqual(plannedNotifications(planFromView(dead, 600, view)), ['n1']);
 	const partlyReachable = plan(worldOf(storageDown)).view;
-	assert.deepEqual(notified(later({ ...storageDown, index: 101 }, 600, partlyReachable)), []);
+	assert.deepEqual(
+		plannedNotifications(planFromView({ ...storageDown, index: 101 }, 600, partlyReachable)),
+		[],
+	);
 });
 test('another network of the host that flaps does not start a new outage', () => {
-	const flap = play([
+	const flap = planAfterTimeline([
 		[0, storageDown],
 		[10, dead],
 		[15, storageDown],
@@ -46,13 +49,13 @@ test('another network of the host that flaps does not start a new outage', () =>
 	assert.equal(flap.view.hosts['n1']?.began, uptime);
 });
 test('a partly reachable host is recovered after four times confirm (I1)', () => {
-	assert.deepEqual(notified(planAfter(59, storageDown)), []);
-	assert.deepEqual(notified(planAfter(60, storageDown)), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfter(59, storageDown)), []);
+	assert.deepEqual(plannedNotifications(planAfter(60, storageDown)), ['n1']);
 });
 test('the grace period restarts when a host becomes unreachable, however long storage was down before (I1)', () => {
 	const after = (seconds: number) =>
-		notified(
-			play([
+		plannedNotifications(
+			planAfterTimeline([
 				[0, storageDown],
 				[30, dead],
 				[30 + seconds, dead],
@@ -61,10 +64,10 @@ test('the grace period restarts when a host becomes unreachable, however long st
 	assert.deepEqual([after(14), after(15)], [[], ['n1']]);
 });
 test('a single observation of a crashing host does not count as having seen it alive', () => {
-	const dying = but({ n1: 'down/up/up' });
-	assert.equal(play([[0, dying]]).view.hosts['n1']?.back, null);
+	const dying = healthyExcept({ n1: 'down/up/up' });
+	assert.equal(planAfterTimeline([[0, dying]]).view.hosts['n1']?.back, null);
 	assert.equal(
-		play([
+		planAfterTimeline([
 			[0, dying],
 			[10, dying],
 		]).view.hosts['n1']?.back,
@@ -78,41 +81,44 @@ test('an unreadable network neither allows a recovery nor restarts the grace per
 		[10, storageUnreadable],
 		[20, storageUnreadable],
 	] as const;
-	assert.deepEqual(notified(play(steps)), []);
-	assert.deepEqual(notified(play([...steps, [21, dead]])), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfterTimeline(steps)), []);
+	assert.deepEqual(plannedNotifications(planAfterTimeline([...steps, [21, dead]])), ['n1']);
 });
 test('the grace period restarts in a restarted container, which has the same boot id and a lower uptime', () => {
 	const { view } = planAfter(30, dead);
 	const afterRestart = -uptime + 60;
-	const first = later(dead, afterRestart, view);
-	assert.deepEqual(notified(later(dead, afterRestart + 15, first.view)), ['n1']);
+	const first = planFromView(dead, afterRestart, view);
+	assert.deepEqual(plannedNotifications(planFromView(dead, afterRestart + 15, first.view)), ['n1']);
 });
 test('after a reboot a host is still failed or back, and that is confirmed anew', () => {
 	const rebooted = (view: View) => ({ ...view, boot_id: 'boot-0' });
 	const { view } = planAfter(30, dead);
-	const first = later(dead, 40, rebooted(view));
-	assert.deepEqual(notified(first), []);
-	assert.deepEqual(notified(later(dead, 55, first.view)), ['n1']);
-	const notifiedKv = { incidents: { n1: notifiedOf('n1', 20) } };
-	const healthy = { ...but({}), kept: notifiedKv };
-	const back = rebooted(later(healthy, 40, view).view);
-	assert.equal(later(healthy, 50, back).view.hosts['n1']?.back, uptime + 50);
+	const first = planFromView(dead, 40, rebooted(view));
+	assert.deepEqual(plannedNotifications(first), []);
+	assert.deepEqual(plannedNotifications(planFromView(dead, 55, first.view)), ['n1']);
+	const notifiedKv = { incidents: { n1: notifiedIncidentOf('n1', 20) } };
+	const healthy = { ...healthyExcept({}), kv: notifiedKv };
+	const back = rebooted(planFromView(healthy, 40, view).view);
+	assert.equal(planFromView(healthy, 50, back).view.hosts['n1']?.back, uptime + 50);
 });
 test("the time since a host's return restarts if the controller could not observe it meanwhile", () => {
-	const healthy = { ...but({}), kept: { incidents: { n1: incidentOf('n1', 20) } } };
+	const healthy = { ...healthyExcept({}), kv: { incidents: { n1: incidentOf('n1', 20) } } };
 	const steps = [
 		[0, dead],
 		[30, healthy],
 		[40, { ...healthy, unreadable: ['storage'] }],
 		[90, healthy],
 	] as const;
-	assert.equal(play(steps).view.hosts['n1']?.back, uptime + 90);
+	assert.equal(planAfterTimeline(steps).view.hosts['n1']?.back, uptime + 90);
 });
 test("a host that was recovered since this controller's last cycle counts as back only from now (I2)", () => {
 	const { view } = planAfter(0, { ...storageDown, probes: { 'n1/storage': 'answered' } });
 	assert.equal(view.hosts['n1']?.back, uptime);
-	const notifiedKv = { ...but({}), kept: { incidents: { n1: notifiedOf('n1', 40) } } };
-	assert.equal(later(notifiedKv, 50, view).view.hosts['n1']?.back, uptime + 50);
+	const notifiedKv = {
+		...healthyExcept({}),
+		kv: { incidents: { n1: notifiedIncidentOf('n1', 40) } },
+	};
+	assert.equal(planFromView(notifiedKv, 50, view).view.hosts['n1']?.back, uptime + 50);
 });
 test('if the process was suspended during a probe, the host counts as back from the end of the probe', () => {
 	const world = worldOf({ ...storageDown, probes: { 'n1/storage': 'answered' } });
@@ -120,50 +126,60 @@ test('if the process was suspended during a probe, the host counts as back from 
 	assert.equal(view.hosts['n1']?.back, uptime + 63);
 });
 test('a recovered host does not start a new outage after its networks were unreadable', () => {
-	const kept = { incidents: { n2: notifiedOf('n2', -90_000) } };
-	const old = { ...but({ n2: 'down/down/down' }), kept };
-	const twoDead = { ...but({ n1: 'down/down/down', n2: 'down/down/down' }), kept };
+	const kept = { incidents: { n2: notifiedIncidentOf('n2', -90_000) } };
+	const old = { ...healthyExcept({ n2: 'down/down/down' }), kv: kept };
+	const twoDead = { ...healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' }), kv: kept };
 	const steps = [
 		[0, old],
 		[10, { ...old, unreadable: ['storage'] }],
 		[20, twoDead],
 		[35, twoDead],
 	] as const;
-	assert.deepEqual(notified(play(steps)), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfterTimeline(steps)), ['n1']);
 });
 test('a tenant cluster without a leader does not prevent a recovery', () => {
-	assert.deepEqual(notified(planAfter(30, { ...dead, unreadable: ['tenant'] })), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfter(30, { ...dead, unreadable: ['tenant'] })), [
+		'n1',
+	]);
 });
 
-const answering = (n1: string): Given => ({ ...but({ n1 }), probes: { 'n1/storage': 'answered' } });
+const answering = (n1: string): WorldSpec => ({
+	...healthyExcept({ n1 }),
+	probes: { 'n1/storage': 'answered' },
+});
 for (const [what, beforeCrash, healths, isReported] of [
 	['management', 'left/up/up', 'left/down/down', true],
 	['storage', 'up/up/left', 'down/down/left', false],
 ] as const) {
 	test(`a host that crashes 5 min after its ${what} agent left is ${isReported ? 'recovered' : 'undecided'}`, () => {
-		const crashed = but({ n1: healths });
+		const crashed = healthyExcept({ n1: healths });
 		const after = (seconds: number) =>
-			play([
+			planAfterTimeline([
 				[0, answering(beforeCrash)],
 				[seconds, answering(beforeCrash)],
 				[seconds + 10, crashed],
 				[seconds + 25, crashed],
 			]);
-		assert.deepEqual(gatesOf(after(280)), ['leaving']);
-		assert.deepEqual(notified(after(300)), isReported ? ['n1'] : []);
-		assert.deepEqual(notified(later(but({ n1: 'left/left/left' }), 340, after(300).view)), []);
+		assert.deepEqual(closedGatesOf(after(280)), ['leaving']);
+		assert.deepEqual(plannedNotifications(after(300)), isReported ? ['n1'] : []);
+		assert.deepEqual(
+			plannedNotifications(
+				planFromView(healthyExcept({ n1: 'left/left/left' }), 340, after(300).view),
+			),
+			[],
+		);
 	});
 }
 
 test('a host that leaves management while its storage fails counts as shutting down, however long that takes', () => {
-	const leaving = but({ n1: 'left/up/down' });
+	const leaving = healthyExcept({ n1: 'left/up/down' });
 	const steps = [0, 320].map((at) => [at, leaving] as const);
-	assert.deepEqual(gatesOf(play(steps)), ['leaving']);
+	assert.deepEqual(closedGatesOf(planAfterTimeline(steps)), ['leaving']);
 });
 
 test('an old answer to a probe does not hold the host for the other controllers', () => {
 	const answered = { ...storageDown, probes: { 'n1/storage': 'answered' } } as const;
-	const view = play([
+	const view = planAfterTimeline([
 		[0, dead],
 		[10, answered],
 		[20, { ...storageDown, unreadable: ['storage'] }],
@@ -172,14 +188,14 @@ test('an old answer to a probe does not hold the host for the other controllers'
 });
 
 test('hosts without an agent do not crowd a failed host out of the view', () => {
-	const hosts = { ...all(hostNames(1500), 'left/up/up'), z1: 'down/down/down' };
-	assert.deepEqual(notified(planAfter(30, { hosts })), ['z1']);
+	const hosts = { ...withSameHealth(hostNames(1500), 'left/up/up'), z1: 'down/down/down' };
+	assert.deepEqual(plannedNotifications(planAfter(30, { hosts })), ['z1']);
 });
 test('a thousand hosts in maintenance do not crowd a failed host out of the view', () => {
 	const consulMaint = { storage: hostNames(1100) };
-	const hosts = { ...all(hostNames(1100), 'down/down/down'), z1: 'down/down/down' };
-	assert.deepEqual(notified(planAfter(30, { hosts, consulMaint })), ['z1']);
+	const hosts = { ...withSameHealth(hostNames(1100), 'down/down/down'), z1: 'down/down/down' };
+	assert.deepEqual(plannedNotifications(planAfter(30, { hosts, consulMaint })), ['z1']);
 });
 test('no state is stored for a healthy host', () => {
-	assert.deepEqual(plan(worldOf({ hosts: quiet })).view.hosts, {});
+	assert.deepEqual(plan(worldOf({ hosts: healthyHosts })).view.hosts, {});
 });

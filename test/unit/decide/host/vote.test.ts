@@ -5,34 +5,36 @@ import { test } from 'node:test';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import type { View } from '../../../../handlers/lib/model/kv.ts';
 import {
-	beside,
-	but,
-	type Given,
-	gatesOf,
-	notified,
+	closedGatesOf,
+	healthyExcept,
+	healthyHosts,
 	planAfter,
-	quiet,
+	plannedNotifications,
 	viewOf,
+	type WorldSpec,
+	withViews,
 	worldOf,
 } from '../../../fixtures/memory/world.ts';
 
-const dead = but({ n1: 'down/down/down' });
+const dead = healthyExcept({ n1: 'down/down/down' });
 const yesView = viewOf(dead);
-const noView = viewOf({ hosts: quiet });
+const noView = viewOf({ hosts: healthyHosts });
 /** The view of another controller that observes `given` while n1 is failed for c1. */
-const peerView = (given: Given) =>
-	plan(beside(worldOf({ self: 'c9', ...given }), { c1: yesView })).view;
+const peerView = (given: WorldSpec) =>
+	plan(withViews(worldOf({ self: 'c9', ...given }), { c1: yesView })).view;
 
 const otherConfiguration = { ...yesView, configuration: 'other' };
-const restarted = peerView(but({ n1: 'suspect/suspect/suspect' }));
+const restarted = peerView(healthyExcept({ n1: 'suspect/suspect/suspect' }));
 const storageUnreadable = peerView({ ...dead, unreadable: ['storage'] });
 /** A controller that saw n1 alive after it failed for c1, and now cannot read storage. */
-const unreadable = worldOf({ hosts: quiet, self: 'c9', unreadable: ['storage'], at: 10 });
-const sawAlive = plan(beside(unreadable, { c1: yesView, c9: peerView({ hosts: quiet }) })).view;
+const unreadable = worldOf({ hosts: healthyHosts, self: 'c9', unreadable: ['storage'], at: 10 });
+const sawAlive = plan(
+	withViews(unreadable, { c1: yesView, c9: peerView({ hosts: healthyHosts }) }),
+).view;
 const otherAndUnreadable = { ...storageUnreadable, configuration: 'other' };
-const aliveInGossip = peerView(but({ n1: 'alive/alive/alive' }));
-const storm = viewOf(but({ n1: 'down/down/down', n2: 'down/down/down' }));
-const left = viewOf(but({ n1: 'left/left/left' }));
+const aliveInGossip = peerView(healthyExcept({ n1: 'alive/alive/alive' }));
+const storm = viewOf(healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' }));
+const left = viewOf(healthyExcept({ n1: 'left/left/left' }));
 for (const [what, others, isReported] of [
 	['no other controller is alive', {}, true],
 	['both others have it failed', { c2: yesView, c3: yesView }, true],
@@ -61,41 +63,52 @@ for (const [what, others, isReported] of [
 	test(`a failed host is ${isReported ? 'recovered' : 'held'} if ${what}`, () => {
 		const result = planAfter(30, dead, others);
 		const expected = isReported ? [['n1'], []] : [[], ['outvoted']];
-		assert.deepEqual([notified(result), gatesOf(result)], expected);
+		assert.deepEqual([plannedNotifications(result), closedGatesOf(result)], expected);
 	});
 }
 test('a view that does not parse votes no while its controller is alive, and is ignored otherwise', () => {
 	const broken = { key: 'controllers/c2', error: 'no JSON' };
 	const live = { unreadable: [{ ...broken, session: 's' }] };
-	assert.deepEqual(gatesOf(planAfter(30, { ...dead, kept: live })), ['outvoted']);
-	assert.deepEqual(notified(planAfter(30, { ...dead, kept: { unreadable: [broken] } })), ['n1']);
+	assert.deepEqual(closedGatesOf(planAfter(30, { ...dead, kv: live })), ['outvoted']);
+	assert.deepEqual(plannedNotifications(planAfter(30, { ...dead, kv: { unreadable: [broken] } })), [
+		'n1',
+	]);
 });
 test('a controller that waits for votes evaluates again within a second', () => {
 	const result = planAfter(30, dead, { c2: noView, c3: noView });
 	assert.equal(result.next, result.world.uptime + 1);
 });
 
-const upOnTenantOnly = but({ n1: 'down/up/down' });
-const withoutTenant = (given: Given): Given => ({ ...given, unreadable: ['tenant'] });
+const upOnTenantOnly = healthyExcept({ n1: 'down/up/down' });
+const withoutTenant = (given: WorldSpec): WorldSpec => ({ ...given, unreadable: ['tenant'] });
 
 test('a host that only the others see up gets the grace period of a partly reachable host (I1)', () => {
 	const others = { c2: viewOf(upOnTenantOnly) };
-	assert.deepEqual(notified(planAfter(50, withoutTenant(upOnTenantOnly), others)), []);
-	assert.deepEqual(notified(planAfter(60, withoutTenant(upOnTenantOnly), others)), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfter(50, withoutTenant(upOnTenantOnly), others)), []);
+	assert.deepEqual(plannedNotifications(planAfter(60, withoutTenant(upOnTenantOnly), others)), [
+		'n1',
+	]);
 });
 
 test('its grace period restarts when the others lose it, too', () => {
-	const unreachable = but({ n1: 'down/down/down' });
+	const unreachable = healthyExcept({ n1: 'down/down/down' });
 	const cycleAt = (at: number, c1: View) =>
-		plan(beside(worldOf({ ...withoutTenant(unreachable), at }), { c1, c2: viewOf(unreachable) }));
+		plan(
+			withViews(worldOf({ ...withoutTenant(unreachable), at }), { c1, c2: viewOf(unreachable) }),
+		);
 	const first = cycleAt(
 		0,
 		planAfter(30, withoutTenant(upOnTenantOnly), { c2: viewOf(upOnTenantOnly) }).view,
 	);
-	assert.deepEqual([notified(first), notified(cycleAt(15, first.view))], [[], ['n1']]);
+	assert.deepEqual(
+		[plannedNotifications(first), plannedNotifications(cycleAt(15, first.view))],
+		[[], ['n1']],
+	);
 });
 
 test('a snapshot that no controller can update does not make a host partly reachable', () => {
 	const others = { c2: viewOf(withoutTenant(upOnTenantOnly)) };
-	assert.deepEqual(notified(planAfter(20, withoutTenant(upOnTenantOnly), others)), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfter(20, withoutTenant(upOnTenantOnly), others)), [
+		'n1',
+	]);
 });

@@ -5,11 +5,11 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import {
 	expandRanges,
-	includedOf,
+	hostMatcher,
+	includedHosts,
 	matchesOf,
 	maxExpandedNames,
-	searchIn,
-	underOwnNames,
+	rekeyByHost,
 } from '../../../../handlers/lib/decide/network/host-match.ts';
 
 const seeded = { seed: 26, numRuns: 300 };
@@ -57,13 +57,13 @@ for (const [name, hosts] of [
 	['n.*', []],
 ] as const) {
 	test(`${name} matches ${hosts.join(' and ') || 'no host'}`, () => {
-		assert.deepEqual(searchIn(known)(name), hosts);
+		assert.deepEqual(hostMatcher(known)(name), hosts);
 	});
 }
 
 test('an ambiguous name includes no host, and excludes all that it matches', () => {
 	const included = (include: string[], exclude: string[]) => [
-		...includedOf(known, { include, exclude, servers: false }),
+		...includedHosts(known, { include, exclude, servers: false }),
 	];
 	assert.deepEqual(included(['n[2:5]'], []), ['n2.example.org', 'n3']);
 	assert.deepEqual(included(['n*'], ['n5', 'N1', 'n2,n3.example.org']), ['n1.lab']);
@@ -71,7 +71,7 @@ test('an ambiguous name includes no host, and excludes all that it matches', () 
 
 test('a host whose name cannot be stored in KV is not monitored', () => {
 	const names = new Set(['__proto__', 'constructor', 'n'.repeat(256)]);
-	assert.equal(includedOf(names, { include: ['*'], exclude: [], servers: false }).size, 0);
+	assert.equal(includedHosts(names, { include: ['*'], exclude: [], servers: false }).size, 0);
 });
 
 for (const [what, names, hosts] of [
@@ -87,7 +87,7 @@ for (const [what, names, hosts] of [
 ] as const) {
 	test(`in Masakari and fencing.yaml, ${what}`, () => {
 		const entries = new Map(names.split(' ').map((name) => [name, name]));
-		assert.equal([...underOwnNames(entries, known).keys()].join(' '), hosts);
+		assert.equal([...rekeyByHost(entries, known).keys()].join(' '), hosts);
 	});
 }
 
@@ -116,7 +116,7 @@ test('no expression causes an error, and an exact name matches only that host', 
 test('a pattern matches the same names as the equivalent regular expression', () => {
 	const property = fc.property(textOf('ab**?'), textOf('ab'), (pattern, host) => {
 		const expression = new RegExp(`^${pattern.replaceAll('?', '.').replaceAll('*', '.*')}$`);
-		assert.equal(searchIn(new Set([host]))(pattern).length === 1, expression.test(host));
+		assert.equal(hostMatcher(new Set([host]))(pattern).length === 1, expression.test(host));
 	});
 	fc.assert(property, seeded);
 });
@@ -125,7 +125,7 @@ test('no entry is lost when entries are rekeyed to their hosts', () => {
 	const names = fc.array(fc.constantFrom('a', 'a.', 'a.b', 'a.c', 'a.b.c', 'b'));
 	const property = fc.property(names, names, (entryNames, hostNames) => {
 		const entries = new Map(entryNames.map((name) => [name, name]));
-		assert.deepEqual([...underOwnNames(entries, new Set(hostNames)).values()], [...entries.keys()]);
+		assert.deepEqual([...rekeyByHost(entries, new Set(hostNames)).values()], [...entries.keys()]);
 	});
 	fc.assert(property, seeded);
 });

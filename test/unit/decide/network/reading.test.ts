@@ -79,7 +79,7 @@ test('a failed host keeps its last address, even if its name in capitals failed 
 	const members = [member('n1', failed), member('N1', failed)];
 	for (const order of [members, members.toReversed()]) {
 		const reading = read({ checks: [check('N1', 'critical')], members: order }, previous);
-		assert.equal(reading.nodes.get('n1')?.door, 'n1');
+		assert.equal(reading.nodes.get('n1')?.address, 'n1');
 	}
 });
 

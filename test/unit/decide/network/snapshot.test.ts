@@ -10,8 +10,14 @@ import {
 	vectorsOf,
 } from '../../../../handlers/lib/decide/network/snapshot.ts';
 import type { Snapshot } from '../../../../handlers/lib/model/kv.ts';
-import { isSame, type ProbeResult } from '../../../../handlers/lib/model/world.ts';
-import { all, hostNames, now, readingOf, settings } from '../../../fixtures/memory/world.ts';
+import { isSameJson, type ProbeResult } from '../../../../handlers/lib/model/world.ts';
+import {
+	hostNames,
+	now,
+	readingOf,
+	settings,
+	withSameHealth,
+} from '../../../fixtures/memory/world.ts';
 
 const states = ['up', 'down', 'left', 'vanished', 'unknown'] as const;
 const stateOf = (snapshot: Snapshot) => states.filter((state) => 'n1' in snapshot[state]).join();
@@ -139,14 +145,14 @@ test("a host's vector is unknown on a network where it vanished or was never lis
 test('the same read gives the same snapshot, so that KV is not written needlessly', () => {
 	const reading = readingOf({ n2: 'up', n1: 'down', n3: 'suspect' }, ['n2']);
 	const once = decideSnapshot(emptySnapshot, reading);
-	assert.ok(isSame(once, decideSnapshot(once, reading)));
-	assert.ok(!isSame(once, decideSnapshot(once, readingOf({ n2: 'down' }))));
+	assert.ok(isSameJson(once, decideSnapshot(once, reading)));
+	assert.ok(!isSameJson(once, decideSnapshot(once, readingOf({ n2: 'down' }))));
 });
 test('10,000 nodes fit into one KV value', () => {
 	const names = hostNames(10_000, 'compute-rack12-');
-	const reading = readingOf(all(names, 'up'));
+	const reading = readingOf(withSameHealth(names, 'up'));
 	const nodes = [...reading.nodes].map(([host, node], i) => {
-		return [host, { ...node, door: `10.200.${i >> 8}.${i & 255}` }] as const;
+		return [host, { ...node, address: `10.200.${i >> 8}.${i & 255}` }] as const;
 	});
 	const snapshot = decideSnapshot(emptySnapshot, { ...reading, nodes: new Map(nodes) });
 	const bytes = JSON.stringify(snapshot).length;

@@ -12,7 +12,7 @@ import {
 	beginAttempt,
 	decideOutcome,
 	isLookUpDue,
-	nextAttempt,
+	nextAttemptAt,
 	withOutcome,
 } from '../../../../handlers/lib/decide/recovery/attempts.ts';
 import type { PostAnswer } from '../../../../handlers/lib/decide/recovery/notification.ts';
@@ -20,11 +20,11 @@ import type { Incident, Outcome } from '../../../../handlers/lib/model/incident.
 import type { NotificationRow } from '../../../../handlers/lib/model/openstack.ts';
 import { parseIncident } from '../../../../handlers/lib/schema/kv/stored.ts';
 import {
-	frozen,
+	deepFreeze,
 	incidentOf,
-	notifiedOf,
+	notificationRowOf,
+	notifiedIncidentOf,
 	now,
-	rowOf,
 	timeAt,
 } from '../../../fixtures/memory/world.ts';
 
@@ -58,7 +58,7 @@ for (const outcome of outcomes) {
 	test(`after ${outcome ?? 'an unknown outcome'} the generated time is ${isRenewed ? 'a new one' : 'the same'} (I2)`, () => {
 		const attempt = { number: 3, look_ups: [1, 2], error: 'x', ...(outcome && { outcome }) };
 		const before = incidentOf('n1', -300, { attempt });
-		const next = beginAttempt(frozen(before), host, start);
+		const next = beginAttempt(deepFreeze(before), host, start);
 		assert.deepEqual(next.generated_times, isRenewed ? [timeAt(-300), timeAt(0)] : [timeAt(-300)]);
 		assert.deepEqual(next.attempt, {
 			number: 4,
@@ -80,11 +80,11 @@ test('the back-off doubles from 10 s to 5 min, with jitter over its upper half',
 // The outcome of an answer
 
 const openIncident = incidentOf('n1', -5);
-const ownRow = rowOf('n1', -5);
+const ownRow = notificationRowOf('n1', -5);
 const foreignRows: readonly NotificationRow[] = [
-	rowOf('n1', -6),
-	rowOf('n1', -5, { host_status: 'UNKNOWN' }),
-	rowOf('n1', -5, { event: 'STARTED' }),
+	notificationRowOf('n1', -6),
+	notificationRowOf('n1', -5, { host_status: 'UNKNOWN' }),
+	notificationRowOf('n1', -5, { event: 'STARTED' }),
 ];
 const refused = (changes: Partial<Extract<PostAnswer, { kind: 'refused' }>> = {}): PostAnswer => {
 	return { kind: 'refused', error: 'no', scope: 'everywhere', rarely: false, ...changes };
@@ -193,7 +193,7 @@ const withResult = (outcome: Outcome, next_try = openIncident.next_try): Partial
 	return { next_try, attempt: { ...openIncident.attempt, outcome, error: 'no' } };
 };
 const failed = incidentOf('n1', -5, { attempt: { outcome: 'ambiguous', error: '500' } });
-const notified = notifiedOf('n1', -5);
+const notified = notifiedIncidentOf('n1', -5);
 const storageCases: readonly (readonly [
 	string,
 	Incident,
@@ -245,7 +245,7 @@ const storageCases: readonly (readonly [
 ];
 for (const [name, incident, outcome, changes, number = 1] of storageCases) {
 	test(name, () => {
-		const after = withOutcome(frozen(incident), number, outcome, now);
+		const after = withOutcome(deepFreeze(incident), number, outcome, now);
 		assert.deepEqual(after, { ...incident, ...changes });
 	});
 }
@@ -258,10 +258,10 @@ test('two empty look-ups, each 20 s plus the clock skew after the last, allow an
 		return incident.attempt.look_ups.length;
 	};
 	assert.deepEqual([lookUpAt(29), lookUpAt(30), lookUpAt(31), lookUpAt(59)], [0, 1, 1, 1]);
-	assert.deepEqual([isLookUpDue(incident, now + 60_000), nextAttempt(incident)], [true, null]);
+	assert.deepEqual([isLookUpDue(incident, now + 60_000), nextAttemptAt(incident)], [true, null]);
 	assert.equal(lookUpAt(60), 2);
 	assert.deepEqual(
-		[isLookUpDue(incident, now + 90_000), nextAttempt(incident)],
+		[isLookUpDue(incident, now + 90_000), nextAttemptAt(incident)],
 		[false, now + 10_000],
 	);
 });

@@ -11,64 +11,64 @@ import {
 } from '../../../../handlers/lib/decide/recovery/closing.ts';
 import { holdText } from '../../../../handlers/lib/messages/holds.ts';
 import {
-	but,
-	closed,
-	entries,
+	healthyExcept,
+	healthyHosts,
 	incidentOf,
-	later,
-	notifiedOf,
+	kvEntries,
+	notifiedIncidentOf,
 	now,
+	overrideOf,
 	planAfter,
-	play,
-	quiet,
+	planAfterTimeline,
+	planFromView,
+	plannedClosings,
 	viewOf,
-	wordOf,
 	worldOf,
 } from '../../../fixtures/memory/world.ts';
 
-const incidents = { n1: notifiedOf('n1', -600) };
-const back = { ...but({ n1: 'up/down/up' }), kept: { incidents } };
-const dead = but({ n1: 'down/down/down' });
+const incidents = { n1: notifiedIncidentOf('n1', -600) };
+const back = { ...healthyExcept({ n1: 'up/down/up' }), kv: { incidents } };
+const dead = healthyExcept({ n1: 'down/down/down' });
 
 test('an incident is closed once the host has been back for 15 s, for this controller and most others', () => {
-	assert.deepEqual(closed(plan(worldOf(back))), []);
-	assert.deepEqual(closed(planAfter(20, back)), ['n1']);
-	const [down, up] = [viewOf({ ...dead, kept: { incidents } }), viewOf(back)];
-	assert.deepEqual(closed(planAfter(20, back, { c2: down, c3: down })), []);
-	assert.deepEqual(closed(planAfter(20, back, { c2: up, c3: down })), ['n1']);
+	assert.deepEqual(plannedClosings(plan(worldOf(back))), []);
+	assert.deepEqual(plannedClosings(planAfter(20, back)), ['n1']);
+	const [down, up] = [viewOf({ ...dead, kv: { incidents } }), viewOf(back)];
+	assert.deepEqual(plannedClosings(planAfter(20, back, { c2: down, c3: down })), []);
+	assert.deepEqual(plannedClosings(planAfter(20, back, { c2: up, c3: down })), ['n1']);
 	const other = viewOf({ ...back, digest: 'other' });
-	assert.deepEqual(closed(planAfter(20, back, { c2: other, c3: other })), []);
-	assert.deepEqual(closed(planAfter(20, back, { c2: up, c3: other })), ['n1']);
+	assert.deepEqual(plannedClosings(planAfter(20, back, { c2: other, c3: other })), []);
+	assert.deepEqual(plannedClosings(planAfter(20, back, { c2: up, c3: other })), ['n1']);
 });
 test('the 15 s start again if a reported host fails again after a short return', () => {
 	const steps = [
-		[0, { ...dead, kept: { incidents } }],
+		[0, { ...dead, kv: { incidents } }],
 		[10, back],
-		[20, { ...dead, index: 101, kept: { incidents } }],
+		[20, { ...dead, index: 101, kv: { incidents } }],
 		[60, back],
 	] as const;
-	assert.deepEqual(closed(play(steps)), []);
-	assert.deepEqual(closed(play([...steps, [75, back]])), ['n1']);
+	assert.deepEqual(plannedClosings(planAfterTimeline(steps)), []);
+	assert.deepEqual(plannedClosings(planAfterTimeline([...steps, [75, back]])), ['n1']);
 });
 test('a host whose storage agent never returned is back if a probe reaches it', () => {
-	const returned = { ...but({ n1: 'up/up/down' }), kept: { incidents } };
+	const returned = { ...healthyExcept({ n1: 'up/up/down' }), kv: { incidents } };
 	const probes = { 'n1/storage': 'refused' } as const;
-	assert.deepEqual(closed(planAfter(20, { ...returned, probes })), ['n1']);
-	assert.deepEqual(closed(planAfter(20, returned)), []);
+	assert.deepEqual(plannedClosings(planAfter(20, { ...returned, probes })), ['n1']);
+	assert.deepEqual(plannedClosings(planAfter(20, returned)), []);
 });
 test('no incident is closed while a look-up is pending', () => {
 	const pending = { n1: incidentOf('n1', -25) };
-	assert.deepEqual(closed(planAfter(20, { ...back, kept: { incidents: pending } })), []);
+	assert.deepEqual(plannedClosings(planAfter(20, { ...back, kv: { incidents: pending } })), []);
 });
 test('a forgotten incident is closed once Consul no longer has the host down', () => {
-	const forgotten = { n1: notifiedOf('n1', -600, { forgotten: wordOf() }) };
-	assert.deepEqual(closed(planAfter(20, { ...dead, kept: { incidents: forgotten } })), []);
-	assert.deepEqual(closed(plan(worldOf({ kept: { incidents: forgotten } }))), ['n1']);
+	const forgotten = { n1: notifiedIncidentOf('n1', -600, { forgotten: overrideOf() }) };
+	assert.deepEqual(plannedClosings(planAfter(20, { ...dead, kv: { incidents: forgotten } })), []);
+	assert.deepEqual(plannedClosings(plan(worldOf({ kv: { incidents: forgotten } }))), ['n1']);
 });
 
-const stormView = planAfter(30, but({ n1: 'down/down/down', n2: 'down/down/down' })).view;
+const stormView = planAfter(30, healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' })).view;
 test('hosts that gates held until they came back are recorded in the history once', () => {
-	const { steps } = later({ hosts: quiet }, 10, stormView);
+	const { steps } = planFromView({ hosts: healthyHosts }, 10, stormView);
 	const outages = steps.flatMap((step) => (step.kind === 'record-held' ? [step.outage] : []));
 	assert.deepEqual(
 		outages.map(({ name, held }) => [name, held]),
@@ -78,15 +78,15 @@ test('hosts that gates held until they came back are recorded in the history onc
 		],
 	);
 	const held = Object.fromEntries(outages.map((outage) => [outage.name, outage]));
-	assert.deepEqual(later({ hosts: quiet, kept: { held } }, 10, stormView).steps, []);
+	assert.deepEqual(planFromView({ hosts: healthyHosts, kv: { held } }, 10, stormView).steps, []);
 });
 test('a host that was down for less than 15 s is not recorded in the history', () => {
-	const { view } = plan(worldOf(but({ n1: 'down/down/down', n2: 'down/down/down' })));
-	assert.deepEqual(later({ hosts: quiet }, 10, view).steps, []);
+	const { view } = plan(worldOf(healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' })));
+	assert.deepEqual(planFromView({ hosts: healthyHosts }, 10, view).steps, []);
 });
 
 test('STARTED is scheduled only if a notified host came back', () => {
-	const reported = notifiedOf('n1', -600);
+	const reported = notifiedIncidentOf('n1', -600);
 	assert.equal(closedIncident(reported, 'returned', now).started?.state, 'pending');
 	assert.equal(closedIncident(reported, 'forgotten', now).started, undefined);
 	assert.equal(closedIncident(incidentOf('n1', -600), 'returned', now).started, undefined);
@@ -99,7 +99,7 @@ test('an acceptance that arrives after the closing is recorded, and schedules ST
 	assert.equal(recordLateOutcome(late, 1, accepted, now + 9999), late);
 });
 test('a duplicate STARTED counts as accepted, and only a definite refusal ends the retries', () => {
-	const pending = closedIncident(notifiedOf('n1', -600), 'returned', now);
+	const pending = closedIncident(notifiedIncidentOf('n1', -600), 'returned', now);
 	for (const [answer, state] of [
 		[{ kind: 'accepted', uuid: 'u', status: 'new' }, 'accepted'],
 		[{ kind: 'conflict', because: 'duplicate', error: 'e' }, 'accepted'],
@@ -113,9 +113,13 @@ test('a duplicate STARTED counts as accepted, and only a definite refusal ends t
 });
 test('the history keeps 200 records, the last two hours, and never more than 2,000', () => {
 	const historyOf = (count: number, hours: number) => {
-		const closed = closedIncident(notifiedOf('n1', -600), 'returned', now - hours * 3_600_000);
+		const closed = closedIncident(
+			notifiedIncidentOf('n1', -600),
+			'returned',
+			now - hours * 3_600_000,
+		);
 		const keys = Array.from({ length: count }, (_, i) => [String(i).padStart(5, '0'), closed]);
-		return { history: entries<typeof closed>(Object.fromEntries(keys)), held: {} };
+		return { history: kvEntries<typeof closed>(Object.fromEntries(keys)), held: {} };
 	};
 	assert.equal(outdatedHistoryKeys(historyOf(300, 3), now).length, 100);
 	assert.equal(outdatedHistoryKeys(historyOf(300, 1), now).length, 0);

@@ -12,12 +12,12 @@ import { closedIncident } from '../../../../handlers/lib/decide/recovery/closing
 import {
 	beginRound,
 	type EnabledFencing,
-	nextFencing,
+	nextFencingStep,
 	type PowerReading,
 	recordPowerOff,
 	recordReading,
 } from '../../../../handlers/lib/decide/recovery/fencing.ts';
-import { bmcsToRead } from '../../../../handlers/lib/decide/recovery/power-loss.ts';
+import { bmcsToReadInStorm } from '../../../../handlers/lib/decide/recovery/power-loss.ts';
 import { holdText } from '../../../../handlers/lib/messages/holds.ts';
 import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
 import type { Fencing, Incident } from '../../../../handlers/lib/model/incident.ts';
@@ -26,38 +26,38 @@ import { timersMs } from '../../../../handlers/lib/model/timers.ts';
 import type { HostFacts } from '../../../../handlers/lib/model/world.ts';
 import { decideFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
 import { parseIncident, parseView } from '../../../../handlers/lib/schema/kv/stored.ts';
-import { brief } from '../../../fixtures/findings.ts';
-import { fencedOf } from '../../../fixtures/memory/fencing.ts';
+import { summarizeFinding } from '../../../fixtures/findings.ts';
+import { fencingIncidentOf } from '../../../fixtures/memory/fencing.ts';
 import {
-	but,
-	closed,
+	closedGatesOf,
+	deepFreeze,
 	settings as defaultSettings,
-	fencing,
-	frozen,
-	type Given,
-	gatesOf,
+	healthyExcept,
+	healthyHosts,
 	masakariOf,
-	notified,
-	notifiedOf,
+	notificationRowOf,
+	notifiedIncidentOf,
 	now,
+	overrideOf,
 	planAfter,
-	play,
-	quiet,
-	rowOf,
+	planAfterTimeline,
+	plannedClosings,
+	plannedNotifications,
+	powerOffFencing,
 	timeAt,
 	viewAfter,
 	viewOf,
-	wordOf,
+	type WorldSpec,
 } from '../../../fixtures/memory/world.ts';
 
 // Hosts that failed in a storm: their BMCs are read, and none is powered off.
 
 type PowerState = Power['says'];
-const pair: Given = {
-	...but({ n1: 'down/down/down', n2: 'down/down/down' }),
-	settings: { fencing },
+const pair: WorldSpec = {
+	...healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' }),
+	settings: { fencing: powerOffFencing },
 };
-const withPowerOf = (n1: PowerState): Given => ({ ...pair, powers: { n1 } });
+const withPowerOf = (n1: PowerState): WorldSpec => ({ ...pair, powers: { n1 } });
 
 for (const [power, seconds, isReported] of [
 	['on', 900, false],
@@ -68,7 +68,7 @@ for (const [power, seconds, isReported] of [
 	const how = isReported ? 'is reported' : 'is held';
 	test(`one of two failed hosts, whose BMC reports ${power} for ${seconds} s, ${how}`, () => {
 		const plan = planAfter(seconds, withPowerOf(power));
-		assert.deepEqual(notified(plan), isReported ? ['n1'] : []);
+		assert.deepEqual(plannedNotifications(plan), isReported ? ['n1'] : []);
 		const together = holdText({ kind: 'fell-together', others: ['n2'], power });
 		assert.deepEqual(plan.view.hosts['n1']?.held, isReported ? {} : { together });
 		assert.ok(
@@ -85,21 +85,21 @@ test('a short BMC outage is ignored, but after a minute the proof restarts: the 
 			(_, i) => [from + i * 10, withPowerOf(power)] as const,
 		);
 	const noAnswerFor = (seconds: number, end: number) =>
-		play([
+		planAfterTimeline([
 			...every10(0, 100, 'off'),
 			...every10(100, 100 + seconds, 'nothing'),
 			...every10(100 + seconds, end, 'off'),
 		]);
-	assert.deepEqual(notified(noAnswerFor(30, 330)), ['n1']);
-	assert.deepEqual(notified(noAnswerFor(70, 330)), []);
-	assert.deepEqual(notified(noAnswerFor(70, 500)), ['n1']);
+	assert.deepEqual(plannedNotifications(noAnswerFor(30, 330)), ['n1']);
+	assert.deepEqual(plannedNotifications(noAnswerFor(70, 330)), []);
+	assert.deepEqual(plannedNotifications(noAnswerFor(70, 500)), ['n1']);
 });
 
 const [viewOff, viewOn, viewNoAnswer] = (['off', 'on', 'nothing'] as const).map((power) => {
 	const plan = planAfter(320, { self: 'c9', ...withPowerOf(power) });
 	return viewAfter(plan, withPowerOf(power));
 }) as [View, View, View];
-const viewAlive = viewOf({ settings: { fencing } });
+const viewAlive = viewOf({ settings: { fencing: powerOffFencing } });
 for (const [what, ownPower, others, isReported] of [
 	['only another controller reaches its BMC', 'nothing', { c2: viewOff, c3: viewNoAnswer }, true],
 	[
@@ -113,25 +113,25 @@ for (const [what, ownPower, others, isReported] of [
 ] as const) {
 	test(`a host whose BMC reports off is ${isReported ? 'reported' : 'held'} if ${what}`, () => {
 		assert.deepEqual(
-			notified(planAfter(320, withPowerOf(ownPower), others)),
+			plannedNotifications(planAfter(320, withPowerOf(ownPower), others)),
 			isReported ? ['n1'] : [],
 		);
 	});
 }
 
 test('only the BMCs of hosts that failed in a storm are polled, the oldest reading first', () => {
-	const polled = ({ view, world }: Plan) => bmcsToRead(view, world);
+	const polled = ({ view, world }: Plan) => bmcsToReadInStorm(view, world);
 	assert.deepEqual(polled(planAfter(30, pair)), ['n1', 'n2']);
 	const { view, world } = planAfter(30, pair);
 	const read = viewAfter({ ...planAfter(30, pair), world: { ...world, uptime: 9000 } }, pair);
 	const n2 = read.hosts['n2'] ?? assert.fail();
 	const older = { ...n2, power: { says: 'off', since: 1, read: 1 } as const };
-	assert.deepEqual(bmcsToRead({ hosts: { ...read.hosts, n2: older } }, world), ['n2', 'n1']);
+	assert.deepEqual(bmcsToReadInStorm({ hosts: { ...read.hosts, n2: older } }, world), ['n2', 'n1']);
 	assert.equal(parseView(JSON.parse(JSON.stringify(read)), 'x').hosts['n1']?.power?.read, 9000);
 	for (const given of [
 		{ ...pair, settings: {} },
-		{ ...pair, settings: { fencing, mode: 'observe' } },
-		{ ...but({ n1: 'down/down/down' }), settings: { fencing } },
+		{ ...pair, settings: { fencing: powerOffFencing, mode: 'observe' } },
+		{ ...healthyExcept({ n1: 'down/down/down' }), settings: { fencing: powerOffFencing } },
 	] as const) {
 		assert.deepEqual(polled(planAfter(10, given)), []);
 	}
@@ -142,7 +142,7 @@ test('only the BMCs of hosts that failed in a storm are polled, the oldest readi
 
 const dead = 'down/down/down';
 const proof = { readings: 3, power: 'off', read_at: now - 5000, proven_at: now - 5000 } as const;
-const verify: EnabledFencing = { ...fencing, mode: 'verify' };
+const verify: EnabledFencing = { ...powerOffFencing, mode: 'verify' };
 
 /**
  * Returns the planned steps for n1, which failed a minute ago. `fenced` is the fencing state in its
@@ -151,16 +151,16 @@ const verify: EnabledFencing = { ...fencing, mode: 'verify' };
 function stepsOf(
 	n1: string,
 	fenced: Partial<Fencing> | null,
-	given: Given = {},
+	given: WorldSpec = {},
 	changes: Partial<Incident> = {},
 ): string[] {
-	const { settings, kept, ...others } = given;
-	const incidents = fenced ? { n1: fencedOf('n1', -90, fenced, changes) } : {};
+	const { settings, kv: kept, ...others } = given;
+	const incidents = fenced ? { n1: fencingIncidentOf('n1', -90, fenced, changes) } : {};
 	const plan = planAfter(60, {
-		...but({ n1 }),
+		...healthyExcept({ n1 }),
 		...others,
-		settings: { fencing, ...settings },
-		kept: { ...kept, incidents },
+		settings: { fencing: powerOffFencing, ...settings },
+		kv: { ...kept, incidents },
 	});
 	return plan.steps.map((step) => (step.kind === 'fence' ? step.next : step.kind));
 }
@@ -199,7 +199,7 @@ for (const [what, steps, expected] of [
 	],
 	[
 		'that is on again is powered off again after a recover override',
-		stepsOf(dead, { power: 'on', doubt: 'on again' }, { kept: { recover: { n1: wordOf(600) } } }),
+		stepsOf(dead, { power: 'on', doubt: 'on again' }, { kv: { recover: { n1: overrideOf(600) } } }),
 		'off',
 	],
 	[
@@ -233,7 +233,7 @@ for (const [what, steps, expected] of [
 		stepsOf(
 			dead,
 			proof,
-			{ masakari: masakariOf(Object.keys(quiet), [rowOf('n1', -60)]) },
+			{ masakari: masakariOf(Object.keys(healthyHosts), [notificationRowOf('n1', -60)]) },
 			{ state: 'notifying', generated_times: [timeAt(-60)] },
 		),
 		'adopt',
@@ -247,9 +247,9 @@ for (const [what, steps, expected] of [
 	test(`a failed host ${what}`, () => assert.equal(steps.join(), expected));
 }
 
-const held: readonly (readonly [string, Given])[] = [
-	['paused', { kept: { pauses: { night: wordOf() } } }],
-	['maintenance', { kept: { maintenance: { n1: wordOf() } } }],
+const held: readonly (readonly [string, WorldSpec])[] = [
+	['paused', { kv: { pauses: { night: overrideOf() } } }],
+	['maintenance', { kv: { maintenance: { n1: overrideOf() } } }],
 	['masakari', { masakari: { ok: false, error: 'away' } }],
 	['mode', { settings: { mode: 'observe' } }],
 ];
@@ -270,7 +270,7 @@ for (const n1 of ['left/left/left', 'up/up/up', 'down/down/up', 'unknown/unknown
 test('a host that we powered off stays failed, even if the matrix ignores hosts that are down everywhere', () => {
 	const { matrix } = defaultSettings;
 	const actions = { ...matrix.actions, 'down/down/down': 'none' as const };
-	const given = { settings: { fencing, matrix: { ...matrix, actions } } };
+	const given = { settings: { fencing: powerOffFencing, matrix: { ...matrix, actions } } };
 	assert.deepEqual(stepsOf('up/up/down', null, given), ['off']);
 	assert.deepEqual(stepsOf(dead, null, given), []);
 	assert.deepEqual(stepsOf(dead, proof, given), ['notify']);
@@ -278,8 +278,10 @@ test('a host that we powered off stays failed, even if the matrix ignores hosts 
 
 test('an incident with a power-off closes when the host is back, but not while gossip may lag', () => {
 	const after = (seconds: number) => {
-		const incidents = { n1: fencedOf('n1', -seconds, {}) };
-		return closed(planAfter(30, { settings: { fencing }, kept: { incidents } }));
+		const incidents = { n1: fencingIncidentOf('n1', -seconds, {}) };
+		return plannedClosings(
+			planAfter(30, { settings: { fencing: powerOffFencing }, kv: { incidents } }),
+		);
 	};
 	assert.deepEqual([after(50), after(60)], [[], ['n1']]);
 });
@@ -287,9 +289,9 @@ test('an incident with a power-off closes when the host is back, but not while g
 test('a host that was powered off and came back unreported is critical for a day: its VMs are down', () => {
 	const findings = (fenced: Partial<Fencing>, hours: number) => {
 		const closed_at = now - hours * 3_600_000;
-		const incident = fencedOf('n1', -90_000, { ...proof, ...fenced });
+		const incident = fencingIncidentOf('n1', -90_000, { ...proof, ...fenced });
 		const history = { x: closedIncident(incident, 'returned', closed_at) };
-		return decideFindings(planAfter(10, { kept: { history } })).map(brief);
+		return decideFindings(planAfter(10, { kv: { history } })).map(summarizeFinding);
 	};
 	assert.deepEqual(findings({}, 23), ['2 vms-stopped n1']);
 	assert.deepEqual([findings({}, 25), findings({ offs: 0 }, 1)], [[], []]);
@@ -316,12 +318,12 @@ const progress = (at = now, continues = false, round = 1) => ({
 	random: 1,
 });
 const read = (incident: Incident, reading: PowerReading, at = now, vector = host.vector) =>
-	recordReading(frozen(incident), reading, { vector }, progress(at), fencing);
+	recordReading(deepFreeze(incident), reading, { vector }, progress(at), powerOffFencing);
 const [on, off] = [{ kind: 'on' }, { kind: 'off' }] as const;
 const error = { kind: 'error', error: 'fence_x exited with 1' } as const;
 
 test('the first round opens the incident without an attempt, and blocks other controllers while it runs', () => {
-	const opened = beginRound(undefined, host, 'off', fencing, start);
+	const opened = beginRound(undefined, host, 'off', powerOffFencing, start);
 	assert.deepEqual(opened, {
 		version: 1,
 		name: 'N1',
@@ -353,8 +355,8 @@ test('the first round opens the incident without an attempt, and blocks other co
 });
 
 test('the first attempt after a proof is number 1, and has its own generated time', () => {
-	const proven = fencedOf('n1', -60, proof);
-	const incident = beginAttempt(frozen(proven), host, { ...start, generatedTime: timeAt(0) });
+	const proven = fencingIncidentOf('n1', -60, proof);
+	const incident = beginAttempt(deepFreeze(proven), host, { ...start, generatedTime: timeAt(0) });
 	const { attempt, generated_times, state } = incident;
 	assert.deepEqual([attempt.number, attempt.outcome, state], [1, undefined, 'notifying']);
 	assert.deepEqual([attempt.generated_time, generated_times], [timeAt(0), [timeAt(0)]]);
@@ -362,7 +364,7 @@ test('the first attempt after a proof is number 1, and has its own generated tim
 });
 
 test('three consecutive readings of off are a proof, and one or two are not', () => {
-	let incident = fencedOf('n1', -60, { error: 'old', failures: 2 });
+	let incident = fencingIncidentOf('n1', -60, { error: 'old', failures: 2 });
 	for (const [i, proven_at] of [undefined, undefined, now + 4000].entries()) {
 		incident = read(incident, off, now + i * 2000);
 		assert.equal(incident.fencing?.readings, i + 1);
@@ -372,13 +374,18 @@ test('three consecutive readings of off are a proof, and one or two are not', ()
 });
 
 test('a new power-off discards all earlier readings, and a new round discards expired ones', () => {
-	const before = fencedOf('n1', -60, { ...proof, power: 'on', round: 4, doubt: 'on again' });
-	const { fencing: next } = beginRound(before, host, 'off', fencing, start);
+	const before = fencingIncidentOf('n1', -60, {
+		...proof,
+		power: 'on',
+		round: 4,
+		doubt: 'on again',
+	});
+	const { fencing: next } = beginRound(before, host, 'off', powerOffFencing, start);
 	assert.deepEqual([next?.offs, next?.round, next?.readings], [2, 5, 0]);
 	for (const key of ['power', 'read_at', 'proven_at', 'doubt']) assert.ok(!(key in (next ?? {})));
 	const readings = (age: number) => {
-		const old = fencedOf('n1', -60, { ...proof, read_at: now - age });
-		return beginRound(old, host, 'read', fencing, start).fencing?.readings;
+		const old = fencingIncidentOf('n1', -60, { ...proof, read_at: now - age });
+		return beginRound(old, host, 'read', powerOffFencing, start).fencing?.readings;
 	};
 	assert.deepEqual(
 		[readings(timersMs.fencingProofLifetime), readings(timersMs.fencingProofLifetime + 1)],
@@ -388,7 +395,7 @@ test('a new power-off discards all earlier readings, and a new round discards ex
 
 test('a failure is retried after a back-off that doubles up to 5 min', () => {
 	const waits = [0, 1, 2, 5, 100].map((failures) => {
-		const next = read(fencedOf('n1', -60, { failures }), error).fencing?.next_try ?? 0;
+		const next = read(fencingIncidentOf('n1', -60, { failures }), error).fencing?.next_try ?? 0;
 		return next - now;
 	});
 	assert.deepEqual(waits, [10_000, 20_000, 40_000, 300_000, 300_000]);
@@ -396,13 +403,13 @@ test('a failure is retried after a back-off that doubles up to 5 min', () => {
 
 test('after a failed power-off the BMC is read first, because the power-off may have worked', () => {
 	const failed = recordPowerOff(
-		frozen(fencedOf('n1', -60)),
+		deepFreeze(fencingIncidentOf('n1', -60)),
 		{ ok: false, error: 'off: it hung' },
 		progress(),
-		fencing,
+		powerOffFencing,
 	);
 	assert.deepEqual([failed.fencing?.error, failed.fencing?.failures], ['off: it hung', 1]);
-	assert.equal(nextFencing(host, failed, fencing, now), 'read');
+	assert.equal(nextFencingStep(host, failed, powerOffFencing, now), 'read');
 });
 
 const up = { management: 'up', tenant: 'up', storage: 'down' } as const;
@@ -434,24 +441,30 @@ for (const [what, fenced, reading, vector, doubt] of [
 ] as const) {
 	test(`a host whose BMC ${what} is ${doubt ? 'left to an operator' : 'tried again'}`, () => {
 		const { fencing: next } = read(
-			fencedOf('n1', -60, { ...fenced, readings: 2 }),
+			fencingIncidentOf('n1', -60, { ...fenced, readings: 2 }),
 			reading,
 			now,
 			vector,
 		);
 		assert.deepEqual([next?.doubt, next?.readings, next?.failures], [doubt, 0, 1]);
-		const incidents = { n1: fencedOf('n1', -60, { ...next, next_try: now }) };
-		const given = { ...but({ n1: dead }), settings: { fencing }, kept: { incidents } };
-		assert.deepEqual(gatesOf(planAfter(60, given)), doubt ? ['power'] : []);
+		const incidents = { n1: fencingIncidentOf('n1', -60, { ...next, next_try: now }) };
+		const given = {
+			...healthyExcept({ n1: dead }),
+			settings: { fencing: powerOffFencing },
+			kv: { incidents },
+		};
+		assert.deepEqual(closedGatesOf(planAfter(60, given)), doubt ? ['power'] : []);
 	});
 }
 
 test('a reading counts only in its own round, and never after Masakari was notified', () => {
-	const other = fencedOf('n1', -60, { round: 2 });
+	const other = fencingIncidentOf('n1', -60, { round: 2 });
 	assert.equal(read(other, off), other);
-	const notifiedIncident = notifiedOf('n1', -60, { fencing: other.fencing ?? assert.fail() });
+	const notifiedIncident = notifiedIncidentOf('n1', -60, {
+		fencing: other.fencing ?? assert.fail(),
+	});
 	assert.equal(
-		recordReading(notifiedIncident, on, host, progress(now, false, 2), fencing),
+		recordReading(notifiedIncident, on, host, progress(now, false, 2), powerOffFencing),
 		notifiedIncident,
 	);
 });
@@ -469,7 +482,7 @@ test('for any sequence of readings, a proof needs the last three to be off (prop
 	});
 	fc.assert(
 		fc.property(fc.array(event, { maxLength: 20 }), (events) => {
-			let incident = fencedOf('n1', -60);
+			let incident = fencingIncidentOf('n1', -60);
 			let at = now;
 			let consecutive = 0;
 			for (const { reading, waitMs } of events) {
@@ -477,7 +490,7 @@ test('for any sequence of readings, a proof needs the last three to be off (prop
 				incident = read(incident, reading, at);
 				const isConsecutive = consecutive > 0 && waitMs <= timersMs.fencingProofLifetime;
 				consecutive = reading.kind === 'off' ? (isConsecutive ? consecutive + 1 : 1) : 0;
-				const next = nextFencing(host, incident, { ...fencing, mode: 'verify' }, at);
+				const next = nextFencingStep(host, incident, { ...powerOffFencing, mode: 'verify' }, at);
 				assert.equal(next, consecutive >= 3 ? 'notify' : 'read');
 				parseIncident(JSON.parse(JSON.stringify(incident)), 'hosts/n1');
 			}

@@ -11,14 +11,14 @@ import {
 	decidePermission,
 	generatedTimeAt,
 	type HttpAnswer,
-	isOwn,
+	isOwnNotification,
 	isPermissionCheckDue,
 	type PostAnswer,
-	type PostEnd,
+	type PostResult,
 } from '../../../../handlers/lib/decide/recovery/notification.ts';
 import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
 import type { KnownPermission, NotificationRow } from '../../../../handlers/lib/model/openstack.ts';
-import { now, rowOf, timeAt } from '../../../fixtures/memory/world.ts';
+import { notificationRowOf, now, timeAt } from '../../../fixtures/memory/world.ts';
 
 test('a stopped host is OFFLINE and a started one ONLINE, with exactly the keys that Masakari allows', () => {
 	assert.deepEqual(decideNotification('Node-1', 'STOPPED', timeAt(0), 'NORMAL'), {
@@ -48,14 +48,17 @@ const rows: readonly (readonly [string, Partial<NotificationRow>, boolean])[] = 
 for (const [name, changes, isOurs] of rows) {
 	test(`a row ${name} ${isOurs ? 'is' : 'is not'} ours`, () => {
 		const generated_times = [timeAt(-200), timeAt(0)];
-		assert.equal(isOwn(rowOf('n1', 0, changes), { generated_times }), isOurs);
+		assert.equal(
+			isOwnNotification(notificationRowOf('n1', 0, changes), { generated_times }),
+			isOurs,
+		);
 	});
 }
 
-type AnsweredResult = Extract<PostEnd, { kind: 'answered' }>;
+type AnsweredResult = Extract<PostResult, { kind: 'answered' }>;
 
 /** An answer of Masakari with the fault message `because.`, unless `changes` replaces it. */
-const answered = (status: number, changes: Partial<AnsweredResult> = {}): PostEnd => ({
+const answered = (status: number, changes: Partial<AnsweredResult> = {}): PostResult => ({
 	kind: 'answered',
 	status,
 	statusText: 'Text',
@@ -82,7 +85,7 @@ const refusals: readonly (readonly [string, 'everywhere' | 'controller', boolean
 	['may succeed with a new token, or on another controller', 'controller', false, [401]],
 	['is a temporary refusal', 'everywhere', false, [429, 503]],
 ];
-const answers: readonly (readonly [string, PostEnd, PostAnswer])[] = [
+const answers: readonly (readonly [string, PostResult, PostAnswer])[] = [
 	[
 		'202 with a notification is acceptance',
 		answered(202, { notification: accepted, json: {} }),
@@ -114,18 +117,18 @@ const answers: readonly (readonly [string, PostEnd, PostAnswer])[] = [
 		{ kind: 'ambiguous', error: '409 because.' },
 	],
 	...refusals.flatMap(([name, scope, rarely, statuses]) =>
-		statuses.map((status): [string, PostEnd, PostAnswer] => [
+		statuses.map((status): [string, PostResult, PostAnswer] => [
 			`${status} ${name}`,
 			answered(status),
 			{ kind: 'refused', scope, rarely, error: `${status} because.` },
 		]),
 	),
-	...[500, 501, 408, 301, 101].map((status): [string, PostEnd, PostAnswer] => [
+	...[500, 501, 408, 301, 101].map((status): [string, PostResult, PostAnswer] => [
 		`${status} may come after the request was accepted, and proves nothing`,
 		answered(status),
 		{ kind: 'ambiguous', error: `${status} because.` },
 	]),
-	...[502, 504].map((status): [string, PostEnd, PostAnswer] => [
+	...[502, 504].map((status): [string, PostResult, PostAnswer] => [
 		`${status} proves nothing either, and another controller may reach another proxy`,
 		answered(status),
 		{ kind: 'ambiguous', scope: 'controller', error: `${status} because.` },
@@ -157,7 +160,7 @@ for (const [name, given, expected] of answers) {
 
 test('an error is one line of at most 300 characters, without control characters', () => {
 	const long = `a\r\n\tb\u001b[31m${'c'.repeat(9000)}`;
-	const results: PostEnd[] = [
+	const results: PostResult[] = [
 		answered(400, { json: { f: { message: long } }, requestId }),
 		answered(202, { json: undefined, statusText: long }),
 		{ kind: 'failed', phase: 'written', error: long },

@@ -8,12 +8,18 @@ import type {
 	Evacuation,
 } from '../../../../handlers/lib/decide/recovery/compute-service.ts';
 import {
-	mayReturn,
+	mayAutoReturn,
 	nextReturnStep,
 } from '../../../../handlers/lib/decide/recovery/return-to-service.ts';
 import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
 import type { ClosedIncident } from '../../../../handlers/lib/model/incident.ts';
-import { fallen, notifiedOf, now, storedOf, viewOf } from '../../../fixtures/memory/world.ts';
+import {
+	failedHostState,
+	notifiedIncidentOf,
+	now,
+	storedOf,
+	viewOf,
+} from '../../../fixtures/memory/world.ts';
 
 const disabled: ComputeService = {
 	id: 'service-1',
@@ -55,7 +61,7 @@ const cases: readonly (readonly [name: string, given: Given, expected: string | 
 	[
 		'a host without a heartbeat since its return waits',
 		{ service: { updatedAt: now - 100_000 } },
-		`wait: ${reasons.computeSilent}`,
+		`wait: ${reasons.noComputeHeartbeat}`,
 	],
 	['a host that never sent a heartbeat waits', { service: { updatedAt: null } }, /^wait/],
 	[
@@ -100,12 +106,12 @@ for (const [name, { service, evacuations = [], on_maintenance = true }, expected
 
 /** The closed incident of a recovered host that came back `seconds` ago. */
 const backFor = (seconds: number, changes: Partial<ClosedIncident> = {}): ClosedIncident => ({
-	...notifiedOf('n1', -seconds - 300),
+	...notifiedIncidentOf('n1', -seconds - 300),
 	closed_at: now - seconds * 1000,
 	reason: 'returned',
 	...changes,
 });
-const viewsWithFailure = { c1: { ...viewOf({}), hosts: { n1: fallen(30) } } };
+const viewsWithFailure = { c1: { ...viewOf({}), hosts: { n1: failedHostState(30) } } };
 for (const [name, isAllowed, kept] of [
 	['has been back for ten minutes', true, { history: { x: backFor(600) } }],
 	['has been back for less than ten minutes', false, { history: { x: backFor(599) } }],
@@ -126,7 +132,7 @@ for (const [name, isAllowed, kept] of [
 	],
 ] as const) {
 	test(`a host that ${name} ${isAllowed ? 'returns' : 'does not return'} automatically`, () => {
-		assert.equal(mayReturn('n1', storedOf(kept), now), isAllowed);
+		assert.equal(mayAutoReturn('n1', storedOf(kept), now), isAllowed);
 	});
 }
 

@@ -7,14 +7,14 @@ import { test } from 'node:test';
 import type { Evacuation } from '../../../../handlers/lib/decide/recovery/compute-service.ts';
 import {
 	countVms,
-	enoughWaitSeconds,
-	isFollowed,
+	needsFollowUp,
 	recoveryProblem,
+	suggestedMasakariWaitSeconds,
 } from '../../../../handlers/lib/decide/recovery/vms.ts';
 import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
 import type { VmCount } from '../../../../handlers/lib/model/incident.ts';
 import type { Vm } from '../../../../handlers/lib/model/openstack.ts';
-import { notifiedOf, now } from '../../../fixtures/memory/world.ts';
+import { notifiedIncidentOf, now } from '../../../fixtures/memory/world.ts';
 
 const vm = (name: string, status = 'ACTIVE', fault: string | null = null): Vm => {
 	return { id: name, name, status, fault };
@@ -103,7 +103,7 @@ for (const [name, expected, changes] of [
 	],
 ] as const) {
 	test(`a recovery is ${expected ? '' : 'not '}followed ${name}`, () => {
-		assert.equal(isFollowed(notifiedOf('n1', -60, changes), now), expected);
+		assert.equal(needsFollowUp(notifiedIncidentOf('n1', -60, changes), now), expected);
 	});
 }
 
@@ -115,8 +115,8 @@ for (const [name, seconds, nova, expected] of [
 ] as const) {
 	test(`a shorter wait in Masakari is ${expected === null ? 'not ' : ''}suggested if the wait ${name}`, () => {
 		const vms = { ...incomplete, first_at: now - 60_000 + seconds * 1000 };
-		const advice = enoughWaitSeconds(
-			notifiedOf('n1', -60, { fell_at: now - 85_000, vms, ...(nova && { nova }) }),
+		const advice = suggestedMasakariWaitSeconds(
+			notifiedIncidentOf('n1', -60, { fell_at: now - 85_000, vms, ...(nova && { nova }) }),
 		);
 		assert.equal(advice, expected);
 	});
@@ -152,7 +152,7 @@ for (const [masakari_status, seconds, vms, expected] of [
 ] as const) {
 	test(`the problem of a recovery that is ${masakari_status} after ${seconds} s is ${expected}`, () => {
 		assert.equal(
-			recoveryProblem(notifiedOf('n1', -seconds, { masakari_status, vms }), now),
+			recoveryProblem(notifiedIncidentOf('n1', -seconds, { masakari_status, vms }), now),
 			expected,
 		);
 	});

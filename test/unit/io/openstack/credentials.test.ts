@@ -9,7 +9,14 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { loadCloud } from '../../../../handlers/lib/io/openstack/credentials.ts';
 import { decideEndpoint } from '../../../../handlers/lib/schema/answers/keystone-answers.ts';
-import { complaints, directory, env, load, put, secret } from '../../../fixtures/samples/clouds.ts';
+import {
+	directory,
+	env,
+	errorLinesOf,
+	loadCloudFrom,
+	secret,
+	writeTempFile,
+} from '../../../fixtures/samples/clouds.ts';
 
 const auth = `auth_url: "http://ks:5000/v3", username: monitor, password: ${secret}, project_name: service, default_domain: default`;
 const cloudsYaml = (keys: string, more = '') =>
@@ -111,7 +118,7 @@ const validFiles: readonly (readonly [string, string, object, secure?: string])[
 ];
 for (const [what, text, expected, secure] of validFiles) {
 	test(`clouds.yaml: reads ${what}`, () => {
-		const found = load(text, secure);
+		const found = loadCloudFrom(text, secure);
 		const { name, ...keys } = found.cloud;
 		assert.match(name, /^cloud monitor in \/.*clouds\.yaml/);
 		assert.deepEqual([keys, found.warnings], [expected, []]);
@@ -143,14 +150,17 @@ const sdkCompatibleLines: readonly (readonly [line: string, expected: object])[]
 for (const [line, expected] of sdkCompatibleLines) {
 	test(`clouds.yaml: accepts ${JSON.stringify(line)}`, () => {
 		const text = `east: &east { region_name: east }\n${cloudsYaml(auth, `    ${line}\n`)}`;
-		const { name: _, ...keys } = load(text, 'clouds:\n#  monitor: {}\n').cloud;
+		const { name: _, ...keys } = loadCloudFrom(text, 'clouds:\n#  monitor: {}\n').cloud;
 		assert.deepEqual(keys, { ...minimalCloud, ...expected });
 	});
 }
 
 test('a profile in clouds-public.yaml supplies the settings that the cloud lacks', () => {
-	put('clouds-public.yaml', 'public-clouds: { site: { region_name: R1, interface: admin } }');
-	load(cloudsYaml(auth, '    profile: site\n    region_name: R2\n'));
+	writeTempFile(
+		'clouds-public.yaml',
+		'public-clouds: { site: { region_name: R1, interface: admin } }',
+	);
+	loadCloudFrom(cloudsYaml(auth, '    profile: site\n    region_name: R2\n'));
 	const found = loadCloud('monitor', env, join(directory, 'hostmonitor.yaml')).cloud;
 	assert.deepEqual([found.region, found.interface], ['R2', 'admin']);
 });
@@ -166,7 +176,7 @@ test('of several interfaces, the first that the catalog has in the region is use
 		endpointAt('R2', 'public'),
 		endpointAt('R2', 'internal'),
 	];
-	const selector = load(
+	const selector = loadCloudFrom(
 		cloudsYaml(auth, '    region_name: R2\n    interface: [admin, internal, public]\n'),
 	).cloud;
 	assert.deepEqual(decideEndpoint([{ type: 'ha', endpoints }], selector), {
@@ -269,28 +279,28 @@ const invalidFiles: readonly (readonly [string, string, readonly string[], secur
 for (const [name, text, expected, secure] of invalidFiles) {
 	test(`clouds.yaml: refuses ${name} (I8)`, () => {
 		assert.deepEqual(
-			complaints(() => load(text, secure)),
+			errorLinesOf(() => loadCloudFrom(text, secure)),
 			expected,
 		);
 	});
 }
 
 test("only the cloud's own settings can disable certificate verification, and that gives a warning", () => {
-	const { warnings } = load(cloudsYaml(auth, '    verify: false\n'));
+	const { warnings } = loadCloudFrom(cloudsYaml(auth, '    verify: false\n'));
 	assert.deepEqual(warnings, [
 		'cloud monitor: verify is false: the certificates of Keystone and Masakari are not checked',
 	]);
-	put('clouds.yaml', cloudsYaml(auth, '    verify: true\n'));
+	writeTempFile('clouds.yaml', cloudsYaml(auth, '    verify: true\n'));
 	assert.deepEqual(loadCloud('monitor', { ...env, OS_INSECURE: 'true' }).cloud.tls, {});
 });
 
 test('a world-readable password gives a warning, and a world-writable file is refused', () => {
 	const file = join(directory, 'clouds.yaml');
-	assert.deepEqual(load(cloudsYaml(auth), 'clouds: {}\n', 0o644).warnings, [
+	assert.deepEqual(loadCloudFrom(cloudsYaml(auth), 'clouds: {}\n', 0o644).warnings, [
 		`${file}: has mode 0644, expected 0640: it holds a password that anybody can read`,
 	]);
 	assert.deepEqual(
-		complaints(() => load(cloudsYaml(auth), 'clouds: {}\n', 0o666)),
+		errorLinesOf(() => loadCloudFrom(cloudsYaml(auth), 'clouds: {}\n', 0o666)),
 		['clouds.yaml: anybody can write to it: chmod o-w clouds.yaml'],
 	);
 });
@@ -298,9 +308,9 @@ test('a world-readable password gives a warning, and a world-writable file is re
 test('clouds.yaml is taken from the variable, then beside the configuration, then from the home directory, and never from the working directory', (t) => {
 	const home = join(directory, '.config/openstack');
 	mkdirSync(home, { recursive: true });
-	put('.config/openstack/clouds.yaml', cloudsYaml(auth));
-	put('clouds.yaml', cloudsYaml(auth.replace('ks', 'here')));
-	put('secure.yaml', 'clouds: {}\n');
+	writeTempFile('.config/openstack/clouds.yaml', cloudsYaml(auth));
+	writeTempFile('clouds.yaml', cloudsYaml(auth.replace('ks', 'here')));
+	writeTempFile('secure.yaml', 'clouds: {}\n');
 	const originalCwd = process.cwd();
 	process.chdir(directory);
 	t.after(() => process.chdir(originalCwd));
@@ -312,7 +322,7 @@ test('clouds.yaml is taken from the variable, then beside the configuration, the
 	const envWithFile = { HOME: directory, OS_CLIENT_CONFIG_FILE: 'clouds.yaml' };
 	assert.equal(loadCloud('monitor', envWithFile).cloud.authUrl, 'http://here:5000/v3');
 	assert.deepEqual(
-		complaints(() => loadCloud('monitor', { OS_CLIENT_CONFIG_FILE: '/nosuch.yaml' })),
+		errorLinesOf(() => loadCloud('monitor', { OS_CLIENT_CONFIG_FILE: '/nosuch.yaml' })),
 		['/nosuch.yaml: cannot be read: ENOENT: no such file or directory'],
 	);
 });
@@ -361,8 +371,8 @@ for (const [name, more, expected] of variableCases) {
 }
 
 test('the cloud envvars selects the variables, and otherwise OS_CLOUD selects a cloud in clouds.yaml', () => {
-	put('clouds.yaml', cloudsYaml(auth.replace('ks', 'file')));
-	put('secure.yaml', 'clouds: {}\n');
+	writeTempFile('clouds.yaml', cloudsYaml(auth.replace('ks', 'file')));
+	writeTempFile('secure.yaml', 'clouds: {}\n');
 	const both = { ...variables, ...env, OS_CLOUD: 'monitor' };
 	assert.equal(loadCloud('envvars', both).cloud.authUrl, 'http://ks:5000/v3');
 	assert.equal(loadCloud(undefined, both).cloud.authUrl, 'http://file:5000/v3');
@@ -376,7 +386,7 @@ test('an invalid variable is reported by its name, without its value (I7, I8)', 
 		OS_CACERT: 'ca.pem',
 	};
 	assert.deepEqual(
-		complaints(() => loadCloud(undefined, invalidEnv)),
+		errorLinesOf(() => loadCloud(undefined, invalidEnv)),
 		[
 			`OS_AUTH_URL: ${badUrlMessage}`,
 			'OS_CACERT: is a relative path, expected an absolute one',
@@ -384,7 +394,7 @@ test('an invalid variable is reported by its name, without its value (I7, I8)', 
 		],
 	);
 	assert.deepEqual(
-		complaints(() => loadCloud(undefined, { OS_REGION_NAME: 'R1' })),
+		errorLinesOf(() => loadCloud(undefined, { OS_REGION_NAME: 'R1' })),
 		['masakari: names no cloud, and neither OS_CLOUD nor OS_AUTH_URL is set: expected one of them'],
 	);
 });

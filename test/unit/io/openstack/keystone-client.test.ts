@@ -68,7 +68,7 @@ for (const [name, changes, identity, project] of bodies) {
 		await issueToken(cloudAt(keystone.url, changes), limits);
 		const methods = Object.keys(identity);
 		const auth = { identity: { methods, ...identity }, ...(project && { scope: { project } }) };
-		assert.deepEqual(keystone.asked, [{ url: '/v3/auth/tokens', body: { auth } }]);
+		assert.deepEqual(keystone.requests, [{ url: '/v3/auth/tokens', body: { auth } }]);
 	});
 }
 
@@ -165,7 +165,7 @@ const refusals: readonly (readonly [string, Answer, string, Partial<Cloud>?])[] 
 for (const [name, response, expected, changes] of refusals) {
 	test(`the error names Keystone and the reason: ${name}`, async (t) => {
 		const keystone = await startKeystone(t);
-		keystone.instead = response;
+		keystone.forcedResponse = response;
 		const { host } = new URL(keystone.url);
 		await assert.rejects(issueToken(cloudAt(keystone.url, changes), limits), (thrown) => {
 			assert.ok(thrown instanceof MasakariError);
@@ -185,7 +185,7 @@ const tlsCases: readonly (readonly [string, Cloud['tls'], boolean])[] = [
 ];
 for (const [name, tls, isTrusted] of tlsCases) {
 	test(`Keystone behind TLS: ${name}, and sends the password only to a trusted server (I7)`, async (t) => {
-		const server = await listen(t, 'https', ({ socket, spoken }) => {
+		const server = await listen(t, 'https', ({ socket, requestStarted: spoken }) => {
 			void spoken.then(() => socket.end(`${head}Content-Length: ${token.length}\r\n\r\n${token}`));
 		});
 		const cloud = cloudAt(`${server.url}/v3`, { endpoint: 'http://m/v1', tls });
@@ -235,7 +235,7 @@ test('a token is requested once, returned with the endpoints and the TLS files, 
 		offsetMs: 0,
 	});
 	assert.equal(tokenOf(await start()()), 't1');
-	assert.equal(keystone.asked.length, 1);
+	assert.equal(keystone.requests.length, 1);
 });
 
 for (const [seconds, expected] of [
@@ -263,7 +263,7 @@ test('a refused token is dropped immediately for every process, and a late refus
 	assert.equal(tokenOf(await firstProcess()), 't2');
 	late.onRefused?.();
 	assert.deepEqual([tokenOf(await firstProcess()), tokenOf(await secondProcess())], ['t2', 't2']);
-	assert.equal(keystone.asked.length, 2);
+	assert.equal(keystone.requests.length, 2);
 });
 
 test('without a cache each process has its own token', async (t) => {
@@ -279,7 +279,7 @@ test('while Keystone is down a token is used into its last minute, but never aft
 	const { clock, keystone, start } = await openTestbed(t);
 	const authorize = start();
 	await authorize();
-	keystone.instead = { status: 503, raw: '<html>' };
+	keystone.forcedResponse = { status: 503, raw: '<html>' };
 	clock.now += 3_590_000;
 	const last = await start()();
 	assert.equal(tokenOf(last), 't1');
@@ -323,40 +323,41 @@ const requester = ({ url }: Keystone, credentials: object) =>
 
 const expiryText = '2026-12-01T00:00:00.000000';
 const expiryMs = Date.parse('2026-12-01T00:00:00Z');
-const expiryCases: readonly (readonly [string, object, Keystone['more'], number | null])[] = [
+const expiryCases: readonly (readonly [string, object, Keystone['extraFields'], number | null])[] =
 	[
-		'a password that expires',
-		byPassword,
-		{ user: { id: 'u', password_expires_at: expiryText } },
-		expiryMs,
-	],
-	[
-		'a password that never expires',
-		byPassword,
-		{ user: { id: 'u', password_expires_at: null } },
-		null,
-	],
-	[
-		'an application credential',
-		byCredential,
-		{ user: { id: 'u' }, application_credential: { id: 'a', expires_at: expiryText } },
-		expiryMs,
-	],
-	[
-		'an application credential that may not read itself',
-		byCredential,
-		{ user: { id: 'u' }, application_credential: { id: 'a' } },
-		null,
-	],
-];
+		[
+			'a password that expires',
+			byPassword,
+			{ user: { id: 'u', password_expires_at: expiryText } },
+			expiryMs,
+		],
+		[
+			'a password that never expires',
+			byPassword,
+			{ user: { id: 'u', password_expires_at: null } },
+			null,
+		],
+		[
+			'an application credential',
+			byCredential,
+			{ user: { id: 'u' }, application_credential: { id: 'a', expires_at: expiryText } },
+			expiryMs,
+		],
+		[
+			'an application credential that may not read itself',
+			byCredential,
+			{ user: { id: 'u' }, application_credential: { id: 'a' } },
+			null,
+		],
+	];
 for (const [name, credentials, more, expectedExpiry] of expiryCases) {
 	test(`the expiry of the credentials is read from Keystone: ${name}`, async (t) => {
 		const keystone = await startKeystone(t);
-		keystone.more = more;
+		keystone.extraFields = more;
 		assert.equal(await requester(keystone, credentials).credentialsEnd(), expectedExpiry);
 		const credentialPaths =
 			credentials === byCredential ? ['/v3/users/u/application_credentials/a'] : [];
-		const paths = keystone.asked.map(({ url }) => url);
+		const paths = keystone.requests.map(({ url }) => url);
 		assert.deepEqual(paths, ['/v3/auth/tokens', ...credentialPaths]);
 	});
 }
@@ -469,7 +470,7 @@ for (const [what, onConnection] of Object.entries(oldEndpointBehaviours)) {
 			'http://m:15868/v1',
 			'the next run uses the new endpoint too',
 		);
-		assert.equal(keystone.asked.length, 2);
+		assert.equal(keystone.requests.length, 2);
 	});
 }
 

@@ -53,7 +53,7 @@ test('connecting writes nothing, and a POST is one write', async (t) => {
 	assert.deepEqual(peer.chunks, []);
 	const posted = connection.post(notification);
 	assert.equal((await connection.post(notification)).kind, 'unsent');
-	await peer.spoken;
+	await peer.requestStarted;
 	peer.socket.end(httpResponse('202 Accepted', acceptedBody));
 	assert.deepEqual(await posted, { kind: 'accepted', uuid: 'n-1', status: 'new' });
 	assert.equal(peer.chunks.length, 1);
@@ -94,7 +94,7 @@ const postResponses: readonly (readonly [string, string, 'ambiguous' | 'refused'
 ];
 for (const [name, raw, kind] of postResponses) {
 	test(`a POST that gets ${name} is ${kind}`, async (t) => {
-		const { connection } = await openPostConnection(t, ({ socket, spoken }) => {
+		const { connection } = await openPostConnection(t, ({ socket, requestStarted: spoken }) => {
 			void spoken.then(() => socket.end(raw));
 		});
 		assert.equal((await connection.post(notification)).kind, kind);
@@ -104,7 +104,7 @@ for (const [name, raw, kind] of postResponses) {
 test('a POST that hangs is reset after 15 s, and is ambiguous', async (t) => {
 	const { connection, peer, host } = await openPostConnection(t);
 	const posted = connection.post(notification);
-	await peer.spoken;
+	await peer.requestStarted;
 	t.mock.timers.tick(15_000);
 	const error = `POST ${host}/v1/p-1/notifications: no complete answer within 15000 ms`;
 	assert.deepEqual(await posted, { kind: 'ambiguous', error, scope: 'controller' });
@@ -117,7 +117,7 @@ for (const when of ['after', 'before'] as const) {
 		const { connection, peer, stop } = await openPostConnection(t);
 		if (when === 'before') stop.abort();
 		const posted = connection.post(notification);
-		if (when === 'after') await peer.spoken;
+		if (when === 'after') await peer.requestStarted;
 		stop.abort();
 		assert.equal((await posted).kind, kind);
 		assert.equal(await peer.ended, 'RST');
@@ -126,7 +126,7 @@ for (const when of ['after', 'before'] as const) {
 }
 
 test('a token that was refused for a POST is not used again', async (t) => {
-	const { connection, auth } = await openPostConnection(t, ({ socket, spoken }) => {
+	const { connection, auth } = await openPostConnection(t, ({ socket, requestStarted: spoken }) => {
 		void spoken.then(() => socket.end(httpResponse('401 Unauthorized', '{}')));
 	});
 	assert.equal((await connection.post(notification)).kind, 'refused');
@@ -148,7 +148,7 @@ test('a look-up requests the notifications of one host since a given time', asyn
 	assert.deepEqual(found.ok && found.rows.map(({ uuid }) => uuid), ['n-7']);
 	const query = 'source_host_uuid=h-1&type=COMPUTE_HOST&generated-since=';
 	const since = '2026-11-22T14%3A50%3A18%2B02%3A00';
-	const [request] = server.asked;
+	const [request] = server.requests;
 	assert.equal(request?.url.href, `http://test/v1/notifications?${query}${since}&limit=1000`);
 });
 
@@ -201,13 +201,13 @@ for (const [valid, expected] of [
 ] as const) {
 	test(`a refused token is renewed only once, where only ${valid} is valid`, async (t) => {
 		const server = await serveJson(t, () =>
-			server.asked.at(-1)?.headers['x-auth-token'] === valid
+			server.requests.at(-1)?.headers['x-auth-token'] === valid
 				? { json: { notification: row } }
 				: { status: 401, json: { error: { message: 'token?' } } },
 		);
 		const masakari = openWith(tokensFor(server.endpoint));
 		assert.deepEqual(await masakari.readStatus('n-7'), expected);
-		assert.equal(server.asked.length, 2);
+		assert.equal(server.requests.length, 2);
 	});
 }
 
@@ -215,7 +215,7 @@ test('the permission check is a POST with its own User-Agent', async (t) => {
 	const message = 'Host with name -.hostmonitor-check.- could not be found.';
 	const server = await serveJson(t, () => ({ status: 400, json: { badRequest: { message } } }));
 	assert.deepEqual(await open(server.endpoint).mayNotify(Date.now), { ok: true });
-	const [{ url, headers } = assert.fail()] = server.asked;
+	const [{ url, headers } = assert.fail()] = server.requests;
 	assert.deepEqual(
 		[url.pathname, headers['user-agent']],
 		['/v1/notifications', 'hostmonitor-check'],
@@ -230,7 +230,7 @@ test('if one of several parallel requests fails, the others are cancelled', asyn
 		return pathname === '/v1/segments/s-1/hosts' ? { hang: true } : { status: 500, json: {} };
 	});
 	assert.equal((await open(server.endpoint).readFacts(Date.now)).ok, false);
-	await server.cutOff;
+	await server.aborted;
 });
 
 test('every call returns an error with the reason if Masakari is unreachable or no token can be obtained', async () => {

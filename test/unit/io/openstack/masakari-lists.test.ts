@@ -88,7 +88,7 @@ test('the facts contain all hosts, and the host notifications of the last hour, 
 		['n-1', '2026-11-22T12:10:00Z', 'STOPPED', 'NORMAL'],
 		['n-4', '2026-11-22T12:00:00Z', null, null],
 	]);
-	const queries = server.asked
+	const queries = server.requests
 		.filter(({ url }) => url.pathname === '/v1/notifications')
 		.map(({ url }) => Object.fromEntries(url.searchParams));
 	const commonQuery = { type: 'COMPUTE_HOST', limit: '1000' };
@@ -96,7 +96,7 @@ test('the facts contain all hosts, and the host notifications of the last hour, 
 		{ ...commonQuery, 'generated-since': '2026-11-22T12:00:00Z' },
 		{ ...commonQuery, status: 'new' },
 	]);
-	for (const { headers } of server.asked) {
+	for (const { headers } of server.requests) {
 		assert.equal(headers['openstack-api-version'], 'instance-ha 1.0');
 	}
 });
@@ -125,7 +125,7 @@ test('a list is read page by page with ids as markers, even if Masakari truncate
 	});
 	const facts = await readFacts(server.endpoint);
 	assert.equal(facts.ok && facts.hosts.size, 65 + 1);
-	const markers = server.asked.map(({ url }) => url.searchParams.get('marker'));
+	const markers = server.requests.map(({ url }) => url.searchParams.get('marker'));
 	assert.deepEqual(
 		markers.filter((marker) => marker !== null),
 		['71', '41'],
@@ -138,7 +138,7 @@ test('many segments are read eight at a time', async (t) => {
 		url.pathname === '/v1/segments' ? { json: { segments: many } } : fakeMasakari()(url),
 	);
 	assert.ok((await readFacts(server.endpoint)).ok);
-	assert.ok(server.mostAtOnce() <= 8);
+	assert.ok(server.maxConcurrent() <= 8);
 });
 
 /**

@@ -17,7 +17,6 @@ import {
 	startOpenStackCloud,
 	textOfStored,
 } from '../openstack/with-consul.ts';
-import { type MilestoneTimes, printTimings, withRecordedTimes } from './seconds.ts';
 import {
 	awaitAgreement,
 	awaitDetection,
@@ -27,17 +26,18 @@ import {
 	cutNetwork,
 	type DemoContext,
 	printFailure,
-} from './stations.ts';
+} from './milestones.ts';
 import type { Printer, Timeline } from './terminal.ts';
 import {
 	configFileOf,
-	patienceMs,
 	runHostmonitor,
 	untilReady,
 	untilSerfStatus,
 	untilStored,
 	uptimeAt,
+	waitTimeoutMs,
 } from './testbed.ts';
+import { type MilestoneTimes, printTimings, withRecordedTimes } from './timings.ts';
 
 /** A VM has to run again within this time after its host was killed, including `confirm`. */
 const maxRecoverySeconds = 60;
@@ -155,7 +155,7 @@ async function showHostFailure(
 		milestones,
 	);
 	await demo.kill(crashedHost);
-	demo.bmcs.get(crashedHost)?.feed([]);
+	demo.bmcs.get(crashedHost)?.setHostPids([]);
 	if (how === 'loses its power') demo.bmcs.get(crashedHost)?.setPower('off');
 	const [uuid, seconds] = await Promise.all([
 		awaitNotification(demo, timeline),
@@ -209,7 +209,7 @@ async function awaitRecoveryEnd(
 			const status = textAt(answer, 'notification', 'status');
 			return !['new', 'running', 'error'].includes(status) && status;
 		},
-		{ timeoutMs: patienceMs, everyMs: 300, what: `the end of ${uuid}` },
+		{ timeoutMs: waitTimeoutMs, everyMs: 300, what: `the end of ${uuid}` },
 	);
 	if (finalStatus !== 'finished') throw new Error(`Masakari's recovery ended ${finalStatus}`);
 	timeline.log('ended', 'Masakari: finished, and the host is left on maintenance', {
@@ -265,7 +265,7 @@ async function showManagementLoss(demo: OpenStackDemo): Promise<void> {
 	timeline.log('not_told', 'Masakari was told nothing of it');
 	await verifyVmStayed(demo, timeline);
 	await cloud.host(cutOffHost).agent(cloud.hub).start();
-	demo.bmcs.get(cutOffHost)?.feed(demo.pids(cutOffHost));
+	demo.bmcs.get(cutOffHost)?.setHostPids(demo.pids(cutOffHost));
 	await untilSerfStatus(cloud, cloud.hub, cutOffHost, 'passing');
 	timeline.log('serf_passing', 'its agent is started again');
 }
@@ -311,7 +311,7 @@ async function showReturn(demo: OpenStackDemo): Promise<void> {
 	const timeline = printer.startTimeline(crashedHost, 'start', description);
 	bmcs.get(crashedHost)?.setPower('on');
 	await demo.start(crashedHost);
-	bmcs.get(crashedHost)?.feed(demo.pids(crashedHost));
+	bmcs.get(crashedHost)?.setHostPids(demo.pids(crashedHost));
 	await awaitReturn(demo, timeline);
 	await awaitIncidentClosed(demo, timeline);
 	const output = await runHostmonitor(cloud, 'return', crashedHost);
@@ -362,7 +362,7 @@ export async function setUpOpenStackDemo(
 	const bmcs = new Map<string, Bmc>();
 	for (const host of computes) {
 		const bmc = await startBmc(undefined, 'STOP');
-		bmc.feed(testbed.pids(host));
+		bmc.setHostPids(testbed.pids(host));
 		bmcs.set(host, bmc);
 	}
 	writeFencing(file, Object.fromEntries([...bmcs].map(([host, { options }]) => [host, options])));

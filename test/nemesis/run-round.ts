@@ -11,7 +11,7 @@ import { finalStatuses } from '../../handlers/lib/model/incident.ts';
 import type { Snapshot } from '../../handlers/lib/model/kv.ts';
 import type { Stored } from '../../handlers/lib/model/world.ts';
 import { runBundle } from '../fixtures/bundle.ts';
-import { heldBy, heldFor, operate } from '../fixtures/clusters/held.ts';
+import { heldBy, heldFor, runCli } from '../fixtures/clusters/holds.ts';
 import {
 	type InstalledCloud,
 	resetHistory,
@@ -19,13 +19,13 @@ import {
 	untilFaultTolerant,
 	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
-import { acceptedUuids, notifiedIncident } from '../fixtures/clusters/notified.ts';
+import { acceptedUuids, notifiedIncident } from '../fixtures/clusters/notifications.ts';
 import type { Agent } from '../harness/consul/agent.ts';
 import { consulGet } from '../harness/consul/api.ts';
 import { eventually } from '../harness/eventually.ts';
-import { controllerFaults } from './faults.ts';
-import type { NotificationAudit } from './ledger.ts';
-import { masakariFaults } from './masakari.ts';
+import { controllerFaults } from './controller-faults.ts';
+import { masakariFaults } from './masakari-faults.ts';
+import type { NotificationAudit } from './notification-audit.ts';
 import {
 	createRandom,
 	type Death,
@@ -150,7 +150,7 @@ async function resolveStormHold(
 	if (round.declaredDead.length === 0) return;
 	// `--yes` is needed because some of these hosts lost only their storage network.
 	const argv = ['recover', ...round.declaredDead, '--reason', 'their PDU burns', '--yes'];
-	const recover = () => operate(cloud, ...argv);
+	const recover = () => runCli(cloud, ...argv);
 	await eventually(recover, { timeoutMs: waitTimeoutMs, what: 'the hub to accept `recover`' });
 }
 

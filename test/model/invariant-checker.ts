@@ -11,7 +11,6 @@ import type { ClosedIncident, Incident } from '../../handlers/lib/model/incident
 import type { KvEntry } from '../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { networks } from '../fixtures/memory/world.ts';
-import type { CountCoverage } from './schedule.ts';
 import {
 	aliveConditions,
 	type GroundTruth,
@@ -22,7 +21,8 @@ import {
 	networksWithLiveAgent,
 	type Observation,
 	seemsUnreachable,
-} from './truth.ts';
+} from './ground-truth.ts';
+import type { CountCoverage } from './schedule.ts';
 
 /** What a controller observes of one host, or observed when it last could. */
 interface HostRecord {
@@ -138,7 +138,7 @@ export class InvariantChecker {
 	}
 
 	#expect(isTrue: boolean, text: string): void {
-		if (!isTrue) this.violations.push(`${text} at ${this.#simulation.time.time.toFixed(3)}`);
+		if (!isTrue) this.violations.push(`${text} at ${this.#simulation.time.seconds.toFixed(3)}`);
 	}
 
 	/**
@@ -146,7 +146,7 @@ export class InvariantChecker {
 	 * attempts no longer count.
 	 */
 	onRestore({ published }: KvContent): void {
-		this.#restoredAt = this.#simulation.time.time;
+		this.#restoredAt = this.#simulation.time.seconds;
 		this.#published = published;
 		this.#attempts.clear();
 		this.#recordsLostByRestore.push(...this.#historyRecords());
@@ -279,7 +279,7 @@ export class InvariantChecker {
 		// A process that observed before a restore acts on what it saw then.
 		if (reason !== 'returned' || actor.observation.at < this.#restoredAt) return;
 		const own = this.#published.get(actor.controller)?.hosts.get(name);
-		const secondsBack = this.#simulation.time.time - (own?.since ?? Infinity);
+		const secondsBack = this.#simulation.time.seconds - (own?.since ?? Infinity);
 		const isBack = own?.liveness === 'alive' && secondsBack >= confirmSeconds;
 		this.#expect(isBack, `I2: ${actor.controller} closed ${name}, which is not back`);
 		const others = this.#otherViews(actor).map(({ hosts, configuration }): Liveness => {
@@ -297,13 +297,13 @@ export class InvariantChecker {
 		const { countCoverage, hasFaults, time } = this.#simulation;
 		countCoverage('look-ups');
 		if (hasFaults()) countCoverage('look-ups under faults');
-		this.#attempts.get(hostUuid.replace(/^uuid-/, ''))?.lookUps.push(time.time);
+		this.#attempts.get(hostUuid.replace(/^uuid-/, ''))?.lookUps.push(time.seconds);
 	}
 
 	/** Checks a POST that has been written. */
 	onPost(actor: Actor, { notification }: Notification): Request {
 		const { time } = this.#simulation;
-		const request: Request = { writtenAt: time.time, isRefused: false };
+		const request: Request = { writtenAt: time.seconds, isRefused: false };
 		if (notification.payload.event === 'STARTED') {
 			this.#checkStarted(notification);
 			return request;
@@ -323,12 +323,12 @@ export class InvariantChecker {
 			observation.at >= waitedUntil,
 			`I1: ${host} was posted on an observation from before a wait`,
 		);
-		const age = time.time - observation.at;
+		const age = time.seconds - observation.at;
 		this.#expect(
 			age <= maxObservationAgeSeconds,
 			`I1: ${host} was posted on an observation that is ${age} s old`,
 		);
-		actor.waitedUntil = time.time;
+		actor.waitedUntil = time.seconds;
 		this.#expect(!actor.isClockOff(), `I2: ${controller} posted ${host}, and its clock is off`);
 		const hasOverride = recover !== undefined && time.now < recover.at + recoverLifetimeMs;
 		this.#checkDead(host, actor, hasOverride);
@@ -359,7 +359,7 @@ export class InvariantChecker {
 		const isForgotten = condition === 'absent' && (last === 'dead' || this.#isRestored);
 		const isDead = isForgotten || areReachChecksHidden || truth.isDead(host, 'storage', observedAt);
 		this.#expect(isDead, `I1, I5: ${host} was posted, and its storage is ${condition}`);
-		const seconds = time.time - (truth.outageStart(host, 'storage', observedAt) ?? Infinity);
+		const seconds = time.seconds - (truth.outageStart(host, 'storage', observedAt) ?? Infinity);
 		const minSeconds = seemsUnreachable(observation, host)
 			? confirmSeconds
 			: partlyReachableSeconds;
@@ -367,7 +367,7 @@ export class InvariantChecker {
 		this.#expect(isLongEnough, `I1: ${host} was posted after ${seconds} s`);
 		for (const name of networks) {
 			const secondsFromLeaveToFailure =
-				time.time - seconds - truth.conditionOf(host, name, observedAt).when;
+				time.seconds - seconds - truth.conditionOf(host, name, observedAt).when;
 			const isLeaving =
 				hasLeft(observation, host, name) && secondsFromLeaveToFailure < longLostSeconds;
 			this.#expect(!isLeaving, `I4: ${host} was posted though it left ${name}`);

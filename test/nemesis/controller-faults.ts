@@ -13,8 +13,8 @@ import {
 	untilFaultTolerant,
 	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
-import { notifiedIncident } from '../fixtures/clusters/notified.ts';
-import { fileOf, rowsOf } from '../fixtures/samples/matrix.ts';
+import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
+import { matrixYamlOf, yamlRowsOf } from '../fixtures/samples/matrix.ts';
 import type { Agent } from '../harness/consul/agent.ts';
 import { consulGet } from '../harness/consul/api.ts';
 import type { Host } from '../harness/consul/cloud.ts';
@@ -269,7 +269,10 @@ async function changeMatrix({ cloud, controller, random }: Target): Promise<Heal
 	const actions = Array.from({ length: 2 ** cloud.networks.length }, (_, i) =>
 		i === 0 ? 'none' : action,
 	);
-	writeFileSync(matrix_file, fileOf(cloud.networks, rowsOf(cloud.networks.length, actions)));
+	writeFileSync(
+		matrix_file,
+		matrixYamlOf(cloud.networks, yamlRowsOf(cloud.networks.length, actions)),
+	);
 	const before = readFileSync(config, 'utf8');
 	replaceFile(config, JSON.stringify({ ...JSON.parse(before), matrix_file }));
 	return () => replaceFile(config, before);

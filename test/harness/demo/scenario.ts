@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import { linePattern } from '../../../handlers/lib/messages/findings.ts';
 import { fixes } from '../../../handlers/lib/messages/text.ts';
-import { notificationText } from './ledger.ts';
+import { notificationText } from './expected-notifications.ts';
 import {
 	awaitAgreement,
 	awaitDetection,
@@ -17,16 +17,16 @@ import {
 	awaitStartedAccepted,
 	cutNetwork,
 	printFailure,
-} from './stations.ts';
+} from './milestones.ts';
 import type { Timeline } from './terminal.ts';
 import {
 	type Demo,
-	patienceMs,
 	runHostmonitor,
 	untilCheckMatches,
 	untilReady,
 	untilSerfStatus,
 	untilStored,
+	waitTimeoutMs,
 } from './testbed.ts';
 
 /** Runs the scenario. Returns whether Masakari received exactly the expected notifications. */
@@ -90,7 +90,7 @@ async function awaitRecovery({ masakari }: Demo, timeline: Timeline): Promise<vo
 		masakari.notifications.some(({ host, status }) => {
 			return host.name === timeline.host && status === 'finished';
 		});
-	await masakari.waitFor(isFinished, patienceMs);
+	await masakari.waitFor(isFinished, waitTimeoutMs);
 	timeline.log('recovered', 'Masakari: finished. In a real cloud its VMs run elsewhere now');
 }
 

@@ -4,8 +4,8 @@
  */
 
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
-import { bmcsToRead } from '../../../handlers/lib/decide/recovery/power-loss.ts';
-import { isSame } from '../../../handlers/lib/model/world.ts';
+import { bmcsToReadInStorm } from '../../../handlers/lib/decide/recovery/power-loss.ts';
+import { isSameJson } from '../../../handlers/lib/model/world.ts';
 import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 
 /** Returns the plan for the same observation, this many seconds later. */
@@ -28,14 +28,14 @@ export function idleSeconds(current: Plan): number {
 	const isAddressChanging = Object.values(world.snapshots).some(
 		(snapshot) => Object.keys(snapshot.moving).length > 0,
 	);
-	if (steps.length > 0 || isAddressChanging || bmcsToRead(view, world).length > 0) return 0;
+	if (steps.length > 0 || isAddressChanging || bmcsToReadInStorm(view, world).length > 0) return 0;
 	const findingLevels = (snapshot: Plan) =>
 		decideFindings(snapshot)
 			.map(({ level }) => level)
 			.join();
 	const isUnchanged = (future: Plan) =>
 		future.steps.length === 0 &&
-		isSame(future.view, view) &&
+		isSameJson(future.view, view) &&
 		findingLevels(future) === findingLevels(current);
 	return [280, 40].find((seconds) => isUnchanged(planAfter(current, seconds))) ?? 0;
 }

@@ -4,7 +4,7 @@
  */
 
 import type { MasakariApi } from '../masakari/api.ts';
-import { isProbe } from '../masakari/faults.ts';
+import { isPermissionCheck } from '../masakari/faults.ts';
 import type { NotificationRow } from '../masakari/state.ts';
 
 /**
@@ -49,7 +49,9 @@ export function trackNotifications(
 		},
 		violation,
 		problems: () => {
-			const posts = masakari.calls.filter((call) => call.method === 'POST' && !isProbe(call));
+			const posts = masakari.calls.filter(
+				(call) => call.method === 'POST' && !isPermissionCheck(call),
+			);
 			return [
 				...expected.filter((text) => !received().includes(text)).map((text) => `not told: ${text}`),
 				...unexpected().map((text) => `told, and should not have been: ${text}`),

@@ -1,10 +1,10 @@
 /** The nemesis faults for Masakari: a single bad response, or an outage. */
 
 import { type InstalledCloud, waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
-import { isStopped } from '../fixtures/clusters/notified.ts';
+import { isStopped } from '../fixtures/clusters/notifications.ts';
 import { faultAnswer } from '../harness/masakari/answers.ts';
-import type { FaultAct, FaultPoint } from '../harness/masakari/faults.ts';
-import { briefMs, signalProcesses, untilTriggeredMs } from './faults.ts';
+import type { FaultAction, FaultPoint } from '../harness/masakari/faults.ts';
+import { briefMs, signalProcesses, untilTriggeredMs } from './controller-faults.ts';
 import type { Fault, Heal, Target } from './rounds.ts';
 
 const html = { 'content-type': 'text/html' };
@@ -15,7 +15,7 @@ const conflict = (rest: string) =>
 interface BadResponse {
 	readonly name: string;
 	readonly at: FaultPoint;
-	readonly act: FaultAct;
+	readonly act: FaultAction;
 	/** Two look-ups, 20 s apart, precede the next attempt. */
 	readonly slow?: true;
 	readonly mandatory?: true;
@@ -52,7 +52,7 @@ async function killSender({ cloud }: Target, at: 'arrival' | 'after'): Promise<H
 		act: 'hang',
 		...(at === 'after' && { when: isStopped }),
 	});
-	await cloud.masakari.waitFor(() => fault.met.length > 0, waitTimeoutMs);
+	await cloud.masakari.waitFor(() => fault.affected.length > 0, waitTimeoutMs);
 	for (const controller of cloud.controllers) signalProcesses(controller, 'SIGKILL');
 	return fault.clear;
 }
@@ -69,7 +69,7 @@ const responseFaults: readonly Fault[] = [
 			inject: async ({ cloud: { masakari } }) => {
 				// At `arrival` the body has not been read, so it cannot be matched.
 				const fault = masakari.fault({ at, act, ...(at !== 'arrival' && { when: isStopped }) });
-				await masakari.waitFor(() => fault.met.length > 0, waitTimeoutMs);
+				await masakari.waitFor(() => fault.affected.length > 0, waitTimeoutMs);
 				return fault.clear;
 			},
 		}),
@@ -100,7 +100,7 @@ const responseFaults: readonly Fault[] = [
 		awaitsTrigger: true,
 		inject: async ({ cloud: { masakari } }) => {
 			const fault = masakari.fault({ at: 'before', act: 'hang', when: isStopped });
-			await masakari.waitFor(() => fault.met.some(({ gone }) => gone), waitTimeoutMs);
+			await masakari.waitFor(() => fault.affected.some(({ gone }) => gone), waitTimeoutMs);
 			return fault.release;
 		},
 	},

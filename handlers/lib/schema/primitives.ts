@@ -101,7 +101,7 @@ export function parseDuration(text: string): number | undefined {
 export type Bounds = readonly [from: string, to: string];
 
 /** The bounds of every duration in the configuration. */
-export const bounds = {
+export const durationBounds = {
 	confirm: ['1s', '10m'],
 	// checks/pipeline has 21 s for one cycle and one fence agent together.
 	fencing: ['2s', '15s'],
@@ -112,14 +112,15 @@ export const expectedDuration = ([from, to]: Bounds): string =>
 	`a duration with its unit, such as 15s, from ${from} to ${to}`;
 
 /** Whether a duration is within its bounds. */
-export function within(durationMs: number, [from, to]: Bounds): boolean {
+export function isWithinBounds(durationMs: number, [from, to]: Bounds): boolean {
 	return durationMs >= (parseDuration(from) ?? 0) && durationMs <= (parseDuration(to) ?? 0);
 }
 
 const socketPattern = /^unix:\/\/(\/[\w./@-]+)$/;
 
 /** Returns the socket path of a `unix://` address, or undefined for any other address. */
-export const socketOf = (address: string): string | undefined => socketPattern.exec(address)?.[1];
+export const socketPathOf = (address: string): string | undefined =>
+	socketPattern.exec(address)?.[1];
 
 const originPattern = /^https?:\/\/[^\s/?#@\\]+\/?$/i;
 const endpointPattern = /^https?:\/\/[^\s/?#@\\]+(\/[^\s?#\\]*)?$/i;

@@ -6,10 +6,10 @@
 import { networkInterfaces } from 'node:os';
 import { checkPermission } from '../../../handlers/lib/act/permission.ts';
 import {
+	hostMatcher,
 	hostsOfConsul,
 	matchesOf,
 	pairHosts,
-	searchIn,
 } from '../../../handlers/lib/decide/network/host-match.ts';
 import { checkAgents, sharedDatacenters } from '../../../handlers/lib/decide/network/reading.ts';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
@@ -21,11 +21,14 @@ import {
 	openConsul,
 	readJson,
 	readNetwork,
+	readNodeName,
 	readReachChecks,
-	readSelf,
 } from '../../../handlers/lib/io/consul-client.ts';
 import { openKv } from '../../../handlers/lib/io/kv.ts';
-import { authorizeBy, requesterOf } from '../../../handlers/lib/io/openstack/keystone-client.ts';
+import {
+	openConfiguredAuthorize,
+	requesterOf,
+} from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import { openMasakari } from '../../../handlers/lib/io/openstack/masakari-client.ts';
 import { type Nova, openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
 import { probe } from '../../../handlers/lib/io/probe.ts';
@@ -34,10 +37,13 @@ import type { Reading, Reads } from '../../../handlers/lib/model/health.ts';
 import { hostNameOf, hostOf } from '../../../handlers/lib/model/names.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
-import { findOtherMonitor, findUnmonitored } from '../../../handlers/lib/report/coverage.ts';
+import {
+	otherMonitorFindings,
+	unmonitoredFindings,
+} from '../../../handlers/lib/report/coverage.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
-import { findUnreadable } from '../../../handlers/lib/report/pipeline-check.ts';
+import { unreadableKeyFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
 import {
 	type KvEntry,
@@ -45,9 +51,9 @@ import {
 } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
-import { sortEntries } from '../../../handlers/lib/schema/kv/stored-keys.ts';
+import { groupEntries } from '../../../handlers/lib/schema/kv/stored-keys.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
-import { type Diagnostics, openDiagnostics } from '../cli/survey.ts';
+import { type Diagnostics, openDiagnostics } from '../cli/diagnostics.ts';
 import {
 	type CheckResult,
 	checkAddresses,
@@ -98,7 +104,7 @@ async function inspectNetwork(
 	const address = networks[network];
 	if (address === undefined) throw new Error(`no agent of network ${network}`);
 	const consul = openConsul(address, signal);
-	const node = await readSelf(consul);
+	const node = await readNodeName(consul);
 	const self = hostNameOf(node, settings.nodeNames[network]);
 	const reading = await readNetwork(consul, hostOf(self), network, settings, emptySnapshot);
 	const cleansDeadServers =
@@ -186,7 +192,7 @@ export function findBadHostEntries(
 	services: readonly ComputeService[] = [],
 ): Finding[] {
 	if (known.size === 0) return [];
-	const searchNova = searchIn(new Set(services.map(({ host }) => hostOf(host))));
+	const searchNova = hostMatcher(new Set(services.map(({ host }) => hostOf(host))));
 	return (['include', 'exclude'] as const).flatMap((list) =>
 		matchesOf(hosts[list], known).flatMap(
 			({ name: entry, hosts: matchingHosts, isAmbiguous }): Finding[] => {
@@ -201,7 +207,7 @@ export function findBadHostEntries(
 
 /** Warns of unknown KV keys. They may belong to another release, or be a misspelled override. */
 function checkUnknownKeys(entries: readonly KvEntry[]): CheckResult {
-	const keys = sortEntries(entries).unknown.filter((key) => key !== '' && !key.endsWith('/'));
+	const keys = groupEntries(entries).unknown.filter((key) => key !== '' && !key.endsWith('/'));
 	return keys.length > 0 ? failedWith(finding('keys-unknown', 1, { keys })) : emptyResult;
 }
 
@@ -213,7 +219,7 @@ function checkKv({ kvPrefix, digest }: Config, stored: Stored): CheckResult {
 	const warnings = differing.map((controller) =>
 		finding('configuration-differs', 1, { controller }),
 	);
-	return { passed, findings: [...findUnreadable(stored, kvPrefix), ...warnings] };
+	return { passed, findings: [...unreadableKeyFindings(stored, kvPrefix), ...warnings] };
 }
 
 /**
@@ -229,7 +235,7 @@ async function checkMasakari(
 	const { settings } = config;
 	const clock = systemClock;
 	// Bypass the token cache: a cached token would not prove that a new one can be obtained.
-	const auth = authorizeBy(config, env, { signal }, { kept: false });
+	const auth = openConfiguredAuthorize(config, env, { signal }, { useCache: false });
 	const masakari = openMasakari(config.masakari, { signal, auth, rowsMs: notificationHistoryMs });
 	const facts = await masakari.readFacts(clock.now);
 	const permission = facts.ok
@@ -240,9 +246,9 @@ async function checkMasakari(
 	const paired = pairHosts(facts, context);
 	const findings = decideMasakariFindings(context, paired, permission);
 	if (!paired.ok) return { passed, findings };
-	findings.push(...findUnmonitored(context, paired, nova.services), ...nova.findings);
+	findings.push(...unmonitoredFindings(context, paired, nova.services), ...nova.findings);
 	// Without KV, hostmonitor's own notifications cannot be distinguished from another monitor's.
-	if (stored.index > 0) findings.push(...findOtherMonitor(paired, stored));
+	if (stored.index > 0) findings.push(...otherMonitorFindings(paired, stored));
 	if (nova.services.length > 0)
 		passed.push(`Nova: answers, ${nova.services.length} compute services`);
 	return { passed, findings };
@@ -286,7 +292,7 @@ export async function checkForceDown(
 
 async function checkNova(config: Config, { env, signal }: Run): Promise<CheckResult> {
 	const { fencing } = config.settings;
-	const auth = authorizeBy(config, env, { signal }, { kept: false });
+	const auth = openConfiguredAuthorize(config, env, { signal }, { useCache: false });
 	if (fencing.mode === 'none' || !fencing.forceDown || !auth) return emptyResult;
 	const limits = { signal, timeoutMs: 10_000, connectTimeoutMs: 3000, now: Date.now };
 	return await checkForceDown(openNova(auth, limits));

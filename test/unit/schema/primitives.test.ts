@@ -4,13 +4,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import {
-	bounds,
+	durationBounds,
+	isWithinBounds,
 	parseDuration,
 	parseEndpoint,
 	parseOrigin,
-	socketOf,
-	within,
-} from '../../../handlers/lib/schema/parts.ts';
+	socketPathOf,
+} from '../../../handlers/lib/schema/primitives.ts';
 import { durationText } from '../../../scripts/lib/cli/tables.ts';
 
 test('a duration is accepted in common spellings, if each number has a unit', () => {
@@ -62,7 +62,9 @@ test('a formatted duration parses to the same value, and no text gives a negativ
 	fc.assert(neverNegative, seeded);
 });
 test('the bounds of a duration are inclusive', () => {
-	const results = [999, 1000, 600_000, 600_001].map((ms) => within(ms, bounds.confirm));
+	const results = [999, 1000, 600_000, 600_001].map((ms) =>
+		isWithinBounds(ms, durationBounds.confirm),
+	);
 	assert.deepEqual(results, [false, true, true, false]);
 });
 
@@ -82,8 +84,8 @@ for (const [text, origin] of origins) {
 	});
 }
 test('the socket path is extracted from a unix address only', () => {
-	assert.equal(socketOf('unix:///run/consul/x.sock'), '/run/consul/x.sock');
-	assert.equal(socketOf('http://127.0.0.1:8500'), undefined);
+	assert.equal(socketPathOf('unix:///run/consul/x.sock'), '/run/consul/x.sock');
+	assert.equal(socketPathOf('http://127.0.0.1:8500'), undefined);
 });
 test("an API's address may have a path, but no user and no query", () => {
 	assert.equal(parseEndpoint('http://m:15868/v1/'), 'http://m:15868/v1');

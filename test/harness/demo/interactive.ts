@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 import { messageOf } from '../../../handlers/lib/errors.ts';
 import { tableText } from '../../../scripts/lib/cli/tables.ts';
 import { type Agent, consulBinary } from '../consul/agent.ts';
-import { notificationText } from './ledger.ts';
+import { notificationText } from './expected-notifications.ts';
 import { agentUrlOf, type Demo, hostmonitorCommand, runHostmonitor } from './testbed.ts';
 
 /**

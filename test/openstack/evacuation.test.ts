@@ -5,16 +5,16 @@
 
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
-import { wellPattern } from '../fixtures/findings.ts';
+import { passingPattern } from '../fixtures/findings.ts';
 import { computes } from '../harness/openstack/with-consul.ts';
-import { isElsewhere, type OpenStackTestbed, openStage } from './testbed.ts';
+import { isElsewhere, type OpenStackTestbed, openTestbed } from './testbed.ts';
 
 const [failingHost, healthyHost] = computes;
 let testbed: OpenStackTestbed;
 let [vm, otherVm] = ['', ''];
 
 before(async () => {
-	testbed = await openStage();
+	testbed = await openTestbed();
 	[vm, otherVm] = await Promise.all([
 		testbed.nova.boot('vm', failingHost),
 		testbed.nova.boot('other', healthyHost),
@@ -42,6 +42,6 @@ test('when the host is back its VMs stay where they are, the incident closes, an
 	const events = (await testbed.rowsOf(failingHost)).map(({ event }) => event);
 	assert.deepEqual(events, ['STOPPED', 'STARTED']);
 	await nova.untilService(failingHost, 'enabled', 'up');
-	await testbed.untilAllChecksMatch(wellPattern(8));
+	await testbed.untilAllChecksMatch(passingPattern(8));
 	assert.ok(isElsewhere(failingHost)(await nova.vm(vm)));
 });

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import type { InstalledCloud } from '../fixtures/clusters/installed-cloud.ts';
-import { acceptedUuids, isStoppedFor, postsOf } from '../fixtures/clusters/notified.ts';
+import { acceptedUuids, isStoppedFor, postsOf } from '../fixtures/clusters/notifications.ts';
 
 export interface NotificationAudit {
 	/**

@@ -130,11 +130,11 @@ export class GroundTruth {
 		const { time } = this.#cloud;
 		const agent = this.#cloud.networks.agentOf(name, network);
 		const isActive = (span: { host: string; from: number; until: number }) =>
-			span.host === host && span.from <= time.time && time.time < span.until;
+			span.host === host && span.from <= time.seconds && time.seconds < span.until;
 		const sync = () => {
 			const lag = this.lagOf(name, host, network);
 			const delivered = this.historyOf(host, network).findLast(
-				({ when }) => when + lag <= time.time,
+				({ when }) => when + lag <= time.seconds,
 			);
 			const { condition = 'up', when = 0 } = delivered ?? {};
 			const falseFailure =
@@ -185,7 +185,7 @@ export class GroundTruth {
 	}
 
 	/** Returns a host's condition at a time, by default now, and since when it holds. */
-	conditionOf(host: string, network: string, at = this.#cloud.time.time): Change {
+	conditionOf(host: string, network: string, at = this.#cloud.time.seconds): Change {
 		const last = this.historyOf(host, network).findLast(({ when }) => when <= at);
 		return last ?? { when: 0, condition: 'up' };
 	}

@@ -11,7 +11,7 @@ import {
 import type { CapacityReport } from '../../../handlers/lib/capacity/report.ts';
 import type { ComputeService } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import { type Consul, readJson } from '../../../handlers/lib/io/consul-client.ts';
-import { authorizeBy } from '../../../handlers/lib/io/openstack/keystone-client.ts';
+import { openConfiguredAuthorize } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import { openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
 import { levelNames } from '../../../handlers/lib/messages/findings.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
@@ -74,7 +74,7 @@ export function openDiagnostics(config: Config, hub: Consul, { env, signal }: Ru
 	const readLocalChecks = () => get('/v1/agent/checks', parseOwnChecks);
 	return {
 		readServices: async () => {
-			const auth = authorizeBy(config, env, { signal });
+			const auth = openConfiguredAuthorize(config, env, { signal });
 			const limits = { signal, timeoutMs: 10_000, connectTimeoutMs: 3000, now: Date.now };
 			const answer = auth && (await openNova(auth, limits).readServices());
 			if (answer?.ok) return { services: answer.value, findings: [] };

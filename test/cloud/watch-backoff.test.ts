@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { type InstalledCloud, startInstalled } from '../fixtures/clusters/installed-cloud.ts';
-import { assertNotifiedOnce, notifiedIncident } from '../fixtures/clusters/notified.ts';
+import { assertNotifiedOnce, notifiedIncident } from '../fixtures/clusters/notifications.ts';
 import { consulGet } from '../harness/consul/api.ts';
 import type { Host } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';

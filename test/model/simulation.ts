@@ -11,8 +11,9 @@ import { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { noFaults } from '../../scripts/lib/simulator/process.ts';
 import type { Timeline } from '../../scripts/lib/simulator/timeline.ts';
 import { networks, settings } from '../fixtures/memory/world.ts';
+import { type Condition, GroundTruth } from './ground-truth.ts';
+import { InvariantChecker, jsonIn, junk } from './invariant-checker.ts';
 import { createObserver, type Listeners } from './observer.ts';
-import { InvariantChecker, jsonIn, junk } from './rules.ts';
 import type {
 	CountCoverage,
 	HostScript,
@@ -20,7 +21,6 @@ import type {
 	ScheduledFaults,
 	ScheduledOverride,
 } from './schedule.ts';
-import { type Condition, GroundTruth } from './truth.ts';
 
 /** A schedule that has been set up in the simulator. */
 export interface Simulation extends Listeners {
@@ -162,17 +162,17 @@ function scheduleOverride(
 	const needsRemoval = !expires || key === 'recover' || key === 'junk';
 	let isSet = false;
 	const setOverride = () => {
-		if (isSet || time.time >= faultsUntil) return;
+		if (isSet || time.seconds >= faultsUntil) return;
 		isSet = true;
-		const seconds = Math.min(during.for, faultsUntil - time.time);
+		const seconds = Math.min(during.for, faultsUntil - time.seconds);
 		if (key === 'consul') {
 			const network = networks[index] ?? 'tenant';
-			truth.startConsulMaint(host, network, time.time, time.time + seconds);
+			truth.startConsulMaint(host, network, time.seconds, time.seconds + seconds);
 		} else if (key === 'masakari') {
 			cloud.masakari.setMaintenance(host, true);
 			time.after(seconds, () => cloud.masakari.setMaintenance(host, false));
 		} else {
-			if (key === 'recover') cloud.recoverAt(time.time, [host]);
+			if (key === 'recover') cloud.recoverAt(time.seconds, [host]);
 			else if (key === 'junk') cloud.put(path, junk);
 			else putOverride(cloud, path, expires ? seconds : undefined);
 			const remove = () => cloud.kv.deleteCas(path, cloud.kv.read(path)?.ModifyIndex ?? 0);
@@ -281,8 +281,8 @@ export function setUpSimulation(
 	// Two hosts are always healthy. By probing them a controller detects that it is isolated.
 	const cloud = new Cloud(schedule.seed, [...hosts, 'w1', 'w2'], { ...settings, storm });
 	const { time, kv, masakari } = cloud;
-	const log = (text: string) => print(`${time.time.toFixed(2).padStart(7)} ${text}`);
-	const hasFaults = () => time.time < simulation.faultsUntil;
+	const log = (text: string) => print(`${time.seconds.toFixed(2).padStart(7)} ${text}`);
+	const hasFaults = () => time.seconds < simulation.faultsUntil;
 	const truth = new GroundTruth(cloud, log);
 	const invariants = new InvariantChecker({
 		time,

@@ -6,8 +6,12 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { linePattern } from '../handlers/lib/messages/findings.ts';
 import { type InstalledCloud, startInstalled } from './fixtures/clusters/installed-cloud.ts';
-import { assertNotifiedOnce, notifiedIncident, posted } from './fixtures/clusters/notified.ts';
-import { wellPattern } from './fixtures/findings.ts';
+import {
+	assertNotifiedOnce,
+	notifiedIncident,
+	stoppedPosts,
+} from './fixtures/clusters/notifications.ts';
+import { passingPattern } from './fixtures/findings.ts';
 
 const host = 'compute-1';
 let cloud: InstalledCloud;
@@ -33,7 +37,7 @@ test('a host that crashes is reported once, by one of three controllers (I1, I2)
 		generated_time: generated_times[0],
 		payload: { event: 'STOPPED', cluster_status: 'OFFLINE', host_status: 'NORMAL' },
 	};
-	assert.deepEqual(posted(masakari), [{ notification }]);
+	assert.deepEqual(stoppedPosts(masakari), [{ notification }]);
 });
 
 test("every controller's check shows the status of Masakari's recovery", async () => {
@@ -57,7 +61,7 @@ test('when the host is back, its incident is closed and Masakari gets STARTED', 
 	const events = masakari.notifications.map(({ payload }) => payload['event']);
 	assert.deepEqual(events, ['STOPPED', 'STARTED']);
 	for (const controller of cloud.controllers) {
-		const { Status } = await cloud.untilCheckMatches(controller, wellPattern(2));
+		const { Status } = await cloud.untilCheckMatches(controller, passingPattern(2));
 		assert.equal(Status, 'passing');
 	}
 });
