@@ -23,7 +23,7 @@ import { configPath, loadConfig } from '../handlers/lib/io/load-config.ts';
 import { eventInput } from '../handlers/lib/messages/events.ts';
 import type { Finding } from '../handlers/lib/model/finding.ts';
 import { type World, wallTime } from '../handlers/lib/model/world.ts';
-import { observe, observeAll } from '../handlers/lib/observe.ts';
+import { observe, observeWithMasakari } from '../handlers/lib/observe.ts';
 import { checkOutput, passingTexts } from '../handlers/lib/report/check-output.ts';
 import {
 	decideTriggers,
@@ -36,7 +36,7 @@ import { journalTexts } from '../handlers/lib/report/journal.ts';
 import { eventLimits, unsentEventFindings } from '../handlers/lib/report/outbox.ts';
 import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
 
-const limits = { lastPostSeconds: 0, fenceSeconds: 0, masakariMs: 4000 };
+const limits = { lastPostSeconds: 0, fenceDeadlineSeconds: 0, masakariMs: 4000 };
 /**
  * The event program is not started later than this into the run, so that the deadline never
  * interrupts it.
@@ -59,7 +59,7 @@ async function openAndObserve(run: Run): Promise<Observation> {
 	// If this controller has a notifier fault, the cause may be its clock. Then Masakari is read for
 	// its time.
 	const needsMasakariTime = world.masakari === null && world.stored.notifiers[context.self];
-	return { context, world: needsMasakariTime ? await observeAll(context) : world };
+	return { context, world: needsMasakariTime ? await observeWithMasakari(context) : world };
 }
 
 function senderOf(program: readonly string[], run: Run, observation?: Observation): Sender {

@@ -27,8 +27,8 @@ import { finding } from '../handlers/lib/report/findings.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
 import { readStored, recordBmcs } from '../handlers/lib/store.ts';
 
-const limits = { lastPostSeconds: 0, fenceSeconds: 70, masakariMs: 0 };
-/** The part of `fenceSeconds` that is certain to be left when the readings begin. */
+const limits = { lastPostSeconds: 0, fenceDeadlineSeconds: 70, masakariMs: 0 };
+/** The part of `fenceDeadlineSeconds` that is certain to be left when the readings begin. */
 const readBudgetMs = 55_000;
 /**
  * A BMC can report a change before the networks detect it. If they disagree, the networks are read

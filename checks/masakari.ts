@@ -21,7 +21,7 @@ import { plan } from '../handlers/lib/decide/plan.ts';
 import { requesterOf } from '../handlers/lib/io/openstack/keystone-client.ts';
 import { textForPeers } from '../handlers/lib/messages/findings.ts';
 import type { Stored } from '../handlers/lib/model/world.ts';
-import { observeAll } from '../handlers/lib/observe.ts';
+import { observeWithMasakari } from '../handlers/lib/observe.ts';
 import { checkOutput, passingTexts } from '../handlers/lib/report/check-output.ts';
 import {
 	decideMasakariFindings,
@@ -36,7 +36,7 @@ import { decideProtection } from '../handlers/lib/report/protection.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
 import { recordNotifier } from '../handlers/lib/store.ts';
 
-const limits = { lastPostSeconds: 0, fenceSeconds: 0, masakariMs: 10_000 };
+const limits = { lastPostSeconds: 0, fenceDeadlineSeconds: 0, masakariMs: 10_000 };
 
 /** Reads from Masakari the status of each notification that KV records as accepted, by host. */
 async function readNotificationStatuses(
@@ -54,7 +54,7 @@ async function readNotificationStatuses(
 async function check(run: Run): Promise<CheckResult> {
 	const context = await openContext(run, limits);
 	const { settings, config } = context;
-	const world = await observeAll(context);
+	const world = await observeWithMasakari(context);
 	const { stored, masakari: facts } = world;
 	const isActing = settings.mode === 'act'; // mode `observe` allows no POST, not even a probe
 	const requester = isActing && facts.ok ? requesterOf(config, run.env, run.signal) : null;

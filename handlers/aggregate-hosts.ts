@@ -17,7 +17,7 @@ import { recordHandlerRun } from './lib/store.ts';
  * run.
  */
 const waitSeconds = 60;
-const limits = { lastPostSeconds: waitSeconds, fenceSeconds: 85, masakariMs: 10_000 };
+const limits = { lastPostSeconds: waitSeconds, fenceDeadlineSeconds: 85, masakariMs: 10_000 };
 
 void runHandler('aggregate-hosts', 90, async (run) => {
 	// Stdin is validated, but is only a hint: the current state is read below.

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
-import { readLastObservation } from '../../handlers/lib/io/clock.ts';
+import { readObservationTime } from '../../handlers/lib/io/clock.ts';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { reasons } from '../../handlers/lib/messages/reasons.ts';
 import { type BundleResult, expectOneLogLine, runBundle } from '../fixtures/bundle.ts';
@@ -206,11 +206,11 @@ describe('an installation by hostmonitor render', () => {
 		});
 		const kv = openHubKv(agentOf('management').http, () => tokenOf('management', 'root'));
 		const snapshot = (await kv.get('networks/management'))?.text ?? assert.fail();
-		const observationTimes = new Set([readLastObservation(cacheDir)]);
+		const observationTimes = new Set([readObservationTime(cacheDir)]);
 		// Consul ignores a write of the same value, so a space is added every other time.
 		for (let i = 0; !hasExited; i++) {
 			await kv.put('networks/management', snapshot + ' '.repeat(i % 2));
-			observationTimes.add(readLastObservation(cacheDir));
+			observationTimes.add(readObservationTime(cacheDir));
 		}
 		assert.equal((await result).stdout, stdout);
 		assert.ok(performance.now() - startedAt > 2000, 'the check exited early');
@@ -229,9 +229,9 @@ describe('an installation by hostmonitor render', () => {
 		const config = configure('own.yaml', tokenFiles, { cache_dir: cacheDir, kv_prefix: 'own' });
 		// The writes of the first runs would count as changes, too.
 		for (let i = 0; i < 2; i++) await run('checks/pipeline', config);
-		const before = readLastObservation(cacheDir);
+		const before = readObservationTime(cacheDir);
 		const result = run('checks/pipeline', config, '--for', '100s');
-		await eventually(() => readLastObservation(cacheDir) !== before);
+		await eventually(() => readObservationTime(cacheDir) !== before);
 		// Only a cycle reads the configuration, and time alone starts no cycle while nothing happens.
 		// So the error proves that one ran.
 		rmSync(config);

@@ -21,7 +21,7 @@ import { loadConfig } from '../../handlers/lib/io/load-config.ts';
 import { type KvEntry, textOf } from '../../handlers/lib/schema/answers/consul-answers.ts';
 import manifest from '../../package.json' with { type: 'json' };
 import { helpOf } from '../../scripts/lib/cli/help.ts';
-import { loadSecrets } from '../../scripts/lib/install/secrets.ts';
+import { loadOrCreateSecrets } from '../../scripts/lib/install/secrets.ts';
 import { commands, generalHelp } from '../../scripts/lib/main.ts';
 import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
 import { liveHub, observeCloud } from '../fixtures/clusters/installed-cloud.ts';
@@ -143,7 +143,7 @@ async function captureFiles(previousRelease: string): Promise<void> {
 	const configurations = ['hostmonitor.yaml', 'plain.yaml', 'example.yaml'];
 	saveJson('etc/digests.json', await readDigests(join(outDir, 'etc'), configurations));
 	save('shapes.txt', ...storedShapes(), ...fileShapes());
-	await loadSecrets(join(outDir, 'keys'));
+	await loadOrCreateSecrets(join(outDir, 'keys'));
 	saveJson('keys/gives.json', Object.values(await readDerivedSecrets(join(outDir, 'keys'))));
 	save(
 		'help.txt',

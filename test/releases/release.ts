@@ -10,7 +10,7 @@ import { loadConfig } from '../../handlers/lib/io/load-config.ts';
 import { registry } from '../../handlers/lib/schema/compile.ts';
 import '../../handlers/lib/schema/kv/stored.ts';
 import { renderWatchesAndChecks } from '../../scripts/lib/install/agent-config.ts';
-import { loadSecrets, tokenPurposes } from '../../scripts/lib/install/secrets.ts';
+import { loadOrCreateSecrets, tokenPurposes } from '../../scripts/lib/install/secrets.ts';
 
 /** The directory with one folder for each release, named after its commit. */
 export const releasedDir = join(import.meta.dirname, '../fixtures/released');
@@ -105,7 +105,7 @@ export async function readDigests(dir: string, files: readonly string[]) {
  * New entries must be added at the end.
  */
 export async function readDerivedSecrets(keys: string): Promise<Record<string, string>> {
-	const { token, gossipKey } = await loadSecrets(keys, true);
+	const { token, gossipKey } = await loadOrCreateSecrets(keys, true);
 	return {
 		'tokens.management': token(tokenPurposes.management),
 		'tokens.shared': token(tokenPurposes.agentDefault),

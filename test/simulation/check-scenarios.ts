@@ -39,6 +39,7 @@ if (selected.length === 0) {
 	console.error(`no scenario has "${filter}" in its name`);
 	process.exitCode = 64;
 }
+const nameWidth = Math.max(...selected.map(({ name }) => name.length));
 for (const scenario of selected) {
 	const allDelays: number[] = [];
 	for (let run = 1; run <= runs; run++) {
@@ -54,5 +55,5 @@ for (const scenario of selected) {
 		(delay) => delay?.toFixed(0),
 	);
 	const took = allDelays.length > 0 ? `${minMedianMax.join(' / ')} s` : '';
-	console.log(`${scenario.name.padEnd(74)} ${actual.padEnd(12)} ${took}`.trimEnd());
+	console.log(`${scenario.name.padEnd(nameWidth)} ${actual.padEnd(12)} ${took}`.trimEnd());
 }

@@ -14,7 +14,7 @@ import {
 
 const addressChanges: readonly Scenario[] = [
 	{
-		name: 'reinstalled with a new address, it dies',
+		name: 'a host is reinstalled with a new address, then crashes: reported',
 		until: 1300,
 		expected: [['n01', 1000]],
 		script: (cloud) => {
@@ -24,7 +24,7 @@ const addressChanges: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'the same after a crash',
+		name: 'a crashed host returns with a new address and crashes again: reported twice',
 		until: 5300,
 		expected: [...n01Reported, ['n01', 5000]],
 		script: (cloud) => {
@@ -35,7 +35,7 @@ const addressChanges: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'another gets the address of a dead, unreported host: held until recover',
+		name: 'another host takes the address of a dead, unreported host: held until recover',
 		until: 1300,
 		expected: [['n01', 1000]],
 		script: (cloud) => {
@@ -46,7 +46,7 @@ const addressChanges: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'all get new storage addresses, one dies',
+		name: 'all hosts get new storage addresses, then one crashes: reported',
 		until: 900,
 		expected: [['n01', 600]],
 		script: (cloud) => {
@@ -56,7 +56,7 @@ const addressChanges: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'all get new storage addresses and keep the old ones, one dies',
+		name: 'all hosts get new storage addresses and keep the old ones, then one crashes: reported',
 		until: 1300,
 		expected: [['n01', 600]],
 		script: (cloud) => {
@@ -69,7 +69,7 @@ const addressChanges: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'all swap their storage addresses, one dies: held until recover',
+		name: 'all hosts swap their storage addresses, then one crashes: held until recover',
 		until: 1300,
 		expected: [['n01', 1000]],
 		script: (cloud) => {
@@ -84,7 +84,7 @@ const addressChanges: readonly Scenario[] = [
 
 const leavingAgents: readonly Scenario[] = [
 	{
-		name: 'a rack reboots, one of its hosts never returns, another crashes',
+		name: 'a rack reboots and one host stays off; a host elsewhere crashes: only it is reported',
 		until: 8000,
 		expected: [['n05', 400]],
 		script: (cloud) => {
@@ -96,7 +96,7 @@ const leavingAgents: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'all agents restart, a host every 10 s, another crashes',
+		name: 'a host crashes during a rolling restart of all other agents: reported',
 		until: 900,
 		expected: [['n12', 165]],
 		script: (cloud) => {
@@ -107,7 +107,7 @@ const leavingAgents: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'its management agent left an hour before it dies',
+		name: 'a host crashes an hour after its management agent left: reported',
 		until: 4600,
 		expected: [['n01', 3700]],
 		script: (cloud) => {
@@ -116,7 +116,7 @@ const leavingAgents: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'its storage agent left an hour before it dies: held until recover',
+		name: 'a host crashes an hour after its storage agent left: held until recover',
 		until: 4600,
 		expected: [['n01', 4300]],
 		script: (cloud) => {
@@ -126,7 +126,7 @@ const leavingAgents: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'its storage is dead, its agent there answers: held until it is off',
+		name: 'gossip loses a host on storage, but its agent answers probes: held until it crashes',
 		until: 1300,
 		expected: [['n01', 1000]],
 		script: (cloud) => {
@@ -142,16 +142,16 @@ const leavingAgents: readonly Scenario[] = [
  * The gossip that root on one host can forge about a healthy host, whose port may flap meanwhile.
  */
 const forgeries: Readonly<Record<string, Script>> = {
-	'is dead': (cloud) => cloud.networks.forgeGossip('n01', 100, failed),
-	'is dead, its address is of a made-up one': (cloud) => {
+	'has failed': (cloud) => cloud.networks.forgeGossip('n01', 100, failed),
+	'has failed and a made-up node has its address': (cloud) => {
 		cloud.networks.forgeGossip('n01', 100, failed);
 		cloud.networks.forgeGossip('x1', 100, alive, 'n01');
 	},
-	'moves to a silent address': (cloud) => {
+	'has moved to an unreachable address': (cloud) => {
 		cloud.networks.forgeGossip('n01', 100, alive, 'nowhere');
 		cloud.networks.forgeGossip('n01', 110, failed);
 	},
-	'moves to a living address that falls silent': (cloud) => {
+	'has moved to an address that later stops answering': (cloud) => {
 		cloud.networks.setProbeResult('fake', 0, 'answered');
 		cloud.networks.forgeGossip('n01', 100, alive, 'fake');
 		cloud.networks.cut('n01', 1000, 1010, ['storage']);
@@ -162,7 +162,7 @@ const forgeries: Readonly<Record<string, Script>> = {
 };
 const forged = Object.entries(forgeries).map(
 	([what, forge]): Scenario => ({
-		name: `forged: a host ${what}; another dies`,
+		name: `forged gossip claims that a host ${what}: only a real crash is reported`,
 		until: 4000,
 		expected: [['n02', 2000]],
 		script: (cloud) => {

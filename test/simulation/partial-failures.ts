@@ -29,13 +29,13 @@ const enableWatches: Script = (cloud) => {
 
 const partlyReachable: readonly Scenario[] = [
 	{
-		name: 'its storage agent hangs, or its new address is refused, for half an hour',
+		name: "a host's storage agent is unreachable for 30 min while its link works: not reported",
 		until: 2200,
 		expected: [],
 		script: (cloud) => cloud.networks.hang('n01', 100, 1900, ['storage']),
 	},
 	{
-		name: 'the same, and then it crashes',
+		name: "a host's storage agent hangs, then the host crashes: reported",
 		until: 640,
 		expected: [['n01', 600]],
 		script: (cloud) => {
@@ -44,7 +44,7 @@ const partlyReachable: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'the same, and then its storage dies',
+		name: "a host's storage agent hangs, then its storage link fails: reported",
 		until: 720,
 		expected: [['n01', 600]],
 		script: (cloud) => {
@@ -53,7 +53,7 @@ const partlyReachable: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'a crash, back without a storage agent that anybody reaches, a second crash',
+		name: 'a crashed host returns with a hung storage agent and crashes again: reported twice',
 		until: 3060,
 		expected: [...n01Reported, ['n01', 3000]],
 		script: (cloud) => {
@@ -64,14 +64,14 @@ const partlyReachable: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'it hangs as a whole',
+		name: 'all agents of a host hang: reported',
 		until: 140,
 		expected: n01Reported,
 		script: (cloud) => cloud.networks.hang('n01', 100),
 	},
 	...[withoutReachChecks, (script: Script) => script].map(
 		(withChecksOrNot, i): Scenario => ({
-			name: `its storage link is away for 20 to 50 s, ${i ? 'with' : 'without'} words`,
+			name: `a host's storage link is down for 20 to 50 s, ${i ? 'with' : 'without'} reach checks: not reported`,
 			until: 400,
 			expected: [],
 			script: withChecksOrNot((cloud) =>
@@ -80,13 +80,13 @@ const partlyReachable: readonly Scenario[] = [
 		}),
 	),
 	{
-		name: 'only its storage dies, without words',
+		name: 'a host without reach checks loses only its storage network: reported',
 		until: 300,
 		expected: n01Reported,
 		script: withoutReachChecks(loseOnly('storage')),
 	},
 	{
-		name: 'its certificate has expired, its storage dies: held until it is off',
+		name: 'a host with an expired certificate loses storage: held until it crashes',
 		until: 1100,
 		expected: [['n01', 1000]],
 		script: (cloud) => {
@@ -100,7 +100,7 @@ const partlyReachable: readonly Scenario[] = [
 const neighbours: readonly Scenario[] = [
 	...[450, 10].map(
 		(since): Scenario => ({
-			name: `a host crashes, a neighbour's storage port has flapped since ${since}`,
+			name: `a host crashes at 500 s, and a neighbour's storage port flaps from ${since} s: reported`,
 			until: 700,
 			expected: [['n01', 500]],
 			script: (cloud) => {
@@ -111,7 +111,7 @@ const neighbours: readonly Scenario[] = [
 		}),
 	),
 	{
-		name: "a host crashes, gossip takes a neighbour's new address and drops it: told within 30 s",
+		name: 'a host crashes while gossip finds and loses a neighbour: reported within 30 s',
 		until: 500 + 30,
 		expected: [['n01', 500]],
 		script: (cloud) => {
@@ -122,7 +122,7 @@ const neighbours: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'a host crashes within a minute of a storage switch with 4 others',
+		name: 'a host crashes within a minute of a storage switch with 4 other hosts: reported',
 		until: 400,
 		expected: n01Reported,
 		script: (cloud) => {
@@ -132,7 +132,7 @@ const neighbours: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'a switch of all networks is away for 12 to 30 s, then dies',
+		name: 'a switch of all networks is down for 12 to 30 s, and later dies: none is reported',
 		until: 1100,
 		expected: [],
 		script: (cloud) => {
@@ -142,7 +142,7 @@ const neighbours: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'a switch of all networks dies, each network of a host up to 5 s later',
+		name: 'a switch of all networks dies, its links up to 5 s apart: none is reported',
 		until: 1100,
 		expected: [],
 		script: (cloud) => {
@@ -153,7 +153,7 @@ const neighbours: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'a switch loses storage and tenant, and management 5 to 90 s later',
+		name: 'a switch loses storage and tenant, and management 5 to 90 s later: none is reported',
 		until: 1100,
 		expected: [],
 		script: (cloud) => {
@@ -165,7 +165,7 @@ const neighbours: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'a switch with two hosts dies, one of them has no tenant agent',
+		name: 'a switch with two hosts dies, and one of them has no tenant agent: neither is reported',
 		until: 1100,
 		expected: [],
 		script: (cloud) => {
@@ -174,7 +174,7 @@ const neighbours: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'a switch dies that has all networks of one host, and only some of the next',
+		name: 'a switch with all networks of one host and two of another dies: neither is reported',
 		until: 1100,
 		expected: [],
 		script: (cloud) => {
@@ -183,7 +183,7 @@ const neighbours: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'a host crashes, and is back; a storage switch with it and 3 others dies',
+		name: 'a host crashes and returns, then its storage switch dies: only the crash is reported',
 		until: 900,
 		expected: n01Reported,
 		script: (cloud) => {
@@ -192,7 +192,7 @@ const neighbours: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'a storage switch dies, a host loses the rest for 15 s, then all lose it',
+		name: 'a rack loses storage, one host the rest for 15 s, then all lose the rest: none is reported',
 		until: 1100,
 		expected: [],
 		script: (cloud) => {
@@ -204,7 +204,7 @@ const neighbours: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'its management port is long dead, a switch of its other networks dies',
+		name: "a host's management port is long dead, then its rack loses the rest: none is reported",
 		until: 1100,
 		expected: [],
 		script: (cloud) => {
@@ -216,7 +216,7 @@ const neighbours: readonly Scenario[] = [
 
 /** The default settings of a cloud with fencing. */
 const fencingOptions = {
-	settings: { fencing: { ...powerOffFencing, forceDown: true }, silentMs: 11_000 },
+	settings: { fencing: { ...powerOffFencing, forceDown: true }, unreachableGraceMs: 11_000 },
 } as const;
 
 /** The host dies, and gossip detects that after 2.5 s. Its last heartbeat in Nova was at 100 s. */
@@ -230,7 +230,7 @@ const diesAt =
 
 const fencingDeadlines: readonly Scenario[] = [
 	{
-		name: 'with fencing, a host crashes: told within 22 s',
+		name: 'with fencing, a host crashes: powered off and reported within 22 s',
 		until: 109 + 22,
 		expected: [['n01', 109, 2.5 + 11]],
 		poweredOff: ['n01'],
@@ -239,7 +239,7 @@ const fencingDeadlines: readonly Scenario[] = [
 		options: fencingOptions,
 	},
 	{
-		name: 'with fencing, a host loses its power: not powered off, told within 12 s',
+		name: 'with fencing, a host loses power: reported within 12 s, without a power-off',
 		until: 109 + 12,
 		expected: [['n01', 109, 2.5 + 4]],
 		forcedDown: ['n01'],
@@ -247,7 +247,7 @@ const fencingDeadlines: readonly Scenario[] = [
 		options: fencingOptions,
 	},
 	{
-		name: 'with fencing, the same right after a report to Nova: told when one is missed',
+		name: 'with fencing, a host loses power just after a Nova heartbeat: reported once one is missed',
 		until: 100 + 17,
 		expected: [['n01', 100, 12 - 2]],
 		forcedDown: ['n01'],
@@ -255,7 +255,7 @@ const fencingDeadlines: readonly Scenario[] = [
 		options: fencingOptions,
 	},
 	{
-		name: 'with fencing, a host hangs for up to 13 s, and later a switch dies',
+		name: 'with fencing, a host hangs for up to 13 s, and later a switch dies: none is reported',
 		until: 800,
 		expected: [],
 		script: (cloud) => {
@@ -266,7 +266,7 @@ const fencingDeadlines: readonly Scenario[] = [
 		options: fencingOptions,
 	},
 	{
-		name: 'with fencing, two hosts lose their power for two minutes',
+		name: 'with fencing, two hosts lose power for two minutes: neither is reported',
 		until: 700,
 		expected: [],
 		script: (cloud) => {
@@ -283,7 +283,7 @@ const fencingDeadlines: readonly Scenario[] = [
 const vm = { id: 'db', name: 'db', status: 'ACTIVE', fault: null };
 
 const localDisks: Scenario = {
-	name: 'vm_disks: ask. A host with a local disk crashes, later one with volumes',
+	name: 'with vm_disks: ask, a crashed host with a local disk is held, one with volumes reported',
 	until: 700,
 	expected: [['n02', 500]],
 	poweredOff: ['n02'],

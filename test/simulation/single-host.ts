@@ -20,7 +20,7 @@ import {
 const oneHost: readonly Scenario[] = [
 	...[1, 2, 3, 5].map(
 		(controllers): Scenario => ({
-			name: `a host crashes, ${controllers} controllers`,
+			name: `a host crashes in a cloud with ${controllers} controller(s)`,
 			until: 300,
 			expected: n01Reported,
 			script: crash,
@@ -29,7 +29,7 @@ const oneHost: readonly Scenario[] = [
 	),
 	...[1, 2, 3].map(
 		(controllers): Scenario => ({
-			name: `the same with watches on ${controllers} of ${controllers}: at most 3 s more than gossip and confirm`,
+			name: `a host crashes, ${controllers} controller(s) with watches: reported within 3 s of gossip plus confirm`,
 			until: 100 + 13 + 15 + 3,
 			expected: n01Reported,
 			script: (cloud) => {
@@ -39,11 +39,26 @@ const oneHost: readonly Scenario[] = [
 			options: { controllers },
 		}),
 	),
-	{ name: 'only its storage dies', until: 300, expected: n01Reported, script: loseOnly('storage') },
-	{ name: 'only its management dies', until: 300, expected: [], script: loseOnly('management') },
-	{ name: 'only its tenant network dies', until: 300, expected: [], script: loseOnly('tenant') },
 	{
-		name: 'its agents die, its kernel answers',
+		name: 'a host loses only its storage network: reported',
+		until: 300,
+		expected: n01Reported,
+		script: loseOnly('storage'),
+	},
+	{
+		name: 'a host loses only its management network: not reported',
+		until: 300,
+		expected: [],
+		script: loseOnly('management'),
+	},
+	{
+		name: 'a host loses only its tenant network: not reported',
+		until: 300,
+		expected: [],
+		script: loseOnly('tenant'),
+	},
+	{
+		name: "a host's agents die, but its kernel refuses probes: not reported",
 		until: 300,
 		expected: [],
 		script: (cloud) => {
@@ -52,7 +67,7 @@ const oneHost: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'back without its tenant agent, it crashes again',
+		name: 'a crashed host returns without its tenant agent and crashes again: reported twice',
 		until: 5300,
 		expected: [...n01Reported, ['n01', 5000]],
 		script: (cloud) => {
@@ -63,7 +78,7 @@ const oneHost: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'it leaves and never returns, another reboots',
+		name: 'one host shuts down for good and another reboots: neither is reported',
 		until: 1000,
 		expected: [],
 		script: (cloud) => {
@@ -72,7 +87,7 @@ const oneHost: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'a pause until 600 and four hosts in maintenance, a crash at 300',
+		name: 'a host crashes during a pause, beside four in maintenance: only it is reported',
 		until: 900,
 		expected: [['n05', 300]],
 		script: (cloud) => {
@@ -134,7 +149,7 @@ const randomFaults: Script = (cloud) => {
 const controllerFaults: readonly Scenario[] = [
 	...[1, 2, 3, 5].map(
 		(count): Scenario => ({
-			name: `a controller of ${count} loses storage until 700, a host crashes at 300`,
+			name: `a host crashes while 1 of ${count} controllers is cut off from storage`,
 			until: 1300,
 			expected: [['n01', 300]],
 			script: (cloud) => {
@@ -145,7 +160,7 @@ const controllerFaults: readonly Scenario[] = [
 		}),
 	),
 	{
-		name: 'the acting controller is cut off, then a host crashes',
+		name: 'the controller that reported one host is cut off, then a second host crashes',
 		until: 1300,
 		expected: [...n01Reported, ['n02', 1010]],
 		script: (cloud) => {
@@ -158,7 +173,7 @@ const controllerFaults: readonly Scenario[] = [
 	},
 	...[3, 5].map(
 		(count): Scenario => ({
-			name: `a controller of ${count} dies with the host`,
+			name: `a host and 1 of ${count} controllers die at the same time`,
 			until: 400,
 			expected: n01Reported,
 			script: (cloud) => {
@@ -169,7 +184,7 @@ const controllerFaults: readonly Scenario[] = [
 		}),
 	),
 	{
-		name: 'two of three are left',
+		name: 'a host crashes while only 2 of 3 controllers run',
 		until: 700,
 		expected: [['n01', 400]],
 		script: (cloud) => {
@@ -178,7 +193,7 @@ const controllerFaults: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'one of three is left, and has no quorum until 900',
+		name: 'a host crashes while the controllers have no quorum: reported when it returns',
 		until: 1200,
 		expected: [['n01', 400]],
 		script: (cloud) => {
@@ -188,7 +203,7 @@ const controllerFaults: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'one was restarted since the host died',
+		name: 'a controller restarts just after a host crashed, and later another host crashes',
 		until: 1300,
 		expected: [...n01Reported, ['n02', 1000]],
 		script: (cloud) => {
@@ -198,32 +213,32 @@ const controllerFaults: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'Masakari is away until 400, all servers restart meanwhile',
+		name: 'a host crashes while Masakari is down, and all Consul servers restart meanwhile',
 		until: 700,
 		expected: n01Reported,
 		script: restartAllControllers(30, 5, false),
 	},
 	{
-		name: 'Masakari is away until 400, all controllers reboot meanwhile',
+		name: 'a host crashes while Masakari is down, and all controllers reboot meanwhile',
 		until: 700,
 		expected: n01Reported,
 		script: restartAllControllers(90, 60, true),
 	},
 	{
-		name: 'one with stale gossip leads, and calls a healthy host critical',
+		name: 'a leader with stale gossip marks a healthy host critical: not reported',
 		until: 400,
 		expected: [],
 		script: staleLeader,
 	},
 	{
-		name: 'the same with knocks off',
+		name: 'without probes, a leader with stale gossip marks a healthy host critical: not reported',
 		until: 400,
 		expected: [],
 		script: staleLeader,
 		options: { settings: { agentProbe: false } },
 	},
 	{
-		name: 'eight things at random, a host that is dead already, one that dies',
+		name: 'two hosts crash, one before and one amid eight random faults: both are reported',
 		until: 2000,
 		expected: [
 			['n12', 20],
@@ -261,7 +276,7 @@ const matrixRollouts = (
 	] as const
 ).map(
 	([count, total]): Scenario => ({
-		name: `a stricter matrix on ${count} of ${total} until 600; a storage dies, then a host`,
+		name: `${count} of ${total} controllers have a stricter matrix; one host loses storage, another crashes`,
 		until: 900,
 		// A host that has lost only storage is recovered only while most controllers have the old
 		// matrix.
@@ -286,7 +301,7 @@ const fencingScenario = (
 	isProven: boolean,
 	breakBmc: Script,
 ): Scenario => ({
-	name: `its storage dies, its BMC ${bmcBehaviour}`,
+	name: `with fencing, a host loses storage and its BMC ${bmcBehaviour}`,
 	until: 600,
 	expected: isProven ? n01Reported : [],
 	poweredOff,

@@ -35,19 +35,19 @@ const switches = [2, 3, 10].flatMap((count): Scenario[] => {
 	] as const;
 	return [
 		{
-			name: `a switch with ${count} of 40 hosts dies`,
+			name: `a switch with ${count} of 40 hosts dies: none is reported`,
 			until: 1500,
 			script: switchDies(hosts, [100, Infinity]),
 			...common,
 		},
 		{
-			name: `a switch with ${count} of 40 hosts flaps, and dies`,
+			name: `a switch with ${count} of 40 hosts flaps, then dies: none is reported`,
 			until: 2600,
 			script: switchDies(hosts, ...flaps),
 			...common,
 		},
 		{
-			name: `a switch with ${count} of 40 hosts is repaired, a port every 10 to 250 s`,
+			name: `a switch with ${count} of 40 hosts is repaired, one port every 10 to 250 s: none is reported`,
 			until: 500 + count * 250,
 			script: (cloud) => {
 				const gap = cloud.time.between(10, 250);
@@ -56,7 +56,7 @@ const switches = [2, 3, 10].flatMap((count): Scenario[] => {
 			...common,
 		},
 		{
-			name: `a switch with ${count} of 40 hosts starts twice, ports are up to 250 s late`,
+			name: `a switch with ${count} of 40 hosts reboots twice, ports up to 250 s late: none is reported`,
 			until: 1200,
 			script: (cloud) => {
 				const again = cloud.time.between(200, 300);
@@ -86,14 +86,14 @@ const wholeNetworks = (
 	] as const
 ).flatMap(([who, nodes]): Scenario[] => [
 	{
-		name: `${who} lose storage; one port is 120 s late`,
+		name: `${who} lose storage, and one port returns 120 s late: none is reported`,
 		until: 1000,
 		expected: [],
 		script: storageDies(nodes, 620),
 		options: { settings: { fencing: powerOffFencing } },
 	},
 	{
-		name: `${who} lose storage; one port stays dead`,
+		name: `${who} lose storage, and one port stays dead: that host is reported`,
 		until: 900,
 		expected: [['n01', 500, 300]],
 		script: storageDies(nodes, Infinity),
@@ -103,7 +103,7 @@ const wholeNetworks = (
 const severalHosts: readonly Scenario[] = [
 	{
 		// More hosts fail than can be probed in one cycle.
-		name: 'a storage switch with 140 of 160 hosts dies, and another host crashes',
+		name: 'a storage switch with 140 of 160 hosts dies, and another host crashes: it is reported',
 		until: 260,
 		expected: [['n01', 200]],
 		script: ({ networks }) => {
@@ -113,7 +113,7 @@ const severalHosts: readonly Scenario[] = [
 		options: { hosts: 160 },
 	},
 	{
-		name: 'two hosts crash within 10 s: held until recover',
+		name: 'two hosts crash within 10 s: held until an operator runs recover',
 		until: 1300,
 		expected: [
 			['n01', 1000],
@@ -128,12 +128,12 @@ const severalHosts: readonly Scenario[] = [
 	},
 	...(
 		[
-			[10, 'has flapped for long'],
-			[450, 'begins to flap'],
+			[10, 'has been flapping for a long time'],
+			[450, 'has just begun to flap'],
 		] as const
 	).map(
 		([since, what]): Scenario => ({
-			name: `a host crashes beside one that ${what}`,
+			name: `a host crashes beside another that ${what}: reported`,
 			until: 2000,
 			expected: [['n01', 500]],
 			script: (cloud) => {
@@ -143,7 +143,7 @@ const severalHosts: readonly Scenario[] = [
 		}),
 	),
 	{
-		name: 'a third host within the hour: held until it is over',
+		name: 'three hosts crash within an hour: the rate limit delays the third',
 		until: 4000,
 		expected: [...n01Reported, ['n02', 700], ['n03', 1300]],
 		script: (cloud) => {
@@ -151,7 +151,7 @@ const severalHosts: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'a virtual machine crashes every host that it is moved to',
+		name: 'a VM crashes every host that it is moved to: only two are reported',
 		until: 3600,
 		expected: [...n01Reported, ['n02', 310]],
 		script: (cloud) => {
@@ -188,14 +188,14 @@ const racks = (
 	const options = withFencing(total);
 	return [
 		{
-			name: `a switch with ${name} dies, BMCs say on`,
+			name: `a switch with ${name} dies, and their BMCs read on: none is reported`,
 			until: 1200,
 			expected: [],
 			script: failWithBmcs(hosts, () => 'on'),
 			options,
 		},
 		{
-			name: `${name} lose power, BMCs say off`,
+			name: `${name} lose power, and their BMCs read off: all are reported`,
 			until: 600,
 			expected: reportedOnceProvenOff(hosts),
 			script: failWithBmcs(hosts, () => 'off'),
@@ -203,7 +203,7 @@ const racks = (
 		},
 		{
 			// Nothing proves that they are off, and a plain `recover` is no such proof.
-			name: `${name} lose power with their BMCs: recover does not help`,
+			name: `${name} and their BMCs lose power: none is reported, even after recover`,
 			until: 1100,
 			expected: [],
 			script: (cloud) => {
@@ -233,7 +233,7 @@ const roomPowerOutage =
 
 const powerOutages: readonly Scenario[] = [
 	{
-		name: '4 of 16 hosts lose power, another crashes half an hour later',
+		name: '4 of 16 hosts lose power, and another crashes 30 min later: all are reported',
 		until: 2200,
 		expected: [...reportedOnceProvenOff(rack), ['n05', 1900]],
 		poweredOff: ['n05'],
@@ -245,7 +245,7 @@ const powerOutages: readonly Scenario[] = [
 		options: withFencing(16),
 	},
 	{
-		name: '4 of 16 hosts are shut down, BMCs say off',
+		name: '4 of 16 hosts are shut down, and their BMCs read off: none is reported',
 		until: 900,
 		expected: [],
 		script: (cloud) => {
@@ -255,7 +255,7 @@ const powerOutages: readonly Scenario[] = [
 		options: withFencing(16),
 	},
 	{
-		name: 'a virtual machine switches off every host that it is moved to',
+		name: 'a VM switches off every host that it is moved to: only two are reported',
 		until: 3600,
 		expected: [...n01Reported, ['n02', 500]],
 		script: (cloud) => {
@@ -266,7 +266,7 @@ const powerOutages: readonly Scenario[] = [
 	},
 	...[60, 600].map(
 		(bootSeconds): Scenario => ({
-			name: `a room is dark for 3 min, hosts are on 30 to 240 s later, boot ${bootSeconds} s`,
+			name: `after a 3 min power cut, hosts start within 240 s and boot in ${bootSeconds} s: none is reported`,
 			until: 1300,
 			expected: [],
 			script: roomPowerOutage(bootSeconds, (cloud) => cloud.time.between(30, 240)),
@@ -276,7 +276,7 @@ const powerOutages: readonly Scenario[] = [
 	{
 		// No host is off for just over 5 min, where chance would decide whether most controllers read
 		// that in time.
-		name: 'the same, one is on every 100 s: those that are off for 5 min',
+		name: 'after a 3 min power cut, one host starts every 100 s: those off for 5 min are reported',
 		until: 800,
 		expected: hostNames(16).flatMap((host, i) => (i * 100 > 300 ? [[host, 280, 300]] : [])),
 		script: roomPowerOutage(60, (_, i) => i * 100),
@@ -297,7 +297,7 @@ const disagreeingBmcs: readonly Scenario[] = [
 		] as const
 	).map(
 		(readings): Scenario => ({
-			name: `4 of 16 hosts lose power, BMCs say ${readings.join(', ')}`,
+			name: `4 of 16 hosts lose power, and the controllers read their BMCs as ${readings.join(', ')}`,
 			until: 600,
 			expected: reportedOnceProvenOff(rack),
 			script: failWithBmcs(rack, (_, controller) => readingFor(readings, controller)),
@@ -312,7 +312,7 @@ const disagreeingBmcs: readonly Scenario[] = [
 		] as const
 	).map(
 		([readings, isReported]): Scenario => ({
-			name: `a dead switch, a living host's BMC says ${readings.join(', ')}`,
+			name: `a switch dies, and the controllers read a running host's BMC as ${readings.join(', ')}`,
 			until: 1000,
 			expected: isReported ? reportedOnceProvenOff(['n01']) : [],
 			script: failWithBmcs(rack, (host, controller) =>

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { plan } from '../../handlers/lib/decide/plan.ts';
 import { reasons } from '../../handlers/lib/messages/reasons.ts';
 import type { Reads } from '../../handlers/lib/model/health.ts';
-import { observe, observeAll } from '../../handlers/lib/observe.ts';
+import { observe, observeWithMasakari } from '../../handlers/lib/observe.ts';
 import {
 	createSandbox,
 	putInKv,
@@ -136,6 +136,6 @@ test('a controller whose probes all fail on a network does not trust its reading
 });
 
 test('observeAll reads Masakari even if no host has failed', async () => {
-	const { masakari } = await observeAll(createSandbox(healthyHosts).open());
+	const { masakari } = await observeWithMasakari(createSandbox(healthyHosts).open());
 	assert.equal(masakari.ok, true);
 });

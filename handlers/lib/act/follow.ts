@@ -5,7 +5,7 @@
 
 import type { Context } from '../context.ts';
 import { decideBaseline, needsBaseline, vmsRunningBefore } from '../decide/recovery/baseline.ts';
-import { isWatchingHeartbeat, recordHeartbeat } from '../decide/recovery/compute-service.ts';
+import { isVerifyingForceDown, recordHeartbeat } from '../decide/recovery/compute-service.ts';
 import { countVms, successfulEvacuations, withStatus } from '../decide/recovery/vms.ts';
 import type { RecoveryStep, StepOf } from '../decide/steps.ts';
 import { MasakariError } from '../errors.ts';
@@ -87,7 +87,7 @@ export async function followRecovery(
 	const { status } = found;
 	const vms = await readVmCount(incident, vmsRunningBefore(host, incident, stored), context);
 	const service =
-		!key && isWatchingHeartbeat(incident, clock.now())
+		!key && isVerifyingForceDown(incident, clock.now())
 			? await nova?.readService(incident.name)
 			: null;
 	let [hasNewStatus, hasNewCount] = [false, false];

@@ -60,7 +60,9 @@ export function vectorAfterCrash(host: string, world: World): Vector {
 			return [network, isListed ? 'down' : healthOn(network, storedHost, world)];
 		}
 		const health = reading.registered.has(host) ? 'down' : 'unknown';
-		const nodes = new Map([[host, { ...node, health, alive: false, suspect: true } as const]]);
+		const nodes = new Map([
+			[host, { ...node, health, alive: false, isFailureDisputed: true } as const],
+		]);
 		const hasAddressChanged = changes.some((change) => change.network === network);
 		const probes = {
 			[network]: new Map<string, ProbeResult>([[host, hasAddressChanged ? 'none' : 'silent']]),
@@ -84,7 +86,7 @@ export function whatIf(host: string, changes: Vector, context: PlanContext): Wha
 	const vector = { ...current.vector, ...changes };
 	const left = settings.networks.filter((network) => vector[network] === 'left');
 	const verdict = verdictOn({ host, vector, left }, context);
-	const facts: HostFacts = { ...current, vector, verdict, agentless: [], left };
+	const facts: HostFacts = { ...current, vector, verdict, upDespiteConsul: [], left };
 	if (facts.verdict !== 'recovery') return { facts, holds: [], context };
 	const views = Object.fromEntries(
 		Object.entries(stored.views).map(([name, entry]) => {

@@ -88,7 +88,7 @@ async function readCaExpiry(folder: string): Promise<number | null> {
  * Reads the TLS state of this controller's Consul agents. Returns null if the configuration has no
  * `agents` section.
  */
-export async function readAgentFacts({ agents, networks }: Config): Promise<AgentFacts | null> {
+export async function readAgentTlsState({ agents, networks }: Config): Promise<AgentFacts | null> {
 	if (agents === null) return null;
 	const { tls, directory } = agents;
 	const names = Object.keys(networks);

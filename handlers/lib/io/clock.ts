@@ -47,7 +47,7 @@ const lastObservationPath = (directory: string) => join(directory, 'last-look');
  * Returns when this controller's check last observed all hosts (ms since the epoch), or null if
  * that is unknown. It is only displayed: no decision depends on it.
  */
-export function readLastObservation(directory: string): number | null {
+export function readObservationTime(directory: string): number | null {
 	try {
 		return Math.round(statSync(lastObservationPath(directory)).mtimeMs);
 	} catch {
@@ -59,7 +59,7 @@ export function readLastObservation(directory: string): number | null {
  * Saves the time of the last observation as a file's mtime, because an idle system must not write
  * to KV.
  */
-export function saveLastObservation(directory: string, observedAt: number): void {
+export function saveObservationTime(directory: string, observedAt: number): void {
 	try {
 		const file = openSync(lastObservationPath(directory), O_WRONLY | O_CREAT | O_NOFOLLOW, 0o600);
 		futimesSync(file, observedAt / 1000, observedAt / 1000);

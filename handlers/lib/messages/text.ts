@@ -107,11 +107,11 @@ export function overrideText({ who, why: reason, until }: Override): string {
  * Describes a host's health on each network. `agentless` lists the networks on which the host is up
  * although Consul has lost its agent.
  */
-export function healthText(vector: Vector, agentless: readonly string[] = []): string {
+export function healthText(vector: Vector, upDespiteConsul: readonly string[] = []): string {
 	return Object.entries(vector)
 		.map(
 			([network, health]) =>
-				`${network} ${agentless.includes(network) ? 'up without its agent' : health}`,
+				`${network} ${upDespiteConsul.includes(network) ? 'up without its agent' : health}`,
 		)
 		.join(', ');
 }

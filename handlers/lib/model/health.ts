@@ -18,7 +18,7 @@ export interface NodeReading {
 	readonly name: string;
 	readonly health: Health;
 	/** The health is `unknown`, and only one of catalog and gossip reports a failure. */
-	readonly suspect?: boolean;
+	readonly isFailureDisputed?: boolean;
 	/** The local agent's gossip has the node alive, regardless of the catalog. */
 	readonly alive?: boolean;
 	/** The catalog index of the last write of its `serfHealth` check. */

@@ -206,10 +206,10 @@ export const heldOutageShape = shape.kvValue({
 });
 
 /**
- * Whether we have powered the host off and Masakari has yet to be notified. False if the BMC has
- * since reported it on.
+ * Whether we have committed to power the host off, and Masakari has yet to be notified. This is no
+ * proof: the fence agent may have failed. False if the BMC has since reported the host on.
  */
-export function isPoweredOff(incident: Incident | undefined): boolean {
+export function isPowerOffCommitted(incident: Incident | undefined): boolean {
 	if (!incident?.fencing || incident.state === 'notified' || incident.forgotten) return false;
 	return incident.fencing.offs > 0 && incident.fencing.power !== 'on';
 }

@@ -80,7 +80,7 @@ const powerShape = shape.object({
 	says: shape.oneOf('on', 'off', 'nothing'),
 	/** Since when every reading has had this result. */
 	since: shape.time,
-	/** When the last of these readings began. */
+	/** When the last of these readings was taken: at its start in a storm, otherwise at its end. */
 	read: shape.time,
 });
 

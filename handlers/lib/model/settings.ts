@@ -38,7 +38,7 @@ export interface Settings {
 	 * Replaces `confirmMs` as the grace period of a host that is unreachable on all networks. It
 	 * changes no vote, and is not part of the digest.
 	 */
-	readonly silentMs?: number;
+	readonly unreachableGraceMs?: number;
 	readonly mode: 'act' | 'observe';
 	readonly hosts: {
 		readonly include: readonly string[];

@@ -2,15 +2,27 @@
  * Every fixed duration that can delay or allow a recovery, in seconds, with its reason.
  *
  * A single failed host waits for gossip to detect it, then for its grace period, then for fencing
- * and Nova's heartbeat timeout if those are configured. The grace period is a setting, not a fixed
- * duration: see `gracePeriodMs` in `decide/host/outage.ts`. The other timers apply to special
- * cases.
+ * and Nova's heartbeat timeout if those are configured. The other timers apply to special cases.
  *
  * Equal values with different reasons are separate entries. The timeouts of I/O stay with their
  * clients, and durations that only affect findings or events stay with those.
  */
 
 export const timers = {
+	// The grace period: `gracePeriodMs` in `decide/host/outage.ts` chooses between these
+
+	/**
+	 * The default of the setting `confirm`, which is the grace period of an unreachable host. It lets
+	 * a host that gossip has wrongly declared failed refute that. A partly reachable host gets four
+	 * times `confirm`.
+	 */
+	defaultConfirm: 15,
+	/**
+	 * The grace period of an unreachable host if `confirm` is not set and fencing powers hosts off.
+	 * It can be shorter, because the VMs of a host that only hung cannot run twice then.
+	 */
+	fencedGrace: 11,
+
 	// Detection
 
 	/** Gossip detects simultaneous failures at most this far apart. */
@@ -21,12 +33,12 @@ export const timers = {
 	 * Within this time a stale reach check has failed and a cycle has observed that, so it exceeds
 	 * `reachCheckLag` plus the 10 s between cycles. A check that passes for longer is genuine.
 	 */
-	reachCheckSettle: 30,
+	reachCheckTrustedAfter: 30,
 	/**
 	 * A host that stays up elsewhere for this long after it lost or left one network is not shutting
 	 * down. Otherwise an agent that left for good would make its next crash look planned.
 	 */
-	longLost: 300,
+	outlivedNetwork: 300,
 	/**
 	 * Probes follow a host to a new address once the old one has not answered for this long. Until
 	 * then the new address may belong to an impostor or a clone.
@@ -111,12 +123,14 @@ export const timers = {
 	// Fencing
 
 	/**
-	 * Replaces the grace period of a host whose BMC reports it off. By then gossip has detected a
-	 * second host of the same rack, so a power outage is still recognised as a storm.
+	 * Replaces the grace period of a host whose BMC reports it off. With the fast gossip that is
+	 * installed for fencing, two hosts of a rack without power are detected within 2 s of each other,
+	 * so the storm gate still holds both. `detectionSkew` is the worst case with default gossip.
 	 */
 	powerLossGrace: 4,
 	/**
-	 * Those readings are a proof for this long. Later the host may have booted, and is powered off.
+	 * Readings of off that were taken during the grace period are a proof for this long. After that
+	 * the host may have booted again, so it is fenced like any other.
 	 */
 	powerLossProofLifetime: 15,
 	/**
@@ -193,7 +207,9 @@ export const timers = {
 	 * Masakari refuses a host's second STOPPED notification that is dated this close to the first.
 	 */
 	duplicateWindow: 180,
-	/** STARTED is sent only this long after a host's return. It moves no VM, so it is best effort. */
+	/**
+	 * No STARTED is sent later than this after a host's return. It moves no VM, so it is best effort.
+	 */
 	startedDeadline: 600,
 
 	// Operators, shutdowns and the return to service

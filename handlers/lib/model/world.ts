@@ -94,7 +94,7 @@ export interface World {
 	/** When the last probe ended, in seconds since boot. Much later if the process was suspended. */
 	readonly endedAt: number;
 	/** When this controller's check last observed all hosts, in wall ms. It is only shown. */
-	readonly observedAt: number | null;
+	readonly previousObservationAt: number | null;
 	/**
 	 * The wall time in ms. Only for timestamps shared with operators, Masakari or other controllers.
 	 */
@@ -128,7 +128,7 @@ export interface HostFacts {
 	readonly vector: Vector;
 	readonly verdict: Verdict;
 	/** The networks where Consul has lost its agent, but a probe or a reach check shows it up. */
-	readonly agentless: readonly string[];
+	readonly upDespiteConsul: readonly string[];
 	/** Its open incident. */
 	readonly incident: Incident | undefined;
 	/** This controller's state of the host from the previous cycle. */

@@ -1,7 +1,7 @@
 /** Decides which finding checks/pipeline reports for one failed or degraded host, and its level. */
 
 import { gates, holdsFromStored } from '../decide/gates/gates.ts';
-import { answeringAddress, isGone } from '../decide/host/address.ts';
+import { answeringOldAddress, isGone } from '../decide/host/address.ts';
 import { gracePeriodMs, hasFailedOn } from '../decide/host/outage.ts';
 import {
 	failedAt,
@@ -22,7 +22,7 @@ import type {
 	NotifiedHostFacts,
 } from '../model/finding.ts';
 import { type AddressChange, isUnreachable, type Vector } from '../model/health.ts';
-import { type Incident, isPoweredOff } from '../model/incident.ts';
+import { type Incident, isPowerOffCommitted } from '../model/incident.ts';
 import type { HostState } from '../model/kv.ts';
 import { decideVerdict } from '../model/matrix.ts';
 import { type HostFacts, isInForce, unlessFarAhead, type World } from '../model/world.ts';
@@ -46,7 +46,7 @@ function failedHostLevel(
 	const outageStart = lastOutageStart(hostState);
 	const ageSeconds = world.uptime - (outageStart ?? world.uptime);
 	// An operator who paused recoveries, or set `mode: observe`, may be unaware of our power-off.
-	const wasFenced = isPoweredOff(incident) && !('maintenance' in held);
+	const wasFenced = isPowerOffCommitted(incident) && !('maintenance' in held);
 	if (!wasFenced && holdsFromStored(held).some(({ gate }) => gates[gate].isIntentional)) return 1;
 	if ('leaving' in held && isInRepair(host, hostState, world)) return 2;
 	if ('leaving' in held) {
@@ -165,7 +165,7 @@ export function heldHostFacts(
 	return {
 		name,
 		...(isGone(host, world) && { gone: true }),
-		...(answeringAddress(facts, world) && { answers: true }),
+		...(answeringOldAddress(facts, world) && { answers: true }),
 	};
 }
 
@@ -188,7 +188,7 @@ export function addressChangeFinding(
  */
 export function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 	const { view, world } = plan;
-	const { host, name, vector, verdict, agentless, maintenance } = facts;
+	const { host, name, vector, verdict, upDespiteConsul, maintenance } = facts;
 	const { settings, snapshots, uptime } = world;
 	const hostState = view.hosts[host];
 	const affectedNetworks = affectedNetworksOf(vector);
@@ -207,24 +207,26 @@ export function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 		const details = { ...heldHostFacts(facts, world), holds, dead: true };
 		return finding(`held-by-${holds[0].gate}`, level, details);
 	}
-	if (verdict === 'none' && agentless.length > 0) {
+	if (verdict === 'none' && upDespiteConsul.length > 0) {
 		const agentlessAsDown = Object.fromEntries(
-			agentless.map((network) => [network, 'down' as const]),
+			upDespiteConsul.map((network) => [network, 'down' as const]),
 		);
 		const wouldHaveFailed =
 			decideVerdict(settings.matrix, { ...vector, ...agentlessAsDown }) !== 'none';
-		const hasLeft = agentless.every((network) => snapshots[network]?.left[host] !== undefined);
+		const hasLeft = upDespiteConsul.every(
+			(network) => snapshots[network]?.left[host] !== undefined,
+		);
 		const ageSeconds = uptime - (returnedAt(hostState) ?? uptime);
 		// Its agent runs on another network, and its kernel refuses the probe on these. So these agents
 		// are stopped, or have moved to another port.
 		const hasAgentElsewhere = settings.networks.some(
-			(n) => vector[n] === 'up' && !agentless.includes(n),
+			(n) => vector[n] === 'up' && !upDespiteConsul.includes(n),
 		);
 		const isAgentStopped =
-			hasAgentElsewhere && agentless.every((n) => world.probes[n]?.get(host) === 'refused');
+			hasAgentElsewhere && upDespiteConsul.every((n) => world.probes[n]?.get(host) === 'refused');
 		const waitMs = isAgentStopped ? agentRejoinMs : 2 * settings.confirmMs;
 		const isLate = wouldHaveFailed && !hasLeft && !maintenance && ageSeconds * 1000 >= waitMs;
-		return finding('agent-dead', isLate ? 2 : 1, { name, networks: agentless, late: isLate });
+		return finding('agent-dead', isLate ? 2 : 1, { name, networks: upDespiteConsul, late: isLate });
 	}
 	if (verdict === 'none') {
 		return Object.keys(affectedNetworks).length > 0
@@ -233,7 +235,7 @@ export function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 	}
 	const level = undecidedHostLevel(facts, hostState, world);
 	if (level === 0) return null;
-	const addressChange = answeringAddress(facts, world);
+	const addressChange = answeringOldAddress(facts, world);
 	if (addressChange) return { ...addressChangeFinding(facts, addressChange, world), level };
 	if (level === 1 || !isUnreachable(vector))
 		return finding('host-undecided', level, { name, ill: affectedNetworks });

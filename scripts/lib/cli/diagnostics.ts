@@ -89,10 +89,14 @@ export function openDiagnostics(config: Config, hub: Consul, { env, signal }: Ru
 				? []
 				: [finding('events-not-loaded', 1, {})],
 		withoutStoppedControllers: async (world) => {
-			const { stored, self, now, observedAt } = world;
+			const { stored, self, now, previousObservationAt } = world;
 			// If this controller's check works, at least one view is current. Local evidence is tried
 			// first, because it is newer than the catalog.
-			if (observedAt !== null && Math.abs(now - observedAt) < maxObservationAgeMs) return world;
+			if (
+				previousObservationAt !== null &&
+				Math.abs(now - previousObservationAt) < maxObservationAgeMs
+			)
+				return world;
 			if (isPipelineWorking(Object.values(await readLocalChecks()))) return world;
 			const nodeNameRule = config.settings.nodeNames[config.settings.hub];
 			const workingControllers = (await get('/v1/health/service/hostmonitor', parseServiceHealth))

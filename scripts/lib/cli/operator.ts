@@ -8,7 +8,7 @@ import { InputError, LaterReleaseError, ValueError } from '../../../handlers/lib
 import type { Kv } from '../../../handlers/lib/io/kv.ts';
 import { requesterOf } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import type { observeAll } from '../../../handlers/lib/observe.ts';
+import type { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
 import { type KvEntry, textOf } from '../../../handlers/lib/schema/answers/consul-answers.ts';
@@ -30,7 +30,7 @@ export type OperatorContext = Context & {
 };
 
 /** A command never notifies Masakari and never fences a host, so it gets no time for either. */
-const limits = { lastPostSeconds: 0, fenceSeconds: 0, masakariMs: 10_000 };
+const limits = { lastPostSeconds: 0, fenceDeadlineSeconds: 0, masakariMs: 10_000 };
 
 /**
  * Returns the digest of the credentials, or null if they are unusable. That error is reported
@@ -56,7 +56,7 @@ export async function openOperatorContext(
 
 /** Returns the findings about Masakari, including a missing permission to notify. */
 export function masakariFindings(
-	world: Awaited<ReturnType<typeof observeAll>>,
+	world: Awaited<ReturnType<typeof observeWithMasakari>>,
 	{ requester }: OperatorContext,
 ): Finding[] {
 	const permission = world.stored.notifyPermissions?.value.answers[requester ?? ''] ?? null;

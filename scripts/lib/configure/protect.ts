@@ -36,7 +36,7 @@ import type { Cloud } from '../../../handlers/lib/schema/files/clouds-file.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 import { type Call, type Command, requireHosts } from '../cli/command.ts';
 import { findHost, findHosts, parseNewNames } from '../cli/host-arguments.ts';
-import { loadSecrets, type Secrets, tokenPurposes } from '../install/secrets.ts';
+import { loadOrCreateSecrets, type Secrets, tokenPurposes } from '../install/secrets.ts';
 
 /**
  * Starts each output line that reports a change in OpenStack. Compat 0.2.0: the Ansible playbook
@@ -291,7 +291,7 @@ async function run(call: Call): Promise<CommandResult> {
 	const admin = await openAdmin(call);
 	const changes = await addHostsToSegment(admin, hosts, segment, isDryRun);
 	if (keysDirectory !== undefined) {
-		const secrets = await loadSecrets(keysDirectory, isDryRun);
+		const secrets = await loadOrCreateSecrets(keysDirectory, isDryRun);
 		const name = masakari.cloud ?? 'monitor';
 		changes.push(...(await ensureCloudsFile(admin, name, { keysDirectory, secrets }, isDryRun)));
 	}

@@ -17,7 +17,7 @@ import { makeCertificates } from './authorities.ts';
 import { type InstalledAgent, type InstalledFile, installerText } from './installer-script.ts';
 import { readNpmLocation } from './npm-location.ts';
 import { agentFiles, certificateFiles, parseRole, type Role, withConsulVersion } from './render.ts';
-import { loadSecrets, type Secrets, tokenPurposes } from './secrets.ts';
+import { loadOrCreateSecrets, type Secrets, tokenPurposes } from './secrets.ts';
 
 /** The path of the configuration on a controller. */
 const configFile = '/etc/hostmonitor/hostmonitor.yaml';
@@ -133,7 +133,7 @@ async function run(call: Call): Promise<CommandResult> {
 	const { hosts, role, keysDirectory, config } = await loadInstallArguments(call);
 	const host = requireOneArgument(hosts, 'HOST');
 	await makeCertificates(config, keysDirectory, call);
-	const secrets = await loadSecrets(keysDirectory);
+	const secrets = await loadOrCreateSecrets(keysDirectory);
 	const files = await filesForHost(config, role, host, keysDirectory, secrets);
 	// The Consul version is only known on the target host, so the script contains the files for every
 	// version.

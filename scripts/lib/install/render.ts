@@ -28,7 +28,7 @@ import { readConsulVersion } from './consul-program.ts';
 import { readScriptCheckSetting } from './existing-agent.ts';
 import { readNpmLocation } from './npm-location.ts';
 import { renderReachChecks } from './reach-checks-file.ts';
-import { loadSecrets, readKeyFile, type Secrets, tokenPurposes } from './secrets.ts';
+import { loadOrCreateSecrets, readKeyFile, type Secrets, tokenPurposes } from './secrets.ts';
 import { writeFiles } from './write-files.ts';
 
 const roles = ['controller', 'compute'] as const;
@@ -204,7 +204,7 @@ async function loadHostSecrets(
 ): Promise<HostSecrets | undefined> {
 	if (host === undefined) return undefined;
 	if (keysDirectory === undefined) throw new UsageError('--host NAME needs --certificates DIR');
-	return { host, secrets: await loadSecrets(keysDirectory, isDryRun) };
+	return { host, secrets: await loadOrCreateSecrets(keysDirectory, isDryRun) };
 }
 
 async function run(call: Call): Promise<CommandResult> {

@@ -23,7 +23,7 @@ import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
 import { fingerprintMetaKeys } from './agent-config.ts';
 import { makeCertificates, nextCaStep, readCertificates, takeCaStep } from './authorities.ts';
 import { readGossipKey } from './render.ts';
-import { loadSecrets, type Secrets, tokenPurposes } from './secrets.ts';
+import { loadOrCreateSecrets, type Secrets, tokenPurposes } from './secrets.ts';
 import { copyTokens, deleteTokens, openWithManagementToken } from './tokens.ts';
 
 interface Rotation {
@@ -172,7 +172,7 @@ async function addNewKeys(
 			hashes.map((hash) => `${hash.slice(0, 16)}\n`).join(''),
 		);
 	}
-	const next = await loadSecrets(keysDirectory, false, 'secret-next');
+	const next = await loadOrCreateSecrets(keysDirectory, false, 'secret-next');
 	for (const { consul } of clusters) await copyTokens(consul, old, next);
 	for (const method of ['POST', 'PUT'] as const) {
 		for (const { network, consul } of clusters) {
@@ -194,7 +194,7 @@ async function removeOldKeys(
 			current.token(tokenPurposes.fingerprint),
 		]);
 	}
-	const old = await loadSecrets(keysDirectory, false, 'secret-old');
+	const old = await loadOrCreateSecrets(keysDirectory, false, 'secret-old');
 	const lines = ['Step 2 of 2: the old gossip keys and tokens no longer work.'];
 	for (const { network, consul } of clusters) {
 		const currentKey = await readGossipKey(config, network, current);
@@ -218,7 +218,7 @@ async function rotateKeys(rotation: Rotation): Promise<string> {
 			`${join(rotation.keysDirectory, 'secret')} is missing: name the keys of this cloud`,
 		);
 	const step = fileExists('secret-old') && !fileExists('secret-next') ? removeOldKeys : addNewKeys;
-	return step(rotation, await loadSecrets(rotation.keysDirectory));
+	return step(rotation, await loadOrCreateSecrets(rotation.keysDirectory));
 }
 
 const rotations = new Map([

@@ -65,7 +65,7 @@ export async function readKeyFile(path: string): Promise<string> {
  * Loads the secret from this directory, and creates it if there is none. A dry run uses a new
  * secret without saving it.
  */
-export async function loadSecrets(
+export async function loadOrCreateSecrets(
 	directory: string,
 	isDryRun = false,
 	fileName = 'secret',

@@ -22,7 +22,7 @@ import {
 } from './acl.ts';
 import { loadInstallArguments } from './installer-command.ts';
 import type { Role } from './render.ts';
-import { loadSecrets, tokenPurposes as purposes, type Secrets } from './secrets.ts';
+import { loadOrCreateSecrets, tokenPurposes as purposes, type Secrets } from './secrets.ts';
 
 /** A token's purpose, and the ACL rules of its policy. */
 interface TokenSpec {
@@ -181,7 +181,7 @@ async function waitUntilReady(consul: Consul): Promise<void> {
 async function run(call: Call): Promise<CommandResult> {
 	const { hosts, role, keysDirectory, config } = await loadInstallArguments(call);
 	const { settings, kvPrefix } = config;
-	const secrets = await loadSecrets(keysDirectory);
+	const secrets = await loadOrCreateSecrets(keysDirectory);
 	const clusters = await openWithManagementToken(config, keysDirectory, secrets, call);
 	const lines = await Promise.all(
 		clusters.map(async ({ network, consul }) => {

@@ -5,7 +5,7 @@
 
 import { nameInNova } from '../../../handlers/lib/decide/gates/disks.ts';
 import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
-import { answeringAddress } from '../../../handlers/lib/decide/host/address.ts';
+import { answeringOldAddress } from '../../../handlers/lib/decide/host/address.ts';
 import { evaluateHost } from '../../../handlers/lib/decide/host/evaluate.ts';
 import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
 import { hasRecoverOverride } from '../../../handlers/lib/decide/host/recover-override.ts';
@@ -37,7 +37,7 @@ import { hostOfRecord } from '../../../handlers/lib/model/incident.ts';
 import type { HostState } from '../../../handlers/lib/model/kv.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import type { HostFacts, PlanContext, Stored, World } from '../../../handlers/lib/model/world.ts';
-import { observeAll, withVms } from '../../../handlers/lib/observe.ts';
+import { observeWithMasakari, withVms } from '../../../handlers/lib/observe.ts';
 import { heldHostFacts } from '../../../handlers/lib/report/host-findings.ts';
 import { notifierFaults } from '../../../handlers/lib/report/masakari-check.ts';
 import { decideFindings, isUnrecovered } from '../../../handlers/lib/report/pipeline-check.ts';
@@ -138,7 +138,7 @@ function outcomeText(evaluation: WhatIf, ifNotHeld: string, isHypothetical = tru
 				? `nobody can tell while ${unknown.join(', ')} is unknown`
 				: 'a node of another name has its address';
 		const mayBeRunning =
-			!isUnreachable(vector) || answeringAddress(evaluation.facts, evaluation.context);
+			!isUnreachable(vector) || answeringOldAddress(evaluation.facts, evaluation.context);
 		const advice =
 			isHypothetical || mayBeRunning ? '' : ` If it is dead: ${fixes.recover({ name })}`;
 		return `left alone, since ${reason}.${advice}`;
@@ -149,14 +149,14 @@ function outcomeText(evaluation: WhatIf, ifNotHeld: string, isHypothetical = tru
 
 /** Describes the host's current health, and for how long it has been failed. */
 function currentHealthText(
-	{ name, vector, agentless, verdict }: HostFacts,
+	{ name, vector, upDespiteConsul, verdict }: HostFacts,
 	state: HostState,
 	{ uptime }: World,
 ) {
 	const outageStart = lastOutageStart(state);
 	const hasFailed = verdict === 'recovery' && outageStart !== null;
 	const since = hasFailed ? ` It has been so for ${Math.round(uptime - outageStart)} s.` : '';
-	return `${name}: ${healthText(vector, agentless)}.${since}`;
+	return `${name}: ${healthText(vector, upDespiteConsul)}.${since}`;
 }
 
 /**
@@ -306,7 +306,7 @@ async function run(call: Call): Promise<CommandResult> {
 	const name = requireOneArgument(positionals, 'HOST');
 	const operator = await call.open(call, values);
 	const changes = parseVector(values.if ?? [], operator.settings);
-	const world = await observeAll(operator);
+	const world = await observeWithMasakari(operator);
 	const faults = notifierFaults(masakariFindings(world, operator));
 	const host = findHost(name, knownHosts(world));
 	const [currentPlan, placements] = await Promise.all([

@@ -10,7 +10,7 @@ import { UsageError } from '../../../handlers/lib/errors.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { healthText } from '../../../handlers/lib/messages/text.ts';
 import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
-import { observeAll } from '../../../handlers/lib/observe.ts';
+import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { type Call, type Command, parseOptionsWithReason, parseReason } from '../cli/command.ts';
 import { findHosts, knownHosts } from '../cli/host-arguments.ts';
@@ -42,7 +42,7 @@ async function runApprove(call: Call): Promise<CommandResult> {
 	if (takesHosts !== positionals.length > 0) throw new UsageError('expected either HOST or --all');
 	if (positionals.some(isPattern)) throw new UsageError('expected names or --all, and no pattern');
 	const why = parseReason(values.reason);
-	const currentPlan = plan(await observeAll(await call.open(call, values)));
+	const currentPlan = plan(await observeWithMasakari(await call.open(call, values)));
 	const known = knownHosts(currentPlan.world);
 	const requested = values.all ? heldByStormGate(currentPlan) : findHosts(positionals, known);
 	const approved = requested.filter((host) => mayApprove(host, currentPlan));

@@ -4,7 +4,7 @@
  */
 
 import { plan } from '../../../handlers/lib/decide/plan.ts';
-import { observeAll } from '../../../handlers/lib/observe.ts';
+import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { capacityMetrics } from '../../../handlers/lib/report/capacity-check.ts';
 import { notifierFaults } from '../../../handlers/lib/report/masakari-check.ts';
 import { decideMetrics, masakariMetrics } from '../../../handlers/lib/report/metrics.ts';
@@ -19,7 +19,7 @@ async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, {});
 	rejectArguments(positionals);
 	const operator = await call.open(call, values);
-	const observed = await observeAll(operator);
+	const observed = await observeWithMasakari(operator);
 	const world = (await operator.diagnostics?.withoutStoppedControllers(observed)) ?? observed;
 	const currentPlan = plan(world);
 	const protection = decideProtection(

@@ -10,7 +10,7 @@ import { nameListText, overrideText, shellQuote } from '../../../handlers/lib/me
 import type { Override, Pauses } from '../../../handlers/lib/model/kv.ts';
 import { keyOf, pauseNameOf } from '../../../handlers/lib/model/names.ts';
 import { isInForce, type Stored, type World } from '../../../handlers/lib/model/world.ts';
-import { observeAll } from '../../../handlers/lib/observe.ts';
+import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { parseHostOverride, parsePauses } from '../../../handlers/lib/schema/kv/stored.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
@@ -79,7 +79,7 @@ async function releaseHold(
 ): Promise<string[]> {
 	const dryRun = withDryRunKv(operator);
 	if (!(await removeHold(dryRun))) return [];
-	const warning = immediateRecoveryWarning(await observeAll(dryRun));
+	const warning = immediateRecoveryWarning(await observeWithMasakari(dryRun));
 	if (warning && !values.yes && !values['dry-run']) {
 		throw new InputError(`${warning}\nNothing was changed. If that is meant, add --yes`);
 	}

@@ -4,7 +4,7 @@
  */
 
 import { disksHold } from '../../../handlers/lib/decide/gates/disks.ts';
-import { answeringAddress } from '../../../handlers/lib/decide/host/address.ts';
+import { answeringOldAddress } from '../../../handlers/lib/decide/host/address.ts';
 import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
 import { isDeclaredOff } from '../../../handlers/lib/decide/host/recover-override.ts';
 import { liveViews } from '../../../handlers/lib/decide/host/state.ts';
@@ -20,7 +20,7 @@ import { keyOf } from '../../../handlers/lib/model/names.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { timersMs } from '../../../handlers/lib/model/timers.ts';
 import type { HostFacts, World } from '../../../handlers/lib/model/world.ts';
-import { observe, observeAll } from '../../../handlers/lib/observe.ts';
+import { observe, observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { addressChangeFinding } from '../../../handlers/lib/report/host-findings.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
@@ -58,7 +58,7 @@ function networksUpElsewhere({ host, vector }: HostFacts, world: World): string[
  * Returns why a host must not be recovered despite the operator's request, or null if it may be.
  */
 function reasonToRefuse(facts: HostFacts, { view, world }: Plan, isOff = false): string | null {
-	const { host, name, vector, verdict, agentless, incident } = facts;
+	const { host, name, vector, verdict, upDespiteConsul, incident } = facts;
 	if (incident?.state === 'notified') {
 		const { masakari_status = 'new', uuid } = incident;
 		return `${name}: Masakari has been told already, and its recovery is ${masakari_status} (${uuid})`;
@@ -67,9 +67,9 @@ function reasonToRefuse(facts: HostFacts, { view, world }: Plan, isOff = false):
 	const { alive: aliveReason } = view.hosts[host]?.held ?? {};
 	if (aliveReason) return `${name} lives: ${aliveReason}. ${advice}`;
 	if (verdict === 'none') {
-		return `${name} lives: ${healthText(vector, agentless)}, and the matrix leaves it alone. ${advice}`;
+		return `${name} lives: ${healthText(vector, upDespiteConsul)}, and the matrix leaves it alone. ${advice}`;
 	}
-	const addressChange = isOff ? undefined : answeringAddress(facts, world);
+	const addressChange = isOff ? undefined : answeringOldAddress(facts, world);
 	if (addressChange) {
 		const { text } = addressChangeFinding(facts, addressChange, world);
 		return `${text}. If you have seen that ${name} has no power, add --is-off`;
@@ -161,7 +161,7 @@ export async function recoverHosts(
 	},
 ): Promise<string> {
 	const operator = await call.open(call, values);
-	const observed = await observeAll(operator);
+	const observed = await observeWithMasakari(operator);
 	const hosts = findHosts(hostArguments, knownHosts(observed));
 	const override = createOverride(operator, call.env, why, timersMs.recoverLifetime);
 	const storeOverrides = async (target: OperatorContext) => {

@@ -8,7 +8,7 @@ import { evaluateHost } from '../../../handlers/lib/decide/host/evaluate.ts';
 import { InputError, WriteError } from '../../../handlers/lib/errors.ts';
 import { healthText } from '../../../handlers/lib/messages/text.ts';
 import type { World } from '../../../handlers/lib/model/world.ts';
-import { observeAll } from '../../../handlers/lib/observe.ts';
+import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
 import { findHost, knownHosts } from '../cli/host-arguments.ts';
@@ -28,9 +28,11 @@ async function tryToReturn(
 	world: World,
 	operator: OperatorContext,
 ): Promise<string | null> {
-	const { name, vector, verdict, agentless } = evaluateHost(host, world);
+	const { name, vector, verdict, upDespiteConsul } = evaluateHost(host, world);
 	if (verdict !== 'none') {
-		throw new InputError(`${name} is not back: ${healthText(vector, agentless)}. Start it first`);
+		throw new InputError(
+			`${name} is not back: ${healthText(vector, upDespiteConsul)}. Start it first`,
+		);
 	}
 	const { masakari, stored } = world;
 	if (!masakari?.ok) return `Masakari has to answer: ${masakari?.error}`;
@@ -54,7 +56,7 @@ async function run(call: Call): Promise<CommandResult> {
 	let host: string | null = null;
 	let lastPrinted: string | null = null;
 	for (;;) {
-		const world = await observeAll(operator);
+		const world = await observeWithMasakari(operator);
 		host ??= findHost(name, knownHosts(world));
 		const waitingFor = await tryToReturn(host, world, operator);
 		if (waitingFor === null)

@@ -5,7 +5,7 @@
 
 import { shutdownMaintenance } from '../../../handlers/lib/decide/host/shutdown.ts';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
-import { isPoweredOff } from '../../../handlers/lib/model/incident.ts';
+import { isPowerOffCommitted } from '../../../handlers/lib/model/incident.ts';
 import { keyOf } from '../../../handlers/lib/model/names.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
@@ -31,7 +31,8 @@ async function run(call: Call): Promise<CommandResult> {
 			// A BMC may answer a power-off by shutting the host down gracefully. Such a shutdown must not
 			// hold the recovery that caused it.
 			const { incidents } = await readStored(operator);
-			if (isPoweredOff(incidents[self]?.value)) return { text: `${self} is being recovered.` };
+			if (isPowerOffCommitted(incidents[self]?.value))
+				return { text: `${self} is being recovered.` };
 			await updateValue(operator, `maintenance/${keyOf(self)}`, parseHostOverride, (current) =>
 				shutdownMaintenance(current, clock.now()),
 			);

@@ -21,7 +21,7 @@ import type { Incident } from '../../../handlers/lib/model/incident.ts';
 import type { HostState, Override, View } from '../../../handlers/lib/model/kv.ts';
 import { decideVerdict, type Verdict } from '../../../handlers/lib/model/matrix.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
-import { observeAll } from '../../../handlers/lib/observe.ts';
+import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { unmonitoredFindings } from '../../../handlers/lib/report/coverage.ts';
 import { decideOverview, groupFindings } from '../../../handlers/lib/report/overview.ts';
 import type { Unprotected } from '../../../handlers/lib/report/protection.ts';
@@ -199,7 +199,7 @@ export function statusText(
 async function observeWithFindings(operator: OperatorContext) {
 	const { diagnostics } = operator;
 	const [observed, nova, events = []] = await Promise.all([
-		observeAll(operator),
+		observeWithMasakari(operator),
 		diagnostics?.readServices(),
 		diagnostics?.findMissingEventsCheck(),
 	]);

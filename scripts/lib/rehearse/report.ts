@@ -169,7 +169,7 @@ function summaryOf({
 	areRacksByName,
 	controllers,
 }: RehearsalInput): string[] {
-	const { confirmMs, silentMs, storm, fencing } = settings;
+	const { confirmMs, unreachableGraceMs, storm, fencing } = settings;
 	const fencingTexts = {
 		none: 'No fencing: dead hosts are not powered off',
 		verify: 'A dead host must be off before Masakari is told',
@@ -180,7 +180,7 @@ function summaryOf({
 		: `assumed: ${racks[0]?.hosts.length} in a row`;
 	return [
 		`${countText(hosts.length + unhealthy.length, 'host')} in ${countText(racks.length, 'rack')} (${rackSource}), ${countText(controllers.length, 'controller')}.`,
-		`${fencingTexts[fencing.mode]}. confirm: ${durationText(confirmMs)}${silentMs ? ` (${durationText(silentMs)} if all networks are down)` : ''}, storm.at_once: ${storm.atOnce}, storm.per_hour: ${storm.perHour}.`,
+		`${fencingTexts[fencing.mode]}. confirm: ${durationText(confirmMs)}${unreachableGraceMs ? ` (${durationText(unreachableGraceMs)} if all networks are down)` : ''}, storm.at_once: ${storm.atOnce}, storm.per_hour: ${storm.perHour}.`,
 	];
 }
 

@@ -268,7 +268,7 @@ function readNetworks(
 export function openContext(
 	run: ProcessRun,
 	lastPostSeconds: number,
-	fenceSeconds: number,
+	fenceDeadlineSeconds: number,
 ): Context {
 	const { environment, machine, process, observer } = run;
 	const { time, networks, power } = environment;
@@ -282,7 +282,7 @@ export function openContext(
 		digest,
 		self: name,
 		bootId: `boot-${name}-${bootedAt}`,
-		observedAt: null,
+		previousObservationAt: null,
 		clock: {
 			uptime,
 			now: () => time.now + machine.offsetMs,
@@ -318,7 +318,7 @@ export function openContext(
 				? null
 				: power.openNova(process, settings),
 		fence: power.openFence(process, name, settings),
-		fenceUntil: uptime() + fenceSeconds,
+		fenceUntil: uptime() + fenceDeadlineSeconds,
 		log: observer.log ?? (() => {}),
 	};
 }

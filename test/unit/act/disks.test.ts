@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import type { Vm } from '../../../handlers/lib/model/openstack.ts';
-import { observeAll } from '../../../handlers/lib/observe.ts';
+import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import {
@@ -38,7 +38,7 @@ async function actions(lab: FencingSandbox): Promise<string[]> {
 test('a host with a local disk is neither powered off nor reported, and is critical', async () => {
 	const lab = labWithVms(fromImage, fromVolume);
 	assert.deepEqual(await actions(lab), []);
-	const cyclePlan = plan(await observeAll(lab.open()));
+	const cyclePlan = plan(await observeWithMasakari(lab.open()));
 	assert.deepEqual(cyclePlan.holds.get('n1'), [{ gate: 'disks', kind: 'local-disks', vms: 1 }]);
 	const [finding] = decideFindings((await runOneCycle(lab)).plan);
 	assert.deepEqual([finding?.code, finding?.level], ['held-by-disks', 2]);
@@ -80,7 +80,7 @@ test('the VMs of a healthy host are not read, and the host counts as protected',
 	const lab = labWithVms(fromImage);
 	lab.hosts = fourHealthyHosts;
 	await lab.runCycles(1);
-	const cyclePlan = plan(await observeAll(lab.open()));
+	const cyclePlan = plan(await observeWithMasakari(lab.open()));
 	assert.deepEqual(
 		[cyclePlan.world.vms?.size, decideProtection(cyclePlan, []).get('n1')],
 		[0, null],

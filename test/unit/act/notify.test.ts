@@ -351,8 +351,8 @@ for (const because of ['duplicate', 'maintenance'] as const) {
 	});
 }
 const refusals: readonly (readonly [answer: PostAnswer, yields: boolean])[] = [
-	[{ kind: 'refused', scope: 'controller', rarely: false, error: '401' }, true],
-	[{ kind: 'refused', scope: 'everywhere', rarely: false, error: '503' }, false],
+	[{ kind: 'refused', scope: 'controller', isPermanent: false, error: '401' }, true],
+	[{ kind: 'refused', scope: 'everywhere', isPermanent: false, error: '503' }, false],
 	[{ kind: 'unsent', error: 'reset' }, true],
 ];
 for (const [answer, yields] of refusals) {

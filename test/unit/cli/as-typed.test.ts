@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pairHosts } from '../../../handlers/lib/decide/network/host-match.ts';
-import { observeAll } from '../../../handlers/lib/observe.ts';
+import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { checkOutput } from '../../../handlers/lib/report/check-output.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
 import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
@@ -103,7 +103,7 @@ test('Masakari is notified under its own spelling of the name, and explain shows
 		return { ...(await masakari.readFacts(clock)), hosts: masakariOf(names).hosts };
 	};
 	const clients = { masakari: { ...masakari, readFacts } };
-	const world = await observeAll(sandbox.open('c1', clients));
+	const world = await observeWithMasakari(sandbox.open('c1', clients));
 	assert.deepEqual(decideMasakariFindings(world, world.masakari, null), []);
 	for (const n1 of ['down/down/down', 'up/up/up']) {
 		sandbox.hosts = { ...hosts, n1 };

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { ConfigError } from '../../../handlers/lib/errors.ts';
 import { type Installation, installerText } from '../../../scripts/lib/install/installer-script.ts';
-import { loadSecrets, secretsFrom } from '../../../scripts/lib/install/secrets.ts';
+import { loadOrCreateSecrets, secretsFrom } from '../../../scripts/lib/install/secrets.ts';
 
 const installation: Installation = {
 	host: 'n1',
@@ -60,11 +60,11 @@ test('the same secret gives the same tokens and keys, and another secret gives d
 test('the secret is created once and readable only by its owner, and a damaged one is not replaced', async (t) => {
 	const directory = mkdtempSync(join(tmpdir(), 'hostmonitor-keys-'));
 	t.after(() => rmSync(directory, { recursive: true, force: true }));
-	const token = (await loadSecrets(directory)).token('x');
-	assert.equal((await loadSecrets(directory)).token('x'), token);
+	const token = (await loadOrCreateSecrets(directory)).token('x');
+	assert.equal((await loadOrCreateSecrets(directory)).token('x'), token);
 	const path = join(directory, 'secret');
 	assert.equal(statSync(path).mode & 0o777, 0o600);
 	writeFileSync(path, '');
-	await assert.rejects(loadSecrets(directory), ConfigError);
+	await assert.rejects(loadOrCreateSecrets(directory), ConfigError);
 	assert.equal(readFileSync(path, 'utf8'), '');
 });

@@ -30,7 +30,7 @@ import {
 	type WatchesAndChecksInput,
 } from '../../../scripts/lib/install/agent-config.ts';
 import { render } from '../../../scripts/lib/install/render.ts';
-import { loadSecrets, tokenPurposes } from '../../../scripts/lib/install/secrets.ts';
+import { loadOrCreateSecrets, tokenPurposes } from '../../../scripts/lib/install/secrets.ts';
 import { consulBinary } from '../../harness/consul/agent.ts';
 
 const consulD = resolve(import.meta.dirname, '../../../consul.d');
@@ -164,7 +164,7 @@ test('a host named by --host gets its tokens, and --check does not print them', 
 	const { node_name, encrypt, acl } = JSON.parse(
 		readFileSync(join(directory, 'out/storage/local.json'), 'utf8'),
 	);
-	const secrets = await loadSecrets(directory);
+	const secrets = await loadOrCreateSecrets(directory);
 	assert.deepEqual([node_name, encrypt], ['n1', secrets.gossipKey('storage')]);
 	assert.equal(acl.tokens.agent, secrets.token(tokenPurposes.agent('n1')));
 	const { exit, text: output } = await run(...renderArguments, '--host', 'n2', '--check');

@@ -209,6 +209,9 @@ test('an unreachable host that is powered off first has a grace period of 11 s u
 	const withConfirm = await loadConfigFrom(
 		`${minimalConfig}fencing: { mode: off }\nconfirm: 15s\n`,
 	);
-	assert.deepEqual([fenced.settings.silentMs, withConfirm.settings.silentMs], [11_000, undefined]);
+	assert.deepEqual(
+		[fenced.settings.unreachableGraceMs, withConfirm.settings.unreachableGraceMs],
+		[11_000, undefined],
+	);
 	assert.equal(fenced.digest, withConfirm.digest);
 });

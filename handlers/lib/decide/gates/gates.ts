@@ -10,7 +10,7 @@
 import { holdText } from '../../messages/holds.ts';
 import { isUnreachable } from '../../model/health.ts';
 import { type Cause, type GateName, gateNames, type Hold } from '../../model/hold.ts';
-import { isPoweredOff, recordsOf } from '../../model/incident.ts';
+import { isPowerOffCommitted, recordsOf } from '../../model/incident.ts';
 import { foreignBmc, type HostState } from '../../model/kv.ts';
 import { decideVerdict } from '../../model/matrix.ts';
 import { isNotifiable, keyOf } from '../../model/names.ts';
@@ -31,7 +31,7 @@ import { majorityDigest, otherViews, votersAgainstRecovery } from '../host/vote.
 import { ambiguousNames } from '../network/host-match.ts';
 import { isInRepair } from '../recovery/annotations.ts';
 import { isOwnNotification } from '../recovery/notification.ts';
-import { isProvenOff } from '../recovery/power-loss.ts';
+import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { disksHold } from './disks.ts';
 import { stormHold } from './storm.ts';
 
@@ -40,7 +40,7 @@ interface Gate {
 	readonly check: (facts: HostFacts, context: PlanContext) => Cause | null;
 	/** An operator's `recover` opens the gate. */
 	readonly isOpenedByRecover?: true;
-	/** The gate opens once we have powered the host off, because it is then certainly down. */
+	/** The gate opens once a power-off is committed, so that a recovery that has begun is completed. */
 	readonly isOpenedByPowerOff?: true;
 	/** An operator asked for this hold, so the check only warns and never becomes critical. */
 	readonly isIntentional?: true;
@@ -106,7 +106,9 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 	// No majority of the controllers votes for the recovery (I1).
 	outvoted: {
 		check: ({ host }, context) => {
-			const controllers = isProvenOff(host, context) ? null : votersAgainstRecovery(host, context);
+			const controllers = isProvenOffInStorm(host, context)
+				? null
+				: votersAgainstRecovery(host, context);
 			return controllers && { kind: 'outvoted', controllers };
 		},
 		isOpenedByRecover: true,
@@ -156,7 +158,7 @@ export function heldBy(facts: HostFacts, context: PlanContext): Hold[] {
 	const maySkipVote =
 		decideVerdict(context.settings.matrix, facts.vector) === 'recovery' &&
 		majorityDigest(context) === context.digest;
-	const isFenced = isPoweredOff(facts.incident);
+	const isFenced = isPowerOffCommitted(facts.incident);
 	const closedGates: Hold[] = [];
 	for (const name of gateNames) {
 		const gate = gates[name];

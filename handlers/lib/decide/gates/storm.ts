@@ -6,6 +6,10 @@
  * 2. it lost a network that this controller could not observe at about that time, or
  * 3. `storm.per_hour` other hosts were recovered within the last hour.
  *
+ * A hold by rule 1 has no timeout. It ends once the other hosts have been back for `stormCooldown`,
+ * the host's BMC has reported off for `stormPowerOffProof`, or an operator runs `recover`. A
+ * "neighbour" is any other host: the gate uses no topology.
+ *
  * In KV and in finding codes this gate is called `together`. Times are seconds since this
  * controller booted, because the wall clock can be stepped.
  */
@@ -20,13 +24,13 @@ import { hasFailedOn } from '../host/outage.ts';
 import { lacksReachChecks, maskedSince } from '../host/reach-checks.ts';
 import {
 	firstOutageStart,
+	hasOutlivedNetwork,
 	isFailed,
 	isFailedOrCoolingDown,
-	isLongLost,
 	lastOutageStart,
 	phaseOf,
 } from '../host/state.ts';
-import { isProvenOff } from '../recovery/power-loss.ts';
+import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { observationGap } from './observation-gaps.ts';
 
 /** When the first and the latest failure of a host began. They differ if the host flaps. */
@@ -61,7 +65,7 @@ export function stormHold(facts: HostFacts, context: PlanContext): Cause | null 
 	if (correlated.length >= atOnce) {
 		// A host that is proven off runs no VMs. The rate limit is skipped too, so that a rack
 		// without power is recovered as a whole.
-		if (isProvenOff(host, context)) return null;
+		if (isProvenOffInStorm(host, context)) return null;
 		const power = context.states.get(host)?.power?.says ?? null;
 		return { kind: 'fell-together', others: correlated, power };
 	}
@@ -74,7 +78,7 @@ export function stormHold(facts: HostFacts, context: PlanContext): Cause | null 
 }
 
 /** The time by which gossip has detected every host that failed simultaneously with this one. */
-export const settledAt = (state: HostState): number =>
+export const reachChecksTrustedAt = (state: HostState): number =>
 	(lastOutageStart(state) ?? 0) + timers.detectionSkew;
 
 // Rule 1: correlated failures
@@ -102,12 +106,14 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 	const state = states.get(host);
 	const hasCrashed =
 		state !== undefined &&
-		settings.networks.every((n) => hasFailedOn(n, state) && !isLongLost(state, n, uptime));
+		settings.networks.every((n) => hasFailedOn(n, state) && !hasOutlivedNetwork(state, n, uptime));
 	const candidate = { ...ownSpan(host, context), hasCrashed };
 	// The candidate may be as healthy as its neighbours, and only lack the checks to show it.
 	if (lacksReachChecks(host, context)) return { ...candidate, distrustSeconds: Infinity };
-	// Gossip loses an agent with a new address again and again. Each time would delay the recovery.
-	if (hasCrashed && uptime >= settledAt(state)) return { ...candidate, distrustSeconds: 0 };
+	// A neighbour whose agent has a new address is masked again and again, because gossip keeps
+	// losing it. So the distrust must end at a fixed time, or each repetition would delay the recovery.
+	if (hasCrashed && uptime >= reachChecksTrustedAt(state))
+		return { ...candidate, distrustSeconds: 0 };
 	return { ...candidate, distrustSeconds: timers.reachCheckLag };
 }
 
@@ -200,6 +206,7 @@ function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolea
  * Whether the host lost its power with others. These do not count, or a power outage would block
  * the next real crash. A single host that is found off does count: a VM may be switching off every
  * host that it is moved to. It is recognised by a BMC reading that came soon after its failure.
+ * In fencing mode `verify` every proven host is found off, and none of them counts.
  */
 function isPowerOutage({ fencing, fell_at = -Infinity }: Incident): boolean {
 	if (fencing?.proven_at === undefined || fencing.offs > 0) return false;

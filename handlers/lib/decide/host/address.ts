@@ -31,7 +31,7 @@ export function addressChanges(
  * Returns an old address that still answers, on a network where the host is not up. The machine
  * there may be this host under another name.
  */
-export const answeringAddress = (
+export const answeringOldAddress = (
 	{ host, vector }: HostFacts,
 	world: World,
 ): AddressChange | undefined =>

@@ -7,7 +7,7 @@
  */
 
 import { type Health, isUnreachable, type Vector } from '../../model/health.ts';
-import { isPoweredOff } from '../../model/incident.ts';
+import { isPowerOffCommitted } from '../../model/incident.ts';
 import { decideVerdict, type Verdict } from '../../model/matrix.ts';
 import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { addressIn } from '../network/snapshot.ts';
@@ -18,8 +18,8 @@ import { reachCheckPasses } from './reach-checks.ts';
 import { hasRecoverOverride } from './recover-override.ts';
 import {
 	awaitsNotification,
+	hasOutlivedNetwork,
 	isFailed,
-	isLongLost,
 	isSeenAlive,
 	lastState,
 	liveViews,
@@ -58,8 +58,8 @@ function hostsToEvaluate({ reads, snapshots, stored }: World): ReadonlySet<strin
 		}
 	}
 	for (const reading of Object.values(reads)) {
-		for (const [host, { suspect, alive }] of reading.ok ? reading.nodes : []) {
-			if (suspect && !alive) hosts.add(host);
+		for (const [host, { isFailureDisputed, alive }] of reading.ok ? reading.nodes : []) {
+			if (isFailureDisputed && !alive) hosts.add(host);
 		}
 	}
 	return hosts;
@@ -75,12 +75,12 @@ export function evaluateHost(host: string, world: World): HostFacts {
 	const consulVector = Object.fromEntries(networks.map((n) => [n, healthOn(n, storedHost, world)]));
 	// Taken before the probes, because a kernel answers them for as long as a shutdown hangs.
 	const left = networks.filter((network) => consulVector[network] === 'left');
-	const { vector, agentless } = withSignsOfLife(host, consulVector, world);
+	const { vector, upDespiteConsul } = withSignsOfLife(host, consulVector, world);
 
 	const matrixVerdict = verdictOn({ host, vector, left }, world);
 	const isOverridden = matrixVerdict === 'undecided' && hasRecoverOverride(world, host);
 	// A host that we powered off and that is up nowhere is failed, whatever the matrix's verdict.
-	const isFenced = isPoweredOff(incident) && isUnreachable(vector);
+	const isFenced = isPowerOffCommitted(incident) && isUnreachable(vector);
 	return {
 		host,
 		incident,
@@ -88,7 +88,7 @@ export function evaluateHost(host: string, world: World): HostFacts {
 		name: displayName(storedHost, world),
 		vector,
 		verdict: isOverridden || isFenced ? 'recovery' : matrixVerdict,
-		agentless,
+		upDespiteConsul,
 		left,
 		maintenance: maintenanceOf(host, world),
 	};
@@ -107,14 +107,14 @@ export function healthOn(network: string, storedHost: StoredHost, world: World):
 	// If gossip has the host alive and the catalog does not, the catalog is late or wrong.
 	if (node?.health === 'up' || node?.alive) return 'up';
 	if (snapshot?.left[host] !== undefined) {
-		return isLongLost(last, network, uptime) ? 'unknown' : 'left';
+		return hasOutlivedNetwork(last, network, uptime) ? 'unknown' : 'left';
 	}
 	// A host that could not be probed is not taken for down (I5).
 	if (probes[network]?.get(host) === 'none') return 'unknown';
 	if (node?.health === 'down') return 'down';
 
 	const isMissingFromCatalog =
-		reading?.ok && !reading.registered.has(host) && (!node || node.suspect);
+		reading?.ok && !reading.registered.has(host) && (!node || node.isFailureDisputed);
 	if (!isMissingFromCatalog) return 'unknown';
 	// The catalog drops a host whose clone has the same node id. Then gossip and an unanswered probe
 	// have to suffice.
@@ -147,9 +147,9 @@ function withSignsOfLife(
 	host: string,
 	consulVector: Vector,
 	world: World,
-): Pick<HostFacts, 'vector' | 'agentless'> {
+): Pick<HostFacts, 'vector' | 'upDespiteConsul'> {
 	const vector = { ...consulVector };
-	const agentless: string[] = [];
+	const upDespiteConsul: string[] = [];
 	for (const network of world.settings.networks) {
 		const health = consulVector[network];
 		if (health === 'up') continue;
@@ -157,10 +157,10 @@ function withSignsOfLife(
 		if (passes === null) vector[network] = 'unknown';
 		if (passes || provesAlive(world.probes[network]?.get(host))) {
 			vector[network] = 'up';
-			agentless.push(network);
+			upDespiteConsul.push(network);
 		}
 	}
-	return { vector, agentless };
+	return { vector, upDespiteConsul };
 }
 
 // Step 3: the matrix

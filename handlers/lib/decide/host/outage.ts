@@ -16,23 +16,25 @@ import type { HostFacts, World } from '../../model/world.ts';
 // The grace period
 
 /**
- * A partly reachable host gets this many times `confirm`, which is 60 s by default. A restarting
- * switch port, a moved cable or a NIC reset interrupts one network for up to 50 s.
+ * A partly reachable host gets this many times `confirm`: 60 s with the default of 15 s. A
+ * restarting switch port, a moved cable or a NIC reset interrupts one network for up to 50 s.
  */
 const partlyReachableFactor = 4;
 
 /** Returns how long a host with this vector must stay failed before it is recovered. */
-export function gracePeriodMs(vector: Vector, { confirmMs, silentMs }: Settings): number {
-	const unreachableMs = silentMs ?? confirmMs;
+export function gracePeriodMs(vector: Vector, { confirmMs, unreachableGraceMs }: Settings): number {
+	const unreachableMs = unreachableGraceMs ?? confirmMs;
 	return isUnreachable(vector) ? unreachableMs : partlyReachableFactor * confirmMs;
 }
 
 /**
- * Whether the controllers' agents are tuned to detect a failure in half the usual time. `silentMs`
- * is chosen for that tuning, so that a host must be unreachable for 13 s in all. A `confirm` that
- * an operator has set assumes Consul's default timing.
+ * Whether the controllers' agents are tuned to detect a failure in half the usual time. They are
+ * exactly if `timers.fencedGrace` applies, which is chosen for that tuning: with gossip's detection
+ * time, a host must be unreachable for at least 13 s. A `confirm` that an operator has set assumes
+ * Consul's default timing.
  */
-export const hasFastGossip = ({ silentMs }: Settings): boolean => silentMs !== undefined;
+export const hasFastGossip = ({ unreachableGraceMs }: Settings): boolean =>
+	unreachableGraceMs !== undefined;
 
 // The identity of an outage
 

@@ -106,9 +106,13 @@ export function lastState(world: World, host: string): HostState | undefined {
 	return { ...emptyState, fell, fell_at, seen_at, back, outage, planned, unsure: 0 };
 }
 
-/** Whether the host has been up elsewhere for `timers.longLost` since it lost or left a network. */
-export function isLongLost(last: HostState | undefined, network: string, uptime: number): boolean {
-	return uptime - (last?.lives_on[network] ?? uptime) >= timers.longLost;
+/** Whether the host has been up elsewhere for `timers.outlivedNetwork` since it lost or left a network. */
+export function hasOutlivedNetwork(
+	last: HostState | undefined,
+	network: string,
+	uptime: number,
+): boolean {
+	return uptime - (last?.lives_on[network] ?? uptime) >= timers.outlivedNetwork;
 }
 
 /** Returns the host's last power reading, or null if there is none or it has expired. */

@@ -10,7 +10,7 @@
  */
 
 import { isUnreachable } from '../../model/health.ts';
-import { isPoweredOff } from '../../model/incident.ts';
+import { isPowerOffCommitted } from '../../model/incident.ts';
 import type { HostState } from '../../model/kv.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
 import { timers } from '../../model/timers.ts';
@@ -22,9 +22,9 @@ import { isRecoverActive } from './recover-override.ts';
 import {
 	awaitsNotification,
 	emptyState,
+	hasOutlivedNetwork,
 	isFailed,
 	isFailedOrCoolingDown,
-	isLongLost,
 	isSeenAlive,
 	lastPower,
 } from './state.ts';
@@ -50,10 +50,10 @@ function stateForVerdict(facts: HostFacts, world: World): HostState {
 }
 
 function mustBeStored(state: HostState, facts: HostFacts, world: World): boolean {
-	const { host, agentless, incident } = facts;
+	const { host, upDespiteConsul, incident } = facts;
 	// The other controllers need this one's vote, to recover the host or to close its incident.
 	const isVoteNeeded = incident !== undefined || awaitsNotification(world, host);
-	const lacksAnAgent = agentless.length > 0 || Object.keys(state.lives_on).length > 0;
+	const lacksAnAgent = upDespiteConsul.length > 0 || Object.keys(state.lives_on).length > 0;
 	// A `recover` override ends when the host returns, and only this state records the return.
 	const hasOverride = isRecoverActive(world.stored.recover[host]?.value, world.now);
 	const isHealthy = state.unsure === null && !isFailedOrCoolingDown(state, world.uptime);
@@ -63,8 +63,8 @@ function mustBeStored(state: HostState, facts: HostFacts, world: World): boolean
 // The verdict `none`
 
 function aliveState(facts: HostFacts, world: World): HostState {
-	const { host, last, agentless, incident } = facts;
-	const probes = agentless.map((network) => world.probes[network]?.get(host));
+	const { host, last, upDespiteConsul, incident } = facts;
+	const probes = upDespiteConsul.map((network) => world.probes[network]?.get(host));
 	// Gossip loses a crashing host one network at a time. A single observation in between must not
 	// count as having seen the host alive.
 	const mayBeCrashing =
@@ -98,7 +98,7 @@ function backSince({ host, last, incident }: HostFacts, world: World): number {
 	// before the outage. Those must not close its incident.
 	const maskedAt = incident ? maskedSince(host, last, world) : null;
 	if (maskedAt === null) return last.back;
-	const checksTrustedAt = Math.min(endedAt, maskedAt + timers.reachCheckSettle);
+	const checksTrustedAt = Math.min(endedAt, maskedAt + timers.reachCheckTrustedAfter);
 	return Math.max(last.back, checksTrustedAt);
 }
 
@@ -127,7 +127,7 @@ function failedState(facts: HostFacts, world: World): HostState {
 		// The grace period restarts when the host loses its last network, unless we powered it off.
 		// Otherwise the last of several switches to fail would look like a confirmed crash.
 		const hasBecomeUnreachable =
-			isUnreachable(vector) && wasReachable(state.outage, last) && !isPoweredOff(incident);
+			isUnreachable(vector) && wasReachable(state.outage, last) && !isPowerOffCommitted(incident);
 		const fell = hasBecomeUnreachable ? world.uptime : last.fell;
 		return { ...state, fell, began, first, fell_at, seen_at };
 	}
@@ -157,14 +157,14 @@ function outageStart(
 	recorded: WallTimes | null,
 	world: World,
 ): WallTimes & Pick<HostState, 'began' | 'first'> {
-	const { now, uptime, observedAt } = world;
-	const { fell_at, seen_at } = recorded ?? { fell_at: null, seen_at: observedAt };
+	const { now, uptime, previousObservationAt } = world;
+	const { fell_at, seen_at } = recorded ?? { fell_at: null, seen_at: previousObservationAt };
 	const recordedStart = uptime - (now - (fell_at ?? now)) / 1000;
 
 	// Reach checks pass for some seconds after their link has failed. The outage then began when
 	// Consul detected it, which is also how the outages of the host's neighbours are dated.
 	const maskedAt = (last && maskedSince(host, last, world)) ?? uptime;
-	const detectedAt = uptime - maskedAt < timers.reachCheckSettle ? maskedAt : uptime;
+	const detectedAt = uptime - maskedAt < timers.reachCheckTrustedAfter ? maskedAt : uptime;
 	const began = Math.min(detectedAt, recordedStart);
 
 	// The limit keeps a host that flaps for ever from holding other hosts for ever.
@@ -193,20 +193,20 @@ const recentlyLostNetworks = ({ last }: HostFacts, { uptime }: World): HostState
 
 /**
  * Computes `lives_on`: for each network that the host left or lost, since when it has been up on
- * another. An entry that has lasted `timers.longLost` stays even if the host then goes down.
+ * another. An entry that has lasted `timers.outlivedNetwork` stays even if the host then goes down.
  */
-function lostNetworksSince({ host, vector, agentless, last }: HostFacts, world: World) {
+function lostNetworksSince({ host, vector, upDespiteConsul, last }: HostFacts, world: World) {
 	const { settings, snapshots, probes, uptime } = world;
 	const networks = Object.keys(vector);
 	const left = networks.filter((n) => snapshots[n]?.left[host] !== undefined);
 	const down = networks.filter((n) => vector[n] === 'down');
-	const masked = agentless.filter((n) => !provesAlive(probes[n]?.get(host)));
+	const masked = upDespiteConsul.filter((n) => !provesAlive(probes[n]?.get(host)));
 
-	const hasLiveAgent = networks.some((n) => vector[n] === 'up' && !agentless.includes(n));
+	const hasLiveAgent = networks.some((n) => vector[n] === 'up' && !upDespiteConsul.includes(n));
 	// A host that would be failed even with the agents that left is shutting down.
 	const isRunning = hasLiveAgent && verdictIfUp(settings.matrix, vector, left) !== 'recovery';
 	const lost = [...left, ...down, ...masked].filter(
-		(network) => isRunning || isLongLost(last, network, uptime),
+		(network) => isRunning || hasOutlivedNetwork(last, network, uptime),
 	);
 	return Object.fromEntries(lost.map((network) => [network, last?.lives_on[network] ?? uptime]));
 }

@@ -223,7 +223,7 @@ export function decideReading(
 			nodes.set(host, {
 				name: member ? nameOf(member.Name) : (spellings.get(host) ?? host),
 				health,
-				suspect: health === 'unknown' && isReportedFailed,
+				isFailureDisputed: health === 'unknown' && isReportedFailed,
 				alive: member?.Status === alive,
 				checkIndex: indexes.get(host),
 				address: member && memberAddress(member),

@@ -49,7 +49,7 @@ export function decideOutcome(
 	const ownRow = rows?.find((row) => isOwnNotification(row, incident));
 	if (ownRow) return { kind: 'accepted', uuid: ownRow.uuid, status: ownRow.status };
 	if (answer.kind === 'conflict') return { kind: 'refused', error, waitMs };
-	const sharedWaitMs = answer.rarely ? timersMs.maxRetry : waitMs;
+	const sharedWaitMs = answer.isPermanent ? timersMs.maxRetry : waitMs;
 	return {
 		// Without a look-up the refusal is not definite. `unsent` makes the next attempt reuse the same
 		// `generated_time`.

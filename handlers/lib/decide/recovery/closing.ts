@@ -7,7 +7,7 @@ import {
 	type ClosedIncident,
 	type HeldOutage,
 	type Incident,
-	isPoweredOff,
+	isPowerOffCommitted,
 } from '../../model/incident.ts';
 import type { HostState } from '../../model/kv.ts';
 import { timersMs } from '../../model/timers.ts';
@@ -52,7 +52,7 @@ export function reasonToClose(
 	if (verdict !== 'none' || backAt === null) return null;
 	const hasPendingLookUp = isUnresolved(incident) && nextLookUpAt(incident) !== null;
 	// After a power-off, the networks still report the host as up for a while.
-	const offAt = isPoweredOff(incident) ? (incident.fencing?.off_at ?? 0) : 0;
+	const offAt = isPowerOffCommitted(incident) ? (incident.fencing?.off_at ?? 0) : 0;
 	const now = wallTime(world.now, world.masakari);
 	if (hasPendingLookUp || now - unlessFarAhead(offAt, now) < timersMs.powerOffDetection)
 		return null;
@@ -148,7 +148,8 @@ export function recordStarted(closed: ClosedIncident, answer: PostAnswer): Close
 	if (answer.kind === 'accepted' || isDuplicate) {
 		return { ...closed, started: { ...started, state: 'accepted' } };
 	}
-	const isDefinite = answer.kind === 'conflict' || (answer.kind === 'refused' && answer.rarely);
+	const isDefinite =
+		answer.kind === 'conflict' || (answer.kind === 'refused' && answer.isPermanent);
 	const state = isDefinite ? 'refused' : started.state;
 	return { ...closed, started: { ...started, state, error: answer.error } };
 }

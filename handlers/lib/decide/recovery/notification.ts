@@ -35,7 +35,7 @@ export type PostAnswer =
 			/** `controller` if another controller may succeed, as after a 401, 403 or 404. */
 			readonly scope: 'everywhere' | 'controller';
 			/** True if the cause will not go away by itself (400, 403, 404, 406, 413): retry rarely. */
-			readonly rarely: boolean;
+			readonly isPermanent: boolean;
 	  }
 	/** Nothing was written to the connection. */
 	| { readonly kind: 'unsent'; readonly error: string }
@@ -137,16 +137,16 @@ export type PostResult =
  * return 502 or 504 after Masakari has received the request.
  */
 const refusals: Readonly<
-	Record<number, { readonly scope: 'everywhere' | 'controller'; readonly rarely: boolean }>
+	Record<number, { readonly scope: 'everywhere' | 'controller'; readonly isPermanent: boolean }>
 > = {
-	400: { scope: 'everywhere', rarely: true },
-	401: { scope: 'controller', rarely: false }, // a new token may fix it
-	403: { scope: 'controller', rarely: true },
-	404: { scope: 'controller', rarely: true },
-	406: { scope: 'controller', rarely: true },
-	413: { scope: 'everywhere', rarely: true },
-	429: { scope: 'everywhere', rarely: false },
-	503: { scope: 'everywhere', rarely: false },
+	400: { scope: 'everywhere', isPermanent: true },
+	401: { scope: 'controller', isPermanent: false }, // a new token may fix it
+	403: { scope: 'controller', isPermanent: true },
+	404: { scope: 'controller', isPermanent: true },
+	406: { scope: 'controller', isPermanent: true },
+	413: { scope: 'everywhere', isPermanent: true },
+	429: { scope: 'everywhere', isPermanent: false },
+	503: { scope: 'everywhere', isPermanent: false },
 };
 
 /** A proxy's errors about its backend. Another controller may reach another proxy or backend. */

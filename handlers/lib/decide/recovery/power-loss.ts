@@ -87,7 +87,7 @@ function votesOff(state: HostState | undefined): boolean | null {
  * Whether a majority of the controllers that vote has read the host as off for
  * `timers.stormPowerOffProof`.
  */
-export function isProvenOff(host: string, context: PlanContext): boolean {
+export function isProvenOffInStorm(host: string, context: PlanContext): boolean {
 	const others = otherViews(context).map(([, { hosts }]) => hosts[host]);
 	const votes = [context.states.get(host), ...others].map(votesOff);
 	const countVotes = (value: boolean) => votes.filter((vote) => vote === value).length;
@@ -98,7 +98,7 @@ export function isProvenOff(host: string, context: PlanContext): boolean {
 
 /**
  * Returns the hosts that have just become unreachable, and that no gate holds except the vote.
- * Their BMCs are read once, during the grace period.
+ * Each of their BMCs gets one series of readings, during the grace period.
  */
 export function bmcsToReadEarly(
 	hosts: ReadonlyMap<string, HostFacts>,

@@ -16,7 +16,7 @@ import {
 import type { Vm } from '../../model/openstack.ts';
 import { unlessFarAhead, type World } from '../../model/world.ts';
 import { baselineOf, vmsRunningBefore, wasRunning } from './baseline.ts';
-import { type Evacuation, isWatchingHeartbeat, stillSendsHeartbeats } from './compute-service.ts';
+import { type Evacuation, isVerifyingForceDown, stillSendsHeartbeats } from './compute-service.ts';
 import { lastClosedIncident } from './return-to-service.ts';
 
 /** VMs are counted for this long after Masakari's last change of status. */
@@ -41,7 +41,7 @@ export function needsFollowUp(
 	const { masakari_status: status, notified_at = now, status_at = notified_at, vms } = incident;
 	if (Math.abs(now - (incident.notified_at ?? 0)) < firstFollowDelayMs) return false;
 	if (status === undefined || !finalStatuses.includes(status)) return true;
-	if (isWatchingHeartbeat(incident, now)) return true;
+	if (isVerifyingForceDown(incident, now)) return true;
 	// Failed VMs are still counted, because operators may move them. If there is no count, Nova has
 	// been unavailable since the recovery began.
 	const hasPendingVms = vms ? vms.running < vms.total : runningBefore.length > 0;

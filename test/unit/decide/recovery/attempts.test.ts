@@ -87,7 +87,7 @@ const foreignRows: readonly NotificationRow[] = [
 	notificationRowOf('n1', -5, { event: 'STARTED' }),
 ];
 const refused = (changes: Partial<Extract<PostAnswer, { kind: 'refused' }>> = {}): PostAnswer => {
-	return { kind: 'refused', error: 'no', scope: 'everywhere', rarely: false, ...changes };
+	return { kind: 'refused', error: 'no', scope: 'everywhere', isPermanent: false, ...changes };
 };
 const duplicate: PostAnswer = { kind: 'conflict', because: 'duplicate', error: 'no' };
 const maintenance: PostAnswer = { kind: 'conflict', because: 'maintenance', error: 'no' };
@@ -165,13 +165,13 @@ const answerCases: readonly (readonly [
 	],
 	[
 		'a permanent refusal is retried rarely',
-		refused({ rarely: true }),
+		refused({ isPermanent: true }),
 		[],
 		notAccepted('refused', 300_000),
 	],
 	[
 		'a refusal that is specific to this controller does not delay the others',
-		refused({ scope: 'controller', rarely: true }),
+		refused({ scope: 'controller', isPermanent: true }),
 		[],
 		notAccepted('refused', 0),
 	],

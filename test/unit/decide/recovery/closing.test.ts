@@ -104,8 +104,8 @@ test('a duplicate STARTED counts as accepted, and only a definite refusal ends t
 		[{ kind: 'accepted', uuid: 'u', status: 'new' }, 'accepted'],
 		[{ kind: 'conflict', because: 'duplicate', error: 'e' }, 'accepted'],
 		[{ kind: 'conflict', because: 'maintenance', error: 'e' }, 'refused'],
-		[{ kind: 'refused', scope: 'everywhere', rarely: true, error: 'e' }, 'refused'],
-		[{ kind: 'refused', scope: 'everywhere', rarely: false, error: 'e' }, 'pending'],
+		[{ kind: 'refused', scope: 'everywhere', isPermanent: true, error: 'e' }, 'refused'],
+		[{ kind: 'refused', scope: 'everywhere', isPermanent: false, error: 'e' }, 'pending'],
 		[{ kind: 'ambiguous', error: 'e' }, 'pending'],
 	] as const) {
 		assert.equal(recordStarted(pending, answer).started?.state, state);

@@ -304,7 +304,7 @@ const host: HostFacts = {
 	name: 'N1',
 	vector: { management: 'down', tenant: 'unknown', storage: 'down' },
 	verdict: 'recovery',
-	agentless: [],
+	upDespiteConsul: [],
 	incident: undefined,
 	last: undefined,
 	left: [],

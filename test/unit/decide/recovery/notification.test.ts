@@ -116,11 +116,11 @@ const answers: readonly (readonly [string, PostResult, PostAnswer])[] = [
 		answered(409),
 		{ kind: 'ambiguous', error: '409 because.' },
 	],
-	...refusals.flatMap(([name, scope, rarely, statuses]) =>
+	...refusals.flatMap(([name, scope, isPermanent, statuses]) =>
 		statuses.map((status): [string, PostResult, PostAnswer] => [
 			`${status} ${name}`,
 			answered(status),
-			{ kind: 'refused', scope, rarely, error: `${status} because.` },
+			{ kind: 'refused', scope, isPermanent, error: `${status} because.` },
 		]),
 	),
 	...[500, 501, 408, 301, 101].map((status): [string, PostResult, PostAnswer] => [
@@ -139,7 +139,7 @@ const answers: readonly (readonly [string, PostResult, PostAnswer])[] = [
 		{
 			kind: 'refused',
 			scope: 'everywhere',
-			rarely: false,
+			isPermanent: false,
 			error: `503 Service Unavailable (${requestId})`,
 		},
 	],
