@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { linePattern } from '../handlers/lib/messages/findings.ts';
-import { type InstalledCloud, startInstalled } from './fixtures/clusters/installed-cloud.ts';
+import { type InstalledCloud, startInstalledCloud } from './fixtures/clusters/installed-cloud.ts';
 import {
 	assertNotifiedOnce,
 	notifiedIncident,
@@ -17,7 +17,7 @@ const host = 'compute-1';
 let cloud: InstalledCloud;
 
 before(async () => {
-	cloud = await startInstalled({ computes: 2 }, {});
+	cloud = await startInstalledCloud({ computes: 2 }, {});
 });
 after(() => cloud?.close());
 

@@ -15,12 +15,16 @@ import type { Member } from '../../handlers/lib/decide/network/reading.ts';
 import { failed } from '../../handlers/lib/decide/network/reading.ts';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { runBundle } from '../fixtures/bundle.ts';
-import { notifiedIncident, postsOf, stoppedPosts } from '../fixtures/clusters/notifications.ts';
+import {
+	notifiedIncident,
+	stoppedPosts,
+	stoppedPostTimes,
+} from '../fixtures/clusters/notifications.ts';
 import {
 	type Network,
 	networks,
 	type RenderedCloud,
-	startRendered,
+	startRenderedCloud,
 } from '../fixtures/clusters/rendered-cloud.ts';
 import { notifiedIncidentOf } from '../fixtures/memory/world.ts';
 import { createAgent } from '../harness/consul/agent.ts';
@@ -41,7 +45,7 @@ let stopNameMove = () => {};
 const unusedAddress = () => ({ address: cloud.nets.address(1, 200), port: 8311 });
 
 before(async () => {
-	cloud = await startRendered([1, 2, 3, 4, 5, 6, 7, 8].map((i) => `compute-${i}`));
+	cloud = await startRenderedCloud([1, 2, 3, 4, 5, 6, 7, 8].map((i) => `compute-${i}`));
 	// A dead member's name can move to another address only after 30 s. So this attack starts here,
 	// and other tests run meanwhile.
 	const startedAt = performance.now();
@@ -62,7 +66,7 @@ after(async () => {
  * or the suite ends.
  */
 const forgeGossip = (network: Network, makeMessages: () => readonly Uint8Array[]) => {
-	const stop = sendRepeatedly(cloud.gossipKey, cloud.members(network), makeMessages);
+	const stop = sendRepeatedly(cloud.gossipKey, cloud.gossipAddresses(network), makeMessages);
 	stopFunctions.push(stop);
 	return stop;
 };
@@ -74,7 +78,7 @@ const fakeTags = (dc: string) => {
 	return { role: 'node', dc, id: randomUUID(), segment: '', ...versions };
 };
 const storageAddress = (name: string) =>
-	cloud.members('storage')[cloud.host(name).number - 1] ?? assert.fail();
+	cloud.gossipAddresses('storage')[cloud.host(name).number - 1] ?? assert.fail();
 
 /** Waits until the storage network's gossip has this member with this status. */
 const untilMemberStatus = (name: string, status: number) =>
@@ -86,9 +90,9 @@ const untilMemberStatus = (name: string, status: number) =>
 		},
 		{ timeoutMs: 60_000, what: `${name} ${status} in the gossip of storage` },
 	);
-const assertRecovered = async (name: string) => {
+const untilReportedOnce = async (name: string) => {
 	await cloud.until(`${name} reported`, notifiedIncident(name));
-	assert.equal(postsOf(cloud.masakari, name).length, 1);
+	assert.equal(stoppedPostTimes(cloud.masakari, name).length, 1);
 };
 
 /** Runs the pipeline check of controller-1 once, which stores its view and the snapshots. */
@@ -99,7 +103,7 @@ const runPipelineCheck = () =>
  * not reported.
  */
 const assertNotReported = async (name: string, pattern: RegExp) => {
-	const isReported = () => postsOf(cloud.masakari, name).length > 0;
+	const isReported = () => stoppedPostTimes(cloud.masakari, name).length > 0;
 	await cloud.untilAllChecksMatch(
 		pattern,
 		() => isReported() && `${name} is running, but was reported`,
@@ -215,6 +219,7 @@ test('a host that deregisters itself, and whose upper-case twin joins and fails,
 	const { value } = await cloud.until('a view', ({ views }) => views['controller-1']);
 	// The catalog may have the real name again by now. If the failed twin counted, the host's phase
 	// would then be `unknown`.
+	// `fell` is when the host failed, and `unsure` since when its verdict has been undecided.
 	const { fell = null, unsure = null } = value.hosts['compute-4'] ?? {};
 	assert.deepEqual({ fell, unsure }, { fell: null, unsure: null });
 	await assertNotReported('compute-4', linePattern('twin-nodes', 1, 'compute-4'));
@@ -245,12 +250,12 @@ test('a forged leave for a dead host is critical at once, and an operator can ha
 	await cloud.untilAllChecksMatch(
 		linePattern('held-by-leaving', 2, 'hostmonitor recover compute-5'),
 	);
-	assert.deepEqual(postsOf(cloud.masakari, 'compute-5'), []);
+	assert.deepEqual(stoppedPostTimes(cloud.masakari, 'compute-5'), []);
 	const { config } = cloud.host('controller-1');
 	const args = ['recover', 'compute-5', '--reason', 'it burns', '--config', config];
 	const { exitCode, all } = await runBundle('scripts/hostmonitor', args, '', { SUDO_USER: 'ann' });
 	assert.equal(exitCode, 0, all);
-	await assertRecovered('compute-5');
+	await untilReportedOnce('compute-5');
 });
 
 test('a local user of a controller can neither connect to the agent’s socket nor replace it', async () => {
@@ -302,9 +307,9 @@ test('the check detects an incident that was forged with a stolen controller tok
 	const { stdout } = await runBundle('checks/masakari', ['--config', config]);
 	const fixCommand = 'consul kv delete hostmonitor/hosts/compute-6';
 	assert.match(stdout, linePattern('notification-unknown', 2, fixCommand));
-	assert.deepEqual(postsOf(cloud.masakari, 'compute-6'), []);
+	assert.deepEqual(stoppedPostTimes(cloud.masakari, 'compute-6'), []);
 	await sendAsController('DELETE /v1/kv/hostmonitor/hosts/compute-6');
-	await assertRecovered('compute-6');
+	await untilReportedOnce('compute-6');
 });
 
 test('neither an agent’s default token nor a compute host’s token can change anything', async () => {
@@ -329,7 +334,7 @@ test('a host that dies during the forged gossip is recovered, and no running hos
 		stoppedPosts(cloud.masakari).map(({ notification }) => notification.hostname);
 	assert.deepEqual(reportedHosts(), ['compute-5', 'compute-6']);
 	await cloud.powerOff('compute-8');
-	await assertRecovered('compute-8');
+	await untilReportedOnce('compute-8');
 	assert.deepEqual(reportedHosts(), ['compute-5', 'compute-6', 'compute-8']);
 });
 

@@ -15,7 +15,7 @@ import { eventually } from '../harness/eventually.ts';
 import { CLOUD_MARK } from '../harness/processes.ts';
 
 /** Returns the pids of the running processes that this demo has started. */
-function startedBy({ pid }: ChildProcess): readonly string[] {
+function readPidsStartedBy({ pid }: ChildProcess): readonly string[] {
 	return readdirSync('/proc').filter((name) => {
 		try {
 			return readFileSync(`/proc/${name}/environ`, 'latin1').includes(`${CLOUD_MARK}=${pid}-`);
@@ -42,11 +42,11 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
 		});
 		const cloudDirs = () =>
 			readdirSync(dir).filter((name) => name.startsWith('hostmonitor-cloud-'));
-		await eventually(() => startedBy(demo).length > 1, { timeoutMs: waitTimeoutMs });
+		await eventually(() => readPidsStartedBy(demo).length > 1, { timeoutMs: waitTimeoutMs });
 		assert.equal(cloudDirs().length, 1);
 		demo.kill(signal);
 		assert.deepEqual(await exited, [signal === 'SIGINT' ? 130 : 143, null]);
-		assert.deepEqual(startedBy(demo), []);
+		assert.deepEqual(readPidsStartedBy(demo), []);
 		assert.deepEqual(cloudDirs(), []);
 		const lines = stdout.trim().split('\n');
 		const [first] = lines.map((line) => JSON.parse(line).event);

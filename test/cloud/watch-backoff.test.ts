@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
-import { type InstalledCloud, startInstalled } from '../fixtures/clusters/installed-cloud.ts';
+import { type InstalledCloud, startInstalledCloud } from '../fixtures/clusters/installed-cloud.ts';
 import { assertNotifiedOnce, notifiedIncident } from '../fixtures/clusters/notifications.ts';
 import { consulGet } from '../harness/consul/api.ts';
 import type { Host } from '../harness/consul/cloud.ts';
@@ -18,7 +18,7 @@ let controller: Host;
 let plainServer: Host;
 
 before(async () => {
-	cloud = await startInstalled({ controllers: 2, installedCount: 1, computes: 1 }, {});
+	cloud = await startInstalledCloud({ controllers: 2, installedCount: 1, computes: 1 }, {});
 	[controller = assert.fail('no controller'), plainServer = assert.fail('no second server')] =
 		cloud.controllers;
 });

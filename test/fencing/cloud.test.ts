@@ -13,13 +13,13 @@ import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import {
 	type InstalledCloud,
-	liveHub,
-	startInstalled,
+	runningHubUrl,
+	startInstalledCloud,
 } from '../fixtures/clusters/installed-cloud.ts';
 import {
 	assertNotifiedOnce,
 	notifiedIncident,
-	postsOf,
+	stoppedPostTimes,
 } from '../fixtures/clusters/notifications.ts';
 import { codesIn } from '../fixtures/findings.ts';
 import { type Bmc, password, startBmc, writeFencing } from '../harness/fence/bmc.ts';
@@ -40,7 +40,7 @@ before(async () => {
 		...options,
 		[wrongPasswordHost]: { ...options[wrongPasswordHost], password: `not ${password}` },
 	});
-	cloud = await startInstalled(
+	cloud = await startInstalledCloud(
 		{ computes: hosts },
 		{
 			// The tests kill one host after the other, which must not close the storm gate.
@@ -70,7 +70,7 @@ test('a dead host is powered off, proven off, and reported once (I2)', async () 
 	await cloud.host(normalHost).kill();
 	const incident = await cloud.until(`${normalHost} reported`, notifiedIncident(normalHost));
 	assertNotifiedOnce(cloud.masakari, normalHost, incident);
-	assert.equal(postsOf(cloud.masakari, normalHost).length, 1);
+	assert.equal(stoppedPostTimes(cloud.masakari, normalHost).length, 1);
 	assert.deepEqual([bmcOf(normalHost).power(), bmcOf(normalHost).powerOffCount()], ['off', 1]);
 	const { fencing, attempt } = incident;
 	assert.equal(fencing?.readings, 3);
@@ -95,7 +95,7 @@ test('with a wrong password, or a host that stays on, no host is reported and th
 		['on', 0],
 	);
 	for (const host of [wrongPasswordHost, stuckOnHost])
-		assert.deepEqual(postsOf(cloud.masakari, host), [], host);
+		assert.deepEqual(stoppedPostTimes(cloud.masakari, host), [], host);
 	bmcOf(stuckOnHost).setStuck(false);
 	const incident = await cloud.until(
 		`${stuckOnHost} reported in the end`,
@@ -103,7 +103,7 @@ test('with a wrong password, or a host that stays on, no host is reported and th
 	);
 	assertNotifiedOnce(cloud.masakari, stuckOnHost, incident);
 	assert.equal(bmcOf(stuckOnHost).power(), 'off');
-	assert.deepEqual(postsOf(cloud.masakari, wrongPasswordHost), []);
+	assert.deepEqual(stoppedPostTimes(cloud.masakari, wrongPasswordHost), []);
 });
 
 test('a fenced host that is switched on while Masakari is away is not reported, and keeps its power (I1)', async () => {
@@ -121,11 +121,12 @@ test('a fenced host that is switched on while Masakari is away is not reported, 
 	bmcOf(switchedOnHost).setPower('on');
 	await masakari.listenAgain();
 	await cloud.until('its BMC reads on again', ({ incidents }) => {
+		// `doubt` is the reason why the power-off is no longer a proof.
 		return incidents[switchedOnHost]?.value.fencing?.doubt;
 	});
 	await cloud.host(switchedOnHost).start();
 	await cloud.until('closed', ({ incidents }) => incidents[switchedOnHost] === undefined);
-	assert.deepEqual(postsOf(masakari, switchedOnHost), []);
+	assert.deepEqual(stoppedPostTimes(masakari, switchedOnHost), []);
 	assert.deepEqual(
 		[bmcOf(switchedOnHost).power(), bmcOf(switchedOnHost).powerOffCount()],
 		['on', 1],
@@ -133,7 +134,7 @@ test('a fenced host that is switched on while Masakari is away is not reported, 
 });
 
 test('no value of a fence agent option is in KV (I7)', async () => {
-	const response = await fetch(`${liveHub(cloud)}/v1/kv/?recurse`);
+	const response = await fetch(`${runningHubUrl(cloud)}/v1/kv/?recurse`);
 	const entries = (await response.json()) as { Value: string | null }[];
 	const values = entries.map(({ Value }) => Buffer.from(Value ?? '', 'base64').toString());
 	assert.ok(values.length > 0, 'KV is not empty');

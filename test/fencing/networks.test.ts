@@ -50,7 +50,7 @@ test('of four hosts that fail together, exactly the two without power are report
 			unreachable.every((host) => heldFor(180, host, 'together', hasPower('on'))(stored))
 		);
 	});
-	cloud.assertReported();
+	cloud.assertNoneReported();
 	for (const host of unpowered) await cloud.assertRecovered(host);
 	cloud.assertReported(...unpowered);
 	for (const [host, bmc] of bmcs)

@@ -27,8 +27,11 @@ export interface Hosts {
 export const sshKey = resolve(import.meta.dirname, '../../.cache/hosts/key');
 
 /** Boots the hosts. They are stopped by `close`, or at the latest when this process exits. */
-export async function startHosts(count: number, suite: 'bookworm' | 'trixie'): Promise<Hosts> {
-	const env = { HOSTS_SUITE: suite, HOSTS_NET: `${suite}-${process.pid}` };
+export async function startHosts(
+	count: number,
+	debianRelease: 'bookworm' | 'trixie',
+): Promise<Hosts> {
+	const env = { HOSTS_SUITE: debianRelease, HOSTS_NET: `${debianRelease}-${process.pid}` };
 	const cancelAtExit = atExit(() => execaSync(script, ['down'], { env }));
 	await execa(script, ['up', String(count)], { env, timeout: 600_000 });
 	const run = (host: string, text: string, execOptions = {}) =>

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
-import { changeText, journalTexts as words } from '../../handlers/lib/report/journal.ts';
+import { changeText, journalTexts } from '../../handlers/lib/report/journal.ts';
 import manifest from '../../package.json' with { type: 'json' };
 import { consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -132,18 +132,18 @@ for (const [index, suite] of (['bookworm', 'trixie'] as const).entries()) {
 
 			await hosts.powerOff('h2');
 			const hasRecoveryFinished = async () =>
-				(await journal()).includes(words.recovery('finished'));
+				(await journal()).includes(journalTexts.recovery('finished'));
 			await eventually(hasRecoveryFinished, { timeoutMs: 120_000, what: 'the end of a recovery' });
 			const lines = (await journal())
 				.replaceAll(/[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/g, 'UUID')
 				.split('\n');
 			// The status `running` is logged only if a cycle happens to see it.
 			assert.deepEqual(
-				lines.filter((line) => !line.startsWith(words.recovery('running'))),
+				lines.filter((line) => !line.startsWith(journalTexts.recovery('running'))),
 				[
 					`${changeText({ level: 'warn', kind: 'dead', host: 'h2', networks: ['management'] })} host=h2`,
-					`${words.attempted('h2', 1, 'accepted')} host=h2 notification=UUID request=req-UUID`,
-					`${words.recovery('finished')} host=h2 notification=UUID`,
+					`${journalTexts.attempted('h2', 1, 'accepted')} host=h2 notification=UUID request=req-UUID`,
+					`${journalTexts.recovery('finished')} host=h2 notification=UUID`,
 				],
 			);
 		});

@@ -15,7 +15,7 @@ describe('checks', () => {
 	before(async () => {
 		shared = await openSharedCloud();
 		masakari = await startMasakariApi({ hosts: ['compute-1', 'compute-2'] });
-		config = shared.configure({ masakari: { endpoint: masakari.url, auth: 'none' } });
+		config = shared.writeConfig({ masakari: { endpoint: masakari.url, auth: 'none' } });
 	});
 	after(() => masakari?.close());
 

@@ -9,7 +9,7 @@ import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
 import { reasons } from '../../handlers/lib/messages/reasons.ts';
 import { startBarrierProxy } from '../fixtures/clusters/barrier-proxy.ts';
-import { manyHosts } from '../fixtures/clusters/many-hosts.ts';
+import { manyHostsRewriter } from '../fixtures/clusters/many-hosts.ts';
 import { literalPattern } from '../fixtures/findings.ts';
 import { hostNames } from '../fixtures/memory/world.ts';
 import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
@@ -23,7 +23,7 @@ describe('hostmonitor', () => {
 		shared = await openSharedCloud();
 		masakari = await startMasakariApi({ hosts: ['compute-1', 'compute-2'] });
 		const address = { endpoint: masakari.url, auth: 'none' };
-		config = shared.configure({ masakari: address, confirm: '30s' });
+		config = shared.writeConfig({ masakari: address, confirm: '30s' });
 	});
 	after(() => masakari?.close());
 
@@ -101,7 +101,7 @@ describe('hostmonitor', () => {
 				storage: addressOf(storage),
 			};
 			assert.match(
-				await runCli(69, 'validate --online', shared.configure({ networks })),
+				await runCli(69, 'validate --online', shared.writeConfig({ networks })),
 				expectedError,
 			);
 		});
@@ -114,12 +114,15 @@ describe('hostmonitor', () => {
 		t.after(() => largeMasakari.close());
 		const networks: Record<string, object> = {};
 		for (const network of cloud.networks) {
-			const proxy = await startBarrierProxy(controller.agent(network).http, manyHosts(names));
+			const proxy = await startBarrierProxy(
+				controller.agent(network).http,
+				manyHostsRewriter(names),
+			);
 			t.after(() => proxy.close());
 			networks[network] = { http_addr: proxy.http };
 		}
 		t.after(() => kv.clear());
-		const file = shared.configure({
+		const file = shared.writeConfig({
 			networks,
 			masakari: { endpoint: largeMasakari.url, auth: 'none' },
 		});
@@ -133,7 +136,7 @@ describe('hostmonitor', () => {
 	test('status fails, and says that protection is unknown, if no agent responds', async () => {
 		const closedPort = (port: number) => ({ http_addr: `http://127.0.0.1:${port}` });
 		const networks = { management: closedPort(1), tenant: closedPort(2), storage: closedPort(3) };
-		const unreachableConfig = shared.configure({ networks });
+		const unreachableConfig = shared.writeConfig({ networks });
 		const expectedMessage =
 			/^hostmonitor: nobody can tell from here who is protected: the hub cannot be read\n.*refused/;
 		assert.match(await runCli(69, 'status', unreachableConfig), expectedMessage);

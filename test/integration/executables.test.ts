@@ -7,7 +7,7 @@ import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { expectOneLogLine, runBundle } from '../fixtures/bundle.ts';
-import { noMasakari, openSharedCloud, type SharedCloud } from './shared-cloud.ts';
+import { openSharedCloud, type SharedCloud, unreachableMasakari } from './shared-cloud.ts';
 
 const handlers = {
 	'handlers/snapshot-network': ['--network', 'storage'],
@@ -23,7 +23,7 @@ describe('executables', { concurrency: 3 }, () => {
 	let config = '';
 	before(async () => {
 		shared = await openSharedCloud();
-		config = shared.configure();
+		config = shared.writeConfig();
 	});
 
 	const writeFile = (name: string, content: string) => {
@@ -75,7 +75,10 @@ describe('executables', { concurrency: 3 }, () => {
 
 		test(`${handler} exits with 69 and names the agent that does not respond`, async () => {
 			const networks = { storage: { http_addr: 'http://127.0.0.1:9' } };
-			const file = writeFile('away.yaml', JSON.stringify({ networks, masakari: noMasakari }));
+			const file = writeFile(
+				'away.yaml',
+				JSON.stringify({ networks, masakari: unreachableMasakari }),
+			);
 			const { message } = expectOneLogLine(await runHandler(handler, file), 69);
 			assert.match(message, /127\.0\.0\.1:9\/\S+: connection refused: no agent runs there/);
 		});

@@ -111,8 +111,8 @@ describe('an installation by hostmonitor render', () => {
 	};
 
 	before(async () => {
-		const { number, release: free } = await claimCloudNumber();
-		releaseNumber = free;
+		const { number, release } = await claimCloudNumber();
+		releaseNumber = release;
 		const mark = `${process.pid}-${number}`;
 		atExit(() => killMarked(mark));
 		const config = configure('first.yaml');

@@ -68,9 +68,9 @@ function createAdapter(kv: Kv | SyncKv, value: () => string) {
 		}
 		if (!('which' in part)) return { verb: 'check-not-exists', key: part.key };
 		const index = await indexOf(part.key, part.which);
-		const { verb, key: k } = part;
-		if (verb === 'cas') return { verb, key: k, value: value(), index };
-		return { verb: verb === 'delete-cas' ? verb : 'check-index', key: k, index };
+		const { verb } = part;
+		if (verb === 'cas') return { verb, key: part.key, value: value(), index };
+		return { verb: verb === 'delete-cas' ? verb : 'check-index', key: part.key, index };
 	};
 	const perform = async (op: Operation): Promise<unknown> => {
 		if ('parts' in op) {

@@ -28,17 +28,17 @@ const clockUnknownLine = linePattern('clock-unknown', 1);
 
 /** Runs the check with this `mode` setting. */
 async function runCheck(mode = 'act') {
-	const { run, configure } = await openSharedCloud();
+	const { run, writeConfig } = await openSharedCloud();
 	return run(
 		'checks/masakari',
 		[],
-		configure({ masakari: { endpoint: api.url, auth: 'none' }, mode }),
+		writeConfig({ masakari: { endpoint: api.url, auth: 'none' }, mode }),
 	);
 }
 
 test('checks/masakari tests the permission to notify once, and stores the result without a secret (I7)', async () => {
-	const { run, configure, kv } = await openSharedCloud();
-	const config = configure({ masakari: { endpoint: api.url, auth: 'none' } });
+	const { run, writeConfig, kv } = await openSharedCloud();
+	const config = writeConfig({ masakari: { endpoint: api.url, auth: 'none' } });
 	for (const _ of [1, 2]) {
 		const { exitCode, stdout, stderr } = await run('checks/masakari', [], config);
 		assert.deepEqual([exitCode, stderr], [1, ''], stdout);

@@ -11,7 +11,7 @@ import { consulUntil, type NodeCheck } from '../harness/consul/api.ts';
 import { type Cloud, type Host, startCloud } from '../harness/consul/cloud.ts';
 
 /** A Masakari address on which nothing listens, for tests that need no Masakari. */
-export const noMasakari = { endpoint: 'http://127.0.0.1:9/v1', auth: 'none' };
+export const unreachableMasakari = { endpoint: 'http://127.0.0.1:9/v1', auth: 'none' };
 
 /**
  * One controller, `compute-1` and `compute-2` on three networks. No watches or checks are
@@ -24,11 +24,11 @@ export interface SharedCloud {
 	readonly hub: Agent;
 	readonly kv: HubKv;
 	/** Writes a new configuration file with these settings, and returns its path. */
-	configure(settings?: Readonly<Record<string, unknown>>): string;
+	writeConfig(settings?: Readonly<Record<string, unknown>>): string;
 	/** Runs a bundle as an agent of the controller would. */
 	run(bundle: string, args?: readonly string[], config?: string): Promise<BundleResult>;
 	/** Waits until the host's checks in this network's catalog satisfy `matches`. */
-	until(
+	untilChecks(
 		network: string,
 		host: string,
 		matches: (checks: readonly NodeCheck[]) => boolean,
@@ -51,7 +51,7 @@ export async function openSharedCloud(): Promise<SharedCloud> {
 	const isHealthy = (checks: readonly NodeCheck[]) =>
 		hasSerfHealth('passing')(checks) && checks.length === 1;
 	for (const { name, agents } of cloud.computes) {
-		await Promise.all(agents.map(({ network }) => shared.until(network, name, isHealthy)));
+		await Promise.all(agents.map(({ network }) => shared.untilChecks(network, name, isHealthy)));
 	}
 	await kv.clear();
 	return shared;
@@ -62,21 +62,21 @@ async function start(): Promise<SharedCloud> {
 	const controller = cloud.host('controller-1');
 	const hub = controller.agent(cloud.hub);
 	let fileCount = 0;
-	const configure: SharedCloud['configure'] = (settings) => {
+	const writeConfig: SharedCloud['writeConfig'] = (settings) => {
 		const file = join(controller.dir, `config-${++fileCount}.yaml`);
-		renameSync(controller.configure({ masakari: noMasakari, ...settings }), file);
+		renameSync(controller.configure({ masakari: unreachableMasakari, ...settings }), file);
 		return file;
 	};
-	const defaultConfig = configure();
+	const defaultConfig = writeConfig();
 	return {
 		cloud,
 		controller,
 		hub,
 		kv: openHubKv(hub.http),
-		configure,
+		writeConfig,
 		run: (bundle, args = [], config = defaultConfig) =>
 			runBundle(bundle, ['--config', config, ...args], '[]'),
-		until: async (network, host, matches) => {
+		untilChecks: async (network, host, matches) => {
 			const path = `/v1/health/node/${host}?consistent`;
 			const { http } = controller.agent(network);
 			await consulUntil(http, path, (body) => matches(body as NodeCheck[]), { timeoutMs: 60_000 });

@@ -48,9 +48,9 @@ describe('snapshot-network', () => {
 
 	test('keeps a host in maintenance if it dies during `consul maint` (I4)', async () => {
 		await agentOf('compute-1').consul('maint', '-enable');
-		await shared.until('storage', 'compute-1', (checks) => checks.length > 1);
+		await shared.untilChecks('storage', 'compute-1', (checks) => checks.length > 1);
 		await agentOf('compute-1').kill();
-		await shared.until('storage', 'compute-1', hasSerfHealth('critical'));
+		await shared.untilChecks('storage', 'compute-1', hasSerfHealth('critical'));
 		assert.deepEqual(await takeSnapshot(), { up: 'compute-2', down: 'compute-1' });
 		assert.deepEqual(JSON.parse((await readStored()).text).maintenance, ['compute-1']);
 	});
@@ -58,7 +58,7 @@ describe('snapshot-network', () => {
 	test('lists a dead host that was forced to leave as left, even when gossip has forgotten it (I4)', async () => {
 		const server = shared.controller.agent('storage');
 		await server.consul('force-leave', 'compute-1');
-		await shared.until('storage', 'compute-1', hasSerfHealth());
+		await shared.untilChecks('storage', 'compute-1', hasSerfHealth());
 		assert.deepEqual(await takeSnapshot(), { up: 'compute-2', left: 'compute-1' });
 		await server.consul('force-leave', '-prune', 'compute-1');
 		await eventually(async () => !(await server.consul('members')).includes('compute-1'));
@@ -67,12 +67,12 @@ describe('snapshot-network', () => {
 
 	test('of two concurrent writers one succeeds, and the other reads again', async () => {
 		await agentOf('compute-1').start();
-		await shared.until('storage', 'compute-1', hasSerfHealth('passing'));
+		await shared.untilChecks('storage', 'compute-1', hasSerfHealth('passing'));
 		const proxy = await startBarrierProxy(shared.hub.http);
 		const networks = Object.fromEntries(
 			shared.controller.agents.map(({ network, http }) => [network, { http_addr: http }]),
 		);
-		const config = shared.configure({
+		const config = shared.writeConfig({
 			networks: { ...networks, [shared.cloud.hub]: { http_addr: proxy.http } },
 		});
 		const writePattern = /^PUT \/v1\/kv\/hostmonitor\/networks\/storage\?cas=/;

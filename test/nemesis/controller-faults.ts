@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
 	type InstalledCloud,
-	liveHub,
+	runningHubUrl,
 	untilFaultTolerant,
 	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
@@ -19,16 +19,16 @@ import type { Agent } from '../harness/consul/agent.ts';
 import { consulGet } from '../harness/consul/api.ts';
 import type { Host } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';
-import type { Fault, Heal, Target } from './rounds.ts';
+import type { Fault, FaultTarget, Heal } from './rounds.ts';
 
 /**
  * The duration range of a short fault: less than any session's TTL, and than Consul's check
  * timeout.
  */
-export const briefMs = [1000, 5000] as const;
+export const briefRangeMs = [1000, 5000] as const;
 
 /** The duration range of a fault that ends as soon as it has been triggered. */
-export const untilTriggeredMs = [0, 0] as const;
+export const healAtOnceRangeMs = [0, 0] as const;
 
 function readCommandLine(pid: string): readonly string[] {
 	try {
@@ -59,7 +59,7 @@ export function signalProcesses({ dir }: Host, signal: NodeJS.Signals): void {
  * fault is healed.
  */
 function signalRepeatedly(
-	{ random }: Target,
+	{ random }: FaultTarget,
 	controllers: readonly Host[],
 	signal: NodeJS.Signals,
 ): Heal {
@@ -80,9 +80,9 @@ function signalRepeatedly(
 }
 
 /** Returns the controller that holds the lock. Null if it is free, or if the hub cannot be read. */
-async function readHolder(cloud: InstalledCloud): Promise<string | null> {
+async function readLockHolder(cloud: InstalledCloud): Promise<string | null> {
 	const path = '/v1/kv/hostmonitor/lock?recurse&consistent';
-	const rows = (await consulGet(liveHub(cloud), path).catch(() => [])) as LockRow[];
+	const rows = (await consulGet(runningHubUrl(cloud), path).catch(() => [])) as LockRow[];
 	const [row] = rows.filter(({ Session }) => Session);
 	return row ? String(JSON.parse(Buffer.from(row.Value, 'base64').toString()).controller) : null;
 }
@@ -96,26 +96,26 @@ interface LockRow {
  * Sends SIGSTOP to the processes of the lock's holder, and returns that controller. Null if all
  * hosts were reported before a holder was caught.
  */
-async function stopHolder({ cloud, reported }: Target): Promise<Host | null> {
+async function suspendLockHolder({ cloud, hostsToReport }: FaultTarget): Promise<Host | null> {
 	let areAllNotified = false;
 	const allNotified = cloud.until('all notified', (stored) =>
-		reported.every((h) => notifiedIncident(h)(stored)),
+		hostsToReport.every((h) => notifiedIncident(h)(stored)),
 	);
 	const markNotified = () => {
 		areAllNotified = true;
 	};
 	allNotified.then(markNotified, markNotified);
-	const tryStopHolder = async () => {
-		const name = await readHolder(cloud);
+	const trySuspendHolder = async () => {
+		const name = await readLockHolder(cloud);
 		if (name === null) return areAllNotified && 'nobody';
 		const holder = cloud.host(name);
 		signalProcesses(holder, 'SIGSTOP');
-		if ((await readHolder(cloud)) === name) return holder;
+		if ((await readLockHolder(cloud)) === name) return holder;
 		signalProcesses(holder, 'SIGCONT');
 		return areAllNotified && 'nobody';
 	};
 	const waitOptions = { timeoutMs: waitTimeoutMs, everyMs: 50, what: 'a holder that was stopped' };
-	const stopped = await eventually(tryStopHolder, waitOptions);
+	const stopped = await eventually(trySuspendHolder, waitOptions);
 	return stopped === 'nobody' ? null : stopped;
 }
 
@@ -125,26 +125,26 @@ const processFaults: readonly Fault[] = [
 		name: 'processes killed',
 		kind: 'processes',
 		scope: 'controller',
-		lastsMs: briefMs,
+		durationRangeMs: briefRangeMs,
 		inject: async (target) => signalRepeatedly(target, [target.controller], 'SIGKILL'),
 	},
 	{
 		name: 'all processes killed',
 		kind: 'processes',
-		lastsMs: briefMs,
+		durationRangeMs: briefRangeMs,
 		inject: async (target) => signalRepeatedly(target, target.cloud.controllers, 'SIGKILL'),
 	},
 	{
 		name: 'processes stopped',
 		kind: 'processes',
 		scope: 'controller',
-		lastsMs: briefMs,
+		durationRangeMs: briefRangeMs,
 		inject: async (target) => signalRepeatedly(target, [target.controller], 'SIGSTOP'),
 	},
 	{
 		name: 'all processes stopped',
 		kind: 'processes',
-		lastsMs: briefMs,
+		durationRangeMs: briefRangeMs,
 		inject: async (target) => signalRepeatedly(target, target.cloud.controllers, 'SIGSTOP'),
 	},
 	{
@@ -152,11 +152,11 @@ const processFaults: readonly Fault[] = [
 		// controllers have acted.
 		name: "the lock's holder stopped for longer than its session",
 		kind: 'processes',
-		lastsMs: [21_000, 24_000],
+		durationRangeMs: [21_000, 24_000],
 		needsReport: true,
 		awaitsTrigger: true,
 		inject: async (target) => {
-			const stopped = await stopHolder(target);
+			const stopped = await suspendLockHolder(target);
 			return () => {
 				if (stopped) signalProcesses(stopped, 'SIGCONT');
 			};
@@ -172,7 +172,7 @@ async function stopAgents(agents: readonly Agent[], method: 'kill' | 'stop'): Pr
 }
 
 /** Adds an invalid watch. The reload then fails, and leaves the agent without any watch. */
-async function loseWatches(controllers: readonly Host[]): Promise<Heal> {
+async function breakWatches(controllers: readonly Host[]): Promise<Heal> {
 	const agents = controllers.flatMap((controller) => controller.agents);
 	const invalidFileOf = ({ configDir }: Agent) => join(configDir, 'nonsense.json');
 	const invalidWatch = { watches: [{ type: 'nonsense', handler_type: 'script', args: ['true'] }] };
@@ -197,21 +197,21 @@ const agentFaults: readonly Fault[] = [
 		name: 'agent killed',
 		kind: 'agents',
 		scope: 'agent',
-		lastsMs: briefMs,
+		durationRangeMs: briefRangeMs,
 		inject: ({ controller, network }) => stopAgents([controller.agent(network)], 'kill'),
 	},
 	{
 		name: 'agent restarted',
 		kind: 'agents',
 		scope: 'agent',
-		lastsMs: [0, 1000],
+		durationRangeMs: [0, 1000],
 		inject: ({ controller, network }) => stopAgents([controller.agent(network)], 'stop'),
 	},
 	{
 		name: 'controller without power',
 		kind: 'agents',
 		scope: 'controller',
-		lastsMs: briefMs,
+		durationRangeMs: briefRangeMs,
 		inject: async ({ controller }) => {
 			signalProcesses(controller, 'SIGKILL');
 			await controller.kill();
@@ -223,14 +223,14 @@ const agentFaults: readonly Fault[] = [
 	{
 		name: "the hub's leader killed",
 		kind: 'agents',
-		lastsMs: briefMs,
+		durationRangeMs: briefRangeMs,
 		inject: async ({ cloud }) => stopAgents([(await cloud.leader()).agent(cloud.hub)], 'kill'),
 	},
 	{
 		name: 'agent stopped',
 		kind: 'agents',
 		scope: 'agent',
-		lastsMs: [1000, 10_000],
+		durationRangeMs: [1000, 10_000],
 		inject: async ({ controller, network }) => {
 			const agent = controller.agent(network);
 			agent.pause();
@@ -241,14 +241,14 @@ const agentFaults: readonly Fault[] = [
 		name: 'watches lost',
 		kind: 'agents',
 		scope: 'controller',
-		lastsMs: briefMs,
-		inject: ({ controller }) => loseWatches([controller]),
+		durationRangeMs: briefRangeMs,
+		inject: ({ controller }) => breakWatches([controller]),
 	},
 	{
 		name: 'all watches lost',
 		kind: 'agents',
-		lastsMs: [6000, 10_000],
-		inject: ({ cloud }) => loseWatches(cloud.controllers),
+		durationRangeMs: [6000, 10_000],
+		inject: ({ cloud }) => breakWatches(cloud.controllers),
 	},
 ];
 
@@ -262,7 +262,7 @@ function replaceFile(file: string, text: string): void {
  * Gives one controller another matrix, which recovers either every host that is not fully up, or
  * none.
  */
-async function changeMatrix({ cloud, controller, random }: Target): Promise<Heal> {
+async function changeMatrix({ cloud, controller, random }: FaultTarget): Promise<Heal> {
 	const config = join(controller.dir, 'hostmonitor.yaml');
 	const matrix_file = join(controller.dir, 'matrix.yaml');
 	const action = random.pick(['recovery', 'none'] as const);
@@ -286,7 +286,7 @@ const fileFaults: readonly Fault[] = [
 		(bundle): Fault => ({
 			name: `${bundle} missing on all controllers`,
 			kind: 'files',
-			lastsMs: briefMs,
+			durationRangeMs: briefRangeMs,
 			inject: async ({ cloud }) => {
 				const file = join(cloud.prefix, `${bundle}.js`);
 				renameSync(file, `${file}.away`);
@@ -298,7 +298,7 @@ const fileFaults: readonly Fault[] = [
 		name: 'another matrix',
 		kind: 'files',
 		scope: 'controller',
-		lastsMs: [5000, 15_000],
+		durationRangeMs: [5000, 15_000],
 		inject: changeMatrix,
 	},
 ];
@@ -309,7 +309,7 @@ const recordFaults: readonly Fault[] = [
 		// The snapshot is saved at a random moment: before, during or after the incident.
 		name: 'hub restored',
 		kind: 'records',
-		lastsMs: untilTriggeredMs,
+		durationRangeMs: healAtOnceRangeMs,
 		late: true,
 		losesRecords: true,
 		needsReport: true,
@@ -329,10 +329,10 @@ const recordFaults: readonly Fault[] = [
 	{
 		name: 'agents restarted, controller by controller',
 		kind: 'records',
-		lastsMs: untilTriggeredMs,
+		durationRangeMs: healAtOnceRangeMs,
 		late: true,
 		needsReport: true,
-		inject: async ({ cloud, allNotified, reported }) => {
+		inject: async ({ cloud, allNotified, hostsToReport }) => {
 			await allNotified;
 			for (const controller of cloud.controllers) {
 				await untilFaultTolerant(cloud);
@@ -341,7 +341,7 @@ const recordFaults: readonly Fault[] = [
 			}
 			await untilFaultTolerant(cloud);
 			await cloud.until('vanished', ({ snapshots }) =>
-				reported.every((host) => snapshots['storage']?.value.vanished[host] !== undefined),
+				hostsToReport.every((host) => snapshots['storage']?.value.vanished[host] !== undefined),
 			);
 			return () => {};
 		},

@@ -4,11 +4,11 @@ import { type InstalledCloud, waitTimeoutMs } from '../fixtures/clusters/install
 import { isStopped } from '../fixtures/clusters/notifications.ts';
 import { faultAnswer } from '../harness/masakari/answers.ts';
 import type { FaultAction, FaultPoint } from '../harness/masakari/faults.ts';
-import { briefMs, signalProcesses, untilTriggeredMs } from './controller-faults.ts';
-import type { Fault, Heal, Target } from './rounds.ts';
+import { briefRangeMs, healAtOnceRangeMs, signalProcesses } from './controller-faults.ts';
+import type { Fault, FaultTarget, Heal } from './rounds.ts';
 
-const html = { 'content-type': 'text/html' };
-const page = '<html><head><title>Sorry</title></head></html>';
+const htmlHeaders = { 'content-type': 'text/html' };
+const errorPage = '<html><head><title>Sorry</title></head></html>';
 const conflict = (rest: string) =>
 	faultAnswer(409, `Notification received from host compute-1 of type ${rest}`);
 
@@ -25,9 +25,13 @@ const badResponses: readonly BadResponse[] = [
 	{ name: 'row stored, connection reset', at: 'after', act: 'reset' },
 	{ name: 'row stored, connection closed', at: 'after', act: 'close' },
 	{ name: 'row stored, 500', at: 'after', act: faultAnswer(500, 'Unexpected API Error.') },
-	{ name: 'row stored, 504', at: 'after', act: { status: 504, headers: html, body: page } },
+	{
+		name: 'row stored, 504',
+		at: 'after',
+		act: { status: 504, headers: htmlHeaders, body: errorPage },
+	},
 	{ name: 'row stored, 202 cut', at: 'after', act: { status: 202, body: '{"notif', cut: true } },
-	{ name: '503', at: 'before', act: { status: 503, headers: html, body: page } },
+	{ name: '503', at: 'before', act: { status: 503, headers: htmlHeaders, body: errorPage } },
 	{ name: '429', at: 'before', act: { status: 429, headers: { 'retry-after': '3' }, body: '' } },
 	{ name: '401', at: 'before', act: faultAnswer(401, 'not you') },
 	{
@@ -46,7 +50,7 @@ const badResponses: readonly BadResponse[] = [
 ];
 
 /** Leaves a POST without a response, and then kills the processes of all controllers. */
-async function killSender({ cloud }: Target, at: 'arrival' | 'after'): Promise<Heal> {
+async function killSender({ cloud }: FaultTarget, at: 'arrival' | 'after'): Promise<Heal> {
 	const fault = cloud.masakari.fault({
 		at,
 		act: 'hang',
@@ -63,7 +67,7 @@ const responseFaults: readonly Fault[] = [
 		({ at, act, ...fields }): Fault => ({
 			...fields,
 			kind: 'answers',
-			lastsMs: untilTriggeredMs,
+			durationRangeMs: healAtOnceRangeMs,
 			needsReport: true,
 			awaitsTrigger: true,
 			inject: async ({ cloud: { masakari } }) => {
@@ -77,7 +81,7 @@ const responseFaults: readonly Fault[] = [
 	{
 		name: 'sender killed, its row stored',
 		kind: 'answers',
-		lastsMs: untilTriggeredMs,
+		durationRangeMs: healAtOnceRangeMs,
 		needsReport: true,
 		awaitsTrigger: true,
 		inject: (target) => killSender(target, 'after'),
@@ -85,7 +89,7 @@ const responseFaults: readonly Fault[] = [
 	{
 		name: 'sender killed, its request unread',
 		kind: 'answers',
-		lastsMs: untilTriggeredMs,
+		durationRangeMs: healAtOnceRangeMs,
 		needsReport: true,
 		awaitsTrigger: true,
 		slow: true,
@@ -95,7 +99,7 @@ const responseFaults: readonly Fault[] = [
 		// A request that has been sent cannot be withdrawn.
 		name: 'row stored when its sender has given up',
 		kind: 'answers',
-		lastsMs: [0, 8000],
+		durationRangeMs: [0, 8000],
 		needsReport: true,
 		awaitsTrigger: true,
 		inject: async ({ cloud: { masakari } }) => {
@@ -125,20 +129,20 @@ const outageFaults: readonly Fault[] = [
 	{
 		name: 'Masakari refuses connections',
 		kind: 'outage',
-		lastsMs: briefMs,
+		durationRangeMs: briefRangeMs,
 		inject: ({ cloud }) => refuseConnections(cloud),
 	},
 	{
 		name: 'Masakari hangs',
 		kind: 'outage',
-		lastsMs: briefMs,
+		durationRangeMs: briefRangeMs,
 		inject: ({ cloud }) => hangRequests(cloud),
 	},
 	{
 		name: 'Masakari down',
 		kind: 'outage',
 		// Longer than any handler or check runs.
-		lastsMs: [94_000, 96_000],
+		durationRangeMs: [94_000, 96_000],
 		needsReport: true,
 		awaitsTrigger: true,
 		slow: true,
@@ -159,7 +163,7 @@ const outageFaults: readonly Fault[] = [
 	{
 		name: 'Masakari cannot list',
 		kind: 'outage',
-		lastsMs: briefMs,
+		durationRangeMs: briefRangeMs,
 		inject: async ({ cloud: { masakari } }) => {
 			const act = { status: 500, body: 'no' };
 			return masakari.fault({ at: 'before', act, method: 'GET', times: Infinity }).clear;
@@ -168,7 +172,7 @@ const outageFaults: readonly Fault[] = [
 	{
 		name: "Masakari's clock is off",
 		kind: 'outage',
-		lastsMs: briefMs,
+		durationRangeMs: briefRangeMs,
 		inject: async ({ cloud: { masakari }, random }) => {
 			masakari.skewDate(random.pick([-20_000, 20_000]));
 			return () => masakari.skewDate(0);
@@ -177,7 +181,7 @@ const outageFaults: readonly Fault[] = [
 	{
 		name: 'segment disabled',
 		kind: 'outage',
-		lastsMs: briefMs,
+		durationRangeMs: briefRangeMs,
 		inject: async ({ cloud: { masakari } }) => {
 			masakari.disableSegment('compute');
 			return () => masakari.enableSegment('compute');
@@ -186,12 +190,12 @@ const outageFaults: readonly Fault[] = [
 	{
 		name: 'host on maintenance',
 		kind: 'outage',
-		lastsMs: briefMs,
+		durationRangeMs: briefRangeMs,
 		needsReport: true,
-		inject: async ({ cloud: { masakari }, reported }) => {
-			for (const host of reported) masakari.setMaintenance(host);
+		inject: async ({ cloud: { masakari }, hostsToReport }) => {
+			for (const host of hostsToReport) masakari.setMaintenance(host);
 			return () => {
-				for (const host of reported) masakari.clearMaintenance(host);
+				for (const host of hostsToReport) masakari.clearMaintenance(host);
 			};
 		},
 	},

@@ -2,26 +2,30 @@
 
 import assert from 'node:assert/strict';
 import type { InstalledCloud } from '../fixtures/clusters/installed-cloud.ts';
-import { acceptedUuids, isStoppedFor, postsOf } from '../fixtures/clusters/notifications.ts';
+import {
+	acceptedUuids,
+	isStoppedFor,
+	stoppedPostTimes,
+} from '../fixtures/clusters/notifications.ts';
 
 export interface NotificationAudit {
 	/**
 	 * Throws unless each of these hosts has one row from this round, no other host has a new row, and
 	 * no POST followed a host's row.
 	 */
-	assertExactly(reported: readonly string[]): void;
+	assertReportedExactly(reported: readonly string[]): void;
 	/** Ends the round. Any further row for its outages is an error from now on. */
 	endRound(reported: readonly string[]): void;
 }
 
 /** HTTP statuses which prove that the request created no row. */
-const definiteStatuses: readonly (number | null)[] = [400, 401, 403, 404, 406, 409, 413, 429, 503];
+const noRowStatuses: readonly (number | null)[] = [400, 401, 403, 404, 406, 409, 413, 429, 503];
 
 /**
  * After any other result, two look-ups precede the next attempt: 20 s after the commit, and 20 s
  * after that.
  */
-const lookUpsMs = 40_000;
+const minRetryDelayMs = 40_000;
 
 /**
  * Starts counting the rows of all hosts in all rounds, so that a late row is noticed too. A second
@@ -34,7 +38,7 @@ export function startAudit({ masakari, computes }: InstalledCloud): Notification
 	let firstCallOfRound = 0;
 	masakari.on('notification', ({ status, host, payload }) => {
 		if (status !== 'new' || payload['event'] !== 'STOPPED') return;
-		postCountAtLastRow.set(host.name, postsOf(masakari, host.name).length);
+		postCountAtLastRow.set(host.name, stoppedPostTimes(masakari, host.name).length);
 	});
 
 	function assertWaitedBeforeRetry(name: string): void {
@@ -43,7 +47,7 @@ export function startAudit({ masakari, computes }: InstalledCloud): Notification
 		for (const [i, { at, status }] of posts.slice(0, -1).entries()) {
 			const waitedMs = (posts[i + 1]?.at ?? 0) - at;
 			const text = `the next POST about ${name} after ${status} and ${waitedMs} ms`;
-			assert.ok(definiteStatuses.includes(status) || waitedMs >= lookUpsMs, text);
+			assert.ok(noRowStatuses.includes(status) || waitedMs >= minRetryDelayMs, text);
 		}
 	}
 
@@ -60,7 +64,7 @@ export function startAudit({ masakari, computes }: InstalledCloud): Notification
 	}
 
 	return {
-		assertExactly: (reported) => {
+		assertReportedExactly: (reported) => {
 			for (const { name } of computes) {
 				const rows = (closedOutages.get(name) ?? 0) + (reported.includes(name) ? 1 : 0);
 				assert.equal(
@@ -69,7 +73,7 @@ export function startAudit({ masakari, computes }: InstalledCloud): Notification
 					`accepted STOPPED rows of ${name}`,
 				);
 				const [posts, postsUntilRow] = [
-					postsOf(masakari, name).length,
+					stoppedPostTimes(masakari, name).length,
 					postCountAtLastRow.get(name) ?? 0,
 				];
 				assert.equal(

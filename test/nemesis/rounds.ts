@@ -37,12 +37,12 @@ export function createRandom(...numbers: readonly number[]): Random {
 }
 
 /** What a fault is applied to. */
-export interface Target {
+export interface FaultTarget {
 	readonly cloud: InstalledCloud;
 	readonly controller: Host;
 	readonly network: string;
 	/** The hosts that must be reported to Masakari in this round. */
-	readonly reported: readonly string[];
+	readonly hostsToReport: readonly string[];
 	readonly random: Random;
 	/** Resolves when the other faults are healed, and the incidents of those hosts are `notified`. */
 	readonly allNotified: Promise<void>;
@@ -59,7 +59,7 @@ export interface Fault {
 	/** Set if the fault affects one randomly chosen controller or agent. */
 	readonly scope?: 'controller' | 'agent';
 	/** The minimum and maximum time until the fault is healed. */
-	readonly lastsMs: readonly [number, number];
+	readonly durationRangeMs: readonly [number, number];
 	/** The fault has an effect only in a round in which a host is reported. */
 	readonly needsReport?: true;
 	/** The fault is injected before any host dies, and waits for its trigger by itself. */
@@ -73,7 +73,7 @@ export interface Fault {
 	/** Incidents may be lost. The host is then held by a notification that no incident refers to. */
 	readonly losesRecords?: true;
 	/** Injects the fault and returns the function that heals it. May first wait for a trigger. */
-	inject(target: Target): Promise<Heal>;
+	inject(target: FaultTarget): Promise<Heal>;
 }
 
 // These numbers separate the random streams that are derived from one seed.
@@ -93,11 +93,11 @@ export interface Death {
 /** A fault with its randomly chosen target and timing. */
 export interface ScheduledFault {
 	readonly fault: Fault;
-	/** An index, counted from 0. */
-	readonly controller: number;
+	/** Counted from 0. */
+	readonly controllerIndex: number;
 	readonly network: string;
 	readonly atMs: number;
-	readonly forMs: number;
+	readonly durationMs: number;
 }
 
 /** One round. All times are relative to its start. */
@@ -120,8 +120,8 @@ export interface RoundOptions {
 }
 
 /**
- * What must happen to a host: it is reported once, held by the gate of this name, or ignored by the
- * matrix.
+ * What must happen to a host: it is reported once, held by the storm gate (`together`) or the gate
+ * `leaving`, or ignored by the matrix (`none`).
  */
 export type ExpectedOutcome = 'reported' | 'together' | 'leaving' | 'none';
 
@@ -170,10 +170,10 @@ export function chooseRound(seed: number, number: number, options: RoundOptions)
 		.slice(0, random.between(needsReport ? 1 : 0, correlated.length));
 	const scheduled = faults.map((fault) => ({
 		fault,
-		controller: random.between(0, options.controllers - 1),
+		controllerIndex: random.between(0, options.controllers - 1),
 		network: random.pick(options.networks),
 		atMs: fault.awaitsTrigger ? 0 : random.between(0, 5000),
-		forMs: random.between(...fault.lastsMs),
+		durationMs: random.between(...fault.durationRangeMs),
 	}));
 	return { seed, number, deaths, declaredDead, faults: scheduled };
 }
@@ -205,26 +205,29 @@ export function describeRound({ deaths, declaredDead, faults }: Round): string {
 	const deathTexts = deaths.map(({ host, how, networks }) =>
 		how === 'left' ? `${host} left` : `${host} killed on ${networks.join('+')}`,
 	);
-	const faultTexts = faults.map(({ fault, controller, network, atMs, forMs }) => {
-		const where = { controller: ` ${controller + 1}`, agent: ` ${controller + 1}/${network}` };
+	const faultTexts = faults.map(({ fault, controllerIndex, network, atMs, durationMs }) => {
+		const where = {
+			controller: ` ${controllerIndex + 1}`,
+			agent: ` ${controllerIndex + 1}/${network}`,
+		};
 		const targetText = fault.scope === undefined ? '' : where[fault.scope];
-		return `${fault.name}${targetText} at ${seconds(atMs)}${forMs > 0 ? ` for ${seconds(forMs)}` : ''}`;
+		return `${fault.name}${targetText} at ${seconds(atMs)}${durationMs > 0 ? ` for ${seconds(durationMs)}` : ''}`;
 	});
 	const recoverText = declaredDead.length > 0 ? `; recover ${declaredDead.join(' ')}` : '';
 	return `${deathTexts.join(', ') || 'no host dies'}${recoverText}; ${faultTexts.join(', ')}`;
 }
 
 /** Within this many rounds every fast fault and every mandatory slow fault occurs, for any seed. */
-const cycleRounds = 30;
+const roundsPerCycle = 30;
 /** One round in this many has a slow fault. */
-const slowEvery = 15;
+const roundsPerSlowFault = 15;
 
 /** Each of these is used equally often, which gives sixty faults in thirty rounds. */
 const faultsPerRound = [1, 2, 3];
 
 /** Returns the index of the slow round within this block of fifteen. */
 const slowRoundIndex = (seed: number, block: number) =>
-	createRandom(slowRoundStream, seed, block).between(0, slowEvery - 1);
+	createRandom(slowRoundStream, seed, block).between(0, roundsPerSlowFault - 1);
 
 /**
  * Returns the slow fault of a block. The mandatory ones come first, and again after all slow faults
@@ -250,7 +253,7 @@ function slowFaultOf(seed: number, block: number, faults: readonly Fault[]): Fau
 function dealCycle(seed: number, cycle: number, faults: readonly Fault[]): readonly Fault[][] {
 	const fast = faults.filter(({ slow }) => !slow);
 	const faultCounts = Array.from(
-		{ length: cycleRounds },
+		{ length: roundsPerCycle },
 		(_, i) => faultsPerRound[i % faultsPerRound.length] ?? 1,
 	);
 	const deck: Fault[] = [];
@@ -264,9 +267,11 @@ function dealCycle(seed: number, cycle: number, faults: readonly Fault[]): reado
 	const lengths = createRandom(countStream, seed, cycle).shuffle(faultCounts);
 	return lengths.map((length, i) => {
 		const round: Fault[] = [];
-		const block = Math.floor((cycle * cycleRounds + i) / slowEvery);
+		const block = Math.floor((cycle * roundsPerCycle + i) / roundsPerSlowFault);
 		const slow =
-			i % slowEvery === slowRoundIndex(seed, block) ? slowFaultOf(seed, block, faults) : undefined;
+			i % roundsPerSlowFault === slowRoundIndex(seed, block)
+				? slowFaultOf(seed, block, faults)
+				: undefined;
 		if (slow) round.push(slow);
 		while (round.length < length) round.push(take(round));
 		return round;
@@ -275,6 +280,6 @@ function dealCycle(seed: number, cycle: number, faults: readonly Fault[]): reado
 
 /** Returns the faults of a round (counted from 1). No two are of the same kind. */
 function dealFaults(seed: number, number: number, faults: readonly Fault[]): readonly Fault[] {
-	const cycle = Math.floor((number - 1) / cycleRounds);
-	return dealCycle(seed, cycle, faults)[(number - 1) % cycleRounds] ?? [];
+	const cycle = Math.floor((number - 1) / roundsPerCycle);
+	return dealCycle(seed, cycle, faults)[(number - 1) % roundsPerCycle] ?? [];
 }

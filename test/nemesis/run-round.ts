@@ -15,7 +15,7 @@ import { heldBy, heldFor, runCli } from '../fixtures/clusters/holds.ts';
 import {
 	type InstalledCloud,
 	resetHistory,
-	startInstalled,
+	startInstalledCloud,
 	untilFaultTolerant,
 	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
@@ -55,7 +55,7 @@ const confirmSeconds = 4;
 export async function startNemesisCloud(): Promise<InstalledCloud> {
 	const { controllers, hosts } = roundOptions;
 	const size = { controllers, computes: hosts, copyBundles: true };
-	const cloud = await startInstalled(size, { confirm: `${confirmSeconds}s` });
+	const cloud = await startInstalledCloud(size, { confirm: `${confirmSeconds}s` });
 	for (const controller of cloud.controllers) {
 		const agent = controller.agent(cloud.hub);
 		const file = join(agent.configDir, 'hostmonitor.json');
@@ -98,7 +98,7 @@ const isHeldWithoutIncident = (stored: Stored, host: string): boolean =>
 async function untilExpectedOutcomes(
 	cloud: InstalledCloud,
 	round: Round,
-	mayLoseRecords = false,
+	{ mayLoseRecords = false } = {},
 ): Promise<void> {
 	const outcomes = [...expectedOutcomes(round)];
 	await cloud.until(outcomes.map((entry) => entry.join(': ')).join(', '), (stored) =>
@@ -125,7 +125,7 @@ async function runPipelineCheck({ dir }: InstalledCloud['controllers'][number]):
  * If several hosts failed, asserts that none is reported and that the check is critical (I6, I9).
  * Then runs `recover` for the hosts that the round declares dead.
  */
-async function resolveStormHold(
+async function assertStormHoldThenRecover(
 	cloud: InstalledCloud,
 	round: Round,
 	audit: NotificationAudit,
@@ -136,7 +136,7 @@ async function resolveStormHold(
 	await cloud.until(`${correlated.join(', ')} held`, (stored) =>
 		correlated.every((host) => heldFor(3 * confirmSeconds, host, 'together')(stored)),
 	);
-	audit.assertExactly([]);
+	audit.assertReportedExactly([]);
 	const waitOptions = { timeoutMs: waitTimeoutMs, what: 'a critical line for each' };
 	await eventually(async () => {
 		// A controller whose agent was restarted no longer sees these hosts, and uses other codes.
@@ -155,7 +155,7 @@ async function resolveStormHold(
 }
 
 /** Waits until the cloud is back to normal: no incident, no pending notification, every host up. */
-async function untilQuiet(cloud: InstalledCloud): Promise<void> {
+async function untilHealthy(cloud: InstalledCloud): Promise<void> {
 	await untilFaultTolerant(cloud);
 	const hosts = cloud.computes.map(({ name }) => name).sort();
 	const isAllUp = (snapshot: Snapshot | undefined) => {
@@ -169,6 +169,7 @@ async function untilQuiet(cloud: InstalledCloud): Promise<void> {
 			Object.keys(incidents).length === 0 &&
 			Object.values(history).every(({ value }) => value.started?.state !== 'pending') &&
 			controllers.length === cloud.controllers.length &&
+			// `view.networks` holds each network's read error.
 			controllers.every((view) => Object.values(view.networks).every((error) => error === null)) &&
 			controllers.every((view) => !Object.values(view.hosts).some(isFailed)) &&
 			cloud.networks.every((network) => isAllUp(snapshots[network]?.value))
@@ -190,7 +191,7 @@ async function stopHost(
 async function injectFault(
 	cloud: InstalledCloud,
 	round: Round,
-	{ fault, controller, network, atMs, forMs }: ScheduledFault,
+	{ fault, controllerIndex, network, atMs, durationMs }: ScheduledFault,
 	allNotified: Promise<void>,
 ): Promise<void> {
 	await sleep(atMs);
@@ -198,11 +199,11 @@ async function injectFault(
 		cloud,
 		network,
 		allNotified,
-		controller: cloud.controllers[controller] ?? assert.fail('no such controller'),
-		reported: hostsWithOutcome(round, 'reported'),
+		controller: cloud.controllers[controllerIndex] ?? assert.fail('no such controller'),
+		hostsToReport: hostsWithOutcome(round, 'reported'),
 		random: createRandom(round.seed, round.number, round.faults.length, atMs),
 	});
-	await sleep(forMs);
+	await sleep(durationMs);
 	await heal();
 }
 
@@ -211,7 +212,7 @@ async function injectFault(
  * left can keep that host as `leaving` forever, because the leave counts as no older than the new
  * join (seen on Consul 1.8.7). Another join fixes that.
  */
-async function untilMember(agent: Agent, server: Agent): Promise<void> {
+async function rejoinUntilAlive(agent: Agent, server: Agent): Promise<void> {
 	const isAlive = async () => {
 		const members = (await consulGet(server.http, '/v1/agent/members')) as Member[];
 		const isUp = members.some(({ Name, Status }) => Name === agent.node && Status === alive);
@@ -226,7 +227,10 @@ async function untilMember(agent: Agent, server: Agent): Promise<void> {
  * Does what an operator does after a recovery: ends the maintenance in Masakari, starts the hosts,
  * and waits until all controllers see them.
  */
-async function bringBack({ masakari, host, controllers }: InstalledCloud, { deaths }: Round) {
+async function returnHostsToService(
+	{ masakari, host, controllers }: InstalledCloud,
+	{ deaths }: Round,
+) {
 	// Masakari sets maintenance only when a recovery begins, so it must not be cleared earlier.
 	const haveRecoveriesEnded = () =>
 		masakari.notifications.every(({ status }) => finalStatuses.includes(status));
@@ -235,7 +239,8 @@ async function bringBack({ masakari, host, controllers }: InstalledCloud, { deat
 	const agents = deaths.flatMap((death) => host(death.host).agents);
 	await Promise.all(agents.filter(({ pid }) => pid === undefined).map((agent) => agent.start()));
 	for (const agent of agents) {
-		for (const controller of controllers) await untilMember(agent, controller.agent(agent.network));
+		for (const controller of controllers)
+			await rejoinUntilAlive(agent, controller.agent(agent.network));
 	}
 }
 
@@ -253,30 +258,28 @@ export async function runRound(
 	const allNotified = new Promise<void>((resolve) => {
 		markAllNotified = resolve;
 	});
-	const injectFaults = (isLate: boolean) =>
+	const injectFaults = ({ late }: { readonly late: boolean }) =>
 		round.faults
-			.filter(({ fault }) => (fault.late ?? false) === isLate)
+			.filter(({ fault }) => (fault.late ?? false) === late)
 			.map((scheduled) => injectFault(cloud, round, scheduled, allNotified));
 	const failHosts = async () => {
 		await Promise.all(round.deaths.map((death) => stopHost(cloud, death)));
-		await resolveStormHold(cloud, round, audit);
+		await assertStormHoldThenRecover(cloud, round, audit);
 	};
 	const untilNotified = async () => {
-		await Promise.all([failHosts(), ...injectFaults(false)]);
+		await Promise.all([failHosts(), ...injectFaults({ late: false })]);
 		await untilExpectedOutcomes(cloud, round);
-		audit.assertExactly(reported);
+		audit.assertReportedExactly(reported);
 		markAllNotified();
 	};
-	await Promise.all([untilNotified(), ...injectFaults(true)]);
-	await untilExpectedOutcomes(
-		cloud,
-		round,
-		round.faults.some(({ fault }) => fault.losesRecords),
-	);
-	audit.assertExactly(reported);
+	await Promise.all([untilNotified(), ...injectFaults({ late: true })]);
+	await untilExpectedOutcomes(cloud, round, {
+		mayLoseRecords: round.faults.some(({ fault }) => fault.losesRecords),
+	});
+	audit.assertReportedExactly(reported);
 	audit.endRound(reported);
-	await bringBack(cloud, round);
-	await untilQuiet(cloud);
-	audit.assertExactly([]);
+	await returnHostsToService(cloud, round);
+	await untilHealthy(cloud);
+	audit.assertReportedExactly([]);
 	await resetHistory(cloud);
 }

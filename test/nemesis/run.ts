@@ -7,7 +7,7 @@
  */
 
 import { parseArgs } from 'node:util';
-import { postsOf } from '../fixtures/clusters/notifications.ts';
+import { stoppedPostTimes } from '../fixtures/clusters/notifications.ts';
 import { startAudit } from './notification-audit.ts';
 import { chooseRound, describeRound, type Round } from './rounds.ts';
 import { roundOptions, runRound, startNemesisCloud } from './run-round.ts';
@@ -21,7 +21,7 @@ const usage = `usage: npm run test:nemesis -- [--rounds N] [--seed N] [--round K
 /** The seed, and the numbers of the rounds to run. */
 interface RunOptions {
 	readonly seed: number;
-	readonly numbers: readonly number[];
+	readonly roundNumbers: readonly number[];
 }
 
 /** Parses the arguments. Returns null if they are invalid. */
@@ -38,7 +38,7 @@ function parseRunOptions(argv: readonly string[]): RunOptions | null {
 		const all = Array.from({ length: Number(rounds ?? 30) }, (_, i) => i + 1);
 		return {
 			seed: Number(seed ?? Math.floor(Math.random() * 1_000_000_000)),
-			numbers: round === undefined ? all : [Number(round)],
+			roundNumbers: round === undefined ? all : [Number(round)],
 		};
 	} catch {
 		return null;
@@ -51,13 +51,13 @@ function formatError(error: unknown): string {
 	return `${error.stack}${error.cause === undefined ? '' : `\ncaused by ${formatError(error.cause)}`}`;
 }
 
-async function runRounds({ seed, numbers }: RunOptions): Promise<boolean> {
+async function runRounds({ seed, roundNumbers }: RunOptions): Promise<boolean> {
 	const startedAt = performance.now();
 	const secondsSince = (ms: number) => ((performance.now() - ms) / 1000).toFixed(1);
-	console.log(`seed ${seed}, ${numbers.length} rounds`);
+	console.log(`seed ${seed}, ${roundNumbers.length} rounds`);
 	const cloud = await startNemesisCloud();
 	const audit = startAudit(cloud);
-	const rounds = numbers.map((number): Round => chooseRound(seed, number, roundOptions));
+	const rounds = roundNumbers.map((number): Round => chooseRound(seed, number, roundOptions));
 	let passed = 0;
 	for (const round of rounds) {
 		process.stdout.write(`round ${round.number}: ${describeRound(round)}`);
@@ -71,7 +71,8 @@ async function runRounds({ seed, numbers }: RunOptions): Promise<boolean> {
 		);
 		if (failed !== null) {
 			console.error(failed);
-			for (const { host } of round.deaths) console.error(host, postsOf(cloud.masakari, host));
+			for (const { host } of round.deaths)
+				console.error(host, stoppedPostTimes(cloud.masakari, host));
 			const repeatCommand = `npm run test:nemesis -- --seed ${seed} --round ${round.number}`;
 			console.error(`seed ${seed}, round ${round.number} failed; repeat it with: ${repeatCommand}`);
 			break;

@@ -17,12 +17,12 @@ import type { Vm } from '../harness/openstack/with-consul.ts';
 import { fillCloud } from './full-cloud.ts';
 import {
 	crowdedHost,
-	isElsewhere,
+	isActiveElsewhere,
 	type OpenStackTestbed,
 	openTestbed,
 	settings,
 } from './testbed.ts';
-import { addCredential, addMember } from './tokens.ts';
+import { createLimitedCredential, createMemberUser } from './tokens.ts';
 
 const waitOptions = { timeoutMs: 180_000, everyMs: 1000 };
 
@@ -135,7 +135,8 @@ describe('the forecast on a nearly full cloud', () => {
 			await hostmonitor(['status', '--json']),
 		);
 		assert.deepEqual([status.room.outlook, status.protection[crowdedHost]], [null, null]);
-		return [status.room.doubt?.kind, status.room.doubt?.about[0]];
+		const noForecastReason = status.room.doubt;
+		return [noForecastReason?.kind, noForecastReason?.about[0]];
 	}
 
 	function credentialsEnv(auth_type: string, auth: object) {
@@ -146,7 +147,7 @@ describe('the forecast on a nearly full cloud', () => {
 	}
 
 	test('there is no forecast with only the role member', async () => {
-		await addMember(testbed.openstack, 'tenant');
+		await createMemberUser(testbed.openstack, 'tenant');
 		const user = { username: 'tenant', password: passwordOf('tenant'), user_domain_id: 'default' };
 		const env = credentialsEnv('password', {
 			...user,
@@ -157,7 +158,7 @@ describe('the forecast on a nearly full cloud', () => {
 	});
 
 	test('there is no forecast with a credential that allows only what recoveries need', async () => {
-		const { id, secret } = await addCredential(testbed.openstack, {
+		const { id, secret } = await createLimitedCredential(testbed.openstack, {
 			name: 'recoveries-only',
 			access_rules: [
 				{ service: 'instance-ha', method: 'GET', path: '/v1/**' },
@@ -199,16 +200,16 @@ describe('the forecast on a nearly full cloud', () => {
 		await testbed.kill(crowdedHost);
 		await testbed.untilAllChecksMatch(linePattern('held-by-disks', 2, crowdedHost), /disks of 9 /);
 		await testbed.nova.untilService(crowdedHost, 'enabled', 'down');
-		assert.deepEqual(await testbed.rowsOf(crowdedHost), []);
+		assert.deepEqual(await testbed.readNotificationRows(crowdedHost), []);
 		await hostmonitor(['recover', crowdedHost, '--reason', 'beyond repair', '--yes']);
-		const hasEnded = (vm: Vm) => vm.status === 'ERROR' || isElsewhere(crowdedHost)(vm);
+		const hasEnded = (vm: Vm) => vm.status === 'ERROR' || isActiveElsewhere(crowdedHost)(vm);
 		for (const { vm } of placements) await testbed.nova.until(vm.id, 'moved or refused', hasEnded);
 
 		const results = await Promise.all(
 			placements.map(async (placement) => ({
 				name: placement.vm.name,
 				predicted: placement.kind === 'refused' ? placement.why.kind : placement.kind,
-				hasMoved: isElsewhere(crowdedHost)(await testbed.nova.vm(placement.vm.id)),
+				hasMoved: isActiveElsewhere(crowdedHost)(await testbed.nova.vm(placement.vm.id)),
 			})),
 		);
 		const refused = results.filter(

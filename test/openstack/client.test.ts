@@ -31,7 +31,8 @@ describe('the client of the real Masakari', () => {
 		testbed = await openTestbed();
 	});
 
-	const uuidsOf = async (host: string) => (await testbed.rowsOf(host)).map(({ uuid }) => uuid);
+	const uuidsOf = async (host: string) =>
+		(await testbed.readNotificationRows(host)).map(({ uuid }) => uuid);
 
 	/**
 	 * Reads Masakari and tests the permission to notify, as a controller's check does. Returns the
@@ -130,7 +131,7 @@ describe('the client of the real Masakari', () => {
 		await testbed.until('held', heldBy(masakariDownHost, 'masakari'));
 		await revoke(revoked);
 		await openstack.service('masakari-api').start();
-		await testbed.assertEnded(masakariDownHost, 'finished');
+		await testbed.untilRecoveryEnded(masakariDownHost, 'finished');
 		for (const token of await queryFromAll()) assert.ok(!revoked.includes(token), 'a new token');
 	});
 
@@ -154,7 +155,8 @@ describe('the client of the real Masakari', () => {
 
 	test('all of these recoveries are followed to their end when the broker is back (I2)', async () => {
 		await testbed.openstack.service('rabbitmq').start();
-		for (const host of [brokerDownHost, apiCrashHost]) await testbed.assertEnded(host, 'finished');
+		for (const host of [brokerDownHost, apiCrashHost])
+			await testbed.untilRecoveryEnded(host, 'finished');
 		const { uuid } = await testbed.until(`the end of ${keystoneDownHost}`, ({ incidents }) => {
 			const { value } = incidents[keystoneDownHost] ?? {};
 			return value?.masakari_status && finalStatuses.includes(value.masakari_status) && value;

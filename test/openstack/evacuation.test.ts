@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import { passingPattern } from '../fixtures/findings.ts';
 import { computes } from '../harness/openstack/with-consul.ts';
-import { isElsewhere, type OpenStackTestbed, openTestbed } from './testbed.ts';
+import { isActiveElsewhere, type OpenStackTestbed, openTestbed } from './testbed.ts';
 
 const [failingHost, healthyHost] = computes;
 let testbed: OpenStackTestbed;
@@ -24,8 +24,8 @@ before(async () => {
 test('one notification evacuates the VMs of a dead host, and no other VM moves (I2)', async () => {
 	const { nova } = testbed;
 	await testbed.kill(failingHost);
-	await nova.until(vm, 'ACTIVE on another host', isElsewhere(failingHost));
-	await testbed.assertEnded(failingHost, 'finished');
+	await nova.until(vm, 'ACTIVE on another host', isActiveElsewhere(failingHost));
+	await testbed.untilRecoveryEnded(failingHost, 'finished');
 	await nova.untilService(failingHost, 'disabled', 'down');
 	assert.deepEqual(await nova.vm(otherVm), { id: otherVm, status: 'ACTIVE', host: healthyHost });
 });
@@ -39,9 +39,9 @@ test('when the host is back its VMs stay where they are, the incident closes, an
 		const closed = Object.values(history).find(({ value }) => value.name === failingHost);
 		return !incidents[failingHost] && closed?.value.started?.state === 'accepted';
 	});
-	const events = (await testbed.rowsOf(failingHost)).map(({ event }) => event);
+	const events = (await testbed.readNotificationRows(failingHost)).map(({ event }) => event);
 	assert.deepEqual(events, ['STOPPED', 'STARTED']);
 	await nova.untilService(failingHost, 'enabled', 'up');
 	await testbed.untilAllChecksMatch(passingPattern(8));
-	assert.ok(isElsewhere(failingHost)(await nova.vm(vm)));
+	assert.ok(isActiveElsewhere(failingHost)(await nova.vm(vm)));
 });

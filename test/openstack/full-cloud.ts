@@ -66,12 +66,12 @@ export async function fillCloud(
 	const boot = async (
 		name: string,
 		ram: number,
-		{ host = crowdedHost, group = '', needs = '' } = {},
+		{ host = crowdedHost, group = '', requiredTrait = '' } = {},
 	) => {
 		const flavorRef = await create('/flavors', 'flavor', { name, ram, vcpus: 1, disk: 1 });
-		if (needs)
+		if (requiredTrait)
 			await post(`/flavors/${flavorRef}/os-extra_specs`, {
-				extra_specs: { [`trait:${needs}`]: 'required' },
+				extra_specs: { [`trait:${requiredTrait}`]: 'required' },
 			});
 		const server = {
 			name,
@@ -97,7 +97,7 @@ export async function fillCloud(
 	await boot('small', 32);
 	await boot('apart', 32, { group: antiAffinityGroup });
 	await boot('tied', 32, { group: affinityGroup });
-	await boot('special', 32, { needs: trait });
+	await boot('special', 32, { requiredTrait: trait });
 	for (const [i, ram] of competingVmsMb.entries()) await boot(`rival-${i}`, ram);
 	for (const id of ids) {
 		const { status } = await testbed.nova.until(id, 'built', (vm) => vm.status !== 'BUILD');

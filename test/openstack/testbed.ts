@@ -30,12 +30,12 @@ export interface OpenStackTestbed extends OpenStackCloud, CloudObserver {
 	/** Waits until one output of each controller's pipeline check matches all of these patterns. */
 	untilAllChecksMatch(...patterns: readonly RegExp[]): Promise<void>;
 	/** Returns the host's notifications from Masakari's database, oldest first. */
-	rowsOf(host: string): Promise<readonly StoredNotification[]>;
+	readNotificationRows(host: string): Promise<readonly StoredNotification[]>;
 	/**
 	 * Waits until the host's incident has this status, and asserts that it refers to the host's only
 	 * row in Masakari (I2).
 	 */
-	assertEnded(host: string, status: 'finished' | 'failed'): Promise<void>;
+	untilRecoveryEnded(host: string, status: 'finished' | 'failed'): Promise<void>;
 }
 
 /**
@@ -44,7 +44,7 @@ export interface OpenStackTestbed extends OpenStackCloud, CloudObserver {
 export const settings = { confirm: '3s', storm: { at_once: 100, per_hour: 100 } };
 
 /** Whether a VM is running on a host other than `source`. */
-export const isElsewhere =
+export const isActiveElsewhere =
 	(source: string) =>
 	({ status, host }: Vm): boolean =>
 		status === 'ACTIVE' && host !== source;
@@ -79,7 +79,7 @@ async function start(): Promise<OpenStackTestbed> {
 			cloud.controllers.map((controller) => observer.untilCheckMatches(controller, ...patterns)),
 		);
 	};
-	const rowsOf: OpenStackTestbed['rowsOf'] = async (host) =>
+	const readNotificationRows: OpenStackTestbed['readNotificationRows'] = async (host) =>
 		(await notificationsOf(openstack)).filter((row) => row.host === host);
 	try {
 		await openstack.sql('nova', `delete from services where host = '${unrecoverableHost}'`);
@@ -93,10 +93,12 @@ async function start(): Promise<OpenStackTestbed> {
 		...openStackCloud,
 		...observer,
 		untilAllChecksMatch,
-		rowsOf,
-		assertEnded: async (host, status) => {
+		readNotificationRows,
+		untilRecoveryEnded: async (host, status) => {
 			const { uuid } = await observer.until(`${host} ${status}`, notifiedIncident(host, status));
-			assert.deepEqual(await rowsOf(host), [{ uuid, host, event: 'STOPPED', status }]);
+			assert.deepEqual(await readNotificationRows(host), [
+				{ uuid, host, event: 'STOPPED', status },
+			]);
 		},
 	};
 }

@@ -8,7 +8,10 @@ import type { OpenStack } from '../harness/openstack/openstack.ts';
 import { listAt, textAt } from '../harness/openstack/real-keystone.ts';
 
 /** Creates a user who has only the role `member`, in the project `service`. */
-export async function addMember({ authUrl, rest }: OpenStack, userName: string): Promise<void> {
+export async function createMemberUser(
+	{ authUrl, rest }: OpenStack,
+	userName: string,
+): Promise<void> {
 	const find = async (kind: string, name: string) => {
 		const found = await rest('GET', `${authUrl}/${kind}?name=${name}`);
 		return textAt(listAt(found, kind)[0], 'id');
@@ -25,13 +28,13 @@ export async function addMember({ authUrl, rest }: OpenStack, userName: string):
 
 /** Returns the tokens for the contract tests, and creates the user that one of them needs. */
 export async function openTokens(stack: OpenStack): Promise<ContractTokens> {
-	await addMember(stack, 'powerless');
+	await createMemberUser(stack, 'powerless');
 	const fresh = () => stack.token('monitor', 'service');
 	return {
 		fresh,
 		withoutRoles: () => stack.token('powerless', 'service'),
 		withAccessRules: async () =>
-			issueToken(stack.authUrl, await addCredential(stack, segmentsOnly)),
+			issueToken(stack.authUrl, await createLimitedCredential(stack, segmentsOnly)),
 	};
 }
 
@@ -60,7 +63,7 @@ const segmentsOnly = {
 };
 
 /** Creates an application credential of the user `monitor` that is limited to its access rules. */
-export async function addCredential(
+export async function createLimitedCredential(
 	{ authUrl, rest, token }: OpenStack,
 	application_credential: typeof segmentsOnly,
 ): Promise<Credential> {

@@ -13,7 +13,7 @@ import { runCli } from '../fixtures/clusters/holds.ts';
 import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
 import { type Bmc, startBmc, writeFencing } from '../harness/fence/bmc.ts';
 import { computes } from '../harness/openstack/with-consul.ts';
-import { isElsewhere, type OpenStackTestbed, openTestbed, settings } from './testbed.ts';
+import { isActiveElsewhere, type OpenStackTestbed, openTestbed, settings } from './testbed.ts';
 
 const [, unfenced, fenced] = computes;
 
@@ -38,7 +38,7 @@ describe('VMs of a host whose storage network is down', () => {
 	test('stay if the host is not fenced, which is critical until it is acknowledged', async () => {
 		const { cloud, nova } = testbed;
 		await cloud.host(unfenced).agent('storage').kill();
-		await testbed.assertEnded(unfenced, 'failed');
+		await testbed.untilRecoveryEnded(unfenced, 'failed');
 		await testbed.untilAllChecksMatch(/^critical: /, linePattern('recovery-failed', 2, unfenced));
 		assert.equal((await nova.vm(vmOf(unfenced))).host, unfenced);
 		await nova.untilService(unfenced, 'disabled', 'up');
@@ -75,8 +75,8 @@ describe('VMs of a host whose storage network is down', () => {
 			(forceDown?.down_at ?? Infinity) <= attempt.committed_at,
 			`forced down in Nova before the notification: ${forceDown?.error}`,
 		);
-		await testbed.assertEnded(fenced, 'finished');
-		assert.ok(isElsewhere(fenced)(await nova.vm(vmOf(fenced))));
+		await testbed.untilRecoveryEnded(fenced, 'finished');
+		assert.ok(isActiveElsewhere(fenced)(await nova.vm(vmOf(fenced))));
 		await testbed.configure(settings);
 	});
 });

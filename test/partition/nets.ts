@@ -38,13 +38,13 @@ const outOfBandNetwork = 9;
 /** The gossip ports of the agents in `consul.d/`. */
 const gossipPorts = '{ 8301, 8311, 8321 }';
 
-const bridgeOf = (cloud: number, network: number) => `hm${cloud}b${network}`;
+const bridgeOf = (cloudNumber: number, network: number) => `hm${cloudNumber}b${network}`;
 
 /**
  * Returns a cloud number that is not in use. The bridges of finished tests still exist, so their
  * numbers are skipped.
  */
-async function unusedNumber(): Promise<number> {
+async function claimUnusedCloudNumber(): Promise<number> {
 	for (;;) {
 		const { number } = await claimCloudNumber();
 		const found = await execa('ip', ['link', 'show', bridgeOf(number, 0)], { reject: false });
@@ -57,12 +57,12 @@ export async function makeNets(
 	networks: readonly string[],
 	hosts: readonly string[],
 ): Promise<Nets> {
-	const cloud = await unusedNumber();
+	const cloudNumber = await claimUnusedCloudNumber();
 	const links = [...networks.keys(), outOfBandNetwork];
-	const address = (network: number, host: number) => `10.${cloud}.${network + 1}.${host}`;
-	const namespaceOf = (host: number) => `hm${cloud}-${host}`;
-	const bridge = (network: number) => bridgeOf(cloud, network);
-	const port = (network: number, host: number) => `hm${cloud}p${network}h${host}`;
+	const address = (network: number, host: number) => `10.${cloudNumber}.${network + 1}.${host}`;
+	const namespaceOf = (host: number) => `hm${cloudNumber}-${host}`;
+	const bridge = (network: number) => bridgeOf(cloudNumber, network);
+	const port = (network: number, host: number) => `hm${cloudNumber}p${network}h${host}`;
 	const interfaceOf = (network: number) => `net${network}`;
 	const numberOf = (names: readonly string[], name: string) => {
 		const found = names.indexOf(name);

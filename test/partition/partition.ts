@@ -5,17 +5,17 @@
 
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
-import { setTimeout as pass } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { alive, type Member } from '../../handlers/lib/decide/network/reading.ts';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import type { Incident } from '../../handlers/lib/model/incident.ts';
 import type { Snapshot } from '../../handlers/lib/model/kv.ts';
 import { heldFor } from '../fixtures/clusters/holds.ts';
 import {
-	type CloudSize,
 	type InstalledCloud,
+	type InstalledCloudOptions,
 	resetHistory,
-	startInstalled,
+	startInstalledCloud,
 	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
 import {
@@ -40,13 +40,13 @@ export interface PartitionCloud extends InstalledCloud {
 	untilListed(
 		host: string,
 		list: 'up' | 'down' | 'left',
-		...selected: readonly string[]
+		...selectedNetworks: readonly string[]
 	): Promise<void>;
 	/**
 	 * Waits until the compute hosts that are not alive in the gossip of these controllers (default:
 	 * all) satisfy `matches`.
 	 */
-	untilLost(
+	untilGossipLossesMatch(
 		network: string,
 		matches: (lost: readonly string[]) => boolean,
 		...controllers: readonly string[]
@@ -62,18 +62,20 @@ export interface PartitionCloud extends InstalledCloud {
 	assertRecovered(host: string): Promise<Incident>;
 	/** Asserts that exactly these hosts were reported to Masakari since `resetHistory`. */
 	assertReported(...hosts: readonly string[]): void;
+	/** Asserts that no host was reported to Masakari since `resetHistory`. */
+	assertNoneReported(): void;
 }
 
 /** Starts a cloud in namespaces, with agent probes enabled as in production. */
 export async function startPartition(
-	size: Omit<CloudSize, 'place'>,
+	size: Omit<InstalledCloudOptions, 'place'>,
 	settings: Readonly<Record<string, unknown>> = {},
 ): Promise<PartitionCloud> {
 	const { controllers = 3 } = size;
 	assert.ok(readdirSync('/run/netns'), 'run this with npm run test:partition');
 	const servers = Array.from({ length: controllers }, (_, i) => `controller-${i + 1}`);
 	const nets = await makeNets(networks, [...servers, ...computeNames(size.computes)]);
-	const cloud = await startInstalled(
+	const cloud = await startInstalledCloud(
 		{ ...size, place: nets },
 		{ agent_probe: true, ...settings },
 		{ address: nets.bridgeAddress },
@@ -85,16 +87,20 @@ export async function startPartition(
 			.slice(postsBeforeReset)
 			.map(({ notification }) => notification.hostname);
 
-	const untilListed: PartitionCloud['untilListed'] = async (host, list, ...selected) => {
+	const untilListed: PartitionCloud['untilListed'] = async (host, list, ...selectedNetworks) => {
 		const isListed = (snapshot: Snapshot | undefined) => snapshot?.[list][host] !== undefined;
-		const targetNetworks = selected.length > 0 ? selected : networks;
+		const targetNetworks = selectedNetworks.length > 0 ? selectedNetworks : networks;
 		await cloud.until(`${host} ${list} on ${targetNetworks.join(', ')}`, ({ snapshots }) =>
 			targetNetworks.every((network) => isListed(snapshots[network]?.value)),
 		);
 	};
-	const untilLost: PartitionCloud['untilLost'] = async (network, matches, ...only) => {
+	const untilGossipLossesMatch: PartitionCloud['untilGossipLossesMatch'] = async (
+		network,
+		matches,
+		...selectedControllers
+	) => {
 		for (const { name, agent } of cloud.controllers) {
-			if (only.length > 0 && !only.includes(name)) continue;
+			if (selectedControllers.length > 0 && !selectedControllers.includes(name)) continue;
 			const poll = async () => {
 				const members = (await consulGet(agent(network).http, '/v1/agent/members')) as Member[];
 				const lost = members.filter(({ Name, Status }) => Status !== alive && computes.has(Name));
@@ -108,7 +114,7 @@ export async function startPartition(
 		...cloud,
 		nets,
 		untilListed,
-		untilLost,
+		untilGossipLossesMatch,
 		resetHistory: async () => {
 			for (const { name } of cloud.computes) await untilListed(name, 'up');
 			await resetHistory(cloud);
@@ -140,22 +146,23 @@ export async function startPartition(
 		assertReported: (...hosts) => {
 			assert.deepEqual(reportedHosts().sort(), [...hosts].sort());
 		},
+		assertNoneReported: () => assert.deepEqual(reportedHosts(), []),
 	};
 }
 
 /**
  * Simulates a leaf switch that dies, flaps, and is repaired port by port, and asserts that none of
- * its hosts is reported. A dead host is recovered after 15 s, so in each phase some host is down
- * for longer than that.
+ * its hosts is reported. A single dead host is reported after 15 s, so in each phase some host is
+ * down for longer than that.
  */
-export async function failLeafSwitch(
+export async function assertLeafSwitchFailureIsHeld(
 	cloud: PartitionCloud,
 	hosts: readonly string[],
-	...selected: readonly string[]
+	...selectedNetworks: readonly string[]
 ): Promise<void> {
 	const { nets } = cloud;
 	const forAllHosts = (action: Nets['cut']) =>
-		Promise.all(hosts.map((host) => action(host, ...selected)));
+		Promise.all(hosts.map((host) => action(host, ...selectedNetworks)));
 	await cloud.resetHistory();
 	await forAllHosts(nets.cut);
 	// After 30 s each controller's check has run since the grace period ended.
@@ -164,14 +171,15 @@ export async function failLeafSwitch(
 	);
 	await cloud.untilAllChecksMatch(...hosts.map((host) => linePattern('held-by-together', 2, host)));
 	await forAllHosts(nets.reconnect);
-	await pass(12_000);
+	await sleep(12_000);
 	await forAllHosts(nets.cut);
-	await pass(20_000);
+	await sleep(20_000);
 	for (const host of hosts) {
-		await nets.reconnect(host, ...selected);
-		await pass(10_000);
+		await nets.reconnect(host, ...selectedNetworks);
+		await sleep(10_000);
 	}
-	for (const network of networks) await cloud.untilLost(network, (lost) => lost.length === 0);
+	for (const network of networks)
+		await cloud.untilGossipLossesMatch(network, (lost) => lost.length === 0);
 	for (const host of hosts) await cloud.untilListed(host, 'up');
-	cloud.assertReported();
+	cloud.assertNoneReported();
 }

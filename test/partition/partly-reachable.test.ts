@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { setTimeout as pass } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { renderReachChecks } from '../../scripts/lib/install/reach-checks-file.ts';
 import { settings } from '../fixtures/memory/world.ts';
@@ -52,9 +52,9 @@ test('a hung agent, a new address and 40 s without a link cause no recovery, but
 	await moved.stop();
 	await moved.start(undefined, await nets.readdress('moved', 'storage'));
 	await nets.cut('away', 'storage');
-	const reconnected = pass(40_000).then(() => nets.reconnect('away', 'storage'));
+	const reconnected = sleep(40_000).then(() => nets.reconnect('away', 'storage'));
 	// Hosts that fail within 15 s of each other look like one switch failure.
-	await pass(35_000);
+	await sleep(35_000);
 	const diedAt = Date.now();
 	await cloud.powerOff('dead');
 	const { notified_at = 0 } = await cloud.assertRecovered('dead');

@@ -54,7 +54,7 @@ test(
 		for (const name of returningHosts) await cloud.powerOn(name);
 		for (const name of returningHosts) await cloud.untilListed(name, 'up');
 		await cloud.untilAllChecksMatch(linePattern('host-lost', 2, `hostmonitor recover ${deadHost}`));
-		cloud.assertReported();
+		cloud.assertNoneReported();
 		await runCli(cloud, 'recover', `${deadHost}`, '--reason', 'it does not boot');
 		await cloud.assertRecovered(`${deadHost}`);
 		cloud.assertReported(`${deadHost}`);

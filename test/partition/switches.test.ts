@@ -4,13 +4,13 @@
  */
 
 import { after, before, test } from 'node:test';
-import { setTimeout as pass } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { linePattern } from '../../handlers/lib/messages/findings.ts';
 import { heldBy, heldFor, runCli } from '../fixtures/clusters/holds.ts';
 import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
 import { passingPattern } from '../fixtures/findings.ts';
 import { slow, slowIf } from '../suites/slow.ts';
-import { failLeafSwitch, type PartitionCloud, startPartition } from './partition.ts';
+import { assertLeafSwitchFailureIsHeld, type PartitionCloud, startPartition } from './partition.ts';
 
 let cloud: PartitionCloud;
 
@@ -27,7 +27,7 @@ for (const [index, { hosts, on }] of [
 	const name = `${hosts.length} of 8 hosts lose ${on.join(', ')} at a leaf switch: none is reported`;
 	test(name, slowIf(index > 0), async () => {
 		const names = hosts.map((i) => `compute-${i}`);
-		await failLeafSwitch(cloud, names, ...on);
+		await assertLeafSwitchFailureIsHeld(cloud, names, ...on);
 	});
 }
 
@@ -38,9 +38,9 @@ test('a host that dies while another keeps flapping is eventually reported', slo
 	const flapping = (async () => {
 		while (!stopFlapping.signal.aborted) {
 			await cloud.nets.cut('compute-1');
-			await pass(20_000);
+			await sleep(20_000);
 			await cloud.nets.reconnect('compute-1');
-			await pass(30_000, null, { signal: stopFlapping.signal }).catch(() => {});
+			await sleep(30_000, null, { signal: stopFlapping.signal }).catch(() => {});
 		}
 	})();
 	await cloud.until('the port flaps', ({ views }) =>
@@ -63,11 +63,11 @@ test('no host is reported when the whole storage switch dies and comes back (I5)
 	await cloud.nets.switchOff('storage');
 	await cloud.untilAllChecksMatch(linePattern('network-unreadable', 2, 'storage'));
 	// One of these servers will become the leader, and at first rely on its own outdated gossip.
-	await cloud.untilLost('storage', (lost) => lost.length > 0);
+	await cloud.untilGossipLossesMatch('storage', (lost) => lost.length > 0);
 	await cloud.nets.switchOn('storage');
-	await cloud.untilLost('storage', (lost) => lost.length === 0);
+	await cloud.untilGossipLossesMatch('storage', (lost) => lost.length === 0);
 	await cloud.untilAllChecksMatch(passingPattern(8));
-	cloud.assertReported();
+	cloud.assertNoneReported();
 });
 
 test('two hosts that lose power are held until an operator runs `recover`', async () => {
@@ -77,7 +77,7 @@ test('two hosts that lose power are held until an operator runs `recover`', asyn
 	await cloud.until('held', (stored) =>
 		dead.every((host) => heldFor(30, host, 'together')(stored)),
 	);
-	cloud.assertReported();
+	cloud.assertNoneReported();
 	await runCli(cloud, 'recover', ...dead, '--reason', 'their PDU burns');
 	for (const host of dead) await cloud.assertRecovered(host);
 	cloud.assertReported(...dead);

@@ -24,7 +24,7 @@ import { helpOf } from '../../scripts/lib/cli/help.ts';
 import { loadOrCreateSecrets } from '../../scripts/lib/install/secrets.ts';
 import { commands, generalHelp } from '../../scripts/lib/main.ts';
 import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
-import { liveHub, observeCloud } from '../fixtures/clusters/installed-cloud.ts';
+import { observeCloud, runningHubUrl } from '../fixtures/clusters/installed-cloud.ts';
 import { recordKv } from '../fixtures/clusters/kv-recorder.ts';
 import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -52,7 +52,7 @@ const save = (file: string, ...lines: readonly string[]) =>
 const saveJson = (file: string, value: unknown) => save(file, JSON.stringify(value, null, '\t'));
 const kvLine = (key: string, text: string) =>
 	JSON.stringify({ key: `hostmonitor/${key}`, value: text && JSON.parse(text) });
-const switchOn = (host: string) => writeFileSync(join(workDir, host), '');
+const setFakePowerOn = (host: string) => writeFileSync(join(workDir, host), '');
 
 async function runCli({ cloud }: Testbed, ...args: readonly string[]): Promise<string> {
 	const { node } = filesOf(cloud.host('controller-1'));
@@ -71,7 +71,7 @@ async function runFailures(testbed: Testbed): Promise<void> {
 	await runCli(testbed, 'maintenance', 'compute-3', '--for', '2h', '--reason', 'new disks');
 	await Promise.all(['compute-1', 'compute-3'].map((host) => cloud.host(host).kill()));
 	await until('a recovery', notifiedIncident('compute-1', 'finished'));
-	switchOn('compute-1');
+	setFakePowerOn('compute-1');
 	await Promise.all(['compute-1', 'compute-3'].map((host) => testbed.powerOn(cloud.host(host))));
 	await until('the incident to close', ({ incidents }) => !incidents['compute-1']);
 	await runCli(testbed, 'return', 'compute-1');
@@ -101,17 +101,18 @@ function oneOfEachShape(entries: readonly KvEntry[]): string[] {
 
 async function captureCloud(): Promise<void> {
 	const names = ['compute-1', 'compute-2', 'compute-3'];
-	names.forEach(switchOn);
+	names.forEach(setFakePowerOn);
 	const agent = join(root, 'test/fixtures/fence/by-file');
 	const hosts = names.map((host) => [host, { agent, options: { file: join(workDir, host) } }]);
 	const file = join(workDir, 'fencing.yaml');
 	writeFileSync(file, JSON.stringify({ hosts: Object.fromEntries(hosts) }), { mode: 0o600 });
+	// The mode `off` powers hosts off. It does not disable fencing.
 	const testbed = await openTestbed({ fencing: { mode: 'off', file }, storm: { at_once: 2 } });
-	const stopRecording = recordKv(liveHub(testbed.cloud));
+	const stopRecording = recordKv(runningHubUrl(testbed.cloud));
 	try {
 		await runFailures(testbed);
 		const readKv = async () =>
-			(await openHubKv(liveHub(testbed.cloud)).all())
+			(await openHubKv(runningHubUrl(testbed.cloud)).all())
 				.map(({ key, text }) => kvLine(key, text))
 				.join('\n');
 		const saveFinalState = async () => {

@@ -6,7 +6,7 @@ import { after, before, test } from 'node:test';
 import { execa } from 'execa';
 import {
 	type InstalledCloud,
-	startInstalled,
+	startInstalledCloud,
 	untilFaultTolerant,
 } from '../fixtures/clusters/installed-cloud.ts';
 import {
@@ -25,7 +25,7 @@ let newBinary: string;
 before(async () => {
 	const setup = resolve(import.meta.dirname, '../../scripts/setup-consul');
 	({ stdout: newBinary } = await execa('sh', [setup, '1.14.11'], { timeout: 1_200_000 }));
-	cloud = await startInstalled({ computes: 2 }, {});
+	cloud = await startInstalledCloud({ computes: 2 }, {});
 });
 after(() => cloud?.close());
 

@@ -65,17 +65,17 @@ interface Schema {
 	readonly items?: Schema;
 }
 
-function* linesOf(path: string, schema: Schema): Generator<string> {
+function* shapeLinesOf(path: string, schema: Schema): Generator<string> {
 	const { type, maxLength, properties = {}, required = [] } = schema;
 	const allowedValues = schema.enum ?? (type === undefined ? [schema.const] : []);
 	for (const value of [...allowedValues, ...(schema.nullable ? [null] : [])])
 		yield `${path} = ${value}`;
 	if (allowedValues.length === 0) yield `${path}: ${type}${maxLength ? ` up to ${maxLength}` : ''}`;
 	for (const [key, property] of Object.entries(properties)) {
-		yield* linesOf(`${path}/${key}${required.includes(key) ? '' : '?'}`, property);
+		yield* shapeLinesOf(`${path}/${key}${required.includes(key) ? '' : '?'}`, property);
 	}
 	const itemSchema = schema.items ?? schema.additionalProperties;
-	if (typeof itemSchema === 'object') yield* linesOf(`${path}/*`, itemSchema);
+	if (typeof itemSchema === 'object') yield* shapeLinesOf(`${path}/*`, itemSchema);
 }
 
 /**
@@ -84,13 +84,13 @@ function* linesOf(path: string, schema: Schema): Generator<string> {
  */
 export const storedShapes = (): string[] =>
 	[...registry].flatMap(([name, { schema }]) =>
-		/-\d$/.test(name) ? [...linesOf(name, schema)] : [],
+		/-\d$/.test(name) ? [...shapeLinesOf(name, schema)] : [],
 	);
 
 /** Returns the same lines for the files that operators write. */
 export const fileShapes = (): string[] =>
 	['config', 'matrix', 'fencing'].flatMap((name) => [
-		...linesOf(name, registry.get(name)?.schema ?? {}),
+		...shapeLinesOf(name, registry.get(name)?.schema ?? {}),
 	]);
 
 /** Returns the digests of these configuration files, by file name. */
@@ -105,7 +105,7 @@ export async function readDigests(dir: string, files: readonly string[]) {
  * New entries must be added at the end.
  */
 export async function readDerivedSecrets(keys: string): Promise<Record<string, string>> {
-	const { token, gossipKey } = await loadOrCreateSecrets(keys, true);
+	const { token, gossipKey } = await loadOrCreateSecrets(keys, { isDryRun: true });
 	return {
 		'tokens.management': token(tokenPurposes.management),
 		'tokens.shared': token(tokenPurposes.agentDefault),

@@ -16,8 +16,8 @@ import { cached } from '../../scripts/lib/build/cached.ts';
 import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
 import {
 	type CloudObserver,
-	liveHub,
 	observeCloud,
+	runningHubUrl,
 	waitTimeoutMs,
 } from '../fixtures/clusters/installed-cloud.ts';
 import { recordKv } from '../fixtures/clusters/kv-recorder.ts';
@@ -132,7 +132,7 @@ before(async () => {
 		}
 	}
 	await untilAllPass();
-	stopRecording = recordKv(liveHub(cloud));
+	stopRecording = recordKv(runningHubUrl(cloud));
 	// Polls the agents, because the catalog gets a check's new output late. An output lasts at least
 	// 10 s, so none is missed.
 	pollTimer = setInterval(async () => {
@@ -163,7 +163,7 @@ test('a host that dies in the middle of an upgrade is reported once (I2)', async
 
 test('while both releases run, each counts the running hosts as protected', async () => {
 	// A key of a future release, placed by the rule in schema/kv/stored.ts.
-	await openHubKv(liveHub(cloud)).put('later/compute-2/', '{"version":1}');
+	await openHubKv(runningHubUrl(cloud)).put('later/compute-2/', '{"version":1}');
 	for (const host of cloud.controllers) {
 		const { protection } = JSON.parse(await runCli(host, 'status', '--json'));
 		assert.deepEqual([protection['compute-2'], protection['compute-4']], [null, null], host.name);
