@@ -123,7 +123,7 @@ export function vmsByHost(vms: readonly PlacedVm[]): ReadonlyMap<string, readonl
 }
 
 /** Adds two sets of amounts, resource by resource. */
-export function sumOf(a: Amounts, b: Amounts): Amounts {
+export function addAmounts(a: Amounts, b: Amounts): Amounts {
 	const sum = { ...a };
 	for (const resource in b) sum[resource] = (sum[resource] ?? 0) + (b[resource] ?? 0);
 	return sum;
@@ -136,12 +136,12 @@ export function sumOf(a: Amounts, b: Amounts): Amounts {
  */
 export function hostsOmittedByPlacement({ hosts, vms }: Cloud): string[] {
 	const byHost = vmsByHost(vms);
-	const isHalfEmpty = ({ name, size }: Host) => {
-		const used = (byHost.get(name) ?? []).map(({ needs }) => needs).reduce(sumOf, {});
+	const isLessThanHalfFull = ({ name, size }: Host) => {
+		const used = (byHost.get(name) ?? []).map(({ needs }) => needs).reduce(addAmounts, {});
 		return 2 * (used['MEMORY_MB'] ?? 0) < (size['MEMORY_MB'] ?? 0);
 	};
 	return hosts
 		.filter((host) => host.isUp && host.isEnabled && !('MEMORY_MB' in host.capacity))
-		.filter(isHalfEmpty)
+		.filter(isLessThanHalfFull)
 		.map(({ name }) => name);
 }

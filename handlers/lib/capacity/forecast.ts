@@ -6,12 +6,12 @@
 import * as shape from '../shape.ts';
 import {
 	type Amounts,
+	addAmounts,
 	type Cloud,
 	type Host,
 	inEvacuationOrder,
 	type PlacedVm,
 	skipReason,
-	sumOf,
 	vmsByHost,
 } from './cloud.ts';
 import { type Move, type Refusal, Scheduler } from './scheduler.ts';
@@ -72,11 +72,13 @@ const [maxFatalPairs, maxVmsInPairSearch] = [10, 40_000];
 /** Builds the schedulers and indexes that all forecasts for one cloud share. */
 function createContext(cloud: Cloud) {
 	const { hosts, vms, segments, settings } = cloud;
-	const scheduler = new Scheduler(cloud, settings.zones === 'pinned');
+	const scheduler = new Scheduler(cloud, { pinsZones: settings.zones === 'pinned' });
 	return {
 		cloud,
 		scheduler,
-		schedulers: isZonePinningUnknown(cloud) ? [scheduler, new Scheduler(cloud, true)] : [scheduler],
+		schedulers: isZonePinningUnknown(cloud)
+			? [scheduler, new Scheduler(cloud, { pinsZones: true })]
+			: [scheduler],
 		vmsOn: vmsByHost(vms),
 		upHosts: new Map(hosts.filter(({ isUp }) => isUp).map((host) => [host.name, host])),
 		segmentOf: new Map(
@@ -155,9 +157,10 @@ function ordersToTry(moves: readonly Move[], shuffleCount: number): (readonly Mo
 }
 
 /**
- * Counts the VMs that cannot be placed, once for each order. The first count is the most likely.
+ * Counts the VMs that cannot be placed, once for each order that is tried. The first count is that
+ * of Masakari's order.
  */
-function countRefused(
+function refusedCountsByOrder(
 	hosts: readonly string[],
 	shuffleCount: number,
 	context: ForecastContext,
@@ -183,7 +186,7 @@ function shortageOf(
 	context: ForecastContext,
 	shuffleCount = shuffleCounts.ofHost,
 ): Shortage {
-	const counts = countRefused([host], shuffleCount, context);
+	const counts = refusedCountsByOrder([host], shuffleCount, context);
 	return {
 		host,
 		vms: context.vmsOn.get(host)?.length ?? 0,
@@ -219,7 +222,7 @@ function findFatalPairs(hosts: readonly string[], context: ForecastContext) {
 	const { cloud, vmsOn, schedulers } = context;
 	const countOn = (host: string) => vmsOn.get(host)?.length ?? 0;
 	const [largest, maxVmsPerHost] = [largestNeeds(cloud.vms), Math.max(0, ...hosts.map(countOn))];
-	const isSafeWithAny = (host: string) => {
+	const mayFailWithAnyOther = (host: string) => {
 		const [moves, failedHosts] = [movesOf([host], context), new Set([host])];
 		const competition = { arrivals: moves.length + maxVmsPerHost, largest, losesBestHost: true };
 		return schedulers.every((candidate) =>
@@ -229,13 +232,13 @@ function findFatalPairs(hosts: readonly string[], context: ForecastContext) {
 	const partners = new Set(hosts.toSorted((a, b) => countOn(b) - countOn(a)));
 	const pairs: string[][] = [];
 	let vmsTried = 0;
-	for (const host of [...partners].filter((candidate) => !isSafeWithAny(candidate))) {
+	for (const host of [...partners].filter((candidate) => !mayFailWithAnyOther(candidate))) {
 		partners.delete(host);
 		for (const other of partners) {
 			if (pairs.length === maxFatalPairs || vmsTried > maxVmsInPairSearch)
 				return { pairs, isComplete: false };
 			vmsTried += countOn(host) + countOn(other);
-			const counts = countRefused([host, other], shuffleCounts.ofPair, context);
+			const counts = refusedCountsByOrder([host, other], shuffleCounts.ofPair, context);
 			if (counts.some((count) => count > 0)) pairs.push([host, other]);
 		}
 	}
@@ -254,7 +257,7 @@ export function forecastCloud(cloud: Cloud): CloudForecast {
 	const hosts = [...context.upHosts.keys()].filter((host) => context.segmentOf.has(host)).sort();
 	const vms = hosts.flatMap((host) => context.vmsOn.get(host) ?? []);
 	const moved = vms.filter((vm) => stayReason(vm, context) === null);
-	const short = hosts
+	const shortages = hosts
 		.map((host) => shortageOf(host, context, 0))
 		.sort(worstFirst)
 		.map((shortage, i) =>
@@ -264,11 +267,11 @@ export function forecastCloud(cloud: Cloud): CloudForecast {
 		)
 		.filter(({ at_most }) => at_most > 0)
 		.sort(worstFirst);
-	const pairSearch = short.length === 0 ? findFatalPairs(hosts, context) : null;
+	const pairSearch = shortages.length === 0 ? findFatalPairs(hosts, context) : null;
 	const mayAnyTwoFail = pairSearch?.isComplete && pairSearch.pairs.length === 0;
 	return {
 		hosts_to_spare: Math.min(hosts.length, mayAnyTwoFail ? 2 : pairSearch ? 1 : 0),
-		short,
+		short: shortages,
 		pairs: pairSearch?.pairs ?? [],
 		hosts: hosts.length,
 		vms: vms.length,
@@ -286,13 +289,14 @@ export function forecastWithout(
 	cloud: Cloud,
 ): CloudForecast & { stranded: number } {
 	const moves = cloud.vms.filter(({ host }) => drainedHosts.has(host)).map((vm) => ({ vm }));
-	const placed = new Scheduler(cloud, cloud.settings.zones === 'pinned').place(moves, drainedHosts);
+	const scheduler = new Scheduler(cloud, { pinsZones: cloud.settings.zones === 'pinned' });
+	const placed = scheduler.place(moves, drainedHosts);
 	const vms = cloud.vms.map((vm) => ({ ...vm, host: placed.get(vm.id) ?? vm.host }));
 	const arrived = vmsByHost(vms.filter(({ id }) => placed.has(id)));
 	const hosts = cloud.hosts.map((host) => ({
 		...host,
 		isUp: host.isUp && !drainedHosts.has(host.name),
-		used: (arrived.get(host.name) ?? []).map(({ needs }) => needs).reduce(sumOf, host.used),
+		used: (arrived.get(host.name) ?? []).map(({ needs }) => needs).reduce(addAmounts, host.used),
 	}));
 	return { ...forecastCloud({ ...cloud, hosts, vms }), stranded: moves.length - placed.size };
 }

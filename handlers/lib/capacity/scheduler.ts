@@ -4,11 +4,11 @@
 
 import {
 	type Amounts,
+	addAmounts,
 	type Cloud,
 	type Host,
 	type PlacedVm,
 	type ServerGroup,
-	sumOf,
 } from './cloud.ts';
 
 /** Why Nova finds no host for a VM. `room` means that no host has enough of a resource. */
@@ -36,11 +36,11 @@ interface Allocations {
 
 const noAllocations = (): Allocations => ({ hostOf: new Map(), used: new Map() });
 
-const freeOf = (resource: string, host: Host, used = host.used) =>
+const freeAmountOf = (resource: string, host: Host, used = host.used) =>
 	(host.capacity[resource] ?? 0) - (used[resource] ?? 0);
 
 const hasRoomFor = (resource: string, amount: number, host: Host, used?: Amounts) =>
-	amount <= freeOf(resource, host, used) && amount <= (host.size[resource] ?? amount);
+	amount <= freeAmountOf(resource, host, used) && amount <= (host.size[resource] ?? amount);
 
 const hasTraits = ({ traits }: PlacedVm, host: Host) =>
 	Object.entries(traits).every(([trait, isRequired]) => host.traits.includes(trait) === isRequired);
@@ -62,7 +62,7 @@ function weigh(
 			weights[i] = (weights[i] ?? 0) + (sign * amount) / maxAmount;
 		});
 	};
-	add(1, (host) => freeOf('VCPU', host, used.get(host)));
+	add(1, (host) => freeAmountOf('VCPU', host, used.get(host)));
 	// Nova weighs memory and disk without overcommit.
 	for (const resource of ['MEMORY_MB', 'DISK_GB']) {
 		add(1, (host) => (host.size[resource] ?? 0) - ((used.get(host) ?? host.used)[resource] ?? 0));
@@ -89,8 +89,8 @@ export class Scheduler {
 	readonly #countedResources: ReadonlySet<string>;
 	readonly #demands = new Map<string | PlacedVm, Demand>();
 
-	/** `isPinned`: whether a VM must stay in its current zone if Nova does not expose that. */
-	constructor({ hosts, vms, groups, settings }: Cloud, isPinned: boolean) {
+	/** `pinsZones`: whether a VM must stay in its current zone if Nova does not expose that. */
+	constructor({ hosts, vms, groups, settings }: Cloud, { pinsZones }: { pinsZones: boolean }) {
 		const enabledHosts = hosts.filter(({ isUp, isEnabled }) => isUp && isEnabled);
 		const weights = weigh(enabledHosts, noAllocations(), []);
 		this.#enabledHosts = enabledHosts
@@ -108,7 +108,7 @@ export class Scheduler {
 		const zones = new Map(hosts.map(({ name, zone }) => [name, zone]));
 		const known = new Set(zones.values());
 		this.#zoneOf = ({ zone, host }) => {
-			if (zone === undefined) return isPinned ? (zones.get(host) ?? null) : null;
+			if (zone === undefined) return pinsZones ? (zones.get(host) ?? null) : null;
 			// A zone that no aggregate has, such as the default `nova`, does not restrict the VM.
 			return known.has(zone) ? zone : null;
 		};
@@ -144,12 +144,12 @@ export class Scheduler {
 	): boolean {
 		if (reservedHosts) return false;
 		const { hosts, needs } = this.#demandOf(vm);
-		const isAllowed = this.#groupRule(vm, noAllocations());
+		const isAllowed = this.#serverGroupFilter(vm, noAllocations());
 		let [slots, maxSlotsOnOneHost] = [0, 0];
 		for (const host of hosts) {
 			if (failedHosts.has(host.name) || !isAllowed(host)) continue;
 			const fitsPerResource = needs.map(
-				([resource]) => freeOf(resource, host) / (largest[resource] ?? 1),
+				([resource]) => freeAmountOf(resource, host) / (largest[resource] ?? 1),
 			);
 			const slotsOnHost = this.#groupOf.has(vm.id)
 				? 1
@@ -182,7 +182,7 @@ export class Scheduler {
 				continue;
 			}
 			allocations.hostOf.set(vm.id, host.name);
-			allocations.used.set(host, sumOf(allocations.used.get(host) ?? host.used, vm.needs));
+			allocations.used.set(host, addAmounts(allocations.used.get(host) ?? host.used, vm.needs));
 			if (arrivingAt.push(host) >= this.#parallelEvacuations) arrivingAt.shift();
 		}
 		return allocations.hostOf;
@@ -210,7 +210,7 @@ export class Scheduler {
 	}
 
 	/** Returns a filter for the hosts that the VM's server group allows. */
-	#groupRule(vm: PlacedVm, allocations: Allocations): (host: Host) => boolean {
+	#serverGroupFilter(vm: PlacedVm, allocations: Allocations): (host: Host) => boolean {
 		const group = this.#groupOf.get(vm.id);
 		if (group === undefined) return () => true;
 		const counts = new Map<string | undefined, number>();
@@ -230,7 +230,7 @@ export class Scheduler {
 		limit: number,
 	): Host[] {
 		const { hosts, needs, isInZone } = this.#demandOf(vm);
-		const isAllowed = this.#groupRule(vm, allocations);
+		const isAllowed = this.#serverGroupFilter(vm, allocations);
 		const found: Host[] = [];
 		const usableReserved = reservedHosts?.filter((host) => isInZone(host) && hasTraits(vm, host));
 		for (const host of usableReserved ?? hosts) {
@@ -261,7 +261,7 @@ export class Scheduler {
 				{ kind: 'trait', traits: vm.traits },
 				(host) => hasTraits(vm, host) || !('MEMORY_MB' in host.capacity),
 			],
-			[{ kind: 'group' }, this.#groupRule(vm, allocations)],
+			[{ kind: 'group' }, this.#serverGroupFilter(vm, allocations)],
 			...needs.map(
 				([resource, amount]): Rule => [
 					{ kind: 'room', resource, amount },

@@ -21,6 +21,7 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 		text: ({ controller }, fix) => `controller ${controller} is silent: type ${fix} there`,
 	},
 	'controller-cannot-notify': { text: ({ controller, error }) => `on ${controller}: ${error}` },
+	// A controller yields: after an error, it leaves recoveries to the others for a while.
 	'stands-back': {
 		text: ({ controller, error }) =>
 			controller
@@ -129,6 +130,7 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 		text: ({ network, expected }) =>
 			`${network}: this host has no interface ${expected} with an address: see agents.networks`,
 	},
+	// Healthy hosts do not answer TCP probes of their gossip port.
 	'doors-silent': {
 		text: ({ network, names }) =>
 			`${network}: no answer to a knock at ${nameListText(names)}: open the gossip port for TCP`,

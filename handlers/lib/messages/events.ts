@@ -16,7 +16,7 @@ export interface EventVm {
 
 /** Messages of the events that do not come from a finding. */
 export const eventMessages = {
-	back: (name: string, needsReturn: boolean): Message => {
+	hostBack: (name: string, needsReturn: boolean): Message => {
 		const fix = needsReturn ? fixes.return({ name }) : null;
 		return { fix, text: `${name} is back${fix ? `: to give it VMs again, ${fix}` : ''}` };
 	},

@@ -5,7 +5,7 @@
 import type { Code, Finding, FindingFacts, Level } from '../model/finding.ts';
 import { controllerMessages } from './controllers.ts';
 import { hostMessages } from './hosts.ts';
-import { clockText, openStackMessages } from './openstack.ts';
+import { clockOffsetText, openStackMessages } from './openstack.ts';
 import {
 	type Message,
 	type MessageTemplates,
@@ -21,7 +21,7 @@ const templates: MessageTemplates<FindingFacts> = {
 };
 
 /** All finding codes. Each has a heading in the runbook, checks/README.md. */
-export const codes: readonly string[] = Object.keys(templates);
+export const findingCodes: readonly string[] = Object.keys(templates);
 
 /** Returns the message text and the suggested command for a finding's code and facts. */
 export const messageFor = <C extends Code>(code: C, facts: FindingFacts[C]): Message =>
@@ -58,5 +58,5 @@ export function linePattern(code: Code, level?: Level, mentioning?: string): Reg
  */
 export function textForPeers(found: Finding): string {
 	const isClock = found.code === 'clock-wrong';
-	return shorten(isClock ? clockText('its', found.why.seconds, found.fix) : found.text, 300);
+	return shorten(isClock ? clockOffsetText('its', found.why.seconds, found.fix) : found.text, 300);
 }

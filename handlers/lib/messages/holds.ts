@@ -7,9 +7,10 @@ import type { HeldHostFacts } from '../model/finding.ts';
 import type { Cause, Causes, GateName, Hold } from '../model/hold.ts';
 import { reasons } from './reasons.ts';
 import {
-	ambiguousText,
+	ambiguousNameText,
 	fixes,
 	healthText,
+	hostNameRuleText,
 	type Message,
 	type MessageTemplate,
 	type MessageTemplates,
@@ -18,10 +19,9 @@ import {
 	shellQuote,
 	shortenMessage,
 	timeText,
-	validHostNameText,
 } from './text.ts';
 
-function correlatedText({ others, power }: Causes['fell-together']): string {
+function failedTogetherText({ others, power }: Causes['fell-together']): string {
 	const more = others.length > 3 ? ' …' : '';
 	return `together with ${others.slice(0, 3).join(', ')}${more}${power ? `, and its BMC says ${power}` : ''}`;
 }
@@ -38,7 +38,7 @@ const causeTemplates: MessageTemplates<Causes> = {
 	},
 	left: { text: ({ networks }) => `left ${networks.join(', ')}` },
 	'bmc-foreign': { text: () => reasons.bmcForeign },
-	'fell-together': { text: (cause) => `fell ${correlatedText(cause)}` },
+	'fell-together': { text: (cause) => `fell ${failedTogetherText(cause)}` },
 	'fell-in-gap': { text: ({ network }) => `all of ${network} may have failed with it` },
 	'per-hour': {
 		text: ({ others }) => `${others.slice(0, 3).join(', ')} were reported within the hour`,
@@ -52,9 +52,9 @@ const causeTemplates: MessageTemplates<Causes> = {
 			`a recovery may erase disks of its VMs: ${error ?? 'Nova is not asked yet'}`,
 	},
 	'masakari-unreadable': { text: ({ error }) => `it does not answer: ${error}` },
-	'name-refused': { text: () => `it takes no host of this name, only ${validHostNameText}` },
+	'name-refused': { text: () => `it takes no host of this name, only ${hostNameRuleText}` },
 	'no-segment': { fix: fixes.addToSegment, text: (_, fix) => `in no failover segment: ${fix}` },
-	'name-ambiguous': { text: ambiguousText },
+	'name-ambiguous': { text: ambiguousNameText },
 	'segment-disabled': {
 		fix: fixes.enableSegment,
 		text: (_, fix) => `its segment is disabled: ${fix}`,
@@ -69,6 +69,7 @@ const causeTemplates: MessageTemplates<Causes> = {
 		},
 	},
 	'out-of-service': {
+		// `alive`: the host has not really failed, so it can be returned to service.
 		fix: ({ name, segment, alive }) =>
 			alive
 				? fixes.return({ name })
@@ -85,9 +86,9 @@ const causeMessage = <K extends keyof Causes>(cause: Cause<K>): Message =>
 /** Describes why a gate holds a host. The text is short enough to be stored in a view in KV. */
 export const holdText = (cause: Cause): string => shortenMessage(causeMessage(cause), 200);
 
-/** Like `holdText`, for a what-if evaluation of a host that has not really failed. */
+/** Like `causeText`, for a what-if evaluation of a host that has not really failed. */
 export const whatIfText = (cause: Cause): string =>
-	cause.kind === 'fell-together' ? `would fall ${correlatedText(cause)}` : holdText(cause);
+	cause.kind === 'fell-together' ? `would fall ${failedTogetherText(cause)}` : holdText(cause);
 
 /** The facts that the descriptions of open gates need. */
 interface OpenGateFacts {
@@ -97,7 +98,11 @@ interface OpenGateFacts {
 	readonly segment: string | undefined;
 }
 
-/** The facts about a held host that its remedy depends on. */
+/**
+ * The facts about a held host that its remedy depends on. `only`: it is partly reachable, and these
+ * are the networks on which it is not up. `gone`: `forget` would accept it. `answers`: something
+ * answers at its address.
+ */
 type HeldHost = Pick<HeldHostFacts, 'name' | 'only' | 'gone' | 'answers'>;
 
 interface GateTexts {
@@ -198,8 +203,8 @@ export const openGateText = (gate: GateName, facts: OpenGateFacts): string =>
  * The remedy if the BMC does not answer: fencing is impossible, so the operator must confirm
  * power-off.
  */
-const deadBmcRemedy: MessageTemplate<HeldHost> = {
-	fix: fixes.recoverOff,
+const unreachableBmcRemedy: MessageTemplate<HeldHost> = {
+	fix: fixes.recoverConfirmedOff,
 	text: (_, fix) => `see its switch; if you have seen that it has no power, ${fix}`,
 };
 
@@ -245,15 +250,21 @@ export function remedyFor(host: HeldHost, hold: Hold): Message {
 	if (host.answers && remedy.fix === fixes.recover) return renderMessage(addressInUseRemedy, host);
 	if (hold.kind === 'paused') return renderMessage(pauseRemedy, hold);
 	if (hold.kind === 'consul-maint') return renderMessage(consulMaintRemedy, host);
-	const isBmcDead = hold.kind === 'fell-together' && hold.power === 'nothing';
-	return renderMessage(isBmcDead ? deadBmcRemedy : remedy, host);
+	// The power state `nothing` means that the BMC did not answer.
+	const isBmcUnreachable = hold.kind === 'fell-together' && hold.power === 'nothing';
+	return renderMessage(isBmcUnreachable ? unreachableBmcRemedy : remedy, host);
 }
 
 /**
  * Lists the gates that hold a host, with their causes. `outvoted` is left out if the other
  * controllers vote no because of a gate that is listed anyway.
  */
-export function gatesText({ name, only: affectedNetworks, holds, dead }: HeldHostFacts): string {
+export function closedGatesText({
+	name,
+	only: affectedNetworks,
+	holds,
+	dead,
+}: HeldHostFacts): string {
 	const isVoteExplained = holds.some(({ gate }) =>
 		['together', 'leaving', 'overdue'].includes(gate),
 	);
@@ -267,19 +278,21 @@ export function gatesText({ name, only: affectedNetworks, holds, dead }: HeldHos
 	return `${name} ${dead ? 'is' : 'would be'} held by ${gates.join(', ')}`;
 }
 
-/** The template of the `held-by-*` findings: all closed gates, and the remedy for the first. */
-export const heldTemplate = {
+/**
+ * The template of the `held-by-*` findings: the closed gates, and the remedy for the primary hold.
+ */
+export const heldByTemplate = {
 	fix: ({ holds, ...host }: Omit<HeldHostFacts, 'dead'>) => {
-		const first = primaryHold(holds);
-		return first ? remedyFor(host, first).fix : null;
+		const primary = primaryHold(holds);
+		return primary ? remedyFor(host, primary).fix : null;
 	},
 	text: (held: HeldHostFacts) => {
-		const first = primaryHold(held.holds);
-		const remedy = first && remedyFor(held, first).text;
-		return `${gatesText(held)}${remedy ? `: ${remedy}` : ''}`;
+		const primary = primaryHold(held.holds);
+		const remedy = primary && remedyFor(held, primary).text;
+		return `${closedGatesText(held)}${remedy ? `: ${remedy}` : ''}`;
 	},
 };
 
 /** Returns the `held-by-*` message of a failed host. */
 export const heldText = (name: string, holds: readonly Hold[]): string =>
-	heldTemplate.text({ name, holds, dead: true });
+	heldByTemplate.text({ name, holds, dead: true });

@@ -2,7 +2,7 @@
 
 import type { HostFindingFacts, IncidentProgress, NotifiedHostFacts } from '../model/finding.ts';
 import type { VmCount } from '../model/incident.ts';
-import { heldTemplate as held, holdText } from './holds.ts';
+import { heldByTemplate, holdText } from './holds.ts';
 import { reasons } from './reasons.ts';
 import {
 	fixes,
@@ -34,6 +34,7 @@ function progressText(progress: IncidentProgress): string {
 	const { proven, mode, offs, readings, nova } = progress;
 	const parts = [
 		proven ? 'proven off' : 'not proven off',
+		// The fencing mode `off` means that hostmonitor powers the host off.
 		...(mode === 'off' ? [`${offs} power-offs tried`] : []),
 		`${readings} readings of off`,
 	];
@@ -42,26 +43,26 @@ function progressText(progress: IncidentProgress): string {
 
 /** By finding code. */
 export const hostMessages: MessageTemplates<HostFindingFacts> = {
-	'held-by-unreadable': held,
-	'held-by-paused': held,
-	'held-by-maintenance': held,
-	'held-by-overdue': held,
-	'held-by-leaving': held,
-	'held-by-power': held,
-	'held-by-together': held,
-	'held-by-outvoted': held,
-	'held-by-alive': held,
-	'held-by-clock': held,
-	'held-by-disks': held,
-	'held-by-masakari': held,
-	'held-by-mode': held,
+	'held-by-unreadable': heldByTemplate,
+	'held-by-paused': heldByTemplate,
+	'held-by-maintenance': heldByTemplate,
+	'held-by-overdue': heldByTemplate,
+	'held-by-leaving': heldByTemplate,
+	'held-by-power': heldByTemplate,
+	'held-by-together': heldByTemplate,
+	'held-by-outvoted': heldByTemplate,
+	'held-by-alive': heldByTemplate,
+	'held-by-clock': heldByTemplate,
+	'held-by-disks': heldByTemplate,
+	'held-by-masakari': heldByTemplate,
+	'held-by-mode': heldByTemplate,
 	'maintenance-ends': {
-		fix: fixes.maintain,
+		fix: fixes.setMaintenance,
 		text: ({ name, until }, fix) =>
 			`${name} is down, and its maintenance ends at ${timeText(until)}: if the work goes on, ${fix}`,
 	},
 	'pause-ends': {
-		fix: fixes.maintain,
+		fix: fixes.setMaintenance,
 		text: ({ name, until }, fix) =>
 			`${name} is down, and may be recovered when the pause ends at ${timeText(until)}: if somebody works on it, ${fix}`,
 	},
@@ -70,15 +71,17 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 			`${name} is dead (${healthText(affectedNetworks)}), to be reported`,
 	},
 	'not-reported-yet': {
-		fix: (facts) => (facts.silent ? fixes.recoverOff(facts) : held.fix(facts)),
+		// `silent`: neither the host nor its BMC answers.
+		fix: (facts) => (facts.silent ? fixes.recoverConfirmedOff(facts) : heldByTemplate.fix(facts)),
 		text: ({ progress, silent: isBmcUnreachable, ...host }, fix) => {
 			const { name, holds } = host;
 			if (isBmcUnreachable)
 				return `${name}: if you have seen that it has no power, ${fix}: ${progressText(progress)}`;
-			const gates = holds.length > 0 ? `; ${held.text({ ...host, dead: true })}` : '';
+			const gates = holds.length > 0 ? `; ${heldByTemplate.text({ ...host, dead: true })}` : '';
 			return `${name}: not reported yet, ${progressText(progress)}${gates}`;
 		},
 	},
+	// Here and below, `gone` means that `forget` would accept the host.
 	'host-lost': {
 		fix: fixes.recover,
 		text: ({ name, ill: affectedNetworks, gone }, fix) =>
@@ -118,9 +121,9 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'recovery-failed': {
 		fix: fixes.acknowledge,
 		text: (facts, fix) => {
-			const isMoved = facts.vms !== null && facts.vms.running === facts.vms.total;
+			const areAllVmsRunning = facts.vms !== null && facts.vms.running === facts.vms.total;
 			const firstStep = facts.back ? 'it is back, so start its VMs there' : 'move its VMs by hand';
-			return `${recoveryStatusText(facts)}: ${isMoved ? '' : `${firstStep}, then `}${fix}`;
+			return `${recoveryStatusText(facts)}: ${areAllVmsRunning ? '' : `${firstStep}, then `}${fix}`;
 		},
 	},
 	'recovery-stalled': {

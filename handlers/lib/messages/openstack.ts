@@ -3,18 +3,18 @@
 import type { OpenStackFindingFacts } from '../model/finding.ts';
 import { explainCommand, shortageText } from './capacity.ts';
 import {
-	ambiguousText,
+	ambiguousNameText,
 	fixes,
+	hostNameRuleText,
 	type MessageTemplates,
 	nameListText,
 	shellQuote,
 	shorten,
 	timeText,
-	validHostNameText,
 } from './text.ts';
 
 /** Describes a clock that is `seconds` ahead of Masakari's, or behind it if that is negative. */
-export function clockText(whose: string, seconds: number, fix: string | null): string {
+export function clockOffsetText(whose: string, seconds: number, fix: string | null): string {
 	const offsetText = `${Math.abs(seconds)} s ${seconds > 0 ? 'ahead of' : 'behind'} Masakari's`;
 	return `${whose} clock is ${offsetText}, so it notifies nobody: ${fix}`;
 }
@@ -55,7 +55,7 @@ export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 	},
 	'clock-wrong': {
 		fix: () => 'chronyc makestep',
-		text: ({ seconds }, fix) => clockText("this controller's", seconds, fix),
+		text: ({ seconds }, fix) => clockOffsetText("this controller's", seconds, fix),
 	},
 	'clock-unknown': {
 		text: () =>
@@ -105,10 +105,10 @@ export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 	},
 	'name-refused': {
 		text: ({ name }) =>
-			`${shorten(name, 60)}: Masakari takes no host of this name, only ${validHostNameText}: ` +
+			`${shorten(name, 60)}: Masakari takes no host of this name, only ${hostNameRuleText}: ` +
 			'rename its node, or see node_names in hostmonitor.yaml',
 	},
-	'name-ambiguous': { text: (details) => `${details.name}: ${ambiguousText(details)}` },
+	'name-ambiguous': { text: (details) => `${details.name}: ${ambiguousNameText(details)}` },
 	'host-unmonitored': {
 		text: ({ name, lacks: missing }) =>
 			`${name} is a compute host that nobody monitors: ${unmonitoredRemedies[missing]}, or name it in hosts.exclude`,

@@ -81,9 +81,9 @@ type Named = { readonly name: string };
  */
 export const fixes = {
 	recover: ({ name }: Named) => `hostmonitor recover ${shellQuote(name)} --reason "TEXT"`,
-	recoverOff: ({ name }: Named) =>
+	recoverConfirmedOff: ({ name }: Named) =>
 		`hostmonitor recover ${shellQuote(name)} --is-off --reason "TEXT"`,
-	maintain: ({ name }: Named) =>
+	setMaintenance: ({ name }: Named) =>
 		`hostmonitor maintenance ${shellQuote(name)} --for 4h --reason "TEXT"`,
 	forget: ({ name }: Named) => `hostmonitor forget ${shellQuote(name)}`,
 	acknowledge: ({ name }: Named) => `hostmonitor acknowledge ${shellQuote(name)}`,
@@ -96,7 +96,7 @@ export const fixes = {
 };
 
 /** Describes the host names that Masakari accepts in a notification. */
-export const validHostNameText = '1 to 255 of A-Z a-z 0-9 . _ -';
+export const hostNameRuleText = '1 to 255 of A-Z a-z 0-9 . _ -';
 
 /** Describes an operator's override: who set it, until when, and why. */
 export function overrideText({ who, why: reason, until }: Override): string {
@@ -104,8 +104,8 @@ export function overrideText({ who, why: reason, until }: Override): string {
 }
 
 /**
- * Describes a host's health on each network. `agentless` lists the networks on which the host is up
- * although Consul has lost its agent.
+ * Describes a host's health on each network. `upDespiteConsul` lists the networks on which the host
+ * is up although Consul has lost its agent.
  */
 export function healthText(vector: Vector, upDespiteConsul: readonly string[] = []): string {
 	return Object.entries(vector)
@@ -117,5 +117,5 @@ export function healthText(vector: Vector, upDespiteConsul: readonly string[] = 
 }
 
 /** Explains that several Masakari hosts match a host's name, and how to fix that. */
-export const ambiguousText = ({ names }: { readonly names: readonly string[] }): string =>
+export const ambiguousNameText = ({ names }: { readonly names: readonly string[] }): string =>
 	`nobody can tell whether it is Masakari's ${nameListText(names)}: set its agents' node_name to Nova's name for it`;

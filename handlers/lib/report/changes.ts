@@ -29,16 +29,19 @@ function hostChange(host: string, before: HostState, after: HostState): Change[]
 
 /** Returns the changes between a controller's last view and its next. A healthy cloud has none. */
 export function changesOf(before: View | undefined, after: View): Change[] {
-	const networks = Object.entries(after.networks).flatMap(([network, error]): Change[] => {
-		const wasReadable = (before?.networks[network] ?? null) === null;
-		if (wasReadable === (error === null)) return [];
-		return error === null
-			? [{ level: 'info', kind: 'readable', network }]
-			: [{ level: 'warn', kind: 'unreadable', network, error }];
-	});
+	// A view's `networks` holds each network's read error, or null if it is readable.
+	const networkChanges = Object.entries(after.networks).flatMap(
+		([network, readError]): Change[] => {
+			const wasReadable = (before?.networks[network] ?? null) === null;
+			if (wasReadable === (readError === null)) return [];
+			return readError === null
+				? [{ level: 'info', kind: 'readable', network }]
+				: [{ level: 'warn', kind: 'unreadable', network, error: readError }];
+		},
+	);
 	const hosts = new Set([...Object.keys(before?.hosts ?? {}), ...Object.keys(after.hosts)]);
 	return [
-		...networks,
+		...networkChanges,
 		...[...hosts].flatMap((host) =>
 			hostChange(host, before?.hosts[host] ?? emptyState, after.hosts[host] ?? emptyState),
 		),

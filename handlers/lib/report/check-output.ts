@@ -9,7 +9,7 @@ import type { Finding } from '../model/finding.ts';
 import type { MonitoredCounts } from './pipeline-check.ts';
 
 /** Consul keeps only the last 4 KB of a check's output. */
-const maxBytes = 3500;
+const maxFindingsBytes = 3500;
 
 /**
  * Returns a check's exit code and output: a summary under 80 characters, then as many findings as
@@ -37,7 +37,7 @@ export function capLines(
 	let bytes = 0;
 	const fittingCount = lines.findIndex((line) => {
 		bytes += Buffer.byteLength(line) + 1;
-		return bytes > maxBytes;
+		return bytes > maxFindingsBytes;
 	});
 	if (fittingCount < 0) return [...lines];
 	return [
@@ -59,8 +59,10 @@ export const passingTexts = {
 		`${hosts} hosts in ${segments} segments${isActing ? '' : ' (mode: observe, no POST tried)'}`,
 	fencing: ({ total, left }: { readonly total: number; readonly left: number }) =>
 		`${total - left} BMCs answer${left > 0 ? `, ${left} left to later runs` : ''}`,
-	room: ({ outlook }: CapacityReport) =>
-		outlook ? `${outlook.vms} VMs on ${outlook.hosts} hosts` : 'no forecast; recoveries need none',
+	room: ({ outlook: forecast }: CapacityReport) =>
+		forecast
+			? `${forecast.vms} VMs on ${forecast.hosts} hosts`
+			: 'no forecast; recoveries need none',
 	events: 'no event has failed',
 	noEvents: 'events are off',
 	noFencing: 'fencing is off',

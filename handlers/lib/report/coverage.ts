@@ -27,14 +27,14 @@ export function unmonitoredFindings(
 	const monitored = vectorsOf(settings, currentSnapshots(settings, reads, stored));
 	// Nova still lists the service of a retired host, as down and disabled.
 	const inUse = services.filter(({ isUp, isEnabled }) => isUp || isEnabled);
-	const names = new Map([
+	const namesByHost = new Map([
 		...rekeyByHost(new Map(inUse.map(({ host }) => [hostOf(host), host])), consulHosts),
 		...[...masakari.hosts].map(([host, { name }]) => [host, name] as const),
 	]);
-	const known = new Set([...consulHosts, ...names.keys()]);
+	const known = new Set([...consulHosts, ...namesByHost.keys()]);
 	const included = includedHosts(known, settings.hosts);
 	const notExcluded = includedHosts(known, { ...settings.hosts, include: ['*'] });
-	return [...names].flatMap(([host, name]): Finding[] => {
+	return [...namesByHost].flatMap(([host, name]): Finding[] => {
 		if (monitored.has(host) || !notExcluded.has(host)) return [];
 		// masakari-check.ts already reports this host, with its segment.
 		if (included.has(host) && masakari.hosts.has(host)) return [];

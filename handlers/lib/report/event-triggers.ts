@@ -19,7 +19,11 @@ import { type Stored, type World, wallTime } from '../model/world.ts';
 import { finding } from './findings.ts';
 import { decideFindings, isUnrecovered } from './pipeline-check.ts';
 
-/** Receivers filter by these names, so they must not change. */
+/**
+ * Receivers filter by these names, so they must not change. `host-waits`: a host has failed, or may
+ * have, and is not being recovered. `controller-fails`: hostmonitor itself is impaired, on one
+ * controller or on all.
+ */
 export type EventKind =
 	| 'host-waits'
 	| 'host-recovered'
@@ -43,8 +47,11 @@ export interface EventTrigger extends Message {
 	readonly actor?: string;
 }
 
-/** How long a power-off, a controller's restart and a Masakari outage may last without an alert. */
-const [powerOffGraceMs, restartGraceMs, masakariGraceMs] = [30_000, 60_000, 120_000];
+/**
+ * How long these may last without an alert: a recovery that has not reached Masakari yet (fencing
+ * takes time), a controller's restart, and a Masakari outage.
+ */
+const [recoveryGraceMs, restartGraceMs, masakariGraceMs] = [30_000, 60_000, 120_000];
 
 /** An outage that ended longer ago than this causes no event. */
 const maxEventAgeMs = 3_600_000;
@@ -63,11 +70,11 @@ function isHeldByPauseOrMode({ why: facts }: Finding): boolean {
 	return gates.includes('paused') || gates.includes('mode');
 }
 
-function waitingHostTriggers(found: Finding): EventTrigger[] {
+function unrecoveredHostTriggers(found: Finding): EventTrigger[] {
 	const { host, level, code } = found;
 	if (host === null || !isUnrecovered(found) || (level === 1 && !isHeldByPauseOrMode(found)))
 		return [];
-	const minDurationMs = level === 2 && code.startsWith('held-by-') ? 0 : powerOffGraceMs;
+	const minDurationMs = level === 2 && code.startsWith('held-by-') ? 0 : recoveryGraceMs;
 	return [{ ...triggerOf('host-waits', [host, level], found), minDurationMs }];
 }
 
@@ -99,18 +106,24 @@ function recoveredTriggers(host: string, incident: Incident): EventTrigger[] {
  * Returns the trigger for the end of the outage that began at `since`. `needsReturn`: Masakari was
  * notified, so the host gets no VMs until it is returned to service.
  */
-export function hostBackTrigger(host: string, since: number, needsReturn = false): EventTrigger {
-	const message = eventMessages.back(host, needsReturn);
+export function hostBackTrigger(
+	host: string,
+	since: number,
+	{ needsReturn = false } = {},
+): EventTrigger {
+	const message = eventMessages.hostBack(host, needsReturn);
 	return { kind: 'host-back', about: [host, since], level: 'info', code: null, host, ...message };
 }
 
-function returnTrigger(
+function hostBackTriggerOfIncident(
 	host: string,
 	record: ClosedIncident,
 	findings: readonly Finding[],
 ): EventTrigger {
 	const { name, state, opened_at, served_at, attempt } = record;
-	const back = hostBackTrigger(host, opened_at, state === 'notified' && served_at === undefined);
+	// `served_at` is when the host was returned to service.
+	const needsReturn = state === 'notified' && served_at === undefined;
+	const back = hostBackTrigger(host, opened_at, { needsReturn });
 	const stopped = findings.find(
 		({ code, why: facts }) => code === 'vms-stopped' && facts.name === name,
 	);
@@ -119,7 +132,10 @@ function returnTrigger(
 	return { ...trigger, host, actor: attempt.controller };
 }
 
-/** Returns the trigger for a finding that keeps a controller from working. */
+/**
+ * Returns the `controller-fails` trigger for a finding that impairs one controller or all of them:
+ * a missing view, an unreadable network or KV key, a stuck lock, or a failure to reach Masakari.
+ */
 export const monitorFailingTrigger = (
 	found: Finding,
 	...about: readonly string[]
@@ -151,6 +167,7 @@ function controllerTriggers(world: World): EventTrigger[] {
 			({ level, why: facts }) =>
 				monitorFailingTrigger(finding('controller-cannot-notify', level, facts)),
 		),
+		// A view's `networks` holds each network's read error, or null if it is readable.
 		...settings.networks.flatMap((network) =>
 			firstAffected((_, view) => view.networks[network]).map(({ level, why: facts }) =>
 				monitorFailingTrigger(finding('network-unreadable', level, { ...facts, network }), network),
@@ -178,7 +195,7 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 	const endedOutageTriggers = Object.entries(stored.history).flatMap(([key, { value }]) => {
 		if (value.reason !== 'returned' || now - value.closed_at > maxEventAgeMs) return [];
 		const host = hostOfRecord(key, value);
-		return [...recoveredTriggers(host, value), returnTrigger(host, value, findings)];
+		return [...recoveredTriggers(host, value), hostBackTriggerOfIncident(host, value, findings)];
 	});
 	return {
 		triggers: [
@@ -191,7 +208,7 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 			...Object.entries(stored.incidents).flatMap(([host, { value }]) =>
 				recoveredTriggers(host, value),
 			),
-			...findings.flatMap(waitingHostTriggers),
+			...findings.flatMap(unrecoveredHostTriggers),
 		],
 		isBack: (host, observer) => {
 			// Controllers that disagree about a host would report it as failed and as back in turns.

@@ -94,19 +94,17 @@ export const bmcFaultFinding = (name: string, fault: string, level: Level): Find
 		? finding('bmc-foreign', level, { name })
 		: finding('bmc-unreadable', level, { name, error: fault });
 
-/**
- * Reports BMC problems before fencing is needed. `fencedHosts` are the hosts with a fence agent.
- */
+/** Reports BMC problems before fencing is needed. */
 export function decideBmcFindings(
 	readings: BmcReadings,
 	vectors: Vectors,
-	fencedHosts: ReadonlySet<string>,
+	hostsWithFenceAgent: ReadonlySet<string>,
 ): Finding[] {
 	const faults = Object.entries(findFaults(readings, vectors)).sort(([a], [b]) => (a < b ? -1 : 1));
-	const search = hostMatcher(new Set(vectors.keys()));
-	const unknown = [...fencedHosts].filter((host) => !vectors.has(host)).sort();
+	const similarHostsOf = hostMatcher(new Set(vectors.keys()));
+	const unknown = [...hostsWithFenceAgent].filter((host) => !vectors.has(host)).sort();
 	return [
 		...faults.map(([name, fault]) => bmcFaultFinding(name, fault, 2)),
-		...unknown.map((name) => finding('bmc-without-host', 1, { name, near: search(name) })),
+		...unknown.map((name) => finding('bmc-without-host', 1, { name, near: similarHostsOf(name) })),
 	];
 }

@@ -36,7 +36,7 @@ const [leftWarnSeconds, leftCriticalSeconds] = [1800, 7200];
 /** Consul can take this long to accept an agent that has moved to another port. */
 const agentRejoinMs = 300_000;
 
-/** Returns the level for a failed host that is not being recovered; 0 if it is not reported yet. */
+/** Returns the level for a failed host that is not being recovered; 0 means no finding yet. */
 function failedHostLevel(
 	hostState: HostState,
 	{ host, left, vector, incident }: HostFacts,
@@ -46,8 +46,8 @@ function failedHostLevel(
 	const outageStart = lastOutageStart(hostState);
 	const ageSeconds = world.uptime - (outageStart ?? world.uptime);
 	// An operator who paused recoveries, or set `mode: observe`, may be unaware of our power-off.
-	const wasFenced = isPowerOffCommitted(incident) && !('maintenance' in held);
-	if (!wasFenced && holdsFromStored(held).some(({ gate }) => gates[gate].isIntentional)) return 1;
+	const mayBeFenced = isPowerOffCommitted(incident) && !('maintenance' in held);
+	if (!mayBeFenced && holdsFromStored(held).some(({ gate }) => gates[gate].isIntentional)) return 1;
 	if ('leaving' in held && isInRepair(host, hostState, world)) return 2;
 	if ('leaving' in held) {
 		// A host that failed on a network before it left there was removed with `force-leave`.
@@ -63,13 +63,17 @@ function failedHostLevel(
 	const isUnheld = Object.keys(held).length === 0;
 	const waitMs = Math.max(
 		settings.confirmMs,
-		isUnheld ? gracePeriodMs(wasFenced && incident ? incident.vector : vector, settings) : 0,
+		isUnheld ? gracePeriodMs(mayBeFenced && incident ? incident.vector : vector, settings) : 0,
 	);
 	return ageSeconds * 1000 < 2 * waitMs ? 1 : 2;
 }
 
 /** Returns the finding for the recovery of a host that Masakari was notified of. */
-export function recoveryFinding(incident: Incident, isBack: boolean, now: number): Finding {
+export function recoveryFinding(
+	incident: Incident,
+	{ isBack }: { isBack: boolean },
+	now: number,
+): Finding {
 	const { name, vms = null, masakari_status, acknowledged, uuid = null } = incident;
 	const details: NotifiedHostFacts = { name, uuid, status: masakari_status ?? 'accepted', vms };
 	const problem = acknowledged ? null : recoveryProblem(incident, now);
@@ -96,7 +100,7 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 	const [facts, hostState] = [hosts.get(host), view.hosts[host]];
 	const { name, state, opened_at } = incident;
 	const isBack = facts?.verdict === 'none';
-	if (state === 'notified') return recoveryFinding(incident, isBack, world.now);
+	if (state === 'notified') return recoveryFinding(incident, { isBack }, world.now);
 	if (isBack) return finding('coming-back', 1, { name });
 	// The incident was opened `confirm` after the failure, so this is twice `confirm` after it.
 	const isLate = world.now - unlessFarAhead(opened_at, world.now) >= world.settings.confirmMs;
@@ -107,21 +111,21 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 				? 2
 				: 1;
 	const holds = holdsOn(host, plan);
-	const needsConfirmation =
+	const needsPowerOffConfirmation =
 		facts && holds.length === 0 && needsOperator(facts, incident, world.now);
 	const details = {
 		...(facts && holds.length > 0 && heldHostFacts(facts, world)),
 		name,
 		progress: progressOf(incident),
 		holds,
-		...(needsConfirmation && { silent: needsConfirmation }),
+		...(needsPowerOffConfirmation && { silent: needsPowerOffConfirmation }),
 	};
 	return finding('not-reported-yet', level || 1, details);
 }
 
 /**
- * Returns the level for a host whose verdict is `undecided`; 0 if it is not reported yet. A host
- * that had failed before keeps its level.
+ * Returns the level for a host whose verdict is `undecided`; 0 means no finding yet. A host that
+ * had failed before keeps its level.
  */
 function undecidedHostLevel(
 	facts: HostFacts,
@@ -132,6 +136,7 @@ function undecidedHostLevel(
 	const { reads, snapshots, probes, uptime, settings } = world;
 	// Restarted Consul servers forget a host that is powered off for a repair.
 	if (maintenance) return 1;
+	// The probe result `none` means that no valid probe was possible.
 	if (Object.values(probes).some((byHost) => byHost.get(host) === 'none')) return 2;
 	if (hostState && isFailed(hostState)) return failedHostLevel(hostState, facts, world);
 	const unknownForMs = (uptime - (unknownSince(hostState) ?? uptime)) * 1000;
@@ -140,13 +145,13 @@ function undecidedHostLevel(
 		return 2;
 	// For some seconds after a crash, catalog and gossip disagree, and the snapshot has the host up.
 	const isRecent = unknownForMs < 2 * settings.confirmMs;
-	const isLost = Object.entries(vector).every(([network, health]) => {
+	const isUpNowhere = Object.entries(vector).every(([network, health]) => {
 		const mayBeLagging = reads[network]?.ok && snapshots[network]?.up[host] !== undefined;
 		return health !== 'up' && !(health === 'unknown' && mayBeLagging && isRecent);
 	});
 	// A failed host only warns during a pause. A controller's reboot must not make it critical.
 	const pauses = Object.values(world.stored.paused?.value.pauses ?? {});
-	return isLost && !pauses.some((pause) => isInForce(pause, world.now)) ? 2 : 1;
+	return isUpNowhere && !pauses.some((pause) => isInForce(pause, world.now)) ? 2 : 1;
 }
 
 const affectedNetworksOf = (vector: Vector): Vector =>
@@ -161,6 +166,7 @@ export function heldHostFacts(
 	world: World,
 ): Omit<HeldHostFacts, 'holds' | 'dead'> {
 	const { host, name, vector } = facts;
+	// `only`: the host is partly reachable, and only these networks are affected.
 	if (!isUnreachable(vector)) return { name, only: affectedNetworksOf(vector) };
 	return {
 		name,
@@ -186,7 +192,7 @@ export function addressChangeFinding(
  * Returns the finding for a host without an incident: it is failed and held, up without its agent,
  * or unknown to Consul. Returns null if there is nothing to report.
  */
-export function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
+export function hostFindingWithoutIncident(facts: HostFacts, plan: Plan): Finding | null {
 	const { view, world } = plan;
 	const { host, name, vector, verdict, upDespiteConsul, maintenance } = facts;
 	const { settings, snapshots, uptime } = world;
@@ -208,11 +214,11 @@ export function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 		return finding(`held-by-${holds[0].gate}`, level, details);
 	}
 	if (verdict === 'none' && upDespiteConsul.length > 0) {
-		const agentlessAsDown = Object.fromEntries(
+		const healthsInConsul = Object.fromEntries(
 			upDespiteConsul.map((network) => [network, 'down' as const]),
 		);
 		const wouldHaveFailed =
-			decideVerdict(settings.matrix, { ...vector, ...agentlessAsDown }) !== 'none';
+			decideVerdict(settings.matrix, { ...vector, ...healthsInConsul }) !== 'none';
 		const hasLeft = upDespiteConsul.every(
 			(network) => snapshots[network]?.left[host] !== undefined,
 		);

@@ -1,6 +1,6 @@
 /** The messages for the systemd journal: what a controller decided, and what it did. */
 
-import { gatesText } from '../messages/holds.ts';
+import { closedGatesText } from '../messages/holds.ts';
 import type { Change } from './changes.ts';
 import type { FailureCounts } from './pipeline-check.ts';
 
@@ -13,7 +13,7 @@ export function changeText(change: Change): string {
 			return 'dead no longer';
 		case 'held':
 			// No remedy is given: it depends on whether the host is partly reachable, which a view lacks.
-			return gatesText({ name: change.host, holds: change.holds, dead: true });
+			return closedGatesText({ name: change.host, holds: change.holds, dead: true });
 		case 'released':
 			return 'held no longer';
 		case 'unreadable':

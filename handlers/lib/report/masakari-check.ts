@@ -56,7 +56,10 @@ export const notifierFaults = (findings: readonly Finding[]): Finding[] =>
 /** At most this many notifications are looked up in one run. A larger outage is obvious anyway. */
 const maxLookUps = 30;
 
-/** Returns the open incidents that, according to KV, Masakari has accepted, each with its host. */
+/**
+ * Returns the first `maxLookUps` open incidents whose notification, according to KV, Masakari has
+ * accepted, each with its host.
+ */
 export function notifiedIncidents({ incidents }: Pick<Stored, 'incidents'>): [string, Incident][] {
 	const open = Object.entries(incidents).map(([host, { value }]): [string, Incident] => [
 		host,
@@ -225,13 +228,15 @@ function noSegmentFindings({ hosts, names, monitored, snapshots }: Comparison): 
 /** Reports hosts of a segment that Consul does not list, unless they are excluded on purpose. */
 function unseenHostFindings({ settings, reads, stored, hosts, vectors }: Comparison): Finding[] {
 	const consulHosts = hostsOfConsul({ reads, stored });
-	const search = hostMatcher(consulHosts);
+	const similarHostsOf = hostMatcher(consulHosts);
 	const included = includedHosts(new Set([...consulHosts, ...hosts.keys()]), settings.hosts);
 	// A network that was never read gives no information about any host.
 	const readNetworks = settings.networks.filter((n) => reads[n]?.ok || stored.snapshots[n]);
 	return [...hosts].flatMap(([host, { name, segment }]): Finding[] => {
 		// An ambiguous name is reported for Consul's host. Do not advise deleting Masakari's host.
-		const isAmbiguous = search(host).some((match) => vectors.has(match) && !hosts.has(match));
+		const isAmbiguous = similarHostsOf(host).some(
+			(match) => vectors.has(match) && !hosts.has(match),
+		);
 		if (!included.has(host) || isAmbiguous) return [];
 		if (Object.values(reads).some((read) => read.ok && read.unmonitored.has(host))) {
 			return [finding('segment-host-server', 1, { name, segment })];

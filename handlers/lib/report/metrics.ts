@@ -85,8 +85,8 @@ function controllerMetrics({ view, world }: Plan, version: string): Metric[] {
 	const { digest, stored, now } = world;
 	const pauses = Object.values(stored.paused?.value.pauses ?? {});
 	const isPaused = pauses.some((pause) => isInForce(pause, now));
-	const readable = Object.entries(view.networks).map(([network, error]) => {
-		return { labels: { network }, value: error === null ? 1 : 0 };
+	const readable = Object.entries(view.networks).map(([network, readError]) => {
+		return { labels: { network }, value: readError === null ? 1 : 0 };
 	});
 	return [
 		gauge('build_info', [{ labels: { version, configuration: digest }, value: 1 }]),
@@ -99,7 +99,7 @@ function controllerMetrics({ view, world }: Plan, version: string): Metric[] {
  * Every result is exported as 0 before it first occurs, or Prometheus would miss the first
  * increase.
  */
-const results = {
+const counterResults = {
 	notifications: ['accepted', 'refused', 'unsent', 'ambiguous'],
 	recoveries: finalStatuses,
 	fencing: ['proven', 'failed'],
@@ -108,7 +108,7 @@ const results = {
 /** Returns the counters of what all controllers together have done since the installation. */
 function totalMetrics({ stored }: World): Metric[] {
 	const counter = (name: keyof Omit<Totals, 'version'>): Metric => {
-		const zeros = Object.fromEntries(results[name].map((result) => [result, 0]));
+		const zeros = Object.fromEntries(counterResults[name].map((result) => [result, 0]));
 		const all = Object.entries({ ...zeros, ...stored.totals?.value[name] });
 		const samples = all.map(([result, value]) => ({ labels: { result }, value }));
 		return { name: `${name}_total`, type: 'counter', samples };

@@ -12,12 +12,13 @@ import { type EventObservation, type EventTrigger, hostBackTrigger } from './eve
 import { finding } from './findings.ts';
 
 /**
- * The stored queue, in KV at `events/` and in `events.json` in `cache_dir`. `letters` are its
- * events.
+ * The stored queue, in KV at `events/` and in `events.json` in `cache_dir`. The stored key
+ * `letters` holds the list of queued events.
  */
 export type Outbox = shape.TypeOf<typeof outboxShape>;
 export const outboxShape = shape.kvValue({ letters: shape.listOf(queuedEventShape) });
 
+/** The queued events, which are stored under the key `letters`. */
 type EventQueue = Outbox['letters'];
 
 /** The controller that runs this cycle, and its wall time in ms. */
@@ -48,14 +49,15 @@ export const eventLimits = {
 const keyOfTrigger = ({ kind, about }: EventTrigger) => [kind, ...about].join(':');
 
 /**
- * Creates the queued event for a new trigger. It is `young` until the trigger has lasted long
- * enough.
+ * Creates the queued event for a new trigger. Its state is `young`, in which it is not sent, until
+ * the trigger has lasted `minDurationMs`. Then it is `due`.
  */
 export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp): QueuedEvent {
 	const { kind, host, level, code, fix, minDurationMs, actor = self } = trigger;
 	const key = keyOfTrigger(trigger);
 	return {
-		// The keys of the other kinds are already unique to their outage.
+		// `host-waits` and `controller-fails` (hostmonitor itself is impaired) can recur with the same
+		// key, so their ids include the time. The other keys are already unique to their outage.
 		id: kind === 'host-waits' || kind === 'controller-fails' ? `${key}:${now}` : key,
 		key,
 		kind,
@@ -75,7 +77,10 @@ export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp):
 	};
 }
 
-/** Updates an event whose trigger is still active. To save writes, `seen_at` is rarely renewed. */
+/**
+ * Updates an event whose trigger is still active. `seen_at` is when the trigger was last observed.
+ * To save writes, it is renewed only after a fifth of the deduplication window.
+ */
 function refreshEvent(event: QueuedEvent, trigger: EventTrigger, stamp: CycleStamp): QueuedEvent {
 	const { self, now } = stamp;
 	if (event.state === 'young' && now - event.at >= (trigger.minDurationMs ?? 0)) {
@@ -90,6 +95,7 @@ function staysQueued(
 	{ state, kind, seen_at, seen_by, next_try }: QueuedEvent,
 	{ self, now }: CycleStamp,
 ): boolean {
+	// The trigger has ended before `minDurationMs`, while the event was still `young`.
 	if (state === 'young' && seen_by === self) return false;
 	if (state === 'due' && kind !== 'test') return true;
 	if (state === 'lost' && kind !== 'test')
@@ -112,8 +118,8 @@ export function decideQueue(
 		const trigger = newTriggers.get(key);
 		newTriggers.delete(key);
 		if (trigger) return [refreshEvent(event, trigger, stamp)];
-		const isWaiting = kind === 'host-waits' && state !== 'young' && key !== id;
-		const isBack = isWaiting && host !== null && observation.isBack(host, seen_by);
+		const isCurrentHostAlert = kind === 'host-waits' && state !== 'young' && key !== id;
+		const isBack = isCurrentHostAlert && host !== null && observation.isBack(host, seen_by);
 		if (isBack) returnedHosts.set(host, at);
 		if (!staysQueued(event, stamp)) return [];
 		// Replace the key, so that this event does not suppress the one for the next outage.

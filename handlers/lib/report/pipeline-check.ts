@@ -16,7 +16,7 @@ import { gateNames } from '../model/hold.ts';
 import { keyOf } from '../model/names.ts';
 import { isInForce, type Stored, type World } from '../model/world.ts';
 import { finding, worstFirst } from './findings.ts';
-import { hostFinding, incidentFinding, recoveryFinding } from './host-findings.ts';
+import { hostFindingWithoutIncident, incidentFinding, recoveryFinding } from './host-findings.ts';
 
 /** No run holds the lock for longer than this, because it releases the lock before any wait. */
 const maxLockMs = 120_000;
@@ -51,6 +51,7 @@ export function failedAgainFindings({ hosts, world }: Plan, kvPrefix: string): F
 function stoppedVmFindings(world: World): Finding[] {
 	return unreportedPowerOffs(world).map(
 		({ host, record: { name, nova, served_at }, needsPerson }) => {
+			// `nova` is set if the host was forced down, and `served_at` once it is back in service.
 			const details = { name, forced_down: nova !== undefined && !served_at };
 			return { ...finding('vms-stopped', needsPerson ? 2 : 1, details), host };
 		},
@@ -71,6 +72,7 @@ function expiringOverrideFindings({ hosts, world: { stored, now } }: Plan): Find
 		const isDown = verdict === 'recovery' || isUnreachable(vector);
 		const isNotified = incident?.state === 'notified';
 		if (!isDown || isNotified || maintenance?.kind === 'consul-maint') return [];
+		// `said` is the operator's override that set the maintenance.
 		const overrides = maintenance ? [maintenance.said] : pauses;
 		const until = Math.max(...overrides.map((override) => override.until ?? Infinity));
 		if (overrides.length === 0 || until - now > expiryNoticeMs) return [];
@@ -88,8 +90,8 @@ export const stuckLockFindings = (world: World, kvPrefix: string): Finding[] =>
 
 /** Reports KV values that do not parse. */
 export const unreadableKeyFindings = ({ unreadable }: Stored, prefix: string): Finding[] =>
-	unreadable.map(({ key, error, isFromLaterRelease: isLater }) =>
-		isLater
+	unreadable.map(({ key, error, isFromLaterRelease }) =>
+		isFromLaterRelease
 			? finding('key-too-new', 2, { key, error })
 			: finding('key-unreadable', 2, { prefix, key, error }),
 	);
@@ -98,8 +100,8 @@ export const unreadableKeyFindings = ({ unreadable }: Stored, prefix: string): F
 function controllerFindings({ view, world }: Plan, kvPrefix: string): Finding[] {
 	const { stored, reads, now, digest } = world;
 	const findings: Finding[] = [];
-	for (const [network, error] of Object.entries(view.networks)) {
-		if (error) findings.push(finding('network-unreadable', 2, { network, error }));
+	for (const [network, readError] of Object.entries(view.networks)) {
+		if (readError) findings.push(finding('network-unreadable', 2, { network, error: readError }));
 	}
 	for (const [network, reading] of Object.entries(reads)) {
 		for (const nodes of reading.ok ? reading.twins : []) {
@@ -120,6 +122,7 @@ function controllerFindings({ view, world }: Plan, kvPrefix: string): Finding[] 
 	for (const watch of deadWatches(view.watches, world)) {
 		findings.push(finding('watch-dead', 1, { watch }));
 	}
+	// `stands_back`: this controller yields recoveries to the others after an error.
 	if (view.stands_back)
 		findings.push(finding('stands-back', 1, { error: view.stands_back.reason }));
 	return findings;
@@ -141,10 +144,10 @@ export function decideFindings(plan: Plan, kvPrefix = 'hostmonitor'): Finding[] 
 		findings.push({ ...incidentFinding(host, value, plan), host });
 	}
 	for (const { host, record } of returnedProblems(world)) {
-		findings.push({ ...recoveryFinding(record, true, world.now), host });
+		findings.push({ ...recoveryFinding(record, { isBack: true }, world.now), host });
 	}
 	for (const facts of hosts.values()) {
-		const ofHost = facts.incident ? null : hostFinding(facts, plan);
+		const ofHost = facts.incident ? null : hostFindingWithoutIncident(facts, plan);
 		if (ofHost) findings.push(ofHost);
 	}
 	return worstFirst(findings);
@@ -167,7 +170,7 @@ const unrecoveredCodes: readonly Code[] = [
  */
 export const isUnrecovered = ({ code }: Finding): boolean => unrecoveredCodes.includes(code);
 
-/** How much a controller monitors, and how many of these hosts it would not recover. */
+/** How many hosts and networks a controller monitors. `isActing` is false with `mode: observe`. */
 export interface MonitoredCounts {
 	readonly hosts: number;
 	readonly networks: number;
@@ -182,12 +185,12 @@ export function countMonitored({ world }: Plan): MonitoredCounts {
 	const hosts = new Set(
 		allSnapshots.flatMap(({ up, down }) => [...Object.keys(up), ...Object.keys(down)]),
 	);
-	const override = Object.entries(stored.maintenance).filter(([, { value }]) =>
+	const maintenancesInForce = Object.entries(stored.maintenance).filter(([, { value }]) =>
 		isInForce(value, now),
 	);
 	const maintenanceHosts = new Set([
 		...allSnapshots.flatMap((s) => s.maintenance),
-		...override.map(([host]) => host),
+		...maintenancesInForce.map(([host]) => host),
 	]);
 	const inMaintenance = [...maintenanceHosts].filter((host) => hosts.has(host)).length;
 	const isActing = settings.mode === 'act';

@@ -52,7 +52,7 @@ function cloudWideReason(
 	if (stuck) return { reason: 'lock', ...stuck };
 	const peerFaults = otherViews(world).map(([name]) => stored.notifiers[name]?.value.faults ?? []);
 	const [fault] = faults;
-	const canAnyPeerNotify = peerFaults.some((found) => found.length === 0);
+	const canAnyPeerNotify = peerFaults.some((faultsOfPeer) => faultsOfPeer.length === 0);
 	return fault === undefined || canAnyPeerNotify ? null : { reason: 'notifiers', ...fault };
 }
 
@@ -139,6 +139,7 @@ export function decideProtection(
 	// Leave out all host states, so that no other host counts as failing at the same time.
 	const context: PlanContext = { ...asActingController(world), states: new Map() };
 	const views = [view, ...otherViews(world).map(([, other]) => other)];
+	// A view's `networks` holds each network's read error, or null if it is readable.
 	const unreadable = settings.networks.filter((n) => views.every(({ networks }) => networks[n]));
 	return new Map(
 		[...vectorsOf(settings, snapshots).keys()].map((host) => {

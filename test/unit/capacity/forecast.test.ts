@@ -38,7 +38,11 @@ const withSegment = (method: string, ...names: string[]) => ({
 	],
 });
 
-const rules: readonly (readonly [rule: string, cloud: Cloud, fates: Record<string, string>])[] = [
+const rules: readonly (readonly [
+	rule: string,
+	cloud: Cloud,
+	placements: Record<string, string>,
+])[] = [
 	[
 		'a VM goes to the emptiest host',
 		cloudOf([...nearlyFullHosts, host('n3', 8)], [a]),

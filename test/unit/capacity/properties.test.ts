@@ -8,14 +8,14 @@ import { forecastCloud, forecastHost } from '../../../handlers/lib/capacity/fore
 import { Scheduler } from '../../../handlers/lib/capacity/scheduler.ts';
 import { cloudOf, host, vm, withServerGroup } from '../../fixtures/memory/capacity.ts';
 
-const rarely = fc.nat(5).map((roll) => roll === 0);
-const anyHost = fc.record({ gb: fc.nat(16), isDisabled: rarely, lacksSsd: rarely });
+const trueOneInSix = fc.nat(5).map((roll) => roll === 0);
+const anyHost = fc.record({ gb: fc.nat(16), isDisabled: trueOneInSix, lacksSsd: trueOneInSix });
 const anyVm = fc.record({
 	gb: fc.constantFrom(1, 2, 3, 8),
 	on: fc.constantFrom('n1', 'n1', 'n2', 'n3'),
-	isPinned: rarely,
-	needsSsd: rarely,
-	isAntiAffine: rarely,
+	isPinned: trueOneInSix,
+	needsSsd: trueOneInSix,
+	isAntiAffine: trueOneInSix,
 });
 const anyCloud = fc
 	.tuple(
@@ -123,10 +123,10 @@ test(
 			losesBestHost: false,
 		};
 		const certainMoves = moves.filter((move) =>
-			new Scheduler(cloud, false).fitsInAnyOrder(move, failedHosts, competition),
+			new Scheduler(cloud, { pinsZones: false }).fitsInAnyOrder(move, failedHosts, competition),
 		);
 		for (const variant of [cloud, withMoreCapacity(cloud)]) {
-			const placed = new Scheduler(variant, false).place(moves, failedHosts);
+			const placed = new Scheduler(variant, { pinsZones: false }).place(moves, failedHosts);
 			assert.ok(certainMoves.every((move) => placed.has(move.vm.id)));
 		}
 	}),
@@ -142,7 +142,7 @@ test(
 	'if any two hosts may fail, the VMs of each simulated pair can be placed',
 	forAllClouds((cloud) => {
 		if (forecastCloud(cloud).hosts_to_spare < 2) return;
-		const scheduler = new Scheduler(cloud, false);
+		const scheduler = new Scheduler(cloud, { pinsZones: false });
 		const vmsOn = (name: string) => cloud.vms.filter((candidate) => candidate.host === name);
 		for (const { name } of cloud.hosts.slice(1)) {
 			const passes = (...failedHosts: string[]) => {

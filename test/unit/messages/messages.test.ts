@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import {
 	codedText,
-	codes,
+	findingCodes,
 	findingLine,
 	linePattern,
 	textForPeers,
@@ -89,7 +89,7 @@ test('the journal names the gates of a held host, but does not suggest recover: 
 	assert.equal(line, 'n1 is held by together (fell together with n2)');
 });
 test('each finding code has an example', () => {
-	assert.deepEqual(new Set(everyFinding.map(({ code }) => code)), new Set(codes));
+	assert.deepEqual(new Set(everyFinding.map(({ code }) => code)), new Set(findingCodes));
 });
 test('each message contains its host and its command', () => {
 	for (const { text, host, fix } of everyFinding) {

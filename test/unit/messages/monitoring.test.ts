@@ -53,16 +53,16 @@ const masakariIn = ({ masakari, offsetMs = 300 }: Exclude<ControllerInput, 'sile
 	masakari ?? { ...masakariOf(Object.keys(healthyHosts)), offsetMs };
 
 /** Returns the findings that keep a controller from notifying Masakari. */
-const faultsIn = (given: Exclude<ControllerInput, 'silent'>) =>
-	notifierFaults(decideMasakariFindings(worldOf(given), masakariIn(given), null));
+const faultsIn = (spec: Exclude<ControllerInput, 'silent'>) =>
+	notifierFaults(decideMasakariFindings(worldOf(spec), masakariIn(spec), null));
 
 /** Returns the views of the other controllers. `seenBy` returns null for one that is down. */
 function viewsOf(self: string, seenBy: (name: string) => WorldSpec | null): Record<string, View> {
 	const others = controllers.filter((name) => name !== self);
 	return Object.fromEntries(
 		others.flatMap((name) => {
-			const given = seenBy(name);
-			return given ? [[name, viewOf(given)]] : [];
+			const spec = seenBy(name);
+			return spec ? [[name, viewOf(spec)]] : [];
 		}),
 	);
 }
@@ -70,17 +70,17 @@ function viewsOf(self: string, seenBy: (name: string) => WorldSpec | null): Reco
 /** Returns the metrics that a controller's checks write for node_exporter. */
 function metricsTextOf(
 	self: string,
-	given: Exclude<ControllerInput, 'silent'>,
+	spec: Exclude<ControllerInput, 'silent'>,
 	others: WorldSpec,
 	views = viewsOf(self, () => others),
 ): string {
 	const notifiers = Object.fromEntries(
 		Object.keys(views).map((name) => [name, faultsIn(others).map(textForPeers)]),
 	);
-	const kv = { notifiers, ...given.kv };
-	const plan = planAfter(40, { ...given, kv, self }, views);
-	const masakari = masakariIn(given);
-	const protection = decideProtection(plan, faultsIn(given));
+	const kv = { notifiers, ...spec.kv };
+	const plan = planAfter(40, { ...spec, kv, self }, views);
+	const masakari = masakariIn(spec);
+	const protection = decideProtection(plan, faultsIn(spec));
 	const result = { exit: 0, startedAt: 0, endedAt: 500 };
 	const checks = ['pipeline', 'masakari'].flatMap((name) => checkMetrics(name, result));
 	return metricsText([
@@ -244,17 +244,17 @@ test('no alert fires during a rolling upgrade', { skip }, async () => {
 	for (const [n, self] of controllers.entries()) {
 		let text = '';
 		for (const stage of stages) {
-			const given = upgradedAt(n, stage);
+			const spec = upgradedAt(n, stage);
 			// While a controller is down, node_exporter keeps serving its last file.
-			if (given) {
+			if (spec) {
 				const views = viewsOf(self, (name) => upgradedAt(controllers.indexOf(name), stage));
-				text = metricsTextOf(self, given, {}, views);
+				text = metricsTextOf(self, spec, {}, views);
 			}
 			for (const [, name, labels, value = ''] of text.matchAll(/^(\w+)(?:\{(.*)\})? (\S+)$/gm)) {
 				const series = `${name}{${[`instance="${self}"`, ...(labels ? [labels] : [])].join()}}`;
 				samples[series] ??= Array(stages.length * stageMinutes).fill('_');
 				for (let minute = stage * stageMinutes; minute < (stage + 1) * stageMinutes; minute++) {
-					const lastRun = 60 * (given ? minute : stage * stageMinutes - 1);
+					const lastRun = 60 * (spec ? minute : stage * stageMinutes - 1);
 					samples[series][minute] = name?.includes('last_run') ? `${lastRun}` : value;
 				}
 			}

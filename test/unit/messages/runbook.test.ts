@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { codes } from '../../../handlers/lib/messages/findings.ts';
+import { findingCodes } from '../../../handlers/lib/messages/findings.ts';
 import { helpOf } from '../../../scripts/lib/cli/help.ts';
 import { commands } from '../../../scripts/lib/main.ts';
 import { everyFinding } from '../../fixtures/samples/every-finding.ts';
@@ -17,7 +17,7 @@ const headings = page.match(/^#+ .*$/gm) ?? [];
 
 test('each code is in exactly one heading of the runbook, and no heading has an unknown code', () => {
 	const usedCodes = headings.flatMap((heading) => heading.match(/(?<=`)\w[^`]*(?=`)/g) ?? []);
-	assert.deepEqual(usedCodes.toSorted(), codes.toSorted());
+	assert.deepEqual(usedCodes.toSorted(), findingCodes.toSorted());
 });
 
 /**
@@ -51,7 +51,7 @@ test('each code that the Ansible role uses exists', () => {
 	const usedCodes = [...lists].flatMap(([, list = '']) => list.match(/[^\s,]+/g) ?? []);
 	assert.ok(usedCodes.length > 0);
 	assert.deepEqual(
-		usedCodes.filter((code) => !codes.includes(code)),
+		usedCodes.filter((code) => !findingCodes.includes(code)),
 		[],
 	);
 });

@@ -129,12 +129,12 @@ test('a BMC of another host keeps that fault while the host is failed, until it 
 	assert.deepEqual([after({ kind: 'off' }), after(error)], [before.faults, before.faults]);
 	assert.deepEqual(after({ kind: 'on' }), {});
 	const bmcs = { c1: before };
-	const given = {
+	const input = {
 		...healthyExcept({ n1: 'down/down/down' }),
 		settings: { fencing: powerOffFencing },
 		kv: { bmcs },
 	};
-	const plan = planAfter(60, given);
+	const plan = planAfter(60, input);
 	assert.deepEqual(
 		[closedGatesOf(plan), plan.steps],
 		[['power'], []],
@@ -144,14 +144,14 @@ test('a BMC of another host keeps that fault while the host is failed, until it 
 
 test('every host is polled within the expected number of runs, at any start time (property)', () => {
 	const times = fc.integer({ min: 1_700_000_000_000, max: 1_900_000_000_000 });
-	const given = fc.record({
+	const input = fc.record({
 		hosts: fc.integer({ min: 0, max: 60 }),
 		perPeriod: fc.integer({ min: 1, max: 20 }),
-		begin: times,
-		gaps: fc.infiniteStream(fc.integer({ min: 300_000, max: 410_000 })),
+		startMs: times,
+		intervalsMs: fc.infiniteStream(fc.integer({ min: 300_000, max: 410_000 })),
 	});
 	fc.assert(
-		fc.property(given, ({ hosts, perPeriod, begin: startMs, gaps: intervalsMs }) => {
+		fc.property(input, ({ hosts, perPeriod, startMs, intervalsMs }) => {
 			const all = names(hosts);
 			const readings = new Set<string>();
 			const end = startMs + (hosts / perPeriod + 1) * 410_000;

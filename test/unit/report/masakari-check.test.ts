@@ -54,8 +54,8 @@ interface CloudSpec {
 
 const granted: KnownPermission = { asked_at: now, refusal: null, ends_at: null };
 
-function findingsOf(given: CloudSpec): Finding[] {
-	const { hosts = {}, kv, unreadable = [], exclude = [], servers, segmentHosts = {} } = given;
+function findingsOf(spec: CloudSpec): Finding[] {
+	const { hosts = {}, kv, unreadable = [], exclude = [], servers, segmentHosts = {} } = spec;
 	const healthyReads = readsOf({ n1: 'up/up/up', n2: 'up/up/up', ...hosts }, unreadable);
 	const reads = Object.fromEntries(
 		Object.entries(healthyReads).map(([network, read]) => [
@@ -70,9 +70,9 @@ function findingsOf(given: CloudSpec): Finding[] {
 		now,
 	};
 	const known = masakariOf(['n1', 'n2', ...Object.keys(segmentHosts)], [], segmentHosts);
-	const { error } = given;
-	const facts = error ? { ok: false as const, error } : { ...known, ...given.facts };
-	const permission = given.permission === null ? null : { ...granted, ...given.permission };
+	const { error } = spec;
+	const facts = error ? { ok: false as const, error } : { ...known, ...spec.facts };
+	const permission = spec.permission === null ? null : { ...granted, ...spec.permission };
 	return decideMasakariFindings(cloud, facts, permission);
 }
 
@@ -235,8 +235,8 @@ const cases: readonly (readonly [string, CloudSpec, ...Finding[]])[] = [
 		}),
 	],
 ];
-for (const [name, given, ...expected] of cases) {
-	test(name, () => assert.deepEqual(findingsOf(given), expected));
+for (const [name, spec, ...expected] of cases) {
+	test(name, () => assert.deepEqual(findingsOf(spec), expected));
 }
 
 const entryOf = (name: string, segment: string): SegmentHost => {

@@ -30,8 +30,8 @@ const healthyView = viewOf({ hosts: healthyHosts });
 const dead = healthyExcept({ n1: 'down/down/down' });
 
 /** Returns the exported sample lines that start with `name`, without the prefix `hostmonitor_`. */
-function sampleLines(name: string, given: WorldSpec): string[] {
-	const plan = planAfter(30, given, { c2: healthyView, c3: healthyView });
+function sampleLines(name: string, spec: WorldSpec): string[] {
+	const plan = planAfter(30, spec, { c2: healthyView, c3: healthyView });
 	const protection = decideProtection(plan, []);
 	const metrics = [...decideMetrics(plan, '0.1.0'), ...masakariMetrics(masakariOf([]), protection)];
 	const lines = metricsText(metrics).split('\n');
@@ -41,7 +41,7 @@ function sampleLines(name: string, given: WorldSpec): string[] {
 }
 
 const nowSeconds = now / 1000;
-const cases: readonly (readonly [name: string, given: WorldSpec, expected: readonly string[]])[] = [
+const cases: readonly (readonly [name: string, spec: WorldSpec, expected: readonly string[]])[] = [
 	['build_info', {}, ['build_info{version="0.1.0",configuration="same"} 1']],
 	['paused', {}, ['paused 0']],
 	['paused', { kv: { pauses: { night: overrideOf() } } }, ['paused 1']],
@@ -98,14 +98,14 @@ const cases: readonly (readonly [name: string, given: WorldSpec, expected: reado
 		] as const
 	).map(([state, changes]) => {
 		const incident = notifiedIncidentOf('n1', -60, { masakari_status: 'finished', ...changes });
-		const given = { ...dead, kv: { incidents: { n1: incident } } };
+		const spec = { ...dead, kv: { incidents: { n1: incident } } };
 		const line = `incident_opened_timestamp_seconds{host="n1",state="${state}"} ${nowSeconds - 60}`;
-		return ['incident', given, [line]] as const;
+		return ['incident', spec, [line]] as const;
 	}),
 ];
-for (const [name, given, expected] of cases) {
+for (const [name, spec, expected] of cases) {
 	test(`metrics: ${expected[0] ?? `no ${name}`}`, () =>
-		assert.deepEqual(sampleLines(name, given), expected));
+		assert.deepEqual(sampleLines(name, spec), expected));
 }
 
 test("metrics: whether Masakari is up, and the clock's offset from it", () => {

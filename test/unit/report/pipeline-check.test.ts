@@ -73,28 +73,28 @@ test('the finding of hosts that lost one network at the same time names that net
 	assert.deepEqual(why, { name: 'n1', holds, dead: true, only: { storage: 'down' } });
 });
 const pauses = { deploy: overrideOf(7200) };
-for (const { name, given, level, expected } of [
+for (const { name, spec, level, expected } of [
 	{
 		name: 'recoveries are paused',
-		given: { ...dead, kv: { pauses } },
+		spec: { ...dead, kv: { pauses } },
 		level: 1,
 		expected: 'held-by-paused n1: hostmonitor resume deploy',
 	},
 	{
 		name: 'it is in maintenance',
-		given: { ...dead, kv: { maintenance: { n1: overrideOf() } } },
+		spec: { ...dead, kv: { maintenance: { n1: overrideOf() } } },
 		level: 1,
 		expected: 'held-by-maintenance n1: hostmonitor maintenance --clear n1',
 	},
 	{
 		name: 'this controller only observes',
-		given: { ...dead, settings: { mode: 'observe' } },
+		spec: { ...dead, settings: { mode: 'observe' } },
 		level: 1,
 		expected: 'held-by-mode n1',
 	},
 	{
 		name: 'it is in no failover segment',
-		given: { ...dead, masakari: masakariOf([]) },
+		spec: { ...dead, masakari: masakariOf([]) },
 		level: 2,
 		expected: 'held-by-masakari n1: openstack segment host create n1 COMPUTE SSH SEGMENT',
 	},
@@ -102,8 +102,8 @@ for (const { name, given, level, expected } of [
 	test(`a host that failed an hour ago is ${level === 2 ? 'critical' : 'a warning'} if ${name}`, () => {
 		const found = decideFindings(
 			planAfterTimeline([
-				[0, given],
-				[3600, given],
+				[0, spec],
+				[3600, spec],
 			]),
 		);
 		assert.deepEqual(found.filter(({ host }) => host === 'n1').map(summarizeFinding), [
@@ -178,19 +178,19 @@ test('a dead agent on a running host warns, and is critical after 30 s if its li
 		{ name: 'n1', networks: ['storage'], late: true },
 	]);
 });
-for (const { name, given } of [
-	{ name: 'its agent left', given: { ...probeAnswered, ...healthyExcept({ n1: 'up/up/left' }) } },
+for (const { name, spec } of [
+	{ name: 'its agent left', spec: { ...probeAnswered, ...healthyExcept({ n1: 'up/up/left' }) } },
 	{
 		name: 'it is in maintenance',
-		given: { ...probeAnswered, kv: { maintenance: { n1: overrideOf() } } },
+		spec: { ...probeAnswered, kv: { maintenance: { n1: overrideOf() } } },
 	},
 	{
 		name: 'the matrix tolerates the loss of that network',
-		given: { ...healthyExcept({ n1: 'up/down/up' }), probes: { 'n1/tenant': 'refused' } },
+		spec: { ...healthyExcept({ n1: 'up/down/up' }), probes: { 'n1/tenant': 'refused' } },
 	},
 ] as const) {
 	test(`a dead agent on a running host stays a warning if ${name}`, () => {
-		assert.deepEqual(levels(planAfter(600, given)), [1]);
+		assert.deepEqual(levels(planAfter(600, spec)), [1]);
 	});
 }
 test('a running host whose storage agent left, and that is unreachable there, is still reported', () => {
@@ -227,8 +227,8 @@ test('a host that is down on a network that the matrix tolerates is a warning', 
 
 // Incidents
 
-const summariesWithIncident = (incident: ReturnType<typeof incidentOf>, given = dead) =>
-	summaries(planAfter(60, { ...given, kv: { incidents: { n1: incident } } }));
+const summariesWithIncident = (incident: ReturnType<typeof incidentOf>, spec = dead) =>
+	summaries(planAfter(60, { ...spec, kv: { incidents: { n1: incident } } }));
 for (const { name, incident, level, expected } of [
 	{
 		name: 'is being recovered',
@@ -280,8 +280,8 @@ test('an attempt whose outcome is unknown is a warning for the first 30 s', () =
 });
 test("an unsent notification is also critical if the host's verdict is undecided", () => {
 	const kv = { incidents: { n1: incidentOf('n1', -60, { attempt: { outcome: 'refused' } }) } };
-	const given = { ...healthyExcept({ n1: 'up/up/suspect' }), kv };
-	assert.deepEqual(levels(plan(worldOf(given))), [2]);
+	const spec = { ...healthyExcept({ n1: 'up/up/suspect' }), kv };
+	assert.deepEqual(levels(plan(worldOf(spec))), [2]);
 });
 test('a host that is coming back is a warning, unless its recovery has failed', () => {
 	const after = (masakari_status: 'finished' | 'failed') =>
@@ -356,8 +356,8 @@ test('two Consul members that are the same host are reported', () => {
 	const reads = readsOf(healthyHosts);
 	const { storage: read } = reads;
 	assert.ok(read?.ok);
-	const given = { reads: { ...reads, storage: { ...read, twins: [['N1', 'n1']] } } };
-	assert.deepEqual(summaries(plan(worldOf(given))), ['1 twin-nodes']);
+	const spec = { reads: { ...reads, storage: { ...read, twins: [['N1', 'n1']] } } };
+	assert.deepEqual(summaries(plan(worldOf(spec))), ['1 twin-nodes']);
 });
 test('a value of a later release holds a host, and no command that would delete it is suggested', () => {
 	const kv = {
@@ -382,9 +382,9 @@ test('a handler counts the failed hosts and the held ones', () => {
 });
 
 test('the first controller to see a failure is not reported as outvoted before confirm is over', () => {
-	const given = { ...healthyExcept({ n1: 'down/down/down' }), kv: { views: { c2: viewOf({}) } } };
+	const spec = { ...healthyExcept({ n1: 'down/down/down' }), kv: { views: { c2: viewOf({}) } } };
 	const codesAfter = (seconds: number) =>
-		decideFindings(planAfter(seconds, given)).map(({ code }) => code);
+		decideFindings(planAfter(seconds, spec)).map(({ code }) => code);
 	assert.deepEqual([codesAfter(5), codesAfter(16)], [['to-be-reported'], ['held-by-outvoted']]);
 });
 
@@ -397,11 +397,10 @@ test('a fenced host is critical during a pause, but not during its maintenance',
 });
 
 test('a host with an agent on another network that refuses a probe only warns for five minutes', () => {
-	const given = {
+	const spec = {
 		...healthyExcept({ n1: 'up/up/down' }),
 		probes: { 'n1/storage': 'refused' },
 	} as const;
-	const after = (seconds: number) =>
-		decideFindings(planAfter(seconds, given)).map(summarizeFinding);
+	const after = (seconds: number) => decideFindings(planAfter(seconds, spec)).map(summarizeFinding);
 	assert.deepEqual([after(290), after(300)], [['1 agent-dead n1'], ['2 agent-dead n1']]);
 });

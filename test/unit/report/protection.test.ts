@@ -31,11 +31,11 @@ const peerWithUnreadable = (network: string) => {
 
 /** Returns the unprotected hosts, by reason. */
 function unprotectedHosts(
-	given: WorldSpec,
+	spec: WorldSpec,
 	peerViews: Readonly<Record<string, View>> = { c2: healthyView, c3: healthyView },
 	faults: readonly Finding[] = [],
 ) {
-	const plan = planAfter(30, given, { c1: healthyView, ...peerViews });
+	const plan = planAfter(30, spec, { c1: healthyView, ...peerViews });
 	const protection = decideProtection(plan, faults);
 	const reasons: Record<string, string[]> = {};
 	for (const [host, unprotected] of protection) {
@@ -46,7 +46,7 @@ function unprotectedHosts(
 
 const cases: readonly (readonly [
 	what: string,
-	given: WorldSpec,
+	spec: WorldSpec,
 	expected: Record<string, readonly string[]>,
 	others?: Readonly<Record<string, View>>,
 ])[] = [
@@ -100,8 +100,8 @@ const cases: readonly (readonly [
 	],
 	['no controller can read tenant', { unreadable: ['tenant'] }, {}, peerWithUnreadable('tenant')],
 ];
-for (const [what, given, expected, peerViews] of cases) {
-	test(`protection: ${what}`, () => assert.deepEqual(unprotectedHosts(given, peerViews), expected));
+for (const [what, spec, expected, peerViews] of cases) {
+	test(`protection: ${what}`, () => assert.deepEqual(unprotectedHosts(spec, peerViews), expected));
 }
 
 test('protection: a host is unprotected if no controller can read its BMC', () => {
