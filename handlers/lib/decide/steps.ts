@@ -60,7 +60,7 @@ export function stepsOf<K extends Step['kind']>(
 /**
  * Returns the step that an open incident needs, other than a new attempt; null if there is none.
  */
-function followUp(host: string, incident: Incident, world: World): Step | null {
+function openIncidentStep(host: string, incident: Incident, world: World): Step | null {
 	if (incident.state === 'notified') {
 		const { uuid } = incident;
 		const runningVmIds = vmsRunningBefore(host, incident, world.stored);
@@ -86,7 +86,7 @@ export function followUpSteps(
 		const outage = heldOutage(facts, world);
 		return outage ? [{ kind: 'record-held', host, outage }] : [];
 	}
-	const step = followUp(host, incident, world);
+	const step = openIncidentStep(host, incident, world);
 	const closeReason = state ? reasonToClose(incident, facts, state, world) : null;
 	// Adopt before closing: a notification that is in no record could be sent again after KV is
 	// restored.
@@ -97,7 +97,7 @@ export function followUpSteps(
 /**
  * Returns the STARTED notifications for hosts that are back, unless our clock would misdate them.
  */
-export const startedSteps = (world: World): Step[] =>
+export const startedNotificationSteps = (world: World): Step[] =>
 	isClockInSync(world.masakari)
 		? pendingStartedNotifications(world).map((start) => ({ kind: 'notify-up', ...start }))
 		: [];

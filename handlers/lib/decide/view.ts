@@ -38,7 +38,7 @@ export function statesThatFit(
 }
 
 /** Returns, by network, why this controller cannot read it, or null if it can. */
-export function readErrors({ settings, reads }: World): View['networks'] {
+export function networkErrorsOf({ settings, reads }: World): View['networks'] {
 	return Object.fromEntries(
 		settings.networks.map((network) => {
 			const reading = reads[network];
@@ -75,7 +75,9 @@ export function noLongerFailedReason(name: string, { reads }: Pick<World, 'reads
 	return reasons.noLongerFailed(name, unreadable);
 }
 
-/** Whether no other controller could act now: there is none, or all of them yield. */
+/**
+ * Whether no other controller could act now: there is none, or all of them yield (`stands_back`).
+ */
 export const isOnlyActiveController = (world: World): boolean =>
 	otherViews(world).every(([, { stands_back }]) => stands_back !== null);
 

@@ -17,9 +17,7 @@ export const snapshotWatch = (network: string) => `snapshot-network ${network}`;
 const snapshotTimeoutSeconds = 45;
 const aggregateTimeoutSeconds = 200;
 
-/**
- * Returns the fingerprint of a network: the FNV-1a hash of the hosts that are down, which is short.
- */
+/** Returns the fingerprint of a network: the 32-bit FNV-1a hash of the hosts that are down. */
 export function networkFingerprint({ down }: Snapshot): number {
 	let hash = 0x811c9dc5;
 	for (const char of Object.keys(down).join('\n')) {
@@ -41,8 +39,8 @@ const detectionLagSeconds = 35;
 type WatchState = View['watches'][string];
 
 /**
- * Whether the handler has run since a check detected the change, or ran shortly before that and had
- * the same fingerprint.
+ * Whether the handler has run since a check detected the change (at `changed`), or ran shortly
+ * before that and had the same fingerprint (`saw`).
  */
 function isHandled({ saw, changed }: WatchState, lastRun: HandlerRuns['ran'][string] | undefined) {
 	if (changed === null) return true;

@@ -9,9 +9,9 @@ import type { Incident } from '../model/incident.ts';
 import type { View } from '../model/kv.ts';
 import { decideVerdict } from '../model/matrix.ts';
 import type { HostFacts, PlanContext, ProbeResult, Stored, World } from '../model/world.ts';
-import { heldBy } from './gates/gates.ts';
+import { evaluateGates } from './gates/gates.ts';
 import { addressChanges } from './host/address.ts';
-import { evaluateHost, healthOn, verdictOn } from './host/evaluate.ts';
+import { consulHealthOn, evaluateHost, verdictOn } from './host/evaluate.ts';
 import { emptyState, lastState, stateSinceBoot } from './host/state.ts';
 import { majorityDigest, otherViews } from './host/vote.ts';
 import { plan } from './plan.ts';
@@ -31,7 +31,7 @@ const phaseForVerdict = { none: 'healthy', recovery: 'failed', undecided: 'unkno
 
 /**
  * Returns the view that a controller would have after observing this vector for long enough.
- * Networks that it cannot read stay `unknown`.
+ * Networks for which `view.networks` holds a read error stay `unknown`.
  */
 function hypotheticalView(host: string, vector: Vector, view: View, { settings }: World): View {
 	const observable = Object.entries(vector).map(([network, health]): [string, Health] => [
@@ -57,7 +57,7 @@ export function vectorAfterCrash(host: string, world: World): Vector {
 		const node = reading?.ok ? reading.nodes.get(host) : undefined;
 		if (!reading?.ok || !node || node.health === 'left') {
 			const isListed = (snapshot?.up[host] ?? snapshot?.down[host]) !== undefined;
-			return [network, isListed ? 'down' : healthOn(network, storedHost, world)];
+			return [network, isListed ? 'down' : consulHealthOn(network, storedHost, world)];
 		}
 		const health = reading.registered.has(host) ? 'down' : 'unknown';
 		const nodes = new Map([
@@ -69,7 +69,7 @@ export function vectorAfterCrash(host: string, world: World): Vector {
 		};
 		return [
 			network,
-			healthOn(network, storedHost, {
+			consulHealthOn(network, storedHost, {
 				...world,
 				probes,
 				reads: { [network]: { ...reading, nodes } },
@@ -100,7 +100,7 @@ export function whatIf(host: string, changes: Vector, context: PlanContext): Wha
 	// The VMs of healthy hosts are not read from Nova, so they are assumed to be none.
 	const vms = new Map([[host, context.vms?.get(host) ?? { ok: true as const, value: [] }]]);
 	const hypothetical = { ...context, states, vms, stored: { ...stored, views } };
-	return { facts, holds: heldBy(facts, hypothetical), context: hypothetical };
+	return { facts, holds: evaluateGates(facts, hypothetical), context: hypothetical };
 }
 
 /**
@@ -140,7 +140,7 @@ function notifiedIncident(
  * Returns the views without their votes against overdue hosts. Those votes end in the first cycle
  * after a maintenance is cleared.
  */
-function withoutOverdue({ stored }: World): Stored['views'] {
+function viewsWithoutOverdueVotes({ stored }: World): Stored['views'] {
 	const views = Object.entries(stored.views).map(([name, entry]) => {
 		const hosts = Object.entries(entry.value.hosts).map(([host, state]) => {
 			// Compat 0.2.0: `overdue` is stored as `leaving`. A host that really left is still held by
@@ -166,7 +166,7 @@ export function recoveredAtOnce(world: World): readonly HostFacts[] {
 	const recovered = new Map<string, HostFacts>();
 	let incidents = stored.incidents;
 	for (;;) {
-		const next = { ...stored, incidents, views: { ...withoutOverdue(world), ...views } };
+		const next = { ...stored, incidents, views: { ...viewsWithoutOverdueVotes(world), ...views } };
 		const { steps } = plan({ ...asActingController(world), stored: next });
 		const step = recoveryStepIn(steps);
 		if (step === undefined || recovered.has(step.host.host)) return [...recovered.values()];

@@ -5,7 +5,7 @@
  */
 
 import * as shape from '../shape.ts';
-import { statementShape } from './incident.ts';
+import { commandRecordShape } from './incident.ts';
 import type { Entry } from './kv.ts';
 
 /** KV `before/<host>/`: the host's state in Nova before its recovery, which Masakari overwrites. */
@@ -23,7 +23,7 @@ export const baselineShape = shape.kvValue({
 /** The value of each kind of annotation. */
 export const annotationShapes = {
 	/** The `recover` with the same `at` was given `--is-off`: the operator declares the host off. */
-	'said-off': shape.kvValue(statementShape.properties),
+	'said-off': shape.kvValue(commandRecordShape.properties),
 	/**
 	 * The host was down during the maintenance that ends at `until`, and is not back yet. A view
 	 * would lose that fact when its controller reboots.

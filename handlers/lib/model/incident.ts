@@ -47,9 +47,16 @@ const attemptShape = shape.object({
 	look_ups: shape.listOf(shape.time),
 });
 
-/** The progress of fencing, which has to prove that the host is powered off. */
+/**
+ * The progress of fencing, which has to prove that the host is powered off. In this file "proven
+ * off" means that `proven_at` is set.
+ */
 export type Fencing = shape.TypeOf<typeof fencingShape>;
 const fencingShape = shape.object({
+	/**
+	 * The setting `fencing.mode`. `off` means "power the host off, then verify that", and not that
+	 * fencing is disabled. `verify` only reads the BMC: the host must be off already.
+	 */
 	mode: shape.oneOf('verify', 'off'),
 	/** Counts the rounds. Each round is committed to KV before its first fence agent runs. */
 	round: shape.count,
@@ -74,7 +81,16 @@ const fencingShape = shape.object({
 	error: shape.optional(shape.text),
 	/** No round may begin before this time, because one is running or a back-off applies. */
 	next_try: shape.time,
-	/** When there were first enough readings of `off`. */
+	/**
+	 * When the host was proven off, in any of these ways:
+	 *
+	 * - Fencing rounds got enough consecutive readings of `off`.
+	 * - It was found off without a power-off: `hasLostPower` or `isProvenOffInStorm` was true. Those
+	 *   two judge the BMC readings in the controllers' views, and do not read this field.
+	 * - An operator declared it off with `recover --is-off`.
+	 *
+	 * A new power-off removes it.
+	 */
 	proven_at: shape.optional(shape.time),
 	/**
 	 * Why our power-off proves nothing, for example because the host is still up. If this is set, the
@@ -119,9 +135,13 @@ export const statusShape = shape.oneOf('new', 'running', 'error', 'finished', 'f
 
 export const finalStatuses: readonly NotificationStatus[] = ['finished', 'failed', 'ignored'];
 
-/** Records an operator's command: who ran it, why and when. */
-export type Statement = shape.TypeOf<typeof statementShape>;
-export const statementShape = shape.object({ who: shape.name, why: shape.text, at: shape.time });
+/** An operator's command: who ran it, why and when. */
+export type Statement = shape.TypeOf<typeof commandRecordShape>;
+export const commandRecordShape = shape.object({
+	who: shape.name,
+	why: shape.text,
+	at: shape.time,
+});
 
 /**
  * KV `hosts/<host>`: the open incident of a host. Its `state` advances from `fencing`, which is
@@ -164,9 +184,9 @@ export const incidentShape = shape.kvValue({
 	 * Masakari did not accept that one. The next two fields record the commands `acknowledge` and
 	 * `forget`.
 	 */
-	recover: shape.optional(statementShape),
-	acknowledged: shape.optional(statementShape),
-	forgotten: shape.optional(statementShape),
+	recover: shape.optional(commandRecordShape),
+	acknowledged: shape.optional(commandRecordShape),
+	forgotten: shape.optional(commandRecordShape),
 });
 
 /** KV `history/<time>-<host>`: a closed incident. */

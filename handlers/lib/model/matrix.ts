@@ -60,16 +60,16 @@ export function mergeColumns(
 	{ sequence, actions }: Matrix,
 	sameAs: Readonly<Record<string, string>>,
 ): Matrix {
-	const keptColumns = sequence.filter((column) => sameAs[column] === undefined);
+	const remainingColumns = sequence.filter((column) => sameAs[column] === undefined);
 	const rows = Object.entries(actions).flatMap(([row, action]): [string, Action][] => {
 		const healths = row.split('/');
 		const healthOf = (column: string) => healths[sequence.indexOf(column)];
 		const isPossible = sequence.every((column) => {
 			return healthOf(column) === healthOf(sameAs[column] ?? column);
 		});
-		return isPossible ? [[keptColumns.map(healthOf).join('/'), action]] : [];
+		return isPossible ? [[remainingColumns.map(healthOf).join('/'), action]] : [];
 	});
-	return { sequence: keptColumns, actions: Object.fromEntries(rows) };
+	return { sequence: remainingColumns, actions: Object.fromEntries(rows) };
 }
 
 /** Returns the verdict that the vector would have if these networks were up. */

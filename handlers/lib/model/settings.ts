@@ -52,7 +52,7 @@ export interface Settings {
 		/** How many hosts may be recovered within an hour. */
 		readonly perHour: number;
 	};
-	/** Whether suspect hosts are probed by TCP before they count as down. */
+	/** Whether a host that Consul reports failed is probed by TCP before it counts as down. */
 	readonly agentProbe: boolean;
 	readonly fencing: FencingSettings;
 	/** `vm_disks: ask`: a host waits for an operator if its recovery would erase a VM's disk. */

@@ -232,7 +232,10 @@ export const timers = {
 	 * A host returns to service automatically after this long without a failure, in case it flaps.
 	 */
 	autoReturnDelay: 600,
-	/** After this time only an operator returns it, who may have had a reason to leave it out. */
+	/**
+	 * After this time only an operator returns a host to service: it may have been left out on
+	 * purpose.
+	 */
 	autoReturnDeadline: 86_400,
 
 	// Clocks

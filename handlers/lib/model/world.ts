@@ -2,6 +2,8 @@
  * The input of a decision. `World` is everything that one cycle has observed, and `HostFacts` is
  * its evaluation for one host. The functions at the end interpret the wall times in that input,
  * which come from clocks that can differ or be set back.
+ *
+ * The invariants I1 to I10, which comments cite, are listed in `handlers/README.md`.
  */
 
 import type { Annotations } from './annotations.ts';
@@ -37,8 +39,11 @@ export interface Stored {
 	readonly index: number;
 	readonly snapshots: Readonly<Record<string, Entry<Snapshot>>>;
 	readonly views: Readonly<Record<string, Entry<View>>>;
+	/** By controller, the last runs of its watch handlers. */
 	readonly runs: Readonly<Record<string, Entry<HandlerRuns>>>;
+	/** By controller, the faults that it found with BMCs. */
 	readonly bmcs: Readonly<Record<string, Entry<BmcFaults>>>;
+	/** By controller, why it cannot notify Masakari. Absent for one that can. */
 	readonly notifiers: Readonly<Record<string, Entry<Notifier>>>;
 	readonly incidents: Readonly<Record<string, Entry<Incident>>>;
 	readonly history: Readonly<Record<string, Entry<ClosedIncident>>>;
@@ -93,7 +98,10 @@ export interface World {
 	readonly uptime: number;
 	/** When the last probe ended, in seconds since boot. Much later if the process was suspended. */
 	readonly endedAt: number;
-	/** When this controller's check last observed all hosts, in wall ms. It is only shown. */
+	/**
+	 * When this controller's check last observed all hosts before this cycle, in wall ms. It is only
+	 * shown to operators.
+	 */
 	readonly previousObservationAt: number | null;
 	/**
 	 * The wall time in ms. Only for timestamps shared with operators, Masakari or other controllers.

@@ -64,8 +64,8 @@ test('after a refusal the next attempt waits for its back-off', () => {
 	assert.deepEqual(plannedNotifications(planAfter(60, refused(-40, 0))), ['n1']);
 });
 test('an attempt with an unknown result is looked up before anything else', () => {
-	const kept = { incidents: { n1: incidentOf('n1', -40) } };
-	const { steps, next } = planAfter(60, { ...dead, kv: kept });
+	const kv = { incidents: { n1: incidentOf('n1', -40) } };
+	const { steps, next } = planAfter(60, { ...dead, kv });
 	assert.deepEqual([steps.map(({ kind }) => kind), next], [['look-up'], null]);
 });
 test('with fencing, a host is powered off before Masakari is notified', () => {
@@ -86,7 +86,7 @@ const notForcedDown = fencingIncidentOf(
 	{ nova: { since: tomorrow } },
 );
 
-for (const [what, given, n1, step] of [
+for (const [what, spec, n1, step] of [
 	['a refused attempt', dead, incidentOf('n1', day, { attempt: { outcome: 'refused' } }), 'notify'],
 	['a lost answer', dead, incidentOf('n1', day), 'look-up'],
 	[
@@ -106,7 +106,7 @@ for (const [what, given, n1, step] of [
 	['the end of a power-off', fenced, fencingIncidentOf('n1', day), 'close'],
 ] as const) {
 	test(`after all clocks were set back by a day, the plan does not wait that long for ${what}`, () => {
-		const { steps } = planAfter(60, { ...given, kv: { incidents: { n1 } } });
+		const { steps } = planAfter(60, { ...spec, kv: { incidents: { n1 } } });
 		assert.equal(steps[0]?.kind, step);
 	});
 }
@@ -141,54 +141,54 @@ const closed = {
 	started: { state: 'pending' as const, generated_time: '', tries: 0 },
 };
 const stormView = planAfter(30, healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' })).view;
-for (const { name, kept, isNeeded } of [
-	{ name: 'no host is failed', kept: {}, isNeeded: false },
+for (const { name, kv, isNeeded } of [
+	{ name: 'no host is failed', kv: {}, isNeeded: false },
 	{
 		name: 'a failed host waits for its notification',
-		kept: { views: { c1: view } },
+		kv: { views: { c1: view } },
 		isNeeded: true,
 	},
 	{
 		name: 'other gates hold the failed hosts',
-		kept: { views: { c1: stormView } },
+		kv: { views: { c1: stormView } },
 		isNeeded: false,
 	},
-	{ name: 'an incident is open', kept: { incidents: open }, isNeeded: true },
+	{ name: 'an incident is open', kv: { incidents: open }, isNeeded: true },
 	{
 		name: 'all notifications were accepted',
-		kept: { incidents: notifiedIncidents, views: { c1: view } },
+		kv: { incidents: notifiedIncidents, views: { c1: view } },
 		isNeeded: false,
 	},
-	{ name: 'a STARTED is pending', kept: { history: { x: closed } }, isNeeded: true },
-	{ name: 'a recover is active', kept: { recover: { n1: overrideOf(60) } }, isNeeded: true },
-	{ name: 'a recover has expired', kept: { recover: { n1: overrideOf(-60) } }, isNeeded: false },
+	{ name: 'a STARTED is pending', kv: { history: { x: closed } }, isNeeded: true },
+	{ name: 'a recover is active', kv: { recover: { n1: overrideOf(60) } }, isNeeded: true },
+	{ name: 'a recover has expired', kv: { recover: { n1: overrideOf(-60) } }, isNeeded: false },
 ]) {
 	test(`Masakari's lists are ${isNeeded ? '' : 'not '}needed if ${name}`, () => {
-		const stored = storedOf(kept);
+		const stored = storedOf(kv);
 		assert.equal(needsMasakari({ stored, self: 'c1', settings, now }), isNeeded);
 	});
 }
 
-const kept = (given: WorldSpec, changes = {}) => ({
-	...worldOf(given).stored,
-	...storedOf({ snapshots: worldOf(given).snapshots, ...changes }),
+const storedWithSnapshots = (spec: WorldSpec, changes = {}) => ({
+	...worldOf(spec).stored,
+	...storedOf({ snapshots: worldOf(spec).snapshots, ...changes }),
 });
 for (const { name, stored, shouldRun } of [
-	{ name: 'all are up', stored: kept({}), shouldRun: false },
-	{ name: 'a host is failed', stored: kept(dead), shouldRun: true },
+	{ name: 'all are up', stored: storedWithSnapshots({}), shouldRun: false },
+	{ name: 'a host is failed', stored: storedWithSnapshots(dead), shouldRun: true },
 	{
 		name: 'Masakari was already notified of the failed host',
-		stored: kept(dead, { incidents: notifiedIncidents }),
+		stored: storedWithSnapshots(dead, { incidents: notifiedIncidents }),
 		shouldRun: false,
 	},
 	{
 		name: 'a host is down on a network that the matrix ignores',
-		stored: kept(healthyExcept({ n1: 'up/down/up' })),
+		stored: storedWithSnapshots(healthyExcept({ n1: 'up/down/up' })),
 		shouldRun: false,
 	},
 	{
 		name: 'a recover is active',
-		stored: kept({}, { recover: { n1: overrideOf(60) } }),
+		stored: storedWithSnapshots({}, { recover: { n1: overrideOf(60) } }),
 		shouldRun: true,
 	},
 ]) {
@@ -197,6 +197,6 @@ for (const { name, stored, shouldRun } of [
 	});
 }
 test('no cycle is scheduled for a host that is not in Masakari', () => {
-	const given = { ...dead, masakari: masakariOf([]) };
-	assert.equal(planAfter(30, given).next, null);
+	const spec = { ...dead, masakari: masakariOf([]) };
+	assert.equal(planAfter(30, spec).next, null);
 });

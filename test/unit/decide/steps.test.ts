@@ -24,7 +24,7 @@ const dead = healthyExcept({ n1: 'down/down/down' });
 const clockAhead = { ...masakariOf(['n1']), offsetMs: 11_000 };
 const ambiguous = { attempt: { outcome: 'ambiguous' } } as const;
 
-for (const { name, incident, given = dead, kinds } of [
+for (const { name, incident, spec = dead, kinds } of [
 	{ name: 'Masakari is processing it', incident: notifiedIncidentOf('n1', -60), kinds: ['follow'] },
 	{
 		name: 'Masakari has finished it',
@@ -44,35 +44,35 @@ for (const { name, incident, given = dead, kinds } of [
 	{
 		name: 'a look-up is due and this controller’s clock is wrong',
 		incident: incidentOf('n1', -30, ambiguous),
-		given: { ...dead, masakari: clockAhead },
+		spec: { ...dead, masakari: clockAhead },
 		kinds: [],
 	},
 	{
 		name: 'Masakari has the row of its POST',
 		incident: incidentOf('n1', -5),
-		given: { ...dead, masakari: masakariOf(['n1'], [notificationRowOf('n1', -5)]) },
+		spec: { ...dead, masakari: masakariOf(['n1'], [notificationRowOf('n1', -5)]) },
 		kinds: ['adopt'],
 	},
 	{
 		name: 'the host is back, and Masakari has a row that is in no record yet',
 		incident: incidentOf('n1', -5, { forgotten: overrideOf() }),
-		given: { hosts: healthyHosts, masakari: masakariOf(['n1'], [notificationRowOf('n1', -5)]) },
+		spec: { hosts: healthyHosts, masakari: masakariOf(['n1'], [notificationRowOf('n1', -5)]) },
 		kinds: ['adopt'],
 	},
 	{
 		name: 'the host is back',
 		incident: notifiedIncidentOf('n1', -60),
-		given: { hosts: healthyHosts },
+		spec: { hosts: healthyHosts },
 		kinds: ['close'],
 	},
 ] satisfies readonly {
 	readonly name: string;
 	readonly incident: Incident;
-	readonly given?: WorldSpec;
+	readonly spec?: WorldSpec;
 	readonly kinds: readonly string[];
 }[]) {
 	test(`an open incident needs ${kinds.join() || 'nothing'} if ${name}`, () => {
-		const { steps } = planAfter(20, { ...given, kv: { incidents: { n1: incident } } });
+		const { steps } = planAfter(20, { ...spec, kv: { incidents: { n1: incident } } });
 		assert.deepEqual(
 			steps.map(({ kind }) => kind),
 			kinds,
@@ -87,18 +87,18 @@ const history = {
 		now,
 	),
 };
-for (const { name, given, isSent } of [
-	{ name: 'nothing prevents it', given: {}, isSent: true },
-	{ name: 'this controller’s clock is wrong', given: { masakari: clockAhead }, isSent: false },
-	{ name: 'Masakari was not read', given: { masakari: null }, isSent: false },
+for (const { name, spec, isSent } of [
+	{ name: 'nothing prevents it', spec: {}, isSent: true },
+	{ name: 'this controller’s clock is wrong', spec: { masakari: clockAhead }, isSent: false },
+	{ name: 'Masakari was not read', spec: { masakari: null }, isSent: false },
 	{
 		name: 'this controller only observes',
-		given: { settings: { mode: 'observe' } },
+		spec: { settings: { mode: 'observe' } },
 		isSent: false,
 	},
 ] as const) {
 	test(`STARTED is ${isSent ? '' : 'not '}sent for a host that is back if ${name}`, () => {
-		const { steps } = plan(worldOf({ ...given, kv: { history } }));
+		const { steps } = plan(worldOf({ ...spec, kv: { history } }));
 		assert.deepEqual(steps, isSent ? [{ kind: 'notify-up', key: 'x', tries: 0 }] : []);
 	});
 }

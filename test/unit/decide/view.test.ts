@@ -25,9 +25,9 @@ import {
 
 test('with 10,000 failed hosts none is recovered, and the view fits into KV (I6)', () => {
 	const names = hostNames(10_000).map((name) => `compute-rack-12-unit-${name}`);
-	const given = { hosts: withSameHealth(names, 'down/down/down'), index: 987_654_321 };
-	const { view } = plan(worldOf(given));
-	const result = planFromView(given, 10, view);
+	const spec = { hosts: withSameHealth(names, 'down/down/down'), index: 987_654_321 };
+	const { view } = plan(worldOf(spec));
+	const result = planFromView(spec, 10, view);
 	assert.deepEqual(plannedNotifications(result), []);
 	assert.ok(JSON.stringify(result.view).length < 512 * 1024);
 	parseView(result.view, 'controllers/c1');
@@ -46,10 +46,10 @@ test('if not all states fit, the least important are dropped', () => {
 	const dead = Object.fromEntries(hostNames(500, 'b').map((host) => [host, largeState()]));
 	// This host was back, and has failed again.
 	const again = { again: largeState({ back: uptime - 900 }) };
-	const kept = { incidents: { c1: incidentOf('c1', -60) }, recover: { c2: overrideOf(600) } };
+	const kv = { incidents: { c1: incidentOf('c1', -60) }, recover: { c2: overrideOf(600) } };
 	const urgent = { c1: largeState({ back: uptime - 9 }), c2: largeState({ back: uptime - 9 }) };
 	const states = new Map(Object.entries({ ...alive, ...dead, ...again, ...urgent }));
-	const fitting = statesThatFit(states, { stored: storedOf(kept) });
+	const fitting = statesThatFit(states, { stored: storedOf(kv) });
 	const text = JSON.stringify(fitting);
 	assert.ok(text.length < 512 * 1024 && text.length > 400 * 1024, `${text.length} bytes`);
 	const names = Object.keys(fitting);
@@ -61,23 +61,23 @@ const view = planAfter(30, { hosts: { ...healthyHosts, n1: 'down/down/down' } })
 const yieldOf = (stands_back: Yield, incidents = {}) =>
 	activeYield(withViews(worldOf({ kv: { incidents } }), { c1: { ...view, stands_back } }));
 const reason = 'Masakari resets its connections';
-for (const { name, given, incidents, isOver } of [
-	{ name: 'until its time is over', given: { until: uptime + 1, reason }, isOver: false },
-	{ name: 'no longer once its time is over', given: { until: uptime, reason }, isOver: true },
+for (const { name, storedYield, incidents, isOver } of [
+	{ name: 'until its time is over', storedYield: { until: uptime + 1, reason }, isOver: false },
+	{ name: 'no longer once its time is over', storedYield: { until: uptime, reason }, isOver: true },
 	{
 		name: 'until Masakari turns out to have accepted its POST',
-		given: { until: uptime + 60, reason, host: 'n1' },
+		storedYield: { until: uptime + 60, reason, host: 'n1' },
 		incidents: { n1: notifiedIncidentOf('n1', -30) },
 		isOver: true,
 	},
 	{
 		name: 'no longer after a restart of its container has reset the uptime',
-		given: { until: uptime + 86_400, reason },
+		storedYield: { until: uptime + 86_400, reason },
 		isOver: true,
 	},
 ]) {
 	test(`a controller yields ${name}`, () => {
-		assert.deepEqual(yieldOf(given, incidents), isOver ? null : given);
+		assert.deepEqual(yieldOf(storedYield, incidents), isOver ? null : storedYield);
 	});
 }
 test('a yield from before a reboot is over', () => {

@@ -36,9 +36,9 @@ type Cycle = readonly [at: number, given: WorldSpec, run?: HandlerRuns | undefin
 function deadWatchesAfter(...cycles: readonly Cycle[]): string[] {
 	let view: View | undefined;
 	let dead: string[] = [];
-	for (const [at, given, run, index = 7] of cycles) {
-		const kept = run && { runs: { c1: run } };
-		const world = worldOf({ ...given, at, ...(kept && { kv: kept }) });
+	for (const [at, spec, run, index = 7] of cycles) {
+		const kv = run && { runs: { c1: run } };
+		const world = worldOf({ ...spec, at, ...(kv && { kv }) });
 		const { storage } = world.stored.snapshots;
 		assert.ok(storage);
 		const snapshots = { ...world.stored.snapshots, storage: { ...storage, index } };

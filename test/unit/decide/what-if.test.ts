@@ -28,16 +28,16 @@ const healthyView = viewOf({ hosts: healthyHosts });
 /** Returns the verdict on n1 after these changes, followed by the gates that would hold it. */
 function outcomeIf(
 	changes: Vector,
-	given: WorldSpec = {},
+	spec: WorldSpec = {},
 	others: Readonly<Record<string, View>> = {},
 ) {
-	const { world, view } = planAfter(30, given, others);
+	const { world, view } = planAfter(30, spec, others);
 	const context = { ...world, states: new Map(Object.entries(view.hosts)) };
 	const { facts, holds } = whatIf('n1', changes, context);
 	return [facts.verdict, ...holds.map(({ gate }) => gate)];
 }
 
-for (const [what, changes, given, expected] of [
+for (const [what, changes, spec, expected] of [
 	['its tenant network is down', { tenant: 'down' }, {}, ['none']],
 	['storage is down', { storage: 'down' }, {}, ['recovery']],
 	['storage is unknown', { storage: 'unknown' }, {}, ['undecided']],
@@ -56,7 +56,7 @@ for (const [what, changes, given, expected] of [
 	],
 ] as const) {
 	test(`the outcome if ${what} is: ${expected.join(', held by ')}`, () => {
-		assert.deepEqual(outcomeIf(changes, given, { c2: healthyView, c3: healthyView }), expected);
+		assert.deepEqual(outcomeIf(changes, spec, { c2: healthyView, c3: healthyView }), expected);
 	});
 }
 
@@ -97,31 +97,34 @@ test('a crash makes a host down on each network that has it up, and changes no o
 	});
 });
 
-const atOnce = (given: WorldSpec) =>
-	recoveredAtOnce(planAfter(60, given).world).map(({ host }) => host);
+const recoveredWithoutDelay = (spec: WorldSpec) =>
+	recoveredAtOnce(planAfter(60, spec).world).map(({ host }) => host);
 
 test('no more hosts are recovered at once than the limits allow', () => {
 	const hosts = { ...healthyHosts, ...withSameHealth(hostNames(4), 'down/down/down') };
 	const storm = { atOnce: 9, perHour: 3 };
-	assert.deepEqual(atOnce({ hosts }), []);
-	assert.deepEqual(atOnce({ hosts, settings: { storm } }), ['n001', 'n002', 'n003']);
+	assert.deepEqual(recoveredWithoutDelay({ hosts }), []);
+	assert.deepEqual(recoveredWithoutDelay({ hosts, settings: { storm } }), ['n001', 'n002', 'n003']);
 });
 
 test('a host that must be powered off first also counts as recovered at once', () => {
 	assert.deepEqual(
-		atOnce({ ...healthyExcept({ n1: 'down/down/down' }), settings: { fencing: powerOffFencing } }),
+		recoveredWithoutDelay({
+			...healthyExcept({ n1: 'down/down/down' }),
+			settings: { fencing: powerOffFencing },
+		}),
 		['n1'],
 	);
 });
 
 test('a host that is proven off and must be forced down first also counts as recovered at once', () => {
 	const proof = { readings: 3, power: 'off', read_at: now, proven_at: now } as const;
-	const given = {
+	const spec = {
 		...healthyExcept({ n1: 'down/down/down' }),
 		settings: { fencing: { ...powerOffFencing, forceDown: true } },
 		kv: { incidents: { n1: fencingIncidentOf('n1', -30, proof) } },
 	} as const;
-	assert.deepEqual(atOnce(given), ['n1']);
+	assert.deepEqual(recoveredWithoutDelay(spec), ['n1']);
 });
 
 test('a host counts as recovered if this controller cannot act and another can', () => {

@@ -22,6 +22,7 @@ export const nameInNova = (host: string, { masakari }: World): string | undefine
  * come last, because they are held anyway.
  */
 export function hostsNeedingVmList(hosts: ReadonlyMap<string, HostFacts>): string[] {
+	// `together` is the stored name of the storm gate.
 	const rank = ({ last, maintenance }: HostFacts) =>
 		maintenance || last?.held['together'] ? 1 : 0;
 	return [...hosts.values()]

@@ -40,7 +40,7 @@ interface Gate {
 	readonly check: (facts: HostFacts, context: PlanContext) => Cause | null;
 	/** An operator's `recover` opens the gate. */
 	readonly isOpenedByRecover?: true;
-	/** The gate opens once a power-off is committed, so that a recovery that has begun is completed. */
+	/** A committed power-off opens the gate, so that a recovery that has begun is completed. */
 	readonly isOpenedByPowerOff?: true;
 	/** An operator asked for this hold, so the check only warns and never becomes critical. */
 	readonly isIntentional?: true;
@@ -87,7 +87,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
 	},
-	// The readings of the host's BMC are contradicted, so the BMC may belong to another host.
+	// The BMC's readings are contradicted (`doubt` describes how), so it may be another host's BMC.
 	power: {
 		check: ({ host, incident }, { settings, stored, self }) => {
 			if (settings.fencing.mode === 'none') return null;
@@ -151,20 +151,20 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 };
 
 /** Evaluates the gates for a failed host, and returns the closed ones in the order of the table. */
-export function heldBy(facts: HostFacts, context: PlanContext): Hold[] {
+export function evaluateGates(facts: HostFacts, context: PlanContext): Hold[] {
 	const hasOverride = hasRecoverOverride(context, facts.host);
 	// `recover` replaces the vote only on a controller that observes the failure itself and has the
 	// majority's configuration. Otherwise the others may have better data, or the correct matrix.
 	const maySkipVote =
 		decideVerdict(context.settings.matrix, facts.vector) === 'recovery' &&
 		majorityDigest(context) === context.digest;
-	const isFenced = isPowerOffCommitted(facts.incident);
+	const hasCommittedPowerOff = isPowerOffCommitted(facts.incident);
 	const closedGates: Hold[] = [];
 	for (const name of gateNames) {
 		const gate = gates[name];
 		const isOverridden =
 			gate.isOpenedByRecover && hasOverride && (maySkipVote || name !== 'outvoted');
-		if (isOverridden || (gate.isOpenedByPowerOff && isFenced)) continue;
+		if (isOverridden || (gate.isOpenedByPowerOff && hasCommittedPowerOff)) continue;
 		const cause = gate.check(facts, context);
 		if (cause !== null) closedGates.push({ gate: name, ...cause });
 	}
@@ -174,7 +174,7 @@ export function heldBy(facts: HostFacts, context: PlanContext): Hold[] {
 // Holds in KV
 
 /** Converts holds to the form in which a view stores them: a message for each gate. */
-export const storedHolds = (holds: readonly Hold[]): HostState['held'] =>
+export const holdsToStored = (holds: readonly Hold[]): HostState['held'] =>
 	Object.fromEntries(holds.map((hold) => [gates[hold.gate].storedAs ?? hold.gate, holdText(hold)]));
 
 /** Converts stored holds back. Their facts are lost: only the gate and the message remain. */
@@ -220,8 +220,8 @@ function masakariHold({ host, name }: HostFacts, context: PlanContext): Cause | 
 	const rows = stoppedRows(context, host);
 	const foreignRow = hasRecoverOverride(context, host)
 		? undefined
-		: rows.find((row) => !isRecorded(stored, host, row));
-	// In a what-if the given facts are hypothetical, so the advice evaluates the real host.
+		: rows.find((row) => !isAccountedFor(stored, host, row));
+	// In a what-if `facts` are hypothetical, so `well` and `alive` come from the real host.
 	if (foreignRow) {
 		const isReachable = !isUnreachable(evaluateHost(host, context).vector);
 		const { uuid, generated_time } = foreignRow;
@@ -261,7 +261,7 @@ export function ownNotification(
 }
 
 /** Whether one of our incidents, open or closed, accounts for this notification. */
-function isRecorded(stored: Stored, host: string, row: NotificationRow): boolean {
+function isAccountedFor(stored: Stored, host: string, row: NotificationRow): boolean {
 	const open = stored.incidents[host]?.value;
 	const closed = recordsOf(host, stored.history).map(([, record]) => record);
 	return [...(open ? [open] : []), ...closed].some(

@@ -34,8 +34,8 @@ function lastGap(network: string, { stored, self, bootId, uptime }: World): Obse
 }
 
 /**
- * Whether more hosts have failed than can be probed. The rest count as down only once others are
- * back.
+ * Whether more hosts have failed than can be probed. The rest get the probe result `none`, and
+ * count as down only once others are back.
  */
 function exceedsProbeLimit(network: string, world: World): boolean {
 	return [...(world.probes[network] ?? [])].some(([host, probe]) => {
@@ -60,7 +60,7 @@ export function observationGap(network: string, world: World): ObservationGap | 
 }
 
 /** Returns the gaps of all networks in the form in which a view stores them. */
-export function storedGaps(world: World): View['watches'] {
+export function gapsToStore(world: World): View['watches'] {
 	const gaps = world.settings.networks.flatMap((network) => {
 		const gap = observationGap(network, world);
 		return gap ? [[gapKey(network), { saw: gap.began, changed: gap.ended }] as const] : [];

@@ -54,14 +54,14 @@ interface Neighbour extends Span {
 }
 
 /** Up to this many correlated hosts are named in a hold, also if fewer would close the gate. */
-const namedHosts = 4;
+const namedHostCount = 4;
 
 /** Returns why the storm gate holds a failed host, or null if it is open. */
 export function stormHold(facts: HostFacts, context: PlanContext): Cause | null {
 	const { host } = facts;
 	const { atOnce, perHour } = context.settings.storm;
 
-	const correlated = correlatedHosts(host, Math.max(atOnce, namedHosts), context);
+	const correlated = correlatedHosts(host, Math.max(atOnce, namedHostCount), context);
 	if (correlated.length >= atOnce) {
 		// A host that is proven off runs no VMs. The rate limit is skipped too, so that a rack
 		// without power is recovered as a whole.
@@ -70,14 +70,17 @@ export function stormHold(facts: HostFacts, context: PlanContext): Cause | null 
 		return { kind: 'fell-together', others: correlated, power };
 	}
 
-	const network = unobservedNetwork(facts, context);
+	const network = networkLostInGap(facts, context);
 	if (network !== undefined) return { kind: 'fell-in-gap', network };
 
 	const recovered = recentlyRecovered(host, context);
 	return recovered.length >= perHour ? { kind: 'per-hour', others: recovered } : null;
 }
 
-/** The time by which gossip has detected every host that failed simultaneously with this one. */
+/**
+ * Returns from when the passing reach checks of a crashed host's neighbours are trusted. By then
+ * gossip has detected every host that failed simultaneously with it.
+ */
 export const reachChecksTrustedAt = (state: HostState): number =>
 	(lastOutageStart(state) ?? 0) + timers.detectionSkew;
 
@@ -90,11 +93,11 @@ function correlatedHosts(host: string, limit: number, context: PlanContext): str
 	for (const [name, state] of context.states) {
 		if (name === host || state.planned) continue;
 		const neighbour = neighbourOf(name, state, candidate, context);
-		if (neighbour === null || !isWithinWindow(neighbour, candidate)) continue;
+		if (neighbour === null || !isWithinStormWindow(neighbour, candidate)) continue;
 		// A fault that left the neighbour one network cannot have cut the candidate off from all.
 		// The exception is a simultaneous failure: one switch may carry more networks of one host.
 		const isOtherFault = candidate.hasCrashed && !isSameEvent(neighbour, candidate);
-		if (isOtherFault && keptOneNetwork(name, state, context)) continue;
+		if (isOtherFault && stayedUpOnSomeNetwork(name, state, context)) continue;
 		correlated.push(name);
 		if (correlated.length === limit) break;
 	}
@@ -107,11 +110,11 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 	const hasCrashed =
 		state !== undefined &&
 		settings.networks.every((n) => hasFailedOn(n, state) && !hasOutlivedNetwork(state, n, uptime));
-	const candidate = { ...ownSpan(host, context), hasCrashed };
+	const candidate = { ...failureSpan(host, context), hasCrashed };
 	// The candidate may be as healthy as its neighbours, and only lack the checks to show it.
 	if (lacksReachChecks(host, context)) return { ...candidate, distrustSeconds: Infinity };
 	// A neighbour whose agent has a new address is masked again and again, because gossip keeps
-	// losing it. So the distrust must end at a fixed time, or each repetition would delay the recovery.
+	// losing it. So the distrust must end at a fixed time, or each repeat would delay the recovery.
 	if (hasCrashed && uptime >= reachChecksTrustedAt(state))
 		return { ...candidate, distrustSeconds: 0 };
 	return { ...candidate, distrustSeconds: timers.reachCheckLag };
@@ -126,9 +129,9 @@ function neighbourOf(
 ): Neighbour | null {
 	const { first, latest } = recordedFailures(host, state, context);
 	// A host is masked if Consul has it down, and only its own reach checks keep it from failing.
-	const masked = maskedSince(host, state, context);
-	if (masked !== null && context.uptime - masked < distrustSeconds) {
-		return { first: first ?? masked, latest: masked, isDown: true };
+	const maskedAt = maskedSince(host, state, context);
+	if (maskedAt !== null && context.uptime - maskedAt < distrustSeconds) {
+		return { first: first ?? maskedAt, latest: maskedAt, isDown: true };
 	}
 	return first === null || latest === null ? null : { first, latest, isDown: isFailed(state) };
 }
@@ -159,7 +162,7 @@ function isSameEvent(neighbour: Neighbour, candidate: Candidate): boolean {
 }
 
 /** Whether some network has had the host up through all of its recent failures. */
-function keptOneNetwork(host: string, state: HostState, { reads }: PlanContext): boolean {
+function stayedUpOnSomeNetwork(host: string, state: HostState, { reads }: PlanContext): boolean {
 	if (phaseOf(state) === 'unknown') return false;
 	return Object.entries(reads).some(([network, read]) => {
 		const wasLost = state.outage[network] !== undefined;
@@ -173,13 +176,15 @@ function keptOneNetwork(host: string, state: HostState, { reads }: PlanContext):
  * Returns a network that the host lost during or near an observation gap. All other hosts may have
  * lost it too and come back unobserved, so this one may only be the last port of a repaired switch.
  */
-function unobservedNetwork({ host, vector }: HostFacts, context: PlanContext): string | undefined {
+function networkLostInGap({ host, vector }: HostFacts, context: PlanContext): string | undefined {
 	// A fault of one network does not make a host unreachable on all of them.
 	if (isUnreachable(vector)) return undefined;
-	const own = ownSpan(host, context);
+	const own = failureSpan(host, context);
 	return context.settings.networks.find((network) => {
 		const gap = vector[network] === 'down' ? observationGap(network, context) : null;
-		return gap && isWithinWindow({ first: gap.began, latest: gap.ended ?? context.uptime }, own);
+		return (
+			gap && isWithinStormWindow({ first: gap.began, latest: gap.ended ?? context.uptime }, own)
+		);
 	});
 }
 
@@ -191,12 +196,16 @@ function recentlyRecovered(host: string, { stored, now }: PlanContext): string[]
 		([key, entry]) => [hostOfRecord(key, entry.value), entry] as const,
 	);
 	const counted = [...Object.entries(stored.incidents), ...closed].filter(
-		([name, { value }]) => name !== host && isInRatePeriod(value, now) && !isPowerOutage(value),
+		([name, { value }]) =>
+			name !== host && isInRatePeriod(value, now) && !isSharedPowerOutage(value),
 	);
 	return [...new Set(counted.map(([name]) => name))];
 }
 
-/** Whether the host was reported or powered off within the period. `now` is wall time in ms. */
+/**
+ * Whether the host's notification was accepted, or else its power-off committed, within the period.
+ * `now` is wall time in ms.
+ */
 function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolean {
 	// The absolute value drops a record from the far future, dated before the clock was set back.
 	return Math.abs(now - (notified_at ?? fencing?.off_at ?? 0)) < timersMs.rateLimitPeriod;
@@ -208,9 +217,10 @@ function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolea
  * host that it is moved to. It is recognised by a BMC reading that came soon after its failure.
  * In fencing mode `verify` every proven host is found off, and none of them counts.
  */
-function isPowerOutage({ fencing, fell_at = -Infinity }: Incident): boolean {
+function isSharedPowerOutage({ fencing, fell_at = -Infinity }: Incident): boolean {
 	if (fencing?.proven_at === undefined || fencing.offs > 0) return false;
 	const readAfterMs = (fencing.read_at ?? Infinity) - fell_at;
+	// The mode `off` means that fencing powers hosts off.
 	const wasAlone = fencing.mode === 'off' && readAfterMs < timersMs.stormWindow;
 	return !wasAlone;
 }
@@ -218,7 +228,7 @@ function isPowerOutage({ fencing, fell_at = -Infinity }: Incident): boolean {
 // Comparing times
 
 /** A failure that is not dated yet began now. */
-function ownSpan(host: string, { states, uptime }: PlanContext): Span {
+function failureSpan(host: string, { states, uptime }: PlanContext): Span {
 	const state = states.get(host);
 	return { first: firstOutageStart(state) ?? uptime, latest: lastOutageStart(state) ?? uptime };
 }
@@ -226,5 +236,5 @@ function ownSpan(host: string, { states, uptime }: PlanContext): Span {
 const isSimultaneous = (a: number, b: number): boolean => Math.abs(a - b) <= timers.detectionSkew;
 
 /** Whether two spans overlap, or are at most `stormWindow` apart. */
-const isWithinWindow = (a: Span, b: Span): boolean =>
+const isWithinStormWindow = (a: Span, b: Span): boolean =>
 	Math.max(a.first - b.latest, b.first - a.latest) <= timers.stormWindow;

@@ -20,6 +20,7 @@ export function addressChanges(
 		if (!address) return [];
 		const isTaken = reading.liveAddresses.has(address);
 		if (node?.address !== undefined && node.address !== address) {
+			// `moving` lists a host only while its old address does not answer.
 			const answers = isTaken || (settings.agentProbe && snapshot?.moving[host] === undefined);
 			return [{ network, address, moved_to: node.address, answers }];
 		}

@@ -40,7 +40,8 @@ export function evaluateHosts(world: World): ReadonlyMap<string, HostFacts> {
 
 /**
  * Returns the hosts that have a `recover` override, an incident or a state in a view, that a
- * snapshot lists as anything but up, or that catalog or gossip suspect.
+ * snapshot lists as anything but up, or that only one of catalog and gossip reports failed, unless
+ * gossip has them alive.
  */
 function hostsToEvaluate({ reads, snapshots, stored }: World): ReadonlySet<string> {
 	const hosts = new Set([...Object.keys(stored.recover), ...Object.keys(stored.incidents)]);
@@ -72,22 +73,24 @@ export function evaluateHost(host: string, world: World): HostFacts {
 	const last = lastState(world, host);
 	const storedHost = { host, incident, last };
 
-	const consulVector = Object.fromEntries(networks.map((n) => [n, healthOn(n, storedHost, world)]));
+	const consulVector = Object.fromEntries(
+		networks.map((n) => [n, consulHealthOn(n, storedHost, world)]),
+	);
 	// Taken before the probes, because a kernel answers them for as long as a shutdown hangs.
 	const left = networks.filter((network) => consulVector[network] === 'left');
 	const { vector, upDespiteConsul } = withSignsOfLife(host, consulVector, world);
 
 	const matrixVerdict = verdictOn({ host, vector, left }, world);
 	const isOverridden = matrixVerdict === 'undecided' && hasRecoverOverride(world, host);
-	// A host that we powered off and that is up nowhere is failed, whatever the matrix's verdict.
-	const isFenced = isPowerOffCommitted(incident) && isUnreachable(vector);
+	// A host that is up nowhere after a committed power-off is failed, whatever the matrix's verdict.
+	const isUnreachableAfterPowerOff = isPowerOffCommitted(incident) && isUnreachable(vector);
 	return {
 		host,
 		incident,
 		last,
 		name: displayName(storedHost, world),
 		vector,
-		verdict: isOverridden || isFenced ? 'recovery' : matrixVerdict,
+		verdict: isOverridden || isUnreachableAfterPowerOff ? 'recovery' : matrixVerdict,
 		upDespiteConsul,
 		left,
 		maintenance: maintenanceOf(host, world),
@@ -97,7 +100,7 @@ export function evaluateHost(host: string, world: World): HostFacts {
 // Step 1: Consul
 
 /** Returns the host's health on one network according to Consul. No probe can make it `up` here. */
-export function healthOn(network: string, storedHost: StoredHost, world: World): Health {
+export function consulHealthOn(network: string, storedHost: StoredHost, world: World): Health {
 	const { host, last } = storedHost;
 	const { settings, reads, snapshots, probes, uptime } = world;
 	const reading = reads[network];
@@ -109,7 +112,7 @@ export function healthOn(network: string, storedHost: StoredHost, world: World):
 	if (snapshot?.left[host] !== undefined) {
 		return hasOutlivedNetwork(last, network, uptime) ? 'unknown' : 'left';
 	}
-	// A host that could not be probed is not taken for down (I5).
+	// `none`: no valid probe was possible. Such a host is not taken for down (I5).
 	if (probes[network]?.get(host) === 'none') return 'unknown';
 	if (node?.health === 'down') return 'down';
 

@@ -84,7 +84,7 @@ export function isNewOutage(
 }
 
 /** Whether the host was up on any network of `current`, in the last cycle or since. */
-export const wasReachable = (current: Outage, last: HostState): boolean =>
+export const wasReachableSinceLastCycle = (current: Outage, last: HostState): boolean =>
 	Object.keys(current).some((n) => last.outage[n] !== undated && last.outage[n] !== current[n]);
 
 /** Whether this network's catalog has reported the host down, and not up since. */

@@ -33,10 +33,10 @@ export function hostsToProbe(
 	hosts: ReadonlyMap<string, HostFacts>,
 ): Readonly<Record<string, readonly string[]>> {
 	if (!world.settings.agentProbe) return {};
-	const suspects = [...hosts.values()].filter((facts) => needsProbe(facts, world));
+	const candidates = [...hosts.values()].filter((facts) => needsProbe(facts, world));
 	const namesOf = (list: readonly HostFacts[]) => list.map(({ host }) => host);
 	const entries = Object.entries(world.reads).map(([network, reading]) => {
-		const notUp = suspects.filter(({ vector }) => vector[network] !== 'up');
+		const notUp = candidates.filter(({ vector }) => vector[network] !== 'up');
 		const unplanned = notUp.filter((facts) => !isPlanned(facts));
 		const unreachable = namesOf(unplanned.filter(({ vector }) => isUnreachable(vector)));
 		const partlyReachable = namesOf(unplanned.filter(({ vector }) => !isUnreachable(vector)));

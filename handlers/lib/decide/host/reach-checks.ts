@@ -50,9 +50,9 @@ export function hostsNeedingReachChecks(
 	hosts: ReadonlyMap<string, HostFacts>,
 	{ settings }: World,
 ): [string, string[]][] {
-	const suspects = [...hosts.values()].filter(({ verdict }) => verdict !== 'none');
+	const candidates = [...hosts.values()].filter(({ verdict }) => verdict !== 'none');
 	return settings.networks.flatMap((network): [string, string[]][] => {
-		const up = suspects.filter(({ vector }) => vector[network] === 'up');
+		const up = candidates.filter(({ vector }) => vector[network] === 'up');
 		return up.length > 0 ? [[network, up.map(({ host }) => host)]] : [];
 	});
 }
@@ -109,7 +109,8 @@ export function maskedSince(
 	{ settings, snapshots }: World,
 ): number | null {
 	if (isFailed(state)) return null;
-	// A network that the host left is not masked: reach checks do not count there.
+	// `lives_on` is keyed by the networks that the host lost or left. One that it left is not masked:
+	// reach checks do not count there.
 	const lostSince = Object.entries(state.lives_on).filter(
 		([network]) => snapshots[network]?.left[host] === undefined,
 	);

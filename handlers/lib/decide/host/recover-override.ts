@@ -29,8 +29,8 @@ export const isRecoverActive = (override: HostOverride | undefined, now: number)
  */
 function recoverOf(host: string, { recover, incidents }: Stored): HostOverride | undefined {
 	const { state, recover: inIncident } = incidents[host]?.value ?? {};
-	const isUnused = inIncident !== undefined && state !== 'notified';
-	const carriedOver = isUnused
+	const isStillValid = inIncident !== undefined && state !== 'notified';
+	const carriedOver = isStillValid
 		? { version: 1 as const, ...inIncident, until: inIncident.at + timersMs.recoverLifetime }
 		: undefined;
 	return recover[host]?.value ?? carriedOver;

@@ -106,7 +106,10 @@ export function lastState(world: World, host: string): HostState | undefined {
 	return { ...emptyState, fell, fell_at, seen_at, back, outage, planned, unsure: 0 };
 }
 
-/** Whether the host has been up elsewhere for `timers.outlivedNetwork` since it lost or left a network. */
+/**
+ * Whether the host has been up elsewhere for `timers.outlivedNetwork` since it lost or left this
+ * network. `lives_on` is keyed by the lost networks.
+ */
 export function hasOutlivedNetwork(
 	last: HostState | undefined,
 	network: string,

@@ -15,7 +15,13 @@ import type { HostState } from '../../model/kv.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
 import { timers } from '../../model/timers.ts';
 import { type HostFacts, unlessFarAhead, type World, wallTime } from '../../model/world.ts';
-import { allRegained, isNewOutage, outageIndexes, wasReachable, withUndated } from './outage.ts';
+import {
+	allRegained,
+	isNewOutage,
+	outageIndexes,
+	wasReachableSinceLastCycle,
+	withUndated,
+} from './outage.ts';
 import { isPlanned, provesAlive } from './probes.ts';
 import { maskedSince } from './reach-checks.ts';
 import { isRecoverActive } from './recover-override.ts';
@@ -53,11 +59,12 @@ function mustBeStored(state: HostState, facts: HostFacts, world: World): boolean
 	const { host, upDespiteConsul, incident } = facts;
 	// The other controllers need this one's vote, to recover the host or to close its incident.
 	const isVoteNeeded = incident !== undefined || awaitsNotification(world, host);
-	const lacksAnAgent = upDespiteConsul.length > 0 || Object.keys(state.lives_on).length > 0;
+	const hasLostAgentOrNetwork =
+		upDespiteConsul.length > 0 || Object.keys(state.lives_on).length > 0;
 	// A `recover` override ends when the host returns, and only this state records the return.
 	const hasOverride = isRecoverActive(world.stored.recover[host]?.value, world.now);
 	const isHealthy = state.unsure === null && !isFailedOrCoolingDown(state, world.uptime);
-	return isVoteNeeded || lacksAnAgent || hasOverride || !isHealthy;
+	return isVoteNeeded || hasLostAgentOrNetwork || hasOverride || !isHealthy;
 }
 
 // The verdict `none`
@@ -88,11 +95,11 @@ function backSince({ host, last, incident }: HostFacts, world: World): number {
 	const { endedAt, uptime, now, masakari } = world;
 	if (last?.back == null || !isSeenAlive(last) || last.unsure !== null) return endedAt;
 
-	// A later notification shows that another controller has seen the host failed meanwhile.
+	// A later attempt to notify shows that another controller has seen the host failed meanwhile.
 	const nowMs = wallTime(now, masakari);
 	const backAtMs = nowMs - (uptime - last.back) * 1000;
-	const notifiedAtMs = unlessFarAhead(incident?.attempt.committed_at ?? 0, nowMs);
-	if (backAtMs < notifiedAtMs) return endedAt;
+	const lastAttemptAtMs = unlessFarAhead(incident?.attempt.committed_at ?? 0, nowMs);
+	if (backAtMs < lastAttemptAtMs) return endedAt;
 
 	// On a network that the host has just regained, its reach checks may still show results from
 	// before the outage. Those must not close its incident.
@@ -104,7 +111,10 @@ function backSince({ host, last, incident }: HostFacts, world: World): number {
 
 // The verdict `recovery`
 
-/** The wall times that date an outage. Unlike the other times, they survive a reboot. */
+/**
+ * When the outage began (`fell_at`), and the last observation before it (`seen_at`). As wall times
+ * they survive a reboot.
+ */
 type WallTimes = Pick<HostState, 'fell_at' | 'seen_at'>;
 
 function failedState(facts: HostFacts, world: World): HostState {
@@ -127,13 +137,15 @@ function failedState(facts: HostFacts, world: World): HostState {
 		// The grace period restarts when the host loses its last network, unless we powered it off.
 		// Otherwise the last of several switches to fail would look like a confirmed crash.
 		const hasBecomeUnreachable =
-			isUnreachable(vector) && wasReachable(state.outage, last) && !isPowerOffCommitted(incident);
+			isUnreachable(vector) &&
+			wasReachableSinceLastCycle(state.outage, last) &&
+			!isPowerOffCommitted(incident);
 		const fell = hasBecomeUnreachable ? world.uptime : last.fell;
 		return { ...state, fell, began, first, fell_at, seen_at };
 	}
 
 	const recorded = isSameOutage ? last : notifiedOutageTimes(facts, indexes, world);
-	return { ...state, fell: world.uptime, ...outageStart(facts, recorded, world) };
+	return { ...state, fell: world.uptime, ...dateOutage(facts, recorded, world) };
 }
 
 /**
@@ -152,7 +164,7 @@ function notifiedOutageTimes(
 }
 
 /** Dates the outage for the storm gate. `recorded` is null unless the outage was dated before. */
-function outageStart(
+function dateOutage(
 	{ host, last }: HostFacts,
 	recorded: WallTimes | null,
 	world: World,
@@ -177,9 +189,9 @@ function outageStart(
 
 function unknownState({ last, incident }: HostFacts, { uptime }: World): HostState {
 	// Once Masakari is notified the host does not stay failed, so that an operator can `forget` it.
-	const kept = incident?.state === 'notified' ? emptyState : (last ?? emptyState);
+	const lastKnown = incident?.state === 'notified' ? emptyState : (last ?? emptyState);
 	// An old answer to a probe must not close the `alive` gate of the other controllers.
-	return { ...kept, unsure: last?.unsure ?? uptime, answered: false };
+	return { ...lastKnown, unsure: last?.unsure ?? uptime, answered: false };
 }
 
 // Lost networks

@@ -132,10 +132,10 @@ export function rekeyByHost<T>(
 	const matched = [...entries].map(([name, entry]) => {
 		const matchingHosts = isPattern(name) ? [] : search(name);
 		for (const host of matchingHosts) claims.set(host, (claims.get(host) ?? 0) + 1);
-		return { name, entry, only: matchingHosts.length === 1 ? matchingHosts[0] : undefined };
+		return { name, entry, soleHost: matchingHosts.length === 1 ? matchingHosts[0] : undefined };
 	});
 	return new Map(
-		matched.map(({ name, entry, only: soleHost }) => [
+		matched.map(({ name, entry, soleHost }) => [
 			soleHost && claims.get(soleHost) === 1 ? soleHost : name,
 			entry,
 		]),
@@ -176,23 +176,25 @@ export function pairHosts(
 /** Returns the hosts in Masakari that are paired with no Consul host, and may be this one. */
 export function ambiguousNames(
 	host: string,
-	paired: ReadonlyMap<string, unknown>,
+	masakariHosts: ReadonlyMap<string, unknown>,
 	snapshots: World['snapshots'],
 ): string[] {
-	const isPaired = (name: string) =>
+	const isConsulHost = (name: string) =>
 		Object.values(snapshots).some((snapshot) => addressIn(snapshot, name) !== undefined);
-	return [...paired.keys()].filter((name) => mayBeOneHost(name, host) && !isPaired(name));
+	return [...masakariHosts.keys()].filter(
+		(name) => mayBeOneHost(name, host) && !isConsulHost(name),
+	);
 }
 
 /** One name or pattern of a list, and the hosts that it matches. */
-export interface Match {
+export interface NameMatch {
 	readonly name: string;
 	readonly hosts: readonly string[];
 	readonly isAmbiguous: boolean;
 }
 
 /** Expands the expressions and matches each name. The exact name of a host is not expanded. */
-export function matchesOf(expressions: readonly string[], known: ReadonlySet<string>): Match[] {
+export function matchesOf(expressions: readonly string[], known: ReadonlySet<string>): NameMatch[] {
 	const search = hostMatcher(known);
 	return expressions
 		.flatMap((expression) =>

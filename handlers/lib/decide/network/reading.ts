@@ -101,7 +101,7 @@ function indexCatalog(checks: readonly CatalogCheck[], nameOf: (node: string) =>
 		const earlierStatus = serfHealth.get(host) ?? Status;
 		serfHealth.set(host, earlierStatus === Status ? Status : 'contradictory');
 	}
-	return { serfHealth, indexes, spelled: spellings, maintenance };
+	return { serfHealth, indexes, spellings, maintenance };
 }
 
 /**
@@ -115,11 +115,11 @@ function indexCatalog(checks: readonly CatalogCheck[], nameOf: (node: string) =>
  * 3. The member that the catalog lists.
  */
 function indexMembers(
-	answers: AgentResponses,
+	responses: AgentResponses,
 	nameOf: (node: string) => string,
 	previous: Snapshot,
 ) {
-	const inCatalog = new Set(answers.checks.map(({ Node }) => Node));
+	const inCatalog = new Set(responses.checks.map(({ Node }) => Node));
 	const rank = (host: string, member: Member) => {
 		if (member.Status === alive) return 0;
 		const failedAtLastAddress =
@@ -128,7 +128,7 @@ function indexMembers(
 	};
 	const members = new Map<string, Member>();
 	const twins: string[][] = [];
-	for (const member of answers.members) {
+	for (const member of responses.members) {
 		const host = hostOf(nameOf(member.Name));
 		const other = members.get(host);
 		if (other) twins.push([other.Name, member.Name]);
@@ -142,7 +142,7 @@ function indexMembers(
  * controller's address the name of a compute host, whose failure would then be ignored as a
  * server's. So a host that was last up at another address is not a peer.
  */
-function isAtHome(host: string, { address }: Peer, previous: Snapshot): boolean {
+function isAtLastKnownAddress(host: string, { address }: Peer, previous: Snapshot): boolean {
 	const lastAddress = addressIn(previous, host);
 	return !lastAddress || parseAddress(lastAddress).address === parseAddress(address).address;
 }
@@ -177,27 +177,22 @@ function ownAgent(member: Member | undefined): OwnAgent | null {
  * and later report that in a header. With older versions it shows in the agent's own node missing.
  */
 export function decideReading(
-	answers: AgentResponses,
+	responses: AgentResponses,
 	self: string,
 	hosts: Settings['hosts'],
 	previous: Snapshot,
 	rule?: string,
 ): Reading {
 	const nameOf = (node: string) => hostNameOf(node, rule);
-	const {
-		serfHealth,
-		indexes,
-		spelled: spellings,
-		maintenance,
-	} = indexCatalog(answers.checks, nameOf);
-	const { members, twins } = indexMembers(answers, nameOf, previous);
+	const { serfHealth, indexes, spellings, maintenance } = indexCatalog(responses.checks, nameOf);
+	const { members, twins } = indexMembers(responses, nameOf, previous);
 	const isFiltered =
-		answers.filtered || !serfHealth.has(hostOf(self)) || !members.has(hostOf(self));
+		responses.filtered || !serfHealth.has(hostOf(self)) || !members.has(hostOf(self));
 	if (isFiltered) return { ok: false, error: reasons.trimmedByAcl };
 
-	const peers = answers.peers.flatMap((peer) => {
+	const peers = responses.peers.flatMap((peer) => {
 		const host = hostOf(nameOf(peer.node));
-		return isAtHome(host, peer, previous) ? [host] : [];
+		return isAtLastKnownAddress(host, peer, previous) ? [host] : [];
 	});
 	const servers = serversOf(peers, previous.servers, members);
 	const { up, down, left: leftHosts, vanished, unknown } = previous;
@@ -207,7 +202,7 @@ export function decideReading(
 	const all = new Set([...members.keys(), ...serfHealth.keys(), ...known]);
 	const included = includedHosts(new Set([...all, ...maintenance]), hosts);
 	const liveAddresses = new Set(
-		answers.members.filter(({ Status }) => Status === alive).map(memberAddress),
+		responses.members.filter(({ Status }) => Status === alive).map(memberAddress),
 	);
 	for (const host of all) {
 		const member = members.get(host);

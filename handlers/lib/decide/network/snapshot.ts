@@ -123,12 +123,12 @@ export function decideSnapshot(
 	for (const [host, state] of [...after].sort(([a], [b]) => (a < b ? -1 : 1))) {
 		hosts[state][host] = addresses[host] ?? '';
 	}
-	const keptInMaintenance = previous.maintenance.filter((host) => !reading.registered.has(host));
+	const stillInMaintenance = previous.maintenance.filter((host) => !reading.registered.has(host));
 	return {
 		...previous,
 		...hosts,
 		moving,
-		maintenance: [...new Set([...keptInMaintenance, ...reading.maintenance])].sort(),
+		maintenance: [...new Set([...stillInMaintenance, ...reading.maintenance])].sort(),
 		servers: [...reading.servers].sort(),
 	};
 }

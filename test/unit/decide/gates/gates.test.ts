@@ -106,9 +106,9 @@ const cases: readonly (readonly [gate: string, reason: string, given: WorldSpec]
 	],
 	['mode', 'the mode is observe', { settings: { mode: 'observe' } }],
 ];
-for (const [gate, reason, given] of cases) {
+for (const [gate, reason, spec] of cases) {
 	test(`the gate ${gate} holds a failed host: ${reason}`, () => {
-		const result = planAfter(30, { ...dead, ...given });
+		const result = planAfter(30, { ...dead, ...spec });
 		assert.deepEqual([closedGatesOf(result), plannedNotifications(result)], [[gate], []]);
 	});
 }
@@ -146,7 +146,7 @@ test('the duplicate window is measured by whichever clock is behind', () => {
 });
 
 const recover = { recover: { n1: { ...overrideOf(840), at: now - 60_000 } } };
-for (const [what, given, others] of [
+for (const [what, spec, others] of [
 	['together', twoDead, {}],
 	['leaving', left, {}],
 	['outvoted', dead, { c2: noView, c3: noView }],
@@ -158,10 +158,8 @@ for (const [what, given, others] of [
 	],
 ] as const) {
 	test(`recover overrides: ${what}`, () => {
-		assert.deepEqual(plannedNotifications(planAfter(60, given, others)), []);
-		assert.deepEqual(plannedNotifications(planAfter(60, { ...given, kv: recover }, others)), [
-			'n1',
-		]);
+		assert.deepEqual(plannedNotifications(planAfter(60, spec, others)), []);
+		assert.deepEqual(plannedNotifications(planAfter(60, { ...spec, kv: recover }, others)), ['n1']);
 	});
 }
 test('recover has no effect on a healthy host, after 15 minutes, or if it would last longer', () => {
@@ -177,22 +175,22 @@ test('recover has no effect on a healthy host, after 15 minutes, or if it would 
 	assert.deepEqual(closedGatesOf(planAfter(60, { ...left, kv: endless })), ['leaving']);
 });
 test('recover does not replace the vote on the only controller with a different configuration (I1)', () => {
-	const given = { ...dead, kv: recover };
+	const spec = { ...dead, kv: recover };
 	const otherConfiguration = { ...noView, configuration: 'other' };
 	assert.deepEqual(
-		closedGatesOf(planAfter(60, given, { c2: otherConfiguration, c3: otherConfiguration })),
+		closedGatesOf(planAfter(60, spec, { c2: otherConfiguration, c3: otherConfiguration })),
 		['outvoted'],
 	);
 	// With two controllers it is not known which configuration is wrong.
-	assert.deepEqual(plannedNotifications(planAfter(60, given, { c2: otherConfiguration })), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfter(60, spec, { c2: otherConfiguration })), ['n1']);
 });
 test('recover overrides neither a pause nor a maintenance', () => {
 	const pauses = { deploy: overrideOf() };
 	assert.deepEqual(closedGatesOf(planAfter(60, { ...twoDead, kv: { ...recover, pauses } })), [
 		'paused',
 	]);
-	const kept = { ...recover, maintenance: { n1: overrideOf() } };
-	assert.deepEqual(closedGatesOf(planAfter(60, { ...twoDead, kv: kept })), ['maintenance']);
+	const kv = { ...recover, maintenance: { n1: overrideOf() } };
+	assert.deepEqual(closedGatesOf(planAfter(60, { ...twoDead, kv })), ['maintenance']);
 });
 test('recover also applies to the next attempt if Masakari did not accept the last', () => {
 	const { who, why, at } = overrideOf();
@@ -221,31 +219,31 @@ test('recover does not outvote controllers that see the host alive on a network 
 	);
 });
 test('recover ends when the host comes back', () => {
-	const kept = { recover: { n1: overrideOf(840) } };
-	const masakariDown = { ...twoDead, kv: kept, masakari: { ok: false, error: 'refused' } } as const;
+	const kv = { recover: { n1: overrideOf(840) } };
+	const masakariDown = { ...twoDead, kv, masakari: { ok: false, error: 'refused' } } as const;
 	const steps = [
 		[0, masakariDown],
-		[100, { hosts: healthyHosts, kv: kept }],
-		[400, { ...twoDead, kv: kept }],
-		[430, { ...twoDead, kv: kept }],
+		[100, { hosts: healthyHosts, kv }],
+		[400, { ...twoDead, kv }],
+		[430, { ...twoDead, kv }],
 	] as const;
 	assert.deepEqual(closedGatesOf(planAfterTimeline(steps)), ['together']);
 });
 test('recover does not apply again after the host has been back for five minutes', () => {
-	const kept = { recover: { n1: overrideOf(900) } };
-	const back = { hosts: healthyHosts, kv: kept };
+	const kv = { recover: { n1: overrideOf(900) } };
+	const back = { hosts: healthyHosts, kv };
 	const steps = [
-		[0, { ...twoDead, kv: kept }],
+		[0, { ...twoDead, kv }],
 		[100, back],
 		[410, back],
-		[500, { ...twoDead, kv: kept }],
-		[530, { ...twoDead, kv: kept }],
+		[500, { ...twoDead, kv }],
+		[530, { ...twoDead, kv }],
 	] as const;
 	assert.deepEqual(closedGatesOf(planAfterTimeline(steps)), ['together']);
 });
 test('recover works for a host that is not in Consul, and uses its name in Masakari', () => {
-	const kept = { recover: { n9: { ...overrideOf(840), at: now - 60_000 } } };
-	const { steps } = planAfter(30, { kv: kept, masakari: masakariOf(['N9']) });
+	const kv = { recover: { n9: { ...overrideOf(840), at: now - 60_000 } } };
+	const { steps } = planAfter(30, { kv, masakari: masakariOf(['N9']) });
 	assert.deepEqual(
 		steps.map((step) => step.kind === 'notify' && step.host.name),
 		['N9'],
@@ -253,14 +251,14 @@ test('recover works for a host that is not in Consul, and uses its name in Masak
 });
 test('unparsable KV keys that the decision does not need hold no host', () => {
 	for (const key of ['controllers/notes', 'networks/old', 'hosts/n2', 'notes']) {
-		const kept = { unreadable: [{ key, error: 'is empty' }] };
-		assert.deepEqual(plannedNotifications(planAfter(30, { ...dead, kv: kept })), ['n1'], key);
+		const kv = { unreadable: [{ key, error: 'is empty' }] };
+		assert.deepEqual(plannedNotifications(planAfter(30, { ...dead, kv })), ['n1'], key);
 	}
 });
 test('a host that failed during its maintenance is recovered as soon as that is cleared', () => {
-	const kept = { maintenance: { n1: overrideOf() } };
+	const kv = { maintenance: { n1: overrideOf() } };
 	assert.deepEqual(
-		plannedNotifications(planFromView(dead, 10, planAfter(600, { ...dead, kv: kept }).view)),
+		plannedNotifications(planFromView(dead, 10, planAfter(600, { ...dead, kv }).view)),
 		['n1'],
 	);
 });

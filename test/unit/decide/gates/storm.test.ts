@@ -186,16 +186,15 @@ test('25 hosts that flap one after another hold a dead one for twelve minutes at
 });
 test('hosts that failed long ago hold no other: in no segment, already recovered, or renamed', () => {
 	const { view } = planAfter(600, down('n2', 'n3'));
-	const given = { ...down('n1', 'n2', 'n3'), masakari: masakariOf(['n1']) };
-	assert.deepEqual(
-		plannedNotifications(planFromView(given, 15, planFromView(given, 0, view).view)),
-		['n1'],
-	);
+	const spec = { ...down('n1', 'n2', 'n3'), masakari: masakariOf(['n1']) };
+	assert.deepEqual(plannedNotifications(planFromView(spec, 15, planFromView(spec, 0, view).view)), [
+		'n1',
+	]);
 	const incidents = {
 		n2: notifiedIncidentOf('n2', -90_000),
 		n3: notifiedIncidentOf('n3', -90_000),
 	};
-	assert.deepEqual(plannedNotifications(planAfter(30, { ...given, kv: { incidents } })), ['n1']);
+	assert.deepEqual(plannedNotifications(planAfter(30, { ...spec, kv: { incidents } })), ['n1']);
 	const renamed = healthyExcept({ n1: 'down/down/down', n2: 'suspect/suspect/suspect' });
 	assert.deepEqual(plannedNotifications(planAfter(30, renamed)), ['n1']);
 });
@@ -210,8 +209,8 @@ test('hosts in maintenance that go down one after another delay no recovery', ()
 test('two hosts of four that fail 20 minutes apart are both recovered', () => {
 	const four = withSameHealth(['n1', 'n2', 'n3', 'n4'], 'up/up/up');
 	const first = { hosts: { ...four, n1: 'down/down/down' } };
-	const kept = { incidents: { n1: notifiedIncidentOf('n1', 15) } };
-	const second = { hosts: { ...first.hosts, n2: 'down/down/down' }, kv: kept };
+	const kv = { incidents: { n1: notifiedIncidentOf('n1', 15) } };
+	const second = { hosts: { ...first.hosts, n2: 'down/down/down' }, kv };
 	const firstCycles = [
 		[0, first],
 		[15, first],
@@ -229,16 +228,16 @@ test('two hosts of four that fail 20 minutes apart are both recovered', () => {
 	);
 });
 test('a controller whose clock is a day behind blocks only its own recoveries', () => {
-	const given = { ...twoDead, kv: { incidents: { n2: notifiedIncidentOf('n2', -18_000) } } };
+	const spec = { ...twoDead, kv: { incidents: { n2: notifiedIncidentOf('n2', -18_000) } } };
 	const behind = { ...masakariOf(['n1', 'n2']), offsetMs: -86_400_000 };
-	const withWrongClock = planAfter(30, { ...given, masakari: behind });
+	const withWrongClock = planAfter(30, { ...spec, masakari: behind });
 	assert.ok(closedGatesOf(withWrongClock).includes('clock'));
-	const others = { c2: viewOf(given), c3: withWrongClock.view };
-	assert.deepEqual(plannedNotifications(planAfter(30, given, others)), ['n1']);
+	const others = { c2: viewOf(spec), c3: withWrongClock.view };
+	assert.deepEqual(plannedNotifications(planAfter(30, spec, others)), ['n1']);
 });
 test("failures stay correlated if another controller's clock is wrong, or this one's is stepped (I6)", () => {
-	const hourBehind = (given: WorldSpec, at: number) => {
-		const world = worldOf({ ...given, at, self: 'c9' });
+	const hourBehind = (spec: WorldSpec, at: number) => {
+		const world = worldOf({ ...spec, at, self: 'c9' });
 		return plan({ ...world, now: world.now - 3_600_000 }).view;
 	};
 	const first = plan(worldOf(dead));
@@ -366,23 +365,23 @@ for (const host of ['n1', 'n2']) {
 const withUnreadable = (network: string): WorldSpec => ({ ...healthy, unreadable: [network] });
 const storageDown = healthyExcept({ n1: noStorage });
 /** Cycles in which a network is unreadable from 0 until `end`. */
-const gap = (end: number, network = 'storage') =>
+const gapCycles = (end: number, network = 'storage') =>
 	[
 		[0, withUnreadable(network)],
 		[end, healthy],
 	] as const;
 
 test('a partly reachable host that fails just after an observation gap waits until five minutes after the gap (I6)', () => {
-	const { view } = planAfterTimeline([...gap(400), [510, storageDown]]);
+	const { view } = planAfterTimeline([...gapCycles(400), [510, storageDown]]);
 	assert.deepEqual(closedGatesOf(planFromView(storageDown, 699, view)), ['together']);
 	assert.deepEqual(plannedNotifications(planFromView(storageDown, 700, view)), ['n1']);
 });
 
 for (const [what, cycles] of [
-	['an unreachable host', [...gap(400), [410, dead]]],
-	['a host that fails more than two minutes later', [...gap(400), [521, storageDown]]],
-	['a host that is up on that network', [...gap(400, 'tenant'), [410, storageDown]]],
-	['any host if it was only a leader election', [...gap(25), [30, storageDown]]],
+	['an unreachable host', [...gapCycles(400), [410, dead]]],
+	['a host that fails more than two minutes later', [...gapCycles(400), [521, storageDown]]],
+	['a host that is up on that network', [...gapCycles(400, 'tenant'), [410, storageDown]]],
+	['any host if it was only a leader election', [...gapCycles(25), [30, storageDown]]],
 ] as const) {
 	test(`an observation gap does not hold ${what}`, () => {
 		assert.deepEqual(closedGatesOf(planAfterTimeline(cycles)), []);
@@ -390,7 +389,7 @@ for (const [what, cycles] of [
 }
 
 test('an observation gap from before a reboot holds no host', () => {
-	const { view } = planAfterTimeline(gap(400));
+	const { view } = planAfterTimeline(gapCycles(400));
 	assert.deepEqual(
 		closedGatesOf(planFromView(storageDown, 410, { ...view, boot_id: 'boot-0' })),
 		[],
@@ -398,7 +397,7 @@ test('an observation gap from before a reboot holds no host', () => {
 });
 
 test('a stored observation gap is not reported as a dead watch', () => {
-	const { view, world } = planAfterTimeline([...gap(400), [500, healthy]]);
+	const { view, world } = planAfterTimeline([...gapCycles(400), [500, healthy]]);
 	assert.deepEqual(deadWatches(view.watches, world), []);
 });
 
@@ -414,7 +413,7 @@ test('a host that is probed only once its neighbours are back does not count as 
 });
 
 test('hosts in maintenance that exceed the probe limit hold no other host', () => {
-	const kept = { maintenance: { n1: overrideOf() } };
-	const given = { ...overProbeLimit, ...healthyExcept({ n1: noStorage, n2: noStorage }), kv: kept };
-	assert.deepEqual(plannedNotifications(planAfter(60, given)), ['n2']);
+	const kv = { maintenance: { n1: overrideOf() } };
+	const spec = { ...overProbeLimit, ...healthyExcept({ n1: noStorage, n2: noStorage }), kv };
+	assert.deepEqual(plannedNotifications(planAfter(60, spec)), ['n2']);
 });

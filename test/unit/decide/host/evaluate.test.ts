@@ -51,16 +51,16 @@ for (const [healths, verdict] of [
 for (const probe of ['answered', 'refused', 'silent', 'none'] as const) {
 	test(`a host whose storage is down is ${probe === 'silent' ? '' : 'not '}failed if the probe result is ${probe}`, () => {
 		const probes = { 'n1/storage': probe, 'n2/storage': 'answered' as const };
-		const given = { ...storageDown, probes };
-		const result = planAfter(60, given);
+		const spec = { ...storageDown, probes };
+		const result = planAfter(60, spec);
 		assert.equal(result.hosts.get('n1')?.verdict === 'recovery', probe === 'silent');
 		assert.deepEqual(plannedNotifications(result), probe === 'silent' ? ['n1'] : []);
 	});
 }
 
 test('the only monitored host is failed if it does not answer a probe', () => {
-	const given = { hosts: { n1: 'up/up/down' }, probes: { 'n1/storage': 'silent' as const } };
-	assert.deepEqual(plannedNotifications(planAfter(60, given)), ['n1']);
+	const spec = { hosts: { n1: 'up/up/down' }, probes: { 'n1/storage': 'silent' as const } };
+	assert.deepEqual(plannedNotifications(planAfter(60, spec)), ['n1']);
 });
 test('a controller probes two control hosts, and hosts that are failed for another, even on a network that it cannot read', () => {
 	const world = withViews(worldOf({ ...dead, unreadable: ['storage'] }), { c2: viewOf(dead) });
@@ -124,8 +124,8 @@ test('a failed host is probed at its last address, and not at all if that has ch
 });
 
 const forgotten = healthyExcept({ n1: 'absent/absent/absent' });
-const planAfterVanishing = (kept: WorldSpec['kv'], views: Parameters<typeof withViews>[1] = {}) =>
-	plan(withViews(worldOf({ ...forgotten, kv: { ...kept, snapshots: vanished } }), views));
+const planAfterVanishing = (kv: WorldSpec['kv'], views: Parameters<typeof withViews>[1] = {}) =>
+	plan(withViews(worldOf({ ...forgotten, kv: { ...kv, snapshots: vanished } }), views));
 const vanished = {
 	management: { ...emptySnapshot, vanished: { n1: 'n1' }, servers: ['c1'] },
 	tenant: { ...emptySnapshot, vanished: { n1: 'n1' } },
@@ -201,10 +201,10 @@ test('only controllers that are Raft peers have a vote', () => {
 test('until the hub has been read for the first time, every live view counts (I1)', () => {
 	const { tenant = emptySnapshot, storage: storageSnapshot = emptySnapshot } =
 		worldOf(dead).snapshots;
-	const kept = { snapshots: { tenant, storage: storageSnapshot } };
-	const given = { ...dead, unreadable: ['management'], kv: kept };
+	const kv = { snapshots: { tenant, storage: storageSnapshot } };
+	const spec = { ...dead, unreadable: ['management'], kv };
 	const views = { c2: viewOf(allHealthy), c3: viewOf(allHealthy) };
-	assert.deepEqual(closedGatesOf(planAfter(30, given, views)), ['outvoted']);
+	assert.deepEqual(closedGatesOf(planAfter(30, spec, views)), ['outvoted']);
 });
 const allHealthy: WorldSpec = { hosts: healthyHosts };
 
@@ -218,8 +218,8 @@ test('a host whose clone replaced it in the catalog is failed if gossip has it d
 		tenant: missingFromCatalog,
 		storage: missingFromCatalog,
 	};
-	const verdictOf = (given: WorldSpec) =>
-		evaluateHosts(worldOf({ reads, ...given })).get('n1')?.verdict;
+	const verdictOf = (spec: WorldSpec) =>
+		evaluateHosts(worldOf({ reads, ...spec })).get('n1')?.verdict;
 	assert.equal(verdictOf({ probes: { 'n1/storage': 'silent' } }), 'recovery');
 	assert.equal(verdictOf({ probes: { 'n1/storage': 'refused' } }), 'none');
 	assert.equal(verdictOf({ settings: { agentProbe: false } }), 'undecided');

@@ -106,15 +106,15 @@ test('a host whose reach checks cannot be read becomes critical (I9)', () => {
 
 test('a recovered host counts as back by its reach checks only once they cannot be stale (I2)', () => {
 	const notifiedIncident = { ...incident, attempt: { ...incident.attempt, committed_at: 0 } };
-	const given = {
+	const spec = {
 		...healthyExcept({ n1: 'down/up/down' }),
 		reachChecks: { tenant: checksPassing('storage-1') },
 		kv: { incidents: { n1: notifiedIncident } },
 	};
-	const first = worldOf(given);
+	const first = worldOf(spec);
 	const last = nextState(evaluateHost('n1', first), first) ?? undefined;
 	const secondsBack = (at: number) => {
-		const world = worldOf({ ...given, at });
+		const world = worldOf({ ...spec, at });
 		return world.uptime - (nextState({ ...evaluateHost('n1', world), last }, world)?.back ?? 0);
 	};
 	assert.deepEqual([secondsBack(20), secondsBack(45)], [0, 15]);

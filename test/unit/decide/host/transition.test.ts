@@ -126,9 +126,9 @@ test('if the process was suspended during a probe, the host counts as back from 
 	assert.equal(view.hosts['n1']?.back, uptime + 63);
 });
 test('a recovered host does not start a new outage after its networks were unreadable', () => {
-	const kept = { incidents: { n2: notifiedIncidentOf('n2', -90_000) } };
-	const old = { ...healthyExcept({ n2: 'down/down/down' }), kv: kept };
-	const twoDead = { ...healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' }), kv: kept };
+	const kv = { incidents: { n2: notifiedIncidentOf('n2', -90_000) } };
+	const old = { ...healthyExcept({ n2: 'down/down/down' }), kv };
+	const twoDead = { ...healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' }), kv };
 	const steps = [
 		[0, old],
 		[10, { ...old, unreadable: ['storage'] }],

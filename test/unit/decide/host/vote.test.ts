@@ -19,17 +19,22 @@ import {
 const dead = healthyExcept({ n1: 'down/down/down' });
 const yesView = viewOf(dead);
 const noView = viewOf({ hosts: healthyHosts });
-/** The view of another controller that observes `given` while n1 is failed for c1. */
-const peerView = (given: WorldSpec) =>
-	plan(withViews(worldOf({ self: 'c9', ...given }), { c1: yesView })).view;
+/** The view of another controller that observes `spec` while n1 is failed for c1. */
+const peerView = (spec: WorldSpec) =>
+	plan(withViews(worldOf({ self: 'c9', ...spec }), { c1: yesView })).view;
 
 const otherConfiguration = { ...yesView, configuration: 'other' };
 const restarted = peerView(healthyExcept({ n1: 'suspect/suspect/suspect' }));
 const storageUnreadable = peerView({ ...dead, unreadable: ['storage'] });
 /** A controller that saw n1 alive after it failed for c1, and now cannot read storage. */
-const unreadable = worldOf({ hosts: healthyHosts, self: 'c9', unreadable: ['storage'], at: 10 });
-const sawAlive = plan(
-	withViews(unreadable, { c1: yesView, c9: peerView({ hosts: healthyHosts }) }),
+const worldWithoutStorage = worldOf({
+	hosts: healthyHosts,
+	self: 'c9',
+	unreadable: ['storage'],
+	at: 10,
+});
+const sawAliveView = plan(
+	withViews(worldWithoutStorage, { c1: yesView, c9: peerView({ hosts: healthyHosts }) }),
 ).view;
 const otherAndUnreadable = { ...storageUnreadable, configuration: 'other' };
 const aliveInGossip = peerView(healthyExcept({ n1: 'alive/alive/alive' }));
@@ -45,7 +50,7 @@ for (const [what, others, isReported] of [
 	['both others cannot read storage', { c2: storageUnreadable, c3: storageUnreadable }, true],
 	[
 		'both others cannot evaluate it now, and saw it alive before that (I1)',
-		{ c2: sawAlive, c3: sawAlive },
+		{ c2: sawAliveView, c3: sawAliveView },
 		false,
 	],
 	['one cannot read storage and one sees it healthy', { c2: storageUnreadable, c3: noView }, false],
@@ -80,7 +85,7 @@ test('a controller that waits for votes evaluates again within a second', () => 
 });
 
 const upOnTenantOnly = healthyExcept({ n1: 'down/up/down' });
-const withoutTenant = (given: WorldSpec): WorldSpec => ({ ...given, unreadable: ['tenant'] });
+const withoutTenant = (spec: WorldSpec): WorldSpec => ({ ...spec, unreadable: ['tenant'] });
 
 test('a host that only the others see up gets the grace period of a partly reachable host (I1)', () => {
 	const others = { c2: viewOf(upOnTenantOnly) };

@@ -24,14 +24,14 @@ const member = (Name: string, Status: number, role = 'node') => {
 };
 const check = (Node: string, Status: string, CheckID = 'serfHealth') => ({ Node, CheckID, Status });
 const peer = (node: string, address = node) => ({ node, address: `${address}:8300` });
-const answersOf = (answers: Partial<AgentResponses>): AgentResponses => ({
-	checks: [check('c1', 'passing'), ...(answers.checks ?? [])],
-	members: [member('c1', alive, 'consul'), ...(answers.members ?? [])],
-	peers: answers.peers ?? [peer('c1')],
-	filtered: answers.filtered ?? false,
+const responsesOf = (responses: Partial<AgentResponses>): AgentResponses => ({
+	checks: [check('c1', 'passing'), ...(responses.checks ?? [])],
+	members: [member('c1', alive, 'consul'), ...(responses.members ?? [])],
+	peers: responses.peers ?? [peer('c1')],
+	filtered: responses.filtered ?? false,
 });
-const read = (answers: Partial<AgentResponses>, previous = emptySnapshot, rule?: string) => {
-	const reading = decideReading(answersOf(answers), 'c1', settings.hosts, previous, rule);
+const read = (responses: Partial<AgentResponses>, previous = emptySnapshot, rule?: string) => {
+	const reading = decideReading(responsesOf(responses), 'c1', settings.hosts, previous, rule);
 	assert.ok(reading.ok);
 	return reading;
 };
@@ -140,9 +140,9 @@ test('a host that tags itself as a server is still monitored, because it is not 
 });
 test('a response that ACLs have filtered makes the network unreadable', () => {
 	const { hosts } = settings;
-	const without = { ...answersOf({}), members: [] };
+	const without = { ...responsesOf({}), members: [] };
 	assert.equal(decideReading(without, 'c1', hosts, emptySnapshot).ok, false);
-	const filtered = answersOf({ filtered: true });
+	const filtered = responsesOf({ filtered: true });
 	assert.equal(decideReading(filtered, 'c1', hosts, emptySnapshot).ok, false);
 });
 test('consul maint also counts for a host whose serfHealth is gone', () => {

@@ -57,9 +57,9 @@ test('a host that is no longer monitored is not listed', () => {
 });
 test('`consul maint` stays until a read shows the host without it', () => {
 	const maintenance = ['n1'];
-	const kept = { ...snapshotWith('up'), maintenance };
-	assert.deepEqual(decideSnapshot(kept, readingOf({ n1: 'absent' })).maintenance, ['n1']);
-	assert.deepEqual(decideSnapshot(kept, readingOf({ n1: 'down' })).maintenance, []);
+	const previous = { ...snapshotWith('up'), maintenance };
+	assert.deepEqual(decideSnapshot(previous, readingOf({ n1: 'absent' })).maintenance, ['n1']);
+	assert.deepEqual(decideSnapshot(previous, readingOf({ n1: 'down' })).maintenance, []);
 	assert.deepEqual(
 		decideSnapshot(snapshotWith('up'), readingOf({ n1: 'up' }, ['n1'])).maintenance,
 		['n1'],
@@ -160,8 +160,8 @@ test('10,000 nodes fit into one KV value', () => {
 });
 test('a host that an operator forgets is in no list', () => {
 	for (const state of ['left', 'vanished', 'up', 'down', 'unknown'] as const) {
-		const kept = { ...snapshotWith(state), moving: { n1: now }, maintenance: ['n1', 'n2'] };
-		const after = forgetHost(kept, 'n1');
+		const previous = { ...snapshotWith(state), moving: { n1: now }, maintenance: ['n1', 'n2'] };
+		const after = forgetHost(previous, 'n1');
 		assert.deepEqual(after, { ...emptySnapshot, maintenance: ['n2'] });
 	}
 });
