@@ -28,7 +28,7 @@ const tenantDown = healthyExcept({ n1: 'up/down/up' });
 const handlerRun = (at: number, watch = tenant, saw = 7, boot_id = 'boot-1'): HandlerRuns => {
 	return { version: 1, boot_id, ran: { [watch]: { at: uptime + at, saw } } };
 };
-type Cycle = readonly [at: number, given: WorldSpec, run?: HandlerRuns | undefined, index?: number];
+type Cycle = readonly [at: number, spec: WorldSpec, run?: HandlerRuns | undefined, index?: number];
 
 /**
  * Returns the dead watches after these cycles. `index` is the modify index of storage's snapshot.

@@ -41,7 +41,7 @@ const answeredView = plan(
 	}),
 ).view;
 
-const cases: readonly (readonly [gate: string, reason: string, given: WorldSpec])[] = [
+const cases: readonly (readonly [gate: string, reason: string, spec: WorldSpec])[] = [
 	[
 		'unreadable',
 		'a snapshot is not JSON',
