@@ -12,7 +12,7 @@ import { measureCapacityCheck } from '../test/harness/bench/capacity.ts';
 import { measureController } from '../test/harness/bench/controller.ts';
 import { measureReachChecks } from '../test/harness/bench/reach-checks.ts';
 import { startSizedCloud } from '../test/harness/bench/size.ts';
-import { openPrinter, type Printer, runDemo } from '../test/harness/demo/terminal.ts';
+import { openPrinter, type Printer, runMainAndExit } from '../test/harness/demo/terminal.ts';
 import { fetchNode } from './lib/build/cached.ts';
 
 const median = (numbers: readonly number[]): number =>
@@ -24,9 +24,9 @@ const barWidth = 30;
 
 /**
  * Prints a baseline and a measurement as two bars. Returns whether the measurement is at most
- * `max`.
+ * `limit`.
  */
-function printComparison(
+function printAndCheckLimit(
 	title: string,
 	unit: string,
 	rows: readonly [Row, Row],
@@ -38,22 +38,22 @@ function printComparison(
 		return `  ${label.padEnd(24)}${`${value.toFixed(2)} ${unit}`.padStart(8)}  ${bar}`;
 	});
 	const isWithinLimit = rows[1][1] <= max;
-	const limit = `  ${isWithinLimit ? 'limit' : 'OVER ITS LIMIT OF'} ${max.toFixed(2)} ${unit}`;
-	console.log(`\n${title}\n${lines.join('\n')}${max === Infinity ? '' : limit}\n`);
+	const limitText = `  ${isWithinLimit ? 'limit' : 'OVER ITS LIMIT OF'} ${max.toFixed(2)} ${unit}`;
+	console.log(`\n${title}\n${lines.join('\n')}${max === Infinity ? '' : limitText}\n`);
 	return isWithinLimit;
 }
 
-const sizes = [10, 10_000] as const;
+const hostCounts = [10, 10_000] as const;
 const rounds = 5;
 
 /**
  * Measures a small and a large cloud alternately, so that other load on this machine affects both.
  */
-async function measureSizes(node: string, { log }: Printer) {
-	log('sizes', `two clouds, of ${sizes.join(' and ')} hosts`);
+async function measureSmallAndLargeCloud(node: string, { log }: Printer) {
+	log('sizes', `two clouds, of ${hostCounts.join(' and ')} hosts`);
 	const clouds = await Promise.all([
-		startSizedCloud(sizes[0], node),
-		startSizedCloud(sizes[1], node),
+		startSizedCloud(hostCounts[0], node),
+		startSizedCloud(hostCounts[1], node),
 	]);
 	const [small, large] = clouds;
 	const observationSeconds: [number[], number[]] = [[], []];
@@ -77,31 +77,37 @@ async function benchmarkStatus(node: string, { log }: Printer): Promise<boolean>
 		startSizedCloud(10, node),
 		startSizedCloud(1000, node),
 	]);
-	const times: [number[], number[]] = [[], []];
+	const cpuSeconds: [number[], number[]] = [[], []];
 	for (let round = 1; round <= rounds; round++) {
-		times[0].push(await small.measureStatus());
-		times[1].push(await large.measureStatus());
+		cpuSeconds[0].push(await small.measureStatus());
+		cpuSeconds[1].push(await large.measureStatus());
 	}
 	await Promise.all([small.close(), large.close()]);
 	const rows = [
-		['10 hosts', median(times[0])],
-		['1,000 hosts', median(times[1])],
+		['10 hosts', median(cpuSeconds[0])],
+		['1,000 hosts', median(cpuSeconds[1])],
 	] as const;
-	return printComparison('Processor time of `hostmonitor status`', 's', rows, 5 * rows[0][1]);
+	return printAndCheckLimit('Processor time of `hostmonitor status`', 's', rows, 5 * rows[0][1]);
 }
 
 /** Returns whether the reach checks cause no write to Consul's catalog while the cloud is idle. */
 async function benchmarkReachChecks({ log }: Printer): Promise<boolean> {
 	log('reaches', 'the checks of 1000 hosts');
-	const { withoutChecks, withChecks, checks, connections, writes } = await measureReachChecks();
-	printComparison("A controller's three agents while nothing happens, of one core", '%', [
-		['alone', withoutChecks],
-		['reached by 1,000 hosts', withChecks],
+	const {
+		cpuPercentWithoutChecks,
+		cpuPercentWithChecks,
+		checks,
+		connectionsPerSecond,
+		catalogWrites,
+	} = await measureReachChecks();
+	printAndCheckLimit("A controller's three agents while nothing happens, of one core", '%', [
+		['alone', cpuPercentWithoutChecks],
+		['reached by 1,000 hosts', cpuPercentWithChecks],
 	]);
 	console.log(
-		`  ${checks} checks, ${connections} connections a second, ${writes} writes to the catalog in a minute\n`,
+		`  ${checks} checks, ${connectionsPerSecond} connections a second, ${catalogWrites} writes to the catalog in a minute\n`,
 	);
-	return writes === 0;
+	return catalogWrites === 0;
 }
 
 /**
@@ -113,11 +119,11 @@ async function benchmarkCapacity(node: string, { log }: Printer): Promise<boolea
 	log('room', `1,000 hosts, 20,000 VMs: ${later.summary}`);
 	// Few hosts have capacity for a large VM, so each host failure is simulated with several orders
 	// of its VMs.
-	const full = await measureCapacityCheck(node, (host) => (host < 6 ? 20_480 : 9216));
-	log('room', `the same, nearly full: ${full.later.summary}`);
+	const nearlyFull = await measureCapacityCheck(node, (host) => (host < 6 ? 20_480 : 9216));
+	log('room', `the same, nearly full: ${nearlyFull.later.summary}`);
 	const listedPercent = (100 * later.rows) / first.rows;
 	return [
-		printComparison(
+		printAndCheckLimit(
 			'VMs and hypervisors that Nova has to list',
 			'%',
 			[
@@ -126,7 +132,7 @@ async function benchmarkCapacity(node: string, { log }: Printer): Promise<boolea
 			],
 			1,
 		),
-		printComparison(
+		printAndCheckLimit(
 			'Processor time of the check `room`',
 			's',
 			[
@@ -135,12 +141,12 @@ async function benchmarkCapacity(node: string, { log }: Printer): Promise<boolea
 			],
 			first.seconds,
 		),
-		printComparison(
+		printAndCheckLimit(
 			'The same of a later reading',
 			's',
 			[
 				['a fifth is free', later.seconds],
-				['nearly full', full.later.seconds],
+				['nearly full', nearlyFull.later.seconds],
 			],
 			5 * later.seconds,
 		),
@@ -148,7 +154,7 @@ async function benchmarkCapacity(node: string, { log }: Printer): Promise<boolea
 }
 
 async function main(): Promise<number> {
-	const printer = openPrinter(false);
+	const printer = openPrinter({ isJson: false });
 	if (process.argv[2] === 'reaches') return (await benchmarkReachChecks(printer)) ? 0 : 1;
 	const node = join(await fetchNode(), 'bin/node');
 	if (process.argv[2] === 'room') return (await benchmarkCapacity(node, printer)) ? 0 : 1;
@@ -157,7 +163,7 @@ async function main(): Promise<number> {
 	const { idleCpuPercent, baselineCpuPercent, latencySeconds, baselineLatencySeconds } =
 		await measureController(node, printer);
 	const [latency, baselineLatency] = [median(latencySeconds), median(baselineLatencySeconds)];
-	const isLatencyOk = printComparison(
+	const isLatencyOk = printAndCheckLimit(
 		"From Consul's catalog to Masakari, beside `confirm`",
 		's',
 		[
@@ -166,7 +172,7 @@ async function main(): Promise<number> {
 		],
 		1.5 * baselineLatency,
 	);
-	const isIdleCpuOk = printComparison(
+	const isIdleCpuOk = printAndCheckLimit(
 		"A controller's processor while nothing happens, of one core",
 		'%',
 		[
@@ -175,17 +181,17 @@ async function main(): Promise<number> {
 		],
 		1,
 	);
-	const { observationSeconds, cycleSeconds } = await measureSizes(node, printer);
+	const { observationSeconds, cycleSeconds } = await measureSmallAndLargeCloud(node, printer);
 	const rowsOf = ([small, large]: readonly [number, number], factor = 1): [Row, Row] => [
 		['10 hosts', small * factor],
 		['10,000 hosts', large * factor],
 	];
-	printComparison(
+	printAndCheckLimit(
 		'Processor time of the look that begins each minute',
 		's',
 		rowsOf(observationSeconds),
 	);
-	const isScalingOk = printComparison(
+	const isScalingOk = printAndCheckLimit(
 		'Processor time of a cycle while nothing has changed since',
 		'ms',
 		rowsOf(cycleSeconds, 1000),
@@ -198,4 +204,4 @@ async function main(): Promise<number> {
 		: 1;
 }
 
-runDemo('bench', main);
+runMainAndExit('bench', main);

@@ -14,7 +14,7 @@ import {
 	runOpenStackScenario,
 	setUpOpenStackDemo,
 } from '../test/harness/demo/openstack-scenario.ts';
-import { openPrinter, runDemo } from '../test/harness/demo/terminal.ts';
+import { openPrinter, runMainAndExit } from '../test/harness/demo/terminal.ts';
 
 const usage = `usage: npm run demo:openstack -- [--json] [--kept] [--more N] | --drill
 
@@ -41,7 +41,7 @@ async function main(): Promise<number> {
 	const extraFailures = Number(values.more ?? 0);
 	if (!Number.isInteger(extraFailures) || extraFailures < 0)
 		throw new Error(`--more ${values.more}: expected a number`);
-	const demo = await setUpOpenStackDemo(openPrinter(values.json ?? false), {
+	const demo = await setUpOpenStackDemo(openPrinter({ isJson: values.json ?? false }), {
 		hasDefaultGossip: values.kept ?? false,
 	});
 	const isPassed = await (values.drill
@@ -51,4 +51,4 @@ async function main(): Promise<number> {
 	return isPassed ? 0 : 1;
 }
 
-runDemo('demo:openstack', main);
+runMainAndExit('demo:openstack', main);

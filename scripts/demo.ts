@@ -10,7 +10,7 @@
 import { parseArgs } from 'node:util';
 import { interactiveSettings, runInteractively } from '../test/harness/demo/interactive.ts';
 import { runScenario } from '../test/harness/demo/scenario.ts';
-import { openPrinter, runDemo } from '../test/harness/demo/terminal.ts';
+import { openPrinter, runMainAndExit } from '../test/harness/demo/terminal.ts';
 import { setUpDemo } from '../test/harness/demo/testbed.ts';
 
 const usage = `usage: npm run demo -- [--json] [--keep]
@@ -25,7 +25,7 @@ async function main(): Promise<number> {
 		console.log(usage);
 		return 0;
 	}
-	const printer = openPrinter(values.json ?? false);
+	const printer = openPrinter({ isJson: values.json ?? false });
 	printer.heading(`hostmonitor tells OpenStack that a compute host is dead: quickly, and never by mistake.
 A small cloud starts on this machine, which takes half a minute:`);
 	const demo = await setUpDemo(printer, values.keep ? interactiveSettings : {});
@@ -35,4 +35,4 @@ A small cloud starts on this machine, which takes half a minute:`);
 	return exitCode;
 }
 
-runDemo('demo', main);
+runMainAndExit('demo', main);

@@ -7,7 +7,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { runDemo } from '../test/harness/demo/terminal.ts';
+import { runMainAndExit } from '../test/harness/demo/terminal.ts';
 import { nights, pagerText } from '../test/harness/night/nights.ts';
 import { openShell, switchName } from '../test/harness/night/shell.ts';
 import { filesOf, openTestbed, type Testbed } from '../test/harness/night/testbed.ts';
@@ -16,7 +16,7 @@ import { filesOf, openTestbed, type Testbed } from '../test/harness/night/testbe
 const recoveryTimeoutMs = 60_000;
 
 /** Waits until the cloud is repaired or the timeout has passed. Returns the remaining problems. */
-async function remainingProblems(testbed: Testbed): Promise<string[]> {
+async function waitForRepair(testbed: Testbed): Promise<string[]> {
 	const deadline = performance.now() + recoveryTimeoutMs;
 	for (;;) {
 		const problems = await testbed.problems();
@@ -41,7 +41,7 @@ async function main(): Promise<number> {
 	const { environment } = filesOf(controller);
 	console.log(`
 Your pager:
-${pagerText(night.alert, testbed.rack[0]?.name ?? '')}
+${pagerText(night.alert, testbed.rackHosts[0]?.name ?? '')}
 
 You are root on ${controller.name}. From there, ssh goes to ${otherHosts.map((host) => host.name).join(', ')} and ${switchName}.
 Your shell has an administrator's credentials for openstack.
@@ -57,11 +57,11 @@ When you have repaired it, or want to go to sleep again: exit
 	});
 	await once(bash, 'exit');
 	console.log('Is it repaired? The checks run once more.');
-	const problems = await remainingProblems(testbed);
+	const problems = await waitForRepair(testbed);
 	console.log(problems.length === 0 ? 'Yes. Good night.' : `No:\n${problems.join('\n')}`);
 	await shell.close();
 	await testbed.close();
 	return problems.length === 0 ? 0 : 1;
 }
 
-runDemo('night', main);
+runMainAndExit('night', main);

@@ -26,7 +26,7 @@ const nfpmVersion = '2.43.0';
 
 const root = resolve(import.meta.dirname, '..');
 
-async function buildNfpm(): Promise<string> {
+async function buildNfpmIfMissing(): Promise<string> {
 	const folder = await cached(`nfpm-${nfpmVersion}`, async (GOBIN) => {
 		const { failed } = await execa('go', ['version'], { reject: false });
 		if (failed)
@@ -60,7 +60,7 @@ async function main(): Promise<void> {
 	const { arch = process.arch === 'x64' ? 'amd64' : process.arch, fast = false } = values;
 	if (!['amd64', 'arm64'].includes(arch)) throw new Error(`--arch ${arch}: amd64 or arm64`);
 	const outDir = resolve(values.out ?? join(cacheDirectory, 'packages'));
-	const [node, nfpm] = await Promise.all([fetchNode(arch), buildNfpm()]);
+	const [node, nfpm] = await Promise.all([fetchNode(arch), buildNfpmIfMissing()]);
 	await mkdir(outDir, { recursive: true });
 	const workDir = await mkdtemp(join(cacheDirectory, 'package-'));
 	try {

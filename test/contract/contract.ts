@@ -13,7 +13,7 @@ export interface ContractServer {
 	readonly url: string;
 	readonly release: 14 | 22;
 	/** Whether its responses have a `Date` header. Behind uWSGI they have none. */
-	readonly hasDate: boolean;
+	readonly hasDateHeader: boolean;
 	/** Headers for every request, such as the token. */
 	readonly headers: Readonly<Record<string, string>>;
 	/**
@@ -23,9 +23,9 @@ export interface ContractServer {
 	/** A host on maintenance. */
 	readonly maintenanceHost: string;
 	/** A host in a disabled segment, without a notification. */
-	readonly disabledHost: string;
+	readonly disabledSegmentHost: string;
 	/** A host whose recovery fails, also when it is retried. */
-	readonly failingHost: string;
+	readonly unrecoverableHost: string;
 	/** Resolves once the notification has a final status. */
 	untilFinal(uuid: string): Promise<void>;
 	readonly tokens: ContractTokens;
@@ -51,10 +51,10 @@ export interface ContractTokens {
 export interface Contract {
 	server(): ContractServer;
 	/** Returns one of the ordinary hosts that no test has used yet. */
-	unusedHost(): string;
+	takeUnusedHost(): string;
 	/** Sends a request to a path below `url`, with the client's headers. */
 	request(path: string, options?: SendOptions): Promise<Reply>;
-	post(notification: unknown): Promise<Reply>;
+	postNotification(notification: unknown): Promise<Reply>;
 	/** Builds a valid notification whose `generated_time` is `offsetSeconds` from now. */
 	notificationFor(hostname: string, payload?: Payload, offsetSeconds?: number): NotificationBody;
 	/** Posts a notification, asserts that it is accepted, and returns its uuid. */
@@ -76,36 +76,41 @@ interface NotificationBody {
 }
 
 /** The payload that makes Masakari recover a host. */
-export const stopped: Payload = {
+export const stoppedPayload: Payload = {
 	event: 'STOPPED',
 	cluster_status: 'OFFLINE',
 	host_status: 'NORMAL',
 };
 
 /** The payload which reports that a host is back. */
-export const started: Payload = { ...stopped, event: 'STARTED', cluster_status: 'ONLINE' };
+export const startedPayload: Payload = {
+	...stoppedPayload,
+	event: 'STARTED',
+	cluster_status: 'ONLINE',
+};
 
 /** A payload that Masakari accepts and then ignores, so the host is not changed. */
-export const harmless: Payload = { ...stopped, host_status: 'UNKNOWN' };
+export const ignoredPayload: Payload = { ...stoppedPayload, host_status: 'UNKNOWN' };
 
 function openContract(server: () => ContractServer): Contract {
-	let usedHosts = 0;
+	let usedHostCount = 0;
 	const contract: Contract = {
 		server,
-		unusedHost: () => server().ordinaryHosts[usedHosts++] ?? assert.fail('no unused host is left'),
+		takeUnusedHost: () =>
+			server().ordinaryHosts[usedHostCount++] ?? assert.fail('no unused host is left'),
 		request: (path, options = {}) => {
 			const headers = { accept: 'application/json', ...server().headers, ...options.headers };
 			return send(`${server().url}${path}`, { ...options, headers });
 		},
-		post: (notification) =>
+		postNotification: (notification) =>
 			contract.request('/notifications', { method: 'POST', body: { notification } }),
-		notificationFor: (hostname, payload = harmless, offsetSeconds = 0) => {
+		notificationFor: (hostname, payload = ignoredPayload, offsetSeconds = 0) => {
 			const time = new Date(Date.now() + offsetSeconds * 1000).toISOString();
 			const generated_time = `${time.slice(0, 19)}Z`;
 			return { type: 'COMPUTE_HOST', hostname, generated_time, payload };
 		},
 		postAccepted: async (notification) => {
-			const reply = await contract.post(notification);
+			const reply = await contract.postNotification(notification);
 			assert.equal(reply.status, 202, reply.text);
 			return String(jsonOf(reply, 'notification', 'notification_uuid'));
 		},

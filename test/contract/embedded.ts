@@ -1,7 +1,11 @@
 /** Adapts the embedded Masakari to the contract tests. A map of tokens replaces Keystone. */
 
 import { randomUUID } from 'node:crypto';
-import { type Answer, pageAnswer, unexpectedAnswer } from '../harness/masakari/answers.ts';
+import {
+	type Answer,
+	middlewareErrorAnswer,
+	unhandledExceptionAnswer,
+} from '../harness/masakari/answers.ts';
 import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
 import type { Authenticate } from '../harness/masakari/server.ts';
 import type { Flavour } from '../harness/masakari/state.ts';
@@ -19,23 +23,23 @@ const policyRules = [
 interface Token {
 	readonly forbidden?: readonly string[];
 	/** The only path that the token's access rules allow. */
-	readonly path?: string;
+	readonly onlyAllowedPath?: string;
 }
 
 /** Starts an embedded Masakari that imitates the given release and web server. */
-export async function startEmbedded(flavour: Flavour): Promise<ContractServer> {
+export async function startEmbeddedContractServer(flavour: Flavour): Promise<ContractServer> {
 	const ordinaryHosts = Array.from({ length: 60 }, (_, index) => `n${index + 1}`);
-	const issued = new Map<string, Token>();
+	const issuedTokens = new Map<string, Token>();
 	let isKeystoneDown = false;
 	const issueToken = async (token: Token = {}) => {
 		const id = randomUUID();
-		issued.set(id, token);
+		issuedTokens.set(id, token);
 		return id;
 	};
 	const authenticate: Authenticate = ({ url, headers }) => {
-		const token = issued.get(String(headers['x-auth-token']));
-		if (token && isKeystoneDown) return pageAnswer(503, '', headers.accept);
-		if (!token || (token.path ?? url) !== url) return unauthorized;
+		const token = issuedTokens.get(String(headers['x-auth-token']));
+		if (token && isKeystoneDown) return middlewareErrorAnswer(503, '', headers.accept);
+		if (!token || (token.onlyAllowedPath ?? url) !== url) return unauthorized;
 		return { project: 'p', forbidden: token.forbidden ?? [] };
 	};
 	const api = await startMasakariApi({
@@ -51,12 +55,12 @@ export async function startEmbedded(flavour: Flavour): Promise<ContractServer> {
 	return {
 		url: api.url,
 		release: flavour.release ?? 14,
-		hasDate: !flavour.withoutDate,
+		hasDateHeader: !flavour.withoutDate,
 		headers: { 'x-auth-token': await issueToken() },
 		ordinaryHosts,
 		maintenanceHost: 'maint',
-		disabledHost: 'off1',
-		failingHost: 'stubborn',
+		disabledSegmentHost: 'off1',
+		unrecoverableHost: 'stubborn',
 		untilFinal: async (uuid) => {
 			const isFinal = () =>
 				api.notifications.some((row) => row.uuid === uuid && finalStatuses.includes(row.status));
@@ -65,7 +69,7 @@ export async function startEmbedded(flavour: Flavour): Promise<ContractServer> {
 		tokens: {
 			fresh: issueToken,
 			withoutRoles: () => issueToken({ forbidden: policyRules }),
-			withAccessRules: () => issueToken({ path: '/v1/segments' }),
+			withAccessRules: () => issueToken({ onlyAllowedPath: '/v1/segments' }),
 		},
 		outages: {
 			engine: engineOutage(api),
@@ -90,8 +94,8 @@ const unauthorized: Answer = {
 
 function engineOutage(api: MasakariApi): BeginOutage {
 	return async () => {
-		api.setEngineAway(true);
-		return async () => api.setEngineAway(false);
+		api.setEngineDown(true);
+		return async () => api.setEngineDown(false);
 	};
 }
 
@@ -112,7 +116,7 @@ function brokerOutage(api: MasakariApi): BeginOutage {
 
 function databaseOutage(api: MasakariApi): BeginOutage {
 	return async () => {
-		const act = unexpectedAnswer('oslo_db.exception.DBConnectionError');
+		const act = unhandledExceptionAnswer('oslo_db.exception.DBConnectionError');
 		const faults = ['GET', 'POST'].map((method) =>
 			api.fault({ at: 'before', method, act, times: Number.POSITIVE_INFINITY }),
 		);

@@ -7,12 +7,26 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { jsonOf } from '../fixtures/servers/raw-request.ts';
 import { eventually } from '../harness/eventually.ts';
-import { type Contract, harmless, type Payload, started, stopped } from './contract.ts';
+import {
+	type Contract,
+	ignoredPayload,
+	type Payload,
+	startedPayload,
+	stoppedPayload,
+} from './contract.ts';
 
 /** Registers the tests that need Masakari's engine. */
 export function testEngine(contract: Contract): void {
-	const { unusedHost, post, notificationFor, postAccepted, request, server, readStatus, readHost } =
-		contract;
+	const {
+		takeUnusedHost,
+		postNotification,
+		notificationFor,
+		postAccepted,
+		request,
+		server,
+		readStatus,
+		readHost,
+	} = contract;
 
 	/**
 	 * Posts a notification. Returns its final status, and whether its host is then on maintenance.
@@ -23,8 +37,8 @@ export function testEngine(contract: Contract): void {
 		return [await readStatus(uuid), (await readHost(hostname))['on_maintenance']];
 	}
 
-	const conflictMessage = async (notification: object) =>
-		String(jsonOf(await post(notification), 'conflictingRequest', 'message'));
+	const postAndReadConflict = async (notification: object) =>
+		String(jsonOf(await postNotification(notification), 'conflictingRequest', 'message'));
 
 	const clearMaintenance = async (hostname: string) => {
 		const { uuid, failover_segment_id: segment } = await readHost(hostname);
@@ -33,37 +47,43 @@ export function testEngine(contract: Contract): void {
 	};
 
 	test('recovers a host once, and accepts its next outage after its maintenance is cleared', async () => {
-		const hostname = unusedHost();
-		assert.deepEqual(await postUntilFinal(hostname, stopped, -200), ['finished', true]);
+		const hostname = takeUnusedHost();
+		assert.deepEqual(await postUntilFinal(hostname, stoppedPayload, -200), ['finished', true]);
 		assert.match(
-			await conflictMessage(notificationFor(hostname, stopped)),
+			await postAndReadConflict(notificationFor(hostname, stoppedPayload)),
 			/already under maintenance\.$/,
 		);
 		// Masakari refuses this while another host of the segment is being recovered.
 		await eventually(async () => (await clearMaintenance(hostname)) === 200 || undefined);
 		assert.match(
-			await conflictMessage(notificationFor(hostname, stopped, -200)),
+			await postAndReadConflict(notificationFor(hostname, stoppedPayload, -200)),
 			/is duplicate\.$/,
 		);
-		assert.deepEqual(await postUntilFinal(hostname, stopped), ['finished', true]);
+		assert.deepEqual(await postUntilFinal(hostname, stoppedPayload), ['finished', true]);
 	});
 
 	test('a recovery that fails twice ends as failed, and leaves the host on maintenance', async () => {
-		assert.deepEqual(await postUntilFinal(server().failingHost, stopped), ['failed', true]);
+		assert.deepEqual(await postUntilFinal(server().unrecoverableHost, stoppedPayload), [
+			'failed',
+			true,
+		]);
 	});
 
 	test('STARTED, host_status UNKNOWN and a disabled segment do not put the host on maintenance', async () => {
-		assert.deepEqual(await postUntilFinal(unusedHost(), started), ['finished', false]);
-		assert.deepEqual(await postUntilFinal(unusedHost(), harmless), ['ignored', false]);
-		assert.deepEqual(await postUntilFinal(server().disabledHost, stopped), ['ignored', false]);
+		assert.deepEqual(await postUntilFinal(takeUnusedHost(), startedPayload), ['finished', false]);
+		assert.deepEqual(await postUntilFinal(takeUnusedHost(), ignoredPayload), ['ignored', false]);
+		assert.deepEqual(await postUntilFinal(server().disabledSegmentHost, stoppedPayload), [
+			'ignored',
+			false,
+		]);
 	});
 
 	test('while the engine is down a notification stays new and locks its host; it finishes later', async () => {
-		const hostname = unusedHost();
+		const hostname = takeUnusedHost();
 		const restore = await server().outages.engine();
 		let uuid: string;
 		try {
-			uuid = await postAccepted(notificationFor(hostname, stopped));
+			uuid = await postAccepted(notificationFor(hostname, stoppedPayload));
 			assert.equal(await clearMaintenance(hostname), 409);
 			assert.equal(await readStatus(uuid), 'new');
 		} finally {
@@ -74,10 +94,10 @@ export function testEngine(contract: Contract): void {
 	});
 
 	test('while the broker is down the POST hangs but the notification is stored; it is processed later', async () => {
-		const notification = notificationFor(unusedHost());
-		const { uuid: source } = await readHost(notification.hostname);
+		const notification = notificationFor(takeUnusedHost());
+		const { uuid: hostUuid } = await readHost(notification.hostname);
 		const readRows = async () =>
-			JSON.parse((await request(`/notifications?source_host_uuid=${source}`)).text).notifications;
+			JSON.parse((await request(`/notifications?source_host_uuid=${hostUuid}`)).text).notifications;
 		const restore = await server().outages.broker();
 		const abortPost = new AbortController();
 		let hasPostEnded = false;
@@ -91,7 +111,7 @@ export function testEngine(contract: Contract): void {
 			await eventually(async () => (await readRows())[0], {
 				what: 'a stored notification for the hanging POST',
 			});
-			assert.match(await conflictMessage(notification), /is duplicate\.$/);
+			assert.match(await postAndReadConflict(notification), /is duplicate\.$/);
 			assert.equal(hasPostEnded, false);
 		} finally {
 			abortPost.abort();
@@ -104,15 +124,15 @@ export function testEngine(contract: Contract): void {
 	});
 
 	test('while the database is down every request gets a 500 in JSON', async () => {
-		const notification = notificationFor(unusedHost());
+		const notification = notificationFor(takeUnusedHost());
 		const restore = await server().outages.database();
 		try {
-			for (const reply of [await request('/segments'), await post(notification)]) {
+			for (const reply of [await request('/segments'), await postNotification(notification)]) {
 				assert.equal(jsonOf(reply, 'masakariFault', 'code'), 500, reply.text);
 			}
 		} finally {
 			await restore();
 		}
-		assert.equal((await post(notification)).status, 202);
+		assert.equal((await postNotification(notification)).status, 202);
 	});
 }

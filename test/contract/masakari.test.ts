@@ -1,12 +1,12 @@
 /** Runs the contract tests against the embedded Masakari, as release 14 and as release 22. */
 
 import { describeContract } from './contract.ts';
-import { startEmbedded } from './embedded.ts';
+import { startEmbeddedContractServer } from './embedded.ts';
 import { testEngine } from './engine.ts';
 import { testRequests } from './requests.ts';
 
 const uwsgi = { release: 22, withoutDate: true, postDelayMs: 1 } as const;
 for (const [name, flavour] of [['14', {}] as const, ['22 behind uWSGI', uwsgi] as const]) {
-	const start = () => startEmbedded(flavour);
+	const start = () => startEmbeddedContractServer(flavour);
 	describeContract(`the embedded Masakari ${name}`, start, testRequests, testEngine);
 }

@@ -23,12 +23,12 @@ export async function openContractServer(): Promise<ContractServer> {
 	return {
 		url: masakariUrl,
 		release,
-		hasDate: release === 14,
+		hasDateHeader: release === 14,
 		headers: { 'x-auth-token': cachedToken },
 		ordinaryHosts: agentlessHosts,
 		maintenanceHost: 'maint',
-		disabledHost: 'off1',
-		failingHost: unrecoverableHost,
+		disabledSegmentHost: 'off1',
+		unrecoverableHost,
 		untilFinal: async (uuid) => {
 			const isFinal = async () => {
 				const found = await rest('GET', `${masakariUrl}/notifications/${uuid}`);

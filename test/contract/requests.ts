@@ -3,13 +3,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { jsonOf, type Reply, send } from '../fixtures/servers/raw-request.ts';
-import { type Contract, harmless, type Payload, started } from './contract.ts';
+import { type Contract, ignoredPayload, type Payload, startedPayload } from './contract.ts';
 
 /**
  * Asserts the status and the name of an error response. Pass `message` only if the client depends
  * on its text.
  */
-function assertFault(reply: Reply, status: number, name: string, message?: string): void {
+function assertErrorResponse(reply: Reply, status: number, name: string, message?: string): void {
 	assert.equal(reply.status, status, reply.text);
 	assert.match(reply.headers['content-type'] ?? '', /^application\/json/);
 	const actualMessage = String(jsonOf(reply, name, 'message'));
@@ -21,17 +21,17 @@ function assertFault(reply: Reply, status: number, name: string, message?: strin
  * status.
  */
 const secondNotifications: readonly (readonly [string, number, Payload, 202 | 409])[] = [
-	['180 s later is a duplicate', 180, harmless, 409],
-	['181 s later is accepted', 181, harmless, 202],
-	['an hour before the first is a duplicate', -3600, harmless, 409],
-	['with another host_status is accepted', 0, { ...harmless, host_status: 'NORMAL' }, 202],
-	['with another event is accepted', 0, started, 202],
+	['180 s later is a duplicate', 180, ignoredPayload, 409],
+	['181 s later is accepted', 181, ignoredPayload, 202],
+	['an hour before the first is a duplicate', -3600, ignoredPayload, 409],
+	['with another host_status is accepted', 0, { ...ignoredPayload, host_status: 'NORMAL' }, 202],
+	['with another event is accepted', 0, startedPayload, 202],
 ];
 
 /** Changes that make a notification invalid. The client never sends these. */
 const invalidChanges: readonly (readonly [string, object])[] = [
-	['an unknown host_status', { payload: { ...harmless, host_status: 'DEAD' } }],
-	['a payload with an extra key', { payload: { ...harmless, foo: 'x' } }],
+	['an unknown host_status', { payload: { ...ignoredPayload, host_status: 'DEAD' } }],
+	['a payload with an extra key', { payload: { ...ignoredPayload, foo: 'x' } }],
 	['a notification with an extra key', { id: 1 }],
 	['a notification without a payload', { payload: undefined }],
 	['a hostname with a space', { hostname: 'n 1' }],
@@ -39,7 +39,7 @@ const invalidChanges: readonly (readonly [string, object])[] = [
 ];
 
 /** The lists that the client reads, each with its policy rule. */
-const lists = [
+const listEndpoints = [
 	['/notifications', 'notifications:index'],
 	['/segments', 'segments:index'],
 	['/segments/x/hosts', 'os-hosts:index'],
@@ -47,11 +47,19 @@ const lists = [
 
 /** Registers the tests that do not need Masakari's engine. */
 export function testRequests(contract: Contract): void {
-	const { unusedHost, post, notificationFor, postAccepted, request, server, readHost } = contract;
+	const {
+		takeUnusedHost,
+		postNotification,
+		notificationFor,
+		postAccepted,
+		request,
+		server,
+		readHost,
+	} = contract;
 
 	test('accepts a notification and returns its row, with a time that has no zone', async () => {
-		const notification = notificationFor(unusedHost());
-		const reply = await post(notification);
+		const notification = notificationFor(takeUnusedHost());
+		const reply = await postNotification(notification);
 		assert.equal(reply.status, 202);
 		const { notification: row } = JSON.parse(reply.text);
 		assert.deepEqual(
@@ -65,31 +73,31 @@ export function testRequests(contract: Contract): void {
 			],
 		);
 		assert.equal('failover_segment_uuid' in row && 'message' in row, server().release === 22);
-		assert.equal('date' in reply.headers, server().hasDate);
+		assert.equal('date' in reply.headers, server().hasDateHeader);
 	});
 
 	for (const [name, offsetSeconds, payload, status] of secondNotifications) {
 		test(`a second notification ${name}`, async () => {
-			const hostname = unusedHost();
+			const hostname = takeUnusedHost();
 			// Both are dated before the first POST, which may last into the next second.
-			const first = notificationFor(hostname, harmless, -7200);
+			const first = notificationFor(hostname, ignoredPayload, -7200);
 			const second = notificationFor(hostname, payload, -7200 + offsetSeconds);
 			await postAccepted(first);
-			assert.equal((await post(second)).status, status);
+			assert.equal((await postNotification(second)).status, status);
 		});
 	}
 
 	test('a duplicate and a host on maintenance both get a 409, with different messages', async () => {
-		const notification = notificationFor(unusedHost());
+		const notification = notificationFor(takeUnusedHost());
 		await postAccepted(notification);
 		const messageStart = (name: string) => `Notification received from host ${name} of type`;
 		const duplicate = `${messageStart(notification.hostname)} COMPUTE_HOST is duplicate.`;
-		assertFault(await post(notification), 409, 'conflictingRequest', duplicate);
+		assertErrorResponse(await postNotification(notification), 409, 'conflictingRequest', duplicate);
 		const { maintenanceHost } = server();
 		const ignored = `${messageStart(maintenanceHost)} 'COMPUTE_HOST' is ignored as the host is already under maintenance.`;
-		for (const payload of [harmless, started]) {
-			assertFault(
-				await post(notificationFor(maintenanceHost, payload)),
+		for (const payload of [ignoredPayload, startedPayload]) {
+			assertErrorResponse(
+				await postNotification(notificationFor(maintenanceHost, payload)),
 				409,
 				'conflictingRequest',
 				ignored,
@@ -98,9 +106,9 @@ export function testRequests(contract: Contract): void {
 	});
 
 	test('refuses a host that is in no segment or is spelt in another case, and names it', async () => {
-		for (const name of ['no-such-host', unusedHost().toUpperCase()]) {
-			assertFault(
-				await post(notificationFor(name)),
+		for (const name of ['no-such-host', takeUnusedHost().toUpperCase()]) {
+			assertErrorResponse(
+				await postNotification(notificationFor(name)),
 				400,
 				'badRequest',
 				`Host with name ${name} could not be found.`,
@@ -110,12 +118,16 @@ export function testRequests(contract: Contract): void {
 
 	for (const [name, change] of invalidChanges) {
 		test(`refuses ${name}`, async () => {
-			assertFault(await post({ ...notificationFor('n1', harmless), ...change }), 400, 'badRequest');
+			assertErrorResponse(
+				await postNotification({ ...notificationFor('n1', ignoredPayload), ...change }),
+				400,
+				'badRequest',
+			);
 		});
 	}
 
 	test('lists the notifications of a host newest first, and filters them by time and status', async () => {
-		const hostname = unusedHost();
+		const hostname = takeUnusedHost();
 		const { uuid } = await readHost(hostname);
 		const listUuids = async (query: string) => {
 			const reply = await request(
@@ -124,9 +136,9 @@ export function testRequests(contract: Contract): void {
 			const { notifications } = JSON.parse(reply.text);
 			return notifications.map((row: Payload) => row['notification_uuid']);
 		};
-		const earlier = notificationFor(hostname, harmless, -20);
+		const earlier = notificationFor(hostname, ignoredPayload, -20);
 		const first = await postAccepted(earlier);
-		const second = await postAccepted(notificationFor(hostname, started, -10));
+		const second = await postAccepted(notificationFor(hostname, startedPayload, -10));
 		const since = (time: string) => `&generated-since=${encodeURIComponent(time)}`;
 		assert.deepEqual(await listUuids(''), [second, first]);
 		assert.deepEqual(await listUuids('&limit=1'), [second]);
@@ -134,9 +146,9 @@ export function testRequests(contract: Contract): void {
 		assert.deepEqual(await listUuids(since(notificationFor('x', {}, -15).generated_time)), [
 			second,
 		]);
-		const last = JSON.parse((await request('/notifications?limit=1')).text).notifications[0];
-		assert.equal(last.notification_uuid, second);
-		assert.deepEqual(await listUuids(`&marker=${last.id}`), [first]);
+		const newest = JSON.parse((await request('/notifications?limit=1')).text).notifications[0];
+		assert.equal(newest.notification_uuid, second);
+		assert.deepEqual(await listUuids(`&marker=${newest.id}`), [first]);
 		await server().untilFinal(first);
 		await server().untilFinal(second);
 		assert.deepEqual(await listUuids('&status=new'), []);
@@ -144,14 +156,14 @@ export function testRequests(contract: Contract): void {
 
 	test('the 404 of an unknown notification differs from that of an unknown URL; both are JSON', async () => {
 		const uuid = '11111111-1111-1111-1111-111111111111';
-		assertFault(await request(`/notifications/${uuid}`), 404, 'itemNotFound');
+		assertErrorResponse(await request(`/notifications/${uuid}`), 404, 'itemNotFound');
 		const unknownUrl = await request('/no-such-thing');
 		assert.equal(unknownUrl.status, 404);
 		assert.equal(jsonOf(unknownUrl, 'itemNotFound'), undefined);
 	});
 
 	test('lists the moves of VMs from release 22 on, with microversion 1.3', async () => {
-		const uuid = await postAccepted(notificationFor(unusedHost()));
+		const uuid = await postAccepted(notificationFor(takeUnusedHost()));
 		const headers = { 'OpenStack-API-Version': 'instance-ha 1.3' };
 		const reply = await request(`/notifications/${uuid}/vmoves`, { headers });
 		if (server().release === 22) assert.deepEqual(jsonOf(reply), { vmoves: [] });
@@ -166,15 +178,15 @@ export function testRequests(contract: Contract): void {
 			`Policy doesn't allow os_masakari_api:${name} to be performed.`;
 		const postWithoutRoles = (notification: object) =>
 			request('/notifications', { method: 'POST', body: { notification }, headers: withoutRoles });
-		assertFault(
+		assertErrorResponse(
 			await postWithoutRoles(notificationFor('no-such-host')),
 			403,
 			'forbidden',
 			refusalFor('notifications:create'),
 		);
-		assertFault(await postWithoutRoles(notificationFor('a space')), 400, 'badRequest');
-		for (const [path, name] of lists) {
-			assertFault(
+		assertErrorResponse(await postWithoutRoles(notificationFor('a space')), 400, 'badRequest');
+		for (const [path, name] of listEndpoints) {
+			assertErrorResponse(
 				await request(path, { headers: withoutRoles }),
 				403,
 				'forbidden',

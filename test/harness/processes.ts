@@ -97,7 +97,7 @@ const FIRST_NETWORK_OCTET = 21;
 const LOCK_PORT = 8300;
 
 /** The third address octet, reserved for one cloud until it is released. */
-interface CloudNumber {
+interface CloudNumberClaim {
 	readonly number: number;
 	release(): void;
 }
@@ -106,7 +106,7 @@ interface CloudNumber {
  * Reserves a cloud number by listening on a socket. This excludes the clouds of other processes
  * too, and the reservation ends with this process.
  */
-export async function claimCloudNumber(): Promise<CloudNumber> {
+export async function claimCloudNumber(): Promise<CloudNumberClaim> {
 	for (let step = 0; step < 254; step += 1) {
 		const number = ((process.pid + step) % 254) + 1;
 		const lock = await tryListen(`127.${LOCK_OCTET}.${number}.1`);
@@ -153,10 +153,10 @@ function readCpuTicks(pid: number | undefined) {
 			.slice(stat.lastIndexOf(')') + 2)
 			.split(' ')
 			.map(Number);
-		const [parent = 0, own = 0, system = 0, ended = 0, endedSystem = 0] = [1, 11, 12, 13, 14].map(
-			(index) => fields[index],
-		);
-		return { parent, own: own + system, ended: ended + endedSystem };
+		const [parent = 0, user = 0, system = 0, childrenUser = 0, childrenSystem = 0] = [
+			1, 11, 12, 13, 14,
+		].map((index) => fields[index]);
+		return { parent, own: user + system, ended: childrenUser + childrenSystem };
 	} catch {
 		return null;
 	}

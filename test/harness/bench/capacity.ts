@@ -9,23 +9,23 @@ import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { listedVm, serveCloud } from '../../fixtures/servers/listed-cloud.ts';
 
-const check = resolve(import.meta.dirname, '../../../dist/checks/room.js');
-const sizesMb = [1024, 2048, 4096, 8192, 16_384];
+const checkScript = resolve(import.meta.dirname, '../../../dist/checks/room.js');
+const vmSizesMb = [1024, 2048, 4096, 8192, 16_384];
 /** The memory of the twenty VMs on each host. */
-const usedMb = 4 * sizesMb.reduce((a, b) => a + b);
+const usedMbPerHost = 4 * vmSizesMb.reduce((a, b) => a + b);
 /** Padding for Nova's other fields of a VM, so that a page is as long as a real one. */
 const description = 'x'.repeat(1500);
 
 /**
- * Measures the first run, and a later one after 100 VMs have changed. `freeMb` returns the free
- * memory of each host.
+ * Measures the first run, and a later one after 100 VMs have changed. `seconds` is CPU time, and
+ * `rows` counts the VMs and hypervisors that Nova listed.
  */
-export async function measureCapacityCheck(node: string, freeMb: (host: number) => number) {
+export async function measureCapacityCheck(node: string, freeMbOfHost: (host: number) => number) {
 	const hosts = Object.fromEntries(
-		Array.from({ length: 1000 }, (_, i) => [`n${i}`, usedMb + freeMb(i)]),
+		Array.from({ length: 1000 }, (_, i) => [`n${i}`, usedMbPerHost + freeMbOfHost(i)]),
 	);
 	const vms = Array.from({ length: 20_000 }, (_, i) =>
-		listedVm(i, `n${Math.floor(i / 20)}`, sizesMb[i % 5] ?? 0, { description }),
+		listedVm(i, `n${Math.floor(i / 20)}`, vmSizesMb[i % 5] ?? 0, { description }),
 	);
 	const groups = Array.from({ length: 500 }, (_, i) => {
 		const members = [0, 5000, 10_000].map((step) => vms[7 * i + step]?.id);
@@ -43,7 +43,7 @@ export async function measureCapacityCheck(node: string, freeMb: (host: number) 
 			'TIMEFORMAT="%U %S"; time "$@"',
 			'-',
 			node,
-			check,
+			checkScript,
 			'--config',
 			config,
 		];

@@ -11,7 +11,7 @@ import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 import { consulUntil, type NodeCheck, untilSerfHealth } from '../consul/api.ts';
 import { type Cloud, startCloud } from '../consul/cloud.ts';
 import type { Printer } from '../demo/terminal.ts';
-import { untilReady } from '../demo/testbed.ts';
+import { untilControllersReady } from '../demo/testbed.ts';
 import { type MasakariApi, startMasakariApi } from '../masakari/api.ts';
 import { childrenCpuSeconds } from '../processes.ts';
 
@@ -28,7 +28,7 @@ const failureCount = 5;
  * times.
  */
 const idleSeconds = 180;
-const startsWhileIdle = 6;
+const checkRunsWhileIdle = 6;
 /**
  * After this time the last runs of the watches have ended, and the output of checks/pipeline is
  * stable.
@@ -51,7 +51,7 @@ interface ControllerMeasurements {
 }
 
 /** Returns the CPU use of all that the controller's agents run, in per cent of one core. */
-async function measureIdleCpu({ controllers }: Cloud): Promise<number> {
+async function measureIdleCpuPercent({ controllers }: Cloud): Promise<number> {
 	const agents = controllers.flatMap((controller) => controller.agents);
 	// A check that has not run yet is critical, and its change to passing triggers the watches.
 	const allPassing = (checks: unknown) =>
@@ -65,10 +65,10 @@ async function measureIdleCpu({ controllers }: Cloud): Promise<number> {
 	return (100 * (cpuSeconds() - before)) / idleSeconds;
 }
 
-async function measureBareNode(node: string): Promise<number> {
+async function measureBareNodeCpuPercent(node: string): Promise<number> {
 	const before = childrenCpuSeconds(process.pid);
 	const rounds = 5;
-	for (let i = 0; i < rounds * startsWhileIdle; i++) await execa(node, ['--eval', '']);
+	for (let i = 0; i < rounds * checkRunsWhileIdle; i++) await execa(node, ['--eval', '']);
 	return (100 * (childrenCpuSeconds(process.pid) - before)) / rounds / idleSeconds;
 }
 
@@ -127,10 +127,10 @@ export async function measureController(
 	await Promise.all(
 		cloud.controllers.map((controller) => cloud.install(controller, { node, settings })),
 	);
-	await untilReady({ cloud, printer });
+	await untilControllersReady({ cloud, printer });
 	printer.log('rest', `nothing happens for ${idleSeconds} s`);
-	const idleCpuPercent = await measureIdleCpu(cloud);
-	const baselineCpuPercent = await measureBareNode(node);
+	const idleCpuPercent = await measureIdleCpuPercent(cloud);
+	const baselineCpuPercent = await measureBareNodeCpuPercent(node);
 	await installBaseline(cloud, baselineMasakari.url, node);
 	const latencySeconds: number[] = [];
 	const baselineLatencySeconds: number[] = [];

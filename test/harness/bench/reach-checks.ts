@@ -15,11 +15,11 @@ import { eventually } from '../eventually.ts';
 import { ownCpuSeconds } from '../processes.ts';
 
 const [hostCount, idleSeconds] = [1000, 60];
-const path = `/v1/health/checks/${reachService}?consistent`;
+const checksPath = `/v1/health/checks/${reachService}?consistent`;
 
 /** Returns the index of a catalog's checks. It grows with each write to any of them. */
-async function readIndex(http: string): Promise<number> {
-	const answer = await fetch(`${http}${path}`, { signal: AbortSignal.timeout(60_000) });
+async function readCatalogIndex(http: string): Promise<number> {
+	const answer = await fetch(`${http}${checksPath}`, { signal: AbortSignal.timeout(60_000) });
 	await answer.arrayBuffer();
 	return Number(answer.headers.get('x-consul-index'));
 }
@@ -32,15 +32,15 @@ export async function measureReachChecks() {
 	const cloud = await startCloud({ controllers: 1, computes: 1 });
 	const [controller, compute] = [cloud.host('controller-1'), cloud.host('compute-1')];
 	const cpuSeconds = () => controller.agents.reduce((sum, { pid }) => sum + ownCpuSeconds(pid), 0);
-	const measureIdleCpu = async () => {
+	const measureIdleCpuPercent = async () => {
 		const before = cpuSeconds();
 		await sleep(idleSeconds * 1000);
 		return (100 * (cpuSeconds() - before)) / idleSeconds;
 	};
-	const withoutChecks = await measureIdleCpu();
+	const cpuPercentWithoutChecks = await measureIdleCpuPercent();
 	const agents = { networks: { storage: { join: [controller.agent('storage').address] } } };
 	const catalogUrls: string[] = [];
-	let connections = 0;
+	let connectionsPerSecond = 0;
 	for (const agent of compute.agents) {
 		const [file] = renderReachChecks({ settings, agents }, agent.network, 'compute');
 		if (file === undefined) continue;
@@ -52,23 +52,24 @@ export async function measureReachChecks() {
 		await agent.reload();
 		const { http } = controller.agent(agent.network);
 		const allPassing = async () =>
-			((await consulGet(http, path)) as NodeCheck[]).filter(({ Status }) => Status === 'passing')
-				.length === hostCount;
+			((await consulGet(http, checksPath)) as NodeCheck[]).filter(
+				({ Status }) => Status === 'passing',
+			).length === hostCount;
 		await eventually(allPassing, { timeoutMs: 600_000, everyMs: 5000, what: 'checks that pass' });
 		catalogUrls.push(http);
-		connections += hostCount / Number.parseInt(checks[0].interval, 10);
+		connectionsPerSecond += hostCount / Number.parseInt(checks[0].interval, 10);
 	}
 	const readIndexSum = async () =>
-		(await Promise.all(catalogUrls.map(readIndex))).reduce((a, b) => a + b);
+		(await Promise.all(catalogUrls.map(readCatalogIndex))).reduce((a, b) => a + b);
 	const before = await readIndexSum();
-	const withChecks = await measureIdleCpu();
-	const writes = (await readIndexSum()) - before;
+	const cpuPercentWithChecks = await measureIdleCpuPercent();
+	const catalogWrites = (await readIndexSum()) - before;
 	await cloud.close();
 	return {
-		withoutChecks,
-		withChecks,
+		cpuPercentWithoutChecks,
+		cpuPercentWithChecks,
 		checks: hostCount * catalogUrls.length,
-		connections,
-		writes,
+		connectionsPerSecond,
+		catalogWrites,
 	};
 }

@@ -15,10 +15,10 @@ import { startCloud } from '../consul/cloud.ts';
 import { startMasakariApi } from '../masakari/api.ts';
 import { childrenCpuSeconds, ownCpuSeconds } from '../processes.ts';
 
-const pipeline = resolve(import.meta.dirname, '../../../dist/checks/pipeline.js');
-const command = resolve(import.meta.dirname, '../../../dist/scripts/hostmonitor.js');
+const pipelineScript = resolve(import.meta.dirname, '../../../dist/checks/pipeline.js');
+const hostmonitorScript = resolve(import.meta.dirname, '../../../dist/scripts/hostmonitor.js');
 /** Consul's limit of operations in one transaction. */
-const maxOperations = 64;
+const maxTransactionOperations = 64;
 /** How often a disturbed run is tried. A busy Consul may answer too late. */
 const maxAttempts = 3;
 /**
@@ -34,14 +34,14 @@ interface CatalogNode {
 }
 
 /** Registers hosts in the catalog, as their agents would. */
-async function register({ http }: Agent, hosts: readonly CatalogNode[]): Promise<void> {
+async function registerHosts({ http }: Agent, hosts: readonly CatalogNode[]): Promise<void> {
 	const serfHealth = { CheckID: 'serfHealth', Name: 'Serf Health Status', Status: 'passing' };
 	const operations = hosts.flatMap((host) => [
 		{ Node: { Verb: 'set', Node: host } },
 		{ Check: { Verb: 'set', Check: { ...serfHealth, Node: host.Node } } },
 	]);
-	for (let i = 0; i < operations.length; i += maxOperations) {
-		const body = JSON.stringify(operations.slice(i, i + maxOperations));
+	for (let i = 0; i < operations.length; i += maxTransactionOperations) {
+		const body = JSON.stringify(operations.slice(i, i + maxTransactionOperations));
 		const { ok, status } = await fetch(`${http}/v1/txn`, { method: 'PUT', body });
 		if (!ok) throw new Error(`/v1/txn: ${status}`);
 	}
@@ -51,7 +51,7 @@ async function register({ http }: Agent, hosts: readonly CatalogNode[]): Promise
  * Starts a proxy for the agent's API that adds `hosts` to its gossip members, each as a copy of
  * `realHost`. Returns the proxy's URL.
  */
-async function startProxy(
+async function startMembersProxy(
 	{ http }: Agent,
 	realHost: string,
 	hosts: readonly CatalogNode[],
@@ -59,11 +59,11 @@ async function startProxy(
 	const members = (await consulGet(http, '/v1/agent/members')) as readonly { Name: string }[];
 	const realMember = members.find(({ Name }) => Name === realHost);
 	const others = hosts.map(({ Node, Address }) => ({ ...realMember, Name: Node, Addr: Address }));
-	const gossip = JSON.stringify([...members, ...others]);
+	const membersJson = JSON.stringify([...members, ...others]);
 	const proxy = createServer((incoming, outgoing) => {
 		const { method, url, headers } = incoming;
 		if (url === '/v1/agent/members') {
-			outgoing.writeHead(200, { 'Content-Type': 'application/json' }).end(gossip);
+			outgoing.writeHead(200, { 'Content-Type': 'application/json' }).end(membersJson);
 			return;
 		}
 		const upstream = request(`${http}${url}`, { method, headers }, (answer) => {
@@ -82,9 +82,9 @@ async function startProxy(
  * Starts a cloud with a real catalog and KV. Only one host runs agents: the others are just
  * registered.
  */
-export async function startSizedCloud(count: number, node: string) {
+export async function startSizedCloud(hostCount: number, node: string) {
 	const realHost = 'host-0';
-	const hosts = Array.from({ length: count - 1 }, (_, i) => {
+	const hosts = Array.from({ length: hostCount - 1 }, (_, i) => {
 		return { Node: `host-${i + 1}`, Address: `10.1.${i >> 8}.${i & 255}` };
 	});
 	const cloud = await startCloud({ controllers: 1, computes: [realHost] });
@@ -92,15 +92,15 @@ export async function startSizedCloud(count: number, node: string) {
 	if (!controller) throw new Error('a cloud without controllers');
 	const { agents } = controller;
 	const proxies = agents.map(async (agent) => {
-		return [agent.network, { http_addr: await startProxy(agent, realHost, hosts) }] as const;
+		return [agent.network, { http_addr: await startMembersProxy(agent, realHost, hosts) }] as const;
 	});
 	const networks = Object.fromEntries(await Promise.all(proxies));
 	const api = await startMasakariApi({ hosts: [realHost, ...hosts.map(({ Node }) => Node)] });
 	const masakari = { endpoint: api.url, auth: 'none' };
 	const config = controller.configure({ networks, masakari });
 	const env = { CACHE_DIRECTORY: cloud.dir };
-	const run = (...args: string[]) =>
-		execa(node, [pipeline, '--config', config, ...args], { env, reject: false });
+	const runPipelineCheck = (...args: string[]) =>
+		execa(node, [pipelineScript, '--config', config, ...args], { env, reject: false });
 	/**
 	 * Sets the check's last output on the hub's agent. The check keeps running only while its output
 	 * is unchanged.
@@ -116,19 +116,21 @@ export async function startSizedCloud(count: number, node: string) {
 		await put(`update/${id}`, { Status: 'passing', Output: `${text}\n` });
 	};
 	const tooBusyError = (output: string) =>
-		new Error(`no quiet run in a cloud of ${count} hosts, this machine may be too busy: ${output}`);
+		new Error(
+			`no quiet run in a cloud of ${hostCount} hosts, this machine may be too busy: ${output}`,
+		);
 	/** Returns the output and the CPU seconds of a run that found all hosts up. */
 	const runUndisturbed = async () => {
 		let output = '';
 		for (let i = 0; i < maxAttempts; i++) {
 			const before = childrenCpuSeconds(process.pid);
-			({ stdout: output } = await run());
+			({ stdout: output } = await runPipelineCheck());
 			const seconds = childrenCpuSeconds(process.pid) - before;
-			if (Number.parseInt(output, 10) === count) return { output, seconds };
+			if (Number.parseInt(output, 10) === hostCount) return { output, seconds };
 			// Needed at first, and once a minute, when Consul's leader removes the nodes that are not in
 			// its own gossip.
-			await Promise.all(agents.map((agent) => register(agent, hosts)));
-			await run(); // This run writes the snapshots.
+			await Promise.all(agents.map((agent) => registerHosts(agent, hosts)));
+			await runPipelineCheck(); // This run writes the snapshots.
 		}
 		throw tooBusyError(output);
 	};
@@ -142,8 +144,10 @@ export async function startSizedCloud(count: number, node: string) {
 			for (let i = 0; i < maxAttempts; i++) {
 				await runUndisturbed();
 				const before = childrenCpuSeconds(process.pid);
-				({ stdout: output } = await execa(node, [command, 'status', '--config', config], { env }));
-				if (output.startsWith(`${count} of ${count} `))
+				({ stdout: output } = await execa(node, [hostmonitorScript, 'status', '--config', config], {
+					env,
+				}));
+				if (output.startsWith(`${hostCount} of ${hostCount} `))
 					return childrenCpuSeconds(process.pid) - before;
 			}
 			throw tooBusyError(output);
@@ -153,7 +157,7 @@ export async function startSizedCloud(count: number, node: string) {
 			for (let i = 0; i < maxAttempts; i++) {
 				const { output } = await runUndisturbed();
 				await setLastOutput(output);
-				const longRun = run('--for', `${runSeconds}s`);
+				const longRun = runPipelineCheck('--for', `${runSeconds}s`);
 				await sleep(warmUpMs);
 				const before = ownCpuSeconds(longRun.pid);
 				await sleep(measuredMs);

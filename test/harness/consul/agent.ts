@@ -76,14 +76,14 @@ export function createAgent(options: AgentOptions): Agent {
 			exitCode = code;
 			if (child === started) child = undefined;
 		});
-		const outcome = () =>
+		const answerOrEnded = () =>
 			child === started ? consulGet(http, '/v1/agent/members', 2_000) : 'ended';
 		const waitOptions = {
 			timeoutMs: 60_000,
 			everyMs: 50,
 			what: `an answer from ${node} at ${http}`,
 		};
-		if ((await eventually(outcome, waitOptions)) !== 'ended') return;
+		if ((await eventually(answerOrEnded, waitOptions)) !== 'ended') return;
 		throw new Error(`${node} ended on ${network}: ${logs().slice(-2_000)}`);
 	};
 	const signal = (name: NodeJS.Signals) => {
@@ -146,8 +146,8 @@ interface AgentOptions {
 }
 
 // util-linux's setpriv is not installed everywhere. Without it an agent can outlive this process.
-const [setpriv = '', ...trialArgs] = withParentDeathSignal(['true']);
-const lacksSetpriv = execaSync(setpriv, trialArgs, { reject: false }).failed;
+const [setpriv = '', ...setprivTestArgs] = withParentDeathSignal(['true']);
+const lacksSetpriv = execaSync(setpriv, setprivTestArgs, { reject: false }).failed;
 
 // Dozens of agents share a few cores. These settings save a third of their CPU time.
 const lowCpuEnv = { GOMAXPROCS: '1', GOGC: '400' };

@@ -42,7 +42,7 @@ export interface Cloud {
 	/** Waits for the controller that leads the cluster of a network (default: the hub). */
 	leader(network?: string): Promise<Host>;
 	/** Renders the plugin set for a controller's agents, and reloads them. */
-	install(controller: Host, plugins: Plugins): Promise<void>;
+	install(controller: Host, plugins: InstallOptions): Promise<void>;
 	/** Kills every process of the cloud, including the agents' children. */
 	close(): Promise<void>;
 }
@@ -55,7 +55,7 @@ export async function startCloud(options: CloudOptions): Promise<Cloud> {
 	const claim = await claimCloudNumber();
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-cloud-'));
 	const mark = `${process.pid}-${claim.number}`;
-	const hosts = createHosts({ ...options, cloud: claim.number, dir, mark });
+	const hosts = createHosts({ ...options, cloudNumber: claim.number, dir, mark });
 	const controllers = hosts.filter(({ role }) => role === 'controller');
 	const computes = hosts.filter(({ role }) => role === 'compute');
 	const hostByName = (name: string) =>
@@ -73,7 +73,7 @@ export async function startCloud(options: CloudOptions): Promise<Cloud> {
 		claim.release();
 	};
 	const leader = (network: string = networks[0]) =>
-		eventually(() => currentLeader(controllers, network), { what: `a leader of ${network}` });
+		eventually(() => readRunningLeader(controllers, network), { what: `a leader of ${network}` });
 	try {
 		// One host at a time. Starting all at once starves every cloud on this machine of CPU, until
 		// gossip declares hosts dead.
@@ -98,7 +98,7 @@ export async function startCloud(options: CloudOptions): Promise<Cloud> {
 
 // A follower names a dead leader for some more seconds, and a paused agent does not answer. So this
 // queries all running controllers, and accepts only a leader that runs.
-async function currentLeader(controllers: readonly Host[], network: string) {
+async function readRunningLeader(controllers: readonly Host[], network: string) {
 	const running = controllers.filter((controller) => controller.agent(network).pid !== undefined);
 	const readLeader = ({ http }: Agent) => consulGet(http, '/v1/status/leader', 2_000);
 	const leaderAddress = String(
@@ -121,9 +121,13 @@ async function untilAllPassing(hosts: readonly Host[], network: string): Promise
 	);
 }
 
-function findHost(hosts: readonly Host[], matches: (host: Host) => boolean, kind: string): Host {
+function findHost(
+	hosts: readonly Host[],
+	matches: (host: Host) => boolean,
+	description: string,
+): Host {
 	const host = hosts.find(matches);
-	if (host === undefined) throw new Error(`no ${kind} in this cloud`);
+	if (host === undefined) throw new Error(`no ${description} in this cloud`);
 	return host;
 }
 
@@ -152,7 +156,7 @@ export interface Place {
 
 /** The options, with the number, the directory and the process mark of this cloud. */
 interface HostsOptions extends CloudOptions {
-	readonly cloud: number;
+	readonly cloudNumber: number;
 	readonly dir: string;
 	readonly mark: string;
 }
@@ -172,10 +176,10 @@ function createHosts(options: HostsOptions): Host[] {
 		const isController = index < controllers;
 		const role = isController ? 'controller' : 'compute';
 		const dir = join(options.dir, name);
-		const isFast = isController && options.gossip === 'fast-controllers';
+		const hasFastGossip = isController && options.gossip === 'fast-controllers';
 		const agents = networks.map((network, networkIndex) => {
 			const addressOf = (host: number) =>
-				place?.address(networkIndex, host) ?? hostAddress(networkIndex, options.cloud, host);
+				place?.address(networkIndex, host) ?? hostAddress(networkIndex, options.cloudNumber, host);
 			const file = join(CONSUL_D, network, isController ? 'server.json' : 'client.json');
 			const address = addressOf(index + 1);
 			const httpAddress = place?.httpAddress(index + 1) ?? address;
@@ -195,7 +199,7 @@ function createHosts(options: HostsOptions): Host[] {
 				env: { CACHE_DIRECTORY: dir, ...options.env },
 				args: [
 					...['-config-file', file, '-config-file', commonConfig, '-retry-interval', '500ms'],
-					...(isFast ? ['-config-file', join(CONSUL_D, 'fast-gossip.json')] : []),
+					...(hasFastGossip ? ['-config-file', join(CONSUL_D, 'fast-gossip.json')] : []),
 					...joinArgs.flat(),
 					...(isController ? ['-bootstrap-expect', String(controllers)] : []),
 					// The example files bind HTTP to 127.0.0.1, which all hosts would share here.
@@ -220,10 +224,10 @@ function httpPortOf(file: string): number {
 const DIST = resolve(import.meta.dirname, '../../../dist');
 
 /**
- * What to install on a controller: `prefix` is a copy of `dist/`, and `settings` go into
- * hostmonitor.yaml.
+ * What to install on a controller: `prefix` is the directory of the build (default: `dist/`),
+ * `node` the binary that runs it, and `settings` go into hostmonitor.yaml.
  */
-interface Plugins {
+interface InstallOptions {
 	readonly prefix?: string;
 	readonly node?: string;
 	readonly settings?: Readonly<Record<string, unknown>>;
@@ -232,7 +236,7 @@ interface Plugins {
 /** Installs as an operator would: writes the files, then reloads each agent once. */
 async function installPlugins(
 	controller: Host,
-	{ prefix = DIST, node = process.execPath, settings = {} }: Plugins,
+	{ prefix = DIST, node = process.execPath, settings = {} }: InstallOptions,
 ): Promise<void> {
 	const configFile = controller.configure(settings);
 	const defaults = { networks, hub: networks[0], kvPrefix: 'hostmonitor' };

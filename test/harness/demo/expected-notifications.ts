@@ -12,9 +12,10 @@ import type { NotificationRow } from '../masakari/state.ts';
  * the usual ones for that event.
  */
 export function notificationText({ host, payload }: NotificationRow): string {
-	const { event, cluster_status: cluster, host_status: status } = payload;
-	const isUsual = status === 'NORMAL' && cluster === (event === 'STOPPED' ? 'OFFLINE' : 'ONLINE');
-	return [event, host.name, ...(isUsual ? [] : [cluster, status])].join(' ');
+	const { event, cluster_status: clusterStatus, host_status: hostStatus } = payload;
+	const isUsual =
+		hostStatus === 'NORMAL' && clusterStatus === (event === 'STOPPED' ? 'OFFLINE' : 'ONLINE');
+	return [event, host.name, ...(isUsual ? [] : [clusterStatus, hostStatus])].join(' ');
 }
 
 /** Tracks the expected notifications and the received ones. */
@@ -22,7 +23,7 @@ export interface ExpectedNotifications {
 	/** Adds expected notifications. Each has to arrive exactly once. */
 	expect(...texts: readonly string[]): void;
 	/** Rejects as soon as Masakari receives an unexpected notification. */
-	readonly violation: Promise<never>;
+	readonly rejectsOnUnexpected: Promise<never>;
 	/** Returns a line for each missing, unexpected or refused notification. */
 	problems(): string[];
 }
@@ -35,19 +36,19 @@ export function trackNotifications(
 	const received = () => masakari.notifications.map(notificationText);
 	const unexpected = () =>
 		received().filter((text, i, all) => !expected.includes(text) || all.indexOf(text) < i);
-	const violation = new Promise<never>((_, reject) => {
+	const rejectsOnUnexpected = new Promise<never>((_, reject) => {
 		masakari.on('notification', () => {
 			const [text] = unexpected();
 			if (text) reject(new Error(`Masakari was told ${text}, and should not have been`));
 		});
 	});
 	// Avoids an unhandled rejection. A caller that does not await it uses `problems` instead.
-	violation.catch(() => {});
+	rejectsOnUnexpected.catch(() => {});
 	return {
 		expect: (...texts) => {
 			expected.push(...texts);
 		},
-		violation,
+		rejectsOnUnexpected,
 		problems: () => {
 			const posts = masakari.calls.filter(
 				(call) => call.method === 'POST' && !isPermissionCheck(call),

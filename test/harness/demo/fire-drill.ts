@@ -11,7 +11,7 @@ import { computes } from '../openstack/with-consul.ts';
 import type { OpenStackDemo } from './openstack-scenario.ts';
 import { hostmonitorCommand } from './testbed.ts';
 
-const [, , host] = computes;
+const [, , emptyHost] = computes;
 const timeoutMs = 900_000;
 
 /** Returns whether every command of the drill succeeded. */
@@ -23,15 +23,15 @@ export async function runFireDrill({
 }: OpenStackDemo): Promise<boolean> {
 	const guide = readFileSync(new URL('../../../consul.d/ROOM.md', import.meta.url), 'utf8');
 	const [, drill] = /```sh\n(\( set -e.*?)```/s.exec(guide) ?? [];
-	const bmc = bmcs.get(host);
-	if (!drill || !bmc) throw new Error(`the guide has no drill, or ${host} has no BMC`);
+	const bmc = bmcs.get(emptyHost);
+	if (!drill || !bmc) throw new Error(`the guide has no drill, or ${emptyHost} has no BMC`);
 	const script = [
-		`host=${host} image=tiny flavor=tiny`,
-		`bmc() { ${bmc.ipmitool.map(shellQuote).join(' ')} "$@"; }`,
+		`host=${emptyHost} image=tiny flavor=tiny`,
+		`bmc() { ${bmc.ipmitoolCommand.map(shellQuote).join(' ')} "$@"; }`,
 		`hostmonitor() { ${hostmonitorCommand(cloud).map(shellQuote).join(' ')} "$@"; }`,
 		drill,
 	];
-	printer.heading(`The fire drill, on ${host}`);
+	printer.heading(`The fire drill, on ${emptyHost}`);
 	const env = { OS_CLOUD: 'admin', IPMI_PASSWORD: String(bmc.options['password']) };
 	const shell = execa('bash', ['-c', script.join('\n')], {
 		env,
@@ -42,6 +42,6 @@ export async function runFireDrill({
 	// A real host boots when it is powered on. Here its processes have to be started.
 	const isOnAgain = () => bmc.powerOffCount() > 0 && bmc.power() === 'on';
 	await eventually(() => isOnAgain() || shell.exitCode !== null, { timeoutMs, what: 'power' });
-	if (isOnAgain()) await start(host);
+	if (isOnAgain()) await start(emptyHost);
 	return !(await shell).failed;
 }

@@ -8,7 +8,7 @@ import { messageOf } from '../../../handlers/lib/errors.ts';
 import { tableText } from '../../../scripts/lib/cli/tables.ts';
 import { type Agent, consulBinary } from '../consul/agent.ts';
 import { notificationText } from './expected-notifications.ts';
-import { agentUrlOf, type Demo, hostmonitorCommand, runHostmonitor } from './testbed.ts';
+import { type Demo, firstControllerUrl, hostmonitorCommand, runHostmonitor } from './testbed.ts';
 
 /**
  * Raises the rate limit of recoveries, so that the user does not have to wait for the next hour.
@@ -39,15 +39,15 @@ export async function runInteractively(demo: Demo, exitCode: number): Promise<ne
 	const { cloud, masakari, printer } = demo;
 	// This listener runs before the others, which treat Ctrl-C as a failure.
 	process.prependListener('SIGINT', () => process.exit(exitCode));
-	const http = agentUrlOf(cloud, cloud.hub);
-	const inspectWith = {
+	const http = firstControllerUrl(cloud, cloud.hub);
+	const inspectionCommands = {
 		ui: `${http}/ui`,
 		kv: `${consulBinary()} kv get -http-addr=${http} -recurse hostmonitor/`,
 		masakari: `curl -s ${masakari.url}/notifications`,
 		hostmonitor: hostmonitorCommand(cloud).join(' '),
 	};
 	printer.heading('The cloud lives on until Ctrl-C. To look at it, from another terminal:');
-	printer.logUntimed('kept', tableText(Object.entries(inspectWith)), inspectWith);
+	printer.logUntimed('kept', tableText(Object.entries(inspectionCommands)), inspectionCommands);
 	printer.heading('To break it, type here:');
 	printer.logUntimed('orders', tableText(Object.entries(commandHelp)), commandHelp);
 	masakari.on('notification', (row) => {

@@ -15,7 +15,7 @@ import {
 	untilCheckMatches,
 	untilSerfStatus,
 	untilStored,
-	uptimeAt,
+	wallTimeToUptime,
 } from './testbed.ts';
 
 /** What the functions in this file need of a demo. */
@@ -29,7 +29,10 @@ export interface DemoContext {
  * Cuts a host off from the hub network. Resolves when a controller's check explains why the host is
  * not recovered.
  */
-export async function cutNetwork({ cloud, printer }: DemoContext, host: string): Promise<Timeline> {
+export async function cutHubNetwork(
+	{ cloud, printer }: DemoContext,
+	host: string,
+): Promise<Timeline> {
 	const { hub: network } = cloud;
 	const text = `loses its ${network} network: its agent there is killed`;
 	const timeline = printer.startTimeline(host, 'cut', text, { network });
@@ -53,7 +56,10 @@ export async function awaitDetection(
 }
 
 /** Waits until every controller's own view has the host failed. */
-export async function awaitAgreement({ cloud }: DemoContext, timeline: Timeline): Promise<void> {
+export async function awaitFailedInAllViews(
+	{ cloud }: DemoContext,
+	timeline: Timeline,
+): Promise<void> {
 	const names = cloud.controllers.map(({ name }) => name);
 	await untilStored(cloud, `${timeline.host} due for every controller`, ({ views }) => {
 		const states = names.map((name) => views[name]?.value.hosts[timeline.host]);
@@ -80,8 +86,8 @@ export async function awaitNotification(
 			return attempt && attempt.number > 0 ? attempt : undefined;
 		},
 	);
-	const committed = `it has stayed dead: ${controller} notes in KV that it tells Masakari`;
-	timeline.log('committed', committed, { controller }, uptimeAt(committed_at));
+	const committedText = `it has stayed dead: ${controller} notes in KV that it tells Masakari`;
+	timeline.log('committed', committedText, { controller }, wallTimeToUptime(committed_at));
 	const { uuid, notified_at } = await untilStored(
 		cloud,
 		`a notification in the incident of ${host}`,
@@ -90,15 +96,15 @@ export async function awaitNotification(
 			return uuid === undefined || notified_at === undefined ? undefined : { uuid, notified_at };
 		},
 	);
-	const accepted = `Masakari has it: notification ${uuid}`;
-	timeline.log('accepted', accepted, { uuid }, uptimeAt(notified_at));
+	const acceptedText = `Masakari has it: notification ${uuid}`;
+	timeline.log('accepted', acceptedText, { uuid }, wallTimeToUptime(notified_at));
 	return uuid;
 }
 
 /**
  * Waits until the host is up on every network, and a controller has started to confirm its return.
  */
-export async function awaitReturn(context: DemoContext, timeline: Timeline): Promise<void> {
+export async function awaitReturnDetected(context: DemoContext, timeline: Timeline): Promise<void> {
 	const { cloud, confirmSeconds } = context;
 	const { host } = timeline;
 	await Promise.all(
@@ -108,6 +114,7 @@ export async function awaitReturn(context: DemoContext, timeline: Timeline): Pro
 	const controller = await untilStored(cloud, `${host} back in a view`, ({ views }) =>
 		Object.keys(views).find((name) => {
 			const state = views[name]?.value.hosts[host];
+			// `back` is set once the controller has seen the host return.
 			return state && state.back !== null && !isFailed(state);
 		}),
 	);
@@ -129,7 +136,7 @@ export async function awaitIncidentClosed(
 	const { key, at } = await untilStored(cloud, `a closed incident of ${host}`, (stored) => {
 		const [key, closed] = lastClosedIncident(stored, host) ?? [];
 		if (!closed || stored.incidents[host]) return undefined;
-		return { key, at: uptimeAt(closed.value.closed_at) };
+		return { key, at: wallTimeToUptime(closed.value.closed_at) };
 	});
 	timeline.log('closed', `its incident is closed, and in the history`, { key }, at);
 }
@@ -150,14 +157,14 @@ export async function awaitStartedAccepted(
 }
 
 /** Prints the error, the controllers' diagnostics, and all notifications that Masakari received. */
-export async function printFailure(
+export async function printDemoFailure(
 	{ cloud, printer }: Pick<DemoContext, 'cloud' | 'printer'>,
 	error: unknown,
 	notifications: readonly string[],
 ): Promise<false> {
 	const causes = error instanceof Error && error.cause ? [messageOf(error.cause)] : [];
 	const problems = [messageOf(error), ...causes];
-	const facts = await diagnose(cloud);
+	const facts = await readDiagnostics(cloud);
 	printer.heading('What the controllers say');
 	printer.logUntimed('diagnostics', JSON.stringify(facts, null, 2), facts);
 	printer.heading('FAILED');
@@ -167,7 +174,7 @@ export async function printFailure(
 	return false;
 }
 
-async function diagnose(cloud: Cloud): Promise<Fields> {
+async function readDiagnostics(cloud: Cloud): Promise<Fields> {
 	const names = cloud.controllers.map(({ name }) => name);
 	const checks = names.map(async (name) => {
 		const result = readPipelineCheck(cloud, name).then(

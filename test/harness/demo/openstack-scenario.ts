@@ -15,27 +15,27 @@ import {
 	notificationsOf,
 	type OpenStackCloud,
 	startOpenStackCloud,
-	textOfStored,
+	storedNotificationText,
 } from '../openstack/with-consul.ts';
 import {
-	awaitAgreement,
 	awaitDetection,
+	awaitFailedInAllViews,
 	awaitIncidentClosed,
 	awaitNotification,
-	awaitReturn,
-	cutNetwork,
+	awaitReturnDetected,
+	cutHubNetwork,
 	type DemoContext,
-	printFailure,
+	printDemoFailure,
 } from './milestones.ts';
 import type { Printer, Timeline } from './terminal.ts';
 import {
-	configFileOf,
+	firstControllerConfigFile,
 	runHostmonitor,
-	untilReady,
+	untilControllersReady,
 	untilSerfStatus,
 	untilStored,
-	uptimeAt,
 	waitTimeoutMs,
+	wallTimeToUptime,
 } from './testbed.ts';
 import { type MilestoneTimes, printTimings, withRecordedTimes } from './timings.ts';
 
@@ -51,23 +51,26 @@ export async function runOpenStackScenario(
 	extraFailures: number,
 ): Promise<boolean> {
 	try {
-		const began = systemClock.uptime();
-		const uuid = await showHostFailure(demo, 'crashes');
+		const startUptime = systemClock.uptime();
+		const crashUuid = await showHostFailure(demo, 'crashes');
 		await showReturn(demo);
 		const storageUuid = await showNetworkLosses(demo);
-		const problems = await findProblems(demo, uuid, storageUuid);
+		const problems = await findProblems(demo, crashUuid, storageUuid);
 		if (problems.length > 0) throw new Error(problems.join('; '));
-		await printSuccess(demo, systemClock.uptime() - began);
+		await printSuccess(demo, systemClock.uptime() - startUptime);
 		if (extraFailures > 0) await runExtraFailures(demo, extraFailures);
-		printTimings(demo.printer, demo.failureTimes);
+		printTimings(demo.printer, demo.milestoneTimesByFailure);
 		return true;
 	} catch (error) {
-		const stored = await notificationsOf(demo.openstack).catch(() => []);
-		return await printFailure(demo, error, stored.map(textOfStored));
+		const notifications = await notificationsOf(demo.openstack).catch(() => []);
+		return await printDemoFailure(demo, error, notifications.map(storedNotificationText));
 	}
 }
 
-/** Masakari refuses a second failure of a host within three minutes of the first as a duplicate. */
+/**
+ * Masakari refuses a second failure of a host within three minutes of the first as a duplicate.
+ * This adds a margin of 2 s.
+ */
 const duplicateWindowMs = 182_000;
 
 async function runExtraFailures(demo: OpenStackDemo, extraFailures: number): Promise<void> {
@@ -77,15 +80,15 @@ async function runExtraFailures(demo: OpenStackDemo, extraFailures: number): Pro
 	for (let round = 0; round < extraFailures; round++) {
 		const crashedHost = failureOrder[round % failureOrder.length] ?? demo.crashedHost;
 		// Each host fails with exactly one VM, so that the times are comparable.
-		await demo.nova.deleteAll();
+		await demo.nova.deleteAllVms();
 		const { history } = await untilStored(demo.cloud, 'the history', (stored) => stored);
 		const notifiedTimes = Object.values(history).map(({ value }) =>
 			value.name === crashedHost ? (value.notified_at ?? 0) : 0,
 		);
 		await sleep(Math.max(0, Math.max(...notifiedTimes) + duplicateWindowMs - Date.now()));
-		const vm = await demo.nova.boot(`vm-of-round-${round + 1}`, crashedHost);
+		const crashedHostVm = await demo.nova.boot(`vm-of-round-${round + 1}`, crashedHost);
 		await showHostFailure(
-			{ ...demo, crashedHost, vm },
+			{ ...demo, crashedHost, crashedHostVm },
 			round % 2 === 0 ? 'loses its power' : 'crashes',
 		);
 		await showReturn({ ...demo, crashedHost });
@@ -103,34 +106,37 @@ async function runExtraFailures(demo: OpenStackDemo, extraFailures: number): Pro
  * Checks the result against Nova and Masakari's database, not against hostmonitor's own records.
  */
 async function findProblems(
-	{ nova, vm, cutOffVm, crashedHost, cutOffHost, openstack }: OpenStackDemo,
+	{ nova, crashedHostVm, cutOffHostVm, crashedHost, cutOffHost, openstack }: OpenStackDemo,
 	...uuids: readonly string[]
 ): Promise<string[]> {
-	const moved = [await nova.vm(vm), await nova.vm(cutOffVm)];
-	const misplaced = moved.filter(({ status, host }) => status !== 'ACTIVE' || host === cutOffHost);
-	const stored = await notificationsOf(openstack);
+	const vms = [await nova.vm(crashedHostVm), await nova.vm(cutOffHostVm)];
+	const misplaced = vms.filter(({ status, host }) => status !== 'ACTIVE' || host === cutOffHost);
+	const notifications = await notificationsOf(openstack);
 	const expected = [`STOPPED ${crashedHost}: finished`, `STOPPED ${cutOffHost}: finished`];
-	const stopped = stored.filter(({ event }) => event === 'STOPPED');
+	const stopped = notifications.filter(({ event }) => event === 'STOPPED');
 	const hasExpectedUuids = stopped.map(({ uuid }) => uuid).join() === uuids.join();
-	const hasExpectedTexts = stopped.map(textOfStored).join() === expected.join();
+	const hasExpectedTexts = stopped.map(storedNotificationText).join() === expected.join();
 	return [
 		...misplaced.map(({ id, status, host }) => `VM ${id} is ${status} on ${host}`),
 		...(hasExpectedUuids && hasExpectedTexts
 			? []
-			: [`Masakari has ${stopped.map(textOfStored).join(', ')}`]),
+			: [`Masakari has ${stopped.map(storedNotificationText).join(', ')}`]),
 	];
 }
 
 async function printSuccess(
-	{ printer, openstack, vm, cutOffVm, nova }: OpenStackDemo,
+	{ printer, openstack, crashedHostVm, cutOffHostVm, nova }: OpenStackDemo,
 	seconds: number,
 ): Promise<void> {
-	const notifications = (await notificationsOf(openstack)).map(textOfStored);
-	const [{ host }, otherVm] = await Promise.all([nova.vm(vm), nova.vm(cutOffVm)]);
+	const notifications = (await notificationsOf(openstack)).map(storedNotificationText);
+	const [{ host }, cutOffVmNow] = await Promise.all([
+		nova.vm(crashedHostVm),
+		nova.vm(cutOffHostVm),
+	]);
 	printer.heading("All that Masakari's database has:");
 	const lines = [
 		...notifications.map((text) => `  ${text}`),
-		`vm-1 runs on ${host}, vm-2 on ${otherVm.host}.`,
+		`vm-1 runs on ${host}, vm-2 on ${cutOffVmNow.host}.`,
 		`Passed in ${seconds.toFixed(0)} s.`,
 	];
 	const fields = { passed: true, notifications, host, seconds: Math.round(seconds) };
@@ -138,8 +144,8 @@ async function printSuccess(
 }
 
 /**
- * Kills the host, and prints each milestone until its VM runs elsewhere. Returns the notification's
- * uuid.
+ * Freezes the host's processes, and prints each milestone until its VM runs elsewhere. Returns the
+ * notification's uuid.
  */
 async function showHostFailure(
 	demo: OpenStackDemo,
@@ -149,19 +155,23 @@ async function showHostFailure(
 	printer.heading(`${crashedHost} ${how}. Its VM must run elsewhere, and nobody touches anything`);
 	const description = 'its three agents and its nova-compute fall silent; + is the time since then';
 	const milestones: MilestoneTimes = new Map();
-	demo.failureTimes.set(how, [...(demo.failureTimes.get(how) ?? []), milestones]);
+	demo.milestoneTimesByFailure.set(how, [
+		...(demo.milestoneTimesByFailure.get(how) ?? []),
+		milestones,
+	]);
 	const timeline = withRecordedTimes(
 		printer.startTimeline(crashedHost, 'kill', description, { how }),
 		milestones,
 	);
+	// In this demo `kill` sends SIGSTOP: see `setUpOpenStackDemo`.
 	await demo.kill(crashedHost);
 	demo.bmcs.get(crashedHost)?.setHostPids([]);
 	if (how === 'loses its power') demo.bmcs.get(crashedHost)?.setPower('off');
 	const [uuid, seconds] = await Promise.all([
 		awaitNotification(demo, timeline),
-		awaitEvacuation(demo, timeline, demo.vm),
+		awaitEvacuation(demo, timeline, demo.crashedHostVm),
 		awaitDetection(demo, timeline),
-		awaitAgreement(demo, timeline),
+		awaitFailedInAllViews(demo, timeline),
 		awaitForcedDown(demo, timeline),
 	]);
 	if (seconds > maxRecoverySeconds)
@@ -178,21 +188,23 @@ async function awaitForcedDown({ cloud, bmcs }: OpenStackDemo, timeline: Timelin
 	const { host } = timeline;
 	const times = await untilStored(cloud, `${host} forced down`, ({ incidents }) => {
 		const { fencing, nova } = incidents[host]?.value ?? {};
-		const [proven, down] = [fencing?.proven_at, nova?.down_at];
-		return proven === undefined || down === undefined ? undefined : { proven, down };
+		const [provenOffAt, forcedDownAt] = [fencing?.proven_at, nova?.down_at];
+		return provenOffAt === undefined || forcedDownAt === undefined
+			? undefined
+			: { provenOffAt, forcedDownAt };
 	});
 	if (bmcs.get(host)?.power() !== 'off') throw new Error(`${host} was not powered off`);
 	timeline.log(
 		'proven_off',
 		'its BMC has said three times that it is off',
 		{},
-		uptimeAt(times.proven),
+		wallTimeToUptime(times.provenOffAt),
 	);
 	timeline.log(
 		'forced_down',
 		'Nova is told that it is down (forced_down)',
 		{},
-		uptimeAt(times.down),
+		wallTimeToUptime(times.forcedDownAt),
 	);
 }
 
@@ -229,11 +241,16 @@ async function awaitEvacuation(
 	vm: string,
 ): Promise<number> {
 	const { to, beganAt, endedAt } = await nova.untilEvacuated(vm);
-	timeline.log('evacuating', 'Nova evacuates the VM', {}, uptimeAt(beganAt));
+	timeline.log('evacuating', 'Nova evacuates the VM', {}, wallTimeToUptime(beganAt));
 	const { status, host } = await nova.vm(vm);
 	if (status !== 'ACTIVE' || host !== to) throw new Error(`VM ${vm} is ${status} on ${host}`);
-	timeline.log('vm_active', `Nova: the VM is ACTIVE on ${to}`, { vm, to }, uptimeAt(endedAt));
-	return uptimeAt(endedAt) - timeline.began;
+	timeline.log(
+		'vm_active',
+		`Nova: the VM is ACTIVE on ${to}`,
+		{ vm, to },
+		wallTimeToUptime(endedAt),
+	);
+	return wallTimeToUptime(endedAt) - timeline.startUptime;
 }
 
 /**
@@ -254,14 +271,14 @@ async function showNetworkLosses(demo: OpenStackDemo): Promise<string> {
 async function showManagementLoss(demo: OpenStackDemo): Promise<void> {
 	const { cloud, printer, cutOffHost, confirmSeconds, openstack } = demo;
 	printer.heading(`${cutOffHost} loses its ${cloud.hub} network. Nothing may happen`);
-	const timeline = await cutNetwork(demo, cutOffHost);
+	const timeline = await cutHubNetwork(demo, cutOffHost);
 	// Nothing should happen, so there is no event to wait for.
 	await sleep((confirmSeconds + extraWaitSeconds) * 1000);
 	const notifications = (await notificationsOf(openstack)).filter(
 		({ host }) => host === cutOffHost,
 	);
 	if (notifications.length > 0)
-		throw new Error(`Masakari was told ${notifications.map(textOfStored).join(', ')}`);
+		throw new Error(`Masakari was told ${notifications.map(storedNotificationText).join(', ')}`);
 	timeline.log('not_told', 'Masakari was told nothing of it');
 	await verifyVmStayed(demo, timeline);
 	await cloud.host(cutOffHost).agent(cloud.hub).start();
@@ -271,7 +288,7 @@ async function showManagementLoss(demo: OpenStackDemo): Promise<void> {
 }
 
 async function showStorageLoss(demo: OpenStackDemo): Promise<string> {
-	const { cloud, printer, cutOffHost, cutOffVm } = demo;
+	const { cloud, printer, cutOffHost, cutOffHostVm } = demo;
 	const network = cloud.networks.at(-1) ?? cloud.hub;
 	printer.heading(
 		`${cutOffHost} loses its ${network} network; its nova-compute lives, until its power is cut`,
@@ -285,7 +302,7 @@ async function showStorageLoss(demo: OpenStackDemo): Promise<string> {
 	cloud.host(cutOffHost).agent(network).pause();
 	const [uuid] = await Promise.all([
 		awaitNotification(demo, timeline),
-		awaitEvacuation(demo, timeline, cutOffVm),
+		awaitEvacuation(demo, timeline, cutOffHostVm),
 		awaitDetection(demo, timeline, [network]),
 		awaitForcedDown(demo, timeline),
 	]);
@@ -294,10 +311,10 @@ async function showStorageLoss(demo: OpenStackDemo): Promise<string> {
 }
 
 async function verifyVmStayed(
-	{ nova, cutOffVm, cutOffHost }: OpenStackDemo,
+	{ nova, cutOffHostVm, cutOffHost }: OpenStackDemo,
 	{ log }: Timeline,
 ): Promise<void> {
-	const { status, host } = await nova.vm(cutOffVm);
+	const { status, host } = await nova.vm(cutOffHostVm);
 	if (status !== 'ACTIVE' || host !== cutOffHost) throw new Error(`vm-2 is ${status} on ${host}`);
 	log('vm_stays', `Nova: vm-2 is ACTIVE on ${host}, where it was`);
 }
@@ -312,7 +329,7 @@ async function showReturn(demo: OpenStackDemo): Promise<void> {
 	bmcs.get(crashedHost)?.setPower('on');
 	await demo.start(crashedHost);
 	bmcs.get(crashedHost)?.setHostPids(demo.pids(crashedHost));
-	await awaitReturn(demo, timeline);
+	await awaitReturnDetected(demo, timeline);
 	await awaitIncidentClosed(demo, timeline);
 	const output = await runHostmonitor(cloud, 'return', crashedHost);
 	timeline.log('returned', `hostmonitor return ${crashedHost}\n${output}`, {
@@ -328,14 +345,14 @@ export interface OpenStackDemo extends OpenStackCloud, DemoContext {
 	/** The host that crashes. */
 	readonly crashedHost: string;
 	/** The VM on the host that crashes. */
-	readonly vm: string;
+	readonly crashedHostVm: string;
 	/** The host that loses networks, and its VM. */
 	readonly cutOffHost: string;
-	readonly cutOffVm: string;
+	readonly cutOffHostVm: string;
 	/** The simulated IPMI BMC of each host. Powering it off stops the host's processes. */
 	readonly bmcs: ReadonlyMap<string, Bmc>;
 	/** The milestone times of the host failures so far, by kind of failure. */
-	readonly failureTimes: Map<string, readonly MilestoneTimes[]>;
+	readonly milestoneTimesByFailure: Map<string, readonly MilestoneTimes[]>;
 }
 
 const [crashedHost, cutOffHost] = computes;
@@ -348,7 +365,11 @@ export async function setUpOpenStackDemo(
 	const { log } = printer;
 	printer.heading('Set-up. OpenStack takes about a minute');
 	const gossip = hasDefaultGossip ? 'default' : 'fast-controllers';
-	const testbed = await startOpenStackCloud({ gossip, waitSeconds: 0, novaDefaults: true });
+	const testbed = await startOpenStackCloud({
+		gossip,
+		waitSeconds: 0,
+		hasDefaultNovaTimeouts: true,
+	});
 	const { openstack, cloud, nova } = testbed;
 	const { address, dir } = openstack;
 	const services = 'Keystone, Masakari, Nova, Placement, Glance, Neutron, RabbitMQ, PostgreSQL';
@@ -358,27 +379,40 @@ export async function setUpOpenStackDemo(
 		networks: cloud.networks,
 		directory: cloud.dir,
 	});
-	const file = join(dir, 'fencing.yaml');
+	const fencingFile = join(dir, 'fencing.yaml');
 	const bmcs = new Map<string, Bmc>();
 	for (const host of computes) {
 		const bmc = await startBmc(undefined, 'STOP');
 		bmc.setHostPids(testbed.pids(host));
 		bmcs.set(host, bmc);
 	}
-	writeFencing(file, Object.fromEntries([...bmcs].map(([host, { options }]) => [host, options])));
+	writeFencing(
+		fencingFile,
+		Object.fromEntries([...bmcs].map(([host, { options }]) => [host, options])),
+	);
 	log('bmcs_ready', 'a BMC for each host, which fence_ipmilan powers off');
 	// The `hostmonitor` command finds clouds.yaml by this variable, as the agents do.
 	process.env['OS_CLIENT_CONFIG_FILE'] = openstack.cloudsFile;
 	// On a fast machine the second host fails within two minutes of the first. The storm gate must
 	// not hold it.
 	const storm = { at_once: 10, per_hour: 100 };
-	await testbed.configure({ storm, agent_probe: true, fencing: { mode: 'off', file } });
+	// The fencing mode `off` means: power the host off.
+	await testbed.configure({
+		storm,
+		agent_probe: true,
+		fencing: { mode: 'off', file: fencingFile },
+	});
 	log('plugins_installed', 'the plugin set on the controllers; they know Masakari by clouds.yaml');
 	const boots = [nova.boot('vm-1', crashedHost), nova.boot('vm-2', cutOffHost)] as const;
-	const [vm, cutOffVm] = await Promise.all([...boots, untilReady({ cloud, printer })]);
-	const where = `vm-1 is ACTIVE on ${crashedHost}, vm-2 on ${cutOffHost}`;
-	log('vms_active', `Nova: ${where}`, { vms: { [crashedHost]: vm, [cutOffHost]: cutOffVm } });
-	const config = await loadConfig(configFileOf(cloud));
+	const [crashedHostVm, cutOffHostVm] = await Promise.all([
+		...boots,
+		untilControllersReady({ cloud, printer }),
+	]);
+	const placementText = `vm-1 is ACTIVE on ${crashedHost}, vm-2 on ${cutOffHost}`;
+	log('vms_active', `Nova: ${placementText}`, {
+		vms: { [crashedHost]: crashedHostVm, [cutOffHost]: cutOffHostVm },
+	});
+	const config = await loadConfig(firstControllerConfigFile(cloud));
 	const confirmSeconds = config.settings.confirmMs / 1000;
 	const close = async () => {
 		await testbed.close();
@@ -395,12 +429,12 @@ export async function setUpOpenStackDemo(
 		kill,
 		start,
 		close,
-		failureTimes: new Map(),
+		milestoneTimesByFailure: new Map(),
 		printer,
 		crashedHost,
-		vm,
+		crashedHostVm,
 		cutOffHost,
-		cutOffVm,
+		cutOffHostVm,
 		bmcs,
 		confirmSeconds,
 	};

@@ -9,21 +9,21 @@ import { linePattern } from '../../../handlers/lib/messages/findings.ts';
 import { fixes } from '../../../handlers/lib/messages/text.ts';
 import { notificationText } from './expected-notifications.ts';
 import {
-	awaitAgreement,
 	awaitDetection,
+	awaitFailedInAllViews,
 	awaitIncidentClosed,
 	awaitNotification,
-	awaitReturn,
+	awaitReturnDetected,
 	awaitStartedAccepted,
-	cutNetwork,
-	printFailure,
+	cutHubNetwork,
+	printDemoFailure,
 } from './milestones.ts';
 import type { Timeline } from './terminal.ts';
 import {
 	type Demo,
 	runHostmonitor,
 	untilCheckMatches,
-	untilReady,
+	untilControllersReady,
 	untilSerfStatus,
 	untilStored,
 	waitTimeoutMs,
@@ -33,21 +33,21 @@ import {
 export async function runScenario(demo: Demo): Promise<boolean> {
 	const { expectations, masakari } = demo;
 	const run = async () => {
-		await untilReady(demo);
-		const began = systemClock.uptime();
+		await untilControllersReady(demo);
+		const startUptime = systemClock.uptime();
 		await showSingleFailure(demo);
 		await showCorrelatedFailures(demo);
 		await showReturn(demo);
-		return systemClock.uptime() - began;
+		return systemClock.uptime() - startUptime;
 	};
 	try {
-		const seconds = await Promise.race([run(), expectations.violation]);
+		const seconds = await Promise.race([run(), expectations.rejectsOnUnexpected]);
 		const problems = expectations.problems();
 		if (problems.length > 0) throw new Error(problems.join('; '));
 		printSuccess(demo, seconds);
 		return true;
 	} catch (error) {
-		return await printFailure(demo, error, masakari.notifications.map(notificationText));
+		return await printDemoFailure(demo, error, masakari.notifications.map(notificationText));
 	}
 }
 
@@ -69,7 +69,7 @@ async function showSingleFailure(demo: Demo): Promise<void> {
 	printer.heading(
 		`1. Two hosts are in trouble. Only ${crashedHost} is dead, and only it may be recovered`,
 	);
-	await Promise.all([cutNetwork(demo, cutOffHost), showCrash(demo)]);
+	await Promise.all([cutHubNetwork(demo, cutOffHost), showCrash(demo)]);
 }
 
 async function showCrash(demo: Demo): Promise<void> {
@@ -79,7 +79,7 @@ async function showCrash(demo: Demo): Promise<void> {
 	await cloud.host(crashedHost).kill();
 	await Promise.all([
 		awaitDetection(demo, timeline),
-		awaitAgreement(demo, timeline),
+		awaitFailedInAllViews(demo, timeline),
 		awaitNotification(demo, timeline),
 	]);
 	await awaitRecovery(demo, timeline);
@@ -109,11 +109,13 @@ async function showCorrelatedFailures(demo: Demo): Promise<void> {
 		printer.startTimeline(host, 'kill', 'its three agents are killed'),
 	);
 	await Promise.all(correlatedHosts.map((host) => cloud.host(host).kill()));
-	const failedAt = await Promise.all(timelines.map((timeline) => awaitStormHold(demo, timeline)));
-	const end = Math.max(...failedAt) + confirmSeconds + reportMarginSeconds;
+	const failureUptimes = await Promise.all(
+		timelines.map((timeline) => awaitStormHold(demo, timeline)),
+	);
+	const waitUntilUptime = Math.max(...failureUptimes) + confirmSeconds + reportMarginSeconds;
 	// Nothing should happen, so there is no event to wait for.
-	await sleep(Math.max(0, end - systemClock.uptime()) * 1000);
-	const seconds = Math.floor(systemClock.uptime() - Math.min(...failedAt));
+	await sleep(Math.max(0, waitUntilUptime - systemClock.uptime()) * 1000);
+	const seconds = Math.floor(systemClock.uptime() - Math.min(...failureUptimes));
 	printer.heading(
 		`${seconds} s later nobody has told Masakari. An operator looks, and says: they are dead`,
 	);
@@ -140,6 +142,7 @@ async function awaitStormHold(demo: Demo, timeline: Timeline): Promise<number> {
 	await awaitDetection(demo, timeline);
 	const failedAt = await untilStored(cloud, `${host} held in a view`, ({ views }) => {
 		const states = Object.values(views).map(({ value }) => value.hosts[host]);
+		// `together` is the stored name of the storm gate, and `fell` the uptime at the failure.
 		return states.find((state) => state && 'together' in state.held)?.fell ?? undefined;
 	});
 	// The lines about its neighbours name this host too. Only its own line has this command.
@@ -172,8 +175,9 @@ async function showShutdown({ cloud, printer, cutOffHost, confirmSeconds }: Demo
 		return cloud.networks.every(hasLeft) || undefined;
 	});
 	timeline.log('left', 'every network knows that it left, and did not die');
-	const seconds = timeline.began + confirmSeconds + 2 * reportMarginSeconds - systemClock.uptime();
-	await sleep(Math.max(0, seconds) * 1000);
+	const remainingSeconds =
+		timeline.startUptime + confirmSeconds + 2 * reportMarginSeconds - systemClock.uptime();
+	await sleep(Math.max(0, remainingSeconds) * 1000);
 }
 
 async function showRepair(demo: Demo): Promise<void> {
@@ -184,7 +188,7 @@ async function showRepair(demo: Demo): Promise<void> {
 	const text = `comes back: its agents are started. An operator has run\n${update}`;
 	const timeline = printer.startTimeline(crashedHost, 'start', text);
 	await cloud.host(crashedHost).start();
-	await awaitReturn(demo, timeline);
+	await awaitReturnDetected(demo, timeline);
 	await awaitIncidentClosed(demo, timeline);
 	await awaitStartedAccepted(demo, timeline);
 }

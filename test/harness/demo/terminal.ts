@@ -6,10 +6,10 @@ import { messageOf } from '../../../handlers/lib/errors.ts';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 
 /**
- * Runs a demo, and exits with the code that `main` returns. The first Ctrl-C ends the demo and all
- * that it has started.
+ * Runs a demo, a benchmark or an exercise, and exits with the code that `main` returns. The first
+ * Ctrl-C ends it and all that it has started.
  */
-export function runDemo(name: string, main: () => Promise<number>): void {
+export function runMainAndExit(name: string, main: () => Promise<number>): void {
 	// npm forwards the SIGINT that the terminal has already sent here. That second signal must not
 	// interrupt the cleanup.
 	process.on('SIGINT', () => process.exit(130));
@@ -39,7 +39,7 @@ type LogEvent = (event: string, text: string, fields?: Fields, at?: number) => v
 export interface Timeline {
 	readonly host: string;
 	/** The uptime at the action, in seconds. */
-	readonly began: number;
+	readonly startUptime: number;
 	readonly log: LogEvent;
 }
 
@@ -62,11 +62,11 @@ const wrap = (text: string, width: number) =>
 const roundToTenths = (seconds: number) => Math.round(seconds * 10) / 10;
 
 /** All times are this machine's uptime, as in the controllers' views. */
-export function openPrinter(isJson: boolean): Printer {
-	const startedAt = systemClock.uptime();
+export function openPrinter({ isJson }: { readonly isJson: boolean }): Printer {
+	const printerStartUptime = systemClock.uptime();
 	const isColored = process.stdout.isTTY && !process.env['NO_COLOR'];
 	const printJson = (event: string, at: number, fields: Fields) =>
-		console.log(JSON.stringify({ at: roundToTenths(at - startedAt), event, ...fields }));
+		console.log(JSON.stringify({ at: roundToTenths(at - printerStartUptime), event, ...fields }));
 	const printText = (time: string, host: string, text: string) => {
 		const prefix = `${time.padStart(9)}  ${host === '' ? '' : host.padEnd(11)}`;
 		const lines = wrap(text, (process.stdout.columns ?? 100) - prefix.length);
@@ -82,19 +82,19 @@ export function openPrinter(isJson: boolean): Printer {
 		},
 		log: (event, text, fields = {}, at = systemClock.uptime()) => {
 			if (isJson) printJson(event, at, fields);
-			else printText(`${(at - startedAt).toFixed(1)} s`, '', text);
+			else printText(`${(at - printerStartUptime).toFixed(1)} s`, '', text);
 		},
 		startTimeline: (host, action, text, fields = {}) => {
-			const began = systemClock.uptime();
-			if (isJson) printJson(action, began, { host, ...fields });
+			const startUptime = systemClock.uptime();
+			if (isJson) printJson(action, startUptime, { host, ...fields });
 			else printText('', host, text);
 			return {
 				host,
-				began,
+				startUptime,
 				log: (event, line, facts = {}, at = systemClock.uptime()) => {
-					const since = { [`since_${action}`]: roundToTenths(at - began) };
+					const since = { [`since_${action}`]: roundToTenths(at - startUptime) };
 					if (isJson) printJson(event, at, { host, ...since, ...facts });
-					else printText(`+${(at - began).toFixed(1)} s`, host, line);
+					else printText(`+${(at - startUptime).toFixed(1)} s`, host, line);
 				},
 			};
 		},

@@ -65,7 +65,7 @@ export async function setUpDemo(printer: Printer, settings: object): Promise<Dem
 		controllers.map((controller) => cloud.install(controller, { settings: allSettings })),
 	);
 	log('plugins_installed', 'hostmonitor on the controllers: files, and one `consul reload`');
-	const { confirmMs } = (await loadConfig(configFileOf(cloud))).settings;
+	const { confirmMs } = (await loadConfig(firstControllerConfigFile(cloud))).settings;
 	const [cutOffHost, crashedHost, ...correlatedHosts] = computes;
 	return {
 		cloud,
@@ -86,7 +86,7 @@ export async function setUpDemo(printer: Printer, settings: object): Promise<Dem
 /**
  * Returns the path of the first controller's hostmonitor.yaml. All queries go through its agents.
  */
-export function configFileOf({ controllers }: Cloud): string {
+export function firstControllerConfigFile({ controllers }: Cloud): string {
 	return join(controllers[0]?.dir ?? '', 'hostmonitor.yaml');
 }
 
@@ -95,7 +95,7 @@ export const hostmonitorCommand = (cloud: Cloud): readonly string[] => [
 	process.execPath,
 	join(dist, 'scripts/hostmonitor.js'),
 	'--config',
-	configFileOf(cloud),
+	firstControllerConfigFile(cloud),
 ];
 
 /** Runs `hostmonitor` as on the first controller, and returns its stdout. Throws if it fails. */
@@ -114,14 +114,14 @@ export async function runHostmonitor(cloud: Cloud, ...args: readonly string[]): 
 /**
  * Returns the URL of the first controller's agent on a network. The demos never break that host.
  */
-export function agentUrlOf({ controllers }: Cloud, network: string): string {
+export function firstControllerUrl({ controllers }: Cloud, network: string): string {
 	const [first] = controllers;
 	if (first === undefined) throw new Error('a cloud without controllers');
 	return first.agent(network).http;
 }
 
 /** Converts a wall time that was recorded on this machine to an uptime in seconds. */
-export function uptimeAt(wallMs: number): number {
+export function wallTimeToUptime(wallMs: number): number {
 	return systemClock.uptime() - (systemClock.now() - wallMs) / 1000;
 }
 
@@ -141,7 +141,7 @@ export async function untilStored<Found>(
 		return result !== undefined;
 	};
 	const path = '/v1/kv/hostmonitor/?recurse&consistent';
-	await consulUntil(agentUrlOf(cloud, cloud.hub), path, inspect, {
+	await consulUntil(firstControllerUrl(cloud, cloud.hub), path, inspect, {
 		timeoutMs: waitTimeoutMs,
 		what,
 	});
@@ -159,11 +159,14 @@ export async function untilSerfStatus(
 ): Promise<void> {
 	const what = `${host} ${status} on ${network}`;
 	const hasStatus = (byNode: ReadonlyMap<string, string>) => byNode.get(host) === status;
-	await untilSerfHealth(agentUrlOf(cloud, network), hasStatus, { timeoutMs: waitTimeoutMs, what });
+	await untilSerfHealth(firstControllerUrl(cloud, network), hasStatus, {
+		timeoutMs: waitTimeoutMs,
+		what,
+	});
 }
 
 /** The check that reports a controller's findings about hosts. The service has other checks too. */
-const pipelineCheck = 'hostmonitor-pipeline';
+const pipelineCheckId = 'hostmonitor-pipeline';
 
 /**
  * Reads a controller's pipeline check from its own agent, because the catalog may be minutes
@@ -172,7 +175,7 @@ const pipelineCheck = 'hostmonitor-pipeline';
 export async function readPipelineCheck(cloud: Cloud, controller: string): Promise<NodeCheck> {
 	const { http } = cloud.host(controller).agent(cloud.hub);
 	const checks = (await consulGet(http, '/v1/agent/checks')) as Record<string, NodeCheck>;
-	const check = checks[pipelineCheck];
+	const check = checks[pipelineCheckId];
 	if (check === undefined) throw new Error(`${controller} has no check`);
 	return check;
 }
@@ -197,7 +200,7 @@ export function untilCheckMatches(
 }
 
 /** Resolves when every controller sees all hosts up, and its check is passing. */
-export async function untilReady({
+export async function untilControllersReady({
 	cloud,
 	printer,
 }: Pick<Demo, 'cloud' | 'printer'>): Promise<void> {
@@ -206,18 +209,19 @@ export async function untilReady({
 		const isUp = networks.every((network) =>
 			computes.every(({ name }) => snapshots[network]?.value.up[name] !== undefined),
 		);
-		const areViewsComplete = controllers.every(({ name }) => {
+		const haveViewsNoReadError = controllers.every(({ name }) => {
 			const view = views[name]?.value;
+			// `view.networks` holds each network's read error, or null if there was none.
 			return view && networks.every((network) => view.networks[network] === null);
 		});
-		return (isUp && areViewsComplete) || undefined;
+		return (isUp && haveViewsNoReadError) || undefined;
 	});
 	const allPassing = (body: unknown) => {
-		const checks = (body as NodeCheck[]).filter(({ CheckID }) => CheckID === pipelineCheck);
+		const checks = (body as NodeCheck[]).filter(({ CheckID }) => CheckID === pipelineCheckId);
 		return checks.filter(({ Status }) => Status === 'passing').length === controllers.length;
 	};
 	const path = '/v1/health/checks/hostmonitor?consistent';
 	const waitOptions = { timeoutMs: waitTimeoutMs, what: 'a passing check on every controller' };
-	await consulUntil(agentUrlOf(cloud, hub), path, allPassing, waitOptions);
+	await consulUntil(firstControllerUrl(cloud, hub), path, allPassing, waitOptions);
 	printer.log('ready', 'every controller sees every host up, and its check is passing');
 }

@@ -7,7 +7,7 @@ import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import type { Printer, Timeline } from './terminal.ts';
 
 /** The column heading for each event of a timeline. */
-const columns = {
+const columnHeadings = {
 	detected: 'Consul has noticed',
 	proven_off: 'proven off',
 	accepted: 'Masakari is told',
@@ -20,7 +20,7 @@ export type MilestoneTimes = Map<string, number>;
 /** Wraps a timeline so that it also records the time of each event in `seconds`. */
 export function withRecordedTimes(timeline: Timeline, seconds: MilestoneTimes): Timeline {
 	const log: Timeline['log'] = (event, text, fields, at = systemClock.uptime()) => {
-		seconds.set(event, at - timeline.began);
+		seconds.set(event, at - timeline.startUptime);
 		timeline.log(event, text, fields, at);
 	};
 	return { ...timeline, log };
@@ -44,9 +44,9 @@ export function printTimings(
 	const lineOf = (cells: readonly string[]) =>
 		`  ${cells.map((cell) => cell.padEnd(21)).join('')}`.trimEnd();
 	printer.heading('Seconds since the death: shortest / median / longest');
-	printer.heading(lineOf(['', ...Object.values(columns)]));
+	printer.heading(lineOf(['', ...Object.values(columnHeadings)]));
 	for (const [how, samples] of failures) {
-		const spreads = Object.keys(columns).map(
+		const spreads = Object.keys(columnHeadings).map(
 			(event) => [event, minMedianMax(samples, event)] as const,
 		);
 		const cells = spreads.map(([, spread]) => spread.join(' / '));

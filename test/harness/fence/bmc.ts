@@ -17,9 +17,9 @@ import { join, resolve } from 'node:path';
 import { eventually } from '../eventually.ts';
 import { atExit, withParentDeathSignal } from '../processes.ts';
 
-const root = resolve(import.meta.dirname, '../../../.cache/fencing');
+const fencingToolsDir = resolve(import.meta.dirname, '../../../.cache/fencing');
 /** The real fence agent, with the libraries that `npm run test:fencing` has fetched. */
-const fenceAgent = join(root, 'fence_ipmilan');
+const fenceAgent = join(fencingToolsDir, 'fence_ipmilan');
 /**
  * The password of every BMC. It must not appear in our errors, logs, KV values or argument lists.
  */
@@ -30,11 +30,11 @@ export interface Bmc {
 	/** Its options in fencing.yaml. */
 	readonly options: Readonly<Record<string, string | number | boolean>>;
 	/** The command that an operator uses for this BMC. It takes the password from IPMI_PASSWORD. */
-	readonly ipmitool: readonly string[];
+	readonly ipmitoolCommand: readonly string[];
 	power(): 'on' | 'off';
 	/** Sets the power directly, like the button on the machine. */
 	setPower(power: 'on' | 'off'): void;
-	/** While stuck, the BMC accepts the command to power off, but the host stays on. */
+	/** While this is set, the BMC accepts commands to switch the power, but they have no effect. */
 	setStuck(stuck: boolean): void;
 	/**
 	 * Sets the processes that a power-off kills. Remove those that have ended: their pids may be
@@ -68,7 +68,7 @@ export const optionsFor = (port: number, address = '127.0.0.1'): Bmc['options'] 
 	lanplus: true,
 	// ipmi_sim does not list its cipher suites, and ipmitool would query them for 10 s.
 	cipher: 3,
-	ipmitool_path: join(root, 'usr/bin/ipmitool'),
+	ipmitool_path: join(fencingToolsDir, 'usr/bin/ipmitool'),
 });
 
 const lanConf = (dir: string, address: string, port: number) => `name "bmc"
@@ -106,16 +106,16 @@ export async function startBmc(
 	writeFileSync(path('signal'), signal);
 	const libraries = /LD_LIBRARY_PATH="([^"]+)"/.exec(readFileSync(fenceAgent, 'utf8'))?.[1] ?? '';
 	const files = ['-c', path('lan.conf'), '-f', path('cmd'), '-s', path('state')];
-	const simulator = [join(root, 'usr/bin/ipmi_sim'), '-n', ...files];
+	const simulator = [join(fencingToolsDir, 'usr/bin/ipmi_sim'), '-n', ...files];
 	const [command = '', ...args] = withParentDeathSignal(simulator);
 	const env = { PATH: '/usr/bin:/bin', LD_LIBRARY_PATH: libraries };
 	const child = spawn(command, args, { env, stdio: 'ignore' });
 	const bmc: Bmc = {
 		options: optionsFor(port, address),
-		ipmitool: [
+		ipmitoolCommand: [
 			'env',
 			`LD_LIBRARY_PATH=${libraries}`,
-			join(root, 'usr/bin/ipmitool'),
+			join(fencingToolsDir, 'usr/bin/ipmitool'),
 			...`-I lanplus -C 3 -H ${address} -p ${port} -U admin -E`.split(' '),
 		],
 		power: () => (readFileSync(path('power'), 'utf8').trim() === '0' ? 'off' : 'on'),

@@ -12,7 +12,7 @@ export interface Answer {
 	readonly body: string;
 }
 
-const faultNames: Readonly<Record<number, string>> = {
+const errorNames: Readonly<Record<number, string>> = {
 	400: 'badRequest',
 	401: 'unauthorized',
 	403: 'forbidden',
@@ -28,12 +28,12 @@ export function jsonAnswer(status: number, value: unknown): Answer {
 /** Returns an error response in Masakari's format. */
 export function faultAnswer(status: number, message: string): Answer {
 	return jsonAnswer(status, {
-		[faultNames[status] ?? 'masakariFault']: { code: status, message },
+		[errorNames[status] ?? 'masakariFault']: { code: status, message },
 	});
 }
 
 /** Returns the 500 for an exception that Masakari does not handle, with the Python class name. */
-export function unexpectedAnswer(exception: string): Answer {
+export function unhandledExceptionAnswer(exception: string): Answer {
 	return faultAnswer(500, `Unexpected API Error.\n<class '${exception}'>`);
 }
 
@@ -42,7 +42,7 @@ export function unexpectedAnswer(exception: string): Answer {
  * or a Keystone outage. It is HTML, unless `Accept` asks for JSON. That JSON differs from
  * Masakari's own format.
  */
-export function pageAnswer(status: number, message: string, accept = ''): Answer {
+export function middlewareErrorAnswer(status: number, message: string, accept = ''): Answer {
 	const title = STATUS_CODES[status] ?? '';
 	const code = `${status} ${title}`;
 	if (/^application\/json/.test(accept)) return jsonAnswer(status, { message, code, title });

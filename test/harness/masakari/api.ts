@@ -4,19 +4,19 @@
  */
 
 import { once } from 'node:events';
-import { type EngineOptions, type Outcome, startEngine } from './engine.ts';
+import { type EngineOptions, type RecoveryOutcome, startEngine } from './engine.ts';
 import { type Call, type Fault, type FaultSpec, waitFor } from './faults.ts';
-import { type Authenticate, openServer } from './server.ts';
+import { type Authenticate, createApiServer } from './server.ts';
 import {
+	createState,
 	type Events,
 	type Flavour,
 	findByName,
 	type NotificationRow,
-	openState,
+	type NotificationStatus,
 	type SegmentSpec,
-	type Status,
 	setMaintenance,
-	setStatus,
+	setNotificationStatus,
 } from './state.ts';
 
 /** The options of an embedded Masakari. */
@@ -56,10 +56,10 @@ export interface MasakariApi {
 	clearMaintenance(host: string): void;
 	disableSegment(name: string): void;
 	enableSegment(name: string): void;
-	setEngineAway(away: boolean): void;
-	setOutcome(host: string, outcome: Outcome): void;
+	setEngineDown(away: boolean): void;
+	setOutcome(host: string, outcome: RecoveryOutcome): void;
 	/** Sets the status of a notification. If it is `new`, the engine processes it again. */
-	setStatus(uuid: string, status: Status): void;
+	setNotificationStatus(uuid: string, status: NotificationStatus): void;
 	/** Makes the `Date` header run this far ahead of the clock from now on. */
 	skewDate(ms: number): void;
 	/** Refuses new connections and closes the open ones. The data and the engine are not affected. */
@@ -73,12 +73,12 @@ export interface MasakariApi {
 /** Starts an embedded Masakari and resolves when it listens. */
 export async function startMasakariApi(options: MasakariOptions): Promise<MasakariApi> {
 	const { address = '127.0.0.1', now = Date.now } = options;
-	const state = openState(segmentsOf(options.hosts), now);
+	const state = createState(segmentsOf(options.hosts), now);
 	const engine = startEngine(state, options.engine);
 	let skewMs = 0;
-	const dateOf = () => now() + skewMs;
+	const dateHeaderTime = () => now() + skewMs;
 	const backend = { state, engine, flavour: options };
-	const { server, faults, calls } = openServer(backend, dateOf, options.authenticate);
+	const { server, faults, calls } = createApiServer(backend, dateHeaderTime, options.authenticate);
 
 	async function listen(port: number): Promise<number> {
 		server.listen(port, address);
@@ -115,12 +115,12 @@ export async function startMasakariApi(options: MasakariOptions): Promise<Masaka
 		enableSegment: (name) => {
 			findByName(state.segments, name).enabled = true;
 		},
-		setEngineAway: engine.setAway,
+		setEngineDown: engine.setDown,
 		setOutcome: engine.setOutcome,
-		setStatus: (uuid, status) => {
+		setNotificationStatus: (uuid, status) => {
 			const row = state.notifications.find((candidate) => candidate.uuid === uuid);
 			if (row === undefined) throw new Error(`no notification ${uuid}`);
-			setStatus(state, row, status);
+			setNotificationStatus(state, row, status);
 		},
 		skewDate: (ms) => {
 			skewMs = ms;

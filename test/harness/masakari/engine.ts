@@ -4,15 +4,15 @@
  */
 
 import {
+	type MasakariState,
 	type NotificationRow,
-	type State,
-	type Status,
+	type NotificationStatus,
 	setMaintenance,
-	setStatus,
+	setNotificationStatus,
 } from './state.ts';
 
 /** How a host's recovery ends. As in Masakari, `failed` comes after an `error` and a retry. */
-export type Outcome = 'finished' | 'failed' | 'error';
+export type RecoveryOutcome = 'finished' | 'failed' | 'error';
 
 /** The speed of the engine, and the outcomes of its recoveries. */
 export interface EngineOptions {
@@ -21,27 +21,27 @@ export interface EngineOptions {
 	/** The time from `running` to the outcome. Default: 1000. */
 	readonly recoveryMs?: number;
 	/** By host name. Default: `finished`. */
-	readonly outcomes?: Readonly<Record<string, Outcome>>;
+	readonly outcomes?: Readonly<Record<string, RecoveryOutcome>>;
 }
 
 /** The running engine. */
 export interface Engine {
 	/**
-	 * While away, the engine picks up nothing. On its return it picks up every notification that is
+	 * While down, the engine picks up nothing. On its return it picks up every notification that is
 	 * still `new`.
 	 */
-	setAway(away: boolean): void;
-	setOutcome(host: string, outcome: Outcome): void;
-	isAway(): boolean;
+	setDown(isDown: boolean): void;
+	setOutcome(host: string, outcome: RecoveryOutcome): void;
+	isDown(): boolean;
 	close(): void;
 }
 
 /** Starts an engine that processes every notification from now on. */
-export function startEngine(state: State, options: EngineOptions = {}): Engine {
+export function startEngine(state: MasakariState, options: EngineOptions = {}): Engine {
 	const { pickupMs = 200, recoveryMs = 1000 } = options;
 	const outcomes = new Map(Object.entries(options.outcomes ?? {}));
 	const timers = new Set<NodeJS.Timeout>();
-	let isAway = false;
+	let isDown = false;
 
 	function schedule(ms: number, action: () => void): void {
 		const timer = setTimeout(() => {
@@ -52,11 +52,11 @@ export function startEngine(state: State, options: EngineOptions = {}): Engine {
 	}
 
 	function pickUp(row: NotificationRow): void {
-		if (isAway || row.status !== 'new') return;
-		if (row.host.segment.enabled) setStatus(state, row, 'running');
+		if (isDown || row.status !== 'new') return;
+		if (row.host.segment.enabled) setNotificationStatus(state, row, 'running');
 		const finalStatus = statusWithoutRecovery(row);
 		if (finalStatus !== null) {
-			setStatus(state, row, finalStatus);
+			setNotificationStatus(state, row, finalStatus);
 		} else {
 			setMaintenance(state, row.host, true);
 			schedule(recoveryMs, () => finish(row));
@@ -66,14 +66,14 @@ export function startEngine(state: State, options: EngineOptions = {}): Engine {
 	function finish(row: NotificationRow): void {
 		if (row.status !== 'running') return;
 		const outcome = outcomes.get(row.host.name) ?? 'finished';
-		setStatus(state, row, outcome === 'failed' ? 'error' : outcome);
+		setNotificationStatus(state, row, outcome === 'failed' ? 'error' : outcome);
 		if (outcome === 'failed') schedule(recoveryMs, () => retry(row));
 	}
 
 	function retry(row: NotificationRow): void {
 		if (row.status !== 'error') return;
-		setStatus(state, row, 'running');
-		schedule(recoveryMs, () => setStatus(state, row, 'failed'));
+		setNotificationStatus(state, row, 'running');
+		schedule(recoveryMs, () => setNotificationStatus(state, row, 'failed'));
 	}
 
 	const onNotification = (row: NotificationRow): void => {
@@ -82,15 +82,15 @@ export function startEngine(state: State, options: EngineOptions = {}): Engine {
 	state.events.on('notification', onNotification);
 
 	return {
-		setAway: (next) => {
-			isAway = next;
-			if (isAway) return;
+		setDown: (next) => {
+			isDown = next;
+			if (isDown) return;
 			for (const row of state.notifications) onNotification(row);
 		},
 		setOutcome: (host, outcome) => {
 			outcomes.set(host, outcome);
 		},
-		isAway: () => isAway,
+		isDown: () => isDown,
 		close: () => {
 			state.events.off('notification', onNotification);
 			for (const timer of timers) clearTimeout(timer);
@@ -103,7 +103,11 @@ export function startEngine(state: State, options: EngineOptions = {}): Engine {
  * Returns the final status of a notification that needs no recovery, or null. Like Masakari, it
  * checks the segment first, then `host_status`, and the event last.
  */
-function statusWithoutRecovery({ host, type, payload }: NotificationRow): Status | null {
+function statusWithoutRecovery({
+	host,
+	type,
+	payload,
+}: NotificationRow): NotificationStatus | null {
 	if (!host.segment.enabled || type !== 'COMPUTE_HOST') return 'ignored';
 	if (payload['host_status'] !== 'NORMAL') return 'ignored';
 	return payload['event'] === 'STARTED' ? 'finished' : null;

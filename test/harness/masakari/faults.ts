@@ -60,7 +60,7 @@ export interface Fault {
 export interface Faults {
 	add(spec: FaultSpec): Fault;
 	/** Applies a matching fault, if any. Returns false if the fault has ended the request. */
-	pass(at: FaultPoint, call: Call, response: ServerResponse): Promise<boolean>;
+	applyAndMayContinue(at: FaultPoint, call: Call, response: ServerResponse): Promise<boolean>;
 }
 
 /**
@@ -96,7 +96,11 @@ export function openFaults(
 		return { affected, clear, release };
 	}
 
-	async function pass(at: FaultPoint, call: Call, response: ServerResponse): Promise<boolean> {
+	async function applyAndMayContinue(
+		at: FaultPoint,
+		call: Call,
+		response: ServerResponse,
+	): Promise<boolean> {
 		const fault = active.find(
 			({ spec, affected }) =>
 				spec.at === at && affected.length < (spec.times ?? 1) && matches(spec, call),
@@ -113,7 +117,7 @@ export function openFaults(
 		return act === 'hang';
 	}
 
-	return { add, pass };
+	return { add, applyAndMayContinue };
 }
 
 function matches(spec: FaultSpec, call: Call): boolean {
@@ -146,7 +150,10 @@ export const isPermissionCheck = ({ headers }: Call): boolean =>
 	headers['user-agent'] === 'hostmonitor-check';
 
 /** Creates the record of a request that has just arrived. */
-export function recordCall({ method = '', url = '', headers }: IncomingMessage, at: number): Call {
+export function newCallRecord(
+	{ method = '', url = '', headers }: IncomingMessage,
+	at: number,
+): Call {
 	return { method, target: url, headers, at, body: null, status: null, gone: false };
 }
 

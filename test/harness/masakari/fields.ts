@@ -1,13 +1,15 @@
 /** Formats the rows of the embedded Masakari as the JSON objects of its API. */
 
-import type { Flavour, Host, NotificationRow, Segment, Status } from './state.ts';
+import type { Flavour, Host, NotificationRow, NotificationStatus, Segment } from './state.ts';
 
 /**
  * Formats a time as Masakari does: UTC without a zone, with six decimals. Its own timestamps are
  * whole seconds.
  */
-const naiveTime = (ms: number): string => new Date(ms).toISOString().replace('Z', '000');
-const timestamp = (ms: number): string => naiveTime(Math.floor(ms / 1000) * 1000);
+const formatTimeWithoutZone = (ms: number): string =>
+	new Date(ms).toISOString().replace('Z', '000');
+const formatWholeSeconds = (ms: number): string =>
+	formatTimeWithoutZone(Math.floor(ms / 1000) * 1000);
 
 export const segmentFields = ({ id, uuid, name, enabled }: Segment) => ({
 	id,
@@ -33,19 +35,19 @@ export const hostFields = ({ id, uuid, name, segment, onMaintenance }: Host) => 
 export const notificationFields = (row: NotificationRow, { release }: Flavour) => ({
 	id: row.id,
 	notification_uuid: row.uuid,
-	generated_time: naiveTime(row.generatedAt),
+	generated_time: formatTimeWithoutZone(row.generatedAt),
 	source_host_uuid: row.host.uuid,
 	type: row.type,
 	payload: row.payload,
 	status: row.status,
-	created_at: timestamp(row.createdAt),
-	updated_at: row.updatedAt === null ? null : timestamp(row.updatedAt),
+	created_at: formatWholeSeconds(row.createdAt),
+	updated_at: row.updatedAt === null ? null : formatWholeSeconds(row.updatedAt),
 	deleted_at: null,
 	deleted: false,
 	...(release === 22 && { failover_segment_uuid: row.host.segment.uuid, message: null }),
 });
 
-const vmoveStatuses: Readonly<Partial<Record<Status, string>>> = {
+const vmoveStatuses: Readonly<Partial<Record<NotificationStatus, string>>> = {
 	running: 'ongoing',
 	error: 'failed',
 	failed: 'failed',
@@ -64,8 +66,8 @@ export function vmoveFields(row: NotificationRow, vms: readonly string[]): reado
 		instance_name: name,
 		source_host: row.host.name,
 		dest_host: status === 'succeeded' ? 'elsewhere' : null,
-		start_time: timestamp(row.createdAt),
-		end_time: status === 'ongoing' ? null : timestamp(row.updatedAt ?? row.createdAt),
+		start_time: formatWholeSeconds(row.createdAt),
+		end_time: status === 'ongoing' ? null : formatWholeSeconds(row.updatedAt ?? row.createdAt),
 		type: 'evacuation',
 		status,
 		message: null,

@@ -6,21 +6,34 @@
 import { randomUUID } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Answer, faultAnswer, jsonAnswer, pageAnswer, unexpectedAnswer } from './answers.ts';
+import {
+	type Answer,
+	faultAnswer,
+	jsonAnswer,
+	middlewareErrorAnswer,
+	unhandledExceptionAnswer,
+} from './answers.ts';
 import type { Engine } from './engine.ts';
-import { type Call, type Faults, jsonOrText, openFaults, readBody, recordCall } from './faults.ts';
+import {
+	type Call,
+	type Faults,
+	jsonOrText,
+	newCallRecord,
+	openFaults,
+	readBody,
+} from './faults.ts';
 import { hostFields, notificationFields, segmentFields, vmoveFields } from './fields.ts';
 import {
 	addHost,
 	addNotification,
 	addSegment,
-	conflictOf,
+	conflictMessageOf,
 	type Flavour,
 	filterNotifications,
 	isUnderRecovery,
+	type MasakariState,
 	type NotificationBody,
 	parseTime,
-	type State,
 	selectPage,
 	setMaintenance,
 } from './state.ts';
@@ -40,7 +53,7 @@ export type Authenticate = (request: IncomingMessage) => Caller | Answer | Promi
 
 /** What the route handlers work on. */
 interface Backend {
-	readonly state: State;
+	readonly state: MasakariState;
 	readonly engine: Engine;
 	readonly flavour: Flavour;
 }
@@ -52,10 +65,10 @@ interface ApiServer {
 	readonly calls: readonly Call[];
 }
 
-/** Creates the server of a backend. `dateOf` returns the time for the `Date` header. */
-export function openServer(
+/** Creates the server of a backend. It does not listen yet. */
+export function createApiServer(
 	backend: Backend,
-	dateOf: () => number,
+	dateHeaderTime: () => number,
 	authenticate: Authenticate = () => ({ project: '' }),
 ): ApiServer {
 	const { state, flavour } = backend;
@@ -67,7 +80,7 @@ export function openServer(
 		const body = Buffer.from(answer.body);
 		response.sendDate = false;
 		response.writeHead(answer.status, {
-			...(!flavour.withoutDate && { date: new Date(dateOf()).toUTCString() }),
+			...(!flavour.withoutDate && { date: new Date(dateHeaderTime()).toUTCString() }),
 			'x-openstack-request-id': `req-${randomUUID()}`,
 			'content-length': body.length,
 			...answer.headers,
@@ -80,21 +93,21 @@ export function openServer(
 	}
 
 	async function handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
-		const call = recordCall(request, state.now());
+		const call = newCallRecord(request, state.now());
 		calls.push(call);
 		response.once('close', () => {
 			call.gone = !response.writableFinished;
 			if (call.gone) state.events.emit('gone', call);
 		});
-		if (!(await faults.pass('arrival', call, response))) return;
+		if (!(await faults.applyAndMayContinue('arrival', call, response))) return;
 		const body = await readBody(request);
 		if (body === null) return;
 		call.body = jsonOrText(body);
 		state.events.emit('call', call);
-		if (!(await faults.pass('before', call, response))) return;
+		if (!(await faults.applyAndMayContinue('before', call, response))) return;
 		const caller = await authenticate(request);
 		const answer = 'status' in caller ? caller : await route(backend, request, call.body, caller);
-		if (await faults.pass('after', call, response)) send(call, response, answer);
+		if (await faults.applyAndMayContinue('after', call, response)) send(call, response, answer);
 	}
 
 	const server = createServer((request, response) => {
@@ -162,7 +175,7 @@ async function route(
 			handler({ ...backend, query, version, body, id, hostId, policyRefusal })
 		);
 	}
-	return pageAnswer(404, 'The resource could not be found.', headers.accept);
+	return middlewareErrorAnswer(404, 'The resource could not be found.', headers.accept);
 }
 
 const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
@@ -212,7 +225,7 @@ async function createNotification({
 	if (flavour.postDelayMs) await sleep(flavour.postDelayMs);
 	const host = state.hosts.find(({ name }) => name === sent.hostname);
 	if (!host) return faultAnswer(400, `Host with name ${sent.hostname} could not be found.`);
-	const conflict = conflictOf(sent, host, state.notifications);
+	const conflict = conflictMessageOf(sent, host, state.notifications);
 	if (conflict !== null) return faultAnswer(409, conflict);
 	const row = addNotification(state, sent, host);
 	return jsonAnswer(202, { notification: notificationFields(row, flavour) });
@@ -245,11 +258,11 @@ async function showNotification(request: RoutedRequest): Promise<Answer> {
 	if (row === undefined) return faultAnswer(404, `No notification with id ${id}.`);
 	const notification = notificationFields(row, flavour);
 	if (version === '1.0') return jsonAnswer(200, { notification });
-	if (!engine.isAway()) {
+	if (!engine.isDown()) {
 		return jsonAnswer(200, { notification: { ...notification, recovery_workflow_details: [] } });
 	}
 	await sleep(rpcTimeoutMs, undefined, { ref: false });
-	return unexpectedAnswer('oslo_messaging.exceptions.MessagingTimeout');
+	return unhandledExceptionAnswer('oslo_messaging.exceptions.MessagingTimeout');
 }
 
 /** Lists the moves of a recovery's VMs. Needs microversion 1.3. */

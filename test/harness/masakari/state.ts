@@ -30,7 +30,7 @@ export interface SegmentSpec {
 }
 
 /** The statuses of a notification. `error` is not final. */
-export type Status = 'new' | 'running' | 'error' | 'failed' | 'ignored' | 'finished';
+export type NotificationStatus = 'new' | 'running' | 'error' | 'failed' | 'ignored' | 'finished';
 
 /** A failover segment. */
 export interface Segment {
@@ -57,13 +57,13 @@ export interface NotificationRow {
 	readonly type: string;
 	readonly payload: Readonly<Record<string, string>>;
 	readonly generatedAt: number;
-	status: Status;
+	status: NotificationStatus;
 	readonly createdAt: number;
 	updatedAt: number | null;
 }
 
 /** All data of one embedded Masakari. */
-export interface State {
+export interface MasakariState {
 	readonly now: () => number;
 	readonly segments: Segment[];
 	readonly hosts: Host[];
@@ -87,7 +87,7 @@ export interface Events {
 }
 
 /** Creates the given segments, and no notifications. All times come from `now`. */
-export function openState(specs: readonly SegmentSpec[], now: () => number): State {
+export function createState(specs: readonly SegmentSpec[], now: () => number): MasakariState {
 	const state = { now, segments: [], hosts: [], notifications: [], events: new EventEmitter() };
 	for (const { name, enabled = true, hosts } of specs) {
 		const segment = addSegment(state, name, enabled);
@@ -100,14 +100,14 @@ export function openState(specs: readonly SegmentSpec[], now: () => number): Sta
 }
 
 /** Adds an empty segment. */
-export function addSegment({ segments }: State, name: string, enabled = true): Segment {
+export function addSegment({ segments }: MasakariState, name: string, enabled = true): Segment {
 	const segment = { id: segments.length + 1, uuid: randomUUID(), name, enabled };
 	segments.push(segment);
 	return segment;
 }
 
 export function addHost(
-	{ hosts }: State,
+	{ hosts }: MasakariState,
 	segment: Segment,
 	name: string,
 	onMaintenance = false,
@@ -147,7 +147,11 @@ export function parseTime(text: string): number | null {
 }
 
 /** Stores an accepted notification with the status `new`. */
-export function addNotification(state: State, sent: NotificationBody, host: Host): NotificationRow {
+export function addNotification(
+	state: MasakariState,
+	sent: NotificationBody,
+	host: Host,
+): NotificationRow {
 	const row: NotificationRow = {
 		id: state.notifications.length + 1,
 		uuid: randomUUID(),
@@ -165,14 +169,18 @@ export function addNotification(state: State, sent: NotificationBody, host: Host
 }
 
 /** Moves a notification to another status. */
-export function setStatus(state: State, row: NotificationRow, status: Status): void {
+export function setNotificationStatus(
+	state: MasakariState,
+	row: NotificationRow,
+	status: NotificationStatus,
+): void {
 	row.status = status;
 	row.updatedAt = state.now();
 	state.events.emit('notification', row);
 }
 
 /** Puts a host on maintenance, or takes it off. */
-export function setMaintenance(state: State, host: Host, isOn: boolean): void {
+export function setMaintenance(state: MasakariState, host: Host, isOn: boolean): void {
 	host.onMaintenance = isOn;
 	state.events.emit('host', host);
 }
@@ -187,7 +195,7 @@ const duplicateWindowMs = 180_000;
  * Returns the message of the 409 for a valid notification, or null if there is no conflict. For
  * every event, maintenance is checked before duplicates.
  */
-export function conflictOf(
+export function conflictMessageOf(
 	sent: NotificationBody,
 	host: Host,
 	rows: readonly NotificationRow[],
@@ -197,14 +205,14 @@ export function conflictOf(
 		return `${messageStart} '${sent.type}' is ignored as the host is already under maintenance.`;
 	}
 	const since = (parseTime(sent.generated_time) ?? 0) - duplicateWindowMs;
-	const textOf = (payload: NotificationBody['payload']) =>
+	const canonicalJson = (payload: NotificationBody['payload']) =>
 		JSON.stringify(Object.entries(payload).sort());
 	const isDuplicate = rows.some(
 		(row) =>
 			row.host === host &&
 			row.type === sent.type &&
 			row.generatedAt >= since &&
-			textOf(row.payload) === textOf(sent.payload),
+			canonicalJson(row.payload) === canonicalJson(sent.payload),
 	);
 	return isDuplicate ? `${messageStart} ${sent.type} is duplicate.` : null;
 }

@@ -22,9 +22,9 @@ export async function openJournal(host: string, path: string): Promise<Journal> 
 		socket.end();
 		// The first seven lines are the header that identifies the writer. Each other line begins with
 		// its priority.
-		const written = Buffer.concat(chunks).toString('utf8').trimEnd().split('\n').slice(7);
+		const messageLines = Buffer.concat(chunks).toString('utf8').trimEnd().split('\n').slice(7);
 		const [, day, month, , time] = new Date().toUTCString().split(/,? /);
-		for (const line of written) {
+		for (const line of messageLines) {
 			lines.push(`${month} ${day} ${time} ${host} hostmonitor: ${line.replace(/^<\d>/, '')}`);
 		}
 	});

@@ -13,7 +13,7 @@ export interface Server {
 	 * Every host that has a copy of the VM. Nova shows the last one. Two running copies destroy its
 	 * disk.
 	 */
-	hosts: readonly string[];
+	hostsWithCopy: readonly string[];
 	status: 'ACTIVE' | 'ERROR';
 }
 
@@ -53,10 +53,10 @@ export interface Nova {
 
 const noValidHost = 'No valid host was found.';
 
-/** Starts with one VM on each host. `isAlive` returns whether a host has power. */
-export function createNova(hosts: readonly string[], isAlive: (host: string) => boolean): Nova {
+/** Starts with one VM on each host. */
+export function createNova(hosts: readonly string[], hasPower: (host: string) => boolean): Nova {
 	const servers = hosts.map((host, i): Server => {
-		return { id: randomUUID(), name: `vm-${i + 1}`, hosts: [host], status: 'ACTIVE' };
+		return { id: randomUUID(), name: `vm-${i + 1}`, hostsWithCopy: [host], status: 'ACTIVE' };
 	});
 	const services = hosts.map((host): Service => {
 		return { id: randomUUID(), host, disabledReason: null, forcedDown: false };
@@ -74,9 +74,9 @@ export function createNova(hosts: readonly string[], isAlive: (host: string) => 
 		binary: 'nova-compute',
 		status: disabledReason === null ? 'enabled' : 'disabled',
 		disabled_reason: disabledReason,
-		state: isAlive(host) && !forcedDown ? 'up' : 'down',
+		state: hasPower(host) && !forcedDown ? 'up' : 'down',
 		forced_down: forcedDown,
-		updated_at: new Date(isAlive(host) ? Date.now() : 0).toISOString().replace('Z', ''),
+		updated_at: new Date(hasPower(host) ? Date.now() : 0).toISOString().replace('Z', ''),
 	});
 	const serverFields = ({ id, name, status }: Server) => {
 		return { id, name, status, ...(status === 'ERROR' && { fault: { message: noValidHost } }) };
@@ -87,15 +87,15 @@ export function createNova(hosts: readonly string[], isAlive: (host: string) => 
 		services,
 		service,
 		evacuate: (server) => {
-			const from = server.hosts.at(-1) ?? '';
+			const from = server.hostsWithCopy.at(-1) ?? '';
 			const to =
 				services.find(({ host, disabledReason }) => {
-					return isAlive(host) && disabledReason === null && !server.hosts.includes(host);
+					return hasPower(host) && disabledReason === null && !server.hostsWithCopy.includes(host);
 				})?.host ?? null;
 			const status = to ? 'done' : 'error';
 			evacuations.push({ id: evacuations.length + 1, server, from, to, status });
 			server.status = to ? 'ACTIVE' : 'ERROR';
-			if (to) server.hosts = [...server.hosts, to];
+			if (to) server.hostsWithCopy = [...server.hostsWithCopy, to];
 			return to ? null : `${server.name}: ${noValidHost} (HTTP 400)`;
 		},
 		removeEvacuatedVms: (host) => {
@@ -103,7 +103,9 @@ export function createNova(hosts: readonly string[], isAlive: (host: string) => 
 				({ from, status }) => from === host && status === 'done',
 			)) {
 				evacuation.status = 'completed';
-				evacuation.server.hosts = evacuation.server.hosts.filter((candidate) => candidate !== host);
+				evacuation.server.hostsWithCopy = evacuation.server.hostsWithCopy.filter(
+					(candidate) => candidate !== host,
+				);
 			}
 		},
 		handleRequest: (method, { pathname, searchParams }, body) => {
@@ -122,7 +124,7 @@ export function createNova(hosts: readonly string[], isAlive: (host: string) => 
 				return { services: services.filter(({ host }) => matchesFilter(host)).map(serviceFields) };
 			}
 			if (path === 'servers') {
-				const matching = servers.filter((server) => matchesFilter(server.hosts.at(-1)));
+				const matching = servers.filter((server) => matchesFilter(server.hostsWithCopy.at(-1)));
 				return { servers: matching.map(serverFields) };
 			}
 			if (path !== 'os-migrations') return undefined;

@@ -16,7 +16,7 @@ import { createNova, type Nova, type Server } from './fake-nova.ts';
 export interface FakeOpenStack {
 	readonly masakari: MasakariApi;
 	/** Keystone's URL. Ends in `/v3`. */
-	readonly keystone: string;
+	readonly keystoneUrl: string;
 	readonly nova: Nova;
 	/** Changes the password of hostmonitor's user, and revokes its tokens. */
 	setPassword(password: string): void;
@@ -24,14 +24,15 @@ export interface FakeOpenStack {
 	 * Runs the `openstack` command and returns its output. `password` is that of hostmonitor's user,
 	 * or null for an administrator.
 	 */
-	command(argv: readonly string[], password: string | null): string;
+	runCommand(argv: readonly string[], password: string | null): string;
 	close(): Promise<void>;
 }
 
-const segment = 'rack-1';
+const segmentName = 'rack-1';
 
 /** Keystone's message for a wrong or outdated password. */
-const expiredMessage = 'The password is expired and needs to be changed for user: hostmonitor.';
+const passwordExpiredMessage =
+	'The password is expired and needs to be changed for user: hostmonitor.';
 
 /** The reason that Masakari records when it disables a host's nova-compute. */
 export const masakariDisabledReason = 'Masakari detected host failed.';
@@ -42,18 +43,18 @@ async function readJson(request: IncomingMessage): Promise<unknown> {
 	return JSON.parse(Buffer.concat(chunks).toString('utf8') || 'null');
 }
 
-/** Starts the services with one VM on each host. `isAlive` returns whether a host has power. */
+/** Starts the services with one VM on each host. */
 export async function startFakeOpenStack(
 	hosts: readonly string[],
-	firstPassword: string,
-	isAlive: (host: string) => boolean,
+	initialPassword: string,
+	hasPower: (host: string) => boolean,
 ): Promise<FakeOpenStack> {
-	let password = firstPassword;
+	let password = initialPassword;
 	const tokens = new Set<string>();
 	const hasToken = ({ headers }: IncomingMessage) => tokens.has(String(headers['x-auth-token']));
-	const nova = createNova(hosts, isAlive);
+	const nova = createNova(hosts, hasPower);
 	const masakari = await startMasakariApi({
-		hosts: [{ name: segment, hosts }],
+		hosts: [{ name: segmentName, hosts }],
 		authenticate: (request) =>
 			hasToken(request)
 				? { project: '' }
@@ -63,13 +64,14 @@ export async function startFakeOpenStack(
 		if (payload['event'] !== 'STOPPED' || status === 'new') return;
 		nova.service(host.name).disabledReason ??= masakariDisabledReason;
 		if (status !== 'finished' && status !== 'error') return;
-		for (const server of nova.servers) if (server.hosts.at(-1) === host.name) nova.evacuate(server);
+		for (const server of nova.servers)
+			if (server.hostsWithCopy.at(-1) === host.name) nova.evacuate(server);
 	});
 
 	function issueToken(origin: string, body: unknown, response: ServerResponse): object {
 		if (!JSON.stringify(body).includes(JSON.stringify(password))) {
 			response.statusCode = 401;
-			return { error: { code: 401, message: expiredMessage, title: 'Unauthorized' } };
+			return { error: { code: 401, message: passwordExpiredMessage, title: 'Unauthorized' } };
 		}
 		const token = randomUUID();
 		tokens.add(token);
@@ -120,11 +122,11 @@ export async function startFakeOpenStack(
 		masakari,
 		nova,
 		setPassword,
-		keystone: `http://127.0.0.1:${port}/v3`,
-		command: (argv, givenPassword) => {
-			if (givenPassword !== null && givenPassword !== password)
-				throw new Error(`${expiredMessage} (HTTP 401)`);
-			return runCommand({ masakari, nova, isAlive, setPassword }, argv);
+		keystoneUrl: `http://127.0.0.1:${port}/v3`,
+		runCommand: (argv, callerPassword) => {
+			if (callerPassword !== null && callerPassword !== password)
+				throw new Error(`${passwordExpiredMessage} (HTTP 401)`);
+			return runCommand({ masakari, nova, hasPower, setPassword }, argv);
 		},
 		close: async () => {
 			server.close();
@@ -135,7 +137,7 @@ export async function startFakeOpenStack(
 }
 
 interface Services extends Pick<FakeOpenStack, 'masakari' | 'nova' | 'setPassword'> {
-	readonly isAlive: (host: string) => boolean;
+	readonly hasPower: (host: string) => boolean;
 }
 
 /**
@@ -163,13 +165,18 @@ function findServer({ nova }: Services, name: string | undefined): Server {
 	return server;
 }
 
-const serverRow = ({ id, name, status, hosts }: Server) => [id, name, status, hosts.at(-1) ?? ''];
+const serverRow = ({ id, name, status, hostsWithCopy }: Server) => [
+	id,
+	name,
+	status,
+	hostsWithCopy.at(-1) ?? '',
+];
 const serverColumns = ['ID', 'Name', 'Status', 'Host'];
 
 /** Formats one VM as the real command does. All VMs in these exercises boot from volumes. */
-const serverText = ({ id, name, status, hosts }: Server) =>
+const serverText = ({ id, name, status, hostsWithCopy }: Server) =>
 	tableText([
-		['OS-EXT-SRV-ATTR:host', hosts.at(-1) ?? ''],
+		['OS-EXT-SRV-ATTR:host', hostsWithCopy.at(-1) ?? ''],
 		['id', id],
 		['image', 'N/A (booted from volume)'],
 		['name', name],
@@ -192,7 +199,7 @@ const commands: readonly (readonly [usage: string, pattern: RegExp, handler: Com
 		() =>
 			tableText([
 				['Name', 'Recovery Method'],
-				[segment, 'auto'],
+				[segmentName, 'auto'],
 			]),
 	],
 	[
@@ -224,11 +231,11 @@ const commands: readonly (readonly [usage: string, pattern: RegExp, handler: Com
 	[
 		'compute service list [--long]',
 		/^compute service list(?<long> --long)?/,
-		({ nova, isAlive }, { long }) => {
+		({ nova, hasPower }, { long }) => {
 			const columns = ['Binary', 'Host', 'Status', 'State', ...(long ? ['Disabled Reason'] : [])];
 			const rows = nova.services.map(({ host, disabledReason }) => [
 				...['nova-compute', host, disabledReason === null ? 'enabled' : 'disabled'],
-				isAlive(host) ? 'up' : 'down',
+				hasPower(host) ? 'up' : 'down',
 				...(long ? [disabledReason ?? ''] : []),
 			]);
 			return tableText([columns, ...rows]);
@@ -247,7 +254,7 @@ const commands: readonly (readonly [usage: string, pattern: RegExp, handler: Com
 		/^server list(.*--host (?<host>\S+))?/,
 		({ nova }, { host }) => {
 			const matching = nova.servers.filter(
-				({ hosts }) => host === undefined || hosts.at(-1) === host,
+				({ hostsWithCopy }) => host === undefined || hostsWithCopy.at(-1) === host,
 			);
 			return tableText([serverColumns, ...matching.map(serverRow)]);
 		},
@@ -262,8 +269,8 @@ const commands: readonly (readonly [usage: string, pattern: RegExp, handler: Com
 		/^server evacuate (?<name>[\w-]+)$/,
 		(services, { name }) => {
 			const server = findServer(services, name);
-			const currentHost = server.hosts.at(-1) ?? '';
-			if (services.isAlive(currentHost)) {
+			const currentHost = server.hostsWithCopy.at(-1) ?? '';
+			if (services.hasPower(currentHost)) {
 				throw new Error(`Compute service of ${currentHost} is still in use. (HTTP 400)`);
 			}
 			const refusal = services.nova.evacuate(server);

@@ -23,17 +23,17 @@ interface Night {
 /** Resolves when the check reports this critical finding on each of these controllers. */
 async function untilCritical(
 	{ cloud, check }: Testbed,
-	name: 'pipeline' | 'masakari',
+	checkName: 'pipeline' | 'masakari',
 	code: Code,
 	controllers = cloud.controllers,
 ): Promise<void> {
 	let outputs: string[] = [];
 	const allReportIt = async () => {
-		outputs = await Promise.all(controllers.map((controller) => check(controller, name)));
+		outputs = await Promise.all(controllers.map((controller) => check(controller, checkName)));
 		return outputs.every((text) => linePattern(code, 2).test(text));
 	};
 	await eventually(allReportIt, { timeoutMs: 180_000, everyMs: 1000 }).catch((cause: unknown) => {
-		throw new Error(`${name} never said ${code}, but:\n${outputs.join('\n')}`, { cause });
+		throw new Error(`${checkName} never said ${code}, but:\n${outputs.join('\n')}`, { cause });
 	});
 }
 
@@ -78,7 +78,7 @@ export const nights: Readonly<Record<string, Night>> = {
 	'neighbour-fell': {
 		alert: 'HostNotRecovered',
 		breakCloud: async (testbed) => {
-			await Promise.all(testbed.rack.map((host) => host.kill()));
+			await Promise.all(testbed.rackHosts.map((host) => host.kill()));
 			await untilCritical(testbed, 'pipeline', 'held-by-together');
 		},
 	},
@@ -86,7 +86,7 @@ export const nights: Readonly<Record<string, Night>> = {
 
 const root = resolve(import.meta.dirname, '../../..');
 
-interface Alerts {
+interface AlertRulesFile {
 	readonly groups: readonly {
 		readonly rules: readonly {
 			readonly alert?: string;
@@ -120,7 +120,7 @@ export const anchorOf = (heading: string): string =>
 export function pagerText(alert: string, host: string): string {
 	const file = resolve(root, 'consul.d/monitoring/alerts.yaml');
 	const { value } = parseYaml(file, readFileSync(file, 'utf8'));
-	const rules = (value as Alerts).groups.flatMap((group) => group.rules);
+	const rules = (value as AlertRulesFile).groups.flatMap((group) => group.rules);
 	const rule = rules.find((candidate) => candidate.alert === `Hostmonitor${alert}`);
 	if (!rule?.annotations) throw new Error(`${file} has no alert ${alert}`);
 	const { summary, description, runbook_url: url = '' } = rule.annotations;

@@ -10,7 +10,13 @@ import { join, resolve } from 'node:path';
 import { tableText } from '../../../scripts/lib/cli/tables.ts';
 import { consulBinary } from '../consul/agent.ts';
 import type { Host } from '../consul/cloud.ts';
-import { binOf, filesOf, isAlive, passwordOf, type Testbed } from './testbed.ts';
+import {
+	filesOf,
+	isAlive,
+	readMonitorPassword,
+	shellCommandsDir,
+	type Testbed,
+} from './testbed.ts';
 
 /** The ssh host name of the rack's storage switch. */
 export const switchName = 'storage-switch';
@@ -88,7 +94,9 @@ export async function openShell(testbed: Testbed): Promise<Shell> {
 		const [host = '', cloudName, ...argv] = JSON.parse(
 			Buffer.concat(chunks).toString(),
 		) as string[];
-		const result = runFakeCommand(testbed, host, argv, cloudName === 'monitor');
+		const result = runFakeCommand(testbed, host, argv, {
+			usesMonitorCredentials: cloudName === 'monitor',
+		});
 		await result.then(
 			(text) => response.end(text),
 			(error: Error) => response.writeHead(400).end(error.message),
@@ -99,7 +107,7 @@ export async function openShell(testbed: Testbed): Promise<Shell> {
 	const address = server.address();
 	const port = typeof address === 'object' ? address?.port : undefined;
 
-	const bin = binOf(cloud);
+	const bin = shellCommandsDir(cloud);
 	mkdirSync(bin);
 	const hostmonitor = `#!/bin/sh
 exec "${cloud.dir}/$NIGHT_HOST/node" '${dist}/scripts/hostmonitor.js' "$@"
@@ -129,18 +137,21 @@ async function runFakeCommand(
 	testbed: Testbed,
 	hostName: string,
 	[command = '', ...argv]: readonly string[],
-	isMonitor: boolean,
+	{ usesMonitorCredentials }: { readonly usesMonitorCredentials: boolean },
 ): Promise<string> {
 	const { cloud, openstack } = testbed;
 	if (command === 'remote') return await runRemote(testbed, argv);
 	if (command === 'openstack') {
-		return openstack.command(argv, isMonitor ? passwordOf(cloud.host(hostName)) : null);
+		return openstack.runCommand(
+			argv,
+			usesMonitorCredentials ? readMonitorPassword(cloud.host(hostName)) : null,
+		);
 	}
 	if (command === 'ipmitool') return await ipmitool(testbed, argv.join(' '));
 	if (command === 'chronyc') {
 		if (argv[0] === 'makestep') testbed.setClock(hostName, 0);
 		else if (argv[0] !== 'tracking') throw new Error('Unrecognized command');
-		const seconds = testbed.clockOf(hostName);
+		const seconds = testbed.clockOffsetSeconds(hostName);
 		const direction = seconds < 0 ? 'slow' : 'fast';
 		return argv[0] === 'makestep'
 			? '200 OK'
@@ -150,7 +161,9 @@ async function runFakeCommand(
 		return await systemctl(testbed, cloud.host(hostName), argv.join(' '));
 	if (command === 'journalctl') return testbed.journalOf(hostName);
 	if (command === 'virsh') {
-		const running = openstack.nova.servers.filter(({ hosts }) => hosts.includes(hostName));
+		const running = openstack.nova.servers.filter(({ hostsWithCopy }) =>
+			hostsWithCopy.includes(hostName),
+		);
 		return tableText([['Name', 'State'], ...running.map((vm) => [vm.name, 'running'])], ' ');
 	}
 	if (command === 'uptime') return 'up 41 days';
@@ -182,17 +195,19 @@ async function runRemote(
 	const host = testbed.cloud.computes.find((compute) => compute.name === name);
 	if (!host) throw new Error(`ssh: Could not resolve hostname ${name}: Name or service not known`);
 	if (!isAlive(host)) throw new Error(`ssh: connect to host ${name} port 22: No route to host`);
-	return await runFakeCommand(testbed, name, argv.join(' ').split(' '), false);
+	return await runFakeCommand(testbed, name, argv.join(' ').split(' '), {
+		usesMonitorCredentials: false,
+	});
 }
 
 /** Runs a command on the switch. Its management port works even when it forwards no traffic. */
-function runOnSwitch({ rack, isSwitchAlive, setSwitch }: Testbed, line: string): string {
+function runOnSwitch({ rackHosts, isSwitchForwarding, setSwitch }: Testbed, line: string): string {
 	if (/^re(load|boot)/.test(line)) {
 		setSwitch(true);
 		return 'Reloading. All ports are up.';
 	}
-	const state = isSwitchAlive() ? 'up' : 'down (forwarding engine failed)';
-	const ports = rack.map(({ name }, i) => [`port ${i + 1}`, name, state]);
+	const state = isSwitchForwarding() ? 'up' : 'down (forwarding engine failed)';
+	const ports = rackHosts.map(({ name }, i) => [`port ${i + 1}`, name, state]);
 	return `${tableText(ports, '')}\ncommands: ssh ${switchName} show, ssh ${switchName} reload`;
 }
 

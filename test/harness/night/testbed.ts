@@ -16,15 +16,15 @@ export interface Testbed {
 	readonly cloud: Cloud;
 	readonly openstack: FakeOpenStack;
 	/** The hosts whose storage network goes through the rack's switch. */
-	readonly rack: readonly Host[];
+	readonly rackHosts: readonly Host[];
 	/** Whether the rack's storage switch forwards traffic. */
-	readonly isSwitchAlive: () => boolean;
-	setSwitch(isAlive: boolean): void;
+	readonly isSwitchForwarding: () => boolean;
+	setSwitch(isForwarding: boolean): void;
 	/** Starts a compute host and its services. */
 	powerOn(host: Host): Promise<void>;
 	restartAgents(host: Host, networks: readonly string[]): Promise<void>;
 	/** Returns how many seconds a controller's clock is ahead. */
-	clockOf(controller: string): number;
+	clockOffsetSeconds(controller: string): number;
 	setClock(controller: string, seconds: number): void;
 	/** Returns hostmonitor's entries in a controller's journal. */
 	journalOf(controller: string): string;
@@ -36,7 +36,7 @@ export interface Testbed {
 }
 
 const dist = resolve(import.meta.dirname, '../../../dist');
-const firstPassword = 'spring';
+const initialPassword = 'spring';
 
 /** Whether a host has power, which here means that any of its agents runs. */
 export const isAlive = (host: Host): boolean => host.agents.some(({ pid }) => pid !== undefined);
@@ -56,10 +56,10 @@ export const filesOf = ({ dir }: Host) => {
 };
 
 /** Returns the directory of the commands for the operator's shell. */
-export const binOf = ({ dir }: Cloud): string => join(dir, 'bin');
+export const shellCommandsDir = ({ dir }: Cloud): string => join(dir, 'bin');
 
 /** Reads the password of hostmonitor's user from a controller's clouds.yaml. */
-export const passwordOf = (controller: Host): string =>
+export const readMonitorPassword = (controller: Host): string =>
 	/password: (\S+)/.exec(readFileSync(filesOf(controller).clouds, 'utf8'))?.[1] ?? '';
 
 /**
@@ -72,19 +72,19 @@ export async function openTestbed(
 	const cloud = await startCloud({ computes: 3, gossip: 'fast' });
 	const { controllers, computes } = cloud;
 	const names = computes.map(({ name }) => name);
-	const openstack = await startFakeOpenStack(names, firstPassword, (name) =>
+	const openstack = await startFakeOpenStack(names, initialPassword, (name) =>
 		isAlive(cloud.host(name)),
 	);
 	const clockOffsets = new Map<string, number>();
 	const journals = new Map<string, Journal>();
-	const rack = computes.slice(0, 2);
-	let isSwitchAlive = true;
+	const rackHosts = computes.slice(0, 2);
+	let isSwitchForwarding = true;
 
-	const setClock = (name: string, seconds: number) => {
+	const setClockOffset = (name: string, seconds: number) => {
 		clockOffsets.set(name, seconds);
 		writeNodeWrapper(cloud.host(name), seconds);
 	};
-	const check: Testbed['check'] = async (controller, name) => {
+	const runCheck: Testbed['check'] = async (controller, name) => {
 		const { node, config } = filesOf(controller);
 		const argv = [join(dist, `checks/${name}.js`), '--config', config];
 		return (await execa(node, argv, { reject: false, timeout: 60_000 })).stdout;
@@ -92,18 +92,18 @@ export async function openTestbed(
 	/** Pauses the host's storage agent while the switch is down, which simulates the lost packets. */
 	const applySwitchState = (host: Host) => {
 		const agent = host.agent('storage');
-		if (!rack.includes(host) || agent.pid === undefined) return;
-		if (isSwitchAlive) agent.resume();
+		if (!rackHosts.includes(host) || agent.pid === undefined) return;
+		if (isSwitchForwarding) agent.resume();
 		else agent.pause();
 	};
 	const testbed: Testbed = {
 		cloud,
 		openstack,
-		rack,
-		isSwitchAlive: () => isSwitchAlive,
+		rackHosts,
+		isSwitchForwarding: () => isSwitchForwarding,
 		setSwitch: (next) => {
-			isSwitchAlive = next;
-			rack.forEach(applySwitchState);
+			isSwitchForwarding = next;
+			rackHosts.forEach(applySwitchState);
 		},
 		powerOn: async (host) => {
 			await host.start();
@@ -117,10 +117,10 @@ export async function openTestbed(
 			}
 			applySwitchState(host);
 		},
-		clockOf: (name) => clockOffsets.get(name) ?? 0,
-		setClock,
+		clockOffsetSeconds: (name) => clockOffsets.get(name) ?? 0,
+		setClock: setClockOffset,
 		journalOf: (name) => journals.get(name)?.text() ?? '',
-		check,
+		check: runCheck,
 		problems: () => findProblems(testbed),
 		close: async () => {
 			await cloud.close();
@@ -130,8 +130,8 @@ export async function openTestbed(
 	};
 	for (const controller of controllers) {
 		journals.set(controller.name, await openJournal(controller.name, filesOf(controller).journal));
-		writeFiles(controller, cloud, openstack.keystone);
-		setClock(controller.name, 0);
+		writeEnvironmentAndClouds(controller, cloud, openstack.keystoneUrl);
+		setClockOffset(controller.name, 0);
 		const { node, metrics } = filesOf(controller);
 		const baseSettings = {
 			cache_dir: join(controller.dir, 'cache'),
@@ -146,7 +146,7 @@ export async function openTestbed(
 	return testbed;
 }
 
-function writeFiles(controller: Host, cloud: Cloud, keystone: string): void {
+function writeEnvironmentAndClouds(controller: Host, cloud: Cloud, keystoneUrl: string): void {
 	const { environment, config, clouds, metrics } = filesOf(controller);
 	mkdirSync(metrics);
 	const agents = controller.agents.map(({ network, http }) => [`AGENT_${network}`, http] as const);
@@ -159,14 +159,14 @@ function writeFiles(controller: Host, cloud: Cloud, keystone: string): void {
 		PS1: `${controller.name}$ `,
 	};
 	const lines = Object.entries(variables).map(([name, value]) => `export ${name}='${value}'`);
-	const path = `export PATH='${binOf(cloud)}':"$PATH"`;
+	const path = `export PATH='${shellCommandsDir(cloud)}':"$PATH"`;
 	writeFileSync(environment, `${[...lines, path].join('\n')}\n`);
 	const text = `clouds:
   monitor:
     auth:
-      auth_url: ${keystone}
+      auth_url: ${keystoneUrl}
       username: hostmonitor
-      password: ${firstPassword}
+      password: ${initialPassword}
       project_name: service
       user_domain_name: Default
       project_domain_name: Default
@@ -192,8 +192,8 @@ net.connect = (to, ...rest) =>
 
 /** The cloud is repaired when each VM runs exactly once, and no check is critical. */
 async function findProblems({ cloud, openstack, check }: Testbed): Promise<string[]> {
-	const vmProblems = openstack.nova.servers.flatMap(({ name, hosts }) => {
-		const running = hosts.filter((host) => isAlive(cloud.host(host)));
+	const vmProblems = openstack.nova.servers.flatMap(({ name, hostsWithCopy }) => {
+		const running = hostsWithCopy.filter((host) => isAlive(cloud.host(host)));
 		if (running.length === 1) return [];
 		return running.length === 0
 			? [`${name} does not run`]

@@ -21,9 +21,9 @@ const POSTGRES_VERSIONS_DIR = '/usr/lib/postgresql';
 
 /** Initialises the database cluster, but does not start the server. */
 export async function createPostgres(site: Site): Promise<Service> {
-	const data = join(await site.directory('postgres', 'postgres'), 'data');
+	const data = join(await site.createDirectory('postgres', 'postgres'), 'data');
 	const initdb = [
-		postgresProgram('initdb'),
+		postgresProgramPath('initdb'),
 		'-D',
 		data,
 		'-A',
@@ -37,11 +37,18 @@ export async function createPostgres(site: Site): Promise<Service> {
 	const sockets = `--unix_socket_directories=${site.path('postgres')}`;
 	return createService(site, {
 		name: 'postgres',
-		command: [postgresProgram('postgres'), '-D', data, ...listen, sockets, ...POSTGRES_SETTINGS],
+		command: [
+			postgresProgramPath('postgres'),
+			'-D',
+			data,
+			...listen,
+			sockets,
+			...POSTGRES_SETTINGS,
+		],
 		user: 'postgres',
 		// SIGKILL would leave shared memory behind. SIGQUIT ends it at once, and frees that.
 		signals: { stop: 'SIGQUIT', orphan: 'QUIT' },
-		ready: () =>
+		isReady: () =>
 			isListening(site.address, site.port('postgres')).then(
 				(isListening) => isListening && acceptsClients(site),
 			),
@@ -50,18 +57,18 @@ export async function createPostgres(site: Site): Promise<Service> {
 
 export async function createDatabases(site: Site, names: readonly string[]): Promise<void> {
 	await site.run([
-		...psql(site, 'postgres'),
+		...psqlCommand(site, 'postgres'),
 		...names.flatMap((n) => ['-c', `create database ${n}`]),
 	]);
 }
 
 /** Runs one SQL statement, and returns its rows. */
-export async function query(
+export async function runSql(
 	site: Site,
 	database: string,
 	text: string,
 ): Promise<readonly (readonly string[])[]> {
-	const output = await site.run([...psql(site, database), '-c', text]);
+	const output = await site.run([...psqlCommand(site, database), '-c', text]);
 	if (output === '') return [];
 	return output.split('\x1e').map((row) => row.split('\x1f'));
 }
@@ -73,11 +80,11 @@ export function databaseUrl(site: Site, name: string): string {
 
 // PostgreSQL listens a moment before it accepts clients.
 async function acceptsClients(site: Site): Promise<boolean> {
-	await site.run([...psql(site, 'postgres'), '-c', 'select 1']);
+	await site.run([...psqlCommand(site, 'postgres'), '-c', 'select 1']);
 	return true;
 }
 
-function psql(site: Site, database: string): string[] {
+function psqlCommand(site: Site, database: string): string[] {
 	const connectionArgs = [
 		'-h',
 		site.address,
@@ -87,10 +94,10 @@ function psql(site: Site, database: string): string[] {
 		'postgres',
 	];
 	const outputArgs = ['-X', '-q', '-A', '-t', '-F', '\x1f', '-R', '\x1e', '-v', 'ON_ERROR_STOP=1'];
-	return [postgresProgram('psql'), ...connectionArgs, ...outputArgs, '-d', database];
+	return [postgresProgramPath('psql'), ...connectionArgs, ...outputArgs, '-d', database];
 }
 
-function postgresProgram(name: string): string {
+function postgresProgramPath(name: string): string {
 	const newest = readdirSync(POSTGRES_VERSIONS_DIR)
 		.sort((a, b) => Number(a) - Number(b))
 		.at(-1);
@@ -111,33 +118,33 @@ export function brokerUrl(site: Site): string {
 
 /** Runs epmd in the foreground. If RabbitMQ started it, it would stay behind as a daemon. */
 export function createEpmd(site: Site): Service {
-	const port = FIRST_EPMD_PORT + site.number;
+	const port = FIRST_EPMD_PORT + site.cloudNumber;
 	return createService(site, {
 		name: 'epmd',
 		command: ['epmd', '-address', site.address, '-port', String(port)],
-		ready: () => isListening(site.address, port),
+		isReady: () => isListening(site.address, port),
 	});
 }
 
 /** Creates the broker's service. All of its files are in the site's directory. */
 export async function createRabbit(site: Site): Promise<Service> {
-	const dir = await site.directory('rabbit', 'rabbitmq');
+	const dir = await site.createDirectory('rabbit', 'rabbitmq');
 	const erlangAddress = site.address.replaceAll('.', ',');
 	return createService(site, {
 		name: 'rabbitmq',
 		command: ['/usr/lib/rabbitmq/bin/rabbitmq-server'],
 		user: 'rabbitmq',
-		ready: () => isListening(site.address, site.port('rabbit')),
+		isReady: () => isListening(site.address, site.port('rabbit')),
 		env: {
 			HOME: dir,
-			ERL_EPMD_PORT: String(FIRST_EPMD_PORT + site.number),
+			ERL_EPMD_PORT: String(FIRST_EPMD_PORT + site.cloudNumber),
 			ERL_EPMD_ADDRESS: site.address,
 			// Makes the start script exec the broker instead of running it as a child.
 			RUNNING_UNDER_SYSTEMD: 'true',
-			RABBITMQ_NODENAME: `hostmonitor-${site.number}@localhost`,
+			RABBITMQ_NODENAME: `hostmonitor-${site.cloudNumber}@localhost`,
 			RABBITMQ_NODE_IP_ADDRESS: site.address,
 			RABBITMQ_NODE_PORT: String(site.port('rabbit')),
-			RABBITMQ_DIST_PORT: String(FIRST_DISTRIBUTION_PORT + site.number),
+			RABBITMQ_DIST_PORT: String(FIRST_DISTRIBUTION_PORT + site.cloudNumber),
 			RABBITMQ_MNESIA_BASE: `${dir}/mnesia`,
 			RABBITMQ_LOGS: '-',
 			RABBITMQ_LOG_BASE: `${dir}/log`,

@@ -11,17 +11,17 @@ import {
 	createEpmd,
 	createPostgres,
 	createRabbit,
-	query,
+	runSql,
 } from './backends.ts';
 import {
+	type AdminRequest,
 	bootstrapKeystone,
 	createKeystone,
 	createUsersAndCatalog,
 	issueToken,
-	openRest,
+	openAdminClient,
 	prepareKeystone,
-	type Rest,
-	writeClouds,
+	writeCloudsYaml,
 } from './real-keystone.ts';
 import {
 	addSegment,
@@ -29,15 +29,15 @@ import {
 	createMasakariApi,
 	createMasakariEngine,
 	createMasakariTables,
-	hostsOf,
+	hostNamesOf,
 	prepareMasakari,
 } from './real-masakari.ts';
 import {
 	addDeadComputes,
-	createCompute,
-	createNova,
+	createComputeService,
+	createNovaServices,
 	NOVA_DATABASES,
-	setUpNova,
+	prepareNova,
 	shortNovaTimeouts,
 	untilComputesUp,
 } from './real-nova.ts';
@@ -50,9 +50,9 @@ interface OpenStackOptions {
 	/** Further segments of Masakari. Their hosts never had a VM, and are down in Nova. */
 	readonly segments?: readonly SegmentSpec[];
 	/** Masakari's `wait_period_after_service_update`. Default: 10. */
-	readonly waitSeconds?: number;
+	readonly masakariWaitSeconds?: number;
 	/** Keeps Nova's default timeouts instead of the shortened ones. */
-	readonly novaDefaults?: boolean;
+	readonly hasDefaultNovaTimeouts?: boolean;
 }
 
 /** The names that `OpenStack.service` accepts. */
@@ -88,7 +88,7 @@ export interface OpenStack {
 	 */
 	readonly cloudsFile: string;
 	/** Sends a request as the administrator. Throws if it fails. */
-	readonly rest: Rest;
+	readonly rest: AdminRequest;
 	/** Issues a new token for a user and a project. */
 	token(user: string, project: string): Promise<string>;
 	service(name: ServiceName): Service;
@@ -125,7 +125,7 @@ export async function startOpenStack(options: OpenStackOptions): Promise<OpenSta
 		site.release();
 		cancelCleanup();
 	};
-	const rest = openRest(site);
+	const rest = openAdminClient(site);
 	const started = startServices(site, rest, services, options);
 	const cloudsFile = await started.catch(async (error: unknown) => {
 		await close();
@@ -148,12 +148,12 @@ export async function startOpenStack(options: OpenStackOptions): Promise<OpenSta
 			return found;
 		},
 		addCompute: async (host) => {
-			const compute = createCompute(site, host);
+			const compute = createComputeService(site, host);
 			services.set(`nova-compute-${host}`, compute);
 			await compute.start();
 			await untilComputesUp(site, rest, [host]);
 		},
-		sql: (database, text) => query(site, database, text),
+		sql: (database, text) => runSql(site, database, text),
 		clearMaintenance: (host) => clearMaintenance(site, rest, host),
 		close,
 	};
@@ -172,12 +172,12 @@ function quitPostgres(postgres: Service | undefined): void {
  */
 async function startServices(
 	site: Site,
-	rest: Rest,
+	rest: AdminRequest,
 	services: Map<string, Service>,
 	options: OpenStackOptions,
 ): Promise<string> {
-	const { computes, segments = [], waitSeconds = 10 } = options;
-	const novaTimeouts = options.novaDefaults ? {} : shortNovaTimeouts;
+	const { computes, segments = [], masakariWaitSeconds = 10 } = options;
+	const novaTimeouts = options.hasDefaultNovaTimeouts ? {} : shortNovaTimeouts;
 	const start = (name: string, service: Service) => {
 		services.set(name, service);
 		return service.start();
@@ -202,23 +202,25 @@ async function startServices(
 		const [api, engine] = [createMasakariApi(site), createMasakariEngine(site)];
 		await settleAll([start('masakari-api', api), start('masakari-engine', engine)]);
 	};
-	const startRemaining = async (brokerUp: Promise<void>) => {
+	const setUpDatabaseAndServices = async (brokerUp: Promise<void>) => {
 		await settleAll([startDatabase(), prepareKeystone(site)]);
-		await settleAll([startKeystone(), startMasakari(brokerUp), setUpNova(site, novaTimeouts)]);
+		await settleAll([startKeystone(), startMasakari(brokerUp), prepareNova(site, novaTimeouts)]);
 	};
-	prepareMasakari(site, waitSeconds);
+	prepareMasakari(site, masakariWaitSeconds);
 	const brokerUp = startBroker();
-	await settleAll([brokerUp, startRemaining(brokerUp)]);
+	await settleAll([brokerUp, setUpDatabaseAndServices(brokerUp)]);
 
-	const novaServices = Object.entries(createNova(site));
+	const novaServices = Object.entries(createNovaServices(site));
 	await settleAll(novaServices.map(([name, service]) => start(name, service)));
-	await settleAll(computes.map((host) => start(`nova-compute-${host}`, createCompute(site, host))));
+	await settleAll(
+		computes.map((host) => start(`nova-compute-${host}`, createComputeService(site, host))),
+	);
 	await untilComputesUp(site, rest, computes);
-	await addDeadComputes(site, segments.flatMap(hostsOf));
+	await addDeadComputes(site, segments.flatMap(hostNamesOf));
 	for (const segment of [{ name: 'compute', hosts: computes }, ...segments]) {
 		await addSegment(site, rest, segment);
 	}
-	return writeClouds(site);
+	return writeCloudsYaml(site);
 }
 
 /**

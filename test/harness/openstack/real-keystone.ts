@@ -56,13 +56,13 @@ export function createKeystone(site: Site): Service {
 		name: 'keystone',
 		command: ['uwsgi', '--ini', site.path('conf', 'keystone-uwsgi.ini')],
 		env: { OS_KEYSTONE_CONFIG_FILES: site.path('conf', 'keystone.conf') },
-		ready: () => isAnswering(`${site.url('keystone')}/v3`),
+		isReady: () => isAnswering(`${site.url('keystone')}/v3`),
 	});
 }
 
 // Key 0 is the staged key, and the highest number is the primary key.
 async function writeKeys(site: Site, name: string): Promise<string> {
-	const directory = await site.directory(name);
+	const directory = await site.createDirectory(name);
 	for (const number of ['0', '1']) {
 		site.write(`${name}/${number}`, `${randomBytes(32).toString('base64url')}=`);
 	}
@@ -79,7 +79,7 @@ async function keystoneManage(site: Site, ...args: string[]): Promise<void> {
 /**
  * Creates the project `service`, a user for every service and one for hostmonitor, and the catalog.
  */
-export async function createUsersAndCatalog(site: Site, rest: Rest): Promise<void> {
+export async function createUsersAndCatalog(site: Site, rest: AdminRequest): Promise<void> {
 	const api = `${site.url('keystone')}/v3`;
 	const roles = await rest('GET', `${api}/roles?name=admin`);
 	const role = textAt(listAt(roles, 'roles')[0], 'id');
@@ -117,7 +117,7 @@ function catalog(site: Site): readonly (readonly [string, string, string])[] {
  * Writes a clouds.yaml with the clouds `admin` and `monitor`, which hostmonitor uses. Returns its
  * path.
  */
-export function writeClouds(site: Site): string {
+export function writeCloudsYaml(site: Site): string {
 	const cloud = (name: string, project: string) => {
 		const { auth_url, project_domain_id, user_domain_id, password } = authOptions(site, name);
 		const user = { username: name, password, user_domain_id };
@@ -134,7 +134,7 @@ export function writeClouds(site: Site): string {
  * Sends one request as the administrator of the project `admin`. Throws a `RestError` on an error
  * status.
  */
-export type Rest = (
+export type AdminRequest = (
 	method: string,
 	url: string,
 	body?: unknown,
@@ -153,10 +153,10 @@ export class RestError extends Error {
 const TIMEOUT_MS = 30_000;
 
 /** Returns a client that gets a token on its first request, and a new one after a 401. */
-export function openRest(site: Site): Rest {
+export function openAdminClient(site: Site): AdminRequest {
 	let token: string | undefined;
 	const send = async (
-		...[method, url, body, extraHeaders]: Parameters<Rest>
+		...[method, url, body, extraHeaders]: Parameters<AdminRequest>
 	): Promise<Response> => {
 		token ??= await issueToken(site, 'admin', 'admin');
 		const headers = { 'content-type': 'application/json', 'x-auth-token': token, ...extraHeaders };

@@ -15,10 +15,10 @@ import {
 	type Ini,
 	iniText,
 	passwordOf,
-	query,
+	runSql,
 	uwsgiConfig,
 } from './backends.ts';
-import { listAt, type Rest, RestError, textAt } from './real-keystone.ts';
+import { type AdminRequest, listAt, RestError, textAt } from './real-keystone.ts';
 import { createService, isListening, type Service, type Site } from './service.ts';
 
 /**
@@ -40,11 +40,14 @@ const VENV = resolve(import.meta.dirname, '../../../.cache/masakari-22');
  * Writes Masakari's configuration and, for release 14, the patched copy of Debian's package that it
  * runs from.
  */
-export function prepareMasakari(site: Site, waitSeconds: number): void {
+export function prepareMasakari(site: Site, masakariWaitSeconds: number): void {
 	const isDebianPackage = masakariRelease() === 14;
-	const paste = site.path('conf', 'masakari', 'api-paste.ini');
-	cpSync(join(isDebianPackage ? '' : VENV, '/etc/masakari/api-paste.ini'), paste);
-	site.write('conf/masakari/masakari.conf', iniText(settings(site, waitSeconds, paste)));
+	const pasteFile = site.path('conf', 'masakari', 'api-paste.ini');
+	cpSync(join(isDebianPackage ? '' : VENV, '/etc/masakari/api-paste.ini'), pasteFile);
+	site.write(
+		'conf/masakari/masakari.conf',
+		iniText(masakariConfig(site, masakariWaitSeconds, pasteFile)),
+	);
 	if (isDebianPackage) copyAndPatchPackage(site);
 	else site.write('conf/masakari-uwsgi.ini', uwsgiConfig(site, 'masakari', uwsgiOptions(site)));
 }
@@ -63,7 +66,7 @@ const configFileArgs = (site: Site) => [
 	site.path('conf', 'masakari', 'masakari.conf'),
 ];
 
-function settings(site: Site, waitSeconds: number, paste: string): Ini {
+function masakariConfig(site: Site, masakariWaitSeconds: number, pasteFile: string): Ini {
 	return {
 		DEFAULT: {
 			auth_strategy: 'keystone',
@@ -80,7 +83,7 @@ function settings(site: Site, waitSeconds: number, paste: string): Ini {
 			os_privileged_user_auth_url: `${site.url('keystone')}/v3`,
 			os_user_domain_name: 'Default',
 			os_project_domain_name: 'Default',
-			wait_period_after_service_update: waitSeconds,
+			wait_period_after_service_update: masakariWaitSeconds,
 			wait_period_after_evacuation: 60,
 			// How soon it retries failed notifications, and picks up those that never reached the engine.
 			// The defaults are 120 s and 60 s.
@@ -92,7 +95,7 @@ function settings(site: Site, waitSeconds: number, paste: string): Ini {
 			graceful_shutdown_timeout: 3,
 		},
 		host_failure: { evacuate_all_instances: 'true' },
-		wsgi: { api_paste_config: paste },
+		wsgi: { api_paste_config: pasteFile },
 		database: databaseOptions(site, 'masakari'),
 		// SQLite, because Debian's package lacks what is needed to create these tables in another
 		// database.
@@ -120,7 +123,7 @@ function copyAndPatchPackage(site: Site): void {
 
 /** Creates Masakari's tables. */
 export async function createMasakariTables(site: Site): Promise<void> {
-	await site.run([...masakariCommand(site, 'manage'), 'db', 'sync'], pythonPath(site));
+	await site.run([...masakariCommand(site, 'manage'), 'db', 'sync'], pythonPathEnv(site));
 }
 
 /** Creates the service masakari-api, but does not start it. */
@@ -128,11 +131,11 @@ export function createMasakariApi(site: Site): Service {
 	const log = ['--log-file', site.path('log', 'masakari-api.log')];
 	const spec = {
 		name: 'masakari-api',
-		ready: () => isListening(site.address, site.port('masakari')),
+		isReady: () => isListening(site.address, site.port('masakari')),
 	};
 	if (masakariRelease() === 14) {
 		const command = [...masakariCommand(site, 'api'), ...log];
-		return createService(site, { ...spec, command, env: pythonPath(site) });
+		return createService(site, { ...spec, command, env: pythonPathEnv(site) });
 	}
 	return createService(site, {
 		...spec,
@@ -147,8 +150,8 @@ export function createMasakariEngine(site: Site): Service {
 	const service = createService(site, {
 		name: 'masakari-engine',
 		command: [...masakariCommand(site, 'engine'), '--log-file', file],
-		env: pythonPath(site),
-		ready: () => isConnectedToBroker(site, service.pid),
+		env: pythonPathEnv(site),
+		isReady: () => isConnectedToBroker(site, service.pid),
 	});
 	return service;
 }
@@ -165,7 +168,7 @@ function masakariCommand(site: Site, name: string): string[] {
 }
 
 // The path of the patched copy. For release 22 there is none.
-function pythonPath(site: Site) {
+function pythonPathEnv(site: Site) {
 	return { PYTHONPATH: site.path('python') };
 }
 
@@ -176,7 +179,11 @@ const TIMEOUT_MS = 120_000;
 /**
  * Creates a segment. Its hosts are inserted by SQL, since the API would look up each one in Nova.
  */
-export async function addSegment(site: Site, rest: Rest, segment: SegmentSpec): Promise<void> {
+export async function addSegment(
+	site: Site,
+	rest: AdminRequest,
+	segment: SegmentSpec,
+): Promise<void> {
 	const { name, hosts, enabled = true } = segment;
 	const fields = { name, recovery_method: 'auto', service_type: 'COMPUTE' };
 	const url = `${site.url('masakari')}/v1/segments`;
@@ -184,15 +191,19 @@ export async function addSegment(site: Site, rest: Rest, segment: SegmentSpec): 
 	await insertHosts(site, id, hosts);
 	// The API accepts `enabled` only in a newer microversion.
 	const disable = `update failover_segments set enabled = false where uuid = '${id}'`;
-	if (!enabled) await query(site, 'masakari', disable);
+	if (!enabled) await runSql(site, 'masakari', disable);
 }
 
 /** Returns the names of a segment's hosts. */
-export const hostsOf = ({ hosts }: SegmentSpec): string[] =>
+export const hostNamesOf = ({ hosts }: SegmentSpec): string[] =>
 	hosts.map((host) => normaliseHost(host).name);
 
 /** Takes a host off maintenance. Masakari refuses that during a recovery, so it is retried. */
-export async function clearMaintenance(site: Site, rest: Rest, host: string): Promise<void> {
+export async function clearMaintenance(
+	site: Site,
+	rest: AdminRequest,
+	host: string,
+): Promise<void> {
 	const url = `${site.url('masakari')}/v1/segments`;
 	const clear = async () => {
 		for (const segment of listAt(await rest('GET', url), 'segments')) {
@@ -229,5 +240,5 @@ async function insertHosts(site: Site, segment: string, hosts: SegmentSpec['host
 	});
 	const columns =
 		'created_at, uuid, name, failover_segment_id, type, control_attributes, reserved, on_maintenance, deleted';
-	await query(site, 'masakari', `insert into hosts (${columns}) values ${rows.join(', ')}`);
+	await runSql(site, 'masakari', `insert into hosts (${columns}) values ${rows.join(', ')}`);
 }

@@ -16,11 +16,11 @@ import {
 	databaseUrl,
 	type Ini,
 	iniText,
-	query,
 	REGION,
+	runSql,
 	uwsgiConfig,
 } from './backends.ts';
-import { listAt, type Rest, textAt } from './real-keystone.ts';
+import { type AdminRequest, listAt, textAt } from './real-keystone.ts';
 import { createService, isAnswering, isListening, type Service, type Site } from './service.ts';
 
 /** The databases of Nova and of the services that it needs. */
@@ -29,7 +29,7 @@ export const NOVA_DATABASES = ['nova_api', 'nova_cell0', 'nova', 'placement', 'g
 const COMPUTE_PROGRAM = resolve(import.meta.dirname, 'nova-compute.py');
 
 /** Writes the configuration files, and creates all tables. */
-export async function setUpNova(site: Site, timeouts: Ini[string]): Promise<void> {
+export async function prepareNova(site: Site, timeouts: Ini[string]): Promise<void> {
 	for (const dir of ['conf/placement', 'state/images']) {
 		mkdirSync(site.path(dir), { recursive: true });
 	}
@@ -52,19 +52,23 @@ async function addCells(site: Site): Promise<void> {
 		return `(now(), '${uuid}', 'cell${number}', '${broker}', '${databaseUrl(site, name)}', false)`;
 	});
 	const columns = 'created_at, uuid, name, transport_url, database_connection, disabled';
-	await query(site, 'nova_api', `insert into cell_mappings (${columns}) values ${rows.join(', ')}`);
+	await runSql(
+		site,
+		'nova_api',
+		`insert into cell_mappings (${columns}) values ${rows.join(', ')}`,
+	);
 }
 
 /** Creates all services except nova-compute, but does not start them. */
-export function createNova(site: Site): Readonly<Record<string, Service>> {
-	const service = (name: string, config: string, ready: () => Promise<boolean> | boolean) =>
-		createService(site, { name, command: serviceCommand(site, name, config), ready });
+export function createNovaServices(site: Site): Readonly<Record<string, Service>> {
+	const service = (name: string, config: string, isReady: () => Promise<boolean> | boolean) =>
+		createService(site, { name, command: serviceCommand(site, name, config), isReady });
 	return {
 		placement: createService(site, {
 			name: 'placement',
 			command: ['uwsgi', '--ini', site.path('conf', 'placement-uwsgi.ini')],
 			env: { OS_PLACEMENT_CONFIG_DIR: site.path('conf', 'placement') },
-			ready: () => isAnswering(site.url('placement')),
+			isReady: () => isAnswering(site.url('placement')),
 		}),
 		'glance-api': service('glance-api', 'glance-api', () => isAnswering(site.url('glance'))),
 		'neutron-server': service('neutron-server', 'neutron', () => isAnswering(site.url('neutron'))),
@@ -76,7 +80,7 @@ export function createNova(site: Site): Readonly<Record<string, Service>> {
 }
 
 /** Creates the nova-compute of one host. It registers with Nova a moment after its start. */
-export function createCompute(site: Site, host: string): Service {
+export function createComputeService(site: Site, host: string): Service {
 	const hostOptions = { host, state_path: site.path('state', host) };
 	mkdirSync(hostOptions.state_path, { recursive: true });
 	site.write(`conf/compute-${host}.conf`, iniText({ DEFAULT: hostOptions }));
@@ -85,14 +89,14 @@ export function createCompute(site: Site, host: string): Service {
 	return createService(site, {
 		name: `nova-compute-${host}`,
 		command: ['/usr/bin/python3', COMPUTE_PROGRAM, ...files],
-		ready: () => true,
+		isReady: () => true,
 	});
 }
 
 /** Resolves when Nova can schedule VMs on all of these hosts. */
 export async function untilComputesUp(
 	site: Site,
-	rest: Rest,
+	rest: AdminRequest,
 	computes: readonly string[],
 ): Promise<void> {
 	// Without the router plugin, Neutron answers a list of ports with a 500 until any other query has
@@ -120,7 +124,7 @@ export async function addDeadComputes(site: Site, hosts: readonly string[]): Pro
 	const rows = `select timestamp '2020-01-01', gen_random_uuid(), name, s."binary", s.topic, 0, false, false, s.version, 0
 		from services s, (values ${names}) as dead (name)
 		where s.id = (select max(id) from services where "binary" = 'nova-compute')`;
-	await query(site, 'nova', `insert into services (${columns}) ${rows}`);
+	await runSql(site, 'nova', `insert into services (${columns}) ${rows}`);
 }
 
 function serviceCommand(site: Site, name: string, config: string, ...args: string[]): string[] {

@@ -38,7 +38,7 @@ const PORTS = {
 } as const;
 
 /** A service that has a port. */
-type Listener = keyof typeof PORTS;
+type ServiceWithPort = keyof typeof PORTS;
 
 /** The directory, the address and the environment of one OpenStack on this machine. */
 export interface Site {
@@ -46,17 +46,17 @@ export interface Site {
 	/** The one loopback address that everything listens on. */
 	readonly address: string;
 	/** A number that no other cloud on this machine has. */
-	readonly number: number;
+	readonly cloudNumber: number;
 	readonly mark: string;
-	port(listener: Listener): number;
+	port(listener: ServiceWithPort): number;
 	/** Returns `http://ADDRESS:PORT`. */
-	url(listener: Listener): string;
+	url(listener: ServiceWithPort): string;
 	/** Returns the path of a file or directory below `dir`. */
 	path(...parts: string[]): string;
 	/** Writes a file below `dir`, and returns its path. */
 	write(name: string, content: string): string;
 	/** Creates a directory below `dir` that only its owner can access, and returns its path. */
-	directory(name: string, owner?: string): Promise<string>;
+	createDirectory(name: string, owner?: string): Promise<string>;
 	/** Returns the environment for the site's processes. */
 	env(extraEnv?: Readonly<Record<string, string>>): Record<string, string>;
 	/** Runs a command to completion, and returns its stdout. */
@@ -68,12 +68,12 @@ export interface Site {
 /** Reserves an address, and creates the directory. */
 export async function openSite(): Promise<Site> {
 	const claim = await claimCloudNumber();
-	const { number } = claim;
-	const address = hostAddress(0, number, 1);
+	const { number: cloudNumber } = claim;
+	const address = hostAddress(0, cloudNumber, 1);
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-openstack-'));
 	chmodSync(dir, 0o711); // Other users own subdirectories.
 	for (const name of ['conf', 'log', 'lock', 'state']) mkdirSync(join(dir, name), { mode: 0o700 });
-	const mark = `openstack-${process.pid}-${number}`;
+	const mark = `openstack-${process.pid}-${cloudNumber}`;
 	const path = (...parts: string[]) => join(dir, ...parts);
 	const env = (extraEnv: Readonly<Record<string, string>> = {}) => ({
 		PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
@@ -94,7 +94,7 @@ export async function openSite(): Promise<Site> {
 	return {
 		dir,
 		address,
-		number,
+		cloudNumber,
 		mark,
 		port: (listener) => PORTS[listener],
 		url: (listener) => `http://${address}:${PORTS[listener]}`,
@@ -103,7 +103,7 @@ export async function openSite(): Promise<Site> {
 			writeFileSync(path(name), content, { mode: 0o600 });
 			return path(name);
 		},
-		directory: async (name, owner) => {
+		createDirectory: async (name, owner) => {
 			mkdirSync(path(name), { recursive: true, mode: 0o700 });
 			if (owner !== undefined) await run(['chown', `${owner}:${owner}`, path(name)]);
 			return path(name);
@@ -127,7 +127,7 @@ interface ServiceSpec {
 	/** Default: root. */
 	readonly user?: string;
 	/** Polled until it returns true. */
-	readonly ready: () => Promise<boolean> | boolean;
+	readonly isReady: () => Promise<boolean> | boolean;
 	/**
 	 * The signal that `stop` sends, and the one that the kernel sends when this process dies.
 	 * Defaults: TERM and KILL.
@@ -152,7 +152,7 @@ const STOP_TIMEOUT_MS = 10_000;
 
 /** Creates a service, but does not start it. */
 export function createService(site: Site, spec: ServiceSpec): Service {
-	const { name, ready, signals = { stop: 'SIGTERM', orphan: 'KILL' } } = spec;
+	const { name, isReady, signals = { stop: 'SIGTERM', orphan: 'KILL' } } = spec;
 	const logFile = site.path('log', `${name}.out`);
 	let child: ChildProcess | undefined;
 
@@ -163,7 +163,7 @@ export function createService(site: Site, spec: ServiceSpec): Service {
 		started.once('exit', () => {
 			if (child === started) child = undefined;
 		});
-		const state = async () => (child === started ? await ready() : 'ended');
+		const state = async () => (child === started ? await isReady() : 'ended');
 		const waitOptions = { timeoutMs: READY_TIMEOUT_MS, everyMs: 50, what: `${name} being ready` };
 		if ((await eventually(state, waitOptions)) !== 'ended') return;
 		throw new Error(`${name} ended: ${readFileSync(logFile, 'utf8').slice(-2_000)}`);

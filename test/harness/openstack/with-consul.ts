@@ -15,7 +15,7 @@ export interface OpenStackCloud {
 	readonly openstack: OpenStack;
 	readonly nova: Nova;
 	readonly cloud: Cloud;
-	/** Rewrites every controller's configuration and reloads its agents. */
+	/** Installs hostmonitor on every controller, or replaces its settings, and reloads the agents. */
 	configure(settings?: Readonly<Record<string, unknown>>): Promise<void>;
 	/** Kills the host's three agents and its nova-compute, to simulate a power cut. */
 	kill(host: string): Promise<void>;
@@ -41,23 +41,23 @@ interface OpenStackCloudOptions {
 	/**
 	 * Keeps Nova's default timeouts, so that it detects a dead host after a minute instead of 9 s.
 	 */
-	readonly novaDefaults?: boolean;
+	readonly hasDefaultNovaTimeouts?: boolean;
 }
 
-/** Starts OpenStack and Consul. hostmonitor is not installed until `configure` is called. */
+/** Starts OpenStack and Consul, without hostmonitor. */
 export async function startOpenStackCloud({
 	gossip = 'default',
 	idle = [],
 	segments = [],
 	waitSeconds = 10,
-	novaDefaults = false,
+	hasDefaultNovaTimeouts = false,
 }: OpenStackCloudOptions): Promise<OpenStackCloud> {
 	const allSegments = [...(idle.length > 0 ? [{ name: 'idle', hosts: idle }] : []), ...segments];
 	const openstack = await startOpenStack({
 		computes,
 		segments: allSegments,
-		waitSeconds,
-		novaDefaults,
+		masakariWaitSeconds: waitSeconds,
+		hasDefaultNovaTimeouts,
 	});
 	const closers: (() => Promise<void>)[] = [openstack.close];
 	const close = async () => {
@@ -82,7 +82,10 @@ export async function startOpenStackCloud({
 	}
 }
 
-function hostOperations({ service }: OpenStack, cloud: Cloud) {
+function hostOperations(
+	{ service }: OpenStack,
+	cloud: Cloud,
+): Omit<OpenStackCloud, 'openstack' | 'nova' | 'cloud' | 'close'> {
 	const computeOf = (host: string) => service(`nova-compute-${host}`);
 	return {
 		configure: async (settings: Readonly<Record<string, unknown>> = {}) => {
@@ -130,7 +133,7 @@ interface Nova {
 	 */
 	untilEvacuated(id: string): Promise<{ to: string; beganAt: number; endedAt: number }>;
 	/** Deletes all VMs, and resolves when they are gone. */
-	deleteAll(): Promise<void>;
+	deleteAllVms(): Promise<void>;
 	/** Resolves when the host's nova-compute has this status and state. */
 	untilService(host: string, status: 'enabled' | 'disabled', state: 'up' | 'down'): Promise<void>;
 	/**
@@ -192,7 +195,7 @@ async function openNova({ rest, sql, novaUrl: url, glanceUrl }: OpenStack): Prom
 			});
 			return { to, beganAt: Number(began), endedAt: Number(ended) };
 		},
-		deleteAll: async () => {
+		deleteAllVms: async () => {
 			const listServers = async () => listAt(await rest('GET', `${url}/servers`), 'servers');
 			for (const server of await listServers())
 				await rest('DELETE', `${url}/servers/${textAt(server, 'id')}`);
@@ -243,6 +246,6 @@ export async function notificationsOf({ sql }: OpenStack): Promise<readonly Stor
 }
 
 /** Returns a text such as `STOPPED n1: finished`. */
-export function textOfStored({ host, event, status }: StoredNotification): string {
+export function storedNotificationText({ host, event, status }: StoredNotification): string {
 	return `${event} ${host}: ${status}`;
 }

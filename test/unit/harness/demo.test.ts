@@ -28,7 +28,7 @@ async function postAndCompare(
 	const expectations = trackNotifications(masakari);
 	expectations.expect(...expected);
 	let violation = 'nothing';
-	expectations.violation.catch((error: unknown) => {
+	expectations.rejectsOnUnexpected.catch((error: unknown) => {
 		violation = messageOf(error);
 	});
 	for (const text of sent) {

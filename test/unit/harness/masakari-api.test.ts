@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { harmless, type Payload, stopped } from '../../contract/contract.ts';
+import { ignoredPayload, type Payload, stoppedPayload } from '../../contract/contract.ts';
 import { jsonOf, type Reply, send } from '../../fixtures/servers/raw-request.ts';
 import {
 	type MasakariApi,
@@ -28,7 +28,7 @@ async function start(t: TestContext, options: Partial<MasakariOptions> = {}): Pr
 
 function post(
 	api: MasakariApi,
-	payload: Payload = harmless,
+	payload: Payload = ignoredPayload,
 	hostname = 'n1',
 	signal?: AbortSignal,
 ): Promise<Reply> {
@@ -84,7 +84,7 @@ test('a hanging request continues on release though its client is gone, and clos
 	const api = await start(t);
 	const fault = api.fault({ at: 'before', act: 'hang', times: 2 });
 	const client = new AbortController();
-	const hanging = post(api, harmless, 'n1', client.signal);
+	const hanging = post(api, ignoredPayload, 'n1', client.signal);
 	await api.waitFor(() => fault.affected.length === 1, timeoutMs);
 	client.abort();
 	await assert.rejects(hanging, { name: 'AbortError' });
@@ -106,7 +106,7 @@ test('a recovery ends with the configured outcome, and puts its host on maintena
 	api.setOutcome('n2', 'error');
 	const statuses: Record<string, string[]> = { n1: [], n2: [] };
 	api.on('notification', ({ host, status }) => statuses[host.name]?.push(status));
-	for (const host of ['n1', 'n2']) await post(api, stopped, host);
+	for (const host of ['n1', 'n2']) await post(api, stoppedPayload, host);
 	await api.waitFor(
 		() => statuses['n1']?.at(-1) === 'failed' && statuses['n2']?.at(-1) === 'error',
 		timeoutMs,
@@ -136,13 +136,13 @@ test("the Date header is the clock's time plus the skew", async (t) => {
 test('release 22 delays a POST, and lists the move of each VM', async (t) => {
 	t.mock.timers.enable({ apis: ['setTimeout'] });
 	const api = await start(t, { release: 22, postDelayMs: 5000, vms: { n1: ['web', 'db'] } });
-	const posting = post(api, stopped);
+	const posting = post(api, stoppedPayload);
 	await api.waitFor(() => api.calls[0]?.body, timeoutMs);
 	assert.equal(api.notifications.length, 0);
 	t.mock.timers.tick(5000);
 	const uuid = jsonOf(await posting, 'notification', 'notification_uuid');
 	t.mock.timers.tick(0);
-	api.setStatus(String(uuid), 'finished');
+	api.setNotificationStatus(String(uuid), 'finished');
 	const headers = { 'OpenStack-API-Version': 'instance-ha 1.3' };
 	const { vmoves } = JSON.parse(
 		(await send(`${api.url}/notifications/${uuid}/vmoves`, { headers })).text,

@@ -5,15 +5,17 @@ import { after, before, test } from 'node:test';
 import { type FakeOpenStack, startFakeOpenStack } from '../../harness/night/fake-openstack.ts';
 import { nights, pagerText } from '../../harness/night/nights.ts';
 
-const alive = new Set(['compute-1', 'compute-2', 'compute-3']);
+const poweredHosts = new Set(['compute-1', 'compute-2', 'compute-3']);
 let openstack: FakeOpenStack;
 before(async () => {
-	openstack = await startFakeOpenStack([...alive], 'spring', (host) => alive.has(host));
+	openstack = await startFakeOpenStack([...poweredHosts], 'spring', (host) =>
+		poweredHosts.has(host),
+	);
 });
 after(() => openstack?.close());
 
 const runOpenstack = (line: string, password: string | null = null) =>
-	openstack.command(line.split(' '), password);
+	openstack.runCommand(line.split(' '), password);
 
 for (const [name, { alert }] of Object.entries(nights)) {
 	test(`${name}: the pager text has no unfilled placeholder, and points to a section of the runbook`, () => {
@@ -31,7 +33,7 @@ test("hostmonitor's user needs its current password, which an administrator can 
 
 test('Nova evacuates a VM only from a dead host, and only if another host is enabled', () => {
 	assert.throws(() => runOpenstack('server evacuate vm-1'), /compute-1 is still in use/);
-	alive.delete('compute-1');
+	poweredHosts.delete('compute-1');
 	for (const host of ['compute-2', 'compute-3']) {
 		runOpenstack(`compute service set --disable ${host} nova-compute`);
 	}
