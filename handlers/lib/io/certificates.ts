@@ -32,10 +32,7 @@ export function readPem(path: string): string {
  * Returns Node's CAs, the system's, and those that environment variables point to. Duplicates are
  * removed, because parsing a certificate is slow.
  */
-export function readAuthorities(
-	nodeAuthorities: readonly string[],
-	env: NodeJS.ProcessEnv,
-): string[] {
+export function readTrustedCas(nodeCas: readonly string[], env: NodeJS.ProcessEnv): string[] {
 	const pathsFromEnv = [
 		env['REQUESTS_CA_BUNDLE'],
 		env['SSL_CERT_FILE'],
@@ -48,9 +45,7 @@ export function readAuthorities(
 			return []; // each system has only one of the bundles
 		}
 	});
-	return [
-		...new Map([...nodeAuthorities, ...found].map((pem) => [pem.replace(/\s/g, ''), pem])).values(),
-	];
+	return [...new Map([...nodeCas, ...found].map((pem) => [pem.replace(/\s/g, ''), pem])).values()];
 }
 
 /** Returns when the certificate in this file expires (ms since the epoch), or an error message. */
@@ -86,19 +81,19 @@ async function readCaExpiry(folder: string): Promise<number | null> {
 
 /**
  * Reads the TLS state of this controller's Consul agents. Returns null if the configuration has no
- * `agents` section.
+ * `agents` section. The result lists the agents whose HTTP API has no TLS, too.
  */
 export async function readAgentTlsState({ agents, networks }: Config): Promise<AgentFacts | null> {
 	if (agents === null) return null;
 	const { tls, directory } = agents;
-	const names = Object.keys(networks);
+	const networkNames = Object.keys(networks);
 	const certificates: Record<string, number | string> = {};
 	const authorities: Record<string, number> = {};
-	for (const name of tls ? names : []) {
+	for (const name of tls ? networkNames : []) {
 		certificates[name] = await readCertificateExpiry(join(directory, name, 'agent.pem'));
 		const expiresAt = await readCaExpiry(join(directory, name));
 		if (expiresAt !== null) authorities[name] = expiresAt;
 	}
 	const usesPlainHttp = (name: string) => networks[name]?.httpAddr.startsWith('http:') ?? false;
-	return { tls, certificates, authorities, open: names.filter(usesPlainHttp) };
+	return { tls, certificates, authorities, open: networkNames.filter(usesPlainHttp) };
 }

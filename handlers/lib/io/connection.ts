@@ -6,7 +6,7 @@
 import { isIP, Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
 import type { TlsFiles } from '../schema/files/config.ts';
-import { readAuthorities, readPem } from './certificates.ts';
+import { readPem, readTrustedCas } from './certificates.ts';
 
 /** Options for connecting. `timeoutMs` covers name resolution, TCP and TLS together. */
 export interface ConnectOptions {
@@ -18,65 +18,68 @@ export interface ConnectOptions {
 }
 
 /** A connected socket that can be reset, so that the kernel delivers nothing afterwards. */
-export interface Link {
+export interface ResettableSocket {
 	/** The socket that carries HTTP: the TLS socket, or the plain one. */
 	readonly socket: Socket;
 	/** Closes with a TCP RST, which discards any data that the kernel has not delivered yet. */
 	reset(): void;
-	/** Marks the response as complete. From then on the socket may close normally, with a FIN. */
-	finish(): void;
+	/** Call this when the response is complete. From then on the socket may close with a FIN. */
+	allowNormalClose(): void;
 }
 
 /**
- * A socket that closes with RST until `finish` is called, whether this code, Node's HTTP parser or
- * TLS closes it. After a FIN the kernel would keep delivering what was written.
+ * A socket that closes with RST until `allowNormalClose` is called, whether this code, Node's HTTP
+ * parser or TLS closes it. After a FIN the kernel would keep delivering what was written.
  *
  * TLSSocket.resetAndDestroy() throws, so TLS is layered on top of this socket. In that case destroy
  * only the TLS socket, which destroys this one immediately. Destroying this one directly from a TLS
  * callback crashes Node 20.20 (SIGSEGV).
  */
 class ResettingSocket extends Socket {
-	#finished = false;
+	#mayCloseNormally = false;
 	#resetting = false;
 	/** Unix sockets have no RST, and need none: written data is already in the reader's buffer. */
 	isUnix = false;
 
-	finish(): void {
-		this.#finished = true;
+	allowNormalClose(): void {
+		this.#mayCloseNormally = true;
 	}
 
 	override destroy(error?: Error): this {
 		// While TCP is connecting there is nothing to reset, and Node would wait for the connection. An
 		// error comes from the kernel, which has already dropped the connection.
 		const needsNoReset =
-			this.#finished || this.#resetting || this.connecting || error !== undefined;
+			this.#mayCloseNormally || this.#resetting || this.connecting || error !== undefined;
 		if (needsNoReset || this.isUnix) return super.destroy(error);
 		this.#resetting = true; // resetAndDestroy calls this method again
 		return this.resetAndDestroy();
 	}
 
 	override _final(callback: () => void): void {
-		this.shutDownIfFinished(callback, (done) => super._final(done));
+		this.shutDownIfAllowed(callback, (done) => super._final(done));
 	}
 
 	/**
-	 * Suppresses the FIN until `finish` is called: libuv refuses to reset during a shutdown, and
-	 * leaks the socket.
+	 * Suppresses the FIN until `allowNormalClose` is called: libuv refuses to reset during a
+	 * shutdown, and leaks the socket.
 	 */
-	shutDownIfFinished(callback: () => void, shutDown: (done: () => void) => void): void {
-		if (this.#finished) shutDown(callback);
+	shutDownIfAllowed(callback: () => void, shutDown: (done: () => void) => void): void {
+		if (this.#mayCloseNormally) shutDown(callback);
 		else callback();
 	}
 }
 
 /** Connects and, for https, completes the TLS handshake. A failure leaves no socket open. */
-export async function openLink(url: URL, options: ConnectOptions): Promise<Link> {
+export async function openResettableSocket(
+	url: URL,
+	options: ConnectOptions,
+): Promise<ResettableSocket> {
 	const { timeoutMs, signal } = options;
 	const startTls = url.protocol === 'https:' ? await prepareTls(url, options.tls) : undefined;
 	if (startTls === undefined && url.protocol !== 'http:') {
 		throw connectError(url, 'neither an http nor an https URL');
 	}
-	return await new Promise<Link>((resolve, reject) => {
+	return await new Promise<ResettableSocket>((resolve, reject) => {
 		const raw = new ResettingSocket();
 		let socket: Socket = raw;
 		const reset = () => void socket.destroy();
@@ -90,7 +93,7 @@ export async function openLink(url: URL, options: ConnectOptions): Promise<Link>
 			reject(new HttpError(url.host, 'connect', reason, code));
 		};
 		const onAbort = () => fail('aborted while connecting');
-		const onError = (error: unknown) => fail(reasonOf(error), codeOf(error));
+		const onError = (error: unknown) => fail(describeNetworkError(error), codeOf(error));
 		const onClose = () => fail('connection closed by the other side');
 		const timer = setTimeout(() => {
 			fail(`no connection within ${timeoutMs} ms`);
@@ -98,7 +101,7 @@ export async function openLink(url: URL, options: ConnectOptions): Promise<Link>
 		const onConnected = () => {
 			stopWaiting();
 			socket.removeListener('close', onClose);
-			resolve({ socket, reset, finish: () => raw.finish() });
+			resolve({ socket, reset, allowNormalClose: () => raw.allowNormalClose() });
 		};
 		signal.addEventListener('abort', onAbort, { once: true });
 		// The error listeners are never removed: a late error must not become an uncaught exception.
@@ -111,13 +114,13 @@ export async function openLink(url: URL, options: ConnectOptions): Promise<Link>
 				return onError(error); // a TLS file without a valid certificate or key
 			}
 			const shutDown = socket._final.bind(socket);
-			socket._final = (callback) => raw.shutDownIfFinished(callback, shutDown);
+			socket._final = (callback) => raw.shutDownIfAllowed(callback, shutDown);
 			socket.on('error', onError);
 			socket.once('close', onClose);
 		});
 		if (signal.aborted) onAbort();
 		else if (options.socketPath === undefined) {
-			raw.connect({ host: hostOf(url), port: portOf(url), noDelay: true });
+			raw.connect({ host: hostnameOf(url), port: portOf(url), noDelay: true });
 		} else {
 			raw.isUnix = true;
 			raw.connect({ path: options.socketPath });
@@ -143,7 +146,7 @@ function readTlsFile(url: URL, path: string, kind: keyof typeof pemHeaders): str
 	try {
 		text = readPem(path);
 	} catch (error) {
-		throw connectError(url, `cannot read ${path}: ${reasonOf(error)}`);
+		throw connectError(url, `cannot read ${path}: ${describeNetworkError(error)}`);
 	}
 	if (pemHeaders[kind].test(text)) return text;
 	const expected = `expected PEM, with a line -----BEGIN ${kind.toUpperCase()}-----`;
@@ -175,12 +178,12 @@ async function prepareTls(
 		if ('ca' in pemOptions) return createSecureContext(pemOptions);
 		const optionsKey = JSON.stringify(pemOptions);
 		if (cachedTlsContext?.optionsKey !== optionsKey) {
-			const ca = readAuthorities(rootCertificates, process.env);
+			const ca = readTrustedCas(rootCertificates, process.env);
 			cachedTlsContext = { optionsKey, context: createSecureContext({ ...pemOptions, ca }) };
 		}
 		return cachedTlsContext.context;
 	};
-	const host = hostOf(url);
+	const host = hostnameOf(url);
 	const options = {
 		...(isIP(host) === 0 ? { servername: host } : {}),
 		host,
@@ -191,7 +194,7 @@ async function prepareTls(
 		connect({ ...options, socket, secureContext: openContext() }, onSecureConnect);
 }
 
-function hostOf(url: URL): string {
+function hostnameOf(url: URL): string {
 	return url.hostname.replace(/^\[|\]$/g, '');
 }
 
@@ -247,7 +250,7 @@ const reasonsByCode: Readonly<Record<string, string>> = {
 };
 
 /** Describes a socket, TLS or HTTP parser error of Node, without any data from the request. */
-export function reasonOf(error: unknown): string {
+export function describeNetworkError(error: unknown): string {
 	const code = codeOf(error);
 	const known = reasonsByCode[code];
 	if (known !== undefined) return known;

@@ -9,11 +9,11 @@ import type { TlsFiles } from '../schema/files/config.ts';
 import { isTooDeep, tooDeepMessage } from '../schema/parse.ts';
 import {
 	type ConnectOptions,
+	describeNetworkError,
 	HttpError,
 	type HttpPhase,
-	type Link,
-	openLink,
-	reasonOf,
+	openResettableSocket,
+	type ResettableSocket,
 } from './connection.ts';
 
 export { type ConnectOptions, HttpError };
@@ -31,7 +31,7 @@ export async function openConnection(
 	options: ConnectOptions,
 ): Promise<Connection> {
 	const url = parseUrl(address);
-	const link = await openLink(url, options);
+	const link = await openResettableSocket(url, options);
 	const { signal } = options;
 	let isUsed = false;
 	const claim = () => {
@@ -47,7 +47,7 @@ export async function openConnection(
 	return {
 		close,
 		request: async (request) => {
-			if (claim()) return await exchange(link, url, request);
+			if (claim()) return await sendAndReceive(link, url, request);
 			const reason = 'the connection was already used or closed';
 			throw new HttpError(targetOf(url, request), 'connect', reason);
 		},
@@ -120,7 +120,11 @@ export interface HttpResponse {
 }
 
 /** Writes the request immediately and reads one response. Every failure resets the connection. */
-export function exchange(link: Link, url: URL, request: HttpRequest): Promise<HttpResponse> {
+export function sendAndReceive(
+	link: ResettableSocket,
+	url: URL,
+	request: HttpRequest,
+): Promise<HttpResponse> {
 	const target = targetOf(url, request);
 	const { timeoutMs, signal, maxBytes = 16 * 1024 * 1024 } = request;
 	return new Promise((resolve, reject) => {
@@ -138,7 +142,7 @@ export function exchange(link: Link, url: URL, request: HttpRequest): Promise<Ht
 			reject(new HttpError(target, phase, reason));
 		};
 		const onAbort = () => fail('aborted');
-		const onError = (error: unknown) => fail(reasonOf(error));
+		const onError = (error: unknown) => fail(describeNetworkError(error));
 		const onClose = () => fail('connection closed by the other side');
 		const timer = setTimeout(() => {
 			fail(`no complete answer within ${timeoutMs} ms`);
@@ -166,7 +170,7 @@ export function exchange(link: Link, url: URL, request: HttpRequest): Promise<Ht
 				markSettled();
 				// If the server responded before the whole request was written, the rest must not be sent.
 				if (link.socket.writableLength > 0) link.reset();
-				else link.finish();
+				else link.allowNormalClose();
 				resolve(toResponse(target, incoming, Buffer.concat(chunks), receivedAt));
 			});
 		};
@@ -212,7 +216,7 @@ function toResponse(
 		text,
 		json: () => {
 			try {
-				return parseBody(text(), headers['content-type']);
+				return parseJsonBody(text(), headers['content-type']);
 			} catch (error) {
 				throw new HttpError(target, 'written', messageOf(error));
 			}
@@ -240,7 +244,7 @@ function headersOf(url: URL, { body, headers }: HttpRequest): Record<string, str
 /**
  * Parses a JSON response body. Unlike the errors of JSON.parse, its errors never quote the body.
  */
-export function parseBody(text: string, type = 'no content type'): unknown {
+export function parseJsonBody(text: string, type = 'no content type'): unknown {
 	if (!/^application\/(?:[\w.-]+\+)?json\b/i.test(type)) {
 		throw new Error(`the answer is not JSON but ${type.slice(0, 60)}`);
 	}

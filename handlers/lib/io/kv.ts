@@ -91,7 +91,7 @@ const maxTtlSeconds = 60;
 /**
  * Creates a session. If its TTL is below the servers' `session_ttl_min`, retries with that minimum.
  */
-async function createWithAllowedTtl(
+async function createSessionWithAllowedTtl(
 	create: Kv['createSession'],
 	options: SessionOptions,
 ): Promise<string> {
@@ -111,7 +111,7 @@ async function createWithAllowedTtl(
 /** Returns a client for the hub's KV below `prefix`, through one agent. */
 export function openKv(consul: Consul, prefix: string): Kv {
 	const fullKey = (key: string) => `${prefix}/${key}`;
-	const url = (key: string, query: string) =>
+	const kvPath = (key: string, query: string) =>
 		`/v1/kv/${fullKey(key).split('/').map(encodeURIComponent).join('/')}${query}`;
 	const entriesOf = (value: unknown): KvEntry[] =>
 		parseKv(value, '/v1/kv').map((entry) => ({
@@ -124,7 +124,7 @@ export function openKv(consul: Consul, prefix: string): Kv {
 		return { response, found, json: () => (found ? jsonOf(response, request.path) : []) };
 	};
 	const put = async (key: string, query: string, body: string): Promise<boolean> => {
-		const request = { method: 'PUT' as const, path: url(key, query), body, accept: [413] };
+		const request: ConsulCall = { method: 'PUT', path: kvPath(key, query), body, accept: [413] };
 		const { response } = await call(request);
 		if (response.status === 413) {
 			const bytes = Buffer.byteLength(body);
@@ -138,17 +138,17 @@ export function openKv(consul: Consul, prefix: string): Kv {
 		readAll: async () => {
 			const { response, json } = await call({
 				method: 'GET',
-				path: url('', '?recurse&consistent'),
+				path: kvPath('', '?recurse&consistent'),
 			});
 			return { entries: entriesOf(json()), index: consulIndexOf(response) };
 		},
 		read: async (key) => {
-			const { json } = await call({ method: 'GET', path: url(key, '?consistent') });
+			const { json } = await call({ method: 'GET', path: kvPath(key, '?consistent') });
 			return entriesOf(json())[0] ?? null;
 		},
 		putCas: (key, value, index) => put(key, `?cas=${index}`, value),
 		deleteCas: async (key, index) => {
-			const { response } = await call({ method: 'DELETE', path: url(key, `?cas=${index}`) });
+			const { response } = await call({ method: 'DELETE', path: kvPath(key, `?cas=${index}`) });
 			return response.text().trim() === 'true';
 		},
 		acquire: (key, value, session) => put(key, `?acquire=${session}`, value),
@@ -172,7 +172,7 @@ export function openKv(consul: Consul, prefix: string): Kv {
 			const body = JSON.stringify(
 				operations.map((operation) => toTxnOperation(operation, fullKey)),
 			);
-			const request = { method: 'PUT' as const, path: '/v1/txn', body, accept: [409] };
+			const request: ConsulCall = { method: 'PUT', path: '/v1/txn', body, accept: [409] };
 			const txnResponse = parseTxnResponse(
 				jsonOf(await consul.call(request), request.path),
 				request.path,
@@ -186,7 +186,10 @@ export function openKv(consul: Consul, prefix: string): Kv {
 			return { ok: true, indexes: Object.fromEntries(writtenIndexes) };
 		},
 		waitForChange: (folder, index, waitMs, signal) =>
-			waitForResponse(consul, url(folder, '?keys'), index, { waitMs, signal }),
+			waitForResponse(consul, kvPath(folder, '?keys'), index, { waitMs, signal }),
 	};
-	return { ...kv, createSession: (options) => createWithAllowedTtl(kv.createSession, options) };
+	return {
+		...kv,
+		createSession: (options) => createSessionWithAllowedTtl(kv.createSession, options),
+	};
 }

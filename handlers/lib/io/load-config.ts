@@ -7,10 +7,10 @@ import { dirname, resolve } from 'node:path';
 import { ConfigError, messageOf, UsageError } from '../errors.ts';
 import { defaultMatrix } from '../model/matrix.ts';
 import { type Config, parseConfigFile, toConfig } from '../schema/files/config.ts';
-import { configDialect } from '../schema/files/config-file.ts';
+import { configYamlOptions } from '../schema/files/config-file.ts';
 import {
 	type FenceAgents,
-	fencingDialect,
+	fencingYamlOptions,
 	parseFencingFile,
 } from '../schema/files/fencing-file.ts';
 import { parseMatrix } from '../schema/files/matrix-file.ts';
@@ -52,19 +52,20 @@ export async function loadConfig(
 	transform = (value: unknown) => value,
 ): Promise<Config> {
 	const path = resolve(file);
-	const parsed = parseYaml(path, readConfigText(path), configDialect);
+	const parsed = parseYaml(path, readConfigText(path), configYamlOptions);
 	const source = { ...parsed, value: transform(parsed.value) };
-	const keys = parseConfigFile(source);
+	const configFile = parseConfigFile(source);
 	const networks = source.keysAt('/networks');
-	if (keys.matrix_file === undefined) return toConfig(source, keys, defaultMatrix(networks));
-	const matrixFile = resolve(dirname(path), keys.matrix_file);
+	if (configFile.matrix_file === undefined)
+		return toConfig(source, configFile, defaultMatrix(networks));
+	const matrixFile = resolve(dirname(path), configFile.matrix_file);
 	let text: string;
 	try {
 		text = readText(matrixFile);
 	} catch (error) {
 		throw problemsError(source, [{ path: '/matrix_file', message: messageOf(error) }]);
 	}
-	return toConfig(source, keys, parseMatrix(parseYaml(matrixFile, text), networks));
+	return toConfig(source, configFile, parseMatrix(parseYaml(matrixFile, text), networks));
 }
 
 /**
@@ -78,5 +79,5 @@ export function loadFencing(file: string): FenceAgents {
 		const octal = permissions.toString(8).padStart(4, '0');
 		throw new ConfigError(`${file}: has mode ${octal}, expected 0600: it holds passwords`);
 	}
-	return parseFencingFile(parseYaml(file, text, fencingDialect));
+	return parseFencingFile(parseYaml(file, text, fencingYamlOptions));
 }

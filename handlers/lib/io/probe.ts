@@ -42,11 +42,11 @@ export function probe(agentAddress: string, signal: AbortSignal): Promise<ProbeR
 		if (port > 65_535) return resolve('none');
 		let [ticksLeft, connectedTicks] = [timeoutTicks, 0];
 		const socket = connect({ host: address, port, allowHalfOpen: true });
-		const finish = (probe: ProbeResult) => {
+		const finish = (result: ProbeResult) => {
 			clearInterval(timer);
 			signal.removeEventListener('abort', finishAsSilent);
 			socket.destroy();
-			resolve(probe);
+			resolve(result);
 		};
 		const finishAsSilent = () => finish('silent');
 		const timer = setInterval(() => {

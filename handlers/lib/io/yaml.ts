@@ -25,7 +25,7 @@ import {
 	type Diagnostic,
 	type OperatorFile,
 	type Position,
-	type YamlDialect,
+	type YamlOptions,
 } from '../schema/files/operator-file.ts';
 import { pointerTo, quote, segmentsOf, truncate, valueAt } from '../schema/validate.ts';
 
@@ -80,11 +80,11 @@ const messagesByCode: Partial<Record<ErrorCode, string>> = {
 function syntaxErrorMessage(
 	{ code, message, pos }: YAMLError,
 	text: string,
-	{ isSecret }: YamlDialect,
+	{ containsSecrets }: YamlOptions,
 ): string {
 	if (text[pos[0]] === '*') return unquotedStarMessage;
 	const unreadable = 'cannot be read as YAML: quote every value that is not a plain word';
-	return messagesByCode[code] ?? (isSecret ? unreadable : truncate(message, 200));
+	return messagesByCode[code] ?? (containsSecrets ? unreadable : truncate(message, 200));
 }
 
 /**
@@ -121,16 +121,16 @@ interface Entry {
 
 /** The state of a traversal of a document. */
 interface Walk {
-	readonly dialect: YamlDialect;
+	readonly yamlOptions: YamlOptions;
 	readonly anchors: Map<string, { readonly tree: Tree; readonly topKey: string }>;
-	readonly templates: Set<string>;
+	readonly anchorKeys: Set<string>;
 	readonly problems: { readonly offset: number; readonly message: string }[];
-	repeatedValues: number;
+	aliasedValueCount: number;
 }
 
 const offsetOf = (node: unknown) => (isNode(node) ? (node.range?.[0] ?? 0) : 0);
 
-const treeAround = (node: unknown, children: readonly Tree[]): Tree => ({
+const treeWithChildren = (node: unknown, children: readonly Tree[]): Tree => ({
 	offset: offsetOf(node),
 	size: children.reduce((sum, { size }) => sum + size, 1),
 	depth: children.reduce((max, { depth }) => Math.max(max, depth + 1), 1),
@@ -139,15 +139,15 @@ const treeAround = (node: unknown, children: readonly Tree[]): Tree => ({
 /** Records a problem, and returns an empty tree so that the traversal can continue. */
 function recordProblem(node: unknown, message: string, walk: Walk): Tree {
 	walk.problems.push({ offset: offsetOf(node), message });
-	return { ...treeAround(node, []), entries: new Map() };
+	return { ...treeWithChildren(node, []), entries: new Map() };
 }
 
 function followAlias(alias: Alias, walk: Walk): Tree {
 	const anchor = walk.anchors.get(alias.source);
 	if (anchor === undefined) return recordProblem(alias, unquotedStarMessage, walk);
-	walk.templates.add(anchor.topKey);
-	walk.repeatedValues += anchor.tree.size;
-	if (walk.repeatedValues <= maxRepeated) return anchor.tree;
+	walk.anchorKeys.add(anchor.topKey);
+	walk.aliasedValueCount += anchor.tree.size;
+	if (walk.aliasedValueCount <= maxRepeated) return anchor.tree;
 	return recordProblem(undefined, `its aliases repeat more than ${maxRepeated} values`, walk);
 }
 
@@ -169,8 +169,8 @@ function entriesOf(map: YAMLMap, path: readonly string[], walk: Walk): Map<strin
 			for (const mergedTree of maps) merged.push(mergedTree);
 			continue;
 		}
-		if (entries.has(name) && !walk.dialect.lastKeyCounts) {
-			const keyName = walk.dialect.isSecret ? 'this key' : `key ${quote(name)}`;
+		if (entries.has(name) && !walk.yamlOptions.allowDuplicateKeys) {
+			const keyName = walk.yamlOptions.containsSecrets ? 'this key' : `key ${quote(name)}`;
 			recordProblem(key, `${keyName} is there twice, expected once`, walk);
 		}
 		entries.set(name, { keyOffset: offsetOf(key), tree });
@@ -191,14 +191,14 @@ function toTree(node: unknown, path: readonly string[], walk: Walk): Tree {
 	let tree: Tree;
 	if (isSeq(node)) {
 		const items = node.items.map((item, index) => toTree(item, [...path, String(index)], walk));
-		tree = { ...treeAround(node, items), items };
+		tree = { ...treeWithChildren(node, items), items };
 	} else if (isMap(node)) {
 		const entries = entriesOf(node, path, walk);
 		const children = [...entries.values()].map((entry) => entry.tree);
-		tree = { ...treeAround(node, children), entries };
+		tree = { ...treeWithChildren(node, children), entries };
 	} else {
 		const { value = null, source = '' } = isScalar(node) ? node : {};
-		tree = { ...treeAround(node, []), scalar: { value, sourceText: source } };
+		tree = { ...treeWithChildren(node, []), scalar: { value, sourceText: source } };
 	}
 	if (isNode(node) && node.anchor) walk.anchors.set(node.anchor, { tree, topKey: path[0] ?? '' });
 	return tree.depth > maxDepth ? recordProblem(node, tooDeepMessage, walk) : tree;
@@ -208,19 +208,23 @@ function toTree(node: unknown, path: readonly string[], walk: Walk): Tree {
  * Converts a tree to a plain value. Returns undefined for a section that is empty, or that contains
  * only empty sections.
  */
-function toValue({ scalar, items, entries }: Tree, pointer: string, dialect: YamlDialect): unknown {
-	const isSection = () => dialect.sections?.some((section) => section.test(pointer));
-	if (items) return items.map((item, index) => toValue(item, `${pointer}/${index}`, dialect));
+function toValue(
+	{ scalar, items, entries }: Tree,
+	pointer: string,
+	yamlOptions: YamlOptions,
+): unknown {
+	const isSection = () => yamlOptions.omittableSections?.some((section) => section.test(pointer));
+	if (items) return items.map((item, index) => toValue(item, `${pointer}/${index}`, yamlOptions));
 	if (entries) {
 		const present = [...entries]
-			.map(([key, { tree }]) => [key, toValue(tree, pointer + pointerTo(key), dialect)])
+			.map(([key, { tree }]) => [key, toValue(tree, pointer + pointerTo(key), yamlOptions)])
 			.filter(([, value]) => value !== undefined);
 		const isEmptied = present.length === 0 && entries.size > 0;
 		return isEmptied && isSection() ? undefined : Object.fromEntries(present);
 	}
 	const { value = null, sourceText } = scalar ?? {};
 	if (value === null) return isSection() ? undefined : null;
-	return typeof value !== 'string' && dialect.staysText?.(pointer, value) ? sourceText : value;
+	return typeof value !== 'string' && yamlOptions.staysText?.(pointer, value) ? sourceText : value;
 }
 
 /** Returns the tree at a JSON pointer or, if there is none, its nearest ancestor. */
@@ -238,7 +242,7 @@ function nearestTree(root: Tree, pointer: string): Tree {
  * Parses one YAML document, or throws a ConfigError. Anchors and `<<` are supported, tags are not.
  * A file with only comments is an empty object.
  */
-export function parseYaml(file: string, text: string, dialect: YamlDialect = {}): OperatorFile {
+export function parseYaml(file: string, text: string, yamlOptions: YamlOptions = {}): OperatorFile {
 	const lines = new LineCounter();
 	const normalized = text.replace(/^\ufeff/, '').replace(/\r\n?/g, '\n');
 	const doc = parseDocument(normalized, {
@@ -254,7 +258,7 @@ export function parseYaml(file: string, text: string, dialect: YamlDialect = {})
 		const { line, col } = lines.linePos(offset);
 		return { line: Math.max(line, 1), col: Math.max(col, 1) };
 	};
-	const hints = () => findSpecialSpace(normalized);
+	const invisibleProblems = () => findSpecialSpace(normalized);
 	const errors = [...doc.errors, ...doc.warnings];
 	const markdownFenceOffset = errors.length > 0 ? normalized.search(/^```/m) : -1;
 	if (markdownFenceOffset >= 0) {
@@ -266,31 +270,31 @@ export function parseYaml(file: string, text: string, dialect: YamlDialect = {})
 	const tabs = errors.filter(({ code }) => code === 'TAB_AS_INDENT');
 	const problems = (tabs.length > 0 ? tabs : errors).map((error) => ({
 		offset: error.pos[0],
-		message: syntaxErrorMessage(error, normalized, dialect),
+		message: syntaxErrorMessage(error, normalized, yamlOptions),
 	}));
 	const walk: Walk = {
-		dialect,
+		yamlOptions,
 		anchors: new Map(),
-		templates: new Set(),
+		anchorKeys: new Set(),
 		problems,
-		repeatedValues: 0,
+		aliasedValueCount: 0,
 	};
 	const root = toTree(problems.length === 0 ? doc.contents : null, [], walk);
 	if (problems.length > 0) {
 		const positioned = problems.map(({ offset, message }) => ({ ...positionAt(offset), message }));
-		throw configError(file, [...hints(), ...positioned]);
+		throw configError(file, [...invisibleProblems(), ...positioned]);
 	}
-	const value = toValue(root, '', dialect) ?? {};
+	const value = toValue(root, '', yamlOptions) ?? {};
 	return {
 		file,
 		value,
-		templates: walk.templates,
-		hints,
+		anchorKeys: walk.anchorKeys,
+		invisibleProblems,
 		keysAt: (pointer) => {
 			const keys = [...(nearestTree(root, pointer).entries?.keys() ?? [])];
 			return keys.filter((key) => valueAt(value, pointer + pointerTo(key)) !== undefined);
 		},
-		placeOf: (pointer, key) => {
+		positionOf: (pointer, key) => {
 			const { entries, offset } = nearestTree(root, pointer);
 			return positionAt((key === undefined ? undefined : entries?.get(key)?.keyOffset) ?? offset);
 		},

@@ -79,9 +79,9 @@ export function versionedParser<T extends { readonly version: 1 }>(
 		if (typeof version === 'number' && version > 1) throw new LaterReleaseError(key, version);
 		return parseCurrent(isObject(value) ? upgrade(value) : value, key);
 	};
-	const unknownIn = (value: T) =>
+	const unknownFieldsOf = (value: T) =>
 		Object.fromEntries(Object.entries(value).filter(([key]) => !Object.hasOwn(properties, key)));
-	return Object.assign(parse, { unknownIn });
+	return Object.assign(parse, { unknownIn: unknownFieldsOf });
 }
 
 /** The nesting limit for JSON. The data of Consul, Masakari and hostmonitor stays far below it. */

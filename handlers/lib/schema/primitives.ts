@@ -129,11 +129,11 @@ const endpointPattern = /^https?:\/\/[^\s/?#@\\]+(\/[^\s?#\\]*)?$/i;
  * Describes a valid agent address, for error messages. These never quote the actual address, which
  * may contain a password.
  */
-export const expectedOrigin =
+export const expectedOriginText =
 	'an address such as unix:///run/consul/management.sock or http://127.0.0.1:8500, without user, path or query';
 
 /** Describes a valid API address, for error messages. */
-export const expectedEndpoint =
+export const expectedEndpointText =
 	'an http:// or https:// address such as http://masakari:15868/v1, without user or query';
 
 /** Returns a Consul agent's address without a trailing slash, or undefined if it is invalid. */

@@ -6,9 +6,9 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import {
-	readAuthorities,
 	readCertificateExpiry,
 	readPem,
+	readTrustedCas,
 } from '../../../handlers/lib/io/certificates.ts';
 import { inDirectory } from '../../fixtures/samples/config.ts';
 import { tlsFile } from '../../fixtures/servers/loopback.ts';
@@ -21,7 +21,7 @@ test("the CAs of a bundle are trusted in addition to Node's own, without duplica
 		REQUESTS_CA_BUNDLE: tlsFile('ca.pem'),
 		NODE_EXTRA_CA_CERTS: inDirectory('absent.pem'),
 	};
-	const trusted = readAuthorities(['of Node'], env);
+	const trusted = readTrustedCas(['of Node'], env);
 	assert.deepEqual(
 		trusted.filter((pem) => pem === ca || pem === 'of Node'),
 		['of Node', ca],

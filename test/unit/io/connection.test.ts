@@ -9,8 +9,8 @@ import { getEventListeners, once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import type { TLSSocketOptions } from 'node:tls';
-import { openLink } from '../../../handlers/lib/io/connection.ts';
-import { exchange, openConnection, request } from '../../../handlers/lib/io/http.ts';
+import { openResettableSocket } from '../../../handlers/lib/io/connection.ts';
+import { openConnection, request, sendAndReceive } from '../../../handlers/lib/io/http.ts';
 import type { TlsFiles } from '../../../handlers/lib/schema/files/config.ts';
 import { failureOf, listen, type Peer, tlsFile } from '../../fixtures/servers/loopback.ts';
 
@@ -45,7 +45,11 @@ for (const scheme of schemes) {
 		});
 		const nextPeer = server.peer();
 		const { signal } = new AbortController();
-		const link = await openLink(new URL(server.url), { tls, timeoutMs: 60_000, signal });
+		const link = await openResettableSocket(new URL(server.url), {
+			tls,
+			timeoutMs: 60_000,
+			signal,
+		});
 		if (!link.socket.readableEnded) await once(link.socket, 'end');
 		link.reset();
 		assert.equal(await (await nextPeer).ended, 'RST');
@@ -57,10 +61,14 @@ for (const scheme of schemes) {
 			else peer.socket.end();
 		});
 		const { signal } = new AbortController();
-		const link = await openLink(new URL(server.url), { tls, timeoutMs: 60_000, signal });
+		const link = await openResettableSocket(new URL(server.url), {
+			tls,
+			timeoutMs: 60_000,
+			signal,
+		});
 		if (!link.socket.destroyed) await once(link.socket, 'close');
 		const post = { method: 'POST', path: '/', body: '{}', timeoutMs: 60_000, signal };
-		const failure = failureOf(exchange(link, new URL(server.url), post));
+		const failure = failureOf(sendAndReceive(link, new URL(server.url), post));
 		assert.equal((await failure).phase, 'connect');
 	});
 }
@@ -69,10 +77,10 @@ test('a response that arrives before the request is not taken for its response',
 	const timeoutResponse = 'HTTP/1.1 408 Request Time-out\r\nContent-Length: 0\r\n\r\n';
 	const server = await listen(t, 'http', (peer) => peer.socket.write(timeoutResponse));
 	const { signal } = new AbortController();
-	const link = await openLink(new URL(server.url), { timeoutMs: 60_000, signal });
+	const link = await openResettableSocket(new URL(server.url), { timeoutMs: 60_000, signal });
 	await once(link.socket, 'readable');
 	const post = { method: 'POST', path: '/', body: '{}', timeoutMs: 60_000, signal };
-	const failure = failureOf(exchange(link, new URL(server.url), post));
+	const failure = failureOf(sendAndReceive(link, new URL(server.url), post));
 	assert.equal((await failure).phase, 'connect');
 });
 
@@ -242,8 +250,8 @@ const requireClientCert: TLSSocketOptions = {
 	rejectUnauthorized: true,
 	ca: readFileSync(caFile),
 };
-const respondNoContent = ({ socket, requestStarted: spoken }: Peer) => {
-	void spoken.then(() => socket.end('HTTP/1.1 204 No Content\r\n\r\n'));
+const respondNoContent = ({ socket, requestStarted }: Peer) => {
+	void requestStarted.then(() => socket.end('HTTP/1.1 204 No Content\r\n\r\n'));
 };
 const get = (url: string, tls?: TlsFiles) =>
 	request({ url, method: 'GET', tls, timeoutMs: 60_000, connectTimeoutMs: 60_000, signal });
@@ -304,8 +312,8 @@ for (const { name, tls, message } of refused) {
 }
 
 test('a plain HTTP server at an https address fails the request before writing', async (t) => {
-	const server = await listen(t, 'http', ({ socket, requestStarted: spoken }) => {
-		void spoken.then(() => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'));
+	const server = await listen(t, 'http', ({ socket, requestStarted }) => {
+		void requestStarted.then(() => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'));
 	});
 	const error = await failureOf(get(`https://${server.host}`, { caFile }));
 	assert.equal(error.phase, 'connect');

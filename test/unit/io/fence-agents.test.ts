@@ -144,7 +144,7 @@ test('a short name in the file is used only if it matches exactly one host', asy
 function fenceWithFallback(
 	first: string,
 	second: string,
-	{ readsBoth = false, more: otherHosts = {} } = {},
+	{ readsBoth = false, otherHosts = {} } = {},
 ) {
 	rmSync(record, { force: true });
 	const defaults = {
@@ -183,6 +183,6 @@ test("a fallback powers a host off, and does not get the BMC's password", async 
 
 test('two hosts on one outlet are refused', async () => {
 	const otherHosts = { n2: { fallback: { options: { behave: 'off', plug: 7 } } } };
-	const result = await fenceWithFallback('on', 'off', { more: otherHosts }).off('n1');
+	const result = await fenceWithFallback('on', 'off', { otherHosts }).off('n1');
 	assert.match(result.ok ? '' : result.error, /n2 has the BMC of n1/);
 });

@@ -78,7 +78,7 @@ test('no error contains a header, a query or a body', async (t) => {
  * Starts a server that sends these pieces one after another, and then closes unless `shouldClose`
  * is false.
  */
-async function servePieces(t: TestContext, pieces: readonly string[], shouldClose = true) {
+async function servePieces(t: TestContext, pieces: readonly string[], { shouldClose = true } = {}) {
 	const server = await listen(t, 'http', ({ socket, requestStarted: spoken }) => {
 		const send = ([piece, ...rest]: readonly string[]) => {
 			if (piece !== undefined) socket.write(piece, () => setImmediate(send, rest));
@@ -116,7 +116,7 @@ for (const { name, pieces } of complete) {
 	});
 }
 
-const broken: { name: string; pieces: string[]; end?: boolean }[] = [
+const broken: { name: string; pieces: string[]; shouldClose?: boolean }[] = [
 	{ name: 'empty', pieces: [] },
 	{ name: 'cut short', pieces: [`${jsonHead}Content-Length: 70\r\n\r\n{"a":1}`] },
 	{
@@ -131,16 +131,16 @@ const broken: { name: string; pieces: string[]; end?: boolean }[] = [
 	{
 		name: 'sent with oversized headers',
 		pieces: [`${jsonHead}X: ${'x'.repeat(20_000)}`],
-		end: false,
+		shouldClose: false,
 	},
 	{
 		name: 'a protocol upgrade',
 		pieces: ['HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n'],
 	},
 ];
-for (const { name, pieces, end } of broken) {
+for (const { name, pieces, shouldClose = true } of broken) {
 	test(`a response that is ${name} is a failure after writing`, async (t) => {
-		const { get } = await servePieces(t, pieces, end);
+		const { get } = await servePieces(t, pieces, { shouldClose });
 		assert.equal((await failureOf(get())).phase, 'written');
 	});
 }

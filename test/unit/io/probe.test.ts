@@ -35,31 +35,31 @@ test('an agent that sends nothing and closes after the probe does counts as answ
 	assert.equal(await probe(await serve(t, actAsAgent), neverAborted), 'answered');
 });
 
-const otherServers: readonly { name: string; meet: (socket: Socket) => void }[] = [
+const otherServers: readonly { name: string; onConnection: (socket: Socket) => void }[] = [
 	{
 		name: 'closes first, like a proxy without a backend,',
-		meet: (socket) => void socket.resume().end(),
+		onConnection: (socket) => void socket.resume().end(),
 	},
 	{
 		name: 'sends data first, like another service,',
-		meet: (socket) => void socket.resume().write('220'),
+		onConnection: (socket) => void socket.resume().write('220'),
 	},
 	{
 		name: 'sends data and closes, like an HTTP proxy,',
-		meet: (socket) => void socket.resume().end('HTTP'),
+		onConnection: (socket) => void socket.resume().end('HTTP'),
 	},
 	{
 		name: 'sends data after the half-close',
-		meet: (socket) => void socket.on('end', () => socket.end('400')).resume(),
+		onConnection: (socket) => void socket.on('end', () => socket.end('400')).resume(),
 	},
 	{
 		name: 'resets after the half-close',
-		meet: (socket) => void socket.on('end', () => socket.resetAndDestroy()).resume(),
+		onConnection: (socket) => void socket.on('end', () => socket.resetAndDestroy()).resume(),
 	},
-	{ name: 'resets immediately', meet: (socket) => void socket.resetAndDestroy() },
-	{ name: 'accepts the connection and hangs', meet: (socket) => void socket.resume() },
+	{ name: 'resets immediately', onConnection: (socket) => void socket.resetAndDestroy() },
+	{ name: 'accepts the connection and hangs', onConnection: (socket) => void socket.resume() },
 ];
-for (const { name, meet: onConnection } of otherServers) {
+for (const { name, onConnection } of otherServers) {
 	test(`a server that ${name} proves nothing`, async (t) => {
 		assert.equal(await probe(await serve(t, onConnection), neverAborted), 'silent');
 	});

@@ -171,7 +171,7 @@ test('any text is parsed as standard YAML, or is rejected with a line number and
 	);
 	const property = fc.property(fc.string({ unit, maxLength: 12 }), (text) => {
 		try {
-			const { value } = parseYaml('/x', text, { isSecret: true });
+			const { value } = parseYaml('/x', text, { containsSecrets: true });
 			assert.deepEqual(value, parse(text) ?? {});
 		} catch (error) {
 			if (!(error instanceof ConfigError)) throw error;

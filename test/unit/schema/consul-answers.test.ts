@@ -9,8 +9,8 @@ import {
 	parseEntry,
 	parseKv,
 	parseMembers,
-	parsePeers,
 	parseSession,
+	parseVotingPeers,
 } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { type Parse, parseJson } from '../../../handlers/lib/schema/parse.ts';
@@ -84,7 +84,9 @@ test("Raft's peers are the voters that gossip has not lost", () => {
 		{ Node: 'n1', Address, Leader: false, Voter: false },
 		{ Node: '(unknown)', Address, Voter: true },
 	];
-	assert.deepEqual(parsePeers({ Servers, Index: 0 }, key), [{ node: 'c1', address: Address }]);
+	assert.deepEqual(parseVotingPeers({ Servers, Index: 0 }, key), [
+		{ node: 'c1', address: Address },
+	]);
 });
 
 const entry = (text: string | Uint8Array): KvEntry => ({

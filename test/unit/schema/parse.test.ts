@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { parseBody } from '../../../handlers/lib/io/http.ts';
+import { parseJsonBody } from '../../../handlers/lib/io/http.ts';
 import { isTooDeep, parseJson } from '../../../handlers/lib/schema/parse.ts';
 
 const nested = (levels: number, [open, close] = ['[', ']']) =>
@@ -45,5 +45,8 @@ test('shallow JSON is never too deep, and the same JSON inside 65 lists always i
 test('a KV value and a response that are too deep are refused without being parsed (I8)', () => {
 	const deep = '['.repeat(1_000_000);
 	assert.throws(() => parseJson(deep, 'paused'), /paused: is not JSON as agreed: nested deeper/);
-	assert.throws(() => parseBody(deep, 'application/json'), /the answer is nested deeper than 64/);
+	assert.throws(
+		() => parseJsonBody(deep, 'application/json'),
+		/the answer is nested deeper than 64/,
+	);
 });

@@ -26,7 +26,7 @@ import {
 import { parseHosts, parseSegments } from '../../schema/answers/masakari-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
 import { request } from '../http.ts';
-import type { Session } from './keystone-client.ts';
+import type { KeystoneSession } from './keystone-client.ts';
 import { describeResponse, type RequestOptions, readAllPages } from './masakari-lists.ts';
 
 /**
@@ -61,7 +61,7 @@ export const unknownReasonOf = (error: unknown): UnknownReason =>
 		? error.reason
 		: { kind: 'unreadable', about: [messageOf(error)] };
 
-type Client = Session & { readonly requestOptions: RequestOptions };
+type Client = KeystoneSession & { readonly requestOptions: RequestOptions };
 type Query = Readonly<Record<string, string>>;
 const serviceNames = { compute: 'Nova', placement: 'Placement', 'instance-ha': 'Masakari' };
 
@@ -135,7 +135,7 @@ async function readPages<T>(
 	throw new CapacityUnknownError('unreadable', ['Nova', `a list has over ${maxPages} pages`]);
 }
 
-function pageAfter(rows: readonly { readonly id: string }[]): Query {
+function nextPageQuery(rows: readonly { readonly id: string }[]): Query {
 	const marker = rows.at(-1)?.id;
 	return { limit: String(pageSize), ...(marker && { marker }) };
 }
@@ -144,14 +144,14 @@ const hasNext = (links: readonly { readonly rel: string }[] = []) =>
 	links.some(({ rel }) => rel === 'next');
 
 /** Returns the `known` VMs, updated with those that Nova lists for this query. */
-async function updateVms(
+async function readUpdatedVms(
 	client: Client,
 	known: readonly PlacedVm[],
 	query: Query,
 	haMetadataKey: string,
 ) {
 	const rows = await readPages<{ id: string; vm: PlacedVm | null }>(async (previousRows) => {
-		const pageQuery = { all_tenants: '1', ...query, ...pageAfter(previousRows) };
+		const pageQuery = { all_tenants: '1', ...query, ...nextPageQuery(previousRows) };
 		const { servers, servers_links } = await get(client, calls.servers, pageQuery, parseServerPage);
 		return [
 			servers.map((server) => ({ id: server.id, vm: placedVmOf(server, haMetadataKey) })),
@@ -170,7 +170,12 @@ async function updateVms(
 async function readHypervisors(client: Client): Promise<Inventory['hypervisors']> {
 	type Row = ReturnType<typeof parseHypervisorPage>['hypervisors'][number];
 	const rows = await readPages<Row>(async (previousRows) => {
-		const page = await get(client, calls.hypervisors, pageAfter(previousRows), parseHypervisorPage);
+		const page = await get(
+			client,
+			calls.hypervisors,
+			nextPageQuery(previousRows),
+			parseHypervisorPage,
+		);
 		return [page.hypervisors, hasNext(page.hypervisors_links)];
 	});
 	// Bare metal nodes run no VMs.
@@ -202,8 +207,8 @@ async function readGroups(client: Client): Promise<ServerGroup[]> {
 }
 
 /**
- * Reads the state of all hosts. Only the list of services reveals an unreachable cell: all other
- * lists just omit it.
+ * Reads the services, aggregates, resource providers and server groups. Only the list of services
+ * reveals an unreachable cell: all other lists just omit it.
  */
 async function readHostStates(client: Client) {
 	const { services } = await get(
@@ -269,12 +274,12 @@ async function readMasakari(client: Client): Promise<Pick<Cloud, 'segments' | 'm
 	const getList = (path: string) => send(client, ['instance-ha', path, '1.0']);
 	const segments: Segment[] = [];
 	const { items } = await readAllPages(getList, '/segments', {}, parseSegments);
-	for (const { uuid, method = 'auto' } of items.filter(({ enabled }) => enabled)) {
+	for (const { uuid, recoveryMethod = 'auto' } of items.filter(({ enabled }) => enabled)) {
 		const listed = await readAllPages(getList, `/segments/${uuid}/hosts`, {}, parseHosts);
 		const hosts = listed.items
 			.filter(({ on_maintenance }) => !on_maintenance)
 			.map(({ name, reserved = false }) => ({ name, reserved }));
-		segments.push({ method, hosts });
+		segments.push({ method: recoveryMethod, hosts });
 	}
 	// Microversion 1.3 came with the Masakari release that began to evacuate marked VMs last instead
 	// of first.
@@ -304,7 +309,7 @@ export interface ReadCloudOptions {
  * read. Pass its errors to `unknownReasonOf`.
  */
 export async function readCloud(
-	session: Session,
+	session: KeystoneSession,
 	requestOptions: RequestOptions,
 	{ settings, cached, mayRelist, host }: ReadCloudOptions,
 ): Promise<{ cloud: Cloud; inventory: Inventory }> {
@@ -325,23 +330,25 @@ export async function readCloud(
 		if (!mayRelist && providers.length > maxHostsWithoutCache)
 			throw new CapacityUnknownError('not-read');
 		const hypervisors = await readHypervisors(client);
-		const vms = await updateVms(client, [], {}, haMetadataKey);
+		const vms = await readUpdatedVms(client, [], {}, haMetadataKey);
 		inventory = { version: 1, source, listedAt: now, updatedAt: now, vms, hypervisors, providers };
 	}
 	const since = new Date(inventory.updatedAt - overlapMs).toISOString();
-	const changed = await updateVms(
+	const updatedVms = await readUpdatedVms(
 		client,
 		inventory.vms,
 		{ 'changes-since': since },
 		haMetadataKey,
 	).catch(async (error: unknown) => {
 		// Nova 26 responds with 500 while a cell's database is down. If a cell is unreachable,
-		// `readStates` throws a more useful error.
+		// `readHostStates` throws a more useful error.
 		await readHostStates(client);
 		throw error;
 	});
-	const onOtherHosts = changed.filter((vm) => vm.host !== host);
-	const vms = host ? await updateVms(client, onOtherHosts, { host }, haMetadataKey) : changed;
+	const onOtherHosts = updatedVms.filter((vm) => vm.host !== host);
+	const vms = host
+		? await readUpdatedVms(client, onOtherHosts, { host }, haMetadataKey)
+		: updatedVms;
 	const states = await readHostStates(client);
 	const providers = [...new Set([...inventory.providers, ...Object.keys(states.providers)])];
 	const hasNewHost = providers.length > inventory.providers.length;

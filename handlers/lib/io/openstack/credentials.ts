@@ -11,7 +11,7 @@ import {
 	type Cloud,
 	type CloudKeys,
 	cloudKeys,
-	cloudsDialect,
+	cloudsYamlOptions,
 	deprecatedNamesIn,
 	environmentKeys,
 	toCloud,
@@ -62,7 +62,7 @@ function loadFirstFile(
 	if ((stat.mode & 0o002) !== 0) {
 		throw new ConfigError(`${file}: anybody can write to it: chmod o-w ${file}`);
 	}
-	return [{ ...parseYaml(file, text, cloudsDialect), mode: stat.mode & 0o777 }];
+	return [{ ...parseYaml(file, text, cloudsYamlOptions), mode: stat.mode & 0o777 }];
 }
 
 function permissionWarnings({ file, mode }: Source, keys: CloudKeys): string[] {
@@ -72,7 +72,7 @@ function permissionWarnings({ file, mode }: Source, keys: CloudKeys): string[] {
 	return [`${file}: has mode ${octal}, expected 0640: it holds a password that anybody can read`];
 }
 
-function fromFiles(
+function loadFromFiles(
 	name: string,
 	env: Env,
 	home: string,
@@ -90,10 +90,12 @@ function fromFiles(
 		);
 	}
 	try {
-		return fromSources(name, sources, home, folders);
+		return mergeCloudSources(name, sources, home, folders);
 	} catch (error) {
 		if (!(error instanceof ConfigError)) throw error;
-		const hints = sources.map(({ file, hints }) => configError(file, hints()).message);
+		const hints = sources.map(
+			({ file, invisibleProblems }) => configError(file, invisibleProblems()).message,
+		);
 		throw new ConfigError([...hints.filter(Boolean), error.message].join('\n'));
 	}
 }
@@ -104,7 +106,7 @@ const keysIn = (sources: readonly Source[], name: string, section?: string) =>
 		return keys === undefined ? [] : [{ source, keys }];
 	});
 
-function fromSources(
+function mergeCloudSources(
 	name: string,
 	sources: readonly Source[],
 	home: string,
@@ -148,10 +150,10 @@ function fromEnvironment(env: Env, home: string): FoundCloud {
 	const variableOf = (key: string) => `OS_${key.toUpperCase()}`;
 	const cloud = toCloud('the OS_* variables', keys, home, variableOf);
 	const warnings = cloud.tls.insecure ? [`OS_INSECURE is set: ${unverifiedWarning}`] : [];
-	const outdated = deprecatedNamesIn(keys).map((names) =>
+	const deprecationNotes = deprecatedNamesIn(keys).map((names) =>
 		names.map(variableOf).join(' is now called '),
 	);
-	return { cloud, warnings, outdated };
+	return { cloud, warnings, outdated: deprecationNotes };
 }
 
 /**
@@ -168,7 +170,7 @@ export function loadCloud(
 	const name = configured ?? (env['OS_CLOUD'] || undefined);
 	const envCloudName = env['OS_CLOUD_NAME'] || 'envvars';
 	if (name !== undefined && name !== envCloudName) {
-		return fromFiles(name, env, home, configFile === undefined ? [] : [dirname(configFile)]);
+		return loadFromFiles(name, env, home, configFile === undefined ? [] : [dirname(configFile)]);
 	}
 	if (name === undefined && !env['OS_AUTH_URL']) {
 		throw new ConfigError(

@@ -8,10 +8,10 @@ import { MasakariError, messageOf } from '../../errors.ts';
 import { isClockOffsetAllowed } from '../../model/world.ts';
 import {
 	type CachedToken,
-	decideEndpoint,
-	isToken,
+	hasTokenFormat,
 	parseCredential,
 	parseTokenResponse,
+	selectEndpoint,
 	type TokenDetails,
 	versionedEndpoint,
 } from '../../schema/answers/keystone-answers.ts';
@@ -63,7 +63,7 @@ function refusalMessage({ name, identity }: Cloud, response: HttpResponse): stri
 
 /** Returns Masakari's endpoint: the cloud's override, or else the entry in the token's catalog. */
 function masakariEndpoint(cloud: Cloud, { catalog = [] }: TokenDetails): string {
-	const found = decideEndpoint(catalog, cloud);
+	const found = selectEndpoint(catalog, cloud);
 	if (!found.ok) throw new Error(found.error);
 	const endpoint = versionedEndpoint(found.url);
 	if (endpoint === undefined) throw new Error("instance-ha's url in the catalog is no address");
@@ -74,14 +74,14 @@ function masakariEndpoint(cloud: Cloud, { catalog = [] }: TokenDetails): string 
  * Returns the endpoint of Nova or Placement, or null if the catalog has none. Placement's address
  * has no version.
  */
-function serviceEndpoint(
+function novaOrPlacementEndpoint(
 	type: 'compute' | 'placement',
 	cloud: Cloud,
 	{ catalog = [] }: TokenDetails,
 ): string | null {
 	const { endpoint: _, ...masakariRegionAndInterface } = cloud;
 	const isNova = type === 'compute';
-	const found = decideEndpoint(
+	const found = selectEndpoint(
 		catalog,
 		(isNova ? cloud.nova : cloud.placement) ?? masakariRegionAndInterface,
 		type,
@@ -102,7 +102,7 @@ async function requestToken(cloud: Cloud, requestOptions: RequestOptions) {
 	});
 	if (response.status !== 201) throw new Error(refusalMessage(cloud, response));
 	const token = response.headers['x-subject-token'] ?? '';
-	if (!isToken(token)) throw new Error('an answer without a token');
+	if (!hasTokenFormat(token)) throw new Error('an answer without a token');
 	return { token, issued: parseTokenResponse(response.json(), 'its answer').token };
 }
 
@@ -128,7 +128,7 @@ export async function issueToken(
 			expires_at: issuedAt === null ? expiresAt : now + (expiresAt - issuedAt),
 			offset_ms: issuedAt === null ? null : now - issuedAt,
 			endpoint: masakariEndpoint(cloud, issued),
-			nova: serviceEndpoint('compute', cloud, issued),
+			nova: novaOrPlacementEndpoint('compute', cloud, issued),
 		};
 	} catch (cause) {
 		throw keystoneError(cloud, cause);
@@ -145,7 +145,7 @@ function keystoneError(cloud: Cloud, cause: unknown): MasakariError {
  * A token that is not cached, with its roles in lower case. A URL is null if the catalog does not
  * have the service.
  */
-export interface Session {
+export interface KeystoneSession {
 	readonly token: string;
 	readonly roles: readonly string[];
 	readonly tls: Cloud['tls'];
@@ -157,14 +157,17 @@ export interface Session {
 }
 
 /** Authenticates for a single task, without the token cache. */
-export async function openSession(cloud: Cloud, requestOptions: RequestOptions): Promise<Session> {
+export async function openSession(
+	cloud: Cloud,
+	requestOptions: RequestOptions,
+): Promise<KeystoneSession> {
 	try {
 		const { token, issued } = await requestToken(cloud, requestOptions);
 		const roles = (issued.roles ?? []).flatMap(({ name }) => name?.toLowerCase() ?? []);
 		const urls = {
 			'instance-ha': masakariEndpoint(cloud, issued),
-			compute: serviceEndpoint('compute', cloud, issued),
-			placement: serviceEndpoint('placement', cloud, issued),
+			compute: novaOrPlacementEndpoint('compute', cloud, issued),
+			placement: novaOrPlacementEndpoint('placement', cloud, issued),
 		};
 		return { token, roles, tls: cloud.tls, urls };
 	} catch (cause) {
@@ -221,10 +224,10 @@ export function openAuthorize(
 	const refusedTokens = new Set<string>();
 	let inMemory: CachedToken | null = null;
 	let renewing: Promise<CachedToken> | null = null;
-	let requestedAt = -Infinity;
+	let tokenRequestedAt = -Infinity;
 
 	async function issue(options: RequestOptions): Promise<CachedToken> {
-		requestedAt = requestOptions.now();
+		tokenRequestedAt = requestOptions.now();
 		const issued = await issueToken(cloud, options);
 		file.write(issued);
 		return issued;
@@ -235,7 +238,7 @@ export function openAuthorize(
 	 * stays in use, since Keystone may be down too.
 	 */
 	async function refreshCatalog(): Promise<void> {
-		if (Math.abs(requestOptions.now() - requestedAt) < catalogRefreshIntervalMs) return;
+		if (Math.abs(requestOptions.now() - tokenRequestedAt) < catalogRefreshIntervalMs) return;
 		inMemory = await issue({ ...requestOptions, timeoutMs: catalogRefreshTimeoutMs }).catch(
 			() => inMemory,
 		);
@@ -282,9 +285,9 @@ export function openAuthorize(
 			nova,
 			headers: { 'X-Auth-Token': token },
 			tls: cloud.tls,
-			offsetMs: offset_ms,
-			onMissing: refreshCatalog,
-			onRefused: () => {
+			clockOffsetMs: offset_ms,
+			refreshCatalog,
+			discardToken: () => {
 				refusedTokens.add(token);
 				// Remove it immediately, because the next request may come from another process.
 				file.drop(token);
@@ -332,7 +335,7 @@ export interface Requester {
 	readonly credentialsEnd: () => Promise<number | null>;
 }
 
-/** Returns the `Requester` for this configuration. */
+/** Loads the credentials of this configuration, and returns their identity. */
 export function requesterOf(
 	{ masakari, file }: Pick<Config, 'masakari' | 'file'>,
 	env: Env,

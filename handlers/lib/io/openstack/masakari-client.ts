@@ -34,7 +34,7 @@ import {
 	openGet,
 	readAllPages,
 	readMasakariFacts,
-	withToken,
+	sendWithTokenRetry,
 } from './masakari-lists.ts';
 
 /** A connection to Masakari that is ready for one POST, or the error from connecting. */
@@ -54,7 +54,7 @@ export type ConnectResult =
 export interface Masakari {
 	/**
 	 * Reads the segments, their hosts, Masakari's clock, and the COMPUTE_HOST notifications that are
-	 * from the last hour or still `new`.
+	 * recent (`notificationLookbackMs`) or still `new`.
 	 */
 	readFacts(now: () => number): Promise<MasakariFacts>;
 	/**
@@ -150,7 +150,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 		mayNotify: async (now) => {
 			const body = JSON.stringify(permissionProbe(now()));
 			try {
-				const response = await withToken(authorize, (authorization) =>
+				const response = await sendWithTokenRetry(authorize, (authorization) =>
 					request({
 						url: `${authorization.endpoint}/notifications`,
 						method: 'POST',
@@ -175,7 +175,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 				const { items } = await readAllPages(get, '/segments', {}, parseSegments);
 				const found = items.find(({ name }) => name === segment);
 				const path = `/segments/${found?.uuid}/hosts/${uuid}`;
-				const response = await withToken(authorize, ({ endpoint, headers, tls }) =>
+				const response = await sendWithTokenRetry(authorize, ({ endpoint, headers, tls }) =>
 					request({
 						url: `${endpoint}${path}`,
 						method: 'PUT',
@@ -208,7 +208,8 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 							notification,
 							signal,
 						);
-						if (outcome.kind === 'answered' && outcome.status === 401) authorization.onRefused?.();
+						if (outcome.kind === 'answered' && outcome.status === 401)
+							authorization.discardToken?.();
 						return decideAnswer(outcome);
 					},
 				};
@@ -255,7 +256,7 @@ async function writeNotification(
 			timeoutMs: postTimeoutMs,
 			signal,
 		});
-		return toPostOutcome(response);
+		return toPostResult(response);
 	} catch (error) {
 		// Only an HttpError can prove that nothing was written.
 		const phase = error instanceof HttpError ? error.phase : 'written';
@@ -263,7 +264,7 @@ async function writeNotification(
 	}
 }
 
-function toPostOutcome(response: HttpResponse): PostResult {
+function toPostResult(response: HttpResponse): PostResult {
 	const { status, statusText, headers } = response;
 	const json = jsonBody(response);
 	let notification: NotificationState | null = null;

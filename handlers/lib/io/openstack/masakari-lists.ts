@@ -27,14 +27,14 @@ export interface Authorization {
 	readonly headers: Readonly<Record<string, string>>;
 	readonly tls?: TlsFiles;
 	/** How far our wall clock is ahead of Keystone's; null if Keystone sent no `issued_at`. */
-	readonly offsetMs?: number | null;
+	readonly clockOffsetMs?: number | null;
 	/** Call this on a 401, so that no process uses this token again. */
-	readonly onRefused?: () => void;
+	readonly discardToken?: () => void;
 	/**
 	 * Call this if a service is not at its endpoint. It refreshes the catalog, which may have a new
 	 * address. Never throws.
 	 */
-	readonly onMissing?: () => Promise<void>;
+	readonly refreshCatalog?: () => Promise<void>;
 }
 
 /**
@@ -75,14 +75,14 @@ function isFromWrongService(response: HttpResponse): boolean {
  * for the next request.
  */
 export async function awaitOrRefreshCatalog(
-	{ onMissing }: Authorization,
+	{ refreshCatalog }: Authorization,
 	pendingResponse: Promise<HttpResponse>,
 ): Promise<HttpResponse> {
 	const response = await pendingResponse.catch(async (error: unknown) => {
-		await onMissing?.();
+		await refreshCatalog?.();
 		throw error;
 	});
-	if (isFromWrongService(response)) await onMissing?.();
+	if (isFromWrongService(response)) await refreshCatalog?.();
 	return response;
 }
 
@@ -90,16 +90,16 @@ export async function awaitOrRefreshCatalog(
  * Sends a request that is safe to repeat. If its token is refused, it is sent once more with a new
  * one.
  */
-export async function withToken(
+export async function sendWithTokenRetry(
 	authorize: Authorize,
 	send: (authorization: Authorization) => Promise<HttpResponse>,
 ): Promise<HttpResponse> {
 	for (let attempt = 1; ; attempt++) {
 		const authorization = await authorize();
 		const response = await awaitOrRefreshCatalog(authorization, send(authorization));
-		const { onRefused } = authorization;
-		if (response.status !== 401 || !onRefused) return response;
-		onRefused();
+		const { discardToken } = authorization;
+		if (response.status !== 401 || !discardToken) return response;
+		discardToken();
 		if (attempt === 2) return response;
 	}
 }
@@ -107,7 +107,7 @@ export async function withToken(
 /** Returns a function that sends authorized GET requests to Masakari. */
 export function openGet(authorize: Authorize, options: RequestOptions): Get {
 	return (path) =>
-		withToken(authorize, ({ endpoint, headers, tls }) =>
+		sendWithTokenRetry(authorize, ({ endpoint, headers, tls }) =>
 			request({
 				url: `${endpoint}${path}`,
 				method: 'GET',
@@ -151,7 +151,7 @@ const pageSize = 1000;
  * because Masakari truncates pages to its `osapi_max_limit`. That option is assumed to be at least
  * this large.
  */
-const minPageLimit = 20;
+const minFullPageRows = 20;
 const maxPages = 50;
 
 /** Reads all pages of a list. Returns the rows, and the responses that contained them. */
@@ -173,7 +173,7 @@ export async function readAllPages<T>(
 		responses.push(response);
 		items.push(...found.items);
 		marker = found.marker;
-		if (found.items.length < minPageLimit) return { items, responses };
+		if (found.items.length < minFullPageRows) return { items, responses };
 	}
 	throw new MasakariError(`GET ${path}: over ${maxPages} pages`);
 }
@@ -210,7 +210,7 @@ export async function readMasakariFacts(
 		);
 		const listResponses = [segments, recent, unprocessed].flatMap((result) => result.responses);
 		const offsetMs =
-			medianOffsetMs([...listResponses, ...responses]) ?? (await authorize()).offsetMs ?? null;
+			medianOffsetMs([...listResponses, ...responses]) ?? (await authorize()).clockOffsetMs ?? null;
 		return { ok: true, date: now() - (offsetMs ?? 0), offsetMs, hosts, rows };
 	} catch (error) {
 		return { ok: false, error: messageOf(error) };

@@ -38,7 +38,9 @@ export interface Nova {
 	 * with 400 until the host has cleaned up its copies of evacuated VMs.
 	 */
 	returnToService(service: ComputeService): Promise<NovaResult<null>>;
-	/** Lists the VMs that Nova has on this host. */
+	/**
+	 * Lists the VMs that Nova has on this host. The list is empty, too, if its cell is unreachable.
+	 */
 	readVms(host: string): Promise<NovaResult<readonly Vm[]>>;
 	/** Lists the evacuations from this host, including failed ones, newest first. */
 	readEvacuations(host: string): Promise<NovaResult<readonly Evacuation[]>>;
@@ -54,14 +56,14 @@ interface NovaLists {
  * The first microversion that updates a service by its uuid (Nova 16, Pike), and the first that can
  * force one down, by host name.
  */
-const [byUuidVersion, byHostVersion] = ['2.53', '2.11'];
+const [byUuidMicroversion, byHostMicroversion] = ['2.53', '2.11'];
 
 /**
  * Returns a Nova client that uses the same token as the Masakari client. Masakari has just accepted
  * that token, so a 401 points to a permission problem in Nova, and does not cause a new login.
  */
 export function openNova(authorize: Authorize, requestOptions: RequestOptions): Nova & NovaLists {
-	let version = byUuidVersion;
+	let version = byUuidMicroversion;
 
 	async function send(
 		{ headers, tls, nova: address }: Awaited<ReturnType<Authorize>>,
@@ -98,8 +100,8 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 				authorization,
 				send(authorization, method, path, body),
 			);
-			if (response.status === 406 && version === byUuidVersion) {
-				version = byHostVersion;
+			if (response.status === 406 && version === byUuidMicroversion) {
+				version = byHostMicroversion;
 				response = await send(authorization, method, path, body);
 			}
 			const { status } = response;
@@ -128,12 +130,12 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 			return found.ok ? { ok: true, value: found.value[0] ?? null } : found;
 		},
 		forceDown: (service) =>
-			version === byUuidVersion
+			version === byUuidMicroversion
 				? call('PUT', `/os-services/${service.id}`, ignoreBody, { forced_down: true })
 				: updateByHost(service, 'force-down', { forced_down: true }),
 		returnToService: async (service) => {
 			const update = { forced_down: false, status: 'enabled' };
-			if (version === byUuidVersion)
+			if (version === byUuidMicroversion)
 				return call('PUT', `/os-services/${service.id}`, ignoreBody, update);
 			const forceDownCleared = await updateByHost(service, 'force-down', { forced_down: false });
 			return forceDownCleared.ok ? updateByHost(service, 'enable') : forceDownCleared;

@@ -20,8 +20,8 @@ const { O_CREAT, O_NOFOLLOW, O_RDONLY, O_TRUNC, O_WRONLY } = fs.constants;
 const maxBytes = 128 * 1024;
 
 /**
- * Returns why tokens cannot be cached in this directory, as a message for the operator; null if
- * they can.
+ * Returns why this directory cannot be used as the cache, as a message for the operator; null if it
+ * can.
  */
 export function cacheProblem(directory: string): string | null {
 	try {

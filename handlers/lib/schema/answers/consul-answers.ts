@@ -68,7 +68,7 @@ export const parseChecks = listParser('checks', catalogCheckShape);
 export const parseMembers = listParser('members', memberShape);
 
 /** `/v1/status/peers`: the addresses of Raft's peers. */
-export const parseAddresses = listParser('addresses', shape.string);
+export const parsePeerAddresses = listParser('addresses', shape.string);
 
 const server = shape.object({ Node: shape.string, Address: shape.string, Voter: shape.boolean });
 
@@ -80,7 +80,7 @@ const parseRaft = parserOf('raft', shape.object({ Servers: shape.listOf(server) 
  * Non-voters are skipped: the leader adds every member that is tagged as a server in gossip, but
  * makes it a voter only once it has responded as one.
  */
-export const parsePeers: Parse<readonly Peer[]> = (value, key) =>
+export const parseVotingPeers: Parse<readonly Peer[]> = (value, key) =>
 	parseRaft(value, key)
 		.Servers.filter(({ Node, Voter }) => Voter && Node !== '(unknown)')
 		.map(({ Node, Address }) => ({ node: Node, address: Address }));

@@ -70,7 +70,8 @@ export const parseCredential = parserOf(
 );
 
 /** Whether a header's value has the form of a token. */
-export const isToken = (value: string): boolean => new RegExp(headerValuePattern).test(value);
+export const hasTokenFormat = (value: string): boolean =>
+	new RegExp(headerValuePattern).test(value);
 
 /** Validates the content of the token cache file. */
 export const validateCachedToken = compile<CachedToken>('kept-token', {
@@ -89,13 +90,13 @@ export function versionedEndpoint(url: string, version = 'v1'): string | undefin
 }
 
 /** The interface type of an endpoint in the catalog. */
-export type Interface = 'public' | 'internal' | 'admin';
+export type EndpointInterface = 'public' | 'internal' | 'admin';
 
 /** Selects one endpoint of a service. */
 export interface EndpointSelector {
 	readonly region?: string;
 	/** For a list, the first interface that the catalog has is used. */
-	readonly interface: Interface | readonly Interface[];
+	readonly interface: EndpointInterface | readonly EndpointInterface[];
 	/** Overrides the catalog. */
 	readonly endpoint?: string;
 }
@@ -117,7 +118,7 @@ const serviceTypes = {
  * Finds a service's endpoint in the catalog. If there is no unique match, the error lists what the
  * catalog has.
  */
-export function decideEndpoint(
+export function selectEndpoint(
 	catalog: readonly CatalogService[],
 	selector: EndpointSelector,
 	type: keyof typeof serviceTypes = 'instance-ha',

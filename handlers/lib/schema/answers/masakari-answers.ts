@@ -22,7 +22,7 @@ export interface Segment {
 	readonly name: string;
 	readonly enabled: boolean;
 	/** Its `recovery_method`; absent if that is `auto`. */
-	readonly method?: string;
+	readonly recoveryMethod?: string;
 }
 
 /** A host in the host list of a segment. */
@@ -67,8 +67,8 @@ const notification = shape.object({
 	source_host_uuid: shape.optional(uuid),
 });
 
-const parseState = parserOf('masakari-notification', shape.object({ notification }));
-const parseRows = parserOf(
+const parseNotificationBody = parserOf('masakari-notification', shape.object({ notification }));
+const parseNotificationList = parserOf(
 	'masakari-notifications',
 	shape.object({ notifications: shape.listOf(row) }),
 );
@@ -80,20 +80,27 @@ const parseHostList = parserOf('masakari-hosts', shape.object({ hosts: shape.lis
 
 /** `{"notification": {…}}`, from a POST or from a GET of a single notification. */
 export const parseNotification: Parse<NotificationState> = (value, key) => {
-	const { notification_uuid, status, source_host_uuid } = parseState(value, key).notification;
-	return { uuid: notification_uuid, status, ...(source_host_uuid && { source: source_host_uuid }) };
+	const { notification_uuid, status, source_host_uuid } = parseNotificationBody(
+		value,
+		key,
+	).notification;
+	return {
+		uuid: notification_uuid,
+		status,
+		...(source_host_uuid && { source: source_host_uuid }),
+	};
 };
 
 /** A page of `GET /v1/notifications`. */
 export const parseNotifications: Parse<Page<NotificationRow>> = (value, key) =>
-	pageOf(parseRows(value, key).notifications, (raw) => toRow(raw, key));
+	pageOf(parseNotificationList(value, key).notifications, (raw) => toRow(raw, key));
 
 /** A page of `GET /v1/segments`. */
 export const parseSegments: Parse<Page<Segment>> = (value, key) =>
 	pageOf(
 		parseSegmentList(value, key).segments,
-		({ uuid, name, enabled = true, recovery_method: method = 'auto' }) => {
-			return { uuid, name, enabled, ...(method !== 'auto' && { method }) };
+		({ uuid, name, enabled = true, recovery_method: recoveryMethod = 'auto' }) => {
+			return { uuid, name, enabled, ...(recoveryMethod !== 'auto' && { recoveryMethod }) };
 		},
 	);
 

@@ -5,11 +5,11 @@
 
 import { isAbsolute, join } from 'node:path';
 import { ConfigError } from '../../errors.ts';
-import type { EndpointSelector, Interface } from '../answers/keystone-answers.ts';
-import { expectedEndpoint, parseEndpoint } from '../primitives.ts';
+import type { EndpointInterface, EndpointSelector } from '../answers/keystone-answers.ts';
+import { expectedEndpointText, parseEndpoint } from '../primitives.ts';
 import { pointerTo, valueAt } from '../validate.ts';
 import type { TlsFiles } from './config.ts';
-import type { YamlDialect } from './operator-file.ts';
+import type { YamlOptions } from './operator-file.ts';
 
 /** Everything that is needed to get a token and to find Masakari. */
 export interface Cloud extends EndpointSelector {
@@ -52,10 +52,10 @@ type Identity =
 export type CloudKeys = Readonly<Record<string, unknown>>;
 
 /** Like openstacksdk, this treats numbers as text and allows duplicate keys. */
-export const cloudsDialect: YamlDialect = {
-	isSecret: true,
-	lastKeyCounts: true,
-	sections: [/^\/clouds\/[^/]+$/],
+export const cloudsYamlOptions: YamlOptions = {
+	containsSecrets: true,
+	allowDuplicateKeys: true,
+	omittableSections: [/^\/clouds\/[^/]+$/],
 	staysText: () => true,
 };
 
@@ -81,7 +81,7 @@ export const deprecatedNamesIn = (
  * Returns an object's non-empty entries, with `-` in keys replaced by `_` as in openstacksdk. A
  * non-object gives no entries.
  */
-const keysOf = (value: unknown): CloudKeys =>
+const normalizeKeys = (value: unknown): CloudKeys =>
 	Object.fromEntries(
 		Object.entries(typeof value === 'object' && value !== null ? value : {})
 			.filter(([, entry]) => entry !== null && entry !== '')
@@ -89,8 +89,8 @@ const keysOf = (value: unknown): CloudKeys =>
 	);
 
 const flattenAuth = (cloud: unknown): CloudKeys => ({
-	...keysOf(cloud),
-	...keysOf(valueAt(cloud, '/auth')),
+	...normalizeKeys(cloud),
+	...normalizeKeys(valueAt(cloud, '/auth')),
 });
 
 /**
@@ -105,7 +105,7 @@ export function cloudKeys(file: unknown, name: string, section = 'clouds'): Clou
  * Selects the cloud's region: the first of `region_name`, or else of `regions`. The region's own
  * `values`, if any, override the other keys.
  */
-function inRegion(keys: CloudKeys): CloudKeys {
+function applyRegion(keys: CloudKeys): CloudKeys {
 	const nameOf = (region: unknown) => valueAt(region, '/name') ?? region;
 	const regions = [keys['regions']].flat();
 	const regionName = keys['region_name'];
@@ -150,11 +150,11 @@ function endpointOverrideOf(
 	// A project id placeholder is removed, because Masakari and Nova take the project from the token.
 	const address = addressOf(key, getText).replace(/\/[%$]\((project|tenant)_id\)s\/?$/, '');
 	const url = /[%$]\(/.test(address) ? undefined : parseEndpoint(address);
-	if (!url) report(key, `expected ${expectedEndpoint}`);
+	if (!url) report(key, `expected ${expectedEndpointText}`);
 	return url;
 }
 
-const interfaces: readonly Interface[] = ['public', 'internal', 'admin'];
+const interfaces: readonly EndpointInterface[] = ['public', 'internal', 'admin'];
 
 function interfaceOf(
 	key: string,
@@ -306,7 +306,7 @@ export function toCloud(
 	home: string,
 	describeKey: (key: string) => string,
 ): Cloud {
-	const keys = inRegion(rawKeys);
+	const keys = applyRegion(rawKeys);
 	const problems = new Set<string>();
 	const report: ReportProblem = (key, message) => problems.add(`${describeKey(key)}: ${message}`);
 	const getText: GetText = (current) => {

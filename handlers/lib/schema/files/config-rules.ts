@@ -6,15 +6,15 @@
 import {
 	durationBounds,
 	expectedDuration,
-	expectedEndpoint,
-	expectedOrigin,
+	expectedEndpointText,
+	expectedOriginText,
 	isWithinBounds,
 	parseDuration,
 	parseEndpoint,
 	parseOrigin,
 } from '../primitives.ts';
 import { type Problem, pointerTo, quote, truncate, valueAt } from '../validate.ts';
-import { expectedMasakari } from './config-file.ts';
+import { expectedMasakariText } from './config-file.ts';
 import type { OperatorFile } from './operator-file.ts';
 
 /**
@@ -72,7 +72,7 @@ function* agentAddressProblems(
 		if (text === undefined || text === '') continue;
 		const address = parseOrigin(text);
 		if (address === undefined) {
-			yield { path, message: `expected ${expectedOrigin}` };
+			yield { path, message: `expected ${expectedOriginText}` };
 			continue;
 		}
 		const earlierNetwork = networkByAddress.get(address);
@@ -90,7 +90,7 @@ function* masakariProblems(source: OperatorFile): Generator<Problem> {
 	const usesKeystone = keys.every((key) => key === 'cloud');
 	const usesNoAuth = keys.includes('endpoint') && keys.includes('auth') && !keys.includes('cloud');
 	if (!usesKeystone && !usesNoAuth) {
-		yield { path: '/masakari', message: `expected ${expectedMasakari}` };
+		yield { path: '/masakari', message: `expected ${expectedMasakariText}` };
 	}
 	if (usesNoAuth && textAt(source, '/vm_disks') === 'ask') {
 		const message = 'ask needs Nova, and only Keystone says where that is';
@@ -98,7 +98,7 @@ function* masakariProblems(source: OperatorFile): Generator<Problem> {
 	}
 	const text = textAt(source, '/masakari/endpoint');
 	if (text !== undefined && text !== '' && parseEndpoint(text) === undefined) {
-		yield { path: '/masakari/endpoint', message: `expected ${expectedEndpoint}` };
+		yield { path: '/masakari/endpoint', message: `expected ${expectedEndpointText}` };
 	}
 }
 

@@ -97,7 +97,7 @@ function* rowProblems(source: OperatorFile, file: MatrixFile): Generator<Problem
 		if (firstIndex === undefined) {
 			firstRowByVector.set(vector, index);
 		} else if (file.matrix[firstIndex]?.action[0] !== action[0]) {
-			const { line } = source.placeOf(pointerTo('matrix', firstIndex, 'health'));
+			const { line } = source.positionOf(pointerTo('matrix', firstIndex, 'health'));
 			yield { path, message: `${vector} is listed twice, expected once: first on line ${line}` };
 		}
 	}

@@ -18,19 +18,19 @@ export interface Diagnostic extends Position {
 }
 
 /** The options for parsing one kind of YAML file. */
-export interface YamlDialect {
+export interface YamlOptions {
 	/**
 	 * If true, errors quote nothing from the file, because an unquoted password may be parsed as a
 	 * key or a tag (I7).
 	 */
-	readonly isSecret?: boolean;
+	readonly containsSecrets?: boolean;
 	/** If true, duplicate keys are allowed and the last one wins, as in Python. */
-	readonly lastKeyCounts?: boolean;
+	readonly allowDuplicateKeys?: boolean;
 	/**
 	 * Patterns for the JSON pointers of sections and lists. These count as absent if all their lines
 	 * are commented out.
 	 */
-	readonly sections?: readonly RegExp[];
+	readonly omittableSections?: readonly RegExp[];
 	/**
 	 * Whether a value that YAML parses as a number or a boolean is kept as the text that was typed.
 	 */
@@ -51,13 +51,13 @@ export interface OperatorFile {
 	 * Returns the position of the value at this pointer, or of one of its keys. For a missing value,
 	 * returns that of its nearest ancestor.
 	 */
-	placeOf(pointer: string, key?: string): Position;
+	positionOf(pointer: string, key?: string): Position;
 	/** The top-level keys that contain an anchor which an alias refers to. */
-	readonly templates: ReadonlySet<string>;
+	readonly anchorKeys: ReadonlySet<string>;
 	/**
 	 * Returns problems that are invisible in an editor, and may be the cause if the file is rejected.
 	 */
-	hints(): readonly Diagnostic[];
+	invisibleProblems(): readonly Diagnostic[];
 }
 
 const maxProblems = 20;
@@ -90,9 +90,9 @@ export function configError(file: string, diagnostics: readonly Diagnostic[]): C
 export function problemsError(source: OperatorFile, problems: readonly Problem[]): ConfigError {
 	const diagnostics = problems.map(({ path, key, message }) => {
 		const where = path === '' ? '' : `${pathText(path)}: `;
-		return { ...source.placeOf(path, key), message: where + message };
+		return { ...source.positionOf(path, key), message: where + message };
 	});
-	return configError(source.file, [...source.hints(), ...diagnostics]);
+	return configError(source.file, [...source.invisibleProblems(), ...diagnostics]);
 }
 
 /**

@@ -12,7 +12,7 @@ import { isObject, type Upgrade } from '../parse.ts';
 import { valueAt } from '../validate.ts';
 
 /** 0.1.0 had a single pause without a name. It is named after its user, like a current pause. */
-export const legacyPauses: Upgrade = (value) => {
+export const upgradePauses: Upgrade = (value) => {
 	const { version, ...pause } = value;
 	const { who } = pause;
 	if ('pauses' in value || typeof who !== 'string') return value;
@@ -23,7 +23,7 @@ export const legacyPauses: Upgrade = (value) => {
  * 0.1.0 listed hosts without their agent addresses, and no servers. The next read of the network
  * supplies both.
  */
-export const legacySnapshot: Upgrade = (value) => {
+export const upgradeSnapshot: Upgrade = (value) => {
 	if ('servers' in value || !Array.isArray(value['up'])) return value;
 	const addressesByState = snapshotLists.map((state) => {
 		const hosts = value[state];
@@ -39,14 +39,14 @@ export const legacySnapshot: Upgrade = (value) => {
  * different configuration, which votes against every recovery. Once it is upgraded, it overwrites
  * this view.
  */
-export const legacyView: Upgrade = (value) => {
+export const upgradeView: Upgrade = (value) => {
 	if ('hosts' in value || !('due' in value)) return value;
 	const { version, boot_id, mode, networks } = value;
 	const emptyFields = { hosts: {}, stands_back: null, watches: {} };
 	return { version, boot_id, configuration: '0.1.0', mode, networks, ...emptyFields };
 };
 
-/** 0.1.0 called the field `recover` `approval`. */
+/** In 0.1.0, the field `recover` was called `approval`. */
 const renameApproval: Upgrade = (value) => {
 	const { approval, ...rest } = value;
 	return approval === undefined ? value : { recover: approval, ...rest };
@@ -56,7 +56,7 @@ const renameApproval: Upgrade = (value) => {
  * In 0.1.0, `forget --network` set the field `without`. It is converted to `forgotten`, which also
  * ends a notified incident once the host is no longer failed.
  */
-export const legacyIncident: Upgrade = (value) => {
+export const upgradeIncident: Upgrade = (value) => {
 	const { without, state } = value;
 	const [forgotten] = state === 'notified' && isObject(without) ? Object.values(without) : [];
 	return renameApproval(forgotten === undefined ? value : { forgotten, ...value });
@@ -66,14 +66,14 @@ export const legacyIncident: Upgrade = (value) => {
  * 0.1.0 also closed the incident of a host that left. That host is not back, so it must not return
  * to service automatically.
  */
-export const legacyClosedIncident: Upgrade = (value) =>
+export const upgradeClosedIncident: Upgrade = (value) =>
 	renameApproval(value['reason'] === 'left' ? { ...value, reason: 'forgotten' } : value);
 
 /**
  * 0.1.0 stored the gates in a list, and had a separate `reason` for a host that `mode: observe`
  * held.
  */
-export const legacyHeldOutage: Upgrade = (value) => {
+export const upgradeHeldOutage: Upgrade = (value) => {
 	const { gates, first_seen, ...rest } = value;
 	if ('held' in value || !Array.isArray(gates)) return value;
 	const held = gates.map((gate) => [valueAt(gate, '/gate'), valueAt(gate, '/reason')]);

@@ -20,12 +20,12 @@ const parseInRepair = versionedParser('in-repair-note', annotationShapes['in-rep
 const parseBaseline = versionedParser('before-note', annotationShapes.before);
 
 /**
- * Returns the annotations among these entries. `readAll` parses entries by host, and reports those
+ * Returns the annotations among these entries. `parseAll` parses entries by host, and reports those
  * that are invalid.
  */
 export function parseAnnotations(
 	entries: readonly KvEntry[],
-	readAll: <T>(
+	parseAll: <T>(
 		entriesByHost: ReadonlyMap<string, KvEntry>,
 		parse: Parse<T>,
 	) => Record<string, Entry<T>>,
@@ -39,9 +39,9 @@ export function parseAnnotations(
 		return entriesByHost;
 	};
 	return {
-		'said-off': readAll(byHost('said-off'), parseDeclaredOff),
-		'in-repair': readAll(byHost('in-repair'), parseInRepair),
-		before: readAll(byHost('before'), parseBaseline),
+		'said-off': parseAll(byHost('said-off'), parseDeclaredOff),
+		'in-repair': parseAll(byHost('in-repair'), parseInRepair),
+		before: parseAll(byHost('before'), parseBaseline),
 	};
 }
 

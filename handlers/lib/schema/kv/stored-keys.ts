@@ -38,14 +38,14 @@ type KeyClass =
 	 * write. It differs if 0.1.0 wrote the key.
 	 */
 	| {
-			readonly kind: 'ours';
+			readonly kind: 'known';
 			readonly folder: string;
 			readonly name: string;
 			readonly canonicalKey: string;
 	  }
-	/** The key was written by hand, and may have been meant to hold a host. */
+	/** The key was written by hand, and may have been meant to block a host's recovery. */
 	| { readonly kind: 'misspelled'; readonly canonicalKey: string }
-	/** The key belongs to another release or to a user. It is preserved, and holds no host. */
+	/** The key belongs to another release or to a user. It is preserved, and blocks no recovery. */
 	| { readonly kind: 'unknown' };
 
 /**
@@ -53,7 +53,7 @@ type KeyClass =
  * valid in both encodings, such as `a_1_b` and `a__b`. For those, the name that a snapshot lists is
  * used. If there is none, the current encoding is used, unless it gives control characters.
  */
-function nameIn(segment: string, snapshots: Stored['snapshots']): string {
+function decodeKeyName(segment: string, snapshots: Stored['snapshots']): string {
 	const name = nameOfKey(segment);
 	const legacyName = legacyNameOfKey(segment) ?? name;
 	if (legacyName === name || keyOf(name) !== segment) return legacyName;
@@ -76,22 +76,22 @@ function classifyKey(key: string, snapshots: Stored['snapshots']): KeyClass {
 	if (segment === undefined || unescapedFolders.includes(folder)) {
 		const canonicalKey = folder + key.slice(first.length);
 		if (canonicalKey !== key) return { kind: 'misspelled', canonicalKey };
-		return { kind: 'ours', folder, name: segment ?? '', canonicalKey };
+		return { kind: 'known', folder, name: segment ?? '', canonicalKey };
 	}
-	const name = nameIn(segment, snapshots);
+	const name = decodeKeyName(segment, snapshots);
 	const canonicalKey = `${folder}/${keyOf(name)}`;
-	if (canonicalKey === key) return { kind: 'ours', folder, name, canonicalKey };
+	if (canonicalKey === key) return { kind: 'known', folder, name, canonicalKey };
 	if (folder !== first || legacyNameOfKey(segment) === null)
 		return { kind: 'misspelled', canonicalKey };
 	// Compat 0.1.0: a controller's old key is ignored, because it rewrites its data under the current
 	// key.
 	return hostFolders.includes(folder)
-		? { kind: 'ours', folder, name, canonicalKey }
+		? { kind: 'known', folder, name, canonicalKey }
 		: { kind: 'unknown' };
 }
 
 /**
- * Groups our entries by folder and name (`below`), and lists all other keys. `legacyKeys` maps a
+ * Groups the known entries by folder and name, and lists all other keys. `legacyKeys` maps a
  * current key to the key that 0.1.0 used.
  */
 export function groupEntries(entries: readonly KvEntry[], snapshots: Stored['snapshots'] = {}) {

@@ -36,12 +36,12 @@ import { type KvEntry, parseEntry } from '../answers/consul-answers.ts';
 import { type Parse, versionedParser } from '../parse.ts';
 import { valueAt } from '../validate.ts';
 import {
-	legacyClosedIncident,
-	legacyHeldOutage,
-	legacyIncident,
-	legacyPauses,
-	legacySnapshot,
-	legacyView,
+	upgradeClosedIncident,
+	upgradeHeldOutage,
+	upgradeIncident,
+	upgradePauses,
+	upgradeSnapshot,
+	upgradeView,
 } from './legacy.ts';
 import { parseAnnotations } from './stored-annotations.ts';
 import { groupEntries } from './stored-keys.ts';
@@ -125,16 +125,16 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 	};
 }
 
-export const parseSnapshot = versionedParser('snapshot-1', snapshotShape, legacySnapshot);
-export const parseView = versionedParser('view-1', viewShape, legacyView);
-export const parseIncident = versionedParser('incident-1', incidentShape, legacyIncident);
+export const parseSnapshot = versionedParser('snapshot-1', snapshotShape, upgradeSnapshot);
+export const parseView = versionedParser('view-1', viewShape, upgradeView);
+export const parseIncident = versionedParser('incident-1', incidentShape, upgradeIncident);
 export const parseClosedIncident = versionedParser(
 	'closed-incident-1',
 	closedIncidentShape,
-	legacyClosedIncident,
+	upgradeClosedIncident,
 );
-const parseHeldOutage = versionedParser('held-outage-1', heldOutageShape, legacyHeldOutage);
-export const parsePauses = versionedParser('pauses-1', pausesShape, legacyPauses);
+const parseHeldOutage = versionedParser('held-outage-1', heldOutageShape, upgradeHeldOutage);
+export const parsePauses = versionedParser('pauses-1', pausesShape, upgradePauses);
 export const parseHostOverride = versionedParser('host-override-1', hostOverrideShape);
 export const parseHandlerRuns = versionedParser('handler-runs-1', handlerRunsShape);
 export const parseBmcFaults = versionedParser('bmc-faults-1', bmcFaultsShape);

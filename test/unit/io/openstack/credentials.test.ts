@@ -8,7 +8,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { loadCloud } from '../../../../handlers/lib/io/openstack/credentials.ts';
-import { decideEndpoint } from '../../../../handlers/lib/schema/answers/keystone-answers.ts';
+import { selectEndpoint } from '../../../../handlers/lib/schema/answers/keystone-answers.ts';
 import {
 	directory,
 	env,
@@ -179,7 +179,7 @@ test('of several interfaces, the first that the catalog has in the region is use
 	const selector = loadCloudFrom(
 		cloudsYaml(auth, '    region_name: R2\n    interface: [admin, internal, public]\n'),
 	).cloud;
-	assert.deepEqual(decideEndpoint([{ type: 'ha', endpoints }], selector), {
+	assert.deepEqual(selectEndpoint([{ type: 'ha', endpoints }], selector), {
 		ok: true,
 		url: 'R2/internal',
 	});

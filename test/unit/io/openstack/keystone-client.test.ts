@@ -25,7 +25,7 @@ import {
 } from '../../../../handlers/lib/io/openstack/token-file.ts';
 import {
 	type CatalogService,
-	decideEndpoint,
+	selectEndpoint,
 	versionedEndpoint,
 } from '../../../../handlers/lib/schema/answers/keystone-answers.ts';
 import type { Cloud } from '../../../../handlers/lib/schema/files/clouds-file.ts';
@@ -211,7 +211,7 @@ interface Testbed {
 }
 
 let testbedCount = 0;
-async function openTestbed(t: TestContext, isCached = true): Promise<Testbed> {
+async function openTestbed(t: TestContext, { isCached = true } = {}): Promise<Testbed> {
 	const clock = { now };
 	const keystone = await startKeystone(t, 'http://m:15868/v1', () => clock.now);
 	const cloud = cloudAt(keystone.url, { tls: { caFile: '/ca.pem' } });
@@ -226,13 +226,13 @@ test('a token is requested once, returned with the endpoints and the TLS files, 
 	const { keystone, start } = await openTestbed(t);
 	const authorize = start();
 	const first = await Promise.all(Array.from({ length: 8 }, authorize));
-	const { onRefused: _, onMissing: __, ...shown } = first[0] ?? assert.fail();
+	const { discardToken: _, refreshCatalog: __, ...shown } = first[0] ?? assert.fail();
 	assert.deepEqual(shown, {
 		endpoint: 'http://m:15868/v1',
 		nova: 'http://nova/v2.1',
 		headers: { 'X-Auth-Token': 't1' },
 		tls: { caFile: '/ca.pem' },
-		offsetMs: 0,
+		clockOffsetMs: 0,
 	});
 	assert.equal(tokenOf(await start()()), 't1');
 	assert.equal(keystone.requests.length, 1);
@@ -257,17 +257,17 @@ test('a refused token is dropped immediately for every process, and a late refus
 	const [firstProcess, secondProcess] = [start(), start()];
 	const [early, late] = [await firstProcess(), await secondProcess()];
 	const refusedToken = file.read() ?? assert.fail();
-	early.onRefused?.();
+	early.discardToken?.();
 	assert.equal(file.read(), null);
 	file.write(refusedToken); // by a process that has not seen the refusal
 	assert.equal(tokenOf(await firstProcess()), 't2');
-	late.onRefused?.();
+	late.discardToken?.();
 	assert.deepEqual([tokenOf(await firstProcess()), tokenOf(await secondProcess())], ['t2', 't2']);
 	assert.equal(keystone.requests.length, 2);
 });
 
 test('without a cache each process has its own token', async (t) => {
-	const { start } = await openTestbed(t, false);
+	const { start } = await openTestbed(t, { isCached: false });
 	const [firstProcess, secondProcess] = [start(), start()];
 	assert.deepEqual(
 		[tokenOf(await firstProcess()), tokenOf(await secondProcess()), tokenOf(await firstProcess())],
@@ -286,8 +286,8 @@ test('while Keystone is down a token is used into its last minute, but never aft
 	clock.now += 6_000;
 	await assert.rejects(start()(), /^HostmonitorError: Keystone .*: gives no token: 503/);
 	clock.now -= 600_000;
-	const { onRefused } = await authorize();
-	onRefused?.();
+	const { discardToken } = await authorize();
+	discardToken?.();
 	await assert.rejects(authorize(), /gives no token: 503/);
 });
 
@@ -296,10 +296,10 @@ test('after a large clock offset the next run gets a new token, so that a correc
 	await start()();
 	const cached = file.read() ?? assert.fail();
 	file.write({ ...cached, offset_ms: 5000 });
-	assert.equal((await start()()).offsetMs, 5000);
+	assert.equal((await start()()).clockOffsetMs, 5000);
 	file.write({ ...cached, offset_ms: 60_000 });
 	const authorize = start();
-	assert.deepEqual([(await authorize()).offsetMs, tokenOf(await authorize())], [0, 't2']);
+	assert.deepEqual([(await authorize()).clockOffsetMs, tokenOf(await authorize())], [0, 't2']);
 });
 
 // --- The requester's identity
@@ -414,7 +414,7 @@ for (const [name, catalog, selector, expected] of lookupCases) {
 		const [interfaceName, region] = selector.split(' ');
 		const endpointInterface =
 			interfaceName === 'admin' || interfaceName === 'internal' ? interfaceName : 'public';
-		const endpoint = decideEndpoint(catalog, {
+		const endpoint = selectEndpoint(catalog, {
 			interface: endpointInterface,
 			...(region && { region }),
 		});
@@ -479,6 +479,6 @@ test('the token stays in use while Masakari and Keystone are both down', async (
 	await start()();
 	const { url } = await listen(t, 'http', ({ socket }) => socket.destroy());
 	const authorize = openAuthorize(cloudAt(url), file, limits);
-	await (await authorize()).onMissing?.();
+	await (await authorize()).refreshCatalog?.();
 	assert.deepEqual([tokenOf(await authorize()), file.read()?.token], ['t1', 't1']);
 });

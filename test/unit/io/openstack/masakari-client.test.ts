@@ -23,10 +23,10 @@ function tokensFor(endpoint: string): Authorize {
 	let current = 1;
 	return async () => {
 		const issued = current;
-		const onRefused = () => {
+		const discardToken = () => {
 			current = issued + 1;
 		};
-		return { endpoint, headers: { 'X-Auth-Token': `t${issued}` }, onRefused };
+		return { endpoint, headers: { 'X-Auth-Token': `t${issued}` }, discardToken };
 	};
 }
 

@@ -177,7 +177,7 @@ for (const [name, differences, offsetMs] of clocks) {
 
 const dateless = (url: URL): Answer => ({ ...fakeMasakari()(url), withoutDate: true });
 for (const [name, overrides, offsetMs] of [
-	["Keystone's clock is used", { offsetMs: 7000 }, 7000],
+	["Keystone's clock is used", { clockOffsetMs: 7000 }, 7000],
 	['the offset is unknown without Keystone', {}, null],
 ] as const) {
 	test(`without a Date header, as behind uWSGI, ${name}`, async (t) => {
