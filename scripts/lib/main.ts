@@ -7,7 +7,7 @@ import { UsageError } from '../../handlers/lib/errors.ts';
 import { shellQuote } from '../../handlers/lib/messages/text.ts';
 import { type CommandResult, parseOptions, type Run } from '../../handlers/lib/run.ts';
 import manifest from '../../package.json' with { type: 'json' };
-import { type Call, type Command, userName } from './cli/command.ts';
+import { type Call, type Command, operatorUserName } from './cli/command.ts';
 import { helpOf, overviewOf, usageOf } from './cli/help.ts';
 import { similarNames } from './cli/host-arguments.ts';
 import { openOperatorContext, withDryRunKv } from './cli/operator.ts';
@@ -132,7 +132,7 @@ export async function dispatch(
 		const result = await command.run({ ...run, argv, open: openForCommand, printToStderr });
 		if (!isDryRun && !result.exit && !result.error && auditedCommands.includes(command)) {
 			const quotedArguments = run.argv.map((arg) => (arg.startsWith('--') ? arg : shellQuote(arg)));
-			run.log('info', `${userName(run.env)}: hostmonitor ${quotedArguments.join(' ')}`);
+			run.log('info', `${operatorUserName(run.env)}: hostmonitor ${quotedArguments.join(' ')}`);
 		}
 		return isDryRun
 			? { ...result, text: `Nothing was changed. It would say:\n${result.text}` }

@@ -11,7 +11,7 @@ import { commands, generalHelp } from './main.ts';
  * Escapes text so that troff prints it unchanged: no line is taken for a request, and no `-`
  * becomes a hyphen.
  */
-function verbatim(text: string): string {
+function troffVerbatim(text: string): string {
 	const escaped = text.replaceAll('\\', '\\e').replaceAll('-', '\\-').replaceAll("'", '\\(aq');
 	return ['.nf', escaped.replace(/^\./gm, '\\&.'), '.fi'].join('\n');
 }
@@ -20,12 +20,12 @@ function verbatim(text: string): string {
 export function manualPage(): string {
 	const { version, description } = manifest;
 	const sections = Object.entries(commands).map(
-		([name, command]) => `.SS ${name}\n${verbatim(helpOf(name, command))}`,
+		([name, command]) => `.SS ${name}\n${troffVerbatim(helpOf(name, command))}`,
 	);
 	return [
 		`.TH HOSTMONITOR 8 "" "hostmonitor ${version}"`,
 		`.SH NAME\nhostmonitor \\- ${description.replaceAll('-', '\\-')}`,
-		`.SH SYNOPSIS\n${verbatim(generalHelp())}`,
+		`.SH SYNOPSIS\n${troffVerbatim(generalHelp())}`,
 		'.SH COMMANDS',
 		...sections,
 		'',

@@ -59,7 +59,7 @@ export function rejectArguments(positionals: readonly string[], hint = ''): void
 }
 
 /** Returns the name of the user who called sudo, or else of the current user. */
-export function userName(env: Run['env']): string {
+export function operatorUserName(env: Run['env']): string {
 	if (env['SUDO_USER']) return env['SUDO_USER'];
 	try {
 		return userInfo().username;
@@ -142,7 +142,7 @@ export function printResolvedHosts(
  * Validates the value of a required `--reason`, which is shown to whoever is on call. Throws a
  * UsageError if it is missing or empty.
  */
-export function parseReason(reason: string | undefined): string {
+export function parseRequiredReason(reason: string | undefined): string {
 	const text = parseOptionalReason(reason);
 	if (text === '') throw new UsageError('--reason "TEXT" is missing: say why, somebody will ask');
 	return text;
@@ -172,6 +172,6 @@ export function createOverride(
 	durationMs?: number,
 ): Override {
 	const at = clock.now();
-	const who = `${userName(env)}@${hostname()}`.slice(0, maxName);
+	const who = `${operatorUserName(env)}@${hostname()}`.slice(0, maxName);
 	return { who, why, at, ...(durationMs !== undefined && { until: at + durationMs }) };
 }

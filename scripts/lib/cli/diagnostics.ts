@@ -40,8 +40,9 @@ export interface Diagnostics {
 	/** Returns a finding if `events` is configured, but the agent has not loaded the events check. */
 	findMissingEventsCheck(): Promise<Finding[]>;
 	/**
-	 * Removes the views of controllers whose check has stopped. Consul keeps such a view for another
-	 * two minutes.
+	 * Returns the world without the views of controllers whose check has stopped. Consul keeps such a
+	 * view for another two minutes. The world is returned unchanged if this controller's own check
+	 * works.
 	 */
 	withoutStoppedControllers<Known extends World>(world: Known): Promise<Known>;
 }

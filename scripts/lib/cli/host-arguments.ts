@@ -65,13 +65,13 @@ function editDistance(a: string, b: string): number {
 	return row[b.length] ?? 0;
 }
 
-/** Returns up to five known names that resemble `name`, the most similar first. */
+/** Returns up to five known names that resemble `typedName`, the most similar first. */
 export function similarNames(typedName: string, known: Iterable<string>): string[] {
 	const candidates = [...known].flatMap((name) => {
 		const distance = editDistance(shortName(typedName), shortName(name));
-		return distance <= 2 ? [{ name, far: distance }] : [];
+		return distance <= 2 ? [{ name, distance }] : [];
 	});
-	candidates.sort((a, b) => a.far - b.far || (a.name < b.name ? -1 : 1));
+	candidates.sort((a, b) => a.distance - b.distance || (a.name < b.name ? -1 : 1));
 	return candidates.slice(0, 5).map(({ name }) => name);
 }
 
@@ -90,7 +90,7 @@ function expandArguments(args: readonly string[], known?: ReadonlySet<string>): 
  * Validates the name of a new host, and keeps its case. It cannot be looked up in any list yet, so
  * only its syntax is checked.
  */
-function parseNewName(name: string): string {
+function parseNewHostName(name: string): string {
 	if (isNotifiable(name)) return withoutDot(name);
 	const hint = name.includes('@')
 		? 'leave out the user'
@@ -99,8 +99,8 @@ function parseNewName(name: string): string {
 }
 
 /** Expands the arguments and validates each name as that of a new host. Removes duplicates. */
-export const parseNewNames = (args: readonly string[]): string[] => [
-	...new Set(expandArguments(args).map(parseNewName)),
+export const parseNewHostNames = (args: readonly string[]): string[] => [
+	...new Set(expandArguments(args).map(parseNewHostName)),
 ];
 
 function unknownHostError(name: string, known: ReadonlySet<string>): InputError {
@@ -116,7 +116,7 @@ function unknownHostError(name: string, known: ReadonlySet<string>): InputError 
  * duplicates. Throws an InputError if a name matches several hosts, or if it matches none and
  * `mayBeNew` is false.
  */
-export function findHosts(
+export function resolveHosts(
 	args: readonly string[],
 	known: ReadonlySet<string>,
 	{ mayBeNew = false } = {},
@@ -132,7 +132,7 @@ export function findHosts(
 				);
 			}
 			if (hosts.length > 0) return hosts;
-			if (mayBeNew && !isPattern(name)) return [hostOf(parseNewName(name))];
+			if (mayBeNew && !isPattern(name)) return [hostOf(parseNewHostName(name))];
 			throw unknownHostError(name, known);
 		},
 	);
@@ -141,7 +141,7 @@ export function findHosts(
 
 /** Resolves an argument that must refer to exactly one host. */
 export function findHost(arg: string, known: ReadonlySet<string>): string {
-	const [host = '', ...more] = findHosts([arg], known);
+	const [host = '', ...more] = resolveHosts([arg], known);
 	if (more.length === 0) return host;
 	throw new InputError(`one HOST at a time, and ${arg} is ${nameListText([host, ...more])}`);
 }

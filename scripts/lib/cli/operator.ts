@@ -29,8 +29,12 @@ export type OperatorContext = Context & {
 	readonly diagnostics?: Diagnostics;
 };
 
-/** A command never notifies Masakari and never fences a host, so it gets no time for either. */
-const limits = { lastPostSeconds: 0, fenceDeadlineSeconds: 0, masakariMs: 10_000 };
+/** A command never notifies Masakari and never fences a host, so both deadlines are zero. */
+const commandTimeLimits = {
+	lastPostSeconds: 0,
+	fenceDeadlineSeconds: 0,
+	masakariMs: 10_000,
+};
 
 /**
  * Returns the digest of the credentials, or null if they are unusable. That error is reported
@@ -49,7 +53,7 @@ export async function openOperatorContext(
 	run: Run,
 	values: { readonly config?: string | undefined },
 ): Promise<OperatorContext> {
-	const context = await openContext(run, limits, values);
+	const context = await openContext(run, commandTimeLimits, values);
 	const diagnostics = openDiagnostics(context.config, context.agentOf(context.settings.hub), run);
 	return { ...context, diagnostics, requester: requesterDigest(context.config, run) };
 }
@@ -67,7 +71,7 @@ export function masakariFindings(
  * Updates a KV value. A value that does not parse is left untouched, and the error shows how to
  * view and delete it.
  */
-export async function updateValue<T>(
+export async function updateKvValue<T>(
 	{ kv, config }: OperatorContext,
 	requestedKey: string,
 	parse: ParseStored<T>,
@@ -99,14 +103,14 @@ const isMalformed = (error: unknown): error is InputError =>
  * Writes a pause or a maintenance. An existing value that does not parse also holds hosts, so it is
  * replaced atomically, and no host is released in between. The old value is logged to the journal.
  */
-export async function putHold<T>(
+export async function writePauseOrMaintenance<T>(
 	operator: OperatorContext,
 	key: string,
 	parse: ParseStored<T>,
 	next: (current: T | null) => T,
 ): Promise<void> {
 	try {
-		await updateValue(operator, key, parse, next);
+		await updateKvValue(operator, key, parse, next);
 	} catch (error) {
 		const { kv, log } = operator;
 		const entry = isMalformed(error) ? await kv.read(await resolveKey(kv, key)) : null;

@@ -56,11 +56,11 @@ import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 import { type Diagnostics, openDiagnostics } from '../cli/diagnostics.ts';
 import {
 	type CheckResult,
-	checkAddresses,
 	checkBmcs,
-	checkWrites,
+	checkSessionAndWrites,
 	findAddressesOnWrongNetwork,
 	findMissingReachChecks,
+	findUnansweredAddresses,
 } from './preflight.ts';
 
 /**
@@ -69,10 +69,10 @@ import {
  */
 const notificationHistoryMs = 7 * 86_400_000;
 
-const failedWith = (...findings: Finding[]): CheckResult => ({ passed: [], findings });
-const emptyResult = failedWith();
+const resultWithFindings = (...findings: Finding[]): CheckResult => ({ passed: [], findings });
+const emptyResult = resultWithFindings();
 
-const unreadable = (network: string, error: string) =>
+const networkUnreadableFinding = (network: string, error: string) =>
 	finding('network-unreadable', 2, { network, error });
 
 /**
@@ -120,7 +120,7 @@ async function inspectNetwork(
 	const addressFindings = [
 		...findAddressesOnWrongNetwork(network, reading, ownAgent, networkInterfaces()),
 		...(settings.agentProbe
-			? await checkAddresses(network, reading, (probeTarget) => probe(probeTarget, signal))
+			? await findUnansweredAddresses(network, reading, (probeTarget) => probe(probeTarget, signal))
 			: []),
 		...(await findMissingReachChecks(network, reading, { settings, agents }, (hosts) =>
 			readReachChecks(consul, hosts, settings.nodeNames[network]),
@@ -136,13 +136,13 @@ function checkNetwork({
 	cleansDeadServers,
 	addressFindings,
 }: NetworkInspection): CheckResult {
-	if (!reading.ok) return failedWith(unreadable(network, reading.error));
+	if (!reading.ok) return resultWithFindings(networkUnreadableFinding(network, reading.error));
 	const nodesWith = (health: string) =>
 		[...reading.nodes.values()].filter((item) => item.health === health);
 	const counts = (['up', 'down', 'left', 'unknown'] as const)
 		.map((health) => `${nodesWith(health).length} ${health}`)
 		.join(', ');
-	const findings = [...findAutopilotCleanup(network, cleansDeadServers), ...addressFindings];
+	const findings = [...autopilotFindings(network, cleansDeadServers), ...addressFindings];
 	if (reading.isRaftRefused) findings.push(finding('raft-refused', 1, { network }));
 	return { passed: [`${network}: agent ${self}, hosts ${counts}`], findings };
 }
@@ -151,10 +151,10 @@ function checkNetwork({
  * Warns if autopilot removes dead servers, which then seem to have left, or if its setting cannot
  * be read.
  */
-function findAutopilotCleanup(network: string, answer: boolean | string): Finding[] {
-	if (answer === false) return [];
-	if (answer === true) return [finding('autopilot-cleans', 1, { network })];
-	return [finding('autopilot-unknown', 1, { network, error: answer })];
+function autopilotFindings(network: string, cleansDeadServers: boolean | string): Finding[] {
+	if (cleansDeadServers === false) return [];
+	if (cleansDeadServers === true) return [finding('autopilot-cleans', 1, { network })];
+	return [finding('autopilot-unknown', 1, { network, error: cleansDeadServers })];
 }
 
 /**
@@ -164,7 +164,7 @@ function findAutopilotCleanup(network: string, answer: boolean | string): Findin
 function checkControllerName(inspections: readonly NetworkInspection[]): CheckResult {
 	if (new Set(inspections.map(({ self }) => hostOf(self))).size <= 1) return emptyResult;
 	const agents = Object.fromEntries(inspections.map(({ network, self }) => [network, self]));
-	return failedWith(finding('agent-names-differ', 2, { agents }));
+	return resultWithFindings(finding('agent-names-differ', 2, { agents }));
 }
 
 /**
@@ -176,13 +176,13 @@ function checkAgentNetworks(reads: Reads, networks: readonly string[]): CheckRes
 	const failures = networks.flatMap((network) => {
 		const checkedReading = checked[network];
 		return reads[network]?.ok && checkedReading?.ok === false
-			? [unreadable(network, checkedReading.error)]
+			? [networkUnreadableFinding(network, checkedReading.error)]
 			: [];
 	});
 	const warnings = [...sharedDatacenters(checked)].map(([datacenter, sharing]) =>
 		finding('datacenter-shared', 1, { datacenter, networks: sharing }),
 	);
-	return failedWith(...failures, ...warnings);
+	return resultWithFindings(...failures, ...warnings);
 }
 
 /** Finds entries of `hosts.include` and `hosts.exclude` that match no host, or are ambiguous. */
@@ -208,7 +208,7 @@ export function findBadHostEntries(
 /** Warns of unknown KV keys. They may belong to another release, or be a misspelled override. */
 function checkUnknownKeys(entries: readonly KvEntry[]): CheckResult {
 	const keys = groupEntries(entries).unknown.filter((key) => key !== '' && !key.endsWith('/'));
-	return keys.length > 0 ? failedWith(finding('keys-unknown', 1, { keys })) : emptyResult;
+	return keys.length > 0 ? resultWithFindings(finding('keys-unknown', 1, { keys })) : emptyResult;
 }
 
 function checkKv({ kvPrefix, digest }: Config, stored: Stored): CheckResult {
@@ -272,7 +272,7 @@ const nonexistentService = {
  * Checks whether Nova would allow hostmonitor to force a service down. A missing permission only
  * slows recoveries, so it is a warning. Nova's error in it names the policy.
  */
-export async function checkForceDown(
+export async function checkForceDownPermission(
 	nova: Pick<Nova, 'readService' | 'forceDown'>,
 ): Promise<CheckResult> {
 	const [read, update] = [
@@ -287,20 +287,20 @@ export async function checkForceDown(
 	];
 	if (refusals.length === 0)
 		return { ...emptyResult, passed: ['Nova: would take forced_down from us'] };
-	return failedWith(...refusals.map((refusal) => finding('nova-refuses', 1, refusal)));
+	return resultWithFindings(...refusals.map((refusal) => finding('nova-refuses', 1, refusal)));
 }
 
-async function checkNova(config: Config, { env, signal }: Run): Promise<CheckResult> {
+async function checkNovaPermission(config: Config, { env, signal }: Run): Promise<CheckResult> {
 	const { fencing } = config.settings;
 	const auth = openConfiguredAuthorize(config, env, { signal }, { useCache: false });
 	if (fencing.mode === 'none' || !fencing.forceDown || !auth) return emptyResult;
 	const limits = { signal, timeoutMs: 10_000, connectTimeoutMs: 3000, now: Date.now };
-	return await checkForceDown(openNova(auth, limits));
+	return await checkForceDownPermission(openNova(auth, limits));
 }
 
 /** Returns an error handler that turns a failed check into a critical finding. */
 const criticalOnError = (code: `${'hub' | 'masakari' | 'nova'}-unreadable`) => (error: unknown) =>
-	failedWith(finding(code, 2, { error: messageOf(error) }));
+	resultWithFindings(finding(code, 2, { error: messageOf(error) }));
 
 /** Runs all online checks and merges their results. */
 export async function runOnlineChecks(config: Config, run: Run): Promise<CheckResult> {
@@ -315,7 +315,7 @@ export async function runOnlineChecks(config: Config, run: Run): Promise<CheckRe
 				inspectionByNetwork.set(network, inspected);
 				return checkNetwork(inspected);
 			} catch (error) {
-				return failedWith(unreadable(network, messageOf(error)));
+				return resultWithFindings(networkUnreadableFinding(network, messageOf(error)));
 			}
 		}),
 	);
@@ -342,18 +342,19 @@ export async function runOnlineChecks(config: Config, run: Run): Promise<CheckRe
 			.then((kvState) => checkMasakari(config, { reads, stored: kvState }, nova, run))
 			.catch(criticalOnError('masakari-unreadable')),
 		kvRead.then(
-			() => (self ? checkWrites(kv, hostOf(self), config.settings.networks) : emptyResult),
+			() =>
+				self ? checkSessionAndWrites(kv, hostOf(self), config.settings.networks) : emptyResult,
 			() => emptyResult,
 		),
 		diagnostics.findMissingEventsCheck().then(
-			(missing) => failedWith(...missing),
+			(missing) => resultWithFindings(...missing),
 			() => emptyResult,
 		),
 		storedOrEmpty.then((kvState) => checkBmcs(config, { reads, stored: kvState }, signal)),
-		checkNova(config, run).catch(criticalOnError('nova-unreadable')),
+		checkNovaPermission(config, run).catch(criticalOnError('nova-unreadable')),
 	]);
 	const agentResult = checkAgentNetworks(reads, config.settings.networks);
-	const entries = failedWith(
+	const entries = resultWithFindings(
 		...findBadHostEntries(
 			config.settings.hosts,
 			hostsOfConsul({ reads, stored: await storedOrEmpty }),

@@ -24,7 +24,7 @@ export interface Ini {
 }
 
 /** Whether an option of this name holds a secret. */
-export const isSecret = (key: string): boolean =>
+export const isSecretOption = (key: string): boolean =>
 	/pass|secret|token|transport_url|connection|_key$/i.test(key);
 
 const sectionName = (name: string) => (name === 'DEFAULT' ? name : name.toLowerCase());
@@ -95,7 +95,8 @@ function interpolate(ini: Ini, option: Option): string {
 				throw errorHere(
 					'its $ names no option of this file: write the value out, or $$ for a dollar sign',
 				);
-			if (isSecret(referenced.key)) throw errorHere('its $ names a secret, which is not printed');
+			if (isSecretOption(referenced.key))
+				throw errorHere('its $ names a secret, which is not printed');
 			if (++substitutions > maxDepth)
 				throw errorHere(`refers to itself, or to more than ${maxDepth} options`);
 			return expand(referenced);

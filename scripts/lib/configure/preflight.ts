@@ -1,6 +1,6 @@
 /**
  * Preflight checks of `validate --online`. They test what is otherwise only used during a recovery:
- * KV sessions and writes, agent addresses, reach checks and BMCs. They change nothing.
+ * KV sessions and writes, agent addresses, reach checks and BMCs. They leave no lasting change.
  */
 
 import { BlockList, isIPv4 } from 'node:net';
@@ -39,7 +39,7 @@ export interface CheckResult {
  * Creates a session like the one for the lock, and tests the permission to write each kind of key.
  * The lock itself is not taken.
  */
-export async function checkWrites(
+export async function checkSessionAndWrites(
 	kv: Kv,
 	self: string,
 	networks: readonly string[],
@@ -108,10 +108,12 @@ export function findAddressesOnWrongNetwork(
 	},
 	interfaces: Interfaces,
 ): Finding[] {
-	const localAddresses = Object.entries(interfaces).flatMap(([on, list = []]) =>
-		list.map((entry) => ({ ...entry, on })),
+	const localAddresses = Object.entries(interfaces).flatMap(([interfaceName, list = []]) =>
+		list.map((entry) => ({ ...entry, interfaceName })),
 	);
-	const boundInterface = localAddresses.find(({ address }) => address === ownAgent.address)?.on;
+	const boundInterface = localAddresses.find(
+		({ address }) => address === ownAgent.address,
+	)?.interfaceName;
 	const expected = ownAgent.interface ?? boundInterface;
 	if (expected === undefined) return [];
 	const wrongAddress = (name: string, address: string, found: string) =>
@@ -121,7 +123,7 @@ export function findAddressesOnWrongNetwork(
 		const { address } = parseAddress(agentAddress);
 		const matchingInterfaces = localAddresses
 			.filter(({ cidr }) => isInSubnet(address, cidr))
-			.map(({ on }) => on);
+			.map(({ interfaceName }) => interfaceName);
 		return matchingInterfaces[0] &&
 			!matchingInterfaces.includes(expected) &&
 			address !== ownAgent.address
@@ -139,7 +141,7 @@ const maxParallelProbes = 200;
  * Probes the agent address of every host that is up, with one retry. If a healthy host does not
  * answer, probes could not protect it from a false recovery.
  */
-export async function checkAddresses(
+export async function findUnansweredAddresses(
 	network: string,
 	reading: Readable,
 	probe: Context['probe'],

@@ -35,7 +35,7 @@ import { parseServices } from '../../../handlers/lib/schema/answers/nova-answers
 import type { Cloud } from '../../../handlers/lib/schema/files/clouds-file.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 import { type Call, type Command, requireHosts } from '../cli/command.ts';
-import { findHost, findHosts, parseNewNames } from '../cli/host-arguments.ts';
+import { findHost, parseNewHostNames, resolveHosts } from '../cli/host-arguments.ts';
 import { loadOrCreateSecrets, type Secrets, tokenPurposes } from '../install/secrets.ts';
 
 /**
@@ -69,6 +69,10 @@ const apiCalls = {
 
 /** A dedicated role, which only the policies of Masakari and Nova mention. */
 const dedicatedRole = 'hostmonitor';
+
+interface DryRunOption {
+	readonly isDryRun: boolean;
+}
 
 /** An OpenStack client with an administrator's token. A refused request throws. */
 interface AdminClient {
@@ -131,7 +135,7 @@ function accessRules(urls: AdminClient['urls']) {
 }
 
 /** Returns the text of a clouds.yaml that contains only this cloud. */
-function cloudsText(name: string, cloud: Cloud, id: string, secret: string): string {
+function cloudsYamlText(name: string, cloud: Cloud, id: string, secret: string): string {
 	const { authUrl, region, interface: endpointInterface, endpoint, tls } = cloud;
 	const keys = {
 		region_name: region,
@@ -165,7 +169,11 @@ function cloudsText(name: string, cloud: Cloud, id: string, secret: string): str
  * of that name can be reused, and another secret or release never replaces the credential of a
  * running cloud.
  */
-async function ensureCredential({ send, urls }: AdminClient, secret: string, isDryRun: boolean) {
+async function ensureCredential(
+	{ send, urls }: AdminClient,
+	secret: string,
+	{ isDryRun }: DryRunOption,
+) {
 	const access_rules = accessRules(urls);
 	const tokenDetails = await send('GET', `${urls.identity}/auth/tokens`);
 	const [user, roles] = [
@@ -196,13 +204,13 @@ async function ensureCloudsFile(
 	admin: AdminClient,
 	name: string,
 	{ keysDirectory, secrets }: { readonly keysDirectory: string; readonly secrets: Secrets },
-	isDryRun: boolean,
+	{ isDryRun }: DryRunOption,
 ): Promise<string[]> {
 	const secret = secrets.token(tokenPurposes.keystone);
-	const credential = await ensureCredential(admin, secret, isDryRun);
+	const credential = await ensureCredential(admin, secret, { isDryRun });
 	const path = join(keysDirectory, 'clouds.yaml');
 	const before = existsSync(path) ? await readFile(path, 'utf8') : null;
-	const after = credential.id && cloudsText(name, admin.cloud, credential.id, secret);
+	const after = credential.id && cloudsYamlText(name, admin.cloud, credential.id, secret);
 	if (after && after !== before && !isDryRun) await writeFile(path, after, { mode: 0o600 });
 	const createdLine = `${changeMarker} Keystone: an application credential with the role ${credential.role}`;
 	return [
@@ -216,18 +224,18 @@ async function addHostsToSegment(
 	{ send, read, urls }: AdminClient,
 	args: readonly string[],
 	segment: string,
-	isDryRun: boolean,
+	{ isDryRun }: DryRunOption,
 ): Promise<string[]> {
 	const segmentsUrl = `${urls['instance-ha']}/segments`;
 	const { items: segments } = await readAllPages(read, '/segments', {}, parseSegments);
-	const inSegments = new Set<string>();
+	const hostsInSegments = new Set<string>();
 	for (const { uuid } of segments) {
 		const { items } = await readAllPages(read, `/segments/${uuid}/hosts`, {}, parseHosts);
-		for (const { name } of items) inSegments.add(name.toLowerCase());
+		for (const { name } of items) hostsInSegments.add(name.toLowerCase());
 	}
-	if (args.every((arg) => inSegments.has(hostOf(arg)))) return [];
-	const hosts = await findInNova(args, inSegments, { send, urls });
-	const missing = hosts.filter((host) => !inSegments.has(hostOf(host)));
+	if (args.every((arg) => hostsInSegments.has(hostOf(arg)))) return [];
+	const hosts = await resolveNovaHostNames(args, hostsInSegments, { send, urls });
+	const missing = hosts.filter((host) => !hostsInSegments.has(hostOf(host)));
 	if (missing.length === 0) return [];
 	let uuid: unknown = segments.find(({ name }) => name === segment)?.uuid;
 	const segmentLines = uuid === undefined ? [`${changeMarker} Masakari: segment ${segment}`] : [];
@@ -251,26 +259,28 @@ async function addHostsToSegment(
  * Resolves the arguments to hosts, spelled as in Nova. Masakari rejects other names. They are
  * checked first, so that the command does not fail after adding only some of the hosts.
  */
-async function findInNova(
+async function resolveNovaHostNames(
 	args: readonly string[],
-	inSegments: ReadonlySet<string>,
+	hostsInSegments: ReadonlySet<string>,
 	{ send, urls }: Pick<AdminClient, 'send' | 'urls'>,
 ): Promise<string[]> {
 	if (urls.compute === null) {
-		const search = hostMatcher(inSegments);
-		return parseNewNames(args).map((name) =>
-			search(name).length > 0 ? findHost(name, inSegments) : name,
+		const search = hostMatcher(hostsInSegments);
+		return parseNewHostNames(args).map((name) =>
+			search(name).length > 0 ? findHost(name, hostsInSegments) : name,
 		);
 	}
 	const url = `${urls.compute}/os-services?binary=nova-compute`;
 	const names = parseServices(await send('GET', url), url).map(({ host }) => host);
-	const spellingByHost = new Map([...inSegments, ...names].map((name) => [hostOf(name), name]));
+	const spellingByHost = new Map(
+		[...hostsInSegments, ...names].map((name) => [hostOf(name), name]),
+	);
 	const known = new Set(spellingByHost.keys());
 	const unknown = matchesOf(args, known).flatMap(({ name, hosts }) =>
 		hosts.length > 0 ? [] : [name],
 	);
 	if (unknown.length === 0)
-		return findHosts(args, known).map((host) => spellingByHost.get(host) ?? host);
+		return resolveHosts(args, known).map((host) => spellingByHost.get(host) ?? host);
 	throw new InputError(
 		`Nova has no compute host ${nameListText(unknown)}: it has ${nameListText(names) || 'none'}`,
 	);
@@ -289,11 +299,13 @@ async function run(call: Call): Promise<CommandResult> {
 		throw new ConfigError(`${file}: masakari: auth: is none, so there is nobody to ask`);
 	}
 	const admin = await openAdmin(call);
-	const changes = await addHostsToSegment(admin, hosts, segment, isDryRun);
+	const changes = await addHostsToSegment(admin, hosts, segment, { isDryRun });
 	if (keysDirectory !== undefined) {
-		const secrets = await loadOrCreateSecrets(keysDirectory, isDryRun);
+		const secrets = await loadOrCreateSecrets(keysDirectory, { isDryRun });
 		const name = masakari.cloud ?? 'monitor';
-		changes.push(...(await ensureCloudsFile(admin, name, { keysDirectory, secrets }, isDryRun)));
+		changes.push(
+			...(await ensureCloudsFile(admin, name, { keysDirectory, secrets }, { isDryRun })),
+		);
 	}
 	return { text: changes.join('\n') || 'Nothing is missing.' };
 }

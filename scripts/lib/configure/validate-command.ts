@@ -31,7 +31,7 @@ function fencingLine({ settings: { fencing }, fencingFile }: Config): string {
 }
 
 /** The Masakari settings, formatted for the output. */
-interface MasakariSettings {
+interface MasakariSummary {
 	readonly rows: readonly (readonly [string, string])[];
 	readonly warnings: readonly string[];
 }
@@ -40,7 +40,7 @@ interface MasakariSettings {
  * Summarizes the Masakari settings. It loads the cloud's credentials, and throws a ConfigError,
  * without any secret, if they are unusable.
  */
-function masakariSettings({ masakari, cacheDir, file }: Config, env: Env): MasakariSettings {
+function loadMasakariSummary({ masakari, cacheDir, file }: Config, env: Env): MasakariSummary {
 	if (masakari.auth === 'none') return { rows: [['masakari', masakari.endpoint]], warnings: [] };
 	const { cloud, warnings, outdated } = loadCloud(masakari.cloud, env, file);
 	const regionAndInterface = [cloud.region, cloud.interface]
@@ -64,7 +64,7 @@ function masakariSettings({ masakari, cacheDir, file }: Config, env: Env): Masak
 	};
 }
 
-function settingsText(config: Config, masakari: MasakariSettings): string {
+function settingsText(config: Config, masakari: MasakariSummary): string {
 	const { kvPrefix, settings, digest } = config;
 	const { hosts, storm } = settings;
 	const exclude = hosts.exclude.length > 0 ? `, without ${hosts.exclude.join(' ')}` : '';
@@ -141,7 +141,7 @@ async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, { online: { type: 'boolean' } });
 	rejectArguments(positionals, 'a file is named by --config FILE');
 	const config = await loadConfig(configPath(values.config, call.env));
-	const masakari = masakariSettings(config, call.env);
+	const masakari = loadMasakariSummary(config, call.env);
 	const warnings = [
 		...config.outdated,
 		...confirmWarnings(config),

@@ -21,12 +21,12 @@ export const hubReadOnlyRules = (kvPrefix: string) => `${readOnlyRules}
 key_prefix "${kvPrefix}/networks/" { policy = "read" }`;
 
 /** Allows registering a host's reach checks. */
-const reachRules = `service "${reachService}" { policy = "write" }`;
+const reachCheckRules = `service "${reachService}" { policy = "write" }`;
 
 /** Allows an agent to write its own node, and to register its reach checks. */
 export const agentRules = (host: string) => `node "${host}" { policy = "write" }
 service_prefix "" { policy = "read" }
-${reachRules}`;
+${reachCheckRules}`;
 
 /** Allows registering the service that holds hostmonitor's own checks. */
 export const serviceRules = 'service "hostmonitor" { policy = "write" }';
@@ -49,7 +49,7 @@ session "${node}" { policy = "write" }`;
  * Returns the commands that create the policies and tokens of every network. An operator reviews
  * and runs them.
  */
-export function aclText({ kvPrefix, settings, networks }: Config): string {
+export function aclSetupCommandsText({ kvPrefix, settings, networks }: Config): string {
 	const parts = settings.networks.map((network) => {
 		const isHub = network === settings.hub;
 		const policy = (name: string, rules: string) =>
@@ -76,7 +76,7 @@ export function aclText({ kvPrefix, settings, networks }: Config): string {
 		];
 		const reachChecks = [
 			`# registers the hosts' own checks; its secret goes into agents.networks.${network}.reaches_token_file`,
-			policy(reachService, reachRules),
+			policy(reachService, reachCheckRules),
 			`consul acl token create -description "service ${reachService}" -policy-name ${reachService}`,
 		];
 		return [

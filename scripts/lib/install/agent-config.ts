@@ -28,16 +28,15 @@ export interface WatchesAndChecksInput {
 	readonly kvPrefix: string;
 	readonly configFile: string;
 	readonly network: string;
-	/** Whether fencing is enabled. Adds the check that reads the BMCs. */
+	/** True if fencing is enabled. This check reads the BMCs. */
 	readonly fencing?: boolean;
-	/** Whether an event program is configured. Adds the check that runs it. */
-	readonly events?: boolean;
-	/**
-	 * Whether Nova can be found through Keystone. Adds the capacity check, which is called `room`.
-	 */
-	readonly room?: boolean;
+	/** True if an event program is configured. This check runs it. */
+	readonly hasEventsCheck?: boolean;
+	/** True if Nova can be found through Keystone. In Consul this check is called `Room`. */
+	readonly hasCapacityCheck?: boolean;
 	/** The directory in which `dist/` is installed. */
 	readonly prefix?: string;
+	/** The path of the Node.js binary. */
 	readonly node?: string;
 	/** The token that registers the service, if the cluster has ACLs. */
 	readonly serviceToken?: string | undefined;
@@ -84,10 +83,10 @@ export function renderWatchesAndChecks(input: WatchesAndChecksInput): RenderedFi
 			check('Pipeline', '10s', '90s', '--for', '50s'),
 			check('Masakari', '60s', '50s'),
 			...(input.fencing ? [check('Fencing', '5m', '2m')] : []),
-			...(input.events ? [check('Events', '10s', '90s')] : []),
+			...(input.hasEventsCheck ? [check('Events', '10s', '90s')] : []),
 			// Starts as passing. Otherwise it would be critical until its first run, for up to ten
 			// minutes.
-			...(input.room ? [{ ...check('Room', '10m', '30m'), status: 'passing' }] : []),
+			...(input.hasCapacityCheck ? [{ ...check('Room', '10m', '30m'), status: 'passing' }] : []),
 		],
 	};
 	return jsonFile('hostmonitor.json', {
@@ -101,7 +100,9 @@ export function renderWatchesAndChecks(input: WatchesAndChecksInput): RenderedFi
  * A stand-in for `hostmonitor.json` that only enables script checks, for an agent that must be
  * restarted before it accepts any.
  */
-export const scriptChecksOnly = jsonFile('hostmonitor.json', { enable_local_script_checks: true });
+export const enableScriptChecksFile = jsonFile('hostmonitor.json', {
+	enable_local_script_checks: true,
+});
 
 function requireAbsolute(description: string, path: string): string {
 	if (!posix.isAbsolute(path)) {
@@ -114,7 +115,7 @@ function requireAbsolute(description: string, path: string): string {
 export type ConsulVersion = readonly [major: number, minor: number, patch: number];
 
 /** The Consul versions at which the rendered files change, oldest first. */
-export const consulVersionSince = {
+export const firstConsulVersionWith = {
 	tlsSection: [1, 12, 0],
 	grpcPort: [1, 14, 0],
 	rejoinLimit: [1, 15, 3],
@@ -126,10 +127,10 @@ export const consulVersionSince = {
 export interface AgentInput {
 	readonly network: string;
 	/** The index of the network, from 0. It determines the default ports. */
-	readonly position: number;
+	readonly networkIndex: number;
 	/** The address at which hostmonitor reaches the agent, from the configuration. */
 	readonly httpAddr: string;
-	readonly controllers: number;
+	readonly controllerCount: number;
 	/** Null if the files must work with any version. */
 	readonly version: ConsulVersion | null;
 	/** The RPC port. The next port is used for gossip. */
@@ -170,12 +171,13 @@ function httpSettings(httpAddr: string, defaultPort: number) {
 }
 
 /** Returns a network's RPC port. The next port is used for gossip. */
-export const rpcPort = (position: number, port?: number): number => port ?? 8300 + 10 * position;
+export const rpcPort = (networkIndex: number, port?: number): number =>
+	port ?? 8300 + 10 * networkIndex;
 
 /** Returns the settings that the servers and clients of a network share. */
-function commonSettings({ network, position, httpAddr, port, version }: AgentInput) {
-	const serverPort = rpcPort(position, port);
-	const { addresses, port: httpPort, sockets } = httpSettings(httpAddr, 8500 + 10 * position);
+function commonSettings({ network, networkIndex, httpAddr, port, version }: AgentInput) {
+	const serverPort = rpcPort(networkIndex, port);
+	const { addresses, port: httpPort, sockets } = httpSettings(httpAddr, 8500 + 10 * networkIndex);
 	return {
 		datacenter: network,
 		addresses,
@@ -188,7 +190,7 @@ function commonSettings({ network, position, httpAddr, port, version }: AgentInp
 			dns: -1,
 			grpc: -1,
 			// Since 1.14 every server also opens port 8503 by default. Consul 1.8 rejects this setting.
-			...(isAtLeast(version, consulVersionSince.grpcPort) && { grpc_tls: -1 }),
+			...(isAtLeast(version, firstConsulVersionWith.grpcPort) && { grpc_tls: -1 }),
 		},
 		leave_on_terminate: false,
 		rejoin_after_leave: true,
@@ -198,15 +200,15 @@ function commonSettings({ network, position, httpAddr, port, version }: AgentInp
 
 /** Renders `server.json`, for a controller's agent. */
 export function renderServer(input: AgentInput): RenderedFile {
-	const { position, controllers, version } = input;
+	const { networkIndex, controllerCount, version } = input;
 	return jsonFile('server.json', {
 		server: true,
-		bootstrap_expect: controllers,
+		bootstrap_expect: controllerCount,
 		...commonSettings(input),
 		// Files for older versions cannot disable port 8503. If a newer Consul reads them, the servers
 		// on one host must bind it to different addresses.
-		...(!isAtLeast(version, consulVersionSince.grpcPort) &&
-			position > 0 && { client_addr: `127.0.0.${position + 1}` }),
+		...(!isAtLeast(version, firstConsulVersionWith.grpcPort) &&
+			networkIndex > 0 && { client_addr: `127.0.0.${networkIndex + 1}` }),
 		enable_local_script_checks: true,
 		skip_leave_on_interrupt: true,
 		// Otherwise a dead server would seem to have left. A running cluster keeps its current
@@ -231,13 +233,15 @@ export function renderClient(input: AgentInput): RenderedFile {
 function versionWorkarounds(version: ConsulVersion | null): Record<string, unknown> {
 	return {
 		// By default, a server that was off for a week does not start again until a file is deleted.
-		...(isAtLeast(version, consulVersionSince.rejoinLimit) && { server_rejoin_age_max: '8760h' }),
+		...(isAtLeast(version, firstConsulVersionWith.rejoinLimit) && {
+			server_rejoin_age_max: '8760h',
+		}),
 		// By default, responses time out after 30 s, but a watch waits for up to ten minutes.
-		...(isAtLeast(version, consulVersionSince.httpLimit) && {
+		...(isAtLeast(version, firstConsulVersionWith.httpLimit) && {
 			http_config: { read_timeout: '11m', write_timeout: '11m' },
 		}),
 		// By default, servers close agent connections after 5 idle seconds, and the next request fails.
-		...(isAtLeast(version, consulVersionSince.idleLimit) && {
+		...(isAtLeast(version, firstConsulVersionWith.idleLimit) && {
 			limits: { rpc_handshake_timeout: '30s' },
 		}),
 	};
@@ -247,7 +251,7 @@ function versionWorkarounds(version: ConsulVersion | null): Record<string, unkno
  * The names of an agent's certificate files in its configuration directory. They are the same on
  * every host.
  */
-export const tlsFiles = { ca: 'ca.pem', cert: 'agent.pem', key: 'agent-key.pem' };
+export const tlsFileNames = { ca: 'ca.pem', cert: 'agent.pem', key: 'agent-key.pem' };
 
 /**
  * Renders `tls.json`: mutual TLS for RPC, with verified server names. Without it, anyone who can
@@ -259,13 +263,13 @@ export function renderTls(
 ): RenderedFile {
 	const path = (name: string) => posix.join(directory, name);
 	const files = {
-		ca_file: path(tlsFiles.ca),
-		cert_file: path(tlsFiles.cert),
-		key_file: path(tlsFiles.key),
+		ca_file: path(tlsFileNames.ca),
+		cert_file: path(tlsFileNames.cert),
+		key_file: path(tlsFileNames.key),
 		verify_incoming: true,
 		verify_outgoing: true,
 	};
-	return isAtLeast(version, consulVersionSince.tlsSection)
+	return isAtLeast(version, firstConsulVersionWith.tlsSection)
 		? jsonFile('tls.json', {
 				tls: { defaults: files, internal_rpc: { verify_server_hostname: true } },
 			})
@@ -282,8 +286,8 @@ export const fingerprintMetaKeys = {
 };
 
 /**
- * Renders `certificates.json`, which holds the fingerprint of the certificates. An agent reads it
- * whenever it reads them.
+ * Renders `certificates.json`, which holds the fingerprint of the certificates. An agent loads this
+ * file and the certificates together, so its node metadata shows which ones it uses.
  */
 export const renderCertificateFingerprint = (fingerprint: string): RenderedFile =>
 	jsonFile('certificates.json', { node_meta: { [fingerprintMetaKeys.certificates]: fingerprint } });
@@ -316,10 +320,12 @@ export interface SiteInput {
 
 /** Renders `local.json`: bind address, controllers and keys. Only the agents' user may read it. */
 export function renderSite(input: SiteInput): RenderedFile {
-	const { interface: name, join, node, gossipKey, tokens, fingerprint } = input;
+	const { interface: interfaceName, join, node, gossipKey, tokens, fingerprint } = input;
 	return jsonFile('local.json', {
 		...(node !== undefined && { node_name: node }),
-		...(name !== undefined && { bind_addr: `{{ GetInterfaceIP "${interfacePattern(name)}" }}` }),
+		...(interfaceName !== undefined && {
+			bind_addr: `{{ GetInterfaceIP "${interfacePattern(interfaceName)}" }}`,
+		}),
 		...(join !== undefined && { retry_join: join }),
 		// With a keyring file, the agent would keep using the key of its first start.
 		...(gossipKey !== undefined && { encrypt: gossipKey, disable_keyring_file: true }),

@@ -17,8 +17,8 @@ import { readKeyFile } from './secrets.ts';
 /** The validity of a new CA and of a new certificate. */
 const [caValidityDays, certificateValidityDays] = [3650, 1095];
 /**
- * A certificate that expires within this time is renewed. That is earlier than the check warns of
- * it.
+ * A certificate that expires within this time is renewed, before the pipeline check would warn of
+ * its expiry.
  */
 const renewWithinDays = 30;
 const agentKinds = ['server', 'client'] as const;
@@ -67,11 +67,11 @@ const makeCa = (folder: string, name: string, call: Call) =>
  */
 async function needsNewCertificate(
 	path: string,
-	caKey: string,
+	caKeyPath: string,
 	validityDays: number,
 ): Promise<boolean> {
 	if (!existsSync(path)) return true;
-	if (!existsSync(caKey) || validityDays < 1) return false;
+	if (!existsSync(caKeyPath) || validityDays < 1) return false;
 	return daysLeft(await readCertificate(path)) < Math.min(renewWithinDays, validityDays - 1);
 }
 
@@ -80,7 +80,7 @@ async function needsNewCertificate(
  * client certificate. No certificate outlives its CA. Other files are left unchanged, so operators
  * may supply their own CA.
  */
-export async function makeCertificates(
+export async function ensureCertificates(
 	{ settings }: Config,
 	directory: string,
 	call: Call,
@@ -105,7 +105,7 @@ export async function makeCertificates(
 				await makeKeyPair(folder, kind, generatedName, [...args, `-days=${validityDays}`], call),
 			);
 		}
-		if (caDaysLeft <= caWarnDays && nextCaStep(folder) === 1)
+		if (caDaysLeft <= caWarnDays && readNextCaRotationStep(folder) === 1)
 			call.printToStderr(`warning: ${expiryMessage}`);
 	}
 	return lines;
@@ -133,18 +133,18 @@ export async function readCertificates(folder: string, kind: (typeof agentKinds)
  * Returns the next step of a CA rotation. 1: trust a second CA. 2: sign with it. 3: stop trusting
  * the first CA. Hosts that are one step apart still trust each other.
  */
-export function nextCaStep(folder: string): 1 | 2 | 3 {
+export function readNextCaRotationStep(folder: string): 1 | 2 | 3 {
 	if (existsSync(join(folder, 'ca-next.pem'))) return 2;
 	return existsSync(join(folder, 'ca-old.pem')) ? 3 : 1;
 }
 
 /**
  * Takes the next step of a CA rotation. An interrupted step can be repeated. The caller must run
- * `makeCertificates` afterwards.
+ * `ensureCertificates` afterwards.
  */
-export async function takeCaStep(folder: string, call: Call): Promise<void> {
+export async function takeCaRotationStep(folder: string, call: Call): Promise<void> {
 	const pemPath = (name: string) => join(folder, `${name}.pem`);
-	const step = nextCaStep(folder);
+	const step = readNextCaRotationStep(folder);
 	if (step === 1) await makeCa(folder, 'ca-next', call);
 	if (step === 3) await rm(pemPath('ca-old'));
 	if (step !== 2) return;

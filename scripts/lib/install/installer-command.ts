@@ -11,22 +11,28 @@ import { readText } from '../../../handlers/lib/io/yaml.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
-import { parseNewNames } from '../cli/host-arguments.ts';
-import { consulVersionSince, renderUnit, rpcPort } from './agent-config.ts';
-import { makeCertificates } from './authorities.ts';
-import { type InstalledAgent, type InstalledFile, installerText } from './installer-script.ts';
+import { parseNewHostNames } from '../cli/host-arguments.ts';
+import { firstConsulVersionWith, renderUnit, rpcPort } from './agent-config.ts';
+import { ensureCertificates } from './authorities.ts';
+import { type AgentToInstall, type FileToInstall, installerText } from './installer-script.ts';
 import { readNpmLocation } from './npm-location.ts';
-import { agentFiles, certificateFiles, parseRole, type Role, withConsulVersion } from './render.ts';
+import {
+	parseRole,
+	type Role,
+	readCertificateFiles,
+	renderAgentFiles,
+	withDefaultConsulVersion,
+} from './render.ts';
 import { loadOrCreateSecrets, type Secrets, tokenPurposes } from './secrets.ts';
 
 /** The path of the configuration on a controller. */
-const configFile = '/etc/hostmonitor/hostmonitor.yaml';
+const installedConfigPath = '/etc/hostmonitor/hostmonitor.yaml';
 
 /**
  * Returns the files that a controller needs besides those of its agents: the configuration, and its
  * Consul token.
  */
-function controllerFiles(config: Config, text: string, token: string): InstalledFile[] {
+function controllerFiles(config: Config, text: string, token: string): FileToInstall[] {
 	const paths = config.settings.networks.map((network) => {
 		const path = config.networks[network]?.tokenFile;
 		if (path) return path;
@@ -35,7 +41,7 @@ function controllerFiles(config: Config, text: string, token: string): Installed
 		);
 	});
 	return [
-		{ path: configFile, content: text },
+		{ path: installedConfigPath, content: text },
 		...[...new Set(paths)].map((path) => ({ path, content: token })),
 	];
 }
@@ -44,10 +50,10 @@ function controllerFiles(config: Config, text: string, token: string): Installed
  * Returns the clouds.yaml that `hostmonitor protect` wrote into the keys directory, if there is
  * one.
  */
-function cloudsFile(keysDirectory: string): InstalledFile[] {
+function readCloudsFile(keysDirectory: string): FileToInstall[] {
 	const path = join(keysDirectory, 'clouds.yaml');
 	if (!existsSync(path)) return [];
-	return [{ path: join(dirname(configFile), 'clouds.yaml'), content: readText(path) }];
+	return [{ path: join(dirname(installedConfigPath), 'clouds.yaml'), content: readText(path) }];
 }
 
 const agentDirectory = ({ agents }: Config, network: string) =>
@@ -59,12 +65,18 @@ async function filesForHost(
 	host: string,
 	keysDirectory: string,
 	secrets: Secrets,
-): Promise<InstalledFile[]> {
+): Promise<FileToInstall[]> {
 	const hasTls = config.agents?.tls ?? true;
 	const agentFilesByNetwork = config.settings.networks.map(async (network) => {
 		const files = [
-			...(hasTls ? await certificateFiles(keysDirectory, network, role) : []),
-			...(await agentFiles({ ...config, file: configFile }, network, role, {}, { host, secrets })),
+			...(hasTls ? await readCertificateFiles(keysDirectory, network, role) : []),
+			...(await renderAgentFiles(
+				{ ...config, file: installedConfigPath },
+				network,
+				role,
+				{},
+				{ host, secrets },
+			)),
 		];
 		return files.map(({ name, content }) => {
 			return { path: join(agentDirectory(config, network), name), content, network };
@@ -80,18 +92,18 @@ async function filesForHost(
 						readText(config.file),
 						secrets.token(tokenPurposes.controller(host)),
 					),
-					...cloudsFile(keysDirectory),
+					...readCloudsFile(keysDirectory),
 					...(readNpmLocation() ? [unit] : []),
 				]
 			: [unit];
 	return [...hostFiles, ...(await Promise.all(agentFilesByNetwork)).flat()];
 }
 
-function agentsForRole(config: Config, role: Role): InstalledAgent[] {
-	return config.settings.networks.map((network, position) => {
+function agentsForRole(config: Config, role: Role): AgentToInstall[] {
+	return config.settings.networks.map((network, networkIndex) => {
 		const site = config.agents?.networks[network];
 		const httpAddr = config.networks[network]?.httpAddr ?? '';
-		const serverPort = rpcPort(position, site?.port);
+		const serverPort = rpcPort(networkIndex, site?.port);
 		const [, httpPort] = /:(\d+)$/.exec(httpAddr) ?? [];
 		const ports = [
 			...(role === 'controller' ? [serverPort] : []),
@@ -109,15 +121,15 @@ function agentsForRole(config: Config, role: Role): InstalledAgent[] {
 }
 
 /**
- * Parses the arguments that `installer` and `tokens` share: hosts, their role, and the keys
- * directory.
+ * Parses the arguments that `installer` and `tokens` share (hosts, their role, and the keys
+ * directory), and loads the configuration.
  */
 export async function loadInstallArguments({ argv, env }: Call) {
 	const { values, positionals } = parseOptions(argv, {
 		role: { type: 'string' },
 		keys: { type: 'string' },
 	});
-	const hosts = parseNewNames(positionals);
+	const hosts = parseNewHostNames(positionals);
 	const role = parseRole(values.role);
 	if (!role) throw new UsageError('--role is missing: controller or compute');
 	if (!values.keys) throw new UsageError('--keys DIR is missing');
@@ -132,21 +144,21 @@ export async function loadInstallArguments({ argv, env }: Call) {
 async function run(call: Call): Promise<CommandResult> {
 	const { hosts, role, keysDirectory, config } = await loadInstallArguments(call);
 	const host = requireOneArgument(hosts, 'HOST');
-	await makeCertificates(config, keysDirectory, call);
+	await ensureCertificates(config, keysDirectory, call);
 	const secrets = await loadOrCreateSecrets(keysDirectory);
 	const files = await filesForHost(config, role, host, keysDirectory, secrets);
 	// The Consul version is only known on the target host, so the script contains the files for every
 	// version.
-	for (const version of Object.values(consulVersionSince)) {
+	for (const version of Object.values(firstConsulVersionWith)) {
 		for (const file of await filesForHost(
-			withConsulVersion(config, version),
+			withDefaultConsulVersion(config, version),
 			role,
 			host,
 			keysDirectory,
 			secrets,
 		)) {
 			const previous = files.findLast(({ path }) => path === file.path);
-			if (previous?.content !== file.content) files.push({ ...file, since: version });
+			if (previous?.content !== file.content) files.push({ ...file, minConsulVersion: version });
 		}
 	}
 	return {
@@ -154,7 +166,7 @@ async function run(call: Call): Promise<CommandResult> {
 			host,
 			files,
 			agents: agentsForRole(config, role),
-			controllers: config.agents?.controllers ?? 3,
+			controllerCount: config.agents?.controllers ?? 3,
 			...(role === 'controller' && { managementToken: secrets.token(tokenPurposes.management) }),
 		}),
 	};

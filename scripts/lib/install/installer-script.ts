@@ -5,10 +5,10 @@
 
 import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { ConsulVersion } from './agent-config.ts';
-import { installerSteps } from './installer-steps.ts';
+import { installerShellFunctions } from './installer-steps.ts';
 
 /** A file that the script writes. */
-export interface InstalledFile {
+export interface FileToInstall {
 	/** An absolute path. */
 	readonly path: string;
 	readonly content: string;
@@ -18,11 +18,11 @@ export interface InstalledFile {
 	 * If the host's Consul has at least this version, this file replaces an earlier entry with the
 	 * same path.
 	 */
-	readonly since?: ConsulVersion;
+	readonly minConsulVersion?: ConsulVersion;
 }
 
 /** An agent that the script starts or updates. */
-export interface InstalledAgent {
+export interface AgentToInstall {
 	readonly network: string;
 	readonly httpAddr: string;
 	readonly folder: string;
@@ -34,9 +34,9 @@ export interface InstalledAgent {
 /** Everything that is installed on one host. */
 export interface Installation {
 	readonly host: string;
-	readonly files: readonly InstalledFile[];
-	readonly agents: readonly InstalledAgent[];
-	readonly controllers: number;
+	readonly files: readonly FileToInstall[];
+	readonly agents: readonly AgentToInstall[];
+	readonly controllerCount: number;
 	/**
 	 * Only on controllers: Consul's management token, with which the script checks the other servers
 	 * before a restart.
@@ -59,26 +59,26 @@ getent passwd consul >/dev/null || [ "$CHECK" ] ||
  * Returns a file's mode. A controller's `local.json` holds the management token, so the group
  * `consul` must not be able to read it.
  */
-function modeOf(path: string): string {
+function fileModeOf(path: string): string {
 	if (/\/(local|reaches)\.json$/.test(path)) return '0600';
 	return /\.(service|pem)$/.test(path) && !path.endsWith('-key.pem') ? '0644' : '0640';
 }
 
-const quoted = (word: string) => (/^[\w/.:@-]+$/.test(word) ? word : shellQuote(word));
+const quoteIfNeeded = (word: string) => (/^[\w/.:@-]+$/.test(word) ? word : shellQuote(word));
 
-function putCommand({ path, content, network, since }: InstalledFile): string {
+function putCommand({ path, content, network, minConsulVersion }: FileToInstall): string {
 	const agentAction = network ? [network, reloadableFiles.test(path) ? 'reload' : 'restart'] : [];
 	const text = content.endsWith('\n') ? content : `${content}\n`;
-	const versionCondition = since
-		? `is_before ${since.reduce((sum, part) => sum * 1000 + part)} || `
+	const versionCondition = minConsulVersion
+		? `is_before ${minConsulVersion.reduce((sum, part) => sum * 1000 + part)} || `
 		: '';
 	let delimiter = 'END-OF-FILE';
 	while (text.includes(delimiter)) delimiter += '-';
-	return `${versionCondition}${['put', modeOf(path), path, ...agentAction].map(quoted).join(' ')} <<'${delimiter}'\n${text}${delimiter}`;
+	return `${versionCondition}${['put', fileModeOf(path), path, ...agentAction].map(quoteIfNeeded).join(' ')} <<'${delimiter}'\n${text}${delimiter}`;
 }
 
-const agentCommand = ({ network, httpAddr, folder, interface: name = '', ports }: InstalledAgent) =>
-	['agent', network, httpAddr, folder, name, ports.join(' ')].map(quoted).join(' ');
+const agentCommand = ({ network, httpAddr, folder, interface: name = '', ports }: AgentToInstall) =>
+	['agent', network, httpAddr, folder, name, ports.join(' ')].map(quoteIfNeeded).join(' ');
 
 /**
  * Returns the script. It needs root, systemd and `consul`, and on controllers also bash. It prints
@@ -88,7 +88,7 @@ export function installerText({
 	host,
 	files,
 	agents,
-	controllers,
+	controllerCount,
 	managementToken,
 }: Installation): string {
 	return [
@@ -96,11 +96,11 @@ export function installerText({
 		`# Installs the Consul agents of ${host}. A second run changes nothing. With CHECK=yes it only says what it would do.`,
 		'set -eu',
 		'umask 022',
-		`CHECK=\${CHECK:-} HOST=${quoted(host)} SERVERS=${managementToken ? controllers : ''}`,
+		`CHECK=\${CHECK:-} HOST=${quoteIfNeeded(host)} SERVERS=${managementToken ? controllerCount : ''}`,
 		// The caller's CONSUL_* variables may refer to another agent.
 		'for name in $(env | grep -o \'^CONSUL_[A-Z_]*\'); do unset "$name"; done',
 		...(managementToken ? [`export CONSUL_HTTP_TOKEN=${managementToken}`] : []),
-		installerSteps,
+		installerShellFunctions,
 		...files.map(putCommand),
 		...agents.map((agent) => `${agentCommand(agent)}; check_agent`),
 		createUserCommands,

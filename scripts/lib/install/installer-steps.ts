@@ -1,6 +1,6 @@
 /**
- * The shell functions of the installer script. The script first checks all agents (`check_agent`), then
- * writes all files (`write`), and then starts, reloads or restarts the agents (`apply`).
+ * The shell functions of the installer script. The script first checks all agents (`check_agent`),
+ * then writes all files (`write`), and then starts, reloads or restarts the agents (`apply`).
  */
 
 /**
@@ -230,4 +230,4 @@ apply() {
  * All functions. They read the variables CHECK, HOST and SERVERS. SERVERS is the number of
  * controllers, and empty on a compute host.
  */
-export const installerSteps = [fileFunctions, guardFunctions, agentFunctions].join('\n');
+export const installerShellFunctions = [fileFunctions, guardFunctions, agentFunctions].join('\n');

@@ -14,8 +14,9 @@ import type { AgentsConfig } from '../../../handlers/lib/schema/files/config.ts'
 import { jsonFile, type RenderedFile, rpcPort } from './agent-config.ts';
 
 /**
- * How many controllers a host checks on each network. One passing check is enough, so with two, one
- * controller may be down. A controller needs three, because one address may be its own.
+ * How many controllers a host checks on each network, by the host's role. One passing check is
+ * enough, so with two, one controller may be down. A controller needs three, because one address
+ * may be its own.
  */
 const targetsPerNetwork = { compute: 2, controller: 3 };
 

@@ -8,9 +8,10 @@ import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { AgentsConfig, Config } from '../../../handlers/lib/schema/files/config.ts';
 import { parseSecret } from '../../../handlers/lib/schema/files/operator-file.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
-import { aclText } from './acl.ts';
+import { aclSetupCommandsText } from './acl.ts';
 import {
 	type ConsulVersion,
+	enableScriptChecksFile,
 	type RenderedFile,
 	renderCertificateFingerprint,
 	renderClient,
@@ -20,16 +21,15 @@ import {
 	renderUnit,
 	renderWatchesAndChecks,
 	type SiteInput,
-	scriptChecksOnly,
-	tlsFiles,
+	tlsFileNames,
 } from './agent-config.ts';
-import { makeCertificates, readCertificates } from './authorities.ts';
+import { ensureCertificates, readCertificates } from './authorities.ts';
 import { readConsulVersion } from './consul-program.ts';
 import { readScriptCheckSetting } from './existing-agent.ts';
 import { readNpmLocation } from './npm-location.ts';
 import { renderReachChecks } from './reach-checks-file.ts';
 import { loadOrCreateSecrets, readKeyFile, type Secrets, tokenPurposes } from './secrets.ts';
-import { writeFiles } from './write-files.ts';
+import { writeOrDiffFiles } from './write-files.ts';
 
 const roles = ['controller', 'compute'] as const;
 export type Role = (typeof roles)[number];
@@ -51,28 +51,32 @@ const defaultAgents: AgentsConfig = {
 };
 
 /** Reads a secret from a file. Returns undefined if no path is configured. */
-const readSecret = async (path: string | undefined): Promise<string | undefined> =>
+const readOptionalSecretFile = async (path: string | undefined): Promise<string | undefined> =>
 	path === undefined ? undefined : parseSecret(path, await readKeyFile(path));
 
 /**
  * Returns the gossip key from the configured file, or else the one that is derived from the secret.
  */
 export const readGossipKey = async ({ agents }: Config, network: string, secrets?: Secrets) =>
-	(await readSecret(agents?.networks[network]?.gossipKeyFile)) ?? secrets?.gossipKey(network);
+	(await readOptionalSecretFile(agents?.networks[network]?.gossipKeyFile)) ??
+	secrets?.gossipKey(network);
 
 /** Returns the configuration with this Consul version, unless it already specifies one. */
-export function withConsulVersion(config: Config, version: ConsulVersion | null): Config {
+export function withDefaultConsulVersion(config: Config, version: ConsulVersion | null): Config {
 	const agents = config.agents ?? defaultAgents;
 	return { ...config, agents: { ...agents, version: agents.version ?? version } };
 }
 
 /** The paths of the executables and of Node on a controller. */
-interface Executables {
+interface ExecutablePaths {
 	readonly prefix?: string | undefined;
 	readonly node?: string | undefined;
 }
 
-/** Derives the keys and tokens of one host, instead of reading them from configured files. */
+/**
+ * A host, and the secrets from which its keys and tokens are derived. Without them, keys and tokens
+ * are read from the configured files.
+ */
 interface HostSecrets {
 	readonly host: string;
 	readonly secrets: Secrets;
@@ -81,7 +85,7 @@ interface HostSecrets {
 async function watchesAndChecksFile(
 	config: Config,
 	network: string,
-	{ prefix, node }: Executables,
+	{ prefix, node }: ExecutablePaths,
 	hostSecrets?: HostSecrets,
 ) {
 	const { file, kvPrefix, settings } = config;
@@ -93,8 +97,8 @@ async function watchesAndChecksFile(
 		configFile: file,
 		network,
 		fencing: fencing.mode !== 'none',
-		events: config.eventProgram !== undefined,
-		room: config.masakari.auth === 'keystone',
+		hasEventsCheck: config.eventProgram !== undefined,
+		hasCapacityCheck: config.masakari.auth === 'keystone',
 		...readNpmLocation(),
 		...(prefix !== undefined && { prefix: resolve(prefix) }),
 		// Only a path is resolved. A bare name is rejected later, because it would be looked up in the
@@ -102,17 +106,17 @@ async function watchesAndChecksFile(
 		...(node !== undefined && { node: node.includes('/') ? resolve(node) : node }),
 		serviceToken:
 			hostSecrets?.secrets.token(tokenPurposes.service) ??
-			(await readSecret(config.agents?.serviceTokenFile)),
+			(await readOptionalSecretFile(config.agents?.serviceTokenFile)),
 	});
 	return rendered;
 }
 
 /** Returns all files of one network's agent, for a controller or a compute host. */
-export async function agentFiles(
+export async function renderAgentFiles(
 	config: Config,
 	network: string,
 	role: Role,
-	executables: Executables,
+	executables: ExecutablePaths,
 	hostSecrets?: HostSecrets,
 ): Promise<RenderedFile[]> {
 	const agents = config.agents ?? defaultAgents;
@@ -120,9 +124,9 @@ export async function agentFiles(
 	const site = agents.networks[network];
 	const input = {
 		network,
-		position: config.settings.networks.indexOf(network),
+		networkIndex: config.settings.networks.indexOf(network),
 		httpAddr: config.networks[network]?.httpAddr ?? '',
-		controllers,
+		controllerCount: controllers,
 		version,
 		port: site?.port,
 		isComputeHost: config.settings.hosts.servers,
@@ -131,7 +135,7 @@ export async function agentFiles(
 	const gossipKey = await readGossipKey(config, network, hostSecrets?.secrets);
 	const token =
 		hostSecrets?.secrets.token(tokenPurposes.agent(hostSecrets.host)) ??
-		(await readSecret(site?.reachesTokenFile));
+		(await readOptionalSecretFile(site?.reachesTokenFile));
 	return [
 		role === 'controller' ? renderServer(input) : renderClient(input),
 		...(tls ? [renderTls(input, join(directory, network))] : []),
@@ -161,8 +165,8 @@ function hostSettings(role: Role, hostSecrets: HostSecrets | undefined): SiteInp
 	};
 }
 
-/** Reads a network's certificates for this role, as `makeCertificates` created them. */
-export async function certificateFiles(
+/** Reads a network's certificates for this role, as `ensureCertificates` created them. */
+export async function readCertificateFiles(
 	directory: string,
 	network: string,
 	role: Role,
@@ -170,9 +174,9 @@ export async function certificateFiles(
 	const kind = role === 'controller' ? 'server' : 'client';
 	const { ca, cert, key, fingerprint } = await readCertificates(join(directory, network), kind);
 	return [
-		{ name: tlsFiles.ca, content: ca },
-		{ name: tlsFiles.cert, content: cert },
-		{ name: tlsFiles.key, content: key },
+		{ name: tlsFileNames.ca, content: ca },
+		{ name: tlsFileNames.cert, content: cert },
+		{ name: tlsFileNames.key, content: key },
 		renderCertificateFingerprint(fingerprint),
 	];
 }
@@ -181,7 +185,11 @@ export async function certificateFiles(
  * Whether the agent must be restarted before it gets script checks, because a reload would drop all
  * of its services. Only the hub's agent gets script checks.
  */
-async function needsRestart({ networks, settings }: Config, network: string, call: Call) {
+async function needsRestartForScriptChecks(
+	{ networks, settings }: Config,
+	network: string,
+	call: Call,
+) {
 	const address = networks[network];
 	if (!address || network !== settings.hub) return false;
 	const scriptChecks = await readScriptCheckSetting(address, call.signal);
@@ -194,17 +202,17 @@ async function needsRestart({ networks, settings }: Config, network: string, cal
 }
 
 /**
- * Loads the secret beside the certificates if `--host` was given. That host's keys and tokens are
- * derived from it.
+ * If `--host` was given, loads or creates the secret beside the certificates. That host's keys and
+ * tokens are derived from it.
  */
-async function loadHostSecrets(
+async function loadOrCreateHostSecrets(
 	host: string | undefined,
 	keysDirectory: string | undefined,
-	isDryRun: boolean,
+	{ isDryRun }: { readonly isDryRun: boolean },
 ): Promise<HostSecrets | undefined> {
 	if (host === undefined) return undefined;
 	if (keysDirectory === undefined) throw new UsageError('--host NAME needs --certificates DIR');
-	return { host, secrets: await loadOrCreateSecrets(keysDirectory, isDryRun) };
+	return { host, secrets: await loadOrCreateSecrets(keysDirectory, { isDryRun }) };
 }
 
 async function run(call: Call): Promise<CommandResult> {
@@ -223,8 +231,8 @@ async function run(call: Call): Promise<CommandResult> {
 	const { network, out, acl, certificates, check = false } = values;
 	const role = parseRole(values.role);
 	const loaded = await loadConfig(configPath(values.config, call.env));
-	const config = role ? withConsulVersion(loaded, await readConsulVersion(call)) : loaded;
-	if (acl) return { text: aclText(config) };
+	const config = role ? withDefaultConsulVersion(loaded, await readConsulVersion(call)) : loaded;
+	if (acl) return { text: aclSetupCommandsText(config) };
 	const networks = config.settings.networks.filter(
 		(networkName) => !network || networkName === network,
 	);
@@ -236,38 +244,38 @@ async function run(call: Call): Promise<CommandResult> {
 	const { tls } = config.agents ?? defaultAgents;
 	const mayMakeCertificates = tls && !check;
 	const certificateLines =
-		certificates && mayMakeCertificates ? await makeCertificates(config, certificates, call) : [];
+		certificates && mayMakeCertificates ? await ensureCertificates(config, certificates, call) : [];
 	if (!out) {
 		if (certificates) return { text: certificateLines.join('\n') };
 		throw new UsageError('--out DIR is missing');
 	}
 	if (!role && !network) throw new UsageError('--role is missing: controller or compute');
-	if (!role && network && !check && (await needsRestart(config, network, call))) {
-		const { lines } = await writeFiles(out, [scriptChecksOnly], false);
+	if (!role && network && !check && (await needsRestartForScriptChecks(config, network, call))) {
+		const { lines } = await writeOrDiffFiles(out, [enableScriptChecksFile], { checkOnly: false });
 		const error = new ConfigError(
 			`not done: the agent of ${network} was started without script checks, so this file only allows them. ` +
 				'Restart that agent while all other servers vote, and run this again',
 		);
 		return { text: lines.join('\n'), error };
 	}
-	const hostSecrets = await loadHostSecrets(values.host, certificates, check);
+	const hostSecrets = await loadOrCreateHostSecrets(values.host, certificates, { isDryRun: check });
 	const files: RenderedFile[] = role && !network ? [renderUnit()] : [];
 	for (const networkName of networks) {
 		if (!role) files.push(await watchesAndChecksFile(config, networkName, values));
 		for (const file of role
-			? await agentFiles(config, networkName, role, values, hostSecrets)
+			? await renderAgentFiles(config, networkName, role, values, hostSecrets)
 			: []) {
 			files.push({ ...file, name: join(network ? '' : networkName, file.name) });
 		}
 		if (!role || !certificates || !tls) continue;
-		for (const { name, content } of await certificateFiles(certificates, networkName, role)) {
+		for (const { name, content } of await readCertificateFiles(certificates, networkName, role)) {
 			files.push({ name: join(network ? '' : networkName, name), content });
 		}
 	}
-	const { lines, changed } = await writeFiles(out, files, check);
+	const { lines, differingPaths } = await writeOrDiffFiles(out, files, { checkOnly: check });
 	return {
 		text: [...certificateLines, ...lines].join('\n'),
-		...(check && changed.length > 0 && { exit: 1 }),
+		...(check && differingPaths.length > 0 && { exit: 1 }),
 	};
 }
 

@@ -21,10 +21,15 @@ import {
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
 import { fingerprintMetaKeys } from './agent-config.ts';
-import { makeCertificates, nextCaStep, readCertificates, takeCaStep } from './authorities.ts';
+import {
+	ensureCertificates,
+	readCertificates,
+	readNextCaRotationStep,
+	takeCaRotationStep,
+} from './authorities.ts';
 import { readGossipKey } from './render.ts';
 import { loadOrCreateSecrets, type Secrets, tokenPurposes } from './secrets.ts';
-import { copyTokens, deleteTokens, openWithManagementToken } from './tokens.ts';
+import { createSuccessorTokens, deleteOldTokens, openWithManagementToken } from './tokens.ts';
 
 interface Rotation {
 	readonly config: Config;
@@ -37,16 +42,17 @@ interface Rotation {
 const runInstallerText = 'Now run the installer on all hosts, controllers first';
 const runInstallerAndRepeatText = `${runInstallerText}, and then this command again.`;
 /** Long, because a keyring request waits for every agent. */
-const timeoutMs = 30_000;
+const requestTimeoutMs = 30_000;
 const keyringPath = '/v1/operator/keyring';
 
-const get = (consul: Consul, path: string) => readJson(consul, path, { timeoutMs });
+const get = (consul: Consul, path: string) =>
+	readJson(consul, path, { timeoutMs: requestTimeoutMs });
 
 /**
  * Throws unless every node shows one of the expected fingerprints in its metadata. It retries,
  * because an agent takes some seconds to update the catalog.
  */
-async function requireFingerprints(
+async function waitForFingerprints(
 	consul: Consul,
 	network: string,
 	metaKey: string,
@@ -77,7 +83,7 @@ function requireCaKeys({ config, keysDirectory }: Rotation): void {
 
 async function rotateCertificates(rotation: Rotation): Promise<string> {
 	requireCaKeys(rotation);
-	await makeCertificates(rotation.config, rotation.keysDirectory, rotation.call, {
+	await ensureCertificates(rotation.config, rotation.keysDirectory, rotation.call, {
 		renewAll: true,
 	});
 	return `Step 1 of 1: there are new certificates. ${runInstallerText}.`;
@@ -94,7 +100,7 @@ async function rotateCa(rotation: Rotation): Promise<string> {
 	requireCaKeys(rotation);
 	const networkSteps = Object.entries(config.networks).map(([network, address]) => {
 		const folder = join(keysDirectory, network);
-		return { network, address, folder, step: nextCaStep(folder) };
+		return { network, address, folder, step: readNextCaRotationStep(folder) };
 	});
 	// After an interrupted run some networks are one step ahead. They wait until the others have
 	// caught up.
@@ -107,15 +113,15 @@ async function rotateCa(rotation: Rotation): Promise<string> {
 			await readCertificates(folder, 'client'),
 		];
 		const expected = certificates.map(({ fingerprint }) => fingerprint);
-		await requireFingerprints(
+		await waitForFingerprints(
 			openConsul(address, call.signal),
 			network,
 			fingerprintMetaKeys.certificates,
 			expected,
 		);
 	}
-	for (const { folder } of pending) await takeCaStep(folder, call);
-	if (step === 2) await makeCertificates(config, keysDirectory, call);
+	for (const { folder } of pending) await takeCaRotationStep(folder, call);
+	if (step === 2) await ensureCertificates(config, keysDirectory, call);
 	return `Step ${step} of 3: ${caStepTexts[step]}`;
 }
 
@@ -128,13 +134,18 @@ const readKeyring = async (consul: Consul) =>
 
 /** POST installs a gossip key on all live agents, PUT makes them use it, and DELETE removes it. */
 const changeKeyring = (consul: Consul, method: 'POST' | 'PUT' | 'DELETE', Key = '') =>
-	consul.call({ method, path: keyringPath, body: JSON.stringify({ Key }), timeoutMs });
+	consul.call({
+		method,
+		path: keyringPath,
+		body: JSON.stringify({ Key }),
+		timeoutMs: requestTimeoutMs,
+	});
 
 /**
  * Throws unless all servers are alive. A missing server would return with the old key, and the
  * others cannot be restarted safely without it.
  */
-async function requireAllServers(consul: Consul, network: string, { agents }: Config) {
+async function requireAllServersAlive(consul: Consul, network: string, { agents }: Config) {
 	const members = parseMembers(await get(consul, '/v1/agent/members'), 'members');
 	const alive = members.filter(({ Status, Tags }) => Status === 1 && Tags?.role === 'consul');
 	const expected = agents?.controllers ?? 3;
@@ -156,7 +167,7 @@ async function addNewKeys(
 	const isResumed = existsSync(join(keysDirectory, 'secret-next'));
 	for (const { network, consul } of clusters) {
 		const installedKeys = await readKeyring(consul);
-		if (!isForced) await requireAllServers(consul, network, config);
+		if (!isForced) await requireAllServersAlive(consul, network, config);
 		const configuredKey = await readGossipKey(config, network);
 		if (configuredKey && installedKeys.has(configuredKey) && !isResumed) {
 			throw new InputError(
@@ -172,8 +183,8 @@ async function addNewKeys(
 			hashes.map((hash) => `${hash.slice(0, 16)}\n`).join(''),
 		);
 	}
-	const next = await loadOrCreateSecrets(keysDirectory, false, 'secret-next');
-	for (const { consul } of clusters) await copyTokens(consul, old, next);
+	const next = await loadOrCreateSecrets(keysDirectory, { fileName: 'secret-next' });
+	for (const { consul } of clusters) await createSuccessorTokens(consul, old, next);
 	for (const method of ['POST', 'PUT'] as const) {
 		for (const { network, consul } of clusters) {
 			await changeKeyring(consul, method, await readGossipKey(config, network, next));
@@ -190,18 +201,18 @@ async function removeOldKeys(
 ): Promise<string> {
 	const clusters = await openWithManagementToken(config, keysDirectory, current, call);
 	for (const { network, consul } of isForced ? [] : clusters) {
-		await requireFingerprints(consul, network, fingerprintMetaKeys.keys, [
+		await waitForFingerprints(consul, network, fingerprintMetaKeys.keys, [
 			current.token(tokenPurposes.fingerprint),
 		]);
 	}
-	const old = await loadOrCreateSecrets(keysDirectory, false, 'secret-old');
+	const old = await loadOrCreateSecrets(keysDirectory, { fileName: 'secret-old' });
 	const lines = ['Step 2 of 2: the old gossip keys and tokens no longer work.'];
 	for (const { network, consul } of clusters) {
 		const currentKey = await readGossipKey(config, network, current);
 		for (const key of await readKeyring(consul)) {
 			if (key !== currentKey) await changeKeyring(consul, 'DELETE', key);
 		}
-		const foreignTokenCount = await deleteTokens(consul, old, current);
+		const { foreignTokenCount } = await deleteOldTokens(consul, old, current);
 		if (foreignTokenCount > 0)
 			lines.push(
 				`${network}: ${foreignTokenCount} tokens are not ours, and stay: see consul acl token list`,

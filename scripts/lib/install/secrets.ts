@@ -10,7 +10,8 @@ import { join } from 'node:path';
 import { ConfigError, messageOf } from '../../../handlers/lib/errors.ts';
 
 /**
- * The same secret gives the same keys and tokens on every run, also for hosts that are added later.
+ * Derives tokens and gossip keys. The same secret gives the same values on every run, also for
+ * hosts that are added later.
  */
 export interface Secrets {
 	/**
@@ -67,8 +68,7 @@ export async function readKeyFile(path: string): Promise<string> {
  */
 export async function loadOrCreateSecrets(
 	directory: string,
-	isDryRun = false,
-	fileName = 'secret',
+	{ isDryRun = false, fileName = 'secret' } = {},
 ): Promise<Secrets> {
 	const path = join(directory, fileName);
 	const newSecret = randomBytes(32).toString('hex');

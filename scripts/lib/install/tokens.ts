@@ -22,7 +22,7 @@ import {
 } from './acl.ts';
 import { loadInstallArguments } from './installer-command.ts';
 import type { Role } from './render.ts';
-import { loadOrCreateSecrets, tokenPurposes as purposes, type Secrets } from './secrets.ts';
+import { loadOrCreateSecrets, type Secrets, tokenPurposes } from './secrets.ts';
 
 /** A token's purpose, and the ACL rules of its policy. */
 interface TokenSpec {
@@ -34,15 +34,18 @@ function tokenSpecsFor(
 	role: Role,
 	hosts: readonly string[],
 	kvPrefix: string,
-	isHub: boolean,
+	{ isHub }: { readonly isHub: boolean },
 ): TokenSpec[] {
 	const controllers = role === 'controller' ? hosts : [];
 	return [
-		{ purpose: purposes.agentDefault, rules: isHub ? hubReadOnlyRules(kvPrefix) : readOnlyRules },
-		{ purpose: purposes.service, rules: serviceRules },
-		...hosts.map((host) => ({ purpose: purposes.agent(host), rules: agentRules(host) })),
+		{
+			purpose: tokenPurposes.agentDefault,
+			rules: isHub ? hubReadOnlyRules(kvPrefix) : readOnlyRules,
+		},
+		{ purpose: tokenPurposes.service, rules: serviceRules },
+		...hosts.map((host) => ({ purpose: tokenPurposes.agent(host), rules: agentRules(host) })),
 		...controllers.map((host) => ({
-			purpose: purposes.controller(host),
+			purpose: tokenPurposes.controller(host),
 			rules: isHub ? controllerRules(kvPrefix, host) : readOnlyRules,
 		})),
 	];
@@ -52,13 +55,17 @@ async function listAcl(consul: Consul, path: string) {
 	return parseAclRows(await readJson(consul, path), path);
 }
 
-const accessorOf = (secrets: Secrets, purpose: string) => secrets.token(`accessor of ${purpose}`);
+const accessorIdOf = (secrets: Secrets, purpose: string) => secrets.token(`accessor of ${purpose}`);
 
 /**
  * Creates the policies and tokens that this network lacks, and updates outdated policies. Returns
  * the purposes whose policy was created or updated.
  */
-async function createMissing(consul: Consul, specs: readonly TokenSpec[], secrets: Secrets) {
+async function ensurePoliciesAndTokens(
+	consul: Consul,
+	specs: readonly TokenSpec[],
+	secrets: Secrets,
+) {
 	const [policies, existingTokens] = [
 		await listAcl(consul, '/v1/acl/policies'),
 		await listAcl(consul, '/v1/acl/tokens'),
@@ -76,7 +83,7 @@ async function createMissing(consul: Consul, specs: readonly TokenSpec[], secret
 			await put(policy ? `/v1/acl/policy/${policy.ID}` : '/v1/acl/policy', body);
 			changed.push(purpose);
 		}
-		const accessor = accessorOf(secrets, purpose);
+		const accessor = accessorIdOf(secrets, purpose);
 		if (existingTokens.some(({ AccessorID }) => AccessorID === accessor)) continue;
 		await put('/v1/acl/token', {
 			AccessorID: accessor,
@@ -89,18 +96,22 @@ async function createMissing(consul: Consul, specs: readonly TokenSpec[], secret
 }
 
 /** For each token of the old secret, creates one of the next secret with the same policies. */
-export async function copyTokens(consul: Consul, old: Secrets, next: Secrets): Promise<void> {
+export async function createSuccessorTokens(
+	consul: Consul,
+	old: Secrets,
+	next: Secrets,
+): Promise<void> {
 	const existingTokens = await listAcl(consul, '/v1/acl/tokens');
 	const ownTokens = existingTokens.filter(
 		({ AccessorID, Description: purpose }) =>
-			purpose !== purposes.management && AccessorID === accessorOf(old, purpose),
+			purpose !== tokenPurposes.management && AccessorID === accessorIdOf(old, purpose),
 	);
 	const management = {
-		Description: purposes.management,
+		Description: tokenPurposes.management,
 		Policies: [{ Name: 'global-management' }],
 	};
 	for (const { Description, Policies } of [management, ...ownTokens]) {
-		const AccessorID = accessorOf(next, Description);
+		const AccessorID = accessorIdOf(next, Description);
 		if (existingTokens.some((token) => token.AccessorID === AccessorID)) continue;
 		const body = JSON.stringify({
 			AccessorID,
@@ -115,29 +126,29 @@ export async function copyTokens(consul: Consul, old: Secrets, next: Secrets): P
 const anonymousAccessorId = '00000000-0000-0000-0000-000000000002';
 
 /**
- * Deletes the tokens of the old secret. Returns the number of tokens that hostmonitor did not
- * create.
+ * Deletes the tokens of the old secret. Tokens that hostmonitor did not create are left in place,
+ * and counted in the result.
  */
-export async function deleteTokens(
+export async function deleteOldTokens(
 	consul: Consul,
 	old: Secrets,
 	current: Secrets,
-): Promise<number> {
-	let foreignCount = 0;
+): Promise<{ readonly foreignTokenCount: number }> {
+	let foreignTokenCount = 0;
 	for (const { AccessorID, Description } of await listAcl(consul, '/v1/acl/tokens')) {
-		if (AccessorID === anonymousAccessorId || AccessorID === accessorOf(current, Description))
+		if (AccessorID === anonymousAccessorId || AccessorID === accessorIdOf(current, Description))
 			continue;
 		const path = `/v1/acl/token/${AccessorID}`;
 		// Consul chose the accessor id of the initial management token itself, so only the secret id
 		// identifies that token.
 		const secret = valueAt(await readJson(consul, path), '/SecretID');
-		const isOld = [Description, purposes.management].some(
+		const isOld = [Description, tokenPurposes.management].some(
 			(purpose) => secret === old.token(purpose),
 		);
 		if (isOld) await consul.call({ method: 'DELETE', path });
-		else foreignCount++;
+		else foreignTokenCount++;
 	}
-	return foreignCount;
+	return { foreignTokenCount };
 }
 
 /**
@@ -151,7 +162,7 @@ export async function openWithManagementToken(
 	{ signal }: Call,
 ) {
 	const tokenFile = join(keysDirectory, 'management.token');
-	await writeFile(tokenFile, secrets.token(purposes.management), { mode: 0o600 });
+	await writeFile(tokenFile, secrets.token(tokenPurposes.management), { mode: 0o600 });
 	return Object.entries(networks).map(([network, address]) => {
 		return { network, consul: openConsul({ ...address, tokenFile }, signal) };
 	});
@@ -161,7 +172,7 @@ export async function openWithManagementToken(
  * Waits until ACL requests work. A new cluster takes some seconds to elect a leader, which then
  * creates the management token.
  */
-async function waitUntilReady(consul: Consul): Promise<void> {
+async function waitUntilAclsWork(consul: Consul): Promise<void> {
 	const deadlineMs = performance.now() + 25_000;
 	for (;;) {
 		try {
@@ -185,9 +196,9 @@ async function run(call: Call): Promise<CommandResult> {
 	const clusters = await openWithManagementToken(config, keysDirectory, secrets, call);
 	const lines = await Promise.all(
 		clusters.map(async ({ network, consul }) => {
-			await waitUntilReady(consul);
-			const specs = tokenSpecsFor(role, hosts, kvPrefix, network === settings.hub);
-			const changed = await createMissing(consul, specs, secrets);
+			await waitUntilAclsWork(consul);
+			const specs = tokenSpecsFor(role, hosts, kvPrefix, { isHub: network === settings.hub });
+			const changed = await ensurePoliciesAndTokens(consul, specs, secrets);
 			return changed.map((purpose) => `made at ${network}: ${purpose}`);
 		}),
 	);

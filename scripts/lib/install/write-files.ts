@@ -9,12 +9,12 @@ import type { RenderedFile } from './agent-config.ts';
  * Writes the files that differ. With `checkOnly` it shows their differences instead. Returns the
  * output lines, and the paths of the files that differ.
  */
-export async function writeFiles(
+export async function writeOrDiffFiles(
 	directory: string,
 	files: readonly RenderedFile[],
-	checkOnly: boolean,
+	{ checkOnly }: { readonly checkOnly: boolean },
 ) {
-	const changed: string[] = [];
+	const differingPaths: string[] = [];
 	const lines: string[] = [];
 	for (const { name, content } of files) {
 		const path = resolve(directory, name);
@@ -23,17 +23,17 @@ export async function writeFiles(
 			lines.push(`unchanged ${path}`);
 			continue;
 		}
-		changed.push(path);
+		differingPaths.push(path);
 		lines.push(`${checkOnly ? (before === null ? 'missing' : 'differs') : 'written'} ${path}`);
-		if (!checkOnly) await writeAtomically(path, content, before !== null);
+		if (!checkOnly) await writeAtomically(path, content, { exists: before !== null });
 		// A PEM file may hold a private key, so its content is never printed.
-		else if (!path.endsWith('.pem')) lines.push(...difference(before ?? '', content));
+		else if (!path.endsWith('.pem')) lines.push(...maskedDiffLines(before ?? '', content));
 	}
-	return { lines, changed };
+	return { lines, differingPaths };
 }
 
 /** Returns the lines that would be removed and added, with secrets masked. */
-function difference(before: string, after: string): string[] {
+function maskedDiffLines(before: string, after: string): string[] {
 	const [oldLines, newLines] = [before.split('\n'), after.split('\n')];
 	const maskSecrets = (line: string) =>
 		line.replace(/("(?:encrypt|token|agent|default|master)": )".*"/, '$1"…"');
@@ -57,7 +57,7 @@ async function readIfExists(path: string): Promise<string | null> {
 }
 
 /** Files that hold a key or a token are readable only by their owner and group. */
-const modeOf = (path: string) =>
+const newFileModeOf = (path: string) =>
 	/(local|hostmonitor|reaches)\.json$|-key\.pem$/.test(path) ? 0o640 : 0o644;
 
 /**
@@ -75,7 +75,11 @@ async function readAgentGroup(folder: string): Promise<number> {
  * Writes a file atomically, so that a crash leaves no partial file. An existing file keeps its mode
  * and owner.
  */
-async function writeAtomically(path: string, content: string, exists: boolean): Promise<void> {
+async function writeAtomically(
+	path: string,
+	content: string,
+	{ exists }: { readonly exists: boolean },
+): Promise<void> {
 	// An agent that reloads meanwhile ignores this name: it reads only *.json and *.hcl.
 	const temporary = `${path}.${process.pid}.tmp`;
 	try {
@@ -89,7 +93,7 @@ async function writeAtomically(path: string, content: string, exists: boolean): 
 		}
 		const attributes = exists
 			? await stat(path)
-			: { mode: modeOf(path), uid: -1, gid: await readAgentGroup(dirname(path)) };
+			: { mode: newFileModeOf(path), uid: -1, gid: await readAgentGroup(dirname(path)) };
 		await chown(temporary, attributes.uid, attributes.gid);
 		await chmod(temporary, attributes.mode & 0o777);
 		await rename(temporary, path);

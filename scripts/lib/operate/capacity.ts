@@ -31,7 +31,7 @@ import { tableText } from '../cli/tables.ts';
 type VmDisks = Config['vmDisks'];
 
 /** Returns a warning if a recovery loses the VMs' local disks. */
-export const diskLines = (disks: VmDisks): string[] =>
+export const diskLossLines = (disks: VmDisks): string[] =>
 	disks === 'local' || disks === 'ask' ? [`vm_disks: ${diskTexts[disks]}`] : [];
 
 /** Returns the capacity lines of `status`. */
@@ -40,7 +40,7 @@ export function capacityLines(
 	disks: VmDisks,
 	now: number,
 ): string[] {
-	if (report === null) return diskLines(disks);
+	if (report === null) return diskLossLines(disks);
 	const { read_at, outlook } = report;
 	const age =
 		read_at === null ? '' : ` (read ${Math.max(0, Math.round((now - read_at) / 60_000))} min ago)`;
@@ -52,7 +52,7 @@ export function capacityLines(
 					`never moved, whatever the room: ${vmCount(neverMovedCount)}; hostmonitor explain HOST says why`,
 				]
 			: []),
-		...diskLines(disks),
+		...diskLossLines(disks),
 	];
 }
 
@@ -145,7 +145,7 @@ function movedVmWarnings(moved: readonly PlacedVm[], cloud: Cloud, disks: VmDisk
  */
 export function placementsText(host: string, reading: CapacityReading, disks: VmDisks): string {
 	if (!reading.ok)
-		return [`Its VMs: ${unknownReasonText(reading.doubt)}`, ...diskLines(disks)].join('\n');
+		return [`Its VMs: ${unknownReasonText(reading.doubt)}`, ...diskLossLines(disks)].join('\n');
 	const { cloud } = reading;
 	if (!cloud.hosts.some(({ name }) => name === host))
 		return `Nova has no host called ${host}, so Masakari would move none of its VMs.`;

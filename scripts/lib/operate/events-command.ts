@@ -17,7 +17,7 @@ import { findingLine } from '../../../handlers/lib/messages/findings.ts';
 import type { QueuedEvent } from '../../../handlers/lib/model/event.ts';
 import { eventLimits, queuedEventOf } from '../../../handlers/lib/report/outbox.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import { type Call, type Command, rejectArguments, userName } from '../cli/command.ts';
+import { type Call, type Command, operatorUserName, rejectArguments } from '../cli/command.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 
 /** How long to wait for the check. It may be busy with other events for a whole run. */
@@ -25,7 +25,7 @@ const sendTimeoutMs = 120_000;
 
 function createTestEvent(self: string, { env }: Call): QueuedEvent {
 	const now = Date.now();
-	const message = eventMessages.test(userName(env));
+	const message = eventMessages.test(operatorUserName(env));
 	return queuedEventOf(
 		{ kind: 'test', about: [self, now], level: 'info', code: null, host: null, ...message },
 		{ self, now },
@@ -33,12 +33,12 @@ function createTestEvent(self: string, { env }: Call): QueuedEvent {
 }
 
 /** Queues the test event for this controller's events check, and waits for the result. */
-async function sendByCheck(
-	{ uninterruptibleKv: finalKv, self }: OperatorContext,
+async function sendThroughEventsCheck(
+	{ uninterruptibleKv, self }: OperatorContext,
 	call: Call,
 ): Promise<string> {
 	const event = createTestEvent(self, call);
-	const updateQueue = queueInKv(finalKv);
+	const updateQueue = queueInKv(uninterruptibleKv);
 	await updateQueue((queue) => [...queue, event]);
 	call.printToStderr(`Waiting for the check hostmonitor-events of ${self}, which runs every 10 s.`);
 	try {
@@ -99,7 +99,9 @@ async function run(call: Call): Promise<CommandResult> {
 		);
 	}
 	const operator = values.direct ? null : await openIfCheckIsLoaded(call, file);
-	const id = operator ? await sendByCheck(operator, call) : await sendDirectly(eventProgram, call);
+	const id = operator
+		? await sendThroughEventsCheck(operator, call)
+		: await sendDirectly(eventProgram, call);
 	return { text: `${eventProgram[0]} took the event ${id}. Look whether it has arrived.` };
 }
 

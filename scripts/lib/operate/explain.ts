@@ -55,7 +55,7 @@ const healths: readonly Health[] = ['up', 'down', 'left', 'unknown'];
  * Parses arguments of the form `network=health`. Networks may be typed in any case, and are
  * returned as the configuration spells them.
  */
-export function parseVector(args: readonly string[], { networks }: Settings): Vector {
+export function parseHealthVector(args: readonly string[], { networks }: Settings): Vector {
 	const pairs = args.map((arg): [string, Health] => {
 		const [name = '', value = ''] = arg.split('=');
 		const network = networks.find((candidate) => candidate.toLowerCase() === name.toLowerCase());
@@ -90,7 +90,10 @@ function outvotedText(
 }
 
 /** Returns a table of all gates in their order, each with the reason why it is open or closed. */
-function gatesText({ facts, holds, context }: WhatIf, isHypothetical: boolean): string {
+function gatesText(
+	{ facts, holds, context }: WhatIf,
+	{ isHypothetical }: { readonly isHypothetical: boolean },
+): string {
 	const { host } = facts;
 	const hasOverride = hasRecoverOverride(context, host);
 	const closedLabel = isHypothetical ? 'WOULD HOLD' : 'HOLDS';
@@ -128,7 +131,11 @@ function gatesText({ facts, holds, context }: WhatIf, isHypothetical: boolean): 
  * Describes the outcome for a host, followed by its gates. `ifNotHeld` is the outcome if no gate
  * holds it. `hostmonitor recover` is never suggested for a hypothetical failure.
  */
-function outcomeText(evaluation: WhatIf, ifNotHeld: string, isHypothetical = true): string {
+function outcomeText(
+	evaluation: WhatIf,
+	ifNotHeld: string,
+	{ isHypothetical = true } = {},
+): string {
 	const { name, verdict, vector } = evaluation.facts;
 	if (verdict === 'none') return 'left alone, so says the matrix.';
 	if (verdict === 'undecided') {
@@ -144,7 +151,7 @@ function outcomeText(evaluation: WhatIf, ifNotHeld: string, isHypothetical = tru
 		return `left alone, since ${reason}.${advice}`;
 	}
 	const isHeld = evaluation.holds.length > 0;
-	return `${isHeld ? 'held.' : ifNotHeld}\n${gatesText(evaluation, isHypothetical)}`;
+	return `${isHeld ? 'held.' : ifNotHeld}\n${gatesText(evaluation, { isHypothetical })}`;
 }
 
 /** Describes the host's current health, and for how long it has been failed. */
@@ -161,12 +168,12 @@ function currentHealthText(
 
 /**
  * Describes the decision about a host. A failed host is described as it is, and a healthy one as if
- * it crashed now. With `changes`, it is described as if its networks had that health. `faults` are
- * the findings that keep this controller from notifying Masakari.
+ * it crashed now. With `assumedHealth`, it is described as if its networks had that health.
+ * `faults` are the findings that keep this controller from notifying Masakari.
  */
 export function decisionText(
 	host: string,
-	changes: Vector,
+	assumedHealth: Vector,
 	currentPlan: Plan,
 	faults: readonly Finding[] = [],
 	kvPrefix?: string,
@@ -179,9 +186,12 @@ export function decisionText(
 	const { incident } = facts;
 	const recoveredAfterText = (assumed: Vector) =>
 		`recovered after ${durationText(gracePeriodMs({ ...facts.vector, ...assumed }, world.settings))}.`;
-	if (Object.keys(changes).length > 0) {
-		const outcome = outcomeText(whatIf(host, changes, context), recoveredAfterText(changes));
-		return `${healthLine}\nWith ${healthText(changes)}: ${outcome}`;
+	if (Object.keys(assumedHealth).length > 0) {
+		const outcome = outcomeText(
+			whatIf(host, assumedHealth, context),
+			recoveredAfterText(assumedHealth),
+		);
+		return `${healthLine}\nWith ${healthText(assumedHealth)}: ${outcome}`;
 	}
 	if (incident?.state === 'notified') {
 		const { masakari_status = 'new', uuid } = incident;
@@ -199,7 +209,7 @@ export function decisionText(
 		(found) => found.host === host && isUnrecovered(found),
 	);
 	const outcome = finding ? codedText(finding) : recoveredAfterText({});
-	return `${healthLine}\nNow: ${outcomeText({ facts, holds: holdsOn(host, currentPlan), context }, outcome, false)}`;
+	return `${healthLine}\nNow: ${outcomeText({ facts, holds: holdsOn(host, currentPlan), context }, outcome, { isHypothetical: false })}`;
 }
 
 type TimelineEvent = readonly [at: number | undefined, text: string];
@@ -223,7 +233,7 @@ function timelineOf(record: Incident | ClosedIncident | HeldOutage): TimelineEve
 	}
 	const { fencing, nova, vms, attempt, masakari_status, uuid } = record;
 	const attemptText = attempt.number > 1 ? `, attempt ${attempt.number}` : '';
-	const failedAt = attempt.number > 0 ? attempt.committed_at : undefined;
+	const lastAttemptAt = attempt.number > 0 ? attempt.committed_at : undefined;
 	return [
 		[record.seen_at, 'last seen'],
 		[record.fell_at, record.outages ? `down on ${Object.keys(record.outages).join(', ')}` : 'down'],
@@ -240,7 +250,7 @@ function timelineOf(record: Incident | ClosedIncident | HeldOutage): TimelineEve
 		],
 		[nova?.down_at, 'Nova has it down'],
 		record.notified_at === undefined
-			? [failedAt, `not accepted by Masakari${attemptText}: ${attempt.error ?? 'no answer'}`]
+			? [lastAttemptAt, `not accepted by Masakari${attemptText}: ${attempt.error ?? 'no answer'}`]
 			: [record.notified_at, `accepted by Masakari${attemptText} (${uuid})`],
 		[vms?.first_at, 'the first VM runs again'],
 		[vms?.last_at, vms ? vmsText(vms) : ''],
@@ -288,7 +298,7 @@ export function outagesText(host: string, { history, held, incidents }: Stored):
  * Forecasts what a recovery would do to a host's VMs. Returns nothing once Masakari has been
  * notified, because the timeline then shows the real result.
  */
-async function readPlacements(
+async function readPlacementsText(
 	host: string,
 	world: World,
 	{ diagnostics, config }: OperatorContext,
@@ -305,16 +315,16 @@ async function run(call: Call): Promise<CommandResult> {
 	});
 	const name = requireOneArgument(positionals, 'HOST');
 	const operator = await call.open(call, values);
-	const changes = parseVector(values.if ?? [], operator.settings);
+	const assumedHealth = parseHealthVector(values.if ?? [], operator.settings);
 	const world = await observeWithMasakari(operator);
 	const faults = notifierFaults(masakariFindings(world, operator));
 	const host = findHost(name, knownHosts(world));
 	const [currentPlan, placements] = await Promise.all([
 		withVms(world, operator, world.vms, [host]).then(plan),
-		readPlacements(host, world, operator),
+		readPlacementsText(host, world, operator),
 	]);
 	const outages = sectionText('Last outages:', outagesText(host, currentPlan.world.stored));
-	const decision = decisionText(host, changes, currentPlan, faults, operator.config.kvPrefix);
+	const decision = decisionText(host, assumedHealth, currentPlan, faults, operator.config.kvPrefix);
 	return { text: [decision, ...placements, ...outages].join('\n\n') };
 }
 

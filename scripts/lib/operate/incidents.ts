@@ -39,7 +39,7 @@ import {
 	requireOneArgument,
 } from '../cli/command.ts';
 import { findHost, hostsInKv } from '../cli/host-arguments.ts';
-import { type OperatorContext, updateValue, withDryRunKv } from '../cli/operator.ts';
+import { type OperatorContext, updateKvValue, withDryRunKv } from '../cli/operator.ts';
 
 /** Returns why a host must not be forgotten, or null if it may be. */
 function reasonNotToForget(host: string, world: World): string | null {
@@ -59,7 +59,7 @@ function reasonNotToForget(host: string, world: World): string | null {
  * null if there is none.
  */
 const markIncidentForgotten = (host: string, forgotten: Statement, operator: OperatorContext) =>
-	updateValue(
+	updateKvValue(
 		operator,
 		`hosts/${keyOf(host)}`,
 		parseIncident,
@@ -79,13 +79,13 @@ async function forgetEverywhere(
 	const key = keyOf(host);
 	const openIncident = await markIncidentForgotten(host, forgotten, operator);
 	for (const network of Object.keys(snapshots)) {
-		await updateValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
+		await updateKvValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
 			const next = snapshot && forgetHost(snapshot, host);
 			return snapshot && next && isSameJson(snapshot, next) ? snapshot : next;
 		});
 	}
 	for (const folder of ['maintenance', 'recover']) {
-		await updateValue(operator, `${folder}/${key}`, parseHostOverride, () => null);
+		await updateKvValue(operator, `${folder}/${key}`, parseHostOverride, () => null);
 	}
 	return openIncident;
 }
@@ -112,7 +112,7 @@ async function forgetOnNetwork(
 			`${host} is ${vector[network]} on ${network}, not gone: nothing to forget`,
 		);
 	}
-	await updateValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
+	await updateKvValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
 		return snapshot && { ...forgetHost(snapshot, host), maintenance: snapshot.maintenance };
 	});
 	const others = networks.filter((other) => other !== network);
@@ -137,7 +137,7 @@ async function forgetOnNetwork(
 }
 
 /** Makes probes use a host's new address, although another machine still answers at the old one. */
-async function forgetAddress(
+async function forgetOldAddress(
 	host: string,
 	onlyNetwork: string | undefined,
 	world: World,
@@ -146,7 +146,7 @@ async function forgetAddress(
 	const lines: string[] = [];
 	for (const { network, address, moved_to } of addressChanges(host, world)) {
 		if (moved_to === null || network !== (onlyNetwork ?? network)) continue;
-		await updateValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
+		await updateKvValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
 			return snapshot && withoutOldAddress(snapshot, host, moved_to);
 		});
 		lines.push(`${network}: ${host} is at ${moved_to}, and ${address} is forgotten.`);
@@ -172,7 +172,8 @@ async function runForget(call: Call): Promise<CommandResult> {
 	const { stored } = world;
 	const host = findHost(name, hostsInKv(stored));
 	printResolvedHosts([host], why, call);
-	if (values.address) return { text: await forgetAddress(host, values.network, world, operator) };
+	if (values.address)
+		return { text: await forgetOldAddress(host, values.network, world, operator) };
 	if (values.network !== undefined) {
 		return { text: await forgetOnNetwork(values.network, host, stored, forgotten, operator) };
 	}
@@ -222,8 +223,10 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 	const acknowledged = createOverride(operator, call.env, why);
 	const [stored, now] = [await readStored(operator), acknowledged.at];
 	const host = findHost(name, hostsInKv(stored));
-	const stopped = unreportedPowerOffs({ stored, now }).filter(({ needsPerson }) => needsPerson);
-	const closedWithProblem = [...returnedProblems({ stored, now }), ...stopped].filter(
+	const poweredOffAndBack = unreportedPowerOffs({ stored, now }).filter(
+		({ needsPerson }) => needsPerson,
+	);
+	const closedWithProblem = [...returnedProblems({ stored, now }), ...poweredOffAndBack].filter(
 		(other) => other.host === host,
 	);
 	for (const { key } of closedWithProblem) {
@@ -231,15 +234,15 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 	}
 	if (closedWithProblem.length > 0 && !stored.incidents[host])
 		return { text: 'Acknowledged: the alert ends.' };
-	const hasFailedAgain = await mayHaveFailedAgain(host, operator);
-	const openIncident = await updateValue(
+	const isPossiblyFailedAgain = await mayHaveFailedAgain(host, operator);
+	const openIncident = await updateKvValue(
 		operator,
 		`hosts/${keyOf(host)}`,
 		parseIncident,
 		(incident) => {
 			if (
 				!incident ||
-				hasFailedAgain ||
+				isPossiblyFailedAgain ||
 				recoveryProblem(incident, now) ||
 				stillSendsHeartbeats(incident)
 			) {

@@ -12,10 +12,15 @@ import { healthText } from '../../../handlers/lib/messages/text.ts';
 import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
 import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
-import { type Call, type Command, parseOptionsWithReason, parseReason } from '../cli/command.ts';
-import { findHosts, knownHosts } from '../cli/host-arguments.ts';
-import { explain, parseVector } from './explain.ts';
-import { recoverHosts } from './recover.ts';
+import {
+	type Call,
+	type Command,
+	parseOptionsWithReason,
+	parseRequiredReason,
+} from '../cli/command.ts';
+import { knownHosts, resolveHosts } from '../cli/host-arguments.ts';
+import { explain, parseHealthVector } from './explain.ts';
+import { requestRecovery } from './recover.ts';
 
 /**
  * Whether `approve` may release this host. It only ever applied to hosts held by the storm gate.
@@ -41,15 +46,15 @@ async function runApprove(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptionsWithReason(call.argv, options, { takesHosts });
 	if (takesHosts !== positionals.length > 0) throw new UsageError('expected either HOST or --all');
 	if (positionals.some(isPattern)) throw new UsageError('expected names or --all, and no pattern');
-	const why = parseReason(values.reason);
+	const why = parseRequiredReason(values.reason);
 	const currentPlan = plan(await observeWithMasakari(await call.open(call, values)));
 	const known = knownHosts(currentPlan.world);
-	const requested = values.all ? heldByStormGate(currentPlan) : findHosts(positionals, known);
+	const requested = values.all ? heldByStormGate(currentPlan) : resolveHosts(positionals, known);
 	const approved = requested.filter((host) => mayApprove(host, currentPlan));
 	const notApproved = requested.filter((host) => !approved.includes(host));
 	const lines = [
 		...(requested.length === 0 ? ['No host is held because it fell together with others.'] : []),
-		...(approved.length > 0 ? [await recoverHosts(approved, why, call, values)] : []),
+		...(approved.length > 0 ? [await requestRecovery(approved, why, call, values)] : []),
 		...notApproved.map(
 			(host) => `${host}: no approval would have it recovered: hostmonitor explain ${host}`,
 		),
@@ -91,7 +96,7 @@ async function runSimulate(call: Call): Promise<CommandResult> {
 	}
 	const { settings } = await loadConfig(configPath(values.config, call.env));
 	const allUp = settings.networks.map((network) => `${network}=up`);
-	const vector = parseVector([...allUp, ...positionals], settings);
+	const vector = parseHealthVector([...allUp, ...positionals], settings);
 	const verdict = decideVerdict(settings.matrix, vector);
 	return { text: `vector   ${healthText(vector)}\nverdict  ${verdict}\n${renameNotice}` };
 }

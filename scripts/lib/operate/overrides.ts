@@ -18,16 +18,21 @@ import {
 	type Call,
 	type Command,
 	createOverride,
+	operatorUserName,
 	parseDurationOption,
 	parseOptionsWithReason,
-	parseReason,
+	parseRequiredReason,
 	printResolvedHosts,
 	rejectArguments,
 	requireHosts,
-	userName,
 } from '../cli/command.ts';
-import { findHosts, hostsInKv, knownHosts } from '../cli/host-arguments.ts';
-import { type OperatorContext, putHold, updateValue, withDryRunKv } from '../cli/operator.ts';
+import { hostsInKv, knownHosts, resolveHosts } from '../cli/host-arguments.ts';
+import {
+	type OperatorContext,
+	updateKvValue,
+	withDryRunKv,
+	writePauseOrMaintenance,
+} from '../cli/operator.ts';
 import { untilText } from '../cli/tables.ts';
 import { remainingCapacityLines } from './capacity.ts';
 
@@ -72,7 +77,7 @@ const releaseOptionsHelp = [
  * if hosts would then be recovered immediately, the operator must confirm with `--yes`. Returns the
  * warning about those hosts, if any.
  */
-async function releaseHold(
+async function releaseHoldIfConfirmed(
 	operator: OperatorContext,
 	values: { readonly yes?: boolean | undefined; readonly 'dry-run'?: boolean | undefined },
 	removeHold: (operator: OperatorContext) => Promise<boolean>,
@@ -105,16 +110,16 @@ async function runPause(call: Call): Promise<CommandResult> {
 		positionals,
 		'a pause holds all hosts, and is written as --for 30m --reason "TEXT"',
 	);
-	const name = values.name ?? pauseNameOf(userName(call.env));
+	const name = values.name ?? pauseNameOf(operatorUserName(call.env));
 	if (name !== pauseNameOf(name)) {
 		throw new UsageError(`--name ${name}: expected up to 64 letters, digits, . _ -`);
 	}
-	const why = parseReason(values.reason);
+	const why = parseRequiredReason(values.reason);
 	const durationMs = parseDurationOption(values.for);
 	const operator = await call.open(call, values);
 	const override = createOverride(operator, call.env, why, durationMs);
 	let existing: PausesByName = {};
-	await putHold<Pauses>(operator, 'paused', parsePauses, (pauses) => {
+	await writePauseOrMaintenance<Pauses>(operator, 'paused', parsePauses, (pauses) => {
 		existing = activePauses(pauses, override.at);
 		return { version: 1, pauses: { ...existing, [name]: override } };
 	});
@@ -163,8 +168,8 @@ async function runResume(call: Call): Promise<CommandResult> {
 	rejectArguments(rest);
 	const operator = await call.open(call, values);
 	let [name, others]: [string | null, PausesByName] = [null, {}];
-	const warnings = await releaseHold(operator, values, async (target) => {
-		await updateValue<Pauses>(target, 'paused', parsePauses, (pauses) => {
+	const warnings = await releaseHoldIfConfirmed(operator, values, async (target) => {
+		await updateKvValue<Pauses>(target, 'paused', parsePauses, (pauses) => {
 			const all = activePauses(pauses, operator.clock.now());
 			name = choosePause(all, requestedName);
 			others = Object.fromEntries(Object.entries(all).filter(([other]) => other !== name));
@@ -192,7 +197,7 @@ export const resume: Command = {
 };
 
 /** Names the hosts that are still held by `consul maint`, which hostmonitor cannot end. */
-function consulMaintTexts(hosts: readonly string[], { snapshots }: Stored): string[] {
+function consulMaintenanceLines(hosts: readonly string[], { snapshots }: Stored): string[] {
 	return Object.entries(snapshots).flatMap(([network, { value }]) => {
 		const held = hosts.filter((host) => value.maintenance.includes(host));
 		if (held.length === 0) return [];
@@ -208,16 +213,16 @@ const readKnownHosts = async ({ readNetworks }: OperatorContext, stored: Stored)
 async function clearMaintenance(
 	hostArguments: readonly string[],
 	call: Call,
-	values: Parameters<Call['open']>[1] & Parameters<typeof releaseHold>[1],
+	values: Parameters<Call['open']>[1] & Parameters<typeof releaseHoldIfConfirmed>[1],
 ): Promise<CommandResult> {
 	const operator = await call.open(call, values);
 	const stored = await readStored(operator);
 	const known = await readKnownHosts(operator, stored);
-	const hosts = findHosts(hostArguments, new Set([...known, ...hostsInKv(stored)]));
+	const hosts = resolveHosts(hostArguments, new Set([...known, ...hostsInKv(stored)]));
 	const cleared = new Set<string>();
-	const warnings = await releaseHold(operator, values, async (target) => {
+	const warnings = await releaseHoldIfConfirmed(operator, values, async (target) => {
 		for (const host of hosts) {
-			await updateValue(target, `maintenance/${keyOf(host)}`, parseHostOverride, (before) => {
+			await updateKvValue(target, `maintenance/${keyOf(host)}`, parseHostOverride, (before) => {
 				if (before) cleared.add(host);
 				return null;
 			});
@@ -228,7 +233,7 @@ async function clearMaintenance(
 		cleared.size > 0
 			? `No longer in maintenance: ${nameListText([...cleared])}.`
 			: `Not in maintenance: ${nameListText(hosts)}.`;
-	return { text: [text, ...consulMaintTexts(hosts, stored), ...warnings].join('\n') };
+	return { text: [text, ...consulMaintenanceLines(hosts, stored), ...warnings].join('\n') };
 }
 
 async function runMaintenance(call: Call): Promise<CommandResult> {
@@ -258,17 +263,17 @@ async function runMaintenance(call: Call): Promise<CommandResult> {
 		);
 	if (values.clear) return clearMaintenance(hostArguments, call, values);
 
-	const why = parseReason(values.reason);
+	const why = parseRequiredReason(values.reason);
 	const durationMs = parseDurationOption(values.for);
 	const operator = await call.open(call, values);
 	const override = createOverride(operator, call.env, why, durationMs);
 	const stored = await readStored(operator);
 	const known = await readKnownHosts(operator, stored);
-	const hosts = findHosts(hostArguments, known, { mayBeNew: values.force });
+	const hosts = resolveHosts(hostArguments, known, { mayBeNew: values.force });
 	const unknown = hosts.filter((host) => !known.has(host));
 	printResolvedHosts(hosts, why, call);
 	for (const host of hosts) {
-		await putHold(operator, `maintenance/${keyOf(host)}`, parseHostOverride, () => {
+		await writePauseOrMaintenance(operator, `maintenance/${keyOf(host)}`, parseHostOverride, () => {
 			return { version: 1, ...override };
 		});
 	}

@@ -30,22 +30,23 @@ import {
 	type Command,
 	createOverride,
 	parseOptionsWithReason,
-	parseReason,
+	parseRequiredReason,
 	printResolvedHosts,
 	requireHosts,
 } from '../cli/command.ts';
-import { findHosts, knownHosts } from '../cli/host-arguments.ts';
-import { type OperatorContext, updateValue, withDryRunKv } from '../cli/operator.ts';
-import { diskLines } from './capacity.ts';
+import { knownHosts, resolveHosts } from '../cli/host-arguments.ts';
+import { type OperatorContext, updateKvValue, withDryRunKv } from '../cli/operator.ts';
+import { diskLossLines } from './capacity.ts';
 
 /**
  * Returns the networks on which the host is `unknown` to this controller, but up in the snapshot of
  * a network that another controller can read.
  */
 function networksUpElsewhere({ host, vector }: HostFacts, world: World): string[] {
+	// A view's `networks` holds each network's read error, or null if it was read.
 	const otherNetworkErrors = otherViews(world).map(([, { networks }]) => networks);
 	return Object.keys(vector).filter((network) => {
-		const isReadByOthers = otherNetworkErrors.some((networks) => networks[network] === null);
+		const isReadByOthers = otherNetworkErrors.some((errors) => errors[network] === null);
 		return (
 			vector[network] === 'unknown' &&
 			isReadByOthers &&
@@ -57,7 +58,11 @@ function networksUpElsewhere({ host, vector }: HostFacts, world: World): string[
 /**
  * Returns why a host must not be recovered despite the operator's request, or null if it may be.
  */
-function reasonToRefuse(facts: HostFacts, { view, world }: Plan, isOff = false): string | null {
+function reasonToRefuse(
+	facts: HostFacts,
+	{ view, world }: Plan,
+	{ hasIsOffOption = false } = {},
+): string | null {
 	const { host, name, vector, verdict, upDespiteConsul, incident } = facts;
 	if (incident?.state === 'notified') {
 		const { masakari_status = 'new', uuid } = incident;
@@ -69,7 +74,7 @@ function reasonToRefuse(facts: HostFacts, { view, world }: Plan, isOff = false):
 	if (verdict === 'none') {
 		return `${name} lives: ${healthText(vector, upDespiteConsul)}, and the matrix leaves it alone. ${advice}`;
 	}
-	const addressChange = isOff ? undefined : answeringOldAddress(facts, world);
+	const addressChange = hasIsOffOption ? undefined : answeringOldAddress(facts, world);
 	if (addressChange) {
 		const { text } = addressChangeFinding(facts, addressChange, world);
 		return `${text}. If you have seen that ${name} has no power, add --is-off`;
@@ -123,17 +128,21 @@ function diskLossWarning({ host, name }: HostFacts, world: World): string | null
  * Describes the next steps, and the longest time until Masakari is notified: the grace period, plus
  * 15 s for the next check to finish.
  */
-function nextStepsText({ vector }: HostFacts, settings: Settings, isOff: boolean): string {
-	const steps = {
+function nextStepsText(
+	{ vector }: HostFacts,
+	settings: Settings,
+	{ skipsFencing }: { readonly skipsFencing: boolean },
+): string {
+	const stepsByFencingMode = {
 		none: 'Masakari is told',
 		verify: 'its BMC is read, and then Masakari is told,',
 		off: 'it is powered off, and then Masakari is told,',
 	};
-	return `${steps[isOff ? 'none' : settings.fencing.mode]} within ${Math.ceil(gracePeriodMs(vector, settings) / 1000) + 15} s`;
+	return `${stepsByFencingMode[skipsFencing ? 'none' : settings.fencing.mode]} within ${Math.ceil(gracePeriodMs(vector, settings) / 1000) + 15} s`;
 }
 
 /** Describes what happens next to a host that has the override. */
-function outlookText(facts: HostFacts, currentPlan: Plan): string {
+function whatHappensNextText(facts: HostFacts, currentPlan: Plan): string {
 	const { host, name } = facts;
 	const { world } = currentPlan;
 	// Ignore the vote: the other controllers have not seen the override yet.
@@ -143,14 +152,14 @@ function outlookText(facts: HostFacts, currentPlan: Plan): string {
 	if (majorityDigest(world) !== world.digest) {
 		return `${name}: most controllers have another configuration than this one, and decide by theirs: compare what hostmonitor validate prints`;
 	}
-	return `${name}: ${nextStepsText(facts, world.settings, isDeclaredOff(facts, world))}`;
+	return `${name}: ${nextStepsText(facts, world.settings, { skipsFencing: isDeclaredOff(facts, world) })}`;
 }
 
 /**
  * Stores the override for all of these hosts, or for none if any is refused. Returns what happens
  * next to each.
  */
-export async function recoverHosts(
+export async function requestRecovery(
 	hostArguments: readonly string[],
 	why: string,
 	call: Call,
@@ -162,20 +171,20 @@ export async function recoverHosts(
 ): Promise<string> {
 	const operator = await call.open(call, values);
 	const observed = await observeWithMasakari(operator);
-	const hosts = findHosts(hostArguments, knownHosts(observed));
+	const hosts = resolveHosts(hostArguments, knownHosts(observed));
 	const override = createOverride(operator, call.env, why, timersMs.recoverLifetime);
 	const storeOverrides = async (target: OperatorContext) => {
 		for (const host of hosts) {
 			if (values['is-off']) {
 				const annotation = { version: 1, who: override.who, why, at: override.at } as const;
-				await updateValue(
+				await updateKvValue(
 					target,
 					annotationKey('said-off', host),
 					parseDeclaredOff,
 					() => annotation,
 				);
 			}
-			await updateValue(target, `recover/${keyOf(host)}`, parseHostOverride, () => ({
+			await updateKvValue(target, `recover/${keyOf(host)}`, parseHostOverride, () => ({
 				version: 1,
 				...override,
 			}));
@@ -187,7 +196,8 @@ export async function recoverHosts(
 	const currentPlan = plan(await observe(dryRun, observed));
 	const facts = hosts.flatMap((host) => currentPlan.hosts.get(host) ?? []);
 	const refusals = facts.flatMap(
-		(hostFacts) => reasonToRefuse(hostFacts, currentPlan, values['is-off']) ?? [],
+		(hostFacts) =>
+			reasonToRefuse(hostFacts, currentPlan, { hasIsOffOption: values['is-off'] ?? false }) ?? [],
 	);
 	if (values['is-off'] && refusals.length === 0) {
 		const signs = await Promise.all(
@@ -198,18 +208,20 @@ export async function recoverHosts(
 	if (refusals.length > 0) {
 		throw new InputError([...refusals, 'Nothing was changed.'].join('\n'));
 	}
-	const risks = facts.flatMap(
+	const duplicateVmWarnings = facts.flatMap(
 		(hostFacts) => duplicateVmWarning(hostFacts, operator.settings) ?? [],
 	);
-	const losses = facts.flatMap((hostFacts) => diskLossWarning(hostFacts, currentPlan.world) ?? []);
+	const diskLossWarnings = facts.flatMap(
+		(hostFacts) => diskLossWarning(hostFacts, currentPlan.world) ?? [],
+	);
 	const conditions = [
-		...(risks.length > 0 ? ['you know that no VM runs there'] : []),
-		...(losses.length > 0 ? ['those VMs may begin anew from their images'] : []),
+		...(duplicateVmWarnings.length > 0 ? ['you know that no VM runs there'] : []),
+		...(diskLossWarnings.length > 0 ? ['those VMs may begin anew from their images'] : []),
 	];
 	const isConfirmed = values.yes || values['dry-run'];
 	if (conditions.length > 0 && !isConfirmed) {
 		const advice = `Nothing was changed. If ${conditions.join(', and ')}, add --yes`;
-		throw new InputError([...risks, ...losses, advice].join('\n'));
+		throw new InputError([...duplicateVmWarnings, ...diskLossWarnings, advice].join('\n'));
 	}
 	if (hostArguments.some(isPattern) && !isConfirmed) {
 		throw new InputError(
@@ -218,8 +230,10 @@ export async function recoverHosts(
 	}
 	printResolvedHosts(hosts, why, call);
 	await storeOverrides(operator);
-	const disks = operator.config.vmDisks === 'local' ? diskLines('local') : losses;
-	return [...disks, ...facts.map((hostFacts) => outlookText(hostFacts, currentPlan))].join('\n');
+	const disks = operator.config.vmDisks === 'local' ? diskLossLines('local') : diskLossWarnings;
+	return [...disks, ...facts.map((hostFacts) => whatHappensNextText(hostFacts, currentPlan))].join(
+		'\n',
+	);
 }
 
 async function runRecover(call: Call): Promise<CommandResult> {
@@ -229,7 +243,7 @@ async function runRecover(call: Call): Promise<CommandResult> {
 		yes: { type: 'boolean' },
 	});
 	const names = requireHosts(positionals);
-	return { text: await recoverHosts(names, parseReason(values.reason), call, values) };
+	return { text: await requestRecovery(names, parseRequiredReason(values.reason), call, values) };
 }
 
 /** Opens the gates that only a person can open. */

@@ -11,7 +11,7 @@ import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
-import { updateValue } from '../cli/operator.ts';
+import { updateKvValue } from '../cli/operator.ts';
 
 /**
  * How long KV requests are retried. Another controller may just have rebooted, and the hub elects a
@@ -33,7 +33,7 @@ async function run(call: Call): Promise<CommandResult> {
 			const { incidents } = await readStored(operator);
 			if (isPowerOffCommitted(incidents[self]?.value))
 				return { text: `${self} is being recovered.` };
-			await updateValue(operator, `maintenance/${keyOf(self)}`, parseHostOverride, (current) =>
+			await updateKvValue(operator, `maintenance/${keyOf(self)}`, parseHostOverride, (current) =>
 				shutdownMaintenance(current, clock.now()),
 			);
 			return { text: `${self} is in maintenance until it is back.` };

@@ -41,7 +41,7 @@ type NetworkStatus = Readonly<
 interface HostStatus {
 	readonly vector: Vector;
 	readonly verdict: Verdict;
-	/** Whether any live controller considers the host failed. */
+	/** Whether any controller with a view in KV considers the host failed. */
 	readonly due: boolean;
 	/** For each gate that holds the host on any live controller, the reason. */
 	readonly held: HostState['held'];
@@ -62,15 +62,15 @@ interface Status {
 }
 
 /**
- * Builds the JSON status from KV. A network without a snapshot has empty lists. `masakari` holds
- * this controller's findings about Masakari.
+ * Builds the JSON status from KV. A network without a snapshot has empty lists. `extraFindings` are
+ * those that the plan does not contain: about Masakari, Nova's hosts and the events check.
  */
-export function composeStatus(
+export function composeJsonStatus(
 	currentPlan: Plan,
-	masakari: readonly Finding[],
+	extraFindings: readonly Finding[],
 	kvPrefix?: string,
 ): Status {
-	const { protection, findings } = decideOverview(currentPlan, masakari, kvPrefix);
+	const { protection, findings } = decideOverview(currentPlan, extraFindings, kvPrefix);
 	const { settings, stored } = currentPlan.world;
 	const views = Object.entries(stored.views).map(([name, { value }]) => [name, value] as const);
 	const snapshots = settings.networks.map((network) => {
@@ -141,9 +141,11 @@ function networksText({ settings, snapshots }: Plan['world']): string {
 function hasLessAccessThanChecks({ self, stored, reads, masakari }: Plan['world']): boolean {
 	const ownView = stored.views[self]?.value;
 	if (ownView === undefined) return false;
+	const checkReadErrors = ownView.networks;
 	const missesNetwork = Object.entries(reads).some(
-		([network, { ok }]) => !ok && ownView.networks[network] === null,
+		([network, { ok }]) => !ok && checkReadErrors[network] === null,
 	);
+	// `notifiers` has an entry only for a controller that cannot notify Masakari.
 	return missesNetwork || (masakari?.ok === false && !stored.notifiers[self]);
 }
 
@@ -164,13 +166,15 @@ function lastOutageLines({ history, held }: Stored): string[] {
  */
 export function statusText(
 	currentPlan: Plan,
-	masakari: readonly Finding[] = [],
-	showAll = false,
-	kvPrefix?: string,
+	extraFindings: readonly Finding[] = [],
+	{
+		showAll = false,
+		kvPrefix,
+	}: { readonly showAll?: boolean | undefined; readonly kvPrefix?: string } = {},
 ): string {
 	const { world } = currentPlan;
 	const { stored } = world;
-	const { protection, findings } = decideOverview(currentPlan, masakari, kvPrefix);
+	const { protection, findings } = decideOverview(currentPlan, extraFindings, kvPrefix);
 	const unprotected = [...protection.values()].filter((reason) => reason !== null);
 	const lines = problemLines(findings);
 	const hiddenCount = showAll ? 0 : Math.max(0, lines.length - maxProblemLines);
@@ -221,7 +225,7 @@ async function readStatusJson(operator: OperatorContext): Promise<CommandResult>
 	const { kvPrefix, vmDisks = null } = operator.config;
 	const capacity = operator.diagnostics?.readCapacityReport() ?? null;
 	const output = {
-		...composeStatus(plan(world), findings, kvPrefix),
+		...composeJsonStatus(plan(world), findings, kvPrefix),
 		room: capacity,
 		vm_disks: vmDisks,
 	};
@@ -246,7 +250,7 @@ async function readStatusText(call: Call, values: StatusOptions): Promise<string
 		const masakari = world.masakari.ok ? world.masakari : { ...world.masakari, error: 'see above' };
 		const { kvPrefix, vmDisks } = operator.config;
 		return [
-			statusText(plan({ ...world, masakari }), findings, values.all, kvPrefix),
+			statusText(plan({ ...world, masakari }), findings, { showAll: values.all, kvPrefix }),
 			...capacityLines(operator.diagnostics?.readCapacityReport() ?? null, vmDisks, world.now),
 		].join('\n');
 	} catch (error) {

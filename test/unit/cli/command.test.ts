@@ -7,13 +7,13 @@ import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import {
 	createOverride,
 	parseDurationOption,
-	parseReason,
+	parseRequiredReason,
 } from '../../../scripts/lib/cli/command.ts';
 
 test('a reason must be one line of text, because checks show it on one line', () => {
-	assert.equal(parseReason(' new disk\n'), 'new disk');
+	assert.equal(parseRequiredReason(' new disk\n'), 'new disk');
 	for (const reason of [undefined, ' ', 'a\nb', 'a\u001b[2J', 'x'.repeat(4097)]) {
-		assert.throws(() => parseReason(reason), UsageError);
+		assert.throws(() => parseRequiredReason(reason), UsageError);
 	}
 });
 

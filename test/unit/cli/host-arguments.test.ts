@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { InputError } from '../../../handlers/lib/errors.ts';
-import { findHosts, knownHosts, similarNames } from '../../../scripts/lib/cli/host-arguments.ts';
+import { knownHosts, resolveHosts, similarNames } from '../../../scripts/lib/cli/host-arguments.ts';
 import {
 	failedHostState,
 	incidentOf,
@@ -29,10 +29,10 @@ for (const [what, host, expected] of [
 }
 
 test('hosts are found in any case and by pattern, without duplicates', () => {
-	assert.deepEqual(findHosts(['Compute-2', 'compute-?'], known), ['compute-1', 'compute-2']);
-	assert.throws(() => findHosts(['compute-1', 'compute-3'], known), InputError);
-	assert.throws(() => findHosts(['constructor'], known), InputError);
-	assert.throws(() => findHosts(['rack-*'], known), InputError);
+	assert.deepEqual(resolveHosts(['Compute-2', 'compute-?'], known), ['compute-1', 'compute-2']);
+	assert.throws(() => resolveHosts(['compute-1', 'compute-3'], known), InputError);
+	assert.throws(() => resolveHosts(['constructor'], known), InputError);
+	assert.throws(() => resolveHosts(['rack-*'], known), InputError);
 });
 
 test('every host in KV or Masakari can be given as an argument', () => {

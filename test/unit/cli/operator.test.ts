@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
-import { updateValue, withDryRunKv } from '../../../scripts/lib/cli/operator.ts';
+import { updateKvValue, withDryRunKv } from '../../../scripts/lib/cli/operator.ts';
 import { operatorOf } from '../../fixtures/memory/operator.ts';
 import { createSandbox, putInKv } from '../../fixtures/memory/sandbox.ts';
 import { healthyHosts, overrideOf } from '../../fixtures/memory/world.ts';
@@ -14,9 +14,9 @@ test('changes in a dry run can be read back there, and do not reach the real KV'
 	putInKv(sandbox, 'maintenance/n1', overrideOf());
 	const before = sandbox.kv.readAll();
 	const dryRun = withDryRunKv(operatorOf(sandbox));
-	await updateValue(dryRun, 'maintenance/n1', parseHostOverride, () => null);
-	await updateValue(dryRun, 'maintenance/n2', parseHostOverride, () => overrideOf());
-	await updateValue(
+	await updateKvValue(dryRun, 'maintenance/n1', parseHostOverride, () => null);
+	await updateKvValue(dryRun, 'maintenance/n2', parseHostOverride, () => overrideOf());
+	await updateKvValue(
 		dryRun,
 		'maintenance/n2',
 		parseHostOverride,

@@ -6,11 +6,11 @@ import { test } from 'node:test';
 import { InputError } from '../../../handlers/lib/errors.ts';
 import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
 import { parseConfigFile } from '../../../handlers/lib/schema/files/config.ts';
-import { importConfig } from '../../../scripts/lib/configure/import.ts';
+import { convertMonitorsConfig } from '../../../scripts/lib/configure/import.ts';
 
 const file = '/etc/masakarimonitors/masakarimonitors.conf';
 const importText = (text: string) => {
-	const { text: yaml = '', error } = importConfig(file, text, (path) =>
+	const { text: yaml = '', error } = convertMonitorsConfig(file, text, (path) =>
 		path.endsWith('/matrix.yaml'),
 	);
 	return { yaml, error, keys: parseConfigFile(parseYaml('hostmonitor.yaml', yaml)) };
@@ -87,7 +87,7 @@ for (const [line, expected] of valueCases) {
 
 test('a syntax error is reported with its line number', () => {
 	assert.throws(
-		() => importConfig(resolve('x.conf'), '[host]\nwhat is this'),
+		() => convertMonitorsConfig(resolve('x.conf'), '[host]\nwhat is this'),
 		(error) => {
 			assert.ok(error instanceof InputError);
 			assert.match(error.message, /x\.conf:2: expected \[SECTION\]/);

@@ -8,9 +8,9 @@ import { test } from 'node:test';
 import type { Readable } from '../../../handlers/lib/model/health.ts';
 import type { ProbeResult } from '../../../handlers/lib/model/world.ts';
 import {
-	checkAddresses,
 	findAddressesOnWrongNetwork,
 	findMissingReachChecks,
+	findUnansweredAddresses,
 } from '../../../scripts/lib/configure/preflight.ts';
 import { summarizeFinding } from '../../fixtures/findings.ts';
 import { readingOf, settings } from '../../fixtures/memory/world.ts';
@@ -19,7 +19,7 @@ const interfaces = {
 	bond0: [{ address: '10.0.0.1', cidr: '10.0.0.1/24' }],
 	'bond0.100': [{ address: '10.1.0.1', cidr: '10.1.0.1/24' }],
 };
-const hostAt = (hostAddress: string): Readable => ({
+const readingWithHostAt = (hostAddress: string): Readable => ({
 	...readingOf({}),
 	nodes: new Map([['n1', { name: 'n1', health: 'up', address: hostAddress }]]),
 });
@@ -40,9 +40,12 @@ for (const [what, configuredInterface, ownAddress, hostAddress, expected] of [
 	test(`address findings when ${what}`, () => {
 		const ownAgent = { name: 'c1', address: ownAddress, interface: configuredInterface };
 		assert.deepEqual(
-			findAddressesOnWrongNetwork('storage', hostAt(hostAddress), ownAgent, interfaces).map(
-				summarizeFinding,
-			),
+			findAddressesOnWrongNetwork(
+				'storage',
+				readingWithHostAt(hostAddress),
+				ownAgent,
+				interfaces,
+			).map(summarizeFinding),
 			expected,
 		);
 	});
@@ -50,7 +53,11 @@ for (const [what, configuredInterface, ownAddress, hostAddress, expected] of [
 
 test('a host that is up is reported if it answers neither of two probes', async () => {
 	const checkWithProbeResults = (...results: ProbeResult[]) =>
-		checkAddresses('storage', hostAt('10.0.0.5'), async () => results.shift() ?? 'silent');
+		findUnansweredAddresses(
+			'storage',
+			readingWithHostAt('10.0.0.5'),
+			async () => results.shift() ?? 'silent',
+		);
 	assert.deepEqual(await checkWithProbeResults('silent', 'answered'), []);
 	assert.deepEqual((await checkWithProbeResults()).map(summarizeFinding), ['1 doors-silent']);
 });
@@ -59,9 +66,9 @@ test('a host that is up is reported if it lacks the checks of reaches.json, but 
 	const findingsFor = async (join: string[], hostsWithChecks: string[] | null) => {
 		const config = { settings, agents: { networks: { storage: { join } } } };
 		const read = async () => hostsWithChecks && new Map(hostsWithChecks.map((host) => [host, []]));
-		return (await findMissingReachChecks('management', hostAt('10.0.0.5'), config, read)).map(
-			summarizeFinding,
-		);
+		return (
+			await findMissingReachChecks('management', readingWithHostAt('10.0.0.5'), config, read)
+		).map(summarizeFinding);
 	};
 	assert.deepEqual(await findingsFor(['10.2.0.1'], ['n2']), ['1 reaches-missing']);
 	assert.deepEqual(await findingsFor(['10.2.0.1'], ['n1']), []);

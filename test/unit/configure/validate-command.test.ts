@@ -5,7 +5,7 @@ import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ConfigError } from '../../../handlers/lib/errors.ts';
-import { checkForceDown } from '../../../scripts/lib/configure/online-checks.ts';
+import { checkForceDownPermission } from '../../../scripts/lib/configure/online-checks.ts';
 import { dispatch } from '../../../scripts/lib/main.ts';
 import {
 	directory,
@@ -162,7 +162,7 @@ for (const [what, read, update, expected] of [
 ] as const) {
 	test(`validate --online names any missing permission if the user ${what}`, async () => {
 		const nova = { readService: async () => read, forceDown: async () => update };
-		const { passed: well, findings } = await checkForceDown(nova);
+		const { passed, findings } = await checkForceDownPermission(nova);
 		assert.deepEqual(
 			findings.map(
 				({ code, level, why }) =>
@@ -170,6 +170,6 @@ for (const [what, read, update, expected] of [
 			),
 			expected,
 		);
-		assert.equal(well.length, expected.length === 0 ? 1 : 0);
+		assert.equal(passed.length, expected.length === 0 ? 1 : 0);
 	});
 }

@@ -8,7 +8,7 @@ import { after, test } from 'node:test';
 import { execa } from 'execa';
 import { ConfigError } from '../../../handlers/lib/errors.ts';
 import { renderSite } from '../../../scripts/lib/install/agent-config.ts';
-import { nextCaStep } from '../../../scripts/lib/install/authorities.ts';
+import { readNextCaRotationStep } from '../../../scripts/lib/install/authorities.ts';
 import { dispatch } from '../../../scripts/lib/main.ts';
 import { consulBinary } from '../../harness/consul/agent.ts';
 
@@ -82,7 +82,7 @@ test('a CA rotation step that reached only one network is finished before the ne
 		await rotate();
 		replace(copy, storage);
 		await rotate();
-		assert.deepEqual([join(keys, 'management'), storage].map(nextCaStep), [next, next]);
+		assert.deepEqual([join(keys, 'management'), storage].map(readNextCaRotationStep), [next, next]);
 	}
 });
 

@@ -24,7 +24,7 @@ const installation: Installation = {
 		{ path: '/etc/hostmonitor/hostmonitor.yaml', content: 'mode: act\n' },
 	],
 	agents: [],
-	controllers: 3,
+	controllerCount: 3,
 };
 
 test('the installer is a valid shell script that writes each file verbatim', () => {

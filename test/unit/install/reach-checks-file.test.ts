@@ -8,7 +8,7 @@ import { settings } from '../../fixtures/memory/world.ts';
 /**
  * Returns the targets of one agent's reach checks, given the `join` list of the storage network.
  */
-function targets(
+function reachCheckTargets(
 	join: string[],
 	agentNetwork = 'tenant',
 	role: 'compute' | 'controller' = 'compute',
@@ -26,17 +26,17 @@ function targets(
 }
 
 test('a compute host connects to the gossip ports of two controllers, for any form of address in join', () => {
-	assert.deepEqual(targets(['10.2.0.1', 'c2:9321', 'c3']), ['10.2.0.1:8321', 'c2:9321']);
-	assert.deepEqual(targets(['fd00::1', '[fd00::1]:8321', '[fd00::2]']), [
+	assert.deepEqual(reachCheckTargets(['10.2.0.1', 'c2:9321', 'c3']), ['10.2.0.1:8321', 'c2:9321']);
+	assert.deepEqual(reachCheckTargets(['fd00::1', '[fd00::1]:8321', '[fd00::2]']), [
 		'[fd00::1]:8321',
 		'[fd00::2]:8321',
 	]);
-	assert.deepEqual(targets(['provider=os tag_key=consul']), []);
+	assert.deepEqual(reachCheckTargets(['provider=os tag_key=consul']), []);
 });
 
 test('the storage agent gets no reach checks, and a controller only if it is also a compute host', () => {
 	const join = ['c1', 'c2', 'c3'];
-	assert.deepEqual(targets(join, 'storage'), []);
-	assert.deepEqual(targets(join, 'tenant', 'controller'), []);
-	assert.equal(targets(join, 'tenant', 'controller', true).length, 3);
+	assert.deepEqual(reachCheckTargets(join, 'storage'), []);
+	assert.deepEqual(reachCheckTargets(join, 'tenant', 'controller'), []);
+	assert.equal(reachCheckTargets(join, 'tenant', 'controller', true).length, 3);
 });

@@ -204,9 +204,9 @@ test('a certificate that expires within a month is renewed by the same CA', asyn
 
 const agent: AgentInput = {
 	network: 'tenant',
-	position: 1,
+	networkIndex: 1,
 	httpAddr: 'http://127.0.0.1:8510',
-	controllers: 3,
+	controllerCount: 3,
 	version: null,
 };
 const parse = ({ content }: { content: string }) => JSON.parse(content);
@@ -254,10 +254,15 @@ test('autopilot does not remove a dead server that is also a compute host', () =
 });
 
 test('no two agents of a host use the same port', () => {
-	const ports = networks.flatMap((network, position) =>
+	const ports = networks.flatMap((network, networkIndex) =>
 		Object.values<number>(
 			parse(
-				renderServer({ ...agent, network, position, httpAddr: `http://127.0.0.1:85${position}0` }),
+				renderServer({
+					...agent,
+					network,
+					networkIndex,
+					httpAddr: `http://127.0.0.1:85${networkIndex}0`,
+				}),
 			).ports,
 		),
 	);

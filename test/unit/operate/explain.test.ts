@@ -5,7 +5,11 @@ import { test } from 'node:test';
 import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
 import { holdText, whatIfText } from '../../../handlers/lib/messages/holds.ts';
 import { vmsText, waitAdvice } from '../../../handlers/lib/messages/hosts.ts';
-import { decisionText, outagesText, parseVector } from '../../../scripts/lib/operate/explain.ts';
+import {
+	decisionText,
+	outagesText,
+	parseHealthVector,
+} from '../../../scripts/lib/operate/explain.ts';
 import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import { createSandbox, runOneCycle } from '../../fixtures/memory/sandbox.ts';
@@ -95,9 +99,15 @@ for (const [change, outcome] of [
 }
 
 test('--if accepts only configured networks and valid health values', () => {
-	assert.deepEqual(parseVector(['Storage=down'], settings), { storage: 'down' });
-	assert.throws(() => parseVector(['disk=down'], settings), /--if disk=down: expected NETWORK=/);
-	assert.throws(() => parseVector(['storage=dead'], settings), /expected storage= one of up, down/);
+	assert.deepEqual(parseHealthVector(['Storage=down'], settings), { storage: 'down' });
+	assert.throws(
+		() => parseHealthVector(['disk=down'], settings),
+		/--if disk=down: expected NETWORK=/,
+	);
+	assert.throws(
+		() => parseHealthVector(['storage=dead'], settings),
+		/expected storage= one of up, down/,
+	);
 });
 
 test('the last three outages are shown as timelines, the newest first', () => {

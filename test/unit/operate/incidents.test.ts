@@ -21,7 +21,7 @@ import { healthyHosts, notifiedIncidentOf, now, overrideOf } from '../../fixture
  * Returns a sandbox in which `storage` has this snapshot, and the other networks' snapshots are
  * empty.
  */
-function sandboxWith(storage: Partial<Snapshot>): Sandbox {
+function sandboxWithStorageSnapshot(storage: Partial<Snapshot>): Sandbox {
 	const sandbox = createSandbox(healthyHosts);
 	sandbox.unreadable = ['management', 'tenant', 'storage'];
 	putInKv(sandbox, 'networks/management', emptySnapshot);
@@ -35,14 +35,17 @@ for (const [state, expectedError] of [
 	['down', /n1 is down on storage, not gone\. .*: consul force-leave -prune n1$/],
 ] as const) {
 	test(`I4: a host that is ${state} on any network is not forgotten`, async () => {
-		const sandbox = sandboxWith({ [state]: { n1: '' } });
+		const sandbox = sandboxWithStorageSnapshot({ [state]: { n1: '' } });
 		await assert.rejects(runOperatorCommand(sandbox, 'forget', 'n1'), expectedError);
 	});
 }
 
 for (const state of ['left', 'vanished'] as const) {
 	test(`a host in the state ${state} is forgotten, together with its overrides`, async () => {
-		const sandbox = sandboxWith({ [state]: { n1: '', n2: '' }, maintenance: ['n1'] });
+		const sandbox = sandboxWithStorageSnapshot({
+			[state]: { n1: '', n2: '' },
+			maintenance: ['n1'],
+		});
 		putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -60));
 		putInKv(sandbox, 'maintenance/n1', overrideOf());
 		const output = await runOperatorCommand(sandbox, 'forget', 'N1', '--reason', 'scrapped');
@@ -122,7 +125,7 @@ test('a host that is forgotten on one network keeps its maintenance, and its inc
 });
 
 test('a host that is forgotten on one network keeps its incident while it is not up on the others', async () => {
-	const sandbox = sandboxWith({ vanished: { n1: '' } });
+	const sandbox = sandboxWithStorageSnapshot({ vanished: { n1: '' } });
 	putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -60));
 	assert.match(
 		await runOperatorCommand(sandbox, 'forget', 'n1', '--network', 'storage'),

@@ -17,13 +17,13 @@ import { healthyHosts } from '../../fixtures/memory/world.ts';
 const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-earlier-'));
 after(() => rmSync(dir, { recursive: true, force: true }));
 
-function fileWith(name: string, content: object): string {
+function writeTempFile(name: string, content: object): string {
 	writeFileSync(join(dir, name), JSON.stringify(content), { mode: 0o600 });
 	return join(dir, name);
 }
 
-const configWith = (keys: object = {}) =>
-	fileWith('hostmonitor.yaml', {
+const writeConfigWith = (keys: object = {}) =>
+	writeTempFile('hostmonitor.yaml', {
 		networks: { tenant: { http_addr: 'unix:///t.sock' }, storage: { http_addr: 'unix:///s.sock' } },
 		masakari: { endpoint: 'http://127.0.0.1:15868/v1', auth: 'none' },
 		...keys,
@@ -72,15 +72,15 @@ test('simulate explains a host, and without a host prints the verdict of the mat
 	assert.match(lines.pop() ?? '', /now called: hostmonitor explain/);
 	assert.equal(lines.join('\n'), explained);
 	assert.match(
-		await runOperatorCommand(sandbox, 'simulate', 'storage=down', '--config', configWith()),
+		await runOperatorCommand(sandbox, 'simulate', 'storage=down', '--config', writeConfigWith()),
 		/^vector {3}tenant up, storage down\nverdict {2}recovery\n/,
 	);
 });
 
 test('the storm limits of 0.1.0 never raise a current limit, and validate names each of them (I6)', async () => {
-	const defaults = await loadConfig(configWith());
+	const defaults = await loadConfig(writeConfigWith());
 	const storm = { max_hosts: 10, max_fraction: 0.25, calm: '60s' };
-	const file = configWith({ storm, fencing: { unproven: 'unknown' } });
+	const file = writeConfigWith({ storm, fencing: { unproven: 'unknown' } });
 	assert.equal((await loadConfig(file)).digest, defaults.digest);
 	const output = await runOperatorCommand(
 		createSandbox(healthyHosts),
@@ -90,9 +90,12 @@ test('the storm limits of 0.1.0 never raise a current limit, and validate names 
 	);
 	for (const key of [...Object.keys(storm), 'unproven'])
 		assert.ok(output.includes(`.${key}: `), key);
-	const strict = await loadConfig(configWith({ storm: { max_hosts: 1 } }));
+	const strict = await loadConfig(writeConfigWith({ storm: { max_hosts: 1 } }));
 	assert.deepEqual(strict.settings.storm, { atOnce: 1, perHour: 1 });
-	await assert.rejects(loadConfig(configWith({ storm: { max: 1 } })), /one of: at_once, per_hour$/);
+	await assert.rejects(
+		loadConfig(writeConfigWith({ storm: { max: 1 } })),
+		/one of: at_once, per_hour$/,
+	);
 });
 
 test('tenant is read as project, and a list of one region as that region', () => {
@@ -100,7 +103,7 @@ test('tenant is read as project, and a list of one region as that region', () =>
 	const cloudOf = (keys: object) =>
 		loadCloud('c', {
 			HOME: dir,
-			OS_CLIENT_CONFIG_FILE: fileWith('clouds.yaml', { clouds: { c: { auth, ...keys } } }),
+			OS_CLIENT_CONFIG_FILE: writeTempFile('clouds.yaml', { clouds: { c: { auth, ...keys } } }),
 		});
 	const legacy = cloudOf({ tenant_name: 'service', regions: ['two'] });
 	assert.deepEqual(legacy.cloud, cloudOf({ project_name: 'service', region_name: 'two' }).cloud);

@@ -82,7 +82,7 @@ test('a pause that another operator sets at the same moment is kept', async () =
 });
 
 /** Returns a sandbox in which n1 has been failed for a minute, and is held only by this key. */
-async function failedHostHeldBy(key: string, value: unknown): Promise<Sandbox> {
+async function sandboxWithFailedHostHeldBy(key: string, value: unknown): Promise<Sandbox> {
 	const sandbox = createSandbox({ ...healthyHosts, n1: 'down/down/down' });
 	putInKv(sandbox, key, value);
 	await runOneCycle(sandbox);
@@ -97,7 +97,7 @@ const holds = [
 for (const [command, key, value] of holds) {
 	const argv = command.split(' ');
 	test(`${command} names the hosts that would be recovered at once, and requires --yes`, async () => {
-		const sandbox = await failedHostHeldBy(key, value);
+		const sandbox = await sandboxWithFailedHostHeldBy(key, value);
 		const warning = /Dead hosts that are then recovered at once: n1\./;
 		await assert.rejects(runOperatorCommand(sandbox, ...argv), warning);
 		assert.match(await runOperatorCommand(sandbox, ...argv, '--dry-run'), warning);
@@ -110,7 +110,7 @@ for (const [command, key, value] of holds) {
 	});
 
 	test(`${command} needs no --yes for hosts that another gate holds`, async () => {
-		const sandbox = await failedHostHeldBy(key, value);
+		const sandbox = await sandboxWithFailedHostHeldBy(key, value);
 		sandbox.hosts = { ...sandbox.hosts, n2: 'down/down/down' };
 		await runOneCycle(sandbox);
 		assert.doesNotMatch(await runOperatorCommand(sandbox, ...argv), /recovered/);
@@ -118,7 +118,7 @@ for (const [command, key, value] of holds) {
 	});
 
 	test(`${command} warns if this controller cannot predict which hosts would be recovered`, async () => {
-		const sandbox = await failedHostHeldBy(key, value);
+		const sandbox = await sandboxWithFailedHostHeldBy(key, value);
 		sandbox.unreadable = ['storage'];
 		const warning = /may then be recovered at once: n1\. .*: storage cannot be read: no leader\./;
 		await assert.rejects(runOperatorCommand(sandbox, ...argv), warning);
@@ -205,7 +205,7 @@ for (const [command, key] of [
 	['maintenance n1', 'maintenance/n1'],
 ] as const) {
 	test(`${command} replaces a hold that does not parse, without releasing any host`, async () => {
-		const sandbox = await failedHostHeldBy(key, '{"version":1');
+		const sandbox = await sandboxWithFailedHostHeldBy(key, '{"version":1');
 		await runOperatorCommand(sandbox, ...command.split(' '), ...reasonOption);
 		assert.deepEqual(storedIn(sandbox).unreadable, []);
 		await runOneCycle(sandbox);

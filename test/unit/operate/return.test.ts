@@ -19,26 +19,30 @@ import { incidentIn, putInKv, storedIn } from '../../fixtures/memory/sandbox.ts'
 import { now, powerOffFencing } from '../../fixtures/memory/world.ts';
 
 /**
- * Returns a lab in which n1 failed, was powered off and recovered, and is up again. Masakari still
- * has it out of service.
+ * Returns a sandbox in which n1 failed, was powered off and recovered, and is up again. Masakari
+ * still has it out of service.
  */
-async function createRecoveredHost(): Promise<FencingSandbox> {
-	const lab = createFencingSandbox('down/down/down', {
+async function createSandboxWithRecoveredHost(): Promise<FencingSandbox> {
+	const sandbox = createFencingSandbox('down/down/down', {
 		fencing: { ...powerOffFencing, forceDown: true },
 	});
-	for (let i = 0; incidentIn(lab)?.state !== 'notified'; i++) {
+	for (let i = 0; incidentIn(sandbox)?.state !== 'notified'; i++) {
 		assert.ok(i < 20);
-		await lab.runCycles(1);
+		await sandbox.runCycles(1);
 	}
 	const disabledReason = 'Masakari detected host failed.';
-	lab.nova.service = lab.nova.service && { ...lab.nova.service, isEnabled: false, disabledReason };
-	lab.onMaintenance.add('n1');
-	lab.hosts = fourHealthyHosts;
-	for (let i = 0; incidentIn(lab); i++) {
+	sandbox.nova.service = sandbox.nova.service && {
+		...sandbox.nova.service,
+		isEnabled: false,
+		disabledReason,
+	};
+	sandbox.onMaintenance.add('n1');
+	sandbox.hosts = fourHealthyHosts;
+	for (let i = 0; incidentIn(sandbox); i++) {
 		assert.ok(i < 20);
-		await lab.runCycles(1);
+		await sandbox.runCycles(1);
 	}
-	return lab;
+	return sandbox;
 }
 
 /** Simulates a heartbeat from the host's nova-compute. */
@@ -47,89 +51,99 @@ function sendHeartbeat({ nova, open }: FencingSandbox): void {
 }
 
 test('a host that is back is returned to service, in Nova first, once the old copies of its VMs are gone', async () => {
-	const lab = await createRecoveredHost();
-	lab.nova.evacuations = [{ vm: 'vm-1', status: 'done', to: 'n2' }];
-	lab.after('readFacts', () => {
-		sendHeartbeat(lab);
-		lab.after('readFacts', () => {
+	const sandbox = await createSandboxWithRecoveredHost();
+	sandbox.nova.evacuations = [{ vm: 'vm-1', status: 'done', to: 'n2' }];
+	sandbox.after('readFacts', () => {
+		sendHeartbeat(sandbox);
+		sandbox.after('readFacts', () => {
 			assert.ok(
-				!lab.requests().includes('Nova: n1 back'),
+				!sandbox.requests().includes('Nova: n1 back'),
 				'the host is not enabled before its old copies are gone',
 			);
-			lab.nova.evacuations = [{ vm: 'vm-1', status: 'completed', to: 'n2' }];
+			sandbox.nova.evacuations = [{ vm: 'vm-1', status: 'completed', to: 'n2' }];
 		});
 	});
-	const output = await runOperatorCommand(lab, 'return', 'N1');
+	const output = await runOperatorCommand(sandbox, 'return', 'N1');
 	assert.equal(output, 'n1 is in service: it gets VMs, and is recovered.');
-	assert.deepEqual([lab.requests().at(-1), lab.onMaintenance.size], ['Nova: n1 back', 0]);
-	const { isEnabled, isForcedDown } = lab.nova.service ?? assert.fail();
+	assert.deepEqual([sandbox.requests().at(-1), sandbox.onMaintenance.size], ['Nova: n1 back', 0]);
+	const { isEnabled, isForcedDown } = sandbox.nova.service ?? assert.fail();
 	assert.deepEqual([isEnabled, isForcedDown], [true, false]);
-	const [closed] = Object.values(storedIn(lab).history);
+	const [closed] = Object.values(storedIn(sandbox).history);
 	assert.ok(closed?.value.served_at);
-	const before = lab.requests().length;
-	assert.equal(await runOperatorCommand(lab, 'return', 'n1'), output, 'and again, without harm');
-	assert.equal(lab.requests().length, before);
+	const before = sandbox.requests().length;
+	assert.equal(
+		await runOperatorCommand(sandbox, 'return', 'n1'),
+		output,
+		'and again, without harm',
+	);
+	assert.equal(sandbox.requests().length, before);
 });
 
 test('a host that is down is not returned, nor one that an operator has disabled', async () => {
-	const lab = await createRecoveredHost();
-	lab.nova.service = lab.nova.service && { ...lab.nova.service, disabledReason: 'bad memory' };
+	const sandbox = await createSandboxWithRecoveredHost();
+	sandbox.nova.service = sandbox.nova.service && {
+		...sandbox.nova.service,
+		disabledReason: 'bad memory',
+	};
 	await assert.rejects(
-		runOperatorCommand(lab, 'return', 'n1'),
+		runOperatorCommand(sandbox, 'return', 'n1'),
 		/n1 is not returned .* \(bad memory\)/,
 	);
-	lab.hosts = { ...fourHealthyHosts, n1: 'up/up/down' };
+	sandbox.hosts = { ...fourHealthyHosts, n1: 'up/up/down' };
 	await assert.rejects(
-		runOperatorCommand(lab, 'return', 'n1'),
+		runOperatorCommand(sandbox, 'return', 'n1'),
 		/n1 is not back: .* Start it first/,
 	);
-	assert.deepEqual([lab.onMaintenance.size, lab.requests().includes('Nova: n1 back')], [1, false]);
+	assert.deepEqual(
+		[sandbox.onMaintenance.size, sandbox.requests().includes('Nova: n1 back')],
+		[1, false],
+	);
 });
 
 test('return fails at once if Nova is not in the catalog', async () => {
-	const lab = await createRecoveredHost();
-	const context = lab.open();
+	const sandbox = await createSandboxWithRecoveredHost();
+	const context = sandbox.open();
 	const error = 'the catalog does not say where Nova is';
 	const readService = async () => ({ ok: false, error, status: 0 }) as const;
 	const nova = context.nova && { ...context.nova, readService };
-	Object.assign(lab, { open: () => ({ ...context, nova }) });
+	Object.assign(sandbox, { open: () => ({ ...context, nova }) });
 	await assert.rejects(
-		runOperatorCommand(lab, 'return', 'n1'),
+		runOperatorCommand(sandbox, 'return', 'n1'),
 		/n1 is not returned .*does not say where/,
 	);
 });
 
 test('a host whose nova-compute sends no heartbeat is not returned, and the command finally reports why', async () => {
-	const lab = await createRecoveredHost();
-	lab.advanceSeconds(120);
+	const sandbox = await createSandboxWithRecoveredHost();
+	sandbox.advanceSeconds(120);
 	await assert.rejects(
-		runOperatorCommand(lab, 'return', 'n1'),
+		runOperatorCommand(sandbox, 'return', 'n1'),
 		literalPattern(`not in service yet: ${reasons.noComputeHeartbeat}`),
 	);
-	assert.equal(lab.onMaintenance.size, 1);
+	assert.equal(sandbox.onMaintenance.size, 1);
 });
 
 test('with return_to_service: auto a host is returned after ten healthy minutes, or the check reports why not', async () => {
-	const lab = await createRecoveredHost();
+	const sandbox = await createSandboxWithRecoveredHost();
 	const hosts = async () => {
-		const facts = await lab.open().masakari.readFacts(lab.open().clock.now);
+		const facts = await sandbox.open().masakari.readFacts(sandbox.open().clock.now);
 		return facts.ok ? [...facts.hosts.values()] : assert.fail();
 	};
 	const check = async () => {
-		sendHeartbeat(lab);
-		return await autoReturnHosts(await hosts(), storedIn(lab), lab.open());
+		sendHeartbeat(sandbox);
+		return await autoReturnHosts(await hosts(), storedIn(sandbox), sandbox.open());
 	};
-	await lab.runCycles(30);
-	assert.deepEqual([await check(), lab.onMaintenance.size], [[], 1]);
-	await lab.runCycles(35);
-	lab.nova.evacuations = [{ vm: 'vm-1', status: 'done', to: 'n2' }];
+	await sandbox.runCycles(30);
+	assert.deepEqual([await check(), sandbox.onMaintenance.size], [[], 1]);
+	await sandbox.runCycles(35);
+	sandbox.nova.evacuations = [{ vm: 'vm-1', status: 'done', to: 'n2' }];
 	const [found] = await check();
 	assert.deepEqual(found, finding('return-waits', 1, { name: 'n1', error: reasons.oldCopies(1) }));
-	lab.nova.evacuations = [];
-	assert.deepEqual([await check(), lab.onMaintenance.size], [[], 0]);
-	lab.onMaintenance.add('n1');
+	sandbox.nova.evacuations = [];
+	assert.deepEqual([await check(), sandbox.onMaintenance.size], [[], 0]);
+	sandbox.onMaintenance.add('n1');
 	assert.deepEqual(
-		[await check(), lab.onMaintenance.size],
+		[await check(), sandbox.onMaintenance.size],
 		[[], 1],
 		'a maintenance set by an operator is kept',
 	);
@@ -137,11 +151,11 @@ test('with return_to_service: auto a host is returned after ten healthy minutes,
 
 for (const baseline of ['missing', 'from an earlier outage']) {
 	test(`only an operator can return a host whose baseline is ${baseline}, and gets a warning`, async () => {
-		const lab = await createRecoveredHost();
-		await lab.runCycles(65);
-		sendHeartbeat(lab);
-		putInKv(lab, 'before/n1/', { version: 1, at: now - 3_600_000 });
-		const current = storedIn(lab);
+		const sandbox = await createSandboxWithRecoveredHost();
+		await sandbox.runCycles(65);
+		sendHeartbeat(sandbox);
+		putInKv(sandbox, 'before/n1/', { version: 1, at: now - 3_600_000 });
+		const current = storedIn(sandbox);
 		const stored =
 			baseline === 'missing'
 				? { ...current, annotations: { ...current.annotations, before: {} } }
@@ -153,24 +167,27 @@ for (const baseline of ['missing', 'from an earlier outage']) {
 			segment: 's',
 			segment_enabled: true,
 		};
-		assert.deepEqual(await autoReturnHosts([host], stored, lab.open()), [
+		assert.deepEqual(await autoReturnHosts([host], stored, sandbox.open()), [
 			finding('return-waits', 1, { name: 'n1', error: reasons.baselineUnknown('n1') }),
 		]);
-		assert.equal(lab.nova.service?.isEnabled, false);
+		assert.equal(sandbox.nova.service?.isEnabled, false);
 		const messages: string[] = [];
-		await returnToService(host, stored, lab.open(), (text) => messages.push(text), 'person');
-		assert.equal(lab.nova.service?.isEnabled, true);
+		await returnToService(host, stored, sandbox.open(), (text) => messages.push(text), 'person');
+		assert.equal(sandbox.nova.service?.isEnabled, true);
 		assert.ok(messages.includes(reasons.enabledWithoutBaseline('n1')), messages.join());
 	});
 }
 
 test('with a custom service_disable_reason, the refusal names that setting and the commands that return the host', async () => {
-	const lab = await createRecoveredHost();
-	lab.nova.service = lab.nova.service && { ...lab.nova.service, disabledReason: 'HA: host failed' };
+	const sandbox = await createSandboxWithRecoveredHost();
+	sandbox.nova.service = sandbox.nova.service && {
+		...sandbox.nova.service,
+		disabledReason: 'HA: host failed',
+	};
 	const advice = /service_disable_reason.* --enable n1 nova-compute, and hostmonitor return n1$/;
-	await assert.rejects(runOperatorCommand(lab, 'return', 'n1'), advice);
-	lab.nova.service = lab.nova.service && { ...lab.nova.service, isEnabled: true };
-	sendHeartbeat(lab);
-	await runOperatorCommand(lab, 'return', 'n1');
-	assert.deepEqual([lab.nova.service?.isForcedDown, lab.onMaintenance.size], [false, 0]);
+	await assert.rejects(runOperatorCommand(sandbox, 'return', 'n1'), advice);
+	sandbox.nova.service = sandbox.nova.service && { ...sandbox.nova.service, isEnabled: true };
+	sendHeartbeat(sandbox);
+	await runOperatorCommand(sandbox, 'return', 'n1');
+	assert.deepEqual([sandbox.nova.service?.isForcedDown, sandbox.onMaintenance.size], [false, 0]);
 });

@@ -10,7 +10,7 @@ import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import type { View } from '../../../handlers/lib/model/kv.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
-import { composeStatus, statusText } from '../../../scripts/lib/operate/status.ts';
+import { composeJsonStatus, statusText } from '../../../scripts/lib/operate/status.ts';
 import { literalPattern } from '../../fixtures/findings.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import {
@@ -66,7 +66,7 @@ test('status --json has exactly the shape that other tools rely on', () => {
 		fix: null,
 		text: fault.text,
 	};
-	const { findings, ...status } = composeStatus(currentPlan, [fault]);
+	const { findings, ...status } = composeJsonStatus(currentPlan, [fault]);
 	assert.deepEqual(findings[0], expectedFinding);
 	assert.deepEqual(status, {
 		protection: { n1: { reason: 'notifiers', ...expectedFinding } },
@@ -102,16 +102,17 @@ test('I8: status --json names the values that it cannot parse, after the rest of
 const healthyView = viewOf({ hosts: healthyHosts });
 const controllers = Object.fromEntries(servers.map((name) => [name, healthyView]));
 /** Returns the text of `status`, including the findings about Masakari. */
-function textOf(currentPlan: Plan, showAll = false): string {
+function statusTextOfPlan(currentPlan: Plan, { showAll = false } = {}): string {
 	const { world } = currentPlan;
 	const found = world.masakari ? decideMasakariFindings(world, world.masakari, null) : [];
-	return statusText(currentPlan, found, showAll);
+	return statusText(currentPlan, found, { showAll });
 }
-const statusOf = (given: WorldSpec, views = controllers) => textOf(planAfter(60, given, views));
+const statusTextAfterOneMinute = (spec: WorldSpec, views = controllers) =>
+	statusTextOfPlan(planAfter(60, spec, views));
 
 test('a healthy cloud is shown in a few short lines', () => {
 	assert.equal(
-		statusOf({}),
+		statusTextAfterOneMinute({}),
 		`23 of 23 hosts are protected.
 
             up  down  left  vanished  unknown
@@ -123,11 +124,15 @@ controllers: c1, c2, c3, c4, c5, c9`,
 });
 
 test('every host that is not protected is named, with the reason and the command', () => {
-	const given: WorldSpec = {
+	const spec: WorldSpec = {
 		...healthyExcept({ n1: 'down/down/down', n2: 'up/up/absent', n3: 'left/left/left' }),
 		kv: { maintenance: { w001: overrideOf(), w002: overrideOf(), w003: overrideOf() } },
 	};
-	const text = statusOf(given, { ...controllers, c2: viewOf(given), c3: viewOf(given) });
+	const text = statusTextAfterOneMinute(spec, {
+		...controllers,
+		c2: viewOf(spec),
+		c3: viewOf(spec),
+	});
 	assert.match(text, /^17 of 23 hosts are protected\.\n/);
 	for (const line of [
 		linePattern('segment-host-unseen', 1, 'n2'),
@@ -141,7 +146,7 @@ test('every host that is not protected is named, with the reason and the command
 
 test('a pause is shown once, not once for each host', () => {
 	const { version: _, ...pause } = overrideOf();
-	const text = statusOf({ kv: { pauses: { night: pause } } });
+	const text = statusTextAfterOneMinute({ kv: { pauses: { night: pause } } });
 	assert.match(text, /^0 of 23 hosts are protected\.\nwarning: .* \[paused\]\n\n/);
 });
 
@@ -149,7 +154,10 @@ test('status names other controllers that have no view, cannot read a network, o
 	const stands_back = { until: 9999, reason: 'Masakari does not answer' };
 	const networks = { ...healthyView.networks, storage: 'no leader' };
 	const { c3: _, ...others } = controllers;
-	const text = statusOf({}, { ...others, c2: { ...healthyView, networks, stands_back } });
+	const text = statusTextAfterOneMinute(
+		{},
+		{ ...others, c2: { ...healthyView, networks, stands_back } },
+	);
 	assert.match(text, linePattern('controller-silent', 1, 'c3'));
 	assert.match(text, linePattern('network-unreadable', 1, 'c2'));
 	assert.match(text, linePattern('stands-back', 1, 'c2'));
@@ -179,16 +187,19 @@ test('the status of a thousand hosts fits on a screen when a whole switch is dea
 });
 
 test('lines that do not fit are counted, and --all shows them', () => {
-	const given = { hosts: withSameHealth(hostNames(30), 'up/up/up') };
-	const currentPlan = planAfter(10, given, controllers);
+	const spec = { hosts: withSameHealth(hostNames(30), 'up/up/up') };
+	const currentPlan = planAfter(10, spec, controllers);
 	const masakari = masakariOf(hostNames(30));
 	const known = [...masakari.hosts].map(([host, entry], i) => {
 		return [host, { ...entry, segment: `rack ${i}`, segment_enabled: false }] as const;
 	});
 	const disabled = { ...currentPlan.world, masakari: { ...masakari, hosts: new Map(known) } };
-	const text = textOf({ ...currentPlan, world: disabled });
+	const text = statusTextOfPlan({ ...currentPlan, world: disabled });
 	assert.match(text, /^18 more lines: hostmonitor status --all$/m);
-	assert.doesNotMatch(textOf({ ...currentPlan, world: disabled }, true), /more lines/);
+	assert.doesNotMatch(
+		statusTextOfPlan({ ...currentPlan, world: disabled }, { showAll: true }),
+		/more lines/,
+	);
 });
 
 test('without the hub, the first line states that protection is unknown', async () => {
