@@ -9,11 +9,11 @@
 import { hostname } from 'node:os';
 import {
 	outboxKey,
+	queueAndSendEvents,
 	queueInKv,
 	queueOnDisk,
 	readEventVms,
 	type Sender,
-	sendEvents,
 } from '../handlers/lib/act/send-events.ts';
 import { type Context, openContext } from '../handlers/lib/context.ts';
 import { plan } from '../handlers/lib/decide/plan.ts';
@@ -41,35 +41,35 @@ const limits = { lastPostSeconds: 0, fenceDeadlineSeconds: 0, masakariMs: 4000 }
  * The event program is not started later than this into the run, so that the deadline never
  * interrupts it.
  */
-const lastStartSeconds = 40;
+const lastProgramStartSeconds = 40;
 
-const inputOf = (...triggers: EventTrigger[]): EventObservation => ({
+const observationOf = (...triggers: EventTrigger[]): EventObservation => ({
 	triggers,
 	isBack: () => false,
 });
 
-interface Observation {
+interface ObservedContext {
 	readonly context: Context;
 	readonly world: World;
 }
 
-async function openAndObserve(run: Run): Promise<Observation> {
+async function openAndObserve(run: Run): Promise<ObservedContext> {
 	const context = await openContext(run, limits);
 	const world = await observe(context);
-	// If this controller has a notifier fault, the cause may be its clock. Then Masakari is read for
-	// its time.
+	// If this controller has stored a fault that keeps it from notifying, the cause may be its clock.
+	// Then Masakari is read, to take the time from there.
 	const needsMasakariTime = world.masakari === null && world.stored.notifiers[context.self];
 	return { context, world: needsMasakariTime ? await observeWithMasakari(context) : world };
 }
 
-function senderOf(program: readonly string[], run: Run, observation?: Observation): Sender {
+function senderOf(program: readonly string[], run: Run, observed?: ObservedContext): Sender {
 	return {
-		self: observation?.context.self ?? hostname(),
-		now: () => Math.round(wallTime(Date.now(), observation?.world.masakari ?? null)),
-		hasTime: () => process.uptime() < lastStartSeconds,
+		self: observed?.context.self ?? hostname(),
+		now: () => Math.round(wallTime(Date.now(), observed?.world.masakari ?? null)),
+		hasTimeToSend: () => process.uptime() < lastProgramStartSeconds,
 		send: async (event) => {
-			const vms = observation
-				? await readEventVms(event, observation.world, observation.context.nova)
+			const vms = observed
+				? await readEventVms(event, observed.world, observed.context.nova)
 				: null;
 			const options = { ...run, timeoutMs: eventLimits.programTimeoutMs };
 			const error = await runEventProgram(program, eventInput(event, vms), options);
@@ -85,17 +85,21 @@ async function check(run: Run): Promise<CheckResult> {
 	if (!eventProgram) return { exit: 0, text: passingTexts.noEvents };
 	const findings: Finding[] = [];
 	let sender = senderOf(eventProgram, run);
-	let input = inputOf();
+	let eventObservation = observationOf();
 	try {
-		const observation = await openAndObserve(run);
-		sender = senderOf(eventProgram, run, observation);
-		input = decideTriggers(plan(observation.world), kvPrefix);
+		const observed = await openAndObserve(run);
+		sender = senderOf(eventProgram, run, observed);
+		eventObservation = decideTriggers(plan(observed.world), kvPrefix);
 		findings.push(
 			...unsentEventFindings(
-				await sendEvents(queueInKv(observation.context.uninterruptibleKv), input, sender),
+				await queueAndSendEvents(
+					queueInKv(observed.context.uninterruptibleKv),
+					eventObservation,
+					sender,
+				),
 			),
 		);
-		input = inputOf();
+		eventObservation = observationOf();
 	} catch (error) {
 		if (error instanceof ValueError && error.key === outboxKey) {
 			// A malformed outbox is never overwritten (I8). Until it is repaired, each controller sends
@@ -107,10 +111,14 @@ async function check(run: Run): Promise<CheckResult> {
 		} else {
 			const failed = finding('hub-unreadable', 2, { error: messageOf(error) });
 			findings.push(failed);
-			input = inputOf(monitorFailingTrigger(failed));
+			eventObservation = observationOf(monitorFailingTrigger(failed));
 		}
 	}
-	findings.push(...unsentEventFindings(await sendEvents(queueOnDisk(cacheDir), input, sender)));
+	findings.push(
+		...unsentEventFindings(
+			await queueAndSendEvents(queueOnDisk(cacheDir), eventObservation, sender),
+		),
+	);
 	return { findings, ...checkOutput(findings, passingTexts.events, 'journalctl -t hostmonitor') };
 }
 

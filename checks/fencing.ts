@@ -25,7 +25,7 @@ import {
 } from '../handlers/lib/report/fencing-check.ts';
 import { finding } from '../handlers/lib/report/findings.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
-import { readStored, recordBmcs } from '../handlers/lib/store.ts';
+import { readStored, updateBmcFaults } from '../handlers/lib/store.ts';
 
 const limits = { lastPostSeconds: 0, fenceDeadlineSeconds: 70, masakariMs: 0 };
 /** The part of `fenceDeadlineSeconds` that is certain to be left when the readings begin. */
@@ -34,12 +34,12 @@ const readBudgetMs = 55_000;
  * A BMC can report a change before the networks detect it. If they disagree, the networks are read
  * again after this time.
  */
-const readAgainMs = 30_000;
+const recheckDelayMs = 30_000;
 /**
  * The longest time between two runs: the interval plus the deadline, because Consul counts the
  * interval from the end of a run.
  */
-const periodMs = (300 + 110) * 1000;
+const maxRunPeriodMs = (300 + 110) * 1000;
 
 async function check(run: Run): Promise<CheckResult> {
 	const context = await openContext(run, limits);
@@ -52,10 +52,10 @@ async function check(run: Run): Promise<CheckResult> {
 	const stored = await readStored(context);
 	const consulHosts = hostsOfConsul({ stored, reads: await context.readNetworks(stored) });
 	const hostsWithBmc = new Set(rekeyByHost(loadFencing(config.fencingFile), consulHosts).keys());
-	const hosts = new Set([...hostsWithBmc, ...(await readVectors()).keys()]);
+	const hostsToRead = new Set([...hostsWithBmc, ...(await readVectors()).keys()]);
 	const { timeoutMs } = settings.fencing;
 	const perPeriod = guaranteedBmcReads(readBudgetMs, timeoutMs);
-	const order = pollingOrder(hosts, clock.now(), { perPeriod, periodMs });
+	const order = pollingOrder(hostsToRead, clock.now(), { perPeriod, periodMs: maxRunPeriodMs });
 	const fence = openFence(
 		config.fencingFile,
 		{ timeoutMs, signal: run.signal },
@@ -65,9 +65,9 @@ async function check(run: Run): Promise<CheckResult> {
 		},
 	);
 	const readings = await readBmcs({ ...context, fence }, timeoutMs, order);
-	if (isAnyContradicted(readings, await readVectors())) await clock.sleep(readAgainMs);
+	if (isAnyContradicted(readings, await readVectors())) await clock.sleep(recheckDelayMs);
 	const vectors = await readVectors();
-	await recordBmcs(context, (previous) =>
+	await updateBmcFaults(context, (previous) =>
 		mergeFaults(previous, readings, findFaults(readings, vectors)),
 	);
 	const count = countReadings(readings);

@@ -14,7 +14,7 @@
  * `notifiers/<controller>`.
  */
 
-import { readPermission } from '../handlers/lib/act/permission.ts';
+import { refreshPermissionIfDue } from '../handlers/lib/act/permission.ts';
 import { autoReturnHosts } from '../handlers/lib/act/return-host.ts';
 import { type Context, openContext } from '../handlers/lib/context.ts';
 import { plan } from '../handlers/lib/decide/plan.ts';
@@ -34,7 +34,7 @@ import {
 import { masakariMetrics } from '../handlers/lib/report/metrics.ts';
 import { decideProtection } from '../handlers/lib/report/protection.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
-import { recordNotifier } from '../handlers/lib/store.ts';
+import { putNotifierFaults } from '../handlers/lib/store.ts';
 
 const limits = { lastPostSeconds: 0, fenceDeadlineSeconds: 0, masakariMs: 10_000 };
 
@@ -55,32 +55,32 @@ async function check(run: Run): Promise<CheckResult> {
 	const context = await openContext(run, limits);
 	const { settings, config } = context;
 	const world = await observeWithMasakari(context);
-	const { stored, masakari: facts } = world;
+	const { stored, masakari: masakariFacts } = world;
 	const isActing = settings.mode === 'act'; // mode `observe` allows no POST, not even a probe
-	const requester = isActing && facts.ok ? requesterOf(config, run.env, run.signal) : null;
-	const permission = requester && (await readPermission(context, stored, requester));
-	const configFindings = decideMasakariFindings(world, facts, permission);
-	const faults = notifierFaults(configFindings);
-	await recordNotifier(context, faults.map(textForPeers));
-	const statuses = facts.ok
+	const requester = isActing && masakariFacts.ok ? requesterOf(config, run.env, run.signal) : null;
+	const permission = requester && (await refreshPermissionIfDue(context, stored, requester));
+	const configFindings = decideMasakariFindings(world, masakariFacts, permission);
+	const notifyFaults = notifierFaults(configFindings);
+	await putNotifierFaults(context, notifyFaults.map(textForPeers));
+	const statuses = masakariFacts.ok
 		? await readNotificationStatuses(stored, context)
 		: new Map<string, NotificationLookUp>();
-	const mayReturn = config.returnsAlone && isActing && facts.ok;
+	const mayReturn = config.returnsAlone && isActing && masakariFacts.ok;
 	const returnFindings = mayReturn
-		? await autoReturnHosts(hostsInService(world, facts), stored, context)
+		? await autoReturnHosts(hostsInService(world, masakariFacts), stored, context)
 		: [];
-	const hosts = facts.ok ? [...facts.hosts.values()] : [];
+	const hosts = masakariFacts.ok ? [...masakariFacts.hosts.values()] : [];
 	const segments = new Set(hosts.map(({ segment }) => segment));
 	const healthyText = passingTexts.masakari(hosts.length, segments.size, isActing);
 	const findings = [
-		...unknownNotificationFindings(statuses, facts, stored, config.kvPrefix),
+		...unknownNotificationFindings(statuses, masakariFacts, stored, config.kvPrefix),
 		...configFindings,
 		...returnFindings,
 	];
 	return {
 		findings,
 		...checkOutput(findings, healthyText, 'hostmonitor validate --online'),
-		metrics: () => masakariMetrics(facts, decideProtection(plan(world), faults)),
+		metrics: () => masakariMetrics(masakariFacts, decideProtection(plan(world), notifyFaults)),
 	};
 }
 

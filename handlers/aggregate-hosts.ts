@@ -8,7 +8,7 @@
 import { openContext } from './lib/context.ts';
 import { runUntilQuiet } from './lib/cycle.ts';
 import { aggregateWatch } from './lib/decide/watches.ts';
-import { drainStdin, runHandler } from './lib/run.ts';
+import { readStdinJson, runHandler } from './lib/run.ts';
 import { parseKv } from './lib/schema/answers/consul-answers.ts';
 import { recordHandlerRun } from './lib/store.ts';
 
@@ -16,14 +16,14 @@ import { recordHandlerRun } from './lib/store.ts';
  * How long the handler keeps running cycles. A POST or a fence agent in progress may extend the
  * run.
  */
-const waitSeconds = 60;
-const limits = { lastPostSeconds: waitSeconds, fenceDeadlineSeconds: 85, masakariMs: 10_000 };
+const maxLoopSeconds = 60;
+const limits = { lastPostSeconds: maxLoopSeconds, fenceDeadlineSeconds: 85, masakariMs: 10_000 };
 
 void runHandler('aggregate-hosts', 90, async (run) => {
 	// Stdin is validated, but is only a hint: the current state is read below.
-	parseKv(await drainStdin(process.stdin), 'stdin');
+	parseKv(await readStdinJson(process.stdin), 'stdin');
 	const context = await openContext(run, limits);
-	const { message, snapshotIndex } = await runUntilQuiet(context, waitSeconds);
+	const { message, snapshotIndex } = await runUntilQuiet(context, maxLoopSeconds);
 	await recordHandlerRun(context, aggregateWatch, snapshotIndex);
 	return message;
 });

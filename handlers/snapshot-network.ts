@@ -7,14 +7,14 @@
 import { openContext } from './lib/context.ts';
 import { refreshSnapshot } from './lib/cycle.ts';
 import { UsageError } from './lib/errors.ts';
-import { drainStdin, parseOptions, runHandler } from './lib/run.ts';
+import { parseOptions, readStdinJson, runHandler } from './lib/run.ts';
 import { parseChecks } from './lib/schema/answers/consul-answers.ts';
 
 const limits = { lastPostSeconds: 0, fenceDeadlineSeconds: 0, masakariMs: 0 };
 
 void runHandler('snapshot-network', 20, async (run) => {
 	// Stdin is validated, but is only a hint: the network is read below.
-	parseChecks(await drainStdin(process.stdin), 'stdin');
+	parseChecks(await readStdinJson(process.stdin), 'stdin');
 	const { values } = parseOptions(run.argv, { network: { type: 'string' } });
 	const { network } = values;
 	if (!network) throw new UsageError('--network NAME is missing');

@@ -4,8 +4,8 @@
  * recovery is pending. The loop of the handler `snapshot-network` is here too.
  */
 
-import { type ActResult, act, takeStep } from './act/act.ts';
-import { readBmcsEarly, readBmcsInStorm } from './act/fence.ts';
+import { type ActResult, act, takeRecoveryStep } from './act/act.ts';
+import { detectPowerLoss, recordPowerInStorm } from './act/fence.ts';
 import type { Context } from './context.ts';
 import { currentSnapshots, emptySnapshot } from './decide/network/snapshot.ts';
 import { couldAct, type Plan, plan } from './decide/plan.ts';
@@ -18,14 +18,14 @@ import type { World } from './model/world.ts';
 import { observe } from './observe.ts';
 import { cycleText } from './report/journal.ts';
 import { countFailed } from './report/pipeline-check.ts';
-import { putSnapshot, putView, readStored, recordHandlerRun, renewView } from './store.ts';
+import { putSnapshot, putView, readStored, recordHandlerRun, renewViewSession } from './store.ts';
 
 /** The plan of one cycle, and the result of acting on it. */
 export interface Cycle {
 	readonly plan: Plan;
 	readonly result: ActResult;
 	/** True if, after the plan was made, a BMC reported an unreachable host as off. */
-	readonly isFoundOff: boolean;
+	readonly hasDetectedPowerLoss: boolean;
 }
 
 /** How often a cycle is tried if other processes of this controller keep writing its view. */
@@ -55,16 +55,16 @@ async function repairSnapshots(context: Context, world: World): Promise<string[]
 export async function runCycle(context: Context, { isCheck = false } = {}): Promise<Cycle> {
 	for (let tries = 0; tries < maxTries; tries++) {
 		const world = await observe(context);
-		if (isCheck) await renewView(context, world.stored);
+		if (isCheck) await renewViewSession(context, world.stored);
 		const repairFailures = isCheck ? await repairSnapshots(context, world) : [];
 		const cyclePlan = plan(world);
 		if (!(await putView(context, world, cyclePlan.view))) continue;
 		const result = await act(cyclePlan, context);
-		const isFoundOff = await readBmcsEarly(cyclePlan, context);
-		if (isCheck) await readBmcsInStorm(cyclePlan, context);
+		const hasDetectedPowerLoss = await detectPowerLoss(cyclePlan, context);
+		if (isCheck) await recordPowerInStorm(cyclePlan, context);
 		return {
 			plan: cyclePlan,
-			isFoundOff,
+			hasDetectedPowerLoss,
 			result: { ...result, failures: [...result.failures, ...repairFailures] },
 		};
 	}
@@ -76,11 +76,11 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
  * happen without an external change.
  */
 function nextCycleAt(
-	{ plan: cyclePlan, result, isFoundOff }: Cycle,
+	{ plan: cyclePlan, result, hasDetectedPowerLoss }: Cycle,
 	uptime: number,
 ): number | null {
 	// After a recovery step, the next step or the next host may be due at once.
-	if (result.notified.length + result.fenced.length > 0 || isFoundOff) return uptime;
+	if (result.notified.length + result.fenced.length > 0 || hasDetectedPowerLoss) return uptime;
 	if (recoveryStepIn(cyclePlan.steps)) return uptime + timers.cycleRetry;
 	const fencingPollAt = isFencingInProgress(cyclePlan.world.stored)
 		? uptime + timers.cycleRetry
@@ -99,13 +99,13 @@ async function takeDueSteps(context: Context, { probes }: World): Promise<void> 
 	for (;;) {
 		const { steps, world } = plan(await observe(context, undefined, probes));
 		const step = recoveryStepIn(steps);
-		if (step === undefined || !(await takeStep(step, world, context))) return;
+		if (step === undefined || !(await takeRecoveryStep(step, world, context))) return;
 	}
 }
 
 /**
  * Returns the KV folder whose change ends a handler's wait. During fencing that is all of KV,
- * because the run that took one step may not take the next. A check never does.
+ * because the run that took one step may not take the next: `checks/pipeline` runs a single cycle.
  */
 function folderToWatch({ plan: { steps, world }, result }: Cycle): string {
 	const isFencing =
@@ -117,19 +117,19 @@ function folderToWatch({ plan: { steps, world }, result }: Cycle): string {
  * The result of a handler's run: a message for the log, and the index of the newest snapshot that
  * it read.
  */
-interface Summary {
+interface HandlerSummary {
 	readonly message: string;
 	readonly snapshotIndex: number;
 }
 
 /**
  * The main loop of `aggregate-hosts`. It ends at once if KV shows no host that could be recovered.
- * Otherwise it runs a cycle whenever a timer expires or a snapshot changes, for up to `seconds`. It
- * holds no lock while it waits.
+ * Otherwise it runs a cycle whenever a timer expires or a snapshot changes, for up to `maxSeconds`.
+ * It holds no lock while it waits.
  */
-export async function runUntilQuiet(context: Context, seconds: number): Promise<Summary> {
+export async function runUntilQuiet(context: Context, maxSeconds: number): Promise<HandlerSummary> {
 	const { clock, kv, settings } = context;
-	const end = clock.uptime() + seconds;
+	const end = clock.uptime() + maxSeconds;
 	const initial = await readStored(context);
 	if (!couldAct(settings, initial, clock.now())) {
 		return { message: 'nothing is due', snapshotIndex: snapshotsFingerprint(initial) };
@@ -142,7 +142,10 @@ export async function runUntilQuiet(context: Context, seconds: number): Promise<
 		const next = nextCycleAt(cycle, uptime);
 		if (next === null || uptime >= end) {
 			return {
-				message: cycleText(countFailed(cycle.plan), cycle.result),
+				message: cycleText(countFailed(cycle.plan), {
+					...cycle.result,
+					elsewhere: cycle.result.isLeftToAnotherRun,
+				}),
 				snapshotIndex: snapshotsFingerprint(stored),
 			};
 		}
@@ -153,8 +156,8 @@ export async function runUntilQuiet(context: Context, seconds: number): Promise<
 			if (restSeconds > 0) await clock.sleep(restSeconds * 1000);
 			if (clock.uptime() < next) continue;
 		}
-		const { plan: cyclePlan, isFoundOff, result } = cycle;
-		if (cyclePlan.isActionScheduled || isFoundOff || result.fenced.length > 0) {
+		const { plan: cyclePlan, hasDetectedPowerLoss, result } = cycle;
+		if (cyclePlan.isActionScheduled || hasDetectedPowerLoss || result.fenced.length > 0) {
 			await takeDueSteps(context, cyclePlan.world);
 		}
 	}
@@ -175,8 +178,10 @@ export async function refreshSnapshot(context: Context, network: string): Promis
 		if (reading?.ok) {
 			const snapshot = currentSnapshots(settings, reads, stored)[network] ?? emptySnapshot;
 			const isWritten = await putSnapshot(context, network, snapshot, stored);
-			const isUnclear = [...reading.nodes.values()].some(({ health }) => health === 'unknown');
-			if (isWritten && (!isUnclear || hasElapsed(timers.gossipLag))) {
+			const hasUnknownHealth = [...reading.nodes.values()].some(
+				({ health }) => health === 'unknown',
+			);
+			if (isWritten && (!hasUnknownHealth || hasElapsed(timers.gossipLag))) {
 				await recordHandlerRun(context, snapshotWatch(network), networkFingerprint(snapshot));
 				return;
 			}

@@ -3,7 +3,7 @@
  * error is a bug.
  */
 
-/** The category of an error. `run.ts` maps each to an exit code. */
+/** The category of an error. `run.ts` maps each to an exit code. `PARTLY` is a failed write. */
 export type ErrorCode =
 	| 'INPUT'
 	| 'CONFIG'

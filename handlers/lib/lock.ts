@@ -18,7 +18,7 @@ export interface Lock {
  * Takes the lock, or returns null if another run holds it. Its session is renewed until it is
  * released. A lost lock is not detected here, but by the `check-session` of the next transaction.
  */
-export async function takeLock(context: Context): Promise<Lock | null> {
+export async function tryTakeLock(context: Context): Promise<Lock | null> {
 	const { kv, uninterruptibleKv, self, clock, log } = context;
 	const session = await kv.createSession({
 		name: `hostmonitor lock of ${self}`,

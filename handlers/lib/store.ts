@@ -7,7 +7,7 @@
 import type { Context } from './context.ts';
 import { annotationKey } from './decide/recovery/annotations.ts';
 import { type AttemptOutcome, withOutcome } from './decide/recovery/attempts.ts';
-import { recordLateOutcome } from './decide/recovery/closing.ts';
+import { withLateOutcome } from './decide/recovery/closing.ts';
 import { beginYield, isOnlyActiveController, type YieldReason } from './decide/view.ts';
 import { InputError, WriteError } from './errors.ts';
 import type { Kv } from './io/kv.ts';
@@ -101,14 +101,16 @@ export async function updateIncident(
 	host: string,
 	update: (incident: Incident) => Incident,
 ): Promise<Incident | null> {
-	let ended: readonly CounterIncrement[] = [];
+	let increments: readonly CounterIncrement[] = [];
 	const incident = await updateKey(kv, incidentKey(host), parseIncident, (before) => {
 		const after = before && update(before);
-		ended = before && after ? incrementsOf(before, after) : [];
+		increments = before && after ? incrementsOf(before, after) : [];
 		return after;
 	});
-	if (ended.length > 0) {
-		const counting = updateKey(kv, 'totals', parseTotals, (totals) => addIncrements(totals, ended));
+	if (increments.length > 0) {
+		const counting = updateKey(kv, 'totals', parseTotals, (totals) =>
+			addIncrements(totals, increments),
+		);
 		// The totals are only used for metrics, so a failure to count must not fail a recovery.
 		await counting.catch(() => null);
 	}
@@ -127,7 +129,7 @@ export const updateClosedIncident = (
  * Logs and stores the outcome of an attempt, in the open incident or in its history record. An
  * answer still counts if it arrives after the lock was lost or the incident was closed.
  */
-export async function recordOutcome(
+export async function recordAttemptOutcome(
 	host: string,
 	incident: Incident,
 	outcome: AttemptOutcome,
@@ -151,9 +153,7 @@ export async function recordOutcome(
 	const { history } = await readStored({ kv });
 	const [key] = recordsOf(host, history).find(([, closed]) => isSameIncident(closed)) ?? [];
 	if (key)
-		await updateClosedIncident(kv, key, (closed) =>
-			recordLateOutcome(closed, number, outcome, now),
-		);
+		await updateClosedIncident(kv, key, (closed) => withLateOutcome(closed, number, outcome, now));
 }
 
 const viewKey = (self: string) => `controllers/${keyOf(self)}`;
@@ -199,7 +199,7 @@ async function writeView({ kv, self }: Context, stored: Stored, view: View): Pro
  * Renews the session of this controller's view. If the session has expired, `putView` creates a new
  * one.
  */
-export async function renewView({ kv, self }: Context, stored: Stored): Promise<void> {
+export async function renewViewSession({ kv, self }: Context, stored: Stored): Promise<void> {
 	const session = stored.views[self]?.session;
 	if (session !== undefined) await kv.renewSession(session);
 }
@@ -255,14 +255,14 @@ export async function recordHandlerRun(
 	inputVersion: number,
 ): Promise<void> {
 	await updateKey<HandlerRuns>(kv, `handlers/${keyOf(self)}`, parseHandlerRuns, (before) => {
-		const ran = before?.boot_id === bootId ? before.ran : {};
+		const runsByWatch = before?.boot_id === bootId ? before.ran : {};
 		const run = { at: clock.uptime(), saw: inputVersion };
-		return { version: 1, boot_id: bootId, ran: { ...ran, [watch]: run } };
+		return { version: 1, boot_id: bootId, ran: { ...runsByWatch, [watch]: run } };
 	});
 }
 
 /** Updates the BMC faults that this controller has found. */
-export async function recordBmcs(
+export async function updateBmcFaults(
 	{ kv, self }: Pick<Context, 'kv' | 'self'>,
 	update: (before: BmcFaults | null) => BmcFaults,
 ): Promise<void> {
@@ -273,7 +273,7 @@ export async function recordBmcs(
  * Stores the faults that keep this controller from notifying Masakari, or deletes the key if there
  * are none.
  */
-export async function recordNotifier(
+export async function putNotifierFaults(
 	{ kv, self }: Pick<Context, 'kv' | 'self'>,
 	faults: readonly string[],
 ): Promise<void> {

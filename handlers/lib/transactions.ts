@@ -12,7 +12,7 @@ import { keyIn, type World } from './model/world.ts';
 /**
  * Returns the operation which asserts that an operator's key is unchanged since the plan read it.
  */
-function assertUnchanged(
+function unchangedCondition(
 	key: string,
 	entry: { readonly index: number } | null | undefined,
 ): KvOperation {
@@ -43,10 +43,10 @@ export function commitTransaction(
 			value: JSON.stringify(incident),
 			index: stored.incidents[host]?.index ?? 0,
 		},
-		assertUnchanged('paused', stored.paused),
-		assertUnchanged(hostKeyIn('maintenance'), stored.maintenance[host]),
+		unchangedCondition('paused', stored.paused),
+		unchangedCondition(hostKeyIn('maintenance'), stored.maintenance[host]),
 		// The delete-cas below is not enough: it also succeeds if the override has been withdrawn.
-		assertUnchanged(hostKeyIn('recover'), recover),
+		unchangedCondition(hostKeyIn('recover'), recover),
 	];
 	if (recover && incident.state === 'notifying') {
 		operations.push({ verb: 'delete-cas', key: hostKeyIn('recover'), index: recover.index });
@@ -102,7 +102,7 @@ const maxOperations = 64;
  * Deletes as many of these keys as fit into one transaction. Deletes none if one of them has
  * changed.
  */
-export const deleteUnchanged = (
+export const deleteIfUnchanged = (
 	kv: Kv,
 	entries: readonly { readonly key: string; readonly index: number }[],
 ): Promise<TransactionResult> =>

@@ -30,12 +30,13 @@ import {
 	viewOf,
 } from '../fixtures/memory/world.ts';
 
-const check = (sandbox: Sandbox, self = 'c1') => runCycle(sandbox.open(self), { isCheck: true });
+const runCheckCycle = (sandbox: Sandbox, self = 'c1') =>
+	runCycle(sandbox.open(self), { isCheck: true });
 
 /** Runs the check on two controllers every 10 s. */
 async function runChecksFor(sandbox: Sandbox, seconds: number): Promise<void> {
 	for (let at = 0; at < seconds; at += 10) {
-		for (const self of ['c1', 'c2']) await check(sandbox, self);
+		for (const self of ['c1', 'c2']) await runCheckCycle(sandbox, self);
 		sandbox.advanceSeconds(10);
 	}
 }
@@ -46,7 +47,7 @@ async function runChecksFor(sandbox: Sandbox, seconds: number): Promise<void> {
  */
 async function dieAfter(sandbox: Sandbox, effects: number): Promise<boolean> {
 	sandbox.crashAfterEffects = sandbox.effects.length + effects;
-	await check(sandbox).catch(() => {});
+	await runCheckCycle(sandbox).catch(() => {});
 	const isDead = sandbox.effects.length === sandbox.crashAfterEffects;
 	sandbox.crashAfterEffects = Infinity;
 	const holder = lockHolderOf(sandbox);
@@ -94,7 +95,7 @@ test('a cycle does not take the lock if another controller took its step during 
 	const sandbox = await sandboxWithFailedHost();
 	sandbox.after('probe', () => putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', 16)));
 	const { result } = await runCycle(sandbox.open());
-	assert.deepEqual([result.elsewhere, sandbox.effects.includes('connect')], [true, false]);
+	assert.deepEqual([result.isLeftToAnotherRun, sandbox.effects.includes('connect')], [true, false]);
 });
 
 // The watch handler, which keeps running while a recovery is pending.

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { takeLock } from '../../handlers/lib/lock.ts';
+import { tryTakeLock } from '../../handlers/lib/lock.ts';
 import { journalTexts } from '../../handlers/lib/report/journal.ts';
 import {
 	createSandbox,
@@ -62,7 +62,7 @@ test('a run that is aborted while it holds the lock releases it', async () => {
 });
 test('the lock is released before its session is destroyed, which avoids the lock-delay', async () => {
 	const sandbox = createSandbox(healthyHosts);
-	const lock = await takeLock(sandbox.open());
+	const lock = await tryTakeLock(sandbox.open());
 	assert.equal(lockHolderOf(sandbox), lock?.session);
 	const holders: (string | undefined)[] = [];
 	sandbox.before('destroySession', () => void holders.push(lockHolderOf(sandbox)));
@@ -73,7 +73,7 @@ test('the lock is released before its session is destroyed, which avoids the loc
 test('a lock that cannot be released is no longer renewed, and expires with its session', async () => {
 	const sandbox = createSandbox(healthyHosts);
 	const messages: string[] = [];
-	const lock = await takeLock(
+	const lock = await tryTakeLock(
 		sandbox.open('c1', { log: (_, message) => void messages.push(message) }),
 	);
 	sandbox.before('release', throwConsulTimeout);
@@ -97,7 +97,7 @@ test('if another controller holds the lock nothing is done, and the result shows
 	const other = takeLockAsPeer(sandbox);
 	const { result } = await runOneCycle(sandbox);
 	assert.deepEqual(
-		[result.elsewhere, sandbox.posts.length, incidentIn(sandbox)],
+		[result.isLeftToAnotherRun, sandbox.posts.length, incidentIn(sandbox)],
 		[true, 0, undefined],
 	);
 	assert.equal(lockHolderOf(sandbox), other);

@@ -19,7 +19,7 @@ import {
 	UsageError,
 	WriteError,
 } from '../../handlers/lib/errors.ts';
-import { drainStdin, exitCodeOf, parseOptions } from '../../handlers/lib/run.ts';
+import { exitCodeOf, parseOptions, readStdinJson } from '../../handlers/lib/run.ts';
 
 const options = { reason: { type: 'string' }, json: { type: 'boolean' } } as const;
 
@@ -52,8 +52,8 @@ test('every error has the exit code of its class, and anything else is a bug', (
 });
 
 /** Passes this text to `drainStdin`. */
-const drain = (text: string, isTTY = false): Promise<unknown> =>
-	drainStdin(Object.assign(Readable.from([Buffer.from(text)]), { isTTY }));
+const drain = (text: string, { isTTY = false } = {}): Promise<unknown> =>
+	readStdinJson(Object.assign(Readable.from([Buffer.from(text)]), { isTTY }));
 for (const [text, expected] of [
 	['', null],
 	[' null\n', null],
@@ -73,7 +73,7 @@ for (const [what, text, message] of [
 	});
 }
 test('stdin is not read from a terminal', async () => {
-	assert.equal(await drain('x', true), null);
+	assert.equal(await drain('x', { isTTY: true }), null);
 });
 
 const executable = new URL('../fixtures/executable.ts', import.meta.url).pathname;

@@ -3,11 +3,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parserOf } from '../../handlers/lib/schema/parse.ts';
-import * as is from '../../handlers/lib/shape.ts';
+import * as shape from '../../handlers/lib/shape.ts';
 
-const shape = is.object({ power: is.orNull(is.oneOf('on', 'off')), at: is.optional(is.time) });
-const parser = parserOf('unit-shape', shape);
-const parse = (value: is.TypeOf<typeof shape>) => parser(value, 'key');
+const powerShape = shape.object({
+	power: shape.orNull(shape.oneOf('on', 'off')),
+	at: shape.optional(shape.time),
+});
+const parser = parserOf('unit-shape', powerShape);
+const parse = (value: shape.TypeOf<typeof powerShape>) => parser(value, 'key');
 
 test('the compiler and the parser accept and reject the same values of a shape', () => {
 	assert.deepEqual(parse({ power: null }), { power: null });

@@ -13,9 +13,9 @@ import {
 	putSnapshot,
 	putView,
 	putYield,
+	recordAttemptOutcome,
 	recordHandlerRun,
-	recordOutcome,
-	renewView,
+	renewViewSession,
 	updateKey,
 } from '../../handlers/lib/store.ts';
 import { commitTransaction } from '../../handlers/lib/transactions.ts';
@@ -91,7 +91,7 @@ for (const { name, at, write } of [
 		name: 'an incident',
 		at: 'hosts/n1',
 		write: (sandbox: Sandbox) =>
-			recordOutcome('n1', incidentOf('n1', -60), accepted, worldOf(), sandbox.open()),
+			recordAttemptOutcome('n1', incidentOf('n1', -60), accepted, worldOf(), sandbox.open()),
 	},
 	{
 		name: 'a snapshot',
@@ -147,11 +147,11 @@ test('a view is held by a session of its own, which the check keeps alive', asyn
 	assert.ok(await putView(sandbox.open(), { stored: storedIn(sandbox) }, view));
 	const session = sandbox.kv.read('controllers/c1')?.Session;
 	assert.deepEqual(sandbox.kv.sessions(), [session]);
-	await renewView(sandbox.open(), storedIn(sandbox));
+	await renewViewSession(sandbox.open(), storedIn(sandbox));
 	assert.equal(sandbox.effects.at(-1), 'renewSession');
 	sandbox.kv.expire(session ?? assert.fail());
 	assert.equal(viewIn(sandbox), undefined, 'it disappears with its controller');
-	await renewView(sandbox.open(), storedIn(sandbox));
+	await renewViewSession(sandbox.open(), storedIn(sandbox));
 	assert.ok(
 		await putView(sandbox.open(), { stored: storedIn(sandbox) }, view),
 		'it is written again',
@@ -219,7 +219,7 @@ test('a cycle gives up if others keep writing its view', async () => {
 async function acceptLate(storedKey: string, value: unknown) {
 	const sandbox = createSandbox(healthyHosts);
 	putInKv(sandbox, storedKey, value);
-	await recordOutcome('n1', incidentOf('n1', -600), accepted, worldOf(), sandbox.open());
+	await recordAttemptOutcome('n1', incidentOf('n1', -600), accepted, worldOf(), sandbox.open());
 	return sandbox;
 }
 test('a late answer is not stored in another incident of the host (I2)', async () => {
@@ -247,11 +247,11 @@ test('the first acceptance counts (I2)', async () => {
 
 test('an acceptance is counted once, and malformed totals cause no failure', async () => {
 	const sandbox = await acceptLate('hosts/n1', incidentOf('n1', -600));
-	await recordOutcome('n1', incidentOf('n1', -600), accepted, worldOf(), sandbox.open());
+	await recordAttemptOutcome('n1', incidentOf('n1', -600), accepted, worldOf(), sandbox.open());
 	assert.deepEqual(storedIn(sandbox).totals?.value.notifications, { accepted: 1 });
 	putInKv(sandbox, 'hosts/n1', incidentOf('n1', -600));
 	putInKv(sandbox, 'totals', 'rubbish');
-	await recordOutcome('n1', incidentOf('n1', -600), accepted, worldOf(), sandbox.open());
+	await recordAttemptOutcome('n1', incidentOf('n1', -600), accepted, worldOf(), sandbox.open());
 	assert.equal(incidentIn(sandbox)?.state, 'notified');
 });
 
@@ -286,6 +286,6 @@ test("a controller whose clock is a day ahead dates an acceptance by Masakari's 
 	const { clock, ...context } = sandbox.open();
 	const world = worldOf({ masakari: { ...masakariOf(['n1']), offsetMs: aheadMs } });
 	const skewedContext = { ...context, clock: { ...clock, now: () => now + aheadMs } };
-	await recordOutcome('n1', incidentOf('n1', -60), accepted, world, skewedContext);
+	await recordAttemptOutcome('n1', incidentOf('n1', -60), accepted, world, skewedContext);
 	assert.equal(incidentIn(sandbox)?.notified_at, now);
 });

@@ -11,30 +11,30 @@ import type { AttemptOutcome } from '../decide/recovery/attempts.ts';
 import { isOwnNotification } from '../decide/recovery/notification.ts';
 import { type RecoveryStep, recoveryStepIn, type StepOf, stepsOf } from '../decide/steps.ts';
 import { MasakariError, messageOf } from '../errors.ts';
-import { type Lock, takeLock } from '../lock.ts';
+import { type Lock, tryTakeLock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
-import { hasIncidentChanged, putAnnotation, recordOutcome } from '../store.ts';
-import { closeIncident, recordHeldOutage, sendStarted, trimHistory } from './close.ts';
+import { hasIncidentChanged, putAnnotation, recordAttemptOutcome } from '../store.ts';
+import { closeIncident, deleteOutdatedKeys, notifyHostStarted, recordHeldOutage } from './close.ts';
 import { startFencingRound } from './fence.ts';
 import { followRecovery, recordBaseline } from './follow.ts';
-import { forceDown } from './force-down.ts';
+import { startForceDown } from './force-down.ts';
 import { lookUpNotifications, notify } from './notify.ts';
 
 /** What a cycle did. `notified`, `closed` and `fenced` list hosts. */
 export interface ActResult {
 	readonly notified: readonly string[];
 	readonly closed: readonly string[];
-	/** Hosts for which a fence agent ran or a force-down was attempted. */
+	/** Hosts for which a fence agent ran or a force-down was attempted. They need not be off. */
 	readonly fenced: readonly string[];
 	/** True if a step needed the lock, but another run holds it or has already taken that step. */
-	readonly elsewhere: boolean;
+	readonly isLeftToAnotherRun: boolean;
 	/** The errors of steps that are left to the next cycle. */
 	readonly failures: readonly string[];
 }
 
 /** At most this many requests run at once. */
-const batchSize = 8;
+const maxParallelRequests = 8;
 
 /**
  * Runs `each` on all items, in parallel batches. Returns the error messages: a failure does not
@@ -42,8 +42,8 @@ const batchSize = 8;
  */
 async function inBatches<T>(items: readonly T[], each: (item: T) => Promise<void>) {
 	const failures: string[] = [];
-	for (let i = 0; i < items.length; i += batchSize) {
-		const results = await Promise.allSettled(items.slice(i, i + batchSize).map(each));
+	for (let i = 0; i < items.length; i += maxParallelRequests) {
+		const results = await Promise.allSettled(items.slice(i, i + maxParallelRequests).map(each));
 		for (const result of results)
 			if (result.status === 'rejected') failures.push(messageOf(result.reason));
 	}
@@ -59,8 +59,8 @@ interface LockedResult {
 	readonly closed: readonly string[];
 	readonly fenced: readonly string[];
 	readonly failures: readonly string[];
-	/** Resolves to the errors of that round when it has ended. */
-	readonly round: Promise<readonly string[]>;
+	/** Resolves to the errors of that fencing round or force-down when it has ended. */
+	readonly backgroundFailures: Promise<readonly string[]>;
 }
 
 /**
@@ -78,11 +78,11 @@ async function actLocked(
 		recovery?.kind === 'fence'
 			? await startFencingRound(recovery, world, lock, context)
 			: recovery?.kind === 'force-down'
-				? await forceDown(recovery, world, lock, context)
+				? await startForceDown(recovery, world, lock, context)
 				: null;
-	const hosts = recovery ? [recovery.host.host] : [];
+	const recoveryHosts = recovery ? [recovery.host.host] : [];
 	// Attach a handler at once: an unhandled rejection would end the process.
-	const round = inBatches(started?.round ? [started.round] : [], (promise) => promise);
+	const round = inBatches(started?.completion ? [started.completion] : [], (promise) => promise);
 	const closed: string[] = [];
 	const closeFailures = await inBatches(stepsOf(steps, 'close'), async (step) => {
 		if (await closeIncident(step, lock, world, context)) closed.push(step.host);
@@ -91,16 +91,16 @@ async function actLocked(
 		recordHeldOutage(step, lock, context),
 	);
 	return {
-		notified: notification?.isAccepted ? hosts : [],
+		notified: notification?.isAccepted ? recoveryHosts : [],
 		closed,
-		fenced: started?.round ? hosts : [],
+		fenced: started?.completion ? recoveryHosts : [],
 		failures: [
 			notification?.failure,
 			started?.failure,
 			...closeFailures,
 			...historyFailures,
 		].filter((failure) => failure != null),
-		round,
+		backgroundFailures: round,
 	};
 }
 
@@ -109,25 +109,25 @@ const nothingDone: LockedResult = {
 	closed: [],
 	fenced: [],
 	failures: [],
-	round: Promise.resolve([]),
+	backgroundFailures: Promise.resolve([]),
 };
 
 /**
  * Takes one recovery step and nothing else. Returns true if a fence agent ran or a force-down was
- * attempted without an error, since the next step may then follow at once. Errors are not reported
- * here: the next cycle will meet them again.
+ * attempted without an error, since the next step may then follow at once. A notification returns
+ * false. Errors are not reported here: the next cycle will meet them again.
  */
-export async function takeStep(
+export async function takeRecoveryStep(
 	step: RecoveryStep,
 	world: World,
 	context: Context,
 ): Promise<boolean> {
 	const baselines = inBatches([step], (recovery) => recordBaseline(recovery, world, context));
-	const lock = await takeLock(context);
-	const { round, fenced } = lock
+	const lock = await tryTakeLock(context);
+	const { backgroundFailures, fenced } = lock
 		? await actLocked({ steps: [step], world }, lock, context).finally(lock.release)
 		: nothingDone;
-	const [failures] = await Promise.all([round, baselines]);
+	const [failures] = await Promise.all([backgroundFailures, baselines]);
 	return fenced.length > 0 && failures.length === 0;
 }
 
@@ -147,12 +147,12 @@ export async function act(plan: Plan, context: Context): Promise<ActResult> {
 	const recovery = recoveryStepIn(steps);
 	const needsLock = recovery !== undefined || stepsOf(steps, 'close', 'record-held').length > 0;
 	// If another run has taken this step since our observation, leave it the lock for the next step.
-	const isTaken =
+	const isStepTaken =
 		recovery && (await hasIncidentChanged(context.kv, world.stored, recovery.host.host));
-	const lock = needsLock && !isTaken ? await takeLock(context) : null;
+	const lock = needsLock && !isStepTaken ? await tryTakeLock(context) : null;
 	const locked = lock ? await actLocked(plan, lock, context).finally(lock.release) : nothingDone;
-	const startedFailures = await inBatches(stepsOf(steps, 'notify-up'), (step) =>
-		sendStarted(step, world.masakari, context),
+	const notifyUpFailures = await inBatches(stepsOf(steps, 'notify-up'), (step) =>
+		notifyHostStarted(step, world.masakari, context),
 	);
 	const followFailures = await inBatches(stepsOf(steps, 'follow'), (step) =>
 		followRecovery(step, world, context),
@@ -161,18 +161,18 @@ export async function act(plan: Plan, context: Context): Promise<ActResult> {
 		const annotation = missingRepairAnnotation(facts, plan.view.hosts[facts.host], world);
 		if (annotation) await putAnnotation(context, world.stored, 'in-repair', facts.host, annotation);
 	});
-	const trimFailures = await inBatches([world], (current) => trimHistory(current, context));
-	const backgroundFailures = [...(await locked.round), ...(await baselines)];
+	const trimFailures = await inBatches([world], (current) => deleteOutdatedKeys(current, context));
+	const backgroundFailures = [...(await locked.backgroundFailures), ...(await baselines)];
 	const { notified, closed, fenced, failures } = locked;
 	return {
 		notified,
 		closed,
 		fenced,
-		elsewhere: needsLock && lock === null,
+		isLeftToAnotherRun: needsLock && lock === null,
 		failures: [
 			...lookUpFailures,
 			...failures,
-			...startedFailures,
+			...notifyUpFailures,
 			...followFailures,
 			...annotationFailures,
 			...trimFailures,
@@ -182,7 +182,7 @@ export async function act(plan: Plan, context: Context): Promise<ActResult> {
 }
 
 /** Searches Masakari's list for this incident's notification. */
-async function lookUp(
+async function lookUpOutcome(
 	host: string,
 	incident: Incident,
 	world: World,
@@ -212,6 +212,6 @@ async function resolveAttempt(
 	const outcome: AttemptOutcome =
 		step.kind === 'adopt'
 			? { kind: 'accepted', uuid: step.row.uuid, status: step.row.status }
-			: await lookUp(host, incident, world, context);
-	await recordOutcome(host, incident, outcome, world, context);
+			: await lookUpOutcome(host, incident, world, context);
+	await recordAttemptOutcome(host, incident, outcome, world, context);
 }

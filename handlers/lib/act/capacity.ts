@@ -38,7 +38,7 @@ export type CapacityReading =
 
 const cacheFiles = { report: 'room.json', inventory: 'room-inventory.json' };
 
-/** The timeout of a whole reading. */
+/** The timeout of a whole reading: in the periodic check, and in an operator's command. */
 export const capacityTimeoutSeconds = { check: 1500, command: 15 };
 /**
  * The request timeout is long because Nova itself waits a minute for a cell that does not answer.
@@ -48,7 +48,7 @@ const requestLimits = { timeoutMs: 90_000, connectTimeoutMs: 3000, now: Date.now
 const readCached = <T>({ cacheDir }: CapacityConfig, name: string, parse: Parse<T>): T =>
 	parse(parseJson(readFileSync(join(cacheDir, name), 'utf8'), name), name);
 
-function readInventory(config: CapacityConfig): Inventory | null {
+function readCachedInventory(config: CapacityConfig): Inventory | null {
 	try {
 		return readCached(config, cacheFiles.inventory, parseInventory);
 	} catch {
@@ -56,11 +56,11 @@ function readInventory(config: CapacityConfig): Inventory | null {
 	}
 }
 
-async function readWithin(
+async function readCapacityWithin(
 	seconds: number,
 	config: CapacityConfig,
 	{ env, signal }: RunContext,
-	start: Pick<ReadCloudOptions, 'mayRelist' | 'host'>,
+	scope: Pick<ReadCloudOptions, 'mayRelist' | 'host'>,
 ): Promise<CapacityReading & { readonly inventory?: Inventory }> {
 	const { masakari, file, room: settings } = config;
 	if (masakari.auth === 'none') return { ok: false, doubt: { kind: 'unlisted', about: ['Nova'] } };
@@ -68,15 +68,15 @@ async function readWithin(
 	const requestOptions = { ...requestLimits, signal: AbortSignal.any([signal, timeout]) };
 	try {
 		const session = await openSession(loadCloud(masakari.cloud, env, file).cloud, requestOptions);
-		const cachedInventory = readInventory(config);
+		const cachedInventory = readCachedInventory(config);
 		const { cloud, inventory } = await readCloud(session, requestOptions, {
-			...start,
+			...scope,
 			settings,
 			cached: cachedInventory,
 		});
-		const leftOut = hostsOmittedByPlacement(cloud);
-		if (leftOut.length > 0)
-			return { ok: false, doubt: { kind: 'left-out', about: leftOut }, inventory };
+		const omittedHosts = hostsOmittedByPlacement(cloud);
+		if (omittedHosts.length > 0)
+			return { ok: false, doubt: { kind: 'left-out', about: omittedHosts }, inventory };
 		return { ok: true, cloud, inventory };
 	} catch (error) {
 		const reason = unknownReasonOf(error);
@@ -93,11 +93,12 @@ export const readCapacity = (
 	run: RunContext,
 	host?: string,
 ): Promise<CapacityReading> =>
-	readWithin(capacityTimeoutSeconds.command, config, run, { mayRelist: false, host });
+	readCapacityWithin(capacityTimeoutSeconds.command, config, run, { mayRelist: false, host });
 
 /**
  * Reads the cloud, computes the forecast, and caches the report and the inventory. An error is not
- * thrown: the report has it in `doubt`, as the reason why the capacity is unknown.
+ * thrown: it becomes the report's reason why the capacity is unknown (stored as `doubt`; the
+ * forecast is stored as `outlook`).
  */
 export async function renewCapacityReport(
 	config: CapacityConfig,
@@ -111,7 +112,7 @@ export async function renewCapacityReport(
 		mkdirSync(cacheDir, { recursive: true, mode: 0o700 });
 		const problem = cacheProblem(cacheDir);
 		if (problem) throw new Error(`cache_dir ${cacheDir} ${problem}`);
-		const reading = await readWithin(capacityTimeoutSeconds.check, config, run, {
+		const reading = await readCapacityWithin(capacityTimeoutSeconds.check, config, run, {
 			mayRelist: true,
 		});
 		const read_at = Date.now();

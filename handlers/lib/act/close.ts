@@ -3,7 +3,11 @@
 import type { Context } from '../context.ts';
 import { finishedShutdownKeys } from '../decide/host/shutdown.ts';
 import { outdatedAnnotations } from '../decide/recovery/annotations.ts';
-import { closedIncident, outdatedHistoryKeys, recordStarted } from '../decide/recovery/closing.ts';
+import {
+	closedIncident,
+	outdatedHistoryKeys,
+	withStartedAnswer,
+} from '../decide/recovery/closing.ts';
 import { decideNotification, generatedTimeAt } from '../decide/recovery/notification.ts';
 import type { StepOf } from '../decide/steps.ts';
 import type { Lock } from '../lock.ts';
@@ -13,10 +17,10 @@ import type { MasakariFacts } from '../model/openstack.ts';
 import { isClockInSync, keyIn, type World, wallTime } from '../model/world.ts';
 import { journalTexts } from '../report/journal.ts';
 import { incidentKey, updateClosedIncident } from '../store.ts';
-import { addHeldOutage, deleteUnchanged, moveToHistory } from '../transactions.ts';
+import { addHeldOutage, deleteIfUnchanged, moveToHistory } from '../transactions.ts';
 
 /** History keys sort by time: `20261122T120000Z-n1`. */
-const historyKey = (now: number, host: string) =>
+const newHistoryKey = (now: number, host: string) =>
 	`${generatedTimeAt(now).replace(/[-:]/g, '')}-${keyOf(host)}`;
 
 /**
@@ -32,7 +36,7 @@ export async function closeIncident(
 	const entry = stored.incidents[host];
 	if (entry === undefined) return false;
 	const now = wallTime(clock.now(), masakari);
-	const key = `history/${historyKey(now, host)}`;
+	const key = `history/${newHistoryKey(now, host)}`;
 	const closed = closedIncident(entry.value, reason, now);
 	const openKey = keyIn(stored, incidentKey(host));
 	const committed = await moveToHistory(kv, openKey, entry.index, key, closed, lock);
@@ -46,7 +50,7 @@ export async function recordHeldOutage(
 	lock: Lock,
 	{ kv, log }: Context,
 ): Promise<void> {
-	const key = `history/${historyKey(outage.closed_at, host)}`;
+	const key = `history/${newHistoryKey(outage.closed_at, host)}`;
 	const committed = await addHeldOutage(kv, key, outage, lock);
 	if (committed.ok) log('info', journalTexts.wasHeld(Object.keys(outage.held)), { host });
 }
@@ -55,21 +59,21 @@ export async function recordHeldOutage(
  * Deletes outdated history records, annotations, and the maintenance of a shutdown that is over.
  * This needs no lock: nothing depends on these keys, and one that has changed is not deleted.
  */
-export async function trimHistory(world: World, { kv }: Context): Promise<void> {
+export async function deleteOutdatedKeys(world: World, { kv }: Context): Promise<void> {
 	const { stored, now } = world;
 	const records = outdatedHistoryKeys(stored, now).map((key) => {
 		const { index } = stored.history[key] ?? stored.held[key] ?? { index: 0 };
 		return { key: `history/${key}`, index };
 	});
 	const entries = [...records, ...outdatedAnnotations(world), ...finishedShutdownKeys(world)];
-	if (entries.length > 0) await deleteUnchanged(kv, entries);
+	if (entries.length > 0) await deleteIfUnchanged(kv, entries);
 }
 
 /**
  * Claims the next try of STARTED by counting it in KV. The first try sets the `generated_time`.
  * Returns null if another controller has claimed this try.
  */
-async function claimTry(
+async function claimStartedTry(
 	{ key, tries }: StepOf<'notify-up'>,
 	generatedTime: string,
 	{ kv }: Context,
@@ -90,25 +94,28 @@ async function claimTry(
  * sends each try. A try is counted only after connecting, so an unreachable Masakari uses none up.
  * A controller whose clock is wrong sends nothing.
  */
-export async function sendStarted(
+export async function notifyHostStarted(
 	step: StepOf<'notify-up'>,
-	facts: MasakariFacts | null,
+	masakariFacts: MasakariFacts | null,
 	context: Context,
 ): Promise<void> {
-	const { clock, postUntil, uninterruptibleKv: finalKv, masakari, log } = context;
-	if (clock.uptime() > postUntil || !facts?.ok || !isClockInSync(facts)) return;
+	const { clock, postUntil, uninterruptibleKv, masakari, log } = context;
+	if (clock.uptime() > postUntil || !masakariFacts?.ok || !isClockInSync(masakariFacts)) return;
 	const connection = await masakari.connect();
 	if (!connection.ok) return;
 	try {
-		const generatedTime = generatedTimeAt(Math.min(clock.now(), facts.date));
-		const closed = clock.uptime() > postUntil ? null : await claimTry(step, generatedTime, context);
+		const generatedTime = generatedTimeAt(Math.min(clock.now(), masakariFacts.date));
+		const closed =
+			clock.uptime() > postUntil ? null : await claimStartedTry(step, generatedTime, context);
 		// A slow claim may have used up the remaining time.
 		if (!closed?.started || clock.uptime() > postUntil) return;
 		const { name, started } = closed;
 		const answer = await connection.post(
 			decideNotification(name, 'STARTED', started.generated_time),
 		);
-		await updateClosedIncident(finalKv, step.key, (last) => recordStarted(last, answer));
+		await updateClosedIncident(uninterruptibleKv, step.key, (record) =>
+			withStartedAnswer(record, answer),
+		);
 		log('info', journalTexts.started(answer.kind), {
 			host: name,
 			...(answer.kind === 'accepted'

@@ -1,7 +1,7 @@
 /**
  * The two safeguards before every irreversible request (a power-off, a force-down or a
- * notification). `revalidate` observes everything again under the lock. `commit` then records the
- * intent in KV, so that other controllers can continue if this one dies.
+ * notification). `revalidate` observes everything again under the lock. `commitIntent` then records
+ * the intent in KV, so that other controllers can continue if this one dies.
  */
 
 import type { Context } from '../context.ts';
@@ -42,13 +42,15 @@ export async function revalidate<S extends RecoveryStep>(
 ): Promise<ValidStep<S> | DroppedStep> {
 	// After a force-down the probes are reused: the host is proven off, and did not answer a moment
 	// ago.
-	const probes = isJustForcedDown(incident, context.clock.now()) ? previous.probes : undefined;
-	const { world, steps, view, hosts } = plan(await observe(context, previous, probes));
+	const reusedProbes = isJustForcedDown(incident, context.clock.now())
+		? previous.probes
+		: undefined;
+	const { world, steps, view, hosts } = plan(await observe(context, previous, reusedProbes));
 	const isSameStep = (step: RecoveryStep): step is S =>
 		step.kind === kind && step.host.host === host;
 	const step = recoveryStepIn(steps);
 	if (step && isSameStep(step)) return { step, world };
-	if (probes) return { step: null, failure: null };
+	if (reusedProbes) return { step: null, failure: null };
 	await putView(context, world, view);
 	if (hosts.get(host)?.verdict !== 'undecided') return { step: null, failure: null };
 	const failure = noLongerFailedReason(name, world);
@@ -71,7 +73,7 @@ export function attemptStartNow({ masakari }: World, { self, clock }: Context): 
  * since boot. A process that was paused for longer must not send it, because another controller may
  * be acting by then. Returns `failure` if nothing was committed.
  */
-export async function commit(
+export async function commitIntent(
 	incident: Incident,
 	{ step, world }: ValidStep<RecoveryStep>,
 	lock: Lock,

@@ -4,9 +4,13 @@
  */
 
 import type { Context } from '../context.ts';
-import { decideBaseline, needsBaseline, vmsRunningBefore } from '../decide/recovery/baseline.ts';
-import { isVerifyingForceDown, recordHeartbeat } from '../decide/recovery/compute-service.ts';
-import { countVms, successfulEvacuations, withStatus } from '../decide/recovery/vms.ts';
+import {
+	decideBaseline,
+	isBaselineReadDue,
+	vmsRunningBefore,
+} from '../decide/recovery/baseline.ts';
+import { isVerifyingForceDown, withHeartbeat } from '../decide/recovery/compute-service.ts';
+import { countVms, successfulEvacuations, withMasakariStatus } from '../decide/recovery/vms.ts';
 import type { RecoveryStep, StepOf } from '../decide/steps.ts';
 import { MasakariError } from '../errors.ts';
 import { readEvacuationsFrom, readVmsOn } from '../io/openstack/nova-client.ts';
@@ -26,7 +30,7 @@ export async function recordBaseline(
 	context: Context,
 ): Promise<void> {
 	const { nova } = context;
-	if (nova === null || !needsBaseline(host, world)) return;
+	if (nova === null || !isBaselineReadDue(host, world)) return;
 	const [service, vms] = await Promise.all([nova.readService(name), nova.readVms(name)]);
 	if (!service.ok || service.value === null) return;
 	const { stored, now } = world;
@@ -44,7 +48,7 @@ export async function recordBaseline(
  * error.
  */
 async function readVmCount(
-	{ name, vms }: Incident,
+	{ name, vms: previousCount }: Incident,
 	runningBefore: readonly string[] | undefined,
 	{ nova, clock }: Context,
 ): Promise<VmCount | null> {
@@ -61,49 +65,51 @@ async function readVmCount(
 	if (targetLists.some(({ ok }) => !ok)) return null;
 	const onTargets = targetLists.flatMap((list) => (list.ok ? list.value : []));
 	const stayed = onSource.value.filter(({ id }) => !onTargets.some((vm) => vm.id === id));
-	return countVms(vms, evacuations.value, stayed, onTargets, clock.now(), runningBefore);
+	return countVms(previousCount, evacuations.value, stayed, onTargets, clock.now(), runningBefore);
 }
 
 /**
- * Reads the progress of a recovery, and stores it in the open incident or, with `key`, in its
- * history record.
+ * Reads the progress of a recovery, and stores it in the open incident. If the host is back, the
+ * step has the key of its history record, and the progress is stored there.
  */
 export async function followRecovery(
-	{ host, uuid, key }: StepOf<'follow'>,
+	{ host, uuid, key: historyKey }: StepOf<'follow'>,
 	{ stored }: World,
 	context: Context,
 ): Promise<void> {
 	const { masakari, nova, clock, kv, log } = context;
-	const incident = (key ? stored.history[key] : stored.incidents[host])?.value;
+	const incident = (historyKey ? stored.history[historyKey] : stored.incidents[host])?.value;
 	if (incident === undefined) return;
 	const lastStatus = incident.masakari_status;
 	const isFinal = lastStatus !== undefined && finalStatuses.includes(lastStatus);
-	const found = isFinal
+	const statusRead = isFinal
 		? { ok: true as const, status: lastStatus }
 		: await masakari.readStatus(uuid);
 	// For a host that is back this is no error. If it persists, the recovery is reported as stalled.
-	if (!found.ok && key) return;
-	if (!found.ok) throw new MasakariError(`${host}: status of ${uuid} unknown: ${found.error}`);
-	const { status } = found;
+	if (!statusRead.ok && historyKey) return;
+	if (!statusRead.ok)
+		throw new MasakariError(`${host}: status of ${uuid} unknown: ${statusRead.error}`);
+	const { status } = statusRead;
 	const vms = await readVmCount(incident, vmsRunningBefore(host, incident, stored), context);
 	const service =
-		!key && isVerifyingForceDown(incident, clock.now())
+		!historyKey && isVerifyingForceDown(incident, clock.now())
 			? await nova?.readService(incident.name)
 			: null;
 	let [hasNewStatus, hasNewCount] = [false, false];
-	const withProgress = (last: Incident): Incident => {
-		if (last.uuid !== uuid) return last;
-		const current = service?.ok && service.value ? recordHeartbeat(last, service.value) : last;
+	const withProgress = (previous: Incident): Incident => {
+		if (previous.uuid !== uuid) return previous;
+		const current =
+			service?.ok && service.value ? withHeartbeat(previous, service.value) : previous;
 		hasNewStatus = current.masakari_status !== status;
 		hasNewCount = vms !== null && !isSameJson(vms, current.vms);
 		if (!hasNewStatus && !hasNewCount) return current;
 		return {
-			...(hasNewStatus ? withStatus(current, status, clock.now()) : current),
+			...(hasNewStatus ? withMasakariStatus(current, status, clock.now()) : current),
 			...(vms && hasNewCount && { vms }),
 		};
 	};
-	if (key) {
-		await updateClosedIncident(kv, key, (closed) => {
+	if (historyKey) {
+		await updateClosedIncident(kv, historyKey, (closed) => {
 			const next = withProgress(closed);
 			const { closed_at, reason } = closed;
 			return next === closed ? closed : { ...next, closed_at, reason };

@@ -5,10 +5,10 @@
 
 import type { Context } from '../context.ts';
 import {
-	beginForceDown,
 	type ForceDownOutcome,
 	forceDownObjection,
-	recordForceDown,
+	withForceDownBegun,
+	withForceDownOutcome,
 } from '../decide/recovery/compute-service.ts';
 import { withDeclaredOff } from '../decide/recovery/fencing.ts';
 import type { StepOf } from '../decide/steps.ts';
@@ -17,8 +17,8 @@ import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
 import { journalTexts } from '../report/journal.ts';
 import { updateIncident } from '../store.ts';
-import { attemptStartNow, commit, revalidate } from './commit.ts';
-import { isOnAgain, notStarted, type RoundStart } from './fence.ts';
+import { attemptStartNow, commitIntent, revalidate } from './commit.ts';
+import { notStarted, recheckIsPoweredOn, type StartResult } from './fence.ts';
 
 const notYet = (error: string) => ({ kind: 'not-yet', error }) as const;
 
@@ -46,14 +46,14 @@ async function forceDownAndRecord(
 	incident: Incident,
 	deadline: number,
 ) {
-	const { clock, uninterruptibleKv: finalKv, log } = context;
+	const { clock, uninterruptibleKv, log } = context;
 	const isInTime = clock.uptime() <= deadline;
 	const outcome = isInTime
 		? await requestForceDown(incident, context)
 		: notYet('stopped between the commit and the request');
-	await updateIncident(finalKv, host, (current) =>
+	await updateIncident(uninterruptibleKv, host, (current) =>
 		current.opened_at === incident.opened_at
-			? recordForceDown(current, outcome, clock.now())
+			? withForceDownOutcome(current, outcome, clock.now())
 			: current,
 	);
 	if (outcome.kind === 'down') log('info', journalTexts.forcedDown, { host });
@@ -64,12 +64,12 @@ async function forceDownAndRecord(
  * Commits and starts a force-down, if a new observation confirms the step. Needs the lock. The host
  * must be proven off: if it were alive, its VMs would run twice.
  */
-export async function forceDown(
+export async function startForceDown(
 	plannedStep: StepOf<'force-down'>,
 	previous: World,
 	lock: Lock,
 	context: Context,
-): Promise<RoundStart> {
+): Promise<StartResult> {
 	const { fencing: settings } = context.settings;
 	if (settings.mode === 'none' || context.clock.uptime() > context.postUntil)
 		return notStarted(null);
@@ -77,11 +77,20 @@ export async function forceDown(
 	if (revalidated.step === null) return notStarted(revalidated.failure);
 	const { step, world } = revalidated;
 	const { host, name, incident: openIncident } = step.host;
-	if (await isOnAgain(step, world, context)) return notStarted(`${name}: its BMC says on`);
+	if (await recheckIsPoweredOn(step, world, context)) return notStarted(`${name}: its BMC says on`);
 	const start = attemptStartNow(world, context);
-	const withForceDown = beginForceDown(openIncident, step.host, step.isFoundOff, settings, start);
+	const withForceDown = withForceDownBegun(
+		openIncident,
+		step.host,
+		step.isFoundOff,
+		settings,
+		start,
+	);
 	const incident = withDeclaredOff(withForceDown, step.host, world);
-	const committed = await commit(incident, revalidated, lock, context);
+	const committed = await commitIntent(incident, revalidated, lock, context);
 	if ('failure' in committed) return notStarted(committed.failure);
-	return { round: forceDownAndRecord(context, host, incident, committed.deadline), failure: null };
+	return {
+		completion: forceDownAndRecord(context, host, incident, committed.deadline),
+		failure: null,
+	};
 }

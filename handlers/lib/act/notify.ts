@@ -7,7 +7,11 @@
 import type { Context } from '../context.ts';
 import { outageIndexes } from '../decide/host/outage.ts';
 import { emptyState } from '../decide/host/state.ts';
-import { type AttemptOutcome, beginAttempt, decideOutcome } from '../decide/recovery/attempts.ts';
+import {
+	type AttemptOutcome,
+	beginAttempt,
+	decideAttemptOutcome,
+} from '../decide/recovery/attempts.ts';
 import { powerLossProof, withDeclaredOff } from '../decide/recovery/fencing.ts';
 import { decideNotification, type PostAnswer } from '../decide/recovery/notification.ts';
 import type { StepOf } from '../decide/steps.ts';
@@ -16,9 +20,9 @@ import type { ConnectResult, LookupResult } from '../io/openstack/masakari-clien
 import type { Lock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
-import { putYield, recordOutcome, yieldToPeers } from '../store.ts';
-import { attemptStartNow, commit, revalidate } from './commit.ts';
-import { isOnAgain } from './fence.ts';
+import { putYield, recordAttemptOutcome, yieldToPeers } from '../store.ts';
+import { attemptStartNow, commitIntent, revalidate } from './commit.ts';
+import { recheckIsPoweredOn } from './fence.ts';
 
 type NotifyStep = StepOf<'notify'>;
 type Connection = Extract<ConnectResult, { ok: true }>;
@@ -32,7 +36,7 @@ interface NotifyResult {
 	readonly failure: string | null;
 }
 
-const unsent = (failure: string | null): NotifyResult => ({ isAccepted: false, failure });
+const notSent = (failure: string | null): NotifyResult => ({ isAccepted: false, failure });
 
 const isTooLate = ({ clock, postUntil }: Context): boolean => clock.uptime() > postUntil;
 const outOfTimeError = (name: string) => `${name}: no time is left in this run for a POST`;
@@ -41,7 +45,7 @@ const outOfTimeError = (name: string) => `${name}: no time is left in this run f
  * Builds the incident that is committed before the POST. It has everything that another controller
  * needs to continue.
  */
-function openAttempt(
+function incidentForAttempt(
 	{ host: facts, isFoundOff }: NotifyStep,
 	world: World,
 	context: Context,
@@ -49,16 +53,19 @@ function openAttempt(
 	const { stored, settings } = world;
 	const { fencing } = settings;
 	const previousIncident = facts.incident;
-	const override = stored.recover[facts.host]?.value;
+	const recoverOverride = stored.recover[facts.host]?.value;
 	const start = attemptStartNow(world, context);
 	const incident = beginAttempt(previousIncident, facts, start);
+	// When the outage began, and when this controller last observed the host before it.
 	const { fell_at, seen_at } = facts.last ?? emptyState;
 	return {
 		...(fell_at !== null && { fell_at }),
 		...(seen_at !== null && { seen_at }),
 		...withDeclaredOff(incident, facts, world),
 		outages: outageIndexes(facts, world),
-		...(override && { recover: { who: override.who, why: override.why, at: override.at } }),
+		...(recoverOverride && {
+			recover: { who: recoverOverride.who, why: recoverOverride.why, at: recoverOverride.at },
+		}),
 		...(isFoundOff && fencing.mode !== 'none' && { fencing: powerLossProof(fencing, start) }),
 	};
 }
@@ -67,7 +74,7 @@ function openAttempt(
  * POSTs the committed attempt on the open connection, unless the commit has expired. Nothing may be
  * awaited between this check and the write.
  */
-async function post(
+async function postUnlessExpired(
 	{ name, attempt }: Incident,
 	connection: Connection,
 	deadline: number,
@@ -87,10 +94,10 @@ async function post(
 export function lookUpNotifications(
 	host: string,
 	{ generated_times: [since], attempt }: Incident,
-	{ masakari: facts }: World,
+	{ masakari: masakariFacts }: World,
 	{ masakari }: Context,
 ): Promise<LookupResult> {
-	const uuid = facts?.ok ? facts.hosts.get(host)?.uuid : undefined;
+	const uuid = masakariFacts?.ok ? masakariFacts.hosts.get(host)?.uuid : undefined;
 	return masakari.lookUp(uuid, since ?? attempt.generated_time);
 }
 
@@ -107,7 +114,12 @@ async function resolveAnswer(
 ): Promise<AttemptOutcome> {
 	const needsLookUp = answer.kind === 'conflict' || answer.kind === 'refused';
 	const found = needsLookUp ? await lookUpNotifications(host, incident, world, context) : null;
-	return decideOutcome(answer, found?.ok ? found.rows : null, incident, context.clock.random());
+	return decideAttemptOutcome(
+		answer,
+		found?.ok ? found.rows : null,
+		incident,
+		context.clock.random(),
+	);
 }
 
 async function commitAndPost(
@@ -118,14 +130,14 @@ async function commitAndPost(
 ): Promise<NotifyResult> {
 	const { step, world } = revalidated;
 	const { host, name } = step.host;
-	if (await isOnAgain(step, world, context)) return unsent(`${name}: its BMC says on`);
-	const incident = openAttempt(step, world, context);
-	if (isTooLate(context)) return unsent(outOfTimeError(name));
-	const committed = await commit(incident, revalidated, lock, context);
-	if ('failure' in committed) return unsent(committed.failure);
-	const answer = await post(incident, connection, committed.deadline, context);
+	if (await recheckIsPoweredOn(step, world, context)) return notSent(`${name}: its BMC says on`);
+	const incident = incidentForAttempt(step, world, context);
+	if (isTooLate(context)) return notSent(outOfTimeError(name));
+	const committed = await commitIntent(incident, revalidated, lock, context);
+	if ('failure' in committed) return notSent(committed.failure);
+	const answer = await postUnlessExpired(incident, connection, committed.deadline, context);
 	const outcome = await resolveAnswer(answer, host, incident, world, context);
-	await recordOutcome(host, incident, outcome, world, context);
+	await recordAttemptOutcome(host, incident, outcome, world, context);
 	const isAccepted = outcome.kind === 'accepted';
 	const yieldReason = isAccepted ? null : reasonToYield(answer, host, world);
 	if (yieldReason) await putYield(context, yieldReason);
@@ -143,15 +155,15 @@ export async function notify(
 	lock: Lock,
 	context: Context,
 ): Promise<NotifyResult> {
-	if (isTooLate(context)) return unsent(outOfTimeError(step.host.name));
+	if (isTooLate(context)) return notSent(outOfTimeError(step.host.name));
 	const connection = await context.masakari.connect();
 	if (!connection.ok) {
 		await yieldToPeers(context, previous, connection.error);
-		return unsent(connection.error);
+		return notSent(connection.error);
 	}
 	try {
 		const revalidated = await revalidate(step, previous, context);
-		if (revalidated.step === null) return unsent(revalidated.failure);
+		if (revalidated.step === null) return notSent(revalidated.failure);
 		return await commitAndPost(revalidated, connection, lock, context);
 	} finally {
 		connection.close();

@@ -12,10 +12,10 @@ import type { Stored } from '../model/world.ts';
 import { parseNotifyPermissions } from '../schema/kv/stored.ts';
 import { updateKey } from '../store.ts';
 
-const key = 'right-to-notify';
+const permissionKey = 'right-to-notify';
 
 /** The cached result for credentials that have not been used for this long is dropped. */
-const staleMs = 7 * 86_400_000;
+const cacheRetentionMs = 7 * 86_400_000;
 
 /** Checks the permission with Masakari now, and reads from Keystone when the credentials expire. */
 export async function checkPermission(
@@ -33,24 +33,24 @@ export async function checkPermission(
 }
 
 /**
- * Returns the cached result, or checks again if that is due. Returns null if the cached value is
- * malformed.
+ * Returns the cached result. If a new check is due, checks with Masakari and stores the result.
+ * Returns null if the cached value is malformed.
  */
-export async function readPermission(
+export async function refreshPermissionIfDue(
 	context: Pick<Context, 'masakari' | 'clock' | 'kv'>,
 	{ notifyPermissions, unreadable }: Stored,
 	requester: Requester,
 ): Promise<KnownPermission | null> {
 	// A malformed value is never overwritten (I8). `checks/pipeline` reports it.
-	if (unreadable.some((value) => value.key === key)) return null;
+	if (unreadable.some((value) => value.key === permissionKey)) return null;
 	const now = context.clock.now();
 	const { digest } = requester;
 	const cached = notifyPermissions?.value.answers[digest];
 	if (cached && !isPermissionCheckDue(cached, now)) return cached;
 	const answer = await checkPermission(context, requester);
-	await updateKey(context.kv, key, parseNotifyPermissions, (previous) => {
+	await updateKey(context.kv, permissionKey, parseNotifyPermissions, (previous) => {
 		const fresh = Object.entries(previous?.answers ?? {}).filter(
-			([, result]) => now - result.asked_at < staleMs,
+			([, result]) => now - result.asked_at < cacheRetentionMs,
 		);
 		return { version: 1 as const, answers: { ...Object.fromEntries(fresh), [digest]: answer } };
 	});

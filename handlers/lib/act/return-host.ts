@@ -40,11 +40,13 @@ async function readNextStep(
 	stored: Stored,
 	{ nova, clock }: Context,
 ): Promise<ReturnStep> {
-	const name = host.name.toLowerCase();
-	const last = lastClosedIncident(name, stored);
-	const backAt = last?.record.closed_at ?? 0;
+	const hostKey = host.name.toLowerCase();
+	const lastClosed = lastClosedIncident(hostKey, stored);
+	const backAt = lastClosed?.record.closed_at ?? 0;
 	const baseline =
-		stored.annotations.before[last ? hostOfRecord(last.key, last.record) : name]?.value;
+		stored.annotations.before[
+			lastClosed ? hostOfRecord(lastClosed.key, lastClosed.record) : hostKey
+		]?.value;
 	const facts = { host, before: baseline, backAt, now: clock.now() };
 	if (nova === null) return nextReturnStep({ ...facts, evacuations: [] });
 	const service = await nova.readService(host.name);
@@ -56,8 +58,11 @@ async function readNextStep(
 
 /** Whether there is a baseline from before the host's last recovery. */
 function hasBaseline({ name }: SegmentHost, stored: Stored): boolean {
-	const last = lastClosedIncident(name.toLowerCase(), stored);
-	return !!last && !!baselineOf(hostOfRecord(last.key, last.record), last.record, stored);
+	const lastClosed = lastClosedIncident(name.toLowerCase(), stored);
+	return (
+		!!lastClosed &&
+		!!baselineOf(hostOfRecord(lastClosed.key, lastClosed.record), lastClosed.record, stored)
+	);
 }
 
 /** One pass changes Nova, one changes Masakari, and the last finds both done. */
@@ -65,16 +70,17 @@ const maxPasses = 3;
 
 /**
  * Takes all steps that are possible now for a host that is healthy in Consul, passes a message for
- * each to `report`, and returns the final step. It is idempotent: a host that is in service is not
- * changed. Without a baseline the host may have been disabled by an operator, so only an operator's
- * command (`by` is `person`) enables it.
+ * each to `printProgress`, and returns the final step. It is idempotent: a host that is in service
+ * is not changed. `initiator` is `person` for an operator's command, and `itself` for an automatic
+ * return. Without a baseline the host may have been disabled by an operator, so only the command
+ * enables it.
  */
 export async function returnToService(
 	host: SegmentHost,
 	stored: Stored,
 	context: Context,
-	report: (text: string) => void,
-	by: 'person' | 'itself',
+	printProgress: (text: string) => void,
+	initiator: 'person' | 'itself',
 ): Promise<Extract<ReturnStep, { kind: 'done' | 'wait' | 'refuse' }>> {
 	let current = host;
 	for (let pass = 0; pass < maxPasses; pass++) {
@@ -86,13 +92,13 @@ export async function returnToService(
 		if (step.kind === 'wait' || step.kind === 'refuse') return step;
 		const lacksBaseline =
 			step.kind === 'enable' && !step.service.isEnabled && !hasBaseline(host, stored);
-		if (lacksBaseline && by === 'itself')
+		if (lacksBaseline && initiator === 'itself')
 			return { kind: 'refuse', why: reasons.baselineUnknown(host.name) };
 		const answer = await applyStep(step, host, context);
 		if (!answer.ok) return stepAfterError(answer);
 		if (step.kind === 'end-maintenance') current = { ...host, on_maintenance: false };
-		report(step.kind === 'enable' ? journalTexts.enabled : journalTexts.offMaintenance);
-		if (lacksBaseline) report(reasons.enabledWithoutBaseline(host.name));
+		printProgress(step.kind === 'enable' ? journalTexts.enabled : journalTexts.offMaintenance);
+		if (lacksBaseline) printProgress(reasons.enabledWithoutBaseline(host.name));
 	}
 	return { kind: 'wait', why: reasons.changeNotShown };
 }
@@ -107,14 +113,14 @@ async function applyStep(
 }
 
 /**
- * Records that the host is back in service. If it is disabled after this, the recovery is not the
- * cause.
+ * Records that the host is back in service (`served_at`). If it is disabled after this, the
+ * recovery is not the cause.
  */
 async function recordInService({ name }: SegmentHost, stored: Stored, { kv, clock }: Context) {
-	const last = lastClosedIncident(name.toLowerCase(), stored);
-	if (!last || last.record.served_at !== undefined) return;
+	const lastClosed = lastClosedIncident(name.toLowerCase(), stored);
+	if (!lastClosed || lastClosed.record.served_at !== undefined) return;
 	const served_at = clock.now();
-	await updateClosedIncident(kv, last.key, (closed) => ({ ...closed, served_at }));
+	await updateClosedIncident(kv, lastClosed.key, (closed) => ({ ...closed, served_at }));
 }
 
 /**
@@ -130,8 +136,8 @@ export async function autoReturnHosts(
 	for (const host of hosts) {
 		const { name } = host;
 		if (!mayAutoReturn(name.toLowerCase(), stored, context.clock.now())) continue;
-		const report = (text: string) => context.log('info', text, { host: name });
-		const next = await returnToService(host, stored, context, report, 'itself');
+		const logProgress = (text: string) => context.log('info', text, { host: name });
+		const next = await returnToService(host, stored, context, logProgress, 'itself');
 		if (next.kind === 'done') continue;
 		findings.push(finding('return-waits', 1, { name, error: next.why }));
 	}

@@ -70,7 +70,7 @@ export interface Sender {
 	/** The wall time in ms. */
 	readonly now: () => number;
 	/** Whether this run has enough time left to start the event program again. */
-	readonly hasTime: () => boolean;
+	readonly hasTimeToSend: () => boolean;
 	/** Returns null if the event was delivered, or else the error. */
 	readonly send: (event: QueuedEvent) => Promise<string | null>;
 }
@@ -78,13 +78,15 @@ export interface Sender {
 /**
  * Queues the new events, and sends those that are due one at a time. Returns the resulting queue.
  */
-export async function sendEvents(
+export async function queueAndSendEvents(
 	updateQueue: UpdateQueue,
-	input: EventObservation,
-	{ self, now, hasTime, send }: Sender,
+	observation: EventObservation,
+	{ self, now, hasTimeToSend, send }: Sender,
 ): Promise<Queue> {
-	let queue = await updateQueue((previous) => decideQueue(previous, input, { self, now: now() }));
-	while (hasTime() && nextQueuedEvent(queue, { self, now: now() })) {
+	let queue = await updateQueue((previous) =>
+		decideQueue(previous, observation, { self, now: now() }),
+	);
+	while (hasTimeToSend() && nextQueuedEvent(queue, { self, now: now() })) {
 		let next: QueuedEvent | null = null;
 		queue = await updateQueue((previous) => {
 			next = nextQueuedEvent(previous, { self, now: now() });
@@ -123,10 +125,10 @@ export async function readEventVms(
 	);
 	const hostNames = [...new Set([name, ...moves.flatMap(({ to }) => to ?? [])])];
 	const answers = await Promise.all(
-		hostNames.map(async (hostName) => ({ at: hostName, vms: await nova.readVms(hostName) })),
+		hostNames.map(async (hostName) => ({ hostName, vms: await nova.readVms(hostName) })),
 	);
 	const eventVms: EventVm[] = [];
-	for (const { at: hostName, vms } of answers) {
+	for (const { hostName, vms } of answers) {
 		if (!vms.ok) return null;
 		const relevant = vms.value.filter(
 			({ id }) => hostName === name || moves.some(({ vm }) => vm === id),

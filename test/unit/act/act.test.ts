@@ -31,7 +31,11 @@ test('the status of a recovery is stored even if another controller holds the lo
 	takeLockAsPeer(sandbox);
 	const { result } = await runOneCycle(sandbox);
 	assert.equal(incidentIn(sandbox)?.masakari_status, 'finished');
-	assert.deepEqual([result.elsewhere, result.failures], [false, []], 'nothing needs the lock');
+	assert.deepEqual(
+		[result.isLeftToAnotherRun, result.failures],
+		[false, []],
+		'nothing needs the lock',
+	);
 	const { effects } = sandbox;
 	await runOneCycle(sandbox);
 	assert.equal(

@@ -132,7 +132,7 @@ test('server groups are read beyond the first page', async (t) => {
 	}));
 	const { read } = await startCloud(t, { groups });
 	assert.deepEqual(
-		(await read()).groups.map(({ maxPerHost: mostPerHost }) => mostPerHost),
+		(await read()).groups.map(({ maxPerHost }) => maxPerHost),
 		[1, 2, 3],
 	);
 });

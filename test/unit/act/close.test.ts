@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sendStarted } from '../../../handlers/lib/act/close.ts';
+import { notifyHostStarted } from '../../../handlers/lib/act/close.ts';
 import { closedIncident } from '../../../handlers/lib/decide/recovery/closing.ts';
 import { generatedTimeAt } from '../../../handlers/lib/decide/recovery/notification.ts';
 import { holdText } from '../../../handlers/lib/messages/holds.ts';
@@ -39,7 +39,7 @@ async function withReturnedHost(): Promise<Sandbox> {
 	return sandbox;
 }
 /** Returns the only record in the history. */
-function recordIn(sandbox: Sandbox) {
+function onlyHistoryRecordIn(sandbox: Sandbox) {
 	const records = Object.entries(storedIn(sandbox).history);
 	assert.equal(records.length, 1);
 	const [[key, { value }] = assert.fail()] = records;
@@ -52,13 +52,13 @@ test('an incident is closed in one transaction, and the next cycle sends STARTED
 	await runOneCycle(sandbox);
 	assert.equal(incidentIn(sandbox), undefined);
 	assert.deepEqual(
-		[recordIn(sandbox).closed.reason, recordIn(sandbox).started?.state],
+		[onlyHistoryRecordIn(sandbox).closed.reason, onlyHistoryRecordIn(sandbox).started?.state],
 		['returned', 'pending'],
 	);
 	await runOneCycle(sandbox, 'c2');
 	await runOneCycle(sandbox);
 	assert.deepEqual(
-		[postedEvents(sandbox), recordIn(sandbox).started?.state],
+		[postedEvents(sandbox), onlyHistoryRecordIn(sandbox).started?.state],
 		[['STARTED'], 'accepted'],
 	);
 });
@@ -95,7 +95,7 @@ test('a controller whose clock is wrong leaves STARTED to another', async () => 
 	const sandbox = await withReturnedHost();
 	await runOneCycle(sandbox);
 	await runOneCycle(sandbox, 'c1', clockAhead(sandbox));
-	assert.deepEqual([postedEvents(sandbox), recordIn(sandbox).started?.tries], [[], 0]);
+	assert.deepEqual([postedEvents(sandbox), onlyHistoryRecordIn(sandbox).started?.tries], [[], 0]);
 	await runOneCycle(sandbox, 'c2');
 	assert.deepEqual(postedEvents(sandbox), ['STARTED']);
 });
@@ -108,15 +108,21 @@ test('a retry of STARTED keeps its generated time, by which Masakari detects a d
 	}
 	const times = sandbox.posts.map(({ generated_time }) => generated_time);
 	const first = generatedTimeAt(now + 76_000);
-	assert.deepEqual([times, recordIn(sandbox).started?.state], [[first, first], 'accepted']);
+	assert.deepEqual(
+		[times, onlyHistoryRecordIn(sandbox).started?.state],
+		[[first, first], 'accepted'],
+	);
 });
 test('of two controllers that see STARTED pending, one sends it', async () => {
 	const sandbox = await withReturnedHost();
 	await runOneCycle(sandbox);
-	const step = { kind: 'notify-up', key: recordIn(sandbox).key, tries: 0 } as const;
+	const step = { kind: 'notify-up', key: onlyHistoryRecordIn(sandbox).key, tries: 0 } as const;
 	const facts = masakariOf(['n1']);
-	await Promise.all(['c1', 'c2'].map((self) => sendStarted(step, facts, sandbox.open(self))));
-	assert.deepEqual([postedEvents(sandbox), recordIn(sandbox).started?.tries], [['STARTED'], 1]);
+	await Promise.all(['c1', 'c2'].map((self) => notifyHostStarted(step, facts, sandbox.open(self))));
+	assert.deepEqual(
+		[postedEvents(sandbox), onlyHistoryRecordIn(sandbox).started?.tries],
+		[['STARTED'], 1],
+	);
 });
 test('STARTED is sent at most three times, and not after ten minutes', async () => {
 	const sandbox = await withReturnedHost();
@@ -136,15 +142,18 @@ test('no try is used up if Masakari is unreachable or the run is out of time', a
 	await runOneCycle(sandbox);
 	await runOneCycle(sandbox, 'c1', { masakari: { ...masakari, connect } });
 	await runOneCycle(sandbox, 'c1', { postUntil: 0 });
-	assert.deepEqual([postedEvents(sandbox), recordIn(sandbox).started?.tries], [[], 0]);
+	assert.deepEqual([postedEvents(sandbox), onlyHistoryRecordIn(sandbox).started?.tries], [[], 0]);
 	await runOneCycle(sandbox);
-	assert.equal(recordIn(sandbox).started?.state, 'accepted');
+	assert.equal(onlyHistoryRecordIn(sandbox).started?.state, 'accepted');
 });
 test('in mode observe incidents are closed, and nothing is sent', async () => {
 	const sandbox = await withReturnedHost();
 	const settings = { ...sandbox.open().settings, mode: 'observe' as const };
 	for (let cycles = 0; cycles < 2; cycles++) await runOneCycle(sandbox, 'c1', { settings });
-	assert.deepEqual([recordIn(sandbox).started?.state, postedEvents(sandbox)], ['pending', []]);
+	assert.deepEqual(
+		[onlyHistoryRecordIn(sandbox).started?.state, postedEvents(sandbox)],
+		['pending', []],
+	);
 });
 
 // Hosts that gates held until they came back
@@ -161,13 +170,13 @@ async function withHeldOutage(): Promise<Sandbox> {
 	sandbox.hosts = healthyHosts;
 	return sandbox;
 }
-const heldIn = (sandbox: Sandbox) =>
+const heldOutagesIn = (sandbox: Sandbox) =>
 	Object.values(storedIn(sandbox).held).map(({ value }) => value);
 
 test('a host that a gate held until it came back is recorded once, by all controllers together', async () => {
 	const sandbox = await withHeldOutage();
 	for (const self of ['c1', 'c2', 'c1']) await runOneCycle(sandbox, self);
-	assert.deepEqual(heldIn(sandbox), [
+	assert.deepEqual(heldOutagesIn(sandbox), [
 		{
 			version: 1,
 			name: 'n1',
@@ -183,7 +192,7 @@ test('a controller that lost the lock records nothing', async () => {
 	const sandbox = await withHeldOutage();
 	sandbox.before('transact', () => void loseLockToPeer(sandbox));
 	await runOneCycle(sandbox);
-	assert.deepEqual(heldIn(sandbox), []);
+	assert.deepEqual(heldOutagesIn(sandbox), []);
 });
 
 // The history

@@ -16,67 +16,68 @@ import { incidentIn, runOneCycle } from '../../fixtures/memory/sandbox.ts';
 import { powerOffFencing } from '../../fixtures/memory/world.ts';
 
 /** `n1` and its BMC have been unreachable for two minutes. */
-async function withoutBmc(healths = 'down/down/down', mode: 'off' | 'verify' = 'off') {
-	const lab = createFencingSandbox(healths, {
+async function sandboxWithDeadBmc(healths = 'down/down/down', mode: 'off' | 'verify' = 'off') {
+	const sandbox = createFencingSandbox(healths, {
 		fencing: { ...powerOffFencing, mode, forceDown: true },
 	});
-	lab.bmcs['n1'] = { power: 'off', error: 'no answer' };
-	await lab.runCycles(12);
-	return lab;
+	sandbox.bmcs['n1'] = { power: 'off', error: 'no answer' };
+	await sandbox.runCycles(12);
+	return sandbox;
 }
-const declareOff = (lab: FencingSandbox) =>
-	runOperatorCommand(lab, 'recover', 'n1', '--is-off', '--reason', 'dark');
-const requests = (lab: FencingSandbox) =>
-	lab.requests().filter((call) => /^(Nova|POST)/.test(call));
-const findings = async (lab: FencingSandbox) =>
-	decideFindings((await runOneCycle(lab)).plan).map(summarizeFinding);
+const declareOff = (sandbox: FencingSandbox) =>
+	runOperatorCommand(sandbox, 'recover', 'n1', '--is-off', '--reason', 'dark');
+const requests = (sandbox: FencingSandbox) =>
+	sandbox.requests().filter((call) => /^(Nova|POST)/.test(call));
+const findings = async (sandbox: FencingSandbox) =>
+	decideFindings((await runOneCycle(sandbox)).plan).map(summarizeFinding);
 
 for (const mode of ['off', 'verify'] as const) {
 	test(`a host that failed with its BMC is critical, and the suggested command recovers it: ${mode}`, async () => {
-		const lab = await withoutBmc('down/down/down', mode);
+		const sandbox = await sandboxWithDeadBmc('down/down/down', mode);
 		assert.ok(
-			(await findings(lab)).includes(
+			(await findings(sandbox)).includes(
 				'2 not-reported-yet n1: hostmonitor recover n1 --is-off --reason "TEXT"',
 			),
 		);
-		await declareOff(lab);
-		await lab.runCycles(2);
-		assert.deepEqual(requests(lab), ['Nova: n1 down', 'POST n1 NORMAL']);
-		assert.equal(incidentIn(lab)?.fencing?.readings, 0);
-		lab.hosts = fourHealthyHosts;
-		lab.advanceSeconds(900);
-		await lab.runCycles(5);
-		assert.equal(lab.kv.read('said-off/n1/'), null);
+		await declareOff(sandbox);
+		await sandbox.runCycles(2);
+		assert.deepEqual(requests(sandbox), ['Nova: n1 down', 'POST n1 NORMAL']);
+		assert.equal(incidentIn(sandbox)?.fencing?.readings, 0);
+		sandbox.hosts = fourHealthyHosts;
+		sandbox.advanceSeconds(900);
+		await sandbox.runCycles(5);
+		assert.equal(sandbox.kv.read('said-off/n1/'), null);
 	});
 }
 
 test('--is-off is neither suggested nor accepted while a network has the host up', async () => {
-	const lab = await withoutBmc('up/up/down');
-	assert.ok((await findings(lab)).includes('2 not-reported-yet n1'));
-	await assert.rejects(declareOff(lab), /n1 is not off/);
-	assert.equal(lab.kv.read('said-off/n1/'), null);
+	const sandbox = await sandboxWithDeadBmc('up/up/down');
+	assert.ok((await findings(sandbox)).includes('2 not-reported-yet n1'));
+	await assert.rejects(declareOff(sandbox), /n1 is not off/);
+	assert.equal(sandbox.kv.read('said-off/n1/'), null);
 });
 
 test('--is-off is refused while the BMC reports on', async () => {
 	await assert.rejects(declareOff(createFencingSandbox()), /n1 is not off/);
 });
 
-const invalidations: Readonly<Record<string, (lab: FencingSandbox) => unknown>> = {
-	'a network has the host up': (lab) =>
-		Object.assign(lab, { hosts: { ...fourHealthyHosts, n1: 'up/down/down' } }),
-	'its BMC reports on': (lab) => Object.assign(lab.bmcs, { n1: { power: 'on', isStuck: true } }),
-	'15 minutes have passed': (lab) => lab.advanceSeconds(900),
-	'recover is repeated without it': (lab) =>
-		runOperatorCommand(lab, 'recover', 'n1', '--reason', 'not sure'),
+const invalidations: Readonly<Record<string, (sandbox: FencingSandbox) => unknown>> = {
+	'a network has the host up': (sandbox) =>
+		Object.assign(sandbox, { hosts: { ...fourHealthyHosts, n1: 'up/down/down' } }),
+	'its BMC reports on': (sandbox) =>
+		Object.assign(sandbox.bmcs, { n1: { power: 'on', isStuck: true } }),
+	'15 minutes have passed': (sandbox) => sandbox.advanceSeconds(900),
+	'recover is repeated without it': (sandbox) =>
+		runOperatorCommand(sandbox, 'recover', 'n1', '--reason', 'not sure'),
 };
 for (const [what, happen] of Object.entries(invalidations)) {
 	test(`--is-off is no longer a proof once ${what} (I10)`, async () => {
-		const lab = await withoutBmc();
-		await declareOff(lab);
-		await happen(lab);
-		await lab.runCycles(3);
-		lab.bmcs['n1'] = { power: 'on', error: 'no answer' };
-		await lab.runCycles(6);
-		assert.deepEqual(requests(lab), []);
+		const sandbox = await sandboxWithDeadBmc();
+		await declareOff(sandbox);
+		await happen(sandbox);
+		await sandbox.runCycles(3);
+		sandbox.bmcs['n1'] = { power: 'on', error: 'no answer' };
+		await sandbox.runCycles(6);
+		assert.deepEqual(requests(sandbox), []);
 	});
 }

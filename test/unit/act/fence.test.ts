@@ -12,223 +12,249 @@ import {
 import { incidentIn, putInKv, runOneCycle, viewIn } from '../../fixtures/memory/sandbox.ts';
 import { overrideOf, powerOffFencing, withSameHealth } from '../../fixtures/memory/world.ts';
 
-const posts = (lab: FencingSandbox) => lab.requests().filter((call) => call.startsWith('POST'));
-const powerOffs = (lab: FencingSandbox) => lab.requests().filter((call) => call.startsWith('off'));
+const posts = (sandbox: FencingSandbox) =>
+	sandbox.requests().filter((call) => call.startsWith('POST'));
+const powerOffs = (sandbox: FencingSandbox) =>
+	sandbox.requests().filter((call) => call.startsWith('off'));
 
-/** Returns a lab in which the grace period of `n1` is over on `c1`. The next cycle fences it. */
-async function readyToFence(
+/** Returns a sandbox in which `n1`'s grace period is over on `c1`. The next cycle fences it. */
+async function sandboxReadyToFence(
 	...args: Parameters<typeof createFencingSandbox>
 ): Promise<FencingSandbox> {
-	const lab = createFencingSandbox(...args);
-	await lab.runCycles(1);
-	assert.deepEqual(powerOffs(lab), [], 'the grace period is not over yet');
-	lab.advanceSeconds(args[0]?.includes('up') ? 51 : 6);
+	const sandbox = createFencingSandbox(...args);
+	await sandbox.runCycles(1);
+	assert.deepEqual(powerOffs(sandbox), [], 'the grace period is not over yet');
+	sandbox.advanceSeconds(args[0]?.includes('up') ? 51 : 6);
 	// Hide the calls so far, which are the early BMC reading.
-	const [{ requests }, earlyCalls] = [lab, lab.requests().length];
-	return Object.assign(lab, { requests: () => requests().slice(earlyCalls) });
+	const [{ requests }, earlyCalls] = [sandbox, sandbox.requests().length];
+	return Object.assign(sandbox, { requests: () => requests().slice(earlyCalls) });
 }
 
 /** Switches `n1` on again, with this health on the networks. */
-function switchOn(lab: FencingSandbox, healths = 'down/down/down'): void {
-	lab.bmcs['n1'] = { power: 'on' };
-	lab.hosts = { ...fourHealthyHosts, n1: healths };
+function switchOn(sandbox: FencingSandbox, healths = 'down/down/down'): void {
+	sandbox.bmcs['n1'] = { power: 'on' };
+	sandbox.hosts = { ...fourHealthyHosts, n1: healths };
 }
 
 test('a failed host is powered off, read three times, and reported once (I2)', async () => {
-	const lab = await readyToFence();
-	await lab.runCycles(5);
+	const sandbox = await sandboxReadyToFence();
+	await sandbox.runCycles(5);
 	const status = 'status n1';
-	assert.deepEqual(lab.requests(), ['off n1', status, status, status, status, 'POST n1 NORMAL']);
-	const { state, fencing: stored, attempt } = incidentIn(lab) ?? assert.fail('an incident');
+	assert.deepEqual(sandbox.requests(), [
+		'off n1',
+		status,
+		status,
+		status,
+		status,
+		'POST n1 NORMAL',
+	]);
+	const { state, fencing: stored, attempt } = incidentIn(sandbox) ?? assert.fail('an incident');
 	assert.deepEqual([state, stored?.offs, attempt.number], ['notified', 1, 1]);
 });
 
 test('after a power-off, the BMC is read only once all networks have the host down', async () => {
-	const lab = await readyToFence('up/up/down');
-	lab.after('fence', () => {
-		lab.hosts = { ...fourHealthyHosts, n1: 'up/up/down' };
+	const sandbox = await sandboxReadyToFence('up/up/down');
+	sandbox.after('fence', () => {
+		sandbox.hosts = { ...fourHealthyHosts, n1: 'up/up/down' };
 	});
-	await lab.runCycles(2);
-	assert.deepEqual(lab.requests(), ['off n1']);
-	lab.hosts = { ...fourHealthyHosts, n1: 'down/down/down' };
-	await lab.runCycles(2);
-	assert.deepEqual(posts(lab), ['POST n1 NORMAL']);
+	await sandbox.runCycles(2);
+	assert.deepEqual(sandbox.requests(), ['off n1']);
+	sandbox.hosts = { ...fourHealthyHosts, n1: 'down/down/down' };
+	await sandbox.runCycles(2);
+	assert.deepEqual(posts(sandbox), ['POST n1 NORMAL']);
 });
 
 test('a host whose agent answers probes is not powered off, even if gossip has it down (I1)', async () => {
-	const lab = await readyToFence();
-	lab.probeResult = 'answered';
-	await lab.runCycles(5);
-	assert.deepEqual(lab.requests(), []);
-	lab.probeResult = 'silent';
-	await lab.runCycles(5);
-	assert.deepEqual(posts(lab), ['POST n1 NORMAL'], 'it is reported once it stops answering');
+	const sandbox = await sandboxReadyToFence();
+	sandbox.probeResult = 'answered';
+	await sandbox.runCycles(5);
+	assert.deepEqual(sandbox.requests(), []);
+	sandbox.probeResult = 'silent';
+	await sandbox.runCycles(5);
+	assert.deepEqual(posts(sandbox), ['POST n1 NORMAL'], 'it is reported once it stops answering');
 });
 
 for (const [what, meanwhile] of [
-	['is up again', (lab: FencingSandbox) => switchOn(lab, 'up/up/up')],
-	['answers a probe', (lab: FencingSandbox) => Object.assign(lab, { probeResult: 'answered' })],
-	['is in maintenance', (lab: FencingSandbox) => putInKv(lab, 'maintenance/n1', overrideOf())],
+	['is up again', (sandbox: FencingSandbox) => switchOn(sandbox, 'up/up/up')],
+	[
+		'answers a probe',
+		(sandbox: FencingSandbox) => Object.assign(sandbox, { probeResult: 'answered' }),
+	],
+	[
+		'is in maintenance',
+		(sandbox: FencingSandbox) => putInKv(sandbox, 'maintenance/n1', overrideOf()),
+	],
 ] as const) {
 	test(`a host that ${what} at the revalidation is not powered off (I1)`, async () => {
-		const lab = await readyToFence();
-		lab.after('acquire', () => meanwhile(lab));
-		await lab.runCycles(1);
-		assert.deepEqual([lab.requests(), incidentIn(lab)], [[], undefined]);
+		const sandbox = await sandboxReadyToFence();
+		sandbox.after('acquire', () => meanwhile(sandbox));
+		await sandbox.runCycles(1);
+		assert.deepEqual([sandbox.requests(), incidentIn(sandbox)], [[], undefined]);
 	});
 }
 
 test('a maintenance set between the revalidation and the commit prevents the power-off', async () => {
-	const lab = await readyToFence();
-	lab.before('transact', () => putInKv(lab, 'maintenance/n1', overrideOf()));
-	await lab.runCycles(1);
-	assert.deepEqual([lab.requests(), incidentIn(lab)], [[], undefined]);
+	const sandbox = await sandboxReadyToFence();
+	sandbox.before('transact', () => putInKv(sandbox, 'maintenance/n1', overrideOf()));
+	await sandbox.runCycles(1);
+	assert.deepEqual([sandbox.requests(), incidentIn(sandbox)], [[], undefined]);
 });
 
 test('a process that is paused between the commit and the power-off does not power the host off', async () => {
-	const lab = await readyToFence();
-	lab.after('transact', () => lab.advanceSeconds(2.1));
-	await lab.runCycles(1);
-	assert.deepEqual(lab.requests(), []);
-	await lab.runCycles(12);
-	assert.deepEqual([powerOffs(lab), posts(lab)], [['off n1'], ['POST n1 NORMAL']]);
+	const sandbox = await sandboxReadyToFence();
+	sandbox.after('transact', () => sandbox.advanceSeconds(2.1));
+	await sandbox.runCycles(1);
+	assert.deepEqual(sandbox.requests(), []);
+	await sandbox.runCycles(12);
+	assert.deepEqual([powerOffs(sandbox), posts(sandbox)], [['off n1'], ['POST n1 NORMAL']]);
 });
 
 for (const healths of ['down/down/down', 'up/up/down']) {
 	test(`a host that is ${healths} with an unreachable BMC is reported once the BMC is back`, async () => {
-		const lab = await readyToFence(healths);
-		lab.bmcs['n1'] = { power: 'on', error: 'fence_x exited with 1' };
-		await lab.runCycles(60);
-		assert.deepEqual(posts(lab), []);
-		assert.match(incidentIn(lab)?.fencing?.error ?? '', /fence_x exited with 1/);
-		assert.ok(lab.requests().length < 12, `backs off: ${lab.requests().length} agents in 10 min`);
-		lab.bmcs['n1'] = { power: 'on' };
-		await lab.runCycles(60);
-		assert.deepEqual(posts(lab), ['POST n1 NORMAL']);
+		const sandbox = await sandboxReadyToFence(healths);
+		sandbox.bmcs['n1'] = { power: 'on', error: 'fence_x exited with 1' };
+		await sandbox.runCycles(60);
+		assert.deepEqual(posts(sandbox), []);
+		assert.match(incidentIn(sandbox)?.fencing?.error ?? '', /fence_x exited with 1/);
+		assert.ok(
+			sandbox.requests().length < 12,
+			`backs off: ${sandbox.requests().length} agents in 10 min`,
+		);
+		sandbox.bmcs['n1'] = { power: 'on' };
+		await sandbox.runCycles(60);
+		assert.deepEqual(posts(sandbox), ['POST n1 NORMAL']);
 	});
 }
 
 test('a host whose power-off does not work is powered off again, and not reported', async () => {
-	const lab = await readyToFence();
-	lab.bmcs['n1'] = { power: 'on', isStuck: true };
-	await lab.runCycles(60);
-	assert.deepEqual(posts(lab), []);
-	assert.ok(powerOffs(lab).length > 1);
+	const sandbox = await sandboxReadyToFence();
+	sandbox.bmcs['n1'] = { power: 'on', isStuck: true };
+	await sandbox.runCycles(60);
+	assert.deepEqual(posts(sandbox), []);
+	assert.ok(powerOffs(sandbox).length > 1);
 });
 
 test('in mode verify a host is reported once it is off, and is never powered off', async () => {
-	const lab = await readyToFence('down/down/down', {
+	const sandbox = await sandboxReadyToFence('down/down/down', {
 		fencing: { ...powerOffFencing, mode: 'verify' },
 	});
-	await lab.runCycles(10);
-	assert.deepEqual([powerOffs(lab), posts(lab)], [[], []]);
-	assert.equal(incidentIn(lab)?.fencing?.error, reasons.bmcOn);
-	lab.bmcs['n1'] = { power: 'off' };
-	await lab.runCycles(60);
-	assert.deepEqual([powerOffs(lab), posts(lab)], [[], ['POST n1 NORMAL']]);
+	await sandbox.runCycles(10);
+	assert.deepEqual([powerOffs(sandbox), posts(sandbox)], [[], []]);
+	assert.equal(incidentIn(sandbox)?.fencing?.error, reasons.bmcOn);
+	sandbox.bmcs['n1'] = { power: 'off' };
+	await sandbox.runCycles(60);
+	assert.deepEqual([powerOffs(sandbox), posts(sandbox)], [[], ['POST n1 NORMAL']]);
 });
 
-/** Returns a lab in which `n1` is proven off, and Masakari is not notified yet. */
-async function provenOff(): Promise<FencingSandbox> {
-	const lab = await readyToFence();
-	await lab.runCycles(1);
-	assert.ok(incidentIn(lab)?.fencing?.proven_at);
-	return lab;
+/** Returns a sandbox in which `n1` is proven off, and Masakari is not notified yet. */
+async function sandboxProvenOff(): Promise<FencingSandbox> {
+	const sandbox = await sandboxReadyToFence();
+	await sandbox.runCycles(1);
+	assert.ok(incidentIn(sandbox)?.fencing?.proven_at);
+	return sandbox;
 }
 
 test('a host that is switched on just before the POST is neither reported nor powered off again (I1)', async () => {
-	const lab = await provenOff();
-	switchOn(lab);
-	await lab.runCycles(20);
-	assert.deepEqual([powerOffs(lab), posts(lab)], [['off n1'], []]);
-	assert.deepEqual(viewIn(lab)?.hosts['n1']?.held, {
+	const sandbox = await sandboxProvenOff();
+	switchOn(sandbox);
+	await sandbox.runCycles(20);
+	assert.deepEqual([powerOffs(sandbox), posts(sandbox)], [['off n1'], []]);
+	assert.deepEqual(viewIn(sandbox)?.hosts['n1']?.held, {
 		power: holdText({ kind: 'stored', text: reasons.bmcOnAgain }),
 	});
-	lab.hosts = { ...fourHealthyHosts, n1: 'up/up/up' };
-	await lab.runCycles(10);
-	assert.equal(incidentIn(lab), undefined, 'it is back, and its incident is closed');
-	assert.deepEqual([powerOffs(lab), posts(lab)], [['off n1'], []]);
+	sandbox.hosts = { ...fourHealthyHosts, n1: 'up/up/up' };
+	await sandbox.runCycles(10);
+	assert.equal(incidentIn(sandbox), undefined, 'it is back, and its incident is closed');
+	assert.deepEqual([powerOffs(sandbox), posts(sandbox)], [['off n1'], []]);
 });
 
 test('a host that was switched on and stays down is powered off again after a recover override', async () => {
-	const lab = await provenOff();
-	switchOn(lab);
-	await lab.runCycles(20);
-	putInKv(lab, 'recover/n1', {
+	const sandbox = await sandboxProvenOff();
+	switchOn(sandbox);
+	await sandbox.runCycles(20);
+	putInKv(sandbox, 'recover/n1', {
 		...overrideOf(),
-		at: lab.open().clock.now(),
-		until: lab.open().clock.now() + 900_000,
+		at: sandbox.open().clock.now(),
+		until: sandbox.open().clock.now() + 900_000,
 	});
-	await lab.runCycles(5);
-	assert.deepEqual([powerOffs(lab), posts(lab)], [['off n1', 'off n1'], ['POST n1 NORMAL']]);
+	await sandbox.runCycles(5);
+	assert.deepEqual(
+		[powerOffs(sandbox), posts(sandbox)],
+		[['off n1', 'off n1'], ['POST n1 NORMAL']],
+	);
 });
 
 test('an unreachable host whose BMC reports off three times is reported after 4 s, without a power-off', async () => {
-	const lab = createFencingSandbox();
-	lab.bmcs['n1'] = { power: 'off' };
-	await runOneCycle(lab);
-	await runOneCycle(lab);
-	assert.deepEqual(lab.requests(), ['status n1', 'status n1', 'status n1']);
-	lab.advanceSeconds(1.5);
-	await runOneCycle(lab);
-	assert.deepEqual(lab.requests().slice(3), ['status n1', 'POST n1 NORMAL']);
+	const sandbox = createFencingSandbox();
+	sandbox.bmcs['n1'] = { power: 'off' };
+	await runOneCycle(sandbox);
+	await runOneCycle(sandbox);
+	assert.deepEqual(sandbox.requests(), ['status n1', 'status n1', 'status n1']);
+	sandbox.advanceSeconds(1.5);
+	await runOneCycle(sandbox);
+	assert.deepEqual(sandbox.requests().slice(3), ['status n1', 'POST n1 NORMAL']);
 });
 
 test('a single reading of off does not shorten the grace period (I10)', async () => {
-	const lab = createFencingSandbox();
-	lab.bmcs['n1'] = { power: 'off' };
-	lab.after('fence', () => Object.assign(lab.bmcs, { n1: { power: 'off', error: 'silent' } }));
-	await lab.runCycles(2);
-	assert.deepEqual([posts(lab), incidentIn(lab)], [[], undefined]);
+	const sandbox = createFencingSandbox();
+	sandbox.bmcs['n1'] = { power: 'off' };
+	sandbox.after('fence', () =>
+		Object.assign(sandbox.bmcs, { n1: { power: 'off', error: 'silent' } }),
+	);
+	await sandbox.runCycles(2);
+	assert.deepEqual([posts(sandbox), incidentIn(sandbox)], [[], undefined]);
 });
 
 test('an early reading is no proof for a host that is reachable again (I10)', async () => {
-	const lab = createFencingSandbox();
-	lab.bmcs['n1'] = { power: 'off' };
-	await lab.runCycles(1);
-	lab.hosts = { ...fourHealthyHosts, n1: 'up/up/down' };
-	await lab.runCycles(1);
-	assert.deepEqual(posts(lab), []);
+	const sandbox = createFencingSandbox();
+	sandbox.bmcs['n1'] = { power: 'off' };
+	await sandbox.runCycles(1);
+	sandbox.hosts = { ...fourHealthyHosts, n1: 'up/up/down' };
+	await sandbox.runCycles(1);
+	assert.deepEqual(posts(sandbox), []);
 });
 
 test('hosts that lost power in a storm are reported after five minutes, without a power-off', async () => {
-	const lab = createFencingSandbox();
-	lab.hosts = { ...fourHealthyHosts, ...withSameHealth(['n1', 'n2'], 'down/down/down') };
-	Object.assign(lab.bmcs, { n1: { power: 'off' }, n2: { power: 'off' } });
-	await lab.runCycles(30);
-	assert.deepEqual([powerOffs(lab), posts(lab)], [[], []]);
-	await lab.runCycles(5);
-	assert.deepEqual([powerOffs(lab), posts(lab)], [[], ['POST n1 NORMAL', 'POST n2 NORMAL']]);
+	const sandbox = createFencingSandbox();
+	sandbox.hosts = { ...fourHealthyHosts, ...withSameHealth(['n1', 'n2'], 'down/down/down') };
+	Object.assign(sandbox.bmcs, { n1: { power: 'off' }, n2: { power: 'off' } });
+	await sandbox.runCycles(30);
+	assert.deepEqual([powerOffs(sandbox), posts(sandbox)], [[], []]);
+	await sandbox.runCycles(5);
+	assert.deepEqual(
+		[powerOffs(sandbox), posts(sandbox)],
+		[[], ['POST n1 NORMAL', 'POST n2 NORMAL']],
+	);
 });
 
 test('hosts that failed in a storm and have power are held, and not powered off', async () => {
-	const lab = createFencingSandbox();
-	lab.hosts = { ...fourHealthyHosts, ...withSameHealth(['n1', 'n2'], 'down/down/down') };
-	await lab.runCycles(60);
-	assert.deepEqual([powerOffs(lab), posts(lab)], [[], []]);
+	const sandbox = createFencingSandbox();
+	sandbox.hosts = { ...fourHealthyHosts, ...withSameHealth(['n1', 'n2'], 'down/down/down') };
+	await sandbox.runCycles(60);
+	assert.deepEqual([powerOffs(sandbox), posts(sandbox)], [[], []]);
 });
 
 for (const healths of ['down/down/down', 'up/up/down']) {
 	test(`a host that is ${healths} is reported once, whichever effect the process dies after (I2, I3)`, async () => {
-		const completeRun = await readyToFence(healths);
+		const completeRun = await sandboxReadyToFence(healths);
 		const firstEffect = completeRun.effects.length;
 		await completeRun.runCycles(3);
 		const count = completeRun.effects.length - firstEffect;
 		assert.ok(count > 40, `${count} effects`);
 		for (let effects = 0; effects < count; effects++) {
-			const lab = await readyToFence(healths);
-			lab.crashAfterEffects = lab.effects.length + effects;
-			await lab.runCycles(3).catch(() => {});
-			lab.crashAfterEffects = Infinity;
-			for (const session of lab.kv.sessions()) lab.kv.expire(session);
-			for (let i = 0; i < 14 && incidentIn(lab)?.state !== 'notified'; i++) {
-				await lab.runCycles(1, 'c2');
+			const sandbox = await sandboxReadyToFence(healths);
+			sandbox.crashAfterEffects = sandbox.effects.length + effects;
+			await sandbox.runCycles(3).catch(() => {});
+			sandbox.crashAfterEffects = Infinity;
+			for (const session of sandbox.kv.sessions()) sandbox.kv.expire(session);
+			for (let i = 0; i < 14 && incidentIn(sandbox)?.state !== 'notified'; i++) {
+				await sandbox.runCycles(1, 'c2');
 			}
-			const diagnosis = `died after ${effects} effects: ${lab.requests().join(', ')}`;
-			assert.deepEqual(posts(lab), ['POST n1 NORMAL'], diagnosis);
-			assert.equal(incidentIn(lab)?.state, 'notified', diagnosis);
+			const diagnosis = `died after ${effects} effects: ${sandbox.requests().join(', ')}`;
+			assert.deepEqual(posts(sandbox), ['POST n1 NORMAL'], diagnosis);
+			assert.equal(incidentIn(sandbox)?.state, 'notified', diagnosis);
 			const proof = ['off n1', 'status n1', 'status n1', 'status n1'].join();
-			assert.ok(lab.requests().join().includes(proof), diagnosis);
+			assert.ok(sandbox.requests().join().includes(proof), diagnosis);
 		}
 	});
 }

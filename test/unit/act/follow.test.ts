@@ -20,25 +20,28 @@ const vm = (id: string, status: string, fault: string | null = null) => {
 };
 
 test('a recovery that Masakari has finished is followed until each VM runs or has failed', async () => {
-	const lab = createFencingSandbox();
-	lab.nova.vms = { n1: [vm('a', 'ACTIVE'), vm('b', 'ACTIVE')] };
-	for (let i = 0; !incidentIn(lab)?.vms; i++) {
+	const sandbox = createFencingSandbox();
+	sandbox.nova.vms = { n1: [vm('a', 'ACTIVE'), vm('b', 'ACTIVE')] };
+	for (let i = 0; !incidentIn(sandbox)?.vms; i++) {
 		assert.ok(i < 20);
-		await lab.runCycles(1);
+		await sandbox.runCycles(1);
 	}
 	const vmCount = () => {
-		const { running, total, why } = incidentIn(lab)?.vms ?? assert.fail('a count');
+		const { running, total, why } = incidentIn(sandbox)?.vms ?? assert.fail('a count');
 		return [running, total, ...why];
 	};
-	assert.deepEqual([incidentIn(lab)?.masakari_status, vmCount()], ['finished', [0, 2]]);
-	lab.nova.evacuations = [{ vm: 'a', status: 'done', to: 'n2' }];
-	lab.nova.vms = { n1: [vm('b', 'ERROR', 'No valid host was found.')], n2: [vm('a', 'ACTIVE')] };
-	await lab.runCycles(1);
+	assert.deepEqual([incidentIn(sandbox)?.masakari_status, vmCount()], ['finished', [0, 2]]);
+	sandbox.nova.evacuations = [{ vm: 'a', status: 'done', to: 'n2' }];
+	sandbox.nova.vms = {
+		n1: [vm('b', 'ERROR', 'No valid host was found.')],
+		n2: [vm('a', 'ACTIVE')],
+	};
+	await sandbox.runCycles(1);
 	const last = [1, 2, reasons.vmFailed('b', 'No valid host was found.')];
 	assert.deepEqual(vmCount(), last);
-	lab.nova.vms = {};
-	lab.nova.service = null;
-	await lab.runCycles(1);
+	sandbox.nova.vms = {};
+	sandbox.nova.service = null;
+	await sandbox.runCycles(1);
 	assert.deepEqual(vmCount(), last, 'an unreachable cell does not change the count');
 });
 
@@ -47,19 +50,20 @@ test('a recovery that Masakari has finished is followed until each VM runs or ha
  * findings.
  */
 async function findingsAfterHeartbeats(times: number) {
-	const lab = createFencingSandbox('down/down/down', {
+	const sandbox = createFencingSandbox('down/down/down', {
 		fencing: { ...powerOffFencing, forceDown: true },
 	});
-	for (let i = 0; incidentIn(lab)?.state !== 'notified'; i++) {
+	for (let i = 0; incidentIn(sandbox)?.state !== 'notified'; i++) {
 		assert.ok(i < 20);
-		await lab.runCycles(1);
+		await sandbox.runCycles(1);
 	}
 	for (let i = 0; i < 10; i++) {
-		const updatedAt = lab.open().clock.now();
-		if (i <= times) lab.nova.service = lab.nova.service && { ...lab.nova.service, updatedAt };
-		await lab.runCycles(1);
+		const updatedAt = sandbox.open().clock.now();
+		if (i <= times)
+			sandbox.nova.service = sandbox.nova.service && { ...sandbox.nova.service, updatedAt };
+		await sandbox.runCycles(1);
 	}
-	const { plan: cyclePlan } = await runOneCycle(lab);
+	const { plan: cyclePlan } = await runOneCycle(sandbox);
 	return decideFindings(cyclePlan).map(summarizeFinding);
 }
 test('a host that sends two heartbeats after it was forced down is critical (I10)', async () => {
@@ -72,124 +76,128 @@ test("Masakari's own change of the service is not taken for a heartbeat", async 
 });
 
 test('the status in Masakari is followed even if Nova refuses all requests', async () => {
-	const lab = createFencingSandbox();
-	lab.nova.refusal = 'Nova: 403';
-	await lab.runCycles(12);
-	const { masakari_status, vms } = incidentIn(lab) ?? assert.fail('an incident');
+	const sandbox = createFencingSandbox();
+	sandbox.nova.refusal = 'Nova: 403';
+	await sandbox.runCycles(12);
+	const { masakari_status, vms } = incidentIn(sandbox) ?? assert.fail('an incident');
 	assert.deepEqual([masakari_status, vms], ['finished', undefined]);
 });
 
 test('only VMs that ran before, and still exist, have to run again', async () => {
-	const lab = createFencingSandbox('down/down/down', { fencing: { mode: 'none' } });
+	const sandbox = createFencingSandbox('down/down/down', { fencing: { mode: 'none' } });
 	const originalVms = [
 		vm('a', 'ACTIVE'),
 		vm('deleted', 'ACTIVE'),
 		vm('b', 'ERROR'),
 		vm('c', 'PAUSED'),
 	];
-	lab.nova.vms = { n1: originalVms };
-	await lab.runCycles(5);
-	lab.nova.evacuations = originalVms.map(({ id }) => ({ vm: id, status: 'done', to: 'n2' }));
-	lab.nova.vms = { n2: [vm('a', 'ACTIVE'), vm('b', 'ERROR'), vm('c', 'SHUTOFF')] };
-	await lab.runCycles(1);
-	const { total, running, failed: failedFinding } = incidentIn(lab)?.vms ?? assert.fail('a count');
-	assert.deepEqual([total, running, failedFinding], [1, 1, 0]);
+	sandbox.nova.vms = { n1: originalVms };
+	await sandbox.runCycles(5);
+	sandbox.nova.evacuations = originalVms.map(({ id }) => ({ vm: id, status: 'done', to: 'n2' }));
+	sandbox.nova.vms = { n2: [vm('a', 'ACTIVE'), vm('b', 'ERROR'), vm('c', 'SHUTOFF')] };
+	await sandbox.runCycles(1);
+	const { total, running, failed } = incidentIn(sandbox)?.vms ?? assert.fail('a count');
+	assert.deepEqual([total, running, failed], [1, 1, 0]);
 });
 
 test('a recovery that fails after its host is back is critical until it is acknowledged', async () => {
-	const lab = createFencingSandbox();
-	const { masakari } = lab.open();
+	const sandbox = createFencingSandbox();
+	const { masakari } = sandbox.open();
 	masakari.readStatus = async () => ({ ok: true, status: 'running' });
-	await lab.runCycles(6);
-	lab.hosts = fourHealthyHosts;
-	await lab.runCycles(5);
-	assert.equal(incidentIn(lab), undefined);
+	await sandbox.runCycles(6);
+	sandbox.hosts = fourHealthyHosts;
+	await sandbox.runCycles(5);
+	assert.equal(incidentIn(sandbox), undefined);
 	masakari.readStatus = async () => ({ ok: true, status: 'failed' });
-	await lab.runCycles(1);
+	await sandbox.runCycles(1);
 	const critical = async () =>
-		decideFindings((await runOneCycle(lab)).plan)
+		decideFindings((await runOneCycle(sandbox)).plan)
 			.filter(({ level }) => level === 2)
 			.map(summarizeFinding);
 	assert.deepEqual(await critical(), ['2 recovery-failed n1: hostmonitor acknowledge n1']);
-	const samples = decideMetrics((await runOneCycle(lab)).plan, '').flatMap(
+	const samples = decideMetrics((await runOneCycle(sandbox)).plan, '').flatMap(
 		(metric) => metric.samples,
 	);
 	assert.ok(samples.some(({ labels }) => labels?.['state'] === 'failed'));
-	await runOperatorCommand(lab, 'acknowledge', 'n1');
+	await runOperatorCommand(sandbox, 'acknowledge', 'n1');
 	assert.deepEqual(await critical(), []);
 });
 
 test('the baseline of a host without power is read before anything is sent to Masakari', async () => {
-	const lab = createFencingSandbox(undefined, { fencing: { ...powerOffFencing, forceDown: true } });
-	lab.bmcs['n1'] = { power: 'off' };
-	lab.nova.vms = { n1: [vm('a', 'ACTIVE')] };
-	await lab.runCycles(2);
-	assert.deepEqual([lab.requests().at(-1), lab.posts], ['Nova: n1 down', []]);
-	assert.deepEqual(storedIn(lab).annotations.before['n1']?.value.running, ['a']);
+	const sandbox = createFencingSandbox(undefined, {
+		fencing: { ...powerOffFencing, forceDown: true },
+	});
+	sandbox.bmcs['n1'] = { power: 'off' };
+	sandbox.nova.vms = { n1: [vm('a', 'ACTIVE')] };
+	await sandbox.runCycles(2);
+	assert.deepEqual([sandbox.requests().at(-1), sandbox.posts], ['Nova: n1 down', []]);
+	assert.deepEqual(storedIn(sandbox).annotations.before['n1']?.value.running, ['a']);
 });
 
 test('a host that an operator had disabled is not returned, even if Masakari overwrote the reason', async () => {
-	const lab = createFencingSandbox();
-	const service = { ...(lab.nova.service ?? assert.fail()), isEnabled: false };
-	lab.nova.service = { ...service, disabledReason: 'bad DIMM' };
-	await lab.runCycles(6);
-	lab.nova.service = { ...service, disabledReason: 'Masakari detected host failed.' };
-	lab.hosts = fourHealthyHosts;
-	lab.advanceSeconds(2 * 86_400);
-	await lab.runCycles(5);
-	await assert.rejects(runOperatorCommand(lab, 'return', 'n1'), /bad DIMM/);
-	lab.nova.service = { ...service, isEnabled: true };
-	await runOperatorCommand(lab, 'return', 'n1');
-	await lab.runCycles(1);
-	assert.equal(lab.kv.read('before/n1/'), null);
+	const sandbox = createFencingSandbox();
+	const service = { ...(sandbox.nova.service ?? assert.fail()), isEnabled: false };
+	sandbox.nova.service = { ...service, disabledReason: 'bad DIMM' };
+	await sandbox.runCycles(6);
+	sandbox.nova.service = { ...service, disabledReason: 'Masakari detected host failed.' };
+	sandbox.hosts = fourHealthyHosts;
+	sandbox.advanceSeconds(2 * 86_400);
+	await sandbox.runCycles(5);
+	await assert.rejects(runOperatorCommand(sandbox, 'return', 'n1'), /bad DIMM/);
+	sandbox.nova.service = { ...service, isEnabled: true };
+	await runOperatorCommand(sandbox, 'return', 'n1');
+	await sandbox.runCycles(1);
+	assert.equal(sandbox.kv.read('before/n1/'), null);
 });
 
 /**
  * n1 has failed with one running VM, and Masakari is notified. `masakari.status` sets the status
  * that it returns.
  */
-async function reported(status: NotificationStatus, refusal: string | null = null) {
-	const lab = createFencingSandbox('down/down/down', { fencing: { mode: 'none' } });
+async function sandboxAfterNotification(status: NotificationStatus, refusal: string | null = null) {
+	const sandbox = createFencingSandbox('down/down/down', { fencing: { mode: 'none' } });
 	const masakari = { status };
-	lab.open().masakari.readStatus = async () => ({ ok: true, ...masakari });
-	lab.nova.vms = { n1: [vm('a', 'ACTIVE')] };
-	lab.nova.refusal = refusal;
-	await lab.runCycles(5);
+	sandbox.open().masakari.readStatus = async () => ({ ok: true, ...masakari });
+	sandbox.nova.vms = { n1: [vm('a', 'ACTIVE')] };
+	sandbox.nova.refusal = refusal;
+	await sandbox.runCycles(5);
 	const findings = async () =>
-		decideFindings((await runOneCycle(lab)).plan)
+		decideFindings((await runOneCycle(sandbox)).plan)
 			.filter(({ host }) => host === 'n1')
 			.map(summarizeFinding);
-	return { lab, masakari, found: findings };
+	return { sandbox, masakari, findings };
 }
 const failedFinding = '2 recovery-failed n1: hostmonitor acknowledge n1';
 
 test('VMs are counted later if Nova was unavailable until Masakari had finished', async () => {
-	const { lab, found: findings } = await reported('finished', 'Nova: 503');
-	lab.nova.refusal = null;
-	await lab.runCycles(7);
+	const { sandbox, findings } = await sandboxAfterNotification('finished', 'Nova: 503');
+	sandbox.nova.refusal = null;
+	await sandbox.runCycles(7);
 	assert.deepEqual(await findings(), [failedFinding]);
 });
 
 test('VMs are still counted after a recovery that has taken hours', async () => {
-	const { lab, masakari, found: findings } = await reported('new');
-	lab.advanceSeconds(3 * 3600);
+	const { sandbox, masakari, findings } = await sandboxAfterNotification('new');
+	sandbox.advanceSeconds(3 * 3600);
 	masakari.status = 'finished';
-	await lab.runCycles(1);
-	lab.nova.evacuations = [{ vm: 'a', status: 'done', to: 'n2' }];
-	lab.nova.vms = { n2: [vm('a', 'ACTIVE')] };
-	await lab.runCycles(7);
+	await sandbox.runCycles(1);
+	sandbox.nova.evacuations = [{ vm: 'a', status: 'done', to: 'n2' }];
+	sandbox.nova.vms = { n2: [vm('a', 'ACTIVE')] };
+	await sandbox.runCycles(7);
 	assert.deepEqual(await findings(), ['1 host-reported n1']);
 });
 
 test('a cell that becomes unreachable between two requests does not change the count', async () => {
-	const { lab, found: findings } = await reported('finished');
+	const { sandbox, findings } = await sandboxAfterNotification('finished');
 	const evacuations = [{ vm: 'a', status: 'done', to: 'n2' }];
-	const moved = { service: lab.nova.service, evacuations, vms: { n2: [vm('a', 'ERROR')] } };
-	Object.assign(lab.nova, moved);
-	lab.after('nova', () => Object.assign(lab.nova, { service: null, evacuations: [], vms: {} }));
-	await lab.runCycles(1);
-	Object.assign(lab.nova, moved);
-	await lab.runCycles(1);
+	const moved = { service: sandbox.nova.service, evacuations, vms: { n2: [vm('a', 'ERROR')] } };
+	Object.assign(sandbox.nova, moved);
+	sandbox.after('nova', () =>
+		Object.assign(sandbox.nova, { service: null, evacuations: [], vms: {} }),
+	);
+	await sandbox.runCycles(1);
+	Object.assign(sandbox.nova, moved);
+	await sandbox.runCycles(1);
 	assert.deepEqual(await findings(), [failedFinding]);
 });
 
@@ -198,14 +206,14 @@ for (const [where, hosts] of [
 	['back', fourHealthyHosts],
 ] as const) {
 	test(`a failed recovery is critical although its stall was acknowledged, while the host is ${where}`, async () => {
-		const { lab, masakari, found: findings } = await reported('new');
-		lab.hosts = hosts;
-		lab.advanceSeconds(300);
-		await lab.runCycles(5);
-		await runOperatorCommand(lab, 'acknowledge', 'n1');
+		const { sandbox, masakari, findings } = await sandboxAfterNotification('new');
+		sandbox.hosts = hosts;
+		sandbox.advanceSeconds(300);
+		await sandbox.runCycles(5);
+		await runOperatorCommand(sandbox, 'acknowledge', 'n1');
 		assert.deepEqual(await findings(), where === 'down' ? ['1 host-reported n1'] : []);
 		masakari.status = 'failed';
-		await lab.runCycles(1);
+		await sandbox.runCycles(1);
 		assert.deepEqual(await findings(), [failedFinding]);
 	});
 }

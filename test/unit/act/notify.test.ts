@@ -174,7 +174,7 @@ test('of two controllers that run at once, one reports the host (I2)', async () 
 	sandbox.advanceSeconds(16);
 	const cycles = await Promise.all(['c1', 'c2'].map((self) => runOneCycle(sandbox, self)));
 	assert.equal(sandbox.posts.length, 1);
-	assert.deepEqual(cycles.map(({ result }) => result.elsewhere).sort(), [false, true]);
+	assert.deepEqual(cycles.map(({ result }) => result.isLeftToAnotherRun).sort(), [false, true]);
 });
 
 // The commit

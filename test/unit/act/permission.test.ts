@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readPermission } from '../../../handlers/lib/act/permission.ts';
+import { refreshPermissionIfDue } from '../../../handlers/lib/act/permission.ts';
 import type { PermissionResult } from '../../../handlers/lib/decide/recovery/notification.ts';
 import { createSandbox, putInKv, storedIn } from '../../fixtures/memory/sandbox.ts';
 import { healthyHosts, now } from '../../fixtures/memory/world.ts';
@@ -35,7 +35,7 @@ function setUp() {
 			};
 			const masakari = { ...context.masakari, mayNotify };
 			const requester = { digest, credentialsEnd: async () => endsAt };
-			return readPermission({ ...context, masakari }, storedIn(sandbox), requester);
+			return refreshPermissionIfDue({ ...context, masakari }, storedIn(sandbox), requester);
 		},
 	};
 }

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
+	queueAndSendEvents,
 	readEventVms,
-	sendEvents,
 	type UpdateQueue,
 } from '../../../handlers/lib/act/send-events.ts';
 import type { QueuedEvent } from '../../../handlers/lib/model/event.ts';
@@ -30,7 +30,7 @@ const dead = healthyExcept({ n1: 'down/down/down' });
 const bothDead = healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' });
 const finished = notifiedIncidentOf('n1', -10, { masakari_status: 'finished' });
 const closed = { ...finished, reason: 'returned', closed_at: now } as const;
-const reported = (changes: Partial<Incident>): WorldSpec => ({
+const notifiedWorld = (changes: Partial<Incident>): WorldSpec => ({
 	...dead,
 	kv: { incidents: { n1: { ...finished, ...changes } } },
 });
@@ -39,8 +39,8 @@ const reported = (changes: Partial<Incident>): WorldSpec => ({
  * Returns the event input of a world. The test worlds have Consul servers without hostmonitor,
  * whose events are left out.
  */
-function eventInputOf(given: WorldSpec): EventObservation {
-	const input = decideTriggers(planAfter(40, given));
+function eventObservationOf(spec: WorldSpec): EventObservation {
+	const input = decideTriggers(planAfter(40, spec));
 	return {
 		...input,
 		triggers: input.triggers.filter(({ code }) => code !== 'controller-silent'),
@@ -61,11 +61,11 @@ const rows: readonly (readonly [string, WorldSpec, readonly string[]])[] = [
 		{ ...dead, kv: { pauses: { ann: overrideOf() } } },
 		['warning host-waits n1'],
 	],
-	['the recovery is running', reported({ masakari_status: 'running' }), []],
-	['Masakari has finished', reported({}), ['info host-recovered n1']],
+	['the recovery is running', notifiedWorld({ masakari_status: 'running' }), []],
+	['Masakari has finished', notifiedWorld({}), ['info host-recovered n1']],
 	[
 		'Masakari has finished, and a VM failed',
-		reported({ vms: { total: 2, running: 1, failed: 1, why: [] } }),
+		notifiedWorld({ vms: { total: 2, running: 1, failed: 1, why: [] } }),
 		['critical recovery-failed n1'],
 	],
 	[
@@ -84,10 +84,10 @@ const rows: readonly (readonly [string, WorldSpec, readonly string[]])[] = [
 		['critical controller-fails network-unreadable'],
 	],
 ];
-for (const [what, given, expected] of rows) {
+for (const [what, spec, expected] of rows) {
 	test(`if ${what}, the events are: ${expected.join(', ') || 'none'}`, () => {
 		assert.deepEqual(
-			eventInputOf(given).triggers.map(
+			eventObservationOf(spec).triggers.map(
 				({ level, kind, host, code }) => `${level} ${kind} ${host ?? code}`,
 			),
 			expected,
@@ -116,11 +116,16 @@ function openOutbox(answer: (event: QueuedEvent) => string | null = () => null) 
 		tried.push(event);
 		return answer(event);
 	};
-	const runFor = async (seconds: number, given: WorldSpec) => {
-		const input = eventInputOf(given);
+	const runFor = async (seconds: number, spec: WorldSpec) => {
+		const input = eventObservationOf(spec);
 		for (const end = time + seconds * 1000; time < end; time += 10_000) {
 			for (const self of ['c2', 'c1'])
-				await sendEvents(update, input, { self, now: () => time, hasTime: () => true, send });
+				await queueAndSendEvents(update, input, {
+					self,
+					now: () => time,
+					hasTimeToSend: () => true,
+					send,
+				});
 		}
 		return queue;
 	};
@@ -143,7 +148,7 @@ test('an outage is sent once however long it lasts, then its end, then the next 
 test("a controller's problem is sent only if it persists", async () => {
 	const { tried, runFor } = openOutbox();
 	const unreadableNetwork = { unreadable: ['tenant'] };
-	for (const given of [unreadableNetwork, {}, unreadableNetwork]) await runFor(50, given);
+	for (const spec of [unreadableNetwork, {}, unreadableNetwork]) await runFor(50, spec);
 	assert.equal(tried.length, 0);
 	await runFor(50, unreadableNetwork);
 	assert.equal(tried.length, 1);
@@ -151,7 +156,7 @@ test("a controller's problem is sent only if it persists", async () => {
 
 test('the controller that acted tries first, then they take turns, and a lost event is reported', async () => {
 	const { tried, runFor } = openOutbox(() => 'failed');
-	await runFor(10, reported({ attempt: { ...finished.attempt, controller: 'c1' } }));
+	await runFor(10, notifiedWorld({ attempt: { ...finished.attempt, controller: 'c1' } }));
 	const queue = await runFor(3 * 3600, {});
 	assert.deepEqual(
 		tried.slice(0, 3).map(({ sender }) => sender),
@@ -166,8 +171,8 @@ test('the controller that acted tries first, then they take turns, and a lost ev
 
 test('an event whose sender dies is sent again, with the same id', async () => {
 	const { tried, runFor } = openOutbox(({ tries }) => (tries === 1 ? assert.fail('dies') : null));
-	await assert.rejects(runFor(60, reported({})), /dies/);
-	await runFor(200, reported({}));
+	await assert.rejects(runFor(60, notifiedWorld({})), /dies/);
+	await runFor(200, notifiedWorld({}));
 	assert.deepEqual(
 		tried.map(({ id }) => id),
 		[tried[0]?.id, tried[0]?.id],
@@ -176,10 +181,14 @@ test('an event whose sender dies is sent again, with the same id', async () => {
 
 test("a recovery's event lists the VMs that stayed or moved, and no other VM of the destination", async () => {
 	const vm = (id: string) => ({ id, name: id, status: 'ACTIVE', fault: null, project: 'shop' });
-	const vms = await readEventVms({ host: 'n1', kind: 'recovery-failed' }, worldOf(reported({})), {
-		readVms: async (host) => ({ ok: true, value: (host === 'n1' ? ['a'] : ['b', 'c']).map(vm) }),
-		readEvacuations: async () => ({ ok: true, value: [{ vm: 'b', status: 'done', to: 'n2' }] }),
-	});
+	const vms = await readEventVms(
+		{ host: 'n1', kind: 'recovery-failed' },
+		worldOf(notifiedWorld({})),
+		{
+			readVms: async (host) => ({ ok: true, value: (host === 'n1' ? ['a'] : ['b', 'c']).map(vm) }),
+			readEvacuations: async () => ({ ok: true, value: [{ vm: 'b', status: 'done', to: 'n2' }] }),
+		},
+	);
 	assert.deepEqual(
 		vms?.map(({ id, project, host }) => `${id} ${project} ${host}`),
 		['a shop n1', 'b shop n2'],

@@ -31,7 +31,8 @@ export function isInRepair(
 	const maintenance = stored.maintenance[host]?.value;
 	if (maintenance?.until === undefined) return false;
 	const isAnnotated = stored.annotations['in-repair'][host]?.value.until === maintenance.until;
-	// Gossip detects a failure late, so the host may have gone down before `fell_at`.
+	// Gossip detects a failure late, so the host may have gone down before `fell_at`, the recorded
+	// time of its failure.
 	return (
 		isAnnotated || isInForce(maintenance, (state?.fell_at ?? now) - timers.detectionSkew * 1000)
 	);
@@ -75,8 +76,8 @@ export function outdatedAnnotations(world: World): { key: string; index: number 
 			const last = lastClosedIncident(host, stored)?.record;
 			return last?.reason === 'returned' && last.served_at === undefined;
 		}),
-		// The command writes this annotation just before its `recover` override, so a new one is kept
-		// even without that override.
+		// An operator's declaration that the host is off. The command writes it just before its
+		// `recover` override, so a new one is kept even without that override.
 		...outdatedOfKind(
 			'said-off',
 			({ at }, host) =>

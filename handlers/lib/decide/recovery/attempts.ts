@@ -34,7 +34,7 @@ export function backOffMs(attempt: number, random: number): number {
 }
 
 /** Combines the answer to a POST with the `rows` of the look-up after it (null if that failed). */
-export function decideOutcome(
+export function decideAttemptOutcome(
 	answer: PostAnswer,
 	rows: readonly NotificationRow[] | null,
 	incident: Incident,
@@ -60,12 +60,12 @@ export function decideOutcome(
 }
 
 /**
- * Returns the incident with the outcome of attempt `number`. The outcome of a superseded attempt is
- * ignored, unless it is an acceptance: that counts however late it arrives.
+ * Returns the incident with the outcome of attempt `attemptNumber`. The outcome of a superseded
+ * attempt is ignored, unless it is an acceptance: that counts however late it arrives.
  */
 export function withOutcome<T extends Incident | ClosedIncident>(
 	incident: T,
-	number: number,
+	attemptNumber: number,
 	outcome: AttemptOutcome,
 	now: number,
 ): T {
@@ -82,7 +82,7 @@ export function withOutcome<T extends Incident | ClosedIncident>(
 			masakari_status: outcome.status,
 		};
 	}
-	if (attempt.number !== number) return incident;
+	if (attempt.number !== attemptNumber) return incident;
 	if (outcome.kind === 'nothing-there') {
 		// Simultaneous look-ups by two controllers count as one.
 		const { observedAt } = outcome;

@@ -30,10 +30,10 @@ export const wasRunning = ({ status }: Pick<Vm, 'status'>): boolean =>
 	runningStatuses.includes(status);
 
 /**
- * Returns the reason for which an operator disabled a host, or undefined if no operator did. If
- * Masakari has overwritten the reason, it is taken from the baseline.
+ * Returns `{ reason }` if an operator has disabled the host, or else undefined. If Masakari has
+ * overwritten the reason, it is taken from the baseline.
  */
-export function disabledByOperator(
+export function operatorDisableOf(
 	{ isEnabled, disabledReason: reason }: ComputeService,
 	baseline: Baseline | undefined,
 ): Baseline['disabled'] {
@@ -45,23 +45,23 @@ export function disabledByOperator(
  * Whether the baseline has to be read from Nova now. Never after the first POST, because Masakari
  * may have changed the host and its VMs by then.
  */
-export function needsBaseline(host: string, { stored, now }: World): boolean {
+export function isBaselineReadDue(host: string, { stored, now }: World): boolean {
 	const at = stored.annotations.before[host]?.value.at ?? 0;
 	return (
 		!stored.incidents[host]?.value.attempt.number && Math.abs(now - at) >= timersMs.baselineRefresh
 	);
 }
 
-/** Builds a baseline from Nova's answers. `last` is the baseline that it replaces. */
+/** Builds a baseline from Nova's answers. `previous` is the baseline that it replaces. */
 export function decideBaseline(
 	service: ComputeService,
 	vms: readonly Vm[] | null,
-	last: Baseline | undefined,
+	previous: Baseline | undefined,
 	at: number,
 ): Baseline {
 	const { isEnabled, disabledReason: reason } = service;
 	const isDisabledByOperator = !isEnabled && !defaultReasonPattern.test(reason ?? '');
-	const disabled = isDisabledByOperator ? { reason } : disabledByOperator(service, last);
+	const disabled = isDisabledByOperator ? { reason } : operatorDisableOf(service, previous);
 	const running = vms?.filter(wasRunning).map(({ id }) => id);
 	return { version: 1, at, ...(disabled && { disabled }), ...(running && { running }) };
 }

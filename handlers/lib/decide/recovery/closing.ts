@@ -85,7 +85,7 @@ export function heldOutage(
 /**
  * Schedules the STARTED notification if the host has returned and Masakari accepted its STOPPED.
  */
-function withStarted(closed: ClosedIncident, generatedTime: string): ClosedIncident {
+function withStartedPending(closed: ClosedIncident, generatedTime: string): ClosedIncident {
 	if (closed.reason !== 'returned' || closed.state !== 'notified') return closed;
 	return { ...closed, started: { state: 'pending', generated_time: generatedTime, tries: 0 } };
 }
@@ -96,22 +96,22 @@ export function closedIncident(
 	reason: ClosedIncident['reason'],
 	now: number,
 ): ClosedIncident {
-	return withStarted({ ...incident, closed_at: now, reason }, generatedTimeAt(now));
+	return withStartedPending({ ...incident, closed_at: now, reason }, generatedTimeAt(now));
 }
 
 /**
- * Returns the record with an outcome of attempt `number` that arrived after the incident was
+ * Returns the record with an outcome of attempt `attemptNumber` that arrived after the incident was
  * closed.
  */
-export function recordLateOutcome(
+export function withLateOutcome(
 	closed: ClosedIncident,
-	number: number,
+	attemptNumber: number,
 	outcome: AttemptOutcome,
 	now: number,
 ): ClosedIncident {
-	const next = withOutcome(closed, number, outcome, now);
+	const next = withOutcome(closed, attemptNumber, outcome, now);
 	const isNewlyNotified = next.state === 'notified' && closed.state !== 'notified';
-	return isNewlyNotified ? withStarted(next, generatedTimeAt(now)) : next;
+	return isNewlyNotified ? withStartedPending(next, generatedTimeAt(now)) : next;
 }
 
 /** STARTED is sent at most this many times per incident, by all controllers together. */
@@ -141,7 +141,7 @@ export function pendingStartedNotifications({
  * Returns the record with Masakari's answer to STARTED. A duplicate counts as accepted, because it
  * means that an earlier try has arrived.
  */
-export function recordStarted(closed: ClosedIncident, answer: PostAnswer): ClosedIncident {
+export function withStartedAnswer(closed: ClosedIncident, answer: PostAnswer): ClosedIncident {
 	const { started } = closed;
 	if (started === undefined) return closed;
 	const isDuplicate = answer.kind === 'conflict' && answer.because === 'duplicate';

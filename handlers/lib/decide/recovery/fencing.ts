@@ -33,13 +33,14 @@ export type EnabledFencing = Exclude<FencingSettings, { mode: 'none' }>;
 
 const maxErrorLength = 300;
 
-/** The fencing state before the first round. */
-const unfenced: Pick<Fencing, 'round' | 'offs' | 'readings' | 'failures'> & Partial<Fencing> = {
-	round: 0,
-	offs: 0,
-	readings: 0,
-	failures: 0,
-};
+/** The fencing state before the first round. `offs` counts the power-offs. */
+const initialFencing: Pick<Fencing, 'round' | 'offs' | 'readings' | 'failures'> & Partial<Fencing> =
+	{
+		round: 0,
+		offs: 0,
+		readings: 0,
+		failures: 0,
+	};
 
 const hasRecentReading = ({ read_at }: Pick<Fencing, 'read_at'>, now: number): boolean =>
 	read_at !== undefined && Math.abs(now - read_at) <= timersMs.fencingProofLifetime;
@@ -70,8 +71,8 @@ export function nextFencingStep(
 	now: number,
 ): 'off' | 'read' | 'notify' | null {
 	const { fencing } = incident ?? {};
-	const isOn = !fencing?.offs || fencing.power === 'on';
-	if (settings.mode === 'off' && isOn) return 'off';
+	const needsPowerOff = !fencing?.offs || fencing.power === 'on';
+	if (settings.mode === 'off' && needsPowerOff) return 'off';
 	if (networksUp(host).length > 0) {
 		const isDetectionOver =
 			now - unlessFarAhead(fencing?.off_at ?? 0, now) >= timersMs.powerOffDetection;
@@ -90,7 +91,7 @@ const leaseMs = ({ timeoutMs }: EnabledFencing) =>
  * Returns a new incident that begins with fencing. Attempt number 0 means that nothing has been
  * sent to Masakari.
  */
-export function openFencing(
+export function newFencingIncident(
 	{ name, vector }: HostFacts,
 	{ controller, now, generatedTime }: AttemptStart,
 ): Omit<Incident, 'state'> {
@@ -113,7 +114,7 @@ export function openFencing(
 }
 
 /** Returns the incident to commit before a fence agent runs. Opens one if the host has none. */
-export function beginRound(
+export function withNewRound(
 	previous: Incident | undefined,
 	host: HostFacts,
 	next: 'off' | 'read',
@@ -121,18 +122,21 @@ export function beginRound(
 	start: AttemptStart,
 ): Incident {
 	const { controller, now } = start;
-	const { doubt: _, ...last } = previous?.fencing ?? unfenced;
+	// A new round clears `doubt`, the stored contradiction that left the host to an operator.
+	const { doubt: _, ...lastFencing } = previous?.fencing ?? initialFencing;
 	// A new power-off invalidates the earlier readings and any proof that rests on them.
-	const { power: __, read_at: ___, proven_at: ____, ...withoutReading } = last;
+	const { power: __, read_at: ___, proven_at: ____, ...withoutReading } = lastFencing;
 	const fencing: Fencing = {
-		...(next === 'off' ? { ...withoutReading, offs: last.offs + 1, off_at: now } : last),
+		...(next === 'off'
+			? { ...withoutReading, offs: lastFencing.offs + 1, off_at: now }
+			: lastFencing),
 		mode: settings.mode,
-		round: last.round + 1,
+		round: lastFencing.round + 1,
 		controller,
-		readings: next === 'read' && hasRecentReading(last, now) ? last.readings : 0,
+		readings: next === 'read' && hasRecentReading(lastFencing, now) ? lastFencing.readings : 0,
 		next_try: now + leaseMs(settings),
 	};
-	return { ...(previous ?? openFencing(host, start)), state: 'fencing', fencing };
+	return { ...(previous ?? newFencingIncident(host, start)), state: 'fencing', fencing };
 }
 
 /**
@@ -165,8 +169,8 @@ export function withDeclaredOff(incident: Incident, host: HostFacts, world: Worl
 	const { settings, self: controller, now } = world;
 	const { mode } = settings.fencing;
 	if (mode === 'none' || !isDeclaredOff(host, world)) return incident;
-	const { error: _, ...last } = incident.fencing ?? unfenced;
-	const fencing = { mode, controller, proven_at: now, ...last, failures: 0, next_try: now };
+	const { error: _, ...lastFencing } = incident.fencing ?? initialFencing;
+	const fencing = { mode, controller, proven_at: now, ...lastFencing, failures: 0, next_try: now };
 	return { ...incident, fencing };
 }
 
@@ -224,7 +228,7 @@ function withFailure(fencing: Fencing, error: string, { now, random }: RoundProg
  * Returns the incident with the result of a power-off. A command that failed may still have worked:
  * the next reading will show that.
  */
-export function recordPowerOff(
+export function withPowerOffResult(
 	incident: Incident,
 	result: PowerOffResult,
 	progress: RoundProgress,
@@ -240,7 +244,7 @@ export function recordPowerOff(
  * again was switched on by someone, or the BMC belongs to another host. Neither case may lead to a
  * second power-off.
  */
-function contradiction(
+function contradictionOf(
 	previous: Fencing,
 	power: 'on' | 'off',
 	upNetworks: readonly string[],
@@ -255,7 +259,7 @@ function contradiction(
  * Returns the incident with a BMC reading. Enough consecutive readings of `off` prove the host off,
  * and any other reading resets the count.
  */
-export function recordReading(
+export function withBmcReading(
 	incident: Incident,
 	reading: PowerReading,
 	host: Pick<HostFacts, 'vector'>,
@@ -265,14 +269,14 @@ export function recordReading(
 	return updateRound(incident, progress, settings, (fencing) => {
 		if (reading.kind === 'error') return withFailure(fencing, reading.error, progress);
 		const { now } = progress;
-		const { error: _, ...withReading } = { ...fencing, power: reading.kind, read_at: now };
-		const doubt = contradiction(fencing, reading.kind, networksUp(host));
-		if (doubt !== null || reading.kind === 'on') {
-			const next = withFailure(withReading, doubt ?? reasons.bmcOn, progress);
-			return doubt !== null && fencing.offs > 0 ? { ...next, doubt } : next;
+		const { error: _, ...afterReading } = { ...fencing, power: reading.kind, read_at: now };
+		const contradiction = contradictionOf(fencing, reading.kind, networksUp(host));
+		if (contradiction !== null || reading.kind === 'on') {
+			const next = withFailure(afterReading, contradiction ?? reasons.bmcOn, progress);
+			return contradiction !== null && fencing.offs > 0 ? { ...next, doubt: contradiction } : next;
 		}
 		const readings = hasRecentReading(fencing, now) ? fencing.readings + 1 : 1;
-		if (readings < settings.readings) return { ...withReading, readings };
-		return { ...withReading, readings, failures: 0, proven_at: fencing.proven_at ?? now };
+		if (readings < settings.readings) return { ...afterReading, readings };
+		return { ...afterReading, readings, failures: 0, proven_at: fencing.proven_at ?? now };
 	});
 }

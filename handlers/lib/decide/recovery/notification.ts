@@ -136,7 +136,7 @@ export type PostResult =
  * All other statuses are ambiguous. After a 500 the notification may be stored, and a proxy can
  * return 502 or 504 after Masakari has received the request.
  */
-const refusals: Readonly<
+const refusalsByStatus: Readonly<
 	Record<number, { readonly scope: 'everywhere' | 'controller'; readonly isPermanent: boolean }>
 > = {
 	400: { scope: 'everywhere', isPermanent: true },
@@ -176,7 +176,7 @@ export function decideAnswer(result: PostResult): PostAnswer {
 		const because = conflictOf(faultText(result.json) ?? '');
 		return because === null ? { kind: 'ambiguous', error } : { kind: 'conflict', because, error };
 	}
-	const refusal = refusals[status];
+	const refusal = refusalsByStatus[status];
 	if (refusal === undefined) {
 		return {
 			kind: 'ambiguous',
@@ -231,7 +231,7 @@ export function permissionProbe(now: number): Notification {
 	return decideNotification(nonexistentHost, 'STARTED', generatedTimeAt(now), 'UNKNOWN');
 }
 
-/** Evaluates Masakari's answer to `permissionProbe`. */
+/** Evaluates Masakari's answer to `permissionProbeNotification`. */
 export function decidePermission(response: HttpAnswer): PermissionResult {
 	const { status } = response;
 	const error = answerText(response);
@@ -253,11 +253,11 @@ export function credentialsExpireSoon({ ends_at }: KnownPermission, now: number)
  * for up to 5 s, so a good result is kept for a day. A refusal or expiring credentials are checked
  * again after 10 minutes, so that a repair shows soon, and an inconclusive result after one minute.
  */
-export function isPermissionCheckDue(known: KnownPermission | undefined, now: number): boolean {
-	if (known === undefined) return true;
-	const { refusal, asked_at } = known;
+export function isPermissionCheckDue(cached: KnownPermission | undefined, now: number): boolean {
+	if (cached === undefined) return true;
+	const { refusal, asked_at } = cached;
 	const isConclusive = refusal === null || (refusal?.status ?? 500) < 500;
-	const isHealthy = refusal === null && !credentialsExpireSoon(known, now);
+	const isHealthy = refusal === null && !credentialsExpireSoon(cached, now);
 	const lifetimeMs = isHealthy ? dayMs : isConclusive ? 10 * minuteMs : minuteMs;
 	// The absolute value covers a result from a controller whose clock was far ahead.
 	return Math.abs(now - asked_at) >= lifetimeMs;

@@ -51,8 +51,8 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 		if (world.stored.annotations['said-off'][host] && hasRecoverOverride(world, host)) return false;
 		return needsReading && isFailedOrUnknown(state) && awaitsNotification(world, host);
 	});
-	const readAt = ({ power }: HostState) => power?.read ?? 0;
-	return polled.sort(([, a], [, b]) => readAt(a) - readAt(b)).map(([host]) => host);
+	const lastReadAt = ({ power }: HostState) => power?.read ?? 0;
+	return polled.sort(([, a], [, b]) => lastReadAt(a) - lastReadAt(b)).map(([host]) => host);
 }
 
 /** Returns the view with these readings, which were taken between `from` and `to`. */
@@ -112,10 +112,12 @@ export function bmcsToReadEarly(
 		const failedSince = failedAt(view.hosts[host]);
 		if (verdict !== 'recovery' || !isUnreachable(vector) || incident || failedSince === null)
 			return [];
-		const isUnheld = Object.keys(held).every((gate) => gate === 'outvoted');
+		const isHeldAtMostByVote = Object.keys(held).every((gate) => gate === 'outvoted');
 		const isEarly =
 			uptime - failedSince < gracePeriodMs(vector, settings) / 1000 - timers.powerLossGrace;
-		return isUnheld && isEarly && (power === null || power.read < failedSince) ? [host] : [];
+		return isHeldAtMostByVote && isEarly && (power === null || power.read < failedSince)
+			? [host]
+			: [];
 	});
 }
 
@@ -143,7 +145,7 @@ export function hasLostPower(
 }
 
 /** Returns the view with a new power reading of one host. */
-export function withPower(view: View, host: string, power: Power): View {
+export function withHostPower(view: View, host: string, power: Power): View {
 	const state = view.hosts[host];
 	return state ? { ...view, hosts: { ...view.hosts, [host]: { ...state, power } } } : view;
 }

@@ -10,7 +10,7 @@ import { type ClosedIncident, hostOfRecord, recordsOf } from '../../model/incide
 import type { SegmentHost } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { Stored } from '../../model/world.ts';
-import { disabledByOperator } from './baseline.ts';
+import { operatorDisableOf } from './baseline.ts';
 import type { ComputeService, Evacuation } from './compute-service.ts';
 
 /** What Nova and Masakari report of a host whose recovery is over. */
@@ -18,6 +18,7 @@ interface ReturningHost {
 	readonly host: SegmentHost;
 	/** Absent if Nova is not used. Null if Nova does not list the host, as when its cell is down. */
 	readonly service?: ComputeService | null;
+	/** The baseline: what Nova reported of the host before its recovery. */
 	readonly before?: Baseline | undefined;
 	readonly evacuations: readonly Evacuation[];
 	/** When its incident was closed (wall ms); 0 if unknown. */
@@ -36,7 +37,7 @@ export type ReturnStep =
 	| { readonly kind: 'refuse'; readonly why: string };
 
 /** The statuses of evacuations that may have left an old copy of the VM on the host. */
-const unfinishedStatuses = ['accepted', 'pre-migrating', 'done'];
+const statusesWithOldCopy = ['accepted', 'pre-migrating', 'done'];
 
 /**
  * Returns the next step for a host that is back. Its maintenance in Masakari has to end in any
@@ -48,7 +49,7 @@ export function nextReturnStep(returning: ReturningHost): ReturnStep {
 	if (service === undefined || (service.isEnabled && !service.isForcedDown)) {
 		return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'done' };
 	}
-	const disabled = disabledByOperator(service, before);
+	const disabled = operatorDisableOf(service, before);
 	if (disabled)
 		return { kind: 'refuse', why: reasons.disabledByOthers(host.name, disabled.reason) };
 	const { updatedAt } = service;
@@ -56,13 +57,16 @@ export function nextReturnStep(returning: ReturningHost): ReturnStep {
 	if (updatedAt === null || updatedAt < minHeartbeatAt) {
 		return { kind: 'wait', why: reasons.noComputeHeartbeat };
 	}
-	const oldCopies = evacuations.filter(({ status }) => unfinishedStatuses.includes(status)).length;
+	const oldCopies = evacuations.filter(({ status }) => statusesWithOldCopy.includes(status)).length;
 	if (oldCopies === 0) return { kind: 'enable', service };
 	return { kind: 'wait', why: reasons.oldCopies(oldCopies) };
 }
 
-/** Whether a recovery took the host out of service, and it has not been returned since. */
-const isOutOfService = ({ reason, state, nova, served_at }: ClosedIncident): boolean =>
+/**
+ * Whether a recovery took the host out of service, and it has not been returned since
+ * (`served_at`).
+ */
+const awaitsReturnToService = ({ reason, state, nova, served_at }: ClosedIncident): boolean =>
 	reason === 'returned' && (state === 'notified' || nova !== undefined) && served_at === undefined;
 
 /** Returns the host's most recently closed incident with its history key, or null. */
@@ -76,10 +80,11 @@ export function lastClosedIncident(host: string, { history }: Pick<Stored, 'hist
  * because then its current maintenance was set by an operator.
  */
 export function mayAutoReturn(name: string, stored: Stored, now: number): boolean {
-	const last = lastClosedIncident(name, stored);
-	const host = last ? hostOfRecord(last.key, last.record) : name;
-	if (!last || !isOutOfService(last.record) || stored.incidents[host]) return false;
-	const backForMs = now - last.record.closed_at;
+	const lastClosed = lastClosedIncident(name, stored);
+	const host = lastClosed ? hostOfRecord(lastClosed.key, lastClosed.record) : name;
+	if (!lastClosed || !awaitsReturnToService(lastClosed.record) || stored.incidents[host])
+		return false;
+	const backForMs = now - lastClosed.record.closed_at;
 	// A view has a state for every host that failed within the last minutes.
 	const hasNoRecentFailure = Object.values(stored.views).every(
 		({ value }) => value.hosts[host] === undefined,

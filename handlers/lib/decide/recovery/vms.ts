@@ -68,7 +68,7 @@ export function returnedRecoveries({ stored, now }: Pick<World, 'stored' | 'now'
 	});
 }
 
-/** Returns those of `returnedRecoveries` that have a problem which is not acknowledged. */
+/** Returns those of `recoveriesOfReturnedHosts` that have a problem which is not acknowledged. */
 export const returnedProblems = (world: Pick<World, 'stored' | 'now'>) =>
 	returnedRecoveries(world).filter(
 		({ record }) => !record.acknowledged && recoveryProblem(record, world.now),
@@ -76,8 +76,8 @@ export const returnedProblems = (world: Pick<World, 'stored' | 'now'>) =>
 
 /**
  * Returns the hosts that we powered off, and that came back before Masakari was notified. Their VMs
- * were neither moved nor started. This needs an operator until it is acknowledged, unless no VM was
- * running there or the incident was closed by `forget`.
+ * were neither moved nor started. `needsOperator` is true until that is acknowledged, unless no VM
+ * was running there or the incident was closed by `forget`.
  */
 export function unreportedPowerOffs({ stored, now }: Pick<World, 'stored' | 'now'>) {
 	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
@@ -100,7 +100,11 @@ export function unreportedPowerOffs({ stored, now }: Pick<World, 'stored' | 'now
  * which was given for a stalled recovery and not for its result. It is kept if the host still sends
  * heartbeats.
  */
-export function withStatus(incident: Incident, status: NotificationStatus, now: number): Incident {
+export function withMasakariStatus(
+	incident: Incident,
+	status: NotificationStatus,
+	now: number,
+): Incident {
 	const { acknowledged: _, ...unacknowledged } = incident;
 	const needsNewAcknowledgement = finalStatuses.includes(status) && !stillSendsHeartbeats(incident);
 	return {
@@ -171,7 +175,7 @@ export function countVms(
  * How long a notification may stay `new`, how long a recovery may move no VM, and how long VMs may
  * take to start after it has finished.
  */
-const [maxNewMs, maxIdleMs, maxStartMs] = [300_000, 900_000, 60_000];
+const [maxStatusNewMs, maxNoProgressMs, maxVmStartMs] = [300_000, 900_000, 60_000];
 
 /**
  * Returns why a recovery needs an operator, or null if it does not. `failed` means that Masakari
@@ -189,11 +193,11 @@ export function recoveryProblem(incident: Incident, now: number): 'failed' | 'st
 	if (status === 'failed' || status === 'ignored') return 'failed';
 	if (status === 'finished') {
 		if (vms === undefined || vms.running === vms.total) return null;
-		return vms.failed > 0 || now - unlessFarAhead(status_at, now) >= maxStartMs ? 'failed' : null;
+		return vms.failed > 0 || now - unlessFarAhead(status_at, now) >= maxVmStartMs ? 'failed' : null;
 	}
 	const idleMs =
 		now - Math.max(...[notified_at, vms?.last_at ?? 0].map((at) => unlessFarAhead(at, now)));
-	return idleMs >= (status === 'new' ? maxNewMs : maxIdleMs) ? 'stalled' : null;
+	return idleMs >= (status === 'new' ? maxStatusNewMs : maxNoProgressMs) ? 'stalled' : null;
 }
 
 /**

@@ -10,7 +10,7 @@ import {
 	type AttemptOutcome,
 	backOffMs,
 	beginAttempt,
-	decideOutcome,
+	decideAttemptOutcome,
 	isLookUpDue,
 	nextAttemptAt,
 	withOutcome,
@@ -177,7 +177,7 @@ const answerCases: readonly (readonly [
 	],
 ];
 for (const [name, answer, rows, expected] of answerCases) {
-	test(name, () => assert.deepEqual(decideOutcome(answer, rows, openIncident, 1), expected));
+	test(name, () => assert.deepEqual(decideAttemptOutcome(answer, rows, openIncident, 1), expected));
 }
 
 // How an outcome is stored
@@ -192,7 +192,7 @@ const accepted: Partial<Incident> = {
 const withResult = (outcome: Outcome, next_try = openIncident.next_try): Partial<Incident> => {
 	return { next_try, attempt: { ...openIncident.attempt, outcome, error: 'no' } };
 };
-const failed = incidentOf('n1', -5, { attempt: { outcome: 'ambiguous', error: '500' } });
+const ambiguousIncident = incidentOf('n1', -5, { attempt: { outcome: 'ambiguous', error: '500' } });
 const notified = notifiedIncidentOf('n1', -5);
 const storageCases: readonly (readonly [
 	string,
@@ -201,7 +201,12 @@ const storageCases: readonly (readonly [
 	Partial<Incident>,
 	number?,
 ])[] = [
-	['acceptance ends the attempt and clears its error', failed, acceptedOutcome, accepted],
+	[
+		'acceptance ends the attempt and clears its error',
+		ambiguousIncident,
+		acceptedOutcome,
+		accepted,
+	],
 	[
 		'acceptance of an earlier attempt counts as well (I2)',
 		openIncident,

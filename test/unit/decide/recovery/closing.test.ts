@@ -6,8 +6,8 @@ import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import {
 	closedIncident,
 	outdatedHistoryKeys,
-	recordLateOutcome,
-	recordStarted,
+	withLateOutcome,
+	withStartedAnswer,
 } from '../../../../handlers/lib/decide/recovery/closing.ts';
 import { holdText } from '../../../../handlers/lib/messages/holds.ts';
 import {
@@ -94,9 +94,9 @@ test('STARTED is scheduled only if a notified host came back', () => {
 test('an acceptance that arrives after the closing is recorded, and schedules STARTED once (I2)', () => {
 	const closed = closedIncident(incidentOf('n1', -600), 'returned', now);
 	const accepted = { kind: 'accepted', uuid: 'u', status: 'new' } as const;
-	const late = recordLateOutcome(closed, 1, accepted, now + 9000);
+	const late = withLateOutcome(closed, 1, accepted, now + 9000);
 	assert.deepEqual([late.state, late.uuid, late.started?.state], ['notified', 'u', 'pending']);
-	assert.equal(recordLateOutcome(late, 1, accepted, now + 9999), late);
+	assert.equal(withLateOutcome(late, 1, accepted, now + 9999), late);
 });
 test('a duplicate STARTED counts as accepted, and only a definite refusal ends the retries', () => {
 	const pending = closedIncident(notifiedIncidentOf('n1', -600), 'returned', now);
@@ -108,7 +108,7 @@ test('a duplicate STARTED counts as accepted, and only a definite refusal ends t
 		[{ kind: 'refused', scope: 'everywhere', isPermanent: false, error: 'e' }, 'pending'],
 		[{ kind: 'ambiguous', error: 'e' }, 'pending'],
 	] as const) {
-		assert.equal(recordStarted(pending, answer).started?.state, state);
+		assert.equal(withStartedAnswer(pending, answer).started?.state, state);
 	}
 });
 test('the history keeps 200 records, the last two hours, and never more than 2,000', () => {

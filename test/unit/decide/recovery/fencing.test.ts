@@ -10,12 +10,12 @@ import type { Plan } from '../../../../handlers/lib/decide/plan.ts';
 import { beginAttempt } from '../../../../handlers/lib/decide/recovery/attempts.ts';
 import { closedIncident } from '../../../../handlers/lib/decide/recovery/closing.ts';
 import {
-	beginRound,
 	type EnabledFencing,
 	nextFencingStep,
 	type PowerReading,
-	recordPowerOff,
-	recordReading,
+	withBmcReading,
+	withNewRound,
+	withPowerOffResult,
 } from '../../../../handlers/lib/decide/recovery/fencing.ts';
 import { bmcsToReadInStorm } from '../../../../handlers/lib/decide/recovery/power-loss.ts';
 import { holdText } from '../../../../handlers/lib/messages/holds.ts';
@@ -53,11 +53,11 @@ import {
 // Hosts that failed in a storm: their BMCs are read, and none is powered off.
 
 type PowerState = Power['says'];
-const pair: WorldSpec = {
+const twoFailedHosts: WorldSpec = {
 	...healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' }),
 	settings: { fencing: powerOffFencing },
 };
-const withPowerOf = (n1: PowerState): WorldSpec => ({ ...pair, powers: { n1 } });
+const withPowerOf = (n1: PowerState): WorldSpec => ({ ...twoFailedHosts, powers: { n1 } });
 
 for (const [power, seconds, isReported] of [
 	['on', 900, false],
@@ -121,19 +121,22 @@ for (const [what, ownPower, others, isReported] of [
 
 test('only the BMCs of hosts that failed in a storm are polled, the oldest reading first', () => {
 	const polled = ({ view, world }: Plan) => bmcsToReadInStorm(view, world);
-	assert.deepEqual(polled(planAfter(30, pair)), ['n1', 'n2']);
-	const { view, world } = planAfter(30, pair);
-	const read = viewAfter({ ...planAfter(30, pair), world: { ...world, uptime: 9000 } }, pair);
+	assert.deepEqual(polled(planAfter(30, twoFailedHosts)), ['n1', 'n2']);
+	const { view, world } = planAfter(30, twoFailedHosts);
+	const read = viewAfter(
+		{ ...planAfter(30, twoFailedHosts), world: { ...world, uptime: 9000 } },
+		twoFailedHosts,
+	);
 	const n2 = read.hosts['n2'] ?? assert.fail();
 	const older = { ...n2, power: { says: 'off', since: 1, read: 1 } as const };
 	assert.deepEqual(bmcsToReadInStorm({ hosts: { ...read.hosts, n2: older } }, world), ['n2', 'n1']);
 	assert.equal(parseView(JSON.parse(JSON.stringify(read)), 'x').hosts['n1']?.power?.read, 9000);
-	for (const given of [
-		{ ...pair, settings: {} },
-		{ ...pair, settings: { fencing: powerOffFencing, mode: 'observe' } },
+	for (const spec of [
+		{ ...twoFailedHosts, settings: {} },
+		{ ...twoFailedHosts, settings: { fencing: powerOffFencing, mode: 'observe' } },
 		{ ...healthyExcept({ n1: 'down/down/down' }), settings: { fencing: powerOffFencing } },
 	] as const) {
-		assert.deepEqual(polled(planAfter(10, given)), []);
+		assert.deepEqual(polled(planAfter(10, spec)), []);
 	}
 	assert.ok(view.hosts['n1']);
 });
@@ -148,89 +151,105 @@ const verify: EnabledFencing = { ...powerOffFencing, mode: 'verify' };
  * Returns the planned steps for n1, which failed a minute ago. `fenced` is the fencing state in its
  * incident.
  */
-function stepsOf(
+function plannedStepsOf(
 	n1: string,
-	fenced: Partial<Fencing> | null,
-	given: WorldSpec = {},
+	fencingState: Partial<Fencing> | null,
+	spec: WorldSpec = {},
 	changes: Partial<Incident> = {},
 ): string[] {
-	const { settings, kv: kept, ...others } = given;
-	const incidents = fenced ? { n1: fencingIncidentOf('n1', -90, fenced, changes) } : {};
+	const { settings, kv, ...others } = spec;
+	const incidents = fencingState ? { n1: fencingIncidentOf('n1', -90, fencingState, changes) } : {};
 	const plan = planAfter(60, {
 		...healthyExcept({ n1 }),
 		...others,
 		settings: { fencing: powerOffFencing, ...settings },
-		kv: { ...kept, incidents },
+		kv: { ...kv, incidents },
 	});
 	return plan.steps.map((step) => (step.kind === 'fence' ? step.next : step.kind));
 }
 
 for (const [what, steps, expected] of [
-	['is powered off before Masakari is notified', stepsOf(dead, null), 'off'],
-	['that lost only its storage network is powered off too', stepsOf('up/up/down', null), 'off'],
-	['is only read in mode verify', stepsOf(dead, null, { settings: { fencing: verify } }), 'read'],
-	['is read after its power-off', stepsOf(dead, {}), 'read'],
-	['that is proven off is reported', stepsOf(dead, proof), 'notify'],
+	['is powered off before Masakari is notified', plannedStepsOf(dead, null), 'off'],
+	[
+		'that lost only its storage network is powered off too',
+		plannedStepsOf('up/up/down', null),
+		'off',
+	],
+	[
+		'is only read in mode verify',
+		plannedStepsOf(dead, null, { settings: { fencing: verify } }),
+		'read',
+	],
+	['is read after its power-off', plannedStepsOf(dead, {}), 'read'],
+	['that is proven off is reported', plannedStepsOf(dead, proof), 'notify'],
 	[
 		'that is proven off is reported though a network cannot be read',
-		stepsOf(dead, proof, { unreadable: ['storage'] }),
+		plannedStepsOf(dead, proof, { unreadable: ['storage'] }),
 		'notify',
 	],
 	[
 		'that is proven off is reported though Consul has forgotten it',
-		stepsOf('absent/absent/absent', proof),
+		plannedStepsOf('absent/absent/absent', proof),
 		'notify',
 	],
 	[
 		'that left its networks when its power went off is reported',
-		stepsOf('left/left/left', proof),
+		plannedStepsOf('left/left/left', proof),
 		'notify',
 	],
 	[
 		'whose proof is older than a minute is read again',
-		stepsOf(dead, { ...proof, read_at: now - timersMs.fencingProofLifetime - 1 }),
+		plannedStepsOf(dead, { ...proof, read_at: now - timersMs.fencingProofLifetime - 1 }),
 		'read',
 	],
-	['whose power-off did not work is powered off again', stepsOf(dead, { power: 'on' }), 'off'],
+	[
+		'whose power-off did not work is powered off again',
+		plannedStepsOf(dead, { power: 'on' }),
+		'off',
+	],
 	[
 		'that was off and is on again is not powered off again',
-		stepsOf(dead, { power: 'on', doubt: 'on again' }),
+		plannedStepsOf(dead, { power: 'on', doubt: 'on again' }),
 		'',
 	],
 	[
 		'that is on again is powered off again after a recover override',
-		stepsOf(dead, { power: 'on', doubt: 'on again' }, { kv: { recover: { n1: overrideOf(600) } } }),
+		plannedStepsOf(
+			dead,
+			{ power: 'on', doubt: 'on again' },
+			{ kv: { recover: { n1: overrideOf(600) } } },
+		),
 		'off',
 	],
 	[
 		'that gossip still has up after its power-off waits for gossip',
-		stepsOf('up/up/down', { off_at: now - 5000 }),
+		plannedStepsOf('up/up/down', { off_at: now - 5000 }),
 		'',
 	],
 	[
 		'that is up a minute after its power-off is read',
-		stepsOf('up/up/down', { off_at: now - timersMs.powerOffDetection }),
+		plannedStepsOf('up/up/down', { off_at: now - timersMs.powerOffDetection }),
 		'read',
 	],
-	['gets no second round while one is running', stepsOf(dead, { next_try: now + 1 }), ''],
+	['gets no second round while one is running', plannedStepsOf(dead, { next_try: now + 1 }), ''],
 	[
 		'that this controller could not read is left to others at first',
-		stepsOf(dead, { failures: 1, next_try: now - 14_000 }),
+		plannedStepsOf(dead, { failures: 1, next_try: now - 14_000 }),
 		'',
 	],
 	[
 		'that no other controller has read is tried again',
-		stepsOf(dead, { failures: 1, next_try: now - 15_000 }),
+		plannedStepsOf(dead, { failures: 1, next_try: now - 15_000 }),
 		'read',
 	],
 	[
 		'that cannot be proven off is read again, and not reported',
-		stepsOf(dead, { failures: 50 }),
+		plannedStepsOf(dead, { failures: 50 }),
 		'read',
 	],
 	[
 		'whose notification is already in Masakari is not reported again (I2)',
-		stepsOf(
+		plannedStepsOf(
 			dead,
 			proof,
 			{ masakari: masakariOf(Object.keys(healthyHosts), [notificationRowOf('n1', -60)]) },
@@ -240,7 +259,7 @@ for (const [what, steps, expected] of [
 	],
 	[
 		'is reported without a proof if fencing is disabled',
-		stepsOf(dead, {}, { settings: { fencing: { mode: 'none' } } }),
+		plannedStepsOf(dead, {}, { settings: { fencing: { mode: 'none' } } }),
 		'notify',
 	],
 ] as const) {
@@ -253,27 +272,27 @@ const held: readonly (readonly [string, WorldSpec])[] = [
 	['masakari', { masakari: { ok: false, error: 'away' } }],
 	['mode', { settings: { mode: 'observe' } }],
 ];
-for (const [gate, given] of held) {
+for (const [gate, spec] of held) {
 	test(`a host that the gate ${gate} holds is not powered off, read or reported`, () => {
-		for (const fenced of [null, { power: 'on' }, {}, proof] as const) {
-			assert.deepEqual(stepsOf(dead, fenced, given), []);
+		for (const fencingState of [null, { power: 'on' }, {}, proof] as const) {
+			assert.deepEqual(plannedStepsOf(dead, fencingState, spec), []);
 		}
 	});
 }
 for (const n1 of ['left/left/left', 'up/up/up', 'down/down/up', 'unknown/unknown/unknown']) {
 	test(`a host that is ${n1} is never powered off (I4, I5)`, () => {
-		assert.deepEqual(stepsOf(n1, null), []);
-		assert.ok(!stepsOf(n1, { power: 'on' }).includes('off'));
+		assert.deepEqual(plannedStepsOf(n1, null), []);
+		assert.ok(!plannedStepsOf(n1, { power: 'on' }).includes('off'));
 	});
 }
 
 test('a host that we powered off stays failed, even if the matrix ignores hosts that are down everywhere', () => {
 	const { matrix } = defaultSettings;
 	const actions = { ...matrix.actions, 'down/down/down': 'none' as const };
-	const given = { settings: { fencing: powerOffFencing, matrix: { ...matrix, actions } } };
-	assert.deepEqual(stepsOf('up/up/down', null, given), ['off']);
-	assert.deepEqual(stepsOf(dead, null, given), []);
-	assert.deepEqual(stepsOf(dead, proof, given), ['notify']);
+	const spec = { settings: { fencing: powerOffFencing, matrix: { ...matrix, actions } } };
+	assert.deepEqual(plannedStepsOf('up/up/down', null, spec), ['off']);
+	assert.deepEqual(plannedStepsOf(dead, null, spec), []);
+	assert.deepEqual(plannedStepsOf(dead, proof, spec), ['notify']);
 });
 
 test('an incident with a power-off closes when the host is back, but not while gossip may lag', () => {
@@ -287,9 +306,9 @@ test('an incident with a power-off closes when the host is back, but not while g
 });
 
 test('a host that was powered off and came back unreported is critical for a day: its VMs are down', () => {
-	const findings = (fenced: Partial<Fencing>, hours: number) => {
+	const findings = (fencingState: Partial<Fencing>, hours: number) => {
 		const closed_at = now - hours * 3_600_000;
-		const incident = fencingIncidentOf('n1', -90_000, { ...proof, ...fenced });
+		const incident = fencingIncidentOf('n1', -90_000, { ...proof, ...fencingState });
 		const history = { x: closedIncident(incident, 'returned', closed_at) };
 		return decideFindings(planAfter(10, { kv: { history } })).map(summarizeFinding);
 	};
@@ -311,19 +330,19 @@ const host: HostFacts = {
 	maintenance: null,
 };
 const start = { controller: 'c2', now, generatedTime: timeAt(-1) };
-const progress = (at = now, continues = false, round = 1) => ({
+const progress = (at = now, { continues = false, round = 1 } = {}) => ({
 	round,
 	continues,
 	now: at,
 	random: 1,
 });
 const read = (incident: Incident, reading: PowerReading, at = now, vector = host.vector) =>
-	recordReading(deepFreeze(incident), reading, { vector }, progress(at), powerOffFencing);
+	withBmcReading(deepFreeze(incident), reading, { vector }, progress(at), powerOffFencing);
 const [on, off] = [{ kind: 'on' }, { kind: 'off' }] as const;
 const error = { kind: 'error', error: 'fence_x exited with 1' } as const;
 
 test('the first round opens the incident without an attempt, and blocks other controllers while it runs', () => {
-	const opened = beginRound(undefined, host, 'off', powerOffFencing, start);
+	const opened = withNewRound(undefined, host, 'off', powerOffFencing, start);
 	assert.deepEqual(opened, {
 		version: 1,
 		name: 'N1',
@@ -380,12 +399,12 @@ test('a new power-off discards all earlier readings, and a new round discards ex
 		round: 4,
 		doubt: 'on again',
 	});
-	const { fencing: next } = beginRound(before, host, 'off', powerOffFencing, start);
+	const { fencing: next } = withNewRound(before, host, 'off', powerOffFencing, start);
 	assert.deepEqual([next?.offs, next?.round, next?.readings], [2, 5, 0]);
 	for (const key of ['power', 'read_at', 'proven_at', 'doubt']) assert.ok(!(key in (next ?? {})));
 	const readings = (age: number) => {
 		const old = fencingIncidentOf('n1', -60, { ...proof, read_at: now - age });
-		return beginRound(old, host, 'read', powerOffFencing, start).fencing?.readings;
+		return withNewRound(old, host, 'read', powerOffFencing, start).fencing?.readings;
 	};
 	assert.deepEqual(
 		[readings(timersMs.fencingProofLifetime), readings(timersMs.fencingProofLifetime + 1)],
@@ -402,7 +421,7 @@ test('a failure is retried after a back-off that doubles up to 5 min', () => {
 });
 
 test('after a failed power-off the BMC is read first, because the power-off may have worked', () => {
-	const failed = recordPowerOff(
+	const failed = withPowerOffResult(
 		deepFreeze(fencingIncidentOf('n1', -60)),
 		{ ok: false, error: 'off: it hung' },
 		progress(),
@@ -413,7 +432,7 @@ test('after a failed power-off the BMC is read first, because the power-off may 
 });
 
 const up = { management: 'up', tenant: 'up', storage: 'down' } as const;
-for (const [what, fenced, reading, vector, doubt] of [
+for (const [what, fencingState, reading, vector, contradiction] of [
 	['reports on and never reported off', {}, on, host.vector, undefined],
 	['reports on after off', { power: 'off' }, on, host.vector, reasons.bmcOnAgain],
 	[
@@ -439,21 +458,21 @@ for (const [what, fenced, reading, vector, doubt] of [
 	],
 	['does not answer', { power: 'off' }, error, host.vector, undefined],
 ] as const) {
-	test(`a host whose BMC ${what} is ${doubt ? 'left to an operator' : 'tried again'}`, () => {
+	test(`a host whose BMC ${what} is ${contradiction ? 'left to an operator' : 'tried again'}`, () => {
 		const { fencing: next } = read(
-			fencingIncidentOf('n1', -60, { ...fenced, readings: 2 }),
+			fencingIncidentOf('n1', -60, { ...fencingState, readings: 2 }),
 			reading,
 			now,
 			vector,
 		);
-		assert.deepEqual([next?.doubt, next?.readings, next?.failures], [doubt, 0, 1]);
+		assert.deepEqual([next?.doubt, next?.readings, next?.failures], [contradiction, 0, 1]);
 		const incidents = { n1: fencingIncidentOf('n1', -60, { ...next, next_try: now }) };
-		const given = {
+		const spec = {
 			...healthyExcept({ n1: dead }),
 			settings: { fencing: powerOffFencing },
 			kv: { incidents },
 		};
-		assert.deepEqual(closedGatesOf(planAfter(60, given)), doubt ? ['power'] : []);
+		assert.deepEqual(closedGatesOf(planAfter(60, spec)), contradiction ? ['power'] : []);
 	});
 }
 
@@ -464,7 +483,7 @@ test('a reading counts only in its own round, and never after Masakari was notif
 		fencing: other.fencing ?? assert.fail(),
 	});
 	assert.equal(
-		recordReading(notifiedIncident, on, host, progress(now, false, 2), powerOffFencing),
+		withBmcReading(notifiedIncident, on, host, progress(now, { round: 2 }), powerOffFencing),
 		notifiedIncident,
 	);
 });

@@ -33,12 +33,12 @@ const disabled: ComputeService = {
 const inService = { ...disabled, isForcedDown: false, isEnabled: true, disabledReason: null };
 const moved = (status: string): Evacuation => ({ vm: 'vm-1', status, to: 'n2' });
 
-interface Given {
+interface CaseInput {
 	readonly service?: Partial<ComputeService> | null;
 	readonly evacuations?: readonly Evacuation[];
 	readonly on_maintenance?: boolean;
 }
-const cases: readonly (readonly [name: string, given: Given, expected: string | RegExp])[] = [
+const cases: readonly (readonly [name: string, given: CaseInput, expected: string | RegExp])[] = [
 	['a host with a heartbeat and no old copies of VMs is enabled first', {}, 'enable'],
 	[
 		'a host whose old copies are removed is enabled',

@@ -20,7 +20,7 @@ const vm = (name: string, status = 'ACTIVE', fault: string | null = null): Vm =>
 	return { id: name, name, status, fault };
 };
 const moved = (name: string, status = 'done'): Evacuation => ({ vm: name, status, to: 'n2' });
-const noHost = 'No valid host was found.';
+const noValidHostFault = 'No valid host was found.';
 
 for (const [name, evacuations, onSource, onTargets, expected] of [
 	['none has moved yet', [], [vm('a'), vm('b')], [vm('x')], { running: 0, total: 2 }],
@@ -35,9 +35,9 @@ for (const [name, evacuations, onSource, onTargets, expected] of [
 	[
 		'one finds no host',
 		[moved('a'), moved('b', 'error')],
-		[vm('b', 'ERROR', noHost)],
+		[vm('b', 'ERROR', noValidHostFault)],
 		[vm('a')],
-		{ running: 1, total: 2, failed: 1, why: [reasons.vmFailed('b', noHost)] },
+		{ running: 1, total: 2, failed: 1, why: [reasons.vmFailed('b', noValidHostFault)] },
 	],
 	[
 		'one was moved, and Masakari set it to ERROR',
