@@ -17,7 +17,7 @@ const conditions = {
 	/** The host has no power, or no link to this network. */
 	dead: { gossip: failed, catalog: 'critical', probe: 'silent' },
 	/** Its agent has died, but its kernel is running. */
-	agentless: { gossip: failed, catalog: 'critical', probe: 'refused' },
+	agentDead: { gossip: failed, catalog: 'critical', probe: 'refused' },
 	/** It is healthy, but Consul reports it as failed. */
 	falselyFailed: { gossip: failed, catalog: 'critical', probe: 'answered' },
 	/**
@@ -33,7 +33,7 @@ const conditions = {
 export type Condition = keyof typeof conditions;
 
 /** The conditions in which a host can do its work on that network. */
-export const aliveConditions: readonly Condition[] = ['up', 'agentless', 'falselyFailed', 'hung'];
+export const aliveConditions: readonly Condition[] = ['up', 'agentDead', 'falselyFailed', 'hung'];
 
 /** A host's condition from a moment on. */
 interface Change {
@@ -67,7 +67,7 @@ export class GroundTruth {
 	}
 
 	/** Sets a host's condition on these networks from that time on. */
-	set(host: string, on: readonly string[], condition: Condition, when: number): void {
+	setCondition(host: string, on: readonly string[], condition: Condition, when: number): void {
 		this.#cloud.time.at(when, () => this.#log(`${host} is ${condition} on ${on}`));
 		this.#cloud.networks.setProbeResult(host, when, conditions[condition].probe, on);
 		for (const network of networks) this.#updateReachChecks(host, network, when);
@@ -97,7 +97,7 @@ export class GroundTruth {
 	 * Cuts a controller off from a network for a while. An isolated agent marks one host after
 	 * another as failed.
 	 */
-	cut(
+	cutController(
 		name: string,
 		network: string,
 		fault: 'unreadable' | 'isolated',
@@ -145,7 +145,7 @@ export class GroundTruth {
 			const outageStart = falseFailure
 				? falseFailure.from
 				: (this.outageStart(host, network, when) ?? 0);
-			const isMaintained = this.#maintenances.some(
+			const isInConsulMaint = this.#maintenances.some(
 				(entry) => entry.network === network && isActive(entry),
 			);
 			agent.setMemberStatus([host], gossip);
@@ -153,14 +153,14 @@ export class GroundTruth {
 			agent.setCheckStatus(
 				[host],
 				'_node_maintenance',
-				catalog && isMaintained ? 'critical' : null,
+				catalog && isInConsulMaint ? 'critical' : null,
 			);
 		};
 		for (const moment of moments) time.at(moment, sync);
 	}
 
 	/** Whether the host is in `consul maint` on any network, or was in the previous cycle. */
-	wasMaintained(host: string, at: number): boolean {
+	wasInConsulMaint(host: string, at: number): boolean {
 		const spans = this.#maintenances.filter((span) => span.host === host);
 		return spans.some(({ from, until }) => from <= at && at < until + cycleSeconds);
 	}
@@ -169,7 +169,7 @@ export class GroundTruth {
 	 * Whether one of the host's agents vanished while in `consul maint`. No read can then show its
 	 * end.
 	 */
-	isGoneInMaintenance(host: string): boolean {
+	hasVanishedInConsulMaint(host: string): boolean {
 		return this.#maintenances.some((span) => {
 			const { condition, when } = this.conditionOf(host, span.network);
 			return (
@@ -218,7 +218,7 @@ export class GroundTruth {
 	}
 
 	/** The time of the last scheduled change. */
-	get lastChange(): number {
+	get lastChangeAt(): number {
 		return Math.max(0, ...[...this.#changes.values()].flat().map(({ when }) => when));
 	}
 }

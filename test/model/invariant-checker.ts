@@ -50,8 +50,8 @@ interface KvContent {
 export interface Actor {
 	readonly controller: string;
 	readonly configuration: string;
-	/** Whether its clock is so far off that it must not act. */
-	readonly isClockOff: () => boolean;
+	/** Whether its clock is so wrong that it must not act. */
+	readonly isClockSkewed: () => boolean;
 	kvContent: KvContent;
 	observation: Observation;
 	/** The session with which it acquired the lock. */
@@ -92,15 +92,15 @@ const confirmSeconds = 15;
 const partlyReachableSeconds = 60;
 /** The maximum age of the reads that authorise a POST: 8 s, plus 2 s to write it. */
 const maxObservationAgeSeconds = 10;
-/** A request in transit has arrived after this time. */
+/** A second POST needs a look-up at least this long after the first was written. */
 const maxTransitSeconds = 15;
 /** The storm window of two minutes, less the 30 s by which a controller's detections can differ. */
 const stormWindowSeconds = 90;
 /**
- * After five minutes without an agent on one network, a host no longer counts as leaving. This is
- * shorter, because controllers detect its death late.
+ * A host counts as leaving only if it fails within five minutes after an agent left. This is
+ * shorter, because controllers detect the failure late.
  */
-const longLostSeconds = 240;
+const leavingWindowSeconds = 240;
 /** An operator's `recover` expires after 15 minutes. */
 const recoverLifetimeMs = 900_000;
 /**
@@ -113,7 +113,7 @@ const neverObserved: HostRecord = { liveness: 'unclear', since: 0, at: 0, isClea
 /** A value written to KV by mistake: valid JSON that matches no schema. */
 export const junk = 'junk';
 
-export const jsonIn = (entry: KvEntry | null | undefined) =>
+export const decodeJson = (entry: KvEntry | null | undefined) =>
 	JSON.parse(Buffer.from(entry?.Value ?? '', 'base64').toString() || 'null');
 
 export class InvariantChecker {
@@ -214,9 +214,9 @@ export class InvariantChecker {
 	#checkOverrides(host: string): void {
 		const { kv, time } = this.#simulation;
 		// The controllers' clocks are off by less than 5 s.
-		const now = time.now + 5000;
+		const now = time.wallTimeMs + 5000;
 		const isInForce = ({ until = Infinity }: { readonly until?: number }) => now < until;
-		const paused = jsonIn(kv.read('paused'));
+		const paused = decodeJson(kv.read('paused'));
 		this.#expect(
 			paused !== junk,
 			`I8: an attempt for ${host} was committed while the pauses were unreadable`,
@@ -226,7 +226,7 @@ export class InvariantChecker {
 			!pauses.some(isInForce),
 			`I4: an attempt for ${host} was committed during a pause`,
 		);
-		const maintenance = jsonIn(kv.read(`maintenance/${host}`));
+		const maintenance = decodeJson(kv.read(`maintenance/${host}`));
 		this.#expect(
 			!maintenance || !isInForce(maintenance),
 			`I4: an attempt for ${host} was committed during its maintenance`,
@@ -236,7 +236,7 @@ export class InvariantChecker {
 	/** I4: only an operator releases a host that was known to be down when its maintenance ended. */
 	#checkOverdue({ kvContent }: Actor, host: string, { recover }: Incident): void {
 		const expiryOf = (key: string) =>
-			jsonIn(kvContent.entries.find(({ Key }) => Key === key) ?? null)?.until;
+			decodeJson(kvContent.entries.find(({ Key }) => Key === key) ?? null)?.until;
 		const end = expiryOf(`maintenance/${host}`);
 		const isOverdue = end !== undefined && end === expiryOf(`in-repair/${host}/`);
 		this.#expect(
@@ -267,8 +267,9 @@ export class InvariantChecker {
 			`I2: ${host} is posted again though a look-up must have found its row`,
 		);
 		if (request === null) return;
-		const isProven = lookUps.length >= 2 && lastLookUpAt > request.writtenAt + maxTransitSeconds;
-		this.#expect(isProven, `I2: ${host} is posted again without two look-ups`);
+		const isAbsenceConfirmed =
+			lookUps.length >= 2 && lastLookUpAt > request.writtenAt + maxTransitSeconds;
+		this.#expect(isAbsenceConfirmed, `I2: ${host} is posted again without two look-ups`);
 	}
 
 	/**
@@ -329,8 +330,8 @@ export class InvariantChecker {
 			`I1: ${host} was posted on an observation that is ${age} s old`,
 		);
 		actor.waitedUntil = time.seconds;
-		this.#expect(!actor.isClockOff(), `I2: ${controller} posted ${host}, and its clock is off`);
-		const hasOverride = recover !== undefined && time.now < recover.at + recoverLifetimeMs;
+		this.#expect(!actor.isClockSkewed(), `I2: ${controller} posted ${host}, and its clock is off`);
+		const hasOverride = recover !== undefined && time.wallTimeMs < recover.at + recoverLifetimeMs;
 		this.#checkDead(host, actor, hasOverride);
 		// A restored KV contains old views.
 		if (!hasOverride && !this.#isRestored) this.#checkAgreed(host, actor);
@@ -339,12 +340,12 @@ export class InvariantChecker {
 
 	/**
 	 * I1, I4, I5: the host has been dead for `confirm`, and that was not planned. `recover` may
-	 * resolve doubt, but must not get a live host reported.
+	 * release a host whose state is unclear, but must not get a live host reported.
 	 */
 	#checkDead(host: string, { controller, observation }: Actor, hasOverride: boolean): void {
 		const { truth, time } = this.#simulation;
-		const observedAt = observation.at - truth.lagOf(controller, host, 'storage');
-		const { condition } = truth.conditionOf(host, 'storage', observedAt);
+		const gossipStateAt = observation.at - truth.lagOf(controller, host, 'storage');
+		const { condition } = truth.conditionOf(host, 'storage', gossipStateAt);
 		// Reach checks are visible only to a controller that reads a network on which the host is up.
 		const areReachChecksHidden =
 			condition === 'hung' && networksWithLiveAgent(observation, host).length === 0;
@@ -357,9 +358,10 @@ export class InvariantChecker {
 		// KV has it dead.
 		const last = this.#published.get(controller)?.hosts.get(host)?.liveness;
 		const isForgotten = condition === 'absent' && (last === 'dead' || this.#isRestored);
-		const isDead = isForgotten || areReachChecksHidden || truth.isDead(host, 'storage', observedAt);
+		const isDead =
+			isForgotten || areReachChecksHidden || truth.isDead(host, 'storage', gossipStateAt);
 		this.#expect(isDead, `I1, I5: ${host} was posted, and its storage is ${condition}`);
-		const seconds = time.seconds - (truth.outageStart(host, 'storage', observedAt) ?? Infinity);
+		const seconds = time.seconds - (truth.outageStart(host, 'storage', gossipStateAt) ?? Infinity);
 		const minSeconds = seemsUnreachable(observation, host)
 			? confirmSeconds
 			: partlyReachableSeconds;
@@ -367,12 +369,14 @@ export class InvariantChecker {
 		this.#expect(isLongEnough, `I1: ${host} was posted after ${seconds} s`);
 		for (const name of networks) {
 			const secondsFromLeaveToFailure =
-				time.seconds - seconds - truth.conditionOf(host, name, observedAt).when;
+				time.seconds - seconds - truth.conditionOf(host, name, gossipStateAt).when;
 			const isLeaving =
-				hasLeft(observation, host, name) && secondsFromLeaveToFailure < longLostSeconds;
+				hasLeft(observation, host, name) && secondsFromLeaveToFailure < leavingWindowSeconds;
 			this.#expect(!isLeaving, `I4: ${host} was posted though it left ${name}`);
-			const isMaintained = observation.answers.get(name)?.checks.has(`${host}/_node_maintenance`);
-			this.#expect(!isMaintained, `I4: ${host} was posted in consul maint on ${name}`);
+			const isInConsulMaint = observation.answers
+				.get(name)
+				?.checks.has(`${host}/_node_maintenance`);
+			this.#expect(!isInConsulMaint, `I4: ${host} was posted in consul maint on ${name}`);
 		}
 	}
 
@@ -413,7 +417,7 @@ export class InvariantChecker {
 			`I6: ${host} was posted, but failed together with ${names}`,
 		);
 		const records = actor.kvContent.entries.filter(({ Key }) => /^(hosts|history)\//.test(Key));
-		const notified = records.map(jsonIn).filter(({ name, uuid }) => uuid && name !== host);
+		const notified = records.map(decodeJson).filter(({ name, uuid }) => uuid && name !== host);
 		const count = new Set(notified.map(({ name }) => name)).size;
 		this.#expect(count < storm.perHour, `I6: ${host} was posted after ${count} others in an hour`);
 	}
@@ -422,12 +426,14 @@ export class InvariantChecker {
 	#isPlanned(host: string, { kvContent, observation }: Actor): boolean {
 		const hasOverride = kvContent.entries.some(({ Key }) => Key === `maintenance/${host}`);
 		const isLeaving = networks.some((name) => hasLeft(observation, host, name));
-		return hasOverride || isLeaving || this.#simulation.truth.wasMaintained(host, observation.at);
+		return (
+			hasOverride || isLeaving || this.#simulation.truth.wasInConsulMaint(host, observation.at)
+		);
 	}
 
 	#historyRecords(): ClosedIncident[] {
 		const entries = this.#simulation.kv.readAll().entries;
-		return entries.filter(({ Key }) => Key.startsWith('history/')).map(jsonIn);
+		return entries.filter(({ Key }) => Key.startsWith('history/')).map(decodeJson);
 	}
 
 	/**

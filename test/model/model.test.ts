@@ -24,7 +24,7 @@ interface WorkerResult {
 		readonly seed: number;
 		readonly path: string | null;
 		/** Whether an assertion failed. Any other error is a bug in the model. */
-		readonly isAsserted: boolean;
+		readonly isAssertionFailure: boolean;
 		readonly report: string;
 	} | null;
 }
@@ -51,7 +51,7 @@ async function runWorker(count: number, firstSeed: number): Promise<Coverage> {
 	if (failure === null) return coverage;
 	const replayCommand = `SEED=${failure.seed} REPLAY=${failure.path} npm run -s test:model`;
 	const text = `${failure.report}\nreplay it with: ${replayCommand}`;
-	if (!failure.isAsserted) throw new Error(text);
+	if (!failure.isAssertionFailure) throw new Error(text);
 	return assert.fail(text);
 }
 

@@ -32,7 +32,7 @@ export function createObserver(machine: Machine, listeners: Listeners): Observer
 	const actor: Actor = {
 		controller: machine.name,
 		configuration: machine.digest,
-		isClockOff: () => Math.abs(machine.offsetMs) > clockLimitMs,
+		isClockSkewed: () => Math.abs(machine.clockOffsetMs) > clockLimitMs,
 		kvContent: { entries: [], published: new Map() },
 		observation: { at: -1, answers: new Map(), probes: new Map(), reachChecks: new Map() },
 		session: null,
@@ -54,14 +54,13 @@ export function createObserver(machine: Machine, listeners: Listeners): Observer
 			if (!isUpdate) invariants.onViewStored(actor);
 			isUpdate = false;
 		},
-		transacted: (operations, committed) => {
-			if (committed.ok) invariants.onCommit(actor, operations);
-			else if (committed.error.endsWith('is not ours'))
+		transacted: (operations, result) => {
+			if (result.ok) invariants.onCommit(actor, operations);
+			else if (result.error.endsWith('is not ours'))
 				countCoverage('commits fenced off by the lock');
-			else if (overrideConflict.test(committed.error))
-				countCoverage('commits stopped by an override');
+			else if (overrideConflict.test(result.error)) countCoverage('commits stopped by an override');
 			const keys = operations.flatMap((operation) => ('value' in operation ? [operation.key] : []));
-			log(`${machine.name} writes ${keys}: ${committed.ok || committed.error}`);
+			log(`${machine.name} writes ${keys}: ${result.ok || result.error}`);
 		},
 		readNetworks: (agents) => {
 			if (actor.session !== null) for (const hook of beforeCommitHooks) hook();
@@ -76,8 +75,8 @@ export function createObserver(machine: Machine, listeners: Listeners): Observer
 		posted: (body) => {
 			const request = invariants.onPost(actor, body);
 			log(`${machine.name} posts ${JSON.stringify(body.notification)}`);
-			return (end) => {
-				request.isRefused = ['refused', 'conflict'].includes(decideAnswer(end).kind);
+			return (postResult) => {
+				request.isRefused = ['refused', 'conflict'].includes(decideAnswer(postResult).kind);
 			};
 		},
 	};

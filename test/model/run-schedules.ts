@@ -15,13 +15,18 @@ import { isUnresolved, nextLookUpAt } from '../../handlers/lib/decide/recovery/a
 import type { Stored } from '../../handlers/lib/model/world.ts';
 import { decideFindings } from '../../handlers/lib/report/pipeline-check.ts';
 import { parseStored } from '../../handlers/lib/schema/kv/stored.ts';
-import { epoch } from '../../scripts/lib/simulator/timeline.ts';
+import { defaultEpochMs } from '../../scripts/lib/simulator/timeline.ts';
 import type { VirtualRow } from '../../scripts/lib/simulator/virtual-masakari.ts';
 import { networks } from '../fixtures/memory/world.ts';
 import { clearCaches } from '../fixtures/simulator/memo.ts';
 import { aliveConditions, type Condition, maxReachCheckAgeSeconds } from './ground-truth.ts';
 import { type CountCoverage, type Coverage, type Schedule, schedules } from './schedule.ts';
-import { faultyController, forget, type Simulation, setUpSimulation } from './simulation.ts';
+import {
+	faultyController,
+	type Simulation,
+	setUpSimulation,
+	simulateForgetCommand,
+} from './simulation.ts';
 
 /**
  * I9: if everything works, a single dead host that most controllers see is reported within this
@@ -41,7 +46,7 @@ const deadlineAfterFaultsSeconds = 700;
 const cycleSeconds = 12;
 const confirmSeconds = 15;
 /** A host that is up for only this long, less than `confirm`, does not count as back. */
-const blinkSeconds = 6;
+const maxBriefReturnSeconds = 6;
 /** Faults continue for this long while hosts come back. */
 const faultySeconds = 40;
 
@@ -50,7 +55,7 @@ class ScheduleRun {
 	readonly #simulation: Simulation;
 	readonly #countCoverage: CountCoverage;
 	/** Held hosts for which an operator has run `recover`. */
-	readonly #recovered = new Set<string>();
+	readonly #hostsWithRecoverOverride = new Set<string>();
 	/** Hosts that an operator has taken out of maintenance in Masakari. */
 	readonly #releasedInMasakari = new Set<string>();
 
@@ -91,13 +96,13 @@ class ScheduleRun {
 	#mustBeReported(host: string): boolean {
 		const { truth } = this.#simulation;
 		if (!this.#isDead(host)) return false;
-		const { at = 0, for: awaySeconds = 0 } = this.#schedule.faults?.hubLeaderless ?? {};
+		const { at = 0, for: leaderlessSeconds = 0 } = this.#schedule.faults?.hubLeaderless ?? {};
 		const histories = networks.map((network) => {
 			// Ignore unclear periods, and times up that controllers can miss: short ones, or while the
 			// hub has no leader.
 			const changes = truth.historyOf(host, network).filter(({ when, condition }, i, all) => {
 				const isShort =
-					(all[i + 1]?.when ?? Infinity) - Math.max(when, at + awaySeconds) < cycleSeconds;
+					(all[i + 1]?.when ?? Infinity) - Math.max(when, at + leaderlessSeconds) < cycleSeconds;
 				return condition !== 'unclear' && !(condition === 'up' && isShort);
 			});
 			return changes.map(({ condition }) => condition);
@@ -110,7 +115,7 @@ class ScheduleRun {
 		// A controller with another matrix may probe another network, get an answer there, and hold it.
 		const isAnswering = histories.some((conditions) => conditions.at(-1) === 'falselyFailed');
 		if (isAnswering && typeof this.#schedule.permanentFault === 'string') return false;
-		if (this.#recovered.has(host)) return true;
+		if (this.#hostsWithRecoverOverride.has(host)) return true;
 		// The end of a maintenance does not release a host that is down.
 		if (this.#stored.maintenance[host]) return this.#isReported(host);
 		// Masakari keeps a reported host in maintenance until an operator takes it out.
@@ -133,7 +138,7 @@ class ScheduleRun {
 	}
 
 	/** Whether no POST or look-up is pending, so that it is known what Masakari has accepted. */
-	#isSettled(host: string): boolean {
+	#hasNoPendingRequest(host: string): boolean {
 		const incident = this.#stored.incidents[host]?.value;
 		return !incident || !isUnresolved(incident) || nextLookUpAt(incident) === null;
 	}
@@ -152,7 +157,7 @@ class ScheduleRun {
 		if (held.includes('leaving')) return true;
 		// An intended hold only warns.
 		const isIntended =
-			held.includes('maintenance') && this.#simulation.truth.isGoneInMaintenance(host);
+			held.includes('maintenance') && this.#simulation.truth.hasVanishedInConsulMaint(host);
 		return decideFindings(plan).some(({ code, level, why, fix, host: findingHost }) => {
 			// These findings have no command: an agent is restarted, and a network repaired, by hand.
 			const needsManualRepair =
@@ -179,7 +184,7 @@ class ScheduleRun {
 	 * I9: asserts that every dead host is reported or alarmed in time, and reported if nothing holds
 	 * it. Then an operator runs `recover` for the held ones, which must be reported, too.
 	 */
-	async #expectHandled(from: number, timeoutSeconds: number): Promise<void> {
+	async #assertHandledAndRecoverHeld(from: number, timeoutSeconds: number): Promise<void> {
 		const { cloud, hosts, time } = this.#simulation;
 		await time.runUntil(from);
 		const delay = Math.max(
@@ -196,22 +201,22 @@ class ScheduleRun {
 				`I9: ${host} is dead, and a check raises no alarm for it`,
 			);
 		}
-		this.#checkReported(timeoutSeconds === alarmDeadlineSeconds);
+		this.#checkReported({ isFaultFree: timeoutSeconds === alarmDeadlineSeconds });
 		const held = hosts.filter((host) => this.#isDead(host) && !this.#isReported(host));
 		if (held.length === 0) return;
 		for (const host of held) {
 			this.#countCoverage('held hosts that an operator recovers');
-			this.#recovered.add(host);
+			this.#hostsWithRecoverOverride.add(host);
 			this.#releaseInMasakari(host);
 			cloud.recoverAt(time.seconds, [host]);
 		}
 		await this.#runUntil(time.seconds, deadlineAfterFaultsSeconds, () =>
 			held.every((host) => !this.#mustBeReported(host) || this.#isReported(host)),
 		);
-		this.#checkReported(false);
+		this.#checkReported({ isFaultFree: false });
 	}
 
-	#checkReported(isFaultFree: boolean): void {
+	#checkReported({ isFaultFree }: { readonly isFaultFree: boolean }): void {
 		const { hosts, truth } = this.#simulation;
 		for (const host of hosts.filter((name) => this.#mustBeReported(name))) {
 			this.#countCoverage(
@@ -244,7 +249,7 @@ class ScheduleRun {
 		const { time, truth } = this.#simulation;
 		for (const host of hosts) {
 			if (this.#schedule.isReleasedInMasakari) this.#releaseInMasakari(host);
-			truth.set(host, networks, 'up', time.seconds);
+			truth.setCondition(host, networks, 'up', time.seconds);
 		}
 		this.#resumeFaults();
 		await this.#untilClosed(hosts);
@@ -256,9 +261,9 @@ class ScheduleRun {
 	 */
 	async #loseForGood(hosts: readonly string[]): Promise<void> {
 		const { time, truth, cloud } = this.#simulation;
-		for (const host of hosts) truth.set(host, networks, 'absent', time.seconds);
+		for (const host of hosts) truth.setCondition(host, networks, 'absent', time.seconds);
 		await time.runUntil(time.seconds + cycleSeconds);
-		for (const host of hosts) forget(cloud, host);
+		for (const host of hosts) simulateForgetCommand(cloud, host);
 		this.#resumeFaults();
 		await this.#untilClosed(hosts);
 	}
@@ -272,24 +277,32 @@ class ScheduleRun {
 	/** Hosts that came back die again, and must be reported again. */
 	async #dieAgain(hosts: readonly string[]): Promise<void> {
 		const { time, truth } = this.#simulation;
-		this.#recovered.clear();
+		this.#hostsWithRecoverOverride.clear();
 		for (const host of hosts) {
 			this.#releaseInMasakari(host);
-			truth.set(host, networks, 'dead', time.seconds + time.between(0, 10));
+			truth.setCondition(host, networks, 'dead', time.seconds + time.between(0, 10));
 		}
 		this.#resumeFaults();
-		await this.#expectHandled(time.seconds + confirmSeconds, deadlineAfterFaultsSeconds);
+		await this.#assertHandledAndRecoverHeld(
+			time.seconds + confirmSeconds,
+			deadlineAfterFaultsSeconds,
+		);
 	}
 
 	/** Reported hosts are up for a moment. That must neither end their outage nor start a new one. */
-	async #blink(hosts: readonly string[]): Promise<void> {
+	async #comeBackBriefly(hosts: readonly string[]): Promise<void> {
 		const { time, truth } = this.#simulation;
 		for (const host of hosts) {
-			truth.set(host, networks, 'up', time.seconds);
-			truth.set(host, networks, 'dead', time.seconds + time.between(1, blinkSeconds));
+			truth.setCondition(host, networks, 'up', time.seconds);
+			truth.setCondition(
+				host,
+				networks,
+				'dead',
+				time.seconds + time.between(1, maxBriefReturnSeconds),
+			);
 		}
 		this.#resumeFaults();
-		await time.runUntil(time.seconds + blinkSeconds + reportDeadlineSeconds);
+		await time.runUntil(time.seconds + maxBriefReturnSeconds + reportDeadlineSeconds);
 	}
 
 	#resumeFaults(): void {
@@ -301,25 +314,25 @@ class ScheduleRun {
 	async run(): Promise<void> {
 		const { time, cloud, truth, hosts, restoredAt } = this.#simulation;
 		const { faults, afterwards, kind } = this.#schedule;
-		const faultsEndAt = Math.max(faults?.endAt ?? 0, restoredAt, truth.lastChange);
+		const faultsEndAt = Math.max(faults?.endAt ?? 0, restoredAt, truth.lastChangeAt);
 		const isFaultFree = faults === null && kind !== 'restore';
-		await this.#expectHandled(
+		await this.#assertHandledAndRecoverHeld(
 			faultsEndAt,
 			isFaultFree ? alarmDeadlineSeconds : deadlineAfterFaultsSeconds,
 		);
 		const reported = hosts.filter((host) => this.#isDead(host) && this.#isReported(host));
 		if (reported.length > 0 && kind !== 'restore') {
-			if (afterwards === 'blink') await this.#blink(reported);
+			if (afterwards === 'blink') await this.#comeBackBriefly(reported);
 			if (afterwards === 'return' || afterwards === 'again') await this.#comeBack(reported);
 			if (afterwards === 'again') await this.#dieAgain(reported);
 			if (afterwards === 'lost') await this.#loseForGood(reported);
 		}
 		// Wait for the running processes, which may still act on what they read earlier.
-		const running = cloud.controllers.flatMap((controller) => [...controller.running]);
+		const running = cloud.controllers.flatMap((controller) => [...controller.runningProcesses]);
 		while (running.some(({ isAlive }) => isAlive)) await time.runUntil(time.seconds + 1);
 		await time.runUntil(time.seconds + cycleSeconds);
 		await this.#runUntil(time.seconds, deadlineAfterFaultsSeconds, () =>
-			hosts.every((host) => this.#isSettled(host)),
+			hosts.every((host) => this.#hasNoPendingRequest(host)),
 		);
 		this.#checkEnd();
 	}
@@ -336,7 +349,7 @@ class ScheduleRun {
 			({ value }) => value,
 		);
 		for (const { host, event, generated_time: date, createdAt } of masakari.rows) {
-			const isPast = Date.parse(date) <= epoch + createdAt * 1000;
+			const isPast = Date.parse(date) <= defaultEpochMs + createdAt * 1000;
 			assert.ok(isPast, `I2: ${event} of ${host} is dated ${date}, ${createdAt} s after the epoch`);
 			this.#countCoverage(event === 'STOPPED' ? 'STOPPED rows' : 'STARTED rows');
 		}
@@ -345,7 +358,7 @@ class ScheduleRun {
 			for (const [i, { createdAt }] of rows.slice(1).entries()) {
 				// Use the generated time, because the request may have arrived when the host was already
 				// back.
-				const reported = (Date.parse(rows[i]?.generated_time ?? '') - epoch) / 1000;
+				const reported = (Date.parse(rows[i]?.generated_time ?? '') - defaultEpochMs) / 1000;
 				const secondsBack = this.#secondsAlive(host, reported, createdAt);
 				const text = `I2: ${host} was reported twice, and was back for ${secondsBack} s in between`;
 				assert.ok(secondsBack >= confirmSeconds, text);
@@ -405,6 +418,6 @@ const details = await fc.check(property, {
 const { failed, seed, counterexamplePath: path, errorInstance: error } = details;
 const report = async () =>
 	`${await fc.asyncDefaultReportMessage(details)}\n${error instanceof Error ? error.stack : error}`;
-const isAsserted = error instanceof assert.AssertionError;
-const failure = failed ? { seed, path, isAsserted, report: await report() } : null;
+const isAssertionFailure = error instanceof assert.AssertionError;
+const failure = failed ? { seed, path, isAssertionFailure, report: await report() } : null;
 process.stdout.write(`${JSON.stringify({ coverage, failure })}\n`);

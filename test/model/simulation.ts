@@ -12,7 +12,7 @@ import { noFaults } from '../../scripts/lib/simulator/process.ts';
 import type { Timeline } from '../../scripts/lib/simulator/timeline.ts';
 import { networks, settings } from '../fixtures/memory/world.ts';
 import { type Condition, GroundTruth } from './ground-truth.ts';
-import { InvariantChecker, jsonIn, junk } from './invariant-checker.ts';
+import { decodeJson, InvariantChecker, junk } from './invariant-checker.ts';
 import { createObserver, type Listeners } from './observer.ts';
 import type {
 	CountCoverage,
@@ -36,11 +36,11 @@ export interface Simulation extends Listeners {
 
 // Hosts
 
-/** The conditions that can follow each condition. From `dead` to `agentless` is a booting host. */
+/** The conditions that can follow each condition. From `dead` to `agentDead` is a booting host. */
 const successors: Readonly<Record<Condition, readonly Condition[]>> = {
-	up: ['dead', 'dead', 'dead', 'dead', 'agentless', 'falselyFailed', 'unclear', 'left', 'absent'],
-	dead: ['up', 'up', 'up', 'agentless', 'unclear', 'left', 'absent'],
-	agentless: ['up'],
+	up: ['dead', 'dead', 'dead', 'dead', 'agentDead', 'falselyFailed', 'unclear', 'left', 'absent'],
+	dead: ['up', 'up', 'up', 'agentDead', 'unclear', 'left', 'absent'],
+	agentDead: ['up'],
 	falselyFailed: ['up'],
 	hung: ['up'],
 	unclear: ['up', 'dead'],
@@ -73,7 +73,7 @@ function scheduleHostScript(
 	// A dying host is detected on one network after another.
 	const setOnAllNetworks = (condition: Condition, when: number, spread = 3) => {
 		for (const network of networks)
-			truth.set(name, [network], condition, when + time.between(0, spread));
+			truth.setCondition(name, [network], condition, when + time.between(0, spread));
 	};
 	switch (script) {
 		case 'fine':
@@ -81,29 +81,34 @@ function scheduleHostScript(
 		case 'dead':
 			return setOnAllNetworks('dead', at);
 		case 'storage':
-			return truth.set(name, ['storage'], 'dead', at);
+			return truth.setCondition(name, ['storage'], 'dead', at);
 		case 'isolated':
-			return truth.set(name, ['management', 'tenant'], 'dead', at);
+			return truth.setCondition(name, ['management', 'tenant'], 'dead', at);
 		case 'leaves': {
 			const on = time.pick(networks) ?? 'tenant';
-			truth.set(name, [on], 'left', at);
+			truth.setCondition(name, [on], 'left', at);
 			const others = networks.filter((network) => network !== on);
-			return truth.set(name, others, 'dead', at + time.between(0, 10));
+			return truth.setCondition(name, others, 'dead', at + time.between(0, 10));
 		}
 		case 'vanishes':
-			return truth.set(name, time.chance(0.5) ? networks : ['storage'], 'absent', at);
+			return truth.setCondition(name, time.chance(0.5) ? networks : ['storage'], 'absent', at);
 		case 'forgotten':
 			setOnAllNetworks('dead', at);
 			return setOnAllNetworks('absent', at + time.between(10, 50));
 		case 'brief':
 			setOnAllNetworks('dead', at, 0);
 			return setOnAllNetworks('up', at + time.between(3, 60), 0);
-		case 'agentless':
+		case 'agentDead':
 		case 'falselyFailed':
 			setOnAllNetworks(script, at);
 			return time.chance(0.5) ? setOnAllNetworks('dead', at + time.between(10, 40)) : undefined;
 		case 'hung': {
-			truth.set(name, [...new Set([time.pick(networks) ?? 'storage', 'storage'])], 'hung', at);
+			truth.setCondition(
+				name,
+				[...new Set([time.pick(networks) ?? 'storage', 'storage'])],
+				'hung',
+				at,
+			);
 			const finalCondition = time.pick(['up', 'dead', null] as const);
 			return finalCondition && setOnAllNetworks(finalCondition, at + time.between(10, 100));
 		}
@@ -114,7 +119,7 @@ function scheduleHostScript(
 			for (const network of networks) {
 				const jitter = time.between(0, 3);
 				for (const { when, condition } of shared ?? randomHistory(time, at)) {
-					truth.set(name, [network], condition, shared ? when + jitter : when);
+					truth.setCondition(name, [network], condition, shared ? when + jitter : when);
 				}
 			}
 		}
@@ -132,11 +137,11 @@ function putOverride(cloud: Cloud, key: string, seconds?: number): void {
 }
 
 /** Writes what `hostmonitor forget` would write. */
-export function forget(cloud: Cloud, host: string): void {
+export function simulateForgetCommand(cloud: Cloud, host: string): void {
 	const { kv } = cloud;
 	const change = <T>(key: string, update: (value: T) => T) => {
 		const entry = kv.read(key);
-		if (entry) cloud.put(key, update(jsonIn(entry)));
+		if (entry) cloud.put(key, update(decodeJson(entry)));
 	};
 	change<Incident>(`hosts/${host}`, (incident) => ({
 		...incident,
@@ -215,10 +220,10 @@ function setUpControllers(
 			machine.settings = { ...machine.settings, matrix: otherMatrix(fault) };
 			machine.digest = fault;
 		}
-		machine.offsetMs = typeof fault === 'number' ? fault : (offsets[i] ?? 0);
+		machine.clockOffsetMs = typeof fault === 'number' ? fault : (offsets[i] ?? 0);
 		if (typeof fault === 'number') continue;
 		for (const { controller, at, to } of faults?.clockSteps ?? []) {
-			if (controller === i) time.at(at, () => Object.assign(machine, { offsetMs: to }));
+			if (controller === i) time.at(at, () => Object.assign(machine, { clockOffsetMs: to }));
 		}
 	}
 }
@@ -247,7 +252,7 @@ function scheduleFaults(
 	const nameOf = (controller: number) => `c${controller + 1}`;
 	for (const { controller, network, how, while: during } of cuts) {
 		const name = networks[network] ?? 'storage';
-		truth.cut(nameOf(controller), name, how, during.at, during.at + during.for);
+		truth.cutController(nameOf(controller), name, how, during.at, during.at + during.for);
 	}
 	if (hubLeaderless)
 		cloud.networks.stallLeader(
@@ -258,11 +263,11 @@ function scheduleFaults(
 	if (masakariOutage)
 		cloud.masakari.makeUnreachable(masakariOutage.at, masakariOutage.at + masakariOutage.for);
 	for (const { controller, at, isReboot } of restarts) {
-		time.at(at, () => cloud.kill(nameOf(controller), isReboot));
+		time.at(at, () => cloud.killProcesses(nameOf(controller), { isReboot }));
 	}
 	for (const { controller, at } of reloads) {
 		time.at(at, () => {
-			if (cloud.reload(nameOf(controller))) countCoverage('second handlers');
+			if (cloud.reloadHubAgent(nameOf(controller))) countCoverage('second handlers');
 		});
 	}
 }

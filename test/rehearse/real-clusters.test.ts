@@ -47,7 +47,7 @@ async function readCpuStallSeconds(): Promise<number> {
 /**
  * Fails the hosts that the rehearsal reports, and compares the real times with the predicted ones.
  */
-async function assertReported(
+async function failAndAssertReportedInTime(
 	t: TestContext,
 	prediction: FailureReport,
 	failHost: (host: string) => Promise<void>,
@@ -61,7 +61,7 @@ async function assertReported(
 		assert.ok(predictedSeconds && predictedDetection && fell_at && notified_at);
 		const stalledSeconds = (await readCpuStallSeconds()) - stalledBefore;
 		const secondsSinceStart = (at: number) => ((at - startedAt) / 1000).toFixed(1);
-		const text = `noticed after ${secondsSinceStart(fell_at)} s (card: ${predictedDetection}), reported after ${secondsSinceStart(notified_at)} s (card: ${predictedSeconds}), busy for ${stalledSeconds.toFixed(1)} s`;
+		const text = `noticed after ${secondsSinceStart(fell_at)} s (predicted: ${predictedDetection}), reported after ${secondsSinceStart(notified_at)} s (predicted: ${predictedSeconds}), busy for ${stalledSeconds.toFixed(1)} s`;
 		const lateSeconds = (notified_at - fell_at) / 1000 - (predictedSeconds - predictedDetection);
 		t.diagnostic(text);
 		assert.ok(
@@ -76,7 +76,7 @@ async function assertReported(
  * Fails the hosts that the rehearsal holds. They must stay held for as long as it takes to report a
  * host in the failure `referenceId`.
  */
-async function assertHeld(
+async function failAndAssertHeld(
 	prediction: FailureReport,
 	gate: string,
 	referenceId: string,
@@ -95,17 +95,17 @@ async function assertHeld(
 const loseStorage = (host: string) => cloud.nets.cut(host, 'storage');
 
 test('a crashed host is reported at the predicted time', async (t) => {
-	await assertReported(t, predictionOf('crash'), cloud.powerOff);
+	await failAndAssertReportedInTime(t, predictionOf('crash'), cloud.powerOff);
 	await forAllHosts(predictionOf('crash'), cloud.powerOn);
 });
 
 test('a host that loses only its storage network is reported at the predicted time', async (t) => {
-	await assertReported(t, predictionOf('link'), loseStorage);
+	await failAndAssertReportedInTime(t, predictionOf('link'), loseStorage);
 	await forAllHosts(predictionOf('link'), cloud.nets.reconnect);
 });
 
 test('a host that is shut down by hand is held, as predicted', async () => {
-	await assertHeld(predictionOf('shutdown'), 'leaving', 'crash', async (host) => {
+	await failAndAssertHeld(predictionOf('shutdown'), 'leaving', 'crash', async (host) => {
 		await cloud.host(host).leave();
 		await cloud.nets.cut(host);
 	});
@@ -114,7 +114,7 @@ test('a host that is shut down by hand is held, as predicted', async () => {
 
 test("a rack without power is held, and the rehearsal's command gets its hosts reported", async (t) => {
 	const prediction = predictionOf('rack-power');
-	await assertHeld(prediction, 'together', 'crash', cloud.powerOff);
+	await failAndAssertHeld(prediction, 'together', 'crash', cloud.powerOff);
 	const [{ command, reported } = assert.fail('nothing to type')] = prediction.attempts;
 	const { views } = await cloud.until('the views', (stored) => stored);
 	await runCli(cloud, ...(command?.split(' ').slice(1) ?? []));
@@ -123,7 +123,7 @@ test("a rack without power is held, and the rehearsal's command gets its hosts r
 		const { notified_at = 0 } = await cloud.assertRecovered(host);
 		// Not compared, because it depends on when each check runs next.
 		t.diagnostic(
-			`${host} reported ${((notified_at - commandAt) / 1000).toFixed(1)} s after the command (card: ${predictedSeconds})`,
+			`${host} reported ${((notified_at - commandAt) / 1000).toFixed(1)} s after the command (predicted: ${predictedSeconds})`,
 		);
 	}
 	cloud.assertReported(...reported.map(({ host }) => host));
@@ -136,11 +136,11 @@ test("a rack without power is held, and the rehearsal's command gets its hosts r
 	);
 	assert.ok(
 		failureTimes.some(([first, second]) => first && second && first <= second),
-		`reported ${order}, which fell at ${failureTimes.join(' or ')}`,
+		`reported ${order}, which failed at ${failureTimes.join(' or ')}`,
 	);
 	await forAllHosts(prediction, cloud.powerOn);
 });
 
 test('the hosts behind a dead storage switch are held, as predicted', async () => {
-	await assertHeld(predictionOf('switch'), 'together', 'link', loseStorage);
+	await failAndAssertHeld(predictionOf('switch'), 'together', 'link', loseStorage);
 });

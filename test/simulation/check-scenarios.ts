@@ -12,7 +12,7 @@ import { runScenario, scenarios } from './scenarios.ts';
 async function checkRun(
 	scenario: Scenario,
 	run: number,
-): Promise<{ delays: number[]; wrong: string[] }> {
+): Promise<{ delays: number[]; deviations: string[] }> {
 	const cloud = await runScenario(scenario, run);
 	const delays: number[] = [];
 	const deviations: string[] = [];
@@ -29,7 +29,7 @@ async function checkRun(
 		const actual = [...cloud.power[action]].sort().join();
 		if (actual !== (scenario[action] ?? []).join()) deviations.push(`${action} is [${actual}]`);
 	}
-	return { delays, wrong: deviations };
+	return { delays, deviations };
 }
 
 const runs = Number(process.env['RUNS'] ?? 20);
@@ -43,7 +43,7 @@ const nameWidth = Math.max(...selected.map(({ name }) => name.length));
 for (const scenario of selected) {
 	const allDelays: number[] = [];
 	for (let run = 1; run <= runs; run++) {
-		const { delays, wrong: deviations } = await checkRun(scenario, run);
+		const { delays, deviations } = await checkRun(scenario, run);
 		allDelays.push(...delays);
 		if (deviations.length === 0) continue;
 		console.log(`WRONG in run ${run} of "${scenario.name}": ${deviations.join(', ')}`);

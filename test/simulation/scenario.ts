@@ -10,7 +10,7 @@ import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
  * A host that must be reported, when it failed, and the minimum delay. No other host may be
  * reported.
  */
-export type Expected = readonly [host: string, since: number, soonest?: number];
+export type Expected = readonly [host: string, failedAt: number, minDelay?: number];
 
 /** Schedules what happens to a healthy cloud. */
 export type Script = (cloud: Cloud) => void;

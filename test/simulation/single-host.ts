@@ -17,7 +17,7 @@ import {
 	type Script,
 } from './scenario.ts';
 
-const oneHost: readonly Scenario[] = [
+const basicScenarios: readonly Scenario[] = [
 	...[1, 2, 3, 5].map(
 		(controllers): Scenario => ({
 			name: `a host crashes in a cloud with ${controllers} controller(s)`,
@@ -113,16 +113,16 @@ const staleLeader: Script = (cloud) => {
 
 /** Masakari is unreachable until 400 s. Meanwhile the controllers are stopped one after another. */
 const restartAllControllers =
-	(intervalSeconds: number, downSeconds: number, isReboot: boolean): Script =>
+	(intervalSeconds: number, downSeconds: number, { isReboot = false } = {}): Script =>
 	(cloud) => {
 		cloud.masakari.makeUnreachable(90, 400);
 		crash(cloud);
 		for (const [i, { name }] of cloud.controllers.entries()) {
-			cloud.stop(
+			cloud.stopController(
 				name,
 				120 + i * intervalSeconds,
 				120 + i * intervalSeconds + downSeconds,
-				isReboot,
+				{ isReboot },
 			);
 		}
 	};
@@ -138,8 +138,8 @@ const randomFaults: Script = (cloud) => {
 		const host = cloud.time.pick(cloud.hosts.slice(1, 11)) ?? '';
 		cloud.time.pick([
 			() => cloud.networks.cut(name, at, at + cloud.time.between(5, 120), [network]),
-			() => cloud.stop(name, at, at + 5),
-			() => cloud.stop(name, at, at + 60, true),
+			() => cloud.stopController(name, at, at + 5),
+			() => cloud.stopController(name, at, at + 60, { isReboot: true }),
 			() => cloud.networks.cut(host, at, at + cloud.time.between(1, 15), [network]),
 			() => cloud.time.at(at, () => cloud.networks.makeLeader(name, network)),
 		])?.();
@@ -177,7 +177,7 @@ const controllerFaults: readonly Scenario[] = [
 			until: 400,
 			expected: n01Reported,
 			script: (cloud) => {
-				cloud.stop('c1', 100);
+				cloud.stopController('c1', 100);
 				crash(cloud);
 			},
 			options: { controllers: count },
@@ -188,7 +188,7 @@ const controllerFaults: readonly Scenario[] = [
 		until: 700,
 		expected: [['n01', 400]],
 		script: (cloud) => {
-			cloud.stop('c3', 100);
+			cloud.stopController('c3', 100);
 			cloud.networks.cut('n01', 400);
 		},
 	},
@@ -197,8 +197,8 @@ const controllerFaults: readonly Scenario[] = [
 		until: 1200,
 		expected: [['n01', 400]],
 		script: (cloud) => {
-			cloud.stop('c2', 100, 900);
-			cloud.stop('c3', 200);
+			cloud.stopController('c2', 100, 900);
+			cloud.stopController('c3', 200);
 			cloud.networks.cut('n01', 400);
 		},
 	},
@@ -208,7 +208,7 @@ const controllerFaults: readonly Scenario[] = [
 		expected: [...n01Reported, ['n02', 1000]],
 		script: (cloud) => {
 			crash(cloud);
-			cloud.stop('c1', 112, 117);
+			cloud.stopController('c1', 112, 117);
 			cloud.networks.cut('n02', 1000);
 		},
 	},
@@ -216,13 +216,13 @@ const controllerFaults: readonly Scenario[] = [
 		name: 'a host crashes while Masakari is down, and all Consul servers restart meanwhile',
 		until: 700,
 		expected: n01Reported,
-		script: restartAllControllers(30, 5, false),
+		script: restartAllControllers(30, 5),
 	},
 	{
 		name: 'a host crashes while Masakari is down, and all controllers reboot meanwhile',
 		until: 700,
 		expected: n01Reported,
-		script: restartAllControllers(90, 60, true),
+		script: restartAllControllers(90, 60, { isReboot: true }),
 	},
 	{
 		name: 'a leader with stale gossip marks a healthy host critical: not reported',
@@ -297,15 +297,14 @@ const matrixRollouts = (
  */
 const fencingScenario = (
 	bmcBehaviour: string,
-	poweredOff: string[],
-	isProven: boolean,
+	{ poweredOff, isReported }: { readonly poweredOff: string[]; readonly isReported: boolean },
 	breakBmc: Script,
 ): Scenario => ({
 	name: `with fencing, a host loses storage and its BMC ${bmcBehaviour}`,
 	until: 600,
-	expected: isProven ? n01Reported : [],
+	expected: isReported ? n01Reported : [],
 	poweredOff,
-	forcedDown: isProven ? ['n01'] : [],
+	forcedDown: isReported ? ['n01'] : [],
 	script: (cloud) => {
 		loseOnly('storage')(cloud);
 		breakBmc(cloud);
@@ -314,17 +313,23 @@ const fencingScenario = (
 });
 
 const bmcFaults: readonly Scenario[] = [
-	fencingScenario('works', ['n01'], true, () => {}),
-	fencingScenario('is dead', [], false, ({ power }) => {
+	fencingScenario('works', { poweredOff: ['n01'], isReported: true }, () => {}),
+	fencingScenario('is dead', { poweredOff: [], isReported: false }, ({ power }) => {
 		power.bmcReading = () => 'nothing';
 	}),
-	fencingScenario('is slow', ['n01'], true, ({ power }) => power.slowBmcSeconds.set('n01', 8)),
-	fencingScenario('is slower than the timeout', ['n01'], false, ({ power }) =>
-		power.slowBmcSeconds.set('n01', 12),
+	fencingScenario('is slow', { poweredOff: ['n01'], isReported: true }, ({ power }) =>
+		power.slowBmcSeconds.set('n01', 8),
+	),
+	fencingScenario(
+		'is slower than the timeout',
+		{ poweredOff: ['n01'], isReported: false },
+		({ power }) => power.slowBmcSeconds.set('n01', 12),
 	),
 	{
-		...fencingScenario("is another host's", ['n02'], false, ({ power }) =>
-			power.wrongBmcs.set('n01', 'n02'),
+		...fencingScenario(
+			"is another host's",
+			{ poweredOff: ['n02'], isReported: false },
+			({ power }) => power.wrongBmcs.set('n01', 'n02'),
 		),
 		// The other host is really off, and is recovered. The first one keeps running, and is not.
 		expected: [['n02', 100, 60]],
@@ -333,7 +338,7 @@ const bmcFaults: readonly Scenario[] = [
 ];
 
 export const singleHostScenarios: readonly Scenario[] = [
-	...oneHost,
+	...basicScenarios,
 	...controllerFaults,
 	...matrixRollouts,
 	...bmcFaults,

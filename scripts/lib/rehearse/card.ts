@@ -1,6 +1,6 @@
 /**
- * Renders the report as text, called the card: one line for each failure, followed by the details
- * of those that need an operator.
+ * Renders the report as text: one line for each failure, followed by the details of those that need
+ * an operator.
  */
 
 import { sectionText, tableText } from '../cli/tables.ts';
@@ -21,8 +21,8 @@ const listText = (items: readonly string[]): string =>
 /** Returns one line for each failure, with a second result column for `--set`. */
 export function resultTableText({ failures, set }: Pick<Report, 'failures' | 'set'>): string {
 	const rows = failures.map(({ name, now, changed }) => {
-		const [before, after] = [resultText(now), changed ? resultText(changed) : ''];
-		return [name, before, before === after ? 'the same' : after];
+		const [currentResult, changedResult] = [resultText(now), changed ? resultText(changed) : ''];
+		return [name, currentResult, currentResult === changedResult ? 'the same' : changedResult];
 	});
 	return tableText(set.length > 0 ? [['', 'now', `with ${set.join(', ')}`], ...rows] : rows, '');
 }
@@ -50,7 +50,7 @@ function operatorStepsText({
 const timelineText = ({ lines }: FailureReport): string =>
 	tableText(lines.map(({ at, text }) => [`${at} s`.padStart(6), text]));
 
-export function cardText(report: Report): string {
+export function reportText(report: Report): string {
 	const {
 		summary,
 		today,

@@ -4,13 +4,18 @@
  */
 
 import { holdText } from '../../../handlers/lib/messages/holds.ts';
-import { fixes, shellQuote } from '../../../handlers/lib/messages/text.ts';
+import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { problemLines } from '../operate/status.ts';
 import { compareNaturally } from './input.ts';
 import type { Change, RecoveryState } from './recorder.ts';
-import type { Attempt, FinishedRun, HostOutcome } from './run-failure.ts';
+import {
+	commandTexts,
+	type FinishedRun,
+	type HostOutcome,
+	type OperatorAction,
+} from './run-failure.ts';
 
 /** One entry in the timeline of a failure. */
 interface TimelineEntry {
@@ -21,13 +26,14 @@ interface TimelineEntry {
 
 /**
  * The report of one failure. Times are seconds since the failure began. The keys are part of the
- * `--json` output. `fates` has the outcome for each host, and `lines` the timeline.
+ * `--json` output.
  */
 export interface FailureReport {
 	/** The parts of the one-line result. */
 	readonly result: readonly { readonly kind: HostOutcome['kind']; readonly text: string }[];
 	readonly why: readonly string[];
 	readonly needs_person: boolean;
+	/** The outcome for each affected host. */
 	readonly fates: readonly HostOutcome[];
 	/**
 	 * The longest period in which the check is critical. `seconds` is null if it lasts until an
@@ -40,14 +46,17 @@ export interface FailureReport {
 	} | null;
 	/** When the operator arrives. No manual action happens before that. */
 	readonly comes: number;
-	readonly attempts: readonly (Omit<Attempt, 'findings' | 'alarmEndsAfter'> & {
+	/** The operator's actions. `calm_after` is the seconds until the check is no longer critical. */
+	readonly attempts: readonly (Omit<OperatorAction, 'findings' | 'alarmEndsAfter'> & {
 		readonly calm_after: number | null;
 		readonly check: readonly string[];
 		readonly action: string;
 		readonly command: string | null;
 		readonly result: string;
 	})[];
+	/** The timeline. */
 	readonly lines: readonly TimelineEntry[];
+	/** The networks that hosts have lost, over time. */
 	readonly links: readonly Change<readonly string[]>[];
 	readonly states: readonly Change<RecoveryState>[];
 	readonly checks: readonly {
@@ -76,7 +85,10 @@ function durationRangeText(times: readonly number[]): string {
 }
 
 /** Describes when hosts were reported. Reports that follow a long pause are listed separately. */
-function reportedText(reports: readonly Pick<HostOutcome, 'after'>[], verb = 'reported'): string {
+function reportTimesText(
+	reports: readonly Pick<HostOutcome, 'after'>[],
+	verb = 'reported',
+): string {
 	const times = reports.map(({ after }) => after ?? 0).sort((a, b) => a - b);
 	const gap = times.findIndex((after, i) => after - (times[i - 1] ?? after) > 180);
 	const late = gap < 0 ? [] : times.splice(gap);
@@ -96,8 +108,8 @@ const leftAloneReasons: TextByCause = {
 const outcomeTexts: Readonly<
 	Record<HostOutcome['kind'], (outcomes: readonly HostOutcome[]) => string>
 > = {
-	needless: (outcomes) => reportedText(outcomes, 'REPORTED NEEDLESSLY'),
-	reported: reportedText,
+	needless: (outcomes) => reportTimesText(outcomes, 'REPORTED NEEDLESSLY'),
+	reported: reportTimesText,
 	waits: ({ length }) => `${countText(length, 'WAITS', 'WAIT')} FOR YOU`,
 	repair: ({ length }) => `${countText(length, 'waits', 'wait')} for the repair`,
 	alone: (outcomes) => {
@@ -109,7 +121,7 @@ const outcomeTexts: Readonly<
 	back: ({ length }) => countText(length, 'back by itself', 'back by themselves'),
 };
 
-const inMaintenance = 'A host in maintenance is not reported.';
+const maintenanceExplanation = 'A host in maintenance is not reported.';
 
 const causeExplanations = ({ storm, fencing }: Settings): TextByCause => ({
 	'fell-together': `Hosts that fall together may be healthy behind a dead switch, so they are held (storm.at_once: ${storm.atOnce})${fencing.mode === 'none' ? '' : ', unless their BMCs keep saying off'}.`,
@@ -126,8 +138,8 @@ const causeExplanations = ({ storm, fencing }: Settings): TextByCause => ({
 	'no-hub': 'Without most controllers Consul has no leader, and nothing is decided.',
 	blind: 'A network on which nobody answers makes no host dead, not even one that crashes.',
 	paused: 'Nobody is reported during a pause.',
-	maintenance: inMaintenance,
-	'consul-maint': inMaintenance,
+	maintenance: maintenanceExplanation,
+	'consul-maint': maintenanceExplanation,
 	overdue:
 		'A host that is down when its maintenance ends stays held: somebody may still work on it.',
 });
@@ -145,7 +157,7 @@ function explanationsOf({ outcomes, recorder, testbed: { input } }: FinishedRun)
 		if (kind === 'needless') return 'The hosts were healthy, and these settings do not hold them.';
 		if (cause) return byCause[cause] ?? [];
 		if (kind !== 'reported') return [];
-		const lost = recorder.links.changes.find(({ hosts }) => hosts.includes(host))?.is ?? [];
+		const lost = recorder.lostNetworks.changes.find(({ hosts }) => hosts.includes(host))?.is ?? [];
 		return lost.length < input.settings.networks.length
 			? [partlyReachableRule, usualRule]
 			: usualRule;
@@ -170,24 +182,24 @@ function explainDeadHosts({ outcomes, repairOnly }: FinishedRun): string[] {
 	const { reported } = repairOnly;
 	return [
 		sign,
-		`If you only repair, and type nothing: ${reported.length > 0 ? reportedText(reported) : 'nobody is reported'}.`,
+		`If you only repair, and type nothing: ${reported.length > 0 ? reportTimesText(reported) : 'nobody is reported'}.`,
 	];
 }
 
 /** Returns the check's lines for its worst findings, grouped as `status` groups them. */
-function checkLines(findings: readonly Finding[]): string[] {
+function worstFindingLines(findings: readonly Finding[]): string[] {
 	const worst = findings.filter(({ level }) => level === findings[0]?.level);
 	const lines = problemLines(worst.sort((a, b) => compareNaturally(a.host ?? '', b.host ?? '')));
 	return lines.length > 5 ? [...lines.slice(0, 4), '…'] : lines;
 }
 
-function describeAttempt(
-	{ findings, alarmEndsAfter, ...attempt }: Attempt,
+function describeOperatorAction(
+	{ findings, alarmEndsAfter, ...attempt }: OperatorAction,
 	{ failure, testbed }: FinishedRun,
 ): FailureReport['attempts'][number] {
 	const { kind, hosts, refusal, reported } = attempt;
 	const actions = {
-		repair: failure.repair,
+		repair: failure.repairText,
 		recover: 'cut the power by BMC or plug, so that no VM runs there, and type',
 		recoverOff: 'make sure that the power is off, and type',
 		switchOff: `switch ${namesText(hosts)} off`,
@@ -197,15 +209,17 @@ function describeAttempt(
 	const yesOption = testbed.input.settings.holdsForDisks ? ' --yes' : '';
 	const results = [
 		...(refusal === null ? [] : [`it is refused: ${refusal.split('\n')[0]}`]),
-		...(reported.length > 0 ? [reportedText(reported)] : []),
+		...(reported.length > 0 ? [reportTimesText(reported)] : []),
 		...(alarmEndsAfter === null ? ['the check stays critical'] : []),
 	];
 	return {
 		...attempt,
 		calm_after: alarmEndsAfter,
-		check: checkLines(findings),
+		check: worstFindingLines(findings),
 		action: `You ${actions[kind]}`,
-		command: isCommand ? fixes[kind]({ name: 'HOST' }).replace('HOST', names) + yesOption : null,
+		command: isCommand
+			? commandTexts[kind]({ name: 'HOST' }).replace('HOST', names) + yesOption
+			: null,
 		result:
 			results.join(', and ') || `the alarm ends after ${roughDurationText(alarmEndsAfter ?? 0)}`,
 	};
@@ -214,7 +228,7 @@ function describeAttempt(
 /** Equal changes of hosts at most this far apart become one sentence, dated at the last of them. */
 const groupingSeconds = 150;
 
-function sentencesOf<T>(
+function groupedEntriesOf<T>(
 	changes: readonly Change<T>[],
 	by: TimelineEntry['by'],
 	describe: (value: T, host: string) => string | null,
@@ -242,9 +256,9 @@ function timelineOf(
 	{ testbed, recorder }: FinishedRun,
 	attempts: FailureReport['attempts'],
 ): TimelineEntry[] {
-	const { links, states, checks, holds } = recorder;
-	const heldText = (host: string) => {
-		const hold = holds.get(host);
+	const { lostNetworks, states, checks, lastHolds } = recorder;
+	const heldStateText = (host: string) => {
+		const hold = lastHolds.get(host);
 		if (hold?.kind === 'fell-together') return 'held: several hosts fell together';
 		return hold ? `held by ${hold.gate}: ${holdText(hold)}` : 'held';
 	};
@@ -257,7 +271,7 @@ function timelineOf(
 	};
 	const alarms = checks.filter(({ level }, i) => (level === 2) !== (checks[i - 1]?.level === 2));
 	const lines: TimelineEntry[] = [
-		...testbed.events.map(
+		...testbed.injectedEvents.map(
 			({ at, hosts, text }): TimelineEntry => ({
 				at,
 				by: 'cloud',
@@ -273,11 +287,11 @@ function timelineOf(
 					: action,
 			}),
 		),
-		...sentencesOf(links.changes, 'cloud', (lost) =>
+		...groupedEntriesOf(lostNetworks.changes, 'cloud', (lost) =>
 			lost.length === 0 ? 'back on all networks' : null,
 		),
-		...sentencesOf(states.changes, 'hostmonitor', (value, host) =>
-			value === 'held' ? heldText(host) : stateTexts[value],
+		...groupedEntriesOf(states.changes, 'hostmonitor', (value, host) =>
+			value === 'held' ? heldStateText(host) : stateTexts[value],
 		),
 		...alarms.map(
 			({ at, level }): TimelineEntry => ({
@@ -310,7 +324,7 @@ function alarmOf({ recorder, testbed }: FinishedRun): FailureReport['alarm'] {
 
 export function failureReportOf(run: FinishedRun): FailureReport {
 	const { outcomes, recorder, testbed } = run;
-	const attempts = run.attempts.map((attempt) => describeAttempt(attempt, run));
+	const attempts = run.operatorActions.map((attempt) => describeOperatorAction(attempt, run));
 	const result = Object.entries(outcomeTexts).flatMap(([kind, describe]) => {
 		const ofKind = outcomes.filter((outcome) => outcome.kind === kind);
 		return ofKind[0] ? [{ kind: ofKind[0].kind, text: describe(ofKind) }] : [];
@@ -324,12 +338,12 @@ export function failureReportOf(run: FinishedRun): FailureReport {
 		comes: testbed.operatorArrivesAt,
 		attempts,
 		lines: timelineOf(run, attempts),
-		links: recorder.links.changes,
+		links: recorder.lostNetworks.changes,
 		states: recorder.states.changes,
 		checks: recorder.checks.map(({ at, level, findings }) => ({
 			at,
 			level,
-			lines: checkLines(findings),
+			lines: worstFindingLines(findings),
 		})),
 	};
 }

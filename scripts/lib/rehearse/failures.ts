@@ -18,8 +18,8 @@ export interface Failure {
 	readonly operatorArrivalMinutes?: number;
 	/** The failure ends soon and the hosts keep running, so any report is needless. */
 	readonly isHarmless?: true;
-	/** What the operator repairs at `testbed.operatorArrivesAt`. */
-	readonly repair?: string;
+	/** The text for what the operator repairs at `testbed.operatorArrivesAt`, if anything. */
+	readonly repairText?: string;
 	/** How long the repair takes. The operator deals with dead hosts meanwhile. */
 	readonly repairSeconds?: number;
 }
@@ -31,11 +31,11 @@ const minute = 60;
  * rack. `firstHost` and `otherRackHost` are lists of at most one host.
  */
 function chooseVictims(
-	{ hosts, racks, controllers, inMaintenance, brokenBmcs }: RehearsalInput,
+	{ healthyHosts, racks, controllers, inMaintenance, hostsWithBrokenBmc }: RehearsalInput,
 	chosenHost?: string,
 ) {
-	const healthy = new Set(hosts);
-	const special = new Set([...controllers, ...inMaintenance, ...brokenBmcs]);
+	const healthy = new Set(healthyHosts);
+	const special = new Set([...controllers, ...inMaintenance, ...hostsWithBrokenBmc]);
 	const rank = (host: string) => (host === chosenHost ? -1 : Number(special.has(host)));
 	const byRank = (names: readonly string[]) => names.toSorted((a, b) => rank(a) - rank(b));
 	const [rack = [], ...otherRacks] = racks
@@ -71,13 +71,13 @@ function chooseNetworks({ settings: { networks, matrix, hub } }: RehearsalInput)
  */
 function crashHostAfterHost(
 	testbed: Testbed,
-	[host, ...otherRacks]: readonly string[],
+	[host, ...nextHosts]: readonly string[],
 	at = 0,
 ): void {
 	if (host === undefined || at > testbed.operatorArrivesAt - 10 * minute) return;
 	testbed.cut([host], 'the VM crashes this host', { at, until: at + assumedTimes.boot.seconds });
 	testbed.whenReported(host, (reportedAt) =>
-		crashHostAfterHost(testbed, otherRacks, reportedAt + assumedTimes.deadlyVm.seconds),
+		crashHostAfterHost(testbed, nextHosts, reportedAt + assumedTimes.deadlyVm.seconds),
 	);
 }
 
@@ -85,13 +85,13 @@ function crashHostAfterHost(
 export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[] {
 	const { rack, firstHost, otherRackHost, rankedHosts } = chooseVictims(input, chosenHost);
 	const [vital, secondary] = chooseNetworks(input);
-	const { hosts, controllers, brokenBmcs, settings } = input;
-	const broken = settings.fencing.mode === 'none' ? [] : brokenBmcs.slice(0, 1);
+	const { healthyHosts, controllers, hostsWithBrokenBmc, settings } = input;
+	const brokenBmcVictims = settings.fencing.mode === 'none' ? [] : hostsWithBrokenBmc.slice(0, 1);
 	const crash = (testbed: Testbed, victims = firstHost, at = 0) =>
 		testbed.cut(victims, 'crashes', { at });
-	const loseSwitch = (testbed: Testbed, on: string, victims = rack, seconds = 0) =>
+	const loseSwitch = (testbed: Testbed, on: string, victims = rack, repairSeconds = 0) =>
 		testbed.cut(victims, `the ${on} switch dies`, {
-			until: testbed.operatorArrivesAt + seconds,
+			until: testbed.operatorArrivesAt + repairSeconds,
 			on,
 		});
 	const loseCable = (id: string, on: string): Failure => ({
@@ -102,11 +102,11 @@ export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[
 	});
 	const all: (Failure | false)[] = [
 		{ id: 'crash', name: 'a host crashes', hosts: firstHost, inject: (testbed) => crash(testbed) },
-		broken.length > 0 && {
+		brokenBmcVictims.length > 0 && {
 			id: 'broken-bmc',
 			name: 'a host crashes whose BMC does not work today',
-			hosts: broken,
-			inject: (testbed) => crash(testbed, broken),
+			hosts: brokenBmcVictims,
+			inject: (testbed) => crash(testbed, brokenBmcVictims),
 		},
 		{
 			id: 'power',
@@ -139,17 +139,17 @@ export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[
 			id: 'switch',
 			name: `a rack's ${vital} switch dies`,
 			hosts: rack,
-			repair: 'repair the switch',
+			repairText: 'repair the switch',
 			inject: (testbed) => loseSwitch(testbed, vital),
 		},
 		!!vital &&
 			otherRackHost.length > 0 && {
 				id: 'network',
 				name: `all hosts lose their ${vital} network, then one crashes`,
-				hosts,
-				repair: 'repair the network',
+				hosts: healthyHosts,
+				repairText: 'repair the network',
 				inject: (testbed) => {
-					loseSwitch(testbed, vital, [...hosts]);
+					loseSwitch(testbed, vital, [...healthyHosts]);
 					crash(testbed, firstHost, 5 * minute);
 				},
 			},
@@ -188,7 +188,7 @@ export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[
 				id: 'switch-and-crash',
 				name: `a ${vital} switch is dead, a host in another rack crashes`,
 				hosts: [...rack, ...otherRackHost],
-				repair: 'repair the switch',
+				repairText: 'repair the switch',
 				inject: (testbed) => {
 					loseSwitch(testbed, vital);
 					testbed.cut(otherRackHost, 'crashes, in another rack', { at: 5 * minute });
@@ -199,10 +199,10 @@ export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[
 				id: 'crash-behind-switch',
 				name: `a host crashes behind a dead ${vital} switch`,
 				hosts: rack,
-				repair: 'repair the switch',
+				repairText: 'repair the switch',
 				repairSeconds: 3 * minute,
-				inject: (testbed, seconds) => {
-					loseSwitch(testbed, vital, rack, seconds);
+				inject: (testbed, repairSeconds) => {
+					loseSwitch(testbed, vital, rack, repairSeconds);
 					crash(testbed, firstHost, 5 * minute);
 				},
 			},
@@ -219,7 +219,7 @@ export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[
 			id: 'controllers-off',
 			name: 'a host crashes while most controllers are off',
 			hosts: firstHost,
-			repair: 'start the controllers',
+			repairText: 'start the controllers',
 			inject: (testbed) => {
 				testbed.stopControllers(controllers.slice(-Math.ceil(controllers.length / 2)));
 				crash(testbed);

@@ -26,13 +26,13 @@ export interface RehearsalInput {
 	readonly racks: readonly Rack[];
 	/** Whether the racks were derived from the host names. */
 	readonly areRacksByName: boolean;
-	/** The healthy hosts. Only these can fail in a rehearsal. */
-	readonly hosts: readonly string[];
+	/** Only these can fail in a rehearsal. */
+	readonly healthyHosts: readonly string[];
 	/** Hosts that have an open incident, or are not up on all networks. */
-	readonly unhealthy: readonly string[];
+	readonly unhealthyHosts: readonly string[];
 	readonly inMaintenance: readonly string[];
 	/** Hosts whose BMC fails for every controller that has stored BMC test results. */
-	readonly brokenBmcs: readonly string[];
+	readonly hostsWithBrokenBmc: readonly string[];
 	/** The incidents of the last hour, by history key. They count towards `storm.per_hour`. */
 	readonly recentIncidents: Readonly<Record<string, ClosedIncident>>;
 }
@@ -52,7 +52,7 @@ const [defaultRackSize, maxRackSize] = [10, 64];
  * Returns the short name without its last number: `r7` for `r7-n12.dc1.example.org`, `r7n12` and
  * `r7-12`.
  */
-function rackOf(host: string): string {
+function rackNameOf(host: string): string {
 	const [short = ''] = host.split('.');
 	const stem = short.replace(/\d+\D*$/, '');
 	return /\d/.test(stem) ? stem.replace(/(?<=\d)\D+$/, '') : stem.replace(/[-_]$/, '');
@@ -68,7 +68,8 @@ export function racksOf(
 ): Pick<RehearsalInput, 'racks' | 'areRacksByName'> {
 	const all = names.toSorted(compareNaturally);
 	const byRack = new Map<string, string[]>();
-	for (const host of all) byRack.set(rackOf(host), [...(byRack.get(rackOf(host)) ?? []), host]);
+	for (const host of all)
+		byRack.set(rackNameOf(host), [...(byRack.get(rackNameOf(host)) ?? []), host]);
 	const largestSize = Math.max(...[...byRack.values()].map(({ length }) => length));
 	const namesShowRacks =
 		byRack.size * 2 <= all.length && largestSize <= Math.min(maxRackSize, all.length * 0.7);
@@ -82,7 +83,7 @@ export function racksOf(
 	return { areRacksByName: false, racks };
 }
 
-function storedOf(
+function kvWithAllHostsUp(
 	networks: readonly string[],
 	hosts: readonly string[],
 	servers: readonly string[],
@@ -96,16 +97,21 @@ function storedOf(
 export function inventedKv({ networks }: Settings, hosts: number, controllers: number): Stored {
 	const names = (stem: string, length: number) =>
 		Array.from({ length }, (_, i) => `${stem}-${`${i + 1}`.padStart(`${length}`.length, '0')}`);
-	return storedOf(networks, names('compute', hosts), names('controller', controllers));
+	return kvWithAllHostsUp(networks, names('compute', hosts), names('controller', controllers));
 }
 
 /**
  * Returns the KV of the same hosts without any faults, incidents or overrides, for `--all-well`.
  */
-export const healthyKv = ({ settings, hosts, unhealthy, controllers }: RehearsalInput): Stored =>
-	storedOf(settings.networks, [...hosts, ...unhealthy], controllers);
+export const healthyKv = ({
+	settings,
+	healthyHosts,
+	unhealthyHosts,
+	controllers,
+}: RehearsalInput): Stored =>
+	kvWithAllHostsUp(settings.networks, [...healthyHosts, ...unhealthyHosts], controllers);
 
-const valuesOf = <T>(folder: Readonly<Record<string, Entry<T>>>): [string, T][] =>
+const entriesOf = <T>(folder: Readonly<Record<string, Entry<T>>>): [string, T][] =>
 	Object.entries(folder).map(([name, { value }]) => [name, value]);
 
 /**
@@ -116,10 +122,10 @@ function recentIncidentsIn(
 	{ incidents, history }: Stored,
 	now: number,
 ): RehearsalInput['recentIncidents'] {
-	const open = valuesOf(incidents).map(
+	const open = entriesOf(incidents).map(
 		([host, incident]) => [`${timeText(now)}-${keyOf(host)}`, incident] as const,
 	);
-	const closed = valuesOf(history).map(
+	const closed = entriesOf(history).map(
 		([key, { started: _, ...incident }]) => [key, incident] as const,
 	);
 	const recent = [...open, ...closed].filter(
@@ -136,14 +142,14 @@ export function rehearsalInputOf(
 	now: number,
 	rackSize?: number,
 ): RehearsalInput {
-	const snapshots = Object.fromEntries(valuesOf(stored.snapshots));
+	const snapshots = Object.fromEntries(entriesOf(stored.snapshots));
 	const vectors = vectorsOf(settings, snapshots);
 	const all = [...new Set([...vectors.keys(), ...Object.keys(stored.incidents)])].sort(
 		compareNaturally,
 	);
 	const isHealthy = (host: string) =>
 		!stored.incidents[host] && settings.networks.every((n) => vectors.get(host)?.[n] === 'up');
-	const hosts = all.filter(isHealthy);
+	const healthyHosts = all.filter(isHealthy);
 	const controllers = snapshots[settings.hub]?.servers ?? [];
 	const bmcResults = controllers.flatMap((name) => stored.bmcs[name]?.value ?? []);
 	const isInMaintenance = (host: string) => {
@@ -157,10 +163,10 @@ export function rehearsalInputOf(
 		now,
 		controllers,
 		...racksOf(all, rackSize),
-		hosts,
-		unhealthy: all.filter((host) => !isHealthy(host)),
-		inMaintenance: hosts.filter(isInMaintenance),
-		brokenBmcs: hosts.filter(
+		healthyHosts,
+		unhealthyHosts: all.filter((host) => !isHealthy(host)),
+		inMaintenance: healthyHosts.filter(isInMaintenance),
+		hostsWithBrokenBmc: healthyHosts.filter(
 			(host) =>
 				bmcResults.length > 0 && bmcResults.every(({ faults }) => Object.hasOwn(faults, host)),
 		),

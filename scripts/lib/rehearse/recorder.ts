@@ -15,8 +15,8 @@ import type { Testbed } from './testbed.ts';
 
 /**
  * A host's state according to most controllers. These values are part of the `--json` output.
- * `calm`: not failed. `suspect`: failed, and neither held nor reported yet. `unproven`: fencing has
- * failed so far.
+ * `calm`: not failed. `suspect`: failed, and neither held nor reported yet (not Serf's "suspect").
+ * `unproven`: fencing has failed so far.
  */
 export type RecoveryState = 'calm' | 'suspect' | 'held' | 'fencing' | 'unproven' | 'reported';
 
@@ -44,12 +44,12 @@ class HostHistory<T extends string | readonly string[]> {
 		this.#initial = initial;
 	}
 
-	of(host: string): T {
+	currentOf(host: string): T {
 		return this.#current.get(host) ?? this.#initial;
 	}
 
 	set(at: number, host: string, value: T): void {
-		if (`${this.of(host)}` === `${value}`) return;
+		if (`${this.currentOf(host)}` === `${value}`) return;
 		this.#current.set(host, value);
 		const same = this.changes.findLast(
 			(change) => change.at === at && `${change.is}` === `${value}`,
@@ -65,7 +65,8 @@ function stateOf(host: string, { incidents, views }: Stored, last: RecoveryState
 	const states = Object.values(views).map(({ value }) => value.hosts[host]);
 	const failed = states.flatMap((state) => (state && isFailed(state) ? [state] : []));
 	if (failed.length * 2 <= states.length) return 'calm';
-	// The first controller to detect a failure is outvoted for a moment. That is no real hold.
+	// `held` has the closed gates. The first controller to detect a failure is outvoted for a
+	// moment, which is no real hold.
 	const holding = failed.filter(({ held }) =>
 		Object.keys(held).some((gate) => gate !== 'outvoted'),
 	);
@@ -77,16 +78,15 @@ const fingerprintOf = (findings: readonly Finding[]) =>
 	findings.map(({ code, level, host, fix }) => `${code} ${level} ${host} ${fix}`).join();
 
 export class Recorder {
-	/** The networks that each host has lost. */
-	readonly links = new HostHistory<readonly string[]>([]);
+	readonly lostNetworks = new HostHistory<readonly string[]>([]);
 	readonly states = new HostHistory<RecoveryState>('calm');
 	readonly checks: CheckResult[] = [];
 	/** By host, the first closed gate of the last cycle in which it was held. */
-	readonly holds = new Map<string, Hold>();
+	readonly lastHolds = new Map<string, Hold>();
 	/** The current findings of the check. */
-	findings: readonly Finding[] = [];
+	currentFindings: readonly Finding[] = [];
 	readonly #testbed: Testbed;
-	#lastRecorded: { links?: number; states?: string; plan?: Plan | null } = {};
+	#lastRecorded: { networkChangeCount?: number; states?: string; plan?: Plan | null } = {};
 
 	constructor(testbed: Testbed) {
 		this.#testbed = testbed;
@@ -94,21 +94,22 @@ export class Recorder {
 
 	/** Records what has changed since the last call. */
 	record(): void {
-		const { cloud, now, decidingController } = this.#testbed;
-		const links = cloud.networks.changeCount;
+		const { cloud, elapsedSeconds, firstWorkingController } = this.#testbed;
+		const networkChangeCount = cloud.networks.changeCount;
 		const states = `${cloud.kv.readAll().index} ${cloud.masakari.changeCount}`;
-		const plan = decidingController?.lastPlan ?? null;
-		if (links !== this.#lastRecorded.links) this.#recordLinks(now);
-		if (states !== this.#lastRecorded.states) this.#recordStates(now);
-		if (plan !== this.#lastRecorded.plan) this.#recordCheck(now, plan);
-		this.#lastRecorded = { links, states, plan };
+		const plan = firstWorkingController?.lastPlan ?? null;
+		if (networkChangeCount !== this.#lastRecorded.networkChangeCount)
+			this.#recordLostNetworks(elapsedSeconds);
+		if (states !== this.#lastRecorded.states) this.#recordStates(elapsedSeconds);
+		if (plan !== this.#lastRecorded.plan) this.#recordCheck(elapsedSeconds, plan);
+		this.#lastRecorded = { networkChangeCount, states, plan };
 	}
 
-	#recordLinks(at: number): void {
+	#recordLostNetworks(at: number): void {
 		const { cloud, input } = this.#testbed;
 		for (const host of [...cloud.hosts, ...input.controllers]) {
 			const lost = input.settings.networks.filter((n) => cloud.networks.cutSince(host, n) !== null);
-			this.links.set(at, host, lost);
+			this.lostNetworks.set(at, host, lost);
 		}
 	}
 
@@ -124,19 +125,19 @@ export class Recorder {
 			this.states.set(
 				at,
 				host,
-				reported.has(host) ? 'reported' : stateOf(host, stored, this.states.of(host)),
+				reported.has(host) ? 'reported' : stateOf(host, stored, this.states.currentOf(host)),
 			);
 	}
 
 	#recordCheck(at: number, plan: Plan | null): void {
 		for (const [host, [hold]] of plan?.holds ?? []) {
-			if (hold && hold.gate !== 'outvoted') this.holds.set(host, hold);
+			if (hold && hold.gate !== 'outvoted') this.lastHolds.set(host, hold);
 		}
-		const { unhealthy } = this.#testbed.input;
+		const { unhealthyHosts } = this.#testbed.input;
 		const all = plan ? decideFindings(plan) : hubUnreachableFindings;
-		const findings = all.filter(({ host }) => host === null || !unhealthy.includes(host));
+		const findings = all.filter(({ host }) => host === null || !unhealthyHosts.includes(host));
 		const last = this.checks.at(-1);
-		this.findings = findings;
+		this.currentFindings = findings;
 		if (last && fingerprintOf(last.findings) === fingerprintOf(findings)) return;
 		this.checks.push({ at, level: findings[0]?.level ?? 0, findings });
 	}

@@ -15,7 +15,7 @@ import { readStored } from '../../../handlers/lib/store.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { findHost } from '../cli/host-arguments.ts';
 import { tableText } from '../cli/tables.ts';
-import { cardText } from './card.ts';
+import { reportText } from './card.ts';
 import { failureReportOf } from './failure-report.ts';
 import { type Failure, failuresOf } from './failures.ts';
 import { healthyKv, inventedKv, type RehearsalInput, rehearsalInputOf } from './input.ts';
@@ -108,15 +108,19 @@ async function readInput(config: Config, values: Values, call: Call): Promise<Re
 	const input = values['all-well']
 		? rehearsalInputOf(settings, healthyKv(today), now, rackSize)
 		: today;
-	if (input.hosts.length > 0 && input.controllers.length > 0) return input;
+	if (input.healthyHosts.length > 0 && input.controllers.length > 0) return input;
 	throw new InputError(
 		'KV lists no controller, or no host that is well: try --all-well, or --hosts 40',
 	);
 }
 
-function findHealthyHost(argument: string, { hosts, unhealthy }: RehearsalInput): string {
-	const host = findHost(argument, new Set([...hosts, ...unhealthy]));
-	if (unhealthy.includes(host)) throw new InputError(`${host} is not well now: add --all-well`);
+function findHealthyHost(
+	argument: string,
+	{ healthyHosts, unhealthyHosts }: RehearsalInput,
+): string {
+	const host = findHost(argument, new Set([...healthyHosts, ...unhealthyHosts]));
+	if (unhealthyHosts.includes(host))
+		throw new InputError(`${host} is not well now: add --all-well`);
 	return host;
 }
 
@@ -143,9 +147,10 @@ async function run(call: Call): Promise<CommandResult> {
 	rejectArguments(positionals, 'name a failure with --failure "WORDS", and a host with --host');
 	const { set = [], html } = values;
 	const config = await loadConfig(configPath(values.config, call.env));
-	const settings = set.length > 0 ? await readChangedSettings(config, set) : null;
+	const changedSettings = set.length > 0 ? await readChangedSettings(config, set) : null;
 	const input = await readInput(config, values, call);
-	const { hosts } = settings && values.hosts === undefined ? settings : input.settings;
+	const { hosts } =
+		changedSettings && values.hosts === undefined ? changedSettings : input.settings;
 	const all = failuresOf(
 		input,
 		values.host === undefined ? undefined : findHealthyHost(values.host, input),
@@ -155,11 +160,12 @@ async function run(call: Call): Promise<CommandResult> {
 		const simulate = async (variant: RehearsalInput) =>
 			failureReportOf(await runFailure(failure, variant, call.signal));
 		const now = await simulate(input);
-		const changed = settings && (await simulate({ ...input, settings: { ...settings, hosts } }));
+		const changed =
+			changedSettings && (await simulate({ ...input, settings: { ...changedSettings, hosts } }));
 		rows.push({ id: failure.id, name: failure.name, now, changed });
 	}
 	const report = reportOf(input, rows, set, rows.length === all.length);
-	const text = values.json ? JSON.stringify(report) : cardText(report);
+	const text = values.json ? JSON.stringify(report) : reportText(report);
 	if (html === undefined) return { text };
 	if (html === '-') return { text: pageOf(report) };
 	try {

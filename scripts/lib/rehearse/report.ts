@@ -69,20 +69,24 @@ const listIfAny = (names: readonly string[], what: string) =>
 	names.length > 0 ? [`${what}: ${nameListText(names)}.`] : [];
 
 /** Describes how today's cloud differs from a healthy one in normal operation. */
-function todayOf(input: RehearsalInput): string[] {
-	const { settings, stored, unhealthy, inMaintenance, brokenBmcs, recentIncidents } = input;
+function currentDeviationsOf(input: RehearsalInput): string[] {
+	const { settings, stored, unhealthyHosts, inMaintenance, hostsWithBrokenBmc, recentIncidents } =
+		input;
 	return [
 		...(settings.mode === 'observe'
 			? ['mode is observe, so nobody is reported yet. This is what mode: act would do.']
 			: []),
 		...listIfAny(activePauses(input).map(overrideText), 'Recoveries are paused'),
 		...listIfAny(inMaintenance, 'In maintenance'),
-		...listIfAny(settings.fencing.mode === 'none' ? [] : brokenBmcs, 'BMCs that do not work'),
+		...listIfAny(
+			settings.fencing.mode === 'none' ? [] : hostsWithBrokenBmc,
+			'BMCs that do not work',
+		),
 		...listIfAny(
 			Object.values(recentIncidents).map(({ name }) => name),
 			'Reported or powered off within the last hour',
 		),
-		...listIfAny(unhealthy, 'Not well now, and so struck by no failure here'),
+		...listIfAny(unhealthyHosts, 'Not well now, and so struck by no failure here'),
 		...listIfAny(
 			stored.unreadable.map(({ key }) => key),
 			'Unreadable in KV and not played, though it may hold hosts',
@@ -94,14 +98,16 @@ function todayOf(input: RehearsalInput): string[] {
  * Returns the advice that follows from the results with the current settings, most urgent first.
  */
 function adviceOf(input: RehearsalInput, rows: readonly FailureRow[]): Advice[] {
-	const { settings, brokenBmcs, controllers } = input;
+	const { settings, hostsWithBrokenBmc, controllers } = input;
 	const { fencing, storm, mode } = settings;
 	const outcomeIn = (id: string, cause: HostOutcome['cause']) =>
 		rows.find((row) => row.id === id)?.now.fates.find((outcome) => outcome.cause === cause);
-	const needingOperator = rows.filter(({ now }) => now.needs_person).length;
-	const waiting = rows.filter(({ now }) => now.fates.some(({ kind }) => kind === 'waits')).length;
+	const needingOperatorCount = rows.filter(({ now }) => now.needs_person).length;
+	const waitingCount = rows.filter(({ now }) =>
+		now.fates.some(({ kind }) => kind === 'waits'),
+	).length;
 	const rateLimited = outcomeIn('three-crashes', 'per-hour');
-	const candidates: [isSo: unknown, code: string, what: string, why: string][] = [
+	const candidates: [applies: unknown, code: string, what: string, why: string][] = [
 		[
 			rows.some(({ now }) => now.fates.some(({ kind }) => kind === 'needless')),
 			'needless',
@@ -127,9 +133,9 @@ function adviceOf(input: RehearsalInput, rows: readonly FailureRow[]): Advice[] 
 			'With fencing.mode: verify hostmonitor does not. Try --set fencing.mode=off.',
 		],
 		[
-			fencing.mode !== 'none' && brokenBmcs.length > 0,
+			fencing.mode !== 'none' && hostsWithBrokenBmc.length > 0,
 			'broken-bmcs',
-			`Repair the BMC of ${nameListText(brokenBmcs)}.`,
+			`Repair the BMC of ${nameListText(hostsWithBrokenBmc)}.`,
 			'If such a host crashes, it waits for you.',
 		],
 		[
@@ -139,10 +145,10 @@ function adviceOf(input: RehearsalInput, rows: readonly FailureRow[]): Advice[] 
 			'With fewer, nothing is decided while one is off.',
 		],
 		[
-			needingOperator > 0,
+			needingOperatorCount > 0,
 			'pager',
 			'Have a critical check wake somebody.',
-			`A host WAITS FOR YOU in ${countText(waiting, 'failure')}${needingOperator > waiting ? `, and hosts wait for a repair in ${needingOperator - waiting} more` : ''}. Set events: in hostmonitor.yaml, as in "Have it wake you" of consul.d/README.md.`,
+			`A host WAITS FOR YOU in ${countText(waitingCount, 'failure')}${needingOperatorCount > waitingCount ? `, and hosts wait for a repair in ${needingOperatorCount - waitingCount} more` : ''}. Set events: in hostmonitor.yaml, as in "Have it wake you" of consul.d/README.md.`,
 		],
 		[
 			outcomeIn('power', 'unproven'),
@@ -163,8 +169,8 @@ function adviceOf(input: RehearsalInput, rows: readonly FailureRow[]): Advice[] 
 
 function summaryOf({
 	settings,
-	hosts,
-	unhealthy,
+	healthyHosts,
+	unhealthyHosts,
 	racks,
 	areRacksByName,
 	controllers,
@@ -179,7 +185,7 @@ function summaryOf({
 		? 'by their names'
 		: `assumed: ${racks[0]?.hosts.length} in a row`;
 	return [
-		`${countText(hosts.length + unhealthy.length, 'host')} in ${countText(racks.length, 'rack')} (${rackSource}), ${countText(controllers.length, 'controller')}.`,
+		`${countText(healthyHosts.length + unhealthyHosts.length, 'host')} in ${countText(racks.length, 'rack')} (${rackSource}), ${countText(controllers.length, 'controller')}.`,
 		`${fencingTexts[fencing.mode]}. confirm: ${durationText(confirmMs)}${unreachableGraceMs ? ` (${durationText(unreachableGraceMs)} if all networks are down)` : ''}, storm.at_once: ${storm.atOnce}, storm.per_hour: ${storm.perHour}.`,
 	];
 }
@@ -191,19 +197,20 @@ export function reportOf(
 	set: readonly string[],
 	hasAllFailures: boolean,
 ) {
-	const { racks, controllers, settings, unhealthy, inMaintenance, now } = input;
+	const { racks, controllers, settings, unhealthyHosts, inMaintenance, now } = input;
 	const parts = failures.flatMap((row) => [...row.now.result, ...(row.changed?.result ?? [])]);
 	return {
 		at: timeText(now),
 		summary: summaryOf(input),
-		today: todayOf(input),
+		today: currentDeviationsOf(input),
 		cloud: {
 			networks: settings.networks,
 			controllers,
 			racks,
-			unwell: unhealthy,
+			unwell: unhealthyHosts,
 			maintained: inMaintenance,
 		},
+		/** The arguments of `--set`. */
 		set,
 		failures,
 		legend: Object.entries(outcomeLegend).flatMap(([kind, [word, meaning]]) =>

@@ -1,6 +1,6 @@
 /**
- * Simulates one failure. At first the controllers are left alone with it. Then an operator arrives,
- * and does what the check advises.
+ * Simulates one failure. At first only the controllers react to it. Then an operator arrives, and
+ * does what the check advises.
  */
 
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
@@ -15,11 +15,16 @@ import { Recorder } from './recorder.ts';
 import { Testbed } from './testbed.ts';
 
 /**
- * What has become of a host when the operator arrives. `report.ts` explains each `kind`. The keys
- * and values are part of the `--json` output.
+ * What has become of a host when the operator arrives. The keys and values are part of the `--json`
+ * output.
  */
 export interface HostOutcome {
 	readonly host: string;
+	/**
+	 * `needless`: reported although it was healthy. `waits`: it is down until an operator acts.
+	 * `repair`: alive, and waiting for the repair of a network. `alone`: left alone, that is, not
+	 * reported on purpose. `back`: it returned without being reported.
+	 */
 	readonly kind: 'needless' | 'reported' | 'waits' | 'repair' | 'alone' | 'back';
 	/** Seconds from the host's own failure until it was reported. */
 	readonly after: number | null;
@@ -31,10 +36,11 @@ export interface HostOutcome {
 }
 
 /** One action of the operator, and its result. Durations are seconds since `at`. */
-export interface Attempt {
+export interface OperatorAction {
 	readonly at: number;
 	/** The findings of the check just before the action. */
 	readonly findings: readonly Finding[];
+	/** `recoverOff` is `hostmonitor recover --is-off`. */
 	readonly kind: 'repair' | 'recover' | 'recoverOff' | 'switchOff';
 	readonly hosts: readonly string[];
 	readonly refusal: string | null;
@@ -43,17 +49,20 @@ export interface Attempt {
 	readonly alarmEndsAfter: number | null;
 }
 
+/** The command that the operator types, by the `kind` of the action. */
+export const commandTexts = { recover: fixes.recover, recoverOff: fixes.recoverConfirmedOff };
+
 export interface FinishedRun {
 	readonly failure: Failure;
 	readonly testbed: Testbed;
 	readonly recorder: Recorder;
 	readonly outcomes: readonly HostOutcome[];
-	readonly attempts: readonly Attempt[];
+	readonly operatorActions: readonly OperatorAction[];
 	/**
 	 * If the operator runs a command before the repair: the result of the repair without that
 	 * command.
 	 */
-	readonly repairOnly?: Attempt | undefined;
+	readonly repairOnly?: OperatorAction | undefined;
 }
 
 type ActiveRun = Pick<FinishedRun, 'failure' | 'testbed' | 'recorder'> & {
@@ -71,31 +80,35 @@ const [earlyArrivalSeconds, lateArrivalSeconds] = [900, 4500];
 const giveUpSeconds = 400;
 
 /**
- * The BMCs of held hosts are read in every cycle, so those cycles are never idle. After this long
- * without a change, most of them are skipped anyway.
+ * The BMCs of held hosts are read in every cycle, so those cycles are never idle. To save run time,
+ * most of them are skipped after this long without a change.
  */
 const throttleAfterSeconds = 70;
 
 /** Whether nothing has happened for a while, and no host is about to be reported. */
-function canThrottle({ testbed, recorder: { links, states, checks } }: ActiveRun): boolean {
+function canThrottle({ testbed, recorder: { lostNetworks, states, checks } }: ActiveRun): boolean {
 	const latestEvents = [
-		...testbed.events,
-		links.changes.at(-1),
+		...testbed.injectedEvents,
+		lostNetworks.changes.at(-1),
 		states.changes.at(-1),
 		checks.at(-1),
 	];
 	if (
 		latestEvents.some(
-			(event) => event && event.at <= testbed.now && testbed.now - event.at < throttleAfterSeconds,
+			(event) =>
+				event &&
+				event.at <= testbed.elapsedSeconds &&
+				testbed.elapsedSeconds - event.at < throttleAfterSeconds,
 		)
 	)
 		return false;
-	const { holds, view } = testbed.decidingController?.lastPlan ?? {};
+	const { holds, view } = testbed.firstWorkingController?.lastPlan ?? {};
 	const isAboutToBeReported = (host: string) =>
-		['suspect', 'fencing'].includes(states.of(host)) || view?.hosts[host]?.power?.says === 'off';
+		['suspect', 'fencing'].includes(states.currentOf(host)) ||
+		view?.hosts[host]?.power?.says === 'off';
 	return (
-		testbed.now > 0 &&
-		testbed.now < testbed.operatorArrivesAt - 10 &&
+		testbed.elapsedSeconds > 0 &&
+		testbed.elapsedSeconds < testbed.operatorArrivesAt - 10 &&
 		![...(holds?.keys() ?? [])].some(isAboutToBeReported)
 	);
 }
@@ -107,20 +120,20 @@ async function simulateUntil(run: ActiveRun, isOver: () => boolean): Promise<voi
 		testbed.cloud.isThrottled = testbed.cloud.skipsIdleCycles && canThrottle(run);
 		await time.runUntil(time.seconds + 1);
 		if (bugs.length > 0) throw bugs[0];
-		if (testbed.now >= 0) recorder.record();
+		if (testbed.elapsedSeconds >= 0) recorder.record();
 		// The simulation never waits for I/O, so it must yield for Ctrl-C to be handled.
-		if (testbed.now % 10 === 0) await yieldToEventLoop();
+		if (testbed.elapsedSeconds % 10 === 0) await yieldToEventLoop();
 		signal.throwIfAborted();
 	}
 }
 
 /** Whether a host is about to be reported, or the plan shows that waiting alone opens its gate. */
-function isUnsettled({ testbed, recorder: { states } }: ActiveRun): boolean {
-	const plan = testbed.decidingController?.lastPlan;
+function mayChangeByWaiting({ testbed, recorder: { states } }: ActiveRun): boolean {
+	const plan = testbed.firstWorkingController?.lastPlan;
 	if (!plan) return false;
 	const future = planAfter(plan, lateArrivalSeconds - earlyArrivalSeconds);
 	return [...plan.holds].some(([host, [hold]]) =>
-		hold ? hold.gate !== future.holds.get(host)?.[0]?.gate : states.of(host) !== 'unproven',
+		hold ? hold.gate !== future.holds.get(host)?.[0]?.gate : states.currentOf(host) !== 'unproven',
 	);
 }
 
@@ -130,7 +143,7 @@ const reportsIn = ({ states }: Recorder) =>
 	);
 
 function outcomeOf(host: string, { failure, testbed, recorder }: ActiveRun): HostOutcome {
-	const hold = recorder.holds.get(host);
+	const hold = recorder.lastHolds.get(host);
 	const outcome = (
 		kind: HostOutcome['kind'],
 		cause: HostOutcome['cause'] = hold?.kind ?? null,
@@ -142,7 +155,7 @@ function outcomeOf(host: string, { failure, testbed, recorder }: ActiveRun): Hos
 	});
 	const report = reportsIn(recorder).find((candidate) => candidate.host === host);
 	if (report) {
-		const hostFailure = testbed.events.findLast(
+		const hostFailure = testbed.injectedEvents.findLast(
 			({ at, hosts }) => at < report.at && hosts.includes(host),
 		);
 		return {
@@ -150,13 +163,13 @@ function outcomeOf(host: string, { failure, testbed, recorder }: ActiveRun): Hos
 			after: report.at - (hostFailure?.at ?? 0),
 		};
 	}
-	const lost = recorder.links.of(host);
-	const plan = testbed.decidingController?.lastPlan;
+	const lost = recorder.lostNetworks.currentOf(host);
+	const plan = testbed.firstWorkingController?.lastPlan;
 	const isPartlyReachable = lost.length < testbed.input.settings.networks.length;
-	const waitingKind = isPartlyReachable && failure.repair ? 'repair' : 'waits';
+	const waitingKind = isPartlyReachable && failure.repairText ? 'repair' : 'waits';
 	if (lost.length === 0) return outcome('back');
 	if (!plan) return outcome(waitingKind, 'no-hub');
-	if (recorder.states.of(host) === 'unproven') return outcome(waitingKind, 'unproven');
+	if (recorder.states.currentOf(host) === 'unproven') return outcome(waitingKind, 'unproven');
 	if (hold)
 		return outcome(
 			gates[hold.gate].isIntentional || hold.gate === 'leaving' ? 'alone' : waitingKind,
@@ -166,49 +179,51 @@ function outcomeOf(host: string, { failure, testbed, recorder }: ActiveRun): Hos
 	);
 	if (isUnmonitored) return outcome('alone', 'unmonitored');
 	if (plan.hosts.get(host)?.verdict === 'none') return outcome('alone', 'matrix');
-	return outcome(waitingKind, lost.some((network) => plan.view.networks[network]) ? 'blind' : null);
+	const readErrors = plan.view.networks;
+	return outcome(waitingKind, lost.some((network) => readErrors[network]) ? 'blind' : null);
 }
 
 /** Whether the check advises this command for one of these hosts. */
 const isAdvised = (
 	kind: 'recover' | 'recoverOff',
 	hosts: readonly string[],
-	{ findings }: Recorder,
+	{ currentFindings }: Recorder,
 ) =>
 	hosts.some((name) =>
-		findings.some(({ host, fix }) => host === name && fix === fixes[kind]({ name })),
+		currentFindings.some(({ host, fix }) => host === name && fix === commandTexts[kind]({ name })),
 	);
 
-async function runAttempt(
-	kind: Attempt['kind'],
+async function runOperatorAction(
+	kind: OperatorAction['kind'],
 	hosts: readonly string[],
 	run: ActiveRun,
-): Promise<Attempt> {
+): Promise<OperatorAction> {
 	const { testbed, recorder, signal } = run;
-	const { findings, states, checks } = recorder;
-	const at = testbed.now + 1;
+	const { currentFindings, states, checks } = recorder;
+	const at = testbed.elapsedSeconds + 1;
 	let refusal: string | null = null;
-	await simulateUntil(run, () => testbed.now >= at);
+	await simulateUntil(run, () => testbed.elapsedSeconds >= at);
 	if (kind === 'switchOff') testbed.switchOff(hosts);
 	else if (kind !== 'repair') {
 		const options = [...(kind === 'recoverOff' ? ['--is-off'] : []), '--reason', 'a rehearsal'];
 		if (testbed.input.settings.holdsForDisks) options.push('--yes');
-		testbed.recover([...options, '--', ...hosts], signal, (text) => {
+		testbed.startRecoverCommand([...options, '--', ...hosts], signal, (text) => {
 			refusal = text;
 		});
 	}
-	const isAlarmOver = () => recorder.findings.every(({ level }) => level < 2);
-	const isBusy = (host: string) => !['calm', 'reported'].includes(states.of(host));
+	const isAlarmOver = () => recorder.currentFindings.every(({ level }) => level < 2);
+	const isFailedAndUnreported = (host: string) =>
+		!['calm', 'reported'].includes(states.currentOf(host));
 	await simulateUntil(run, () => {
-		const unchangedSeconds = testbed.now - Math.max(at, states.changes.at(-1)?.at ?? 0);
+		const unchangedSeconds = testbed.elapsedSeconds - Math.max(at, states.changes.at(-1)?.at ?? 0);
 		if (unchangedSeconds < 45) return false;
-		const unreported = hosts.filter((host) => states.of(host) !== 'reported');
+		const unreported = hosts.filter((host) => states.currentOf(host) !== 'reported');
 		const isNextCommandAdvised =
 			(kind === 'recover' && isAdvised('recoverOff', unreported, recorder)) ||
 			(kind === 'switchOff' && isAdvised('recover', unreported, recorder));
 		const isResolved =
 			kind === 'repair'
-				? isAlarmOver() && !testbed.cloud.hosts.some(isBusy)
+				? isAlarmOver() && !testbed.cloud.hosts.some(isFailedAndUnreported)
 				: unreported.length === 0;
 		return (
 			isResolved || isNextCommandAdvised || refusal !== null || unchangedSeconds > giveUpSeconds
@@ -220,7 +235,7 @@ async function runAttempt(
 	const alarmEnd = checks[checks.findLastIndex(({ level }) => level === 2) + 1];
 	return {
 		at,
-		findings,
+		findings: currentFindings,
 		kind,
 		hosts,
 		refusal,
@@ -236,40 +251,50 @@ async function runAttempt(
 async function simulateOperator(
 	outcomes: readonly HostOutcome[],
 	run: ActiveRun,
-): Promise<Attempt[]> {
+): Promise<OperatorAction[]> {
 	const { failure, testbed, recorder } = run;
 	const { repairSeconds = 0 } = failure;
 	const isUnreportedAndDown = (host: string) =>
-		recorder.states.of(host) !== 'reported' && recorder.links.of(host).length > 0;
-	const waiting = () =>
+		recorder.states.currentOf(host) !== 'reported' &&
+		recorder.lostNetworks.currentOf(host).length > 0;
+	const waitingHosts = () =>
 		outcomes.flatMap(({ host, kind }) =>
 			kind === 'waits' && isUnreportedAndDown(host) ? [host] : [],
 		);
-	const attempts: Attempt[] = [];
+	const operatorActions: OperatorAction[] = [];
 	const runAdvisedCommands = async () => {
 		for (;;) {
 			const kind = (['recoverOff', 'recover'] as const).find((candidate) =>
-				isAdvised(candidate, waiting(), recorder),
+				isAdvised(candidate, waitingHosts(), recorder),
 			);
 			// A command that has helped is repeated: its override may expire before a whole rack is
 			// reported.
-			if (!kind || attempts.findLast((candidate) => candidate.kind === kind)?.reported.length === 0)
+			if (
+				!kind ||
+				operatorActions.findLast((candidate) => candidate.kind === kind)?.reported.length === 0
+			)
 				break;
-			attempts.push(await runAttempt(kind, waiting(), run));
+			operatorActions.push(await runOperatorAction(kind, waitingHosts(), run));
 		}
 	};
-	if (failure.repair && outcomes.some(({ kind }) => kind === 'repair' || kind === 'waits')) {
+	if (failure.repairText && outcomes.some(({ kind }) => kind === 'repair' || kind === 'waits')) {
 		if (repairSeconds > 0) await runAdvisedCommands();
-		await simulateUntil(run, () => testbed.now >= testbed.operatorArrivesAt + repairSeconds - 1);
-		attempts.push(await runAttempt('repair', waiting(), run));
+		await simulateUntil(
+			run,
+			() => testbed.elapsedSeconds >= testbed.operatorArrivesAt + repairSeconds - 1,
+		);
+		operatorActions.push(await runOperatorAction('repair', waitingHosts(), run));
 	}
 	await runAdvisedCommands();
-	const running = waiting().filter(
-		(host) => recorder.states.of(host) === 'unproven' || recorder.holds.get(host)?.gate === 'disks',
+	const hostsToSwitchOff = waitingHosts().filter(
+		(host) =>
+			recorder.states.currentOf(host) === 'unproven' ||
+			recorder.lastHolds.get(host)?.gate === 'disks',
 	);
-	if (running.length > 0) attempts.push(await runAttempt('switchOff', running, run));
+	if (hostsToSwitchOff.length > 0)
+		operatorActions.push(await runOperatorAction('switchOff', hostsToSwitchOff, run));
 	await runAdvisedCommands();
-	return attempts;
+	return operatorActions;
 }
 
 export async function runFailure(
@@ -284,20 +309,20 @@ export async function runFailure(
 	);
 	const run = { failure, testbed, recorder: new Recorder(testbed), signal };
 	failure.inject(testbed, failure.repairSeconds);
-	await simulateUntil(run, () => testbed.now >= testbed.operatorArrivesAt - 1);
-	if (!failure.operatorArrivalMinutes && isUnsettled(run)) {
+	await simulateUntil(run, () => testbed.elapsedSeconds >= testbed.operatorArrivesAt - 1);
+	if (!failure.operatorArrivalMinutes && mayChangeByWaiting(run)) {
 		return runFailure(
 			{ ...failure, operatorArrivalMinutes: lateArrivalSeconds / 60 },
 			input,
 			signal,
 		);
 	}
-	const affected = new Set(testbed.events.flatMap(({ hosts }) => hosts));
+	const affected = new Set(testbed.injectedEvents.flatMap(({ hosts }) => hosts));
 	const outcomes = testbed.cloud.hosts
 		.filter((host) => affected.has(host))
 		.map((host) => outcomeOf(host, run));
-	const finished = { ...run, outcomes, attempts: await simulateOperator(outcomes, run) };
-	if (finished.attempts.findIndex(({ kind }) => kind === 'repair') < 1) return finished;
-	const { attempts } = await runFailure({ ...failure, repairSeconds: 0 }, input, signal);
-	return { ...finished, repairOnly: attempts[0] };
+	const finished = { ...run, outcomes, operatorActions: await simulateOperator(outcomes, run) };
+	if (finished.operatorActions.findIndex(({ kind }) => kind === 'repair') < 1) return finished;
+	const { operatorActions } = await runFailure({ ...failure, repairSeconds: 0 }, input, signal);
+	return { ...finished, repairOnly: operatorActions[0] };
 }

@@ -47,30 +47,36 @@ export class Testbed {
 	readonly input: RehearsalInput;
 	/** When the operator arrives. */
 	readonly operatorArrivesAt: number;
-	readonly events: InjectedEvent[] = [];
+	readonly injectedEvents: InjectedEvent[] = [];
 	readonly #bmcReadings = new Map<string, Power['says']>();
 
 	constructor(input: RehearsalInput, affected: readonly string[], operatorArrivesAt: number) {
 		const { controllers, now, stored } = input;
 		const involved = new Set([...affected, ...controllers]);
-		const bystanders = input.hosts.filter((host) => !involved.has(host)).slice(0, maxBystanders);
-		const hosts = input.hosts.filter((host) => involved.has(host) || bystanders.includes(host));
+		const bystanders = input.healthyHosts
+			.filter((host) => !involved.has(host))
+			.slice(0, maxBystanders);
+		const hosts = input.healthyHosts.filter(
+			(host) => involved.has(host) || bystanders.includes(host),
+		);
 		const settings = { ...input.settings, mode: 'act' } as const;
 		const cloud = new Cloud(seed, hosts, settings, controllers, now - warmUpSeconds * 1000);
 		this.cloud = cloud;
 		this.input = input;
 		this.operatorArrivesAt = operatorArrivesAt;
 		cloud.skipsIdleCycles = true;
-		cloud.masakari.successRate = 1;
+		cloud.masakari.recoverySuccessRate = 1;
 		// Watches react only seconds sooner than checks do. If all hosts of a large cloud fail, their
 		// handlers would take most of the run time.
 		const hasWatches = bystanders.length > 0 || hosts.length <= 20;
 		for (const controller of cloud.controllers)
-			Object.assign(controller, { hasWatches, offsetMs: 0 });
+			Object.assign(controller, { hasWatches, clockOffsetMs: 0 });
 		cloud.power.bmcReading = (host, controller) => {
 			const faults = stored.bmcs[controller]?.value.faults;
 			if (faults?.[host] === foreignBmc) return 'off';
-			const isBroken = faults ? Object.hasOwn(faults, host) : input.brokenBmcs.includes(host);
+			const isBroken = faults
+				? Object.hasOwn(faults, host)
+				: input.hostsWithBrokenBmc.includes(host);
 			return isBroken ? 'nothing' : (this.#bmcReadings.get(host) ?? 'on');
 		};
 		for (const host of settings.holdsForDisks ? hosts : []) cloud.power.vms.set(host, [localVm]);
@@ -100,12 +106,12 @@ export class Testbed {
 		}
 	}
 
-	get now(): number {
+	get elapsedSeconds(): number {
 		return this.cloud.time.seconds - warmUpSeconds;
 	}
 
-	/** The controller whose check the operator reads: the first that reaches the hub's leader. */
-	get decidingController(): Controller | undefined {
+	/** The first controller that reaches the hub's leader. The operator reads its check. */
+	get firstWorkingController(): Controller | undefined {
 		const { controllers, networks } = this.cloud;
 		return controllers.find(({ name, settings }) => networks.reachesLeader(name, settings.hub));
 	}
@@ -113,7 +119,7 @@ export class Testbed {
 	// Failures
 
 	#addEvent(at: number, hosts: readonly string[], text: string): void {
-		this.events.push({ at, hosts, text });
+		this.injectedEvents.push({ at, hosts, text });
 	}
 
 	/** Disconnects hosts from all networks, or from one. */
@@ -128,7 +134,8 @@ export class Testbed {
 			for (const host of hosts) {
 				if (bmc) this.#bmcReadings.set(host, bmc);
 				const isController = this.input.controllers.includes(host);
-				if (isController && !on && !keepsRunning) cloud.stop(host, from, to, true);
+				if (isController && !on && !keepsRunning)
+					cloud.stopController(host, from, to, { isReboot: true });
 				else cloud.networks.cut(host, from, to, on === undefined ? undefined : [on]);
 			}
 		};
@@ -159,13 +166,16 @@ export class Testbed {
 	/** The controllers stay off until the operator arrives. */
 	stopControllers(names: readonly string[]): void {
 		for (const name of names)
-			this.cloud.stop(name, warmUpSeconds, warmUpSeconds + this.operatorArrivesAt, true);
+			this.cloud.stopController(name, warmUpSeconds, warmUpSeconds + this.operatorArrivesAt, {
+				isReboot: true,
+			});
 		this.#addEvent(0, names, 'switched off');
 	}
 
 	whenReported(host: string, action: (at: number) => void): void {
 		const { masakari, time } = this.cloud;
-		if (masakari.stoppedRows.some((row) => row.host === host)) action(Math.round(this.now));
+		if (masakari.stoppedRows.some((row) => row.host === host))
+			action(Math.round(this.elapsedSeconds));
 		else time.after(5, () => this.whenReported(host, action));
 	}
 
@@ -181,8 +191,12 @@ export class Testbed {
 	/**
 	 * Starts the real `hostmonitor recover` on a simulated controller. It proceeds with virtual time.
 	 */
-	recover(argv: readonly string[], signal: AbortSignal, onRefusal: (text: string) => void): void {
-		const { cloud, decidingController: machine } = this;
+	startRecoverCommand(
+		argv: readonly string[],
+		signal: AbortSignal,
+		onRefusal: (text: string) => void,
+	): void {
+		const { cloud, firstWorkingController: machine } = this;
 		if (!machine) return;
 		const process = new Process(cloud.time, cloud.faults);
 		const context = openContext({ environment: cloud, machine, process, observer: {} }, 0, 0);

@@ -31,7 +31,7 @@ export interface Controller extends Machine {
 	 * The last handler of each watch. `needsRerun` is set if the watch fired while it was running.
 	 */
 	readonly handlers: Map<string, { readonly process: Process; needsRerun: boolean }>;
-	readonly running: Set<Process>;
+	readonly runningProcesses: Set<Process>;
 	/** The plan of its last check. */
 	lastPlan: Plan | null;
 	/** Its checks can be skipped until that time, as long as the cloud's fingerprint is unchanged. */
@@ -40,7 +40,7 @@ export interface Controller extends Machine {
 
 /**
  * The time limits of the executables, in seconds from their start: their own timeout, the agent's
- * SIGKILL, and the deadlines for a POST to Masakari and for fencing.
+ * SIGKILL, and the latest times for a POST to Masakari (`lastPost`) and for fencing (`fence`).
  */
 const timeLimits = {
 	check: { timeout: 25, killed: 30, lastPost: 9, fence: 22 },
@@ -79,9 +79,9 @@ export class Cloud implements Environment {
 		hosts: readonly string[],
 		settings: Settings,
 		controllers: number | readonly string[] = 3,
-		epoch?: number,
+		epochMs?: number,
 	) {
-		const time = new Timeline(seed, epoch);
+		const time = new Timeline(seed, epochMs);
 		const servers =
 			typeof controllers === 'number'
 				? Array.from({ length: controllers }, (_, i) => `c${i + 1}`)
@@ -99,13 +99,13 @@ export class Cloud implements Environment {
 		this.controllers = servers.map((name) => ({
 			name,
 			bootedAt: -time.between(1000, 1e6),
-			offsetMs: time.between(-2000, 2000),
+			clockOffsetMs: time.between(-2000, 2000),
 			reachesMasakari: true,
 			settings,
 			digest: 'first',
 			hasWatches: time.chance(0.5),
 			handlers: new Map(),
-			running: new Set(),
+			runningProcesses: new Set(),
 			lastPlan: null,
 			idle: null,
 		}));
@@ -118,7 +118,9 @@ export class Cloud implements Environment {
 			}
 		}
 		for (const controller of this.controllers) {
-			time.after(time.between(0, checkIntervalSeconds), () => this.#runCheck(controller, null));
+			time.after(time.between(0, checkIntervalSeconds), () =>
+				this.#runCheckPeriodically(controller, null),
+			);
 		}
 	}
 
@@ -130,7 +132,7 @@ export class Cloud implements Environment {
 
 	/** Returns an override that an operator sets now. Without `seconds` it never expires. */
 	newOverride(seconds?: number): Override {
-		const override = { who: 'ann', why: 'work', at: this.time.now };
+		const override = { who: 'ann', why: 'work', at: this.time.wallTimeMs };
 		return seconds === undefined ? override : { ...override, until: override.at + seconds * 1000 };
 	}
 
@@ -151,24 +153,24 @@ export class Cloud implements Environment {
 	}
 
 	/** Kills every process of a controller now. A reboot also resets its uptime. */
-	kill(name: string, isReboot: boolean): void {
+	killProcesses(name: string, { isReboot = false } = {}): void {
 		const controller = this.controller(name);
-		for (const process of [...controller.running]) process.end('killed');
+		for (const process of [...controller.runningProcesses]) process.end('killed');
 		if (isReboot) controller.bootedAt = this.time.seconds;
 	}
 
 	/** Switches a controller off for a while, including its Consul agents. */
-	stop(name: string, from: number, to = Infinity, isReboot = false): void {
-		this.networks.stop(name, from, to);
-		this.time.at(from, () => this.kill(name, false));
-		this.time.at(to, () => this.kill(name, isReboot));
+	stopController(name: string, from: number, to = Infinity, { isReboot = false } = {}): void {
+		this.networks.stopAgents(name, from, to);
+		this.time.at(from, () => this.killProcesses(name));
+		this.time.at(to, () => this.killProcesses(name, { isReboot }));
 	}
 
 	/**
 	 * Reloads the controller's hub agent, which starts a handler. Returns whether the previous
 	 * handler is still running beside the new one.
 	 */
-	reload(name: string): boolean {
+	reloadHubAgent(name: string): boolean {
 		const controller = this.controller(name);
 		const previous = controller.handlers.get(snapshotsPrefix);
 		this.#startHandler(controller, snapshotsPrefix);
@@ -190,8 +192,8 @@ export class Cloud implements Environment {
 			process,
 			observer: this.observerOf(controller),
 		};
-		controller.running.add(process);
-		process.onEnd(() => controller.running.delete(process));
+		controller.runningProcesses.add(process);
+		process.onEnd(() => controller.runningProcesses.delete(process));
 		process.after(timeout, () => process.end('exit'));
 		this.time.after(killed, () => process.end('killed'));
 		process
@@ -207,34 +209,32 @@ export class Cloud implements Environment {
 	/**
 	 * Runs the check at its interval. Like Consul, it starts none while the previous one is running.
 	 */
-	#runCheck(controller: Controller, previous: Process | null): void {
+	#runCheckPeriodically(controller: Controller, previous: Process | null): void {
 		const runCheckCycle = async (context: Context) => {
 			const [fingerprint, startedAt] = [this.#fingerprintFor(controller), this.time.seconds];
-			const { plan: lastPlan } = await runCycle(context, { isCheck: true });
+			const { plan } = await runCycle(context, { isCheck: true });
 			const isUnchanged = this.skipsIdleCycles && fingerprint === this.#fingerprintFor(controller);
-			controller.lastPlan = lastPlan;
-			controller.idle = isUnchanged
-				? { fingerprint, until: startedAt + idleSeconds(lastPlan) }
-				: null;
+			controller.lastPlan = plan;
+			controller.idle = isUnchanged ? { fingerprint, until: startedAt + idleSeconds(plan) } : null;
 		};
 		const isSkipped =
 			previous?.isAlive ||
-			this.networks.stopped.has(controller.name) ||
+			this.networks.stoppedControllers.has(controller.name) ||
 			this.#trySkipCycle(controller);
 		const process = isSkipped ? previous : this.#spawn(controller, 'check', runCheckCycle);
-		this.time.after(checkIntervalSeconds, () => this.#runCheck(controller, process));
+		this.time.after(checkIntervalSeconds, () => this.#runCheckPeriodically(controller, process));
 	}
 
 	/** Returns a text that changes whenever an input of a cycle changes, apart from the time. */
-	#fingerprintFor({ digest, bootedAt, offsetMs, reachesMasakari }: Controller): string {
+	#fingerprintFor({ digest, bootedAt, clockOffsetMs, reachesMasakari }: Controller): string {
 		const { kv, networks, masakari } = this;
-		const own = [digest, bootedAt, offsetMs, reachesMasakari];
+		const controllerState = [digest, bootedAt, clockOffsetMs, reachesMasakari];
 		return [
 			kv.readAll().index,
 			networks.changeCount,
 			masakari.changeCount,
 			masakari.isUnreachable,
-			own,
+			controllerState,
 		].join();
 	}
 
@@ -272,17 +272,15 @@ export class Cloud implements Environment {
 		this.time.after(this.time.between(0.01, 0.1), () => {
 			const previous = controller.handlers.get(watch);
 			if (previous?.process.isAlive) previous.needsRerun = true;
-			else if (!this.networks.stopped.has(controller.name)) this.#startHandler(controller, watch);
+			else if (!this.networks.stoppedControllers.has(controller.name))
+				this.#startHandler(controller, watch);
 		});
 	}
 
 	#startHandler(controller: Controller, watch: string): void {
 		const aggregate = async (context: Context) => {
-			const { snapshotIndex: observed } = await runUntilQuiet(
-				context,
-				timeLimits.aggregate.lastPost,
-			);
-			await recordHandlerRun(context, aggregateWatch, observed);
+			const { snapshotIndex } = await runUntilQuiet(context, timeLimits.aggregate.lastPost);
+			await recordHandlerRun(context, aggregateWatch, snapshotIndex);
 		};
 		const process =
 			watch === snapshotsPrefix

@@ -19,7 +19,7 @@ import type { ProbeResult, Stored } from '../../../handlers/lib/model/world.ts';
 import type { Agent } from './agent.ts';
 import type { Networks } from './networks.ts';
 import type { VirtualPower } from './power.ts';
-import type { Faults, Process } from './process.ts';
+import type { FaultRates, Process } from './process.ts';
 import type { Timeline } from './timeline.ts';
 import type { VirtualKv } from './virtual-kv.ts';
 import type { VirtualMasakari } from './virtual-masakari.ts';
@@ -31,9 +31,10 @@ export interface Machine {
 	readonly name: string;
 	bootedAt: number;
 	settings: Settings;
+	/** The digest of its settings. */
 	digest: string;
 	/** The error of its wall clock. */
-	offsetMs: number;
+	clockOffsetMs: number;
 	reachesMasakari: boolean;
 }
 
@@ -45,7 +46,7 @@ export interface Environment {
 	readonly masakari: VirtualMasakari;
 	readonly power: VirtualPower;
 	/** Returns the current fault probabilities. */
-	readonly faults: () => Faults;
+	readonly faults: () => FaultRates;
 	/**
 	 * The blocking KV queries: the function that wakes each one, and the prefix that it waits for.
 	 */
@@ -70,7 +71,7 @@ export interface Observer {
 	read?(key: string): void;
 	/** `session` is given if the key was acquired with it. */
 	wrote?(key: string, session?: string): void;
-	transacted?(operations: readonly KvOperation[], committed: TransactionResult): void;
+	transacted?(operations: readonly KvOperation[], result: TransactionResult): void;
 	/** The process reads the networks. These are the agents that answer. */
 	readNetworks?(agents: readonly Agent[]): void;
 	readReachChecks?(network: string, reachChecks: ReachChecks | null): void;
@@ -100,7 +101,7 @@ const [masakariTimeoutSeconds, maxTransitSeconds] = [15, 30];
 /** How long the probes of one cycle take in total. */
 const probeSeconds = 0.4;
 const unanswered = { ok: false, error: 'no answer' } as const;
-const leaderless: Reading = { ok: false, error: 'no leader' };
+const noLeaderReading: Reading = { ok: false, error: 'no leader' };
 
 function openKv({ environment, machine, process, observer }: ProcessRun): Kv {
 	const { kv, networks, blockingQueries } = environment;
@@ -136,28 +137,28 @@ function openKv({ environment, machine, process, observer }: ProcessRun): Kv {
 				kv.release(key, id);
 				environment.onWritten(key);
 			}),
-		createSession: (terms) => write(() => kv.createSession(terms)),
+		createSession: (sessionOptions) => write(() => kv.createSession(sessionOptions)),
 		renewSession: (id) => write(() => kv.renewSession(id)),
 		destroySession: (id) => write(() => kv.destroySession(id)),
 		transact: (operations) =>
 			write(() => {
-				const committed = kv.transact(operations);
-				observer.transacted?.(operations, committed);
-				return committed;
+				const result = kv.transact(operations);
+				observer.transacted?.(operations, result);
+				return result;
 			}),
 		waitForChange: async (folder, index, waitMs) => {
-			if (kv.indexOf(folder) > index) return true;
+			if (kv.highestIndexIn(folder) > index) return true;
 			await new Promise<void>((resolve) => {
 				blockingQueries.set(() => process.after(0, resolve), folder);
 				process.after(waitMs / 1000, resolve);
 			});
 			observer.waited?.();
-			return kv.indexOf(folder) > index;
+			return kv.highestIndexIn(folder) > index;
 		},
 	};
 }
 
-const isConnected = ({ machine, environment }: ProcessRun) =>
+const canReachMasakari = ({ machine, environment }: ProcessRun) =>
 	machine.reachesMasakari && !environment.masakari.isUnreachable;
 
 /**
@@ -165,28 +166,28 @@ const isConnected = ({ machine, environment }: ProcessRun) =>
  * killed. Only a connection reset withdraws it, which happens on the sender's timeout and when it
  * exits by itself.
  *
- * The simulator assumes that a reset has this effect. The partition-reset test shows it on a broken
- * link, and the HTTP tests show that the product resets its connections.
+ * The simulator assumes that a reset has this effect. `test/partition/reset.test.ts` shows it on a
+ * broken link, and the HTTP tests show that the product resets its connections.
  */
 function post(run: ProcessRun, body: Notification): Promise<PostResult> {
 	const { environment, machine, process, observer } = run;
 	const { time, masakari } = environment;
 	return new Promise((resolve) => {
 		if (!process.isAlive) return;
-		const { late, lost, failed, refusals } = environment.faults();
+		const { latePost, lostAnswer, lostRequest, irregularAnswer } = environment.faults();
 		process.maybeKillOrSuspend();
-		if (time.chance(failed / 2)) {
+		if (time.chance(lostRequest / 2)) {
 			const error = 'closed before it was written';
 			process.after(0.01, () => resolve({ kind: 'failed', phase: 'connect', error }));
 			return;
 		}
 		const onResult = observer.posted?.(body);
 		let [isOver, isReset] = [false, false];
-		const finish = (end: PostResult) => {
+		const finish = (outcome: PostResult) => {
 			if (isOver) return;
 			isOver = true;
-			onResult?.(end);
-			resolve(end);
+			onResult?.(outcome);
+			resolve(outcome);
 		};
 		const reset = () => {
 			if (isOver) return;
@@ -197,18 +198,21 @@ function post(run: ProcessRun, body: Notification): Promise<PostResult> {
 			reset();
 			finish({ kind: 'failed', phase: 'written', error: 'no answer within 15 s' });
 		});
-		process.onEnd((end) => {
-			if (end === 'exit') reset();
+		process.onEnd((outcome) => {
+			if (outcome === 'exit') reset();
 		});
-		time.after(time.chance(late) ? time.between(0.05, maxTransitSeconds) : 0.02, () => {
+		time.after(time.chance(latePost) ? time.between(0.05, maxTransitSeconds) : 0.02, () => {
 			// The request is lost if a reset has overtaken it, or if Masakari is unreachable.
-			if (isReset || !isConnected(run)) return;
+			if (isReset || !canReachMasakari(run)) return;
 			if (!process.isAlive) observer.sawFault?.('POSTs that arrived when their sender was dead');
-			const isRefused = time.chance(refusals);
-			if (isRefused) observer.sawFault?.('POSTs refused');
-			const end = masakari[isRefused ? 'refuse' : 'post'](body, machine.name);
-			if (end === null || time.chance(lost)) return;
-			process.after(0.02, () => finish(end));
+			const isIrregular = time.chance(irregularAnswer);
+			if (isIrregular) observer.sawFault?.('POSTs refused');
+			const outcome = masakari[isIrregular ? 'postWithIrregularAnswer' : 'post'](
+				body,
+				machine.name,
+			);
+			if (outcome === null || time.chance(lostAnswer)) return;
+			process.after(0.02, () => finish(outcome));
 		});
 	});
 }
@@ -217,7 +221,7 @@ function openMasakari(run: ProcessRun): Masakari {
 	const { environment, process, observer } = run;
 	const { masakari } = environment;
 	const request = <T>(apply: () => T): Promise<T | null> =>
-		process.effect(isConnected(run) ? apply : () => null).catch(() => null);
+		process.effect(canReachMasakari(run) ? apply : () => null).catch(() => null);
 	return {
 		readFacts: async (now) => (await request(() => masakari.facts(now))) ?? unanswered,
 		lookUp: async (uuid = '', since) => {
@@ -251,7 +255,7 @@ function readNetworks(
 	only: readonly string[],
 ) {
 	const { name, settings } = machine;
-	const reads = Object.fromEntries(only.map((network) => [network, leaderless]));
+	const reads = Object.fromEntries(only.map((network) => [network, noLeaderReading]));
 	const agents = only
 		.filter((network) => environment.networks.reachesLeader(name, network))
 		.map((network) => environment.networks.agentOf(name, network))
@@ -285,7 +289,7 @@ export function openContext(
 		previousObservationAt: null,
 		clock: {
 			uptime,
-			now: () => time.now + machine.offsetMs,
+			now: () => time.wallTimeMs + machine.clockOffsetMs,
 			random: time.random,
 			every: (ms, act) => process.every(ms, act),
 			sleep: (ms) => process.sleep(ms / 1000),
@@ -306,7 +310,7 @@ export function openContext(
 			const at = time.seconds;
 			if (probing.at !== at) probing = { at, done: process.sleep(probeSeconds) };
 			await probing.done;
-			const answer = time.chance(environment.faults().lost)
+			const answer = time.chance(environment.faults().lostAnswer)
 				? 'silent'
 				: networks.probe(name, address);
 			observer.probed?.(address, answer);

@@ -29,8 +29,8 @@ export function idleSeconds(current: Plan): number {
 		(snapshot) => Object.keys(snapshot.moving).length > 0,
 	);
 	if (steps.length > 0 || isAddressChanging || bmcsToReadInStorm(view, world).length > 0) return 0;
-	const findingLevels = (snapshot: Plan) =>
-		decideFindings(snapshot)
+	const findingLevels = (candidate: Plan) =>
+		decideFindings(candidate)
 			.map(({ level }) => level)
 			.join();
 	const isUnchanged = (future: Plan) =>

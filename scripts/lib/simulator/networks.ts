@@ -35,7 +35,7 @@ export class Networks {
 	/** Increases with each change of links, probe results, gossip, leaders or catalogs. */
 	changeCount = 1;
 	/** Controllers whose agents are not running. */
-	readonly stopped = new Set<string>();
+	readonly stoppedControllers = new Set<string>();
 	/** Whether the hosts' agents have reach checks. */
 	hasReachChecks = true;
 	/** Hosts whose agents still gossip, but can no longer write to any catalog. */
@@ -109,10 +109,10 @@ export class Networks {
 	 * Stops a controller's agents for a while. After the restart their gossip lacks the hosts that
 	 * are already dead.
 	 */
-	stop(name: string, from: number, to: number): void {
-		this.#time.at(from, () => this.stopped.add(name));
+	stopAgents(name: string, from: number, to: number): void {
+		this.#time.at(from, () => this.stoppedControllers.add(name));
 		this.#time.at(to, () => {
-			this.stopped.delete(name);
+			this.stoppedControllers.delete(name);
 			for (const [network, { leader }] of this.#clusters) {
 				const agent = this.agentOf(name, network);
 				const dead = [...agent.members].flatMap(([node, member]) =>
@@ -126,12 +126,15 @@ export class Networks {
 		this.cut(name, from, to);
 	}
 
-	/** Shuts a host down gracefully: its agents leave, and then it is switched off. */
-	leave(host: string, at: number, back = Infinity): void {
+	/**
+	 * Shuts a host down gracefully: its agents leave, and 10 s later it is switched off until
+	 * `backAt`.
+	 */
+	leave(host: string, at: number, backAt = Infinity): void {
 		for (const network of this.#networkNames) {
 			this.leaveNetwork(host, at, network);
 			this.#time.at(at + 10, () => this.#changeLink(host, network, 1));
-			this.#time.at(back, () => {
+			this.#time.at(backAt, () => {
 				this.#changeLink(host, network, -1);
 				this.#spreadStatus(network, host, alive, [0, 1]);
 			});
@@ -224,7 +227,7 @@ export class Networks {
 	/** Whether this controller is running, and its agent on this network reaches a leader. */
 	reachesLeader(name: string, network: string): boolean {
 		const { leader } = this.#cluster(network);
-		if (leader === null || this.stopped.has(name)) return false;
+		if (leader === null || this.stoppedControllers.has(name)) return false;
 		return leader.controller === name || !this.#isCut(name, network);
 	}
 
@@ -341,7 +344,7 @@ export class Networks {
 	/** The gossip of an isolated server marks one host after another as failed. */
 	#failMembersWhileIsolated(agent: Agent): void {
 		const { controller, network, members } = agent;
-		if (this.stopped.has(controller) || !this.#isCut(controller, network)) return;
+		if (this.stoppedControllers.has(controller) || !this.#isCut(controller, network)) return;
 		const next = this.#time.pick(this.#hosts.filter((host) => members.get(host)?.Status === alive));
 		if (next === undefined) return;
 		this.#deliverStatus(agent, next, failed);

@@ -81,13 +81,13 @@ export class VirtualPower {
 				.effect(() => ({ ok: true as const, value: apply() }))
 				.catch(() => ({ ok: false as const, error: 'no answer' }));
 		const serviceOf = (host: string) => {
-			const { seconds: time, epoch } = this.#time;
-			const connectedUntil = this.#networks.cutSince(host, hub) ?? time;
+			const { seconds, epochMs } = this.#time;
+			const connectedUntil = this.#networks.cutSince(host, hub) ?? seconds;
 			const updatedAt =
-				epoch + Math.floor(connectedUntil / heartbeatSeconds) * heartbeatSeconds * 1000;
+				epochMs + Math.floor(connectedUntil / heartbeatSeconds) * heartbeatSeconds * 1000;
 			const isForcedDown = this.forcedDown.has(host);
 			const state = {
-				isUp: !isForcedDown && time - connectedUntil < serviceDownSeconds,
+				isUp: !isForcedDown && seconds - connectedUntil < serviceDownSeconds,
 				isForcedDown,
 				updatedAt,
 			};

@@ -28,7 +28,7 @@ export interface VirtualKv extends SyncKv {
 	expire(session: string): void;
 	sessions(): readonly string[];
 	/** Returns the highest index below a folder. */
-	indexOf(folder: string): number;
+	highestIndexIn(folder: string): number;
 	/**
 	 * Takes a snapshot, like Consul's. The returned function restores its sessions, and its keys with
 	 * their old indexes.
@@ -41,7 +41,7 @@ interface Session extends SessionOptions {
 }
 
 export function createVirtualKv(
-	onCreateOrRenew: (id: string, terms: SessionOptions) => void,
+	onCreateOrRenew: (id: string, options: SessionOptions) => void,
 ): VirtualKv {
 	const keys = new Map<string, KvEntry>();
 	const sessions = new Map<string, Session>();
@@ -113,10 +113,10 @@ export function createVirtualKv(
 			const entry = keys.get(key);
 			if (entry?.Session === id) set(key, '', undefined);
 		},
-		createSession: (terms) => {
+		createSession: (options) => {
 			const id = `session-${++index}`;
-			sessions.set(id, { ...terms, id });
-			onCreateOrRenew(id, terms);
+			sessions.set(id, { ...options, id });
+			onCreateOrRenew(id, options);
 			return id;
 		},
 		renewSession: (id) => {
@@ -146,7 +146,7 @@ export function createVirtualKv(
 		},
 		expire: endSession,
 		sessions: () => [...sessions.keys()],
-		indexOf: (folder) => folderIndexes.get(folder) ?? 0,
+		highestIndexIn: (folder) => folderIndexes.get(folder) ?? 0,
 		save: () => {
 			const [savedKeys, savedSessions] = [[...keys], [...sessions]];
 			return () => {

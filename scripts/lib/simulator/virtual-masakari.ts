@@ -61,7 +61,7 @@ export class VirtualMasakari {
 	readonly rows: VirtualRow[] = [];
 	isUnreachable = false;
 	/** The fraction of recoveries that finish successfully. */
-	successRate = 0.9;
+	recoverySuccessRate = 0.9;
 	/** Increases with each change of its notifications or hosts. */
 	changeCount = 0;
 	readonly #hosts: readonly string[];
@@ -91,13 +91,13 @@ export class VirtualMasakari {
 
 	/** Returns Masakari's hosts and recent notifications. `now` is the caller's wall clock. */
 	facts(now: () => number): MasakariFacts {
-		const date = Math.floor(this.#time.now / 1000) * 1000;
+		const date = Math.floor(this.#time.wallTimeMs / 1000) * 1000;
 		const hosts = this.#hosts.map((name): [string, SegmentHost] => {
 			const on_maintenance = this.#onMaintenance.has(name);
 			const segment = { segment: 'az1', segment_enabled: true };
 			return [name, { uuid: `uuid-${name}`, name, on_maintenance, ...segment }];
 		});
-		const rows = this.#rowsSince(this.#time.now - 3_600_000);
+		const rows = this.#rowsSince(this.#time.wallTimeMs - 3_600_000);
 		return { ok: true, date, offsetMs: now() - date, hosts: new Map(hosts), rows };
 	}
 
@@ -134,7 +134,7 @@ export class VirtualMasakari {
 		};
 		this.rows.push(row);
 		this.changeCount++;
-		this.#recover(row);
+		this.#simulateRecovery(row);
 		const { uuid, status } = row;
 		return {
 			kind: 'answered',
@@ -146,20 +146,20 @@ export class VirtualMasakari {
 	}
 
 	/** Processes a POST with a random irregular answer. Returns null if no answer comes. */
-	refuse(body: Notification, sender: string): PostResult | null {
+	postWithIrregularAnswer(body: Notification, sender: string): PostResult | null {
 		const { status, isStored } = this.#time.pick(irregularAnswers) ?? stored(null);
 		if (isStored) this.post(body, sender);
 		return status === null ? null : errorAnswer(status, 'refused');
 	}
 
-	#recover(row: VirtualRow): void {
+	#simulateRecovery(row: VirtualRow): void {
 		const time = this.#time;
 		time.after(time.between(0, 2), () => {
 			row.status = 'running';
 			this.changeCount++;
 			if (row.event === 'STOPPED') this.setMaintenance(row.host, true);
 			time.after(time.between(1, assumedTimes.recovery.seconds), () => {
-				row.status = time.chance(this.successRate) ? 'finished' : 'failed';
+				row.status = time.chance(this.recoverySuccessRate) ? 'finished' : 'failed';
 				this.changeCount++;
 			});
 		});

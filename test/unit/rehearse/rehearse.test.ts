@@ -21,7 +21,7 @@ import {
 describe('rehearse', () => {
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-rehearse-'));
 	after(() => rmSync(dir, { recursive: true }));
-	const filesOf = (cloud: InventedCloud) =>
+	const writeCloudFiles = (cloud: InventedCloud) =>
 		writeInventedCloud(dir, { hosts: hostsInRacks(3, 2), ...cloud });
 
 	async function run(
@@ -37,7 +37,8 @@ describe('rehearse', () => {
 		if (error) throw error;
 		return text;
 	}
-	const outputOf = (cloud: InventedCloud, ...argv: string[]) => run([...filesOf(cloud), ...argv]);
+	const outputOf = (cloud: InventedCloud, ...argv: string[]) =>
+		run([...writeCloudFiles(cloud), ...argv]);
 	const report = async (cloud: InventedCloud, ...argv: string[]): Promise<Report> =>
 		JSON.parse(await outputOf(cloud, ...argv, '--json'));
 	const failureReport = async (cloud: InventedCloud, id: string, ...argv: string[]) =>
@@ -119,15 +120,15 @@ describe('rehearse', () => {
 	});
 
 	const override = { who: 'ann', why: 'work', at: Date.now() };
-	const paused = (extra = {}) => ({
+	const pausedCloud = (extra = {}) => ({
 		kv: { paused: { version: 1, pauses: { ann: { ...override, ...extra } } } },
 	});
 	const reported = (name: string) => ({ ...incident, name, notified_at: Date.now() });
 	const crashCases: [string, InventedCloud, kind: string, cause: string | null][] = [
-		['during a pause', paused(), 'alone', 'paused'],
+		['during a pause', pausedCloud(), 'alone', 'paused'],
 		[
 			'during a pause that ends within the hour',
-			paused({ until: Date.now() + 3e6 }),
+			pausedCloud({ until: Date.now() + 3e6 }),
 			'reported',
 			'paused',
 		],
@@ -169,7 +170,10 @@ describe('rehearse', () => {
 	}
 
 	test('--all-well ignores an active pause', async () => {
-		assert.equal((await failureReport(paused(), 'crash', '--all-well')).fates[0]?.kind, 'reported');
+		assert.equal(
+			(await failureReport(pausedCloud(), 'crash', '--all-well')).fates[0]?.kind,
+			'reported',
+		);
 	});
 
 	test('with fencing.mode: verify the operator switches a crashed host off', async () => {
@@ -180,12 +184,12 @@ describe('rehearse', () => {
 	});
 
 	test('invented hosts are monitored regardless of hosts.include', async () => {
-		const config = filesOf({ settings: { hosts: { include: ['r1-*'] } } }).slice(0, 2);
+		const config = writeCloudFiles({ settings: { hosts: { include: ['r1-*'] } } }).slice(0, 2);
 		assert.match(await run([...config, '--hosts', '4', '--failure', 'crash']), /1 reported/);
 	});
 
 	test('a UTF-16 export from PowerShell is read', async () => {
-		const [argv, file] = [filesOf({}), join(dir, 'kv.json')];
+		const [argv, file] = [writeCloudFiles({}), join(dir, 'kv.json')];
 		writeFileSync(file, `\ufeff${readFileSync(file)}`, 'utf16le');
 		assert.match(await run([...argv, '--failure', 'other-link']), /^6 hosts in 3 racks/);
 	});
@@ -194,7 +198,7 @@ describe('rehearse', () => {
 		const abortController = new AbortController();
 		setImmediate(() => abortController.abort(new Error('ended')));
 		await assert.rejects(
-			run([...filesOf({}).slice(0, 2), '--hosts', '4'], abortController.signal),
+			run([...writeCloudFiles({}).slice(0, 2), '--hosts', '4'], abortController.signal),
 			/ended/,
 		);
 	});

@@ -3,7 +3,7 @@
  * escaped data, so they cannot inject markup.
  */
 
-import { cardText } from '../card.ts';
+import { reportText } from '../card.ts';
 import type { Report } from '../report.ts';
 import { readAssets } from './assets.ts';
 
@@ -20,7 +20,7 @@ export function pageOf(report: Report): string {
 <title>Your cloud's worst day</title>
 <style>${style}</style>
 <body>
-<noscript><pre>${cardText(report).replaceAll('&', '&amp;').replaceAll('<', '&lt;')}</pre></noscript>
+<noscript><pre>${reportText(report).replaceAll('&', '&amp;').replaceAll('<', '&lt;')}</pre></noscript>
 ${body}
 <script type="application/json" id="report">${JSON.stringify(report).replaceAll('<', '\\u003c')}</script>
 <script type="module">${script}</script>

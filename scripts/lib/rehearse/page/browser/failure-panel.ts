@@ -30,8 +30,8 @@ function drawResult({ result, why, alarm }: FailureReport): void {
 	fill('why', why.join(' '), alarm ? ` The check is critical ${alarm.text}.` : '');
 }
 
-/** Draws the key below the racks. It lists only the kinds of tile that occur in this failure. */
-function drawTileKey({ result, states }: FailureReport): void {
+/** Draws the legend below the racks, with only the kinds of tile that occur in this failure. */
+function drawTileLegend({ result, states }: FailureReport): void {
 	const kinds = new Set<string>(['disconnected', ...states.map(({ is: state }) => state)]);
 	if (excludedHosts.size > 0) kinds.add('excluded');
 	if (kinds.has('held') && result.some(({ kind }) => kind === 'waits')) kinds.add('waits');
@@ -71,7 +71,7 @@ export function selectFailure(row: FailureRow, variant = selection.variant, at?:
 	markSelectedButtons();
 	fill('name', row.name);
 	drawResult(failure);
-	drawTileKey(failure);
+	drawTileLegend(failure);
 	drawEvents(failure);
 	drawOperatorSteps(failure);
 	drawSliderMarks();

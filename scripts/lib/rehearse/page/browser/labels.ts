@@ -8,6 +8,7 @@ const symbols: Readonly<Record<string, string>> = {
 	needless: '!!',
 	waits: '!',
 	repair: '‖',
+	// Left alone: not reported, on purpose.
 	alone: '–',
 	back: '↺',
 	held: '‖',
@@ -20,7 +21,7 @@ const symbols: Readonly<Record<string, string>> = {
 
 export const symbolOf = (kind: string): string => symbols[kind] ?? '';
 
-/** The texts for each kind of host tile: a short one on the tile, a long one for title and key. */
+/** The texts for each kind of host tile: short on the tile, long for its tooltip and the legend. */
 export const tileTexts = {
 	disconnected: { short: 'cut off', long: 'cut off or down' },
 	suspect: { short: 'dead?', long: 'taken for dead' },

@@ -75,7 +75,7 @@ function rackBox({ name, hosts }: Rack, layout: RackLayout, moment: Moment): HTM
 
 export function drawRacks(): void {
 	const { racks, controllers } = cloud;
-	const { links, states, fates: outcomes } = selectedReport();
+	const { links: lostNetworkChanges, states, fates: outcomes } = selectedReport();
 	const container = byId('racks');
 	const width = container.clientWidth;
 
@@ -85,14 +85,14 @@ export function drawRacks(): void {
 	container.style.setProperty('--rack', `${columnWidth}px`);
 
 	const moment: Moment = {
-		lostNetworks: valuesAt(links, selection.at),
+		lostNetworks: valuesAt(lostNetworkChanges, selection.at),
 		states: valuesAt(states, selection.at),
 		waiting: new Set(outcomes.filter(({ kind }) => kind === 'waits').map(({ host }) => host)),
 		showsTexts,
 	};
 
 	// If space is short, at most two affected racks show their host names. They come first.
-	const affectedHosts = valuesAt(links, Infinity);
+	const affectedHosts = valuesAt(lostNetworkChanges, Infinity);
 	const affectedRacks = racks.filter(({ hosts }) => hosts.some((host) => affectedHosts.has(host)));
 	const hasTallRack = racks.some(({ hosts }) => hosts.length > 16);
 	const lacksSpace = hasTallRack || racks.length * Math.max(148, rackWidth + 8) > width;
