@@ -22,14 +22,14 @@ import { runEventProgram } from '../handlers/lib/io/event-program.ts';
 import { configPath, loadConfig } from '../handlers/lib/io/load-config.ts';
 import { eventInput } from '../handlers/lib/messages/events.ts';
 import type { Finding } from '../handlers/lib/model/finding.ts';
-import { type World, wallTime } from '../handlers/lib/model/world.ts';
+import { correctedWallTime, type World } from '../handlers/lib/model/world.ts';
 import { observe, observeWithMasakari } from '../handlers/lib/observe.ts';
 import { checkOutput, passingTexts } from '../handlers/lib/report/check-output.ts';
 import {
+	controllerProblemTrigger,
 	decideTriggers,
 	type EventObservation,
 	type EventTrigger,
-	monitorFailingTrigger,
 } from '../handlers/lib/report/event-triggers.ts';
 import { finding } from '../handlers/lib/report/findings.ts';
 import { journalTexts } from '../handlers/lib/report/journal.ts';
@@ -65,7 +65,7 @@ async function openAndObserve(run: Run): Promise<ObservedContext> {
 function senderOf(program: readonly string[], run: Run, observed?: ObservedContext): Sender {
 	return {
 		self: observed?.context.self ?? hostname(),
-		now: () => Math.round(wallTime(Date.now(), observed?.world.masakari ?? null)),
+		now: () => Math.round(correctedWallTime(Date.now(), observed?.world.masakari ?? null)),
 		hasTimeToSend: () => process.uptime() < lastProgramStartSeconds,
 		send: async (event) => {
 			const vms = observed
@@ -82,7 +82,7 @@ function senderOf(program: readonly string[], run: Run, observed?: ObservedConte
 async function check(run: Run): Promise<CheckResult> {
 	const { values } = parseOptions(run.argv, {});
 	const { eventProgram, cacheDir, kvPrefix } = await loadConfig(configPath(values.config, run.env));
-	if (!eventProgram) return { exit: 0, text: passingTexts.noEvents };
+	if (!eventProgram) return { exit: 0, text: passingTexts.eventsOff };
 	const findings: Finding[] = [];
 	let sender = senderOf(eventProgram, run);
 	let eventObservation = observationOf();
@@ -111,7 +111,7 @@ async function check(run: Run): Promise<CheckResult> {
 		} else {
 			const failed = finding('hub-unreadable', 2, { error: messageOf(error) });
 			findings.push(failed);
-			eventObservation = observationOf(monitorFailingTrigger(failed));
+			eventObservation = observationOf(controllerProblemTrigger(failed));
 		}
 	}
 	findings.push(

@@ -13,14 +13,14 @@ import { hostsOfConsul, rekeyByHost } from '../handlers/lib/decide/network/host-
 import { currentSnapshots, vectorsOf } from '../handlers/lib/decide/network/snapshot.ts';
 import { openFence } from '../handlers/lib/io/fence-agents.ts';
 import { loadFencing } from '../handlers/lib/io/load-config.ts';
-import { codedText } from '../handlers/lib/messages/findings.ts';
+import { textWithCode } from '../handlers/lib/messages/findings.ts';
 import { checkOutput, passingTexts } from '../handlers/lib/report/check-output.ts';
 import {
-	countReadings,
+	countBmcs,
 	decideBmcFindings,
-	findFaults,
-	isAnyContradicted,
-	mergeFaults,
+	findBmcFaults,
+	isAnyBmcContradicted,
+	mergeBmcFaults,
 	pollingOrder,
 } from '../handlers/lib/report/fencing-check.ts';
 import { finding } from '../handlers/lib/report/findings.ts';
@@ -45,7 +45,7 @@ async function check(run: Run): Promise<CheckResult> {
 	const context = await openContext(run, limits);
 	const { settings, config, clock } = context;
 	if (settings.fencing.mode === 'none' || config.fencingFile === undefined) {
-		return { exit: 0, text: passingTexts.noFencing };
+		return { exit: 0, text: passingTexts.fencingOff };
 	}
 	const readVectors = async () =>
 		vectorsOf(settings, currentSnapshots(settings, {}, await readStored(context)));
@@ -65,16 +65,16 @@ async function check(run: Run): Promise<CheckResult> {
 		},
 	);
 	const readings = await readBmcs({ ...context, fence }, timeoutMs, order);
-	if (isAnyContradicted(readings, await readVectors())) await clock.sleep(recheckDelayMs);
+	if (isAnyBmcContradicted(readings, await readVectors())) await clock.sleep(recheckDelayMs);
 	const vectors = await readVectors();
 	await updateBmcFaults(context, (previous) =>
-		mergeFaults(previous, readings, findFaults(readings, vectors)),
+		mergeBmcFaults(previous, readings, findBmcFaults(readings, vectors)),
 	);
-	const count = countReadings(readings);
+	const count = countBmcs(readings);
 	const findings = decideBmcFindings(readings, vectors, hostsWithBmc);
 	const { exit, text } = checkOutput(findings, passingTexts.fencing(count));
 	if (exit === 0 || count.left === 0) return { exit, findings, text };
-	return { exit, findings, text: `${text}\n${codedText(finding('bmcs-left', 1, count))}` };
+	return { exit, findings, text: `${text}\n${textWithCode(finding('bmcs-left', 1, count))}` };
 }
 
 void runCheck('fencing', 110, check);

@@ -18,7 +18,7 @@ import { refreshPermissionIfDue } from '../handlers/lib/act/permission.ts';
 import { autoReturnHosts } from '../handlers/lib/act/return-host.ts';
 import { type Context, openContext } from '../handlers/lib/context.ts';
 import { plan } from '../handlers/lib/decide/plan.ts';
-import { requesterOf } from '../handlers/lib/io/openstack/keystone-client.ts';
+import { loadMasakariIdentity } from '../handlers/lib/io/openstack/keystone-client.ts';
 import { textForPeers } from '../handlers/lib/messages/findings.ts';
 import type { Stored } from '../handlers/lib/model/world.ts';
 import { observeWithMasakari } from '../handlers/lib/observe.ts';
@@ -26,8 +26,8 @@ import { checkOutput, passingTexts } from '../handlers/lib/report/check-output.t
 import {
 	decideMasakariFindings,
 	hostsInService,
+	incidentsToLookUp,
 	type NotificationLookUp,
-	notifiedIncidents,
 	notifierFaults,
 	unknownNotificationFindings,
 } from '../handlers/lib/report/masakari-check.ts';
@@ -43,9 +43,9 @@ async function readNotificationStatuses(
 	stored: Stored,
 	{ masakari }: Context,
 ): Promise<Map<string, NotificationLookUp>> {
-	const requests = notifiedIncidents(stored).map(
+	const requests = incidentsToLookUp(stored).map(
 		async ([host, { uuid }]): Promise<[string, NotificationLookUp]> => {
-			return [host, uuid ? await masakari.readStatus(uuid) : { ok: false, gone: true }];
+			return [host, uuid ? await masakari.readNotificationStatus(uuid) : { ok: false, gone: true }];
 		},
 	);
 	return new Map(await Promise.all(requests));
@@ -57,7 +57,8 @@ async function check(run: Run): Promise<CheckResult> {
 	const world = await observeWithMasakari(context);
 	const { stored, masakari: masakariFacts } = world;
 	const isActing = settings.mode === 'act'; // mode `observe` allows no POST, not even a probe
-	const requester = isActing && masakariFacts.ok ? requesterOf(config, run.env, run.signal) : null;
+	const requester =
+		isActing && masakariFacts.ok ? loadMasakariIdentity(config, run.env, run.signal) : null;
 	const permission = requester && (await refreshPermissionIfDue(context, stored, requester));
 	const configFindings = decideMasakariFindings(world, masakariFacts, permission);
 	const notifyFaults = notifierFaults(configFindings);
@@ -65,7 +66,7 @@ async function check(run: Run): Promise<CheckResult> {
 	const statuses = masakariFacts.ok
 		? await readNotificationStatuses(stored, context)
 		: new Map<string, NotificationLookUp>();
-	const mayReturn = config.returnsAlone && isActing && masakariFacts.ok;
+	const mayReturn = config.autoReturnToService && isActing && masakariFacts.ok;
 	const returnFindings = mayReturn
 		? await autoReturnHosts(hostsInService(world, masakariFacts), stored, context)
 		: [];

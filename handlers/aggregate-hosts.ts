@@ -6,7 +6,7 @@
  * parallel with another run.
  */
 import { openContext } from './lib/context.ts';
-import { runUntilQuiet } from './lib/cycle.ts';
+import { runCyclesUntilIdle } from './lib/cycle.ts';
 import { aggregateWatch } from './lib/decide/watches.ts';
 import { readStdinJson, runHandler } from './lib/run.ts';
 import { parseKv } from './lib/schema/answers/consul-answers.ts';
@@ -23,7 +23,7 @@ void runHandler('aggregate-hosts', 90, async (run) => {
 	// Stdin is validated, but is only a hint: the current state is read below.
 	parseKv(await readStdinJson(process.stdin), 'stdin');
 	const context = await openContext(run, limits);
-	const { message, snapshotIndex } = await runUntilQuiet(context, maxLoopSeconds);
+	const { message, snapshotIndex } = await runCyclesUntilIdle(context, maxLoopSeconds);
 	await recordHandlerRun(context, aggregateWatch, snapshotIndex);
 	return message;
 });

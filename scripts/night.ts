@@ -9,8 +9,8 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { runMainAndExit } from '../test/harness/demo/terminal.ts';
 import { nights, pagerText } from '../test/harness/night/nights.ts';
-import { openShell, switchName } from '../test/harness/night/shell.ts';
-import { filesOf, openTestbed, type Testbed } from '../test/harness/night/testbed.ts';
+import { installShellCommands, switchName } from '../test/harness/night/shell.ts';
+import { controllerPaths, openTestbed, type Testbed } from '../test/harness/night/testbed.ts';
 
 /** How long a recovery in progress may take until its VMs run again. */
 const recoveryTimeoutMs = 60_000;
@@ -19,7 +19,7 @@ const recoveryTimeoutMs = 60_000;
 async function waitForRepair(testbed: Testbed): Promise<string[]> {
 	const deadline = performance.now() + recoveryTimeoutMs;
 	for (;;) {
-		const problems = await testbed.problems();
+		const problems = await testbed.findProblems();
 		if (problems.length === 0 || performance.now() > deadline) return problems;
 		await sleep(2000);
 	}
@@ -34,11 +34,11 @@ async function main(): Promise<number> {
 	}
 	console.log('You are asleep. This takes a minute or two.');
 	const testbed = await openTestbed();
-	const shell = await openShell(testbed);
+	const shell = await installShellCommands(testbed);
 	await night.breakCloud(testbed);
 	const [controller, ...otherHosts] = [...testbed.cloud.controllers, ...testbed.cloud.computes];
 	if (!controller) throw new Error('a cloud without controllers');
-	const { environment } = filesOf(controller);
+	const { environment } = controllerPaths(controller);
 	console.log(`
 Your pager:
 ${pagerText(night.alert, testbed.rackHosts[0]?.name ?? '')}

@@ -10,7 +10,7 @@ import { gzipSync } from 'node:zlib';
 import { execa } from 'execa';
 import { messageOf } from '../handlers/lib/errors.ts';
 import manifest from '../package.json' with { type: 'json' };
-import { cacheDirectory, cached, fetchNode } from './lib/build/cached.ts';
+import { cacheDirectory, ensureCachedFolder, fetchNode } from './lib/build/cached.ts';
 import { readPackageVersion } from './lib/build/package-version.ts';
 import { bashCompletion, manualPage } from './lib/manual.ts';
 
@@ -27,7 +27,7 @@ const nfpmVersion = '2.43.0';
 const root = resolve(import.meta.dirname, '..');
 
 async function buildNfpmIfMissing(): Promise<string> {
-	const folder = await cached(`nfpm-${nfpmVersion}`, async (GOBIN) => {
+	const folder = await ensureCachedFolder(`nfpm-${nfpmVersion}`, async (GOBIN) => {
 		const { failed } = await execa('go', ['version'], { reject: false });
 		if (failed)
 			throw new Error(

@@ -9,8 +9,8 @@ import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
 import { openBrowser } from '../test/harness/page/browser.ts';
 import { writeInventedCloud } from '../test/harness/page/invented-cloud.ts';
-import { resultTableText } from './lib/rehearse/card.ts';
 import type { Report } from './lib/rehearse/report.ts';
+import { resultTableText } from './lib/rehearse/text-report.ts';
 
 const failuresInReadme = ['crash', 'power', 'switch-restart', 'switch', 'three-crashes'];
 const root = resolve(import.meta.dirname, '..');

@@ -4,14 +4,14 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { linePattern } from '../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../handlers/lib/messages/findings.ts';
 import { type InstalledCloud, startInstalledCloud } from './fixtures/clusters/installed-cloud.ts';
 import {
 	assertNotifiedOnce,
 	notifiedIncident,
 	stoppedPosts,
 } from './fixtures/clusters/notifications.ts';
-import { passingPattern } from './fixtures/findings.ts';
+import { healthyPipelinePattern } from './fixtures/findings.ts';
 
 const host = 'compute-1';
 let cloud: InstalledCloud;
@@ -42,8 +42,8 @@ test('a host that crashes is reported once, by one of three controllers (I1, I2)
 
 test("every controller's check shows the status of Masakari's recovery", async () => {
 	const { uuid } = await cloud.until('finished', notifiedIncident(host, 'finished'));
-	const line = linePattern('host-reported', 1, uuid);
-	const finished = linePattern('host-reported', 1, 'finished');
+	const line = findingLinePattern('host-reported', 1, uuid);
+	const finished = findingLinePattern('host-reported', 1, 'finished');
 	for (const controller of cloud.controllers)
 		await cloud.untilCheckMatches(controller, line, finished);
 });
@@ -61,7 +61,7 @@ test('when the host is back, its incident is closed and Masakari gets STARTED', 
 	const events = masakari.notifications.map(({ payload }) => payload['event']);
 	assert.deepEqual(events, ['STOPPED', 'STARTED']);
 	for (const controller of cloud.controllers) {
-		const { Status } = await cloud.untilCheckMatches(controller, passingPattern(2));
+		const { Status } = await cloud.untilCheckMatches(controller, healthyPipelinePattern(2));
 		assert.equal(Status, 'passing');
 	}
 });

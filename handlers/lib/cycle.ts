@@ -8,7 +8,7 @@ import { type ActResult, act, takeRecoveryStep } from './act/act.ts';
 import { detectPowerLoss, recordPowerInStorm } from './act/fence.ts';
 import type { Context } from './context.ts';
 import { currentSnapshots, emptySnapshot } from './decide/network/snapshot.ts';
-import { couldAct, type Plan, plan } from './decide/plan.ts';
+import { mayNeedRecovery, type Plan, plan } from './decide/plan.ts';
 import { isFencingInProgress } from './decide/recovery/fencing.ts';
 import { recoveryStepIn, stepsOf } from './decide/steps.ts';
 import { networkFingerprint, snapshotsFingerprint, snapshotWatch } from './decide/watches.ts';
@@ -17,7 +17,7 @@ import { timers, timersMs } from './model/timers.ts';
 import type { World } from './model/world.ts';
 import { observe } from './observe.ts';
 import { cycleText } from './report/journal.ts';
-import { countFailed } from './report/pipeline-check.ts';
+import { countFailedAndHeld } from './report/pipeline-check.ts';
 import { putSnapshot, putView, readStored, recordHandlerRun, renewViewSession } from './store.ts';
 
 /** The plan of one cycle, and the result of acting on it. */
@@ -127,11 +127,14 @@ interface HandlerSummary {
  * Otherwise it runs a cycle whenever a timer expires or a snapshot changes, for up to `maxSeconds`.
  * It holds no lock while it waits.
  */
-export async function runUntilQuiet(context: Context, maxSeconds: number): Promise<HandlerSummary> {
+export async function runCyclesUntilIdle(
+	context: Context,
+	maxSeconds: number,
+): Promise<HandlerSummary> {
 	const { clock, kv, settings } = context;
 	const end = clock.uptime() + maxSeconds;
 	const initial = await readStored(context);
-	if (!couldAct(settings, initial, clock.now())) {
+	if (!mayNeedRecovery(settings, initial, clock.now())) {
 		return { message: 'nothing is due', snapshotIndex: snapshotsFingerprint(initial) };
 	}
 	for (;;) {
@@ -142,10 +145,7 @@ export async function runUntilQuiet(context: Context, maxSeconds: number): Promi
 		const next = nextCycleAt(cycle, uptime);
 		if (next === null || uptime >= end) {
 			return {
-				message: cycleText(countFailed(cycle.plan), {
-					...cycle.result,
-					elsewhere: cycle.result.isLeftToAnotherRun,
-				}),
+				message: cycleText(countFailedAndHeld(cycle.plan), cycle.result),
 				snapshotIndex: snapshotsFingerprint(stored),
 			};
 		}

@@ -6,31 +6,31 @@
 export const maxFileMiB = 8;
 
 /** How many values the aliases of one YAML file may expand to. Nested aliases multiply. */
-export const maxRepeated = 300_000;
+export const maxAliasExpansions = 300_000;
 
 /**
  * The nesting depth of a YAML file, and of options that refer to each other in
  * masakarimonitors.conf.
  */
-export const maxDepth = 64;
+export const maxNestingDepth = 64;
 
 /** The number of entries in each of `hosts.include` and `hosts.exclude`. */
-export const maxPatterns = 10_000;
+export const maxHostPatterns = 10_000;
 
 /** The number of networks. Each one doubles the rows of the matrix. */
 export const maxNetworks = 8;
 
 /** The number of rows in a matrix file. */
-export const maxRows = 1000;
+export const maxMatrixRows = 1000;
 
 /**
  * The length of the name of a node, host, network or controller. Earlier releases reject longer
  * ones in KV.
  */
-export const maxName = 255;
+export const maxNameLength = 255;
 
 /**
  * The length of a reason, an error, a path or an address. Earlier releases reject longer ones in
  * KV.
  */
-export const maxText = 4096;
+export const maxTextLength = 4096;

@@ -4,7 +4,7 @@
  * `schema/` compiles them into parsers.
  */
 
-import { maxName, maxText } from './limits.ts';
+import { maxNameLength, maxTextLength } from './limits.ts';
 
 declare const valueType: unique symbol;
 const isOptional = Symbol('optional');
@@ -25,8 +25,8 @@ export const integer: Shape<number> = { type: 'integer' };
 export const boolean: Shape<boolean> = { type: 'boolean' };
 
 export const nonEmpty = { ...string, minLength: 1 };
-export const name = { ...nonEmpty, maxLength: maxName, description: 'a name' };
-export const text = { ...string, maxLength: maxText };
+export const name = { ...nonEmpty, maxLength: maxNameLength, description: 'a name' };
+export const text = { ...string, maxLength: maxTextLength };
 export const count = { ...integer, minimum: 0 };
 
 /**
@@ -62,7 +62,7 @@ export const listOf = <T>(items: Shape<T>): Shape<readonly T[]> => ({ type: 'arr
 /** An object with arbitrary keys, such as the names of hosts or networks. */
 export const recordOf = <T>(values: Shape<T>): Shape<Readonly<Record<string, T>>> => ({
 	type: 'object',
-	propertyNames: { minLength: 1, maxLength: maxName },
+	propertyNames: { minLength: 1, maxLength: maxNameLength },
 	additionalProperties: values,
 });
 

@@ -12,12 +12,18 @@ import { beginYield, isOnlyActiveController, type YieldReason } from './decide/v
 import { InputError, WriteError } from './errors.ts';
 import type { Kv } from './io/kv.ts';
 import type { AnnotationKind, AnnotationValues } from './model/annotations.ts';
-import { type ClosedIncident, type Incident, recordsOf } from './model/incident.ts';
-import type { BmcFaults, HandlerRuns, Notifier, Snapshot, View } from './model/kv.ts';
+import { type ClosedIncident, closedIncidentsOf, type Incident } from './model/incident.ts';
+import type { BmcFaults, HandlerRuns, NotifyFaults, Snapshot, View } from './model/kv.ts';
 import { keyOf } from './model/names.ts';
 import { timers } from './model/timers.ts';
-import { isSameJson, keyIn, type Stored, type World, wallTime } from './model/world.ts';
-import { changesOf } from './report/changes.ts';
+import {
+	actualKey,
+	correctedWallTime,
+	isSameJson,
+	type Stored,
+	type World,
+} from './model/world.ts';
+import { changesBetweenViews } from './report/changes.ts';
 import { changeText, journalTexts } from './report/journal.ts';
 import { addIncrements, type CounterIncrement, incrementsOf } from './report/metrics.ts';
 import { type KvEntry, parseEntry } from './schema/answers/consul-answers.ts';
@@ -32,7 +38,7 @@ import {
 	parseView,
 } from './schema/kv/stored.ts';
 import { mayHaveLegacyKey } from './schema/kv/stored-keys.ts';
-import type { ParseStored } from './schema/parse.ts';
+import type { KvValueParser } from './schema/parse.ts';
 
 /**
  * Reads and parses everything in KV. Malformed values are listed in `unreadable`, and not acted on
@@ -47,8 +53,8 @@ export async function readStored({ kv }: Pick<Context, 'kv'>): Promise<Stored> {
  * Returns the key under which a value is stored, or will be. Compat 0.1.0: that release spelled
  * some keys differently, and a value stays under its first key.
  */
-export const resolveKey = async (kv: Kv, key: string): Promise<string> =>
-	mayHaveLegacyKey(key) ? keyIn(await readStored({ kv }), key) : key;
+export const readStoredKeyName = async (kv: Kv, key: string): Promise<string> =>
+	mayHaveLegacyKey(key) ? actualKey(await readStored({ kv }), key) : key;
 
 /**
  * How often a check-and-set is tried. Each conflict means that another writer has made progress.
@@ -63,17 +69,17 @@ const maxTries = 8;
 export async function updateKey<T>(
 	kv: Kv,
 	canonicalKey: string,
-	parse: ParseStored<T>,
+	parse: KvValueParser<T>,
 	update: (before: T | null) => T | null,
 ): Promise<T | null> {
-	const key = await resolveKey(kv, canonicalKey);
+	const key = await readStoredKeyName(kv, canonicalKey);
 	for (let tries = 0; tries < maxTries; tries++) {
 		const entry = await kv.read(key);
 		const before = entry && parseEntry(entry, parse);
 		const after = update(before);
 		if (after === before) return after;
 		const index = entry?.ModifyIndex ?? 0;
-		const unknownFields = before && parse.unknownIn(before);
+		const unknownFields = before && parse.unknownFieldsOf(before);
 		const isWritten =
 			after === null
 				? await kv.deleteCas(key, index)
@@ -88,7 +94,7 @@ export const incidentKey = (host: string) => `hosts/${keyOf(host)}`;
 
 /** Whether a host's incident has been written since `stored` was read. */
 export async function hasIncidentChanged(kv: Kv, stored: Stored, host: string): Promise<boolean> {
-	const entry = await kv.read(keyIn(stored, incidentKey(host)));
+	const entry = await kv.read(actualKey(stored, incidentKey(host)));
 	return entry?.ModifyIndex !== stored.incidents[host]?.index;
 }
 
@@ -143,7 +149,7 @@ export async function recordAttemptOutcome(
 		...('error' in outcome && { reason: outcome.error }),
 		...(isAccepted && { notification: outcome.uuid, request: outcome.requestId }),
 	});
-	const now = wallTime(clock.now(), masakari);
+	const now = correctedWallTime(clock.now(), masakari);
 	const isSameIncident = (other: Pick<Incident, 'opened_at'>) =>
 		other.opened_at === incident.opened_at;
 	const open = await updateIncident(kv, host, (current) =>
@@ -151,7 +157,7 @@ export async function recordAttemptOutcome(
 	);
 	if (open && isSameIncident(open)) return;
 	const { history } = await readStored({ kv });
-	const [key] = recordsOf(host, history).find(([, closed]) => isSameIncident(closed)) ?? [];
+	const [key] = closedIncidentsOf(host, history).find(([, closed]) => isSameIncident(closed)) ?? [];
 	if (key)
 		await updateClosedIncident(kv, key, (closed) => withLateOutcome(closed, number, outcome, now));
 }
@@ -170,7 +176,7 @@ export async function putView(
 ): Promise<boolean> {
 	const before = stored.views[context.self]?.value;
 	if (!(await writeView(context, stored, view))) return false;
-	for (const change of changesOf(before, view)) {
+	for (const change of changesBetweenViews(before, view)) {
 		context.log(change.level, changeText(change), 'host' in change ? { host: change.host } : {});
 	}
 	return true;
@@ -277,7 +283,7 @@ export async function putNotifierFaults(
 	{ kv, self }: Pick<Context, 'kv' | 'self'>,
 	faults: readonly string[],
 ): Promise<void> {
-	await updateKey<Notifier>(kv, `notifiers/${keyOf(self)}`, parseNotifier, (before) => {
+	await updateKey<NotifyFaults>(kv, `notifiers/${keyOf(self)}`, parseNotifier, (before) => {
 		if (faults.length === 0) return null;
 		return before?.faults.join() === faults.join() ? before : { version: 1, faults };
 	});

@@ -13,7 +13,7 @@ import { after, before, test } from 'node:test';
 import { execa } from 'execa';
 import type { Member } from '../../handlers/lib/decide/network/reading.ts';
 import { failed } from '../../handlers/lib/decide/network/reading.ts';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import {
 	notifiedIncident,
@@ -168,7 +168,7 @@ test('a compute host that poses as a server gets no replicated data', async () =
 test('a host that is irrefutably declared dead in gossip is not reported, because its agent answers probes', async () => {
 	forgeGossip('storage', () => [deadMessage('compute-1')]);
 	await untilMemberStatus('compute-1', failed);
-	await assertNotReported('compute-1', linePattern('agent-dead', 2, 'compute-1'));
+	await assertNotReported('compute-1', findingLinePattern('agent-dead', 2, 'compute-1'));
 });
 
 test('a host whose address is claimed by a fake member is not reported, and the check says address-taken', async () => {
@@ -178,7 +178,7 @@ test('a host whose address is claimed by a fake member is not reported, and the 
 		aliveMessage('mallet', storageAddress('compute-2'), tags, nextIncarnation()),
 	]);
 	await untilMemberStatus('compute-2', failed);
-	await assertNotReported('compute-2', linePattern('address-taken', 2, 'compute-2'));
+	await assertNotReported('compute-2', findingLinePattern('address-taken', 2, 'compute-2'));
 });
 
 test('a host whose name is moved to an unused address is not reported, and the check says address-changed', async () => {
@@ -189,7 +189,7 @@ test('a host whose name is moved to an unused address is not reported, and the c
 	await eventually(hasMoved, { timeoutMs: 60_000, what: 'compute-3 at its new address' });
 	stopNameMove();
 	await untilMemberStatus('compute-3', failed);
-	await assertNotReported('compute-3', linePattern('address-changed', 2, 'compute-3'));
+	await assertNotReported('compute-3', findingLinePattern('address-changed', 2, 'compute-3'));
 });
 
 test('a host that deregisters itself, and whose upper-case twin joins and fails, still counts as up', async () => {
@@ -222,7 +222,7 @@ test('a host that deregisters itself, and whose upper-case twin joins and fails,
 	// `fell` is when the host failed, and `unsure` since when its verdict has been undecided.
 	const { fell = null, unsure = null } = value.hosts['compute-4'] ?? {};
 	assert.deepEqual({ fell, unsure }, { fell: null, unsure: null });
-	await assertNotReported('compute-4', linePattern('twin-nodes', 1, 'compute-4'));
+	await assertNotReported('compute-4', findingLinePattern('twin-nodes', 1, 'compute-4'));
 });
 
 test('a compute host that is forged into a Raft peer is still monitored', async () => {
@@ -248,7 +248,7 @@ test('a forged leave for a dead host is critical at once, and an operator can ha
 	);
 	for (const network of networks) forgeGossip(network, () => [leaveMessage('compute-5')]);
 	await cloud.untilAllChecksMatch(
-		linePattern('held-by-leaving', 2, 'hostmonitor recover compute-5'),
+		findingLinePattern('held-by-leaving', 2, 'hostmonitor recover compute-5'),
 	);
 	assert.deepEqual(stoppedPostTimes(cloud.masakari, 'compute-5'), []);
 	const { config } = cloud.host('controller-1');
@@ -291,7 +291,7 @@ test('the check detects a lock that is held with a stolen controller token', asy
 	await eventually(async () => (await acquireLock()).text.trim() === 'true');
 	const fixCommand = 'consul kv delete hostmonitor/lock';
 	try {
-		await cloud.untilAllChecksMatch(linePattern('lock-stuck', 2, fixCommand));
+		await cloud.untilAllChecksMatch(findingLinePattern('lock-stuck', 2, fixCommand));
 	} finally {
 		await sendAsController('DELETE /v1/kv/hostmonitor/lock');
 	}
@@ -306,7 +306,7 @@ test('the check detects an incident that was forged with a stolen controller tok
 	const { config } = cloud.host('controller-1');
 	const { stdout } = await runBundle('checks/masakari', ['--config', config]);
 	const fixCommand = 'consul kv delete hostmonitor/hosts/compute-6';
-	assert.match(stdout, linePattern('notification-unknown', 2, fixCommand));
+	assert.match(stdout, findingLinePattern('notification-unknown', 2, fixCommand));
 	assert.deepEqual(stoppedPostTimes(cloud.masakari, 'compute-6'), []);
 	await sendAsController('DELETE /v1/kv/hostmonitor/hosts/compute-6');
 	await untilReportedOnce('compute-6');

@@ -12,13 +12,15 @@ import { join, resolve } from 'node:path';
 import { test } from 'node:test';
 import { waitTimeoutMs } from '../harness/demo/testbed.ts';
 import { eventually } from '../harness/eventually.ts';
-import { CLOUD_MARK } from '../harness/processes.ts';
+import { CLOUD_MARK_VARIABLE } from '../harness/processes.ts';
 
 /** Returns the pids of the running processes that this demo has started. */
 function readPidsStartedBy({ pid }: ChildProcess): readonly string[] {
 	return readdirSync('/proc').filter((name) => {
 		try {
-			return readFileSync(`/proc/${name}/environ`, 'latin1').includes(`${CLOUD_MARK}=${pid}-`);
+			return readFileSync(`/proc/${name}/environ`, 'latin1').includes(
+				`${CLOUD_MARK_VARIABLE}=${pid}-`,
+			);
 		} catch {
 			return false; // Not a process, or it has exited meanwhile.
 		}

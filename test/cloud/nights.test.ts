@@ -10,14 +10,14 @@ import { join, resolve } from 'node:path';
 import { after, before, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { execa } from 'execa';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { resetHistory } from '../fixtures/clusters/installed-cloud.ts';
 import { type Prometheus, type Sample, startPrometheus } from '../fixtures/clusters/prometheus.ts';
-import { passingText } from '../fixtures/findings.ts';
+import { healthyPipelineText } from '../fixtures/findings.ts';
 import { eventually } from '../harness/eventually.ts';
 import { nights, pagerText } from '../harness/night/nights.ts';
-import { openShell, type Shell } from '../harness/night/shell.ts';
-import { filesOf, isAlive, openTestbed, type Testbed } from '../harness/night/testbed.ts';
+import { installShellCommands, type ShellCommands } from '../harness/night/shell.ts';
+import { controllerPaths, hasPower, openTestbed, type Testbed } from '../harness/night/testbed.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 const runbook = readFileSync(join(root, 'checks/README.md'), 'utf8').replaceAll(/\n */g, ' ');
@@ -26,14 +26,14 @@ const waitOptions = { timeoutMs: 120_000, everyMs: 500 };
 const controllerNames = ['controller-1', 'controller-2', 'controller-3'];
 
 let testbed: Testbed;
-let shell: Shell;
+let shell: ShellCommands;
 let prometheus: Prometheus;
 
 before(async () => {
 	testbed = await openTestbed();
-	shell = await openShell(testbed);
+	shell = await installShellCommands(testbed);
 	const controllers = testbed.cloud.controllers.map((controller) => {
-		return { name: controller.name, metrics: filesOf(controller).metrics };
+		return { name: controller.name, metrics: controllerPaths(controller).metrics };
 	});
 	prometheus = await startPrometheus(join(testbed.cloud.dir, 'prometheus'), controllers);
 });
@@ -58,7 +58,8 @@ function isSuggested(command: string): boolean {
 
 /** Runs a command on the first controller, without requiring that any text suggested it. */
 async function runCommand(command: string, input = ''): Promise<string> {
-	const result = await execa('bash', ['-c', command], {
+	// Without --norc, a top-level bash whose stdin is a socket acts as a remote shell and skips BASH_ENV.
+	const result = await execa('bash', ['--norc', '-c', command], {
 		env: shell.env,
 		input,
 		all: true,
@@ -161,7 +162,7 @@ const repairs: Readonly<Record<string, () => Promise<void>>> = {
 	},
 	'password-expired': async () => {
 		const output = await runSuggested('hostmonitor status');
-		assert.match(output, linePattern('masakari-unreadable', 2, 'clouds.yaml: 401'));
+		assert.match(output, findingLinePattern('masakari-unreadable', 2, 'clouds.yaml: 401'));
 		await runSuggested('openstack user set --password-prompt hostmonitor', { input: 'autumn\n' });
 		for (const { name } of testbed.cloud.controllers) {
 			await runCommand(`ssh ${name} sed -i 's/password:.*/password:\\ autumn/' clouds.yaml`);
@@ -170,7 +171,7 @@ const repairs: Readonly<Record<string, () => Promise<void>>> = {
 	'wrong-clock': async () => {
 		assert.match(
 			await runSuggested('hostmonitor status'),
-			linePattern('controller-cannot-notify', 1, 'controller-3'),
+			findingLinePattern('controller-cannot-notify', 1, 'controller-3'),
 		);
 		assert.match(
 			await runSuggested('chronyc tracking', { at: 'controller-3' }),
@@ -214,17 +215,17 @@ const repairs: Readonly<Record<string, () => Promise<void>>> = {
 /** Makes every host healthy again, and removes all records of the previous exercise. */
 async function resetCloud(): Promise<void> {
 	const { cloud, openstack } = testbed;
-	for (const host of cloud.computes) if (!isAlive(host)) await testbed.powerOn(host);
-	for (const { name } of cloud.controllers) testbed.setClock(name, 0);
-	testbed.setSwitch(true);
+	for (const host of cloud.computes) if (!hasPower(host)) await testbed.powerOn(host);
+	for (const { name } of cloud.controllers) testbed.setClockOffset(name, 0);
+	testbed.setSwitchForwarding(true);
 	for (const service of openstack.nova.services) service.disabledReason = null;
-	openstack.masakari.setOutcome('compute-1', 'finished');
+	openstack.masakari.setRecoveryOutcome('compute-1', 'finished');
 	const isHealthy = async () => {
 		await resetHistory({ ...cloud, masakari: openstack.masakari });
 		const output = await Promise.all(
-			cloud.controllers.map((controller) => testbed.check(controller, 'pipeline')),
+			cloud.controllers.map((controller) => testbed.runCheck(controller, 'pipeline')),
 		);
-		return output.every((text) => text === passingText(3));
+		return output.every((text) => text === healthyPipelineText(3));
 	};
 	await eventually(isHealthy, { ...waitOptions, what: 'a healthy cloud' });
 }
@@ -239,7 +240,7 @@ for (const [name, night] of Object.entries(nights)) {
 		});
 		await night.breakCloud(testbed);
 		// Runs the checks now, as each agent would within a minute.
-		await testbed.problems();
+		await testbed.findProblems();
 		// Masakari may have begun the recovery before it failed. Then another alert fires first.
 		const findOnlyAlert = async () => {
 			const [first, ...others] = await prometheus.firing();
@@ -258,7 +259,7 @@ for (const [name, night] of Object.entries(nights)) {
 		textReadSoFar = `${pager}\n${runbook}`;
 		await (repairs[name] ?? assert.fail(`no repair is defined for ${name}`))();
 
-		const isRepaired = async () => (await testbed.problems()).length === 0;
+		const isRepaired = async () => (await testbed.findProblems()).length === 0;
 		await eventually(isRepaired, { ...waitOptions, what: 'a repaired cloud' });
 		const isQuiet = async () =>
 			(await firingAlertNames()).every((name) => name === 'HostRecovered');

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { type InstalledCloud, startInstalledCloud } from '../fixtures/clusters/installed-cloud.ts';
 import { assertNotifiedOnce, notifiedIncident } from '../fixtures/clusters/notifications.ts';
 import { consulGet } from '../harness/consul/api.ts';
@@ -44,7 +44,7 @@ test('a host that dies while all watches are backing off is reported, and the ch
 	for (const network of cloud.networks) await untilMaxBackoff(network, 'checks');
 	await untilMaxBackoff(cloud.hub, 'keyprefix');
 	await plainServer.start();
-	for (const network of cloud.networks) await cloud.leader(network);
+	for (const network of cloud.networks) await cloud.untilLeader(network);
 	await cloud.host('compute-1').kill();
 	assertNotifiedOnce(
 		cloud.masakari,
@@ -52,7 +52,7 @@ test('a host that dies while all watches are backing off is reported, and the ch
 		await cloud.until('reported', notifiedIncident('compute-1')),
 	);
 	const watchDeadLine = (network: string) =>
-		linePattern('watch-dead', 1, `snapshot-network ${network}`);
+		findingLinePattern('watch-dead', 1, `snapshot-network ${network}`);
 	await Promise.all(
 		cloud.networks.map((network) => cloud.untilCheckMatches(controller, watchDeadLine(network))),
 	);

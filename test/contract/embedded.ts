@@ -106,7 +106,7 @@ function engineOutage(api: MasakariApi): BeginOutage {
 function brokerOutage(api: MasakariApi): BeginOutage {
 	return async () => {
 		const restoreEngine = await engineOutage(api)();
-		const hang = api.fault({ at: 'after', act: 'hang' });
+		const hang = api.injectFault({ at: 'after', act: 'hang' });
 		return async () => {
 			hang.release();
 			await restoreEngine();
@@ -118,7 +118,7 @@ function databaseOutage(api: MasakariApi): BeginOutage {
 	return async () => {
 		const act = unhandledExceptionAnswer('oslo_db.exception.DBConnectionError');
 		const faults = ['GET', 'POST'].map((method) =>
-			api.fault({ at: 'before', method, act, times: Number.POSITIVE_INFINITY }),
+			api.injectFault({ at: 'before', method, act, times: Number.POSITIVE_INFINITY }),
 		);
 		return async () => {
 			for (const fault of faults) fault.clear();

@@ -16,7 +16,7 @@ import {
 } from './contract.ts';
 
 /** Registers the tests that need Masakari's engine. */
-export function testEngine(contract: Contract): void {
+export function registerEngineTests(contract: Contract): void {
 	const {
 		takeUnusedHost,
 		postNotification,

@@ -2,11 +2,16 @@
 
 import { describeContract } from './contract.ts';
 import { startEmbeddedContractServer } from './embedded.ts';
-import { testEngine } from './engine.ts';
-import { testRequests } from './requests.ts';
+import { registerEngineTests } from './engine.ts';
+import { registerRequestTests } from './requests.ts';
 
 const uwsgi = { release: 22, withoutDate: true, postDelayMs: 1 } as const;
 for (const [name, flavour] of [['14', {}] as const, ['22 behind uWSGI', uwsgi] as const]) {
 	const start = () => startEmbeddedContractServer(flavour);
-	describeContract(`the embedded Masakari ${name}`, start, testRequests, testEngine);
+	describeContract(
+		`the embedded Masakari ${name}`,
+		start,
+		registerRequestTests,
+		registerEngineTests,
+	);
 }

@@ -7,25 +7,25 @@ import type { OpenStack } from '../harness/openstack/openstack.ts';
 import { textAt } from '../harness/openstack/real-keystone.ts';
 import { masakariRelease } from '../harness/openstack/real-masakari.ts';
 import type { Service } from '../harness/openstack/service.ts';
-import { agentlessHosts, openTestbed, unrecoverableHost } from '../openstack/testbed.ts';
-import { cacheTokenInMasakari, openTokens } from '../openstack/tokens.ts';
+import { hostsWithoutConsul, openTestbed, unrecoverableHost } from '../openstack/testbed.ts';
+import { cacheTokenInMasakari, createContractTokens } from '../openstack/tokens.ts';
 import type { BeginOutage, ContractServer } from './contract.ts';
 
 const finalStatuses = ['finished', 'failed', 'ignored'];
 
 /** Returns the real Masakari that all tests of this process share. */
-export async function openContractServer(): Promise<ContractServer> {
+export async function openRealContractServer(): Promise<ContractServer> {
 	const { openstack } = await openTestbed();
-	const { masakariUrl, rest, service, token } = openstack;
+	const { masakariUrl, rest, service, issueToken } = openstack;
 	const release = masakariRelease();
 	if (release === 22) await disablePostDelay(openstack);
-	const cachedToken = await token('monitor', 'service');
+	const cachedToken = await issueToken('monitor', 'service');
 	return {
 		url: masakariUrl,
 		release,
 		hasDateHeader: release === 14,
 		headers: { 'x-auth-token': cachedToken },
-		ordinaryHosts: agentlessHosts,
+		ordinaryHosts: hostsWithoutConsul,
 		maintenanceHost: 'maint',
 		disabledSegmentHost: 'off1',
 		unrecoverableHost,
@@ -36,7 +36,7 @@ export async function openContractServer(): Promise<ContractServer> {
 			};
 			await eventually(isFinal, { timeoutMs: 60_000, what: `the end of ${uuid}` });
 		},
-		tokens: await openTokens(openstack),
+		tokens: await createContractTokens(openstack),
 		outages: {
 			engine: () => pauseEngine(service('masakari-engine')),
 			broker: outageOf(service('rabbitmq')),

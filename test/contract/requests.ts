@@ -46,7 +46,7 @@ const listEndpoints = [
 ] as const;
 
 /** Registers the tests that do not need Masakari's engine. */
-export function testRequests(contract: Contract): void {
+export function registerRequestTests(contract: Contract): void {
 	const {
 		takeUnusedHost,
 		postNotification,

@@ -14,7 +14,7 @@ import { json } from 'node:stream/consumers';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
 import { observeCloud } from '../fixtures/clusters/installed-cloud.ts';
-import { passingPattern } from '../fixtures/findings.ts';
+import { healthyPipelinePattern } from '../fixtures/findings.ts';
 import { type Cloud, startCloud } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';
 import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
@@ -111,7 +111,7 @@ describe('on agents that run the copy installed by npm', () => {
 		masakari = await startMasakariApi({ hosts: ['compute-1', 'compute-2'] });
 		cloud = await startCloud({ computes: 2, args: ['-hcl', 'session_ttl_min = "30s"'] });
 		for (const controller of cloud.controllers) {
-			controller.configure({
+			controller.writeConfig({
 				masakari: { endpoint: masakari.url, auth: 'none' },
 				confirm: '3s',
 				storm: { per_hour: 1 },
@@ -136,7 +136,7 @@ describe('on agents that run the copy installed by npm', () => {
 			}
 		}
 		for (const controller of cloud.controllers)
-			await observeCloud(cloud).untilCheckMatches(controller, passingPattern(2));
+			await observeCloud(cloud).untilCheckMatches(controller, healthyPipelinePattern(2));
 	});
 	after(async () => {
 		receiver.close().closeAllConnections();
@@ -182,7 +182,7 @@ describe('on agents that run the copy installed by npm', () => {
 		await eventually(isShownByStatus, { everyMs: 2000, timeoutMs: 180_000 });
 		const hub = cloud.host('controller-1').agent(cloud.hub);
 		assert.match(
-			await hub.consul('kv', 'get', '-keys', 'hostmonitor/controllers/'),
+			await hub.runConsul('kv', 'get', '-keys', 'hostmonitor/controllers/'),
 			/controller-1/,
 		);
 	});

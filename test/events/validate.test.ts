@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import {
-	decideNotification,
+	buildNotification,
 	generatedTimeAt,
 } from '../../handlers/lib/decide/recovery/notification.ts';
 import { runBundle } from '../fixtures/bundle.ts';
@@ -27,7 +27,7 @@ test('one run reports problems with sessions, BMCs, host patterns, unmonitored h
 	await fetch(`${masakari.url}/notifications`, {
 		method: 'POST',
 		headers: { 'Content-Type': 'application/json' },
-		body: JSON.stringify(decideNotification('compute-1', 'STARTED', yesterday)),
+		body: JSON.stringify(buildNotification('compute-1', 'STARTED', yesterday)),
 	});
 	const controller = cloud.host('controller-1');
 	writeFileSync(
@@ -35,7 +35,7 @@ test('one run reports problems with sessions, BMCs, host patterns, unmonitored h
 		'hosts: { compute-1: { agent: /bin/false } }',
 		{ mode: 0o600 },
 	);
-	const config = controller.configure({
+	const config = controller.writeConfig({
 		masakari: { endpoint: masakari.url, auth: 'none' },
 		hosts: { include: ['compute-*', 'rack-*'] },
 		agent_probe: true,
@@ -59,7 +59,7 @@ test('one run reports problems with sessions, BMCs, host patterns, unmonitored h
 	])
 		assert.ok(codesIn(stdout).includes(code), all);
 	assert.equal(
-		await controller.agent(cloud.hub).consul('kv', 'get', '-recurse', ''),
+		await controller.agent(cloud.hub).runConsul('kv', 'get', '-recurse', ''),
 		'',
 		'nothing was written',
 	);

@@ -11,11 +11,11 @@ import { after, before, test } from 'node:test';
 import { openFence } from '../../handlers/lib/io/fence-agents.ts';
 import {
 	type Bmc,
-	freePort,
-	optionsFor,
-	password,
+	bmcPassword,
+	fenceOptionsFor,
+	findFreeUdpPort,
 	startBmc,
-	writeFencing,
+	writeFencingFile,
 } from '../harness/fence/bmc.ts';
 
 let bmc: Bmc;
@@ -32,53 +32,55 @@ after(async () => {
 
 function openTestFence(options: Bmc['options'] = bmc.options, timeoutMs = 60_000) {
 	const file = join(dir, 'fencing.yaml');
-	writeFencing(file, { n1: options });
+	writeFencingFile(file, { n1: options });
 	return openFence(file, { timeoutMs, signal: new AbortController().signal });
 }
 
 test('a host that is on is read as on', async () => {
-	assert.deepEqual(await openTestFence().status('n1'), { kind: 'on' });
+	assert.deepEqual(await openTestFence().readPower('n1'), { kind: 'on' });
 });
 
 test('a host is powered off, reads as off, and is powered off again without harm', async () => {
 	const fence = openTestFence();
-	assert.deepEqual(await fence.off('n1'), { ok: true });
+	assert.deepEqual(await fence.powerOff('n1'), { ok: true });
 	assert.equal(bmc.power(), 'off');
-	assert.deepEqual(await fence.status('n1'), { kind: 'off' });
-	assert.deepEqual(await fence.off('n1'), { ok: true });
+	assert.deepEqual(await fence.readPower('n1'), { kind: 'off' });
+	assert.deepEqual(await fence.powerOff('n1'), { ok: true });
 	assert.equal(bmc.powerOffCount(), 1);
 	bmc.setPower('on');
-	assert.deepEqual(await fence.status('n1'), { kind: 'on' });
+	assert.deepEqual(await fence.readPower('n1'), { kind: 'on' });
 });
 
 test('a wrong password is an error even if the host is off, and the error does not contain it (I7)', async () => {
 	bmc.setPower('off');
-	const fence = openTestFence({ ...bmc.options, password: `${password}x` });
+	const fence = openTestFence({ ...bmc.options, password: `${bmcPassword}x` });
 	const error = 'fence_ipmilan exited with 1';
-	assert.deepEqual(await fence.status('n1'), { kind: 'error', error });
-	assert.deepEqual(await fence.off('n1'), { ok: false, error: `off: ${error}` });
+	assert.deepEqual(await fence.readPower('n1'), { kind: 'error', error });
+	assert.deepEqual(await fence.powerOff('n1'), { ok: false, error: `off: ${error}` });
 	bmc.setPower('on');
 });
 
 test('a BMC that cannot be reached is an error', async () => {
-	const result = await openTestFence(optionsFor(await freePort())).status('n1');
+	const result = await openTestFence(fenceOptionsFor(await findFreeUdpPort())).readPower('n1');
 	assert.deepEqual(result, { kind: 'error', error: 'fence_ipmilan exited with 1' });
-	const timedOut = await openTestFence(optionsFor(await freePort()), 3000).status('n1');
+	const timedOut = await openTestFence(fenceOptionsFor(await findFreeUdpPort()), 3000).readPower(
+		'n1',
+	);
 	assert.deepEqual(timedOut, { kind: 'error', error: 'fence_ipmilan did not end within 3 s' });
 });
 
 test('a request to a hanging BMC times out, and a later one succeeds', async () => {
 	bmc.pause();
-	const result = await openTestFence(bmc.options, 3000).off('n1');
+	const result = await openTestFence(bmc.options, 3000).powerOff('n1');
 	assert.deepEqual(result, { ok: false, error: 'off: fence_ipmilan did not end within 3 s' });
 	bmc.resume();
-	assert.deepEqual(await openTestFence().status('n1'), { kind: 'on' });
+	assert.deepEqual(await openTestFence().readPower('n1'), { kind: 'on' });
 });
 
 test('a power-off that has no effect is an error, and the host reads as on', async () => {
-	bmc.setStuck(true);
-	const off = await openTestFence(bmc.options, 10_000).off('n1');
+	bmc.setIgnoresPowerCommands(true);
+	const off = await openTestFence(bmc.options, 10_000).powerOff('n1');
 	assert.deepEqual(off, { ok: false, error: 'off: fence_ipmilan did not end within 10 s' });
-	assert.deepEqual(await openTestFence().status('n1'), { kind: 'on' });
-	bmc.setStuck(false);
+	assert.deepEqual(await openTestFence().readPower('n1'), { kind: 'on' });
+	bmc.setIgnoresPowerCommands(false);
 });

@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import {
 	type InstalledCloud,
@@ -22,7 +22,7 @@ import {
 	stoppedPostTimes,
 } from '../fixtures/clusters/notifications.ts';
 import { codesIn } from '../fixtures/findings.ts';
-import { type Bmc, password, startBmc, writeFencing } from '../harness/fence/bmc.ts';
+import { type Bmc, bmcPassword, startBmc, writeFencingFile } from '../harness/fence/bmc.ts';
 
 const hosts = ['compute-1', 'compute-2', 'compute-3', 'compute-4'] as const;
 const [normalHost, wrongPasswordHost, switchedOnHost, stuckOnHost] = hosts;
@@ -36,9 +36,9 @@ const bmcOf = (host: string): Bmc => bmcs.get(host) ?? assert.fail(host);
 before(async () => {
 	for (const host of hosts) bmcs.set(host, await startBmc());
 	const options = Object.fromEntries([...bmcs].map(([host, bmc]) => [host, bmc.options]));
-	writeFencing(fencingFile, {
+	writeFencingFile(fencingFile, {
 		...options,
-		[wrongPasswordHost]: { ...options[wrongPasswordHost], password: `not ${password}` },
+		[wrongPasswordHost]: { ...options[wrongPasswordHost], password: `not ${bmcPassword}` },
 	});
 	cloud = await startInstalledCloud(
 		{ computes: hosts },
@@ -62,8 +62,8 @@ test('checks/fencing detects a BMC that cannot be read, and one that belongs to 
 	bmcOf(switchedOnHost).setPower('on');
 	assert.equal(exitCode, 2, all);
 	assert.deepEqual(codesIn(stdout), ['bmc-unreadable', 'bmc-foreign']);
-	assert.match(stdout, linePattern('bmc-unreadable', 2, wrongPasswordHost));
-	assert.match(stdout, linePattern('bmc-foreign', 2, switchedOnHost));
+	assert.match(stdout, findingLinePattern('bmc-unreadable', 2, wrongPasswordHost));
+	assert.match(stdout, findingLinePattern('bmc-foreign', 2, switchedOnHost));
 });
 
 test('a dead host is powered off, proven off, and reported once (I2)', async () => {
@@ -81,14 +81,14 @@ test('a dead host is powered off, proven off, and reported once (I2)', async () 
 });
 
 test('with a wrong password, or a host that stays on, no host is reported and the check says why', async () => {
-	bmcOf(stuckOnHost).setStuck(true);
+	bmcOf(stuckOnHost).setIgnoresPowerCommands(true);
 	await Promise.all([cloud.host(wrongPasswordHost).kill(), cloud.host(stuckOnHost).kill()]);
 	const [controller = assert.fail()] = cloud.controllers;
 	await cloud.untilCheckMatches(
 		controller,
-		linePattern('not-reported-yet', 2, wrongPasswordHost),
-		linePattern('not-reported-yet', 2, 'exited with 1'),
-		linePattern('not-reported-yet', 2, stuckOnHost),
+		findingLinePattern('not-reported-yet', 2, wrongPasswordHost),
+		findingLinePattern('not-reported-yet', 2, 'exited with 1'),
+		findingLinePattern('not-reported-yet', 2, stuckOnHost),
 	);
 	assert.deepEqual(
 		[bmcOf(wrongPasswordHost).power(), bmcOf(wrongPasswordHost).powerOffCount()],
@@ -96,7 +96,7 @@ test('with a wrong password, or a host that stays on, no host is reported and th
 	);
 	for (const host of [wrongPasswordHost, stuckOnHost])
 		assert.deepEqual(stoppedPostTimes(cloud.masakari, host), [], host);
-	bmcOf(stuckOnHost).setStuck(false);
+	bmcOf(stuckOnHost).setIgnoresPowerCommands(false);
 	const incident = await cloud.until(
 		`${stuckOnHost} reported in the end`,
 		notifiedIncident(stuckOnHost),
@@ -138,5 +138,5 @@ test('no value of a fence agent option is in KV (I7)', async () => {
 	const entries = (await response.json()) as { Value: string | null }[];
 	const values = entries.map(({ Value }) => Buffer.from(Value ?? '', 'base64').toString());
 	assert.ok(values.length > 0, 'KV is not empty');
-	assert.ok(!values.some((value) => value.includes(password)), 'a password is in KV');
+	assert.ok(!values.some((value) => value.includes(bmcPassword)), 'a password is in KV');
 });

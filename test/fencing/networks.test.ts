@@ -10,9 +10,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import type { HostState } from '../../handlers/lib/model/kv.ts';
-import { heldFor } from '../fixtures/clusters/holds.ts';
-import { type Bmc, startBmc, writeFencing } from '../harness/fence/bmc.ts';
-import { type PartitionCloud, startPartition } from '../partition/partition.ts';
+import { heldWithFailureOlderThan } from '../fixtures/clusters/holds.ts';
+import { type Bmc, startBmc, writeFencingFile } from '../harness/fence/bmc.ts';
+import { type PartitionCloud, startPartitionCloud } from '../partition/partition.ts';
 
 const hosts = ['compute-1', 'compute-2', 'compute-3', 'compute-4'] as const;
 const unpowered = hosts.slice(0, 2);
@@ -23,9 +23,12 @@ let cloud: PartitionCloud;
 
 before(async () => {
 	const file = join(dir, 'fencing.yaml');
-	cloud = await startPartition({ computes: 8, gossip: 'default' }, { confirm: '15s' });
+	cloud = await startPartitionCloud({ computes: 8, gossip: 'default' }, { confirm: '15s' });
 	for (const host of hosts) bmcs.set(host, await startBmc(cloud.nets.bridgeAddress));
-	writeFencing(file, Object.fromEntries([...bmcs].map(([host, { options }]) => [host, options])));
+	writeFencingFile(
+		file,
+		Object.fromEntries([...bmcs].map(([host, { options }]) => [host, options])),
+	);
 	await cloud.configure({ fencing: { mode: 'off', file } });
 });
 after(async () => {
@@ -43,19 +46,21 @@ test('of four hosts that fail together, exactly the two without power are report
 	const hasPower = (power: string) => (state: HostState) => state.power?.says === power;
 	await cloud.until('all held for three minutes', (stored) => {
 		const areUnpoweredHeld = unpowered.every((host) =>
-			heldFor(180, host, 'together', hasPower('off'))(stored),
+			heldWithFailureOlderThan(180, host, 'together', hasPower('off'))(stored),
 		);
 		return (
 			areUnpoweredHeld &&
-			unreachable.every((host) => heldFor(180, host, 'together', hasPower('on'))(stored))
+			unreachable.every((host) =>
+				heldWithFailureOlderThan(180, host, 'together', hasPower('on'))(stored),
+			)
 		);
 	});
 	cloud.assertNoneReported();
-	for (const host of unpowered) await cloud.assertRecovered(host);
-	cloud.assertReported(...unpowered);
+	for (const host of unpowered) await cloud.untilReportedOnce(host);
+	cloud.assertReportedExactly(...unpowered);
 	for (const [host, bmc] of bmcs)
 		assert.equal(bmc.powerOffCount(), 0, `${host} must not get a power-off`);
 	for (const host of unreachable) await cloud.nets.reconnect(host);
 	for (const host of unreachable) await cloud.untilListed(host, 'up');
-	cloud.assertReported(...unpowered);
+	cloud.assertReportedExactly(...unpowered);
 });

@@ -8,7 +8,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 
 /** The environment variable that marks every process of a cloud: its agents and their children. */
-export const CLOUD_MARK = 'HOSTMONITOR_CLOUD';
+export const CLOUD_MARK_VARIABLE = 'HOSTMONITOR_CLOUD';
 
 const cleanups = new Set<() => void>();
 let hasExitHandlers = false;
@@ -60,7 +60,7 @@ function readPids(): number[] {
 function isMarked(pid: number, mark: string): boolean {
 	try {
 		const environment = readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0');
-		return environment.includes(`${CLOUD_MARK}=${mark}`);
+		return environment.includes(`${CLOUD_MARK_VARIABLE}=${mark}`);
 	} catch {
 		return false;
 	}

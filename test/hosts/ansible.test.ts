@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
 import { type Hosts, sshKey, startHosts } from './hosts.ts';
@@ -301,7 +301,7 @@ test('--check shows the effect of a changed variable: only the agents that use i
 
 test('a host that was shut down and removed from the inventory is forgotten', async () => {
 	await hosts.sh(addedHost, 'systemctl --no-block poweroff');
-	const leftLine = linePattern('held-by-leaving', undefined, addedHost);
+	const leftLine = findingLinePattern('held-by-leaving', undefined, addedHost);
 	const hasLeft = async () => leftLine.test(await hosts.sh('h1', 'hostmonitor status'));
 	await eventually(hasLeft, { timeoutMs: 60_000, everyMs: 1000, what: 'the host to have left' });
 	writeInventory('1.0.0');

@@ -10,7 +10,7 @@ import { randomUUID } from 'node:crypto';
 import { createServer, type IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { catalogOf } from '../fixtures/servers/keystone.ts';
-import { faultAnswer } from '../harness/masakari/answers.ts';
+import { apiErrorAnswer } from '../harness/masakari/answers.ts';
 import { startMasakariApi } from '../harness/masakari/api.ts';
 
 const [address = '', password = '', ...hosts] = process.argv.slice(2);
@@ -29,7 +29,7 @@ const masakari = await startMasakariApi({
 	hosts: [],
 	authenticate: ({ headers }) => {
 		const user = tokens.get(headers['x-auth-token']);
-		if (user === undefined) return faultAnswer(401, 'The request requires authentication.');
+		if (user === undefined) return apiErrorAnswer(401, 'The request requires authentication.');
 		const forbidden = ['segments:index', 'notifications:index', 'notifications:create'];
 		return { project: '', forbidden: roles.get(user) === 'admin' ? [] : forbidden };
 	},

@@ -132,18 +132,18 @@ for (const [index, suite] of (['bookworm', 'trixie'] as const).entries()) {
 
 			await hosts.powerOff('h2');
 			const hasRecoveryFinished = async () =>
-				(await journal()).includes(journalTexts.recovery('finished'));
+				(await journal()).includes(journalTexts.recoveryStatus('finished'));
 			await eventually(hasRecoveryFinished, { timeoutMs: 120_000, what: 'the end of a recovery' });
 			const lines = (await journal())
 				.replaceAll(/[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/g, 'UUID')
 				.split('\n');
 			// The status `running` is logged only if a cycle happens to see it.
 			assert.deepEqual(
-				lines.filter((line) => !line.startsWith(journalTexts.recovery('running'))),
+				lines.filter((line) => !line.startsWith(journalTexts.recoveryStatus('running'))),
 				[
 					`${changeText({ level: 'warn', kind: 'dead', host: 'h2', networks: ['management'] })} host=h2`,
 					`${journalTexts.attempted('h2', 1, 'accepted')} host=h2 notification=UUID request=req-UUID`,
-					`${journalTexts.recovery('finished')} host=h2 notification=UUID`,
+					`${journalTexts.recoveryStatus('finished')} host=h2 notification=UUID`,
 				],
 			);
 		});

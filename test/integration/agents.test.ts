@@ -51,7 +51,9 @@ test('an agent exits with 0 only if it left gracefully, and its unit restarts it
 			await end(agent);
 			assert.equal(agent.exitCode, exitCode, network);
 			const member = new RegExp(`^compute-1 +\\S+ +${status} `, 'm');
-			await eventually(async () => member.test(await controller.agent(network).consul('members')));
+			await eventually(async () =>
+				member.test(await controller.agent(network).runConsul('members')),
+			);
 		}),
 	);
 });

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { passingTexts } from '../../handlers/lib/report/check-output.ts';
-import { passingText } from '../fixtures/findings.ts';
+import { healthyPipelineText } from '../fixtures/findings.ts';
 import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
 import { openSharedCloud, readKey, type SharedCloud } from './shared-cloud.ts';
 
@@ -26,7 +26,7 @@ describe('checks', () => {
 	};
 
 	test('pass with one line that says how much they monitor', async () => {
-		assert.deepEqual(await runCheck('pipeline'), { exitCode: 0, text: passingText(2) });
+		assert.deepEqual(await runCheck('pipeline'), { exitCode: 0, text: healthyPipelineText(2) });
 		assert.deepEqual(await runCheck('masakari'), {
 			exitCode: 0,
 			text: passingTexts.masakari(2, 1, true),
@@ -49,7 +49,7 @@ describe('checks', () => {
 		const before = await Promise.all(keys.map((key) => readKey(shared, key)));
 		const { exitCode, text } = await runCheck('pipeline');
 		assert.equal(exitCode, 2, text);
-		for (const key of keys) assert.match(text, linePattern('key-unreadable', 2, key));
+		for (const key of keys) assert.match(text, findingLinePattern('key-unreadable', 2, key));
 		assert.deepEqual(await Promise.all(keys.map((key) => readKey(shared, key))), before);
 		await shared.kv.clear();
 	});
@@ -61,7 +61,7 @@ describe('checks', () => {
 		agent.pause();
 		const { exitCode, text } = await runCheck('pipeline').finally(agent.resume);
 		assert.equal(exitCode, 2, text);
-		assert.match(text, linePattern('network-unreadable', 2, 'storage'));
+		assert.match(text, findingLinePattern('network-unreadable', 2, 'storage'));
 		assert.match(text, / within \d+ ms/);
 		assert.deepEqual(await readKey(shared, 'networks/storage'), before);
 	});
@@ -70,6 +70,6 @@ describe('checks', () => {
 		shared.hub.pause();
 		const { exitCode, text } = await runCheck('pipeline').finally(shared.hub.resume);
 		assert.equal(exitCode, 2, text);
-		assert.match(text, linePattern('hub-silent', 2));
+		assert.match(text, findingLinePattern('hub-silent', 2));
 	});
 });

@@ -35,7 +35,7 @@ describe('executables', { concurrency: 3 }, () => {
 		runBundle(handler, [...handlers[handler], '--config', file], stdin);
 
 	test('handlers accept the output of a real watch, and `null`', async () => {
-		const watch = (...args: string[]) => shared.hub.consul('watch', ...args);
+		const watch = (...args: string[]) => shared.hub.runConsul('watch', ...args);
 		const passing = await watch('-type=checks', '-state=passing');
 		assert.match(passing, /"serfHealth"/);
 		expectOneLogLine(await runHandler('handlers/snapshot-network', config, passing), 0);

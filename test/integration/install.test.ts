@@ -10,7 +10,7 @@ import { dirname, join, resolve } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { execa } from 'execa';
 import { readObservationTime } from '../../handlers/lib/io/clock.ts';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { reasons } from '../../handlers/lib/messages/reasons.ts';
 import { type BundleResult, expectOneLogLine, runBundle } from '../fixtures/bundle.ts';
 import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
@@ -92,7 +92,7 @@ describe('an installation by hostmonitor render', () => {
 				([, id = '', description = '']) => [description, id],
 			);
 		const [[, root = ''] = []] = parseSecrets(
-			await eventually(() => agent.consul('acl', 'bootstrap')),
+			await eventually(() => agent.runConsul('acl', 'bootstrap')),
 		);
 		const env = {
 			PATH: `${dirname(consulBinary())}:/usr/bin:/bin`,
@@ -255,7 +255,7 @@ describe('an installation by hostmonitor render', () => {
 	const configWithRules = async (name: string, rules: readonly string[]) => {
 		const agent = agentOf('storage');
 		const tokenArg = `-token=${tokenOf('storage', 'root')}`;
-		await agent.consul(
+		await agent.runConsul(
 			'acl',
 			'policy',
 			'create',
@@ -265,7 +265,7 @@ describe('an installation by hostmonitor render', () => {
 			'-rules',
 			rules.join('\n'),
 		);
-		const created = await agent.consul('acl', 'token', 'create', tokenArg, '-policy-name', name);
+		const created = await agent.runConsul('acl', 'token', 'create', tokenArg, '-policy-name', name);
 		const secret = /SecretID: +(\S+)/.exec(created)?.[1] ?? assert.fail(created);
 		return configure(`${name}.yaml`, {
 			...writeTokenFiles(),
@@ -282,7 +282,7 @@ describe('an installation by hostmonitor render', () => {
 		]);
 		const { exitCode, stdout } = await run('checks/pipeline', config);
 		assert.equal(exitCode, 2, stdout);
-		assert.match(stdout, linePattern('network-unreadable', 2, 'storage'));
+		assert.match(stdout, findingLinePattern('network-unreadable', 2, 'storage'));
 		assert.match(stdout, literalPattern(reasons.trimmedByAcl));
 	});
 

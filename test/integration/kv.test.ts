@@ -238,7 +238,7 @@ describe("the simulator's KV", () => {
 	test('restores a snapshot as a real agent does: keys, indexes and held locks', async () => {
 		const model = createVirtualKv(() => {});
 		await assertRestores(model, async () => {
-			const restore = model.save();
+			const restore = model.takeSnapshot();
 			return async () => restore();
 		});
 		const url = `${httpAddr}/v1/snapshot`;

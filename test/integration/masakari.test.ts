@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { type MasakariApi, startMasakariApi } from '../harness/masakari/api.ts';
 import { isPermissionCheck } from '../harness/masakari/faults.ts';
 import type { Caller } from '../harness/masakari/server.ts';
@@ -24,7 +24,7 @@ before(async () => {
 });
 after(() => api?.close());
 
-const clockUnknownLine = linePattern('clock-unknown', 1);
+const clockUnknownLine = findingLinePattern('clock-unknown', 1);
 
 /** Runs the check with this `mode` setting. */
 async function runCheck(mode = 'act') {
@@ -57,7 +57,7 @@ test('a user who may read but not notify is critical before any host dies, excep
 	caller = { project: 'service', forbidden: ['notifications:create'] };
 	const { exitCode, stdout } = await runCheck();
 	assert.equal(exitCode, 2);
-	assert.match(stdout, linePattern('masakari-refuses', 2, 'openstack role add'));
+	assert.match(stdout, findingLinePattern('masakari-refuses', 2, 'openstack role add'));
 	const callsBefore = api.calls.length;
 	assert.equal((await runCheck('observe')).exitCode, 1);
 	assert.equal(api.calls.slice(callsBefore).filter(isPermissionCheck).length, 0);

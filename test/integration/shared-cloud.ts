@@ -7,7 +7,7 @@ import { after } from 'node:test';
 import { type BundleResult, runBundle } from '../fixtures/bundle.ts';
 import { type HubKv, openHubKv } from '../fixtures/clusters/hub-kv.ts';
 import type { Agent } from '../harness/consul/agent.ts';
-import { consulUntil, type NodeCheck } from '../harness/consul/api.ts';
+import { type NodeCheck, untilConsulResponse } from '../harness/consul/api.ts';
 import { type Cloud, type Host, startCloud } from '../harness/consul/cloud.ts';
 
 /** A Masakari address on which nothing listens, for tests that need no Masakari. */
@@ -64,7 +64,7 @@ async function start(): Promise<SharedCloud> {
 	let fileCount = 0;
 	const writeConfig: SharedCloud['writeConfig'] = (settings) => {
 		const file = join(controller.dir, `config-${++fileCount}.yaml`);
-		renameSync(controller.configure({ masakari: unreachableMasakari, ...settings }), file);
+		renameSync(controller.writeConfig({ masakari: unreachableMasakari, ...settings }), file);
 		return file;
 	};
 	const defaultConfig = writeConfig();
@@ -79,7 +79,9 @@ async function start(): Promise<SharedCloud> {
 		untilChecks: async (network, host, matches) => {
 			const path = `/v1/health/node/${host}?consistent`;
 			const { http } = controller.agent(network);
-			await consulUntil(http, path, (body) => matches(body as NodeCheck[]), { timeoutMs: 60_000 });
+			await untilConsulResponse(http, path, (body) => matches(body as NodeCheck[]), {
+				timeoutMs: 60_000,
+			});
 		},
 	};
 }

@@ -14,7 +14,7 @@ describe('snapshot-network', () => {
 		shared = await openSharedCloud();
 	});
 
-	after(() => agentOf('compute-1').consul('maint', '-disable'));
+	after(() => agentOf('compute-1').runConsul('maint', '-disable'));
 
 	const args = ['--network', 'storage'];
 	const agentOf = (host: string) => shared.cloud.host(host).agent('storage');
@@ -47,7 +47,7 @@ describe('snapshot-network', () => {
 	});
 
 	test('keeps a host in maintenance if it dies during `consul maint` (I4)', async () => {
-		await agentOf('compute-1').consul('maint', '-enable');
+		await agentOf('compute-1').runConsul('maint', '-enable');
 		await shared.untilChecks('storage', 'compute-1', (checks) => checks.length > 1);
 		await agentOf('compute-1').kill();
 		await shared.untilChecks('storage', 'compute-1', hasSerfHealth('critical'));
@@ -57,11 +57,11 @@ describe('snapshot-network', () => {
 
 	test('lists a dead host that was forced to leave as left, even when gossip has forgotten it (I4)', async () => {
 		const server = shared.controller.agent('storage');
-		await server.consul('force-leave', 'compute-1');
+		await server.runConsul('force-leave', 'compute-1');
 		await shared.untilChecks('storage', 'compute-1', hasSerfHealth());
 		assert.deepEqual(await takeSnapshot(), { up: 'compute-2', left: 'compute-1' });
-		await server.consul('force-leave', '-prune', 'compute-1');
-		await eventually(async () => !(await server.consul('members')).includes('compute-1'));
+		await server.runConsul('force-leave', '-prune', 'compute-1');
+		await eventually(async () => !(await server.runConsul('members')).includes('compute-1'));
 		assert.deepEqual(await takeSnapshot(), { up: 'compute-2', left: 'compute-1' });
 	});
 

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
 import { type Hosts, sshKey, startHosts } from '../hosts/hosts.ts';
@@ -198,7 +198,7 @@ const readCertificate = async (name: string) =>
 	new X509Certificate(await hosts.sh(compute, `cat /etc/consul.d/storage/${name}.pem`));
 
 test('the check names a CA that expires soon, and no new certificate outlives the CA', async () => {
-	assert.match(await runPipelineCheck(), linePattern('ca-ends', undefined, 'storage'));
+	assert.match(await runPipelineCheck(), findingLinePattern('ca-ends', undefined, 'storage'));
 	const [ca, first] = [await readCertificate('ca'), await readCertificate('agent')];
 	await rotate('certificates');
 	await install(compute);
@@ -218,7 +218,7 @@ test('a CA is replaced in three steps, and a step is refused until the previous 
 	await rotate('ca');
 	await installOn(allHosts);
 	assert.ok(!(await sh('cat /etc/consul.d/storage/ca.pem')).includes(old.toString().trim()));
-	assert.doesNotMatch(await runPipelineCheck(), linePattern('ca-ends'));
+	assert.doesNotMatch(await runPipelineCheck(), findingLinePattern('ca-ends'));
 });
 
 test('gossip keys and tokens are replaced, and an agent that was stopped meanwhile rejoins', async () => {

@@ -1,6 +1,6 @@
 /** Forwards the effects of one simulated process to the model's invariant checker. */
 
-import { decideAnswer } from '../../handlers/lib/decide/recovery/notification.ts';
+import { classifyPostResult } from '../../handlers/lib/decide/recovery/notification.ts';
 import type { Machine, Observer } from '../../scripts/lib/simulator/context.ts';
 import type { Timeline } from '../../scripts/lib/simulator/timeline.ts';
 import type { Actor, InvariantChecker } from './invariant-checker.ts';
@@ -76,7 +76,7 @@ export function createObserver(machine: Machine, listeners: Listeners): Observer
 			const request = invariants.onPost(actor, body);
 			log(`${machine.name} posts ${JSON.stringify(body.notification)}`);
 			return (postResult) => {
-				request.isRefused = ['refused', 'conflict'].includes(decideAnswer(postResult).kind);
+				request.isRefused = ['refused', 'conflict'].includes(classifyPostResult(postResult).kind);
 			};
 		},
 	};

@@ -11,9 +11,9 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import type { Plan } from '../../handlers/lib/decide/plan.ts';
 import { holdsOn } from '../../handlers/lib/decide/plan.ts';
-import { isUnresolved, nextLookUpAt } from '../../handlers/lib/decide/recovery/attempts.ts';
+import { isAttemptUnresolved, nextLookUpAt } from '../../handlers/lib/decide/recovery/attempts.ts';
 import type { Stored } from '../../handlers/lib/model/world.ts';
-import { decideFindings } from '../../handlers/lib/report/pipeline-check.ts';
+import { decidePipelineFindings } from '../../handlers/lib/report/pipeline-check.ts';
 import { parseStored } from '../../handlers/lib/schema/kv/stored.ts';
 import { defaultEpochMs } from '../../scripts/lib/simulator/timeline.ts';
 import type { VirtualRow } from '../../scripts/lib/simulator/virtual-masakari.ts';
@@ -140,7 +140,7 @@ class ScheduleRun {
 	/** Whether no POST or look-up is pending, so that it is known what Masakari has accepted. */
 	#hasNoPendingRequest(host: string): boolean {
 		const incident = this.#stored.incidents[host]?.value;
-		return !incident || !isUnresolved(incident) || nextLookUpAt(incident) === null;
+		return !incident || !isAttemptUnresolved(incident) || nextLookUpAt(incident) === null;
 	}
 
 	/** Runs the simulation to `from`, and then until the condition holds or the timeout is over. */
@@ -158,7 +158,7 @@ class ScheduleRun {
 		// An intended hold only warns.
 		const isIntended =
 			held.includes('maintenance') && this.#simulation.truth.hasVanishedInConsulMaint(host);
-		return decideFindings(plan).some(({ code, level, why, fix, host: findingHost }) => {
+		return decidePipelineFindings(plan).some(({ code, level, why, fix, host: findingHost }) => {
 			// These findings have no command: an agent is restarted, and a network repaired, by hand.
 			const needsManualRepair =
 				code === 'agent-dead' || ('holds' in why && why.holds.some(({ gate }) => gate === 'alive'));

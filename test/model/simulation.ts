@@ -3,7 +3,7 @@
  * controllers, and what operators do, regardless of how the controllers react.
  */
 
-import { forgetHost } from '../../handlers/lib/decide/network/snapshot.ts';
+import { withoutHost } from '../../handlers/lib/decide/network/snapshot.ts';
 import type { Incident } from '../../handlers/lib/model/incident.ts';
 import type { Snapshot } from '../../handlers/lib/model/kv.ts';
 import { defaultMatrix } from '../../handlers/lib/model/matrix.ts';
@@ -148,7 +148,7 @@ export function simulateForgetCommand(cloud: Cloud, host: string): void {
 		forgotten: cloud.newOverride(),
 	}));
 	for (const network of networks) {
-		change<Snapshot>(`networks/${network}`, (snapshot) => forgetHost(snapshot, host));
+		change<Snapshot>(`networks/${network}`, (snapshot) => withoutHost(snapshot, host));
 	}
 	for (const key of [`maintenance/${host}`, `recover/${host}`]) {
 		kv.deleteCas(key, kv.read(key)?.ModifyIndex ?? 0);
@@ -233,7 +233,7 @@ function scheduleRestore({ time, cloud, invariants, countCoverage }: Simulation)
 	const savedAt = time.between(5, 50);
 	const restoredAt = savedAt + time.between(1, 50);
 	time.at(savedAt, () => {
-		const restore = cloud.kv.save();
+		const restore = cloud.kv.takeSnapshot();
 		const savedKv = invariants.readKv();
 		time.at(restoredAt, () => {
 			if (cloud.masakari.rows.length > 0) countCoverage('restores after a row was made');

@@ -224,7 +224,7 @@ const agentFaults: readonly Fault[] = [
 		name: "the hub's leader killed",
 		kind: 'agents',
 		durationRangeMs: briefRangeMs,
-		inject: async ({ cloud }) => stopAgents([(await cloud.leader()).agent(cloud.hub)], 'kill'),
+		inject: async ({ cloud }) => stopAgents([(await cloud.untilLeader()).agent(cloud.hub)], 'kill'),
 	},
 	{
 		name: 'agent stopped',
@@ -316,8 +316,8 @@ const recordFaults: readonly Fault[] = [
 		inject: async ({ cloud, allNotified }) => {
 			const file = join(cloud.dir, 'hub.snapshot');
 			const run = async (verb: 'save' | 'restore') => {
-				const agent = (await cloud.leader()).agent(cloud.hub);
-				return await agent.consul('snapshot', verb, file);
+				const agent = (await cloud.untilLeader()).agent(cloud.hub);
+				return await agent.runConsul('snapshot', verb, file);
 			};
 			const waitOptions = { timeoutMs: waitTimeoutMs, what: 'a snapshot of the hub' };
 			await eventually(() => run('save'), waitOptions);

@@ -2,7 +2,7 @@
 
 import { type InstalledCloud, waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
 import { isStopped } from '../fixtures/clusters/notifications.ts';
-import { faultAnswer } from '../harness/masakari/answers.ts';
+import { apiErrorAnswer } from '../harness/masakari/answers.ts';
 import type { FaultAction, FaultPoint } from '../harness/masakari/faults.ts';
 import { briefRangeMs, healAtOnceRangeMs, signalProcesses } from './controller-faults.ts';
 import type { Fault, FaultTarget, Heal } from './rounds.ts';
@@ -10,7 +10,7 @@ import type { Fault, FaultTarget, Heal } from './rounds.ts';
 const htmlHeaders = { 'content-type': 'text/html' };
 const errorPage = '<html><head><title>Sorry</title></head></html>';
 const conflict = (rest: string) =>
-	faultAnswer(409, `Notification received from host compute-1 of type ${rest}`);
+	apiErrorAnswer(409, `Notification received from host compute-1 of type ${rest}`);
 
 interface BadResponse {
 	readonly name: string;
@@ -24,7 +24,7 @@ interface BadResponse {
 const badResponses: readonly BadResponse[] = [
 	{ name: 'row stored, connection reset', at: 'after', act: 'reset' },
 	{ name: 'row stored, connection closed', at: 'after', act: 'close' },
-	{ name: 'row stored, 500', at: 'after', act: faultAnswer(500, 'Unexpected API Error.') },
+	{ name: 'row stored, 500', at: 'after', act: apiErrorAnswer(500, 'Unexpected API Error.') },
 	{
 		name: 'row stored, 504',
 		at: 'after',
@@ -33,7 +33,7 @@ const badResponses: readonly BadResponse[] = [
 	{ name: 'row stored, 202 cut', at: 'after', act: { status: 202, body: '{"notif', cut: true } },
 	{ name: '503', at: 'before', act: { status: 503, headers: htmlHeaders, body: errorPage } },
 	{ name: '429', at: 'before', act: { status: 429, headers: { 'retry-after': '3' }, body: '' } },
-	{ name: '401', at: 'before', act: faultAnswer(401, 'not you') },
+	{ name: '401', at: 'before', act: apiErrorAnswer(401, 'not you') },
 	{
 		name: '409 duplicate without a row',
 		at: 'before',
@@ -46,12 +46,12 @@ const badResponses: readonly BadResponse[] = [
 	},
 	{ name: 'unread, connection reset', at: 'arrival', act: 'reset', slow: true },
 	{ name: 'read, connection reset', at: 'before', act: 'reset', slow: true, mandatory: true },
-	{ name: 'no row stored, 500', at: 'before', act: faultAnswer(500, 'No.'), slow: true },
+	{ name: 'no row stored, 500', at: 'before', act: apiErrorAnswer(500, 'No.'), slow: true },
 ];
 
 /** Leaves a POST without a response, and then kills the processes of all controllers. */
 async function killSender({ cloud }: FaultTarget, at: 'arrival' | 'after'): Promise<Heal> {
-	const fault = cloud.masakari.fault({
+	const fault = cloud.masakari.injectFault({
 		at,
 		act: 'hang',
 		...(at === 'after' && { when: isStopped }),
@@ -72,7 +72,11 @@ const responseFaults: readonly Fault[] = [
 			awaitsTrigger: true,
 			inject: async ({ cloud: { masakari } }) => {
 				// At `arrival` the body has not been read, so it cannot be matched.
-				const fault = masakari.fault({ at, act, ...(at !== 'arrival' && { when: isStopped }) });
+				const fault = masakari.injectFault({
+					at,
+					act,
+					...(at !== 'arrival' && { when: isStopped }),
+				});
 				await masakari.waitFor(() => fault.affected.length > 0, waitTimeoutMs);
 				return fault.clear;
 			},
@@ -103,7 +107,7 @@ const responseFaults: readonly Fault[] = [
 		needsReport: true,
 		awaitsTrigger: true,
 		inject: async ({ cloud: { masakari } }) => {
-			const fault = masakari.fault({ at: 'before', act: 'hang', when: isStopped });
+			const fault = masakari.injectFault({ at: 'before', act: 'hang', when: isStopped });
 			await masakari.waitFor(() => fault.affected.some(({ gone }) => gone), waitTimeoutMs);
 			return fault.release;
 		},
@@ -117,7 +121,7 @@ async function refuseConnections({ masakari }: InstalledCloud): Promise<Heal> {
 
 async function hangRequests({ masakari }: InstalledCloud): Promise<Heal> {
 	const faults = ['GET', 'POST'].map((method) =>
-		masakari.fault({ at: 'arrival', act: 'hang', method, times: Infinity }),
+		masakari.injectFault({ at: 'arrival', act: 'hang', method, times: Infinity }),
 	);
 	return () => {
 		for (const fault of faults) fault.release();
@@ -166,7 +170,7 @@ const outageFaults: readonly Fault[] = [
 		durationRangeMs: briefRangeMs,
 		inject: async ({ cloud: { masakari } }) => {
 			const act = { status: 500, body: 'no' };
-			return masakari.fault({ at: 'before', act, method: 'GET', times: Infinity }).clear;
+			return masakari.injectFault({ at: 'before', act, method: 'GET', times: Infinity }).clear;
 		},
 	},
 	{
@@ -174,8 +178,8 @@ const outageFaults: readonly Fault[] = [
 		kind: 'outage',
 		durationRangeMs: briefRangeMs,
 		inject: async ({ cloud: { masakari }, random }) => {
-			masakari.skewDate(random.pick([-20_000, 20_000]));
-			return () => masakari.skewDate(0);
+			masakari.skewDateHeader(random.pick([-20_000, 20_000]));
+			return () => masakari.skewDateHeader(0);
 		},
 	},
 	{

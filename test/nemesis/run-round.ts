@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isFailed } from '../../handlers/lib/decide/host/state.ts';
 import { alive, type Member } from '../../handlers/lib/decide/network/reading.ts';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { finalStatuses } from '../../handlers/lib/model/incident.ts';
 import type { Snapshot } from '../../handlers/lib/model/kv.ts';
 import type { Stored } from '../../handlers/lib/model/world.ts';
 import { runBundle } from '../fixtures/bundle.ts';
-import { heldBy, heldFor, runCli } from '../fixtures/clusters/holds.ts';
+import { heldBy, heldWithFailureOlderThan, runCli } from '../fixtures/clusters/holds.ts';
 import {
 	type InstalledCloud,
 	resetHistory,
@@ -134,7 +134,9 @@ async function assertStormHoldThenRecover(
 	if (correlated.length === 0) return;
 	// This is longer than `confirm`, and long enough for the check to become critical.
 	await cloud.until(`${correlated.join(', ')} held`, (stored) =>
-		correlated.every((host) => heldFor(3 * confirmSeconds, host, 'together')(stored)),
+		correlated.every((host) =>
+			heldWithFailureOlderThan(3 * confirmSeconds, host, 'together')(stored),
+		),
 	);
 	audit.assertReportedExactly([]);
 	const waitOptions = { timeoutMs: waitTimeoutMs, what: 'a critical line for each' };
@@ -145,7 +147,9 @@ async function assertStormHoldThenRecover(
 			runPipelineCheck(controller).catch(() => ''),
 		);
 		const text = (await Promise.all(outputs)).join('\n');
-		return correlated.every((host) => codes.some((code) => linePattern(code, 2, host).test(text)));
+		return correlated.every((host) =>
+			codes.some((code) => findingLinePattern(code, 2, host).test(text)),
+		);
 	}, waitOptions);
 	if (round.declaredDead.length === 0) return;
 	// `--yes` is needed because some of these hosts lost only their storage network.
@@ -216,7 +220,7 @@ async function rejoinUntilAlive(agent: Agent, server: Agent): Promise<void> {
 	const isAlive = async () => {
 		const members = (await consulGet(server.http, '/v1/agent/members')) as Member[];
 		const isUp = members.some(({ Name, Status }) => Name === agent.node && Status === alive);
-		if (!isUp) await agent.consul('join', server.address);
+		if (!isUp) await agent.runConsul('join', server.address);
 		return isUp;
 	};
 	const what = `${agent.node} to be a member of ${agent.network} for ${server.node}`;

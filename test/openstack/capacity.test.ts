@@ -8,7 +8,7 @@ import { readCapacity } from '../../handlers/lib/act/capacity.ts';
 import { forecastHost } from '../../handlers/lib/capacity/forecast.ts';
 import type { CapacityReport } from '../../handlers/lib/capacity/report.ts';
 import { loadConfig } from '../../handlers/lib/io/load-config.ts';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { finalStatuses } from '../../handlers/lib/model/incident.ts';
 import { runBundle } from '../fixtures/bundle.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -67,7 +67,7 @@ describe('the forecast on a nearly full cloud', () => {
 		const { openstack, cloud } = testbed;
 		// Nova 26 does not show which VMs are pinned to a zone. With `ask`, the same host failure also
 		// tests the disks gate.
-		await testbed.configure({ ...settings, room: { zones: 'pinned' }, vm_disks: 'ask' });
+		await testbed.installHostmonitor({ ...settings, room: { zones: 'pinned' }, vm_disks: 'ask' });
 		// The agent can run the check at any time, so the test uses a separate cache.
 		const dir = cloud.controllers[0]?.dir ?? '';
 		config = join(dir, 'room.yaml');
@@ -101,13 +101,13 @@ describe('the forecast on a nearly full cloud', () => {
 			'--reason',
 			'the cloud was full',
 		]);
-		await testbed.configure(settings);
+		await testbed.installHostmonitor(settings);
 	});
 
 	test('the check warns, and status, metrics, explain and maintenance say why', async () => {
 		const { exitCode, stdout } = await run('checks/room', []);
 		assert.equal(exitCode, 1, stdout);
-		assert.match(stdout, linePattern('no-room', 1, crowdedHost));
+		assert.match(stdout, findingLinePattern('no-room', 1, crowdedHost));
 		await untilOutputMatches(
 			['status'],
 			/^room: if crowded died now, [45] of its 9 VMs .* \(4 to 5\)/m,
@@ -198,18 +198,22 @@ describe('the forecast on a nearly full cloud', () => {
 		assert.equal(cloud.movesMarkedLast, process.env['MASAKARI'] === '22');
 		const { placements, at_least, at_most } = forecastHost(crowdedHost, cloud);
 		await testbed.kill(crowdedHost);
-		await testbed.untilAllChecksMatch(linePattern('held-by-disks', 2, crowdedHost), /disks of 9 /);
+		await testbed.untilAllChecksMatch(
+			findingLinePattern('held-by-disks', 2, crowdedHost),
+			/disks of 9 /,
+		);
 		await testbed.nova.untilService(crowdedHost, 'enabled', 'down');
 		assert.deepEqual(await testbed.readNotificationRows(crowdedHost), []);
 		await hostmonitor(['recover', crowdedHost, '--reason', 'beyond repair', '--yes']);
 		const hasEnded = (vm: Vm) => vm.status === 'ERROR' || isActiveElsewhere(crowdedHost)(vm);
-		for (const { vm } of placements) await testbed.nova.until(vm.id, 'moved or refused', hasEnded);
+		for (const { vm } of placements)
+			await testbed.nova.untilVm(vm.id, 'moved or refused', hasEnded);
 
 		const results = await Promise.all(
 			placements.map(async (placement) => ({
 				name: placement.vm.name,
 				predicted: placement.kind === 'refused' ? placement.why.kind : placement.kind,
-				hasMoved: isActiveElsewhere(crowdedHost)(await testbed.nova.vm(placement.vm.id)),
+				hasMoved: isActiveElsewhere(crowdedHost)(await testbed.nova.readVm(placement.vm.id)),
 			})),
 		);
 		const refused = results.filter(

@@ -18,7 +18,7 @@ import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
 import { send } from '../fixtures/servers/raw-request.ts';
 import type { Host } from '../harness/consul/cloud.ts';
 import { eventually } from '../harness/eventually.ts';
-import { agentlessHosts, idleHosts, type OpenStackTestbed, openTestbed } from './testbed.ts';
+import { hostsWithoutConsul, idleHosts, type OpenStackTestbed, openTestbed } from './testbed.ts';
 import { cacheTokenInMasakari } from './tokens.ts';
 
 const [keystoneDownHost, masakariDownHost, brokerDownHost, apiCrashHost] = idleHosts;
@@ -44,11 +44,19 @@ describe('the client of the real Masakari', () => {
 	): Promise<string> {
 		const config = await loadConfig(join(dir, 'hostmonitor.yaml'));
 		const { signal } = new AbortController();
-		const auth = openConfiguredAuthorize(config, { OS_CLIENT_CONFIG_FILE }, { signal, timeoutMs });
-		const masakari = openMasakari(config.masakari, { signal, auth, getTimeoutMs: timeoutMs });
+		const authorize = openConfiguredAuthorize(
+			config,
+			{ OS_CLIENT_CONFIG_FILE },
+			{ signal, timeoutMs },
+		);
+		const masakari = openMasakari(config.masakari, {
+			signal,
+			authorize,
+			getTimeoutMs: timeoutMs,
+		});
 		const facts = await masakari.readFacts(Date.now);
 		assert.ok(facts.ok, `${name}: ${facts.ok || facts.error}`);
-		assert.deepEqual(await masakari.mayNotify(Date.now), { ok: true }, name);
+		assert.deepEqual(await masakari.testNotifyPermission(Date.now), { ok: true }, name);
 		const tokenFile = readdirSync(join(dir, 'cache')).find((name) => name.startsWith('token-'));
 		const file = tokenFile ?? assert.fail('no token is cached');
 		return String(JSON.parse(readFileSync(join(dir, 'cache', file), 'utf8')).token);
@@ -78,7 +86,7 @@ describe('the client of the real Masakari', () => {
 
 	test('`hostmonitor protect` creates what is missing, once, and a credential that allows only our calls', async () => {
 		const { cloud, openstack } = testbed;
-		const [known = '', fresh = ''] = agentlessHosts.slice(-2);
+		const [known = '', fresh = ''] = hostsWithoutConsul.slice(-2);
 		await openstack.sql('masakari', `delete from hosts where name = '${fresh}'`);
 		const [first] = cloud.controllers;
 		const keys = join(cloud.dir, 'keys');

@@ -5,35 +5,39 @@
 
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
-import { passingPattern } from '../fixtures/findings.ts';
-import { computes } from '../harness/openstack/with-consul.ts';
+import { healthyPipelinePattern } from '../fixtures/findings.ts';
+import { computeHosts } from '../harness/openstack/with-consul.ts';
 import { isActiveElsewhere, type OpenStackTestbed, openTestbed } from './testbed.ts';
 
-const [failingHost, healthyHost] = computes;
+const [failingHost, healthyHost] = computeHosts;
 let testbed: OpenStackTestbed;
 let [vm, otherVm] = ['', ''];
 
 before(async () => {
 	testbed = await openTestbed();
 	[vm, otherVm] = await Promise.all([
-		testbed.nova.boot('vm', failingHost),
-		testbed.nova.boot('other', healthyHost),
+		testbed.nova.bootVm('vm', failingHost),
+		testbed.nova.bootVm('other', healthyHost),
 	]);
 });
 
 test('one notification evacuates the VMs of a dead host, and no other VM moves (I2)', async () => {
 	const { nova } = testbed;
 	await testbed.kill(failingHost);
-	await nova.until(vm, 'ACTIVE on another host', isActiveElsewhere(failingHost));
+	await nova.untilVm(vm, 'ACTIVE on another host', isActiveElsewhere(failingHost));
 	await testbed.untilRecoveryEnded(failingHost, 'finished');
 	await nova.untilService(failingHost, 'disabled', 'down');
-	assert.deepEqual(await nova.vm(otherVm), { id: otherVm, status: 'ACTIVE', host: healthyHost });
+	assert.deepEqual(await nova.readVm(otherVm), {
+		id: otherVm,
+		status: 'ACTIVE',
+		host: healthyHost,
+	});
 });
 
 test('when the host is back its VMs stay where they are, the incident closes, and Masakari accepts STARTED', async () => {
 	const { nova, openstack } = testbed;
 	await openstack.clearMaintenance(failingHost);
-	await nova.enable(failingHost);
+	await nova.enableService(failingHost);
 	await testbed.start(failingHost);
 	await testbed.until(`${failingHost} closed, STARTED accepted`, ({ history, incidents }) => {
 		const closed = Object.values(history).find(({ value }) => value.name === failingHost);
@@ -42,6 +46,6 @@ test('when the host is back its VMs stay where they are, the incident closes, an
 	const events = (await testbed.readNotificationRows(failingHost)).map(({ event }) => event);
 	assert.deepEqual(events, ['STOPPED', 'STARTED']);
 	await nova.untilService(failingHost, 'enabled', 'up');
-	await testbed.untilAllChecksMatch(passingPattern(8));
-	assert.ok(isActiveElsewhere(failingHost)(await nova.vm(vm)));
+	await testbed.untilAllChecksMatch(healthyPipelinePattern(8));
+	assert.ok(isActiveElsewhere(failingHost)(await nova.readVm(vm)));
 });

@@ -77,7 +77,7 @@ export async function fillCloud(
 			name,
 			host,
 			flavorRef,
-			imageRef: testbed.nova.image,
+			imageRef: testbed.nova.imageId,
 			networks: 'none',
 			availability_zone: 'east',
 		};
@@ -100,7 +100,7 @@ export async function fillCloud(
 	await boot('special', 32, { requiredTrait: trait });
 	for (const [i, ram] of competingVmsMb.entries()) await boot(`rival-${i}`, ram);
 	for (const id of ids) {
-		const { status } = await testbed.nova.until(id, 'built', (vm) => vm.status !== 'BUILD');
+		const { status } = await testbed.nova.untilVm(id, 'built', (vm) => vm.status !== 'BUILD');
 		if (status !== 'ACTIVE')
 			throw new Error(JSON.stringify(await rest('GET', `${novaUrl}/servers/${id}`)));
 	}

@@ -5,8 +5,8 @@ import { before, describe, test } from 'node:test';
 import { type Nova, openNova } from '../../handlers/lib/io/openstack/nova-client.ts';
 import { journalTexts } from '../../handlers/lib/report/journal.ts';
 import { runCli } from '../fixtures/clusters/holds.ts';
-import { computes } from '../harness/openstack/with-consul.ts';
-import { agentlessHosts, type OpenStackTestbed, openTestbed } from './testbed.ts';
+import { computeHosts } from '../harness/openstack/with-consul.ts';
+import { hostsWithoutConsul, type OpenStackTestbed, openTestbed } from './testbed.ts';
 
 describe('the client of the real Nova', () => {
 	let testbed: OpenStackTestbed;
@@ -14,8 +14,8 @@ describe('the client of the real Nova', () => {
 	const signal = new AbortController().signal;
 	const limits = { signal, timeoutMs: 60_000, connectTimeoutMs: 60_000, now: Date.now };
 	const openAs = async (user: string): Promise<Nova> => {
-		const { masakariUrl, novaUrl, token } = testbed.openstack;
-		const headers = { 'X-Auth-Token': await token(user, 'service') };
+		const { masakariUrl, novaUrl, issueToken } = testbed.openstack;
+		const headers = { 'X-Auth-Token': await issueToken(user, 'service') };
 		return openNova(async () => ({ endpoint: masakariUrl, nova: novaUrl, headers }), limits);
 	};
 	before(async () => {
@@ -29,7 +29,7 @@ describe('the client of the real Nova', () => {
 	}
 
 	test('a host is forced down, also twice, and comes back into service', async () => {
-		const [host = ''] = agentlessHosts;
+		const [host = ''] = hostsWithoutConsul;
 		const service = (await serviceOf(host)) ?? assert.fail('no compute service');
 		assert.deepEqual([service.isForcedDown, service.isUp], [false, false]);
 		for (let i = 0; i < 2; i++) {
@@ -54,7 +54,7 @@ describe('the client of the real Nova', () => {
 	});
 
 	test('it lists the VMs of a host, and those that were evacuated from it', async () => {
-		const [, , fenced] = computes;
+		const [, , fenced] = computeHosts;
 		const moved = await nova.readEvacuations(fenced);
 		const evacuations = moved.ok ? moved.value : assert.fail(moved.error);
 		assert.ok(evacuations.length > 0);
@@ -67,7 +67,7 @@ describe('the client of the real Nova', () => {
 	});
 
 	test('a host whose moved VMs are not cleaned up cannot return to service', async () => {
-		const [, , fenced] = computes;
+		const [, , fenced] = computeHosts;
 		const service = (await serviceOf(fenced)) ?? assert.fail('no compute service');
 		await nova.forceDown(service);
 		const refused = await nova.returnToService(service);
@@ -77,18 +77,21 @@ describe('the client of the real Nova', () => {
 
 	test('a recovered host that is back returns to service by one command, and gets a VM', async () => {
 		const { cloud, openstack } = testbed;
-		const [, , fenced] = computes;
+		const [, , fenced] = computeHosts;
 		await testbed.start(fenced);
 		await testbed.until(`${fenced} closed`, ({ incidents }) => incidents[fenced] === undefined);
 		process.env['OS_CLIENT_CONFIG_FILE'] = openstack.cloudsFile;
 		const output = await runCli(cloud, 'return', fenced);
 		assert.match(
 			output,
-			new RegExp(`^${fenced}: ${journalTexts.enabled}\\n(.*\\n)*${fenced} is in service`, 'm'),
+			new RegExp(
+				`^${fenced}: ${journalTexts.enabledInNova}\\n(.*\\n)*${fenced} is in service`,
+				'm',
+			),
 		);
 		const service = await serviceOf(fenced);
 		assert.deepEqual([service?.isForcedDown, service?.isEnabled], [false, true]);
-		const vm = await testbed.nova.boot('new', fenced);
-		assert.equal((await testbed.nova.vm(vm)).host, fenced);
+		const vm = await testbed.nova.bootVm('new', fenced);
+		assert.equal((await testbed.nova.readVm(vm)).host, fenced);
 	});
 });

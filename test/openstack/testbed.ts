@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { after } from 'node:test';
 import { type CloudObserver, observeCloud } from '../fixtures/clusters/installed-cloud.ts';
 import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
-import { passingPattern } from '../fixtures/findings.ts';
+import { healthyPipelinePattern } from '../fixtures/findings.ts';
 import {
-	notificationsOf,
 	type OpenStackCloud,
+	readStoredNotifications,
 	type StoredNotification,
 	startOpenStackCloud,
 	type Vm,
@@ -18,7 +18,7 @@ export const idleHosts = ['idle-1', 'idle-2', 'idle-3', 'idle-4'] as const;
 /** Another idle host, until the capacity test gives it a nova-compute. */
 export const crowdedHost: string = 'crowded';
 /** Hosts that exist only in Masakari and Nova, without Consul agents. */
-export const agentlessHosts = Array.from({ length: 40 }, (_, i) => `plain-${i + 1}`);
+export const hostsWithoutConsul = Array.from({ length: 40 }, (_, i) => `plain-${i + 1}`);
 /** A host that exists only in Masakari. Its recovery fails, because Nova has no service for it. */
 export const unrecoverableHost = 'stubborn';
 
@@ -63,14 +63,14 @@ export function openTestbed(): Promise<OpenStackTestbed> {
 async function start(): Promise<OpenStackTestbed> {
 	const openStackCloud = await startOpenStackCloud({
 		gossip: 'fast',
-		idle: [...idleHosts, crowdedHost],
+		hostsWithoutVms: [...idleHosts, crowdedHost],
 		segments: [
-			{ name: 'plain', hosts: agentlessHosts },
+			{ name: 'plain', hosts: hostsWithoutConsul },
 			{ name: 'maintained', hosts: [{ name: 'maint', onMaintenance: true }] },
 			{ name: 'off', enabled: false, hosts: ['off1'] },
 			{ name: 'failing', hosts: [unrecoverableHost] },
 		],
-		waitSeconds: 1,
+		masakariWaitSeconds: 1,
 	});
 	const { cloud, openstack } = openStackCloud;
 	const observer = observeCloud(cloud);
@@ -80,11 +80,11 @@ async function start(): Promise<OpenStackTestbed> {
 		);
 	};
 	const readNotificationRows: OpenStackTestbed['readNotificationRows'] = async (host) =>
-		(await notificationsOf(openstack)).filter((row) => row.host === host);
+		(await readStoredNotifications(openstack)).filter((row) => row.host === host);
 	try {
 		await openstack.sql('nova', `delete from services where host = '${unrecoverableHost}'`);
-		await openStackCloud.configure(settings);
-		await untilAllChecksMatch(passingPattern(8));
+		await openStackCloud.installHostmonitor(settings);
+		await untilAllChecksMatch(healthyPipelinePattern(8));
 	} catch (error) {
 		await openStackCloud.close();
 		throw error;

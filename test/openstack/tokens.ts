@@ -27,12 +27,12 @@ export async function createMemberUser(
 }
 
 /** Returns the tokens for the contract tests, and creates the user that one of them needs. */
-export async function openTokens(stack: OpenStack): Promise<ContractTokens> {
+export async function createContractTokens(stack: OpenStack): Promise<ContractTokens> {
 	await createMemberUser(stack, 'powerless');
-	const fresh = () => stack.token('monitor', 'service');
+	const fresh = () => stack.issueToken('monitor', 'service');
 	return {
 		fresh,
-		withoutRoles: () => stack.token('powerless', 'service'),
+		withoutRoles: () => stack.issueToken('powerless', 'service'),
 		withAccessRules: async () =>
 			issueToken(stack.authUrl, await createLimitedCredential(stack, segmentsOnly)),
 	};
@@ -64,7 +64,7 @@ const segmentsOnly = {
 
 /** Creates an application credential of the user `monitor` that is limited to its access rules. */
 export async function createLimitedCredential(
-	{ authUrl, rest, token }: OpenStack,
+	{ authUrl, rest, issueToken: token }: OpenStack,
 	application_credential: typeof segmentsOnly,
 ): Promise<Credential> {
 	const found = await rest('GET', `${authUrl}/users?name=monitor`);

@@ -8,14 +8,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { runCli } from '../fixtures/clusters/holds.ts';
 import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
-import { type Bmc, startBmc, writeFencing } from '../harness/fence/bmc.ts';
-import { computes } from '../harness/openstack/with-consul.ts';
+import { type Bmc, startBmc, writeFencingFile } from '../harness/fence/bmc.ts';
+import { computeHosts } from '../harness/openstack/with-consul.ts';
 import { isActiveElsewhere, type OpenStackTestbed, openTestbed, settings } from './testbed.ts';
 
-const [, unfenced, fenced] = computes;
+const [, unfenced, fenced] = computeHosts;
 
 describe('VMs of a host whose storage network is down', () => {
 	let testbed: OpenStackTestbed;
@@ -27,7 +27,8 @@ describe('VMs of a host whose storage network is down', () => {
 	before(async () => {
 		testbed = await openTestbed();
 		bmc = await startBmc();
-		const boot = async (host: string) => vms.set(host, await testbed.nova.boot(`vm-${host}`, host));
+		const boot = async (host: string) =>
+			vms.set(host, await testbed.nova.bootVm(`vm-${host}`, host));
 		await Promise.all([unfenced, fenced].map(boot));
 	});
 	after(async () => {
@@ -39,8 +40,11 @@ describe('VMs of a host whose storage network is down', () => {
 		const { cloud, nova } = testbed;
 		await cloud.host(unfenced).agent('storage').kill();
 		await testbed.untilRecoveryEnded(unfenced, 'failed');
-		await testbed.untilAllChecksMatch(/^critical: /, linePattern('recovery-failed', 2, unfenced));
-		assert.equal((await nova.vm(vmOf(unfenced))).host, unfenced);
+		await testbed.untilAllChecksMatch(
+			/^critical: /,
+			findingLinePattern('recovery-failed', 2, unfenced),
+		);
+		assert.equal((await nova.readVm(vmOf(unfenced))).host, unfenced);
 		await nova.untilService(unfenced, 'disabled', 'up');
 		await runCli(
 			cloud,
@@ -49,15 +53,18 @@ describe('VMs of a host whose storage network is down', () => {
 			'--reason',
 			'Nova refuses: its nova-compute lives',
 		);
-		await testbed.untilAllChecksMatch(/^warning: /, linePattern('host-reported', 1, unfenced));
+		await testbed.untilAllChecksMatch(
+			/^warning: /,
+			findingLinePattern('host-reported', 1, unfenced),
+		);
 	});
 
 	test('move if the host is fenced, after its power has been cut', async () => {
 		const { cloud, nova } = testbed;
 		const file = join(dir, 'fencing.yaml');
-		writeFencing(file, { [fenced]: bmc.options });
+		writeFencingFile(file, { [fenced]: bmc.options });
 		bmc.setHostPids(testbed.pids(fenced));
-		await testbed.configure({ ...settings, fencing: { mode: 'off', file } });
+		await testbed.installHostmonitor({ ...settings, fencing: { mode: 'off', file } });
 		await cloud.host(fenced).agent('storage').kill();
 		bmc.setHostPids(testbed.pids(fenced));
 		const {
@@ -76,7 +83,7 @@ describe('VMs of a host whose storage network is down', () => {
 			`forced down in Nova before the notification: ${forceDown?.error}`,
 		);
 		await testbed.untilRecoveryEnded(fenced, 'finished');
-		assert.ok(isActiveElsewhere(fenced)(await nova.vm(vmOf(fenced))));
-		await testbed.configure(settings);
+		assert.ok(isActiveElsewhere(fenced)(await nova.readVm(vmOf(fenced))));
+		await testbed.installHostmonitor(settings);
 	});
 });

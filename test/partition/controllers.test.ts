@@ -8,13 +8,13 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, afterEach, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { untilFaultTolerant, waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
 import { isStoppedFor } from '../fixtures/clusters/notifications.ts';
 import { matrixYamlOf, networks, yamlRowsOf } from '../fixtures/samples/matrix.ts';
 import { eventually } from '../harness/eventually.ts';
 import { slow, slowIf } from '../suites/slow.ts';
-import { type PartitionCloud, startPartition } from './partition.ts';
+import { type PartitionCloud, startPartitionCloud } from './partition.ts';
 
 let cloud: PartitionCloud;
 const confirmSeconds = 6;
@@ -27,14 +27,14 @@ before(async () => {
 	// Nine hosts die. One must remain: a controller trusts a network only while some host answers its
 	// probes there.
 	const size = { computes: 10, gossip: 'default' } as const;
-	cloud = await startPartition(size, { confirm: `${confirmSeconds}s`, storm });
+	cloud = await startPartitionCloud(size, { confirm: `${confirmSeconds}s`, storm });
 });
 after(() => cloud?.close());
 
 /** Restarts the servers of a network that are not voters, or that the leader cannot reach. */
 async function restartLostServers(network: string): Promise<void> {
 	const { Servers } = await eventually(async () => {
-		const url = `${(await cloud.leader(network)).agent(network).http}/v1/operator/autopilot/health`;
+		const url = `${(await cloud.untilLeader(network)).agent(network).http}/v1/operator/autopilot/health`;
 		// The status is 429 if any server is unhealthy, so it is not checked.
 		const answer = await fetch(url, { signal: AbortSignal.timeout(5000) });
 		return (await answer.json()) as {
@@ -66,7 +66,7 @@ async function powerOff(host: string): Promise<void> {
 test('a host that one controller could not reach is recovered when it dies', async () => {
 	await cloud.nets.blockBetween(first, 'compute-1');
 	await powerOff('compute-1');
-	await cloud.assertRecovered('compute-1');
+	await cloud.untilReportedOnce('compute-1');
 	await cloud.nets.clearFilters(first);
 });
 
@@ -77,42 +77,45 @@ test('if one controller has an old matrix that ignores a dead storage link, the 
 	await cloud.configure({ matrix_file }, cloud.host(second));
 	await cloud.untilCheckMatches(
 		cloud.host(first),
-		linePattern('configuration-differs', 1, 'controller-2'),
+		findingLinePattern('configuration-differs', 1, 'controller-2'),
 	);
 	deadHosts.push('compute-2');
 	await cloud.nets.cut('compute-2', 'storage');
-	const { attempt } = await cloud.assertRecovered('compute-2');
+	const { attempt } = await cloud.untilReportedOnce('compute-2');
 	assert.notEqual(attempt.controller, second);
 	await cloud.configure({}, cloud.host(second));
 });
 
 test("if a firewall blocks one controller's gossip on storage, the others recover a dead host", async () => {
 	// Uses a follower: a leader without gossip would keep all other controllers from reading.
-	const leader = await cloud.leader('storage');
+	const leader = await cloud.untilLeader('storage');
 	const { name } =
 		cloud.controllers.find((controller) => controller !== leader) ?? assert.fail('no follower');
 	await cloud.nets.blockGossip(name, 'storage');
 	await powerOff('compute-3');
-	await cloud.assertRecovered('compute-3');
+	await cloud.untilReportedOnce('compute-3');
 	await cloud.nets.clearFilters(name);
 });
 
 test('if the storage leader loses its storage link, the others recover a dead host', async () => {
-	const { name } = await cloud.leader('storage');
+	const { name } = await cloud.untilLeader('storage');
 	await cloud.nets.cut(name, 'storage');
-	await cloud.untilCheckMatches(cloud.host(name), linePattern('network-unreadable', 2, 'storage'));
+	await cloud.untilCheckMatches(
+		cloud.host(name),
+		findingLinePattern('network-unreadable', 2, 'storage'),
+	);
 	await powerOff('compute-4');
-	const { attempt } = await cloud.assertRecovered('compute-4');
+	const { attempt } = await cloud.untilReportedOnce('compute-4');
 	assert.notEqual(attempt.controller, name);
 	await cloud.nets.reconnect(name, 'storage');
 });
 
 for (const [index, { network, host, expectedLine }] of [
-	{ network: 'management', host: 'compute-5', expectedLine: linePattern('hub-silent', 2) },
+	{ network: 'management', host: 'compute-5', expectedLine: findingLinePattern('hub-silent', 2) },
 	{
 		network: 'storage',
 		host: 'compute-6',
-		expectedLine: linePattern('network-unreadable', 2, 'storage'),
+		expectedLine: findingLinePattern('network-unreadable', 2, 'storage'),
 	},
 ].entries()) {
 	const name = `${network} loses its quorum, and a host dies: recovered once the quorum is back`;
@@ -124,7 +127,7 @@ for (const [index, { network, host, expectedLine }] of [
 		await sleep(2 * confirmSeconds * 1000);
 		const reconnectedAt = Date.now();
 		for (const name of [second, third]) await cloud.nets.reconnect(name, network);
-		const { attempt } = await cloud.assertRecovered(host);
+		const { attempt } = await cloud.untilReportedOnce(host);
 		assert.ok(attempt.committed_at > reconnectedAt, 'no attempt is committed without a quorum');
 	});
 }
@@ -134,7 +137,7 @@ test(
 	slow,
 	async () => {
 		const { masakari } = cloud;
-		const hangingPost = masakari.fault({
+		const hangingPost = masakari.injectFault({
 			at: 'after',
 			act: 'hang',
 			when: isStoppedFor('compute-7'),
@@ -146,9 +149,9 @@ test(
 			incidents['compute-7']?.value.attempt.controller ?? assert.fail('no attempt was committed');
 		await cloud.nets.cut(holder);
 		await powerOff('compute-8');
-		const { attempt } = await cloud.assertRecovered('compute-8');
+		const { attempt } = await cloud.untilReportedOnce('compute-8');
 		assert.notEqual(attempt.controller, holder);
-		await cloud.assertRecovered('compute-7');
+		await cloud.untilReportedOnce('compute-7');
 		await cloud.nets.reconnect(holder);
 		hangingPost.release();
 	},
@@ -158,20 +161,20 @@ test(
 	"if a firewall blocks the gossip of the hub's leader, a dead host is recovered once there is a new leader",
 	slow,
 	async () => {
-		const { name } = await cloud.leader('management');
+		const { name } = await cloud.untilLeader('management');
 		await cloud.nets.blockGossip(name, 'management');
 		for (const other of cloud.controllers.filter((controller) => controller.name !== name)) {
-			await cloud.untilCheckMatches(other, linePattern('hub-silent', 2));
+			await cloud.untilCheckMatches(other, findingLinePattern('hub-silent', 2));
 		}
 		await powerOff('compute-9');
 		// The runbook's fix is to restart that agent.
 		const agent = cloud.host(name).agent('management');
 		await agent.stop();
 		await agent.start();
-		await cloud.assertRecovered('compute-9');
+		await cloud.untilReportedOnce('compute-9');
 		await cloud.nets.clearFilters(name);
 	},
 );
 
 test('each dead host was reported exactly once, and no other host was', () =>
-	cloud.assertReported(...deadHosts));
+	cloud.assertReportedExactly(...deadHosts));

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../handlers/lib/io/clock.ts';
 import { slowIf } from '../suites/slow.ts';
-import { startPartition } from './partition.ts';
+import { startPartitionCloud } from './partition.ts';
 
 const confirmSeconds = 15;
 
@@ -15,10 +15,10 @@ for (const controllers of [1, 2, 3]) {
 	const name = `with ${controllers} of ${controllers} controllers agreeing, a crash is reported, but not before confirm has passed`;
 	test(name, slowIf(controllers < 3), async (t) => {
 		const size = { controllers, computes: 2, gossip: 'default' } as const;
-		const cloud = await startPartition(size, { confirm: `${confirmSeconds}s` });
+		const cloud = await startPartitionCloud(size, { confirm: `${confirmSeconds}s` });
 		t.after(cloud.close);
 		await cloud.powerOff('compute-1');
-		const incident = await cloud.assertRecovered('compute-1');
+		const incident = await cloud.untilReportedOnce('compute-1');
 		const { notified_at = Infinity } = incident;
 		const { views } = await cloud.until('views', (stored) => stored);
 		const failureTimes = Object.values(views).map(

@@ -5,10 +5,10 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { healthText } from '../../handlers/lib/messages/text.ts';
-import { hasCause, heldFor } from '../fixtures/clusters/holds.ts';
-import { type PartitionCloud, startPartition } from './partition.ts';
+import { hasCause, heldWithFailureOlderThan } from '../fixtures/clusters/holds.ts';
+import { type PartitionCloud, startPartitionCloud } from './partition.ts';
 
 let cloud: PartitionCloud;
 /** Relaxes the storm gate: these hosts fail independently, but at the same time. */
@@ -21,7 +21,7 @@ const names = [
 
 before(async () => {
 	const size = { computes: names, gossip: 'default' } as const;
-	cloud = await startPartition(size, { confirm: `${confirmSeconds}s`, storm });
+	cloud = await startPartitionCloud(size, { confirm: `${confirmSeconds}s`, storm });
 	const { nets, host } = cloud;
 	await nets.cut('cut', 'storage');
 	await nets.dropIncoming('deaf', 'storage');
@@ -36,7 +36,7 @@ before(async () => {
 	const maint = ['-enable', '-reason', 'new disk'];
 	await host('maintained')
 		.agent('management')
-		.consul('maint', ...maint);
+		.runConsul('maint', ...maint);
 	await cloud.until('maintenance', ({ snapshots }) =>
 		snapshots['management']?.value.maintenance.includes('maintained'),
 	);
@@ -54,24 +54,24 @@ for (const { host, what, vector } of [
 	},
 ]) {
 	test(`${what} is recovered`, async () => {
-		const incident = await cloud.assertRecovered(host);
+		const incident = await cloud.untilReportedOnce(host);
 		assert.equal(Object.values(incident.vector).join('/'), vector);
 	});
 }
 
 test('a host that lost management and tenant but not storage is left alone, and every check says so', () =>
 	cloud.untilAllChecksMatch(
-		linePattern('left-alone', 1, healthText({ management: 'down', tenant: 'down' })),
-		linePattern('left-alone', 1, 'reachable'),
+		findingLinePattern('left-alone', 1, healthText({ management: 'down', tenant: 'down' })),
+		findingLinePattern('left-alone', 1, 'reachable'),
 	));
 
 test('a host whose storage agent alone died refuses probes, and every check names the agent (I1)', () =>
-	cloud.untilAllChecksMatch(linePattern('agent-dead', undefined, 'agentless')));
+	cloud.untilAllChecksMatch(findingLinePattern('agent-dead', undefined, 'agentless')));
 
 test('a host that left all networks and was switched off is held (I4)', async () => {
 	await cloud.until(
 		'held',
-		heldFor(
+		heldWithFailureOlderThan(
 			3 * confirmSeconds,
 			'left',
 			'leaving',
@@ -83,7 +83,7 @@ test('a host that left all networks and was switched off is held (I4)', async ()
 test('a host that left two networks and died on the third is held (I4)', async () => {
 	await cloud.until(
 		'held',
-		heldFor(
+		heldWithFailureOlderThan(
 			3 * confirmSeconds,
 			'half-left',
 			'leaving',
@@ -93,10 +93,13 @@ test('a host that left two networks and died on the third is held (I4)', async (
 });
 
 test('a host that loses storage during `consul maint` is held until that ends, and then recovered (I4)', async () => {
-	await cloud.until('held', heldFor(3 * confirmSeconds, 'maintained', 'maintenance'));
-	await cloud.host('maintained').agent('management').consul('maint', '-disable');
-	await cloud.assertRecovered('maintained');
+	await cloud.until(
+		'held',
+		heldWithFailureOlderThan(3 * confirmSeconds, 'maintained', 'maintenance'),
+	);
+	await cloud.host('maintained').agent('management').runConsul('maint', '-disable');
+	await cloud.untilReportedOnce('maintained');
 });
 
 test('no other host was reported, not even the one with 40 % packet loss', () =>
-	cloud.assertReported('cut', 'deaf', 'hung', 'maintained'));
+	cloud.assertReportedExactly('cut', 'deaf', 'hung', 'maintained'));

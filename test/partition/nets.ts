@@ -7,11 +7,11 @@
 
 import assert from 'node:assert/strict';
 import { execa } from 'execa';
-import type { Place } from '../harness/consul/cloud.ts';
+import type { HostPlacement } from '../harness/consul/cloud.ts';
 import { claimCloudNumber } from '../harness/processes.ts';
 
 /** Faults of links, switches and single paths. Hosts and networks are given by name. */
-export interface Nets extends Place {
+export interface Nets extends HostPlacement {
 	/** This machine's address on the switch of the first network. Masakari listens there. */
 	readonly bridgeAddress: string;
 	/** Unplugs a host from these networks' switches (default: all). `reconnect` reverses that. */
@@ -46,9 +46,9 @@ const bridgeOf = (cloudNumber: number, network: number) => `hm${cloudNumber}b${n
  */
 async function claimUnusedCloudNumber(): Promise<number> {
 	for (;;) {
-		const { number } = await claimCloudNumber();
-		const found = await execa('ip', ['link', 'show', bridgeOf(number, 0)], { reject: false });
-		if (found.failed) return number;
+		const { number: cloudNumber } = await claimCloudNumber();
+		const found = await execa('ip', ['link', 'show', bridgeOf(cloudNumber, 0)], { reject: false });
+		if (found.failed) return cloudNumber;
 	}
 }
 
@@ -129,12 +129,12 @@ export async function makeNets(
 		cut: setLinks('down'),
 		reconnect: setLinks('up'),
 		readdress: async (host, network) => {
-			const [n, number] = [networkOf(network), hostOf(host)];
-			const next = address(n, 100 + number);
+			const [n, cloudNumber] = [networkOf(network), hostOf(host)];
+			const next = address(n, 100 + cloudNumber);
 			await ip(
 				[`addr flush dev ${interfaceOf(n)}`, `addr add ${next}/24 dev ${interfaceOf(n)}`],
 				'-n',
-				namespaceOf(number),
+				namespaceOf(cloudNumber),
 			);
 			return next;
 		},

@@ -7,10 +7,10 @@ import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { alive, type Member } from '../../handlers/lib/decide/network/reading.ts';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import type { Incident } from '../../handlers/lib/model/incident.ts';
 import type { Snapshot } from '../../handlers/lib/model/kv.ts';
-import { heldFor } from '../fixtures/clusters/holds.ts';
+import { heldWithFailureOlderThan } from '../fixtures/clusters/holds.ts';
 import {
 	type InstalledCloud,
 	type InstalledCloudOptions,
@@ -59,15 +59,15 @@ export interface PartitionCloud extends InstalledCloud {
 	 * Waits until the host is reported, asserts that it took exactly one POST, and returns the
 	 * incident.
 	 */
-	assertRecovered(host: string): Promise<Incident>;
+	untilReportedOnce(host: string): Promise<Incident>;
 	/** Asserts that exactly these hosts were reported to Masakari since `resetHistory`. */
-	assertReported(...hosts: readonly string[]): void;
+	assertReportedExactly(...hosts: readonly string[]): void;
 	/** Asserts that no host was reported to Masakari since `resetHistory`. */
 	assertNoneReported(): void;
 }
 
 /** Starts a cloud in namespaces, with agent probes enabled as in production. */
-export async function startPartition(
+export async function startPartitionCloud(
 	size: Omit<InstalledCloudOptions, 'place'>,
 	settings: Readonly<Record<string, unknown>> = {},
 ): Promise<PartitionCloud> {
@@ -133,7 +133,7 @@ export async function startPartition(
 				cloud.controllers.map((controller) => cloud.untilCheckMatches(controller, ...patterns)),
 			);
 		},
-		assertRecovered: async (host) => {
+		untilReportedOnce: async (host) => {
 			const incident = await cloud.until(`${host} reported`, notifiedIncident(host));
 			assert.equal(incident.uuid, acceptedUuids(cloud.masakari, host).at(-1));
 			assert.equal(
@@ -143,7 +143,7 @@ export async function startPartition(
 			);
 			return incident;
 		},
-		assertReported: (...hosts) => {
+		assertReportedExactly: (...hosts) => {
 			assert.deepEqual(reportedHosts().sort(), [...hosts].sort());
 		},
 		assertNoneReported: () => assert.deepEqual(reportedHosts(), []),
@@ -167,9 +167,11 @@ export async function assertLeafSwitchFailureIsHeld(
 	await forAllHosts(nets.cut);
 	// After 30 s each controller's check has run since the grace period ended.
 	await cloud.until(`${hosts.join(', ')} held`, (stored) =>
-		hosts.every((host) => heldFor(30, host, 'together')(stored)),
+		hosts.every((host) => heldWithFailureOlderThan(30, host, 'together')(stored)),
 	);
-	await cloud.untilAllChecksMatch(...hosts.map((host) => linePattern('held-by-together', 2, host)));
+	await cloud.untilAllChecksMatch(
+		...hosts.map((host) => findingLinePattern('held-by-together', 2, host)),
+	);
 	await forAllHosts(nets.reconnect);
 	await sleep(12_000);
 	await forAllHosts(nets.cut);

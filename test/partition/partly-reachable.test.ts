@@ -8,11 +8,11 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { renderReachChecks } from '../../scripts/lib/install/reach-checks-file.ts';
 import { settings } from '../fixtures/memory/world.ts';
-import { consulUntil, type NodeCheck } from '../harness/consul/api.ts';
-import { type PartitionCloud, startPartition } from './partition.ts';
+import { type NodeCheck, untilConsulResponse } from '../harness/consul/api.ts';
+import { type PartitionCloud, startPartitionCloud } from './partition.ts';
 
 /**
  * Installs the reach checks (`reaches.json`) on the compute hosts' agents, and waits until they
@@ -34,7 +34,7 @@ async function installReachChecks({ controllers, computes }: PartitionCloud): Pr
 			// Three checks: serfHealth, and one reach check for each of two controllers.
 			const allPass = (checks: unknown) =>
 				(checks as NodeCheck[]).filter(({ Status }) => Status === 'passing').length === 3;
-			await consulUntil(agent.http, `/v1/health/node/${agent.node}?consistent`, allPass, {
+			await untilConsulResponse(agent.http, `/v1/health/node/${agent.node}?consistent`, allPass, {
 				timeoutMs: 120_000,
 			});
 		});
@@ -43,7 +43,7 @@ async function installReachChecks({ controllers, computes }: PartitionCloud): Pr
 
 test('a hung agent, a new address and 40 s without a link cause no recovery, but a crash meanwhile does', async (t) => {
 	const computes = ['hung', 'moved', 'away', 'dead', 'well', 'witness'];
-	const cloud = await startPartition({ computes, gossip: 'default' }, { confirm: '15s' });
+	const cloud = await startPartitionCloud({ computes, gossip: 'default' }, { confirm: '15s' });
 	t.after(cloud.close);
 	const { nets, host } = cloud;
 	await installReachChecks(cloud);
@@ -57,16 +57,16 @@ test('a hung agent, a new address and 40 s without a link cause no recovery, but
 	await sleep(35_000);
 	const diedAt = Date.now();
 	await cloud.powerOff('dead');
-	const { notified_at = 0 } = await cloud.assertRecovered('dead');
+	const { notified_at = 0 } = await cloud.untilReportedOnce('dead');
 	t.diagnostic(`reported ${((notified_at - diedAt) / 1000).toFixed(0)} s after its death`);
 	await reconnected;
 	await cloud.untilListed('away', 'up');
-	await cloud.untilAllChecksMatch(linePattern('agent-dead', 2, 'hung'));
+	await cloud.untilAllChecksMatch(findingLinePattern('agent-dead', 2, 'hung'));
 	// They must be left alone because they are up, not because the storm gate holds them.
 	const views = await cloud.until('views', (stored) => Object.values(stored.views));
 	const failed = views.flatMap(({ value }) =>
 		['hung', 'moved'].filter((name) => value.hosts[name]?.fell),
 	);
 	assert.deepEqual(failed, []);
-	cloud.assertReported('dead');
+	cloud.assertReportedExactly('dead');
 });

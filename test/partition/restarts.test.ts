@@ -4,17 +4,17 @@
  */
 
 import { after, before, test } from 'node:test';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { runCli } from '../fixtures/clusters/holds.ts';
 import { untilFaultTolerant, waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
 import { eventually } from '../harness/eventually.ts';
 import { slow } from '../suites/slow.ts';
-import { type PartitionCloud, startPartition } from './partition.ts';
+import { type PartitionCloud, startPartitionCloud } from './partition.ts';
 
 let cloud: PartitionCloud;
 
 before(async () => {
-	cloud = await startPartition({ computes: 8, gossip: 'default' }, { confirm: '15s' });
+	cloud = await startPartitionCloud({ computes: 8, gossip: 'default' }, { confirm: '15s' });
 });
 after(() => cloud?.close());
 
@@ -22,7 +22,7 @@ test('a dead host is reported once if all controllers restart while Masakari is 
 	const { masakari, controllers } = cloud;
 	await masakari.stopListening();
 	await cloud.powerOff('compute-1');
-	await cloud.untilAllChecksMatch(linePattern('held-by-masakari', undefined, 'compute-1'));
+	await cloud.untilAllChecksMatch(findingLinePattern('held-by-masakari', undefined, 'compute-1'));
 	for (const controller of controllers) {
 		await untilFaultTolerant(cloud);
 		await controller.stop();
@@ -34,8 +34,8 @@ test('a dead host is reported once if all controllers restart while Masakari is 
 		),
 	);
 	await masakari.listenAgain();
-	await cloud.assertRecovered('compute-1');
-	cloud.assertReported('compute-1');
+	await cloud.untilReportedOnce('compute-1');
+	cloud.assertReportedExactly('compute-1');
 	await cloud.powerOn('compute-1');
 });
 
@@ -48,15 +48,17 @@ test(
 		await Promise.all([...controllers, ...computes].map(({ name }) => cloud.powerOff(name)));
 		await Promise.all(controllers.map(({ name }) => cloud.powerOn(name)));
 		for (const network of cloud.networks) {
-			await eventually(() => cloud.leader(network), { timeoutMs: waitTimeoutMs });
+			await eventually(() => cloud.untilLeader(network), { timeoutMs: waitTimeoutMs });
 		}
 		const [deadHost, ...returningHosts] = computes.map(({ name }) => name);
 		for (const name of returningHosts) await cloud.powerOn(name);
 		for (const name of returningHosts) await cloud.untilListed(name, 'up');
-		await cloud.untilAllChecksMatch(linePattern('host-lost', 2, `hostmonitor recover ${deadHost}`));
+		await cloud.untilAllChecksMatch(
+			findingLinePattern('host-lost', 2, `hostmonitor recover ${deadHost}`),
+		);
 		cloud.assertNoneReported();
 		await runCli(cloud, 'recover', `${deadHost}`, '--reason', 'it does not boot');
-		await cloud.assertRecovered(`${deadHost}`);
-		cloud.assertReported(`${deadHost}`);
+		await cloud.untilReportedOnce(`${deadHost}`);
+		cloud.assertReportedExactly(`${deadHost}`);
 	},
 );

@@ -5,17 +5,21 @@
 
 import { after, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
-import { heldBy, heldFor, runCli } from '../fixtures/clusters/holds.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
+import { heldBy, heldWithFailureOlderThan, runCli } from '../fixtures/clusters/holds.ts';
 import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
-import { passingPattern } from '../fixtures/findings.ts';
+import { healthyPipelinePattern } from '../fixtures/findings.ts';
 import { slow, slowIf } from '../suites/slow.ts';
-import { assertLeafSwitchFailureIsHeld, type PartitionCloud, startPartition } from './partition.ts';
+import {
+	assertLeafSwitchFailureIsHeld,
+	type PartitionCloud,
+	startPartitionCloud,
+} from './partition.ts';
 
 let cloud: PartitionCloud;
 
 before(async () => {
-	cloud = await startPartition({ computes: 8, gossip: 'default' }, { confirm: '15s' });
+	cloud = await startPartitionCloud({ computes: 8, gossip: 'default' }, { confirm: '15s' });
 });
 after(() => cloud?.close());
 
@@ -50,23 +54,23 @@ test('a host that dies while another keeps flapping is eventually reported', slo
 	await cloud.until('held', heldBy('compute-2', 'together'));
 	// For seven minutes the cause could be one switch that keeps rebooting.
 	await cloud.until('reported', notifiedIncident('compute-2'), 600_000);
-	await cloud.assertRecovered('compute-2');
+	await cloud.untilReportedOnce('compute-2');
 	stopFlapping.abort();
 	await flapping;
 	await cloud.untilListed('compute-1', 'up');
-	cloud.assertReported('compute-2');
+	cloud.assertReportedExactly('compute-2');
 	await cloud.powerOn('compute-2');
 });
 
 test('no host is reported when the whole storage switch dies and comes back (I5)', async () => {
 	await cloud.resetHistory();
 	await cloud.nets.switchOff('storage');
-	await cloud.untilAllChecksMatch(linePattern('network-unreadable', 2, 'storage'));
+	await cloud.untilAllChecksMatch(findingLinePattern('network-unreadable', 2, 'storage'));
 	// One of these servers will become the leader, and at first rely on its own outdated gossip.
 	await cloud.untilGossipLossesMatch('storage', (lost) => lost.length > 0);
 	await cloud.nets.switchOn('storage');
 	await cloud.untilGossipLossesMatch('storage', (lost) => lost.length === 0);
-	await cloud.untilAllChecksMatch(passingPattern(8));
+	await cloud.untilAllChecksMatch(healthyPipelinePattern(8));
 	cloud.assertNoneReported();
 });
 
@@ -75,10 +79,10 @@ test('two hosts that lose power are held until an operator runs `recover`', asyn
 	await cloud.resetHistory();
 	for (const host of dead) await cloud.powerOff(host);
 	await cloud.until('held', (stored) =>
-		dead.every((host) => heldFor(30, host, 'together')(stored)),
+		dead.every((host) => heldWithFailureOlderThan(30, host, 'together')(stored)),
 	);
 	cloud.assertNoneReported();
 	await runCli(cloud, 'recover', ...dead, '--reason', 'their PDU burns');
-	for (const host of dead) await cloud.assertRecovered(host);
-	cloud.assertReported(...dead);
+	for (const host of dead) await cloud.untilReportedOnce(host);
+	cloud.assertReportedExactly(...dead);
 });

@@ -11,16 +11,16 @@ import { readFile } from 'node:fs/promises';
 import { after, before, type TestContext, test } from 'node:test';
 import type { FailureReport } from '../../scripts/lib/rehearse/failure-report.ts';
 import type { FailureRow } from '../../scripts/lib/rehearse/report.ts';
-import { heldFor, runCli } from '../fixtures/clusters/holds.ts';
+import { heldWithFailureOlderThan, runCli } from '../fixtures/clusters/holds.ts';
 import { stoppedPosts } from '../fixtures/clusters/notifications.ts';
-import { type PartitionCloud, startPartition } from '../partition/partition.ts';
+import { type PartitionCloud, startPartitionCloud } from '../partition/partition.ts';
 
 const toleranceSeconds = 5;
 let cloud: PartitionCloud;
 const rehearsed: FailureRow[] = [];
 
 before(async () => {
-	cloud = await startPartition({ computes: 4, gossip: 'default' }, { confirm: '15s' });
+	cloud = await startPartitionCloud({ computes: 4, gossip: 'default' }, { confirm: '15s' });
 	for (const { name } of cloud.computes) await cloud.untilListed(name, 'up');
 	for (const id of ['crash', 'link', 'shutdown', 'rack-power', 'switch']) {
 		const json = await runCli(cloud, 'rehearse', '--failure', id, '--rack', '2', '--json');
@@ -57,7 +57,7 @@ async function failAndAssertReportedInTime(
 	await forAllHosts(prediction, failHost);
 	for (const { host, after: predictedSeconds } of prediction.fates) {
 		const predictedDetection = prediction.states.find(({ hosts }) => hosts.includes(host))?.at;
-		const { fell_at, notified_at } = await cloud.assertRecovered(host);
+		const { fell_at, notified_at } = await cloud.untilReportedOnce(host);
 		assert.ok(predictedSeconds && predictedDetection && fell_at && notified_at);
 		const stalledSeconds = (await readCpuStallSeconds()) - stalledBefore;
 		const secondsSinceStart = (at: number) => ((at - startedAt) / 1000).toFixed(1);
@@ -69,7 +69,7 @@ async function failAndAssertReportedInTime(
 			text,
 		);
 	}
-	cloud.assertReported(...hostsOf(prediction));
+	cloud.assertReportedExactly(...hostsOf(prediction));
 }
 
 /**
@@ -87,9 +87,9 @@ async function failAndAssertHeld(
 	await forAllHosts(prediction, failHost);
 	const seconds = predictionOf(referenceId).fates[0]?.after ?? assert.fail(referenceId);
 	await forAllHosts(prediction, (host) =>
-		cloud.until(`${host} held`, heldFor(seconds, host, gate)),
+		cloud.until(`${host} held`, heldWithFailureOlderThan(seconds, host, gate)),
 	);
-	cloud.assertReported();
+	cloud.assertNoneReported();
 }
 
 const loseStorage = (host: string) => cloud.nets.cut(host, 'storage');
@@ -120,13 +120,13 @@ test("a rack without power is held, and the rehearsal's command gets its hosts r
 	await runCli(cloud, ...(command?.split(' ').slice(1) ?? []));
 	const commandAt = Date.now();
 	for (const { host, after: predictedSeconds } of reported) {
-		const { notified_at = 0 } = await cloud.assertRecovered(host);
+		const { notified_at = 0 } = await cloud.untilReportedOnce(host);
 		// Not compared, because it depends on when each check runs next.
 		t.diagnostic(
 			`${host} reported ${((notified_at - commandAt) / 1000).toFixed(1)} s after the command (predicted: ${predictedSeconds})`,
 		);
 	}
-	cloud.assertReported(...reported.map(({ host }) => host));
+	cloud.assertReportedExactly(...reported.map(({ host }) => host));
 	// Both hosts fail at once. The one that a controller's gossip detects first is reported first.
 	const order = stoppedPosts(cloud.masakari)
 		.slice(-2)

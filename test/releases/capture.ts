@@ -18,7 +18,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { loadConfig } from '../../handlers/lib/io/load-config.ts';
-import { type KvEntry, textOf } from '../../handlers/lib/schema/answers/consul-answers.ts';
+import { decodeValue, type KvEntry } from '../../handlers/lib/schema/answers/consul-answers.ts';
 import manifest from '../../package.json' with { type: 'json' };
 import { helpOf } from '../../scripts/lib/cli/help.ts';
 import { loadOrCreateSecrets } from '../../scripts/lib/install/secrets.ts';
@@ -28,15 +28,15 @@ import { observeCloud, runningHubUrl } from '../fixtures/clusters/installed-clou
 import { recordKv } from '../fixtures/clusters/kv-recorder.ts';
 import { notifiedIncident } from '../fixtures/clusters/notifications.ts';
 import { eventually } from '../harness/eventually.ts';
-import { filesOf, openTestbed, type Testbed } from '../harness/night/testbed.ts';
+import { controllerPaths, openTestbed, type Testbed } from '../harness/night/testbed.ts';
 import { atExit } from '../harness/processes.ts';
 import {
 	fileShapes,
 	filesBelow,
 	hubAgentConfig,
+	readChecksumLines,
 	readDerivedSecrets,
 	readDigests,
-	readSums,
 	releasedDir,
 	storedShapes,
 } from './release.ts';
@@ -55,7 +55,7 @@ const kvLine = (key: string, text: string) =>
 const setFakePowerOn = (host: string) => writeFileSync(join(workDir, host), '');
 
 async function runCli({ cloud }: Testbed, ...args: readonly string[]): Promise<string> {
-	const { node } = filesOf(cloud.host('controller-1'));
+	const { node } = controllerPaths(cloud.host('controller-1'));
 	return (
 		await execa(node, [join(root, 'dist/scripts/hostmonitor.js'), ...args], { timeout: 700_000 })
 	).stdout;
@@ -76,9 +76,9 @@ async function runFailures(testbed: Testbed): Promise<void> {
 	await until('the incident to close', ({ incidents }) => !incidents['compute-1']);
 	await runCli(testbed, 'return', 'compute-1');
 
-	openstack.masakari.setOutcome('compute-2', 'failed');
+	openstack.masakari.setRecoveryOutcome('compute-2', 'failed');
 	await openstack.masakari.stopListening();
-	await testbed.check(cloud.host('controller-1'), 'masakari');
+	await testbed.runCheck(cloud.host('controller-1'), 'masakari');
 	await cloud.host('compute-2').kill();
 	await until(
 		'a hold',
@@ -93,7 +93,7 @@ async function runFailures(testbed: Testbed): Promise<void> {
 
 /** Of the values that differ only in their numbers and ids, returns the last. */
 function oneOfEachShape(entries: readonly KvEntry[]): string[] {
-	const lines = entries.map((entry) => kvLine(entry.Key, textOf(entry)));
+	const lines = entries.map((entry) => kvLine(entry.Key, decodeValue(entry)));
 	return [
 		...new Map(lines.map((line) => [line.replace(/[\da-f-]{36}|[\d.]+/g, ''), line])).values(),
 	].sort();
@@ -127,7 +127,7 @@ async function captureCloud(): Promise<void> {
 		});
 		save(
 			'metrics.txt',
-			...filesBelow(filesOf(testbed.cloud.host('controller-1')).metrics).map(read),
+			...filesBelow(controllerPaths(testbed.cloud.host('controller-1')).metrics).map(read),
 		);
 	} finally {
 		save('kv.jsonl', ...oneOfEachShape(await stopRecording()));
@@ -189,6 +189,6 @@ await captureFiles(
 console.error('capture: hosts die and return on real Consul, which takes some minutes');
 await captureCloud();
 captureNames();
-save('SHA256SUMS', ...readSums(outDir));
+save('SHA256SUMS', ...readChecksumLines(outDir));
 cpSync(outDir, target, { recursive: true });
 console.log(target);

@@ -14,7 +14,7 @@ import {
 	notifiedIncident,
 	stoppedPosts,
 } from '../fixtures/clusters/notifications.ts';
-import { passingPattern } from '../fixtures/findings.ts';
+import { healthyPipelinePattern } from '../fixtures/findings.ts';
 import { consulGet } from '../harness/consul/api.ts';
 import type { Host } from '../harness/consul/cloud.ts';
 
@@ -72,7 +72,7 @@ test('a running host is not reported when its own agents are upgraded, and the d
 		Object.values(history).some(({ value }) => value.started?.state === 'accepted'),
 	);
 	for (const controller of cloud.controllers)
-		await cloud.untilCheckMatches(controller, passingPattern(2));
+		await cloud.untilCheckMatches(controller, healthyPipelinePattern(2));
 	const hosts = stoppedPosts(cloud.masakari).map(({ notification }) => notification.hostname);
 	assert.deepEqual(hosts, [host]);
 });

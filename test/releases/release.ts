@@ -50,7 +50,7 @@ export const hubAgentConfig = renderWatchesAndChecks({
 	configFile: '/etc/hostmonitor/hostmonitor.yaml',
 	prefix: '/usr/lib/hostmonitor',
 	node: '/usr/lib/hostmonitor/bin/node',
-	fencing: true,
+	hasFencingCheck: true,
 }).content;
 
 interface Schema {
@@ -125,7 +125,7 @@ export const filesBelow = (dir: string): string[] =>
 		.sort();
 
 /** Returns the lines of a folder's `SHA256SUMS`, as `sha256sum` writes them. */
-export const readSums = (dir: string): string[] =>
+export const readChecksumLines = (dir: string): string[] =>
 	filesBelow(dir)
 		.filter((file) => !file.endsWith('SHA256SUMS'))
 		.map(

@@ -9,10 +9,10 @@ import { copyFileSync, mkdirSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
-import { linePattern } from '../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import type { parseStored } from '../../handlers/lib/schema/kv/stored.ts';
 import manifest from '../../package.json' with { type: 'json' };
-import { cached } from '../../scripts/lib/build/cached.ts';
+import { ensureCachedFolder } from '../../scripts/lib/build/cached.ts';
 import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
 import {
 	type CloudObserver,
@@ -55,7 +55,7 @@ const checkLines = new Set<string>();
 const controller = (number: number) => cloud.host(`controller-${number}`);
 
 async function buildEarlier(): Promise<Release> {
-	const root = await cached(`release-${source.commit}`, async (cwd) => {
+	const root = await ensureCachedFolder(`release-${source.commit}`, async (cwd) => {
 		const archive = join(cwd, 'source.tar');
 		await execa('git', ['archive', '--output', archive, source.commit], { cwd: current.root });
 		await execa('tar', ['-xf', archive], { cwd });
@@ -119,7 +119,7 @@ before(async () => {
 	for (const host of cloud.controllers) {
 		const directories = { cache_dir: host.dir, metrics_dir: host.dir };
 		// These tests kill two hosts within minutes, which must not close the storm gate.
-		host.configure({
+		host.writeConfig({
 			...directories,
 			masakari: { endpoint: masakari.url, auth: 'none' },
 			storm: { at_once: 2 },
@@ -225,7 +225,7 @@ test(`${source.version} can read every value that was stored, and all controller
 test('no check was critical, or mentioned anything but the dead hosts and the pause', (t) => {
 	for (const line of checkLines) t.diagnostic(line);
 	assert.ok(checkLines.size > 0);
-	assert.doesNotMatch([...checkLines].join('\n'), linePattern('held-by-outvoted'));
+	assert.doesNotMatch([...checkLines].join('\n'), findingLinePattern('held-by-outvoted'));
 	assert.deepEqual(
 		[...checkLines].filter((line) => !/^warning: .*(compute-[123]|the way back)/.test(line)),
 		[],

@@ -34,9 +34,9 @@ async function openTestContext(t: TestContext, { auth = 'none' } = {}) {
 test('a controller is named after its host, and its time limits count from the start', async (t) => {
 	const { context } = await openTestContext(t);
 	assert.equal(context.self, 'c1');
-	const { postUntil, fenceUntil, clock } = context;
-	assert.ok(Math.abs(fenceUntil - postUntil - 13) < 0.01);
-	assert.ok(postUntil <= clock.uptime() + limits.lastPostSeconds);
+	const { postStartDeadline, fenceEndDeadline, clock } = context;
+	assert.ok(Math.abs(fenceEndDeadline - postStartDeadline - 13) < 0.01);
+	assert.ok(postStartDeadline <= clock.uptime() + limits.lastPostSeconds);
 });
 test('an aborted run can still write its results to KV', async (t) => {
 	const { context, requests, aborter } = await openTestContext(t);

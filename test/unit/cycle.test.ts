@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Context } from '../../handlers/lib/context.ts';
-import { runCycle, runUntilQuiet } from '../../handlers/lib/cycle.ts';
+import { runCycle, runCyclesUntilIdle } from '../../handlers/lib/cycle.ts';
 import { currentSnapshots } from '../../handlers/lib/decide/network/snapshot.ts';
 import type { Settings } from '../../handlers/lib/model/settings.ts';
 import { cycleText } from '../../handlers/lib/report/journal.ts';
@@ -112,7 +112,10 @@ async function runHandler(sandbox: Sandbox, changes: Partial<Context> = {}) {
 		observations.push(clock.uptime() - startedAt);
 		return readNetworks(...args);
 	};
-	const { message } = await runUntilQuiet({ ...others, clock, readNetworks: recordingRead }, 60);
+	const { message } = await runCyclesUntilIdle(
+		{ ...others, clock, readNetworks: recordingRead },
+		60,
+	);
 	return { message, observations, tookSeconds: clock.uptime() - startedAt };
 }
 
@@ -134,7 +137,7 @@ test('a handler reads only KV if no host could be recovered', async () => {
 	});
 	assert.deepEqual(sandbox.effects, ['readAll']);
 });
-const nothingDone = { notified: [], closed: [], fenced: [], elsewhere: false };
+const nothingDone = { notified: [], closed: [], fenced: [], isLeftToAnotherRun: false };
 test('a handler reports a failed host as soon as its grace period is over, and ends', async () => {
 	const { message, observations, tookSeconds } = await runHandler(await withFailedHost());
 	// At 15 s: the plan, the revalidation before the POST, and one cycle for the next host.

@@ -27,7 +27,7 @@ function assertLockFree(sandbox: Sandbox, sessions = 1): void {
 /** Every effect that happens between taking and releasing the lock. */
 const effectsUnderLock: readonly Effect[] = [
 	...(['connect', 'readAll', 'readNetworks', 'probe', 'transact'] as const),
-	...(['post', 'read', 'putCas', 'lookUp'] as const),
+	...(['post', 'read', 'putCas', 'listNotifications'] as const),
 ];
 for (const effect of effectsUnderLock) {
 	test(`the lock is released after ${effect} failed`, async () => {

@@ -41,7 +41,7 @@ test('KV is read before the networks, so their data is never older', async () =>
 	sandbox.after('readNetworks', () => sandbox.advanceSeconds(2));
 	const { world, addresses } = await observeOnce(sandbox);
 	assert.deepEqual(sandbox.effects.slice(0, 2), ['readAll', 'readNetworks']);
-	assert.deepEqual([world.readAt, world.uptime], [uptime + 1, uptime + 3]);
+	assert.deepEqual([world.readsBeganAt, world.uptime], [uptime + 1, uptime + 3]);
 	assert.equal(world.masakari, null, 'Masakari is not read while all hosts are healthy');
 	assert.equal(addresses.length, 6, 'two healthy hosts on each network');
 });

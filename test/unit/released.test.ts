@@ -20,7 +20,7 @@ import { join, resolve } from 'node:path';
 import { after, test } from 'node:test';
 import { InputError, messageOf } from '../../handlers/lib/errors.ts';
 import { loadConfig } from '../../handlers/lib/io/load-config.ts';
-import { ownKeys } from '../../handlers/lib/schema/kv/stored-keys.ts';
+import { knownTopLevelKeys } from '../../handlers/lib/schema/kv/stored-keys.ts';
 import { pointerTo, valueAt } from '../../handlers/lib/schema/validate.ts';
 import manifest from '../../package.json' with { type: 'json' };
 import { runOperatorCommand } from '../fixtures/memory/operator.ts';
@@ -31,9 +31,9 @@ import {
 	filesBelow,
 	hubAgentConfig,
 	type KvLine,
+	readChecksumLines,
 	readDerivedSecrets,
 	readDigests,
-	readSums,
 	releasedDir,
 	storedShapes,
 	strictRelease,
@@ -117,7 +117,7 @@ for (const release of readdirSync(releasedDir)) {
 	};
 
 	test(`${release}: the captured files are unchanged`, () => {
-		assert.deepEqual(readSums(join(releasedDir, release)), linesOf(release, 'SHA256SUMS'));
+		assert.deepEqual(readChecksumLines(join(releasedDir, release)), linesOf(release, 'SHA256SUMS'));
 	});
 
 	test(`${release}: every value that it stored can be read`, () => {
@@ -252,5 +252,5 @@ test('nothing is stored that 0.2.0 would refuse', () => {
 	const rule = '0.2.0 would hold hosts for this (see the first lines of schema/kv/stored.ts)';
 	assertAllIn(storedShapes(), linesOf(strictRelease, 'shapes.txt'), rule);
 	const keys = kvOf(strictRelease, 'kv.jsonl').map((line) => keyOf(line).replace(/\/.*/, ''));
-	assertAllIn(ownKeys, keys, rule);
+	assertAllIn(knownTopLevelKeys, keys, rule);
 });

@@ -51,7 +51,7 @@ test('every error has the exit code of its class, and anything else is a bug', (
 	assert.equal(messageOf('text'), 'text');
 });
 
-/** Passes this text to `drainStdin`. */
+/** Passes this text to `readStdinJson`. */
 const drain = (text: string, { isTTY = false } = {}): Promise<unknown> =>
 	readStdinJson(Object.assign(Readable.from([Buffer.from(text)]), { isTTY }));
 for (const [text, expected] of [

@@ -31,11 +31,11 @@ import {
 import {
 	healthyHosts,
 	incidentOf,
+	isoTimeAt,
 	masakariOf,
 	notifiedIncidentOf,
 	now,
 	overrideOf,
-	timeAt,
 	uptime,
 	worldOf,
 } from '../fixtures/memory/world.ts';
@@ -240,7 +240,7 @@ test('an answer that arrives after the closing is stored in the history, and sch
 test('the first acceptance counts (I2)', async () => {
 	const notified = notifiedIncidentOf('n1', -600, {
 		uuid: 'row-first',
-		generated_times: [timeAt(-600)],
+		generated_times: [isoTimeAt(-600)],
 	});
 	assert.equal(incidentIn(await acceptLate('hosts/n1', notified))?.uuid, 'row-first');
 });

@@ -16,9 +16,9 @@ import {
 	unknownReasonOf,
 } from '../io/openstack/capacity-client.ts';
 import { loadCloud } from '../io/openstack/credentials.ts';
-import { openSession } from '../io/openstack/keystone-client.ts';
-import { cacheProblem, replaceFile } from '../io/openstack/token-file.ts';
-import { currentReport, reportWithoutForecast } from '../report/capacity-check.ts';
+import { openKeystoneSession } from '../io/openstack/keystone-client.ts';
+import { cacheDirProblem, writePrivateFile } from '../io/openstack/token-file.ts';
+import { reportUnlessOutdated, reportWithoutForecast } from '../report/capacity-check.ts';
 import type { Run } from '../run.ts';
 import {
 	type Inventory,
@@ -29,12 +29,12 @@ import type { Config } from '../schema/files/config.ts';
 import { type Parse, parseJson } from '../schema/parse.ts';
 
 /** The parts of the configuration and of the run that a capacity reading needs. */
-type CapacityConfig = Pick<Config, 'masakari' | 'file' | 'cacheDir' | 'room'>;
+type CapacityConfig = Pick<Config, 'masakari' | 'file' | 'cacheDir' | 'capacity'>;
 type RunContext = Pick<Run, 'env' | 'signal'>;
 
 export type CapacityReading =
 	| { readonly ok: true; readonly cloud: Cloud }
-	| { readonly ok: false; readonly doubt: UnknownReason };
+	| { readonly ok: false; readonly unknownReason: UnknownReason };
 
 const cacheFiles = { report: 'room.json', inventory: 'room-inventory.json' };
 
@@ -60,14 +60,18 @@ async function readCapacityWithin(
 	seconds: number,
 	config: CapacityConfig,
 	{ env, signal }: RunContext,
-	scope: Pick<ReadCloudOptions, 'mayRelist' | 'host'>,
+	scope: Pick<ReadCloudOptions, 'mayRelist' | 'hostToRelist'>,
 ): Promise<CapacityReading & { readonly inventory?: Inventory }> {
-	const { masakari, file, room: settings } = config;
-	if (masakari.auth === 'none') return { ok: false, doubt: { kind: 'unlisted', about: ['Nova'] } };
+	const { masakari, file, capacity: settings } = config;
+	if (masakari.auth === 'none')
+		return { ok: false, unknownReason: { kind: 'unlisted', about: ['Nova'] } };
 	const timeout = AbortSignal.timeout(seconds * 1000);
 	const requestOptions = { ...requestLimits, signal: AbortSignal.any([signal, timeout]) };
 	try {
-		const session = await openSession(loadCloud(masakari.cloud, env, file).cloud, requestOptions);
+		const session = await openKeystoneSession(
+			loadCloud(masakari.cloud, env, file).cloud,
+			requestOptions,
+		);
 		const cachedInventory = readCachedInventory(config);
 		const { cloud, inventory } = await readCloud(session, requestOptions, {
 			...scope,
@@ -76,11 +80,11 @@ async function readCapacityWithin(
 		});
 		const omittedHosts = hostsOmittedByPlacement(cloud);
 		if (omittedHosts.length > 0)
-			return { ok: false, doubt: { kind: 'left-out', about: omittedHosts }, inventory };
+			return { ok: false, unknownReason: { kind: 'left-out', about: omittedHosts }, inventory };
 		return { ok: true, cloud, inventory };
 	} catch (error) {
 		const reason = unknownReasonOf(error);
-		return { ok: false, doubt: timeout.aborted ? { ...reason, kind: 'slow' } : reason };
+		return { ok: false, unknownReason: timeout.aborted ? { ...reason, kind: 'slow' } : reason };
 	}
 }
 
@@ -91,9 +95,12 @@ async function readCapacityWithin(
 export const readCapacity = (
 	config: CapacityConfig,
 	run: RunContext,
-	host?: string,
+	hostToRelist?: string,
 ): Promise<CapacityReading> =>
-	readCapacityWithin(capacityTimeoutSeconds.command, config, run, { mayRelist: false, host });
+	readCapacityWithin(capacityTimeoutSeconds.command, config, run, {
+		mayRelist: false,
+		hostToRelist,
+	});
 
 /**
  * Reads the cloud, computes the forecast, and caches the report and the inventory. An error is not
@@ -106,11 +113,11 @@ export async function renewCapacityReport(
 ): Promise<CapacityReport> {
 	const { cacheDir } = config;
 	const writeCache = (name: string, value: unknown) =>
-		replaceFile(join(cacheDir, name), JSON.stringify(value));
+		writePrivateFile(join(cacheDir, name), JSON.stringify(value));
 	try {
 		// Fail early: without a cached inventory, every run would make Nova list all VMs.
 		mkdirSync(cacheDir, { recursive: true, mode: 0o700 });
-		const problem = cacheProblem(cacheDir);
+		const problem = cacheDirProblem(cacheDir);
 		if (problem) throw new Error(`cache_dir ${cacheDir} ${problem}`);
 		const reading = await readCapacityWithin(capacityTimeoutSeconds.check, config, run, {
 			mayRelist: true,
@@ -119,7 +126,7 @@ export async function renewCapacityReport(
 		if (reading.inventory) writeCache(cacheFiles.inventory, reading.inventory);
 		const report = reading.ok
 			? { read_at, outlook: forecastCloud(reading.cloud), doubt: null }
-			: reportWithoutForecast(reading.doubt, read_at);
+			: reportWithoutForecast(reading.unknownReason, read_at);
 		// A run that is aborted, as when the Consul agent stops, must not replace the last report.
 		if (!run.signal.aborted) writeCache(cacheFiles.report, report);
 		return report;
@@ -132,10 +139,13 @@ export async function renewCapacityReport(
  * Returns the report that this controller's check last cached. Returns null without Keystone,
  * because only its catalog has Nova's address.
  */
-export function readCapacityReport(config: CapacityConfig, now: number): CapacityReport | null {
+export function readCachedCapacityReport(
+	config: CapacityConfig,
+	now: number,
+): CapacityReport | null {
 	if (config.masakari.auth === 'none') return null;
 	try {
-		return currentReport(readCached(config, cacheFiles.report, parseCapacityReport), now);
+		return reportUnlessOutdated(readCached(config, cacheFiles.report, parseCapacityReport), now);
 	} catch (error) {
 		if (codeOf(error) === 'ENOENT')
 			return reportWithoutForecast({ kind: 'not-read', about: [] }, null);

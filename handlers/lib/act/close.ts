@@ -8,13 +8,13 @@ import {
 	outdatedHistoryKeys,
 	withStartedAnswer,
 } from '../decide/recovery/closing.ts';
-import { decideNotification, generatedTimeAt } from '../decide/recovery/notification.ts';
+import { buildNotification, generatedTimeAt } from '../decide/recovery/notification.ts';
 import type { StepOf } from '../decide/steps.ts';
 import type { Lock } from '../lock.ts';
 import type { ClosedIncident } from '../model/incident.ts';
 import { keyOf } from '../model/names.ts';
 import type { MasakariFacts } from '../model/openstack.ts';
-import { isClockInSync, keyIn, type World, wallTime } from '../model/world.ts';
+import { actualKey, correctedWallTime, isClockInSync, type World } from '../model/world.ts';
 import { journalTexts } from '../report/journal.ts';
 import { incidentKey, updateClosedIncident } from '../store.ts';
 import { addHeldOutage, deleteIfUnchanged, moveToHistory } from '../transactions.ts';
@@ -35,10 +35,10 @@ export async function closeIncident(
 ): Promise<boolean> {
 	const entry = stored.incidents[host];
 	if (entry === undefined) return false;
-	const now = wallTime(clock.now(), masakari);
+	const now = correctedWallTime(clock.now(), masakari);
 	const key = `history/${newHistoryKey(now, host)}`;
 	const closed = closedIncident(entry.value, reason, now);
-	const openKey = keyIn(stored, incidentKey(host));
+	const openKey = actualKey(stored, incidentKey(host));
 	const committed = await moveToHistory(kv, openKey, entry.index, key, closed, lock);
 	if (committed.ok) log('info', journalTexts.closed(reason), { host });
 	return committed.ok;
@@ -99,24 +99,27 @@ export async function notifyHostStarted(
 	masakariFacts: MasakariFacts | null,
 	context: Context,
 ): Promise<void> {
-	const { clock, postUntil, uninterruptibleKv, masakari, log } = context;
-	if (clock.uptime() > postUntil || !masakariFacts?.ok || !isClockInSync(masakariFacts)) return;
+	const { clock, postStartDeadline, uninterruptibleKv, masakari, log } = context;
+	if (clock.uptime() > postStartDeadline || !masakariFacts?.ok || !isClockInSync(masakariFacts))
+		return;
 	const connection = await masakari.connect();
 	if (!connection.ok) return;
 	try {
 		const generatedTime = generatedTimeAt(Math.min(clock.now(), masakariFacts.date));
 		const closed =
-			clock.uptime() > postUntil ? null : await claimStartedTry(step, generatedTime, context);
+			clock.uptime() > postStartDeadline
+				? null
+				: await claimStartedTry(step, generatedTime, context);
 		// A slow claim may have used up the remaining time.
-		if (!closed?.started || clock.uptime() > postUntil) return;
+		if (!closed?.started || clock.uptime() > postStartDeadline) return;
 		const { name, started } = closed;
 		const answer = await connection.post(
-			decideNotification(name, 'STARTED', started.generated_time),
+			buildNotification(name, 'STARTED', started.generated_time),
 		);
 		await updateClosedIncident(uninterruptibleKv, step.key, (record) =>
 			withStartedAnswer(record, answer),
 		);
-		log('info', journalTexts.started(answer.kind), {
+		log('info', journalTexts.startedNotification(answer.kind), {
 			host: name,
 			...(answer.kind === 'accepted'
 				? { notification: answer.uuid, request: answer.requestId }

@@ -81,7 +81,7 @@ export async function commitIntent(
 ): Promise<{ readonly deadline: number } | { readonly failure: string }> {
 	const { host, name } = step.host;
 	const committedAt = clock.uptime();
-	if (committedAt - world.readAt > timers.observationLifetime) {
+	if (committedAt - world.readsBeganAt > timers.observationLifetime) {
 		return { failure: `${name}: the reads that authorise it are old` };
 	}
 	const committed = await commitIncident(kv, world, host, incident, lock);

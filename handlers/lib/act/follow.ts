@@ -13,8 +13,8 @@ import { isVerifyingForceDown, withHeartbeat } from '../decide/recovery/compute-
 import { countVms, successfulEvacuations, withMasakariStatus } from '../decide/recovery/vms.ts';
 import type { RecoveryStep, StepOf } from '../decide/steps.ts';
 import { MasakariError } from '../errors.ts';
-import { readEvacuationsFrom, readVmsOn } from '../io/openstack/nova-client.ts';
-import { vmsText } from '../messages/hosts.ts';
+import { readEvacuationsCheckingCell, readVmsCheckingCell } from '../io/openstack/nova-client.ts';
+import { vmRecoveryText } from '../messages/hosts.ts';
 import { finalStatuses, type Incident, type VmCount } from '../model/incident.ts';
 import { isSameJson, type World } from '../model/world.ts';
 import { journalTexts } from '../report/journal.ts';
@@ -54,14 +54,16 @@ async function readVmCount(
 ): Promise<VmCount | null> {
 	// The VMs are read before the evacuations. In this order every VM that has left the host has an
 	// evacuation, and is not mistaken for a deleted one.
-	const onSource = nova && (await readVmsOn(name, nova));
+	const onSource = nova && (await readVmsCheckingCell(name, nova));
 	if (!nova || !onSource?.ok) return null;
-	const evacuations = await readEvacuationsFrom(name, nova);
+	const evacuations = await readEvacuationsCheckingCell(name, nova);
 	if (!evacuations.ok) return null;
 	const targets = successfulEvacuations(evacuations.value, runningBefore).flatMap(({ to }) =>
 		to && to !== name ? [to] : [],
 	);
-	const targetLists = await Promise.all([...new Set(targets)].map((host) => readVmsOn(host, nova)));
+	const targetLists = await Promise.all(
+		[...new Set(targets)].map((host) => readVmsCheckingCell(host, nova)),
+	);
 	if (targetLists.some(({ ok }) => !ok)) return null;
 	const onTargets = targetLists.flatMap((list) => (list.ok ? list.value : []));
 	const stayed = onSource.value.filter(({ id }) => !onTargets.some((vm) => vm.id === id));
@@ -84,7 +86,7 @@ export async function followRecovery(
 	const isFinal = lastStatus !== undefined && finalStatuses.includes(lastStatus);
 	const statusRead = isFinal
 		? { ok: true as const, status: lastStatus }
-		: await masakari.readStatus(uuid);
+		: await masakari.readNotificationStatus(uuid);
 	// For a host that is back this is no error. If it persists, the recovery is reported as stalled.
 	if (!statusRead.ok && historyKey) return;
 	if (!statusRead.ok)
@@ -117,6 +119,9 @@ export async function followRecovery(
 	} else await updateIncident(kv, host, withProgress);
 	const hasFailed = ['error', 'failed', 'ignored'].includes(status);
 	if (hasNewStatus)
-		log(hasFailed ? 'warn' : 'info', journalTexts.recovery(status), { host, notification: uuid });
-	if (vms && hasNewCount) log('info', vmsText(vms), { host });
+		log(hasFailed ? 'warn' : 'info', journalTexts.recoveryStatus(status), {
+			host,
+			notification: uuid,
+		});
+	if (vms && hasNewCount) log('info', vmRecoveryText(vms), { host });
 }

@@ -71,7 +71,7 @@ export async function startForceDown(
 	context: Context,
 ): Promise<StartResult> {
 	const { fencing: settings } = context.settings;
-	if (settings.mode === 'none' || context.clock.uptime() > context.postUntil)
+	if (settings.mode === 'none' || context.clock.uptime() > context.postStartDeadline)
 		return notStarted(null);
 	const revalidated = await revalidate(plannedStep, previous, context);
 	if (revalidated.step === null) return notStarted(revalidated.failure);

@@ -9,14 +9,14 @@ import { outageIndexes } from '../decide/host/outage.ts';
 import { emptyState } from '../decide/host/state.ts';
 import {
 	type AttemptOutcome,
-	beginAttempt,
 	decideAttemptOutcome,
+	withNewAttempt,
 } from '../decide/recovery/attempts.ts';
 import { powerLossProof, withDeclaredOff } from '../decide/recovery/fencing.ts';
-import { decideNotification, type PostAnswer } from '../decide/recovery/notification.ts';
+import { buildNotification, type PostAnswer } from '../decide/recovery/notification.ts';
 import type { StepOf } from '../decide/steps.ts';
 import { reasonToYield } from '../decide/view.ts';
-import type { ConnectResult, LookupResult } from '../io/openstack/masakari-client.ts';
+import type { ConnectResult, NotificationListResult } from '../io/openstack/masakari-client.ts';
 import type { Lock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
@@ -38,7 +38,8 @@ interface NotifyResult {
 
 const notSent = (failure: string | null): NotifyResult => ({ isAccepted: false, failure });
 
-const isTooLate = ({ clock, postUntil }: Context): boolean => clock.uptime() > postUntil;
+const isTooLate = ({ clock, postStartDeadline }: Context): boolean =>
+	clock.uptime() > postStartDeadline;
 const outOfTimeError = (name: string) => `${name}: no time is left in this run for a POST`;
 
 /**
@@ -55,7 +56,7 @@ function incidentForAttempt(
 	const previousIncident = facts.incident;
 	const recoverOverride = stored.recover[facts.host]?.value;
 	const start = attemptStartNow(world, context);
-	const incident = beginAttempt(previousIncident, facts, start);
+	const incident = withNewAttempt(previousIncident, facts, start);
 	// When the outage began, and when this controller last observed the host before it.
 	const { fell_at, seen_at } = facts.last ?? emptyState;
 	return {
@@ -78,13 +79,13 @@ async function postUnlessExpired(
 	{ name, attempt }: Incident,
 	connection: Connection,
 	deadline: number,
-	{ clock, postUntil }: Context,
+	{ clock, postStartDeadline }: Context,
 ): Promise<PostAnswer> {
-	if (clock.uptime() > Math.min(deadline, postUntil)) {
+	if (clock.uptime() > Math.min(deadline, postStartDeadline)) {
 		connection.close();
 		return { kind: 'unsent', error: 'stopped between the commit and the write' };
 	}
-	return connection.post(decideNotification(name, 'STOPPED', attempt.generated_time));
+	return connection.post(buildNotification(name, 'STOPPED', attempt.generated_time));
 }
 
 /**
@@ -96,9 +97,9 @@ export function lookUpNotifications(
 	{ generated_times: [since], attempt }: Incident,
 	{ masakari: masakariFacts }: World,
 	{ masakari }: Context,
-): Promise<LookupResult> {
+): Promise<NotificationListResult> {
 	const uuid = masakariFacts?.ok ? masakariFacts.hosts.get(host)?.uuid : undefined;
-	return masakari.lookUp(uuid, since ?? attempt.generated_time);
+	return masakari.listNotifications(uuid, since ?? attempt.generated_time);
 }
 
 /**

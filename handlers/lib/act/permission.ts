@@ -6,7 +6,7 @@
 
 import type { Context } from '../context.ts';
 import { isPermissionCheckDue } from '../decide/recovery/notification.ts';
-import type { Requester } from '../io/openstack/keystone-client.ts';
+import type { MasakariIdentity } from '../io/openstack/keystone-client.ts';
 import type { KnownPermission } from '../model/openstack.ts';
 import type { Stored } from '../model/world.ts';
 import { parseNotifyPermissions } from '../schema/kv/stored.ts';
@@ -20,12 +20,12 @@ const cacheRetentionMs = 7 * 86_400_000;
 /** Checks the permission with Masakari now, and reads from Keystone when the credentials expire. */
 export async function checkPermission(
 	{ masakari, clock }: Pick<Context, 'masakari' | 'clock'>,
-	{ credentialsEnd }: Requester,
+	{ readCredentialsExpiry }: MasakariIdentity,
 ): Promise<KnownPermission> {
 	const asked_at = clock.now();
 	const [permission, ends_at] = await Promise.all([
-		masakari.mayNotify(clock.now),
-		credentialsEnd(),
+		masakari.testNotifyPermission(clock.now),
+		readCredentialsExpiry(),
 	]);
 	if (permission.ok) return { asked_at, refusal: null, ends_at };
 	const { ok: _, ...refusal } = permission;
@@ -39,7 +39,7 @@ export async function checkPermission(
 export async function refreshPermissionIfDue(
 	context: Pick<Context, 'masakari' | 'clock' | 'kv'>,
 	{ notifyPermissions, unreadable }: Stored,
-	requester: Requester,
+	requester: MasakariIdentity,
 ): Promise<KnownPermission | null> {
 	// A malformed value is never overwritten (I8). `checks/pipeline` reports it.
 	if (unreadable.some((value) => value.key === permissionKey)) return null;

@@ -97,7 +97,9 @@ export async function returnToService(
 		const answer = await applyStep(step, host, context);
 		if (!answer.ok) return stepAfterError(answer);
 		if (step.kind === 'end-maintenance') current = { ...host, on_maintenance: false };
-		printProgress(step.kind === 'enable' ? journalTexts.enabled : journalTexts.offMaintenance);
+		printProgress(
+			step.kind === 'enable' ? journalTexts.enabledInNova : journalTexts.offMaintenance,
+		);
 		if (lacksBaseline) printProgress(reasons.enabledWithoutBaseline(host.name));
 	}
 	return { kind: 'wait', why: reasons.changeNotShown };

@@ -15,7 +15,7 @@ import type { EventVm } from '../messages/events.ts';
 import type { QueuedEvent } from '../model/event.ts';
 import { isSameJson, type World } from '../model/world.ts';
 import type { EventObservation } from '../report/event-triggers.ts';
-import { afterTry, decideQueue, nextQueuedEvent, type Outbox } from '../report/outbox.ts';
+import { decideQueue, eventAfterTry, nextEventWithLease, type Outbox } from '../report/outbox.ts';
 import { parseOutbox } from '../schema/kv/stored-annotations.ts';
 import { parseJson } from '../schema/parse.ts';
 import { updateKey } from '../store.ts';
@@ -86,10 +86,10 @@ export async function queueAndSendEvents(
 	let queue = await updateQueue((previous) =>
 		decideQueue(previous, observation, { self, now: now() }),
 	);
-	while (hasTimeToSend() && nextQueuedEvent(queue, { self, now: now() })) {
+	while (hasTimeToSend() && nextEventWithLease(queue, { self, now: now() })) {
 		let next: QueuedEvent | null = null;
 		queue = await updateQueue((previous) => {
-			next = nextQueuedEvent(previous, { self, now: now() });
+			next = nextEventWithLease(previous, { self, now: now() });
 			return previous.map((event) => (event.id === next?.id ? next : event));
 		});
 		const claimed = queue.find((event) => event === next);
@@ -97,7 +97,9 @@ export async function queueAndSendEvents(
 		const error = await send(claimed);
 		queue = await updateQueue((previous) =>
 			previous.map((event) =>
-				event.id === claimed.id && event.state === 'due' ? afterTry(event, error, now()) : event,
+				event.id === claimed.id && event.state === 'due'
+					? eventAfterTry(event, error, now())
+					: event,
 			),
 		);
 	}

@@ -20,7 +20,7 @@ import { type Move, type Refusal, Scheduler } from './scheduler.ts';
 export type StayReason = 'affinity' | 'in-error' | 'unmarked';
 
 /** The forecast for one VM: it moves to a host, is not evacuated at all, or is refused by Nova. */
-export type Placement = { readonly vm: PlacedVm } & (
+export type VmForecast = { readonly vm: PlacedVm } & (
 	| { readonly kind: 'moves'; readonly to: string }
 	| { readonly kind: 'stays'; readonly why: StayReason }
 	| { readonly kind: 'refused'; readonly why: Refusal }
@@ -197,14 +197,14 @@ function shortageOf(
 }
 
 /** Returns the shortage of one host, and the placement of each of its VMs in Masakari's order. */
-export function forecastHost(host: string, cloud: Cloud): Shortage & { placements: Placement[] } {
+export function forecastHost(host: string, cloud: Cloud): Shortage & { placements: VmForecast[] } {
 	const context = createContext(cloud);
 	const refusals = new Map<PlacedVm, Refusal>();
 	const placed = context.scheduler.place(movesOf([host], context), new Set([host]), (vm, why) =>
 		refusals.set(vm, why),
 	);
 	const placements = inEvacuationOrder(context.vmsOn.get(host) ?? [], cloud).map(
-		(vm): Placement => {
+		(vm): VmForecast => {
 			const [stay, refusal] = [stayReason(vm, context), refusals.get(vm)];
 			if (stay) return { vm, kind: 'stays', why: stay };
 			if (refusal) return { vm, kind: 'refused', why: refusal };
@@ -284,7 +284,7 @@ export function forecastCloud(cloud: Cloud): CloudForecast {
  * Forecasts the cloud after an operator has migrated all VMs off these hosts. `stranded` counts the
  * VMs for which Nova would find no other host.
  */
-export function forecastWithout(
+export function forecastAfterDraining(
 	drainedHosts: ReadonlySet<string>,
 	cloud: Cloud,
 ): CloudForecast & { stranded: number } {

@@ -10,8 +10,12 @@ import { type HostFacts, isClockInSync, type World } from '../model/world.ts';
 import { ownNotification } from './gates/gates.ts';
 import { isLookUpDue } from './recovery/attempts.ts';
 import { vmsRunningBefore } from './recovery/baseline.ts';
-import { heldOutage, pendingStartedNotifications, reasonToClose } from './recovery/closing.ts';
-import { needsFollowUp, returnedRecoveries } from './recovery/vms.ts';
+import {
+	heldOutageToRecord,
+	pendingStartedNotifications,
+	reasonToClose,
+} from './recovery/closing.ts';
+import { needsFollowUp, recoveriesOfReturnedHosts } from './recovery/vms.ts';
 
 /** One action that may be taken now. The first five kinds need the lock. */
 export type Step =
@@ -83,7 +87,7 @@ export function followUpSteps(
 ): Step[] {
 	const { host, incident } = facts;
 	if (incident === undefined) {
-		const outage = heldOutage(facts, world);
+		const outage = heldOutageToRecord(facts, world);
 		return outage ? [{ kind: 'record-held', host, outage }] : [];
 	}
 	const step = openIncidentStep(host, incident, world);
@@ -107,7 +111,7 @@ export const startedNotificationSteps = (world: World): Step[] =>
  * recovery, and Nova may then refuse it.
  */
 export const returnedHostSteps = (world: World): Step[] =>
-	returnedRecoveries(world).flatMap(({ host, key, record }) =>
+	recoveriesOfReturnedHosts(world).flatMap(({ host, key, record }) =>
 		record.uuid && needsFollowUp(record, world.now, vmsRunningBefore(host, record, world.stored))
 			? [{ kind: 'follow', host, uuid: record.uuid, key }]
 			: [],

@@ -15,7 +15,7 @@ import { consulHealthOn, evaluateHost, verdictOn } from './host/evaluate.ts';
 import { emptyState, lastState, stateSinceBoot } from './host/state.ts';
 import { majorityDigest, otherViews } from './host/vote.ts';
 import { plan } from './plan.ts';
-import { beginAttempt, withOutcome } from './recovery/attempts.ts';
+import { withNewAttempt, withOutcome } from './recovery/attempts.ts';
 import { powerLossProof } from './recovery/fencing.ts';
 import { generatedTimeAt } from './recovery/notification.ts';
 import { type RecoveryStep, recoveryStepIn } from './steps.ts';
@@ -131,7 +131,7 @@ function notifiedIncident(
 ): Incident {
 	const start = { controller: self, now, generatedTime: generatedTimeAt(now) };
 	const accepted = { kind: 'accepted', uuid: 'supposed', status: 'new' } as const;
-	const incident = withOutcome(beginAttempt(undefined, step.host, start), 1, accepted, now);
+	const incident = withOutcome(withNewAttempt(undefined, step.host, start), 1, accepted, now);
 	const isFoundOff = step.kind !== 'fence' && step.isFoundOff && fencing.mode !== 'none';
 	return isFoundOff ? { ...incident, fencing: powerLossProof(fencing, start) } : incident;
 }
@@ -156,7 +156,7 @@ function viewsWithoutOverdueVotes({ stored }: World): Stored['views'] {
 /**
  * Returns the hosts that would be recovered without further delay in this world, in their order.
  */
-export function recoveredAtOnce(world: World): readonly HostFacts[] {
+export function hostsRecoveredWithoutDelay(world: World): readonly HostFacts[] {
 	const { self, stored } = world;
 	const ownView = stored.views[self];
 	// If this controller yields, another one recovers the host, so the yield is ignored.

@@ -95,5 +95,5 @@ export async function readAgentTlsState({ agents, networks }: Config): Promise<A
 		if (expiresAt !== null) authorities[name] = expiresAt;
 	}
 	const usesPlainHttp = (name: string) => networks[name]?.httpAddr.startsWith('http:') ?? false;
-	return { tls, certificates, authorities, open: networkNames.filter(usesPlainHttp) };
+	return { tls, certificates, authorities, unverifiedNetworks: networkNames.filter(usesPlainHttp) };
 }

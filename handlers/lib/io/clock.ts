@@ -73,7 +73,7 @@ export function saveObservationTime(directory: string, observedAt: number): void
  * Lifts the listener limit of a signal, and returns the same signal. Otherwise Node warns on stderr
  * at the eleventh listener.
  */
-export function shareSignal(signal: AbortSignal): AbortSignal {
+export function allowManyListeners(signal: AbortSignal): AbortSignal {
 	setMaxListeners(0, signal);
 	return signal;
 }

@@ -18,7 +18,7 @@ interface RunOptions {
 	 * If true, the program's output goes to our stderr. Otherwise it is discarded, because it may
 	 * contain a secret (I7).
 	 */
-	readonly isShown?: boolean;
+	readonly showOutput?: boolean;
 }
 
 /**
@@ -28,12 +28,12 @@ interface RunOptions {
 export function runEventProgram(
 	[program = '', ...args]: readonly string[],
 	input: EventInput,
-	{ env, signal, timeoutMs, isShown }: RunOptions,
+	{ env, signal, timeoutMs, showOutput }: RunOptions,
 ): Promise<string | null> {
 	return new Promise((resolve) => {
 		signal.throwIfAborted();
 		const passedEnv = Object.entries(env).filter(([name]) => !credentialVariable.test(name));
-		const output = isShown ? process.stderr : 'ignore';
+		const output = showOutput ? process.stderr : 'ignore';
 		const child = spawn(program, args, {
 			cwd: '/',
 			env: { ...Object.fromEntries(passedEnv), ...input.env },

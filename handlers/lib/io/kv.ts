@@ -119,12 +119,17 @@ export function openKv(consul: Consul, prefix: string): Kv {
 			Key: entry.Key.slice(prefix.length + 1),
 		}));
 	const call = async (request: ConsulCall) => {
-		const response = await consul.call({ accept: [404], ...request });
+		const response = await consul.call({ acceptedStatuses: [404], ...request });
 		const found = response.status === 200;
 		return { response, found, json: () => (found ? jsonOf(response, request.path) : []) };
 	};
 	const put = async (key: string, query: string, body: string): Promise<boolean> => {
-		const request: ConsulCall = { method: 'PUT', path: kvPath(key, query), body, accept: [413] };
+		const request: ConsulCall = {
+			method: 'PUT',
+			path: kvPath(key, query),
+			body,
+			acceptedStatuses: [413],
+		};
 		const { response } = await call(request);
 		if (response.status === 413) {
 			const bytes = Buffer.byteLength(body);
@@ -159,7 +164,12 @@ export function openKv(consul: Consul, prefix: string): Kv {
 			const options = { Name: name, TTL: `${ttlSeconds}s`, Behavior: behavior };
 			// No node checks: gossip that flaps must not drop a lock.
 			const body = JSON.stringify({ ...options, LockDelay: '0s', NodeChecks: [] });
-			const { json } = await call({ method: 'PUT', path: '/v1/session/create', body, accept: [] });
+			const { json } = await call({
+				method: 'PUT',
+				path: '/v1/session/create',
+				body,
+				acceptedStatuses: [],
+			});
 			return parseSession(json(), '/v1/session/create').ID;
 		},
 		renewSession: async (session) => {
@@ -172,7 +182,7 @@ export function openKv(consul: Consul, prefix: string): Kv {
 			const body = JSON.stringify(
 				operations.map((operation) => toTxnOperation(operation, fullKey)),
 			);
-			const request: ConsulCall = { method: 'PUT', path: '/v1/txn', body, accept: [409] };
+			const request: ConsulCall = { method: 'PUT', path: '/v1/txn', body, acceptedStatuses: [409] };
 			const txnResponse = parseTxnResponse(
 				jsonOf(await consul.call(request), request.path),
 				request.path,

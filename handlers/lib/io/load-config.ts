@@ -16,7 +16,7 @@ import {
 import { parseMatrix } from '../schema/files/matrix-file.ts';
 import { problemsError } from '../schema/files/operator-file.ts';
 import { codeOf } from './connection.ts';
-import { parseYaml, readOperatorFile, readText } from './yaml.ts';
+import { parseYaml, readOperatorFile, readOperatorText } from './yaml.ts';
 
 const defaultPath = '/etc/hostmonitor/hostmonitor.yaml';
 
@@ -34,7 +34,7 @@ export function configPath(
 
 function readConfigText(path: string): string {
 	try {
-		return readText(path);
+		return readOperatorText(path);
 	} catch (error) {
 		if (!(error instanceof Error) || codeOf(error.cause) !== 'ENOENT') throw error;
 		const hint =
@@ -61,7 +61,7 @@ export async function loadConfig(
 	const matrixFile = resolve(dirname(path), configFile.matrix_file);
 	let text: string;
 	try {
-		text = readText(matrixFile);
+		text = readOperatorText(matrixFile);
 	} catch (error) {
 		throw problemsError(source, [{ path: '/matrix_file', message: messageOf(error) }]);
 	}

@@ -19,7 +19,7 @@ import {
 	type YAMLMap,
 } from 'yaml';
 import { ConfigError, messageOf } from '../errors.ts';
-import { maxDepth, maxFileMiB, maxRepeated } from '../limits.ts';
+import { maxAliasExpansions, maxFileMiB, maxNestingDepth } from '../limits.ts';
 import {
 	configError,
 	type Diagnostic,
@@ -55,11 +55,11 @@ export function readOperatorFile(file: string): { readonly text: string; readonl
 	}
 }
 
-export const readText = (file: string): string => readOperatorFile(file).text;
+export const readOperatorText = (file: string): string => readOperatorFile(file).text;
 
 const unquotedStarMessage =
 	'a value that begins with * needs quotes, unless it is the alias of an &anchor above';
-const tooDeepMessage = `has more than ${maxDepth} levels`;
+const tooDeepMessage = `has more than ${maxNestingDepth} levels`;
 
 /** Messages for common mistakes. They quote nothing from the file, which may contain secrets. */
 const messagesByCode: Partial<Record<ErrorCode, string>> = {
@@ -147,8 +147,12 @@ function followAlias(alias: Alias, walk: Walk): Tree {
 	if (anchor === undefined) return recordProblem(alias, unquotedStarMessage, walk);
 	walk.anchorKeys.add(anchor.topKey);
 	walk.aliasedValueCount += anchor.tree.size;
-	if (walk.aliasedValueCount <= maxRepeated) return anchor.tree;
-	return recordProblem(undefined, `its aliases repeat more than ${maxRepeated} values`, walk);
+	if (walk.aliasedValueCount <= maxAliasExpansions) return anchor.tree;
+	return recordProblem(
+		undefined,
+		`its aliases repeat more than ${maxAliasExpansions} values`,
+		walk,
+	);
 }
 
 /**
@@ -186,7 +190,7 @@ function entriesOf(map: YAMLMap, path: readonly string[], walk: Walk): Map<strin
  * for anchors are not linear.
  */
 function toTree(node: unknown, path: readonly string[], walk: Walk): Tree {
-	if (path.length > maxDepth) return recordProblem(node, tooDeepMessage, walk);
+	if (path.length > maxNestingDepth) return recordProblem(node, tooDeepMessage, walk);
 	if (isAlias(node)) return followAlias(node, walk);
 	let tree: Tree;
 	if (isSeq(node)) {
@@ -201,7 +205,7 @@ function toTree(node: unknown, path: readonly string[], walk: Walk): Tree {
 		tree = { ...treeWithChildren(node, []), scalar: { value, sourceText: source } };
 	}
 	if (isNode(node) && node.anchor) walk.anchors.set(node.anchor, { tree, topKey: path[0] ?? '' });
-	return tree.depth > maxDepth ? recordProblem(node, tooDeepMessage, walk) : tree;
+	return tree.depth > maxNestingDepth ? recordProblem(node, tooDeepMessage, walk) : tree;
 }
 
 /**

@@ -5,7 +5,7 @@ import type { CapacityReport, UnknownReason } from '../capacity/report.ts';
 import { nameListText, shellQuote, shorten } from './text.ts';
 
 /** `1 VM`, `2 VMs` */
-export const vmCount = (count: number): string => `${count} VM${count === 1 ? '' : 's'}`;
+export const vmCountText = (count: number): string => `${count} VM${count === 1 ? '' : 's'}`;
 
 const unknownReasonTexts: Readonly<
 	Record<UnknownReason['kind'], (about: readonly string[]) => string>
@@ -32,9 +32,9 @@ export const unknownReasonText = ({ kind, about }: UnknownReason): string =>
 export function shortageText({ host, vms, without_room, at_least, at_most }: Shortage): string {
 	const prefix = `if ${shorten(host, 255)} died now`;
 	if (without_room === 0)
-		return `${prefix}, up to ${at_most} of its ${vmCount(vms)} might find no room`;
+		return `${prefix}, up to ${at_most} of its ${vmCountText(vms)} might find no room`;
 	const range = at_least === at_most ? '' : ` (${at_least} to ${at_most})`;
-	return `${prefix}, ${without_room} of its ${vmCount(vms)} would find no room${range}`;
+	return `${prefix}, ${without_room} of its ${vmCountText(vms)} would find no room${range}`;
 }
 
 /** Describes whether any two hosts may fail. It continues the sentence that any one host may. */
@@ -82,7 +82,7 @@ export function drainedHostsText(
 			: `any further host may die${pairsText(forecast)}`;
 	const strandedText =
 		stranded > 0
-			? ` Nova would find no other host for ${vmCount(stranded)} of the hosts that are away.`
+			? ` Nova would find no other host for ${vmCountText(stranded)} of the hosts that are away.`
 			: '';
 	return `${prefix}, ${hosts === 0 ? 'no host is left' : remaining}.${strandedText}`;
 }

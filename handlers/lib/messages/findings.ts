@@ -33,20 +33,20 @@ export const levelNames = { 1: 'warning', 2: 'critical' } as const;
 /**
  * The message followed by the code, which identifies the finding in the runbook and for programs.
  */
-export const codedText = ({ text, code }: Finding): string => `${text} [${code}]`;
+export const textWithCode = ({ text, code }: Finding): string => `${text} [${code}]`;
 
 /**
  * Formats a finding as `critical: MESSAGE [code]`. Only the message is shortened to `maxLength`.
  */
 export const findingLine = (found: Finding, maxLength = Infinity): string =>
-	`${levelNames[found.level]}: ${codedText({ ...found, text: shortenMessage(found, maxLength) })}`;
+	`${levelNames[found.level]}: ${textWithCode({ ...found, text: shortenMessage(found, maxLength) })}`;
 
 /**
  * Returns a pattern for a finding's line in the output of a check or of `status`, independent of
  * its wording. If `mentioning` is given, such as a host name, the line must contain it as a whole
  * word.
  */
-export function linePattern(code: Code, level?: Level, mentioning?: string): RegExp {
+export function findingLinePattern(code: Code, level?: Level, mentioning?: string): RegExp {
 	const escaped = mentioning?.replace(/[^\w -]/g, '\\$&');
 	const lookahead = escaped === undefined ? '' : `(?=.*(?<![\\w-])${escaped}(?![\\w-]))`;
 	return new RegExp(`^${level ? levelNames[level] : '\\w+'}: ${lookahead}(.*) \\[${code}\\]$`, 'm');

@@ -84,11 +84,11 @@ const causeMessage = <K extends keyof Causes>(cause: Cause<K>): Message =>
 	renderMessage<Causes[K]>(causeTemplates[cause.kind], cause);
 
 /** Describes why a gate holds a host. The text is short enough to be stored in a view in KV. */
-export const holdText = (cause: Cause): string => shortenMessage(causeMessage(cause), 200);
+export const causeText = (cause: Cause): string => shortenMessage(causeMessage(cause), 200);
 
 /** Like `causeText`, for a what-if evaluation of a host that has not really failed. */
-export const whatIfText = (cause: Cause): string =>
-	cause.kind === 'fell-together' ? `would fall ${failedTogetherText(cause)}` : holdText(cause);
+export const whatIfCauseText = (cause: Cause): string =>
+	cause.kind === 'fell-together' ? `would fall ${failedTogetherText(cause)}` : causeText(cause);
 
 /** The facts that the descriptions of open gates need. */
 interface OpenGateFacts {
@@ -273,7 +273,7 @@ export function closedGatesText({
 		// The cause is most likely a switch, so the message names the affected networks.
 		const networksText =
 			affectedNetworks && hold.gate === 'together' ? `; only ${healthText(affectedNetworks)}` : '';
-		return `${hold.gate} (${holdText(hold)}${networksText})`;
+		return `${hold.gate} (${causeText(hold)}${networksText})`;
 	});
 	return `${name} ${dead ? 'is' : 'would be'} held by ${gates.join(', ')}`;
 }
@@ -294,5 +294,5 @@ export const heldByTemplate = {
 };
 
 /** Returns the `held-by-*` message of a failed host. */
-export const heldText = (name: string, holds: readonly Hold[]): string =>
+export const heldHostMessageText = (name: string, holds: readonly Hold[]): string =>
 	heldByTemplate.text({ name, holds, dead: true });

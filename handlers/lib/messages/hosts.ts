@@ -2,7 +2,7 @@
 
 import type { HostFindingFacts, IncidentProgress, NotifiedHostFacts } from '../model/finding.ts';
 import type { VmCount } from '../model/incident.ts';
-import { heldByTemplate, holdText } from './holds.ts';
+import { causeText, heldByTemplate } from './holds.ts';
 import { reasons } from './reasons.ts';
 import {
 	fixes,
@@ -14,7 +14,7 @@ import {
 } from './text.ts';
 
 /** Summarises a recovery: `12 of 14 VMs run again, 2 failed: db-3 (No valid host was found.), …` */
-export function vmsText({ total, running, failed, why: failureReasons }: VmCount): string {
+export function vmRecoveryText({ total, running, failed, why: failureReasons }: VmCount): string {
 	if (total === 0) return 'it had no VMs';
 	const more = failed > failureReasons.length ? ' …' : '';
 	const failures = failed > 0 ? `, ${failed} failed: ${failureReasons.join(', ')}${more}` : '';
@@ -22,11 +22,11 @@ export function vmsText({ total, running, failed, why: failureReasons }: VmCount
 }
 
 /** Advises which Masakari setting shortens its wait before an evacuation to `seconds`. */
-export const waitAdvice = (seconds: number): string =>
+export const masakariWaitAdvice = (seconds: number): string =>
 	`most of that time Masakari waited: wait_period_after_service_update = ${seconds} in masakari.conf`;
 
 const recoveryStatusText = ({ name, status, uuid, vms }: NotifiedHostFacts): string =>
-	`${name}: recovery ${status} by Masakari (${uuid})${vms ? `, ${vmsText(vms)}` : ''}`;
+	`${name}: recovery ${status} by Masakari (${uuid})${vms ? `, ${vmRecoveryText(vms)}` : ''}`;
 
 function progressText(progress: IncidentProgress): string {
 	const error = progress.error ? `: ${progress.error}` : '';
@@ -115,7 +115,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 			`; else ${fixes.acknowledge({ name })}`,
 	},
 	'storm-limit': {
-		text: ({ hold }) => `a host that dies now waits for hostmonitor recover: ${holdText(hold)}`,
+		text: ({ hold }) => `a host that dies now waits for hostmonitor recover: ${causeText(hold)}`,
 	},
 	'host-reported': { text: recoveryStatusText },
 	'recovery-failed': {

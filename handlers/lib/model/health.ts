@@ -70,7 +70,7 @@ export type Reading =
 	| { readonly ok: false; readonly error: string };
 
 /** The reading of a network that could be read. */
-export type Readable = Extract<Reading, { ok: true }>;
+export type SuccessfulReading = Extract<Reading, { ok: true }>;
 
 /** The readings of all networks in one cycle, by network name. */
 export type Reads = Readonly<Record<string, Reading>>;

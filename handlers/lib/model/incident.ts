@@ -136,7 +136,7 @@ export const statusShape = shape.oneOf('new', 'running', 'error', 'finished', 'f
 export const finalStatuses: readonly NotificationStatus[] = ['finished', 'failed', 'ignored'];
 
 /** An operator's command: who ran it, why and when. */
-export type Statement = shape.TypeOf<typeof commandRecordShape>;
+export type CommandRecord = shape.TypeOf<typeof commandRecordShape>;
 export const commandRecordShape = shape.object({
 	who: shape.name,
 	why: shape.text,
@@ -244,7 +244,7 @@ export function hostOfRecord(key: string, { name }: Pick<Incident, 'name'>): str
 }
 
 /** Returns the keys and closed incidents of a host, given its name in Consul or in Masakari. */
-export function recordsOf(
+export function closedIncidentsOf(
 	host: string,
 	history: Readonly<Record<string, { readonly value: ClosedIncident }>>,
 ): (readonly [string, ClosedIncident])[] {

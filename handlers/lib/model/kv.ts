@@ -4,7 +4,7 @@
  * renamed. Where a key's name is unclear, its comment defines it.
  */
 
-import { maxName } from '../limits.ts';
+import { maxNameLength } from '../limits.ts';
 import * as shape from '../shape.ts';
 
 /**
@@ -38,7 +38,7 @@ export const pausesShape = shape.kvValue({ pauses: shape.recordOf(overrideShape)
  * By host, the address at which its agent was last up: `10.0.0.5`, or `10.0.0.5:8311` if the port
  * is not 8301. Empty if no address is known.
  */
-const addressesByHost = shape.recordOf({ ...shape.string, maxLength: maxName });
+const addressesByHost = shape.recordOf({ ...shape.string, maxLength: maxNameLength });
 
 /**
  * KV `networks/<network>`: the last known health of all hosts on one network. Each host is in
@@ -202,15 +202,15 @@ export const bmcFaultsShape = shape.kvValue({ faults: shape.recordOf(shape.text)
  * 0.2.0: that release writes and compares exactly these bytes, so the text must not change. The
  * text that operators see is in `messages/`.
  */
-export const foreignBmc = "its BMC says off, but it is up: it is another host's BMC";
+export const foreignBmcFault = "its BMC says off, but it is up: it is another host's BMC";
 
 /**
  * KV `notifiers/<controller>`: why this controller cannot notify Masakari. The key is absent while
  * it can.
  */
-export type Notifier = shape.TypeOf<typeof notifierShape>;
+export type NotifyFaults = shape.TypeOf<typeof notifyFaultsShape>;
 
-export const notifierShape = shape.kvValue({ faults: shape.listOf(shape.text) });
+export const notifyFaultsShape = shape.kvValue({ faults: shape.listOf(shape.text) });
 
 /** KV `totals`: counters of what all controllers have done, by result. Only metrics use them. */
 export type Totals = shape.TypeOf<typeof totalsShape>;

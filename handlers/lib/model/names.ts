@@ -4,7 +4,7 @@
  * Returns the host name of a Consul node. If the node matches its network's rule, such as `*-stor`,
  * ignoring case, that is the part matched by `*`. Otherwise it is the node's name.
  */
-export function hostNameOf(node: string, rule?: string): string {
+export function hostNameOfNode(node: string, rule?: string): string {
 	if (rule === undefined) return node;
 	const [prefix = '', suffix = ''] = rule.toLowerCase().split('*');
 	const name = node.toLowerCase();
@@ -14,7 +14,7 @@ export function hostNameOf(node: string, rule?: string): string {
 }
 
 /** Whether Masakari accepts this name in a notification. Segments accept any printable name. */
-export function isNotifiable(name: string): boolean {
+export function isValidNotificationName(name: string): boolean {
 	return /^[A-Za-z0-9._-]{1,255}$/.test(name);
 }
 

@@ -16,7 +16,7 @@ import type {
 	HandlerRuns,
 	HostOverride,
 	HostState,
-	Notifier,
+	NotifyFaults,
 	Override,
 	Pauses,
 	Snapshot,
@@ -44,7 +44,7 @@ export interface Stored {
 	/** By controller, the faults that it found with BMCs. */
 	readonly bmcs: Readonly<Record<string, Entry<BmcFaults>>>;
 	/** By controller, why it cannot notify Masakari. Absent for one that can. */
-	readonly notifiers: Readonly<Record<string, Entry<Notifier>>>;
+	readonly notifiers: Readonly<Record<string, Entry<NotifyFaults>>>;
 	readonly incidents: Readonly<Record<string, Entry<Incident>>>;
 	readonly history: Readonly<Record<string, Entry<ClosedIncident>>>;
 	/** The other kind of history record: outages in which gates held the host until it came back. */
@@ -69,7 +69,8 @@ export interface Stored {
  * Returns the key under which a value is actually stored. Compat 0.1.0: a value stays under the key
  * that it was first written to.
  */
-export const keyIn = ({ legacyKeys }: Stored, key: string): string => legacyKeys?.get(key) ?? key;
+export const actualKey = ({ legacyKeys }: Stored, key: string): string =>
+	legacyKeys?.get(key) ?? key;
 
 /**
  * The result of a TCP probe of a host's agent.
@@ -91,13 +92,13 @@ export interface World {
 	readonly self: string;
 	readonly bootId: string;
 	/** When the reads of the networks began, in seconds since boot. No reading is older. */
-	readonly readAt: number;
+	readonly readsBeganAt: number;
 	/**
 	 * When those reads were complete, in seconds since boot. Decisions use it as the current time.
 	 */
 	readonly uptime: number;
 	/** When the last probe ended, in seconds since boot. Much later if the process was suspended. */
-	readonly endedAt: number;
+	readonly probesEndedAt: number;
 	/**
 	 * When this controller's check last observed all hosts before this cycle, in wall ms. It is only
 	 * shown to operators.
@@ -159,7 +160,7 @@ export interface AttemptStart {
  * Returns a wall time from KV, or 0 if it is far in the future. Such a time was written before a
  * clock was set back, and must not be waited for.
  */
-export const unlessFarAhead = (at: number, now: number): number =>
+export const zeroIfFarAhead = (at: number, now: number): number =>
 	at - now > timersMs.maxFutureTime ? 0 : at;
 
 /** Whether an override is still in force. It ends late by the allowed clock skew, never early. */
@@ -184,7 +185,7 @@ export function isClockInSync(masakari: MasakariFacts | null): boolean {
 }
 
 /** Returns this controller's wall time in ms, or Masakari's if ours is known to be wrong. */
-export function wallTime(now: number, masakari: MasakariFacts | null): number {
+export function correctedWallTime(now: number, masakari: MasakariFacts | null): number {
 	if (!masakari?.ok || isClockInSync(masakari)) return now;
 	return now - (masakari.offsetMs ?? 0);
 }

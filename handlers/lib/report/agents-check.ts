@@ -19,7 +19,7 @@ export interface AgentFacts {
 	/** By network: when the CA that signed that certificate expires (wall time in ms). */
 	readonly authorities: Readonly<Record<string, number>>;
 	/** The networks whose agent is reached over TCP without a CA to verify it. */
-	readonly open: readonly string[];
+	readonly unverifiedNetworks: readonly string[];
 }
 
 const dayMs = 86_400_000;
@@ -53,8 +53,8 @@ function certificateFindings(network: string, expiry: number | string, now: numb
 }
 
 /** Reports what would allow a takeover of a cluster, or will soon disconnect its agents. */
-export function agentFindings(
-	{ tls, certificates, authorities, open: unverifiedNetworks }: AgentFacts,
+export function agentSecurityFindings(
+	{ tls, certificates, authorities, unverifiedNetworks }: AgentFacts,
 	reads: Reads,
 	now: number,
 ): Finding[] {

@@ -25,7 +25,7 @@ export const reportWithoutForecast = (
 const maxReportAgeMs = 40 * 60_000;
 
 /** Returns the cached report, or a report without a forecast if it is outdated. */
-export function currentReport(cached: CapacityReport, now: number): CapacityReport {
+export function reportUnlessOutdated(cached: CapacityReport, now: number): CapacityReport {
 	const { read_at } = cached;
 	const isOld = read_at !== null && Math.abs(now - read_at) > maxReportAgeMs;
 	return isOld ? reportWithoutForecast({ kind: 'outdated', about: [] }, read_at) : cached;

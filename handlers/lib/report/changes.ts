@@ -28,7 +28,7 @@ function hostChange(host: string, before: HostState, after: HostState): Change[]
 }
 
 /** Returns the changes between a controller's last view and its next. A healthy cloud has none. */
-export function changesOf(before: View | undefined, after: View): Change[] {
+export function changesBetweenViews(before: View | undefined, after: View): Change[] {
 	// A view's `networks` holds each network's read error, or null if it is readable.
 	const networkChanges = Object.entries(after.networks).flatMap(
 		([network, readError]): Change[] => {

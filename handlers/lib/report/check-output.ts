@@ -26,11 +26,11 @@ export function checkOutput(
 	const exit = criticalCount > 0 ? 2 : 1;
 	const summary = `${levelNames[exit]}: ${criticalCount} critical, ${findings.length - criticalCount} warning`;
 	const lines = findings.map((found) => findingLine(found, 300));
-	return { exit, text: [summary, ...capLines(lines, listAllCommand)].join('\n') };
+	return { exit, text: [summary, ...fitLinesToOutputLimit(lines, listAllCommand)].join('\n') };
 }
 
 /** Returns the lines that fit below the summary, and a last line that counts those left out. */
-export function capLines(
+export function fitLinesToOutputLimit(
 	lines: readonly string[],
 	listAllCommand = 'hostmonitor status',
 ): string[] {
@@ -64,6 +64,6 @@ export const passingTexts = {
 			? `${forecast.vms} VMs on ${forecast.hosts} hosts`
 			: 'no forecast; recoveries need none',
 	events: 'no event has failed',
-	noEvents: 'events are off',
-	noFencing: 'fencing is off',
+	eventsOff: 'events are off',
+	fencingOff: 'fencing is off',
 };

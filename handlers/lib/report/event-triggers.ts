@@ -15,9 +15,9 @@ import type { Message } from '../messages/text.ts';
 import type { Code, Finding, Level } from '../model/finding.ts';
 import { type ClosedIncident, hostOfRecord, type Incident } from '../model/incident.ts';
 import type { View } from '../model/kv.ts';
-import { type Stored, type World, wallTime } from '../model/world.ts';
+import { correctedWallTime, type Stored, type World } from '../model/world.ts';
 import { finding } from './findings.ts';
-import { decideFindings, isUnrecovered } from './pipeline-check.ts';
+import { decidePipelineFindings, isAboutUnrecoveredHost } from './pipeline-check.ts';
 
 /**
  * Receivers filter by these names, so they must not change. `host-waits`: a host has failed, or may
@@ -72,7 +72,11 @@ function isHeldByPauseOrMode({ why: facts }: Finding): boolean {
 
 function unrecoveredHostTriggers(found: Finding): EventTrigger[] {
 	const { host, level, code } = found;
-	if (host === null || !isUnrecovered(found) || (level === 1 && !isHeldByPauseOrMode(found)))
+	if (
+		host === null ||
+		!isAboutUnrecoveredHost(found) ||
+		(level === 1 && !isHeldByPauseOrMode(found))
+	)
 		return [];
 	const minDurationMs = level === 2 && code.startsWith('held-by-') ? 0 : recoveryGraceMs;
 	return [{ ...triggerOf('host-waits', [host, level], found), minDurationMs }];
@@ -136,7 +140,7 @@ function hostBackTriggerOfIncident(
  * Returns the `controller-fails` trigger for a finding that impairs one controller or all of them:
  * a missing view, an unreadable network or KV key, a stuck lock, or a failure to reach Masakari.
  */
-export const monitorFailingTrigger = (
+export const controllerProblemTrigger = (
 	found: Finding,
 	...about: readonly string[]
 ): EventTrigger => ({
@@ -150,7 +154,7 @@ export const monitorFailingTrigger = (
 function controllerTriggers(world: World): EventTrigger[] {
 	const { settings, stored } = world;
 	const views = liveViews(world);
-	if (views.length === 0) return [monitorFailingTrigger(finding('no-controller-works', 2, {}))];
+	if (views.length === 0) return [controllerProblemTrigger(finding('no-controller-works', 2, {}))];
 	const firstAffected = (errorOf: (name: string, view: View) => string | null | undefined) => {
 		const affected = views.flatMap(([controller, view]) => {
 			const error = errorOf(controller, view);
@@ -161,16 +165,19 @@ function controllerTriggers(world: World): EventTrigger[] {
 	};
 	return [
 		...controllersWithoutView(world).map((controller) =>
-			monitorFailingTrigger(finding('controller-silent', 1, { controller }), controller),
+			controllerProblemTrigger(finding('controller-silent', 1, { controller }), controller),
 		),
 		...firstAffected((name) => stored.notifiers[name]?.value.faults[0]).map(
 			({ level, why: facts }) =>
-				monitorFailingTrigger(finding('controller-cannot-notify', level, facts)),
+				controllerProblemTrigger(finding('controller-cannot-notify', level, facts)),
 		),
 		// A view's `networks` holds each network's read error, or null if it is readable.
 		...settings.networks.flatMap((network) =>
 			firstAffected((_, view) => view.networks[network]).map(({ level, why: facts }) =>
-				monitorFailingTrigger(finding('network-unreadable', level, { ...facts, network }), network),
+				controllerProblemTrigger(
+					finding('network-unreadable', level, { ...facts, network }),
+					network,
+				),
 			),
 		),
 	];
@@ -190,8 +197,8 @@ export interface EventObservation {
 export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation {
 	const { world, view } = plan;
 	const { stored, self, settings, uptime } = world;
-	const now = wallTime(world.now, world.masakari);
-	const findings = decideFindings(plan, kvPrefix);
+	const now = correctedWallTime(world.now, world.masakari);
+	const findings = decidePipelineFindings(plan, kvPrefix);
 	const endedOutageTriggers = Object.entries(stored.history).flatMap(([key, { value }]) => {
 		if (value.reason !== 'returned' || now - value.closed_at > maxEventAgeMs) return [];
 		const host = hostOfRecord(key, value);
@@ -202,7 +209,7 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 			...controllerTriggers(world),
 			...findings
 				.filter(({ code }) => blockingCodes.includes(code))
-				.map((found) => monitorFailingTrigger(found)),
+				.map((found) => controllerProblemTrigger(found)),
 			...endedOutageTriggers,
 			...findings.flatMap((found) => failedRecoveryTriggers(found, stored)),
 			...Object.entries(stored.incidents).flatMap(([host, { value }]) =>

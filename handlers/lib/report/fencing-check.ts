@@ -7,7 +7,7 @@ import type { PowerReading } from '../decide/recovery/fencing.ts';
 import { reasons } from '../messages/reasons.ts';
 import type { Finding, Level } from '../model/finding.ts';
 import type { Vector } from '../model/health.ts';
-import { type BmcFaults, foreignBmc } from '../model/kv.ts';
+import { type BmcFaults, foreignBmcFault } from '../model/kv.ts';
 import { finding } from './findings.ts';
 
 /** The power reading of each host; null if time ran out, so that it is left to a later run. */
@@ -29,7 +29,7 @@ export function pollingOrder(
 }
 
 /** Counts all BMCs, and those `left` unpolled for lack of time, which is not a fault. */
-export function countReadings(readings: BmcReadings): { total: number; left: number } {
+export function countBmcs(readings: BmcReadings): { total: number; left: number } {
 	const left = [...readings.values()].filter((reading) => reading === null).length;
 	return { total: readings.size, left };
 }
@@ -48,20 +48,20 @@ function isContradicted(host: string, reading: PowerReading | null, vectors: Vec
 /**
  * Whether any BMC seems to belong to another host. Right after a power cut, Consul may only lag.
  */
-export const isAnyContradicted = (readings: BmcReadings, vectors: Vectors): boolean =>
+export const isAnyBmcContradicted = (readings: BmcReadings, vectors: Vectors): boolean =>
 	[...readings].some(([host, reading]) => isContradicted(host, reading, vectors));
 
 /**
  * Returns the fault of each faulty BMC by host: it does not answer, or it belongs to another host.
  */
-export function findFaults(
+export function findBmcFaults(
 	readings: BmcReadings,
 	vectors: Vectors,
 ): Readonly<Record<string, string>> {
 	const faults: Record<string, string> = {};
 	for (const [host, reading] of readings) {
 		if (reading?.kind === 'error') faults[host] = reasons.bmcUnreadable(reading.error);
-		if (isContradicted(host, reading, vectors)) faults[host] = foreignBmc;
+		if (isContradicted(host, reading, vectors)) faults[host] = foreignBmcFault;
 	}
 	return faults;
 }
@@ -71,7 +71,7 @@ export function findFaults(
  * fault. The fault "belongs to another host" is kept until the BMC reports on, because it cannot be
  * detected any more once the host has failed.
  */
-export function mergeFaults(
+export function mergeBmcFaults(
 	before: BmcFaults | null,
 	readings: BmcReadings,
 	faults: BmcFaults['faults'],
@@ -79,7 +79,8 @@ export function mergeFaults(
 	const retained = Object.entries(before?.faults ?? {}).filter(([host, fault]) => {
 		const reading = readings.get(host);
 		return (
-			reading === null || (fault === foreignBmc && reading !== undefined && reading.kind !== 'on')
+			reading === null ||
+			(fault === foreignBmcFault && reading !== undefined && reading.kind !== 'on')
 		);
 	});
 	const all = Object.entries({ ...faults, ...Object.fromEntries(retained) });
@@ -90,7 +91,7 @@ export function mergeFaults(
 
 /** Returns the finding for a BMC fault as it is stored in KV. */
 export const bmcFaultFinding = (name: string, fault: string, level: Level): Finding =>
-	fault === foreignBmc
+	fault === foreignBmcFault
 		? finding('bmc-foreign', level, { name })
 		: finding('bmc-unreadable', level, { name, error: fault });
 
@@ -100,7 +101,9 @@ export function decideBmcFindings(
 	vectors: Vectors,
 	hostsWithFenceAgent: ReadonlySet<string>,
 ): Finding[] {
-	const faults = Object.entries(findFaults(readings, vectors)).sort(([a], [b]) => (a < b ? -1 : 1));
+	const faults = Object.entries(findBmcFaults(readings, vectors)).sort(([a], [b]) =>
+		a < b ? -1 : 1,
+	);
 	const similarHostsOf = hostMatcher(new Set(vectors.keys()));
 	const unknown = [...hostsWithFenceAgent].filter((host) => !vectors.has(host)).sort();
 	return [

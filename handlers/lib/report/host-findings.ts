@@ -1,7 +1,7 @@
 /** Decides which finding checks/pipeline reports for one failed or degraded host, and its level. */
 
 import { gates, holdsFromStored } from '../decide/gates/gates.ts';
-import { answeringOldAddress, isGone } from '../decide/host/address.ts';
+import { answeringOldAddress, isForgettable } from '../decide/host/address.ts';
 import { gracePeriodMs, hasFailedOn } from '../decide/host/outage.ts';
 import {
 	failedAt,
@@ -11,9 +11,9 @@ import {
 	unknownSince,
 } from '../decide/host/state.ts';
 import { holdsOn, type Plan } from '../decide/plan.ts';
-import { isInRepair } from '../decide/recovery/annotations.ts';
+import { mayBeInRepair } from '../decide/recovery/annotations.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
-import { needsOperator } from '../decide/recovery/fencing.ts';
+import { needsOperatorProof } from '../decide/recovery/fencing.ts';
 import { recoveryProblem } from '../decide/recovery/vms.ts';
 import type {
 	Finding,
@@ -25,7 +25,7 @@ import { type AddressChange, isUnreachable, type Vector } from '../model/health.
 import { type Incident, isPowerOffCommitted } from '../model/incident.ts';
 import type { HostState } from '../model/kv.ts';
 import { decideVerdict } from '../model/matrix.ts';
-import { type HostFacts, isInForce, unlessFarAhead, type World } from '../model/world.ts';
+import { type HostFacts, isInForce, type World, zeroIfFarAhead } from '../model/world.ts';
 import { finding } from './findings.ts';
 
 /**
@@ -48,7 +48,7 @@ function failedHostLevel(
 	// An operator who paused recoveries, or set `mode: observe`, may be unaware of our power-off.
 	const mayBeFenced = isPowerOffCommitted(incident) && !('maintenance' in held);
 	if (!mayBeFenced && holdsFromStored(held).some(({ gate }) => gates[gate].isIntentional)) return 1;
-	if ('leaving' in held && isInRepair(host, hostState, world)) return 2;
+	if ('leaving' in held && mayBeInRepair(host, hostState, world)) return 2;
 	if ('leaving' in held) {
 		// A host that failed on a network before it left there was removed with `force-leave`.
 		const wasForcedOut = left.some((network) => hasFailedOn(network, hostState));
@@ -103,7 +103,7 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 	if (state === 'notified') return recoveryFinding(incident, { isBack }, world.now);
 	if (isBack) return finding('coming-back', 1, { name });
 	// The incident was opened `confirm` after the failure, so this is twice `confirm` after it.
-	const isLate = world.now - unlessFarAhead(opened_at, world.now) >= world.settings.confirmMs;
+	const isLate = world.now - zeroIfFarAhead(opened_at, world.now) >= world.settings.confirmMs;
 	const level =
 		facts && hostState && failedAt(hostState) !== null
 			? failedHostLevel(hostState, facts, world)
@@ -112,9 +112,9 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 				: 1;
 	const holds = holdsOn(host, plan);
 	const needsPowerOffConfirmation =
-		facts && holds.length === 0 && needsOperator(facts, incident, world.now);
+		facts && holds.length === 0 && needsOperatorProof(facts, incident, world.now);
 	const details = {
-		...(facts && holds.length > 0 && heldHostFacts(facts, world)),
+		...(facts && holds.length > 0 && remedyFactsOf(facts, world)),
 		name,
 		progress: progressOf(incident),
 		holds,
@@ -161,7 +161,7 @@ const affectedNetworksOf = (vector: Vector): Vector =>
  * Returns the facts that the remedy for a held host depends on: whether it is partly reachable,
  * whether its address answers, and whether `forget` would accept it.
  */
-export function heldHostFacts(
+export function remedyFactsOf(
 	facts: HostFacts,
 	world: World,
 ): Omit<HeldHostFacts, 'holds' | 'dead'> {
@@ -170,7 +170,7 @@ export function heldHostFacts(
 	if (!isUnreachable(vector)) return { name, only: affectedNetworksOf(vector) };
 	return {
 		name,
-		...(isGone(host, world) && { gone: true }),
+		...(isForgettable(host, world) && { gone: true }),
 		...(answeringOldAddress(facts, world) && { answers: true }),
 	};
 }
@@ -185,7 +185,7 @@ export function addressChangeFinding(
 ): Finding {
 	const { network, address, moved_to } = addressChange;
 	if (moved_to !== null) return finding('address-changed', 1, { name, ...addressChange });
-	return finding('address-taken', 1, { name, network, address, gone: isGone(host, world) });
+	return finding('address-taken', 1, { name, network, address, gone: isForgettable(host, world) });
 }
 
 /**
@@ -210,7 +210,7 @@ export function hostFindingWithoutIncident(facts: HostFacts, plan: Plan): Findin
 			level === 1 && isEarly && holds.every(({ gate }) => gate === 'outvoted');
 		if (!holds[0] || isOnlyAheadOfPeers)
 			return finding('to-be-reported', level, { name, ill: affectedNetworks });
-		const details = { ...heldHostFacts(facts, world), holds, dead: true };
+		const details = { ...remedyFactsOf(facts, world), holds, dead: true };
 		return finding(`held-by-${holds[0].gate}`, level, details);
 	}
 	if (verdict === 'none' && upDespiteConsul.length > 0) {
@@ -245,5 +245,9 @@ export function hostFindingWithoutIncident(facts: HostFacts, plan: Plan): Findin
 	if (addressChange) return { ...addressChangeFinding(facts, addressChange, world), level };
 	if (level === 1 || !isUnreachable(vector))
 		return finding('host-undecided', level, { name, ill: affectedNetworks });
-	return finding('host-lost', level, { name, ill: affectedNetworks, gone: isGone(host, world) });
+	return finding('host-lost', level, {
+		name,
+		ill: affectedNetworks,
+		gone: isForgettable(host, world),
+	});
 }

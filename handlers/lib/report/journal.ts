@@ -33,11 +33,11 @@ export const journalTexts = {
 	attempted: (name: string, number: number, outcome: string) =>
 		`attempt ${number} of ${name}: ${outcome}`,
 	yields: 'leaves recoveries to the others',
-	recovery: (status: string | undefined) => `recovery ${status}`,
+	recoveryStatus: (status: string | undefined) => `recovery ${status}`,
 	closed: (reason: string) => `closed: ${reason}`,
 	wasHeld: (gates: readonly string[]) => `back, was held by ${gates.join(', ')}`,
-	started: (outcome: string) => `STARTED: ${outcome}`,
-	enabled: 'enabled in Nova',
+	startedNotification: (outcome: string) => `STARTED: ${outcome}`,
+	enabledInNova: 'enabled in Nova',
 	offMaintenance: 'off maintenance in Masakari',
 	event: (id: string, error: string | null) => `event ${id}: ${error ?? 'sent'}`,
 	lockNotRenewed: (error: string) => `the lock could not be renewed: ${error}`,
@@ -51,7 +51,7 @@ export function cycleText(
 		readonly notified: readonly string[];
 		readonly closed: readonly string[];
 		readonly fenced: readonly string[];
-		readonly elsewhere: boolean;
+		readonly isLeftToAnotherRun: boolean;
 	},
 ): string {
 	const parts = [
@@ -60,7 +60,7 @@ export function cycleText(
 		...(result.notified.length > 0 ? [`notified ${result.notified.join(', ')}`] : []),
 		...(result.fenced.length > 0 ? [`fenced ${result.fenced.join(', ')}`] : []),
 		...(result.closed.length > 0 ? [`closed ${result.closed.join(', ')}`] : []),
-		...(result.elsewhere ? ['the lock is elsewhere'] : []),
+		...(result.isLeftToAnotherRun ? ['the lock is elsewhere'] : []),
 	];
 	return parts.join(', ');
 }

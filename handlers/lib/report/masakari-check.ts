@@ -13,7 +13,7 @@ import type { Vector } from '../model/health.ts';
 import type { Incident } from '../model/incident.ts';
 import type { Snapshot } from '../model/kv.ts';
 import { decideVerdict } from '../model/matrix.ts';
-import { isNotifiable, keyOf } from '../model/names.ts';
+import { isValidNotificationName, keyOf } from '../model/names.ts';
 import type {
 	KnownPermission,
 	MasakariFacts,
@@ -60,7 +60,7 @@ const maxLookUps = 30;
  * Returns the first `maxLookUps` open incidents whose notification, according to KV, Masakari has
  * accepted, each with its host.
  */
-export function notifiedIncidents({ incidents }: Pick<Stored, 'incidents'>): [string, Incident][] {
+export function incidentsToLookUp({ incidents }: Pick<Stored, 'incidents'>): [string, Incident][] {
 	const open = Object.entries(incidents).map(([host, { value }]): [string, Incident] => [
 		host,
 		value,
@@ -208,7 +208,9 @@ function disabledSegmentFindings({ hosts, monitored }: Comparison): Finding[] {
 
 /** Reports hosts whose names Masakari would refuse. */
 function refusedNameFindings({ names, monitored }: Comparison): Finding[] {
-	const refused = monitored.map((host) => names.get(host) ?? host).filter((n) => !isNotifiable(n));
+	const refused = monitored
+		.map((host) => names.get(host) ?? host)
+		.filter((n) => !isValidNotificationName(n));
 	return refused.map((name) => finding('name-refused', 1, { name }));
 }
 
@@ -218,7 +220,7 @@ function refusedNameFindings({ names, monitored }: Comparison): Finding[] {
 function noSegmentFindings({ hosts, names, monitored, snapshots }: Comparison): Finding[] {
 	return monitored.flatMap((host): Finding[] => {
 		const name = names.get(host) ?? host;
-		if (hosts.has(host) || !isNotifiable(name)) return [];
+		if (hosts.has(host) || !isValidNotificationName(name)) return [];
 		const candidates = ambiguousNames(host, hosts, snapshots);
 		if (candidates.length === 0) return [finding('no-segment', 1, { name })];
 		return [finding('name-ambiguous', 1, { name, names: candidates })];

@@ -4,14 +4,14 @@ import { gates } from '../decide/gates/gates.ts';
 import { snapshotLists } from '../decide/network/snapshot.ts';
 import { holdsOn, type Plan } from '../decide/plan.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
-import { recoveryProblem, returnedProblems } from '../decide/recovery/vms.ts';
+import { problemsOfReturnedHosts, recoveryProblem } from '../decide/recovery/vms.ts';
 import { levelNames } from '../messages/findings.ts';
 import type { Finding } from '../model/finding.ts';
 import { finalStatuses, type Incident } from '../model/incident.ts';
 import type { Totals } from '../model/kv.ts';
 import type { MasakariFacts } from '../model/openstack.ts';
 import { isInForce, type World } from '../model/world.ts';
-import { decideFindings, isUnrecovered } from './pipeline-check.ts';
+import { decidePipelineFindings, isAboutUnrecoveredHost } from './pipeline-check.ts';
 import type { Metric, MetricName, Sample } from './prometheus.ts';
 import type { decideProtection } from './protection.ts';
 
@@ -61,13 +61,15 @@ function hostMetrics(plan: Plan): Metric[] {
 		// Each host counts once. A hold that an operator requested wins, since it needs no alert.
 		return closedGates.find((gate) => gates[gate].isIntentional) ?? closedGates.slice(0, 1);
 	});
-	const findings = decideFindings(plan).filter(({ level }) => level === 2);
-	const unrecovered = new Set(findings.filter(isUnrecovered).flatMap(({ host }) => host ?? []));
+	const findings = decidePipelineFindings(plan).filter(({ level }) => level === 2);
+	const unrecovered = new Set(
+		findings.filter(isAboutUnrecoveredHost).flatMap(({ host }) => host ?? []),
+	);
 	const open = Object.entries(world.stored.incidents).map(([host, { value }]) => ({
 		host,
 		record: value,
 	}));
-	const openedSamples = [...open, ...returnedProblems(world)].map(({ host, record }) => {
+	const openedSamples = [...open, ...problemsOfReturnedHosts(world)].map(({ host, record }) => {
 		return {
 			labels: { host, state: stateLabelOf(record, world.now) },
 			value: Math.round(record.opened_at / 1000),
@@ -149,7 +151,7 @@ interface CheckRun {
 }
 
 /** Returns the metrics of a check's own run. Alerts first need to see that it runs at all. */
-export function checkMetrics(check: string, run: CheckRun): Metric[] {
+export function checkRunMetrics(check: string, run: CheckRun): Metric[] {
 	const { exit, findings = [], startedAt, endedAt } = run;
 	const samplesOf = (value: number) => [{ labels: { check }, value }];
 	const startedSeconds = Math.round(startedAt / 1000);

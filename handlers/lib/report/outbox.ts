@@ -160,7 +160,7 @@ function maySend(
  * Returns the event that this controller sends next, in the form to store before sending. Events
  * with fewer tries go first, so that a failing one does not block the others.
  */
-export function nextQueuedEvent(queue: EventQueue, stamp: CycleStamp): QueuedEvent | null {
+export function nextEventWithLease(queue: EventQueue, stamp: CycleStamp): QueuedEvent | null {
 	const [next] = queue.filter((event) => maySend(event, stamp)).sort((a, b) => a.tries - b.tries);
 	if (!next) return null;
 	return {
@@ -172,7 +172,7 @@ export function nextQueuedEvent(queue: EventQueue, stamp: CycleStamp): QueuedEve
 }
 
 /** Returns the event after its program has ended. `error` is null if it succeeded. */
-export function afterTry(event: QueuedEvent, error: string | null, now: number): QueuedEvent {
+export function eventAfterTry(event: QueuedEvent, error: string | null, now: number): QueuedEvent {
 	if (error === null) return { ...event, state: 'sent', text: '', fix: null, error };
 	const { maxTries, firstRetryMs, maxRetryMs } = eventLimits;
 	const state = event.tries >= maxTries || event.kind === 'test' ? 'lost' : 'due';

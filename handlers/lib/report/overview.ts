@@ -8,12 +8,12 @@ import type { Code, Finding } from '../model/finding.ts';
 import { hostOf } from '../model/names.ts';
 import { finding, worstFirst } from './findings.ts';
 import { notifierFaults } from './masakari-check.ts';
-import { decideFindings } from './pipeline-check.ts';
-import { decideProtection, type Unprotected } from './protection.ts';
+import { decidePipelineFindings } from './pipeline-check.ts';
+import { decideProtection, type UnprotectedFinding } from './protection.ts';
 
 /** Which hosts are protected, and all findings, worst first. */
 interface Overview {
-	readonly protection: ReadonlyMap<string, Unprotected | null>;
+	readonly protection: ReadonlyMap<string, UnprotectedFinding | null>;
 	readonly findings: readonly Finding[];
 }
 
@@ -53,7 +53,7 @@ function hostsOf({ code, host, why: facts }: Finding): string[] {
 }
 
 /** Cloud-wide reasons for being unprotected that the findings of the checks always cover. */
-const alreadyReportedReasons: readonly Unprotected['reason'][] = [
+const alreadyReportedReasons: readonly UnprotectedFinding['reason'][] = [
 	'paused',
 	'unreadable',
 	'lock',
@@ -72,7 +72,7 @@ export function decideOverview(
 ): Overview {
 	const faults = notifierFaults(masakariFindings);
 	const protection = decideProtection(plan, faults, kvPrefix);
-	const clusterFindings = [...decideFindings(plan, kvPrefix), ...peerFindings(plan)];
+	const clusterFindings = [...decidePipelineFindings(plan, kvPrefix), ...peerFindings(plan)];
 	const findings = [
 		...masakariFindings,
 		...clusterFindings.filter(

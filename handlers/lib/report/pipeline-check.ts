@@ -8,7 +8,7 @@ import { hasValidLifetime } from '../decide/host/recover-override.ts';
 import { isFailed } from '../decide/host/state.ts';
 import { otherViews } from '../decide/host/vote.ts';
 import type { Plan } from '../decide/plan.ts';
-import { returnedProblems, unreportedPowerOffs } from '../decide/recovery/vms.ts';
+import { powerOffsWithoutNotification, problemsOfReturnedHosts } from '../decide/recovery/vms.ts';
 import { deadWatches } from '../decide/watches.ts';
 import type { Code, Finding } from '../model/finding.ts';
 import { isUnreachable } from '../model/health.ts';
@@ -49,11 +49,11 @@ export function failedAgainFindings({ hosts, world }: Plan, kvPrefix: string): F
 
 /** Reports hosts that were fenced but not evacuated, so that their VMs have to be started. */
 function stoppedVmFindings(world: World): Finding[] {
-	return unreportedPowerOffs(world).map(
-		({ host, record: { name, nova, served_at }, needsPerson }) => {
+	return powerOffsWithoutNotification(world).map(
+		({ host, record: { name, nova, served_at }, needsOperator }) => {
 			// `nova` is set if the host was forced down, and `served_at` once it is back in service.
 			const details = { name, forced_down: nova !== undefined && !served_at };
-			return { ...finding('vms-stopped', needsPerson ? 2 : 1, details), host };
+			return { ...finding('vms-stopped', needsOperator ? 2 : 1, details), host };
 		},
 	);
 }
@@ -129,7 +129,7 @@ function controllerFindings({ view, world }: Plan, kvPrefix: string): Finding[] 
 }
 
 /** Returns all findings of checks/pipeline, worst first. */
-export function decideFindings(plan: Plan, kvPrefix = 'hostmonitor'): Finding[] {
+export function decidePipelineFindings(plan: Plan, kvPrefix = 'hostmonitor'): Finding[] {
 	const { hosts, world } = plan;
 	const { incidents } = world.stored;
 	const findings = [
@@ -143,7 +143,7 @@ export function decideFindings(plan: Plan, kvPrefix = 'hostmonitor'): Finding[] 
 	for (const [host, { value }] of Object.entries(incidents)) {
 		findings.push({ ...incidentFinding(host, value, plan), host });
 	}
-	for (const { host, record } of returnedProblems(world)) {
+	for (const { host, record } of problemsOfReturnedHosts(world)) {
 		findings.push({ ...recoveryFinding(record, { isBack: true }, world.now), host });
 	}
 	for (const facts of hosts.values()) {
@@ -168,7 +168,8 @@ const unrecoveredCodes: readonly Code[] = [
 /**
  * Whether a finding is about a host that has failed, or may have, and is not being recovered yet.
  */
-export const isUnrecovered = ({ code }: Finding): boolean => unrecoveredCodes.includes(code);
+export const isAboutUnrecoveredHost = ({ code }: Finding): boolean =>
+	unrecoveredCodes.includes(code);
 
 /** How many hosts and networks a controller monitors. `isActing` is false with `mode: observe`. */
 export interface MonitoredCounts {
@@ -204,7 +205,7 @@ export interface FailureCounts {
 }
 
 /** Counts the failed and the held hosts after a cycle. */
-export function countFailed({ view }: Plan): FailureCounts {
+export function countFailedAndHeld({ view }: Plan): FailureCounts {
 	const states = Object.values(view.hosts);
 	return {
 		failed: states.filter(isFailed).length,

@@ -14,7 +14,7 @@ import type { GateName } from '../model/hold.ts';
 import type { PlanContext, World } from '../model/world.ts';
 import { bmcFaultFinding } from './fencing-check.ts';
 import { finding } from './findings.ts';
-import { addressChangeFinding, heldHostFacts } from './host-findings.ts';
+import { addressChangeFinding, remedyFactsOf } from './host-findings.ts';
 import { stuckLockFindings } from './pipeline-check.ts';
 
 /**
@@ -33,7 +33,7 @@ type Reason =
 	| 'networks';
 
 /** The finding that explains why a host is unprotected. */
-export type Unprotected = Finding & { readonly reason: Reason };
+export type UnprotectedFinding = Finding & { readonly reason: Reason };
 
 /**
  * Returns what leaves all hosts unprotected, or null. `faults` are the findings that keep this
@@ -43,7 +43,7 @@ function cloudWideReason(
 	world: World,
 	faults: readonly Finding[],
 	kvPrefix: string,
-): Unprotected | null {
+): UnprotectedFinding | null {
 	const { stored } = world;
 	if (liveViews(world).length === 0) {
 		return { reason: 'controllers', ...finding('no-controller-works', 1, {}) };
@@ -76,7 +76,7 @@ function runningHostReason(
 	host: string,
 	unreadable: readonly string[],
 	context: PlanContext,
-): Unprotected | null {
+): UnprotectedFinding | null {
 	const unknownHealths = Object.fromEntries(
 		unreadable.map((network) => [network, 'unknown' as const]),
 	);
@@ -110,7 +110,7 @@ function runningHostReason(
 }
 
 /** A host that is failed or has an open incident is unprotected: it would not be notified again. */
-function failedHostReason(host: string, plan: Plan): Unprotected | null {
+function failedHostReason(host: string, plan: Plan): UnprotectedFinding | null {
 	const facts = plan.hosts.get(host);
 	if (facts?.verdict !== 'recovery' && !facts?.incident) return null;
 	const { name } = facts;
@@ -119,7 +119,7 @@ function failedHostReason(host: string, plan: Plan): Unprotected | null {
 	if (gate === undefined) return { reason: 'dead', ...finding('host-dead', 1, { name }) };
 	return {
 		reason: gate,
-		...finding(`held-by-${gate}`, 1, { ...heldHostFacts(facts, plan.world), holds, dead: true }),
+		...finding(`held-by-${gate}`, 1, { ...remedyFactsOf(facts, plan.world), holds, dead: true }),
 	};
 }
 
@@ -132,7 +132,7 @@ export function decideProtection(
 	plan: Plan,
 	faults: readonly Finding[],
 	kvPrefix = 'hostmonitor',
-): ReadonlyMap<string, Unprotected | null> {
+): ReadonlyMap<string, UnprotectedFinding | null> {
 	const { world, view } = plan;
 	const { settings, snapshots } = world;
 	const cloudWide = cloudWideReason(world, faults, kvPrefix);

@@ -55,12 +55,12 @@ export const isObject = (value: unknown): value is JsonObject =>
 export type Upgrade = (value: JsonObject) => JsonObject;
 
 /** Parses one kind of KV value. */
-export interface ParseStored<T> extends Parse<T> {
+export interface KvValueParser<T> extends Parse<T> {
 	/**
 	 * Returns the fields of a value that this release does not define. Code that rewrites the value
 	 * must preserve them.
 	 */
-	unknownIn(value: T): JsonObject;
+	unknownFieldsOf(value: T): JsonObject;
 }
 
 /**
@@ -71,7 +71,7 @@ export function versionedParser<T extends { readonly version: 1 }>(
 	name: string,
 	shape: ObjectShape<T>,
 	upgrade: Upgrade = (value) => value,
-): ParseStored<T> {
+): KvValueParser<T> {
 	const { properties } = shape;
 	const parseCurrent = parserOf(name, shape);
 	const parse: Parse<T> = (value, key) => {
@@ -81,7 +81,7 @@ export function versionedParser<T extends { readonly version: 1 }>(
 	};
 	const unknownFieldsOf = (value: T) =>
 		Object.fromEntries(Object.entries(value).filter(([key]) => !Object.hasOwn(properties, key)));
-	return Object.assign(parse, { unknownIn: unknownFieldsOf });
+	return Object.assign(parse, { unknownFieldsOf: unknownFieldsOf });
 }
 
 /** The nesting limit for JSON. The data of Consul, Masakari and hostmonitor stays far below it. */

@@ -3,7 +3,7 @@
  * times, durations and addresses.
  */
 
-import { maxText } from '../limits.ts';
+import { maxTextLength } from '../limits.ts';
 import { matching } from '../shape.ts';
 
 export const uuid = matching('^[0-9A-Za-z-]{1,64}$', 'a uuid');
@@ -47,16 +47,16 @@ export const strictPartialObject = <T extends object>(properties: PropertySchema
  * A duration in an operator's file. The schema accepts any string: `config-rules.ts` checks its
  * syntax and bounds.
  */
-export const duration = (durationBounds: Bounds) => ({
+export const duration = (durationBounds: DurationBounds) => ({
 	type: 'string',
-	description: expectedDuration(durationBounds),
+	description: expectedDurationText(durationBounds),
 });
 
 /** Non-empty text in an operator's file, such as an address, a path or a name. */
 export const string = (description: string) => ({
 	type: 'string',
 	minLength: 1,
-	maxLength: maxText,
+	maxLength: maxTextLength,
 	description,
 });
 
@@ -98,21 +98,21 @@ export function parseDuration(text: string): number | undefined {
 }
 
 /** The minimum and the maximum of a duration. */
-export type Bounds = readonly [from: string, to: string];
+export type DurationBounds = readonly [from: string, to: string];
 
 /** The bounds of every duration in the configuration. */
 export const durationBounds = {
 	confirm: ['1s', '10m'],
 	// checks/pipeline has 21 s for one cycle and one fence agent together.
 	fencing: ['2s', '15s'],
-} satisfies Record<string, Bounds>;
+} satisfies Record<string, DurationBounds>;
 
 /** Describes a valid duration, for error messages. */
-export const expectedDuration = ([from, to]: Bounds): string =>
+export const expectedDurationText = ([from, to]: DurationBounds): string =>
 	`a duration with its unit, such as 15s, from ${from} to ${to}`;
 
 /** Whether a duration is within its bounds. */
-export function isWithinBounds(durationMs: number, [from, to]: Bounds): boolean {
+export function isWithinBounds(durationMs: number, [from, to]: DurationBounds): boolean {
 	return durationMs >= (parseDuration(from) ?? 0) && durationMs <= (parseDuration(to) ?? 0);
 }
 
@@ -137,7 +137,7 @@ export const expectedEndpointText =
 	'an http:// or https:// address such as http://masakari:15868/v1, without user or query';
 
 /** Returns a Consul agent's address without a trailing slash, or undefined if it is invalid. */
-export function parseOrigin(text: string): string | undefined {
+export function parseAgentOrigin(text: string): string | undefined {
 	if (socketPattern.test(text)) return text;
 	return originPattern.test(text) && URL.canParse(text) ? new URL(text).origin : undefined;
 }

@@ -12,7 +12,7 @@ export const cacheDirectory = resolve(import.meta.dirname, '../../../.cache');
  * Returns the path of a cache folder, and calls `make` to fill it if it does not exist yet. The
  * folder is built under a temporary name, so an interrupted run leaves no partial result.
  */
-export async function cached(
+export async function ensureCachedFolder(
 	name: string,
 	make: (workDirectory: string) => Promise<void>,
 ): Promise<string> {
@@ -38,7 +38,7 @@ const nodeVersion = '24.24.0';
  */
 export function fetchNode(arch = process.arch === 'x64' ? 'amd64' : process.arch): Promise<string> {
 	const name = `node-linux-${arch === 'amd64' ? 'x64' : arch}`;
-	return cached(`${name}-${nodeVersion}`, async (cwd) => {
+	return ensureCachedFolder(`${name}-${nodeVersion}`, async (cwd) => {
 		const { stdout } = await execa('npm', ['pack', '--silent', `${name}@${nodeVersion}`], {
 			cwd,
 		});

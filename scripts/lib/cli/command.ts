@@ -2,14 +2,14 @@
 
 import { hostname, userInfo } from 'node:os';
 import { UsageError } from '../../../handlers/lib/errors.ts';
-import { maxName, maxText } from '../../../handlers/lib/limits.ts';
+import { maxNameLength, maxTextLength } from '../../../handlers/lib/limits.ts';
 import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Override } from '../../../handlers/lib/model/kv.ts';
 import { hostOf } from '../../../handlers/lib/model/names.ts';
 import { type CommandResult, parseOptions, type Run } from '../../../handlers/lib/run.ts';
 import {
-	type Bounds,
-	expectedDuration,
+	type DurationBounds,
+	expectedDurationText,
 	isWithinBounds,
 	parseDuration,
 } from '../../../handlers/lib/schema/primitives.ts';
@@ -74,8 +74,8 @@ export function parseOptionalReason(reason = ''): string {
 	if (/\p{Cc}/u.test(text)) {
 		throw new UsageError('--reason has more than one line, or control codes');
 	}
-	if (text.length <= maxText) return text;
-	throw new UsageError(`--reason is longer than ${maxText} characters`);
+	if (text.length <= maxTextLength) return text;
+	throw new UsageError(`--reason is longer than ${maxTextLength} characters`);
 }
 
 /**
@@ -148,7 +148,7 @@ export function parseRequiredReason(reason: string | undefined): string {
 	return text;
 }
 
-const durationBounds: Bounds = ['1s', '8760h'];
+const durationBounds: DurationBounds = ['1s', '8760h'];
 
 /**
  * Parses the value of `--for` into milliseconds. Undefined means that the override lasts until it
@@ -161,7 +161,7 @@ export function parseDurationOption(duration: string | undefined): number | unde
 	const [, number] = /^([\d.]+) ?M?$/.exec(duration) ?? [];
 	if (number)
 		throw new UsageError(`--for ${duration}: say its unit, as in ${number}m or ${number}h`);
-	throw new UsageError(`--for ${duration}: expected ${expectedDuration(durationBounds)}`);
+	throw new UsageError(`--for ${duration}: expected ${expectedDurationText(durationBounds)}`);
 }
 
 /** Returns an override that starts now: who set it, why, and until when. */
@@ -172,6 +172,6 @@ export function createOverride(
 	durationMs?: number,
 ): Override {
 	const at = clock.now();
-	const who = `${operatorUserName(env)}@${hostname()}`.slice(0, maxName);
+	const who = `${operatorUserName(env)}@${hostname()}`.slice(0, maxNameLength);
 	return { who, why, at, ...(durationMs !== undefined && { until: at + durationMs }) };
 }

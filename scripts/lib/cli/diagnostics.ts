@@ -5,8 +5,8 @@
 
 import {
 	type CapacityReading,
+	readCachedCapacityReport,
 	readCapacity,
-	readCapacityReport,
 } from '../../../handlers/lib/act/capacity.ts';
 import type { CapacityReport } from '../../../handlers/lib/capacity/report.ts';
 import type { ComputeService } from '../../../handlers/lib/decide/recovery/compute-service.ts';
@@ -15,12 +15,12 @@ import { openConfiguredAuthorize } from '../../../handlers/lib/io/openstack/keys
 import { openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
 import { levelNames } from '../../../handlers/lib/messages/findings.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import { hostNameOf, hostOf } from '../../../handlers/lib/model/names.ts';
+import { hostNameOfNode, hostOf } from '../../../handlers/lib/model/names.ts';
 import type { World } from '../../../handlers/lib/model/world.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
 import {
-	parseOwnChecks,
+	parseAgentCheckDetails,
 	parseServiceHealth,
 	type ServiceCheck,
 } from '../../../handlers/lib/schema/answers/consul-answers.ts';
@@ -72,7 +72,7 @@ function isPipelineWorking(checks: readonly ServiceCheck[]): boolean {
 /** Creates the diagnostics, which query this controller's agent on the hub network, and Nova. */
 export function openDiagnostics(config: Config, hub: Consul, { env, signal }: Run): Diagnostics {
 	const get = async <T>(path: string, parse: Parse<T>) => parse(await readJson(hub, path), path);
-	const readLocalChecks = () => get('/v1/agent/checks', parseOwnChecks);
+	const readLocalChecks = () => get('/v1/agent/checks', parseAgentCheckDetails);
 	return {
 		readServices: async () => {
 			const auth = openConfiguredAuthorize(config, env, { signal });
@@ -82,7 +82,7 @@ export function openDiagnostics(config: Config, hub: Consul, { env, signal }: Ru
 			if (!answer || answer.status === 0) return { services: [], findings: [] };
 			return { services: [], findings: [finding('nova-unlisted', 1, { error: answer.error })] };
 		},
-		readCapacityReport: () => readCapacityReport(config, Date.now()),
+		readCapacityReport: () => readCachedCapacityReport(config, Date.now()),
 		readCapacity: async (host) =>
 			config.masakari.auth === 'none' ? null : await readCapacity(config, { env, signal }, host),
 		findMissingEventsCheck: async () =>
@@ -102,7 +102,7 @@ export function openDiagnostics(config: Config, hub: Consul, { env, signal }: Ru
 			const nodeNameRule = config.settings.nodeNames[config.settings.hub];
 			const workingControllers = (await get('/v1/health/service/hostmonitor', parseServiceHealth))
 				.filter(({ Checks }) => isPipelineWorking(Checks))
-				.map(({ Checks }) => hostOf(hostNameOf(Checks[0]?.Node ?? '', nodeNameRule)))
+				.map(({ Checks }) => hostOf(hostNameOfNode(Checks[0]?.Node ?? '', nodeNameRule)))
 				.filter((name) => name !== self);
 			// Keep the view of a controller whose handlers have never run: its check is not started by
 			// Consul, so the catalog does not show whether it works.

@@ -8,12 +8,12 @@ import {
 	matchesOf,
 	maxExpandedNames,
 	shortName,
-	withoutDot,
+	withoutTrailingDot,
 } from '../../../handlers/lib/decide/network/host-match.ts';
 import { snapshotLists } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
 import { nameListText } from '../../../handlers/lib/messages/text.ts';
-import { hostOf, isNotifiable } from '../../../handlers/lib/model/names.ts';
+import { hostOf, isValidNotificationName } from '../../../handlers/lib/model/names.ts';
 import type { Stored, World } from '../../../handlers/lib/model/world.ts';
 import { quote } from '../../../handlers/lib/schema/validate.ts';
 
@@ -91,7 +91,7 @@ function expandArguments(args: readonly string[], known?: ReadonlySet<string>): 
  * only its syntax is checked.
  */
 function parseNewHostName(name: string): string {
-	if (isNotifiable(name)) return withoutDot(name);
+	if (isValidNotificationName(name)) return withoutTrailingDot(name);
 	const hint = name.includes('@')
 		? 'leave out the user'
 		: 'expected only letters, digits and . _ -';
@@ -126,7 +126,7 @@ export function resolveHosts(
 			if (isAmbiguous)
 				throw new InputError(`${name} fits several hosts, say which: ${nameListText(hosts)}`);
 			const [first = name] = hosts;
-			if (mayBeNew && withoutDot(hostOf(name)).startsWith(`${first}.`)) {
+			if (mayBeNew && withoutTrailingDot(hostOf(name)).startsWith(`${first}.`)) {
 				throw new InputError(
 					`${name} may be a new host, or ${first}: if that is meant, say ${first}`,
 				);
@@ -140,7 +140,7 @@ export function resolveHosts(
 }
 
 /** Resolves an argument that must refer to exactly one host. */
-export function findHost(arg: string, known: ReadonlySet<string>): string {
+export function resolveOneHost(arg: string, known: ReadonlySet<string>): string {
 	const [host = '', ...more] = resolveHosts([arg], known);
 	if (more.length === 0) return host;
 	throw new InputError(`one HOST at a time, and ${arg} is ${nameListText([host, ...more])}`);

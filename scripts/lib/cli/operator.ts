@@ -6,15 +6,15 @@
 import { type Context, openContext } from '../../../handlers/lib/context.ts';
 import { InputError, LaterReleaseError, ValueError } from '../../../handlers/lib/errors.ts';
 import type { Kv } from '../../../handlers/lib/io/kv.ts';
-import { requesterOf } from '../../../handlers/lib/io/openstack/keystone-client.ts';
+import { loadMasakariIdentity } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
-import { type KvEntry, textOf } from '../../../handlers/lib/schema/answers/consul-answers.ts';
+import { decodeValue, type KvEntry } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
-import type { ParseStored } from '../../../handlers/lib/schema/parse.ts';
-import { replaceMalformed, resolveKey, updateKey } from '../../../handlers/lib/store.ts';
+import type { KvValueParser } from '../../../handlers/lib/schema/parse.ts';
+import { readStoredKeyName, replaceMalformed, updateKey } from '../../../handlers/lib/store.ts';
 import { type Diagnostics, openDiagnostics } from './diagnostics.ts';
 
 /** The clients that a command uses. `config.kvPrefix` lets messages show the full path of a key. */
@@ -42,7 +42,7 @@ const commandTimeLimits = {
  */
 function requesterDigest(config: Config, { env, signal }: Run): string | null {
 	try {
-		return requesterOf(config, env, signal).digest;
+		return loadMasakariIdentity(config, env, signal).digest;
 	} catch {
 		return null;
 	}
@@ -54,7 +54,11 @@ export async function openOperatorContext(
 	values: { readonly config?: string | undefined },
 ): Promise<OperatorContext> {
 	const context = await openContext(run, commandTimeLimits, values);
-	const diagnostics = openDiagnostics(context.config, context.agentOf(context.settings.hub), run);
+	const diagnostics = openDiagnostics(
+		context.config,
+		context.consulAgentOf(context.settings.hub),
+		run,
+	);
 	return { ...context, diagnostics, requester: requesterDigest(context.config, run) };
 }
 
@@ -74,14 +78,14 @@ export function masakariFindings(
 export async function updateKvValue<T>(
 	{ kv, config }: OperatorContext,
 	requestedKey: string,
-	parse: ParseStored<T>,
+	parse: KvValueParser<T>,
 	next: (current: T | null) => T | null,
 ): Promise<T | null> {
 	try {
 		return await updateKey(kv, requestedKey, parse, next);
 	} catch (error) {
 		if (!isMalformed(error)) throw error;
-		const key = await resolveKey(kv, requestedKey);
+		const key = await readStoredKeyName(kv, requestedKey);
 		if (!(error instanceof ValueError) || error.key !== key) throw error;
 		const path = `${config.kvPrefix}/${key}`;
 		throw new InputError(
@@ -106,16 +110,16 @@ const isMalformed = (error: unknown): error is InputError =>
 export async function writePauseOrMaintenance<T>(
 	operator: OperatorContext,
 	key: string,
-	parse: ParseStored<T>,
+	parse: KvValueParser<T>,
 	next: (current: T | null) => T,
 ): Promise<void> {
 	try {
 		await updateKvValue(operator, key, parse, next);
 	} catch (error) {
 		const { kv, log } = operator;
-		const entry = isMalformed(error) ? await kv.read(await resolveKey(kv, key)) : null;
+		const entry = isMalformed(error) ? await kv.read(await readStoredKeyName(kv, key)) : null;
 		if (!entry || !(await replaceMalformed(kv, entry, next(null)))) throw error;
-		log('warn', `${key} did not parse, and is replaced: ${textOf(entry)}`);
+		log('warn', `${key} did not parse, and is replaced: ${decodeValue(entry)}`);
 	}
 }
 

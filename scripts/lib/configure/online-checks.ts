@@ -9,9 +9,12 @@ import {
 	hostMatcher,
 	hostsOfConsul,
 	matchesOf,
-	pairHosts,
+	rekeyMasakariHosts,
 } from '../../../handlers/lib/decide/network/host-match.ts';
-import { checkAgents, sharedDatacenters } from '../../../handlers/lib/decide/network/reading.ts';
+import {
+	rejectMisplacedAgents,
+	sharedDatacenters,
+} from '../../../handlers/lib/decide/network/reading.ts';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 import type { ComputeService } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import { ConsulError, messageOf } from '../../../handlers/lib/errors.ts';
@@ -26,15 +29,15 @@ import {
 } from '../../../handlers/lib/io/consul-client.ts';
 import { openKv } from '../../../handlers/lib/io/kv.ts';
 import {
+	loadMasakariIdentity,
 	openConfiguredAuthorize,
-	requesterOf,
 } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import { openMasakari } from '../../../handlers/lib/io/openstack/masakari-client.ts';
 import { type Nova, openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
 import { probe } from '../../../handlers/lib/io/probe.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Reading, Reads } from '../../../handlers/lib/model/health.ts';
-import { hostNameOf, hostOf } from '../../../handlers/lib/model/names.ts';
+import { hostNameOfNode, hostOf } from '../../../handlers/lib/model/names.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import {
@@ -47,7 +50,7 @@ import { unreadableKeyFindings } from '../../../handlers/lib/report/pipeline-che
 import type { Run } from '../../../handlers/lib/run.ts';
 import {
 	type KvEntry,
-	parseOwnAddress,
+	parseAdvertisedAddress,
 } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
@@ -105,13 +108,13 @@ async function inspectNetwork(
 	if (address === undefined) throw new Error(`no agent of network ${network}`);
 	const consul = openConsul(address, signal);
 	const node = await readNodeName(consul);
-	const self = hostNameOf(node, settings.nodeNames[network]);
+	const self = hostNameOfNode(node, settings.nodeNames[network]);
 	const reading = await readNetwork(consul, hostOf(self), network, settings, emptySnapshot);
 	const cleansDeadServers =
 		settings.hosts.servers && (await readCleansDeadServers(consul).catch(messageOf));
 	if (!reading.ok) return { network, self, reading, cleansDeadServers, addressFindings: [] };
 	const path = '/v1/agent/self';
-	const { Member } = parseOwnAddress(await readJson(consul, path), path);
+	const { Member } = parseAdvertisedAddress(await readJson(consul, path), path);
 	const ownAgent = {
 		name: self,
 		address: Member.Addr,
@@ -172,7 +175,7 @@ function checkControllerName(inspections: readonly NetworkInspection[]): CheckRe
  * belongs to another network.
  */
 function checkAgentNetworks(reads: Reads, networks: readonly string[]): CheckResult {
-	const checked = checkAgents(reads, networks);
+	const checked = rejectMisplacedAgents(reads, networks);
 	const failures = networks.flatMap((network) => {
 		const checkedReading = checked[network];
 		return reads[network]?.ok && checkedReading?.ok === false
@@ -235,15 +238,19 @@ async function checkMasakari(
 	const { settings } = config;
 	const clock = systemClock;
 	// Bypass the token cache: a cached token would not prove that a new one can be obtained.
-	const auth = openConfiguredAuthorize(config, env, { signal }, { useCache: false });
-	const masakari = openMasakari(config.masakari, { signal, auth, rowsMs: notificationHistoryMs });
+	const authorize = openConfiguredAuthorize(config, env, { signal }, { useCache: false });
+	const masakari = openMasakari(config.masakari, {
+		signal,
+		authorize,
+		notificationLookbackMs: notificationHistoryMs,
+	});
 	const facts = await masakari.readFacts(clock.now);
 	const permission = facts.ok
-		? await checkPermission({ masakari, clock }, requesterOf(config, env, signal))
+		? await checkPermission({ masakari, clock }, loadMasakariIdentity(config, env, signal))
 		: null;
 	const context = { settings, reads, stored, now: clock.now() };
 	const passed = facts.ok ? [`Masakari: answers, ${facts.hosts.size} hosts`] : [];
-	const paired = pairHosts(facts, context);
+	const paired = rekeyMasakariHosts(facts, context);
 	const findings = decideMasakariFindings(context, paired, permission);
 	if (!paired.ok) return { passed, findings };
 	findings.push(...unmonitoredFindings(context, paired, nova.services), ...nova.findings);
@@ -292,10 +299,10 @@ export async function checkForceDownPermission(
 
 async function checkNovaPermission(config: Config, { env, signal }: Run): Promise<CheckResult> {
 	const { fencing } = config.settings;
-	const auth = openConfiguredAuthorize(config, env, { signal }, { useCache: false });
-	if (fencing.mode === 'none' || !fencing.forceDown || !auth) return emptyResult;
+	const authorize = openConfiguredAuthorize(config, env, { signal }, { useCache: false });
+	if (fencing.mode === 'none' || !fencing.forceDown || !authorize) return emptyResult;
 	const limits = { signal, timeoutMs: 10_000, connectTimeoutMs: 3000, now: Date.now };
-	return await checkForceDownPermission(openNova(auth, limits));
+	return await checkForceDownPermission(openNova(authorize, limits));
 }
 
 /** Returns an error handler that turns a failed check into a critical finding. */

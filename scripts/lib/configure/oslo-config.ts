@@ -4,7 +4,7 @@
  */
 
 import { InputError } from '../../../handlers/lib/errors.ts';
-import { maxDepth, maxText } from '../../../handlers/lib/limits.ts';
+import { maxNestingDepth, maxTextLength } from '../../../handlers/lib/limits.ts';
 
 /** The last assignment of an option. The value is unquoted, and includes its continuation lines. */
 interface Option {
@@ -83,7 +83,7 @@ function interpolate(ini: Ini, option: Option): string {
 	let substitutions = 0;
 	const errorHere = (message: string) => optionError(ini, option, message);
 	const expand = ({ section, value }: Option): string => {
-		if (value.length > maxText) throw errorHere(`is longer than ${maxText} characters`);
+		if (value.length > maxTextLength) throw errorHere(`is longer than ${maxTextLength} characters`);
 		return value.replace(/[$\\]\$|\$[a-z_][\w.]*|\$\{[a-z_][\w.]*\}/gi, (reference) => {
 			if (reference.endsWith('$')) return '$';
 			const [first = '', second] = reference.replace(/[${}]/g, '').split(/\.(.*)/);
@@ -97,8 +97,8 @@ function interpolate(ini: Ini, option: Option): string {
 				);
 			if (isSecretOption(referenced.key))
 				throw errorHere('its $ names a secret, which is not printed');
-			if (++substitutions > maxDepth)
-				throw errorHere(`refers to itself, or to more than ${maxDepth} options`);
+			if (++substitutions > maxNestingDepth)
+				throw errorHere(`refers to itself, or to more than ${maxNestingDepth} options`);
 			return expand(referenced);
 		});
 	};

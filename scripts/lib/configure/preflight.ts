@@ -14,13 +14,13 @@ import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import { openFence } from '../../../handlers/lib/io/fence-agents.ts';
 import type { Kv } from '../../../handlers/lib/io/kv.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import type { ReachChecks, Readable } from '../../../handlers/lib/model/health.ts';
+import type { ReachChecks, SuccessfulReading } from '../../../handlers/lib/model/health.ts';
 import { keyOf } from '../../../handlers/lib/model/names.ts';
 import type { World } from '../../../handlers/lib/model/world.ts';
 import {
 	bmcFaultFinding,
-	countReadings,
-	findFaults,
+	countBmcs,
+	findBmcFaults,
 } from '../../../handlers/lib/report/fencing-check.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
@@ -88,7 +88,7 @@ function isInSubnet(address: string, cidr: string | null): boolean {
 	return subnet.check(address, familyOf(address));
 }
 
-const addressesOfUpHosts = ({ nodes }: Readable) =>
+const addressesOfUpHosts = ({ nodes }: SuccessfulReading) =>
 	[...nodes.values()].flatMap(({ name, health, address: agentAddress }) =>
 		health === 'up' && agentAddress ? [{ name, agentAddress }] : [],
 	);
@@ -100,7 +100,7 @@ const addressesOfUpHosts = ({ nodes }: Readable) =>
  */
 export function findAddressesOnWrongNetwork(
 	network: string,
-	reading: Readable,
+	reading: SuccessfulReading,
 	ownAgent: {
 		readonly name: string;
 		readonly address: string;
@@ -143,7 +143,7 @@ const maxParallelProbes = 200;
  */
 export async function findUnansweredAddresses(
 	network: string,
-	reading: Readable,
+	reading: SuccessfulReading,
 	probe: Context['probe'],
 ): Promise<Finding[]> {
 	const pending = addressesOfUpHosts(reading);
@@ -165,7 +165,7 @@ export async function findUnansweredAddresses(
  */
 export async function findMissingReachChecks(
 	network: string,
-	{ nodes }: Readable,
+	{ nodes }: SuccessfulReading,
 	config: Parameters<typeof renderReachChecks>[0],
 	read: (hosts: readonly string[]) => Promise<ReachChecks | null>,
 ): Promise<Finding[]> {
@@ -194,14 +194,14 @@ export async function checkBmcs(
 	const { timeoutMs } = settings.fencing;
 	const known = hostsOfConsul(world);
 	const fence = openFence(fencingFile, { timeoutMs, signal }, () => known, { readsBoth: true });
-	const fenceUntil = systemClock.uptime() + bmcQueryLimitSeconds + timeoutMs / 1000;
+	const fenceEndDeadline = systemClock.uptime() + bmcQueryLimitSeconds + timeoutMs / 1000;
 	const results = await readBmcs(
-		{ clock: systemClock, fence, fenceUntil },
+		{ clock: systemClock, fence, fenceEndDeadline },
 		timeoutMs,
 		vectors.keys(),
 	);
-	const faults = Object.entries(findFaults(results, vectors)).sort();
-	const { total, left: skipped } = countReadings(results);
+	const faults = Object.entries(findBmcFaults(results, vectors)).sort();
+	const { total, left: skipped } = countBmcs(results);
 	const working = total - skipped - faults.length;
 	return {
 		passed: [

@@ -17,9 +17,9 @@ import {
 import { request } from '../../../handlers/lib/io/http.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { loadCloud } from '../../../handlers/lib/io/openstack/credentials.ts';
-import { openSession } from '../../../handlers/lib/io/openstack/keystone-client.ts';
+import { openKeystoneSession } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import {
-	apiVersion,
+	apiVersionHeader,
 	describeResponse,
 	openGet,
 	readAllPages,
@@ -32,10 +32,10 @@ import {
 	parseSegments,
 } from '../../../handlers/lib/schema/answers/masakari-answers.ts';
 import { parseServices } from '../../../handlers/lib/schema/answers/nova-answers.ts';
-import type { Cloud } from '../../../handlers/lib/schema/files/clouds-file.ts';
+import type { CloudConfig } from '../../../handlers/lib/schema/files/clouds-file.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 import { type Call, type Command, requireHosts } from '../cli/command.ts';
-import { findHost, parseNewHostNames, resolveHosts } from '../cli/host-arguments.ts';
+import { parseNewHostNames, resolveHosts, resolveOneHost } from '../cli/host-arguments.ts';
 import { loadOrCreateSecrets, type Secrets, tokenPurposes } from '../install/secrets.ts';
 
 /**
@@ -76,7 +76,7 @@ interface DryRunOption {
 
 /** An OpenStack client with an administrator's token. A refused request throws. */
 interface AdminClient {
-	readonly cloud: Cloud;
+	readonly cloud: CloudConfig;
 	readonly urls: { readonly [service in keyof typeof apiCalls]: string | null };
 	readonly read: ReturnType<typeof openGet>;
 	send(method: string, url: string, body?: object): Promise<unknown>;
@@ -90,11 +90,11 @@ async function openAdmin({ env, signal }: Call): Promise<AdminClient> {
 	const { cloud } = loadCloud(undefined, env);
 	const { tls, authUrl: identity } = cloud;
 	const requestOptions = { signal, timeoutMs: 60_000, connectTimeoutMs: 3_000, now: Date.now };
-	const { token, urls } = await openSession(cloud, requestOptions);
+	const { token, urls } = await openKeystoneSession(cloud, requestOptions);
 	// `X-Subject-Token` lets `GET /auth/tokens` return the details of this token.
 	const headers = { 'X-Auth-Token': token, 'X-Subject-Token': token };
 	// From microversion 2.11 on, Nova returns all the fields of a service that hostmonitor reads.
-	const versions = [apiVersion['OpenStack-API-Version'], 'compute 2.11'];
+	const versions = [apiVersionHeader['OpenStack-API-Version'], 'compute 2.11'];
 	return {
 		cloud,
 		urls: { ...urls, identity },
@@ -135,7 +135,7 @@ function accessRules(urls: AdminClient['urls']) {
 }
 
 /** Returns the text of a clouds.yaml that contains only this cloud. */
-function cloudsYamlText(name: string, cloud: Cloud, id: string, secret: string): string {
+function cloudsYamlText(name: string, cloud: CloudConfig, id: string, secret: string): string {
 	const { authUrl, region, interface: endpointInterface, endpoint, tls } = cloud;
 	const keys = {
 		region_name: region,
@@ -267,7 +267,7 @@ async function resolveNovaHostNames(
 	if (urls.compute === null) {
 		const search = hostMatcher(hostsInSegments);
 		return parseNewHostNames(args).map((name) =>
-			search(name).length > 0 ? findHost(name, hostsInSegments) : name,
+			search(name).length > 0 ? resolveOneHost(name, hostsInSegments) : name,
 		);
 	}
 	const url = `${urls.compute}/os-services?binary=nova-compute`;

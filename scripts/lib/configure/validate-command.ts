@@ -8,9 +8,9 @@ import { ConsulError } from '../../../handlers/lib/errors.ts';
 import { codeOf } from '../../../handlers/lib/io/connection.ts';
 import { configPath, loadConfig, loadFencing } from '../../../handlers/lib/io/load-config.ts';
 import { type Env, loadCloud } from '../../../handlers/lib/io/openstack/credentials.ts';
-import { cacheProblem } from '../../../handlers/lib/io/openstack/token-file.ts';
+import { cacheDirProblem } from '../../../handlers/lib/io/openstack/token-file.ts';
 import { diskTexts } from '../../../handlers/lib/messages/capacity.ts';
-import { codedText, findingLine } from '../../../handlers/lib/messages/findings.ts';
+import { findingLine, textWithCode } from '../../../handlers/lib/messages/findings.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
@@ -42,23 +42,23 @@ interface MasakariSummary {
  */
 function loadMasakariSummary({ masakari, cacheDir, file }: Config, env: Env): MasakariSummary {
 	if (masakari.auth === 'none') return { rows: [['masakari', masakari.endpoint]], warnings: [] };
-	const { cloud, warnings, outdated } = loadCloud(masakari.cloud, env, file);
+	const { cloud, warnings, deprecationNotes } = loadCloud(masakari.cloud, env, file);
 	const regionAndInterface = [cloud.region, cloud.interface]
 		.flat()
 		.filter((part) => part !== undefined)
 		.join(', ');
-	const problem = cacheProblem(cacheDir);
+	const problem = cacheDirProblem(cacheDir);
 	const consequence = 'until that is mended every run asks Keystone for a token';
 	return {
 		rows: [
-			['masakari', cloud.name],
+			['masakari', cloud.description],
 			['keystone', `${cloud.authUrl}, by ${cloud.identity.method.replaceAll('_', ' ')}`],
 			['endpoint', cloud.endpoint ?? `of the catalog, ${regionAndInterface}`],
 			['cache_dir', cacheDir],
 		],
 		warnings: [
 			...warnings,
-			...outdated,
+			...deprecationNotes,
 			...(problem === null ? [] : [`cache_dir: ${cacheDir} ${problem}; ${consequence}`]),
 		],
 	};
@@ -143,7 +143,7 @@ async function run(call: Call): Promise<CommandResult> {
 	const config = await loadConfig(configPath(values.config, call.env));
 	const masakari = loadMasakariSummary(config, call.env);
 	const warnings = [
-		...config.outdated,
+		...config.deprecationNotes,
 		...confirmWarnings(config),
 		...matrixWarnings(config),
 		...eventWarnings(config),
@@ -157,7 +157,7 @@ async function run(call: Call): Promise<CommandResult> {
 	];
 	if (!values.online) return { text: offline.join('\n\n') };
 	const online = await runOnlineChecks(config, call);
-	const failures = online.findings.filter(({ level }) => level === 2).map(codedText);
+	const failures = online.findings.filter(({ level }) => level === 2).map(textWithCode);
 	const onlineWarnings = online.findings.filter(({ level }) => level === 1);
 	const lines = [...online.passed, ...onlineWarnings.map((warning) => findingLine(warning))];
 	const onlineSection = sectionText('online', lines.map((line) => `  ${line}`).join('\n'));

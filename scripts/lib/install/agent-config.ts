@@ -29,7 +29,7 @@ export interface WatchesAndChecksInput {
 	readonly configFile: string;
 	readonly network: string;
 	/** True if fencing is enabled. This check reads the BMCs. */
-	readonly fencing?: boolean;
+	readonly hasFencingCheck?: boolean;
 	/** True if an event program is configured. This check runs it. */
 	readonly hasEventsCheck?: boolean;
 	/** True if Nova can be found through Keystone. In Consul this check is called `Room`. */
@@ -82,7 +82,7 @@ export function renderWatchesAndChecks(input: WatchesAndChecksInput): RenderedFi
 		checks: [
 			check('Pipeline', '10s', '90s', '--for', '50s'),
 			check('Masakari', '60s', '50s'),
-			...(input.fencing ? [check('Fencing', '5m', '2m')] : []),
+			...(input.hasFencingCheck ? [check('Fencing', '5m', '2m')] : []),
 			...(input.hasEventsCheck ? [check('Events', '10s', '90s')] : []),
 			// Starts as passing. Otherwise it would be critical until its first run, for up to ten
 			// minutes.

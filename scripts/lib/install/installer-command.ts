@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
-import { readText } from '../../../handlers/lib/io/yaml.ts';
+import { readOperatorText } from '../../../handlers/lib/io/yaml.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
@@ -53,7 +53,9 @@ function controllerFiles(config: Config, text: string, token: string): FileToIns
 function readCloudsFile(keysDirectory: string): FileToInstall[] {
 	const path = join(keysDirectory, 'clouds.yaml');
 	if (!existsSync(path)) return [];
-	return [{ path: join(dirname(installedConfigPath), 'clouds.yaml'), content: readText(path) }];
+	return [
+		{ path: join(dirname(installedConfigPath), 'clouds.yaml'), content: readOperatorText(path) },
+	];
 }
 
 const agentDirectory = ({ agents }: Config, network: string) =>
@@ -89,7 +91,7 @@ async function filesForHost(
 			? [
 					...controllerFiles(
 						config,
-						readText(config.file),
+						readOperatorText(config.file),
 						secrets.token(tokenPurposes.controller(host)),
 					),
 					...readCloudsFile(keysDirectory),

@@ -96,7 +96,7 @@ async function watchesAndChecksFile(
 		kvPrefix,
 		configFile: file,
 		network,
-		fencing: fencing.mode !== 'none',
+		hasFencingCheck: fencing.mode !== 'none',
 		hasEventsCheck: config.eventProgram !== undefined,
 		hasCapacityCheck: config.masakari.auth === 'keystone',
 		...readNpmLocation(),
@@ -120,13 +120,13 @@ export async function renderAgentFiles(
 	hostSecrets?: HostSecrets,
 ): Promise<RenderedFile[]> {
 	const agents = config.agents ?? defaultAgents;
-	const { version, controllers, tls, directory } = agents;
+	const { version, controllers: controllerCount, tls, directory } = agents;
 	const site = agents.networks[network];
 	const input = {
 		network,
 		networkIndex: config.settings.networks.indexOf(network),
 		httpAddr: config.networks[network]?.httpAddr ?? '',
-		controllerCount: controllers,
+		controllerCount,
 		version,
 		port: site?.port,
 		isComputeHost: config.settings.hosts.servers,

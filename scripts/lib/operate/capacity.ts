@@ -6,11 +6,11 @@
 import type { CapacityReading } from '../../../handlers/lib/act/capacity.ts';
 import type { Cloud, PlacedVm } from '../../../handlers/lib/capacity/cloud.ts';
 import {
+	forecastAfterDraining,
 	forecastHost,
-	forecastWithout,
 	isZonePinningUnknown,
-	type Placement,
 	type StayReason,
+	type VmForecast,
 } from '../../../handlers/lib/capacity/forecast.ts';
 import type { CapacityReport } from '../../../handlers/lib/capacity/report.ts';
 import type { Refusal } from '../../../handlers/lib/capacity/scheduler.ts';
@@ -21,7 +21,7 @@ import {
 	diskTexts,
 	drainedHostsText,
 	unknownReasonText,
-	vmCount,
+	vmCountText,
 } from '../../../handlers/lib/messages/capacity.ts';
 import { nameListText, shorten } from '../../../handlers/lib/messages/text.ts';
 import { hostOf } from '../../../handlers/lib/model/names.ts';
@@ -49,7 +49,7 @@ export function capacityLines(
 		`room: ${capacityText(report)}${age}`,
 		...(neverMovedCount
 			? [
-					`never moved, whatever the room: ${vmCount(neverMovedCount)}; hostmonitor explain HOST says why`,
+					`never moved, whatever the room: ${vmCountText(neverMovedCount)}; hostmonitor explain HOST says why`,
 				]
 			: []),
 		...diskLossLines(disks),
@@ -97,7 +97,7 @@ const notMovedTexts = ({ settings }: Cloud): Record<StayReason, string> => ({
 });
 
 /** Returns why a VM would not run again after a recovery, or null if it would. */
-function placementProblemText(placement: Placement, cloud: Cloud): string | null {
+function placementProblemText(placement: VmForecast, cloud: Cloud): string | null {
 	if (placement.kind === 'refused') return refusalText(placement.why);
 	if (placement.kind === 'stays') return notMovedTexts(cloud)[placement.why];
 	const { status } = placement.vm;
@@ -145,7 +145,9 @@ function movedVmWarnings(moved: readonly PlacedVm[], cloud: Cloud, disks: VmDisk
  */
 export function placementsText(host: string, reading: CapacityReading, disks: VmDisks): string {
 	if (!reading.ok)
-		return [`Its VMs: ${unknownReasonText(reading.doubt)}`, ...diskLossLines(disks)].join('\n');
+		return [`Its VMs: ${unknownReasonText(reading.unknownReason)}`, ...diskLossLines(disks)].join(
+			'\n',
+		);
 	const { cloud } = reading;
 	if (!cloud.hosts.some(({ name }) => name === host))
 		return `Nova has no host called ${host}, so Masakari would move none of its VMs.`;
@@ -162,7 +164,7 @@ export function placementsText(host: string, reading: CapacityReading, disks: Vm
 		? ', and on which are pinned to their zone (room.zones)'
 		: '';
 	return [
-		`In a recovery now, ${placements.length - rows.length} of ${vmCount(placements.length)} would run again.`,
+		`In a recovery now, ${placements.length - rows.length} of ${vmCountText(placements.length)} would run again.`,
 		...(rows.length > 0 ? [tableText(rows)] : []),
 		...(at_least < at_most
 			? [`${at_least} to ${at_most} find no room: it depends on which come first${zones}.`]
@@ -180,11 +182,11 @@ export function remainingCapacityLines(
 	hosts: readonly string[],
 	reading: CapacityReading,
 ): string[] {
-	if (!reading.ok) return [`Room meanwhile: ${unknownReasonText(reading.doubt)}`];
+	if (!reading.ok) return [`Room meanwhile: ${unknownReasonText(reading.unknownReason)}`];
 	const names = reading.cloud.hosts.map(({ name }) => name);
 	const matching = new Set(hosts.flatMap(hostMatcher(new Set(names.map(hostOf)))));
 	const novaNames = names.filter((name) => matching.has(hostOf(name))).sort();
 	return novaNames.length > 0
-		? [drainedHostsText(novaNames, forecastWithout(new Set(novaNames), reading.cloud))]
+		? [drainedHostsText(novaNames, forecastAfterDraining(new Set(novaNames), reading.cloud))]
 		: [];
 }

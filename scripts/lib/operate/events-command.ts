@@ -60,7 +60,7 @@ async function sendThroughEventsCheck(
 
 async function sendDirectly(program: readonly string[], call: Call): Promise<string> {
 	const event = createTestEvent(hostname(), call);
-	const options = { ...call, timeoutMs: eventLimits.programTimeoutMs, isShown: true };
+	const options = { ...call, timeoutMs: eventLimits.programTimeoutMs, showOutput: true };
 	const error = await runEventProgram(program, eventInput(event, null), options);
 	if (error) throw new ConfigError(`events.run: ${error}`);
 	return event.id;

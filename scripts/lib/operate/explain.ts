@@ -15,36 +15,39 @@ import { holdsOn, type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { suggestedMasakariWaitSeconds } from '../../../handlers/lib/decide/recovery/vms.ts';
 import { vectorAfterCrash, type WhatIf, whatIf } from '../../../handlers/lib/decide/what-if.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
-import { codedText } from '../../../handlers/lib/messages/findings.ts';
+import { textWithCode } from '../../../handlers/lib/messages/findings.ts';
 import {
-	holdText,
+	causeText,
 	openGateText,
 	remedyFor,
-	whatIfText,
+	whatIfCauseText,
 } from '../../../handlers/lib/messages/holds.ts';
-import { vmsText, waitAdvice } from '../../../handlers/lib/messages/hosts.ts';
+import { masakariWaitAdvice, vmRecoveryText } from '../../../handlers/lib/messages/hosts.ts';
 import { fixes, healthText, timeText } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { type Health, isUnreachable, type Vector } from '../../../handlers/lib/model/health.ts';
 import { gateNames } from '../../../handlers/lib/model/hold.ts';
 import type {
 	ClosedIncident,
+	CommandRecord,
 	HeldOutage,
 	Incident,
-	Statement,
 } from '../../../handlers/lib/model/incident.ts';
 import { hostOfRecord } from '../../../handlers/lib/model/incident.ts';
 import type { HostState } from '../../../handlers/lib/model/kv.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import type { HostFacts, PlanContext, Stored, World } from '../../../handlers/lib/model/world.ts';
-import { observeWithMasakari, withVms } from '../../../handlers/lib/observe.ts';
-import { heldHostFacts } from '../../../handlers/lib/report/host-findings.ts';
+import { observeWithMasakari, readVmsIntoWorld } from '../../../handlers/lib/observe.ts';
+import { remedyFactsOf } from '../../../handlers/lib/report/host-findings.ts';
 import { notifierFaults } from '../../../handlers/lib/report/masakari-check.ts';
-import { decideFindings, isUnrecovered } from '../../../handlers/lib/report/pipeline-check.ts';
+import {
+	decidePipelineFindings,
+	isAboutUnrecoveredHost,
+} from '../../../handlers/lib/report/pipeline-check.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
-import { findHost, knownHosts } from '../cli/host-arguments.ts';
+import { knownHosts, resolveOneHost } from '../cli/host-arguments.ts';
 import { masakariFindings, type OperatorContext } from '../cli/operator.ts';
 import { durationText, sectionText, tableText } from '../cli/tables.ts';
 import { placementsText } from './capacity.ts';
@@ -118,11 +121,11 @@ function gatesText(
 			];
 		}
 		if (gate === 'outvoted' && firstGate !== gate) {
-			return [[gate, closedLabel, outvotedText(host, holdText(hold), firstGate, context)]];
+			return [[gate, closedLabel, outvotedText(host, causeText(hold), firstGate, context)]];
 		}
-		if (isHypothetical && isOpenedByRecover) return [[gate, closedLabel, whatIfText(hold)]];
-		const { text } = remedyFor(heldHostFacts(facts, context), hold);
-		return [[gate, closedLabel, holdText(hold)], ...(text ? [['', '', text]] : [])];
+		if (isHypothetical && isOpenedByRecover) return [[gate, closedLabel, whatIfCauseText(hold)]];
+		const { text } = remedyFor(remedyFactsOf(facts, context), hold);
+		return [[gate, closedLabel, causeText(hold)], ...(text ? [['', '', text]] : [])];
 	});
 	return tableText(rows);
 }
@@ -201,20 +204,20 @@ export function decisionText(
 		const crashVector = vectorAfterCrash(host, world);
 		const unprotected = decideProtection(currentPlan, faults, kvPrefix).get(host);
 		const outcome = unprotected
-			? `not recovered: ${codedText(unprotected)}`
+			? `not recovered: ${textWithCode(unprotected)}`
 			: recoveredAfterText(crashVector);
 		return `${healthLine}\nIf it died now: ${outcomeText(whatIf(host, crashVector, context), outcome)}`;
 	}
-	const finding = decideFindings(currentPlan).find(
-		(found) => found.host === host && isUnrecovered(found),
+	const finding = decidePipelineFindings(currentPlan).find(
+		(found) => found.host === host && isAboutUnrecoveredHost(found),
 	);
-	const outcome = finding ? codedText(finding) : recoveredAfterText({});
+	const outcome = finding ? textWithCode(finding) : recoveredAfterText({});
 	return `${healthLine}\nNow: ${outcomeText({ facts, holds: holdsOn(host, currentPlan), context }, outcome, { isHypothetical: false })}`;
 }
 
 type TimelineEvent = readonly [at: number | undefined, text: string];
 
-const statementEvent = (action: string, statement: Statement | undefined): TimelineEvent => [
+const statementEvent = (action: string, statement: CommandRecord | undefined): TimelineEvent => [
 	statement?.at,
 	`${action} by ${statement?.who}${statement?.why ? `: ${statement.why}` : ''}`,
 ];
@@ -253,7 +256,7 @@ function timelineOf(record: Incident | ClosedIncident | HeldOutage): TimelineEve
 			? [lastAttemptAt, `not accepted by Masakari${attemptText}: ${attempt.error ?? 'no answer'}`]
 			: [record.notified_at, `accepted by Masakari${attemptText} (${uuid})`],
 		[vms?.first_at, 'the first VM runs again'],
-		[vms?.last_at, vms ? vmsText(vms) : ''],
+		[vms?.last_at, vms ? vmRecoveryText(vms) : ''],
 		[record.status_at, `recovery ${masakari_status}`],
 		statementEvent('acknowledged', record.acknowledged),
 		statementEvent('forgotten', record.forgotten),
@@ -288,7 +291,8 @@ export function outagesText(host: string, { history, held, incidents }: Stored):
 			});
 			const sufficientWaitSeconds =
 				'attempt' in record ? suggestedMasakariWaitSeconds(record) : null;
-			const advice = sufficientWaitSeconds === null ? null : waitAdvice(sufficientWaitSeconds);
+			const advice =
+				sufficientWaitSeconds === null ? null : masakariWaitAdvice(sufficientWaitSeconds);
 			return `${timeText(first?.at ?? 0)}\n${tableText(rows)}${advice ? `\n  ${advice}` : ''}`;
 		});
 	return outages.join('\n');
@@ -318,9 +322,9 @@ async function run(call: Call): Promise<CommandResult> {
 	const assumedHealth = parseHealthVector(values.if ?? [], operator.settings);
 	const world = await observeWithMasakari(operator);
 	const faults = notifierFaults(masakariFindings(world, operator));
-	const host = findHost(name, knownHosts(world));
+	const host = resolveOneHost(name, knownHosts(world));
 	const [currentPlan, placements] = await Promise.all([
-		withVms(world, operator, world.vms, [host]).then(plan),
+		readVmsIntoWorld(world, operator, world.vms, [host]).then(plan),
 		readPlacementsText(host, world, operator),
 	]);
 	const outages = sectionText('Last outages:', outagesText(host, currentPlan.world.stored));

@@ -3,20 +3,20 @@
 import { addressChanges, networksListing } from '../../../handlers/lib/decide/host/address.ts';
 import {
 	currentSnapshots,
-	forgetHost,
 	vectorsOf,
-	withoutOldAddress,
+	withNewAddress,
+	withoutHost,
 } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { stillSendsHeartbeats } from '../../../handlers/lib/decide/recovery/compute-service.ts';
 import {
+	powerOffsWithoutNotification,
+	problemsOfReturnedHosts,
 	recoveryProblem,
-	returnedProblems,
-	unreportedPowerOffs,
 } from '../../../handlers/lib/decide/recovery/vms.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
 import { shellQuote } from '../../../handlers/lib/messages/text.ts';
-import type { Incident, Statement } from '../../../handlers/lib/model/incident.ts';
+import type { CommandRecord, Incident } from '../../../handlers/lib/model/incident.ts';
 import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
 import { keyOf } from '../../../handlers/lib/model/names.ts';
 import { isSameJson, type Stored, type World } from '../../../handlers/lib/model/world.ts';
@@ -38,7 +38,7 @@ import {
 	printResolvedHosts,
 	requireOneArgument,
 } from '../cli/command.ts';
-import { findHost, hostsInKv } from '../cli/host-arguments.ts';
+import { hostsInKv, resolveOneHost } from '../cli/host-arguments.ts';
 import { type OperatorContext, updateKvValue, withDryRunKv } from '../cli/operator.ts';
 
 /** Returns why a host must not be forgotten, or null if it may be. */
@@ -58,7 +58,7 @@ function reasonNotToForget(host: string, world: World): string | null {
  * Marks a host's incident as forgotten, so that the controllers close it. Returns the incident, or
  * null if there is none.
  */
-const markIncidentForgotten = (host: string, forgotten: Statement, operator: OperatorContext) =>
+const markIncidentForgotten = (host: string, forgotten: CommandRecord, operator: OperatorContext) =>
 	updateKvValue(
 		operator,
 		`hosts/${keyOf(host)}`,
@@ -73,14 +73,14 @@ const markIncidentForgotten = (host: string, forgotten: Statement, operator: Ope
 async function forgetEverywhere(
 	host: string,
 	{ snapshots }: Stored,
-	forgotten: Statement,
+	forgotten: CommandRecord,
 	operator: OperatorContext,
 ): Promise<Incident | null> {
 	const key = keyOf(host);
 	const openIncident = await markIncidentForgotten(host, forgotten, operator);
 	for (const network of Object.keys(snapshots)) {
 		await updateKvValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
-			const next = snapshot && forgetHost(snapshot, host);
+			const next = snapshot && withoutHost(snapshot, host);
 			return snapshot && next && isSameJson(snapshot, next) ? snapshot : next;
 		});
 	}
@@ -98,7 +98,7 @@ async function forgetOnNetwork(
 	network: string,
 	host: string,
 	stored: Stored,
-	forgotten: Statement,
+	forgotten: CommandRecord,
 	operator: OperatorContext,
 ): Promise<string> {
 	const { settings } = operator;
@@ -113,7 +113,7 @@ async function forgetOnNetwork(
 		);
 	}
 	await updateKvValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
-		return snapshot && { ...forgetHost(snapshot, host), maintenance: snapshot.maintenance };
+		return snapshot && { ...withoutHost(snapshot, host), maintenance: snapshot.maintenance };
 	});
 	const others = networks.filter((other) => other !== network);
 	const verdictIf = (health: 'up' | 'down') =>
@@ -147,7 +147,7 @@ async function forgetOldAddress(
 	for (const { network, address, moved_to } of addressChanges(host, world)) {
 		if (moved_to === null || network !== (onlyNetwork ?? network)) continue;
 		await updateKvValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
-			return snapshot && withoutOldAddress(snapshot, host, moved_to);
+			return snapshot && withNewAddress(snapshot, host, moved_to);
 		});
 		lines.push(`${network}: ${host} is at ${moved_to}, and ${address} is forgotten.`);
 	}
@@ -170,7 +170,7 @@ async function runForget(call: Call): Promise<CommandResult> {
 	const forgotten = createOverride(operator, call.env, why);
 	const world = await observe(operator, { reads: {}, masakari: null });
 	const { stored } = world;
-	const host = findHost(name, hostsInKv(stored));
+	const host = resolveOneHost(name, hostsInKv(stored));
 	printResolvedHosts([host], why, call);
 	if (values.address)
 		return { text: await forgetOldAddress(host, values.network, world, operator) };
@@ -222,13 +222,14 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 	const operator = await call.open(call, values);
 	const acknowledged = createOverride(operator, call.env, why);
 	const [stored, now] = [await readStored(operator), acknowledged.at];
-	const host = findHost(name, hostsInKv(stored));
-	const poweredOffAndBack = unreportedPowerOffs({ stored, now }).filter(
-		({ needsPerson }) => needsPerson,
+	const host = resolveOneHost(name, hostsInKv(stored));
+	const poweredOffAndBack = powerOffsWithoutNotification({ stored, now }).filter(
+		({ needsOperator }) => needsOperator,
 	);
-	const closedWithProblem = [...returnedProblems({ stored, now }), ...poweredOffAndBack].filter(
-		(other) => other.host === host,
-	);
+	const closedWithProblem = [
+		...problemsOfReturnedHosts({ stored, now }),
+		...poweredOffAndBack,
+	].filter((other) => other.host === host);
 	for (const { key } of closedWithProblem) {
 		await updateClosedIncident(operator.kv, key, (closed) => ({ ...closed, acknowledged }));
 	}

@@ -4,7 +4,7 @@
 
 import { awaitsNotification } from '../../../handlers/lib/decide/host/state.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
-import { recoveredAtOnce } from '../../../handlers/lib/decide/what-if.ts';
+import { hostsRecoveredWithoutDelay } from '../../../handlers/lib/decide/what-if.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
 import { nameListText, overrideText, shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Override, Pauses } from '../../../handlers/lib/model/kv.ts';
@@ -50,7 +50,7 @@ function whyUnpredictable({ self, stored, reads, masakari }: World): string | nu
  * world. Returns null if there are none.
  */
 function immediateRecoveryWarning(world: World): string | null {
-	const recoveredNames = recoveredAtOnce(world).map(({ name }) => name);
+	const recoveredNames = hostsRecoveredWithoutDelay(world).map(({ name }) => name);
 	if (recoveredNames.length > 0)
 		return `Dead hosts that are then recovered at once: ${nameListText(recoveredNames)}.`;
 	const failed = [...plan(world).hosts.values()].filter(({ host, verdict }) => {

@@ -13,7 +13,7 @@ import { isPattern } from '../../../handlers/lib/decide/network/host-match.ts';
 import { holdsOn, type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { annotationKey } from '../../../handlers/lib/decide/recovery/annotations.ts';
 import { InputError } from '../../../handlers/lib/errors.ts';
-import { heldText, holdText } from '../../../handlers/lib/messages/holds.ts';
+import { causeText, heldHostMessageText } from '../../../handlers/lib/messages/holds.ts';
 import { healthText } from '../../../handlers/lib/messages/text.ts';
 import { verdictIfUp } from '../../../handlers/lib/model/matrix.ts';
 import { keyOf } from '../../../handlers/lib/model/names.ts';
@@ -97,7 +97,7 @@ async function readSignsOfPower(
 	const up = Object.keys(vector).filter((network) => vector[network] === 'up');
 	if (up.length > 0) return [`${name} is not off: it is up on ${up.join(', ')}`];
 	const isOn =
-		settings.fencing.mode !== 'none' && (await fence.status(host, bmcTimeoutMs)).kind === 'on';
+		settings.fencing.mode !== 'none' && (await fence.readPower(host, bmcTimeoutMs)).kind === 'on';
 	return isOn
 		? [`${name} is not off: its fence agent says on. If it is off, correct fencing.yaml`]
 		: [];
@@ -121,7 +121,7 @@ function diskLossWarning({ host, name }: HostFacts, world: World): string | null
 	if (!world.settings.holdsForDisks) return null;
 	const notQueried = { kind: 'disks-unknown', error: null } as const;
 	const cause = world.vms?.has(host) ? disksHold(host, world) : notQueried;
-	return cause && `${name}: ${holdText(cause)}`;
+	return cause && `${name}: ${causeText(cause)}`;
 }
 
 /**
@@ -147,7 +147,7 @@ function whatHappensNextText(facts: HostFacts, currentPlan: Plan): string {
 	const { world } = currentPlan;
 	// Ignore the vote: the other controllers have not seen the override yet.
 	const holds = holdsOn(host, currentPlan).filter(({ gate }) => gate !== 'outvoted');
-	if (holds.length > 0) return `Not yet: ${heldText(name, holds)}`;
+	if (holds.length > 0) return `Not yet: ${heldHostMessageText(name, holds)}`;
 	if (liveViews(world).length === 0) return `${name}: nobody acts: no controller's check runs`;
 	if (majorityDigest(world) !== world.digest) {
 		return `${name}: most controllers have another configuration than this one, and decide by theirs: compare what hostmonitor validate prints`;

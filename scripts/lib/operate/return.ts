@@ -11,7 +11,7 @@ import type { World } from '../../../handlers/lib/model/world.ts';
 import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
-import { findHost, knownHosts } from '../cli/host-arguments.ts';
+import { knownHosts, resolveOneHost } from '../cli/host-arguments.ts';
 import type { OperatorContext } from '../cli/operator.ts';
 
 /** The interval between attempts, and how long the command keeps trying. */
@@ -57,7 +57,7 @@ async function run(call: Call): Promise<CommandResult> {
 	let lastPrinted: string | null = null;
 	for (;;) {
 		const world = await observeWithMasakari(operator);
-		host ??= findHost(name, knownHosts(world));
+		host ??= resolveOneHost(name, knownHosts(world));
 		const waitingFor = await tryToReturn(host, world, operator);
 		if (waitingFor === null)
 			return { text: `${host} is in service: it gets VMs, and is recovered.` };

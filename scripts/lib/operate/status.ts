@@ -13,7 +13,7 @@ import {
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { ConsulError, InputError, messageOf } from '../../../handlers/lib/errors.ts';
 import { findingLine } from '../../../handlers/lib/messages/findings.ts';
-import { vmsText } from '../../../handlers/lib/messages/hosts.ts';
+import { vmRecoveryText } from '../../../handlers/lib/messages/hosts.ts';
 import { nameListText, timeText } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Vector } from '../../../handlers/lib/model/health.ts';
@@ -24,7 +24,7 @@ import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { unmonitoredFindings } from '../../../handlers/lib/report/coverage.ts';
 import { decideOverview, groupFindings } from '../../../handlers/lib/report/overview.ts';
-import type { Unprotected } from '../../../handlers/lib/report/protection.ts';
+import type { UnprotectedFinding } from '../../../handlers/lib/report/protection.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
@@ -51,7 +51,7 @@ interface HostStatus {
 /** The output of `hostmonitor status --json`. Other tools rely on its keys. */
 interface Status {
 	/** For each monitored host: null if it is protected, or else the reason why it is not. */
-	readonly protection: Readonly<Record<string, Unprotected | null>>;
+	readonly protection: Readonly<Record<string, UnprotectedFinding | null>>;
 	/** All problems, the most severe first. */
 	readonly findings: readonly Finding[];
 	readonly controllers: Readonly<Record<string, View>>;
@@ -154,7 +154,7 @@ function lastOutageLines({ history, held }: Stored): string[] {
 	const ended = [...Object.values(history), ...Object.values(held)].map(({ value }) => value);
 	const [last] = ended.sort((a, b) => b.closed_at - a.closed_at);
 	if (!last) return [];
-	const vms = 'vms' in last && last.vms ? `, ${vmsText(last.vms)}` : '';
+	const vms = 'vms' in last && last.vms ? `, ${vmRecoveryText(last.vms)}` : '';
 	return [
 		`last outage: ${last.name}${vms}, until ${timeText(last.closed_at)}: hostmonitor explain ${last.name}`,
 	];

@@ -3,7 +3,7 @@
  * output and the HTML page show for it.
  */
 
-import { holdText } from '../../../handlers/lib/messages/holds.ts';
+import { causeText } from '../../../handlers/lib/messages/holds.ts';
 import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
@@ -260,7 +260,7 @@ function timelineOf(
 	const heldStateText = (host: string) => {
 		const hold = lastHolds.get(host);
 		if (hold?.kind === 'fell-together') return 'held: several hosts fell together';
-		return hold ? `held by ${hold.gate}: ${holdText(hold)}` : 'held';
+		return hold ? `held by ${hold.gate}: ${causeText(hold)}` : 'held';
 	};
 	const stateTexts = {
 		calm: 'no longer taken for dead',

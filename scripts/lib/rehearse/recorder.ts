@@ -9,7 +9,7 @@ import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Hold } from '../../../handlers/lib/model/hold.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
-import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
 import type { Testbed } from './testbed.ts';
 
@@ -134,7 +134,7 @@ export class Recorder {
 			if (hold && hold.gate !== 'outvoted') this.lastHolds.set(host, hold);
 		}
 		const { unhealthyHosts } = this.#testbed.input;
-		const all = plan ? decideFindings(plan) : hubUnreachableFindings;
+		const all = plan ? decidePipelineFindings(plan) : hubUnreachableFindings;
 		const findings = all.filter(({ host }) => host === null || !unhealthyHosts.includes(host));
 		const last = this.checks.at(-1);
 		this.currentFindings = findings;

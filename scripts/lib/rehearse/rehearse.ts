@@ -13,9 +13,8 @@ import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
-import { findHost } from '../cli/host-arguments.ts';
+import { resolveOneHost } from '../cli/host-arguments.ts';
 import { tableText } from '../cli/tables.ts';
-import { reportText } from './card.ts';
 import { failureReportOf } from './failure-report.ts';
 import { type Failure, failuresOf } from './failures.ts';
 import { healthyKv, inventedKv, type RehearsalInput, rehearsalInputOf } from './input.ts';
@@ -23,6 +22,7 @@ import { readExport } from './kv-export.ts';
 import { pageOf } from './page/html.ts';
 import { type FailureRow, reportOf } from './report.ts';
 import { runFailure } from './run-failure.ts';
+import { reportText } from './text-report.ts';
 
 const options = {
 	set: { type: 'string', multiple: true },
@@ -118,7 +118,7 @@ function findHealthyHost(
 	argument: string,
 	{ healthyHosts, unhealthyHosts }: RehearsalInput,
 ): string {
-	const host = findHost(argument, new Set([...healthyHosts, ...unhealthyHosts]));
+	const host = resolveOneHost(argument, new Set([...healthyHosts, ...unhealthyHosts]));
 	if (unhealthyHosts.includes(host))
 		throw new InputError(`${host} is not well now: add --all-well`);
 	return host;

@@ -4,7 +4,7 @@
  */
 
 import { HostmonitorError } from '../../../handlers/lib/errors.ts';
-import { foreignBmc, type Power } from '../../../handlers/lib/model/kv.ts';
+import { foreignBmcFault, type Power } from '../../../handlers/lib/model/kv.ts';
 import { keyOf } from '../../../handlers/lib/model/names.ts';
 import { recover } from '../operate/recover.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
@@ -73,7 +73,7 @@ export class Testbed {
 			Object.assign(controller, { hasWatches, clockOffsetMs: 0 });
 		cloud.power.bmcReading = (host, controller) => {
 			const faults = stored.bmcs[controller]?.value.faults;
-			if (faults?.[host] === foreignBmc) return 'off';
+			if (faults?.[host] === foreignBmcFault) return 'off';
 			const isBroken = faults
 				? Object.hasOwn(faults, host)
 				: input.hostsWithBrokenBmc.includes(host);

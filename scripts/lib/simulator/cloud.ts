@@ -4,7 +4,7 @@
  */
 
 import type { Context } from '../../../handlers/lib/context.ts';
-import { refreshSnapshot, runCycle, runUntilQuiet } from '../../../handlers/lib/cycle.ts';
+import { refreshSnapshot, runCycle, runCyclesUntilIdle } from '../../../handlers/lib/cycle.ts';
 import { hasFastGossip } from '../../../handlers/lib/decide/host/outage.ts';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 import type { Plan } from '../../../handlers/lib/decide/plan.ts';
@@ -279,7 +279,7 @@ export class Cloud implements Environment {
 
 	#startHandler(controller: Controller, watch: string): void {
 		const aggregate = async (context: Context) => {
-			const { snapshotIndex } = await runUntilQuiet(context, timeLimits.aggregate.lastPost);
+			const { snapshotIndex } = await runCyclesUntilIdle(context, timeLimits.aggregate.lastPost);
 			await recordHandlerRun(context, aggregateWatch, snapshotIndex);
 		};
 		const process =

@@ -6,7 +6,7 @@
 import type { Context } from '../../../handlers/lib/context.ts';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 import {
-	decideAnswer,
+	classifyPostResult,
 	type Notification,
 	type PostResult,
 } from '../../../handlers/lib/decide/recovery/notification.ts';
@@ -224,25 +224,25 @@ function openMasakari(run: ProcessRun): Masakari {
 		process.effect(canReachMasakari(run) ? apply : () => null).catch(() => null);
 	return {
 		readFacts: async (now) => (await request(() => masakari.facts(now))) ?? unanswered,
-		lookUp: async (uuid = '', since) => {
+		listNotifications: async (uuid = '', since) => {
 			const rows = await request(() => {
 				observer.lookedUp?.(uuid);
 				return masakari.lookUp(uuid, since);
 			});
 			return rows ? { ok: true, rows } : unanswered;
 		},
-		readStatus: async (uuid) => {
+		readNotificationStatus: async (uuid) => {
 			const status = await request(() => masakari.status(uuid));
 			return status ? { ok: true, status } : unanswered;
 		},
-		mayNotify: async () => ((await request(() => true)) ? { ok: true } : unanswered),
+		testNotifyPermission: async () => ((await request(() => true)) ? { ok: true } : unanswered),
 		endMaintenance: async () => unanswered,
 		connect: async () => {
 			if (!(await request(() => true))) return unanswered;
 			observer.waited?.();
 			return {
 				ok: true,
-				post: async (body) => decideAnswer(await post(run, body)),
+				post: async (body) => classifyPostResult(await post(run, body)),
 				close: () => {},
 			};
 		},
@@ -316,13 +316,13 @@ export function openContext(
 			observer.probed?.(address, answer);
 			return answer;
 		},
-		postUntil: uptime() + lastPostSeconds,
+		postStartDeadline: uptime() + lastPostSeconds,
 		nova:
 			settings.fencing.mode === 'none' && !settings.holdsForDisks
 				? null
 				: power.openNova(process, settings),
 		fence: power.openFence(process, name, settings),
-		fenceUntil: uptime() + fenceDeadlineSeconds,
+		fenceEndDeadline: uptime() + fenceDeadlineSeconds,
 		log: observer.log ?? (() => {}),
 	};
 }

@@ -6,15 +6,15 @@
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { bmcsToReadInStorm } from '../../../handlers/lib/decide/recovery/power-loss.ts';
 import { isSameJson } from '../../../handlers/lib/model/world.ts';
-import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 
 /** Returns the plan for the same observation, this many seconds later. */
 export function planAfter({ world }: Plan, seconds: number): Plan {
-	const { readAt, endedAt, uptime, now, masakari } = world;
+	const { readsBeganAt, probesEndedAt, uptime, now, masakari } = world;
 	return plan({
 		...world,
-		readAt: readAt + seconds,
-		endedAt: endedAt + seconds,
+		readsBeganAt: readsBeganAt + seconds,
+		probesEndedAt: probesEndedAt + seconds,
 		uptime: uptime + seconds,
 		now: now + seconds * 1000,
 		masakari: masakari?.ok ? { ...masakari, date: masakari.date + seconds * 1000 } : masakari,
@@ -30,7 +30,7 @@ export function idleSeconds(current: Plan): number {
 	);
 	if (steps.length > 0 || isAddressChanging || bmcsToReadInStorm(view, world).length > 0) return 0;
 	const findingLevels = (candidate: Plan) =>
-		decideFindings(candidate)
+		decidePipelineFindings(candidate)
 			.map(({ level }) => level)
 			.join();
 	const isUnchanged = (future: Plan) =>

@@ -60,11 +60,11 @@ export class VirtualPower {
 			return this.poweredOff.has(host) ? 'off' : reading;
 		};
 		return {
-			status: async (host, limitMs = timeoutMs) => {
+			readPower: async (host, limitMs = timeoutMs) => {
 				const kind = await request(host, 'status', Math.min(limitMs, timeoutMs));
 				return kind === 'nothing' ? { kind: 'error', error } : { kind };
 			},
-			off: async (host) =>
+			powerOff: async (host) =>
 				(await request(host, 'off', timeoutMs)) === 'nothing' ? { ok: false, error } : { ok: true },
 		};
 	}

@@ -33,7 +33,7 @@ export interface VirtualKv extends SyncKv {
 	 * Takes a snapshot, like Consul's. The returned function restores its sessions, and its keys with
 	 * their old indexes.
 	 */
-	save(): () => void;
+	takeSnapshot(): () => void;
 }
 
 interface Session extends SessionOptions {
@@ -147,7 +147,7 @@ export function createVirtualKv(
 		expire: endSession,
 		sessions: () => [...sessions.keys()],
 		highestIndexIn: (folder) => folderIndexes.get(folder) ?? 0,
-		save: () => {
+		takeSnapshot: () => {
 			const [savedKeys, savedSessions] = [[...keys], [...sessions]];
 			return () => {
 				keys.clear();

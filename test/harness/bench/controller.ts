@@ -8,7 +8,7 @@ import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
-import { consulUntil, type NodeCheck, untilSerfHealth } from '../consul/api.ts';
+import { type NodeCheck, untilConsulResponse, untilSerfHealth } from '../consul/api.ts';
 import { type Cloud, startCloud } from '../consul/cloud.ts';
 import type { Printer } from '../demo/terminal.ts';
 import { untilControllersReady } from '../demo/testbed.ts';
@@ -57,7 +57,7 @@ async function measureIdleCpuPercent({ controllers }: Cloud): Promise<number> {
 	const allPassing = (checks: unknown) =>
 		(checks as NodeCheck[]).every(({ Status }) => Status === 'passing');
 	const path = '/v1/health/checks/hostmonitor?consistent';
-	await consulUntil(agents[0]?.http ?? '', path, allPassing, { timeoutMs: 120_000 });
+	await untilConsulResponse(agents[0]?.http ?? '', path, allPassing, { timeoutMs: 120_000 });
 	await sleep(settleMs);
 	const cpuSeconds = () => agents.reduce((sum, { pid }) => sum + childrenCpuSeconds(pid), 0);
 	const before = cpuSeconds();

@@ -97,7 +97,7 @@ export async function startSizedCloud(hostCount: number, node: string) {
 	const networks = Object.fromEntries(await Promise.all(proxies));
 	const api = await startMasakariApi({ hosts: [realHost, ...hosts.map(({ Node }) => Node)] });
 	const masakari = { endpoint: api.url, auth: 'none' };
-	const config = controller.configure({ networks, masakari });
+	const config = controller.writeConfig({ networks, masakari });
 	const env = { CACHE_DIRECTORY: cloud.dir };
 	const runPipelineCheck = (...args: string[]) =>
 		execa(node, [pipelineScript, '--config', config, ...args], { env, reject: false });

@@ -15,7 +15,7 @@ import {
 import { delimiter, join, resolve } from 'node:path';
 import { execa, execaSync } from 'execa';
 import { eventually } from '../eventually.ts';
-import { CLOUD_MARK, withParentDeathSignal } from '../processes.ts';
+import { CLOUD_MARK_VARIABLE, withParentDeathSignal } from '../processes.ts';
 import { consulGet } from './api.ts';
 
 /**
@@ -53,7 +53,7 @@ export interface Agent {
 	/**
 	 * Runs `consul ARGS` against this agent and returns its stdout. Throws on a non-zero exit code.
 	 */
-	consul(...args: string[]): Promise<string>;
+	runConsul(...args: string[]): Promise<string>;
 }
 
 /** Creates the agent's directories, but does not start it. */
@@ -97,7 +97,7 @@ export function createAgent(options: AgentOptions): Agent {
 		ending.kill(name);
 		await ended;
 	};
-	const consul = async (...args: string[]) => {
+	const runConsul = async (...args: string[]) => {
 		const env = { CONSUL_HTTP_ADDR: http };
 		const { stdout } = await execa(consulBinary(), args, { env, extendEnv: false });
 		return stdout;
@@ -122,11 +122,11 @@ export function createAgent(options: AgentOptions): Agent {
 		resume: () => signal('SIGCONT'),
 		leave: async () => {
 			const ended = child && once(child, 'exit');
-			await consul('leave');
+			await runConsul('leave');
 			await ended;
 		},
-		reload: async () => void (await consul('reload')),
-		consul,
+		reload: async () => void (await runConsul('reload')),
+		runConsul,
 	};
 }
 
@@ -181,7 +181,7 @@ function spawnAgent(
 	try {
 		return spawn(command, [...args, '-config-dir', configDir], {
 			cwd: '/',
-			env: { PATH: '/usr/bin:/bin', ...lowCpuEnv, ...options.env, [CLOUD_MARK]: mark },
+			env: { PATH: '/usr/bin:/bin', ...lowCpuEnv, ...options.env, [CLOUD_MARK_VARIABLE]: mark },
 			stdio: ['ignore', log, log],
 		});
 	} finally {

@@ -23,7 +23,7 @@ export async function consulGet(http: string, path: string, timeoutMs = 5_000): 
  * Parses hostmonitor's keys from the response to `GET /v1/kv/hostmonitor/?recurse`. Pass null for a
  * 404.
  */
-export function storedIn(answer: unknown, index = 0): Stored {
+export function parseKvResponse(answer: unknown, index = 0): Stored {
 	const entries = parseKv(answer, 'hostmonitor/');
 	const relativeEntries = entries.map((entry) => ({
 		...entry,
@@ -33,7 +33,7 @@ export function storedIn(answer: unknown, index = 0): Stored {
 }
 
 /** Repeats a blocking query until `isDone` accepts the response body, and returns that body. */
-export async function consulUntil(
+export async function untilConsulResponse(
 	http: string,
 	path: string,
 	isDone: (body: unknown) => boolean,
@@ -66,7 +66,7 @@ export async function untilSerfHealth(
 				.map(({ Node, Status }) => [Node, Status]),
 		);
 	const path = '/v1/health/state/any?consistent';
-	return byNode(await consulUntil(http, path, (body) => isDone(byNode(body)), waitOptions));
+	return byNode(await untilConsulResponse(http, path, (body) => isDone(byNode(body)), waitOptions));
 }
 
 async function get(http: string, path: string, timeoutMs: number) {

@@ -26,7 +26,7 @@ export interface CloudOptions {
 	/** More `consul agent` flags for every agent. */
 	readonly args?: readonly string[];
 	/** Where the hosts run. Default: on loopback addresses of this machine. */
-	readonly place?: Place;
+	readonly place?: HostPlacement;
 	/** Environment variables for the agents and their children, as a systemd unit would set them. */
 	readonly env?: Readonly<Record<string, string>>;
 }
@@ -40,7 +40,7 @@ export interface Cloud {
 	readonly computes: readonly Host[];
 	host(name: string): Host;
 	/** Waits for the controller that leads the cluster of a network (default: the hub). */
-	leader(network?: string): Promise<Host>;
+	untilLeader(network?: string): Promise<Host>;
 	/** Renders the plugin set for a controller's agents, and reloads them. */
 	install(controller: Host, plugins: InstallOptions): Promise<void>;
 	/** Kills every process of the cloud, including the agents' children. */
@@ -72,7 +72,7 @@ export async function startCloud(options: CloudOptions): Promise<Cloud> {
 		cancelCleanup();
 		claim.release();
 	};
-	const leader = (network: string = networks[0]) =>
+	const untilLeader = (network: string = networks[0]) =>
 		eventually(() => readRunningLeader(controllers, network), { what: `a leader of ${network}` });
 	try {
 		// One host at a time. Starting all at once starves every cloud on this machine of CPU, until
@@ -90,7 +90,7 @@ export async function startCloud(options: CloudOptions): Promise<Cloud> {
 		controllers,
 		computes,
 		host: hostByName,
-		leader,
+		untilLeader,
 		install: installPlugins,
 		close,
 	};
@@ -142,7 +142,7 @@ const FAST_GOSSIP = {
 /**
  * The location of hosts that are not on loopback addresses, but each in its own network namespace.
  */
-export interface Place {
+export interface HostPlacement {
 	/** Returns the address of a host (counted from 1) on a network (counted from 0). */
 	address(network: number, host: number): string;
 	/**
@@ -238,7 +238,7 @@ async function installPlugins(
 	controller: Host,
 	{ prefix = DIST, node = process.execPath, settings = {} }: InstallOptions,
 ): Promise<void> {
-	const configFile = controller.configure(settings);
+	const configFile = controller.writeConfig(settings);
 	const defaults = { networks, hub: networks[0], kvPrefix: 'hostmonitor' };
 	const fencing = (valueAt(settings, '/fencing/mode') ?? 'none') !== 'none';
 	for (const network of networks) {
@@ -249,9 +249,9 @@ async function installPlugins(
 			network,
 			prefix,
 			node,
-			fencing,
-			events: 'events' in settings,
-			room: valueAt(settings, '/masakari/cloud') !== undefined,
+			hasFencingCheck: fencing,
+			hasEventsCheck: 'events' in settings,
+			hasCapacityCheck: valueAt(settings, '/masakari/cloud') !== undefined,
 		};
 		const { name, content } = renderWatchesAndChecks(input);
 		writeFileSync(join(configDir, name), content);
@@ -279,7 +279,7 @@ export interface Host {
 	pause(): void;
 	resume(): void;
 	/** Writes the host's hostmonitor.yaml with its networks and `settings`, and returns the path. */
-	configure(settings?: Readonly<Record<string, unknown>>): string;
+	writeConfig(settings?: Readonly<Record<string, unknown>>): string;
 }
 
 /** Groups agents into a host, without starting them. */
@@ -307,7 +307,7 @@ function createHost(name: string, role: Host['role'], dir: string, agents: reado
 		resume: () => {
 			for (const agent of agents) agent.resume();
 		},
-		configure: (settings = {}) => {
+		writeConfig: (settings = {}) => {
 			const networks = Object.fromEntries(
 				agents.map(({ network, http }) => [network, { http_addr: http }]),
 			);

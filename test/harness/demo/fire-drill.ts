@@ -7,11 +7,11 @@ import { readFileSync } from 'node:fs';
 import { execa } from 'execa';
 import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import { eventually } from '../eventually.ts';
-import { computes } from '../openstack/with-consul.ts';
+import { computeHosts } from '../openstack/with-consul.ts';
 import type { OpenStackDemo } from './openstack-scenario.ts';
 import { hostmonitorCommand } from './testbed.ts';
 
-const [, , emptyHost] = computes;
+const [, , emptyHost] = computeHosts;
 const timeoutMs = 900_000;
 
 /** Returns whether every command of the drill succeeded. */

@@ -5,7 +5,7 @@
 
 import { isFailed } from '../../../handlers/lib/decide/host/state.ts';
 import { messageOf } from '../../../handlers/lib/errors.ts';
-import { linePattern } from '../../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import type { Cloud } from '../consul/cloud.ts';
 import type { Fields, Printer, Timeline } from './terminal.ts';
@@ -38,7 +38,10 @@ export async function cutHubNetwork(
 	const timeline = printer.startTimeline(host, 'cut', text, { network });
 	await cloud.host(host).agent(network).kill();
 	await awaitDetection({ cloud }, timeline, [network]);
-	const { controller, line } = await untilCheckMatches(cloud, linePattern('left-alone', 1, host));
+	const { controller, line } = await untilCheckMatches(
+		cloud,
+		findingLinePattern('left-alone', 1, host),
+	);
 	timeline.log('left_alone', `${controller}: ${line}`, { controller, line });
 	return timeline;
 }

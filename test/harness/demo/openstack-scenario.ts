@@ -8,12 +8,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import { loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { eventually } from '../eventually.ts';
-import { type Bmc, startBmc, writeFencing } from '../fence/bmc.ts';
+import { type Bmc, startBmc, writeFencingFile } from '../fence/bmc.ts';
 import { textAt } from '../openstack/real-keystone.ts';
 import {
-	computes,
-	notificationsOf,
+	computeHosts,
 	type OpenStackCloud,
+	readStoredNotifications,
 	startOpenStackCloud,
 	storedNotificationText,
 } from '../openstack/with-consul.ts';
@@ -62,7 +62,7 @@ export async function runOpenStackScenario(
 		printTimings(demo.printer, demo.milestoneTimesByFailure);
 		return true;
 	} catch (error) {
-		const notifications = await notificationsOf(demo.openstack).catch(() => []);
+		const notifications = await readStoredNotifications(demo.openstack).catch(() => []);
 		return await printDemoFailure(demo, error, notifications.map(storedNotificationText));
 	}
 }
@@ -76,7 +76,7 @@ const duplicateWindowMs = 182_000;
 async function runExtraFailures(demo: OpenStackDemo, extraFailures: number): Promise<void> {
 	await showReturn({ ...demo, crashedHost: demo.cutOffHost });
 	// The host that has not failed yet comes first.
-	const failureOrder = [...computes.slice(2), ...computes.slice(0, 2)];
+	const failureOrder = [...computeHosts.slice(2), ...computeHosts.slice(0, 2)];
 	for (let round = 0; round < extraFailures; round++) {
 		const crashedHost = failureOrder[round % failureOrder.length] ?? demo.crashedHost;
 		// Each host fails with exactly one VM, so that the times are comparable.
@@ -86,14 +86,14 @@ async function runExtraFailures(demo: OpenStackDemo, extraFailures: number): Pro
 			value.name === crashedHost ? (value.notified_at ?? 0) : 0,
 		);
 		await sleep(Math.max(0, Math.max(...notifiedTimes) + duplicateWindowMs - Date.now()));
-		const crashedHostVm = await demo.nova.boot(`vm-of-round-${round + 1}`, crashedHost);
+		const crashedHostVm = await demo.nova.bootVm(`vm-of-round-${round + 1}`, crashedHost);
 		await showHostFailure(
 			{ ...demo, crashedHost, crashedHostVm },
 			round % 2 === 0 ? 'loses its power' : 'crashes',
 		);
 		await showReturn({ ...demo, crashedHost });
 	}
-	const stopped = (await notificationsOf(demo.openstack)).filter(
+	const stopped = (await readStoredNotifications(demo.openstack)).filter(
 		({ event }) => event === 'STOPPED',
 	);
 	if (stopped.length !== extraFailures + 2)
@@ -109,9 +109,9 @@ async function findProblems(
 	{ nova, crashedHostVm, cutOffHostVm, crashedHost, cutOffHost, openstack }: OpenStackDemo,
 	...uuids: readonly string[]
 ): Promise<string[]> {
-	const vms = [await nova.vm(crashedHostVm), await nova.vm(cutOffHostVm)];
+	const vms = [await nova.readVm(crashedHostVm), await nova.readVm(cutOffHostVm)];
 	const misplaced = vms.filter(({ status, host }) => status !== 'ACTIVE' || host === cutOffHost);
-	const notifications = await notificationsOf(openstack);
+	const notifications = await readStoredNotifications(openstack);
 	const expected = [`STOPPED ${crashedHost}: finished`, `STOPPED ${cutOffHost}: finished`];
 	const stopped = notifications.filter(({ event }) => event === 'STOPPED');
 	const hasExpectedUuids = stopped.map(({ uuid }) => uuid).join() === uuids.join();
@@ -128,10 +128,10 @@ async function printSuccess(
 	{ printer, openstack, crashedHostVm, cutOffHostVm, nova }: OpenStackDemo,
 	seconds: number,
 ): Promise<void> {
-	const notifications = (await notificationsOf(openstack)).map(storedNotificationText);
+	const notifications = (await readStoredNotifications(openstack)).map(storedNotificationText);
 	const [{ host }, cutOffVmNow] = await Promise.all([
-		nova.vm(crashedHostVm),
-		nova.vm(cutOffHostVm),
+		nova.readVm(crashedHostVm),
+		nova.readVm(cutOffHostVm),
 	]);
 	printer.heading("All that Masakari's database has:");
 	const lines = [
@@ -242,7 +242,7 @@ async function awaitEvacuation(
 ): Promise<number> {
 	const { to, beganAt, endedAt } = await nova.untilEvacuated(vm);
 	timeline.log('evacuating', 'Nova evacuates the VM', {}, wallTimeToUptime(beganAt));
-	const { status, host } = await nova.vm(vm);
+	const { status, host } = await nova.readVm(vm);
 	if (status !== 'ACTIVE' || host !== to) throw new Error(`VM ${vm} is ${status} on ${host}`);
 	timeline.log(
 		'vm_active',
@@ -274,7 +274,7 @@ async function showManagementLoss(demo: OpenStackDemo): Promise<void> {
 	const timeline = await cutHubNetwork(demo, cutOffHost);
 	// Nothing should happen, so there is no event to wait for.
 	await sleep((confirmSeconds + extraWaitSeconds) * 1000);
-	const notifications = (await notificationsOf(openstack)).filter(
+	const notifications = (await readStoredNotifications(openstack)).filter(
 		({ host }) => host === cutOffHost,
 	);
 	if (notifications.length > 0)
@@ -314,7 +314,7 @@ async function verifyVmStayed(
 	{ nova, cutOffHostVm, cutOffHost }: OpenStackDemo,
 	{ log }: Timeline,
 ): Promise<void> {
-	const { status, host } = await nova.vm(cutOffHostVm);
+	const { status, host } = await nova.readVm(cutOffHostVm);
 	if (status !== 'ACTIVE' || host !== cutOffHost) throw new Error(`vm-2 is ${status} on ${host}`);
 	log('vm_stays', `Nova: vm-2 is ACTIVE on ${host}, where it was`);
 }
@@ -336,7 +336,7 @@ async function showReturn(demo: OpenStackDemo): Promise<void> {
 		said: output.split('\n'),
 	});
 	await nova.untilService(crashedHost, 'enabled', 'up');
-	const vm = await nova.boot(`new-on-${crashedHost}`, crashedHost);
+	const vm = await nova.bootVm(`new-on-${crashedHost}`, crashedHost);
 	timeline.log('new_vm', 'Nova: a new VM is ACTIVE on it', { vm });
 }
 
@@ -355,7 +355,7 @@ export interface OpenStackDemo extends OpenStackCloud, DemoContext {
 	readonly milestoneTimesByFailure: Map<string, readonly MilestoneTimes[]>;
 }
 
-const [crashedHost, cutOffHost] = computes;
+const [crashedHost, cutOffHost] = computeHosts;
 
 /** Starts OpenStack, Consul, the BMCs and two VMs. All of it ends with this process. */
 export async function setUpOpenStackDemo(
@@ -367,7 +367,7 @@ export async function setUpOpenStackDemo(
 	const gossip = hasDefaultGossip ? 'default' : 'fast-controllers';
 	const testbed = await startOpenStackCloud({
 		gossip,
-		waitSeconds: 0,
+		masakariWaitSeconds: 0,
 		hasDefaultNovaTimeouts: true,
 	});
 	const { openstack, cloud, nova } = testbed;
@@ -375,18 +375,18 @@ export async function setUpOpenStackDemo(
 	const services = 'Keystone, Masakari, Nova, Placement, Glance, Neutron, RabbitMQ, PostgreSQL';
 	const text = `real OpenStack at ${address}: ${services}\nlogs: ${dir}/log`;
 	log('openstack_ready', text, { address, directory: dir });
-	log('clusters_ready', `three Consul clusters: 3 controllers, and ${computes.join(', ')}`, {
+	log('clusters_ready', `three Consul clusters: 3 controllers, and ${computeHosts.join(', ')}`, {
 		networks: cloud.networks,
 		directory: cloud.dir,
 	});
 	const fencingFile = join(dir, 'fencing.yaml');
 	const bmcs = new Map<string, Bmc>();
-	for (const host of computes) {
+	for (const host of computeHosts) {
 		const bmc = await startBmc(undefined, 'STOP');
 		bmc.setHostPids(testbed.pids(host));
 		bmcs.set(host, bmc);
 	}
-	writeFencing(
+	writeFencingFile(
 		fencingFile,
 		Object.fromEntries([...bmcs].map(([host, { options }]) => [host, options])),
 	);
@@ -397,13 +397,13 @@ export async function setUpOpenStackDemo(
 	// not hold it.
 	const storm = { at_once: 10, per_hour: 100 };
 	// The fencing mode `off` means: power the host off.
-	await testbed.configure({
+	await testbed.installHostmonitor({
 		storm,
 		agent_probe: true,
 		fencing: { mode: 'off', file: fencingFile },
 	});
 	log('plugins_installed', 'the plugin set on the controllers; they know Masakari by clouds.yaml');
-	const boots = [nova.boot('vm-1', crashedHost), nova.boot('vm-2', cutOffHost)] as const;
+	const boots = [nova.bootVm('vm-1', crashedHost), nova.bootVm('vm-2', cutOffHost)] as const;
 	const [crashedHostVm, cutOffHostVm] = await Promise.all([
 		...boots,
 		untilControllersReady({ cloud, printer }),

@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
-import { linePattern } from '../../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import { fixes } from '../../../handlers/lib/messages/text.ts';
 import { notificationText } from './expected-notifications.ts';
 import {
@@ -146,7 +146,11 @@ async function awaitStormHold(demo: Demo, timeline: Timeline): Promise<number> {
 		return states.find((state) => state && 'together' in state.held)?.fell ?? undefined;
 	});
 	// The lines about its neighbours name this host too. Only its own line has this command.
-	const heldPattern = linePattern('held-by-together', undefined, fixes.recover({ name: host }));
+	const heldPattern = findingLinePattern(
+		'held-by-together',
+		undefined,
+		fixes.recover({ name: host }),
+	);
 	const { controller, line } = await untilCheckMatches(cloud, heldPattern);
 	timeline.log('held', `${controller}: ${line}`, { controller, line });
 	return failedAt;

@@ -11,9 +11,9 @@ import { loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import {
 	consulGet,
-	consulUntil,
 	type NodeCheck,
-	storedIn,
+	parseKvResponse,
+	untilConsulResponse,
 	untilSerfHealth,
 } from '../consul/api.ts';
 import { type Cloud, startCloud } from '../consul/cloud.ts';
@@ -136,12 +136,12 @@ export async function untilStored<Found>(
 ): Promise<Found> {
 	const found: Found[] = [];
 	const inspect = (body: unknown) => {
-		const result = find(storedIn(body));
+		const result = find(parseKvResponse(body));
 		if (result !== undefined) found.push(result);
 		return result !== undefined;
 	};
 	const path = '/v1/kv/hostmonitor/?recurse&consistent';
-	await consulUntil(firstControllerUrl(cloud, cloud.hub), path, inspect, {
+	await untilConsulResponse(firstControllerUrl(cloud, cloud.hub), path, inspect, {
 		timeoutMs: waitTimeoutMs,
 		what,
 	});
@@ -222,6 +222,6 @@ export async function untilControllersReady({
 	};
 	const path = '/v1/health/checks/hostmonitor?consistent';
 	const waitOptions = { timeoutMs: waitTimeoutMs, what: 'a passing check on every controller' };
-	await consulUntil(firstControllerUrl(cloud, hub), path, allPassing, waitOptions);
+	await untilConsulResponse(firstControllerUrl(cloud, hub), path, allPassing, waitOptions);
 	printer.log('ready', 'every controller sees every host up, and its check is passing');
 }

@@ -23,7 +23,7 @@ const fenceAgent = join(fencingToolsDir, 'fence_ipmilan');
 /**
  * The password of every BMC. It must not appear in our errors, logs, KV values or argument lists.
  */
-export const password = 's3cr3t-of-a-bmc';
+export const bmcPassword = 's3cr3t-of-a-bmc';
 
 /** An IPMI BMC, simulated by OpenIPMI's ipmi_sim. Its power state is kept in a file. */
 export interface Bmc {
@@ -35,7 +35,7 @@ export interface Bmc {
 	/** Sets the power directly, like the button on the machine. */
 	setPower(power: 'on' | 'off'): void;
 	/** While this is set, the BMC accepts commands to switch the power, but they have no effect. */
-	setStuck(stuck: boolean): void;
+	setIgnoresPowerCommands(stuck: boolean): void;
 	/**
 	 * Sets the processes that a power-off kills. Remove those that have ended: their pids may be
 	 * reused.
@@ -50,7 +50,7 @@ export interface Bmc {
 }
 
 /** Returns a UDP port on which nothing listens. */
-export async function freePort(address = '127.0.0.1'): Promise<number> {
+export async function findFreeUdpPort(address = '127.0.0.1'): Promise<number> {
 	const socket = createSocket('udp4').bind(0, address);
 	await once(socket, 'listening');
 	const { port } = socket.address();
@@ -60,11 +60,11 @@ export async function freePort(address = '127.0.0.1'): Promise<number> {
 }
 
 /** Returns the options with which `fence_ipmilan` reaches a BMC at this port. */
-export const optionsFor = (port: number, address = '127.0.0.1'): Bmc['options'] => ({
+export const fenceOptionsFor = (port: number, address = '127.0.0.1'): Bmc['options'] => ({
 	ip: address,
 	ipport: port,
 	username: 'admin',
-	password,
+	password: bmcPassword,
 	lanplus: true,
 	// ipmi_sim does not list its cipher suites, and ipmitool would query them for 10 s.
 	cipher: 3,
@@ -80,7 +80,7 @@ allowed_auths_admin none md2 md5 straight
 guid a123456789abcdefa123456789abcdef
 endlan
 chassis_control "${dir}/chassis"
-user 2 true "admin" "${password}" admin 10 none md2 md5 straight
+user 2 true "admin" "${bmcPassword}" admin 10 none md2 md5 straight
 `;
 
 /**
@@ -93,7 +93,7 @@ export async function startBmc(
 ): Promise<Bmc> {
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-bmc-'));
 	const cancelCleanup = atExit(() => rmSync(dir, { recursive: true, force: true }));
-	const port = await freePort(address);
+	const port = await findFreeUdpPort(address);
 	const path = (name: string) => join(dir, name);
 	mkdirSync(path('state'));
 	copyFileSync(resolve(import.meta.dirname, 'chassis'), path('chassis'));
@@ -111,7 +111,7 @@ export async function startBmc(
 	const env = { PATH: '/usr/bin:/bin', LD_LIBRARY_PATH: libraries };
 	const child = spawn(command, args, { env, stdio: 'ignore' });
 	const bmc: Bmc = {
-		options: optionsFor(port, address),
+		options: fenceOptionsFor(port, address),
 		ipmitoolCommand: [
 			'env',
 			`LD_LIBRARY_PATH=${libraries}`,
@@ -120,7 +120,8 @@ export async function startBmc(
 		],
 		power: () => (readFileSync(path('power'), 'utf8').trim() === '0' ? 'off' : 'on'),
 		setPower: (power) => writeFileSync(path('power'), power === 'on' ? '1\n' : '0\n'),
-		setStuck: (stuck) => (stuck ? writeFileSync(path('stuck'), '') : rmSync(path('stuck'))),
+		setIgnoresPowerCommands: (stuck) =>
+			stuck ? writeFileSync(path('stuck'), '') : rmSync(path('stuck')),
 		setHostPids: (pids) => writeFileSync(path('pids'), pids.join('\n')),
 		powerOffCount: () => {
 			const calls = existsSync(path('calls')) ? readFileSync(path('calls'), 'utf8') : '';
@@ -147,7 +148,10 @@ export async function startBmc(
 }
 
 /** Writes a fencing.yaml for these BMCs, as an operator would. */
-export function writeFencing(file: string, bmcs: Readonly<Record<string, Bmc['options']>>): void {
+export function writeFencingFile(
+	file: string,
+	bmcs: Readonly<Record<string, Bmc['options']>>,
+): void {
 	const hosts = Object.entries(bmcs).map(([host, options]) => [host, { options }]);
 	const content = { defaults: { agent: fenceAgent }, hosts: Object.fromEntries(hosts) };
 	writeFileSync(file, JSON.stringify(content, null, '\t'), { mode: 0o600 });

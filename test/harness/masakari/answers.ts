@@ -26,7 +26,7 @@ export function jsonAnswer(status: number, value: unknown): Answer {
 }
 
 /** Returns an error response in Masakari's format. */
-export function faultAnswer(status: number, message: string): Answer {
+export function apiErrorAnswer(status: number, message: string): Answer {
 	return jsonAnswer(status, {
 		[errorNames[status] ?? 'masakariFault']: { code: status, message },
 	});
@@ -34,7 +34,7 @@ export function faultAnswer(status: number, message: string): Answer {
 
 /** Returns the 500 for an exception that Masakari does not handle, with the Python class name. */
 export function unhandledExceptionAnswer(exception: string): Answer {
-	return faultAnswer(500, `Unexpected API Error.\n<class '${exception}'>`);
+	return apiErrorAnswer(500, `Unexpected API Error.\n<class '${exception}'>`);
 }
 
 /**

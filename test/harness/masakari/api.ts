@@ -49,7 +49,7 @@ export interface MasakariApi {
 	 * or undefined.
 	 */
 	waitFor<Found>(find: () => Found | false | null | undefined, timeoutMs: number): Promise<Found>;
-	fault(spec: FaultSpec): Fault;
+	injectFault(spec: FaultSpec): Fault;
 	/** Puts a host on maintenance, as an operator would. */
 	setMaintenance(host: string): void;
 	/** Takes a host off maintenance. Unlike a PUT, this is not refused during a recovery. */
@@ -57,11 +57,11 @@ export interface MasakariApi {
 	disableSegment(name: string): void;
 	enableSegment(name: string): void;
 	setEngineDown(away: boolean): void;
-	setOutcome(host: string, outcome: RecoveryOutcome): void;
+	setRecoveryOutcome(host: string, outcome: RecoveryOutcome): void;
 	/** Sets the status of a notification. If it is `new`, the engine processes it again. */
 	setNotificationStatus(uuid: string, status: NotificationStatus): void;
 	/** Makes the `Date` header run this far ahead of the clock from now on. */
-	skewDate(ms: number): void;
+	skewDateHeader(ms: number): void;
 	/** Refuses new connections and closes the open ones. The data and the engine are not affected. */
 	stopListening(): Promise<void>;
 	/** Listens again on the same port. */
@@ -106,7 +106,7 @@ export async function startMasakariApi(options: MasakariOptions): Promise<Masaka
 			return () => events.off(name, listener);
 		},
 		waitFor: (find, timeoutMs) => waitFor(state.events, find, timeoutMs),
-		fault: faults.add,
+		injectFault: faults.add,
 		setMaintenance: (host) => setMaintenance(state, findByName(state.hosts, host), true),
 		clearMaintenance: (host) => setMaintenance(state, findByName(state.hosts, host), false),
 		disableSegment: (name) => {
@@ -116,13 +116,13 @@ export async function startMasakariApi(options: MasakariOptions): Promise<Masaka
 			findByName(state.segments, name).enabled = true;
 		},
 		setEngineDown: engine.setDown,
-		setOutcome: engine.setOutcome,
+		setRecoveryOutcome: engine.setOutcome,
 		setNotificationStatus: (uuid, status) => {
 			const row = state.notifications.find((candidate) => candidate.uuid === uuid);
 			if (row === undefined) throw new Error(`no notification ${uuid}`);
 			setNotificationStatus(state, row, status);
 		},
-		skewDate: (ms) => {
+		skewDateHeader: (ms) => {
 			skewMs = ms;
 		},
 		stopListening,

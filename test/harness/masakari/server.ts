@@ -8,7 +8,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
 	type Answer,
-	faultAnswer,
+	apiErrorAnswer,
 	jsonAnswer,
 	middlewareErrorAnswer,
 	unhandledExceptionAnswer,
@@ -158,7 +158,7 @@ async function route(
 	const path = pathname.replace(`/v1/${project}/`, '/v1/').replace(/^\/v1\//, '');
 	const policyRefusal = (rule: string) =>
 		forbidden.includes(rule)
-			? faultAnswer(403, `Policy doesn't allow os_masakari_api:${rule} to be performed.`)
+			? apiErrorAnswer(403, `Policy doesn't allow os_masakari_api:${rule} to be performed.`)
 			: null;
 	const minorVersions = backend.flavour.release === 22 ? '0123' : '012';
 	const [, version = '1.0'] =
@@ -167,7 +167,7 @@ async function route(
 		const match = routeMethod === method ? pattern.exec(path) : null;
 		if (match === null) continue;
 		if (!new RegExp(`^1\\.[${minorVersions}]$`).test(version)) {
-			return faultAnswer(406, `Version ${version} is not supported by the API.`);
+			return apiErrorAnswer(406, `Version ${version} is not supported by the API.`);
 		}
 		const [, id = '', hostId = ''] = match;
 		return (
@@ -218,15 +218,15 @@ async function createNotification({
 	policyRefusal,
 }: RoutedRequest): Promise<Answer> {
 	const sent = isRecord(body) ? body['notification'] : null;
-	if (!isNotification(sent)) return faultAnswer(400, 'Not a notification.');
+	if (!isNotification(sent)) return apiErrorAnswer(400, 'Not a notification.');
 	const refusal = policyRefusal('notifications:create');
 	if (refusal !== null) return refusal;
-	if (!matchesSchema(sent.payload, payloadShape)) return faultAnswer(400, 'Not a payload.');
+	if (!matchesSchema(sent.payload, payloadShape)) return apiErrorAnswer(400, 'Not a payload.');
 	if (flavour.postDelayMs) await sleep(flavour.postDelayMs);
 	const host = state.hosts.find(({ name }) => name === sent.hostname);
-	if (!host) return faultAnswer(400, `Host with name ${sent.hostname} could not be found.`);
+	if (!host) return apiErrorAnswer(400, `Host with name ${sent.hostname} could not be found.`);
 	const conflict = conflictMessageOf(sent, host, state.notifications);
-	if (conflict !== null) return faultAnswer(409, conflict);
+	if (conflict !== null) return apiErrorAnswer(409, conflict);
 	const row = addNotification(state, sent, host);
 	return jsonAnswer(202, { notification: notificationFields(row, flavour) });
 }
@@ -239,7 +239,7 @@ function listAnswer<Row extends { readonly id: number }>(
 	fieldsOf: (row: Row) => object,
 ): Answer {
 	const found = typeof rows === 'string' ? rows : selectPage(rows, query);
-	if (typeof found === 'string') return faultAnswer(400, found);
+	if (typeof found === 'string') return apiErrorAnswer(400, found);
 	return jsonAnswer(200, { [name]: found.map(fieldsOf) });
 }
 
@@ -255,7 +255,7 @@ const rpcTimeoutMs = 60_000;
 async function showNotification(request: RoutedRequest): Promise<Answer> {
 	const { state, id, version, engine, flavour } = request;
 	const row = state.notifications.find(({ uuid }) => uuid === id);
-	if (row === undefined) return faultAnswer(404, `No notification with id ${id}.`);
+	if (row === undefined) return apiErrorAnswer(404, `No notification with id ${id}.`);
 	const notification = notificationFields(row, flavour);
 	if (version === '1.0') return jsonAnswer(200, { notification });
 	if (!engine.isDown()) {
@@ -269,7 +269,7 @@ async function showNotification(request: RoutedRequest): Promise<Answer> {
 function listVmoves({ state, id, version, flavour }: RoutedRequest): Answer {
 	const row = state.notifications.find(({ uuid }) => uuid === id);
 	if (version !== '1.3' || row === undefined) {
-		return faultAnswer(404, `No notification with id ${id}.`);
+		return apiErrorAnswer(404, `No notification with id ${id}.`);
 	}
 	return jsonAnswer(200, { vmoves: vmoveFields(row, flavour.vms?.[row.host.name] ?? []) });
 }
@@ -284,23 +284,23 @@ const hostShape = { name: /^[\w.-]{1,255}$/, type: /./, control_attributes: /./ 
 function createSegment({ state, body }: RoutedRequest): Answer {
 	const sent = isRecord(body) ? body['segment'] : null;
 	if (!matchesSchema(sent, segmentShape) || !isRecord(sent))
-		return faultAnswer(400, 'Not a segment.');
+		return apiErrorAnswer(400, 'Not a segment.');
 	return jsonAnswer(201, { segment: segmentFields(addSegment(state, String(sent['name']))) });
 }
 
 /** The real Masakari also checks that Nova has such a host. */
 function createHost({ state, body, id }: RoutedRequest): Answer {
 	const segment = state.segments.find(({ uuid }) => uuid === id);
-	if (segment === undefined) return faultAnswer(404, `No failover segment with id ${id}.`);
+	if (segment === undefined) return apiErrorAnswer(404, `No failover segment with id ${id}.`);
 	const sent = isRecord(body) ? body['host'] : null;
-	if (!matchesSchema(sent, hostShape) || !isRecord(sent)) return faultAnswer(400, 'Not a host.');
+	if (!matchesSchema(sent, hostShape) || !isRecord(sent)) return apiErrorAnswer(400, 'Not a host.');
 	return jsonAnswer(201, { host: hostFields(addHost(state, segment, String(sent['name']))) });
 }
 
 /** Lists the hosts of a segment. As in Masakari, `name` is not a filter. */
 function listHosts({ state, query, id }: RoutedRequest): Answer {
 	if (!state.segments.some(({ uuid }) => uuid === id)) {
-		return faultAnswer(404, `No failover segment with id ${id}.`);
+		return apiErrorAnswer(404, `No failover segment with id ${id}.`);
 	}
 	const hosts = state.hosts.filter(({ segment }) => segment.uuid === id);
 	return listAnswer('hosts', hosts, query, hostFields);
@@ -312,13 +312,13 @@ function listHosts({ state, query, id }: RoutedRequest): Answer {
 function putHost({ state, body, id, hostId }: RoutedRequest): Answer {
 	const change = isRecord(body) ? body['host'] : null;
 	if (!matchesSchema(change, { on_maintenance: /^(true|false)$/i }) || !isRecord(change)) {
-		return faultAnswer(400, 'Not a change of a host.');
+		return apiErrorAnswer(400, 'Not a change of a host.');
 	}
 	const host = state.hosts.find(({ uuid, segment }) => uuid === hostId && segment.uuid === id);
-	if (host === undefined) return faultAnswer(404, `Host '${hostId}' could not be found.`);
+	if (host === undefined) return apiErrorAnswer(404, `Host '${hostId}' could not be found.`);
 	if (isUnderRecovery(host.segment, state.notifications)) {
 		const reason = `can't be updated as it is in-use to process notifications.`;
-		return faultAnswer(409, `Host ${host.uuid} ${reason}`);
+		return apiErrorAnswer(409, `Host ${host.uuid} ${reason}`);
 	}
 	setMaintenance(state, host, /^true$/i.test(String(change['on_maintenance'])));
 	return jsonAnswer(200, { host: hostFields(host) });

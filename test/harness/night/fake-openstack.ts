@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { tableText } from '../../../scripts/lib/cli/tables.ts';
-import { faultAnswer } from '../masakari/answers.ts';
+import { apiErrorAnswer } from '../masakari/answers.ts';
 import { type MasakariApi, startMasakariApi } from '../masakari/api.ts';
 import type { NotificationRow } from '../masakari/state.ts';
 import { createNova, type Nova, type Server } from './fake-nova.ts';
@@ -58,7 +58,7 @@ export async function startFakeOpenStack(
 		authenticate: (request) =>
 			hasToken(request)
 				? { project: '' }
-				: faultAnswer(401, 'The request you have made requires authentication.'),
+				: apiErrorAnswer(401, 'The request you have made requires authentication.'),
 	});
 	masakari.on('notification', ({ host, payload, status }) => {
 		if (payload['event'] !== 'STOPPED' || status === 'new') return;

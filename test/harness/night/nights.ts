@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
-import { linePattern } from '../../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import type { Code } from '../../../handlers/lib/model/finding.ts';
 import { eventually } from '../eventually.ts';
 import { masakariDisabledReason } from './fake-openstack.ts';
@@ -22,15 +22,15 @@ interface Night {
 
 /** Resolves when the check reports this critical finding on each of these controllers. */
 async function untilCritical(
-	{ cloud, check }: Testbed,
+	{ cloud, runCheck }: Testbed,
 	checkName: 'pipeline' | 'masakari',
 	code: Code,
 	controllers = cloud.controllers,
 ): Promise<void> {
 	let outputs: string[] = [];
 	const allReportIt = async () => {
-		outputs = await Promise.all(controllers.map((controller) => check(controller, checkName)));
-		return outputs.every((text) => linePattern(code, 2).test(text));
+		outputs = await Promise.all(controllers.map((controller) => runCheck(controller, checkName)));
+		return outputs.every((text) => findingLinePattern(code, 2).test(text));
 	};
 	await eventually(allReportIt, { timeoutMs: 180_000, everyMs: 1000 }).catch((cause: unknown) => {
 		throw new Error(`${checkName} never said ${code}, but:\n${outputs.join('\n')}`, { cause });
@@ -42,7 +42,7 @@ export const nights: Readonly<Record<string, Night>> = {
 	'storage-switch': {
 		alert: 'HostNotRecovered',
 		breakCloud: async (testbed) => {
-			testbed.setSwitch(false);
+			testbed.setSwitchForwarding(false);
 			await untilCritical(testbed, 'pipeline', 'held-by-together');
 		},
 	},
@@ -57,7 +57,7 @@ export const nights: Readonly<Record<string, Night>> = {
 		alert: 'ClockDrifts',
 		breakCloud: async (testbed) => {
 			const lastController = testbed.cloud.controllers.slice(-1);
-			for (const { name } of lastController) testbed.setClock(name, 95);
+			for (const { name } of lastController) testbed.setClockOffset(name, 95);
 			await untilCritical(testbed, 'masakari', 'clock-wrong', lastController);
 		},
 	},
@@ -70,7 +70,7 @@ export const nights: Readonly<Record<string, Night>> = {
 			// purpose.
 			nova.service(second ?? '').disabledReason = masakariDisabledReason;
 			nova.service(third ?? '').disabledReason = 'ann: new disks on Monday, no VMs until then';
-			masakari.setOutcome(first ?? '', 'failed');
+			masakari.setRecoveryOutcome(first ?? '', 'failed');
 			await testbed.cloud.computes[0]?.kill();
 			await untilCritical(testbed, 'pipeline', 'recovery-failed');
 		},

@@ -11,8 +11,8 @@ import { tableText } from '../../../scripts/lib/cli/tables.ts';
 import { consulBinary } from '../consul/agent.ts';
 import type { Host } from '../consul/cloud.ts';
 import {
-	filesOf,
-	isAlive,
+	controllerPaths,
+	hasPower,
 	readMonitorPassword,
 	shellCommandsDir,
 	type Testbed,
@@ -22,7 +22,7 @@ import {
 export const switchName = 'storage-switch';
 
 /** The environment for the operator's shell, and the server behind its fake commands. */
-export interface Shell {
+export interface ShellCommands {
 	readonly env: Readonly<Record<string, string>>;
 	close(): Promise<void>;
 }
@@ -86,7 +86,7 @@ exec sh -c "$*"
 `;
 
 /** Creates a directory with the commands, and serves the fake ones until the shell is closed. */
-export async function openShell(testbed: Testbed): Promise<Shell> {
+export async function installShellCommands(testbed: Testbed): Promise<ShellCommands> {
 	const { cloud } = testbed;
 	const server = createServer(async (request, response) => {
 		const chunks: Buffer[] = [];
@@ -121,7 +121,7 @@ exec "${cloud.dir}/$NIGHT_HOST/node" '${dist}/scripts/hostmonitor.js' "$@"
 	}
 	const [first] = cloud.controllers;
 	return {
-		env: { BASH_ENV: first ? filesOf(first).environment : '' },
+		env: { BASH_ENV: first ? controllerPaths(first).environment : '' },
 		close: async () => {
 			server.close();
 			server.closeAllConnections();
@@ -149,7 +149,7 @@ async function runFakeCommand(
 	}
 	if (command === 'ipmitool') return await ipmitool(testbed, argv.join(' '));
 	if (command === 'chronyc') {
-		if (argv[0] === 'makestep') testbed.setClock(hostName, 0);
+		if (argv[0] === 'makestep') testbed.setClockOffset(hostName, 0);
 		else if (argv[0] !== 'tracking') throw new Error('Unrecognized command');
 		const seconds = testbed.clockOffsetSeconds(hostName);
 		const direction = seconds < 0 ? 'slow' : 'fast';
@@ -179,10 +179,10 @@ async function ipmitool(testbed: Testbed, line: string): Promise<string> {
 		const names = testbed.cloud.computes.map(({ name }) => `${name}-bmc`).join(', ');
 		throw new Error(`usage: ipmitool -I lanplus -U USER -a -H BMC power status|off|on (${names})`);
 	}
-	if (verb === 'off' && isAlive(host)) await host.kill();
-	if (verb === 'on' && !isAlive(host)) await testbed.powerOn(host);
+	if (verb === 'off' && hasPower(host)) await host.kill();
+	if (verb === 'on' && !hasPower(host)) await testbed.powerOn(host);
 	return verb === 'status'
-		? `Chassis Power is ${isAlive(host) ? 'on' : 'off'}`
+		? `Chassis Power is ${hasPower(host) ? 'on' : 'off'}`
 		: `Chassis Power Control: ${verb === 'on' ? 'Up/On' : 'Down/Off'}`;
 }
 
@@ -194,16 +194,19 @@ async function runRemote(
 	if (name === switchName) return runOnSwitch(testbed, argv.join(' '));
 	const host = testbed.cloud.computes.find((compute) => compute.name === name);
 	if (!host) throw new Error(`ssh: Could not resolve hostname ${name}: Name or service not known`);
-	if (!isAlive(host)) throw new Error(`ssh: connect to host ${name} port 22: No route to host`);
+	if (!hasPower(host)) throw new Error(`ssh: connect to host ${name} port 22: No route to host`);
 	return await runFakeCommand(testbed, name, argv.join(' ').split(' '), {
 		usesMonitorCredentials: false,
 	});
 }
 
 /** Runs a command on the switch. Its management port works even when it forwards no traffic. */
-function runOnSwitch({ rackHosts, isSwitchForwarding, setSwitch }: Testbed, line: string): string {
+function runOnSwitch(
+	{ rackHosts, isSwitchForwarding, setSwitchForwarding }: Testbed,
+	line: string,
+): string {
 	if (/^re(load|boot)/.test(line)) {
-		setSwitch(true);
+		setSwitchForwarding(true);
 		return 'Reloading. All ports are up.';
 	}
 	const state = isSwitchForwarding() ? 'up' : 'down (forwarding engine failed)';

@@ -19,19 +19,19 @@ export interface Testbed {
 	readonly rackHosts: readonly Host[];
 	/** Whether the rack's storage switch forwards traffic. */
 	readonly isSwitchForwarding: () => boolean;
-	setSwitch(isForwarding: boolean): void;
+	setSwitchForwarding(isForwarding: boolean): void;
 	/** Starts a compute host and its services. */
 	powerOn(host: Host): Promise<void>;
 	restartAgents(host: Host, networks: readonly string[]): Promise<void>;
 	/** Returns how many seconds a controller's clock is ahead. */
 	clockOffsetSeconds(controller: string): number;
-	setClock(controller: string, seconds: number): void;
+	setClockOffset(controller: string, seconds: number): void;
 	/** Returns hostmonitor's entries in a controller's journal. */
 	journalOf(controller: string): string;
 	/** Runs a controller's check now, as its agent would, and returns the output. */
-	check(controller: Host, name: 'pipeline' | 'masakari'): Promise<string>;
+	runCheck(controller: Host, name: 'pipeline' | 'masakari'): Promise<string>;
 	/** Returns a line for each problem that is not repaired yet. */
-	problems(): Promise<string[]>;
+	findProblems(): Promise<string[]>;
 	close(): Promise<void>;
 }
 
@@ -39,10 +39,10 @@ const dist = resolve(import.meta.dirname, '../../../dist');
 const initialPassword = 'spring';
 
 /** Whether a host has power, which here means that any of its agents runs. */
-export const isAlive = (host: Host): boolean => host.agents.some(({ pid }) => pid !== undefined);
+export const hasPower = (host: Host): boolean => host.agents.some(({ pid }) => pid !== undefined);
 
 /** Returns the paths of a controller's own files. */
-export const filesOf = ({ dir }: Host) => {
+export const controllerPaths = ({ dir }: Host) => {
 	return {
 		/** A wrapper for `node` that applies this controller's environment, clock and journal. */
 		node: join(dir, 'node'),
@@ -60,7 +60,7 @@ export const shellCommandsDir = ({ dir }: Cloud): string => join(dir, 'bin');
 
 /** Reads the password of hostmonitor's user from a controller's clouds.yaml. */
 export const readMonitorPassword = (controller: Host): string =>
-	/password: (\S+)/.exec(readFileSync(filesOf(controller).clouds, 'utf8'))?.[1] ?? '';
+	/password: (\S+)/.exec(readFileSync(controllerPaths(controller).clouds, 'utf8'))?.[1] ?? '';
 
 /**
  * Starts a healthy cloud of three controllers and three compute hosts. `settings` go into
@@ -73,7 +73,7 @@ export async function openTestbed(
 	const { controllers, computes } = cloud;
 	const names = computes.map(({ name }) => name);
 	const openstack = await startFakeOpenStack(names, initialPassword, (name) =>
-		isAlive(cloud.host(name)),
+		hasPower(cloud.host(name)),
 	);
 	const clockOffsets = new Map<string, number>();
 	const journals = new Map<string, Journal>();
@@ -84,8 +84,8 @@ export async function openTestbed(
 		clockOffsets.set(name, seconds);
 		writeNodeWrapper(cloud.host(name), seconds);
 	};
-	const runCheck: Testbed['check'] = async (controller, name) => {
-		const { node, config } = filesOf(controller);
+	const runCheck: Testbed['runCheck'] = async (controller, name) => {
+		const { node, config } = controllerPaths(controller);
 		const argv = [join(dist, `checks/${name}.js`), '--config', config];
 		return (await execa(node, argv, { reject: false, timeout: 60_000 })).stdout;
 	};
@@ -101,7 +101,7 @@ export async function openTestbed(
 		openstack,
 		rackHosts,
 		isSwitchForwarding: () => isSwitchForwarding,
-		setSwitch: (next) => {
+		setSwitchForwarding: (next) => {
 			isSwitchForwarding = next;
 			rackHosts.forEach(applySwitchState);
 		},
@@ -118,10 +118,10 @@ export async function openTestbed(
 			applySwitchState(host);
 		},
 		clockOffsetSeconds: (name) => clockOffsets.get(name) ?? 0,
-		setClock: setClockOffset,
+		setClockOffset,
 		journalOf: (name) => journals.get(name)?.text() ?? '',
-		check: runCheck,
-		problems: () => findProblems(testbed),
+		runCheck,
+		findProblems: () => findProblems(testbed),
 		close: async () => {
 			await cloud.close();
 			for (const journal of journals.values()) journal.close();
@@ -129,10 +129,13 @@ export async function openTestbed(
 		},
 	};
 	for (const controller of controllers) {
-		journals.set(controller.name, await openJournal(controller.name, filesOf(controller).journal));
+		journals.set(
+			controller.name,
+			await openJournal(controller.name, controllerPaths(controller).journal),
+		);
 		writeEnvironmentAndClouds(controller, cloud, openstack.keystoneUrl);
 		setClockOffset(controller.name, 0);
-		const { node, metrics } = filesOf(controller);
+		const { node, metrics } = controllerPaths(controller);
 		const baseSettings = {
 			cache_dir: join(controller.dir, 'cache'),
 			metrics_dir: metrics,
@@ -141,13 +144,13 @@ export async function openTestbed(
 		const allSettings = { ...baseSettings, masakari: { cloud: 'monitor' }, ...settings };
 		await cloud.install(controller, { node, settings: allSettings });
 	}
-	const isHealthy = async () => (await testbed.problems()).length === 0;
+	const isHealthy = async () => (await testbed.findProblems()).length === 0;
 	await eventually(isHealthy, { timeoutMs: 120_000, what: 'a cloud that is well' });
 	return testbed;
 }
 
 function writeEnvironmentAndClouds(controller: Host, cloud: Cloud, keystoneUrl: string): void {
-	const { environment, config, clouds, metrics } = filesOf(controller);
+	const { environment, config, clouds, metrics } = controllerPaths(controller);
 	mkdirSync(metrics);
 	const agents = controller.agents.map(({ network, http }) => [`AGENT_${network}`, http] as const);
 	const variables = {
@@ -179,7 +182,7 @@ function writeEnvironmentAndClouds(controller: Host, cloud: Cloud, keystoneUrl: 
  * machine are not touched.
  */
 function writeNodeWrapper(controller: Host, offsetSeconds: number): void {
-	const { node, environment, journal } = filesOf(controller);
+	const { node, environment, journal } = controllerPaths(controller);
 	const script = `import net from "node:net";
 const [now, connect] = [Date.now, net.connect];
 Date.now = () => now() + ${offsetSeconds * 1000};
@@ -191,9 +194,9 @@ net.connect = (to, ...rest) =>
 }
 
 /** The cloud is repaired when each VM runs exactly once, and no check is critical. */
-async function findProblems({ cloud, openstack, check }: Testbed): Promise<string[]> {
+async function findProblems({ cloud, openstack, runCheck }: Testbed): Promise<string[]> {
 	const vmProblems = openstack.nova.servers.flatMap(({ name, hostsWithCopy }) => {
-		const running = hostsWithCopy.filter((host) => isAlive(cloud.host(host)));
+		const running = hostsWithCopy.filter((host) => hasPower(cloud.host(host)));
 		if (running.length === 1) return [];
 		return running.length === 0
 			? [`${name} does not run`]
@@ -201,7 +204,7 @@ async function findProblems({ cloud, openstack, check }: Testbed): Promise<strin
 	});
 	const checkProblems = cloud.controllers.flatMap((controller) =>
 		(['pipeline', 'masakari'] as const).map(async (name) => {
-			const lines = (await check(controller, name)).split('\n');
+			const lines = (await runCheck(controller, name)).split('\n');
 			return lines
 				.filter((line) => /^critical: .* \[[a-z-]+\]$| \[check-(failed|late)\]$/.test(line))
 				.map((line) => `${controller.name}: ${line}`);

@@ -90,7 +90,7 @@ export interface OpenStack {
 	/** Sends a request as the administrator. Throws if it fails. */
 	readonly rest: AdminRequest;
 	/** Issues a new token for a user and a project. */
-	token(user: string, project: string): Promise<string>;
+	issueToken(user: string, project: string): Promise<string>;
 	service(name: ServiceName): Service;
 	/** Starts a nova-compute for one more host, and resolves when that can get VMs. */
 	addCompute(host: string): Promise<void>;
@@ -141,7 +141,7 @@ export async function startOpenStack(options: OpenStackOptions): Promise<OpenSta
 		placementUrl: site.url('placement'),
 		cloudsFile,
 		rest,
-		token: (user, project) => issueToken(site, user, project),
+		issueToken: (user, project) => issueToken(site, user, project),
 		service: (name) => {
 			const found = services.get(name);
 			if (found === undefined) throw new Error(`no service ${name} in this OpenStack`);

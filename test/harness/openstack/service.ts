@@ -20,7 +20,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { eventually } from '../eventually.ts';
-import { CLOUD_MARK, claimCloudNumber, hostAddress, withParentDeathSignal } from '../processes.ts';
+import {
+	CLOUD_MARK_VARIABLE,
+	claimCloudNumber,
+	hostAddress,
+	withParentDeathSignal,
+} from '../processes.ts';
 
 /**
  * Not the default ports, because a real service on this machine may listen on those on all
@@ -79,7 +84,7 @@ export async function openSite(): Promise<Site> {
 		PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
 		HOME: dir,
 		LC_ALL: 'C.UTF-8',
-		[CLOUD_MARK]: mark,
+		[CLOUD_MARK_VARIABLE]: mark,
 		...extraEnv,
 	});
 	const run = async (

@@ -16,7 +16,7 @@ export interface OpenStackCloud {
 	readonly nova: Nova;
 	readonly cloud: Cloud;
 	/** Installs hostmonitor on every controller, or replaces its settings, and reloads the agents. */
-	configure(settings?: Readonly<Record<string, unknown>>): Promise<void>;
+	installHostmonitor(settings?: Readonly<Record<string, unknown>>): Promise<void>;
 	/** Kills the host's three agents and its nova-compute, to simulate a power cut. */
 	kill(host: string): Promise<void>;
 	/** Starts those of the host's processes that do not run. */
@@ -27,17 +27,17 @@ export interface OpenStackCloud {
 }
 
 /** The names of the compute hosts, which are the same in Consul, Nova and Masakari. */
-export const computes = ['n1', 'n2', 'n3'] as const;
+export const computeHosts = ['n1', 'n2', 'n3'] as const;
 
 /** Further hosts and segments, and changes to the default settings. */
 interface OpenStackCloudOptions {
 	readonly gossip?: CloudOptions['gossip'];
 	/** Hosts that never had a VM. They have agents, and are in a segment of Masakari. */
-	readonly idle?: readonly string[];
+	readonly hostsWithoutVms?: readonly string[];
 	/** Further segments of Masakari. Their hosts have no agents. */
 	readonly segments?: readonly SegmentSpec[];
 	/** Masakari's `wait_period_after_service_update`. */
-	readonly waitSeconds?: number;
+	readonly masakariWaitSeconds?: number;
 	/**
 	 * Keeps Nova's default timeouts, so that it detects a dead host after a minute instead of 9 s.
 	 */
@@ -47,16 +47,19 @@ interface OpenStackCloudOptions {
 /** Starts OpenStack and Consul, without hostmonitor. */
 export async function startOpenStackCloud({
 	gossip = 'default',
-	idle = [],
+	hostsWithoutVms = [],
 	segments = [],
-	waitSeconds = 10,
+	masakariWaitSeconds = 10,
 	hasDefaultNovaTimeouts = false,
 }: OpenStackCloudOptions): Promise<OpenStackCloud> {
-	const allSegments = [...(idle.length > 0 ? [{ name: 'idle', hosts: idle }] : []), ...segments];
+	const allSegments = [
+		...(hostsWithoutVms.length > 0 ? [{ name: 'idle', hosts: hostsWithoutVms }] : []),
+		...segments,
+	];
 	const openstack = await startOpenStack({
-		computes,
+		computes: computeHosts,
 		segments: allSegments,
-		masakariWaitSeconds: waitSeconds,
+		masakariWaitSeconds,
 		hasDefaultNovaTimeouts,
 	});
 	const closers: (() => Promise<void>)[] = [openstack.close];
@@ -69,7 +72,7 @@ export async function startOpenStackCloud({
 		// dead.
 		const env = { OS_CLIENT_CONFIG_FILE: openstack.cloudsFile };
 		const cloud = await startCloud({
-			computes: [...computes, ...idle],
+			computes: [...computeHosts, ...hostsWithoutVms],
 			gossip,
 			env,
 			args: ['-ui'],
@@ -88,7 +91,7 @@ function hostOperations(
 ): Omit<OpenStackCloud, 'openstack' | 'nova' | 'cloud' | 'close'> {
 	const computeOf = (host: string) => service(`nova-compute-${host}`);
 	return {
-		configure: async (settings: Readonly<Record<string, unknown>> = {}) => {
+		installHostmonitor: async (settings: Readonly<Record<string, unknown>> = {}) => {
 			// `cache_dir` is relative to each controller's configuration, so each has its own token.
 			const baseSettings = { masakari: { cloud: 'monitor' }, cache_dir: 'cache' };
 			const plugins = { settings: { ...baseSettings, ...settings } };
@@ -121,12 +124,12 @@ export interface Vm {
 /** The Nova operations that tests and demos need. */
 interface Nova {
 	/** The id of the only image. */
-	readonly image: string;
+	readonly imageId: string;
 	/** Boots a VM on a host. Returns its id once it is ACTIVE. */
-	boot(name: string, host: string): Promise<string>;
-	vm(id: string): Promise<Vm>;
+	bootVm(name: string, host: string): Promise<string>;
+	readVm(id: string): Promise<Vm>;
 	/** Waits until the VM meets the condition, and returns it. */
-	until(id: string, what: string, condition: (vm: Vm) => boolean): Promise<Vm>;
+	untilVm(id: string, what: string, condition: (vm: Vm) => boolean): Promise<Vm>;
 	/**
 	 * Waits until Nova has recorded the VM's evacuation as done. Returns the new host, and wall times
 	 * in ms.
@@ -139,7 +142,7 @@ interface Nova {
 	/**
 	 * Enables a host's nova-compute, as an operator does after Masakari's recovery has disabled it.
 	 */
-	enable(host: string): Promise<void>;
+	enableService(host: string): Promise<void>;
 }
 
 const waitOptions = { timeoutMs: 180_000, everyMs: 300 };
@@ -148,13 +151,13 @@ const waitOptions = { timeoutMs: 180_000, everyMs: 300 };
 async function openNova({ rest, sql, novaUrl: url, glanceUrl }: OpenStack): Promise<Nova> {
 	const images = `${glanceUrl}/v2/images`;
 	const format = { disk_format: 'raw', container_format: 'bare', visibility: 'public' };
-	const image = textAt(await rest('POST', images, { name: 'tiny', ...format }), 'id');
+	const imageId = textAt(await rest('POST', images, { name: 'tiny', ...format }), 'id');
 	const binaryHeaders = { 'content-type': 'application/octet-stream' };
-	await rest('PUT', `${images}/${image}/file`, new Uint8Array(65_536), binaryHeaders);
+	await rest('PUT', `${images}/${imageId}/file`, new Uint8Array(65_536), binaryHeaders);
 	const flavor = { id: randomUUID(), name: 'tiny', ram: 64, vcpus: 1, disk: 1 };
 	await rest('POST', `${url}/flavors`, { flavor });
 
-	const vm = async (id: string): Promise<Vm> => {
+	const readVm = async (id: string): Promise<Vm> => {
 		const answer = await rest('GET', `${url}/servers/${id}`);
 		const status = textAt(answer, 'server', 'status');
 		return { id, status, host: textAt(answer, 'server', 'OS-EXT-SRV-ATTR:host') };
@@ -162,21 +165,21 @@ async function openNova({ rest, sql, novaUrl: url, glanceUrl }: OpenStack): Prom
 	const readServices = async (host: string) =>
 		listAt(await rest('GET', `${url}/os-services?binary=nova-compute&host=${host}`), 'services');
 	const nova: Nova = {
-		image,
-		vm,
-		boot: async (name, host) => {
-			const server = { name, host, imageRef: image, flavorRef: flavor.id, networks: 'none' };
+		imageId,
+		readVm,
+		bootVm: async (name, host) => {
+			const server = { name, host, imageRef: imageId, flavorRef: flavor.id, networks: 'none' };
 			// The first microversion that can request a host without bypassing the scheduler.
 			const version = { 'openstack-api-version': 'compute 2.74' };
 			const created = await rest('POST', `${url}/servers`, { server }, version);
 			const id = textAt(created, 'server', 'id');
-			await nova.until(id, `${name} ACTIVE`, ({ status }) => status === 'ACTIVE');
+			await nova.untilVm(id, `${name} ACTIVE`, ({ status }) => status === 'ACTIVE');
 			return id;
 		},
-		until: (id, what, condition) =>
+		untilVm: (id, what, condition) =>
 			eventually(
 				async () => {
-					const found = await vm(id);
+					const found = await readVm(id);
 					if (condition(found)) return found;
 					throw new Error(`${found.status} on ${found.host}`);
 				},
@@ -214,7 +217,7 @@ async function openNova({ rest, sql, novaUrl: url, glanceUrl }: OpenStack): Prom
 				what: `nova-compute of ${host} ${status}, ${state}`,
 			});
 		},
-		enable: async (host) => {
+		enableService: async (host) => {
 			await rest('PUT', `${url}/os-services/enable`, { host, binary: 'nova-compute' });
 		},
 	};
@@ -235,7 +238,9 @@ const notificationsQuery = `select n.notification_uuid, h.name, n.payload::json 
 	from notifications n join hosts h on h.uuid = n.source_host_uuid order by n.id`;
 
 /** Reads all notifications that were ever accepted, oldest first. */
-export async function notificationsOf({ sql }: OpenStack): Promise<readonly StoredNotification[]> {
+export async function readStoredNotifications({
+	sql,
+}: OpenStack): Promise<readonly StoredNotification[]> {
 	const rows = await sql('masakari', notificationsQuery);
 	return rows.map(([uuid = '', host = '', event = '', status = '']) => ({
 		uuid,

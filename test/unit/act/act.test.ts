@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { StatusResult } from '../../../handlers/lib/io/openstack/masakari-client.ts';
+import type { NotificationStatusResult } from '../../../handlers/lib/io/openstack/masakari-client.ts';
 import {
 	createSandbox,
 	incidentIn,
@@ -17,9 +17,9 @@ import {
 import {
 	healthyHosts,
 	incidentOf,
+	isoTimeAt,
 	notificationRowOf,
 	notifiedIncidentOf,
-	timeAt,
 	withSameHealth,
 } from '../../fixtures/memory/world.ts';
 
@@ -39,7 +39,7 @@ test('the status of a recovery is stored even if another controller holds the lo
 	const { effects } = sandbox;
 	await runOneCycle(sandbox);
 	assert.equal(
-		effects.filter((effect) => effect === 'readStatus').length,
+		effects.filter((effect) => effect === 'readNotificationStatus').length,
 		1,
 		'a final status is not read again',
 	);
@@ -48,9 +48,11 @@ test('a failure to read the status of one host does not affect the others', asyn
 	const sandbox = createSandbox(bothDown);
 	for (const host of ['n1', 'n2']) putInKv(sandbox, `hosts/${host}`, notifiedIncidentOf(host, -60));
 	const { masakari } = sandbox.open();
-	const readStatus = async (uuid: string): Promise<StatusResult> =>
+	const readNotificationStatus = async (uuid: string): Promise<NotificationStatusResult> =>
 		uuid === 'row-n1-60' ? { ok: false, error: '500' } : { ok: true, status: 'running' };
-	const { result } = await runOneCycle(sandbox, 'c1', { masakari: { ...masakari, readStatus } });
+	const { result } = await runOneCycle(sandbox, 'c1', {
+		masakari: { ...masakari, readNotificationStatus },
+	});
 	assert.deepEqual(result.failures, ['n1: status of row-n1-60 unknown: 500']);
 	assert.equal(incidentIn(sandbox, 'n2')?.masakari_status, 'running');
 });
@@ -58,7 +60,7 @@ test('a late status is not stored in the next incident of the host (I2)', async 
 	const sandbox = createSandbox({ ...healthyHosts, n1: 'down/down/down' });
 	putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -600));
 	const next = notifiedIncidentOf('n1', -20);
-	sandbox.after('readStatus', () => putInKv(sandbox, 'hosts/n1', next));
+	sandbox.after('readNotificationStatus', () => putInKv(sandbox, 'hosts/n1', next));
 	await runOneCycle(sandbox);
 	assert.deepEqual(incidentIn(sandbox), next);
 });
@@ -73,7 +75,7 @@ test('a notification that a dead process left in Masakari is adopted, not sent a
 	};
 	await runOneCycle(sandbox, 'c2', { masakari: { ...masakari, readFacts } });
 	const { state, uuid, generated_times } = incidentIn(sandbox) ?? {};
-	assert.deepEqual([state, uuid, generated_times], ['notified', 'row-n1-5', [timeAt(-5)]]);
+	assert.deepEqual([state, uuid, generated_times], ['notified', 'row-n1-5', [isoTimeAt(-5)]]);
 	assert.equal(sandbox.posts.length, 0);
 });
 

@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import {
+	readCachedCapacityReport,
 	readCapacity,
-	readCapacityReport,
 	renewCapacityReport,
 } from '../../../handlers/lib/act/capacity.ts';
 import { defaultCapacitySettings } from '../../../handlers/lib/capacity/cloud.ts';
@@ -38,7 +38,7 @@ async function startCloud(t: TestContext, changes: Partial<CloudListings> = {}) 
 		masakari: { auth: 'keystone' },
 		file,
 		cacheDir,
-		room: defaultCapacitySettings,
+		capacity: defaultCapacitySettings,
 	} as const;
 	const run = { env, signal: t.signal };
 	const read = async (host?: string) => {
@@ -50,12 +50,12 @@ async function startCloud(t: TestContext, changes: Partial<CloudListings> = {}) 
 
 test('the check caches its report, which is valid for 40 minutes', async (t) => {
 	const { config, check } = await startCloud(t);
-	assert.equal(readCapacityReport(config, 0)?.doubt?.kind, 'not-read');
+	assert.equal(readCachedCapacityReport(config, 0)?.doubt?.kind, 'not-read');
 	const report = await check();
 	const [finding] = shortageFindings(report);
 	assert.deepEqual([finding?.code, finding?.level, finding?.host], ['no-room', 1, 'n1']);
 	const reportAfter = (minutes: number) =>
-		readCapacityReport(config, (report.read_at ?? 0) + minutes * 60_000);
+		readCachedCapacityReport(config, (report.read_at ?? 0) + minutes * 60_000);
 	assert.deepEqual(reportAfter(40), report);
 	assert.deepEqual([reportAfter(41)?.outlook, reportAfter(41)?.doubt?.kind], [null, 'outdated']);
 });

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { notifyHostStarted } from '../../../handlers/lib/act/close.ts';
 import { closedIncident } from '../../../handlers/lib/decide/recovery/closing.ts';
 import { generatedTimeAt } from '../../../handlers/lib/decide/recovery/notification.ts';
-import { holdText } from '../../../handlers/lib/messages/holds.ts';
+import { causeText } from '../../../handlers/lib/messages/holds.ts';
 import type { HeldOutage } from '../../../handlers/lib/model/incident.ts';
 import {
 	createSandbox,
@@ -141,7 +141,7 @@ test('no try is used up if Masakari is unreachable or the run is out of time', a
 	const connect = async () => ({ ok: false as const, error: 'connection refused' });
 	await runOneCycle(sandbox);
 	await runOneCycle(sandbox, 'c1', { masakari: { ...masakari, connect } });
-	await runOneCycle(sandbox, 'c1', { postUntil: 0 });
+	await runOneCycle(sandbox, 'c1', { postStartDeadline: 0 });
 	assert.deepEqual([postedEvents(sandbox), onlyHistoryRecordIn(sandbox).started?.tries], [[], 0]);
 	await runOneCycle(sandbox);
 	assert.equal(onlyHistoryRecordIn(sandbox).started?.state, 'accepted');
@@ -181,7 +181,7 @@ test('a host that a gate held until it came back is recorded once, by all contro
 			version: 1,
 			name: 'n1',
 			reason: 'held',
-			held: { paused: holdText({ kind: 'paused', pause: 'deploy', said: overrideOf() }) },
+			held: { paused: causeText({ kind: 'paused', pause: 'deploy', said: overrideOf() }) },
 			fell_at: now,
 			closed_at: now + 30_000,
 		},

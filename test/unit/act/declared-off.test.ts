@@ -4,7 +4,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { summarizeFinding } from '../../fixtures/findings.ts';
 import {
 	createFencingSandbox,
@@ -29,7 +29,7 @@ const declareOff = (sandbox: FencingSandbox) =>
 const requests = (sandbox: FencingSandbox) =>
 	sandbox.requests().filter((call) => /^(Nova|POST)/.test(call));
 const findings = async (sandbox: FencingSandbox) =>
-	decideFindings((await runOneCycle(sandbox)).plan).map(summarizeFinding);
+	decidePipelineFindings((await runOneCycle(sandbox)).plan).map(summarizeFinding);
 
 for (const mode of ['off', 'verify'] as const) {
 	test(`a host that failed with its BMC is critical, and the suggested command recovers it: ${mode}`, async () => {

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import type { Vm } from '../../../handlers/lib/model/openstack.ts';
 import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
-import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import {
 	createFencingSandbox,
@@ -40,7 +40,7 @@ test('a host with a local disk is neither powered off nor reported, and is criti
 	assert.deepEqual(await actions(sandbox), []);
 	const cyclePlan = plan(await observeWithMasakari(sandbox.open()));
 	assert.deepEqual(cyclePlan.holds.get('n1'), [{ gate: 'disks', kind: 'local-disks', vms: 1 }]);
-	const [finding] = decideFindings((await runOneCycle(sandbox)).plan);
+	const [finding] = decidePipelineFindings((await runOneCycle(sandbox)).plan);
 	assert.deepEqual([finding?.code, finding?.level], ['held-by-disks', 2]);
 	assert.deepEqual(Object.keys(viewIn(sandbox)?.hosts['n1']?.held ?? {}), ['masakari']);
 });

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { holdText } from '../../../handlers/lib/messages/holds.ts';
+import { causeText } from '../../../handlers/lib/messages/holds.ts';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import {
 	createFencingSandbox,
@@ -160,7 +160,7 @@ test('a host that is switched on just before the POST is neither reported nor po
 	await sandbox.runCycles(20);
 	assert.deepEqual([powerOffs(sandbox), posts(sandbox)], [['off n1'], []]);
 	assert.deepEqual(viewIn(sandbox)?.hosts['n1']?.held, {
-		power: holdText({ kind: 'stored', text: reasons.bmcOnAgain }),
+		power: causeText({ kind: 'stored', text: reasons.bmcOnAgain }),
 	});
 	sandbox.hosts = { ...fourHealthyHosts, n1: 'up/up/up' };
 	await sandbox.runCycles(10);

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import type { NotificationStatus } from '../../../handlers/lib/model/incident.ts';
 import { decideMetrics } from '../../../handlers/lib/report/metrics.ts';
-import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { summarizeFinding } from '../../fixtures/findings.ts';
 import { createFencingSandbox, fourHealthyHosts } from '../../fixtures/memory/fencing.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
@@ -64,7 +64,7 @@ async function findingsAfterHeartbeats(times: number) {
 		await sandbox.runCycles(1);
 	}
 	const { plan: cyclePlan } = await runOneCycle(sandbox);
-	return decideFindings(cyclePlan).map(summarizeFinding);
+	return decidePipelineFindings(cyclePlan).map(summarizeFinding);
 }
 test('a host that sends two heartbeats after it was forced down is critical (I10)', async () => {
 	const [findings] = await findingsAfterHeartbeats(2);
@@ -103,15 +103,15 @@ test('only VMs that ran before, and still exist, have to run again', async () =>
 test('a recovery that fails after its host is back is critical until it is acknowledged', async () => {
 	const sandbox = createFencingSandbox();
 	const { masakari } = sandbox.open();
-	masakari.readStatus = async () => ({ ok: true, status: 'running' });
+	masakari.readNotificationStatus = async () => ({ ok: true, status: 'running' });
 	await sandbox.runCycles(6);
 	sandbox.hosts = fourHealthyHosts;
 	await sandbox.runCycles(5);
 	assert.equal(incidentIn(sandbox), undefined);
-	masakari.readStatus = async () => ({ ok: true, status: 'failed' });
+	masakari.readNotificationStatus = async () => ({ ok: true, status: 'failed' });
 	await sandbox.runCycles(1);
 	const critical = async () =>
-		decideFindings((await runOneCycle(sandbox)).plan)
+		decidePipelineFindings((await runOneCycle(sandbox)).plan)
 			.filter(({ level }) => level === 2)
 			.map(summarizeFinding);
 	assert.deepEqual(await critical(), ['2 recovery-failed n1: hostmonitor acknowledge n1']);
@@ -157,12 +157,12 @@ test('a host that an operator had disabled is not returned, even if Masakari ove
 async function sandboxAfterNotification(status: NotificationStatus, refusal: string | null = null) {
 	const sandbox = createFencingSandbox('down/down/down', { fencing: { mode: 'none' } });
 	const masakari = { status };
-	sandbox.open().masakari.readStatus = async () => ({ ok: true, ...masakari });
+	sandbox.open().masakari.readNotificationStatus = async () => ({ ok: true, ...masakari });
 	sandbox.nova.vms = { n1: [vm('a', 'ACTIVE')] };
 	sandbox.nova.refusal = refusal;
 	await sandbox.runCycles(5);
 	const findings = async () =>
-		decideFindings((await runOneCycle(sandbox)).plan)
+		decidePipelineFindings((await runOneCycle(sandbox)).plan)
 			.filter(({ host }) => host === 'n1')
 			.map(summarizeFinding);
 	return { sandbox, masakari, findings };

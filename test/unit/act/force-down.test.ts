@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { holdText } from '../../../handlers/lib/messages/holds.ts';
+import { causeText } from '../../../handlers/lib/messages/holds.ts';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import {
 	createFencingSandbox,
@@ -144,7 +144,7 @@ test('a host with heartbeats after its power-off has the wrong BMC, and is not r
 	await runWithHeartbeats(sandbox, 60);
 	assert.deepEqual(requests(sandbox), []);
 	assert.deepEqual(viewIn(sandbox)?.hosts['n1']?.held, {
-		power: holdText({ kind: 'stored', text: reasons.offButSendsHeartbeats }),
+		power: causeText({ kind: 'stored', text: reasons.offButSendsHeartbeats }),
 	});
 });
 

@@ -24,8 +24,8 @@ import {
 } from '../../fixtures/memory/sandbox.ts';
 import {
 	healthyHosts,
+	isoTimeAt,
 	overrideOf,
-	timeAt,
 	viewOf,
 	withSameHealth,
 } from '../../fixtures/memory/world.ts';
@@ -281,16 +281,16 @@ test(`a process that is paused for more than ${timers.commitLifetime} s after th
 test('a run that is out of time reports no host, and does not even connect', async () => {
 	const sandbox = await sandboxWithFailedHost();
 	const { clock } = sandbox.open();
-	const { result } = await runOneCycle(sandbox, 'c1', { postUntil: clock.uptime() - 1 });
+	const { result } = await runOneCycle(sandbox, 'c1', { postStartDeadline: clock.uptime() - 1 });
 	assertNothingSent(sandbox);
 	assert.ok(!sandbox.effects.includes('connect'));
 	assert.deepEqual(result.failures, ['n1: no time is left in this run for a POST']);
 });
 test('a POST is not sent if the commit used up the remaining time', async () => {
 	const sandbox = await sandboxWithFailedHost();
-	const postUntil = sandbox.open().clock.uptime() + 1;
+	const postStartDeadline = sandbox.open().clock.uptime() + 1;
 	sandbox.after('transact', () => sandbox.advanceSeconds(1.5));
-	await runOneCycle(sandbox, 'c1', { postUntil });
+	await runOneCycle(sandbox, 'c1', { postStartDeadline });
 	assert.equal(sandbox.posts.length, 0);
 	assert.equal(incidentIn(sandbox)?.attempt.outcome, 'unsent');
 });
@@ -302,7 +302,7 @@ test("a notification is dated no later than Masakari's clock", async () => {
 		return facts.ok ? { ...facts, date: facts.date - 4000 } : facts;
 	};
 	await runOneCycle(sandbox, 'c1', { masakari: { ...masakari, readFacts } });
-	assert.equal(sandbox.posts[0]?.generated_time, timeAt(16 - 4));
+	assert.equal(sandbox.posts[0]?.generated_time, isoTimeAt(16 - 4));
 });
 
 // The answer
@@ -327,10 +327,10 @@ test('failed look-ups never count as empty ones (I2)', async () => {
 	sandbox.postAnswers.push({ kind: 'ambiguous', error: '500' });
 	await runOneCycle(sandbox);
 	const { masakari } = sandbox.open();
-	const lookUp = async () => ({ ok: false as const, error: '500' });
+	const listNotifications = async () => ({ ok: false as const, error: '500' });
 	for (let seconds = 0; seconds < 120; seconds += 10) {
 		sandbox.advanceSeconds(10);
-		await runOneCycle(sandbox, 'c1', { masakari: { ...masakari, lookUp } });
+		await runOneCycle(sandbox, 'c1', { masakari: { ...masakari, listNotifications } });
 	}
 	assert.deepEqual(incidentIn(sandbox)?.attempt.look_ups, []);
 	assert.equal(sandbox.posts.length, 1);

@@ -4,7 +4,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import {
 	createFencingSandbox,
 	type FencingSandbox,
@@ -34,7 +34,7 @@ async function sandboxWithOverdueHost(healths?: string): Promise<FencingSandbox>
 for (const healths of ['down/down/down', 'left/left/left']) {
 	test(`a host that is down when its maintenance ends stays held, and is critical (I4): ${healths}`, async () => {
 		const sandbox = await sandboxWithOverdueHost(healths);
-		const [findings] = decideFindings((await runOneCycle(sandbox)).plan);
+		const [findings] = decidePipelineFindings((await runOneCycle(sandbox)).plan);
 		assert.deepEqual(
 			[sandbox.requests(), findings?.code, findings?.level],
 			[[], 'held-by-overdue', 2],
@@ -97,7 +97,7 @@ for (const [what, kv, expected] of [
 	['another pause continues', { pauses: { ann: overrideOf(60), bob: overrideOf() } }, []],
 ] as const) {
 	test(`a failed host gets ${expected.length > 0 ? 'a' : 'no'} notice if ${what}`, () => {
-		const codes = decideFindings(planAfter(30, { ...dead, kv })).map(({ code }) => code);
+		const codes = decidePipelineFindings(planAfter(30, { ...dead, kv })).map(({ code }) => code);
 		assert.deepEqual(
 			codes.filter((code) => code.endsWith('-ends')),
 			expected,
@@ -107,7 +107,7 @@ for (const [what, kv, expected] of [
 
 test('a host in maintenance that Consul has forgotten causes only a warning', () => {
 	const lost = healthyExcept({ n1: 'suspect/suspect/suspect' });
-	const findings = decideFindings(
+	const findings = decidePipelineFindings(
 		planAfter(60, { ...lost, kv: { maintenance: { n1: overrideOf() } } }),
 	);
 	assert.deepEqual(

@@ -29,12 +29,12 @@ function setUp() {
 		},
 		check: (self: string, digest = 'monitor') => {
 			const context = sandbox.open(self);
-			const mayNotify = () => {
+			const testNotifyPermission = () => {
 				probedBy.push(self);
 				return answer();
 			};
-			const masakari = { ...context.masakari, mayNotify };
-			const requester = { digest, credentialsEnd: async () => endsAt };
+			const masakari = { ...context.masakari, testNotifyPermission };
+			const requester = { digest, readCredentialsExpiry: async () => endsAt };
 			return refreshPermissionIfDue({ ...context, masakari }, storedIn(sandbox), requester);
 		},
 	};

@@ -6,9 +6,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cloud } from '../../../handlers/lib/capacity/cloud.ts';
 import {
+	forecastAfterDraining,
 	forecastCloud,
 	forecastHost,
-	forecastWithout,
 } from '../../../handlers/lib/capacity/forecast.ts';
 import {
 	cloudOf,
@@ -240,7 +240,7 @@ test('VMs that are never evacuated, and hosts in no segment, cause no shortage',
 
 test('drained hosts provide no capacity, and their VMs use capacity elsewhere', () => {
 	const forecastAfterDrain = (...drained: string[]) => {
-		const { hosts_to_spare, stranded } = forecastWithout(new Set(drained), fourHosts(4, 4));
+		const { hosts_to_spare, stranded } = forecastAfterDraining(new Set(drained), fourHosts(4, 4));
 		return { hosts_to_spare, stranded };
 	};
 	assert.deepEqual(forecastAfterDrain('n1'), { hosts_to_spare: 1, stranded: 0 });

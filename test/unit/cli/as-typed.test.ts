@@ -5,23 +5,23 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pairHosts } from '../../../handlers/lib/decide/network/host-match.ts';
+import { rekeyMasakariHosts } from '../../../handlers/lib/decide/network/host-match.ts';
 import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { checkOutput } from '../../../handlers/lib/report/check-output.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
-import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
-import { findHost, knownHosts } from '../../../scripts/lib/cli/host-arguments.ts';
+import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { knownHosts, resolveOneHost } from '../../../scripts/lib/cli/host-arguments.ts';
 import { findBadHostEntries } from '../../../scripts/lib/configure/online-checks.ts';
 import { dispatch } from '../../../scripts/lib/main.ts';
 import { operatorOf, runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import { createSandbox, putInKv, runOneCycle, storedIn } from '../../fixtures/memory/sandbox.ts';
 import {
+	allUpSnapshotsOf,
 	healthyHosts,
 	masakariOf,
 	now,
 	overrideOf,
 	readingOf,
-	snapshotsOf,
 	storedOf,
 	withSameHealth,
 } from '../../fixtures/memory/world.ts';
@@ -121,10 +121,13 @@ test('Masakari is notified under its own spelling of the name, and explain shows
 
 test("an unmonitored host keeps its own name in Masakari and in commands, so a similarly named host's failure is not attributed to it (I1)", () => {
 	const storage = { ...readingOf({ 'n1.lab': 'down' }), unmonitored: new Set(['n1']) };
-	const paired = pairHosts(masakariOf(['n1']), { reads: { storage }, stored: storedOf() });
+	const paired = rekeyMasakariHosts(masakariOf(['n1']), { reads: { storage }, stored: storedOf() });
 	assert.deepEqual(paired.ok && [...paired.hosts.keys()], ['n1']);
-	const stored = storedOf({ snapshots: snapshotsOf({ storage }) });
-	assert.equal(findHost('n1', knownHosts({ stored, masakari: null, reads: { storage } })), 'n1');
+	const stored = storedOf({ snapshots: allUpSnapshotsOf({ storage }) });
+	assert.equal(
+		resolveOneHost('n1', knownHosts({ stored, masakari: null, reads: { storage } })),
+		'n1',
+	);
 });
 
 test('validate reports include and exclude entries that match no host, or several', () => {
@@ -144,7 +147,7 @@ test('a check shortens a long reason, but not the command that ends the hold', a
 	const reason = ['--reason', 'ticket: new fans, '.repeat(200)];
 	await runOperatorCommand(sandbox, 'maintenance', 'n1', ...reason);
 	await runOperatorCommand(sandbox, 'pause', '--name', 'night', ...reason);
-	const findings = decideFindings((await runOneCycle(sandbox)).plan);
+	const findings = decidePipelineFindings((await runOneCycle(sandbox)).plan);
 	const lines = checkOutput(findings, '').text.split('\n').slice(1);
 	assert.equal(lines.length, 2);
 	for (const [i, line] of lines.entries()) {

@@ -5,12 +5,12 @@ import { test } from 'node:test';
 import { InputError } from '../../../handlers/lib/errors.ts';
 import { knownHosts, resolveHosts, similarNames } from '../../../scripts/lib/cli/host-arguments.ts';
 import {
+	allUpSnapshotsOf,
 	failedHostState,
 	incidentOf,
 	masakariOf,
 	overrideOf,
 	readsOf,
-	snapshotsOf,
 	storedOf,
 	viewOf,
 } from '../../fixtures/memory/world.ts';
@@ -37,7 +37,7 @@ test('hosts are found in any case and by pattern, without duplicates', () => {
 
 test('every host in KV or Masakari can be given as an argument', () => {
 	const stored = storedOf({
-		snapshots: snapshotsOf(readsOf({ n1: 'up/up/up' })),
+		snapshots: allUpSnapshotsOf(readsOf({ n1: 'up/up/up' })),
 		incidents: { n2: incidentOf('n2', 0) },
 		views: { c1: { ...viewOf({}), hosts: { n3: failedHostState(10) } } },
 		maintenance: { n4: overrideOf() },

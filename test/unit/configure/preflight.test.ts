@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Readable } from '../../../handlers/lib/model/health.ts';
+import type { SuccessfulReading } from '../../../handlers/lib/model/health.ts';
 import type { ProbeResult } from '../../../handlers/lib/model/world.ts';
 import {
 	findAddressesOnWrongNetwork,
@@ -19,7 +19,7 @@ const interfaces = {
 	bond0: [{ address: '10.0.0.1', cidr: '10.0.0.1/24' }],
 	'bond0.100': [{ address: '10.1.0.1', cidr: '10.1.0.1/24' }],
 };
-const readingWithHostAt = (hostAddress: string): Readable => ({
+const readingWithHostAt = (hostAddress: string): SuccessfulReading => ({
 	...readingOf({}),
 	nodes: new Map([['n1', { name: 'n1', health: 'up', address: hostAddress }]]),
 });

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { couldAct, needsMasakari, plan } from '../../../handlers/lib/decide/plan.ts';
+import { mayNeedRecovery, needsMasakari, plan } from '../../../handlers/lib/decide/plan.ts';
 import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
 import {
 	deepFreeze,
@@ -193,7 +193,7 @@ for (const { name, stored, shouldRun } of [
 	},
 ]) {
 	test(`a handler ${shouldRun ? 'runs a full cycle' : 'ends at once'} if ${name}`, () => {
-		assert.equal(couldAct(settings, stored, now), shouldRun);
+		assert.equal(mayNeedRecovery(settings, stored, now), shouldRun);
 	});
 }
 test('no cycle is scheduled for a host that is not in Masakari', () => {

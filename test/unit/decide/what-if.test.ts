@@ -2,7 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { recoveredAtOnce, vectorAfterCrash, whatIf } from '../../../handlers/lib/decide/what-if.ts';
+import {
+	hostsRecoveredWithoutDelay,
+	vectorAfterCrash,
+	whatIf,
+} from '../../../handlers/lib/decide/what-if.ts';
 import { remedyFor } from '../../../handlers/lib/messages/holds.ts';
 import type { Vector } from '../../../handlers/lib/model/health.ts';
 import type { View } from '../../../handlers/lib/model/kv.ts';
@@ -98,7 +102,7 @@ test('a crash makes a host down on each network that has it up, and changes no o
 });
 
 const recoveredWithoutDelay = (spec: WorldSpec) =>
-	recoveredAtOnce(planAfter(60, spec).world).map(({ host }) => host);
+	hostsRecoveredWithoutDelay(planAfter(60, spec).world).map(({ host }) => host);
 
 test('no more hosts are recovered at once than the limits allow', () => {
 	const hosts = { ...healthyHosts, ...withSameHealth(hostNames(4), 'down/down/down') };
@@ -137,7 +141,11 @@ test('a host counts as recovered if this controller cannot act and another can',
 		c2: { ...ownView, value: dead },
 	};
 	const settings = { ...world.settings, mode: 'observe' } as const;
-	const hosts = recoveredAtOnce({ ...world, settings, stored: { ...world.stored, views } });
+	const hosts = hostsRecoveredWithoutDelay({
+		...world,
+		settings,
+		stored: { ...world.stored, views },
+	});
 	assert.deepEqual(
 		hosts.map(({ host }) => host),
 		['n1'],

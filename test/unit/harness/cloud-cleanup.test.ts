@@ -5,11 +5,11 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { CLOUD_MARK, killMarked } from '../../harness/processes.ts';
+import { CLOUD_MARK_VARIABLE, killMarked } from '../../harness/processes.ts';
 
 /** Starts a process with this mark that would run for a minute. */
 function startMarked(mark: string): ChildProcess {
-	const child = spawn('sleep', ['60'], { env: { ...process.env, [CLOUD_MARK]: mark } });
+	const child = spawn('sleep', ['60'], { env: { ...process.env, [CLOUD_MARK_VARIABLE]: mark } });
 	// `spawn` returns in the middle of exec, when /proc may still show an empty environment.
 	const deadline = Date.now() + 30_000;
 	while (!readFileSync(`/proc/${child.pid}/environ`, 'utf8').includes(mark)) {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import {
-	decideNotification,
+	buildNotification,
 	generatedTimeAt,
 } from '../../../handlers/lib/decide/recovery/notification.ts';
 import { messageOf } from '../../../handlers/lib/errors.ts';
@@ -34,7 +34,7 @@ async function postAndCompare(
 	for (const text of sent) {
 		const [event, host = ''] = text.split(' ');
 		const kind = event === 'STARTED' ? 'STARTED' : 'STOPPED';
-		const body = decideNotification(host, kind, generatedTimeAt(Date.now()), 'NORMAL');
+		const body = buildNotification(host, kind, generatedTimeAt(Date.now()), 'NORMAL');
 		const headers = { 'Content-Type': 'application/json' };
 		const url = `${masakari.url}/notifications`;
 		await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) });

@@ -40,7 +40,7 @@ const connectionError = { code: /^ECONN(RESET|REFUSED)$/ };
 
 test('a fault affects only the requests that match it, until it is cleared', async (t) => {
 	const api = await start(t);
-	const fault = api.fault({
+	const fault = api.injectFault({
 		at: 'before',
 		act: { status: 503, headers: { 'retry-after': '7' }, body: '<html>' },
 		method: 'GET',
@@ -63,7 +63,7 @@ for (const act of ['reset', 'close'] as const) {
 	] as const) {
 		test(`a ${act} at the point ${at} ends the connection, with ${rows} notifications stored`, async (t) => {
 			const api = await start(t);
-			api.fault({ at, act });
+			api.injectFault({ at, act });
 			await assert.rejects(post(api), connectionError);
 			const [call] = api.calls;
 			assert.deepEqual([call?.status, call?.body !== null], [null, hasBody]);
@@ -74,15 +74,15 @@ for (const act of ['reset', 'close'] as const) {
 
 test('a fault can cut a response in the middle, or send bytes that are not HTTP', async (t) => {
 	const api = await start(t);
-	api.fault({ at: 'after', act: { status: 202, body: '{"notification": {}}', cut: true } });
+	api.injectFault({ at: 'after', act: { status: 202, body: '{"notification": {}}', cut: true } });
 	await assert.rejects(post(api), connectionError);
-	api.fault({ at: 'after', act: { raw: 'this is no HTTP\r\n\r\n' } });
+	api.injectFault({ at: 'after', act: { raw: 'this is no HTTP\r\n\r\n' } });
 	await assert.rejects(post(api), { code: /^HPE_/ });
 });
 
 test('a hanging request continues on release though its client is gone, and close ends one', async (t) => {
 	const api = await start(t);
-	const fault = api.fault({ at: 'before', act: 'hang', times: 2 });
+	const fault = api.injectFault({ at: 'before', act: 'hang', times: 2 });
 	const client = new AbortController();
 	const hanging = post(api, ignoredPayload, 'n1', client.signal);
 	await api.waitFor(() => fault.affected.length === 1, timeoutMs);
@@ -92,7 +92,7 @@ test('a hanging request continues on release though its client is gone, and clos
 	assert.equal(api.notifications.length, 0);
 	fault.release();
 	await api.waitFor(() => api.notifications.length === 1, timeoutMs);
-	api.fault({ at: 'before', act: 'hang' });
+	api.injectFault({ at: 'before', act: 'hang' });
 	const ended = assert.rejects(post(api), connectionError);
 	await api.waitFor(() => api.calls.length === 2, timeoutMs);
 	await api.close();
@@ -103,7 +103,7 @@ test('a recovery ends with the configured outcome, and puts its host on maintena
 	const api = await start(t, {
 		engine: { pickupMs: 0, recoveryMs: 0, outcomes: { n1: 'failed' } },
 	});
-	api.setOutcome('n2', 'error');
+	api.setRecoveryOutcome('n2', 'error');
 	const statuses: Record<string, string[]> = { n1: [], n2: [] };
 	api.on('notification', ({ host, status }) => statuses[host.name]?.push(status));
 	for (const host of ['n1', 'n2']) await post(api, stoppedPayload, host);
@@ -129,7 +129,7 @@ test('a stopped server refuses connections, and still has its rows when it liste
 
 test("the Date header is the clock's time plus the skew", async (t) => {
 	const api = await start(t, { now: () => Date.parse('2026-01-02T03:04:05Z') });
-	api.skewDate(-60_000);
+	api.skewDateHeader(-60_000);
 	assert.equal((await send(`${api.url}/segments`)).headers.date, 'Fri, 02 Jan 2026 03:03:05 GMT');
 });
 

@@ -275,7 +275,11 @@ test('only the hub watches the snapshots and has the checks, and fencing adds it
 		parse(renderWatchesAndChecks({ ...defaultInput, ...input }));
 	assert.equal(rendered({ network: 'storage' }).services, undefined);
 	assert.equal(rendered({ network: 'storage' }).watches.length, 1);
-	const { watches, services } = rendered({ fencing: true, kvPrefix: 'ha', serviceToken: 's' });
+	const { watches, services } = rendered({
+		hasFencingCheck: true,
+		kvPrefix: 'ha',
+		serviceToken: 's',
+	});
 	assert.equal(watches[1].prefix, 'ha/networks/');
 	assert.equal(services[0].token, 's');
 	const ids = services[0].checks.map(({ id }: { id: string }) => id);

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { uptime } from 'node:os';
 import { test } from 'node:test';
-import { readBootId, shareSignal, systemClock } from '../../../handlers/lib/io/clock.ts';
+import { allowManyListeners, readBootId, systemClock } from '../../../handlers/lib/io/clock.ts';
 
 test('the uptime is that of the machine, not of the process', () => {
 	const [before, measured, after] = [uptime(), systemClock.uptime(), uptime()];
@@ -30,7 +30,7 @@ test('a shared signal accepts many listeners without a warning', async () => {
 	const warnings: Error[] = [];
 	const onWarning = (warning: Error) => void warnings.push(warning);
 	process.on('warning', onWarning);
-	const signal = shareSignal(new AbortController().signal);
+	const signal = allowManyListeners(new AbortController().signal);
 	for (let i = 0; i < 20; i++) signal.addEventListener('abort', () => {});
 	await systemClock.sleep(1);
 	process.off('warning', onWarning);

@@ -12,7 +12,7 @@ import type { TLSSocketOptions } from 'node:tls';
 import { openResettableSocket } from '../../../handlers/lib/io/connection.ts';
 import { openConnection, request, sendAndReceive } from '../../../handlers/lib/io/http.ts';
 import type { TlsFiles } from '../../../handlers/lib/schema/files/config.ts';
-import { failureOf, listen, type Peer, tlsFile } from '../../fixtures/servers/loopback.ts';
+import { httpErrorOf, listen, type Peer, tlsFile } from '../../fixtures/servers/loopback.ts';
 
 const tls = { caFile: tlsFile('ca.pem') };
 const schemes = ['http', 'https'] as const;
@@ -30,7 +30,7 @@ for (const scheme of schemes) {
 			if (ending === 'closed') connection.close();
 			else stop.abort();
 			const lateRequest = connection.request({ method: 'GET', path: '/', timeoutMs: 1, signal });
-			assert.equal((await failureOf(lateRequest)).phase, 'connect');
+			assert.equal((await httpErrorOf(lateRequest)).phase, 'connect');
 			const peer = await nextPeer;
 			assert.equal(await peer.ended, 'RST');
 			assert.deepEqual(peer.chunks, []);
@@ -68,7 +68,7 @@ for (const scheme of schemes) {
 		});
 		if (!link.socket.destroyed) await once(link.socket, 'close');
 		const post = { method: 'POST', path: '/', body: '{}', timeoutMs: 60_000, signal };
-		const failure = failureOf(sendAndReceive(link, new URL(server.url), post));
+		const failure = httpErrorOf(sendAndReceive(link, new URL(server.url), post));
 		assert.equal((await failure).phase, 'connect');
 	});
 }
@@ -80,13 +80,13 @@ test('a response that arrives before the request is not taken for its response',
 	const link = await openResettableSocket(new URL(server.url), { timeoutMs: 60_000, signal });
 	await once(link.socket, 'readable');
 	const post = { method: 'POST', path: '/', body: '{}', timeoutMs: 60_000, signal };
-	const failure = failureOf(sendAndReceive(link, new URL(server.url), post));
+	const failure = httpErrorOf(sendAndReceive(link, new URL(server.url), post));
 	assert.equal((await failure).phase, 'connect');
 });
 
 test('a signal that is aborted before connecting opens no connection', async (t) => {
 	const server = await listen(t, 'http');
-	const failure = failureOf(
+	const failure = httpErrorOf(
 		request({ url: server.url, method: 'GET', timeoutMs: 60_000, signal: AbortSignal.abort() }),
 	);
 	assert.equal((await failure).phase, 'connect');
@@ -97,7 +97,7 @@ test('the connect timeout covers TCP', async (t) => {
 	t.mock.timers.enable({ apis: ['setTimeout'] });
 	const server = await listen(t, 'http');
 	const { signal } = new AbortController();
-	const failure = failureOf(openConnection(server.url, { timeoutMs: 3000, signal }));
+	const failure = httpErrorOf(openConnection(server.url, { timeoutMs: 3000, signal }));
 	t.mock.timers.tick(3000);
 	const error = await failure;
 	assert.equal(error.phase, 'connect');
@@ -111,7 +111,7 @@ test('the connect timeout covers a TLS handshake that gets no response', async (
 	const nextPeer = server.peer();
 	const url = `https://${server.host}/v1/notifications`;
 	const { signal } = new AbortController();
-	const failure = failureOf(request({ url, method: 'POST', timeoutMs: 15_000, signal }));
+	const failure = httpErrorOf(request({ url, method: 'POST', timeoutMs: 15_000, signal }));
 	const peer = await nextPeer;
 	await peer.requestStarted;
 	t.mock.timers.tick(3000);
@@ -126,7 +126,7 @@ test('an abort in the middle of a TLS handshake resets the connection', async (t
 	const nextPeer = server.peer();
 	const stop = new AbortController();
 	const url = `https://${server.host}`;
-	const failure = failureOf(openConnection(url, { timeoutMs: 60_000, signal: stop.signal }));
+	const failure = httpErrorOf(openConnection(url, { timeoutMs: 60_000, signal: stop.signal }));
 	const peer = await nextPeer;
 	await peer.requestStarted;
 	stop.abort();
@@ -143,7 +143,7 @@ const unreachableUrls: { name: string; url: string }[] = [
 for (const { name, url } of unreachableUrls) {
 	test(`a request to ${name} fails before anything is written`, async () => {
 		const { signal } = new AbortController();
-		const failure = failureOf(request({ url, method: 'GET', timeoutMs: 60_000, signal }));
+		const failure = httpErrorOf(request({ url, method: 'GET', timeoutMs: 60_000, signal }));
 		assert.equal((await failure).phase, 'connect');
 	});
 }
@@ -155,7 +155,7 @@ async function startPost(t: TestContext, scheme: 'http' | 'https', maxBytes?: nu
 	const server = await listen(t, scheme);
 	const stop = new AbortController();
 	const nextPeer = server.peer();
-	const failure = failureOf(
+	const failure = httpErrorOf(
 		request({
 			url: `${server.url}/v1/notifications?token=s3cret`,
 			method: 'POST',
@@ -304,7 +304,7 @@ const refused: { name: string; tls?: TlsFiles; message: RegExp }[] = [
 for (const { name, tls, message } of refused) {
 	test(`fails before writing with ${name}`, async (t) => {
 		const server = await listen(t, 'https', respondNoContent);
-		const error = await failureOf(get(server.url, tls));
+		const error = await httpErrorOf(get(server.url, tls));
 		assert.equal(error.phase, 'connect');
 		assert.match(error.message, message);
 		for (const { chunks } of server.peers) assert.deepEqual(chunks, []);
@@ -315,7 +315,7 @@ test('a plain HTTP server at an https address fails the request before writing',
 	const server = await listen(t, 'http', ({ socket, requestStarted }) => {
 		void requestStarted.then(() => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'));
 	});
-	const error = await failureOf(get(`https://${server.host}`, { caFile }));
+	const error = await httpErrorOf(get(`https://${server.host}`, { caFile }));
 	assert.equal(error.phase, 'connect');
 });
 
@@ -324,5 +324,5 @@ test('with TLS 1.3 a missing client certificate is refused only after the reques
 		...requireClientCert,
 		minVersion: 'TLSv1.3',
 	});
-	assert.equal((await failureOf(get(url, { caFile }))).phase, 'written');
+	assert.equal((await httpErrorOf(get(url, { caFile }))).phase, 'written');
 });

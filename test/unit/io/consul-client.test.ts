@@ -18,7 +18,7 @@ import {
 	readNetwork,
 	readNetworks,
 	readNodeName,
-	waitForCritical,
+	waitForCriticalChange,
 } from '../../../handlers/lib/io/consul-client.ts';
 import { networks, readsOf, settings, storedOf } from '../../fixtures/memory/world.ts';
 import { type StubResponse, stubConsul } from '../../fixtures/servers/consul.ts';
@@ -80,7 +80,7 @@ test('waiting for critical checks ends when a node has failed since the reading,
 		const json = responses.shift();
 		return { json, headers: { 'x-consul-index': String(9 - responses.length) } };
 	});
-	assert.equal(await waitForCritical(agent.consul, reading, { waitMs: 5000 }), true);
+	assert.equal(await waitForCriticalChange(agent.consul, reading, { waitMs: 5000 }), true);
 	const indexes = agent.calls.map(({ path }) => /index=\d+/.exec(path)?.[0]);
 	assert.deepEqual(indexes, ['index=0', 'index=7', 'index=8']);
 });
@@ -167,6 +167,10 @@ test('the hint about a missing port is given only for an address without one', (
 test('a status that the caller accepts is not an error', async (t) => {
 	const { httpAddr } = await serve(t, 404, '');
 	const consul = openConsul({ httpAddr, tls: {} }, signal);
-	const { status } = await consul.call({ method: 'GET', path: '/v1/kv/x', accept: [404] });
+	const { status } = await consul.call({
+		method: 'GET',
+		path: '/v1/kv/x',
+		acceptedStatuses: [404],
+	});
 	assert.equal(status, 404);
 });

@@ -77,14 +77,14 @@ const readings: readonly { behave: string; expected: unknown }[] = [
 ];
 for (const { behave, expected } of readings) {
 	test(`an agent with the behaviour ${behave} gives the reading ${JSON.stringify(expected)}`, async () => {
-		assert.deepEqual(await fenceOf(behave).status('n1'), expected);
+		assert.deepEqual(await fenceOf(behave).readPower('n1'), expected);
 		for (const { child } of invocations())
 			if (child && behave === 'orphan') process.kill(child, 'SIGKILL');
 	});
 }
 
 test('options are passed on stdin, and none in the arguments or the environment (I7)', async () => {
-	assert.deepEqual(await fenceOf('off').off('n1'), { ok: true });
+	assert.deepEqual(await fenceOf('off').powerOff('n1'), { ok: true });
 	const [{ argv, env, lines } = assert.fail('the agent did not run')] = invocations();
 	assert.deepEqual(argv, []);
 	assert.ok(!JSON.stringify(env).includes(secret), 'no secret in the environment');
@@ -97,7 +97,7 @@ test('options are passed on stdin, and none in the arguments or the environment 
 
 for (const behave of ['hang', 'stubborn', 'nest']) {
 	test(`an agent that does not exit (${behave}) is killed together with its children`, async () => {
-		const result = await fenceOf(behave, { timeoutMs: 1500 }).status('n1');
+		const result = await fenceOf(behave, { timeoutMs: 1500 }).readPower('n1');
 		assert.deepEqual(result, { kind: 'error', error: 'agent did not end within 1.5 s' });
 		const pids = existsSync(record) ? invocations().map(({ pid, child }) => pid ?? child) : [];
 		for (const pid of pids)
@@ -107,7 +107,7 @@ for (const behave of ['hang', 'stubborn', 'nest']) {
 
 test('an agent is killed when the run is aborted', async () => {
 	const abortController = new AbortController();
-	const off = fenceOf('hang', { signal: abortController.signal }).off('n1');
+	const off = fenceOf('hang', { signal: abortController.signal }).powerOff('n1');
 	await eventually(() => invocations().length > 0, { what: 'the agent has started' });
 	abortController.abort();
 	assert.deepEqual(await off, { ok: false, error: 'off: agent this run is being ended' });
@@ -117,12 +117,12 @@ test('an agent is killed when the run is aborted', async () => {
 
 test('a missing agent program, a host without an agent, and an unusable fencing file are errors', async () => {
 	const error = (text: string) => ({ kind: 'error', error: text });
-	const missing = await fenceOf('on', { agent: inDirectory('dangling') }).status('n1');
+	const missing = await fenceOf('on', { agent: inDirectory('dangling') }).readPower('n1');
 	assert.deepEqual(missing, error('dangling cannot be run: ENOENT'));
-	assert.deepEqual(await fenceOf('on').status('n2'), error('no fence agent for it'));
+	assert.deepEqual(await fenceOf('on').readPower('n2'), error('no fence agent for it'));
 	const worldReadable = fenceOf('on');
 	chmodSync(inDirectory('fence-agents.yaml'), 0o644);
-	const result = await worldReadable.off('n1');
+	const result = await worldReadable.powerOff('n1');
 	assert.match(result.ok ? '' : result.error, /has mode 0644, expected 0600/);
 });
 
@@ -134,9 +134,9 @@ test('a short name in the file is used only if it matches exactly one host', asy
 			{ timeoutMs: 20_000, signal: neverAborted },
 			() => new Set(hosts),
 		);
-	assert.equal((await fenceForHosts('n1.east', 'n1.west').off('n1.east')).ok, false);
-	assert.equal((await fenceForHosts('n1.east', 'n1').off('n1.east')).ok, false);
-	assert.deepEqual(await fenceForHosts('n1.east').status('n1.east'), { kind: 'on' });
+	assert.equal((await fenceForHosts('n1.east', 'n1.west').powerOff('n1.east')).ok, false);
+	assert.equal((await fenceForHosts('n1.east', 'n1').powerOff('n1.east')).ok, false);
+	assert.deepEqual(await fenceForHosts('n1.east').readPower('n1.east'), { kind: 'on' });
 	assert.equal(invocations().length, 1);
 });
 
@@ -165,16 +165,16 @@ for (const [first, second, expectedKind, expectedCheckKind] of [
 	['denied', 'denied', 'error', 'error'],
 ] as const) {
 	test(`the fallback is used only if the first agent fails, but the check reads both: ${first}, ${second}`, async () => {
-		assert.equal((await fenceWithFallback(first, second).status('n1')).kind, expectedKind);
+		assert.equal((await fenceWithFallback(first, second).readPower('n1')).kind, expectedKind);
 		assert.equal(
-			(await fenceWithFallback(first, second, { readsBoth: true }).status('n1')).kind,
+			(await fenceWithFallback(first, second, { readsBoth: true }).readPower('n1')).kind,
 			expectedCheckKind,
 		);
 	});
 }
 
 test("a fallback powers a host off, and does not get the BMC's password", async () => {
-	assert.deepEqual(await fenceWithFallback('denied', 'off').off('n1'), { ok: true });
+	assert.deepEqual(await fenceWithFallback('denied', 'off').powerOff('n1'), { ok: true });
 	assert.deepEqual(
 		invocations().map(({ lines }) => lines.includes(`password=${secret}`)),
 		[true, false],
@@ -183,6 +183,6 @@ test("a fallback powers a host off, and does not get the BMC's password", async 
 
 test('two hosts on one outlet are refused', async () => {
 	const otherHosts = { n2: { fallback: { options: { behave: 'off', plug: 7 } } } };
-	const result = await fenceWithFallback('on', 'off', { otherHosts }).off('n1');
+	const result = await fenceWithFallback('on', 'off', { otherHosts }).powerOff('n1');
 	assert.match(result.ok ? '' : result.error, /n2 has the BMC of n1/);
 });

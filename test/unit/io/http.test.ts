@@ -8,7 +8,7 @@ import { getEventListeners } from 'node:events';
 import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { request } from '../../../handlers/lib/io/http.ts';
-import { failureOf, listen, tlsFile } from '../../fixtures/servers/loopback.ts';
+import { httpErrorOf, listen, tlsFile } from '../../fixtures/servers/loopback.ts';
 
 const tls = { caFile: tlsFile('ca.pem') };
 const { signal } = new AbortController();
@@ -16,8 +16,10 @@ const limits = { timeoutMs: 60_000, connectTimeoutMs: 60_000, signal };
 
 for (const scheme of ['http', 'https'] as const) {
 	test(`${scheme}: headers and body are sent in one write, and the connection closes after the response`, async (t) => {
-		const server = await listen(t, scheme, ({ socket, requestStarted: spoken }) => {
-			void spoken.then(() => socket.write('HTTP/1.1 202 Accepted\r\nContent-Length: 2\r\n\r\nok'));
+		const server = await listen(t, scheme, ({ socket, requestStarted }) => {
+			void requestStarted.then(() =>
+				socket.write('HTTP/1.1 202 Accepted\r\nContent-Length: 2\r\n\r\nok'),
+			);
 		});
 		const nextPeer = server.peer();
 		const response = await request({
@@ -48,13 +50,13 @@ for (const scheme of ['http', 'https'] as const) {
 }
 
 test('no error contains a header, a query or a body', async (t) => {
-	const server = await listen(t, 'http', ({ socket, requestStarted: spoken }) => {
-		void spoken.then(() =>
+	const server = await listen(t, 'http', ({ socket, requestStarted }) => {
+		void requestStarted.then(() =>
 			socket.end('HTTP/1.1 200 OK\r\nX-Subject-Token: s3cret\r\nContent-Length: x'),
 		);
 	});
 	const failRequest = (token: string) =>
-		failureOf(
+		httpErrorOf(
 			request({
 				url: `http://user:s3cret@${server.host}/a?token=s3cret`,
 				method: 'POST',
@@ -79,12 +81,12 @@ test('no error contains a header, a query or a body', async (t) => {
  * is false.
  */
 async function servePieces(t: TestContext, pieces: readonly string[], { shouldClose = true } = {}) {
-	const server = await listen(t, 'http', ({ socket, requestStarted: spoken }) => {
+	const server = await listen(t, 'http', ({ socket, requestStarted }) => {
 		const send = ([piece, ...rest]: readonly string[]) => {
 			if (piece !== undefined) socket.write(piece, () => setImmediate(send, rest));
 			else if (shouldClose) socket.end();
 		};
-		void spoken.then(() => send(pieces));
+		void requestStarted.then(() => send(pieces));
 	});
 	return {
 		...server,
@@ -141,7 +143,7 @@ const broken: { name: string; pieces: string[]; shouldClose?: boolean }[] = [
 for (const { name, pieces, shouldClose = true } of broken) {
 	test(`a response that is ${name} is a failure after writing`, async (t) => {
 		const { get } = await servePieces(t, pieces, { shouldClose });
-		assert.equal((await failureOf(get())).phase, 'written');
+		assert.equal((await httpErrorOf(get())).phase, 'written');
 	});
 }
 

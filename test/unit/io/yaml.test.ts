@@ -14,10 +14,10 @@ import {
 	inDirectory,
 	loadConfigFrom,
 	minimalConfig,
-	testInvalid,
+	testInvalidConfigs,
 } from '../../fixtures/samples/config.ts';
 
-testInvalid([
+testInvalidConfigs([
 	{
 		name: 'a duplicate key',
 		text: `${minimalConfig}confirm: 15s\nconfirm: 20s\n`,

@@ -4,13 +4,13 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import {
-	codedText,
 	findingCodes,
 	findingLine,
-	linePattern,
+	findingLinePattern,
 	textForPeers,
+	textWithCode,
 } from '../../../handlers/lib/messages/findings.ts';
-import { whatIfText } from '../../../handlers/lib/messages/holds.ts';
+import { whatIfCauseText } from '../../../handlers/lib/messages/holds.ts';
 import {
 	healthText,
 	nameListText,
@@ -18,7 +18,11 @@ import {
 	shellQuote,
 	shorten,
 } from '../../../handlers/lib/messages/text.ts';
-import { capLines, checkOutput, passingTexts } from '../../../handlers/lib/report/check-output.ts';
+import {
+	checkOutput,
+	fitLinesToOutputLimit,
+	passingTexts,
+} from '../../../handlers/lib/report/check-output.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { changeText, cycleText } from '../../../handlers/lib/report/journal.ts';
 import { hostNames, overrideOf } from '../../fixtures/memory/world.ts';
@@ -60,8 +64,8 @@ test('the output of a check fits into what Consul keeps, and names the command t
 	assert.ok(Buffer.byteLength(text) < 4096);
 	assert.ok((lines[0]?.length ?? 99) < 80);
 	assert.equal(lines.at(-1), `and ${902 - lines.length} more: hostmonitor validate`);
-	assert.match(text, linePattern('nova-unreadable', 2), 'a truncated line keeps its code');
-	assert.deepEqual(capLines(['a', 'b']), ['a', 'b']);
+	assert.match(text, findingLinePattern('nova-unreadable', 2), 'a truncated line keeps its code');
+	assert.deepEqual(fitLinesToOutputLimit(['a', 'b']), ['a', 'b']);
 });
 test('the output of a passing check is one line under 80 characters', () => {
 	assert.equal(checkOutput([], 'x'.repeat(200)).text.length, 79);
@@ -81,7 +85,7 @@ test('each finding is worded as in fixtures/samples/every-finding.txt', () => {
 		new URL('../../fixtures/samples/every-finding.txt', import.meta.url),
 		'utf8',
 	);
-	assert.deepEqual(everyFinding.map(codedText), lines.trimEnd().split('\n'));
+	assert.deepEqual(everyFinding.map(textWithCode), lines.trimEnd().split('\n'));
 });
 test('the journal names the gates of a held host, but does not suggest recover: it may be up', () => {
 	const holds = [{ gate: 'together', kind: 'stored', text: 'fell together with n2' }] as const;
@@ -98,12 +102,12 @@ test('each message contains its host and its command', () => {
 });
 test('linePattern matches by code, level and whole name', () => {
 	const line = findingLine(finding('host-dead', 1, { name: 'n1-a' }));
-	assert.match(line, linePattern('host-dead', 1, 'n1-a'));
+	assert.match(line, findingLinePattern('host-dead', 1, 'n1-a'));
 	for (const other of [
-		linePattern('host-lost'),
-		linePattern('host-dead', 2),
-		linePattern('host-dead', 1, 'n1'),
-		linePattern('host-dead', 1, 'n1.a'),
+		findingLinePattern('host-lost'),
+		findingLinePattern('host-dead', 2),
+		findingLinePattern('host-dead', 1, 'n1'),
+		findingLinePattern('host-dead', 1, 'n1.a'),
 	]) {
 		assert.doesNotMatch(line, other);
 	}
@@ -112,7 +116,7 @@ test('the text of a wrong clock for other controllers does not contain "this con
 	assert.match(textForPeers(finding('clock-wrong', 2, { seconds: 95 })), /^its clock is 95 s/);
 });
 test('a what-if text does not state that the host has failed', () => {
-	const text = whatIfText({ kind: 'fell-together', others: ['n2'], power: null });
+	const text = whatIfCauseText({ kind: 'fell-together', others: ['n2'], power: null });
 	assert.equal(text, 'would fall together with n2');
 });
 test('a passing check prints how much it monitors, and what it leaves out', () => {
@@ -124,7 +128,7 @@ test('a passing check prints how much it monitors, and what it leaves out', () =
 	assert.equal(passingTexts.fencing({ total: 3, left: 2 }), '1 BMCs answer, 2 left to later runs');
 });
 test('a handler summarises a cycle in one line', () => {
-	const result = { notified: ['n1'], closed: ['n2'], fenced: [], elsewhere: true };
+	const result = { notified: ['n1'], closed: ['n2'], fenced: [], isLeftToAnotherRun: true };
 	assert.equal(
 		cycleText({ failed: 2, held: 2 }, result),
 		'2 due, 2 held, notified n1, closed n2, the lock is elsewhere',

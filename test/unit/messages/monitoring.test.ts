@@ -18,13 +18,14 @@ import {
 	notifierFaults,
 } from '../../../handlers/lib/report/masakari-check.ts';
 import {
-	checkMetrics,
+	checkRunMetrics,
 	decideMetrics,
 	masakariMetrics,
 } from '../../../handlers/lib/report/metrics.ts';
 import { metricsText } from '../../../handlers/lib/report/prometheus.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
 import {
+	allUpSnapshotsOf,
 	healthyExcept,
 	healthyHosts,
 	incidentOf,
@@ -34,7 +35,6 @@ import {
 	overrideOf,
 	planAfter,
 	readsOf,
-	snapshotsOf,
 	viewOf,
 	type WorldSpec,
 	withSameHealth,
@@ -82,7 +82,7 @@ function metricsTextOf(
 	const masakari = masakariIn(spec);
 	const protection = decideProtection(plan, faultsIn(spec));
 	const result = { exit: 0, startedAt: 0, endedAt: 500 };
-	const checks = ['pipeline', 'masakari'].flatMap((name) => checkMetrics(name, result));
+	const checks = ['pipeline', 'masakari'].flatMap((name) => checkRunMetrics(name, result));
 	return metricsText([
 		...decideMetrics(plan, '0.2.0'),
 		...masakariMetrics(masakari, protection),
@@ -117,7 +117,7 @@ const unseen = healthyExcept({ n1: 'up/up/absent' });
 const left = healthyExcept({ n1: 'left/left/left' });
 const lost = {
 	...healthyExcept({ n1: 'absent/absent/absent' }),
-	kv: { snapshots: snapshotsOf(readsOf(healthyHosts)) },
+	kv: { snapshots: allUpSnapshotsOf(readsOf(healthyHosts)) },
 };
 const locked = { ...down, kv: { lockedAt: now - 600_000 } };
 const disabled = {
@@ -348,7 +348,7 @@ test('the alerts and the dashboard use only metrics that the checks export', () 
 		...decideMetrics({ ...plan, world: { ...plan.world, stored } }, '0.2.0'),
 		...masakariMetrics(masakariOf([]), decideProtection(plan, [])),
 		...capacityMetrics({ read_at: 0, outlook: null, doubt: null }),
-		...checkMetrics('pipeline', { exit: 0, startedAt: 0, endedAt: 0 }),
+		...checkRunMetrics('pipeline', { exit: 0, startedAt: 0, endedAt: 0 }),
 	].map(({ name }) => `hostmonitor_${name}`);
 	const used = new Set(text.match(/hostmonitor_\w+/g));
 	assert.deepEqual(

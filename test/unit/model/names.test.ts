@@ -4,9 +4,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import {
-	hostNameOf,
+	hostNameOfNode,
 	hostOf,
-	isNotifiable,
+	isValidNotificationName,
 	keyOf,
 	nameOfKey,
 } from '../../../handlers/lib/model/names.ts';
@@ -23,16 +23,16 @@ const rules: readonly (readonly [node: string, rule: string | undefined, host: s
 ];
 for (const [node, rule, host] of rules) {
 	test(`the node ${node} is the host ${host} if the network's rule is ${rule ?? 'not given'}`, () => {
-		assert.equal(hostNameOf(node, rule), host);
+		assert.equal(hostNameOfNode(node, rule), host);
 	});
 }
 
 test('Masakari accepts a name of 1 to 255 ASCII letters, digits, dots, dashes and underscores', () => {
 	for (const name of ['n', 'Compute-1.rack_2.example', '-._', 'n'.repeat(255)]) {
-		assert.ok(isNotifiable(name), name);
+		assert.ok(isValidNotificationName(name), name);
 	}
 	for (const name of ['', 'n'.repeat(256), 'rack 1', 'n1\n', 'n/1', 'n:1', 'ñ1', '\u212a1']) {
-		assert.ok(!isNotifiable(name), name);
+		assert.ok(!isValidNotificationName(name), name);
 	}
 });
 
@@ -61,7 +61,7 @@ test('a key has only characters that Consul accepts, and decodes to its host', (
 				host === '' ||
 					groupEntries([
 						{ Key: `hosts/${keyOf(host)}`, Value: null, ModifyIndex: 1, Flags: 0 },
-					]).below.has('hosts'),
+					]).byFolder.has('hosts'),
 			);
 		}),
 		{ seed: 26 },

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { isClockInSync, isInForce, wallTime } from '../../../handlers/lib/model/world.ts';
+import { correctedWallTime, isClockInSync, isInForce } from '../../../handlers/lib/model/world.ts';
 import { masakariOf, now, overrideOf } from '../../fixtures/memory/world.ts';
 
 test('an override ends 10 s late rather than early, because clocks differ', () => {
@@ -24,11 +24,11 @@ for (const [offsetMs, isInSync, time] of [
 ] as const) {
 	test(`a clock that is ${offsetMs} ms ahead of Masakari's is ${isInSync ? 'in sync' : 'wrong'}`, () => {
 		const facts = { ...masakari, offsetMs };
-		assert.deepEqual([isClockInSync(facts), wallTime(now, facts)], [isInSync, time]);
+		assert.deepEqual([isClockInSync(facts), correctedWallTime(now, facts)], [isInSync, time]);
 	});
 }
 test('the clock does not count as in sync unless Masakari was read', () => {
 	for (const facts of [null, { ok: false, error: 'refused' } as const]) {
-		assert.deepEqual([isClockInSync(facts), wallTime(now, facts)], [false, now]);
+		assert.deepEqual([isClockInSync(facts), correctedWallTime(now, facts)], [false, now]);
 	}
 });

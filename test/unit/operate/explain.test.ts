@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
-import { holdText, whatIfText } from '../../../handlers/lib/messages/holds.ts';
-import { vmsText, waitAdvice } from '../../../handlers/lib/messages/hosts.ts';
+import { causeText, whatIfCauseText } from '../../../handlers/lib/messages/holds.ts';
+import { masakariWaitAdvice, vmRecoveryText } from '../../../handlers/lib/messages/hosts.ts';
 import {
 	decisionText,
 	outagesText,
@@ -62,7 +62,7 @@ test('explain does not describe a healthy host as failed, and does not suggest r
 	assert.match(output, /^If it died now: held\.$/m);
 	assert.match(output, /^ {2}together +WOULD HOLD /m);
 	assert.ok(
-		output.includes(whatIfText({ kind: 'fell-together', others: ['n2'], power: null })),
+		output.includes(whatIfCauseText({ kind: 'fell-together', others: ['n2'], power: null })),
 		output,
 	);
 	assert.doesNotMatch(output, /hostmonitor recover/);
@@ -72,7 +72,7 @@ test('controllers that hold a host for the same reason are not shown as disagree
 	const twoFailed = healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' });
 	for (const [others, expected] of [
 		[twoFailed, 'the other controllers hold it for the same reason: together'],
-		[{}, holdText({ kind: 'outvoted', controllers: ['c2', 'c3'] })],
+		[{}, causeText({ kind: 'outvoted', controllers: ['c2', 'c3'] })],
 	] as const) {
 		const views = { c2: viewOf(others), c3: viewOf(others) };
 		const output = decisionText('n1', {}, planAfter(60, twoFailed, views));
@@ -179,11 +179,11 @@ test('a timeline shows where the time went, and which Masakari setting made the 
   +25 s   Nova has it down
   +26 s   accepted by Masakari (u)
   +214 s  the first VM runs again
-  +220 s  ${vmsText(recovered.vms)}
+  +220 s  ${vmRecoveryText(recovered.vms)}
   +230 s  recovery finished
   +900 s  back
   +960 s  returned to service
-  ${waitAdvice(0)}`,
+  ${masakariWaitAdvice(0)}`,
 	);
 	const foundOff = { ...recovered, nova: { since: at(16), down_at: at(17) } };
 	assert.match(

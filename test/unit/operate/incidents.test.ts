@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 import type { Snapshot } from '../../../handlers/lib/model/kv.ts';
-import { decideFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import {
@@ -139,7 +139,7 @@ test('a host that may have failed again can be acknowledged, although its recove
 	const succeeded = { masakari_status: 'finished', outages: { storage: 50 } } as const;
 	putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -600, succeeded));
 	const levels = async () =>
-		decideFindings((await runOneCycle(sandbox)).plan).map(({ level }) => level);
+		decidePipelineFindings((await runOneCycle(sandbox)).plan).map(({ level }) => level);
 	assert.deepEqual(await levels(), [2, 1]);
 	await runOperatorCommand(sandbox, 'acknowledge', 'n1');
 	assert.deepEqual(await levels(), [1, 1]);
@@ -151,7 +151,7 @@ test('VMs that fencing stopped are critical until acknowledged, unless none was 
 	putInKv(sandbox, 'history/x-n1', { ...incident, closed_at: now, reason: 'returned' });
 	const levelsWith = async (at: number, running: string[]) => {
 		putInKv(sandbox, 'before/n1/', { version: 1, at, running });
-		return decideFindings((await runOneCycle(sandbox)).plan).map(({ level }) => level);
+		return decidePipelineFindings((await runOneCycle(sandbox)).plan).map(({ level }) => level);
 	};
 	assert.deepEqual(await levelsWith(incident.opened_at, []), [1]);
 	assert.deepEqual(

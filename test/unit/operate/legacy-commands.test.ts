@@ -107,10 +107,13 @@ test('tenant is read as project, and a list of one region as that region', () =>
 		});
 	const legacy = cloudOf({ tenant_name: 'service', regions: ['two'] });
 	assert.deepEqual(legacy.cloud, cloudOf({ project_name: 'service', region_name: 'two' }).cloud);
-	assert.match(legacy.outdated.join(), /tenant_name is now called project_name$/);
+	assert.match(legacy.deprecationNotes.join(), /tenant_name is now called project_name$/);
 
 	const env = { OS_AUTH_URL: auth.auth_url, OS_USER_ID: 'u', OS_PASSWORD: 'p' };
-	const { cloud, outdated } = loadCloud(undefined, { ...env, OS_TENANT_ID: 'a1' });
+	const { cloud, deprecationNotes } = loadCloud(undefined, {
+		...env,
+		OS_TENANT_ID: 'a1',
+	});
 	assert.deepEqual(cloud, loadCloud(undefined, { ...env, OS_PROJECT_ID: 'a1' }).cloud);
-	assert.deepEqual(outdated, ['OS_TENANT_ID is now called OS_PROJECT_ID']);
+	assert.deepEqual(deprecationNotes, ['OS_TENANT_ID is now called OS_PROJECT_ID']);
 });

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
-import { linePattern } from '../../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import type { Override } from '../../../handlers/lib/model/kv.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
@@ -18,12 +18,12 @@ import {
 	storedIn,
 } from '../../fixtures/memory/sandbox.ts';
 import {
+	allUpSnapshotsOf,
 	healthyHosts,
 	networks,
 	now,
 	overrideOf,
 	readsOf,
-	snapshotsOf,
 } from '../../fixtures/memory/world.ts';
 
 const reasonOption = ['--reason', 'new switch'];
@@ -168,7 +168,7 @@ test('an unknown host is put into maintenance only with --force', async () => {
 
 test("--clear warns if the host is still in Consul's own maintenance", async () => {
 	const sandbox = createSandbox(healthyHosts);
-	const snapshot = snapshotsOf(readsOf(healthyHosts))['storage'];
+	const snapshot = allUpSnapshotsOf(readsOf(healthyHosts))['storage'];
 	putInKv(sandbox, 'networks/storage', { ...snapshot, maintenance: ['n1'] });
 	const output = await runOperatorCommand(sandbox, 'maintenance', '--clear', 'n1');
 	assert.match(output, /^Still in maintenance by Consul: n1: consul maint -disable, .* storage/m);
@@ -210,7 +210,11 @@ for (const [command, key] of [
 		assert.deepEqual(storedIn(sandbox).unreadable, []);
 		await runOneCycle(sandbox);
 		assert.equal(sandbox.posts.length, 0);
-		const hold = linePattern(key === 'paused' ? 'held-by-paused' : 'held-by-maintenance', 1, 'n1');
+		const hold = findingLinePattern(
+			key === 'paused' ? 'held-by-paused' : 'held-by-maintenance',
+			1,
+			'n1',
+		);
 		assert.match(await runOperatorCommand(sandbox, 'status'), hold);
 	});
 }

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { InputError, MasakariError } from '../../../handlers/lib/errors.ts';
-import { linePattern } from '../../../handlers/lib/messages/findings.ts';
+import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import type { View } from '../../../handlers/lib/model/kv.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
@@ -95,7 +95,7 @@ test('I8: status --json names the values that it cannot parse, after the rest of
 	});
 	assert.match(
 		await runOperatorCommand(sandbox, 'status'),
-		linePattern('key-unreadable', 2, 'paused'),
+		findingLinePattern('key-unreadable', 2, 'paused'),
 	);
 });
 
@@ -135,8 +135,8 @@ test('every host that is not protected is named, with the reason and the command
 	});
 	assert.match(text, /^17 of 23 hosts are protected\.\n/);
 	for (const line of [
-		linePattern('segment-host-unseen', 1, 'n2'),
-		linePattern('held-by-leaving', 1, 'hostmonitor recover n3'),
+		findingLinePattern('segment-host-unseen', 1, 'n2'),
+		findingLinePattern('held-by-leaving', 1, 'hostmonitor recover n3'),
 		/--clear w001.* \[held-by-maintenance\]\n {2}and the same of w002, w003$/m,
 	]) {
 		assert.match(text, line);
@@ -158,9 +158,9 @@ test('status names other controllers that have no view, cannot read a network, o
 		{},
 		{ ...others, c2: { ...healthyView, networks, stands_back } },
 	);
-	assert.match(text, linePattern('controller-silent', 1, 'c3'));
-	assert.match(text, linePattern('network-unreadable', 1, 'c2'));
-	assert.match(text, linePattern('stands-back', 1, 'c2'));
+	assert.match(text, findingLinePattern('controller-silent', 1, 'c3'));
+	assert.match(text, findingLinePattern('network-unreadable', 1, 'c2'));
+	assert.match(text, findingLinePattern('stands-back', 1, 'c2'));
 });
 
 test('if Masakari is unreachable, its error is shown once', async () => {
@@ -171,7 +171,7 @@ test('if Masakari is unreachable, its error is shown once', async () => {
 	});
 	const text = await runOperatorCommand(sandbox, 'status');
 	assert.equal(text.split('10.0.0.11').length, 2, text);
-	assert.match(text, linePattern('held-by-masakari', 1, 'see above'));
+	assert.match(text, findingLinePattern('held-by-masakari', 1, 'see above'));
 });
 
 test('the status of a thousand hosts fits on a screen when a whole switch is dead', () => {

@@ -2,7 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type AgentFacts, agentFindings } from '../../../handlers/lib/report/agents-check.ts';
+import {
+	type AgentFacts,
+	agentSecurityFindings,
+} from '../../../handlers/lib/report/agents-check.ts';
 import { now, readsOf } from '../../fixtures/memory/world.ts';
 
 const network = 'storage';
@@ -11,7 +14,7 @@ const secure: AgentFacts = {
 	tls: true,
 	certificates: { storage: now + 15 * dayMs },
 	authorities: { storage: now + 91 * dayMs },
-	open: [],
+	unverifiedNetworks: [],
 };
 const reads = readsOf({ n1: 'up/up/up' });
 const readsWithVersion = (version: string) => {
@@ -54,7 +57,7 @@ for (const [what, facts, networkReads, expected] of [
 	['RPC without TLS', { ...secure, tls: false }, readsWithVersion('1.8.7'), [[1, 'no-tls', {}]]],
 	[
 		'plain HTTP over TCP',
-		{ ...secure, open: ['tenant'] },
+		{ ...secure, unverifiedNetworks: ['tenant'] },
 		reads,
 		[[1, 'agent-port-open', { network: 'tenant' }]],
 	],
@@ -68,7 +71,7 @@ for (const [what, facts, networkReads, expected] of [
 	['Consul 1.14.11', secure, readsWithVersion('1.14.11'), []],
 ] as const) {
 	test(`${what} ${expected.length > 0 ? 'is reported' : 'is not reported'}`, () => {
-		const found = agentFindings(facts, networkReads, now);
+		const found = agentSecurityFindings(facts, networkReads, now);
 		assert.deepEqual(
 			found.map(({ level, code, why }) => [level, code, why]),
 			expected,

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { changesOf } from '../../../handlers/lib/report/changes.ts';
+import { changesBetweenViews } from '../../../handlers/lib/report/changes.ts';
 import { failedHostState, viewOf } from '../../fixtures/memory/world.ts';
 
 const healthy = viewOf({});
@@ -31,7 +31,7 @@ const cases = [
 for (const [what, before, after, expected] of cases) {
 	test(`changes between views: ${what}`, () =>
 		assert.deepEqual(
-			changesOf(before, after).map(({ kind }) => kind),
+			changesBetweenViews(before, after).map(({ kind }) => kind),
 			expected,
 		));
 }

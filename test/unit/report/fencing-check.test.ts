@@ -9,11 +9,11 @@ import type { PowerReading } from '../../../handlers/lib/decide/recovery/fencing
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import { checkOutput } from '../../../handlers/lib/report/check-output.ts';
 import {
-	countReadings,
+	countBmcs,
 	decideBmcFindings,
-	findFaults,
-	isAnyContradicted,
-	mergeFaults,
+	findBmcFaults,
+	isAnyBmcContradicted,
+	mergeBmcFaults,
 	pollingOrder,
 } from '../../../handlers/lib/report/fencing-check.ts';
 import { summarizeFinding } from '../../fixtures/findings.ts';
@@ -82,7 +82,7 @@ for (const { name, reading, vector, expected } of cases) {
 		const vectors = new Map(vector ? [['n1', vector]] : []);
 		const readings = new Map([['n1', reading]]);
 		const found = decideBmcFindings(readings, vectors, new Set(['n1']));
-		assert.equal(isAnyContradicted(readings, vectors), reading?.kind === 'off' && vector === up);
+		assert.equal(isAnyBmcContradicted(readings, vectors), reading?.kind === 'off' && vector === up);
 		assert.deepEqual(found.map(summarizeFinding), expected);
 	});
 }
@@ -91,7 +91,7 @@ test('a BMC that was not polled is only counted, and is not a fault', () => {
 	const on = { kind: 'on' } as const;
 	const readings = new Map<string, PowerReading | null>(names(2).map((host) => [host, null]));
 	readings.set('n9', on);
-	assert.deepEqual(countReadings(readings), { total: 3, left: 2 });
+	assert.deepEqual(countBmcs(readings), { total: 3, left: 2 });
 });
 
 test("a BMC's fault is kept until the BMC is polled again, or its host is gone", () => {
@@ -101,14 +101,14 @@ test("a BMC's fault is kept until the BMC is polled again, or its host is gone",
 		['n2', { kind: 'on' } as const],
 		['n4', error],
 	]);
-	const faults = findFaults(readings, new Map());
-	const after = mergeFaults(before, readings, faults);
+	const faults = findBmcFaults(readings, new Map());
+	const after = mergeBmcFaults(before, readings, faults);
 	assert.deepEqual(after.faults, {
 		n1: 'old',
 		n4: reasons.bmcUnreadable(error.error),
 	});
 	assert.equal(
-		mergeFaults(after, readings, faults),
+		mergeBmcFaults(after, readings, faults),
 		after,
 		'unchanged faults are not written again',
 	);
@@ -119,12 +119,13 @@ test('a BMC of another host keeps that fault while the host is failed, until it 
 	const foreign = "its BMC says off, but it is up: it is another host's BMC";
 	const before = { version: 1, faults: { n1: foreign } } as const;
 	assert.deepEqual(
-		findFaults(new Map([['n1', { kind: 'off' }]]), new Map([['n1', up]])),
+		findBmcFaults(new Map([['n1', { kind: 'off' }]]), new Map([['n1', up]])),
 		before.faults,
 	);
 	const after = (reading: PowerReading) => {
 		const readings = new Map([['n1', reading]]);
-		return mergeFaults(before, readings, findFaults(readings, new Map([['n1', down]]))).faults;
+		return mergeBmcFaults(before, readings, findBmcFaults(readings, new Map([['n1', down]])))
+			.faults;
 	};
 	assert.deepEqual([after({ kind: 'off' }), after(error)], [before.faults, before.faults]);
 	assert.deepEqual(after({ kind: 'on' }), {});

@@ -17,11 +17,12 @@ import { checkOutput } from '../../../handlers/lib/report/check-output.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import {
 	decideMasakariFindings,
+	incidentsToLookUp,
 	type NotificationLookUp,
-	notifiedIncidents,
 	unknownNotificationFindings,
 } from '../../../handlers/lib/report/masakari-check.ts';
 import {
+	allUpSnapshotsOf,
 	type HealthByHost,
 	hostNames,
 	incidentOf,
@@ -33,7 +34,6 @@ import {
 	overrideOf,
 	readsOf,
 	settings,
-	snapshotsOf,
 	storedOf,
 	withSameHealth,
 } from '../../fixtures/memory/world.ts';
@@ -263,7 +263,7 @@ test('each finding is one line and the output fits, whatever hosts and segments 
 			const reads = readsOf(
 				withSameHealth([...nodes, ...entries.map(([name]) => name)], 'up/up/up'),
 			);
-			const stored = storedOf({ snapshots: snapshotsOf(reads) });
+			const stored = storedOf({ snapshots: allUpSnapshotsOf(reads) });
 			const facts: MasakariFacts = { ...masakariOf([]), hosts };
 			const found = decideMasakariFindings({ settings, reads, stored, now }, facts, granted);
 			const { text } = checkOutput(found, '0 hosts', 'hostmonitor validate --online');
@@ -319,13 +319,13 @@ for (const [name, lookUp, expected] of [
 
 test('only notified incidents are looked up in Masakari, and at most thirty', () => {
 	const incidents = { n1: notifiedIncidentOf('n1', -60), n2: incidentOf('n2', -60) };
-	assert.deepEqual(notifiedIncidents(storedOf()), []);
+	assert.deepEqual(incidentsToLookUp(storedOf()), []);
 	assert.deepEqual(
-		notifiedIncidents(storedOf({ incidents })).map(([host]) => host),
+		incidentsToLookUp(storedOf({ incidents })).map(([host]) => host),
 		['n1'],
 	);
 	const many = Object.fromEntries(
 		hostNames(99).map((host) => [host, notifiedIncidentOf(host, -60)]),
 	);
-	assert.equal(notifiedIncidents(storedOf({ incidents: many })).length, 30);
+	assert.equal(incidentsToLookUp(storedOf({ incidents: many })).length, 30);
 });

@@ -6,7 +6,7 @@ import type { Incident } from '../../../handlers/lib/model/incident.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import {
 	addIncrements,
-	checkMetrics,
+	checkRunMetrics,
 	decideMetrics,
 	incrementsOf,
 	masakariMetrics,
@@ -127,7 +127,7 @@ test("metrics: whether Masakari is up, and the clock's offset from it", () => {
 test('metrics: a check counts its findings by code and level', () => {
 	const lost = ['n1', 'n2'].map((name) => finding('host-lost', 2, { gone: true, name, ill: {} }));
 	const findings = [finding('no-tls', 1, {}), ...lost];
-	const text = metricsText(checkMetrics('x', { exit: 2, findings, startedAt: 0, endedAt: 0 }));
+	const text = metricsText(checkRunMetrics('x', { exit: 2, findings, startedAt: 0, endedAt: 0 }));
 	assert.deepEqual(text.match(/^hostmonitor_check_findings.*/gm), [
 		'hostmonitor_check_findings{check="x",level="critical",code="host-lost"} 2',
 		'hostmonitor_check_findings{check="x",level="warning",code="no-tls"} 1',
@@ -135,7 +135,9 @@ test('metrics: a check counts its findings by code and level', () => {
 });
 
 test('metrics: labels are escaped, and a check exports its own run', () => {
-	const text = metricsText(checkMetrics('a"b\\c\n', { exit: 2, startedAt: 5000, endedAt: 5250 }));
+	const text = metricsText(
+		checkRunMetrics('a"b\\c\n', { exit: 2, startedAt: 5000, endedAt: 5250 }),
+	);
 	assert.equal(
 		text.replace(/^(# HELP \w+) .+/gm, '$1'),
 		[

@@ -4,14 +4,15 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import {
-	countFailed,
+	countFailedAndHeld,
 	countMonitored,
-	decideFindings,
+	decidePipelineFindings,
 	type FailureCounts,
 } from '../../../handlers/lib/report/pipeline-check.ts';
 import { summarizeFinding } from '../../fixtures/findings.ts';
 import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
 import {
+	allUpSnapshotsOf,
 	healthyExcept,
 	healthyHosts,
 	incidentOf,
@@ -23,7 +24,6 @@ import {
 	planAfterTimeline,
 	planFromView,
 	readsOf,
-	snapshotsOf,
 	uptime,
 	viewOf,
 	type WorldSpec,
@@ -31,9 +31,9 @@ import {
 	worldOf,
 } from '../../fixtures/memory/world.ts';
 
-const summaries = (result: Plan) => decideFindings(result).map(summarizeFinding);
-const factsOf = (result: Plan) => decideFindings(result).map(({ why }) => why);
-const levels = (result: Plan) => decideFindings(result).map(({ level }) => level);
+const summaries = (result: Plan) => decidePipelineFindings(result).map(summarizeFinding);
+const factsOf = (result: Plan) => decidePipelineFindings(result).map(({ why }) => why);
+const levels = (result: Plan) => decidePipelineFindings(result).map(({ level }) => level);
 
 const dead = healthyExcept({ n1: 'down/down/down' });
 const twoDead = healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' });
@@ -42,7 +42,7 @@ const left = healthyExcept({ n1: 'left/left/left' });
 
 test('a healthy cloud has no findings, only counts of what is monitored', () => {
 	const result = planAfter(60, {});
-	assert.deepEqual(decideFindings(result), []);
+	assert.deepEqual(decidePipelineFindings(result), []);
 	const counts = { hosts: 23, networks: 3, inMaintenance: 0, isActing: true };
 	assert.deepEqual(countMonitored(result), counts);
 	const kv = { maintenance: { n1: overrideOf(), gone: overrideOf(), n2: overrideOf(-3600) } };
@@ -53,7 +53,7 @@ test('a healthy cloud has no findings, only counts of what is monitored', () => 
 test('a lock that is older than any run is critical, with the command that frees it (I9)', () => {
 	const summaries = (seconds: number) => {
 		const result = plan(worldOf({ kv: { lockedAt: now + seconds * 1000 } }));
-		return decideFindings(result, 'site').map(summarizeFinding);
+		return decidePipelineFindings(result, 'site').map(summarizeFinding);
 	};
 	const text = '2 lock-stuck: consul kv delete site/lock';
 	assert.deepEqual([-5, -119, -120, 120].map(summaries), [[], [], [text], [text]]);
@@ -100,7 +100,7 @@ for (const { name, spec, level, expected } of [
 	},
 ] as const) {
 	test(`a host that failed an hour ago is ${level === 2 ? 'critical' : 'a warning'} if ${name}`, () => {
-		const found = decideFindings(
+		const found = decidePipelineFindings(
 			planAfterTimeline([
 				[0, spec],
 				[3600, spec],
@@ -128,7 +128,7 @@ test('a host that was forced out of Consul while it was down is critical at once
 
 // Hosts whose state is unknown
 
-const snapshots = snapshotsOf(readsOf(healthyHosts));
+const snapshots = allUpSnapshotsOf(readsOf(healthyHosts));
 const lost = { ...healthyExcept({ n1: 'absent/absent/absent' }), kv: { snapshots } };
 test('a host that Consul no longer lists is critical, with a remedy', () => {
 	assert.deepEqual(summaries(plan(worldOf(lost))), [
@@ -378,20 +378,20 @@ test('critical findings come before warnings', () => {
 
 test('a handler counts the failed hosts and the held ones', () => {
 	const expected: FailureCounts = { failed: 2, held: 2 };
-	assert.deepEqual(countFailed(planAfter(30, twoDead)), expected);
+	assert.deepEqual(countFailedAndHeld(planAfter(30, twoDead)), expected);
 });
 
 test('the first controller to see a failure is not reported as outvoted before confirm is over', () => {
 	const spec = { ...healthyExcept({ n1: 'down/down/down' }), kv: { views: { c2: viewOf({}) } } };
 	const codesAfter = (seconds: number) =>
-		decideFindings(planAfter(seconds, spec)).map(({ code }) => code);
+		decidePipelineFindings(planAfter(seconds, spec)).map(({ code }) => code);
 	assert.deepEqual([codesAfter(5), codesAfter(16)], [['to-be-reported'], ['held-by-outvoted']]);
 });
 
 test('a fenced host is critical during a pause, but not during its maintenance', () => {
 	const incidents = { n1: fencingIncidentOf('n1', -100) };
 	const worstLevel = (kv: WorldSpec['kv']) =>
-		decideFindings(planAfter(120, { ...dead, kv: { incidents, ...kv } }))[0]?.level;
+		decidePipelineFindings(planAfter(120, { ...dead, kv: { incidents, ...kv } }))[0]?.level;
 	assert.equal(worstLevel({ pauses: { ann: overrideOf() } }), 2);
 	assert.equal(worstLevel({ maintenance: { n1: overrideOf() } }), 1);
 });
@@ -401,6 +401,7 @@ test('a host with an agent on another network that refuses a probe only warns fo
 		...healthyExcept({ n1: 'up/up/down' }),
 		probes: { 'n1/storage': 'refused' },
 	} as const;
-	const after = (seconds: number) => decideFindings(planAfter(seconds, spec)).map(summarizeFinding);
+	const after = (seconds: number) =>
+		decidePipelineFindings(planAfter(seconds, spec)).map(summarizeFinding);
 	assert.deepEqual([after(290), after(300)], [['1 agent-dead n1'], ['2 agent-dead n1']]);
 });

@@ -4,12 +4,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
 	configErrorsOf,
+	configWithStorageSameAs,
 	minimalConfig,
-	storageSameAs,
-	testInvalid,
+	testInvalidConfigs,
 } from '../../fixtures/samples/config.ts';
 
-testInvalid([
+testInvalidConfigs([
 	{
 		name: 'vm_disks: ask without Keystone',
 		text: `${minimalConfig.replace('cloud: monitor', 'endpoint: "http://masakari/v1", auth: none')}vm_disks: ask\n`,
@@ -25,14 +25,14 @@ testInvalid([
 	},
 	...['nosuch', 'storage'].map((other) => ({
 		name: `same_as: ${other}, which has no agent`,
-		text: storageSameAs(other),
+		text: configWithStorageSameAs(other),
 		expected: [
 			`4:23: networks.storage.same_as: "${other}" has no agent of its own, expected a network with http_addr`,
 		],
 	})),
 	{
 		name: 'settings for the agent of a network that has none',
-		text: `${storageSameAs('management')}agents: { networks: { storage: { interface: br0 } } }
+		text: `${configWithStorageSameAs('management')}agents: { networks: { storage: { interface: br0 } } }
 `,
 		expected: [
 			'6:32: agents.networks.storage: has no agent of its own, expected its settings at management',

@@ -9,10 +9,10 @@ import { UsageError } from '../../../handlers/lib/errors.ts';
 import { configPath } from '../../../handlers/lib/io/load-config.ts';
 import { defaultMatrix } from '../../../handlers/lib/model/matrix.ts';
 import {
+	configWithStorageSameAs,
 	inDirectory,
 	loadConfigFrom,
 	minimalConfig,
-	storageSameAs,
 } from '../../fixtures/samples/config.ts';
 
 const full = `networks:
@@ -54,15 +54,15 @@ test('the minimal configuration gets every documented default', async () => {
 		kvPrefix: 'hostmonitor',
 		networks: { management: address(8500), tenant: address(8510), storage: address(8520) },
 		masakari: { auth: 'keystone', cloud: 'monitor' },
-		room: {
+		capacity: {
 			evacuate_all_instances: true,
 			ignore_instances_in_error_state: false,
 			ha_enabled_instance_metadata_key: 'HA_Enabled',
 			host_failure_recovery_threads: 3,
 			zones: 'unknown',
 		},
-		returnsAlone: false,
-		outdated: [],
+		autoReturnToService: false,
+		deprecationNotes: [],
 		cacheDir: '/var/cache/hostmonitor',
 		settings: {
 			networks: ['management', 'tenant', 'storage'],
@@ -184,14 +184,16 @@ test('an empty masakari section selects the cloud from OS_CLOUD or the OS_* vari
 });
 
 test('a network with same_as has no agent, no snapshot and no column of its own', async () => {
-	const { settings, networks, matrix, sameAs } = await loadConfigFrom(storageSameAs('management'));
+	const { settings, networks, matrix, sameAs } = await loadConfigFrom(
+		configWithStorageSameAs('management'),
+	);
 	assert.deepEqual(settings.networks, ['management', 'tenant']);
 	assert.deepEqual(Object.keys(networks), ['management', 'tenant']);
 	assert.deepEqual(sameAs, { storage: 'management' });
 	assert.equal(matrix.sequence.length, 3, "the operator's matrix keeps all its columns");
 });
 test('if the hub has same_as, the other network becomes the hub', async () => {
-	const { settings } = await loadConfigFrom(`${storageSameAs('tenant')}hub: storage\n`);
+	const { settings } = await loadConfigFrom(`${configWithStorageSameAs('tenant')}hub: storage\n`);
 	assert.equal(settings.hub, 'tenant');
 });
 

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { runCycle } from '../../../handlers/lib/cycle.ts';
 import { mayAutoReturn } from '../../../handlers/lib/decide/recovery/return-to-service.ts';
 import { LaterReleaseError } from '../../../handlers/lib/errors.ts';
-import { textOf } from '../../../handlers/lib/schema/answers/consul-answers.ts';
+import { decodeValue } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import {
 	createSandbox,
@@ -26,7 +26,7 @@ const override = { version: 1, ...overrideFields };
 const notifications = ({ posts }: Sandbox) =>
 	posts.map((post) => `${post.payload.event} ${post.hostname}`);
 const valueIn = ({ kv }: Sandbox, key: string) =>
-	JSON.parse(textOf(kv.read(key) ?? assert.fail(key)));
+	JSON.parse(decodeValue(kv.read(key) ?? assert.fail(key)));
 
 /** Returns a sandbox with one dead host, and snapshots in the format of 0.1.0. */
 function upgradedWith(dead: string): Sandbox {

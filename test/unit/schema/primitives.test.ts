@@ -6,9 +6,9 @@ import fc from 'fast-check';
 import {
 	durationBounds,
 	isWithinBounds,
+	parseAgentOrigin,
 	parseDuration,
 	parseEndpoint,
-	parseOrigin,
 	socketPathOf,
 } from '../../../handlers/lib/schema/primitives.ts';
 import { durationText } from '../../../scripts/lib/cli/tables.ts';
@@ -80,7 +80,7 @@ const origins: readonly (readonly [text: string, origin: string | undefined])[] 
 ];
 for (const [text, origin] of origins) {
 	test(`${text} is ${origin ? `the agent at ${origin}` : 'not a valid agent address'}`, () => {
-		assert.equal(parseOrigin(text), origin);
+		assert.equal(parseAgentOrigin(text), origin);
 	});
 }
 test('the socket path is extracted from a unix address only', () => {

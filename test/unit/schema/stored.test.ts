@@ -25,8 +25,8 @@ import type { Parse } from '../../../handlers/lib/schema/parse.ts';
 import { hostNames, withSameHealth } from '../../fixtures/memory/world.ts';
 import { key, parseErrorOf } from '../../fixtures/samples/parse-error.ts';
 import {
+	afterJsonRoundTrip,
 	allPaths,
-	asStored,
 	bmcFaults,
 	closedIncident,
 	handlerRuns,
@@ -144,13 +144,13 @@ const kinds: readonly ValueKind[] = [
 
 for (const { name, sample, parse, optional = [], records = [] } of kinds) {
 	test(`${name} is read as it was written`, () => {
-		assert.deepEqual(parse(asStored(sample), key), sample);
+		assert.deepEqual(parse(afterJsonRoundTrip(sample), key), sample);
 	});
 	test(`${name} needs every key except the optional ones, and keeps unknown keys (I8)`, () => {
 		for (const path of allPaths(sample)) {
 			const isRecord = records.includes(path.join('/'));
 			if (typeof path.at(-1) === 'string') {
-				const without = asStored(withChangeAt(sample, path, () => undefined));
+				const without = afterJsonRoundTrip(withChangeAt(sample, path, () => undefined));
 				const hasArbitraryKey = records.includes(path.slice(0, -1).join('/'));
 				if (hasArbitraryKey || optional.includes(path.join('/'))) parse(without, key);
 				else assert.match(parseErrorOf(parse, without), /has no "/, path.join('/'));
@@ -239,7 +239,10 @@ for (const [name, parse, value, expected] of refused) {
 	});
 }
 test('a snapshot of 10,000 hosts is accepted', () => {
-	const value = asStored({ ...snapshot, down: withSameHealth(hostNames(10_000), '10.0.0.1') });
+	const value = afterJsonRoundTrip({
+		...snapshot,
+		down: withSameHealth(hostNames(10_000), '10.0.0.1'),
+	});
 	assert.equal(Object.keys(parseSnapshot(value, key).down).length, 10_000);
 });
 
@@ -320,7 +323,7 @@ for (const [name, entry, expected] of [
 test('a key called __proto__ does not set the prototype of a value', () => {
 	const text = '{"version":1,"who":"a","why":"b","at":1,"__proto__":{"until":2}}';
 	const value = parseHostOverride(JSON.parse(text), key);
-	assert.equal({ ...value, ...parseHostOverride.unknownIn(value) }.until, undefined);
+	assert.equal({ ...value, ...parseHostOverride.unknownFieldsOf(value) }.until, undefined);
 });
 test('a host may be called constructor', () => {
 	const stored = parseStored([entryOf('maintenance/constructor', override)], 9);

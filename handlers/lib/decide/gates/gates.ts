@@ -7,20 +7,20 @@
  * messages, a heading in the runbook, and a row in `gates.test.ts`.
  */
 
-import { holdText } from '../../messages/holds.ts';
+import { causeText } from '../../messages/holds.ts';
 import { isUnreachable } from '../../model/health.ts';
 import { type Cause, type GateName, gateNames, type Hold } from '../../model/hold.ts';
-import { isPowerOffCommitted, recordsOf } from '../../model/incident.ts';
-import { foreignBmc, type HostState } from '../../model/kv.ts';
+import { closedIncidentsOf, isPowerOffCommitted } from '../../model/incident.ts';
+import { foreignBmcFault, type HostState } from '../../model/kv.ts';
 import { decideVerdict } from '../../model/matrix.ts';
-import { isNotifiable, keyOf } from '../../model/names.ts';
+import { isValidNotificationName, keyOf } from '../../model/names.ts';
 import type { NotificationRow } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
+	actualKey,
 	type HostFacts,
 	isClockInSync,
 	isInForce,
-	keyIn,
 	type PlanContext,
 	type Stored,
 	type World,
@@ -29,7 +29,7 @@ import { evaluateHost } from '../host/evaluate.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
 import { majorityDigest, otherViews, votersAgainstRecovery } from '../host/vote.ts';
 import { ambiguousNames } from '../network/host-match.ts';
-import { isInRepair } from '../recovery/annotations.ts';
+import { mayBeInRepair } from '../recovery/annotations.ts';
 import { isOwnNotification } from '../recovery/notification.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { disksHold } from './disks.ts';
@@ -74,7 +74,7 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		check: ({ host }, context) => {
 			const maintenance = context.stored.maintenance[host]?.value;
 			if (maintenance === undefined || isInForce(maintenance, context.now)) return null;
-			const isOverdue = isInRepair(host, context.states.get(host), context);
+			const isOverdue = mayBeInRepair(host, context.states.get(host), context);
 			return isOverdue ? { kind: 'overdue', said: maintenance } : null;
 		},
 		isOpenedByRecover: true,
@@ -93,7 +93,9 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 			if (settings.fencing.mode === 'none') return null;
 			const contradiction = incident?.fencing?.doubt;
 			if (contradiction !== undefined) return { kind: 'stored', text: contradiction };
-			return stored.bmcs[self]?.value.faults[host] === foreignBmc ? { kind: 'bmc-foreign' } : null;
+			return stored.bmcs[self]?.value.faults[host] === foreignBmcFault
+				? { kind: 'bmc-foreign' }
+				: null;
 		},
 		isOpenedByRecover: true,
 	},
@@ -175,7 +177,9 @@ export function evaluateGates(facts: HostFacts, context: PlanContext): Hold[] {
 
 /** Converts holds to the form in which a view stores them: a message for each gate. */
 export const holdsToStored = (holds: readonly Hold[]): HostState['held'] =>
-	Object.fromEntries(holds.map((hold) => [gates[hold.gate].storedAs ?? hold.gate, holdText(hold)]));
+	Object.fromEntries(
+		holds.map((hold) => [gates[hold.gate].storedAs ?? hold.gate, causeText(hold)]),
+	);
 
 /** Converts stored holds back. Their facts are lost: only the gate and the message remain. */
 export const holdsFromStored = (held: HostState['held']): Hold[] =>
@@ -188,7 +192,7 @@ export const holdsFromStored = (held: HostState['held']): Hold[] =>
 
 function unreadableKeyHold({ host }: HostFacts, { stored, settings }: PlanContext): Cause | null {
 	const hostKeys = ['hosts', 'maintenance', 'recover'].map((folder) =>
-		keyIn(stored, `${folder}/${keyOf(host)}`),
+		actualKey(stored, `${folder}/${keyOf(host)}`),
 	);
 	const snapshotKeys = settings.networks.map((network) => `networks/${network.toLowerCase()}`);
 	const requiredKeys = ['paused', ...snapshotKeys, ...hostKeys];
@@ -205,7 +209,7 @@ function masakariHold({ host, name }: HostFacts, context: PlanContext): Cause | 
 	// Masakari was not read in this cycle. The plan then postpones the recovery to the next one.
 	if (masakari === null) return null;
 	if (!masakari.ok) return { kind: 'masakari-unreadable', error: masakari.error };
-	if (!isNotifiable(name)) return { kind: 'name-refused' };
+	if (!isValidNotificationName(name)) return { kind: 'name-refused' };
 
 	const segmentHost = masakari.hosts.get(host);
 	if (segmentHost === undefined) {
@@ -263,7 +267,7 @@ export function ownNotification(
 /** Whether one of our incidents, open or closed, accounts for this notification. */
 function isAccountedFor(stored: Stored, host: string, row: NotificationRow): boolean {
 	const open = stored.incidents[host]?.value;
-	const closed = recordsOf(host, stored.history).map(([, record]) => record);
+	const closed = closedIncidentsOf(host, stored.history).map(([, record]) => record);
 	return [...(open ? [open] : []), ...closed].some(
 		(record) => record.uuid === row.uuid || isOwnNotification(row, record),
 	);

@@ -53,5 +53,5 @@ export function networksListing(host: string, state: 'up' | 'down', world: World
 /**
  * Whether no network lists the host as up or down. The command `forget` accepts only such a host.
  */
-export const isGone = (host: string, world: World): boolean =>
+export const isForgettable = (host: string, world: World): boolean =>
 	networksListing(host, 'up', world).length + networksListing(host, 'down', world).length === 0;

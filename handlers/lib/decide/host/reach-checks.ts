@@ -9,7 +9,7 @@
 import type { ReachChecks, Vector } from '../../model/health.ts';
 import type { HostState } from '../../model/kv.ts';
 import { type Matrix, verdictIfUp } from '../../model/matrix.ts';
-import { hostNameOf, hostOf } from '../../model/names.ts';
+import { hostNameOfNode, hostOf } from '../../model/names.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import type { CatalogCheck } from '../network/reading.ts';
 import { isFailed } from './state.ts';
@@ -66,7 +66,7 @@ export function passingReachChecks(
 ): ReachChecks {
 	const passingByHost = new Map<string, string[]>();
 	for (const { Node, CheckID, Status } of checks) {
-		const host = hostOf(hostNameOf(Node, nameRule));
+		const host = hostOf(hostNameOfNode(Node, nameRule));
 		const passing = passingByHost.get(host) ?? [];
 		passingByHost.set(host, Status === 'passing' ? [...passing, CheckID] : passing);
 	}

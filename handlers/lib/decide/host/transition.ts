@@ -14,7 +14,12 @@ import { isPowerOffCommitted } from '../../model/incident.ts';
 import type { HostState } from '../../model/kv.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
 import { timers } from '../../model/timers.ts';
-import { type HostFacts, unlessFarAhead, type World, wallTime } from '../../model/world.ts';
+import {
+	correctedWallTime,
+	type HostFacts,
+	type World,
+	zeroIfFarAhead,
+} from '../../model/world.ts';
 import {
 	allRegained,
 	isNewOutage,
@@ -92,20 +97,20 @@ function aliveState(facts: HostFacts, world: World): HostState {
  * may have been down while this controller could not observe it, or ran no cycle.
  */
 function backSince({ host, last, incident }: HostFacts, world: World): number {
-	const { endedAt, uptime, now, masakari } = world;
-	if (last?.back == null || !isSeenAlive(last) || last.unsure !== null) return endedAt;
+	const { probesEndedAt, uptime, now, masakari } = world;
+	if (last?.back == null || !isSeenAlive(last) || last.unsure !== null) return probesEndedAt;
 
 	// A later attempt to notify shows that another controller has seen the host failed meanwhile.
-	const nowMs = wallTime(now, masakari);
+	const nowMs = correctedWallTime(now, masakari);
 	const backAtMs = nowMs - (uptime - last.back) * 1000;
-	const lastAttemptAtMs = unlessFarAhead(incident?.attempt.committed_at ?? 0, nowMs);
-	if (backAtMs < lastAttemptAtMs) return endedAt;
+	const lastAttemptAtMs = zeroIfFarAhead(incident?.attempt.committed_at ?? 0, nowMs);
+	if (backAtMs < lastAttemptAtMs) return probesEndedAt;
 
 	// On a network that the host has just regained, its reach checks may still show results from
 	// before the outage. Those must not close its incident.
 	const maskedAt = incident ? maskedSince(host, last, world) : null;
 	if (maskedAt === null) return last.back;
-	const checksTrustedAt = Math.min(endedAt, maskedAt + timers.reachCheckTrustedAfter);
+	const checksTrustedAt = Math.min(probesEndedAt, maskedAt + timers.reachCheckTrustedAfter);
 	return Math.max(last.back, checksTrustedAt);
 }
 

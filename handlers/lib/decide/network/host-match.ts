@@ -84,7 +84,7 @@ function matchesGlob(pattern: string, text: string): boolean {
 }
 
 /** Removes the trailing dot of a DNS name. */
-export const withoutDot = (name: string): string => name.replace(/(?<=.)\.$/, '');
+export const withoutTrailingDot = (name: string): string => name.replace(/(?<=.)\.$/, '');
 
 /** Returns a name without its domain. */
 export const shortName = (host: string): string => host.split('.', 1)[0] ?? '';
@@ -105,7 +105,7 @@ export function hostMatcher(hosts: ReadonlySet<string>): (name: string) => strin
 		return byShort.get(shortName(name)) ?? [];
 	};
 	return (input) => {
-		const name = hosts.has(hostOf(input)) ? hostOf(input) : withoutDot(hostOf(input));
+		const name = hosts.has(hostOf(input)) ? hostOf(input) : withoutTrailingDot(hostOf(input));
 		if (isPattern(name)) {
 			return [...hosts].filter(
 				(host) => matchesGlob(name, host) || matchesGlob(name, shortName(host)),
@@ -162,7 +162,7 @@ export function hostsOfConsul({
 /**
  * Rekeys Masakari's hosts to Consul's names. Each keeps the `name` that Masakari and Nova require.
  */
-export function pairHosts(
+export function rekeyMasakariHosts(
 	facts: MasakariFacts,
 	world: Pick<World, 'reads' | 'stored'>,
 ): MasakariFacts {

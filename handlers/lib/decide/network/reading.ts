@@ -7,7 +7,7 @@
 import { reasons } from '../../messages/reasons.ts';
 import type { Health, NodeReading, OwnAgent, Reading, Reads } from '../../model/health.ts';
 import type { Snapshot } from '../../model/kv.ts';
-import { hostNameOf, hostOf } from '../../model/names.ts';
+import { hostNameOfNode, hostOf } from '../../model/names.ts';
 import type { Settings } from '../../model/settings.ts';
 import * as shape from '../../shape.ts';
 import { includedHosts } from './host-match.ts';
@@ -183,7 +183,7 @@ export function decideReading(
 	previous: Snapshot,
 	rule?: string,
 ): Reading {
-	const nameOf = (node: string) => hostNameOf(node, rule);
+	const nameOf = (node: string) => hostNameOfNode(node, rule);
 	const { serfHealth, indexes, spellings, maintenance } = indexCatalog(responses.checks, nameOf);
 	const { members, twins } = indexMembers(responses, nameOf, previous);
 	const isFiltered =
@@ -251,7 +251,7 @@ const isSameAgent = (a: OwnAgent, b: OwnAgent): boolean =>
  * failure of one network were attributed to another, a healthy host could be recovered. An agent
  * without identifying tags is not rejected.
  */
-export function checkAgents(reads: Reads, networks: readonly string[]): Reads {
+export function rejectMisplacedAgents(reads: Reads, networks: readonly string[]): Reads {
 	const agentOf = (network: string): OwnAgent => {
 		const read = reads[network];
 		return (read?.ok && read.agent) || {};

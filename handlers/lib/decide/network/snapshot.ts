@@ -3,7 +3,7 @@
  * in KV, and keeps what Consul forgets, such as hosts that left or vanished.
  */
 
-import type { Readable, Reading, Reads, Vector } from '../../model/health.ts';
+import type { Reading, Reads, SuccessfulReading, Vector } from '../../model/health.ts';
 import type { Snapshot } from '../../model/kv.ts';
 import type { Settings } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
@@ -61,7 +61,7 @@ export function movedHosts(
  */
 function decideAddresses(
 	previous: Snapshot,
-	reading: Readable,
+	reading: SuccessfulReading,
 	probes: ReadonlyMap<string, ProbeResult> | undefined,
 	now: number,
 ) {
@@ -95,7 +95,7 @@ function decideAddresses(
  */
 export function decideSnapshot(
 	previous: Snapshot,
-	reading: Readable,
+	reading: SuccessfulReading,
 	probes?: ReadonlyMap<string, ProbeResult>,
 	now = 0,
 ): Snapshot {
@@ -175,7 +175,7 @@ export function vectorsOf(
 }
 
 /** Returns the snapshot with the host's new address adopted at once, for `forget --address`. */
-export function withoutOldAddress(snapshot: Snapshot, host: string, address: string): Snapshot {
+export function withNewAddress(snapshot: Snapshot, host: string, address: string): Snapshot {
 	const state = snapshotLists.find((list) => snapshot[list][host] !== undefined);
 	const { [host]: _, ...moving } = snapshot.moving;
 	return state
@@ -184,7 +184,7 @@ export function withoutOldAddress(snapshot: Snapshot, host: string, address: str
 }
 
 /** Returns the snapshot without the host, for `forget`. */
-export function forgetHost(snapshot: Snapshot, host: string): Snapshot {
+export function withoutHost(snapshot: Snapshot, host: string): Snapshot {
 	const without = <T>(hosts: Readonly<Record<string, T>>) =>
 		Object.fromEntries(Object.entries(hosts).filter(([name]) => name !== host));
 	return {

@@ -23,7 +23,7 @@ export const annotationKey = (kind: AnnotationKind, host: string): string =>
  * Whether a failed host may have been down since before the end of a maintenance that expires by
  * itself. Such a host is probably still being repaired, and must not be recovered (I4).
  */
-export function isInRepair(
+export function mayBeInRepair(
 	host: string,
 	state: HostState | undefined,
 	{ stored, now }: World,
@@ -52,7 +52,7 @@ export function missingRepairAnnotation(
 	const until = maintenance[host]?.value.until;
 	const isDown = verdict === 'recovery' || (verdict === 'undecided' && isUnreachable(vector));
 	if (!isDown || until === undefined || annotations['in-repair'][host]) return null;
-	return isInRepair(host, state, world) ? { version: 1, until } : null;
+	return mayBeInRepair(host, state, world) ? { version: 1, until } : null;
 }
 
 /** Returns the keys and modify indexes of the annotations that can be deleted. */

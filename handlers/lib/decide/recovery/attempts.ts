@@ -7,7 +7,7 @@
 import type { Attempt, ClosedIncident, Incident } from '../../model/incident.ts';
 import type { NotificationRow } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
-import { type AttemptStart, type HostFacts, unlessFarAhead } from '../../model/world.ts';
+import { type AttemptStart, type HostFacts, zeroIfFarAhead } from '../../model/world.ts';
 import { isOwnNotification, type PostAnswer } from './notification.ts';
 
 /** What one POST or look-up proves about an attempt. `waitMs` delays the next attempt. */
@@ -96,7 +96,7 @@ export function withOutcome<T extends Incident | ClosedIncident>(
 }
 
 /** Returns the incident to commit before the next POST. Opens one if the host has none. */
-export function beginAttempt(
+export function withNewAttempt(
 	previous: Incident | undefined,
 	host: Pick<HostFacts, 'name' | 'vector'>,
 	{ controller, now, generatedTime }: AttemptStart,
@@ -124,7 +124,10 @@ export function beginAttempt(
 }
 
 /** Whether it is unknown if the last attempt has reached Masakari. */
-export function isUnresolved({ state, attempt }: Pick<Incident, 'state' | 'attempt'>): boolean {
+export function isAttemptUnresolved({
+	state,
+	attempt,
+}: Pick<Incident, 'state' | 'attempt'>): boolean {
 	const { outcome } = attempt;
 	return state === 'notifying' && (outcome === undefined || outcome === 'ambiguous');
 }
@@ -142,8 +145,8 @@ export function nextLookUpAt({ attempt }: Pick<Incident, 'attempt'>): number | n
  * Whether a look-up that begins at `now` (wall ms) is late enough to count for the last attempt.
  */
 export function isLookUpDue(incident: Pick<Incident, 'state' | 'attempt'>, now: number): boolean {
-	const at = isUnresolved(incident) ? nextLookUpAt(incident) : null;
-	return at !== null && unlessFarAhead(at, now) <= now;
+	const at = isAttemptUnresolved(incident) ? nextLookUpAt(incident) : null;
+	return at !== null && zeroIfFarAhead(at, now) <= now;
 }
 
 /**
@@ -153,6 +156,6 @@ export function isLookUpDue(incident: Pick<Incident, 'state' | 'attempt'>, now: 
 export function nextAttemptAt(incident: Incident | undefined): number | null {
 	if (incident === undefined) return 0;
 	if (incident.state === 'notified') return null;
-	if (!isUnresolved(incident)) return incident.next_try;
+	if (!isAttemptUnresolved(incident)) return incident.next_try;
 	return nextLookUpAt(incident) === null ? incident.next_try : null;
 }

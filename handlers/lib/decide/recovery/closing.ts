@@ -12,15 +12,15 @@ import {
 import type { HostState } from '../../model/kv.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
+	correctedWallTime,
 	type HostFacts,
 	type Stored,
-	unlessFarAhead,
 	type World,
-	wallTime,
+	zeroIfFarAhead,
 } from '../../model/world.ts';
 import { failedAt, returnedAt } from '../host/state.ts';
 import { votersAgainstClosing } from '../host/vote.ts';
-import { type AttemptOutcome, isUnresolved, nextLookUpAt, withOutcome } from './attempts.ts';
+import { type AttemptOutcome, isAttemptUnresolved, nextLookUpAt, withOutcome } from './attempts.ts';
 import { generatedTimeAt, type PostAnswer } from './notification.ts';
 
 /** How many closed incidents are always kept, and how many at most, however recent they are. */
@@ -50,11 +50,11 @@ export function reasonToClose(
 	if (incident.forgotten && verdict !== 'recovery') return 'forgotten';
 	const backAt = returnedAt(state);
 	if (verdict !== 'none' || backAt === null) return null;
-	const hasPendingLookUp = isUnresolved(incident) && nextLookUpAt(incident) !== null;
+	const hasPendingLookUp = isAttemptUnresolved(incident) && nextLookUpAt(incident) !== null;
 	// After a power-off, the networks still report the host as up for a while.
 	const offAt = isPowerOffCommitted(incident) ? (incident.fencing?.off_at ?? 0) : 0;
-	const now = wallTime(world.now, world.masakari);
-	if (hasPendingLookUp || now - unlessFarAhead(offAt, now) < timersMs.powerOffDetection)
+	const now = correctedWallTime(world.now, world.masakari);
+	if (hasPendingLookUp || now - zeroIfFarAhead(offAt, now) < timersMs.powerOffDetection)
 		return null;
 	const isConfirmed = (world.uptime - backAt) * 1000 >= world.settings.confirmMs;
 	return isConfirmed && votersAgainstClosing(host, world) === null ? 'returned' : null;
@@ -65,7 +65,7 @@ export function reasonToClose(
  * it. Returns null if no gate held it, if it was down for less than `confirm`, or if another
  * controller has already recorded the outage.
  */
-export function heldOutage(
+export function heldOutageToRecord(
 	{ name, verdict, incident, last }: HostFacts,
 	world: World,
 ): HeldOutage | null {

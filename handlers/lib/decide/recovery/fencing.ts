@@ -13,7 +13,7 @@ import type { Fencing, Incident } from '../../model/incident.ts';
 import type { FencingSettings } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { AttemptStart, HostFacts, Stored, World } from '../../model/world.ts';
-import { unlessFarAhead } from '../../model/world.ts';
+import { zeroIfFarAhead } from '../../model/world.ts';
 import { isDeclaredOff } from '../host/recover-override.ts';
 import { backOffMs } from './attempts.ts';
 
@@ -75,7 +75,7 @@ export function nextFencingStep(
 	if (settings.mode === 'off' && needsPowerOff) return 'off';
 	if (networksUp(host).length > 0) {
 		const isDetectionOver =
-			now - unlessFarAhead(fencing?.off_at ?? 0, now) >= timersMs.powerOffDetection;
+			now - zeroIfFarAhead(fencing?.off_at ?? 0, now) >= timersMs.powerOffDetection;
 		return isDetectionOver ? 'read' : null;
 	}
 	const isProven =
@@ -178,7 +178,7 @@ export function withDeclaredOff(incident: Incident, host: HostFacts, world: Worl
  * Whether only an operator can prove the host off: no network has it up, and its BMC does not
  * answer.
  */
-export function needsOperator(host: HostFacts, { fencing }: Incident, now: number): boolean {
+export function needsOperatorProof(host: HostFacts, { fencing }: Incident, now: number): boolean {
 	return !!fencing?.failures && !hasRecentReading(fencing, now) && networksUp(host).length === 0;
 }
 

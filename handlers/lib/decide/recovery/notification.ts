@@ -67,7 +67,7 @@ export interface Notification {
 }
 
 /** Builds the notification of a host event. */
-export function decideNotification(
+export function buildNotification(
 	hostname: string,
 	event: HostEvent,
 	generatedTime: string,
@@ -158,7 +158,7 @@ const maxErrorLength = 300;
  * Classifies the result of a POST. A result that proves neither acceptance nor refusal is
  * ambiguous.
  */
-export function decideAnswer(result: PostResult): PostAnswer {
+export function classifyPostResult(result: PostResult): PostAnswer {
 	if (result.kind === 'failed') {
 		const error = shorten(result.error, maxErrorLength);
 		return result.phase === 'connect'
@@ -227,8 +227,8 @@ const nonexistentHost = '-.hostmonitor-check.-';
  * Without the permission the answer is 403, or 401 if the access rules of an application credential
  * exclude the POST. Measured on Masakari 14.0.2 and 22.0.0.
  */
-export function permissionProbe(now: number): Notification {
-	return decideNotification(nonexistentHost, 'STARTED', generatedTimeAt(now), 'UNKNOWN');
+export function permissionProbeNotification(now: number): Notification {
+	return buildNotification(nonexistentHost, 'STARTED', generatedTimeAt(now), 'UNKNOWN');
 }
 
 /** Evaluates Masakari's answer to `permissionProbeNotification`. */

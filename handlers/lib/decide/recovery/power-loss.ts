@@ -56,7 +56,7 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 }
 
 /** Returns the view with these readings, which were taken between `from` and `to`. */
-export function withPowerReadings(
+export function withStormPowerReadings(
 	view: View,
 	readings: ReadonlyMap<string, PowerReading | null>,
 	{ from, to }: { readonly from: number; readonly to: number },

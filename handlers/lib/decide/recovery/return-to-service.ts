@@ -6,7 +6,7 @@
 
 import { reasons } from '../../messages/reasons.ts';
 import type { Baseline } from '../../model/annotations.ts';
-import { type ClosedIncident, hostOfRecord, recordsOf } from '../../model/incident.ts';
+import { type ClosedIncident, closedIncidentsOf, hostOfRecord } from '../../model/incident.ts';
 import type { SegmentHost } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { Stored } from '../../model/world.ts';
@@ -71,7 +71,7 @@ const awaitsReturnToService = ({ reason, state, nova, served_at }: ClosedInciden
 
 /** Returns the host's most recently closed incident with its history key, or null. */
 export function lastClosedIncident(host: string, { history }: Pick<Stored, 'history'>) {
-	const [last] = recordsOf(host, history).sort(([, a], [, b]) => b.closed_at - a.closed_at);
+	const [last] = closedIncidentsOf(host, history).sort(([, a], [, b]) => b.closed_at - a.closed_at);
 	return last ? { key: last[0], record: last[1] } : null;
 }
 

@@ -14,7 +14,7 @@ import {
 	type VmCount,
 } from '../../model/incident.ts';
 import type { Vm } from '../../model/openstack.ts';
-import { unlessFarAhead, type World } from '../../model/world.ts';
+import { type World, zeroIfFarAhead } from '../../model/world.ts';
 import { baselineOf, vmsRunningBefore, wasRunning } from './baseline.ts';
 import { type Evacuation, isVerifyingForceDown, stillSendsHeartbeats } from './compute-service.ts';
 import { lastClosedIncident } from './return-to-service.ts';
@@ -55,7 +55,7 @@ export const followAfterReturnMs = 86_400_000;
  * Returns the last recovery of each host that came back recently, if it is still followed or has a
  * problem.
  */
-export function returnedRecoveries({ stored, now }: Pick<World, 'stored' | 'now'>) {
+export function recoveriesOfReturnedHosts({ stored, now }: Pick<World, 'stored' | 'now'>) {
 	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
 		const { state, reason, closed_at } = record;
 		if (state !== 'notified' || reason !== 'returned') return [];
@@ -69,8 +69,8 @@ export function returnedRecoveries({ stored, now }: Pick<World, 'stored' | 'now'
 }
 
 /** Returns those of `recoveriesOfReturnedHosts` that have a problem which is not acknowledged. */
-export const returnedProblems = (world: Pick<World, 'stored' | 'now'>) =>
-	returnedRecoveries(world).filter(
+export const problemsOfReturnedHosts = (world: Pick<World, 'stored' | 'now'>) =>
+	recoveriesOfReturnedHosts(world).filter(
 		({ record }) => !record.acknowledged && recoveryProblem(record, world.now),
 	);
 
@@ -79,7 +79,7 @@ export const returnedProblems = (world: Pick<World, 'stored' | 'now'>) =>
  * were neither moved nor started. `needsOperator` is true until that is acknowledged, unless no VM
  * was running there or the incident was closed by `forget`.
  */
-export function unreportedPowerOffs({ stored, now }: Pick<World, 'stored' | 'now'>) {
+export function powerOffsWithoutNotification({ stored, now }: Pick<World, 'stored' | 'now'>) {
 	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
 		const { state, reason, fencing, closed_at, acknowledged } = record;
 		const wasPoweredOff =
@@ -90,7 +90,7 @@ export function unreportedPowerOffs({ stored, now }: Pick<World, 'stored' | 'now
 		const baseline = baselineOf(host, record, stored);
 		const wasEmpty = baseline?.running?.length === 0 && baseline.at <= (fencing.off_at ?? 0);
 		return [
-			{ host, key, record, needsPerson: reason === 'returned' && !acknowledged && !wasEmpty },
+			{ host, key, record, needsOperator: reason === 'returned' && !acknowledged && !wasEmpty },
 		];
 	});
 }
@@ -193,10 +193,10 @@ export function recoveryProblem(incident: Incident, now: number): 'failed' | 'st
 	if (status === 'failed' || status === 'ignored') return 'failed';
 	if (status === 'finished') {
 		if (vms === undefined || vms.running === vms.total) return null;
-		return vms.failed > 0 || now - unlessFarAhead(status_at, now) >= maxVmStartMs ? 'failed' : null;
+		return vms.failed > 0 || now - zeroIfFarAhead(status_at, now) >= maxVmStartMs ? 'failed' : null;
 	}
 	const idleMs =
-		now - Math.max(...[notified_at, vms?.last_at ?? 0].map((at) => unlessFarAhead(at, now)));
+		now - Math.max(...[notified_at, vms?.last_at ?? 0].map((at) => zeroIfFarAhead(at, now)));
 	return idleMs >= (status === 'new' ? maxStatusNewMs : maxNoProgressMs) ? 'stalled' : null;
 }
 

@@ -301,7 +301,7 @@ export interface ReadCloudOptions {
 	/** Whether there is time to list all VMs again, if the cached list is old. */
 	readonly mayRelist: boolean;
 	/** The VMs of this host are always listed again. */
-	readonly host?: string | undefined;
+	readonly hostToRelist?: string | undefined;
 }
 
 /**
@@ -311,7 +311,7 @@ export interface ReadCloudOptions {
 export async function readCloud(
 	session: KeystoneSession,
 	requestOptions: RequestOptions,
-	{ settings, cached, mayRelist, host }: ReadCloudOptions,
+	{ settings, cached, mayRelist, hostToRelist }: ReadCloudOptions,
 ): Promise<{ cloud: Cloud; inventory: Inventory }> {
 	const client = { ...session, requestOptions };
 	const haMetadataKey = settings.ha_enabled_instance_metadata_key;
@@ -345,9 +345,9 @@ export async function readCloud(
 		await readHostStates(client);
 		throw error;
 	});
-	const onOtherHosts = updatedVms.filter((vm) => vm.host !== host);
-	const vms = host
-		? await readUpdatedVms(client, onOtherHosts, { host }, haMetadataKey)
+	const onOtherHosts = updatedVms.filter((vm) => vm.host !== hostToRelist);
+	const vms = hostToRelist
+		? await readUpdatedVms(client, onOtherHosts, { host: hostToRelist }, haMetadataKey)
 		: updatedVms;
 	const states = await readHostStates(client);
 	const providers = [...new Set([...inventory.providers, ...Object.keys(states.providers)])];

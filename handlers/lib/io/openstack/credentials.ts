@@ -8,7 +8,7 @@ import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { ConfigError } from '../../errors.ts';
 import {
-	type Cloud,
+	type CloudConfig,
 	type CloudKeys,
 	cloudKeys,
 	cloudsYamlOptions,
@@ -23,13 +23,13 @@ export type Env = Readonly<Record<string, string | undefined>>;
 
 /** A cloud, with the warnings about its configuration that an operator should see. */
 export interface FoundCloud {
-	readonly cloud: Cloud;
+	readonly cloud: CloudConfig;
 	readonly warnings: readonly string[];
 	/**
 	 * One line for each deprecated key name, with the current name. Those names still work, so no
 	 * check warns about them.
 	 */
-	readonly outdated: readonly string[];
+	readonly deprecationNotes: readonly string[];
 }
 
 /** A clouds.yaml, secure.yaml or clouds-public.yaml. */
@@ -139,7 +139,7 @@ function mergeCloudSources(
 			...found.flatMap((match) => permissionWarnings(match.source, match.keys)),
 			...(cloud.tls.insecure ? [`cloud ${name}: verify is false: ${unverifiedWarning}`] : []),
 		],
-		outdated: deprecatedNamesIn(keys).map(
+		deprecationNotes: deprecatedNamesIn(keys).map(
 			([deprecated, current]) => `${fileOf(deprecated)}: ${deprecated} is now called ${current}`,
 		),
 	};
@@ -153,7 +153,7 @@ function fromEnvironment(env: Env, home: string): FoundCloud {
 	const deprecationNotes = deprecatedNamesIn(keys).map((names) =>
 		names.map(variableOf).join(' is now called '),
 	);
-	return { cloud, warnings, outdated: deprecationNotes };
+	return { cloud, warnings, deprecationNotes };
 }
 
 /**

@@ -15,7 +15,7 @@ import {
 	type TokenDetails,
 	versionedEndpoint,
 } from '../../schema/answers/keystone-answers.ts';
-import type { Cloud } from '../../schema/files/clouds-file.ts';
+import type { CloudConfig } from '../../schema/files/clouds-file.ts';
 import { type Config, digest } from '../../schema/files/config.ts';
 import { parseEndpoint, parseTime } from '../../schema/primitives.ts';
 import { truncate } from '../../schema/validate.ts';
@@ -28,7 +28,7 @@ import { identityDigest, noTokenFile, openTokenFile, type TokenFile } from './to
  * Returns the `auth` object of a token request. An application credential implies its project, and
  * Keystone refuses it together with a scope.
  */
-function authBodyOf({ identity, secret }: Cloud): object {
+function authBodyOf({ identity, secret }: CloudConfig): object {
 	const { method } = identity;
 	if (method === 'password') {
 		const password = { user: { ...identity.user, password: secret } };
@@ -45,7 +45,7 @@ function authBodyOf({ identity, secret }: Cloud): object {
 const quotableStatuses = [401, 403, 404, 429];
 
 /** Describes why Keystone issued no token, without any data from the request. */
-function refusalMessage({ name, identity }: Cloud, response: HttpResponse): string {
+function refusalMessage({ description, identity }: CloudConfig, response: HttpResponse): string {
 	const { status, statusText } = response;
 	const json = jsonBody(response);
 	const detail = answerText({
@@ -53,16 +53,16 @@ function refusalMessage({ name, identity }: Cloud, response: HttpResponse): stri
 		statusText,
 		json: quotableStatuses.includes(status) ? json : undefined,
 	});
-	if (status === 401) return `does not take the credentials of ${name}: ${detail}`;
+	if (status === 401) return `does not take the credentials of ${description}: ${detail}`;
 	if (status === 404 && json !== undefined && identity.method === 'application_credential') {
-		return `does not know the application credential of ${name}: ${detail}`;
+		return `does not know the application credential of ${description}: ${detail}`;
 	}
 	if (status === 300 || status === 404) return `no Keystone v3 there: ${detail}`;
 	return `gives no token: ${detail}`;
 }
 
 /** Returns Masakari's endpoint: the cloud's override, or else the entry in the token's catalog. */
-function masakariEndpoint(cloud: Cloud, { catalog = [] }: TokenDetails): string {
+function masakariEndpoint(cloud: CloudConfig, { catalog = [] }: TokenDetails): string {
 	const found = selectEndpoint(catalog, cloud);
 	if (!found.ok) throw new Error(found.error);
 	const endpoint = versionedEndpoint(found.url);
@@ -76,7 +76,7 @@ function masakariEndpoint(cloud: Cloud, { catalog = [] }: TokenDetails): string 
  */
 function novaOrPlacementEndpoint(
 	type: 'compute' | 'placement',
-	cloud: Cloud,
+	cloud: CloudConfig,
 	{ catalog = [] }: TokenDetails,
 ): string | null {
 	const { endpoint: _, ...masakariRegionAndInterface } = cloud;
@@ -91,7 +91,7 @@ function novaOrPlacementEndpoint(
 }
 
 /** Requests a new token, and returns it with Keystone's details about it. */
-async function requestToken(cloud: Cloud, requestOptions: RequestOptions) {
+async function requestToken(cloud: CloudConfig, requestOptions: RequestOptions) {
 	const response = await request({
 		url: `${cloud.authUrl}/auth/tokens`,
 		method: 'POST',
@@ -111,7 +111,7 @@ async function requestToken(cloud: Cloud, requestOptions: RequestOptions) {
  * that names Keystone and contains no secret.
  */
 export async function issueToken(
-	cloud: Cloud,
+	cloud: CloudConfig,
 	requestOptions: RequestOptions,
 ): Promise<CachedToken> {
 	try {
@@ -136,7 +136,7 @@ export async function issueToken(
 }
 
 /** Wraps an error without setting `cause`, and masks the secret in case a server has echoed it. */
-function keystoneError(cloud: Cloud, cause: unknown): MasakariError {
+function keystoneError(cloud: CloudConfig, cause: unknown): MasakariError {
 	const detail = messageOf(cause).replaceAll(cloud.secret, '***');
 	return new MasakariError(truncate(`Keystone ${new URL(cloud.authUrl).host}: ${detail}`, 400));
 }
@@ -148,7 +148,7 @@ function keystoneError(cloud: Cloud, cause: unknown): MasakariError {
 export interface KeystoneSession {
 	readonly token: string;
 	readonly roles: readonly string[];
-	readonly tls: Cloud['tls'];
+	readonly tls: CloudConfig['tls'];
 	readonly urls: {
 		readonly 'instance-ha': string;
 		readonly compute: string | null;
@@ -157,8 +157,8 @@ export interface KeystoneSession {
 }
 
 /** Authenticates for a single task, without the token cache. */
-export async function openSession(
-	cloud: Cloud,
+export async function openKeystoneSession(
+	cloud: CloudConfig,
 	requestOptions: RequestOptions,
 ): Promise<KeystoneSession> {
 	try {
@@ -180,7 +180,7 @@ export async function openSession(
  * expire or if that cannot be read: an application credential may be forbidden to read itself.
  */
 async function readCredentialsExpiry(
-	cloud: Cloud,
+	cloud: CloudConfig,
 	requestOptions: RequestOptions,
 ): Promise<number | null> {
 	try {
@@ -217,7 +217,7 @@ const [catalogRefreshIntervalMs, catalogRefreshTimeoutMs] = [30_000, 3000];
  * new one.
  */
 export function openAuthorize(
-	cloud: Cloud,
+	cloud: CloudConfig,
 	file: TokenFile,
 	requestOptions: RequestOptions,
 ): Authorize {
@@ -322,7 +322,7 @@ export function openConfiguredAuthorize(
 }
 
 /** The identity with which this controller calls Masakari. */
-export interface Requester {
+export interface MasakariIdentity {
 	/**
 	 * Identifies the credentials and the Masakari. It is equal on all controllers with the same
 	 * credentials, and contains no secret.
@@ -332,21 +332,21 @@ export interface Requester {
 	 * Reads when the credentials expire, in ms since the epoch; null if they do not, or if that is
 	 * unknown.
 	 */
-	readonly credentialsEnd: () => Promise<number | null>;
+	readonly readCredentialsExpiry: () => Promise<number | null>;
 }
 
 /** Loads the credentials of this configuration, and returns their identity. */
-export function requesterOf(
+export function loadMasakariIdentity(
 	{ masakari, file }: Pick<Config, 'masakari' | 'file'>,
 	env: Env,
 	signal: AbortSignal,
-): Requester {
+): MasakariIdentity {
 	if (masakari.auth === 'none') {
-		return { digest: digest(masakari.endpoint), credentialsEnd: async () => null };
+		return { digest: digest(masakari.endpoint), readCredentialsExpiry: async () => null };
 	}
 	const { cloud } = loadCloud(masakari.cloud, env, file);
 	return {
 		digest: identityDigest(cloud),
-		credentialsEnd: () => readCredentialsExpiry(cloud, { ...defaultRequestOptions, signal }),
+		readCredentialsExpiry: () => readCredentialsExpiry(cloud, { ...defaultRequestOptions, signal }),
 	};
 }

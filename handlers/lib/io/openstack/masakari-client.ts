@@ -4,13 +4,13 @@
  */
 
 import {
-	decideAnswer,
+	classifyPostResult,
 	decidePermission,
 	type Notification,
 	type PermissionResult,
 	type PostAnswer,
 	type PostResult,
-	permissionProbe,
+	permissionProbeNotification,
 } from '../../decide/recovery/notification.ts';
 import { ConfigError, messageOf } from '../../errors.ts';
 import type { MasakariFacts, NotificationRow, SegmentHost } from '../../model/openstack.ts';
@@ -22,12 +22,12 @@ import {
 } from '../../schema/answers/masakari-answers.ts';
 import type { MasakariAddress } from '../../schema/files/config.ts';
 import { valueAt } from '../../schema/validate.ts';
-import { shareSignal } from '../clock.ts';
+import { allowManyListeners } from '../clock.ts';
 import { type Connection, HttpError, type HttpResponse, openConnection, request } from '../http.ts';
 import {
 	type Authorization,
 	type Authorize,
-	apiVersion,
+	apiVersionHeader,
 	describeResponse,
 	expectJson,
 	jsonBody,
@@ -61,13 +61,13 @@ export interface Masakari {
 	 * Lists the COMPUTE_HOST notifications of one host that were generated at `since` or later,
 	 * newest first.
 	 */
-	lookUp(hostUuid: string | undefined, since: string): Promise<LookupResult>;
-	readStatus(uuid: string): Promise<StatusResult>;
+	listNotifications(hostUuid: string | undefined, since: string): Promise<NotificationListResult>;
+	readNotificationStatus(uuid: string): Promise<NotificationStatusResult>;
 	/**
 	 * Tests whether Masakari would accept a notification. This sends a POST, but creates no
 	 * notification.
 	 */
-	mayNotify(now: () => number): Promise<PermissionResult>;
+	testNotifyPermission(now: () => number): Promise<PermissionResult>;
 	/** Masakari refuses this with 409 while any host of the segment is being recovered. */
 	endMaintenance(host: SegmentHost): Promise<UpdateResult>;
 	/**
@@ -77,7 +77,7 @@ export interface Masakari {
 	connect(): Promise<ConnectResult>;
 }
 
-export type LookupResult =
+export type NotificationListResult =
 	| { readonly ok: true; readonly rows: readonly NotificationRow[] }
 	| { readonly ok: false; readonly error: string };
 
@@ -86,7 +86,7 @@ export type UpdateResult =
 	| { readonly ok: true }
 	| { readonly ok: false; readonly error: string; readonly status?: number };
 
-export type StatusResult =
+export type NotificationStatusResult =
 	| ({ readonly ok: true } & Omit<NotificationState, 'uuid'>)
 	/** `gone` is set if Masakari responded that it has no such notification. */
 	| { readonly ok: false; readonly error: string; readonly gone?: true };
@@ -97,9 +97,9 @@ interface MasakariOptions {
 	 * Required if Masakari needs a token. Without it the configured endpoint is called
 	 * unauthenticated.
 	 */
-	readonly auth?: Authorize | undefined;
+	readonly authorize?: Authorize | undefined;
 	/** How far back notifications are listed; one hour by default. */
-	readonly rowsMs?: number;
+	readonly notificationLookbackMs?: number;
 	readonly getTimeoutMs?: number;
 	readonly connectTimeoutMs?: number;
 }
@@ -107,22 +107,22 @@ interface MasakariOptions {
 /** Returns a Masakari client. Every request uses its own connection. */
 export function openMasakari(address: MasakariAddress, options: MasakariOptions): Masakari {
 	const { signal, getTimeoutMs: timeoutMs = 10_000, connectTimeoutMs = 3_000 } = options;
-	const authorize = options.auth ?? withoutToken(address);
+	const authorize = options.authorize ?? withoutToken(address);
 	const requestOptions = { signal, timeoutMs, connectTimeoutMs, now: Date.now };
 	const get = openGet(authorize, requestOptions);
 	return {
 		readFacts: async (now) => {
 			const cancelRest = new AbortController();
-			const combinedSignal = shareSignal(AbortSignal.any([signal, cancelRest.signal]));
+			const combinedSignal = allowManyListeners(AbortSignal.any([signal, cancelRest.signal]));
 			const facts = await readMasakariFacts(
 				authorize,
 				{ ...requestOptions, signal: combinedSignal, now },
-				options.rowsMs,
+				options.notificationLookbackMs,
 			);
 			cancelRest.abort(); // if one request failed, cancel the others
 			return facts;
 		},
-		lookUp: async (hostUuid, since) => {
+		listNotifications: async (hostUuid, since) => {
 			// Notifications identify a host only by uuid, and hosts that fail together share a
 			// generated_time.
 			if (!hostUuid) return { ok: false, error: 'Masakari knows no such host' };
@@ -134,7 +134,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 				return { ok: false, error: messageOf(error) };
 			}
 		},
-		readStatus: async (uuid) => {
+		readNotificationStatus: async (uuid) => {
 			const path = `/notifications/${encodeURIComponent(uuid)}`;
 			try {
 				const response = await get(path);
@@ -147,8 +147,8 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 				return { ok: false, error: messageOf(error) };
 			}
 		},
-		mayNotify: async (now) => {
-			const body = JSON.stringify(permissionProbe(now()));
+		testNotifyPermission: async (now) => {
+			const body = JSON.stringify(permissionProbeNotification(now()));
 			try {
 				const response = await sendWithTokenRetry(authorize, (authorization) =>
 					request({
@@ -210,7 +210,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 						);
 						if (outcome.kind === 'answered' && outcome.status === 401)
 							authorization.discardToken?.();
-						return decideAnswer(outcome);
+						return classifyPostResult(outcome);
 					},
 				};
 			} catch (error) {
@@ -231,7 +231,7 @@ function withoutToken(address: MasakariAddress): Authorize {
 const postHeaders = {
 	Accept: 'application/json',
 	'Content-Type': 'application/json',
-	...apiVersion,
+	...apiVersionHeader,
 };
 
 /**
@@ -271,7 +271,7 @@ function toPostResult(response: HttpResponse): PostResult {
 	try {
 		if (status === 202) notification = parseNotification(json, 'POST /notifications');
 	} catch {
-		// An invalid body leaves `notification` null, which `decideAnswer` handles.
+		// An invalid body leaves `notification` null, which `classifyPostResult` handles.
 	}
 	return {
 		kind: 'answered',

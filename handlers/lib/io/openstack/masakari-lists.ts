@@ -49,7 +49,7 @@ type Get = (path: string) => Promise<HttpResponse>;
  * The version is pinned: from 1.1 on, Masakari's API queries its engine about a notification, and
  * without an engine it responds with 500 after 60 s.
  */
-export const apiVersion = { 'OpenStack-API-Version': 'instance-ha 1.0' };
+export const apiVersionHeader = { 'OpenStack-API-Version': 'instance-ha 1.0' };
 
 /** The timeouts of a request, and the clock that timestamps its response. */
 export interface RequestOptions {
@@ -111,7 +111,7 @@ export function openGet(authorize: Authorize, options: RequestOptions): Get {
 			request({
 				url: `${endpoint}${path}`,
 				method: 'GET',
-				headers: { Accept: 'application/json', ...apiVersion, ...headers },
+				headers: { Accept: 'application/json', ...apiVersionHeader, ...headers },
 				tls,
 				...options,
 			}),

@@ -166,9 +166,9 @@ async function rejectIfCellUnreachable<T>(
 }
 
 /** Lists the VMs on a host. An unreachable cell is an error, not an empty list. */
-export const readVmsOn = async (host: string, nova: Nova) =>
+export const readVmsCheckingCell = async (host: string, nova: Nova) =>
 	rejectIfCellUnreachable(await nova.readVms(host), host, nova);
 
 /** Lists the evacuations from a host. An unreachable cell is an error, not an empty list. */
-export const readEvacuationsFrom = async (host: string, nova: Nova) =>
+export const readEvacuationsCheckingCell = async (host: string, nova: Nova) =>
 	rejectIfCellUnreachable(await nova.readEvacuations(host), host, nova);

@@ -4,7 +4,7 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '../../errors.ts';
 import { type CachedToken, validateCachedToken } from '../../schema/answers/keystone-answers.ts';
-import type { Cloud } from '../../schema/files/clouds-file.ts';
+import type { CloudConfig } from '../../schema/files/clouds-file.ts';
 import { digest } from '../../schema/files/config.ts';
 
 /** A cached token. The cache only saves time, so any problem with it is treated as a cache miss. */
@@ -23,7 +23,7 @@ const maxBytes = 128 * 1024;
  * Returns why this directory cannot be used as the cache, as a message for the operator; null if it
  * can.
  */
-export function cacheProblem(directory: string): string | null {
+export function cacheDirProblem(directory: string): string | null {
 	try {
 		const stat = fs.statSync(directory);
 		const uid = process.getuid?.();
@@ -40,7 +40,8 @@ export function cacheProblem(directory: string): string | null {
 }
 
 /** Returns a digest of a cloud's identity and addresses. The secret is not part of it. */
-export const identityDigest = ({ secret: _, name: __, ...rest }: Cloud): string => digest(rest);
+export const identityDigest = ({ secret: _, description: __, ...rest }: CloudConfig): string =>
+	digest(rest);
 
 function readPrivateToken(path: string): CachedToken | null {
 	const file = fs.openSync(path, O_RDONLY | O_NOFOLLOW);
@@ -56,7 +57,7 @@ function readPrivateToken(path: string): CachedToken | null {
 }
 
 /** Atomically writes a file that only its owner may read. */
-export function replaceFile(path: string, content: string): void {
+export function writePrivateFile(path: string, content: string): void {
 	const temporary = `${path}.${process.pid}.tmp`;
 	try {
 		const file = fs.openSync(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW, 0o600);
@@ -86,15 +87,15 @@ function ignoringErrors<T>(work: () => T): T | null {
 }
 
 /** Returns the token cache for this cloud. The directory is created on the first write. */
-export function openTokenFile(directory: string, cloud: Cloud): TokenFile {
+export function openTokenFile(directory: string, cloud: CloudConfig): TokenFile {
 	const path = join(directory, `token-${identityDigest(cloud)}.json`);
 	const read = () => ignoringErrors(() => readPrivateToken(path));
 	return {
 		read,
 		write: (cached) => {
 			ignoringErrors(() => fs.mkdirSync(directory, { recursive: true, mode: 0o700 }));
-			if (cacheProblem(directory) === null)
-				ignoringErrors(() => replaceFile(path, JSON.stringify(cached)));
+			if (cacheDirProblem(directory) === null)
+				ignoringErrors(() => writePrivateFile(path, JSON.stringify(cached)));
 		},
 		drop: (token) => {
 			if (read()?.token === token) ignoringErrors(() => fs.unlinkSync(path));

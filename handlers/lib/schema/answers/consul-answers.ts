@@ -28,7 +28,7 @@ function listParser<T>(name: string, items: shape.Shape<T>): Parse<readonly T[]>
 export const parseKv = listParser('kv', kvEntryShape);
 
 /** Decodes an entry's value. Throws an InputError if it is not UTF-8. */
-export function textOf(entry: KvEntry): string {
+export function decodeValue(entry: KvEntry): string {
 	const bytes = Buffer.from(entry.Value ?? '', 'base64');
 	if (!isUtf8(bytes)) throw inputError(entry.Key, 'is not UTF-8 text');
 	return bytes.toString('utf8');
@@ -44,7 +44,7 @@ const parseCache = new WeakMap<KvEntry, { readonly parser: unknown; readonly val
 export function parseEntry<T>(entry: KvEntry, parse: Parse<T>): T {
 	const cached = parseCache.get(entry);
 	if (cached?.parser === parse) return cached.value as T;
-	const value = parse(parseJson(textOf(entry), entry.Key), entry.Key);
+	const value = parse(parseJson(decodeValue(entry), entry.Key), entry.Key);
 	parseCache.set(entry, { parser: parse, value });
 	return value;
 }
@@ -138,7 +138,7 @@ const serviceCheck = shape.object({
 });
 
 /** The fields of `/v1/agent/checks` that operator commands use. */
-export const parseOwnChecks = parserOf('own-checks', shape.recordOf(serviceCheck));
+export const parseAgentCheckDetails = parserOf('own-checks', shape.recordOf(serviceCheck));
 
 /** `/v1/health/service/NAME`: for each node, its node checks and the checks of the service. */
 export const parseServiceHealth = listParser(
@@ -147,7 +147,7 @@ export const parseServiceHealth = listParser(
 );
 
 /** `/v1/agent/self`: the address that the agent advertises. */
-export const parseOwnAddress = parserOf(
+export const parseAdvertisedAddress = parserOf(
 	'own-address',
 	shape.object({ Member: shape.object({ Addr: shape.string }) }),
 );

@@ -12,9 +12,9 @@ import type { TlsFiles } from './config.ts';
 import type { YamlOptions } from './operator-file.ts';
 
 /** Everything that is needed to get a token and to find Masakari. */
-export interface Cloud extends EndpointSelector {
+export interface CloudConfig extends EndpointSelector {
 	/** For messages: `cloud monitor in /etc/openstack/clouds.yaml`. */
-	readonly name: string;
+	readonly description: string;
 	/** Keystone's address, ending in `/v3`. */
 	readonly authUrl: string;
 	readonly identity: Identity;
@@ -305,7 +305,7 @@ export function toCloud(
 	rawKeys: CloudKeys,
 	home: string,
 	describeKey: (key: string) => string,
-): Cloud {
+): CloudConfig {
 	const keys = applyRegion(rawKeys);
 	const problems = new Set<string>();
 	const report: ReportProblem = (key, message) => problems.add(`${describeKey(key)}: ${message}`);
@@ -325,8 +325,8 @@ export function toCloud(
 		Object.keys(keys).some((key) =>
 			new RegExp(`^${service}_(region_name|interface|endpoint)`).test(key),
 		);
-	const cloud: Cloud = {
-		name,
+	const cloud: CloudConfig = {
+		description: name,
 		authUrl: authUrlOf(getText, report),
 		identity,
 		secret: secret ?? '',

@@ -5,13 +5,13 @@
 
 import {
 	durationBounds,
-	expectedDuration,
+	expectedDurationText,
 	expectedEndpointText,
 	expectedOriginText,
 	isWithinBounds,
+	parseAgentOrigin,
 	parseDuration,
 	parseEndpoint,
-	parseOrigin,
 } from '../primitives.ts';
 import { type Problem, pointerTo, quote, truncate, valueAt } from '../validate.ts';
 import { expectedMasakariText } from './config-file.ts';
@@ -33,7 +33,7 @@ function* durationProblems(source: OperatorFile): Generator<Problem> {
 	for (const [path, limit] of limits) {
 		const text = textAt(source, path);
 		if (text !== undefined && !isWithinBounds(parseDuration(text) ?? 0, limit)) {
-			yield { path, message: `expected ${expectedDuration(limit)}` };
+			yield { path, message: `expected ${expectedDurationText(limit)}` };
 		}
 	}
 }
@@ -70,7 +70,7 @@ function* agentAddressProblems(
 		const path = pointerTo('networks', network, 'http_addr');
 		const text = textAt(source, path);
 		if (text === undefined || text === '') continue;
-		const address = parseOrigin(text);
+		const address = parseAgentOrigin(text);
 		if (address === undefined) {
 			yield { path, message: `expected ${expectedOriginText}` };
 			continue;

@@ -3,7 +3,7 @@
  * host is recovered.
  */
 
-import { maxNetworks, maxRows } from '../../limits.ts';
+import { maxMatrixRows, maxNetworks } from '../../limits.ts';
 import { type Action, defaultMatrix, type Matrix } from '../../model/matrix.ts';
 import { listOf, name, object } from '../../shape.ts';
 import { compile } from '../compile.ts';
@@ -43,7 +43,7 @@ const validate = compile<MatrixFile>(
 					},
 				}),
 			),
-			maxItems: maxRows,
+			maxItems: maxMatrixRows,
 			description: 'a list of rows of health and action',
 		},
 	}),

@@ -24,7 +24,7 @@ const hostFolders = ['hosts', 'maintenance', 'recover'];
  * All top-level keys and folders that are classified here. Annotations and events are not among
  * them.
  */
-export const ownKeys: readonly string[] = [
+export const knownTopLevelKeys: readonly string[] = [
 	...standaloneKeys,
 	...unescapedFolders,
 	...controllerFolders,
@@ -70,7 +70,12 @@ function classifyKey(key: string, snapshots: Stored['snapshots']): KeyClass {
 	const folder = first.toLowerCase();
 	const hasExpectedDepth =
 		segment === undefined ? standaloneKeys.includes(folder) : !standaloneKeys.includes(folder);
-	if (!ownKeys.includes(folder) || !hasExpectedDepth || segment === '' || deeper !== undefined) {
+	if (
+		!knownTopLevelKeys.includes(folder) ||
+		!hasExpectedDepth ||
+		segment === '' ||
+		deeper !== undefined
+	) {
 		return { kind: 'unknown' };
 	}
 	if (segment === undefined || unescapedFolders.includes(folder)) {
@@ -118,7 +123,7 @@ export function groupEntries(entries: readonly KvEntry[], snapshots: Stored['sna
 			(byFolder.get(keyClass.folder) ?? new Map()).set(keyClass.name, entry),
 		);
 	}
-	return { below: byFolder, legacyKeys, misspelled, unknown };
+	return { byFolder, legacyKeys, misspelled, unknown };
 }
 
 /** Compat 0.1.0: whether that release may have stored this key's value under a different key. */

@@ -22,7 +22,7 @@ import {
 	type Entry,
 	handlerRunsShape,
 	hostOverrideShape,
-	notifierShape,
+	notifyFaultsShape,
 	pausesShape,
 	snapshotShape,
 	totalsShape,
@@ -91,8 +91,8 @@ export function parseStored(entries: readonly KvEntry[], index: number): Stored 
 		return found;
 	};
 	const networks = entries.filter(({ Key }) => Key.startsWith('networks/'));
-	const snapshots = parseAll(groupEntries(networks).below.get('networks'), parseSnapshot);
-	const { below: byFolder, misspelled, legacyKeys } = groupEntries(entries, snapshots);
+	const snapshots = parseAll(groupEntries(networks).byFolder.get('networks'), parseSnapshot);
+	const { byFolder, misspelled, legacyKeys } = groupEntries(entries, snapshots);
 	unreadable.push(...misspelled);
 	const folder = <T>(name: string, parse: Parse<T>) => parseAll(byFolder.get(name), parse);
 	const history: Folder<ClosedIncident> = {};
@@ -138,7 +138,7 @@ export const parsePauses = versionedParser('pauses-1', pausesShape, upgradePause
 export const parseHostOverride = versionedParser('host-override-1', hostOverrideShape);
 export const parseHandlerRuns = versionedParser('handler-runs-1', handlerRunsShape);
 export const parseBmcFaults = versionedParser('bmc-faults-1', bmcFaultsShape);
-export const parseNotifier = versionedParser('notifier-1', notifierShape);
+export const parseNotifier = versionedParser('notifier-1', notifyFaultsShape);
 export const parseNotifyPermissions = versionedParser('right-to-notify-1', notifyPermissionsShape);
 export const parseTotals = versionedParser('totals-1', totalsShape);
 

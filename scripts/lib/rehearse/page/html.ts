@@ -3,8 +3,8 @@
  * escaped data, so they cannot inject markup.
  */
 
-import { reportText } from '../card.ts';
 import type { Report } from '../report.ts';
+import { reportText } from '../text-report.ts';
 import { readAssets } from './assets.ts';
 
 const contentSecurityPolicy =

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import { closedIncident } from '../../../../handlers/lib/decide/recovery/closing.ts';
 import { whatIf } from '../../../../handlers/lib/decide/what-if.ts';
-import type { Statement } from '../../../../handlers/lib/model/incident.ts';
+import type { CommandRecord } from '../../../../handlers/lib/model/incident.ts';
 import { fencingIncidentOf } from '../../../fixtures/memory/fencing.ts';
 import {
 	closedGatesOf,
@@ -195,7 +195,7 @@ test('recover overrides neither a pause nor a maintenance', () => {
 test('recover also applies to the next attempt if Masakari did not accept the last', () => {
 	const { who, why, at } = overrideOf();
 	const attempt = { outcome: 'refused' } as const;
-	const kvWith = (recover?: Statement) => ({
+	const kvWith = (recover?: CommandRecord) => ({
 		incidents: { n1: incidentOf('n1', -60, { attempt, ...(recover && { recover }) }) },
 	});
 	const override = { who, why, at: at - 60_000 };

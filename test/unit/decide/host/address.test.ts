@@ -14,7 +14,7 @@ import {
 } from '../../../../handlers/lib/decide/network/reading.ts';
 import { emptySnapshot } from '../../../../handlers/lib/decide/network/snapshot.ts';
 import type { Snapshot } from '../../../../handlers/lib/model/kv.ts';
-import { decideFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
+import { decidePipelineFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
 import { decideProtection } from '../../../../handlers/lib/report/protection.ts';
 import { runOperatorCommand } from '../../../fixtures/memory/operator.ts';
 import { createSandbox, runOneCycle } from '../../../fixtures/memory/sandbox.ts';
@@ -96,11 +96,11 @@ test('the old name of a renamed host is recovered only if an operator declares i
 
 test('the old name of a renamed host stays forgotten, although gossip still lists it', async () => {
 	const { runCheck, runFix } = cloudWith(renamed);
-	const [finding] = decideFindings(await runCheck());
+	const [finding] = decidePipelineFindings(await runCheck());
 	assert.equal(finding?.code, 'address-taken');
 	await runFix(finding.fix);
 	await runCheck();
-	assert.deepEqual(decideFindings(await runCheck()), []);
+	assert.deepEqual(decidePipelineFindings(await runCheck()), []);
 });
 
 test('for a host that left and was then renamed, the advice is forget, not recover', async () => {
@@ -110,10 +110,10 @@ test('for a host that left and was then renamed, the advice is forget, not recov
 	]);
 	await runCheck();
 	sandbox.advanceSeconds(7200);
-	const [finding] = decideFindings(await runCheck());
+	const [finding] = decidePipelineFindings(await runCheck());
 	assert.deepEqual([finding?.code, finding?.fix], ['held-by-leaving', 'hostmonitor forget n1']);
 	await runFix(finding?.fix);
-	assert.deepEqual(decideFindings(await runCheck()), []);
+	assert.deepEqual(decidePipelineFindings(await runCheck()), []);
 });
 
 test('a host whose old address answers is unprotected until that address is forgotten', async () => {
@@ -137,7 +137,7 @@ test('a host whose old address answers is unprotected until that address is forg
 
 test('no finding suggests recover for a partly reachable host, or forget where it would be refused', () => {
 	const findingOf = (hosts: Record<string, string>) =>
-		decideFindings(planAfter(1900, { hosts })).find(({ host }) => host === 'n1');
+		decidePipelineFindings(planAfter(1900, { hosts })).find(({ host }) => host === 'n1');
 	assert.equal(findingOf(withSameHealth(['n1', 'n2'], 'up/up/down'))?.fix, null);
 	assert.match(findingOf({ n1: 'left/left/left' })?.text ?? '', /forget/);
 	assert.doesNotMatch(findingOf({ n1: 'left/left/down' })?.text ?? 'forget', /forget/);

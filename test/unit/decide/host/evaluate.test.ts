@@ -10,6 +10,7 @@ import {
 } from '../../../../handlers/lib/decide/network/snapshot.ts';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import {
+	allUpSnapshotsOf,
 	closedGatesOf,
 	failedHostState,
 	healthyExcept,
@@ -23,7 +24,6 @@ import {
 	readingOf,
 	readsOf,
 	settings,
-	snapshotsOf,
 	uptime,
 	viewOf,
 	type WorldSpec,
@@ -180,7 +180,7 @@ test('a vanished host does not stay failed once Masakari is notified or an opera
 	assert.deepEqual(plan({ ...unlisted, snapshots }).view.hosts, {});
 });
 test('a host that left and was forgotten stays forgotten while one network after another drops it (I4)', () => {
-	const snapshots = snapshotsOf(readsOf({ n2: 'up/up/up' }));
+	const snapshots = allUpSnapshotsOf(readsOf({ n2: 'up/up/up' }));
 	const views = { c1: planAfter(60, healthyExcept({ n1: 'left/left/left' })).view };
 	for (const healths of ['left/left/left', 'left/left/absent']) {
 		const result = planAfter(60, { ...healthyExcept({ n1: healths }), kv: { snapshots } }, views);

@@ -12,7 +12,7 @@ import { nextState } from '../../../../handlers/lib/decide/host/transition.ts';
 import { emptySnapshot } from '../../../../handlers/lib/decide/network/snapshot.ts';
 import type { ReachChecks } from '../../../../handlers/lib/model/health.ts';
 import { defaultMatrix } from '../../../../handlers/lib/model/matrix.ts';
-import { decideFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
+import { decidePipelineFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
 import { summarizeFinding } from '../../../fixtures/findings.ts';
 import { healthyExcept, networks, planAfter, worldOf } from '../../../fixtures/memory/world.ts';
 import { incident } from '../../../fixtures/samples/values.ts';
@@ -101,7 +101,7 @@ test('a host whose reach checks cannot be read becomes critical (I9)', () => {
 		...healthyExcept({ n1: 'up/up/down' }),
 		reachChecks: { tenant: null },
 	});
-	assert.deepEqual(decideFindings(result).map(summarizeFinding), ['2 host-undecided n1']);
+	assert.deepEqual(decidePipelineFindings(result).map(summarizeFinding), ['2 host-undecided n1']);
 });
 
 test('a recovered host counts as back by its reach checks only once they cannot be stale (I2)', () => {

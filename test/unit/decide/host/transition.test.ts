@@ -122,7 +122,7 @@ test("a host that was recovered since this controller's last cycle counts as bac
 });
 test('if the process was suspended during a probe, the host counts as back from the end of the probe', () => {
 	const world = worldOf({ ...storageDown, probes: { 'n1/storage': 'answered' } });
-	const { view } = plan({ ...world, endedAt: uptime + 63 });
+	const { view } = plan({ ...world, probesEndedAt: uptime + 63 });
 	assert.equal(view.hosts['n1']?.back, uptime + 63);
 });
 test('a recovered host does not start a new outage after its networks were unreadable', () => {

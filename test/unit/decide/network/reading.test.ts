@@ -7,13 +7,13 @@ import { test } from 'node:test';
 import {
 	type AgentResponses,
 	alive,
-	checkAgents,
 	decideReading,
 	failed,
 	leaving,
 	left,
 	memberAddress,
 	parseAddress,
+	rejectMisplacedAgents,
 	sharedDatacenters,
 } from '../../../../handlers/lib/decide/network/reading.ts';
 import { decideSnapshot, emptySnapshot } from '../../../../handlers/lib/decide/network/snapshot.ts';
@@ -167,7 +167,7 @@ const agents = (byNetwork: Readonly<Record<string, { id?: string; dc?: string }>
 	);
 test('one agent for two networks makes both unreadable', () => {
 	const reads = agents({ management: { id: 'a', dc: 'one' }, storage: { id: 'a', dc: 'one' } });
-	const checked = checkAgents(reads, ['management', 'storage']);
+	const checked = rejectMisplacedAgents(reads, ['management', 'storage']);
 	assert.deepEqual(
 		Object.values(checked).map(({ ok }) => ok),
 		[false, false],
@@ -179,7 +179,7 @@ test('an agent that belongs to the datacenter of another network is refused', ()
 		management: { id: 'a', dc: 'storage' },
 		storage: { id: 'b', dc: 'storage' },
 	});
-	const checked = checkAgents(reads, ['management', 'storage']);
+	const checked = rejectMisplacedAgents(reads, ['management', 'storage']);
 	assert.equal(checked['management']?.ok, false);
 	assert.equal(checked['storage']?.ok, true);
 });

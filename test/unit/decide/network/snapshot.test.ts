@@ -5,9 +5,9 @@ import { test } from 'node:test';
 import {
 	decideSnapshot,
 	emptySnapshot,
-	forgetHost,
 	movedHosts,
 	vectorsOf,
+	withoutHost,
 } from '../../../../handlers/lib/decide/network/snapshot.ts';
 import type { Snapshot } from '../../../../handlers/lib/model/kv.ts';
 import { isSameJson, type ProbeResult } from '../../../../handlers/lib/model/world.ts';
@@ -161,7 +161,7 @@ test('10,000 nodes fit into one KV value', () => {
 test('a host that an operator forgets is in no list', () => {
 	for (const state of ['left', 'vanished', 'up', 'down', 'unknown'] as const) {
 		const previous = { ...snapshotWith(state), moving: { n1: now }, maintenance: ['n1', 'n2'] };
-		const after = forgetHost(previous, 'n1');
+		const after = withoutHost(previous, 'n1');
 		assert.deepEqual(after, { ...emptySnapshot, maintenance: ['n2'] });
 	}
 });

@@ -9,10 +9,10 @@ import fc from 'fast-check';
 import {
 	type AttemptOutcome,
 	backOffMs,
-	beginAttempt,
 	decideAttemptOutcome,
 	isLookUpDue,
 	nextAttemptAt,
+	withNewAttempt,
 	withOutcome,
 } from '../../../../handlers/lib/decide/recovery/attempts.ts';
 import type { PostAnswer } from '../../../../handlers/lib/decide/recovery/notification.ts';
@@ -22,29 +22,29 @@ import { parseIncident } from '../../../../handlers/lib/schema/kv/stored.ts';
 import {
 	deepFreeze,
 	incidentOf,
+	isoTimeAt,
 	notificationRowOf,
 	notifiedIncidentOf,
 	now,
-	timeAt,
 } from '../../../fixtures/memory/world.ts';
 
 const host = {
 	name: 'N1',
 	vector: { management: 'up', tenant: 'unknown', storage: 'down' },
 } as const;
-const start = { controller: 'c2', now, generatedTime: timeAt(0) };
+const start = { controller: 'c2', now, generatedTime: isoTimeAt(0) };
 
 test('the first attempt opens the incident with the current name, vector and time', () => {
-	assert.deepEqual(beginAttempt(undefined, host, start), {
+	assert.deepEqual(withNewAttempt(undefined, host, start), {
 		version: 1,
 		...host,
 		state: 'notifying',
 		opened_at: now,
-		generated_times: [timeAt(0)],
+		generated_times: [isoTimeAt(0)],
 		attempt: {
 			number: 1,
 			controller: 'c2',
-			generated_time: timeAt(0),
+			generated_time: isoTimeAt(0),
 			committed_at: now,
 			look_ups: [],
 		},
@@ -58,12 +58,15 @@ for (const outcome of outcomes) {
 	test(`after ${outcome ?? 'an unknown outcome'} the generated time is ${isRenewed ? 'a new one' : 'the same'} (I2)`, () => {
 		const attempt = { number: 3, look_ups: [1, 2], error: 'x', ...(outcome && { outcome }) };
 		const before = incidentOf('n1', -300, { attempt });
-		const next = beginAttempt(deepFreeze(before), host, start);
-		assert.deepEqual(next.generated_times, isRenewed ? [timeAt(-300), timeAt(0)] : [timeAt(-300)]);
+		const next = withNewAttempt(deepFreeze(before), host, start);
+		assert.deepEqual(
+			next.generated_times,
+			isRenewed ? [isoTimeAt(-300), isoTimeAt(0)] : [isoTimeAt(-300)],
+		);
 		assert.deepEqual(next.attempt, {
 			number: 4,
 			controller: 'c2',
-			generated_time: timeAt(isRenewed ? 0 : -300),
+			generated_time: isoTimeAt(isRenewed ? 0 : -300),
 			committed_at: now,
 			look_ups: [],
 		});
@@ -287,7 +290,7 @@ test('after any sequence of outcomes, an accepted incident stays accepted and is
 	const steps = fc.array(fc.tuple(anyOutcome, fc.integer({ min: 1, max: 3 }), fc.boolean()));
 	fc.assert(
 		fc.property(steps, (sequence) => {
-			let incident = beginAttempt(undefined, host, start);
+			let incident = withNewAttempt(undefined, host, start);
 			let [at, isAccepted] = [now, false];
 			for (const [outcome, number, startsAttempt] of sequence) {
 				at += 5000;
@@ -295,10 +298,10 @@ test('after any sequence of outcomes, an accepted incident stays accepted and is
 				isAccepted ||= outcome.kind === 'accepted';
 				assert.equal(incident.state === 'notified', isAccepted);
 				if (startsAttempt && !isAccepted) {
-					incident = beginAttempt(incident, host, {
+					incident = withNewAttempt(incident, host, {
 						...start,
 						now: at,
-						generatedTime: timeAt(5),
+						generatedTime: isoTimeAt(5),
 					});
 				}
 				assert.ok(incident.generated_times.includes(incident.attempt.generated_time));

@@ -9,7 +9,7 @@ import {
 	withLateOutcome,
 	withStartedAnswer,
 } from '../../../../handlers/lib/decide/recovery/closing.ts';
-import { holdText } from '../../../../handlers/lib/messages/holds.ts';
+import { causeText } from '../../../../handlers/lib/messages/holds.ts';
 import {
 	healthyExcept,
 	healthyHosts,
@@ -73,8 +73,8 @@ test('hosts that gates held until they came back are recorded in the history onc
 	assert.deepEqual(
 		outages.map(({ name, held }) => [name, held]),
 		[
-			['n1', { together: holdText({ kind: 'fell-together', others: ['n2'], power: null }) }],
-			['n2', { together: holdText({ kind: 'fell-together', others: ['n1'], power: null }) }],
+			['n1', { together: causeText({ kind: 'fell-together', others: ['n2'], power: null }) }],
+			['n2', { together: causeText({ kind: 'fell-together', others: ['n1'], power: null }) }],
 		],
 	);
 	const held = Object.fromEntries(outages.map((outage) => [outage.name, outage]));

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import type { Plan } from '../../../../handlers/lib/decide/plan.ts';
-import { beginAttempt } from '../../../../handlers/lib/decide/recovery/attempts.ts';
+import { withNewAttempt } from '../../../../handlers/lib/decide/recovery/attempts.ts';
 import { closedIncident } from '../../../../handlers/lib/decide/recovery/closing.ts';
 import {
 	type EnabledFencing,
@@ -18,13 +18,13 @@ import {
 	withPowerOffResult,
 } from '../../../../handlers/lib/decide/recovery/fencing.ts';
 import { bmcsToReadInStorm } from '../../../../handlers/lib/decide/recovery/power-loss.ts';
-import { holdText } from '../../../../handlers/lib/messages/holds.ts';
+import { causeText } from '../../../../handlers/lib/messages/holds.ts';
 import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
 import type { Fencing, Incident } from '../../../../handlers/lib/model/incident.ts';
 import type { Power, View } from '../../../../handlers/lib/model/kv.ts';
 import { timersMs } from '../../../../handlers/lib/model/timers.ts';
 import type { HostFacts } from '../../../../handlers/lib/model/world.ts';
-import { decideFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
+import { decidePipelineFindings } from '../../../../handlers/lib/report/pipeline-check.ts';
 import { parseIncident, parseView } from '../../../../handlers/lib/schema/kv/stored.ts';
 import { summarizeFinding } from '../../../fixtures/findings.ts';
 import { fencingIncidentOf } from '../../../fixtures/memory/fencing.ts';
@@ -34,6 +34,7 @@ import {
 	settings as defaultSettings,
 	healthyExcept,
 	healthyHosts,
+	isoTimeAt,
 	masakariOf,
 	notificationRowOf,
 	notifiedIncidentOf,
@@ -44,7 +45,6 @@ import {
 	plannedClosings,
 	plannedNotifications,
 	powerOffFencing,
-	timeAt,
 	viewAfter,
 	viewOf,
 	type WorldSpec,
@@ -69,7 +69,7 @@ for (const [power, seconds, isReported] of [
 	test(`one of two failed hosts, whose BMC reports ${power} for ${seconds} s, ${how}`, () => {
 		const plan = planAfter(seconds, withPowerOf(power));
 		assert.deepEqual(plannedNotifications(plan), isReported ? ['n1'] : []);
-		const together = holdText({ kind: 'fell-together', others: ['n2'], power });
+		const together = causeText({ kind: 'fell-together', others: ['n2'], power });
 		assert.deepEqual(plan.view.hosts['n1']?.held, isReported ? {} : { together });
 		assert.ok(
 			plan.steps.every(({ kind }) => kind !== 'fence'),
@@ -253,7 +253,7 @@ for (const [what, steps, expected] of [
 			dead,
 			proof,
 			{ masakari: masakariOf(Object.keys(healthyHosts), [notificationRowOf('n1', -60)]) },
-			{ state: 'notifying', generated_times: [timeAt(-60)] },
+			{ state: 'notifying', generated_times: [isoTimeAt(-60)] },
 		),
 		'adopt',
 	],
@@ -310,7 +310,7 @@ test('a host that was powered off and came back unreported is critical for a day
 		const closed_at = now - hours * 3_600_000;
 		const incident = fencingIncidentOf('n1', -90_000, { ...proof, ...fencingState });
 		const history = { x: closedIncident(incident, 'returned', closed_at) };
-		return decideFindings(planAfter(10, { kv: { history } })).map(summarizeFinding);
+		return decidePipelineFindings(planAfter(10, { kv: { history } })).map(summarizeFinding);
 	};
 	assert.deepEqual(findings({}, 23), ['2 vms-stopped n1']);
 	assert.deepEqual([findings({}, 25), findings({ offs: 0 }, 1)], [[], []]);
@@ -329,7 +329,7 @@ const host: HostFacts = {
 	left: [],
 	maintenance: null,
 };
-const start = { controller: 'c2', now, generatedTime: timeAt(-1) };
+const start = { controller: 'c2', now, generatedTime: isoTimeAt(-1) };
 const progress = (at = now, { continues = false, round = 1 } = {}) => ({
 	round,
 	continues,
@@ -353,7 +353,7 @@ test('the first round opens the incident without an attempt, and blocks other co
 		attempt: {
 			number: 0,
 			controller: 'c2',
-			generated_time: timeAt(-1),
+			generated_time: isoTimeAt(-1),
 			committed_at: now,
 			outcome: 'unsent',
 			look_ups: [],
@@ -375,10 +375,13 @@ test('the first round opens the incident without an attempt, and blocks other co
 
 test('the first attempt after a proof is number 1, and has its own generated time', () => {
 	const proven = fencingIncidentOf('n1', -60, proof);
-	const incident = beginAttempt(deepFreeze(proven), host, { ...start, generatedTime: timeAt(0) });
+	const incident = withNewAttempt(deepFreeze(proven), host, {
+		...start,
+		generatedTime: isoTimeAt(0),
+	});
 	const { attempt, generated_times, state } = incident;
 	assert.deepEqual([attempt.number, attempt.outcome, state], [1, undefined, 'notifying']);
-	assert.deepEqual([attempt.generated_time, generated_times], [timeAt(0), [timeAt(0)]]);
+	assert.deepEqual([attempt.generated_time, generated_times], [isoTimeAt(0), [isoTimeAt(0)]]);
 	assert.deepEqual(incident.fencing, proven.fencing, 'the proof stays on record');
 });
 

@@ -6,8 +6,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
-	decideAnswer,
-	decideNotification,
+	buildNotification,
+	classifyPostResult,
 	decidePermission,
 	generatedTimeAt,
 	type HttpAnswer,
@@ -18,36 +18,36 @@ import {
 } from '../../../../handlers/lib/decide/recovery/notification.ts';
 import { reasons } from '../../../../handlers/lib/messages/reasons.ts';
 import type { KnownPermission, NotificationRow } from '../../../../handlers/lib/model/openstack.ts';
-import { notificationRowOf, now, timeAt } from '../../../fixtures/memory/world.ts';
+import { isoTimeAt, notificationRowOf, now } from '../../../fixtures/memory/world.ts';
 
 test('a stopped host is OFFLINE and a started one ONLINE, with exactly the keys that Masakari allows', () => {
-	assert.deepEqual(decideNotification('Node-1', 'STOPPED', timeAt(0), 'NORMAL'), {
+	assert.deepEqual(buildNotification('Node-1', 'STOPPED', isoTimeAt(0), 'NORMAL'), {
 		notification: {
 			type: 'COMPUTE_HOST',
 			hostname: 'Node-1',
-			generated_time: timeAt(0),
+			generated_time: isoTimeAt(0),
 			payload: { event: 'STOPPED', cluster_status: 'OFFLINE', host_status: 'NORMAL' },
 		},
 	});
-	const { payload } = decideNotification('n', 'STARTED', timeAt(0), 'UNKNOWN').notification;
+	const { payload } = buildNotification('n', 'STARTED', isoTimeAt(0), 'UNKNOWN').notification;
 	assert.deepEqual(payload, { event: 'STARTED', cluster_status: 'ONLINE', host_status: 'UNKNOWN' });
 });
 
 test('a generated time has whole seconds and is never later than the time itself', () => {
-	assert.equal(generatedTimeAt(now + 999), timeAt(0));
-	assert.equal(generatedTimeAt(now - 1), timeAt(-1));
+	assert.equal(generatedTimeAt(now + 999), isoTimeAt(0));
+	assert.equal(generatedTimeAt(now - 1), isoTimeAt(-1));
 });
 
 const rows: readonly (readonly [string, Partial<NotificationRow>, boolean])[] = [
 	['with one of our times', {}, true],
-	['with another time', { generated_time: timeAt(1) }, false],
+	['with another time', { generated_time: isoTimeAt(1) }, false],
 	['of another event', { event: 'STARTED' }, false],
 	['of another host status', { host_status: 'UNKNOWN' }, false],
 	['without host status', { host_status: null }, false],
 ];
 for (const [name, changes, isOurs] of rows) {
 	test(`a row ${name} ${isOurs ? 'is' : 'is not'} ours`, () => {
-		const generated_times = [timeAt(-200), timeAt(0)];
+		const generated_times = [isoTimeAt(-200), isoTimeAt(0)];
 		assert.equal(
 			isOwnNotification(notificationRowOf('n1', 0, changes), { generated_times }),
 			isOurs,
@@ -155,7 +155,7 @@ const answers: readonly (readonly [string, PostResult, PostAnswer])[] = [
 	],
 ];
 for (const [name, given, expected] of answers) {
-	test(name, () => assert.deepEqual(decideAnswer(given), expected));
+	test(name, () => assert.deepEqual(classifyPostResult(given), expected));
 }
 
 test('an error is one line of at most 300 characters, without control characters', () => {
@@ -166,7 +166,7 @@ test('an error is one line of at most 300 characters, without control characters
 		{ kind: 'failed', phase: 'written', error: long },
 	];
 	for (const result of results) {
-		const answer = decideAnswer(result);
+		const answer = classifyPostResult(result);
 		const error = 'error' in answer ? answer.error : '';
 		assert.match(error, /a b \[31mccc.*…/);
 		assert.doesNotMatch(error, /\p{Cc}/u);

@@ -119,7 +119,7 @@ const validFiles: readonly (readonly [string, string, object, secure?: string])[
 for (const [what, text, expected, secure] of validFiles) {
 	test(`clouds.yaml: reads ${what}`, () => {
 		const found = loadCloudFrom(text, secure);
-		const { name, ...keys } = found.cloud;
+		const { description: name, ...keys } = found.cloud;
 		assert.match(name, /^cloud monitor in \/.*clouds\.yaml/);
 		assert.deepEqual([keys, found.warnings], [expected, []]);
 	});
@@ -150,7 +150,7 @@ const sdkCompatibleLines: readonly (readonly [line: string, expected: object])[]
 for (const [line, expected] of sdkCompatibleLines) {
 	test(`clouds.yaml: accepts ${JSON.stringify(line)}`, () => {
 		const text = `east: &east { region_name: east }\n${cloudsYaml(auth, `    ${line}\n`)}`;
-		const { name: _, ...keys } = loadCloudFrom(text, 'clouds:\n#  monitor: {}\n').cloud;
+		const { description: _, ...keys } = loadCloudFrom(text, 'clouds:\n#  monitor: {}\n').cloud;
 		assert.deepEqual(keys, { ...minimalCloud, ...expected });
 	});
 }
@@ -315,7 +315,7 @@ test('clouds.yaml is taken from the variable, then beside the configuration, the
 	process.chdir(directory);
 	t.after(() => process.chdir(originalCwd));
 	const nameOf = (configuration?: string): string =>
-		loadCloud('monitor', { HOME: directory }, configuration).cloud.name;
+		loadCloud('monitor', { HOME: directory }, configuration).cloud.description;
 	assert.equal(nameOf(), `cloud monitor in ${join(home, 'clouds.yaml')}`);
 	const configuration = join(directory, 'hostmonitor.yaml');
 	assert.equal(nameOf(configuration), `cloud monitor in ${join(directory, 'clouds.yaml')}`);

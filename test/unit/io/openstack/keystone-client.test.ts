@@ -10,8 +10,8 @@ import { inspect } from 'node:util';
 import { MasakariError } from '../../../../handlers/lib/errors.ts';
 import {
 	issueToken,
+	loadMasakariIdentity,
 	openAuthorize,
-	requesterOf,
 } from '../../../../handlers/lib/io/openstack/keystone-client.ts';
 import {
 	type Authorization,
@@ -28,7 +28,7 @@ import {
 	selectEndpoint,
 	versionedEndpoint,
 } from '../../../../handlers/lib/schema/answers/keystone-answers.ts';
-import type { Cloud } from '../../../../handlers/lib/schema/files/clouds-file.ts';
+import type { CloudConfig } from '../../../../handlers/lib/schema/files/clouds-file.ts';
 import { now } from '../../../fixtures/memory/world.ts';
 import { cloudAt, directory, secret } from '../../../fixtures/samples/clouds.ts';
 import type { Answer } from '../../../fixtures/servers/json-server.ts';
@@ -43,7 +43,12 @@ const credential = { method: 'application_credential', id: 'a' } as const;
 // --- Requesting one token
 
 const user = { name: 'monitor', domain, password: secret };
-const bodies: readonly (readonly [string, Partial<Cloud>, identity: object, scope?: object])[] = [
+const bodies: readonly (readonly [
+	string,
+	Partial<CloudConfig>,
+	identity: object,
+	scope?: object,
+])[] = [
 	['a user and a project by name', {}, { password: { user } }, { name: 'service', domain }],
 	[
 		'a user and a project by id',
@@ -97,7 +102,7 @@ const fault = (code: number, message: string) => {
 const expiry = { expires_at: '2026-11-22T13:00:00.000000Z' };
 const headers = { 'X-Subject-Token': 'x' };
 const echoedPassword = `Invalid input for password: ${secret}`;
-const refusals: readonly (readonly [string, Answer, string, Partial<Cloud>?])[] = [
+const refusals: readonly (readonly [string, Answer, string, Partial<CloudConfig>?])[] = [
 	[
 		'a wrong password',
 		fault(401, 'The request you have made requires authentication.'),
@@ -178,15 +183,17 @@ for (const [name, response, expected, changes] of refusals) {
 
 const token = '{"token":{"expires_at":"2026-11-22T13:00:00.000000Z"}}';
 const head = 'HTTP/1.1 201 Created\r\nContent-Type: application/json\r\nX-Subject-Token: t\r\n';
-const tlsCases: readonly (readonly [string, Cloud['tls'], boolean])[] = [
+const tlsCases: readonly (readonly [string, CloudConfig['tls'], boolean])[] = [
 	['trusts the certificates of cacert', { caFile: tlsFile('ca.pem') }, true],
 	['trusts no other certificates', { caFile: tlsFile('other-ca.pem') }, false],
 	['skips verification if the cloud is marked insecure', { insecure: true }, true],
 ];
 for (const [name, tls, isTrusted] of tlsCases) {
 	test(`Keystone behind TLS: ${name}, and sends the password only to a trusted server (I7)`, async (t) => {
-		const server = await listen(t, 'https', ({ socket, requestStarted: spoken }) => {
-			void spoken.then(() => socket.end(`${head}Content-Length: ${token.length}\r\n\r\n${token}`));
+		const server = await listen(t, 'https', ({ socket, requestStarted }) => {
+			void requestStarted.then(() =>
+				socket.end(`${head}Content-Length: ${token.length}\r\n\r\n${token}`),
+			);
 		});
 		const cloud = cloudAt(`${server.url}/v3`, { endpoint: 'http://m/v1', tls });
 		const issued = issueToken(cloud, limits);
@@ -315,7 +322,7 @@ const byCredential = {
 	OS_APPLICATION_CREDENTIAL_SECRET: secret,
 };
 const requester = ({ url }: Keystone, credentials: object) =>
-	requesterOf(
+	loadMasakariIdentity(
 		{ masakari: { auth: 'keystone' }, file: '/no/hostmonitor.yaml' },
 		{ OS_AUTH_URL: url, ...credentials },
 		signal,
@@ -354,7 +361,7 @@ for (const [name, credentials, more, expectedExpiry] of expiryCases) {
 	test(`the expiry of the credentials is read from Keystone: ${name}`, async (t) => {
 		const keystone = await startKeystone(t);
 		keystone.extraFields = more;
-		assert.equal(await requester(keystone, credentials).credentialsEnd(), expectedExpiry);
+		assert.equal(await requester(keystone, credentials).readCredentialsExpiry(), expectedExpiry);
 		const credentialPaths =
 			credentials === byCredential ? ['/v3/users/u/application_credentials/a'] : [];
 		const paths = keystone.requests.map(({ url }) => url);

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { decideNotification } from '../../../../handlers/lib/decide/recovery/notification.ts';
+import { buildNotification } from '../../../../handlers/lib/decide/recovery/notification.ts';
 import { ConfigError } from '../../../../handlers/lib/errors.ts';
 import { openMasakari } from '../../../../handlers/lib/io/openstack/masakari-client.ts';
 import type { Authorize } from '../../../../handlers/lib/io/openstack/masakari-lists.ts';
@@ -15,7 +15,8 @@ import { listen, type Peer } from '../../../fixtures/servers/loopback.ts';
 const { signal } = new AbortController();
 const limits = { signal, getTimeoutMs: 60_000, connectTimeoutMs: 60_000 };
 const open = (endpoint: string) => openMasakari({ auth: 'none', endpoint, tls: {} }, limits);
-const openWith = (auth: Authorize) => openMasakari({ auth: 'keystone' }, { ...limits, auth });
+const openWith = (authorize: Authorize) =>
+	openMasakari({ auth: 'keystone' }, { ...limits, authorize });
 const closedEndpoint = 'http://127.0.0.1:1/v1';
 
 /** Hands out the tokens `t1`, `t2` and so on, moving to the next when one is refused. */
@@ -30,7 +31,7 @@ function tokensFor(endpoint: string): Authorize {
 	};
 }
 
-const notification = decideNotification('n1', 'STOPPED', '2026-11-22T12:50:18Z', 'NORMAL');
+const notification = buildNotification('n1', 'STOPPED', '2026-11-22T12:50:18Z', 'NORMAL');
 const acceptedBody = '{"notification":{"notification_uuid":"n-1","status":"new"}}';
 const httpResponse = (status: string, body: string, type = 'application/json') =>
 	`HTTP/1.1 ${status}\r\nContent-Type: ${type}\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
@@ -41,11 +42,11 @@ async function openPostConnection(t: TestContext, serve?: (peer: Peer) => void) 
 	const server = await listen(t, 'http', serve);
 	const stop = new AbortController();
 	const nextPeer = server.peer();
-	const auth = tokensFor(`${server.url}/v1/p-1`);
-	const masakari = openMasakari({ auth: 'keystone' }, { signal: stop.signal, auth });
+	const authorize = tokensFor(`${server.url}/v1/p-1`);
+	const masakari = openMasakari({ auth: 'keystone' }, { signal: stop.signal, authorize });
 	const connection = await masakari.connect();
 	assert.ok(connection.ok);
-	return { connection, auth, stop, peer: await nextPeer, host: server.host };
+	return { connection, auth: authorize, stop, peer: await nextPeer, host: server.host };
 }
 
 test('connecting writes nothing, and a POST is one write', async (t) => {
@@ -94,8 +95,8 @@ const postResponses: readonly (readonly [string, string, 'ambiguous' | 'refused'
 ];
 for (const [name, raw, kind] of postResponses) {
 	test(`a POST that gets ${name} is ${kind}`, async (t) => {
-		const { connection } = await openPostConnection(t, ({ socket, requestStarted: spoken }) => {
-			void spoken.then(() => socket.end(raw));
+		const { connection } = await openPostConnection(t, ({ socket, requestStarted }) => {
+			void requestStarted.then(() => socket.end(raw));
 		});
 		assert.equal((await connection.post(notification)).kind, kind);
 	});
@@ -126,11 +127,14 @@ for (const when of ['after', 'before'] as const) {
 }
 
 test('a token that was refused for a POST is not used again', async (t) => {
-	const { connection, auth } = await openPostConnection(t, ({ socket, requestStarted: spoken }) => {
-		void spoken.then(() => socket.end(httpResponse('401 Unauthorized', '{}')));
-	});
+	const { connection, auth: authorize } = await openPostConnection(
+		t,
+		({ socket, requestStarted }) => {
+			void requestStarted.then(() => socket.end(httpResponse('401 Unauthorized', '{}')));
+		},
+	);
 	assert.equal((await connection.post(notification)).kind, 'refused');
-	assert.deepEqual((await auth()).headers, { 'X-Auth-Token': 't2' });
+	assert.deepEqual((await authorize()).headers, { 'X-Auth-Token': 't2' });
 });
 
 const row = {
@@ -144,7 +148,7 @@ const row = {
 
 test('a look-up requests the notifications of one host since a given time', async (t) => {
 	const server = await serveJson(t, () => ({ json: { notifications: [row] } }));
-	const found = await open(server.endpoint).lookUp('h-1', '2026-11-22T14:50:18+02:00');
+	const found = await open(server.endpoint).listNotifications('h-1', '2026-11-22T14:50:18+02:00');
 	assert.deepEqual(found.ok && found.rows.map(({ uuid }) => uuid), ['n-7']);
 	const query = 'source_host_uuid=h-1&type=COMPUTE_HOST&generated-since=';
 	const since = '2026-11-22T14%3A50%3A18%2B02%3A00';
@@ -153,7 +157,7 @@ test('a look-up requests the notifications of one host since a given time', asyn
 });
 
 test('a look-up of a host that is not in Masakari fails', async () => {
-	const found = await open(closedEndpoint).lookUp(undefined, '2026-11-22T12:00:00Z');
+	const found = await open(closedEndpoint).listNotifications(undefined, '2026-11-22T12:00:00Z');
 	assert.deepEqual(found, { ok: false, error: 'Masakari knows no such host' });
 });
 
@@ -191,7 +195,7 @@ const statuses: readonly (readonly [string, Answer, object])[] = [
 for (const [name, response, expected] of statuses) {
 	test(`reading a notification's status: ${name}`, async (t) => {
 		const { endpoint } = await serveJson(t, () => response);
-		assert.deepEqual(await open(endpoint).readStatus('n-7'), expected);
+		assert.deepEqual(await open(endpoint).readNotificationStatus('n-7'), expected);
 	});
 }
 
@@ -206,7 +210,7 @@ for (const [valid, expected] of [
 				: { status: 401, json: { error: { message: 'token?' } } },
 		);
 		const masakari = openWith(tokensFor(server.endpoint));
-		assert.deepEqual(await masakari.readStatus('n-7'), expected);
+		assert.deepEqual(await masakari.readNotificationStatus('n-7'), expected);
 		assert.equal(server.requests.length, 2);
 	});
 }
@@ -214,7 +218,7 @@ for (const [valid, expected] of [
 test('the permission check is a POST with its own User-Agent', async (t) => {
 	const message = 'Host with name -.hostmonitor-check.- could not be found.';
 	const server = await serveJson(t, () => ({ status: 400, json: { badRequest: { message } } }));
-	assert.deepEqual(await open(server.endpoint).mayNotify(Date.now), { ok: true });
+	assert.deepEqual(await open(server.endpoint).testNotifyPermission(Date.now), { ok: true });
 	const [{ url, headers } = assert.fail()] = server.requests;
 	assert.deepEqual(
 		[url.pathname, headers['user-agent']],
@@ -241,9 +245,9 @@ test('every call returns an error with the reason if Masakari is unreachable or 
 	] as const) {
 		for (const result of [
 			await masakari.readFacts(Date.now),
-			await masakari.lookUp('h', '2026-11-22T12:00:00Z'),
-			await masakari.readStatus('n'),
-			await masakari.mayNotify(Date.now),
+			await masakari.listNotifications('h', '2026-11-22T12:00:00Z'),
+			await masakari.readNotificationStatus('n'),
+			await masakari.testNotifyPermission(Date.now),
 			await masakari.connect(),
 		]) {
 			assert.match(result.ok ? '' : result.error, error);

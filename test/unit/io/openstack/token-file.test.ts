@@ -5,7 +5,7 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import {
-	cacheProblem,
+	cacheDirProblem,
 	identityDigest,
 	openTokenFile,
 	type TokenFile,
@@ -41,7 +41,7 @@ test('a cached token is read back, from a file that only its owner can read', ()
 	assert.equal(fs.statSync(folder).mode & 0o777, 0o700);
 	assert.equal(fs.statSync(path).mode & 0o777, 0o600);
 	assert.deepEqual(fs.readdirSync(folder), [`token-${identityDigest(cloud)}.json`]);
-	assert.equal(cacheProblem(folder), null);
+	assert.equal(cacheDirProblem(folder), null);
 });
 
 test('each identity has its own digest, which does not depend on the secret (I7)', () => {
@@ -98,7 +98,7 @@ test('a file of another user is a cache miss, and a directory of another user is
 		process.getuid = getuid;
 	});
 	assert.equal(file.read(), null);
-	assert.equal(cacheProblem(folder), 'belongs to another user');
+	assert.equal(cacheDirProblem(folder), 'belongs to another user');
 	file.drop(cached.token);
 	file.write({ ...cached, token: 'other' });
 	process.getuid = getuid;
@@ -121,11 +121,11 @@ test('an unusable directory caches nothing, and the reason is reported', () => {
 	fs.chmodSync(folder, 0o777);
 	file.write(cached);
 	assert.equal(fs.existsSync(path), false);
-	assert.equal(cacheProblem(folder), 'can be written to by others, expected mode 0700');
+	assert.equal(cacheDirProblem(folder), 'can be written to by others, expected mode 0700');
 	const missingPath = join(directory, 'none');
-	assert.equal(cacheProblem(missingPath), 'is not there (a run makes it, if it may)');
+	assert.equal(cacheDirProblem(missingPath), 'is not there (a run makes it, if it may)');
 	fs.writeFileSync(missingPath, secret);
-	assert.equal(cacheProblem(missingPath), 'is no directory');
+	assert.equal(cacheDirProblem(missingPath), 'is no directory');
 	const cacheBelowFile = openTokenFile(join(missingPath, 'deeper'), cloud);
 	cacheBelowFile.write(cached);
 	cacheBelowFile.drop(cached.token);
