@@ -597,7 +597,7 @@
 - name: old-probes-count
   breaks: 'The observation under the lock sends no new probes.'
   find: 'previous, reusedProbes));'
-  replace: 'previous, previous.reusedProbes));'
+  replace: 'previous, previous.probes));'
   test: 'when the grace period is over, a handler probes once, under the lock, and that probe decides (I1)'
 
 # Masakari's answers

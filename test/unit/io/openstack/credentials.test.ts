@@ -337,7 +337,7 @@ const variables = {
 	OS_PROJECT_NAME: 'service',
 	OS_DEFAULT_DOMAIN: 'default',
 };
-const cloudFromVariables = { ...minimalCloud, name: 'the OS_* variables' };
+const cloudFromVariables = { ...minimalCloud, description: 'the OS_* variables' };
 const variableCases: readonly (readonly [string, Record<string, string>, object])[] = [
 	['a minimal cloud', {}, cloudFromVariables],
 	[
