@@ -57,7 +57,7 @@ test('each identity has its own digest, which does not depend on the secret (I7)
 		digestWith({ identity: { method: 'application_credential', id: 'b' } }),
 	];
 	assert.equal(new Set(digests).size, digests.length);
-	assert.equal(digestWith({ secret: 'other', name: 'other' }), identityDigest(cloud));
+	assert.equal(digestWith({ secret: 'other', description: 'other' }), identityDigest(cloud));
 	for (const name of digests) assert.match(name, /^[0-9a-f]{16}$/);
 });
 
