@@ -7,7 +7,7 @@
  * `bmcs/<controller>` for `hostmonitor status`.
  */
 
-import { guaranteedBmcReads, readBmcs } from '../handlers/lib/act/fence.ts';
+import { bmcReadsThatFit, readBmcs } from '../handlers/lib/act/fence.ts';
 import { openContext } from '../handlers/lib/context.ts';
 import { hostsOfConsul, rekeyByHost } from '../handlers/lib/decide/network/host-match.ts';
 import { currentSnapshots, vectorsOf } from '../handlers/lib/decide/network/snapshot.ts';
@@ -27,7 +27,7 @@ import { finding } from '../handlers/lib/report/findings.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
 import { readStored, updateBmcFaults } from '../handlers/lib/store.ts';
 
-const limits = { lastPostSeconds: 0, fenceDeadlineSeconds: 70, masakariMs: 0 };
+const limits = { lastPostSeconds: 0, fenceDeadlineSeconds: 70, masakariGetTimeoutMs: 0 };
 /** The part of `fenceDeadlineSeconds` that is certain to be left when the readings begin. */
 const readBudgetMs = 55_000;
 /**
@@ -54,7 +54,7 @@ async function check(run: Run): Promise<CheckResult> {
 	const hostsWithBmc = new Set(rekeyByHost(loadFencing(config.fencingFile), consulHosts).keys());
 	const hostsToRead = new Set([...hostsWithBmc, ...(await readVectors()).keys()]);
 	const { timeoutMs } = settings.fencing;
-	const perPeriod = guaranteedBmcReads(readBudgetMs, timeoutMs);
+	const perPeriod = bmcReadsThatFit(readBudgetMs, timeoutMs);
 	const order = pollingOrder(hostsToRead, clock.now(), { perPeriod, periodMs: maxRunPeriodMs });
 	const fence = openFence(
 		config.fencingFile,

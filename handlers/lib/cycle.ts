@@ -11,7 +11,7 @@ import { currentSnapshots, emptySnapshot } from './decide/network/snapshot.ts';
 import { mayNeedRecovery, type Plan, plan } from './decide/plan.ts';
 import { isFencingInProgress } from './decide/recovery/fencing.ts';
 import { recoveryStepIn, stepsOf } from './decide/steps.ts';
-import { networkFingerprint, snapshotsFingerprint, snapshotWatch } from './decide/watches.ts';
+import { latestSnapshotIndex, networkFingerprint, snapshotWatch } from './decide/watches.ts';
 import { ConsulError, messageOf, WriteError } from './errors.ts';
 import { timers, timersMs } from './model/timers.ts';
 import type { World } from './model/world.ts';
@@ -91,15 +91,17 @@ function nextCycleAt(
 }
 
 /**
- * Takes recovery steps one after the other for as long as one is due. Each step probes the host
- * itself, under the lock. A full cycle before each step would wait for the same probes to time out
- * twice.
+ * Takes the recovery steps that are due one after the other, until one fails or notifies Masakari.
+ * Each step probes the host itself, under the lock. A full cycle before each step would wait for the
+ * same probes to time out twice.
  */
 async function takeDueSteps(context: Context, { probes }: World): Promise<void> {
 	for (;;) {
 		const { steps, world } = plan(await observe(context, undefined, probes));
 		const step = recoveryStepIn(steps);
-		if (step === undefined || !(await takeRecoveryStep(step, world, context))) return;
+		if (step === undefined) return;
+		const mayContinue = await takeRecoveryStep(step, world, context);
+		if (!mayContinue) return;
 	}
 }
 
@@ -135,7 +137,7 @@ export async function runCyclesUntilIdle(
 	const end = clock.uptime() + maxSeconds;
 	const initial = await readStored(context);
 	if (!mayNeedRecovery(settings, initial, clock.now())) {
-		return { message: 'nothing is due', snapshotIndex: snapshotsFingerprint(initial) };
+		return { message: 'nothing is due', snapshotIndex: latestSnapshotIndex(initial) };
 	}
 	for (;;) {
 		const startedAt = clock.uptime();
@@ -146,7 +148,7 @@ export async function runCyclesUntilIdle(
 		if (next === null || uptime >= end) {
 			return {
 				message: cycleText(countFailedAndHeld(cycle.plan), cycle.result),
-				snapshotIndex: snapshotsFingerprint(stored),
+				snapshotIndex: latestSnapshotIndex(stored),
 			};
 		}
 		const waitMs = (Math.min(next, end) - uptime) * 1000;

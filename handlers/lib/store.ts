@@ -14,7 +14,7 @@ import type { Kv } from './io/kv.ts';
 import type { AnnotationKind, AnnotationValues } from './model/annotations.ts';
 import { type ClosedIncident, closedIncidentsOf, type Incident } from './model/incident.ts';
 import type { BmcFaults, HandlerRuns, NotifyFaults, Snapshot, View } from './model/kv.ts';
-import { keyOf } from './model/names.ts';
+import { escapeForKey } from './model/names.ts';
 import { timers } from './model/timers.ts';
 import {
 	actualKey,
@@ -90,7 +90,7 @@ export async function updateKey<T>(
 }
 
 /** The key of a host's open incident, in this release's spelling. */
-export const incidentKey = (host: string) => `hosts/${keyOf(host)}`;
+export const incidentKey = (host: string) => `hosts/${escapeForKey(host)}`;
 
 /** Whether a host's incident has been written since `stored` was read. */
 export async function hasIncidentChanged(kv: Kv, stored: Stored, host: string): Promise<boolean> {
@@ -162,7 +162,7 @@ export async function recordAttemptOutcome(
 		await updateClosedIncident(kv, key, (closed) => withLateOutcome(closed, number, outcome, now));
 }
 
-const viewKey = (self: string) => `controllers/${keyOf(self)}`;
+const viewKey = (self: string) => `controllers/${escapeForKey(self)}`;
 
 /**
  * Stores this controller's view, and logs what changed in it. Returns false if another process
@@ -260,7 +260,7 @@ export async function recordHandlerRun(
 	watch: string,
 	inputVersion: number,
 ): Promise<void> {
-	await updateKey<HandlerRuns>(kv, `handlers/${keyOf(self)}`, parseHandlerRuns, (before) => {
+	await updateKey<HandlerRuns>(kv, `handlers/${escapeForKey(self)}`, parseHandlerRuns, (before) => {
 		const runsByWatch = before?.boot_id === bootId ? before.ran : {};
 		const run = { at: clock.uptime(), saw: inputVersion };
 		return { version: 1, boot_id: bootId, ran: { ...runsByWatch, [watch]: run } };
@@ -272,7 +272,7 @@ export async function updateBmcFaults(
 	{ kv, self }: Pick<Context, 'kv' | 'self'>,
 	update: (before: BmcFaults | null) => BmcFaults,
 ): Promise<void> {
-	await updateKey(kv, `bmcs/${keyOf(self)}`, parseBmcFaults, update);
+	await updateKey(kv, `bmcs/${escapeForKey(self)}`, parseBmcFaults, update);
 }
 
 /**
@@ -283,7 +283,7 @@ export async function putNotifierFaults(
 	{ kv, self }: Pick<Context, 'kv' | 'self'>,
 	faults: readonly string[],
 ): Promise<void> {
-	await updateKey<NotifyFaults>(kv, `notifiers/${keyOf(self)}`, parseNotifier, (before) => {
+	await updateKey<NotifyFaults>(kv, `notifiers/${escapeForKey(self)}`, parseNotifier, (before) => {
 		if (faults.length === 0) return null;
 		return before?.faults.join() === faults.join() ? before : { version: 1, faults };
 	});

@@ -6,7 +6,7 @@
 import type { Kv, KvOperation, TransactionResult } from './io/kv.ts';
 import type { Lock } from './lock.ts';
 import type { ClosedIncident, HeldOutage, Incident } from './model/incident.ts';
-import { keyOf } from './model/names.ts';
+import { escapeForKey } from './model/names.ts';
 import { actualKey, type World } from './model/world.ts';
 
 /**
@@ -33,7 +33,7 @@ export function commitTransaction(
 	incident: Incident,
 	lock: Pick<Lock, 'session'>,
 ): KvOperation[] {
-	const hostKeyIn = (folder: string) => actualKey(stored, `${folder}/${keyOf(host)}`);
+	const hostKeyIn = (folder: string) => actualKey(stored, `${folder}/${escapeForKey(host)}`);
 	const recover = stored.recover[host];
 	const operations: KvOperation[] = [
 		{ verb: 'check-session', key: 'lock', session: lock.session },

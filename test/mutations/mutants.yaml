@@ -98,7 +98,7 @@
 
 - name: overdue-undecided
   breaks: 'A host is released if its verdict became `recovery` only after its maintenance.'
-  find: "|| (verdict === 'undecided' && isUnreachable(vector));"
+  find: "|| (verdict === 'undecided' && isUpNowhere(vector));"
   replace: ';'
   test: 'a host stays held if its verdict was undecided until its maintenance had ended (I4)'
 
@@ -126,7 +126,7 @@
 
 - name: early-off-while-up
   breaks: 'An early reading of off is a proof although the host is reachable again.'
-  find: "'off' || !isUnreachable(vector))"
+  find: "'off' || !isUpNowhere(vector))"
   replace: "'off')"
   test: 'an early reading is no proof for a host that is reachable again (I10)'
 
@@ -306,8 +306,8 @@
 
 - name: planned-work-first
   breaks: 'Hosts in maintenance use up the limit that failed hosts need.'
-  find: 'Number(isPlanned(a)) - Number(isPlanned(b))'
-  replace: 'Number(isPlanned(b)) - Number(isPlanned(a))'
+  find: 'Number(isPlannedOutage(a)) - Number(isPlannedOutage(b))'
+  replace: 'Number(isPlannedOutage(b)) - Number(isPlannedOutage(a))'
   test: 'a thousand hosts in maintenance do not crowd a failed host out of the view'
 
 - name: recover-outlives-its-outage
@@ -336,7 +336,7 @@
 
 - name: declared-off-while-up
   breaks: "An operator's `--is-off` counts although the host is up on a network."
-  find: 'host) && isUnreachable(vector);'
+  find: 'host) && isUpNowhere(vector);'
   replace: 'host);'
   test: '--is-off is no longer a proof once a network has the host up (I10)'
 
@@ -430,8 +430,8 @@
 
 - name: gap-holds-crash
   breaks: 'A host that crashes waits because a network could not be read before.'
-  find: '(isUnreachable(vector))'
-  replace: "(isUnreachable(vector) && host === '')"
+  find: 'if (isUpNowhere(vector))'
+  replace: "if (isUpNowhere(vector) && host === '')"
   test: 'an observation gap does not hold an unreachable host'
 
 - name: dead-host-reach-check-counts
@@ -533,7 +533,7 @@
 
 - name: unread-network-is-unreachable
   breaks: 'A controller that cannot read a network treats a host that is up there as unreachable.'
-  find: 'gracePeriodMs(vectorWithOthers(facts, context), settings) / 1000'
+  find: 'gracePeriodMs(vectorWithUpFromPeers(facts, context), settings) / 1000'
   replace: 'gracePeriodMs(facts.vector, settings) / 1000'
   test: 'a host that only the others see up gets the grace period of a partly reachable host (I1)'
 
@@ -771,8 +771,8 @@
 
 - name: proof-not-read-again
   breaks: 'The BMC is not read again right before the POST.'
-  find: 'if (await recheckIsPoweredOn(step, world, context)) return notSent(`${name}:'
-  replace: 'if ((await recheckIsPoweredOn(step, world, context)) && false) return notSent(`${name}:'
+  find: 'if (await recheckPowerAndRevokeIfOn(step, world, context)) return notSent(`${name}:'
+  replace: 'if ((await recheckPowerAndRevokeIfOn(step, world, context)) && false) return notSent(`${name}:'
   test: 'a host that is switched on just before the POST is neither reported nor powered off again (I1)'
 
 - name: recorded-after-post
@@ -841,8 +841,8 @@
 
 - name: late-maintenance-is-planned
   breaks: 'A failed host that is then put in maintenance counts as planned, and no longer holds its neighbours.'
-  find: 'isPlanned(facts) && (!isSameOutage || last.planned)'
-  replace: 'isPlanned(facts)'
+  find: 'isPlannedOutage(facts) && (!isSameOutage || last.planned)'
+  replace: 'isPlannedOutage(facts)'
   test: 'a maintenance or force-leave after a failure does not make it planned: the host still holds others (I6)'
 
 # Following a recovery

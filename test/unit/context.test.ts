@@ -8,7 +8,7 @@ import { ConfigError, ConsulError } from '../../handlers/lib/errors.ts';
 import { inDirectory, minimalConfig } from '../fixtures/samples/config.ts';
 import { serveJson } from '../fixtures/servers/json-server.ts';
 
-const limits = { lastPostSeconds: 9, fenceDeadlineSeconds: 22, masakariMs: 4000 };
+const limits = { lastPostSeconds: 9, fenceDeadlineSeconds: 22, masakariGetTimeoutMs: 4000 };
 
 /**
  * Opens a real context whose hub agent has the node name `C1-mgmt`. Also returns the requests to

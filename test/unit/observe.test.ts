@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../handlers/lib/decide/plan.ts';
 import { reasons } from '../../handlers/lib/messages/reasons.ts';
-import type { Reads } from '../../handlers/lib/model/health.ts';
+import type { NetworkReadings } from '../../handlers/lib/model/health.ts';
 import { observe, observeWithMasakari } from '../../handlers/lib/observe.ts';
 import {
 	createSandbox,
@@ -51,7 +51,7 @@ test('Masakari is read once a host has failed, but not again by the revalidation
 	const { world } = await observeOnce(sandbox);
 	assert.equal(world.masakari?.ok, true);
 	const context = sandbox.open();
-	const before: (Reads | undefined)[] = [];
+	const before: (NetworkReadings | undefined)[] = [];
 	const readNetworks: typeof context.readNetworks = (stored, options) => {
 		before.push(options?.before);
 		return context.readNetworks(stored, options);

@@ -12,7 +12,7 @@ import { buildNotification, generatedTimeAt } from '../decide/recovery/notificat
 import type { StepOf } from '../decide/steps.ts';
 import type { Lock } from '../lock.ts';
 import type { ClosedIncident } from '../model/incident.ts';
-import { keyOf } from '../model/names.ts';
+import { escapeForKey } from '../model/names.ts';
 import type { MasakariFacts } from '../model/openstack.ts';
 import { actualKey, correctedWallTime, isClockInSync, type World } from '../model/world.ts';
 import { journalTexts } from '../report/journal.ts';
@@ -21,7 +21,7 @@ import { addHeldOutage, deleteIfUnchanged, moveToHistory } from '../transactions
 
 /** History keys sort by time: `20261122T120000Z-n1`. */
 const newHistoryKey = (now: number, host: string) =>
-	`${generatedTimeAt(now).replace(/[-:]/g, '')}-${keyOf(host)}`;
+	`${generatedTimeAt(now).replace(/[-:]/g, '')}-${escapeForKey(host)}`;
 
 /**
  * Moves an incident to the history in one transaction. Returns false if the incident has changed

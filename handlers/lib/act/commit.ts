@@ -62,7 +62,7 @@ export async function revalidate<S extends RecoveryStep>(
  * Returns who starts a request, and when. `generatedTime` is never ahead of Masakari's clock,
  * because a future time would make Masakari refuse the host's next notifications for longer.
  */
-export function attemptStartNow({ masakari }: World, { self, clock }: Context): AttemptStart {
+export function newAttemptStart({ masakari }: World, { self, clock }: Context): AttemptStart {
 	const now = clock.now();
 	const time = masakari?.ok ? Math.min(now, masakari.date) : now;
 	return { controller: self, now, generatedTime: generatedTimeAt(time) };

@@ -17,8 +17,8 @@ import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
 import { journalTexts } from '../report/journal.ts';
 import { updateIncident } from '../store.ts';
-import { attemptStartNow, commitIntent, revalidate } from './commit.ts';
-import { notStarted, recheckIsPoweredOn, type StartResult } from './fence.ts';
+import { commitIntent, newAttemptStart, revalidate } from './commit.ts';
+import { notStartedResult, recheckPowerAndRevokeIfOn, type StartResult } from './fence.ts';
 
 const notYet = (error: string) => ({ kind: 'not-yet', error }) as const;
 
@@ -72,13 +72,14 @@ export async function startForceDown(
 ): Promise<StartResult> {
 	const { fencing: settings } = context.settings;
 	if (settings.mode === 'none' || context.clock.uptime() > context.postStartDeadline)
-		return notStarted(null);
+		return notStartedResult(null);
 	const revalidated = await revalidate(plannedStep, previous, context);
-	if (revalidated.step === null) return notStarted(revalidated.failure);
+	if (revalidated.step === null) return notStartedResult(revalidated.failure);
 	const { step, world } = revalidated;
 	const { host, name, incident: openIncident } = step.host;
-	if (await recheckIsPoweredOn(step, world, context)) return notStarted(`${name}: its BMC says on`);
-	const start = attemptStartNow(world, context);
+	if (await recheckPowerAndRevokeIfOn(step, world, context))
+		return notStartedResult(`${name}: its BMC says on`);
+	const start = newAttemptStart(world, context);
 	const withForceDown = withForceDownBegun(
 		openIncident,
 		step.host,
@@ -88,7 +89,7 @@ export async function startForceDown(
 	);
 	const incident = withDeclaredOff(withForceDown, step.host, world);
 	const committed = await commitIntent(incident, revalidated, lock, context);
-	if ('failure' in committed) return notStarted(committed.failure);
+	if ('failure' in committed) return notStartedResult(committed.failure);
 	return {
 		completion: forceDownAndRecord(context, host, incident, committed.deadline),
 		failure: null,

@@ -21,8 +21,8 @@ import type { Lock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
 import { putYield, recordAttemptOutcome, yieldToPeers } from '../store.ts';
-import { attemptStartNow, commitIntent, revalidate } from './commit.ts';
-import { recheckIsPoweredOn } from './fence.ts';
+import { commitIntent, newAttemptStart, revalidate } from './commit.ts';
+import { recheckPowerAndRevokeIfOn } from './fence.ts';
 
 type NotifyStep = StepOf<'notify'>;
 type Connection = Extract<ConnectResult, { ok: true }>;
@@ -55,7 +55,7 @@ function incidentForAttempt(
 	const { fencing } = settings;
 	const previousIncident = facts.incident;
 	const recoverOverride = stored.recover[facts.host]?.value;
-	const start = attemptStartNow(world, context);
+	const start = newAttemptStart(world, context);
 	const incident = withNewAttempt(previousIncident, facts, start);
 	// When the outage began, and when this controller last observed the host before it.
 	const { fell_at, seen_at } = facts.last ?? emptyState;
@@ -131,7 +131,8 @@ async function commitAndPost(
 ): Promise<NotifyResult> {
 	const { step, world } = revalidated;
 	const { host, name } = step.host;
-	if (await recheckIsPoweredOn(step, world, context)) return notSent(`${name}: its BMC says on`);
+	if (await recheckPowerAndRevokeIfOn(step, world, context))
+		return notSent(`${name}: its BMC says on`);
 	const incident = incidentForAttempt(step, world, context);
 	if (isTooLate(context)) return notSent(outOfTimeError(name));
 	const committed = await commitIntent(incident, revalidated, lock, context);

@@ -27,7 +27,7 @@ export function networkFingerprint({ down }: Snapshot): number {
 }
 
 /** Returns the fingerprint of all snapshots: the highest modify index among them. */
-export function snapshotsFingerprint({ snapshots }: Pick<Stored, 'snapshots'>): number {
+export function latestSnapshotIndex({ snapshots }: Pick<Stored, 'snapshots'>): number {
 	return Math.max(0, ...Object.values(snapshots).map(({ index }) => index));
 }
 
@@ -73,7 +73,7 @@ export function decideWatches(world: World): View['watches'] {
 		const snapshot = reads[network]?.ok ? snapshots[network] : undefined;
 		return [snapshotWatch(network), snapshot ? networkFingerprint(snapshot) : null];
 	});
-	fingerprints.push([aggregateWatch, snapshotsFingerprint(stored)]);
+	fingerprints.push([aggregateWatch, latestSnapshotIndex(stored)]);
 	const next: Record<string, WatchState> = {};
 	for (const [watch, fingerprint] of fingerprints) {
 		const before = previous[watch];

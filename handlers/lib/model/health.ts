@@ -9,8 +9,11 @@ export const healthShape = shape.oneOf('up', 'down', 'left', 'unknown');
 /** A host's health on each network, by network name. */
 export type Vector = Readonly<Record<string, Health>>;
 
-/** Whether the host is up on no network. Otherwise it is healthy or partly reachable. */
-export const isUnreachable = (vector: Vector): boolean => !Object.values(vector).includes('up');
+/**
+ * Whether the host is `down`, `left` or `unknown` on every network. Comments call such a host
+ * unreachable. Any other is healthy or partly reachable.
+ */
+export const isUpNowhere = (vector: Vector): boolean => !Object.values(vector).includes('up');
 
 /** One node on one network, from the catalog and gossip combined. */
 export interface NodeReading {
@@ -73,7 +76,7 @@ export type Reading =
 export type SuccessfulReading = Extract<Reading, { ok: true }>;
 
 /** The readings of all networks in one cycle, by network name. */
-export type Reads = Readonly<Record<string, Reading>>;
+export type NetworkReadings = Readonly<Record<string, Reading>>;
 
 /** For each host that has reach checks, the ids of those that pass. */
 export type ReachChecks = ReadonlyMap<string, readonly string[]>;

@@ -7,7 +7,7 @@
 
 import * as shape from '../shape.ts';
 import { healthShape } from './health.ts';
-import { hostOf, mayBeOneHost, nameOfKey } from './names.ts';
+import { hostIdOf, mayBeOneHost, nameOfKey } from './names.ts';
 
 /** How one POST to Masakari ended. It determines what any controller may do next. */
 export type Outcome = shape.TypeOf<typeof outcomeShape>;
@@ -85,7 +85,7 @@ const fencingShape = shape.object({
 	 * When the host was proven off, in any of these ways:
 	 *
 	 * - Fencing rounds got enough consecutive readings of `off`.
-	 * - It was found off without a power-off: `hasLostPower` or `isProvenOffInStorm` was true. Those
+	 * - It was found off without a power-off: `hasFreshPowerLossProof` or `isProvenOffInStorm` was true. Those
 	 *   two judge the BMC readings in the controllers' views, and do not read this field.
 	 * - An operator declared it off with `recover --is-off`.
 	 *
@@ -240,7 +240,7 @@ export function isPowerOffCommitted(incident: Incident | undefined): boolean {
  */
 export function hostOfRecord(key: string, { name }: Pick<Incident, 'name'>): string {
 	const hostInKey = nameOfKey(key.slice(key.indexOf('Z-') + 2));
-	return mayBeOneHost(hostInKey, hostOf(name)) ? hostInKey : hostOf(name);
+	return mayBeOneHost(hostInKey, hostIdOf(name)) ? hostInKey : hostIdOf(name);
 }
 
 /** Returns the keys and closed incidents of a host, given its name in Consul or in Masakari. */
@@ -249,6 +249,6 @@ export function closedIncidentsOf(
 	history: Readonly<Record<string, { readonly value: ClosedIncident }>>,
 ): (readonly [string, ClosedIncident])[] {
 	return Object.entries(history).flatMap(([key, { value }]) =>
-		[hostOfRecord(key, value), hostOf(value.name)].includes(host) ? [[key, value] as const] : [],
+		[hostOfRecord(key, value), hostIdOf(value.name)].includes(host) ? [[key, value] as const] : [],
 	);
 }

@@ -23,7 +23,7 @@ export function isValidNotificationName(name: string): boolean {
  * 1.22 refuses what looks like a path. So the name is lower-cased, `_` is doubled, and a leading
  * dot or any other character becomes `_hex_`.
  */
-export function keyOf(name: string): string {
+export function escapeForKey(name: string): string {
 	return name
 		.toLowerCase()
 		.replace(/^\.|[^a-z0-9.-]/gu, (char) =>
@@ -31,7 +31,7 @@ export function keyOf(name: string): string {
 		);
 }
 
-/** The inverse of `keyOf`. Returns the lower-cased name. */
+/** The inverse of `escapeForKey`. Returns the lower-cased name. */
 export function nameOfKey(key: string): string {
 	return key.replace(/_([0-9a-f]{0,6})_/g, (whole, hex: string) => {
 		const code = Number.parseInt(hex || '5f', 16);
@@ -40,7 +40,7 @@ export function nameOfKey(key: string): string {
 }
 
 /** Returns a host's id: its lower-cased name. Consul's catalog treats `N1` and `n1` as one node. */
-export const hostOf = (nodeName: string): string => nodeName.toLowerCase();
+export const hostIdOf = (nodeName: string): string => nodeName.toLowerCase();
 
 /** Returns the default name of a user's pause: the user name, reduced to a valid pause name. */
 export const pauseNameOf = (user: string): string =>

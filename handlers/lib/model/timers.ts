@@ -3,9 +3,12 @@
  *
  * A single failed host waits for gossip to detect it, then for its grace period, then for fencing
  * and Nova's heartbeat timeout if those are configured. The other timers apply to special cases.
+ * `scheduleRecovery` in `decide/plan.ts` combines the waits. An entry called `…Lifetime` or `…Ttl`
+ * is no wait, but says when something expires.
  *
  * Equal values with different reasons are separate entries. The timeouts of I/O stay with their
- * clients, and durations that only affect findings or events stay with those.
+ * clients, the deadlines of a run with its executable, and durations that only affect findings or
+ * events with those.
  */
 
 export const timers = {
@@ -93,6 +96,13 @@ export const timers = {
 	 * Cycles of one process begin at least this far apart, so that a busy KV does not make it spin.
 	 */
 	minCycleInterval: 1,
+	/**
+	 * While anything is wrong, `checks/pipeline` runs a cycle at least this often. It equals the
+	 * interval at which Consul starts that check.
+	 */
+	checkInterval: 10,
+	/** If changes come faster than this, that check pauses for as long, so that it does not spin. */
+	checkThrottle: 5,
 	/** The pause after a step that failed, or while another controller holds the lock. */
 	cycleRetry: 5,
 	/**
@@ -169,7 +179,7 @@ export const timers = {
 	 * every 10 s, and the rest allows for clock skew.
 	 */
 	heartbeatTimeout: 20,
-	/** One missed heartbeat is enough if the BMC reported off without a power-off of ours. */
+	/** In fencing mode `off`, one missed heartbeat is enough if the host lost its power by itself. */
 	heartbeatTimeoutAfterPowerLoss: 12,
 	/**
 	 * The pause before another attempt to force a host down, short because the recovery waits for it.
@@ -194,7 +204,10 @@ export const timers = {
 
 	// Masakari
 
-	/** The first pause after a refused notification. It doubles each time, to spare Masakari. */
+	/**
+	 * The first pause after a refused notification, and after a failed round of fencing. It doubles
+	 * each time, to spare Masakari and the BMC. Jitter shortens each pause by up to half.
+	 */
 	firstRetry: 10,
 	/** The longest such pause, which bounds the delay after Masakari is repaired. */
 	maxRetry: 300,

@@ -7,7 +7,7 @@
  */
 
 import type { Annotations } from './annotations.ts';
-import type { ReachChecks, Reads, Vector } from './health.ts';
+import type { NetworkReadings, ReachChecks, Vector } from './health.ts';
 import type { Cause } from './hold.ts';
 import type { ClosedIncident, HeldOutage, Incident } from './incident.ts';
 import type {
@@ -109,7 +109,7 @@ export interface World {
 	 */
 	readonly now: number;
 	readonly stored: Stored;
-	readonly reads: Reads;
+	readonly reads: NetworkReadings;
 	/** The snapshot of each network, updated with these reads. */
 	readonly snapshots: Readonly<Record<string, Snapshot>>;
 	/** The probe results by network and host. A host that was not probed is absent. */

@@ -4,7 +4,7 @@
  */
 
 import type { Finding } from '../model/finding.ts';
-import type { Reads } from '../model/health.ts';
+import type { NetworkReadings } from '../model/health.ts';
 import { finding } from './findings.ts';
 
 /** The security-related facts about this controller's agents. */
@@ -55,7 +55,7 @@ function certificateFindings(network: string, expiry: number | string, now: numb
 /** Reports what would allow a takeover of a cluster, or will soon disconnect its agents. */
 export function agentSecurityFindings(
 	{ tls, certificates, authorities, unverifiedNetworks }: AgentFacts,
-	reads: Reads,
+	reads: NetworkReadings,
 	now: number,
 ): Finding[] {
 	const findings = Object.entries(certificates).flatMap(([network, expiry]) =>

@@ -6,7 +6,7 @@
 import type { CapacityReport, UnknownReason } from '../capacity/report.ts';
 
 import type { Finding } from '../model/finding.ts';
-import { hostOf } from '../model/names.ts';
+import { hostIdOf } from '../model/names.ts';
 import { finding } from './findings.ts';
 import { gauge } from './metrics.ts';
 import type { Metric } from './prometheus.ts';
@@ -44,7 +44,7 @@ export const shortageFindings = ({ outlook: forecast }: CapacityReport): Finding
 export function capacityMetrics({ read_at, outlook: forecast }: CapacityReport): Metric[] {
 	const samplesOf = (value: number | undefined) => (value === undefined ? [] : [{ value }]);
 	const shortages = (forecast?.short ?? []).map(({ host, without_room }) => {
-		return { labels: { host: hostOf(host) }, value: without_room };
+		return { labels: { host: hostIdOf(host) }, value: without_room };
 	});
 	return [
 		gauge('room_known', samplesOf(forecast ? 1 : 0)),

@@ -4,7 +4,7 @@ import { hostsOfConsul, includedHosts, rekeyByHost } from '../decide/network/hos
 import { currentSnapshots, vectorsOf } from '../decide/network/snapshot.ts';
 import type { ComputeService } from '../decide/recovery/compute-service.ts';
 import type { Finding } from '../model/finding.ts';
-import { hostOf } from '../model/names.ts';
+import { hostIdOf } from '../model/names.ts';
 import type { MasakariFacts } from '../model/openstack.ts';
 import type { Stored, World } from '../model/world.ts';
 import { finding } from './findings.ts';
@@ -28,7 +28,7 @@ export function unmonitoredFindings(
 	// Nova still lists the service of a retired host, as down and disabled.
 	const inUse = services.filter(({ isUp, isEnabled }) => isUp || isEnabled);
 	const namesByHost = new Map([
-		...rekeyByHost(new Map(inUse.map(({ host }) => [hostOf(host), host])), consulHosts),
+		...rekeyByHost(new Map(inUse.map(({ host }) => [hostIdOf(host), host])), consulHosts),
 		...[...masakari.hosts].map(([host, { name }]) => [host, name] as const),
 	]);
 	const known = new Set([...consulHosts, ...namesByHost.keys()]);

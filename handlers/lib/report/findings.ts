@@ -2,11 +2,11 @@
 
 import { messageFor } from '../messages/findings.ts';
 import type { Code, Finding, FindingFacts, Level } from '../model/finding.ts';
-import { hostOf } from '../model/names.ts';
+import { hostIdOf } from '../model/names.ts';
 
 /** Creates a finding. Its message and its suggested command are derived from the facts. */
 export function finding<C extends Code>(code: C, level: Level, facts: FindingFacts[C]): Finding<C> {
-	const host = 'name' in facts && typeof facts.name === 'string' ? hostOf(facts.name) : null;
+	const host = 'name' in facts && typeof facts.name === 'string' ? hostIdOf(facts.name) : null;
 	return { code, level, host, why: facts, ...messageFor(code, facts) };
 }
 

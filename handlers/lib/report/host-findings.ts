@@ -2,7 +2,7 @@
 
 import { gates, holdsFromStored } from '../decide/gates/gates.ts';
 import { answeringOldAddress, isForgettable } from '../decide/host/address.ts';
-import { gracePeriodMs, hasFailedOn } from '../decide/host/outage.ts';
+import { gracePeriodMs, isDownInCatalog } from '../decide/host/outage.ts';
 import {
 	failedAt,
 	isFailed,
@@ -21,7 +21,7 @@ import type {
 	IncidentProgress,
 	NotifiedHostFacts,
 } from '../model/finding.ts';
-import { type AddressChange, isUnreachable, type Vector } from '../model/health.ts';
+import { type AddressChange, isUpNowhere, type Vector } from '../model/health.ts';
 import { type Incident, isPowerOffCommitted } from '../model/incident.ts';
 import type { HostState } from '../model/kv.ts';
 import { decideVerdict } from '../model/matrix.ts';
@@ -51,7 +51,7 @@ function failedHostLevel(
 	if ('leaving' in held && mayBeInRepair(host, hostState, world)) return 2;
 	if ('leaving' in held) {
 		// A host that failed on a network before it left there was removed with `force-leave`.
-		const wasForcedOut = left.some((network) => hasFailedOn(network, hostState));
+		const wasForcedOut = left.some((network) => isDownInCatalog(network, hostState));
 		return wasForcedOut || ageSeconds >= leftCriticalSeconds
 			? 2
 			: ageSeconds >= leftWarnSeconds
@@ -167,7 +167,7 @@ export function remedyFactsOf(
 ): Omit<HeldHostFacts, 'holds' | 'dead'> {
 	const { host, name, vector } = facts;
 	// `only`: the host is partly reachable, and only these networks are affected.
-	if (!isUnreachable(vector)) return { name, only: affectedNetworksOf(vector) };
+	if (!isUpNowhere(vector)) return { name, only: affectedNetworksOf(vector) };
 	return {
 		name,
 		...(isForgettable(host, world) && { gone: true }),
@@ -243,7 +243,7 @@ export function hostFindingWithoutIncident(facts: HostFacts, plan: Plan): Findin
 	if (level === 0) return null;
 	const addressChange = answeringOldAddress(facts, world);
 	if (addressChange) return { ...addressChangeFinding(facts, addressChange, world), level };
-	if (level === 1 || !isUnreachable(vector))
+	if (level === 1 || !isUpNowhere(vector))
 		return finding('host-undecided', level, { name, ill: affectedNetworks });
 	return finding('host-lost', level, {
 		name,

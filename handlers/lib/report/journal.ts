@@ -44,7 +44,7 @@ export const journalTexts = {
 	lockNotReleased: (error: string) => `the lock ends with its session's TTL: ${error}`,
 };
 
-/** Summarises a cycle in one line for a handler's log. `elsewhere`: another run holds the lock. */
+/** Summarises a cycle in one line for a handler's log. */
 export function cycleText(
 	{ failed, held }: FailureCounts,
 	result: {

@@ -13,7 +13,7 @@ import type { Vector } from '../model/health.ts';
 import type { Incident } from '../model/incident.ts';
 import type { Snapshot } from '../model/kv.ts';
 import { decideVerdict } from '../model/matrix.ts';
-import { isValidNotificationName, keyOf } from '../model/names.ts';
+import { escapeForKey, isValidNotificationName } from '../model/names.ts';
 import type {
 	KnownPermission,
 	MasakariFacts,
@@ -93,7 +93,7 @@ export function unknownNotificationFindings(
 		const others = masakari.ok ? [...masakari.hosts].filter(([other]) => other !== host) : [];
 		const isOfOtherHost = answer.ok && others.some(([, other]) => other.uuid === answer.source);
 		if (answer.ok ? !isOfOtherHost : !answer.gone) return [];
-		const key = `${kvPrefix}/hosts/${keyOf(host)}`;
+		const key = `${kvPrefix}/hosts/${escapeForKey(host)}`;
 		return [
 			{ ...finding('notification-unknown', 2, { name, uuid, key, foreign: isOfOtherHost }), host },
 		];

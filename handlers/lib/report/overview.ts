@@ -5,7 +5,7 @@ import { controllersWithoutView, otherViews } from '../decide/host/vote.ts';
 import type { Plan } from '../decide/plan.ts';
 import { textForPeers } from '../messages/findings.ts';
 import type { Code, Finding } from '../model/finding.ts';
-import { hostOf } from '../model/names.ts';
+import { hostIdOf } from '../model/names.ts';
 import { finding, worstFirst } from './findings.ts';
 import { notifierFaults } from './masakari-check.ts';
 import { decidePipelineFindings } from './pipeline-check.ts';
@@ -48,7 +48,7 @@ function repeatsFault({ code, why: facts }: Finding, fault: Finding): boolean {
 
 /** Returns the hosts that a finding is about. */
 function hostsOf({ code, host, why: facts }: Finding): string[] {
-	if (code === 'segment-disabled') return facts.names.map(hostOf);
+	if (code === 'segment-disabled') return facts.names.map(hostIdOf);
 	return host === null ? [] : [host];
 }
 

@@ -11,9 +11,9 @@ import type { Plan } from '../decide/plan.ts';
 import { powerOffsWithoutNotification, problemsOfReturnedHosts } from '../decide/recovery/vms.ts';
 import { deadWatches } from '../decide/watches.ts';
 import type { Code, Finding } from '../model/finding.ts';
-import { isUnreachable } from '../model/health.ts';
+import { isUpNowhere } from '../model/health.ts';
 import { gateNames } from '../model/hold.ts';
-import { keyOf } from '../model/names.ts';
+import { escapeForKey } from '../model/names.ts';
 import { isInForce, type Stored, type World } from '../model/world.ts';
 import { finding, worstFirst } from './findings.ts';
 import { hostFindingWithoutIncident, incidentFinding, recoveryFinding } from './host-findings.ts';
@@ -26,7 +26,7 @@ const maxLockMs = 120_000;
  * the host was briefly up and has failed again, or that network's Consul was restored and recorded
  * the old outage anew.
  */
-export function failedAgainFindings({ hosts, world }: Plan, kvPrefix: string): Finding[] {
+export function rewrittenHealthCheckFindings({ hosts, world }: Plan, kvPrefix: string): Finding[] {
 	return Object.entries(world.stored.incidents).flatMap(([host, { value }]): Finding[] => {
 		const facts = hosts.get(host);
 		if (facts?.verdict !== 'recovery' || value.state !== 'notified') return [];
@@ -36,12 +36,12 @@ export function failedAgainFindings({ hosts, world }: Plan, kvPrefix: string): F
 			Object.entries(currentOutage).filter(([n]) => outages[n] !== undefined),
 		);
 		if (!isNewOutage(facts, comparable, outages, world)) return [];
-		const key = `${kvPrefix}/hosts/${keyOf(host)}`;
+		const key = `${kvPrefix}/hosts/${escapeForKey(host)}`;
 		const details = {
 			name,
 			uuid,
 			key,
-			...(!isUnreachable(facts.vector) && { lives: true as const }),
+			...(!isUpNowhere(facts.vector) && { lives: true as const }),
 		};
 		return [{ ...finding('died-again', acknowledged ? 1 : 2, details), host }];
 	});
@@ -69,7 +69,7 @@ function expiringOverrideFindings({ hosts, world: { stored, now } }: Plan): Find
 		isInForce(override, now),
 	);
 	return [...hosts.values()].flatMap(({ name, verdict, vector, maintenance, incident }) => {
-		const isDown = verdict === 'recovery' || isUnreachable(vector);
+		const isDown = verdict === 'recovery' || isUpNowhere(vector);
 		const isNotified = incident?.state === 'notified';
 		if (!isDown || isNotified || maintenance?.kind === 'consul-maint') return [];
 		// `said` is the operator's override that set the maintenance.
@@ -116,7 +116,7 @@ function controllerFindings({ view, world }: Plan, kvPrefix: string): Finding[] 
 			findings.push(finding('configuration-differs', 1, { controller }));
 	}
 	for (const [name, { value }] of Object.entries(stored.recover)) {
-		const key = `${kvPrefix}/recover/${keyOf(name)}`;
+		const key = `${kvPrefix}/recover/${escapeForKey(name)}`;
 		if (!hasValidLifetime(value, now)) findings.push(finding('recover-ignored', 1, { name, key }));
 	}
 	for (const watch of deadWatches(view.watches, world)) {
@@ -136,7 +136,7 @@ export function decidePipelineFindings(plan: Plan, kvPrefix = 'hostmonitor'): Fi
 		...unreadableKeyFindings(world.stored, kvPrefix),
 		...controllerFindings(plan, kvPrefix),
 		...stuckLockFindings(world, kvPrefix),
-		...failedAgainFindings(plan, kvPrefix),
+		...rewrittenHealthCheckFindings(plan, kvPrefix),
 		...stoppedVmFindings(world),
 		...expiringOverrideFindings(plan),
 	];

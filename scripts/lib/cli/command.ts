@@ -5,7 +5,7 @@ import { UsageError } from '../../../handlers/lib/errors.ts';
 import { maxNameLength, maxTextLength } from '../../../handlers/lib/limits.ts';
 import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Override } from '../../../handlers/lib/model/kv.ts';
-import { hostOf } from '../../../handlers/lib/model/names.ts';
+import { hostIdOf } from '../../../handlers/lib/model/names.ts';
 import { type CommandResult, parseOptions, type Run } from '../../../handlers/lib/run.ts';
 import {
 	type DurationBounds,
@@ -133,7 +133,7 @@ export function printResolvedHosts(
 	const reasonIndex = reason.includes(' ')
 		? -1
 		: argv.findIndex((arg) => arg.startsWith('--reason'));
-	const typedHosts = (reasonIndex < 0 ? argv : argv.slice(0, reasonIndex)).map(hostOf);
+	const typedHosts = (reasonIndex < 0 ? argv : argv.slice(0, reasonIndex)).map(hostIdOf);
 	if (hosts.every((host) => typedHosts.includes(host))) return;
 	printToStderr(`Hosts: ${hosts.join(', ')}.${reason && ` Reason: "${reason}".`}`);
 }

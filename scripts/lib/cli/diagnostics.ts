@@ -15,7 +15,7 @@ import { openConfiguredAuthorize } from '../../../handlers/lib/io/openstack/keys
 import { openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
 import { levelNames } from '../../../handlers/lib/messages/findings.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import { hostNameOfNode, hostOf } from '../../../handlers/lib/model/names.ts';
+import { hostIdOf, hostNameOfNode } from '../../../handlers/lib/model/names.ts';
 import type { World } from '../../../handlers/lib/model/world.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import type { Run } from '../../../handlers/lib/run.ts';
@@ -102,7 +102,7 @@ export function openDiagnostics(config: Config, hub: Consul, { env, signal }: Ru
 			const nodeNameRule = config.settings.nodeNames[config.settings.hub];
 			const workingControllers = (await get('/v1/health/service/hostmonitor', parseServiceHealth))
 				.filter(({ Checks }) => isPipelineWorking(Checks))
-				.map(({ Checks }) => hostOf(hostNameOfNode(Checks[0]?.Node ?? '', nodeNameRule)))
+				.map(({ Checks }) => hostIdOf(hostNameOfNode(Checks[0]?.Node ?? '', nodeNameRule)))
 				.filter((name) => name !== self);
 			// Keep the view of a controller whose handlers have never run: its check is not started by
 			// Consul, so the catalog does not show whether it works.

@@ -13,7 +13,7 @@ import {
 import { snapshotLists } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
 import { nameListText } from '../../../handlers/lib/messages/text.ts';
-import { hostOf, isValidNotificationName } from '../../../handlers/lib/model/names.ts';
+import { hostIdOf, isValidNotificationName } from '../../../handlers/lib/model/names.ts';
 import type { Stored, World } from '../../../handlers/lib/model/world.ts';
 import { quote } from '../../../handlers/lib/schema/validate.ts';
 
@@ -78,7 +78,7 @@ export function similarNames(typedName: string, known: Iterable<string>): string
 /** Returns the names in these arguments, with lists and ranges expanded. */
 function expandArguments(args: readonly string[], known?: ReadonlySet<string>): string[] {
 	const names = args.flatMap((arg) => {
-		const expanded = known?.has(hostOf(arg)) ? [arg] : expandRanges(arg);
+		const expanded = known?.has(hostIdOf(arg)) ? [arg] : expandRanges(arg);
 		if (expanded) return expanded;
 		throw new UsageError(`${quote(arg)} stands for more than ${maxExpandedNames} hosts`);
 	});
@@ -106,9 +106,9 @@ export const parseNewHostNames = (args: readonly string[]): string[] => [
 function unknownHostError(name: string, known: ReadonlySet<string>): InputError {
 	if (isPattern(name)) return new InputError(`${name} matches no host`);
 	if (/[[\]{}]/.test(name)) return new InputError(`${name} is no range such as n[1:4] or n{a,b}`);
-	const similar = similarNames(hostOf(name), known);
+	const similar = similarNames(hostIdOf(name), known);
 	const hint = similar.length === 0 ? '' : `: did you mean ${similar.join(', ')}?`;
-	return new InputError(`nobody knows a host ${hostOf(name)}${hint}`);
+	return new InputError(`nobody knows a host ${hostIdOf(name)}${hint}`);
 }
 
 /**
@@ -126,13 +126,13 @@ export function resolveHosts(
 			if (isAmbiguous)
 				throw new InputError(`${name} fits several hosts, say which: ${nameListText(hosts)}`);
 			const [first = name] = hosts;
-			if (mayBeNew && withoutTrailingDot(hostOf(name)).startsWith(`${first}.`)) {
+			if (mayBeNew && withoutTrailingDot(hostIdOf(name)).startsWith(`${first}.`)) {
 				throw new InputError(
 					`${name} may be a new host, or ${first}: if that is meant, say ${first}`,
 				);
 			}
 			if (hosts.length > 0) return hosts;
-			if (mayBeNew && !isPattern(name)) return [hostOf(parseNewHostName(name))];
+			if (mayBeNew && !isPattern(name)) return [hostIdOf(parseNewHostName(name))];
 			throw unknownHostError(name, known);
 		},
 	);

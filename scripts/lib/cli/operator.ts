@@ -33,7 +33,7 @@ export type OperatorContext = Context & {
 const commandTimeLimits = {
 	lastPostSeconds: 0,
 	fenceDeadlineSeconds: 0,
-	masakariMs: 10_000,
+	masakariGetTimeoutMs: 10_000,
 };
 
 /**

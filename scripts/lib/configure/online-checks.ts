@@ -36,8 +36,8 @@ import { openMasakari } from '../../../handlers/lib/io/openstack/masakari-client
 import { type Nova, openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
 import { probe } from '../../../handlers/lib/io/probe.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import type { Reading, Reads } from '../../../handlers/lib/model/health.ts';
-import { hostNameOfNode, hostOf } from '../../../handlers/lib/model/names.ts';
+import type { NetworkReadings, Reading } from '../../../handlers/lib/model/health.ts';
+import { hostIdOf, hostNameOfNode } from '../../../handlers/lib/model/names.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import {
@@ -109,7 +109,7 @@ async function inspectNetwork(
 	const consul = openConsul(address, signal);
 	const node = await readNodeName(consul);
 	const self = hostNameOfNode(node, settings.nodeNames[network]);
-	const reading = await readNetwork(consul, hostOf(self), network, settings, emptySnapshot);
+	const reading = await readNetwork(consul, hostIdOf(self), network, settings, emptySnapshot);
 	const cleansDeadServers =
 		settings.hosts.servers && (await readCleansDeadServers(consul).catch(messageOf));
 	if (!reading.ok) return { network, self, reading, cleansDeadServers, addressFindings: [] };
@@ -165,7 +165,7 @@ function autopilotFindings(network: string, cleansDeadServers: boolean | string)
  * networks by name.
  */
 function checkControllerName(inspections: readonly NetworkInspection[]): CheckResult {
-	if (new Set(inspections.map(({ self }) => hostOf(self))).size <= 1) return emptyResult;
+	if (new Set(inspections.map(({ self }) => hostIdOf(self))).size <= 1) return emptyResult;
 	const agents = Object.fromEntries(inspections.map(({ network, self }) => [network, self]));
 	return resultWithFindings(finding('agent-names-differ', 2, { agents }));
 }
@@ -174,7 +174,7 @@ function checkControllerName(inspections: readonly NetworkInspection[]): CheckRe
  * Applies the controllers' own test of the agents: a network counts as unreadable if its agent
  * belongs to another network.
  */
-function checkAgentNetworks(reads: Reads, networks: readonly string[]): CheckResult {
+function checkAgentNetworks(reads: NetworkReadings, networks: readonly string[]): CheckResult {
 	const checked = rejectMisplacedAgents(reads, networks);
 	const failures = networks.flatMap((network) => {
 		const checkedReading = checked[network];
@@ -195,7 +195,7 @@ export function findBadHostEntries(
 	services: readonly ComputeService[] = [],
 ): Finding[] {
 	if (known.size === 0) return [];
-	const searchNova = hostMatcher(new Set(services.map(({ host }) => hostOf(host))));
+	const searchNova = hostMatcher(new Set(services.map(({ host }) => hostIdOf(host))));
 	return (['include', 'exclude'] as const).flatMap((list) =>
 		matchesOf(hosts[list], known).flatMap(
 			({ name: entry, hosts: matchingHosts, isAmbiguous }): Finding[] => {
@@ -231,7 +231,7 @@ function checkKv({ kvPrefix, digest }: Config, stored: Stored): CheckResult {
  */
 async function checkMasakari(
 	config: Config,
-	{ reads, stored }: { reads: Reads; stored: Stored },
+	{ reads, stored }: { reads: NetworkReadings; stored: Stored },
 	nova: Awaited<ReturnType<Diagnostics['readServices']>>,
 	{ env, signal }: Run,
 ): Promise<CheckResult> {
@@ -350,7 +350,7 @@ export async function runOnlineChecks(config: Config, run: Run): Promise<CheckRe
 			.catch(criticalOnError('masakari-unreadable')),
 		kvRead.then(
 			() =>
-				self ? checkSessionAndWrites(kv, hostOf(self), config.settings.networks) : emptyResult,
+				self ? checkSessionAndWrites(kv, hostIdOf(self), config.settings.networks) : emptyResult,
 			() => emptyResult,
 		),
 		diagnostics.findMissingEventsCheck().then(

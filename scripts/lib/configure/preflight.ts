@@ -15,7 +15,7 @@ import { openFence } from '../../../handlers/lib/io/fence-agents.ts';
 import type { Kv } from '../../../handlers/lib/io/kv.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { ReachChecks, SuccessfulReading } from '../../../handlers/lib/model/health.ts';
-import { keyOf } from '../../../handlers/lib/model/names.ts';
+import { escapeForKey } from '../../../handlers/lib/model/names.ts';
 import type { World } from '../../../handlers/lib/model/world.ts';
 import {
 	bmcFaultFinding,
@@ -59,7 +59,7 @@ export async function checkSessionAndWrites(
 	const keys = [
 		'lock',
 		...networks.map((network) => `networks/${network}`),
-		...folders.map((folder) => `${folder}/${keyOf(self)}`),
+		...folders.map((folder) => `${folder}/${escapeForKey(self)}`),
 	];
 	const errors = await Promise.all(
 		keys.map((key) => checkWritable(kv, key).then(() => null, messageOf)),

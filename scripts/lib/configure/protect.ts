@@ -25,7 +25,7 @@ import {
 	readAllPages,
 } from '../../../handlers/lib/io/openstack/masakari-lists.ts';
 import { nameListText } from '../../../handlers/lib/messages/text.ts';
-import { hostOf } from '../../../handlers/lib/model/names.ts';
+import { hostIdOf } from '../../../handlers/lib/model/names.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import {
 	parseHosts,
@@ -233,9 +233,9 @@ async function addHostsToSegment(
 		const { items } = await readAllPages(read, `/segments/${uuid}/hosts`, {}, parseHosts);
 		for (const { name } of items) hostsInSegments.add(name.toLowerCase());
 	}
-	if (args.every((arg) => hostsInSegments.has(hostOf(arg)))) return [];
+	if (args.every((arg) => hostsInSegments.has(hostIdOf(arg)))) return [];
 	const hosts = await resolveNovaHostNames(args, hostsInSegments, { send, urls });
-	const missing = hosts.filter((host) => !hostsInSegments.has(hostOf(host)));
+	const missing = hosts.filter((host) => !hostsInSegments.has(hostIdOf(host)));
 	if (missing.length === 0) return [];
 	let uuid: unknown = segments.find(({ name }) => name === segment)?.uuid;
 	const segmentLines = uuid === undefined ? [`${changeMarker} Masakari: segment ${segment}`] : [];
@@ -273,7 +273,7 @@ async function resolveNovaHostNames(
 	const url = `${urls.compute}/os-services?binary=nova-compute`;
 	const names = parseServices(await send('GET', url), url).map(({ host }) => host);
 	const spellingByHost = new Map(
-		[...hostsInSegments, ...names].map((name) => [hostOf(name), name]),
+		[...hostsInSegments, ...names].map((name) => [hostIdOf(name), name]),
 	);
 	const known = new Set(spellingByHost.keys());
 	const unknown = matchesOf(args, known).flatMap(({ name, hosts }) =>

@@ -4,7 +4,7 @@
  */
 
 import { networksToReach, reachService } from '../../../handlers/lib/decide/host/reach-checks.ts';
-import { keyOf } from '../../../handlers/lib/model/names.ts';
+import { escapeForKey } from '../../../handlers/lib/model/names.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 
 /**
@@ -35,7 +35,11 @@ export const serviceRules = 'service "hostmonitor" { policy = "write" }';
  * Allows a controller to write the shared keys, its own view and its own sessions, but not those of
  * other controllers.
  */
-export const controllerRules = (kvPrefix: string, node: string, ownKey = keyOf(node)): string => {
+export const controllerRules = (
+	kvPrefix: string,
+	node: string,
+	ownKey = escapeForKey(node),
+): string => {
 	return `${readOnlyRules}
 key_prefix "${kvPrefix}/" { policy = "write" }
 key_prefix "${kvPrefix}/controllers/" { policy = "read" }

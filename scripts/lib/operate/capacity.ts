@@ -24,7 +24,7 @@ import {
 	vmCountText,
 } from '../../../handlers/lib/messages/capacity.ts';
 import { nameListText, shorten } from '../../../handlers/lib/messages/text.ts';
-import { hostOf } from '../../../handlers/lib/model/names.ts';
+import { hostIdOf } from '../../../handlers/lib/model/names.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { tableText } from '../cli/tables.ts';
 
@@ -184,8 +184,8 @@ export function remainingCapacityLines(
 ): string[] {
 	if (!reading.ok) return [`Room meanwhile: ${unknownReasonText(reading.unknownReason)}`];
 	const names = reading.cloud.hosts.map(({ name }) => name);
-	const matching = new Set(hosts.flatMap(hostMatcher(new Set(names.map(hostOf)))));
-	const novaNames = names.filter((name) => matching.has(hostOf(name))).sort();
+	const matching = new Set(hosts.flatMap(hostMatcher(new Set(names.map(hostIdOf)))));
+	const novaNames = names.filter((name) => matching.has(hostIdOf(name))).sort();
 	return novaNames.length > 0
 		? [drainedHostsText(novaNames, forecastAfterDraining(new Set(novaNames), reading.cloud))]
 		: [];

@@ -25,7 +25,7 @@ import {
 import { masakariWaitAdvice, vmRecoveryText } from '../../../handlers/lib/messages/hosts.ts';
 import { fixes, healthText, timeText } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import { type Health, isUnreachable, type Vector } from '../../../handlers/lib/model/health.ts';
+import { type Health, isUpNowhere, type Vector } from '../../../handlers/lib/model/health.ts';
 import { gateNames } from '../../../handlers/lib/model/hold.ts';
 import type {
 	ClosedIncident,
@@ -148,7 +148,7 @@ function outcomeText(
 				? `nobody can tell while ${unknown.join(', ')} is unknown`
 				: 'a node of another name has its address';
 		const mayBeRunning =
-			!isUnreachable(vector) || answeringOldAddress(evaluation.facts, evaluation.context);
+			!isUpNowhere(vector) || answeringOldAddress(evaluation.facts, evaluation.context);
 		const advice =
 			isHypothetical || mayBeRunning ? '' : ` If it is dead: ${fixes.recover({ name })}`;
 		return `left alone, since ${reason}.${advice}`;

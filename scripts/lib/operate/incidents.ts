@@ -18,10 +18,10 @@ import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
 import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { CommandRecord, Incident } from '../../../handlers/lib/model/incident.ts';
 import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
-import { keyOf } from '../../../handlers/lib/model/names.ts';
+import { escapeForKey } from '../../../handlers/lib/model/names.ts';
 import { isSameJson, type Stored, type World } from '../../../handlers/lib/model/world.ts';
 import { observe } from '../../../handlers/lib/observe.ts';
-import { failedAgainFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { rewrittenHealthCheckFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
 import {
 	parseHostOverride,
@@ -61,7 +61,7 @@ function reasonNotToForget(host: string, world: World): string | null {
 const markIncidentForgotten = (host: string, forgotten: CommandRecord, operator: OperatorContext) =>
 	updateKvValue(
 		operator,
-		`hosts/${keyOf(host)}`,
+		`hosts/${escapeForKey(host)}`,
 		parseIncident,
 		(openIncident) => openIncident && { ...openIncident, forgotten },
 	);
@@ -76,7 +76,7 @@ async function forgetEverywhere(
 	forgotten: CommandRecord,
 	operator: OperatorContext,
 ): Promise<Incident | null> {
-	const key = keyOf(host);
+	const key = escapeForKey(host);
 	const openIncident = await markIncidentForgotten(host, forgotten, operator);
 	for (const network of Object.keys(snapshots)) {
 		await updateKvValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
@@ -210,7 +210,7 @@ export const forget: Command = {
  */
 async function mayHaveFailedAgain(host: string, operator: OperatorContext): Promise<boolean> {
 	const currentPlan = plan(await observe(operator, { reads: {}, masakari: null }));
-	return failedAgainFindings(currentPlan, operator.config.kvPrefix).some(
+	return rewrittenHealthCheckFindings(currentPlan, operator.config.kvPrefix).some(
 		(found) => found.host === host,
 	);
 }
@@ -238,7 +238,7 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 	const isPossiblyFailedAgain = await mayHaveFailedAgain(host, operator);
 	const openIncident = await updateKvValue(
 		operator,
-		`hosts/${keyOf(host)}`,
+		`hosts/${escapeForKey(host)}`,
 		parseIncident,
 		(incident) => {
 			if (

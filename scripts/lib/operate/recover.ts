@@ -16,7 +16,7 @@ import { InputError } from '../../../handlers/lib/errors.ts';
 import { causeText, heldHostMessageText } from '../../../handlers/lib/messages/holds.ts';
 import { healthText } from '../../../handlers/lib/messages/text.ts';
 import { verdictIfUp } from '../../../handlers/lib/model/matrix.ts';
-import { keyOf } from '../../../handlers/lib/model/names.ts';
+import { escapeForKey } from '../../../handlers/lib/model/names.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { timersMs } from '../../../handlers/lib/model/timers.ts';
 import type { HostFacts, World } from '../../../handlers/lib/model/world.ts';
@@ -125,8 +125,8 @@ function diskLossWarning({ host, name }: HostFacts, world: World): string | null
 }
 
 /**
- * Describes the next steps, and the longest time until Masakari is notified: the grace period, plus
- * 15 s for the next check to finish.
+ * Describes the next steps, and estimates when Masakari is notified: after the grace period, plus
+ * 15 s for the next check to finish. Fencing and Nova's heartbeat timeout can add to that.
  */
 function nextStepsText(
 	{ vector }: HostFacts,
@@ -184,7 +184,7 @@ export async function requestRecovery(
 					() => annotation,
 				);
 			}
-			await updateKvValue(target, `recover/${keyOf(host)}`, parseHostOverride, () => ({
+			await updateKvValue(target, `recover/${escapeForKey(host)}`, parseHostOverride, () => ({
 				version: 1,
 				...override,
 			}));

@@ -6,7 +6,7 @@
 import { shutdownMaintenance } from '../../../handlers/lib/decide/host/shutdown.ts';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
 import { isPowerOffCommitted } from '../../../handlers/lib/model/incident.ts';
-import { keyOf } from '../../../handlers/lib/model/names.ts';
+import { escapeForKey } from '../../../handlers/lib/model/names.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
@@ -33,8 +33,11 @@ async function run(call: Call): Promise<CommandResult> {
 			const { incidents } = await readStored(operator);
 			if (isPowerOffCommitted(incidents[self]?.value))
 				return { text: `${self} is being recovered.` };
-			await updateKvValue(operator, `maintenance/${keyOf(self)}`, parseHostOverride, (current) =>
-				shutdownMaintenance(current, clock.now()),
+			await updateKvValue(
+				operator,
+				`maintenance/${escapeForKey(self)}`,
+				parseHostOverride,
+				(current) => shutdownMaintenance(current, clock.now()),
 			);
 			return { text: `${self} is in maintenance until it is back.` };
 		} catch (error) {

@@ -7,7 +7,7 @@ import { emptySnapshot, vectorsOf } from '../../../handlers/lib/decide/network/s
 import { timeText } from '../../../handlers/lib/messages/text.ts';
 import type { ClosedIncident } from '../../../handlers/lib/model/incident.ts';
 import type { Entry } from '../../../handlers/lib/model/kv.ts';
-import { keyOf } from '../../../handlers/lib/model/names.ts';
+import { escapeForKey } from '../../../handlers/lib/model/names.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { isInForce, type Stored } from '../../../handlers/lib/model/world.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
@@ -123,7 +123,7 @@ function recentIncidentsIn(
 	now: number,
 ): RehearsalInput['recentIncidents'] {
 	const open = entriesOf(incidents).map(
-		([host, incident]) => [`${timeText(now)}-${keyOf(host)}`, incident] as const,
+		([host, incident]) => [`${timeText(now)}-${escapeForKey(host)}`, incident] as const,
 	);
 	const closed = entriesOf(history).map(
 		([key, { started: _, ...incident }]) => [key, incident] as const,

@@ -5,7 +5,7 @@
 
 import { HostmonitorError } from '../../../handlers/lib/errors.ts';
 import { foreignBmcFault, type Power } from '../../../handlers/lib/model/kv.ts';
-import { keyOf } from '../../../handlers/lib/model/names.ts';
+import { escapeForKey } from '../../../handlers/lib/model/names.ts';
 import { recover } from '../operate/recover.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
 import { Cloud, type Controller } from '../simulator/cloud.ts';
@@ -92,7 +92,7 @@ export class Testbed {
 		for (const folder of ['maintenance', 'bmcs'] as const) {
 			for (const name of [...cloud.hosts, ...controllers]) {
 				const entry = stored[folder][name];
-				if (entry) cloud.put(`${folder}/${keyOf(name)}`, entry.value);
+				if (entry) cloud.put(`${folder}/${escapeForKey(name)}`, entry.value);
 			}
 		}
 		for (const network of settings.networks) {

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import {
+	escapeForKey,
+	hostIdOf,
 	hostNameOfNode,
-	hostOf,
 	isValidNotificationName,
-	keyOf,
 	nameOfKey,
 } from '../../../handlers/lib/model/names.ts';
 import { groupEntries } from '../../../handlers/lib/schema/kv/stored-keys.ts';
@@ -47,20 +47,20 @@ const keys: readonly (readonly [name: string, key: string])[] = [
 ];
 for (const [name, key] of keys) {
 	test(`the host ${name} has the key ${key}`, () => {
-		assert.equal(keyOf(name), key);
+		assert.equal(escapeForKey(name), key);
 		assert.equal(nameOfKey(key), name.toLowerCase());
 	});
 }
 test('a key has only characters that Consul accepts, and decodes to its host', () => {
 	fc.assert(
 		fc.property(fc.string({ unit: 'binary' }), (name) => {
-			const host = hostOf(name);
-			assert.match(keyOf(host), /^([a-z0-9_-][a-z0-9._-]*)?$/);
-			assert.equal(nameOfKey(keyOf(host)), host);
+			const host = hostIdOf(name);
+			assert.match(escapeForKey(host), /^([a-z0-9_-][a-z0-9._-]*)?$/);
+			assert.equal(nameOfKey(escapeForKey(host)), host);
 			assert.ok(
 				host === '' ||
 					groupEntries([
-						{ Key: `hosts/${keyOf(host)}`, Value: null, ModifyIndex: 1, Flags: 0 },
+						{ Key: `hosts/${escapeForKey(host)}`, Value: null, ModifyIndex: 1, Flags: 0 },
 					]).byFolder.has('hosts'),
 			);
 		}),

@@ -8,12 +8,12 @@
  */
 
 import { causeText } from '../../messages/holds.ts';
-import { isUnreachable } from '../../model/health.ts';
+import { isUpNowhere } from '../../model/health.ts';
 import { type Cause, type GateName, gateNames, type Hold } from '../../model/hold.ts';
 import { closedIncidentsOf, isPowerOffCommitted } from '../../model/incident.ts';
 import { foreignBmcFault, type HostState } from '../../model/kv.ts';
 import { decideVerdict } from '../../model/matrix.ts';
-import { isValidNotificationName, keyOf } from '../../model/names.ts';
+import { escapeForKey, isValidNotificationName } from '../../model/names.ts';
 import type { NotificationRow } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import {
@@ -192,7 +192,7 @@ export const holdsFromStored = (held: HostState['held']): Hold[] =>
 
 function unreadableKeyHold({ host }: HostFacts, { stored, settings }: PlanContext): Cause | null {
 	const hostKeys = ['hosts', 'maintenance', 'recover'].map((folder) =>
-		actualKey(stored, `${folder}/${keyOf(host)}`),
+		actualKey(stored, `${folder}/${escapeForKey(host)}`),
 	);
 	const snapshotKeys = settings.networks.map((network) => `networks/${network.toLowerCase()}`);
 	const requiredKeys = ['paused', ...snapshotKeys, ...hostKeys];
@@ -227,7 +227,7 @@ function masakariHold({ host, name }: HostFacts, context: PlanContext): Cause | 
 		: rows.find((row) => !isAccountedFor(stored, host, row));
 	// In a what-if `facts` are hypothetical, so `well` and `alive` come from the real host.
 	if (foreignRow) {
-		const isReachable = !isUnreachable(evaluateHost(host, context).vector);
+		const isReachable = !isUpNowhere(evaluateHost(host, context).vector);
 		const { uuid, generated_time } = foreignRow;
 		return { kind: 'told-by-others', name, uuid, generated_time, well: isReachable };
 	}

@@ -8,7 +8,7 @@ import type { View } from '../../model/kv.ts';
 import { timers } from '../../model/timers.ts';
 import type { World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
-import { isPlanned, probeAddress } from '../host/probes.ts';
+import { isPlannedOutage, probeAddress } from '../host/probes.ts';
 
 /** Times are seconds since boot. `ended` is null while the gap lasts. */
 export interface ObservationGap {
@@ -40,7 +40,7 @@ function lastGap(network: string, { stored, self, bootId, uptime }: World): Obse
 function exceedsProbeLimit(network: string, world: World): boolean {
 	return [...(world.probes[network] ?? [])].some(([host, probe]) => {
 		if (probe !== 'none' || probeAddress(host, network, world) === null) return false;
-		return !isPlanned(evaluateHost(host, world));
+		return !isPlannedOutage(evaluateHost(host, world));
 	});
 }
 

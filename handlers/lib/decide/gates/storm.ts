@@ -6,22 +6,24 @@
  * 2. it lost a network that this controller could not observe at about that time, or
  * 3. `storm.per_hour` other hosts were recovered within the last hour.
  *
- * A hold by rule 1 has no timeout. It ends once the other hosts have been back for `stormCooldown`,
- * the host's BMC has reported off for `stormPowerOffProof`, or an operator runs `recover`. A
- * "neighbour" is any other host: the gate uses no topology.
+ * A "neighbour" is any other host: the gate uses no topology. Rule 1 does not count planned
+ * outages. For a host that lost all networks it also ignores a neighbour that kept one, unless the
+ * two failed simultaneously. Its hold has no timeout: it ends once the neighbours have been back for
+ * `stormCooldown`, the BMC has reported off for `stormPowerOffProof`, or an operator runs `recover`.
  *
  * In KV and in finding codes this gate is called `together`. Times are seconds since this
- * controller booted, because the wall clock can be stepped.
+ * controller booted, because the wall clock can be stepped. Only `now` and the times in incidents
+ * are wall ms.
  */
 
-import { isUnreachable } from '../../model/health.ts';
+import { isUpNowhere } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
 import { hostOfRecord, type Incident } from '../../model/incident.ts';
 import type { HostState } from '../../model/kv.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostFacts, PlanContext } from '../../model/world.ts';
-import { hasFailedOn } from '../host/outage.ts';
-import { lacksReachChecks, maskedSince } from '../host/reach-checks.ts';
+import { isDownInCatalog } from '../host/outage.ts';
+import { hasLiveAgentWithoutReachChecks, maskedSince } from '../host/reach-checks.ts';
 import {
 	firstOutageStart,
 	hasOutlivedNetwork,
@@ -94,8 +96,9 @@ function correlatedHosts(host: string, limit: number, context: PlanContext): str
 		if (name === host || state.planned) continue;
 		const neighbour = neighbourOf(name, state, candidate, context);
 		if (neighbour === null || !isWithinStormWindow(neighbour, candidate)) continue;
-		// A fault that left the neighbour one network cannot have cut the candidate off from all.
-		// The exception is a simultaneous failure: one switch may carry more networks of one host.
+		// A fault that spared one of the neighbour's networks cannot have cut the candidate off from
+		// all. The exception is a simultaneous failure: one switch may carry all networks of the
+		// candidate, and only some of the neighbour's.
 		const isOtherFault = candidate.hasCrashed && !isSameEvent(neighbour, candidate);
 		if (isOtherFault && stayedUpOnSomeNetwork(name, state, context)) continue;
 		correlated.push(name);
@@ -109,10 +112,13 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 	const state = states.get(host);
 	const hasCrashed =
 		state !== undefined &&
-		settings.networks.every((n) => hasFailedOn(n, state) && !hasOutlivedNetwork(state, n, uptime));
+		settings.networks.every(
+			(n) => isDownInCatalog(n, state) && !hasOutlivedNetwork(state, n, uptime),
+		);
 	const candidate = { ...failureSpan(host, context), hasCrashed };
 	// The candidate may be as healthy as its neighbours, and only lack the checks to show it.
-	if (lacksReachChecks(host, context)) return { ...candidate, distrustSeconds: Infinity };
+	if (hasLiveAgentWithoutReachChecks(host, context))
+		return { ...candidate, distrustSeconds: Infinity };
 	// A neighbour whose agent has a new address is masked again and again, because gossip keeps
 	// losing it. So the distrust must end at a fixed time, or each repeat would delay the recovery.
 	if (hasCrashed && uptime >= reachChecksTrustedAt(state))
@@ -178,7 +184,7 @@ function stayedUpOnSomeNetwork(host: string, state: HostState, { reads }: PlanCo
  */
 function networkLostInGap({ host, vector }: HostFacts, context: PlanContext): string | undefined {
 	// A fault of one network does not make a host unreachable on all of them.
-	if (isUnreachable(vector)) return undefined;
+	if (isUpNowhere(vector)) return undefined;
 	const own = failureSpan(host, context);
 	return context.settings.networks.find((network) => {
 		const gap = vector[network] === 'down' ? observationGap(network, context) : null;
@@ -196,8 +202,7 @@ function recentlyRecovered(host: string, { stored, now }: PlanContext): string[]
 		([key, entry]) => [hostOfRecord(key, entry.value), entry] as const,
 	);
 	const counted = [...Object.entries(stored.incidents), ...closed].filter(
-		([name, { value }]) =>
-			name !== host && isInRatePeriod(value, now) && !isSharedPowerOutage(value),
+		([name, { value }]) => name !== host && isInRatePeriod(value, now) && !isExemptPowerLoss(value),
 	);
 	return [...new Set(counted.map(([name]) => name))];
 }
@@ -212,12 +217,14 @@ function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolea
 }
 
 /**
- * Whether the host lost its power with others. These do not count, or a power outage would block
- * the next real crash. A single host that is found off does count: a VM may be switching off every
- * host that it is moved to. It is recognised by a BMC reading that came soon after its failure.
- * In fencing mode `verify` every proven host is found off, and none of them counts.
+ * Whether a host that was found off is exempt from the rate limit.
+ *
+ * - Hosts that lost their power together are exempt, or a power outage would block the next crash.
+ * - A single host is not, because a VM may be switching off every host that it is moved to. It is
+ *   recognised by a BMC reading that came soon after its failure.
+ * - In fencing mode `verify` the two are not told apart, and every proven host is exempt.
  */
-function isSharedPowerOutage({ fencing, fell_at = -Infinity }: Incident): boolean {
+function isExemptPowerLoss({ fencing, fell_at = -Infinity }: Incident): boolean {
 	if (fencing?.proven_at === undefined || fencing.offs > 0) return false;
 	const readAfterMs = (fencing.read_at ?? Infinity) - fell_at;
 	// The mode `off` means that fencing powers hosts off.

@@ -6,14 +6,14 @@
  * 3. The matrix turns the resulting vector into a verdict.
  */
 
-import { type Health, isUnreachable, type Vector } from '../../model/health.ts';
+import { type Health, isUpNowhere, type Vector } from '../../model/health.ts';
 import { isPowerOffCommitted } from '../../model/incident.ts';
 import { decideVerdict, type Verdict } from '../../model/matrix.ts';
 import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { addressIn } from '../network/snapshot.ts';
 import { addressChanges } from './address.ts';
-import { hasFailedOn } from './outage.ts';
-import { isPlanned, provesAlive } from './probes.ts';
+import { isDownInCatalog } from './outage.ts';
+import { isPlannedOutage, provesAlive } from './probes.ts';
 import { reachCheckPasses } from './reach-checks.ts';
 import { hasRecoverOverride } from './recover-override.ts';
 import {
@@ -34,7 +34,7 @@ type StoredHost = Pick<HostFacts, 'host' | 'incident' | 'last'>;
  */
 export function evaluateHosts(world: World): ReadonlyMap<string, HostFacts> {
 	const evaluated = [...hostsToEvaluate(world)].map((host) => evaluateHost(host, world));
-	evaluated.sort((a, b) => Number(isPlanned(a)) - Number(isPlanned(b)));
+	evaluated.sort((a, b) => Number(isPlannedOutage(a)) - Number(isPlannedOutage(b)));
 	return new Map(evaluated.map((facts) => [facts.host, facts]));
 }
 
@@ -83,7 +83,7 @@ export function evaluateHost(host: string, world: World): HostFacts {
 	const matrixVerdict = verdictOn({ host, vector, left }, world);
 	const isOverridden = matrixVerdict === 'undecided' && hasRecoverOverride(world, host);
 	// A host that is up nowhere after a committed power-off is failed, whatever the matrix's verdict.
-	const isUnreachableAfterPowerOff = isPowerOffCommitted(incident) && isUnreachable(vector);
+	const isUnreachableAfterPowerOff = isPowerOffCommitted(incident) && isUpNowhere(vector);
 	return {
 		host,
 		incident,
@@ -137,7 +137,7 @@ function wasLastSeenDown(storedHost: StoredHost, network: string, world: World):
 	const states = liveViews(world).flatMap(([, { hosts }]) => hosts[host] ?? []);
 	if (states.some(isSeenAlive) || (last && isSeenAlive(last))) return false;
 	if (incident) return awaitsNotification(world, host) && incident.vector[network] === 'down';
-	return last !== undefined && isFailed(last) && hasFailedOn(network, last);
+	return last !== undefined && isFailed(last) && isDownInCatalog(network, last);
 }
 
 // Step 2: probes and reach checks
@@ -179,7 +179,7 @@ export function verdictOn(
 	const verdict = decideVerdict(world.settings.matrix, vector);
 	const mayBeRenamed =
 		verdict === 'recovery' &&
-		isUnreachable(vector) &&
+		isUpNowhere(vector) &&
 		left.length === 0 &&
 		addressChanges(host, world).some(({ moved_to }) => moved_to === null);
 	return mayBeRenamed ? 'undecided' : verdict;

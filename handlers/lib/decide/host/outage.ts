@@ -7,7 +7,7 @@
  * index means the same outage, however far apart the two reads are.
  */
 
-import { isUnreachable, type Vector } from '../../model/health.ts';
+import { isUpNowhere, type Vector } from '../../model/health.ts';
 import type { HostState } from '../../model/kv.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
 import type { Settings } from '../../model/settings.ts';
@@ -24,7 +24,7 @@ const partlyReachableFactor = 4;
 /** Returns how long a host with this vector must stay failed before it is recovered. */
 export function gracePeriodMs(vector: Vector, { confirmMs, unreachableGraceMs }: Settings): number {
 	const unreachableMs = unreachableGraceMs ?? confirmMs;
-	return isUnreachable(vector) ? unreachableMs : partlyReachableFactor * confirmMs;
+	return isUpNowhere(vector) ? unreachableMs : partlyReachableFactor * confirmMs;
 }
 
 /**
@@ -88,15 +88,15 @@ export const wasReachableSinceLastCycle = (current: Outage, last: HostState): bo
 	Object.keys(current).some((n) => last.outage[n] !== undated && last.outage[n] !== current[n]);
 
 /** Whether this network's catalog has reported the host down, and not up since. */
-export const hasFailedOn = (network: string, { outage }: Pick<HostState, 'outage'>): boolean =>
+export const isDownInCatalog = (network: string, { outage }: Pick<HostState, 'outage'>): boolean =>
 	(outage[network] ?? regained) > undated;
 
 /** Returns the networks of an earlier outage, each marked as regained. */
-export const allRegained = (outage: Outage): Outage =>
+export const markAllRegained = (outage: Outage): Outage =>
 	Object.fromEntries(Object.keys(outage).map((network) => [network, regained]));
 
 /** Returns an entry for each network where the host is not up: its index, or else `undated`. */
-export function withUndated(outage: Outage, vector: Vector): Outage {
+export function withPlaceholderIndexes(outage: Outage, vector: Vector): Outage {
 	const notUp = Object.keys(vector).filter((network) => vector[network] !== 'up');
 	return Object.fromEntries(notUp.map((network) => [network, outage[network] || undated]));
 }

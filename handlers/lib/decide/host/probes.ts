@@ -7,7 +7,7 @@
  */
 
 import { reasons } from '../../messages/reasons.ts';
-import { isUnreachable, type Reading, type Reads } from '../../model/health.ts';
+import { isUpNowhere, type NetworkReadings, type Reading } from '../../model/health.ts';
 import { timers } from '../../model/timers.ts';
 import type { HostFacts, ProbeResult, World } from '../../model/world.ts';
 import { addressIn } from '../network/snapshot.ts';
@@ -21,7 +21,7 @@ export const provesAlive = (probe: ProbeResult | undefined) =>
 	probe === 'answered' || probe === 'refused';
 
 /** Whether the host is down on purpose: it is in maintenance, or an agent left gracefully. */
-export const isPlanned = ({ maintenance, left }: HostFacts): boolean =>
+export const isPlannedOutage = ({ maintenance, left }: HostFacts): boolean =>
 	maintenance !== null || left.length > 0;
 
 /**
@@ -37,10 +37,10 @@ export function hostsToProbe(
 	const namesOf = (list: readonly HostFacts[]) => list.map(({ host }) => host);
 	const entries = Object.entries(world.reads).map(([network, reading]) => {
 		const notUp = candidates.filter(({ vector }) => vector[network] !== 'up');
-		const unplanned = notUp.filter((facts) => !isPlanned(facts));
-		const unreachable = namesOf(unplanned.filter(({ vector }) => isUnreachable(vector)));
-		const partlyReachable = namesOf(unplanned.filter(({ vector }) => !isUnreachable(vector)));
-		const planned = namesOf(notUp.filter(isPlanned));
+		const unplanned = notUp.filter((facts) => !isPlannedOutage(facts));
+		const unreachable = namesOf(unplanned.filter(({ vector }) => isUpNowhere(vector)));
+		const partlyReachable = namesOf(unplanned.filter(({ vector }) => !isUpNowhere(vector)));
+		const planned = namesOf(notUp.filter(isPlannedOutage));
 		const controls = controlHosts(reading, world);
 		return [network, [...unreachable, ...controls, ...partlyReachable, ...planned]] as const;
 	});
@@ -51,11 +51,10 @@ function needsProbe({ host, verdict, vector, incident }: HostFacts, world: World
 	if (awaitsNotification(world, host)) return true;
 	// After the notification a host is probed again once it is up somewhere. Its agent on the lost
 	// network may never come back, and then only a probe shows that the host has.
-	if (incident && isUnreachable(vector)) return false;
+	if (incident && isUpNowhere(vector)) return false;
 	// If Consul has lost a host that still answers, operators must not be advised to recover it.
 	const hasVanished =
-		isUnreachable(vector) &&
-		Object.values(world.snapshots).some(({ vanished }) => host in vanished);
+		isUpNowhere(vector) && Object.values(world.snapshots).some(({ vanished }) => host in vanished);
 	return verdict === 'recovery' || hasVanished;
 }
 
@@ -86,7 +85,7 @@ export function probeAddress(host: string, network: string, world: World): strin
  * several probes went unanswered there, and none was answered. One unanswered probe is not enough,
  * because that host may be the only monitored one, and dead.
  */
-export function trustedReads({ reads, probes, self }: World): Reads {
+export function trustedReads({ reads, probes, self }: World): NetworkReadings {
 	return Object.fromEntries(
 		Object.entries(reads).map(([network, reading]) => {
 			const probesOfOthers = [...(probes[network] ?? [])].filter(([host]) => host !== self);

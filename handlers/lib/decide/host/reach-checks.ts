@@ -9,7 +9,7 @@
 import type { ReachChecks, Vector } from '../../model/health.ts';
 import type { HostState } from '../../model/kv.ts';
 import { type Matrix, verdictIfUp } from '../../model/matrix.ts';
-import { hostNameOfNode, hostOf } from '../../model/names.ts';
+import { hostIdOf, hostNameOfNode } from '../../model/names.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import type { CatalogCheck } from '../network/reading.ts';
 import { isFailed } from './state.ts';
@@ -66,7 +66,7 @@ export function passingReachChecks(
 ): ReachChecks {
 	const passingByHost = new Map<string, string[]>();
 	for (const { Node, CheckID, Status } of checks) {
-		const host = hostOf(hostNameOfNode(Node, nameRule));
+		const host = hostIdOf(hostNameOfNode(Node, nameRule));
 		const passing = passingByHost.get(host) ?? [];
 		passingByHost.set(host, Status === 'passing' ? [...passing, CheckID] : passing);
 	}
@@ -96,7 +96,10 @@ export function reachCheckPasses(
 }
 
 /** Whether the host has a live agent that could run reach checks, and no catalog shows any. */
-export function lacksReachChecks(host: string, { reachChecks, reads }: World): boolean {
+export function hasLiveAgentWithoutReachChecks(
+	host: string,
+	{ reachChecks, reads }: World,
+): boolean {
 	const hasLiveAgent = Object.values(reads).some((read) => read.ok && read.nodes.get(host)?.alive);
 	const hasChecks = Object.values(reachChecks).some((checks) => checks?.has(host));
 	return hasLiveAgent && !hasChecks;

@@ -1,6 +1,6 @@
 /** Decides whether an operator's `recover` override applies to a host. */
 
-import { isUnreachable } from '../../model/health.ts';
+import { isUpNowhere } from '../../model/health.ts';
 import type { HostOverride } from '../../model/kv.ts';
 import { timersMs } from '../../model/timers.ts';
 import { type HostFacts, isInForce, type Stored, type World } from '../../model/world.ts';
@@ -54,5 +54,5 @@ export function isDeclaredOff({ host, vector }: HostFacts, world: World): boolea
 	const declaration = world.stored.annotations['said-off'][host]?.value;
 	if (declaration === undefined || declaration.at !== recoverOf(host, world.stored)?.at)
 		return false;
-	return hasRecoverOverride(world, host) && isUnreachable(vector);
+	return hasRecoverOverride(world, host) && isUpNowhere(vector);
 }

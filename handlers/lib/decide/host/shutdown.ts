@@ -5,7 +5,7 @@
  */
 
 import type { HostOverride } from '../../model/kv.ts';
-import { keyOf } from '../../model/names.ts';
+import { escapeForKey } from '../../model/names.ts';
 import { timersMs } from '../../model/timers.ts';
 import { actualKey, isInForce, type World } from '../../model/world.ts';
 import { evaluateHost } from './evaluate.ts';
@@ -44,5 +44,5 @@ export function finishedShutdownKeys(world: World): { key: string; index: number
 	if (value?.who !== shutdownAuthor || Math.abs(now - value.at) < timersMs.shutdownAgentsStopped)
 		return [];
 	const isBack = !awaitsNotification(world, self) && evaluateHost(self, world).verdict === 'none';
-	return isBack ? [{ key: actualKey(stored, `maintenance/${keyOf(self)}`), index }] : [];
+	return isBack ? [{ key: actualKey(stored, `maintenance/${escapeForKey(self)}`), index }] : [];
 }

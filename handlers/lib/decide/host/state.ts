@@ -119,7 +119,7 @@ export function hasOutlivedNetwork(
 }
 
 /** Returns the host's last power reading, or null if there is none or it has expired. */
-export function lastPower(last: HostState | undefined, uptime: number): Power | null {
+export function unexpiredPowerReading(last: HostState | undefined, uptime: number): Power | null {
 	const power = last?.power ?? null;
 	return power && uptime - power.read <= timers.powerReadingLifetime ? power : null;
 }

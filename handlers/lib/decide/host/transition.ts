@@ -6,10 +6,10 @@
  * - `undecided`: the phase is `unknown`, and the last state is kept.
  *
  * `state.ts` defines the phases, and `model/kv.ts` explains the stored fields. Times are seconds
- * since this controller booted, except `fell_at`, `seen_at` and names that end in `Ms`.
+ * since this controller booted, except `now` and names that end in `_at` or `Ms`, which are wall ms.
  */
 
-import { isUnreachable } from '../../model/health.ts';
+import { isUpNowhere } from '../../model/health.ts';
 import { isPowerOffCommitted } from '../../model/incident.ts';
 import type { HostState } from '../../model/kv.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
@@ -21,13 +21,13 @@ import {
 	zeroIfFarAhead,
 } from '../../model/world.ts';
 import {
-	allRegained,
 	isNewOutage,
+	markAllRegained,
 	outageIndexes,
 	wasReachableSinceLastCycle,
-	withUndated,
+	withPlaceholderIndexes,
 } from './outage.ts';
-import { isPlanned, provesAlive } from './probes.ts';
+import { isPlannedOutage, provesAlive } from './probes.ts';
 import { maskedSince } from './reach-checks.ts';
 import { isRecoverActive } from './recover-override.ts';
 import {
@@ -37,9 +37,9 @@ import {
 	isFailed,
 	isFailedOrCoolingDown,
 	isSeenAlive,
-	lastPower,
+	unexpiredPowerReading,
 } from './state.ts';
-import { vectorWithOthers } from './vote.ts';
+import { vectorWithUpFromPeers } from './vote.ts';
 
 /**
  * Returns the host's next state, or null if it is healthy and nothing about it has to be stored.
@@ -48,7 +48,7 @@ import { vectorWithOthers } from './vote.ts';
 export function nextState(facts: HostFacts, world: World): HostState | null {
 	const state: HostState = {
 		...stateForVerdict(facts, world),
-		power: lastPower(facts.last, world.uptime),
+		power: unexpiredPowerReading(facts.last, world.uptime),
 		lives_on: lostNetworksSince(facts, world),
 	};
 	return mustBeStored(state, facts, world) ? state : null;
@@ -124,7 +124,7 @@ type WallTimes = Pick<HostState, 'fell_at' | 'seen_at'>;
 
 function failedState(facts: HostFacts, world: World): HostState {
 	const { last, incident } = facts;
-	const vector = vectorWithOthers(facts, world);
+	const vector = vectorWithUpFromPeers(facts, world);
 	const indexes = outageIndexes(facts, world, last?.outage);
 	const isSameOutage = last && isFailed(last) && !isNewOutage(facts, indexes, last.outage, world);
 	const state = {
@@ -132,8 +132,8 @@ function failedState(facts: HostFacts, world: World): HostState {
 		back: last?.back ?? null,
 		// A maintenance or a force-leave after the failure does not make the outage planned. Its
 		// cause may still be a switch.
-		planned: isPlanned(facts) && (!isSameOutage || last.planned),
-		outage: { ...recentlyLostNetworks(facts, world), ...withUndated(indexes, vector) },
+		planned: isPlannedOutage(facts) && (!isSameOutage || last.planned),
+		outage: { ...recentlyLostNetworks(facts, world), ...withPlaceholderIndexes(indexes, vector) },
 	};
 
 	// After a reboot `fell` is 0, and the grace period starts again as for a new outage.
@@ -142,7 +142,7 @@ function failedState(facts: HostFacts, world: World): HostState {
 		// The grace period restarts when the host loses its last network, unless we powered it off.
 		// Otherwise the last of several switches to fail would look like a confirmed crash.
 		const hasBecomeUnreachable =
-			isUnreachable(vector) &&
+			isUpNowhere(vector) &&
 			wasReachableSinceLastCycle(state.outage, last) &&
 			!isPowerOffCommitted(incident);
 		const fell = hasBecomeUnreachable ? world.uptime : last.fell;
@@ -206,7 +206,7 @@ function unknownState({ last, incident }: HostFacts, { uptime }: World): HostSta
  * back one by one, and the storm gate must not conclude that the host never lost them.
  */
 const recentlyLostNetworks = ({ last }: HostFacts, { uptime }: World): HostState['outage'] =>
-	last && isFailedOrCoolingDown(last, uptime) ? allRegained(last.outage) : {};
+	last && isFailedOrCoolingDown(last, uptime) ? markAllRegained(last.outage) : {};
 
 /**
  * Computes `lives_on`: for each network that the host left or lost, since when it has been up on
@@ -220,7 +220,7 @@ function lostNetworksSince({ host, vector, upDespiteConsul, last }: HostFacts, w
 	const masked = upDespiteConsul.filter((n) => !provesAlive(probes[n]?.get(host)));
 
 	const hasLiveAgent = networks.some((n) => vector[n] === 'up' && !upDespiteConsul.includes(n));
-	// A host that would be failed even with the agents that left is shutting down.
+	// A host that would be failed even if the agents that left were up is shutting down.
 	const isRunning = hasLiveAgent && verdictIfUp(settings.matrix, vector, left) !== 'recovery';
 	const lost = [...left, ...down, ...masked].filter(
 		(network) => isRunning || hasOutlivedNetwork(last, network, uptime),

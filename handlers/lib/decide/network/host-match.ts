@@ -4,7 +4,7 @@
  * fully qualified one, and the other way round.
  */
 
-import { hostOf, mayBeOneHost } from '../../model/names.ts';
+import { hostIdOf, mayBeOneHost } from '../../model/names.ts';
 import type { MasakariFacts } from '../../model/openstack.ts';
 import type { Settings } from '../../model/settings.ts';
 import type { World } from '../../model/world.ts';
@@ -105,7 +105,7 @@ export function hostMatcher(hosts: ReadonlySet<string>): (name: string) => strin
 		return byShort.get(shortName(name)) ?? [];
 	};
 	return (input) => {
-		const name = hosts.has(hostOf(input)) ? hostOf(input) : withoutTrailingDot(hostOf(input));
+		const name = hosts.has(hostIdOf(input)) ? hostIdOf(input) : withoutTrailingDot(hostIdOf(input));
 		if (isPattern(name)) {
 			return [...hosts].filter(
 				(host) => matchesGlob(name, host) || matchesGlob(name, shortName(host)),
@@ -168,7 +168,7 @@ export function rekeyMasakariHosts(
 ): MasakariFacts {
 	if (!facts.ok) return facts;
 	const byMasakariName = new Map(
-		[...facts.hosts.values()].map((segmentHost) => [hostOf(segmentHost.name), segmentHost]),
+		[...facts.hosts.values()].map((segmentHost) => [hostIdOf(segmentHost.name), segmentHost]),
 	);
 	return { ...facts, hosts: rekeyByHost(byMasakariName, hostsOfConsul(world)) };
 }
@@ -198,7 +198,7 @@ export function matchesOf(expressions: readonly string[], known: ReadonlySet<str
 	const search = hostMatcher(known);
 	return expressions
 		.flatMap((expression) =>
-			known.has(hostOf(expression)) ? [expression] : (expandRanges(expression) ?? [expression]),
+			known.has(hostIdOf(expression)) ? [expression] : (expandRanges(expression) ?? [expression]),
 		)
 		.map((name) => {
 			const hosts = search(name);

@@ -5,9 +5,15 @@
  */
 
 import { reasons } from '../../messages/reasons.ts';
-import type { Health, NodeReading, OwnAgent, Reading, Reads } from '../../model/health.ts';
+import type {
+	Health,
+	NetworkReadings,
+	NodeReading,
+	OwnAgent,
+	Reading,
+} from '../../model/health.ts';
 import type { Snapshot } from '../../model/kv.ts';
-import { hostNameOfNode, hostOf } from '../../model/names.ts';
+import { hostIdOf, hostNameOfNode } from '../../model/names.ts';
 import type { Settings } from '../../model/settings.ts';
 import * as shape from '../../shape.ts';
 import { includedHosts } from './host-match.ts';
@@ -93,7 +99,7 @@ function indexCatalog(checks: readonly CatalogCheck[], nameOf: (node: string) =>
 	const maintenance = new Set<string>();
 	for (const { Node, CheckID, Status, ModifyIndex } of checks) {
 		const name = nameOf(Node);
-		const host = hostOf(name);
+		const host = hostIdOf(name);
 		if (CheckID === '_node_maintenance') maintenance.add(host);
 		if (CheckID !== 'serfHealth') continue;
 		spellings.set(host, name);
@@ -129,7 +135,7 @@ function indexMembers(
 	const members = new Map<string, Member>();
 	const twins: string[][] = [];
 	for (const member of responses.members) {
-		const host = hostOf(nameOf(member.Name));
+		const host = hostIdOf(nameOf(member.Name));
 		const other = members.get(host);
 		if (other) twins.push([other.Name, member.Name]);
 		if (!other || rank(host, member) < rank(host, other)) members.set(host, member);
@@ -187,11 +193,11 @@ export function decideReading(
 	const { serfHealth, indexes, spellings, maintenance } = indexCatalog(responses.checks, nameOf);
 	const { members, twins } = indexMembers(responses, nameOf, previous);
 	const isFiltered =
-		responses.filtered || !serfHealth.has(hostOf(self)) || !members.has(hostOf(self));
+		responses.filtered || !serfHealth.has(hostIdOf(self)) || !members.has(hostIdOf(self));
 	if (isFiltered) return { ok: false, error: reasons.trimmedByAcl };
 
 	const peers = responses.peers.flatMap((peer) => {
-		const host = hostOf(nameOf(peer.node));
+		const host = hostIdOf(nameOf(peer.node));
 		return isAtLastKnownAddress(host, peer, previous) ? [host] : [];
 	});
 	const servers = serversOf(peers, previous.servers, members);
@@ -225,7 +231,7 @@ export function decideReading(
 			});
 		}
 	}
-	const agent = ownAgent(members.get(hostOf(self)));
+	const agent = ownAgent(members.get(hostIdOf(self)));
 	return {
 		ok: true,
 		nodes,
@@ -251,7 +257,10 @@ const isSameAgent = (a: OwnAgent, b: OwnAgent): boolean =>
  * failure of one network were attributed to another, a healthy host could be recovered. An agent
  * without identifying tags is not rejected.
  */
-export function rejectMisplacedAgents(reads: Reads, networks: readonly string[]): Reads {
+export function rejectMisplacedAgents(
+	reads: NetworkReadings,
+	networks: readonly string[],
+): NetworkReadings {
 	const agentOf = (network: string): OwnAgent => {
 		const read = reads[network];
 		return (read?.ok && read.agent) || {};
@@ -273,7 +282,7 @@ export function rejectMisplacedAgents(reads: Reads, networks: readonly string[])
 }
 
 /** Returns each datacenter name that several networks share, with those networks. */
-export function sharedDatacenters(reads: Reads): ReadonlyMap<string, readonly string[]> {
+export function sharedDatacenters(reads: NetworkReadings): ReadonlyMap<string, readonly string[]> {
 	const byDc = new Map<string, string[]>();
 	for (const [network, read] of Object.entries(reads)) {
 		const dc = read.ok ? read.agent?.dc : undefined;

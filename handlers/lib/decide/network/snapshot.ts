@@ -3,7 +3,7 @@
  * in KV, and keeps what Consul forgets, such as hosts that left or vanished.
  */
 
-import type { Reading, Reads, SuccessfulReading, Vector } from '../../model/health.ts';
+import type { NetworkReadings, Reading, SuccessfulReading, Vector } from '../../model/health.ts';
 import type { Snapshot } from '../../model/kv.ts';
 import type { Settings } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
@@ -138,7 +138,7 @@ export function decideSnapshot(
  */
 export function currentSnapshots(
 	{ networks }: Pick<Settings, 'networks'>,
-	reads: Reads,
+	reads: NetworkReadings,
 	stored: Pick<Stored, 'snapshots'>,
 	oldAddressProbes?: OldAddressProbes,
 ): Readonly<Record<string, Snapshot>> {

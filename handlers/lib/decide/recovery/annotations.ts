@@ -5,9 +5,9 @@
  */
 
 import type { AnnotationKind, AnnotationValues } from '../../model/annotations.ts';
-import { isUnreachable } from '../../model/health.ts';
+import { isUpNowhere } from '../../model/health.ts';
 import type { Entry, HostState } from '../../model/kv.ts';
-import { keyOf } from '../../model/names.ts';
+import { escapeForKey } from '../../model/names.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
@@ -17,7 +17,7 @@ import { followAfterReturnMs } from './vms.ts';
 
 /** Compat 0.2.0: the key ends with `/`, so that release takes it for a folder and skips it. */
 export const annotationKey = (kind: AnnotationKind, host: string): string =>
-	`${kind}/${keyOf(host)}/`;
+	`${kind}/${escapeForKey(host)}/`;
 
 /**
  * Whether a failed host may have been down since before the end of a maintenance that expires by
@@ -50,7 +50,7 @@ export function missingRepairAnnotation(
 ): AnnotationValues['in-repair'] | null {
 	const { maintenance, annotations } = world.stored;
 	const until = maintenance[host]?.value.until;
-	const isDown = verdict === 'recovery' || (verdict === 'undecided' && isUnreachable(vector));
+	const isDown = verdict === 'recovery' || (verdict === 'undecided' && isUpNowhere(vector));
 	if (!isDown || until === undefined || annotations['in-repair'][host]) return null;
 	return mayBeInRepair(host, state, world) ? { version: 1, until } : null;
 }

@@ -33,7 +33,7 @@ export const wasRunning = ({ status }: Pick<Vm, 'status'>): boolean =>
  * Returns `{ reason }` if an operator has disabled the host, or else undefined. If Masakari has
  * overwritten the reason, it is taken from the baseline.
  */
-export function operatorDisableOf(
+export function disabledByOperator(
 	{ isEnabled, disabledReason: reason }: ComputeService,
 	baseline: Baseline | undefined,
 ): Baseline['disabled'] {
@@ -61,7 +61,7 @@ export function decideBaseline(
 ): Baseline {
 	const { isEnabled, disabledReason: reason } = service;
 	const isDisabledByOperator = !isEnabled && !defaultReasonPattern.test(reason ?? '');
-	const disabled = isDisabledByOperator ? { reason } : operatorDisableOf(service, previous);
+	const disabled = isDisabledByOperator ? { reason } : disabledByOperator(service, previous);
 	const running = vms?.filter(wasRunning).map(({ id }) => id);
 	return { version: 1, at, ...(disabled && { disabled }), ...(running && { running }) };
 }

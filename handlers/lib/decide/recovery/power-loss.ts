@@ -10,7 +10,7 @@
  * Times are seconds since boot.
  */
 
-import { isUnreachable } from '../../model/health.ts';
+import { isUpNowhere } from '../../model/health.ts';
 import type { HostState, Power, View } from '../../model/kv.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostFacts, PlanContext, World } from '../../model/world.ts';
@@ -21,8 +21,8 @@ import {
 	emptyState,
 	failedAt,
 	lastOutageStart,
-	lastPower,
 	phaseOf,
+	unexpiredPowerReading,
 } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
 import type { PowerReading } from './fencing.ts';
@@ -63,7 +63,7 @@ export function withStormPowerReadings(
 ): View {
 	const hosts = Object.entries(view.hosts).map(([host, state]): [string, HostState] => {
 		const reading = readings.get(host);
-		const last = lastPower(state, from);
+		const last = unexpiredPowerReading(state, from);
 		// One missed answer does not replace a recent reading.
 		const isMissedAnswer = reading?.kind === 'error' && last !== null && last.says !== 'nothing';
 		if (!reading || isMissedAnswer) return [host, state];
@@ -110,7 +110,7 @@ export function bmcsToReadEarly(
 	return [...hosts.values()].flatMap(({ host, vector, verdict, incident }) => {
 		const { power, held } = view.hosts[host] ?? emptyState;
 		const failedSince = failedAt(view.hosts[host]);
-		if (verdict !== 'recovery' || !isUnreachable(vector) || incident || failedSince === null)
+		if (verdict !== 'recovery' || !isUpNowhere(vector) || incident || failedSince === null)
 			return [];
 		const isHeldAtMostByVote = Object.keys(held).every((gate) => gate === 'outvoted');
 		const isEarly =
@@ -125,14 +125,14 @@ export function bmcsToReadEarly(
  * Whether this controller has just read the host as off `fencing.readings` times, all after the
  * host became unreachable.
  */
-export function hasLostPower(
+export function hasFreshPowerLossProof(
 	{ vector }: HostFacts,
 	state: HostState,
 	{ settings: { fencing }, uptime }: World,
 ): boolean {
 	const { power } = state;
 	const failedSince = failedAt(state);
-	if (fencing.mode === 'none' || power?.says !== 'off' || !isUnreachable(vector)) return false;
+	if (fencing.mode === 'none' || power?.says !== 'off' || !isUpNowhere(vector)) return false;
 	const isFresh =
 		failedSince !== null &&
 		power.since >= failedSince &&

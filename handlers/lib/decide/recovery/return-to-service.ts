@@ -10,7 +10,7 @@ import { type ClosedIncident, closedIncidentsOf, hostOfRecord } from '../../mode
 import type { SegmentHost } from '../../model/openstack.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { Stored } from '../../model/world.ts';
-import { operatorDisableOf } from './baseline.ts';
+import { disabledByOperator } from './baseline.ts';
 import type { ComputeService, Evacuation } from './compute-service.ts';
 
 /** What Nova and Masakari report of a host whose recovery is over. */
@@ -49,7 +49,7 @@ export function nextReturnStep(returning: ReturningHost): ReturnStep {
 	if (service === undefined || (service.isEnabled && !service.isForcedDown)) {
 		return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'done' };
 	}
-	const disabled = operatorDisableOf(service, before);
+	const disabled = disabledByOperator(service, before);
 	if (disabled)
 		return { kind: 'refuse', why: reasons.disabledByOthers(host.name, disabled.reason) };
 	const { updatedAt } = service;

@@ -195,7 +195,7 @@ export async function readMasakariFacts(
 	const list = (query: Readonly<Record<string, string>>) =>
 		readAllPages(get, '/notifications', { type: 'COMPUTE_HOST', ...query }, parseNotifications);
 	try {
-		// These come first, so that if Masakari is down three requests wait for the timeout, not nine.
+		// The other lists are read afterwards, so that only these three wait if Masakari is down.
 		const [segments, recent, unprocessed] = await Promise.all([
 			readAllPages(get, '/segments', {}, parseSegments),
 			list({ 'generated-since': generatedTimeAt(now() - lookbackMs) }),

@@ -5,7 +5,7 @@
 
 import { addressIn } from '../../decide/network/snapshot.ts';
 import type { Unreadable } from '../../model/kv.ts';
-import { keyOf, nameOfKey } from '../../model/names.ts';
+import { escapeForKey, nameOfKey } from '../../model/names.ts';
 import type { Stored } from '../../model/world.ts';
 import type { KvEntry } from '../answers/consul-answers.ts';
 import { legacyNameOfKey } from './legacy.ts';
@@ -15,7 +15,7 @@ const standaloneKeys = ['paused', 'right-to-notify', 'totals', 'lock'];
 /** Folders whose key names are not escaped. */
 const unescapedFolders = ['networks', 'history'];
 /**
- * Folders with one key per controller, and with one key per host. The names are escaped by `keyOf`.
+ * Folders with one key per controller, and with one key per host. The names are escaped by `escapeForKey`.
  */
 const controllerFolders = ['controllers', 'handlers', 'bmcs', 'notifiers'];
 const hostFolders = ['hosts', 'maintenance', 'recover'];
@@ -56,7 +56,7 @@ type KeyClass =
 function decodeKeyName(segment: string, snapshots: Stored['snapshots']): string {
 	const name = nameOfKey(segment);
 	const legacyName = legacyNameOfKey(segment) ?? name;
-	if (legacyName === name || keyOf(name) !== segment) return legacyName;
+	if (legacyName === name || escapeForKey(name) !== segment) return legacyName;
 	const isListed = (host: string) =>
 		Object.values(snapshots).some(
 			({ value }) => addressIn(value, host) !== undefined || value.servers.includes(host),
@@ -84,7 +84,7 @@ function classifyKey(key: string, snapshots: Stored['snapshots']): KeyClass {
 		return { kind: 'known', folder, name: segment ?? '', canonicalKey };
 	}
 	const name = decodeKeyName(segment, snapshots);
-	const canonicalKey = `${folder}/${keyOf(name)}`;
+	const canonicalKey = `${folder}/${escapeForKey(name)}`;
 	if (canonicalKey === key) return { kind: 'known', folder, name, canonicalKey };
 	if (folder !== first || legacyNameOfKey(segment) === null)
 		return { kind: 'misspelled', canonicalKey };
