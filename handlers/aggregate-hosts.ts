@@ -5,6 +5,7 @@
  * and writes this controller's view and the incidents. It is safe to run late, twice, or in
  * parallel with another run.
  */
+
 import { openContext } from './lib/context.ts';
 import { runCyclesUntilIdle } from './lib/cycle.ts';
 import { aggregateWatch } from './lib/decide/watches.ts';

@@ -4,6 +4,7 @@
  * updates its snapshot `networks/<network>` in the hub's KV. It is safe to run late, twice, or in
  * parallel with another run.
  */
+
 import { openContext } from './lib/context.ts';
 import { refreshSnapshot } from './lib/cycle.ts';
 import { UsageError } from './lib/errors.ts';

@@ -7,6 +7,7 @@
  * An argument selects one benchmark: `status` for `hostmonitor status`, `reaches` for the hosts'
  * reach checks, `room` for the capacity forecast.
  */
+
 import { join } from 'node:path';
 import { measureCapacityCheck } from '../test/harness/bench/capacity.ts';
 import { measureController } from '../test/harness/bench/controller.ts';

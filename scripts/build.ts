@@ -3,6 +3,7 @@
  * and its launcher. Files are replaced atomically, because a Consul agent may run them at any
  * moment.
  */
+
 import { createHash } from 'node:crypto';
 import { chmod, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';

@@ -8,6 +8,7 @@
  * Exits with 0 only if Nova shows each VM on the right host, and Masakari received exactly the
  * expected notifications. Needs root on Debian 12. Cleans up after itself, also on Ctrl-C.
  */
+
 import { parseArgs } from 'node:util';
 import { runFireDrill } from '../test/harness/demo/fire-drill.ts';
 import {

@@ -7,6 +7,7 @@
  * Exits with 0 only if Masakari received exactly the expected notifications. Cleans up after
  * itself, also on Ctrl-C.
  */
+
 import { parseArgs } from 'node:util';
 import { interactiveSettings, runInteractively } from '../test/harness/demo/interactive.ts';
 import { runScenario } from '../test/harness/demo/scenario.ts';

@@ -4,6 +4,7 @@
  * breaks it. You get the pager's alert, the runbook and a shell. When you leave the shell, it
  * checks whether the cloud is repaired.
  */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';

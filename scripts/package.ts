@@ -3,6 +3,7 @@
  * `npm run package` builds a .deb and an .rpm from `dist/`, with a bundled Node. Both come from the
  * one nfpm configuration in `scripts/package/`. Needs Go to build nfpm, but not root.
  */
+
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';

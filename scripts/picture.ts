@@ -2,6 +2,7 @@
  * `npm run picture`: rehearses an invented cloud, and updates the README's screenshot of the HTML
  * page and its excerpt of the text report.
  */
+
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';

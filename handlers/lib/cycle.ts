@@ -92,8 +92,8 @@ function nextCycleAt(
 
 /**
  * Takes the recovery steps that are due one after the other, until one fails or notifies Masakari.
- * Each step probes the host itself, under the lock. A full cycle before each step would wait for the
- * same probes to time out twice.
+ * Each step probes the host itself, under the lock. A full cycle before each step would wait for
+ * the same probes to time out twice.
  */
 async function takeDueSteps(context: Context, { probes }: World): Promise<void> {
 	for (;;) {

@@ -3,6 +3,7 @@
  * of faults, and checks the invariants. SCHEDULES sets their number. A failure prints the command
  * that replays its schedule, and the replay prints every event.
  */
+
 import assert from 'node:assert/strict';
 import { availableParallelism } from 'node:os';
 import { after, before, test } from 'node:test';

@@ -466,7 +466,7 @@
 
 - name: new-address-holds-crash
   breaks: "A neighbour's agent holds a crash anew each time gossip loses it."
-  find: 'if (hasCrashed && uptime >= reachChecksTrustedAt(state))'
+  find: 'if (hasCrashed && uptime >= neighbourChecksTrustedAt(state))'
   replace: 'if (false)'
   test: 'a neighbour that is masked later holds a crashed host for only 15 s, and a cycle is scheduled for then'
 
@@ -771,8 +771,8 @@
 
 - name: proof-not-read-again
   breaks: 'The BMC is not read again right before the POST.'
-  find: 'if (await recheckPowerAndRevokeIfOn(step, world, context)) return notSent(`${name}:'
-  replace: 'if ((await recheckPowerAndRevokeIfOn(step, world, context)) && false) return notSent(`${name}:'
+  find: 'if (await recheckIsOnAndCancelDeclaredOff(step, world, context)) return notSent(`${name}:'
+  replace: 'if ((await recheckIsOnAndCancelDeclaredOff(step, world, context)) && false) return notSent(`${name}:'
   test: 'a host that is switched on just before the POST is neither reported nor powered off again (I1)'
 
 - name: recorded-after-post

@@ -1,6 +1,6 @@
 /**
- * `npm run test:mutations [-- NAME …]` applies each row of `mutants.yaml` to a copy of the tree, and
- * expects the row's tests to fail by an assertion. `--list` prints the names. Exits with 1 if a
+ * `npm run test:mutations [-- NAME …]` applies each row of `mutants.yaml` to a copy of the tree,
+ * and expects the row's tests to fail by an assertion. `--list` prints the names. Exits with 1 if a
  * mutant survives or cannot be judged.
  */
 
@@ -51,7 +51,9 @@ function whyNotKilled(title: string, results: readonly TestResult[]): string | n
 		: `SURVIVED: "${title}" passes`;
 }
 
-/** Runs a mutant's tests in the copy `dir`, and restores it. Returns nothing if all of them fail. */
+/**
+ * Runs a mutant's tests in the copy `dir`, and restores it. Returns nothing if all of them fail.
+ */
 async function tryMutant(
 	mutant: Mutant,
 	dir: string,

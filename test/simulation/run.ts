@@ -6,6 +6,7 @@
  * It prints a line for each scenario: how many of the expected reports were made, and the shortest,
  * median and longest time from the failure to the report. It exits with 1 if any run is wrong.
  */
+
 import { spawnSync } from 'node:child_process';
 import { bundleRunner } from '../fixtures/simulator/bundle.ts';
 

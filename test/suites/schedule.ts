@@ -15,7 +15,9 @@ export function canStart(suite: Demand, running: readonly Demand[], cores: numbe
 	return computing < Math.max(1, cores - Math.floor(reserved));
 }
 
-/** Calls `run` once for each suite, the earlier ones first where they fit. `run` must not reject. */
+/**
+ * Calls `run` once for each suite, the earlier ones first where they fit. `run` must not reject.
+ */
 export async function runSideBySide<T extends Demand>(
 	suites: readonly T[],
 	cores: number,

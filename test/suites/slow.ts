@@ -1,4 +1,7 @@
-/** Marks the tests that CI skips to stay within its time. They run nightly, and whenever run by hand. */
+/**
+ * Marks the tests that CI skips to stay within its time. They run nightly, and whenever run by
+ * hand.
+ */
 
 /** Options for a test of node:test: it is skipped under `QUICK=1` if it is slow. */
 export const slowIf = (isSlow: boolean): { readonly skip: string | false } => ({

@@ -1,6 +1,7 @@
 /**
  * Runs all unit and contract tests in one process, which saves starting Node and tsx for each file.
  */
+
 import { readdirSync } from 'node:fs';
 import '../contract/masakari.test.ts';
 

@@ -18,7 +18,7 @@ import type { World } from '../model/world.ts';
 import { journalTexts } from '../report/journal.ts';
 import { updateIncident } from '../store.ts';
 import { commitIntent, newAttemptStart, revalidate } from './commit.ts';
-import { notStartedResult, recheckPowerAndRevokeIfOn, type StartResult } from './fence.ts';
+import { notStartedResult, recheckIsOnAndCancelDeclaredOff, type StartResult } from './fence.ts';
 
 const notYet = (error: string) => ({ kind: 'not-yet', error }) as const;
 
@@ -77,7 +77,7 @@ export async function startForceDown(
 	if (revalidated.step === null) return notStartedResult(revalidated.failure);
 	const { step, world } = revalidated;
 	const { host, name, incident: openIncident } = step.host;
-	if (await recheckPowerAndRevokeIfOn(step, world, context))
+	if (await recheckIsOnAndCancelDeclaredOff(step, world, context))
 		return notStartedResult(`${name}: its BMC says on`);
 	const start = newAttemptStart(world, context);
 	const withForceDown = withForceDownBegun(

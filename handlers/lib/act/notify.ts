@@ -22,7 +22,7 @@ import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
 import { putYield, recordAttemptOutcome, yieldToPeers } from '../store.ts';
 import { commitIntent, newAttemptStart, revalidate } from './commit.ts';
-import { recheckPowerAndRevokeIfOn } from './fence.ts';
+import { recheckIsOnAndCancelDeclaredOff } from './fence.ts';
 
 type NotifyStep = StepOf<'notify'>;
 type Connection = Extract<ConnectResult, { ok: true }>;
@@ -131,7 +131,7 @@ async function commitAndPost(
 ): Promise<NotifyResult> {
 	const { step, world } = revalidated;
 	const { host, name } = step.host;
-	if (await recheckPowerAndRevokeIfOn(step, world, context))
+	if (await recheckIsOnAndCancelDeclaredOff(step, world, context))
 		return notSent(`${name}: its BMC says on`);
 	const incident = incidentForAttempt(step, world, context);
 	if (isTooLate(context)) return notSent(outOfTimeError(name));

@@ -24,7 +24,7 @@ export const timers = {
 	 * The grace period of an unreachable host if `confirm` is not set and fencing powers hosts off.
 	 * It can be shorter, because the VMs of a host that only hung cannot run twice then.
 	 */
-	fencedGrace: 11,
+	graceWithPowerOff: 11,
 
 	// Detection
 

@@ -5,6 +5,7 @@
  * up by name a validator that was generated ahead of time from `registry`. So put nothing else
  * here.
  */
+
 import { Ajv } from 'ajv';
 import { asValidate, type Validate } from './validate.ts';
 

@@ -104,7 +104,7 @@ async function readSignsOfPower(
 }
 
 /**
- * Warns if the host is still up on a network and fencing is off. Nothing would then stop its VMs
+ * Warns if the host is still up on a network and fencing is `none`. Nothing would then stop its VMs
  * before they are started elsewhere.
  */
 function duplicateVmWarning({ name, vector }: HostFacts, { fencing }: Settings): string | null {

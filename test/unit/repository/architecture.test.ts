@@ -1,4 +1,7 @@
-/** Guards the layout that `handlers/README.md` describes: the direction of imports, and who writes KV. */
+/**
+ * Guards the layout that `handlers/README.md` describes: the direction of imports, and who writes
+ * KV.
+ */
 
 import assert from 'node:assert/strict';
 import { dirname, join } from 'node:path';
@@ -44,7 +47,9 @@ const pureFolders = below(
 	'capacity/',
 );
 
-/** The only files that write to KV. `io/kv.ts` is the client, and `simulator/` has a KV of its own. */
+/**
+ * The only files that write to KV. `io/kv.ts` is the client, and `simulator/` has a KV of its own.
+ */
 const kvWriters = below('handlers/lib/', 'store.ts', 'transactions.ts', 'lock.ts');
 
 const sources = readSources();

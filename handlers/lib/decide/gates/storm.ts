@@ -3,13 +3,15 @@
  * evacuating them would restart VMs that still run. So a failed host is held if:
  *
  * 1. at least `storm.at_once` other hosts failed at about the same time,
- * 2. it lost a network that this controller could not observe at about that time, or
+ * 2. it is partly reachable, and lost a network that this controller could not observe then, or
  * 3. `storm.per_hour` other hosts were recovered within the last hour.
  *
- * A "neighbour" is any other host: the gate uses no topology. Rule 1 does not count planned
- * outages. For a host that lost all networks it also ignores a neighbour that kept one, unless the
- * two failed simultaneously. Its hold has no timeout: it ends once the neighbours have been back for
- * `stormCooldown`, the BMC has reported off for `stormPowerOffProof`, or an operator runs `recover`.
+ * A "neighbour" is any other host: the gate uses no topology. It is "masked" if Consul has it down,
+ * and only its own reach checks keep it from failing. Rule 1 does not count planned outages. For a
+ * host that lost all networks it also ignores a neighbour that kept one, unless the two failed
+ * simultaneously. Its hold has no timeout: it ends once the neighbours have been back for
+ * `stormCooldown`, the BMC has reported off for `stormPowerOffProof`, or an operator runs
+ * `recover`. The gate is skipped for a host whose power-off is already committed.
  *
  * In KV and in finding codes this gate is called `together`. Times are seconds since this
  * controller booted, because the wall clock can be stepped. Only `now` and the times in incidents
@@ -83,7 +85,7 @@ export function stormHold(facts: HostFacts, context: PlanContext): Cause | null 
  * Returns from when the passing reach checks of a crashed host's neighbours are trusted. By then
  * gossip has detected every host that failed simultaneously with it.
  */
-export const reachChecksTrustedAt = (state: HostState): number =>
+export const neighbourChecksTrustedAt = (state: HostState): number =>
 	(lastOutageStart(state) ?? 0) + timers.detectionSkew;
 
 // Rule 1: correlated failures
@@ -121,7 +123,7 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 		return { ...candidate, distrustSeconds: Infinity };
 	// A neighbour whose agent has a new address is masked again and again, because gossip keeps
 	// losing it. So the distrust must end at a fixed time, or each repeat would delay the recovery.
-	if (hasCrashed && uptime >= reachChecksTrustedAt(state))
+	if (hasCrashed && uptime >= neighbourChecksTrustedAt(state))
 		return { ...candidate, distrustSeconds: 0 };
 	return { ...candidate, distrustSeconds: timers.reachCheckLag };
 }

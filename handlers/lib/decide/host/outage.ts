@@ -29,9 +29,9 @@ export function gracePeriodMs(vector: Vector, { confirmMs, unreachableGraceMs }:
 
 /**
  * Whether the controllers' agents are tuned to detect a failure in half the usual time. They are
- * exactly if `timers.fencedGrace` applies, which is chosen for that tuning: with gossip's detection
- * time, a host must be unreachable for at least 13 s. A `confirm` that an operator has set assumes
- * Consul's default timing.
+ * exactly if `timers.graceWithPowerOff` applies, which is chosen for that tuning: with gossip's
+ * detection time, a host must be unreachable for at least 13 s. A `confirm` that an operator has
+ * set assumes Consul's default timing.
  */
 export const hasFastGossip = ({ unreachableGraceMs }: Settings): boolean =>
 	unreachableGraceMs !== undefined;

@@ -6,7 +6,8 @@
  * - `undecided`: the phase is `unknown`, and the last state is kept.
  *
  * `state.ts` defines the phases, and `model/kv.ts` explains the stored fields. Times are seconds
- * since this controller booted, except `now` and names that end in `_at` or `Ms`, which are wall ms.
+ * since this controller booted, except `now`, `previousObservationAt` and names that end in `_at`
+ * or `Ms`, which are wall ms.
  */
 
 import { isUpNowhere } from '../../model/health.ts';

@@ -15,7 +15,8 @@ const standaloneKeys = ['paused', 'right-to-notify', 'totals', 'lock'];
 /** Folders whose key names are not escaped. */
 const unescapedFolders = ['networks', 'history'];
 /**
- * Folders with one key per controller, and with one key per host. The names are escaped by `escapeForKey`.
+ * Folders with one key per controller, and with one key per host. The names are escaped by
+ * `escapeForKey`.
  */
 const controllerFolders = ['controllers', 'handlers', 'bmcs', 'notifiers'];
 const hostFolders = ['hosts', 'maintenance', 'recover'];
