@@ -36,7 +36,7 @@ import { journalTexts } from '../handlers/lib/report/journal.ts';
 import { eventLimits, unsentEventFindings } from '../handlers/lib/report/outbox.ts';
 import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/lib/run.ts';
 
-const limits = { lastPostSeconds: 0, fenceDeadlineSeconds: 0, masakariGetTimeoutMs: 4000 };
+const limits = { postStartDeadlineSeconds: 0, fenceDeadlineSeconds: 0, masakariGetTimeoutMs: 4000 };
 /**
  * The event program is not started later than this into the run, so that the deadline never
  * interrupts it.

@@ -27,7 +27,7 @@ import { finding } from '../handlers/lib/report/findings.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
 import { readStored, updateBmcFaults } from '../handlers/lib/store.ts';
 
-const limits = { lastPostSeconds: 0, fenceDeadlineSeconds: 70, masakariGetTimeoutMs: 0 };
+const limits = { postStartDeadlineSeconds: 0, fenceDeadlineSeconds: 70, masakariGetTimeoutMs: 0 };
 /** The part of `fenceDeadlineSeconds` that is certain to be left when the readings begin. */
 const readBudgetMs = 55_000;
 /**

@@ -36,7 +36,11 @@ import { decideProtection } from '../handlers/lib/report/protection.ts';
 import { type CheckResult, type Run, runCheck } from '../handlers/lib/run.ts';
 import { putNotifierFaults } from '../handlers/lib/store.ts';
 
-const limits = { lastPostSeconds: 0, fenceDeadlineSeconds: 0, masakariGetTimeoutMs: 10_000 };
+const limits = {
+	postStartDeadlineSeconds: 0,
+	fenceDeadlineSeconds: 0,
+	masakariGetTimeoutMs: 10_000,
+};
 
 /** Reads from Masakari the status of each notification that KV records as accepted, by host. */
 async function readNotificationStatuses(

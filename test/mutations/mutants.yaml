@@ -466,7 +466,7 @@
 
 - name: new-address-holds-crash
   breaks: "A neighbour's agent holds a crash anew each time gossip loses it."
-  find: 'if (hasCrashed && uptime >= neighbourChecksTrustedAt(state))'
+  find: 'if (hasLostAllNetworks && uptime >= neighbourChecksTrustedAt(state))'
   replace: 'if (false)'
   test: 'a neighbour that is masked later holds a crashed host for only 15 s, and a cycle is scheduled for then'
 
@@ -521,8 +521,8 @@
 
 - name: simultaneous-not-correlated
   breaks: 'A switch with all networks of one host, and some of the next, is taken for a crash.'
-  find: 'candidate.hasCrashed && !isSameEvent(neighbour, candidate)'
-  replace: 'candidate.hasCrashed'
+  find: 'candidate.hasLostAllNetworks && !isSameEvent(neighbour, candidate)'
+  replace: 'candidate.hasLostAllNetworks'
   test: 'an unreachable host is held by a neighbour that lost only its storage in the same moment (I6)'
 
 - name: shutdown-ends-early

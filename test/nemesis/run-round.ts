@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isFailed } from '../../handlers/lib/decide/host/state.ts';
+import { isLastKnownFailed } from '../../handlers/lib/decide/host/state.ts';
 import { alive, type Member } from '../../handlers/lib/decide/network/reading.ts';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { finalStatuses } from '../../handlers/lib/model/incident.ts';
@@ -82,7 +82,7 @@ const isLeftAlone = (stored: Stored, host: string, outcome: ExpectedOutcome): bo
 	if (stored.incidents[host]) return false;
 	if (outcome !== 'none') return heldBy(host, outcome)(stored);
 	return Object.values(stored.views).every(({ value: { hosts } }) => {
-		return hosts[host] === undefined || !isFailed(hosts[host]);
+		return hosts[host] === undefined || !isLastKnownFailed(hosts[host]);
 	});
 };
 
@@ -175,7 +175,7 @@ async function untilHealthy(cloud: InstalledCloud): Promise<void> {
 			controllers.length === cloud.controllers.length &&
 			// `view.networks` holds each network's read error.
 			controllers.every((view) => Object.values(view.networks).every((error) => error === null)) &&
-			controllers.every((view) => !Object.values(view.hosts).some(isFailed)) &&
+			controllers.every((view) => !Object.values(view.hosts).some(isLastKnownFailed)) &&
 			cloud.networks.every((network) => isAllUp(snapshots[network]?.value))
 		);
 	});

@@ -8,7 +8,11 @@ import { ConfigError, ConsulError } from '../../handlers/lib/errors.ts';
 import { inDirectory, minimalConfig } from '../fixtures/samples/config.ts';
 import { serveJson } from '../fixtures/servers/json-server.ts';
 
-const limits = { lastPostSeconds: 9, fenceDeadlineSeconds: 22, masakariGetTimeoutMs: 4000 };
+const limits = {
+	postStartDeadlineSeconds: 9,
+	fenceDeadlineSeconds: 22,
+	masakariGetTimeoutMs: 4000,
+};
 
 /**
  * Opens a real context whose hub agent has the node name `C1-mgmt`. Also returns the requests to
@@ -36,7 +40,7 @@ test('a controller is named after its host, and its time limits count from the s
 	assert.equal(context.self, 'c1');
 	const { postStartDeadline, fenceEndDeadline, clock } = context;
 	assert.ok(Math.abs(fenceEndDeadline - postStartDeadline - 13) < 0.01);
-	assert.ok(postStartDeadline <= clock.uptime() + limits.lastPostSeconds);
+	assert.ok(postStartDeadline <= clock.uptime() + limits.postStartDeadlineSeconds);
 });
 test('an aborted run can still write its results to KV', async (t) => {
 	const { context, requests, aborter } = await openTestContext(t);

@@ -7,7 +7,7 @@ import { reasons } from '../messages/reasons.ts';
 import type { HostState, View, Yield } from '../model/kv.ts';
 import { timers } from '../model/timers.ts';
 import type { World } from '../model/world.ts';
-import { isFailed } from './host/state.ts';
+import { isLastKnownFailed } from './host/state.ts';
 import { otherViews } from './host/vote.ts';
 import type { PostAnswer } from './recovery/notification.ts';
 
@@ -26,7 +26,7 @@ export function statesThatFit(
 ): Readonly<Record<string, HostState>> {
 	const rank = (host: string, state: HostState) => {
 		if (stored.recover[host] || stored.incidents[host]) return 0;
-		return isFailed(state) ? 1 : 2;
+		return isLastKnownFailed(state) ? 1 : 2;
 	};
 	const ranked = [...states].sort(([a, stateA], [b, stateB]) => rank(a, stateA) - rank(b, stateB));
 	let bytes = 0;

@@ -3,8 +3,9 @@
  *
  * A single failed host waits for gossip to detect it, then for its grace period, then for fencing
  * and Nova's heartbeat timeout if those are configured. The other timers apply to special cases.
- * `scheduleRecovery` in `decide/plan.ts` combines the waits. An entry called `…Lifetime` or `…Ttl`
- * is no wait, but says when something expires.
+ * `scheduleRecovery` in `decide/plan.ts` combines the waits of a host that no gate holds. The
+ * longest waits are holds: those of the storm gate, and Masakari's `duplicateWindow`. An entry
+ * called `…Lifetime` is no wait, but the age at which something expires.
  *
  * Equal values with different reasons are separate entries. The timeouts of I/O stay with their
  * clients, the deadlines of a run with its executable, and durations that only affect findings or

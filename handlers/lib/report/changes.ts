@@ -3,7 +3,7 @@
  */
 
 import { holdsFromStored } from '../decide/gates/gates.ts';
-import { emptyState, isFailed } from '../decide/host/state.ts';
+import { emptyState, isLastKnownFailed } from '../decide/host/state.ts';
 import type { Hold } from '../model/hold.ts';
 import type { HostState, View } from '../model/kv.ts';
 
@@ -17,9 +17,12 @@ export type Change = { readonly level: 'info' | 'warn' } & (
 );
 
 function hostChange(host: string, before: HostState, after: HostState): Change[] {
-	if (!isFailed(after)) return isFailed(before) ? [{ level: 'info', kind: 'alive', host }] : [];
+	if (!isLastKnownFailed(after))
+		return isLastKnownFailed(before) ? [{ level: 'info', kind: 'alive', host }] : [];
 	const networks = Object.keys(after.outage).filter((network) => after.outage[network]);
-	const dead: Change[] = isFailed(before) ? [] : [{ level: 'warn', kind: 'dead', host, networks }];
+	const dead: Change[] = isLastKnownFailed(before)
+		? []
+		: [{ level: 'warn', kind: 'dead', host, networks }];
 	// Compare only the gate names: the causes contain numbers that may change in every cycle.
 	if (Object.keys(after.held).join() === Object.keys(before.held).join()) return dead;
 	const holds = holdsFromStored(after.held);

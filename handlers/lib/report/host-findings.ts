@@ -2,10 +2,10 @@
 
 import { gates, holdsFromStored } from '../decide/gates/gates.ts';
 import { answeringOldAddress, isForgettable } from '../decide/host/address.ts';
-import { gracePeriodMs, isDownInCatalog } from '../decide/host/outage.ts';
+import { gracePeriodMs, hasCatalogOutageOn } from '../decide/host/outage.ts';
 import {
 	failedAt,
-	isFailed,
+	isLastKnownFailed,
 	lastOutageStart,
 	returnedAt,
 	unknownSince,
@@ -51,7 +51,7 @@ function failedHostLevel(
 	if ('leaving' in held && mayBeInRepair(host, hostState, world)) return 2;
 	if ('leaving' in held) {
 		// A host that failed on a network before it left there was removed with `force-leave`.
-		const wasForcedOut = left.some((network) => isDownInCatalog(network, hostState));
+		const wasForcedOut = left.some((network) => hasCatalogOutageOn(network, hostState));
 		return wasForcedOut || ageSeconds >= leftCriticalSeconds
 			? 2
 			: ageSeconds >= leftWarnSeconds
@@ -138,7 +138,7 @@ function undecidedHostLevel(
 	if (maintenance) return 1;
 	// The probe result `none` means that no valid probe was possible.
 	if (Object.values(probes).some((byHost) => byHost.get(host) === 'none')) return 2;
-	if (hostState && isFailed(hostState)) return failedHostLevel(hostState, facts, world);
+	if (hostState && isLastKnownFailed(hostState)) return failedHostLevel(hostState, facts, world);
 	const unknownForMs = (uptime - (unknownSince(hostState) ?? uptime)) * 1000;
 	// Reach checks cannot be read, so the host may have lost its storage network.
 	if (Object.values(world.reachChecks).includes(null) && unknownForMs >= 2 * settings.confirmMs)
@@ -199,7 +199,7 @@ export function hostFindingWithoutIncident(facts: HostFacts, plan: Plan): Findin
 	const hostState = view.hosts[host];
 	const affectedNetworks = affectedNetworksOf(vector);
 	if (verdict === 'recovery') {
-		if (!hostState || !isFailed(hostState))
+		if (!hostState || !isLastKnownFailed(hostState))
 			return finding('to-be-reported', 1, { name, ill: affectedNetworks });
 		const level = failedHostLevel(hostState, facts, world);
 		if (level === 0) return null;

@@ -5,7 +5,7 @@
 
 import { isNewOutage, outageIndexes } from '../decide/host/outage.ts';
 import { hasValidLifetime } from '../decide/host/recover-override.ts';
-import { isFailed } from '../decide/host/state.ts';
+import { isLastKnownFailed } from '../decide/host/state.ts';
 import { otherViews } from '../decide/host/vote.ts';
 import type { Plan } from '../decide/plan.ts';
 import { powerOffsWithoutNotification, problemsOfReturnedHosts } from '../decide/recovery/vms.ts';
@@ -208,7 +208,7 @@ export interface FailureCounts {
 export function countFailedAndHeld({ view }: Plan): FailureCounts {
 	const states = Object.values(view.hosts);
 	return {
-		failed: states.filter(isFailed).length,
+		failed: states.filter(isLastKnownFailed).length,
 		held: states.filter(({ held }) => Object.keys(held).length > 0).length,
 	};
 }

@@ -31,7 +31,7 @@ export type OperatorContext = Context & {
 
 /** A command never notifies Masakari and never fences a host, so both deadlines are zero. */
 const commandTimeLimits = {
-	lastPostSeconds: 0,
+	postStartDeadlineSeconds: 0,
 	fenceDeadlineSeconds: 0,
 	masakariGetTimeoutMs: 10_000,
 };

@@ -29,7 +29,11 @@ import {
 } from './authorities.ts';
 import { readGossipKey } from './render.ts';
 import { loadOrCreateSecrets, type Secrets, tokenPurposes } from './secrets.ts';
-import { createSuccessorTokens, deleteOldTokens, saveManagementTokenAndOpen } from './tokens.ts';
+import {
+	createSuccessorTokens,
+	deleteOldTokens,
+	saveManagementTokenAndOpenClusters,
+} from './tokens.ts';
 
 interface Rotation {
 	readonly config: Config;
@@ -163,7 +167,7 @@ async function addNewKeys(
 	{ config, keysDirectory, isForced, call }: Rotation,
 	old: Secrets,
 ): Promise<string> {
-	const clusters = await saveManagementTokenAndOpen(config, keysDirectory, old, call);
+	const clusters = await saveManagementTokenAndOpenClusters(config, keysDirectory, old, call);
 	const isResumed = existsSync(join(keysDirectory, 'secret-next'));
 	for (const { network, consul } of clusters) {
 		const installedKeys = await readKeyring(consul);
@@ -199,7 +203,7 @@ async function removeOldKeys(
 	{ config, keysDirectory, isForced, call }: Rotation,
 	current: Secrets,
 ): Promise<string> {
-	const clusters = await saveManagementTokenAndOpen(config, keysDirectory, current, call);
+	const clusters = await saveManagementTokenAndOpenClusters(config, keysDirectory, current, call);
 	for (const { network, consul } of isForced ? [] : clusters) {
 		await waitForFingerprints(consul, network, fingerprintMetaKeys.keys, [
 			current.token(tokenPurposes.fingerprint),

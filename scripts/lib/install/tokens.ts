@@ -155,7 +155,7 @@ export async function deleteOldTokens(
  * Opens this controller's agents with the management token, which it also writes to
  * `management.token` in the keys directory.
  */
-export async function saveManagementTokenAndOpen(
+export async function saveManagementTokenAndOpenClusters(
 	{ networks }: Config,
 	keysDirectory: string,
 	secrets: Secrets,
@@ -193,7 +193,7 @@ async function run(call: Call): Promise<CommandResult> {
 	const { hosts, role, keysDirectory, config } = await loadInstallArguments(call);
 	const { settings, kvPrefix } = config;
 	const secrets = await loadOrCreateSecrets(keysDirectory);
-	const clusters = await saveManagementTokenAndOpen(config, keysDirectory, secrets, call);
+	const clusters = await saveManagementTokenAndOpenClusters(config, keysDirectory, secrets, call);
 	const lines = await Promise.all(
 		clusters.map(async ({ network, consul }) => {
 			await waitUntilAclsWork(consul);

@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isFailed } from '../../../handlers/lib/decide/host/state.ts';
+import { isLastKnownFailed } from '../../../handlers/lib/decide/host/state.ts';
 import {
 	emptySnapshot,
 	snapshotLists,
@@ -97,7 +97,7 @@ export function composeJsonStatus(
 			{
 				vector,
 				verdict: decideVerdict(settings.matrix, vector),
-				due: hostStates.some(isFailed),
+				due: hostStates.some(isLastKnownFailed),
 				held: Object.assign({}, ...hostStates.map(({ held }) => held)),
 				incident: stored.incidents[host]?.value ?? null,
 			},

@@ -3,7 +3,7 @@
  * and the findings of the pipeline check.
  */
 
-import { isFailed } from '../../../handlers/lib/decide/host/state.ts';
+import { isLastKnownFailed } from '../../../handlers/lib/decide/host/state.ts';
 import type { Plan } from '../../../handlers/lib/decide/plan.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Hold } from '../../../handlers/lib/model/hold.ts';
@@ -63,7 +63,7 @@ function stateOf(host: string, { incidents, views }: Stored, last: RecoveryState
 	const fencing = incidents[host]?.value.fencing;
 	if (fencing) return fencing.failures > 0 || last === 'unproven' ? 'unproven' : 'fencing';
 	const states = Object.values(views).map(({ value }) => value.hosts[host]);
-	const failed = states.flatMap((state) => (state && isFailed(state) ? [state] : []));
+	const failed = states.flatMap((state) => (state && isLastKnownFailed(state) ? [state] : []));
 	if (failed.length * 2 <= states.length) return 'calm';
 	// `held` has the closed gates. The first controller to detect a failure is outvoted for a
 	// moment, which is no real hold.

@@ -271,7 +271,7 @@ function readNetworks(
 /** Returns the context of one run. It shares no state with earlier runs except through KV (I3). */
 export function openContext(
 	run: ProcessRun,
-	lastPostSeconds: number,
+	postStartDeadlineSeconds: number,
 	fenceDeadlineSeconds: number,
 ): Context {
 	const { environment, machine, process, observer } = run;
@@ -316,7 +316,7 @@ export function openContext(
 			observer.probed?.(address, answer);
 			return answer;
 		},
-		postStartDeadline: uptime() + lastPostSeconds,
+		postStartDeadline: uptime() + postStartDeadlineSeconds,
 		nova:
 			settings.fencing.mode === 'none' && !settings.holdsForDisks
 				? null

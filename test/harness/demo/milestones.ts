@@ -3,7 +3,7 @@
  * for one milestone and prints it.
  */
 
-import { isFailed } from '../../../handlers/lib/decide/host/state.ts';
+import { isLastKnownFailed } from '../../../handlers/lib/decide/host/state.ts';
 import { messageOf } from '../../../handlers/lib/errors.ts';
 import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
@@ -66,7 +66,7 @@ export async function awaitFailedInAllViews(
 	const names = cloud.controllers.map(({ name }) => name);
 	await untilStored(cloud, `${timeline.host} due for every controller`, ({ views }) => {
 		const states = names.map((name) => views[name]?.value.hosts[timeline.host]);
-		return states.every((state) => state && isFailed(state)) || undefined;
+		return states.every((state) => state && isLastKnownFailed(state)) || undefined;
 	});
 	timeline.log('agreed', `all controllers agree: it is dead`, { controllers: names });
 }
@@ -118,7 +118,7 @@ export async function awaitReturnDetected(context: DemoContext, timeline: Timeli
 		Object.keys(views).find((name) => {
 			const state = views[name]?.value.hosts[host];
 			// `back` is set once the controller has seen the host return.
-			return state && state.back !== null && !isFailed(state);
+			return state && state.back !== null && !isLastKnownFailed(state);
 		}),
 	);
 	const text = `${controller} sees it back; that has to last for ${confirmSeconds} s, too`;

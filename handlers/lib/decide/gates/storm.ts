@@ -24,13 +24,13 @@ import { hostOfRecord, type Incident } from '../../model/incident.ts';
 import type { HostState } from '../../model/kv.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostFacts, PlanContext } from '../../model/world.ts';
-import { isDownInCatalog } from '../host/outage.ts';
+import { hasCatalogOutageOn } from '../host/outage.ts';
 import { hasLiveAgentWithoutReachChecks, maskedSince } from '../host/reach-checks.ts';
 import {
 	firstOutageStart,
 	hasOutlivedNetwork,
-	isFailed,
 	isFailedOrCoolingDown,
+	isLastKnownFailed,
 	lastOutageStart,
 	phaseOf,
 } from '../host/state.ts';
@@ -46,14 +46,14 @@ interface Span {
 /** The host whose recovery is in question. */
 interface Candidate extends Span {
 	/** It lost all networks, and none of them long before the others. */
-	readonly hasCrashed: boolean;
+	readonly hasLostAllNetworks: boolean;
 	/** For how long the passing reach checks of other hosts are not believed. */
 	readonly distrustSeconds: number;
 }
 
 /** Another host, which may have failed for the same reason as the candidate. */
 interface Neighbour extends Span {
-	/** It is failed now, or only reach checks that are not believed keep it from failing. */
+	/** Its last known phase is `failed`, or it is masked by reach checks that are not trusted. */
 	readonly isDown: boolean;
 }
 
@@ -101,7 +101,7 @@ function correlatedHosts(host: string, limit: number, context: PlanContext): str
 		// A fault that spared one of the neighbour's networks cannot have cut the candidate off from
 		// all. The exception is a simultaneous failure: one switch may carry all networks of the
 		// candidate, and only some of the neighbour's.
-		const isOtherFault = candidate.hasCrashed && !isSameEvent(neighbour, candidate);
+		const isOtherFault = candidate.hasLostAllNetworks && !isSameEvent(neighbour, candidate);
 		if (isOtherFault && stayedUpOnSomeNetwork(name, state, context)) continue;
 		correlated.push(name);
 		if (correlated.length === limit) break;
@@ -112,18 +112,18 @@ function correlatedHosts(host: string, limit: number, context: PlanContext): str
 function candidateOf(host: string, context: PlanContext): Candidate {
 	const { states, settings, uptime } = context;
 	const state = states.get(host);
-	const hasCrashed =
+	const hasLostAllNetworks =
 		state !== undefined &&
 		settings.networks.every(
-			(n) => isDownInCatalog(n, state) && !hasOutlivedNetwork(state, n, uptime),
+			(n) => hasCatalogOutageOn(n, state) && !hasOutlivedNetwork(state, n, uptime),
 		);
-	const candidate = { ...failureSpan(host, context), hasCrashed };
+	const candidate = { ...failureSpan(host, context), hasLostAllNetworks };
 	// The candidate may be as healthy as its neighbours, and only lack the checks to show it.
 	if (hasLiveAgentWithoutReachChecks(host, context))
 		return { ...candidate, distrustSeconds: Infinity };
 	// A neighbour whose agent has a new address is masked again and again, because gossip keeps
 	// losing it. So the distrust must end at a fixed time, or each repeat would delay the recovery.
-	if (hasCrashed && uptime >= neighbourChecksTrustedAt(state))
+	if (hasLostAllNetworks && uptime >= neighbourChecksTrustedAt(state))
 		return { ...candidate, distrustSeconds: 0 };
 	return { ...candidate, distrustSeconds: timers.reachCheckLag };
 }
@@ -141,7 +141,9 @@ function neighbourOf(
 	if (maskedAt !== null && context.uptime - maskedAt < distrustSeconds) {
 		return { first: first ?? maskedAt, latest: maskedAt, isDown: true };
 	}
-	return first === null || latest === null ? null : { first, latest, isDown: isFailed(state) };
+	return first === null || latest === null
+		? null
+		: { first, latest, isDown: isLastKnownFailed(state) };
 }
 
 function recordedFailures(

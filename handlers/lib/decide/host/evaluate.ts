@@ -12,14 +12,14 @@ import { decideVerdict, type Verdict } from '../../model/matrix.ts';
 import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { addressIn } from '../network/snapshot.ts';
 import { addressChanges } from './address.ts';
-import { isDownInCatalog } from './outage.ts';
+import { hasCatalogOutageOn } from './outage.ts';
 import { isPlannedOutage, provesAlive } from './probes.ts';
 import { reachCheckPasses } from './reach-checks.ts';
 import { hasRecoverOverride } from './recover-override.ts';
 import {
 	awaitsNotification,
 	hasOutlivedNetwork,
-	isFailed,
+	isLastKnownFailed,
 	isSeenAlive,
 	lastState,
 	liveViews,
@@ -137,7 +137,7 @@ function wasLastSeenDown(storedHost: StoredHost, network: string, world: World):
 	const states = liveViews(world).flatMap(([, { hosts }]) => hosts[host] ?? []);
 	if (states.some(isSeenAlive) || (last && isSeenAlive(last))) return false;
 	if (incident) return awaitsNotification(world, host) && incident.vector[network] === 'down';
-	return last !== undefined && isFailed(last) && isDownInCatalog(network, last);
+	return last !== undefined && isLastKnownFailed(last) && hasCatalogOutageOn(network, last);
 }
 
 // Step 2: probes and reach checks

@@ -88,8 +88,10 @@ export const wasReachableSinceLastCycle = (current: Outage, last: HostState): bo
 	Object.keys(current).some((n) => last.outage[n] !== undated && last.outage[n] !== current[n]);
 
 /** Whether this network's catalog has reported the host down, and not up since. */
-export const isDownInCatalog = (network: string, { outage }: Pick<HostState, 'outage'>): boolean =>
-	(outage[network] ?? regained) > undated;
+export const hasCatalogOutageOn = (
+	network: string,
+	{ outage }: Pick<HostState, 'outage'>,
+): boolean => (outage[network] ?? regained) > undated;
 
 /** Returns the networks of an earlier outage, each marked as regained. */
 export const markAllRegained = (outage: Outage): Outage =>

@@ -12,7 +12,7 @@ import { type Matrix, verdictIfUp } from '../../model/matrix.ts';
 import { hostIdOf, hostNameOfNode } from '../../model/names.ts';
 import type { HostFacts, World } from '../../model/world.ts';
 import type { CatalogCheck } from '../network/reading.ts';
-import { isFailed } from './state.ts';
+import { isLastKnownFailed } from './state.ts';
 
 // Defining the checks
 
@@ -111,7 +111,7 @@ export function maskedSince(
 	state: HostState,
 	{ settings, snapshots }: World,
 ): number | null {
-	if (isFailed(state)) return null;
+	if (isLastKnownFailed(state)) return null;
 	// `lives_on` is keyed by the networks that the host lost or left. One that it left is not masked:
 	// reach checks do not count there.
 	const lostSince = Object.entries(state.lives_on).filter(

@@ -39,14 +39,15 @@ function lastKnownPhase({ fell, back }: HostState, uptime?: number): Exclude<Pha
 }
 
 /** Whether the last known phase is `failed`. It can be true while the phase is `unknown`. */
-export const isFailed = (state: HostState): boolean => lastKnownPhase(state) === 'failed';
+export const isLastKnownFailed = (state: HostState): boolean => lastKnownPhase(state) === 'failed';
 
 /** Whether the last known phase is `failed` or `cooldown`. */
 export const isFailedOrCoolingDown = (state: HostState, uptime: number): boolean =>
 	lastKnownPhase(state, uptime) !== 'healthy';
 
 /** Whether the controller has observed the host alive, and no failure since. */
-export const isSeenAlive = (state: HostState): boolean => state.back !== null && !isFailed(state);
+export const isSeenAlive = (state: HostState): boolean =>
+	state.back !== null && !isLastKnownFailed(state);
 
 /** When the grace period of the host's last failure started; null if no failure is recorded. */
 export const failedAt = (state: HostState | undefined): number | null => state?.fell ?? null;
@@ -102,7 +103,7 @@ export function lastState(world: World, host: string): HostState | undefined {
 	const isSameBoot = view?.boot_id === bootId && Math.max(last.fell ?? 0, last.back ?? 0) <= uptime;
 	if (isSameBoot) return last;
 	const { outage, planned, fell_at, seen_at } = last;
-	const [fell, back] = isFailed(last) ? [0, null] : [null, isSeenAlive(last) ? 0 : null];
+	const [fell, back] = isLastKnownFailed(last) ? [0, null] : [null, isSeenAlive(last) ? 0 : null];
 	return { ...emptyState, fell, fell_at, seen_at, back, outage, planned, unsure: 0 };
 }
 
@@ -148,5 +149,5 @@ export function liveViews({ settings, stored, snapshots }: World): readonly [str
 export function awaitsNotification(world: World, host: string): boolean {
 	const incident = world.stored.incidents[host]?.value;
 	if (incident) return incident.state !== 'notified' && !incident.forgotten;
-	return liveViews(world).some(([, { hosts }]) => hosts[host] && isFailed(hosts[host]));
+	return liveViews(world).some(([, { hosts }]) => hosts[host] && isLastKnownFailed(hosts[host]));
 }

@@ -35,8 +35,8 @@ import {
 	awaitsNotification,
 	emptyState,
 	hasOutlivedNetwork,
-	isFailed,
 	isFailedOrCoolingDown,
+	isLastKnownFailed,
 	isSeenAlive,
 	unexpiredPowerReading,
 } from './state.ts';
@@ -127,7 +127,8 @@ function failedState(facts: HostFacts, world: World): HostState {
 	const { last, incident } = facts;
 	const vector = vectorWithUpFromPeers(facts, world);
 	const indexes = outageIndexes(facts, world, last?.outage);
-	const isSameOutage = last && isFailed(last) && !isNewOutage(facts, indexes, last.outage, world);
+	const isSameOutage =
+		last && isLastKnownFailed(last) && !isNewOutage(facts, indexes, last.outage, world);
 	const state = {
 		...emptyState,
 		back: last?.back ?? null,

@@ -40,12 +40,12 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 	const { fencing, mode } = world.settings;
 	if (fencing.mode === 'none' || mode === 'observe') return [];
 	const polled = Object.entries(hosts).filter(([host, state]) => {
-		// The early reading of a single failed host has expired by this time, so a reading that is
-		// still present was taken for a storm.
-		const wasHeld =
+		// A single failed host is read only during its grace period, and that reading expires after
+		// one lifetime. One that is present after two lifetimes must have been taken for a storm.
+		const hasStormReading =
 			state.power !== null &&
 			world.uptime - (lastOutageStart(state) ?? 0) > 2 * timers.powerReadingLifetime;
-		const needsReading = 'together' in state.held || wasHeld;
+		const needsReading = 'together' in state.held || hasStormReading;
 		// Skip a host that an operator has declared off. Its dead BMC would delay every check while a
 		// rack is being recovered.
 		if (world.stored.annotations['said-off'][host] && hasRecoverOverride(world, host)) return false;
@@ -68,6 +68,8 @@ export function withStormPowerReadings(
 		const isMissedAnswer = reading?.kind === 'error' && last !== null && last.says !== 'nothing';
 		if (!reading || isMissedAnswer) return [host, state];
 		const says = reading.kind === 'error' ? 'nothing' : reading.kind;
+		// A series starts at the end of its first reading and lasts to the start of its latest, so
+		// that its length is never overestimated.
 		const since = last?.says === says ? last.since : to;
 		return [host, { ...state, power: { says, since, read: from } }];
 	});

@@ -2,7 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { emptyState, isFailed, phaseOf } from '../../../../handlers/lib/decide/host/state.ts';
+import {
+	emptyState,
+	isLastKnownFailed,
+	phaseOf,
+} from '../../../../handlers/lib/decide/host/state.ts';
 import { timers } from '../../../../handlers/lib/model/timers.ts';
 
 const uptime = 1000;
@@ -28,5 +32,5 @@ test('a host without a state is healthy', () => {
 });
 
 test('a failed host stays failed while its phase is unknown', () => {
-	assert.ok(isFailed({ ...emptyState, fell: 900, unsure: 950 }));
+	assert.ok(isLastKnownFailed({ ...emptyState, fell: 900, unsure: 950 }));
 });
