@@ -80,7 +80,8 @@ function nextCycleAt(
 	uptime: number,
 ): number | null {
 	// After a recovery step, the next step or the next host may be due at once.
-	if (result.notified.length + result.fenced.length > 0 || hasDetectedPowerLoss) return uptime;
+	if (result.notified.length + result.attemptedFencing.length > 0 || hasDetectedPowerLoss)
+		return uptime;
 	if (recoveryStepIn(cyclePlan.steps)) return uptime + timers.cycleRetry;
 	const fencingPollAt = isFencingInProgress(cyclePlan.world.stored)
 		? uptime + timers.cycleRetry
@@ -159,7 +160,7 @@ export async function runCyclesUntilIdle(
 			if (clock.uptime() < next) continue;
 		}
 		const { plan: cyclePlan, hasDetectedPowerLoss, result } = cycle;
-		if (cyclePlan.isActionScheduled || hasDetectedPowerLoss || result.fenced.length > 0) {
+		if (cyclePlan.isActionScheduled || hasDetectedPowerLoss || result.attemptedFencing.length > 0) {
 			await takeDueSteps(context, cyclePlan.world);
 		}
 	}

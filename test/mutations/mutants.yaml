@@ -805,7 +805,7 @@
 
 - name: left-for-ever
   breaks: 'A host whose agent left one network and never returned is never recovered.'
-  find: '>= timers.outlivedNetwork;'
+  find: '>= timers.runWithoutNetwork;'
   replace: '>= Infinity;'
   test: 'a host that crashes 5 min after its management agent left is recovered'
 

@@ -21,12 +21,12 @@ import { followRecovery, recordBaseline } from './follow.ts';
 import { startForceDown } from './force-down.ts';
 import { lookUpNotifications, notify } from './notify.ts';
 
-/** What a cycle did. `notified`, `closed` and `fenced` list hosts. */
+/** What a cycle did. `notified`, `closed` and `attemptedFencing` list hosts. */
 export interface ActResult {
 	readonly notified: readonly string[];
 	readonly closed: readonly string[];
 	/** Hosts for which a fence agent ran or a force-down was attempted. They need not be off. */
-	readonly fenced: readonly string[];
+	readonly attemptedFencing: readonly string[];
 	/** True if a step needed the lock, but another run holds it or has already taken that step. */
 	readonly isLeftToAnotherRun: boolean;
 	/** The errors of steps that are left to the next cycle. */
@@ -57,7 +57,7 @@ async function inBatches<T>(items: readonly T[], each: (item: T) => Promise<void
 interface LockedResult {
 	readonly notified: readonly string[];
 	readonly closed: readonly string[];
-	readonly fenced: readonly string[];
+	readonly attemptedFencing: readonly string[];
 	readonly failures: readonly string[];
 	/** Resolves to the errors of that fencing round or force-down when it has ended. */
 	readonly backgroundFailures: Promise<readonly string[]>;
@@ -93,7 +93,7 @@ async function actLocked(
 	return {
 		notified: notification?.isAccepted ? recoveryHosts : [],
 		closed,
-		fenced: started?.completion ? recoveryHosts : [],
+		attemptedFencing: started?.completion ? recoveryHosts : [],
 		failures: [
 			notification?.failure,
 			started?.failure,
@@ -107,7 +107,7 @@ async function actLocked(
 const nothingDone: LockedResult = {
 	notified: [],
 	closed: [],
-	fenced: [],
+	attemptedFencing: [],
 	failures: [],
 	backgroundFailures: Promise.resolve([]),
 };
@@ -124,11 +124,11 @@ export async function takeRecoveryStep(
 ): Promise<boolean> {
 	const baselines = inBatches([step], (recovery) => recordBaseline(recovery, world, context));
 	const lock = await tryTakeLock(context);
-	const { backgroundFailures, fenced } = lock
+	const { backgroundFailures, attemptedFencing } = lock
 		? await actLocked({ steps: [step], world }, lock, context).finally(lock.release)
 		: nothingDone;
 	const [failures] = await Promise.all([backgroundFailures, baselines]);
-	return fenced.length > 0 && failures.length === 0;
+	return attemptedFencing.length > 0 && failures.length === 0;
 }
 
 /**
@@ -163,11 +163,11 @@ export async function act(plan: Plan, context: Context): Promise<ActResult> {
 	});
 	const trimFailures = await inBatches([world], (current) => deleteOutdatedKeys(current, context));
 	const backgroundFailures = [...(await locked.backgroundFailures), ...(await baselines)];
-	const { notified, closed, fenced, failures } = locked;
+	const { notified, closed, attemptedFencing, failures } = locked;
 	return {
 		notified,
 		closed,
-		fenced,
+		attemptedFencing,
 		isLeftToAnotherRun: needsLock && lock === null,
 		failures: [
 			...lookUpFailures,

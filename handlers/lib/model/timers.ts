@@ -3,8 +3,8 @@
  *
  * A single failed host waits for gossip to detect it, then for its grace period, then for fencing
  * and Nova's heartbeat timeout if those are configured. The other timers apply to special cases.
- * `scheduleRecovery` in `decide/plan.ts` combines the waits of a host that no gate holds. The
- * longest waits are holds: those of the storm gate, and Masakari's `duplicateWindow`. An entry
+ * `scheduleRecovery` in `decide/plan.ts` combines the waits of a host that no gate holds. Gates
+ * add their own waits: those of the storm gate, and Masakari's `duplicateWindow`. An entry
  * called `…Lifetime` is no wait, but the age at which something expires.
  *
  * Equal values with different reasons are separate entries. The timeouts of I/O stay with their
@@ -42,7 +42,7 @@ export const timers = {
 	 * A host that stays up elsewhere for this long after it lost or left one network is not shutting
 	 * down. Otherwise an agent that left for good would make its next crash look planned.
 	 */
-	outlivedNetwork: 300,
+	runWithoutNetwork: 300,
 	/**
 	 * Probes follow a host to a new address once the old one has not answered for this long. Until
 	 * then the new address may belong to an impostor or a clone.

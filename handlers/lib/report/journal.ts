@@ -50,7 +50,7 @@ export function cycleText(
 	result: {
 		readonly notified: readonly string[];
 		readonly closed: readonly string[];
-		readonly fenced: readonly string[];
+		readonly attemptedFencing: readonly string[];
 		readonly isLeftToAnotherRun: boolean;
 	},
 ): string {
@@ -58,7 +58,7 @@ export function cycleText(
 		`${failed} due`,
 		`${held} held`,
 		...(result.notified.length > 0 ? [`notified ${result.notified.join(', ')}`] : []),
-		...(result.fenced.length > 0 ? [`fenced ${result.fenced.join(', ')}`] : []),
+		...(result.attemptedFencing.length > 0 ? [`fenced ${result.attemptedFencing.join(', ')}`] : []),
 		...(result.closed.length > 0 ? [`closed ${result.closed.join(', ')}`] : []),
 		...(result.isLeftToAnotherRun ? ['the lock is elsewhere'] : []),
 	];

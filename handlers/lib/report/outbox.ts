@@ -118,7 +118,7 @@ export function decideQueue(
 		const trigger = newTriggers.get(key);
 		newTriggers.delete(key);
 		if (trigger) return [refreshEvent(event, trigger, stamp)];
-		// An event's key is replaced by its id once its outage is over.
+		// `key !== id` means that the outage is still current: its end replaces the key by the id.
 		const isCurrentHostAlert = kind === 'host-waits' && state !== 'young' && key !== id;
 		const isBack = isCurrentHostAlert && host !== null && observation.isBack(host, seen_by);
 		if (isBack) returnedHosts.set(host, at);

@@ -139,8 +139,8 @@ export function readNextCaRotationStep(folder: string): 1 | 2 | 3 {
 }
 
 /**
- * Takes the next step of a CA rotation. An interrupted step can be repeated. The caller must run
- * `ensureCertificates` afterwards.
+ * Takes the next step of a CA rotation. An interrupted step can be repeated. After step 2 the
+ * caller must run `ensureCertificates`.
  */
 export async function takeCaRotationStep(folder: string, call: Call): Promise<void> {
 	const pemPath = (name: string) => join(folder, `${name}.pem`);

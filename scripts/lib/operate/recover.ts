@@ -246,7 +246,7 @@ async function runRecover(call: Call): Promise<CommandResult> {
 	return { text: await requestRecovery(names, parseRequiredReason(values.reason), call, values) };
 }
 
-/** Opens the gates that only a person can open. */
+/** Overrides the gates that have `isOpenedByRecover`. */
 export const recover: Command = {
 	usage: ['HOST... --reason "TEXT" [--is-off] [--yes] [--dry-run]'],
 	summary: 'say that hosts are dead, and have them recovered',

@@ -128,7 +128,12 @@ test('a passing check prints how much it monitors, and what it leaves out', () =
 	assert.equal(passingTexts.fencing({ total: 3, left: 2 }), '1 BMCs answer, 2 left to later runs');
 });
 test('a handler summarises a cycle in one line', () => {
-	const result = { notified: ['n1'], closed: ['n2'], fenced: [], isLeftToAnotherRun: true };
+	const result = {
+		notified: ['n1'],
+		closed: ['n2'],
+		attemptedFencing: [],
+		isLeftToAnotherRun: true,
+	};
 	assert.equal(
 		cycleText({ failed: 2, held: 2 }, result),
 		'2 due, 2 held, notified n1, closed n2, the lock is elsewhere',

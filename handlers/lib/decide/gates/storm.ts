@@ -10,8 +10,8 @@
  * and only its own reach checks keep it from failing. Rule 1 does not count planned outages. For a
  * host that lost all networks it also ignores a neighbour that kept one, unless the two failed
  * simultaneously. Its hold has no timeout: it ends once the neighbours have been back for
- * `stormCooldown`, the BMC has reported off for `stormPowerOffProof`, or an operator runs
- * `recover`. The gate is skipped for a host whose power-off is already committed.
+ * `stormCooldown`, most controllers have read the BMC as off for `stormPowerOffProof`, or an
+ * operator runs `recover`. The gate is skipped for a host whose power-off is already committed.
  *
  * In KV and in finding codes this gate is called `together`. Times are seconds since this
  * controller booted, because the wall clock can be stepped. Only `now` and the times in incidents
@@ -28,7 +28,7 @@ import { hasCatalogOutageOn } from '../host/outage.ts';
 import { hasLiveAgentWithoutReachChecks, maskedSince } from '../host/reach-checks.ts';
 import {
 	firstOutageStart,
-	hasOutlivedNetwork,
+	hasLongRunWithoutNetwork,
 	isFailedOrCoolingDown,
 	isLastKnownFailed,
 	lastOutageStart,
@@ -115,7 +115,7 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 	const hasLostAllNetworks =
 		state !== undefined &&
 		settings.networks.every(
-			(n) => hasCatalogOutageOn(n, state) && !hasOutlivedNetwork(state, n, uptime),
+			(n) => hasCatalogOutageOn(n, state) && !hasLongRunWithoutNetwork(state, n, uptime),
 		);
 	const candidate = { ...failureSpan(host, context), hasLostAllNetworks };
 	// The candidate may be as healthy as its neighbours, and only lack the checks to show it.

@@ -28,8 +28,8 @@ export function gracePeriodMs(vector: Vector, { confirmMs, unreachableGraceMs }:
 }
 
 /**
- * Whether the controllers' agents are tuned to detect a failure in half the usual time. They are
- * exactly if `timers.graceWithPowerOff` applies, which is chosen for that tuning: with gossip's
+ * Whether the controllers' agents are tuned to detect a failure in half the usual time. The tuning
+ * goes with `timers.graceWithPowerOff`, and that timer is chosen for it: with gossip's
  * detection time, a host must be unreachable for at least 13 s. A `confirm` that an operator has
  * set assumes Consul's default timing.
  */
@@ -98,7 +98,7 @@ export const markAllRegained = (outage: Outage): Outage =>
 	Object.fromEntries(Object.keys(outage).map((network) => [network, regained]));
 
 /** Returns an entry for each network where the host is not up: its index, or else `undated`. */
-export function withPlaceholderIndexes(outage: Outage, vector: Vector): Outage {
+export function withUndatedOutagesMarked(outage: Outage, vector: Vector): Outage {
 	const notUp = Object.keys(vector).filter((network) => vector[network] !== 'up');
 	return Object.fromEntries(notUp.map((network) => [network, outage[network] || undated]));
 }

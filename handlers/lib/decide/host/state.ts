@@ -108,15 +108,15 @@ export function lastState(world: World, host: string): HostState | undefined {
 }
 
 /**
- * Whether the host has been up elsewhere for `timers.outlivedNetwork` since it lost or left this
+ * Whether the host has been up elsewhere for `timers.runWithoutNetwork` since it lost or left this
  * network. `lives_on` is keyed by the lost networks.
  */
-export function hasOutlivedNetwork(
+export function hasLongRunWithoutNetwork(
 	last: HostState | undefined,
 	network: string,
 	uptime: number,
 ): boolean {
-	return uptime - (last?.lives_on[network] ?? uptime) >= timers.outlivedNetwork;
+	return uptime - (last?.lives_on[network] ?? uptime) >= timers.runWithoutNetwork;
 }
 
 /** Returns the host's last power reading, or null if there is none or it has expired. */

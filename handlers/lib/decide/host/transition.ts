@@ -26,7 +26,7 @@ import {
 	markAllRegained,
 	outageIndexes,
 	wasReachableSinceLastCycle,
-	withPlaceholderIndexes,
+	withUndatedOutagesMarked,
 } from './outage.ts';
 import { isPlannedOutage, provesAlive } from './probes.ts';
 import { maskedSince } from './reach-checks.ts';
@@ -34,7 +34,7 @@ import { isRecoverActive } from './recover-override.ts';
 import {
 	awaitsNotification,
 	emptyState,
-	hasOutlivedNetwork,
+	hasLongRunWithoutNetwork,
 	isFailedOrCoolingDown,
 	isLastKnownFailed,
 	isSeenAlive,
@@ -135,7 +135,7 @@ function failedState(facts: HostFacts, world: World): HostState {
 		// A maintenance or a force-leave after the failure does not make the outage planned. Its
 		// cause may still be a switch.
 		planned: isPlannedOutage(facts) && (!isSameOutage || last.planned),
-		outage: { ...recentlyLostNetworks(facts, world), ...withPlaceholderIndexes(indexes, vector) },
+		outage: { ...recentlyLostNetworks(facts, world), ...withUndatedOutagesMarked(indexes, vector) },
 	};
 
 	// After a reboot `fell` is 0, and the grace period starts again as for a new outage.
@@ -212,7 +212,8 @@ const recentlyLostNetworks = ({ last }: HostFacts, { uptime }: World): HostState
 
 /**
  * Computes `lives_on`: for each network that the host left or lost, since when it has been up on
- * another. An entry that has lasted `timers.outlivedNetwork` stays even if the host then goes down.
+ * another. An entry that has lasted `timers.runWithoutNetwork` stays even if the host then goes
+ * down.
  */
 function lostNetworksSince({ host, vector, upDespiteConsul, last }: HostFacts, world: World) {
 	const { settings, snapshots, probes, uptime } = world;
@@ -225,7 +226,7 @@ function lostNetworksSince({ host, vector, upDespiteConsul, last }: HostFacts, w
 	// A host that would be failed even if the agents that left were up is shutting down.
 	const isRunning = hasLiveAgent && verdictIfUp(settings.matrix, vector, left) !== 'recovery';
 	const lost = [...left, ...down, ...masked].filter(
-		(network) => isRunning || hasOutlivedNetwork(last, network, uptime),
+		(network) => isRunning || hasLongRunWithoutNetwork(last, network, uptime),
 	);
 	return Object.fromEntries(lost.map((network) => [network, last?.lives_on[network] ?? uptime]));
 }
