@@ -1,7 +1,8 @@
 /**
- * Annotations are facts about a host that have a KV key of their own, `<kind>/<host>/`. Compat
- * 0.2.0: that release refuses unknown fields and keys, but skips a key that ends with `/` as a
- * folder.
+ * Annotations are facts about a host that have a KV key of their own, `<kind>/<host>/`.
+ *
+ * Compat 0.2.0: that release refuses unknown fields and keys, but skips a key that ends with `/` as
+ * a folder.
  */
 
 import * as shape from '../shape.ts';

@@ -198,9 +198,10 @@ export type BmcFaults = shape.TypeOf<typeof bmcFaultsShape>;
 export const bmcFaultsShape = shape.kvValue({ faults: shape.recordOf(shape.text) });
 
 /**
- * The fault of a BMC that belongs to another host, so that its readings prove nothing. Compat
- * 0.2.0: that release writes and compares exactly these bytes, so the text must not change. The
- * text that operators see is in `messages/`.
+ * The fault of a BMC that belongs to another host, so that its readings prove nothing.
+ *
+ * Compat 0.2.0: that release writes and compares exactly these bytes, so the text must not change.
+ * The text that operators see is in `messages/`.
  */
 export const foreignBmcFault = "its BMC says off, but it is up: it is another host's BMC";
 
