@@ -240,9 +240,12 @@ test('while a controller is off no other server is restarted, on a socket or on 
 	await hosts.powerOff('h4');
 	// The installers check from the first second, when gossip still has h4 alive, until autopilot
 	// has had time to notice.
+	// If h4 was a network's leader, the local agent's call to it hangs, and then fails.
+	const refusal = (network: string) =>
+		new RegExp(`consul@${network} is not restarted.*(2 of 3|rpc error making call)`);
 	await Promise.all([
-		assertRefused('h1', /consul@management .*2 of 3/, { edit: 's/10.78.0.4/10.78.0.9/' }),
-		assertRefused('h3', /consul@storage .*2 of 3/, { edit: 's/10.79.0.4/10.79.0.9/' }),
+		assertRefused('h1', refusal('management'), { edit: 's/10.78.0.4/10.78.0.9/' }),
+		assertRefused('h3', refusal('storage'), { edit: 's/10.79.0.4/10.79.0.9/' }),
 	]);
 });
 
