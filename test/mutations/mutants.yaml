@@ -10,347 +10,347 @@
 # Access control
 
 - name: default-token-writes
-  breaks: 'The token that every local process may borrow can deregister services.'
+  breaks: "The token that every local process may borrow can deregister services."
   find: '`node_prefix "" { policy = "read" } service_prefix "" { policy = "read" } agent_prefix "" { policy = "read" } operator = "read"`;'
   replace: '`node_prefix "" { policy = "read" } service_prefix "" { policy = "write" } agent_prefix "" { policy = "read" } operator = "read"`;'
   test: "the agents' default token, which any local process can use, allows no writes"
-  attack: 'neither an agent’s default token nor a compute host’s token can change anything'
+  attack: "neither an agent’s default token nor a compute host’s token can change anything"
 
 - name: rpc-open-to-all
   breaks: "Servers accept calls without a certificate, and every certificate counts as a server's."
   find: "true, verify_outgoing: true, }; return isAtLeast(version, firstConsulVersionWith.tlsSection) ? jsonFile('tls.json', { tls: { defaults: files, internal_rpc: { verify_server_hostname: true } }, }) : jsonFile('tls.json', { ...files, verify_server_hostname: true"
   replace: "false, verify_outgoing: true }; return isAtLeast(version, firstConsulVersionWith.tlsSection) ? jsonFile('tls.json', { tls: { defaults: files, internal_rpc: { verify_server_hostname: false } } }) : jsonFile('tls.json', { ...files, verify_server_hostname: false"
-  test: 'the files in consul.d equal the output of render for the default configuration'
+  test: "the files in consul.d equal the output of render for the default configuration"
   attack:
-    - 'a server’s RPC port does not respond to a client without a certificate'
-    - 'a compute host that poses as a server gets no replicated data'
+    - "a server’s RPC port does not respond to a client without a certificate"
+    - "a compute host that poses as a server gets no replicated data"
 
 - name: socket-open-to-all
   breaks: "Any local user can connect to an agent's socket."
   find: "sockets: { mode: '0660' },"
   replace: "sockets: { mode: '0666' },"
-  test: 'the files in consul.d equal the output of render for the default configuration'
-  attack: 'a local user of a controller can neither connect to the agent’s socket nor replace it'
+  test: "the files in consul.d equal the output of render for the default configuration"
+  attack: "a local user of a controller can neither connect to the agent’s socket nor replace it"
 
 - name: token-writes-all-views
   breaks: "A controller's token can write the views of all controllers."
   find: '"${kvPrefix}/controllers/" { policy = "read" } key "${kvPrefix}/controllers/${ownKey}"'
   replace: '"${kvPrefix}/controllers/" { policy = "write" } key "${kvPrefix}/controllers/${ownKey}"'
-  test: 'a controller may write its own view, and no other'
+  test: "a controller may write its own view, and no other"
 
 # The cycle and its findings
 
 - name: all-at-once
-  breaks: 'All hosts that are ready are reported in one cycle, on one observation.'
-  find: 'if (oldest) steps.push(oldest.step);'
-  replace: 'if (oldest) steps.push(...ready.map(({ step }) => step));'
-  test: 'higher at_once and per_hour allow more recoveries, one at a time and the oldest failure first'
+  breaks: "All hosts that are ready are reported in one cycle, on one observation."
+  find: "if (oldest) steps.push(oldest.step);"
+  replace: "if (oldest) steps.push(...ready.map(({ step }) => step));"
+  test: "higher at_once and per_hour allow more recoveries, one at a time and the oldest failure first"
 
 - name: boot-ignored
-  breaks: 'A yield from before a reboot still applies after it.'
-  find: '(ownView?.boot_id !== bootId || ownView.stands_back === null)'
+  breaks: "A yield from before a reboot still applies after it."
+  find: "(ownView?.boot_id !== bootId || ownView.stands_back === null)"
   replace: "(bootId === '' || !ownView?.stands_back)"
-  test: 'a yield from before a reboot is over'
+  test: "a yield from before a reboot is over"
 
 - name: grace-period-ignored
-  breaks: 'A failed host is reported without a grace period.'
-  find: 'Math.max(confirmedAt, retryAt,'
-  replace: 'Math.max(graceStart, retryAt,'
-  test: 'an unreachable host is recovered after 15 s, and the plan schedules that time'
+  breaks: "A failed host is reported without a grace period."
+  find: "Math.max(confirmedAt, retryAt,"
+  replace: "Math.max(graceStart, retryAt,"
+  test: "an unreachable host is recovered after 15 s, and the plan schedules that time"
 
 - name: forced-down-without-proof
-  breaks: 'A host is forced down in Nova before its power-off is proven.'
-  find: 'next = needsNoFencing ?'
-  replace: 'next = needsForceDown(incident, fencing, context.now) ?'
-  test: 'a host that is not proven off is not forced down (I10)'
+  breaks: "A host is forced down in Nova before its power-off is proven."
+  find: "next = needsNoFencing ?"
+  replace: "next = needsForceDown(incident, fencing, context.now) ?"
+  test: "a host that is not proven off is not forced down (I10)"
 
 - name: forced-out-is-planned
-  breaks: 'A failed host that was forced out of Consul counts as a planned outage.'
-  find: 'return wasForcedOut ||'
-  replace: 'return (wasForcedOut && ageSeconds < 0) ||'
-  test: 'a host that was forced out of Consul while it was down is critical at once'
-  attack: 'a forged leave for a dead host is critical at once, and an operator can have the host recovered'
+  breaks: "A failed host that was forced out of Consul counts as a planned outage."
+  find: "return wasForcedOut ||"
+  replace: "return (wasForcedOut && ageSeconds < 0) ||"
+  test: "a host that was forced out of Consul while it was down is critical at once"
+  attack: "a forged leave for a dead host is critical at once, and an operator can have the host recovered"
 
 - name: vulnerable-version-unreported
-  breaks: 'A Consul version that accepts Raft from any compute host is not reported.'
-  find: '8 : patch < fixedPatch;'
-  replace: '8 : patch < 0;'
-  test: 'Consul 1.8.7 is reported'
-  attack: 'a compute host’s certificate gets Raft access only on Consul versions that the check flags as vulnerable'
+  breaks: "A Consul version that accepts Raft from any compute host is not reported."
+  find: "8 : patch < fixedPatch;"
+  replace: "8 : patch < 0;"
+  test: "Consul 1.8.7 is reported"
+  attack: "a compute host’s certificate gets Raft access only on Consul versions that the check flags as vulnerable"
 
 - name: overdue-forgotten
-  breaks: 'A reboot of the controllers releases a host whose maintenance has expired.'
-  find: 'isAnnotated || isInForce('
-  replace: 'isInForce('
-  test: 'an overdue host stays held when all views are lost'
+  breaks: "A reboot of the controllers releases a host whose maintenance has expired."
+  find: "isAnnotated || isInForce("
+  replace: "isInForce("
+  test: "an overdue host stays held when all views are lost"
 
 - name: overdue-released
-  breaks: 'A host that is down is released when its maintenance expires.'
-  find: '(maintenance?.until === undefined) return'
-  replace: '(maintenance?.until === undefined || maintenance.until < now) return'
-  test: 'a host that is down when its maintenance ends stays held, and is critical (I4)'
+  breaks: "A host that is down is released when its maintenance expires."
+  find: "(maintenance?.until === undefined) return"
+  replace: "(maintenance?.until === undefined || maintenance.until < now) return"
+  test: "a host that is down when its maintenance ends stays held, and is critical (I4)"
 
 - name: overdue-noticed-late
-  breaks: 'A host that fails in the last seconds of its maintenance is released when that expires.'
-  find: '?? now) - timers.detectionSkew * 1000'
-  replace: '?? now)'
-  test: 'a host stays held if it failed just before its maintenance ended, and gossip detected it later (I4)'
+  breaks: "A host that fails in the last seconds of its maintenance is released when that expires."
+  find: "?? now) - timers.detectionSkew * 1000"
+  replace: "?? now)"
+  test: "a host stays held if it failed just before its maintenance ended, and gossip detected it later (I4)"
 
 - name: overdue-undecided
-  breaks: 'A host is released if its verdict became `recovery` only after its maintenance.'
+  breaks: "A host is released if its verdict became `recovery` only after its maintenance."
   find: "|| (verdict === 'undecided' && isUpNowhere(vector));"
-  replace: ';'
-  test: 'a host stays held if its verdict was undecided until its maintenance had ended (I4)'
+  replace: ";"
+  test: "a host stays held if its verdict was undecided until its maintenance had ended (I4)"
 
 - name: own-row-not-adopted
-  breaks: 'A notification that a crashed process left in Masakari is not adopted.'
-  find: 'if (row) return { kind:'
+  breaks: "A notification that a crashed process left in Masakari is not adopted."
+  find: "if (row) return { kind:"
   replace: "if (row?.uuid === '') return { kind:"
-  test: 'a notification that a dead process left in Masakari is adopted, not sent again (I2)'
+  test: "a notification that a dead process left in Masakari is adopted, not sent again (I2)"
 
 - name: returned-not-followed
-  breaks: 'A recovery is no longer followed once its host is back.'
-  find: ', ...returnedHostSteps(world)]'
-  replace: ']'
-  test: 'a recovery that fails after its host is back is critical until it is acknowledged'
+  breaks: "A recovery is no longer followed once its host is back."
+  find: ", ...returnedHostSteps(world)]"
+  replace: "]"
+  test: "a recovery that fails after its host is back is critical until it is acknowledged"
 
 - name: hold-never-critical
-  breaks: 'A held host never makes the check critical.'
-  find: '1000 < 2 * waitMs ? 1 : 2;'
-  replace: '1000 < 2 * waitMs ? 1 : 1;'
+  breaks: "A held host never makes the check critical."
+  find: "1000 < 2 * waitMs ? 1 : 2;"
+  replace: "1000 < 2 * waitMs ? 1 : 1;"
   test:
-    - 'a failed host is a warning at first, and critical after 30 s, with a remedy (I9)'
-    - 'I1 to I9 hold'
+    - "a failed host is a warning at first, and critical after 30 s, with a remedy (I9)"
+    - "I1 to I9 hold"
 
 # Fencing
 
 - name: early-off-while-up
-  breaks: 'An early reading of off is a proof although the host is reachable again.'
+  breaks: "An early reading of off is a proof although the host is reachable again."
   find: "'off' || !isUpNowhere(vector))"
   replace: "'off')"
-  test: 'an early reading is no proof for a host that is reachable again (I10)'
+  test: "an early reading is no proof for a host that is reachable again (I10)"
 
 - name: early-read-once
-  breaks: 'One early reading of off is a proof.'
-  find: '({ kind } = await fence.readPower(host, timersMs.bmcResponse));'
-  replace: ''
-  test: 'a single reading of off does not shorten the grace period (I10)'
+  breaks: "One early reading of off is a proof."
+  find: "({ kind } = await fence.readPower(host, timersMs.bmcResponse));"
+  replace: ""
+  test: "a single reading of off does not shorten the grace period (I10)"
 
 - name: fallback-overrules-bmc
-  breaks: 'An outlet that is off counts although the BMC reports on.'
+  breaks: "An outlet that is off counts although the BMC reports on."
   find: "if (!('error' in first)) return first;"
-  replace: ''
-  test: 'the fallback is used only if the first agent fails, but the check reads both'
+  replace: ""
+  test: "the fallback is used only if the first agent fails, but the check reads both"
 
 - name: forced-down-despite-heartbeat
-  breaks: 'A host is forced down although Nova still gets its heartbeats.'
-  find: 'if (objection) return objection;'
-  replace: 'if (objection && false) return objection;'
-  test: 'a host with heartbeats after its power-off has the wrong BMC, and is not recovered (I10)'
+  breaks: "A host is forced down although Nova still gets its heartbeats."
+  find: "if (objection) return objection;"
+  replace: "if (objection && false) return objection;"
+  test: "a host with heartbeats after its power-off has the wrong BMC, and is not recovered (I10)"
 
 - name: no-power-loss-grace
-  breaks: 'The first host of a rack without power is reported before the second is detected.'
-  find: 'powerLossGrace: 4,'
-  replace: 'powerLossGrace: 0,'
-  test: 'an unreachable host whose BMC reports off three times is reported after 4 s, without a power-off'
+  breaks: "The first host of a rack without power is reported before the second is detected."
+  find: "powerLossGrace: 4,"
+  replace: "powerLossGrace: 0,"
+  test: "an unreachable host whose BMC reports off three times is reported after 4 s, without a power-off"
 
 - name: storm-off-at-once
-  breaks: 'Hosts in a storm are reported as soon as their BMCs report off.'
-  find: 'stormPowerOffProof: 300,'
-  replace: 'stormPowerOffProof: 0,'
-  test: 'one of two failed hosts, whose BMC reports off for 300 s, is held'
+  breaks: "Hosts in a storm are reported as soon as their BMCs report off."
+  find: "stormPowerOffProof: 300,"
+  replace: "stormPowerOffProof: 0,"
+  test: "one of two failed hosts, whose BMC reports off for 300 s, is held"
 
 - name: powered-off-twice
-  breaks: 'A host that was switched on again is powered off a second time.'
+  breaks: "A host that was switched on again is powered off a second time."
   find: "previous.power === 'off' ? reasons.bmcOnAgain :"
-  replace: ''
+  replace: ""
   test:
-    - 'a host whose BMC reports on after off is left to an operator'
-    - 'a host that is switched on just before the POST is neither reported nor powered off again (I1)'
+    - "a host whose BMC reports on after off is left to an operator"
+    - "a host that is switched on just before the POST is neither reported nor powered off again (I1)"
 
 - name: proof-never-ages
-  breaks: 'A proof of any age counts.'
-  find: '&& hasRecentReading(fencing, now);'
-  replace: ';'
-  test: 'a failed host whose proof is older than a minute is read again'
+  breaks: "A proof of any age counts."
+  find: "&& hasRecentReading(fencing, now);"
+  replace: ";"
+  test: "a failed host whose proof is older than a minute is read again"
 
 - name: proof-not-needed
-  breaks: 'The command to power off counts as the proof.'
-  find: 'fencing.readings >= settings.readings && hasRecentReading(fencing, now);'
-  replace: 'fencing.offs > 0;'
-  test: 'a failed host is read after its power-off'
+  breaks: "The command to power off counts as the proof."
+  find: "fencing.readings >= settings.readings && hasRecentReading(fencing, now);"
+  replace: "fencing.offs > 0;"
+  test: "a failed host is read after its power-off"
 
 - name: declared-off-against-bmc
   breaks: "An operator's `--is-off` still counts after the BMC reported on."
-  find: 'if (isOn && declaredOff)'
-  replace: 'if (false && declaredOff)'
-  test: '--is-off is no longer a proof once its BMC reports on (I10)'
+  find: "if (isOn && declaredOff)"
+  replace: "if (false && declaredOff)"
+  test: "--is-off is no longer a proof once its BMC reports on (I10)"
 
 # Gates
 
 - name: alive-not-held
-  breaks: 'A host whose agent answers another controller is recovered.'
-  find: 'otherViews(context).find(([, { hosts }]) => hosts[host]?.answered);'
-  replace: 'otherViews(context).find(() => false);'
-  test: 'the gate alive holds a host whose agent answers another controller'
+  breaks: "A host whose agent answers another controller is recovered."
+  find: "otherViews(context).find(([, { hosts }]) => hosts[host]?.answered);"
+  replace: "otherViews(context).find(() => false);"
+  test: "the gate alive holds a host whose agent answers another controller"
 
 - name: clock-not-held
-  breaks: 'A controller whose clock is wrong goes on.'
-  find: 'if (!masakari?.ok || isClockInSync(masakari)) return null;'
-  replace: 'if (masakari) return null; if (!masakari?.ok) return null;'
-  test: 'the gate clock holds a failed host: this controller’s clock is ahead'
+  breaks: "A controller whose clock is wrong goes on."
+  find: "if (!masakari?.ok || isClockInSync(masakari)) return null;"
+  replace: "if (masakari) return null; if (!masakari?.ok) return null;"
+  test: "the gate clock holds a failed host: this controller’s clock is ahead"
 
 - name: foreign-row-ignored
-  breaks: 'A STOPPED notification that matches none of our records is ignored, as after a restore of KV.'
-  find: 'rows.find((row) => !isAccountedFor(stored, host, row))'
-  replace: 'rows.find(() => false)'
-  test: 'the gate masakari holds a failed host: it has a notification that is in none of our records'
+  breaks: "A STOPPED notification that matches none of our records is ignored, as after a restore of KV."
+  find: "rows.find((row) => !isAccountedFor(stored, host, row))"
+  replace: "rows.find(() => false)"
+  test: "the gate masakari holds a failed host: it has a notification that is in none of our records"
 
 - name: left-not-held
-  breaks: 'A host that left a network gracefully is recovered.'
-  find: '=> (left.length > 0 ? {'
-  replace: '=> (left.length > 9 ? {'
-  test: 'the gate leaving holds a failed host: its kernel still answers where its agent left'
+  breaks: "A host that left a network gracefully is recovered."
+  find: "=> (left.length > 0 ? {"
+  replace: "=> (left.length > 9 ? {"
+  test: "the gate leaving holds a failed host: its kernel still answers where its agent left"
 
 - name: local-disk-is-erased
-  breaks: 'With vm_disks: ask, a host with one local disk is recovered.'
-  find: 'withLocalDisk.length > 0 ?'
-  replace: 'withLocalDisk.length > 1 ?'
-  test: 'a host with a local disk is neither powered off nor reported, and is critical'
+  breaks: "With vm_disks: ask, a host with one local disk is recovered."
+  find: "withLocalDisk.length > 0 ?"
+  replace: "withLocalDisk.length > 1 ?"
+  test: "a host with a local disk is neither powered off nor reported, and is critical"
 
 - name: maintenance-not-held
-  breaks: 'A host in maintenance is recovered.'
-  find: '({ maintenance }) => maintenance,'
-  replace: '() => null,'
-  test: 'the gate maintenance holds a failed host'
+  breaks: "A host in maintenance is recovered."
+  find: "({ maintenance }) => maintenance,"
+  replace: "() => null,"
+  test: "the gate maintenance holds a failed host"
 
 - name: mode-not-held
-  breaks: 'A controller that only observes acts.'
+  breaks: "A controller that only observes acts."
   find: "=> (settings.mode === 'observe'"
-  replace: '=> (settings.confirmMs < 0'
-  test: 'the gate mode holds a failed host: the mode is observe'
+  replace: "=> (settings.confirmMs < 0"
+  test: "the gate mode holds a failed host: the mode is observe"
 
 - name: minority-config-recovers
   breaks: "With `recover`, a controller whose configuration differs from the majority's acts alone."
-  find: '&& majorityDigest(context) === context.digest;'
-  replace: ';'
-  test: 'recover does not replace the vote on the only controller with a different configuration (I1)'
+  find: "&& majorityDigest(context) === context.digest;"
+  replace: ";"
+  test: "recover does not replace the vote on the only controller with a different configuration (I1)"
 
 - name: outvoted-not-held
-  breaks: 'One controller recovers a host that most others observe alive.'
+  breaks: "One controller recovers a host that most others observe alive."
   find: "controllers && { kind: 'outvoted', controllers }"
-  replace: 'controllers && null'
-  test: 'a failed host is held if both others see it healthy (I1)'
+  replace: "controllers && null"
+  test: "a failed host is held if both others see it healthy (I1)"
 
 - name: pause-not-held
-  breaks: 'A pause holds no host.'
-  find: 'pauses.find(([, override]) => isInForce(override, now))'
-  replace: 'pauses.find(() => false)'
-  test: 'the gate paused holds a failed host: one of two pauses is still in force'
+  breaks: "A pause holds no host."
+  find: "pauses.find(([, override]) => isInForce(override, now))"
+  replace: "pauses.find(() => false)"
+  test: "the gate paused holds a failed host: one of two pauses is still in force"
 
 - name: recover-opens-all
   breaks: "An operator's recover opens a pause, too."
-  find: 'gate.isOpenedByRecover && hasOverride'
-  replace: 'hasOverride'
-  test: 'recover overrides neither a pause nor a maintenance'
+  find: "gate.isOpenedByRecover && hasOverride"
+  replace: "hasOverride"
+  test: "recover overrides neither a pause nor a maintenance"
 
 - name: storm-not-held
-  breaks: 'Hosts that failed in a storm are recovered one after the other.'
-  find: '(facts, context) => stormHold(facts, context),'
-  replace: '() => null,'
-  test: 'a host is held while another that failed within two minutes of it is down, or back for less than five'
+  breaks: "Hosts that failed in a storm are recovered one after the other."
+  find: "(facts, context) => stormHold(facts, context),"
+  replace: "() => null,"
+  test: "a host is held while another that failed within two minutes of it is down, or back for less than five"
 
 - name: unknown-disks-are-erased
-  breaks: 'With vm_disks: ask, a host is recovered whose VMs Nova does not list.'
+  breaks: "With vm_disks: ask, a host is recovered whose VMs Nova does not list."
   find: "{ kind: 'disks-unknown', error: vms?.error ?? null };"
-  replace: 'null;'
-  test: 'a host is held only while its cell is unreachable'
+  replace: "null;"
+  test: "a host is held only while its cell is unreachable"
 
 - name: unreadable-not-held
-  breaks: 'A KV value that does not parse holds no host.'
-  find: 'return { kind, key: unreadable.key, error: unreadable.error };'
-  replace: 'return null;'
-  test: 'the gate unreadable holds a failed host'
+  breaks: "A KV value that does not parse holds no host."
+  find: "return { kind, key: unreadable.key, error: unreadable.error };"
+  replace: "return null;"
+  test: "the gate unreadable holds a failed host"
 
 # Evaluating a host
 
 - name: isolated-controller-decides
-  breaks: 'A controller trusts a network on which none of its probes is answered.'
-  find: '&& unanswered > 1;'
-  replace: '&& unanswered < 0;'
-  test: 'a controller whose probes all fail on a network does not trust its reading of it (I5)'
+  breaks: "A controller trusts a network on which none of its probes is answered."
+  find: "&& unanswered > 1;"
+  replace: "&& unanswered < 0;"
+  test: "a controller whose probes all fail on a network does not trust its reading of it (I5)"
 
 - name: answered-probe-ignored
-  breaks: 'A host is failed although its agent answers a probe.'
+  breaks: "A host is failed although its agent answers a probe."
   find: "probe === 'answered' ||"
   replace: "probe === 'refused' ||"
-  test: 'a host whose storage is down is not failed if the probe result is answered'
+  test: "a host whose storage is down is not failed if the probe result is answered"
   attack:
-    - 'a host that is irrefutably declared dead in gossip is not reported, because its agent answers probes'
-    - 'a host that dies during the forged gossip is recovered, and no running host was reported'
+    - "a host that is irrefutably declared dead in gossip is not reported, because its agent answers probes"
+    - "a host that dies during the forged gossip is recovered, and no running host was reported"
 
 - name: changed-address-probed
   breaks: "Probes go to a failed host's new address, or to one that another host has."
-  find: 'network)) return null;'
-  replace: 'network)) return node?.address ?? null;'
-  test: 'a failed host is probed at its last address, and not at all if that has changed or is taken'
+  find: "network)) return null;"
+  replace: "network)) return node?.address ?? null;"
+  test: "a failed host is probed at its last address, and not at all if that has changed or is taken"
 
 - name: unprobed-is-down
-  breaks: 'A host that cannot be probed counts as down.'
+  breaks: "A host that cannot be probed counts as down."
   find: "if (probes[network]?.get(host) === 'none') return 'unknown';"
-  replace: ''
-  test: 'a host whose storage is down is not failed if the probe result is none'
+  replace: ""
+  test: "a host whose storage is down is not failed if the probe result is none"
   attack:
-    - 'a host whose address is claimed by a fake member is not reported, and the check says address-taken'
-    - 'a host whose name is moved to an unused address is not reported, and the check says address-changed'
+    - "a host whose address is claimed by a fake member is not reported, and the check says address-taken"
+    - "a host whose name is moved to an unused address is not reported, and the check says address-changed"
 
 - name: planned-work-first
-  breaks: 'Hosts in maintenance use up the limit that failed hosts need.'
-  find: 'Number(isPlannedOutage(a)) - Number(isPlannedOutage(b))'
-  replace: 'Number(isPlannedOutage(b)) - Number(isPlannedOutage(a))'
-  test: 'a thousand hosts in maintenance do not crowd a failed host out of the view'
+  breaks: "Hosts in maintenance use up the limit that failed hosts need."
+  find: "Number(isPlannedOutage(a)) - Number(isPlannedOutage(b))"
+  replace: "Number(isPlannedOutage(b)) - Number(isPlannedOutage(a))"
+  test: "a thousand hosts in maintenance do not crowd a failed host out of the view"
 
 - name: recover-outlives-its-outage
   breaks: "An operator's recover opens gates for the next outage of the host, too."
-  find: 'now - (uptime - backAt) * 1000 <= override.at + timersMs.clockSkew'
-  replace: 'now > override.at'
-  test: 'recover ends when the host comes back'
+  find: "now - (uptime - backAt) * 1000 <= override.at + timersMs.clockSkew"
+  replace: "now > override.at"
+  test: "recover ends when the host comes back"
 
 - name: recover-without-end
   breaks: "An operator's recover never expires."
-  find: 'until - at <= timersMs.recoverLifetime'
-  replace: 'until > at'
-  test: 'recover has no effect on a healthy host, after 15 minutes, or if it would last longer'
+  find: "until - at <= timersMs.recoverLifetime"
+  replace: "until > at"
+  test: "recover has no effect on a healthy host, after 15 minutes, or if it would last longer"
 
 - name: refused-is-dead
-  breaks: 'A host whose kernel answers, and whose agent is dead, is recovered.'
+  breaks: "A host whose kernel answers, and whose agent is dead, is recovered."
   find: "|| probe === 'refused';"
-  replace: ';'
-  test: 'a host whose storage is down is not failed if the probe result is refused'
+  replace: ";"
+  test: "a host whose storage is down is not failed if the probe result is refused"
 
 - name: declared-off-for-ever
   breaks: "An operator's `--is-off` never expires."
-  find: 'hasRecoverOverride(world, host) &&'
-  replace: ''
-  test: '--is-off is no longer a proof once 15 minutes have passed (I10)'
+  find: "hasRecoverOverride(world, host) &&"
+  replace: ""
+  test: "--is-off is no longer a proof once 15 minutes have passed (I10)"
 
 - name: declared-off-while-up
   breaks: "An operator's `--is-off` counts although the host is up on a network."
-  find: 'host) && isUpNowhere(vector);'
-  replace: 'host);'
-  test: '--is-off is no longer a proof once a network has the host up (I10)'
+  find: "host) && isUpNowhere(vector);"
+  replace: "host);"
+  test: "--is-off is no longer a proof once a network has the host up (I10)"
 
 - name: unknown-is-down
-  breaks: 'A host is recovered if any one way to fill in `unknown` gives that verdict.'
-  find: 'const [only] = actions;'
+  breaks: "A host is recovered if any one way to fill in `unknown` gives that verdict."
+  find: "const [only] = actions;"
   replace: "if (actions.has('recovery')) return 'recovery'; const [only] = actions;"
-  test: 'the vector up/up/unknown has the verdict undecided'
+  test: "the vector up/up/unknown has the verdict undecided"
 
 - name: vanished-is-dead
-  breaks: 'A host that Consul has forgotten stays failed although a controller has observed it alive.'
-  find: 'if (states.some(isSeenAlive) || (last && isSeenAlive(last))) return false;'
-  replace: ''
-  test: 'a vanished host stays failed for a controller that had it down there, unless any has seen it alive since'
+  breaks: "A host that Consul has forgotten stays failed although a controller has observed it alive."
+  find: "if (states.some(isSeenAlive) || (last && isSeenAlive(last))) return false;"
+  replace: ""
+  test: "a vanished host stays failed for a controller that had it down there, unless any has seen it alive since"
 
 # KV
 
@@ -358,615 +358,615 @@
   breaks: "KV is read from any server, without the leader's confirmation."
   find: "'?recurse&consistent'),"
   replace: "'?recurse'),"
-  test: 'KV is read in consistent mode, both as a whole and by key (I1)'
+  test: "KV is read in consistent mode, both as a whole and by key (I1)"
 
 - name: commit-ignores-overrides
-  breaks: 'A commit does not check whether a pause or a maintenance was set meanwhile.'
+  breaks: "A commit does not check whether a pause or a maintenance was set meanwhile."
   find: "unchangedCondition('paused', stored.paused), unchangedCondition(hostKeyIn('maintenance'), stored.maintenance[host]),"
-  replace: ''
-  test: 'nothing is sent if an operator sets a pause (I4) between the revalidation and the commit'
+  replace: ""
+  test: "nothing is sent if an operator sets a pause (I4) between the revalidation and the commit"
 
 - name: no-check-session-closing
-  breaks: 'Closing an incident does not check that the lock is still held.'
+  breaks: "Closing an incident does not check that the lock is still held."
   find: "verb: 'check-session', key: 'lock', session: lock.session }, { verb: 'check-index',"
   replace: "verb: 'check-index',"
-  test: 'a process that was paused and lost the lock closes nothing'
+  test: "a process that was paused and lost the lock closes nothing"
 
 - name: no-check-session
-  breaks: 'A commit does not check that the lock is still held.'
+  breaks: "A commit does not check that the lock is still held."
   find: "{ verb: 'check-session', key: 'lock', session: lock.session }, { verb: 'cas', key:"
   replace: "...(lock.session ? [] : [{ verb: 'check-not-exists' as const, key: host }]), { verb: 'cas', key:"
-  test: 'nothing is sent if the lock was lost (I2) between the revalidation and the commit'
+  test: "nothing is sent if the lock was lost (I2) between the revalidation and the commit"
 
 - name: recover-kept
   breaks: "An operator's recover outlives the notification that it allowed."
   find: "incident.state === 'notifying') {"
   replace: "incident.state === 'fencing') {"
-  test: 'the commit consumes a recover override, and records who gave it'
+  test: "the commit consumes a recover override, and records who gave it"
 
 - name: rolled-back-is-committed
-  breaks: 'A transaction that Consul rolled back is taken for a commit.'
-  find: 'if (txnResponse.Errors)'
-  replace: 'if (txnResponse.Errors && txnResponse.Results)'
-  test: 'a transaction that was rolled back is reported as failed (I2)'
+  breaks: "A transaction that Consul rolled back is taken for a commit."
+  find: "if (txnResponse.Errors)"
+  replace: "if (txnResponse.Errors && txnResponse.Results)"
+  test: "a transaction that was rolled back is reported as failed (I2)"
 
 - name: session-tied-to-gossip
-  breaks: 'A session ends when gossip reports its node as failed.'
+  breaks: "A session ends when gossip reports its node as failed."
   find: "LockDelay: '0s', NodeChecks: []"
   replace: "LockDelay: '0s'"
-  test: 'a session has no node checks and no lock-delay'
+  test: "a session has no node checks and no lock-delay"
 
 - name: session-with-lock-delay
   breaks: "The next holder of the lock has to wait for Consul's lock-delay."
   find: "...options, LockDelay: '0s',"
-  replace: '...options,'
-  test: 'a session has no node checks and no lock-delay'
+  replace: "...options,"
+  test: "a session has no node checks and no lock-delay"
 
 - name: unreadable-view-overwritten
-  breaks: 'A controller writes over a view of its own that does not parse.'
-  find: 'value.key === key)) return'
+  breaks: "A controller writes over a view of its own that does not parse."
+  find: "value.key === key)) return"
   replace: "value.key === '')) return"
   test: "if this controller's view is malformed, it is left unchanged and no host is reported (I8)"
 
 - name: view-not-renewed
   breaks: "A controller's view expires although its check runs."
-  find: '(session !== undefined)'
+  find: "(session !== undefined)"
   replace: "(session === '')"
-  test: 'a view is held by a session of its own, which the check keeps alive'
+  test: "a view is held by a session of its own, which the check keeps alive"
 
 - name: write-without-index
-  breaks: 'A value is written without check-and-set.'
-  find: 'put(key, `?cas=${index}`,'
+  breaks: "A value is written without check-and-set."
+  find: "put(key, `?cas=${index}`,"
   replace: "put(key, index < 0 ? 'never' : '',"
-  test: 'writes and deletions send the expected index for check-and-set (I2)'
+  test: "writes and deletions send the expected index for check-and-set (I2)"
 
 # Partly reachable hosts
 
 - name: clone-hides-death
-  breaks: 'A dead host whose clone has its node id is never recovered.'
+  breaks: "A dead host whose clone has its node id is never recovered."
   find: "settings.agentProbe) return 'down';"
   replace: "settings.agentProbe) return 'unknown';"
-  test: 'a host whose clone replaced it in the catalog is failed if gossip has it down and a probe goes unanswered'
+  test: "a host whose clone replaced it in the catalog is failed if gossip has it down and a probe goes unanswered"
 
 - name: gap-holds-crash
-  breaks: 'A host that crashes waits because a network could not be read before.'
-  find: 'if (isUpNowhere(vector))'
+  breaks: "A host that crashes waits because a network could not be read before."
+  find: "if (isUpNowhere(vector))"
   replace: "if (isUpNowhere(vector) && host === '')"
-  test: 'an observation gap does not hold an unreachable host'
+  test: "an observation gap does not hold an unreachable host"
 
 - name: dead-host-reach-check-counts
-  breaks: 'The last passing reach check of a dead host prevents its recovery.'
+  breaks: "The last passing reach check of a dead host prevents its recovery."
   find: "consulVector[other] === 'up');"
-  replace: 'other in consulVector);'
-  test: 'storage is down for a host that passes a check only in a catalog where it is down'
+  replace: "other in consulVector);"
+  test: "storage is down for a host that passes a check only in a catalog where it is down"
 
 - name: late-probe-not-correlated
-  breaks: 'A host behind a large switch that is first probed after the repair counts as a single failure.'
-  find: 'exceedsProbeLimit(network, world);'
+  breaks: "A host behind a large switch that is first probed after the repair counts as a single failure."
+  find: "exceedsProbeLimit(network, world);"
   replace: "(network === '' && exceedsProbeLimit(network, world));"
-  test: 'a host that is probed only once its neighbours are back does not count as a single failure (I6)'
+  test: "a host that is probed only once its neighbours are back does not count as a single failure (I6)"
 
 - name: late-port-not-correlated
-  breaks: 'A port that is late after the repair of a whole network counts as a single failure.'
+  breaks: "A port that is late after the repair of a whole network counts as a single failure."
   find: "if (network !== undefined) return { kind: 'fell-in-gap'"
   replace: "if (network === '') return { kind: 'fell-in-gap'"
-  test: 'a partly reachable host that fails just after an observation gap waits until five minutes after the gap (I6)'
+  test: "a partly reachable host that fails just after an observation gap waits until five minutes after the gap (I6)"
 
 - name: partial-failure-holds-crash
   breaks: "A neighbour's failed storage port holds a host that has crashed."
-  find: 'if (isOtherFault && stayedUpOnSomeNetwork('
-  replace: 'if (false && stayedUpOnSomeNetwork('
-  test: 'an unreachable host is not held by a neighbour that lost only its storage half a minute before (I6)'
+  find: "if (isOtherFault && stayedUpOnSomeNetwork("
+  replace: "if (false && stayedUpOnSomeNetwork("
+  test: "an unreachable host is not held by a neighbour that lost only its storage half a minute before (I6)"
 
 - name: moved-is-protected
-  breaks: 'A host whose failure could not be detected counts as protected.'
+  breaks: "A host whose failure could not be detected counts as protected."
   find: "hasAddressChanged ? 'none' :"
-  replace: ''
-  test: 'a host whose old address answers is unprotected until that address is forgotten'
+  replace: ""
+  test: "a host whose old address answers is unprotected until that address is forgotten"
 
 - name: new-address-holds-crash
   breaks: "A neighbour's agent holds a crash anew each time gossip loses it."
-  find: 'if (hasLostAllNetworks && uptime >= neighbourChecksTrustedAt(state))'
-  replace: 'if (false)'
-  test: 'a neighbour that is masked later holds a crashed host for only 15 s, and a cycle is scheduled for then'
+  find: "if (hasLostAllNetworks && uptime >= neighbourChecksTrustedAt(state))"
+  replace: "if (false)"
+  test: "a neighbour that is masked later holds a crashed host for only 15 s, and a cycle is scheduled for then"
 
 - name: no-longer-grace-period
-  breaks: 'A partly reachable host is recovered as soon as an unreachable one.'
-  find: 'partlyReachableFactor = 4;'
-  replace: 'partlyReachableFactor = 1;'
-  test: 'a partly reachable host is recovered after four times confirm (I1)'
+  breaks: "A partly reachable host is recovered as soon as an unreachable one."
+  find: "partlyReachableFactor = 4;"
+  replace: "partlyReachableFactor = 1;"
+  test: "a partly reachable host is recovered after four times confirm (I1)"
 
 - name: grace-period-not-restarted
-  breaks: 'A host without storage is recovered at the moment when it becomes unreachable.'
-  find: 'hasBecomeUnreachable ? world.uptime : last.fell'
-  replace: 'last.fell'
-  test: 'the grace period restarts when a host becomes unreachable, however long storage was down before (I1)'
+  breaks: "A host without storage is recovered at the moment when it becomes unreachable."
+  find: "hasBecomeUnreachable ? world.uptime : last.fell"
+  replace: "last.fell"
+  test: "the grace period restarts when a host becomes unreachable, however long storage was down before (I1)"
 
 - name: stale-reach-check-hides-switch
   breaks: "A neighbour's stale reach check makes a dead switch look like a crash."
-  find: 'reachCheckLag: 12,'
-  replace: 'reachCheckLag: 0,'
+  find: "reachCheckLag: 12,"
+  replace: "reachCheckLag: 0,"
   test: "a neighbour's stale reach check does not hide the failure of their switch (I6)"
 
 - name: own-address-counts
-  breaks: 'A controller without storage is not failed, because it reaches its own address.'
-  find: 'snapshots[network]?.servers.includes(host) ? 2 :'
-  replace: 'snapshots[network]?.servers.includes(host) ? 1 :'
-  test: 'a host that is a controller must reach two controllers, because one may be itself'
+  breaks: "A controller without storage is not failed, because it reaches its own address."
+  find: "snapshots[network]?.servers.includes(host) ? 2 :"
+  replace: "snapshots[network]?.servers.includes(host) ? 1 :"
+  test: "a host that is a controller must reach two controllers, because one may be itself"
 
 - name: reach-check-ignored
-  breaks: 'A host is recovered although its reach check for storage passes.'
-  find: 'minPassing)) return true;'
-  replace: 'minPassing)) return false;'
-  test: 'storage is up for a host that reaches a controller'
-  attack: 'a host that is irrefutably declared dead in gossip is not reported, because its agent answers probes'
+  breaks: "A host is recovered although its reach check for storage passes."
+  find: "minPassing)) return true;"
+  replace: "minPassing)) return false;"
+  test: "storage is up for a host that reaches a controller"
+  attack: "a host that is irrefutably declared dead in gossip is not reported, because its agent answers probes"
 
 - name: recover-counts-again
   breaks: "An operator's `recover` opens gates again, minutes after its host was back."
-  find: '|| hasOverride || !isHealthy'
-  replace: '|| !isHealthy'
-  test: 'recover does not apply again after the host has been back for five minutes'
+  find: "|| hasOverride || !isHealthy"
+  replace: "|| !isHealthy"
+  test: "recover does not apply again after the host has been back for five minutes"
 
 - name: regained-is-kept
-  breaks: 'A neighbour whose first port is back no longer holds the others.'
-  find: 'wasLost = state.outage[network] !== undefined'
-  replace: 'wasLost = Boolean(state.outage[network])'
-  test: 'a neighbour whose ports come back one by one does not count as having kept a network (I6)'
+  breaks: "A neighbour whose first port is back no longer holds the others."
+  find: "wasLost = state.outage[network] !== undefined"
+  replace: "wasLost = Boolean(state.outage[network])"
+  test: "a neighbour whose ports come back one by one does not count as having kept a network (I6)"
 
 - name: renamed-is-recovered
-  breaks: 'An operator can have the old name of a running host recovered.'
-  find: 'if (addressChange) {'
-  replace: 'if (addressChange && hasIsOffOption) {'
-  test: 'the old name of a renamed host is recovered only if an operator declares it off (I1)'
+  breaks: "An operator can have the old name of a running host recovered."
+  find: "if (addressChange) {"
+  replace: "if (addressChange && hasIsOffOption) {"
+  test: "the old name of a renamed host is recovered only if an operator declares it off (I1)"
 
 - name: simultaneous-not-correlated
-  breaks: 'A switch with all networks of one host, and some of the next, is taken for a crash.'
-  find: 'candidate.hasLostAllNetworks && !isSameEvent(neighbour, candidate)'
-  replace: 'candidate.hasLostAllNetworks'
-  test: 'an unreachable host is held by a neighbour that lost only its storage in the same moment (I6)'
+  breaks: "A switch with all networks of one host, and some of the next, is taken for a crash."
+  find: "candidate.hasLostAllNetworks && !isSameEvent(neighbour, candidate)"
+  replace: "candidate.hasLostAllNetworks"
+  test: "an unreachable host is held by a neighbour that lost only its storage in the same moment (I6)"
 
 - name: shutdown-ends-early
-  breaks: 'The last check of a converged host ends its maintenance before its reboot.'
-  find: '|| Math.abs(now - value.at) < timersMs.shutdownAgentsStopped'
-  replace: ''
-  test: 'a converged host is held during its reboot, and recovered if it crashes later (I4)'
+  breaks: "The last check of a converged host ends its maintenance before its reboot."
+  find: "|| Math.abs(now - value.at) < timersMs.shutdownAgentsStopped"
+  replace: ""
+  test: "a converged host is held during its reboot, and recovered if it crashes later (I4)"
 
 - name: unread-network-is-unreachable
-  breaks: 'A controller that cannot read a network treats a host that is up there as unreachable.'
-  find: 'gracePeriodMs(vectorWithUpFromPeers(facts, context), settings) / 1000'
-  replace: 'gracePeriodMs(facts.vector, settings) / 1000'
-  test: 'a host that only the others see up gets the grace period of a partly reachable host (I1)'
+  breaks: "A controller that cannot read a network treats a host that is up there as unreachable."
+  find: "gracePeriodMs(vectorWithUpFromPeers(facts, context), settings) / 1000"
+  replace: "gracePeriodMs(facts.vector, settings) / 1000"
+  test: "a host that only the others see up gets the grace period of a partly reachable host (I1)"
 
 - name: unread-reach-check-fails
-  breaks: 'A host whose reach checks cannot be read counts as failed.'
-  find: '=== null) ? null : false;'
-  replace: '=== null) ? false : false;'
-  test: 'storage is unknown for a host that has checks that cannot be read'
+  breaks: "A host whose reach checks cannot be read counts as failed."
+  find: "=== null) ? null : false;"
+  replace: "=== null) ? false : false;"
+  test: "storage is unknown for a host that has checks that cannot be read"
 
 # The lock
 
 - name: lock-destroyed-not-released
-  breaks: 'The session of a held lock is destroyed: its lock-delay begins.'
+  breaks: "The session of a held lock is destroyed: its lock-delay begins."
   find: "uninterruptibleKv.release('lock', session); await uninterruptibleKv.destroySession(session);"
-  replace: 'uninterruptibleKv.destroySession(session);'
-  test: 'the lock is released before its session is destroyed, which avoids the lock-delay'
+  replace: "uninterruptibleKv.destroySession(session);"
+  test: "the lock is released before its session is destroyed, which avoids the lock-delay"
 
 - name: lock-kept-after-failure
-  breaks: 'A run that fails while it holds the lock keeps it.'
-  find: 'actLocked(plan, lock, context).finally(lock.release) :'
-  replace: 'actLocked(plan, lock, context).then((done) => lock.release().then(() => done)) :'
-  test: 'the lock is released after transact failed'
+  breaks: "A run that fails while it holds the lock keeps it."
+  find: "actLocked(plan, lock, context).finally(lock.release) :"
+  replace: "actLocked(plan, lock, context).then((done) => lock.release().then(() => done)) :"
+  test: "the lock is released after transact failed"
 
 - name: lock-kept-after-lost-answer
-  breaks: 'A lock whose answer was lost stays taken.'
-  find: 'await uninterruptibleKv.destroySession(session).catch(() => {});'
-  replace: ''
-  test: 'the lock is released if it was acquired but the answer was lost'
+  breaks: "A lock whose answer was lost stays taken."
+  find: "await uninterruptibleKv.destroySession(session).catch(() => {});"
+  replace: ""
+  test: "the lock is released if it was acquired but the answer was lost"
 
 - name: stuck-lock-unreported
-  breaks: 'A lock that is never released is not reported.'
-  find: 'Math.abs(now - lockedAt) >= maxLockMs;'
-  replace: 'now - lockedAt === Infinity;'
-  test: 'a lock that is older than any run is critical, with the command that frees it (I9)'
-  attack: 'the check detects a lock that is held with a stolen controller token'
+  breaks: "A lock that is never released is not reported."
+  find: "Math.abs(now - lockedAt) >= maxLockMs;"
+  replace: "now - lockedAt === Infinity;"
+  test: "a lock that is older than any run is critical, with the command that frees it (I9)"
+  attack: "the check detects a lock that is held with a stolen controller token"
 
 - name: lock-kept-when-ended
-  breaks: 'A run that is being terminated cannot release the lock.'
+  breaks: "A run that is being terminated cannot release the lock."
   find: "uninterruptibleKv.release('lock', session); await uninterruptibleKv.destroySession(session);"
   replace: "kv.release('lock', session); await kv.destroySession(session);"
-  test: 'a run that is aborted while it holds the lock releases it'
+  test: "a run that is aborted while it holds the lock releases it"
 
 - name: lock-not-renewed
-  breaks: 'The lock is not renewed while requests are in flight.'
-  find: 'clock.every(timersMs.lockRenewal,'
-  replace: 'clock.every(timersMs.lockRenewal, () => void'
-  test: 'a lock is renewed while a request is in flight'
+  breaks: "The lock is not renewed while requests are in flight."
+  find: "clock.every(timersMs.lockRenewal,"
+  replace: "clock.every(timersMs.lockRenewal, () => void"
+  test: "a lock is renewed while a request is in flight"
 
 - name: no-fresh-reads
-  breaks: 'Reads of any age authorise a commit.'
-  find: '> timers.observationLifetime)'
-  replace: '> Infinity)'
-  test: 'reads that are older than 8 s authorise no commit (I1)'
+  breaks: "Reads of any age authorise a commit."
+  find: "> timers.observationLifetime)"
+  replace: "> Infinity)"
+  test: "reads that are older than 8 s authorise no commit (I1)"
 
 - name: no-revalidation
-  breaks: 'The plan from before the lock authorises the POST, without another observation.'
-  find: 'plan(await observe(context, previous, reusedProbes));'
-  replace: 'plan(previous);'
-  test: 'a host that is up again at the revalidation is not reported'
+  breaks: "The plan from before the lock authorises the POST, without another observation."
+  find: "plan(await observe(context, previous, reusedProbes));"
+  replace: "plan(previous);"
+  test: "a host that is up again at the revalidation is not reported"
 
 - name: old-probes-count
-  breaks: 'The observation under the lock sends no new probes.'
-  find: 'previous, reusedProbes));'
-  replace: 'previous, previous.probes));'
-  test: 'when the grace period is over, a handler probes once, under the lock, and that probe decides (I1)'
+  breaks: "The observation under the lock sends no new probes."
+  find: "previous, reusedProbes));"
+  replace: "previous, previous.probes));"
+  test: "when the grace period is over, a handler probes once, under the lock, and that probe decides (I1)"
 
 # Masakari's answers
 
 - name: ambiguous-is-unsent
-  breaks: 'A POST that was written and not answered is taken for one that was never written.'
+  breaks: "A POST that was written and not answered is taken for one that was never written."
   find: "result.phase === 'connect' ? { kind: 'unsent', error } : { kind: 'ambiguous', error, scope: 'controller'"
   replace: "{ kind: 'unsent', error"
-  test: 'a failure after writing proves nothing'
+  test: "a failure after writing proves nothing"
 
 - name: any-400-proves-permission
-  breaks: 'Any 400 from Masakari is taken for the permission to notify.'
-  find: '&& faultText(response.json)?.startsWith(`Host with name ${nonexistentHost} could not be found`);'
-  replace: ';'
+  breaks: "Any 400 from Masakari is taken for the permission to notify."
+  find: "&& faultText(response.json)?.startsWith(`Host with name ${nonexistentHost} could not be found`);"
+  replace: ";"
   test:
-    - 'another 400 does not prove the permission to notify'
-    - 'a 400 about another host does not prove the permission to notify'
+    - "another 400 does not prove the permission to notify"
+    - "a 400 about another host does not prove the permission to notify"
 
 - name: forged-incident-counts
-  breaks: 'An incident counts as notified although Masakari has no such notification.'
-  find: '(answer.ok ? !isOfOtherHost : !answer.gone)'
-  replace: '(!isOfOtherHost)'
-  test: 'an incident that is notified according to KV: critical if Masakari has no such notification'
-  attack: 'the check detects an incident that was forged with a stolen controller token'
+  breaks: "An incident counts as notified although Masakari has no such notification."
+  find: "(answer.ok ? !isOfOtherHost : !answer.gone)"
+  replace: "(!isOfOtherHost)"
+  test: "an incident that is notified according to KV: critical if Masakari has no such notification"
+  attack: "the check detects an incident that was forged with a stolen controller token"
 
 - name: look-up-of-any-host
-  breaks: 'A look-up of a host that Masakari does not know matches rows of any host.'
+  breaks: "A look-up of a host that Masakari does not know matches rows of any host."
   find: "if (!hostUuid) return { ok: false, error: 'Masakari knows no such host' }; const query = { source_host_uuid: hostUuid,"
   replace: "const query = { source_host_uuid: hostUuid ?? '',"
-  test: 'a look-up of a host that is not in Masakari fails'
+  test: "a look-up of a host that is not in Masakari fails"
 
 - name: masakari-maintenance-unreported
-  breaks: 'A host that is up and on maintenance in Masakari is not reported.'
-  find: '}) => on_maintenance);'
-  replace: '}) => !on_maintenance);'
-  test: 'a host that is up but on maintenance in Masakari is a warning'
+  breaks: "A host that is up and on maintenance in Masakari is not reported."
+  find: "}) => on_maintenance);"
+  replace: "}) => !on_maintenance);"
+  test: "a host that is up but on maintenance in Masakari is a warning"
 
 - name: recovery-not-spared
-  breaks: 'A host is reported as left on maintenance while its recovery still runs.'
-  find: '!isBeingRecovered && !isPlanned'
-  replace: '!isPlanned'
-  test: 'a host on maintenance causes no finding while its recovery runs'
+  breaks: "A host is reported as left on maintenance while its recovery still runs."
+  find: "!isBeingRecovered && !isPlanned"
+  replace: "!isPlanned"
+  test: "a host on maintenance causes no finding while its recovery runs"
 
 - name: smallest-date-counts
-  breaks: 'One API server whose clock is ahead decides on the clock gate.'
-  find: 'offsets.slice(Math.ceil(half) - 1, Math.floor(half) +'
-  replace: 'offsets.slice(0,'
+  breaks: "One API server whose clock is ahead decides on the clock gate."
+  find: "offsets.slice(Math.ceil(half) - 1, Math.floor(half) +"
+  replace: "offsets.slice(0,"
   test: "Masakari's clock is estimated from the Date headers of three servers, one of which is 8 s ahead"
 
 - name: waiting-rows-ignored
-  breaks: 'A notification that the engine has not picked up for an hour is not reported.'
-  find: '[...recent.items, ...older].sort((a,'
-  replace: '[...recent.items].sort((a,'
-  test: 'an unprocessed notification is included however old it is, and none is listed twice (I2)'
+  breaks: "A notification that the engine has not picked up for an hour is not reported."
+  find: "[...recent.items, ...older].sort((a,"
+  replace: "[...recent.items].sort((a,"
+  test: "an unprocessed notification is included however old it is, and none is listed twice (I2)"
 
 # Reading a network
 
 - name: any-peer-is-a-server
   breaks: "Any peer that Raft's leader adds counts as a server and is not monitored, even as a non-voter."
-  find: 'Voter }) => Voter && Node'
-  replace: 'Voter }) => (Voter || Node) && Node'
+  find: "Voter }) => Voter && Node"
+  replace: "Voter }) => (Voter || Node) && Node"
   test: "Raft's peers are the voters that gossip has not lost"
-  attack: 'a compute host that is forged into a Raft peer is still monitored'
+  attack: "a compute host that is forged into a Raft peer is still monitored"
 
 - name: catalog-without-gossip
-  breaks: 'A host is down if only the catalog reports that.'
+  breaks: "A host is down if only the catalog reports that."
   find: "'critical' && status === failed)"
   replace: "'critical')"
-  test: 'the catalog status critical and the gossip status 1 give the health unknown'
+  test: "the catalog status critical and the gossip status 1 give the health unknown"
 
 - name: dead-twin-counts
-  breaks: 'Of two node names of one host the failed one counts, although the other is alive.'
-  find: '(member.Status === alive) return 0;'
-  replace: '(member.Status === alive) return 9;'
-  test: 'if n1 has failed and N1 is the same host, the live one counts'
-  attack: 'a host that deregisters itself, and whose upper-case twin joins and fails, still counts as up'
+  breaks: "Of two node names of one host the failed one counts, although the other is alive."
+  find: "(member.Status === alive) return 0;"
+  replace: "(member.Status === alive) return 9;"
+  test: "if n1 has failed and N1 is the same host, the live one counts"
+  attack: "a host that deregisters itself, and whose upper-case twin joins and fails, still counts as up"
 
 - name: dead-twin-elsewhere
-  breaks: 'Of two failed node names of one host either counts, whatever its address.'
-  find: 'failedAtLastAddress ? 1 :'
-  replace: 'failedAtLastAddress ? 3 :'
-  test: 'a failed host keeps its last address, even if its name in capitals failed elsewhere'
+  breaks: "Of two failed node names of one host either counts, whatever its address."
+  find: "failedAtLastAddress ? 1 :"
+  replace: "failedAtLastAddress ? 3 :"
+  test: "a failed host keeps its last address, even if its name in capitals failed elsewhere"
 
 - name: address-follows-at-once
-  breaks: 'Probes go to whatever address gossip has for a host now.'
-  find: 'if (!moved.has(host)) {'
+  breaks: "Probes go to whatever address gossip has for a host now."
+  find: "if (!moved.has(host)) {"
   replace: "if (!moved.has(host) || address !== '') {"
-  test: 'a moved host has its old address if the old one answers'
+  test: "a moved host has its old address if the old one answers"
 
 - name: gossip-without-catalog
-  breaks: 'A host is down if only gossip reports that.'
+  breaks: "A host is down if only gossip reports that."
   find: "(serfHealth === 'critical' &&"
-  replace: '('
-  test: 'the catalog status passing and the gossip status 4 give the health unknown'
+  replace: "("
+  test: "the catalog status passing and the gossip status 4 give the health unknown"
 
 - name: peers-by-name
   breaks: "Raft's peers are identified by their names in gossip, whatever their known addresses."
-  find: 'return !lastAddress ||'
-  replace: 'return true || !lastAddress ||'
-  test: 'a host does not become a server because gossip gives its name to a server’s address'
+  find: "return !lastAddress ||"
+  replace: "return true || !lastAddress ||"
+  test: "a host does not become a server because gossip gives its name to a server’s address"
 
 # Notifying
 
 - name: abort-without-rst
-  breaks: 'An abort closes the connection in the ordinary way: the kernel goes on delivering what was written.'
-  find: 'this.#resetting = true; return this.resetAndDestroy();'
-  replace: 'return super.destroy(error);'
+  breaks: "An abort closes the connection in the ordinary way: the kernel goes on delivering what was written."
+  find: "this.#resetting = true; return this.resetAndDestroy();"
+  replace: "return super.destroy(error);"
   test:
-    - 'http: an abort after the write resets the connection'
-    - 'an abort resets the connection even if the process exits immediately afterwards'
+    - "http: an abort after the write resets the connection"
+    - "an abort resets the connection even if the process exits immediately afterwards"
 
 - name: conflict-is-delivered
-  breaks: 'A 409 is taken for a delivery.'
+  breaks: "A 409 is taken for a delivery."
   find: "kind: 'refused', error, waitMs"
   replace: "kind: 'accepted', uuid: '', status: 'new'"
   test:
     - "a duplicate of another sender's notification is refused"
-    - 'a maintenance conflict with another cause is refused'
+    - "a maintenance conflict with another cause is refused"
 
 - name: every-wait-is-far
-  breaks: 'An ordinary wait is ignored as if its clock had been set back.'
-  find: 'maxFutureTime: 600,'
-  replace: 'maxFutureTime: 60,'
-  test: 'the longest back-off after a refusal is not mistaken for a wrong clock'
+  breaks: "An ordinary wait is ignored as if its clock had been set back."
+  find: "maxFutureTime: 600,"
+  replace: "maxFutureTime: 60,"
+  test: "the longest back-off after a refusal is not mistaken for a wrong clock"
 
 - name: generated-time-never-renewed
-  breaks: 'After a definite refusal the next attempt has the refused time: Masakari calls it a duplicate.'
+  breaks: "After a definite refusal the next attempt has the refused time: Masakari calls it a duplicate."
   find: "|| previous.attempt.outcome === 'refused';"
-  replace: ';'
-  test: 'after refused the generated time is a new one (I2)'
+  replace: ";"
+  test: "after refused the generated time is a new one (I2)"
 
 - name: late-write
-  breaks: 'A request is written however long its sender was stopped after the commit.'
-  find: 'Math.min(deadline, postStartDeadline))'
-  replace: 'postStartDeadline)'
-  test: 'a process that is paused for more than 2 s after the commit sends nothing (I1)'
+  breaks: "A request is written however long its sender was stopped after the commit."
+  find: "Math.min(deadline, postStartDeadline))"
+  replace: "postStartDeadline)"
+  test: "a process that is paused for more than 2 s after the commit sends nothing (I1)"
 
 - name: look-ups-at-once
-  breaks: 'Simultaneous look-ups by two controllers count as two.'
-  find: 'if (!isLookUpDue(incident, observedAt)) return incident;'
-  replace: ''
-  test: 'two empty look-ups, each 20 s plus the clock skew after the last, allow another attempt (I2)'
+  breaks: "Simultaneous look-ups by two controllers count as two."
+  find: "if (!isLookUpDue(incident, observedAt)) return incident;"
+  replace: ""
+  test: "two empty look-ups, each 20 s plus the clock skew after the last, allow another attempt (I2)"
 
 - name: no-yield
-  breaks: 'A controller that cannot connect to Masakari contends for the lock again at once.'
-  find: 'await yieldToPeers(context, previous, connection.error);'
-  replace: ''
-  test: 'a controller that cannot connect yields to its peers, and retries after 45 s'
+  breaks: "A controller that cannot connect to Masakari contends for the lock again at once."
+  find: "await yieldToPeers(context, previous, connection.error);"
+  replace: ""
+  test: "a controller that cannot connect yields to its peers, and retries after 45 s"
 
 - name: no-stored-generated-time
-  breaks: 'Every attempt has a new generated_time, whatever became of the one before.'
+  breaks: "Every attempt has a new generated_time, whatever became of the one before."
   find: "needsNewTime = isFirst || previous.attempt.outcome === 'refused'; const generated_time = needsNewTime ? generatedTime : previous.attempt.generated_time;"
-  replace: 'generated_time = generatedTime;'
+  replace: "generated_time = generatedTime;"
   test:
-    - 'after ambiguous the generated time is the same (I2)'
-    - 'I1 to I9 hold'
+    - "after ambiguous the generated time is the same (I2)"
+    - "I1 to I9 hold"
 
 - name: one-empty-look-up
-  breaks: 'After an ambiguous end one empty look-up is enough.'
-  find: '(attempt.look_ups.length >= 2) return'
-  replace: '(attempt.look_ups.length >= 1) return'
+  breaks: "After an ambiguous end one empty look-up is enough."
+  find: "(attempt.look_ups.length >= 2) return"
+  replace: "(attempt.look_ups.length >= 1) return"
   test:
-    - 'two empty look-ups, each 20 s plus the clock skew after the last, allow another attempt (I2)'
-    - 'I1 to I9 hold'
+    - "two empty look-ups, each 20 s plus the clock skew after the last, allow another attempt (I2)"
+    - "I1 to I9 hold"
 
 - name: post-near-the-deadline
-  breaks: 'A POST begins though its own deadline may cut it.'
-  find: 'Math.min(deadline, postStartDeadline))'
-  replace: 'deadline)'
-  test: 'a POST is not sent if the commit used up the remaining time'
+  breaks: "A POST begins though its own deadline may cut it."
+  find: "Math.min(deadline, postStartDeadline))"
+  replace: "deadline)"
+  test: "a POST is not sent if the commit used up the remaining time"
 
 - name: proof-not-read-again
-  breaks: 'The BMC is not read again right before the POST.'
-  find: 'if (await recheckIsOnAndCancelDeclaredOff(step, world, context)) return notSent(`${name}:'
-  replace: 'if ((await recheckIsOnAndCancelDeclaredOff(step, world, context)) && false) return notSent(`${name}:'
-  test: 'a host that is switched on just before the POST is neither reported nor powered off again (I1)'
+  breaks: "The BMC is not read again right before the POST."
+  find: "if (await recheckIsOnAndCancelDeclaredOff(step, world, context)) return notSent(`${name}:"
+  replace: "if ((await recheckIsOnAndCancelDeclaredOff(step, world, context)) && false) return notSent(`${name}:"
+  test: "a host that is switched on just before the POST is neither reported nor powered off again (I1)"
 
 - name: recorded-after-post
-  breaks: 'The attempt is committed after its POST instead of before.'
+  breaks: "The attempt is committed after its POST instead of before."
   find: "committed = await commitIntent(incident, revalidated, lock, context); if ('failure' in committed) return notSent(committed.failure); const answer = await postUnlessExpired(incident, connection, committed.deadline, context);"
   replace: "answer = await postUnlessExpired(incident, connection, Infinity, context); const committed = await commitIntent(incident, revalidated, lock, context); if ('failure' in committed) return notSent(committed.failure);"
   test:
-    - 'an attempt is in KV, with its generated time, before its request is sent (I2)'
-    - 'I1 to I9 hold'
+    - "an attempt is in KV, with its generated time, before its request is sent (I2)"
+    - "I1 to I9 hold"
 
 # Outages
 
 - name: shutdown-is-long-lost
-  breaks: 'A host that leaves one network as its storage fails counts as running without an agent there.'
+  breaks: "A host that leaves one network as its storage fails counts as running without an agent there."
   find: "hasLiveAgent && verdictIfUp(settings.matrix, vector, left) !== 'recovery'"
-  replace: 'hasLiveAgent'
-  test: 'a host that leaves management while its storage fails counts as shutting down, however long that takes'
+  replace: "hasLiveAgent"
+  test: "a host that leaves management while its storage fails counts as shutting down, however long that takes"
 
 - name: back-since-the-reads
-  breaks: 'A host that a late probe found alive counts as back since before that probe.'
-  find: 'null) return probesEndedAt;'
-  replace: 'null) return uptime;'
-  test: 'if the process was suspended during a probe, the host counts as back from the end of the probe'
+  breaks: "A host that a late probe found alive counts as back since before that probe."
+  find: "null) return probesEndedAt;"
+  replace: "null) return uptime;"
+  test: "if the process was suspended during a probe, the host counts as back from the end of the probe"
 
 - name: back-while-unseen
-  breaks: 'The time in which a controller could not observe a host counts as being back.'
-  find: '|| last.unsure !== null)'
-  replace: ')'
+  breaks: "The time in which a controller could not observe a host counts as being back."
+  find: "|| last.unsure !== null)"
+  replace: ")"
   test: "the time since a host's return restarts if the controller could not observe it meanwhile"
 
 - name: left-for-ever
-  breaks: 'A host whose agent left one network and never returned is never recovered.'
-  find: '>= timers.runWithoutNetwork;'
-  replace: '>= Infinity;'
-  test: 'a host that crashes 5 min after its management agent left is recovered'
+  breaks: "A host whose agent left one network and never returned is never recovered."
+  find: ">= timers.runWithoutNetwork;"
+  replace: ">= Infinity;"
+  test: "a host that crashes 5 min after its management agent left is recovered"
 
 - name: outage-index-ignored
-  breaks: 'A host that was up between two cycles keeps its running grace period.'
-  find: '!isNewOutage(facts, indexes, last.outage, world)'
-  replace: 'indexes !== last.outage'
-  test: 'a new catalog index restarts the grace period, and the same index does not'
+  breaks: "A host that was up between two cycles keeps its running grace period."
+  find: "!isNewOutage(facts, indexes, last.outage, world)"
+  replace: "indexes !== last.outage"
+  test: "a new catalog index restarts the grace period, and the same index does not"
 
 - name: reboot-forgets
-  breaks: 'A controller that reboots loses its record of failed hosts.'
-  find: '(isSameBoot) return last;'
-  replace: '(isSameBoot || last) return isSameBoot ? last : undefined;'
-  test: 'a vanished host stays failed for a controller that had it down there, unless any has seen it alive since'
+  breaks: "A controller that reboots loses its record of failed hosts."
+  find: "(isSameBoot) return last;"
+  replace: "(isSameBoot || last) return isSameBoot ? last : undefined;"
+  test: "a vanished host stays failed for a controller that had it down there, unless any has seen it alive since"
 
 - name: second-failure-not-correlated
-  breaks: 'A host that fails again is no longer correlated with those of its first failure.'
-  find: 'began - timers.stormCooldown)'
-  replace: 'began)'
-  test: 'a switch that restarts twice causes no evacuation, whichever ports are slow to return (I6)'
+  breaks: "A host that fails again is no longer correlated with those of its first failure."
+  find: "began - timers.stormCooldown)"
+  replace: "began)"
+  test: "a switch that restarts twice causes no evacuation, whichever ports are slow to return (I6)"
 
 - name: stale-return-believed
-  breaks: 'A controller that ran no cycle for a while counts a host as back for all of that time.'
-  find: 'lastAttemptAtMs) return probesEndedAt;'
-  replace: 'lastAttemptAtMs) return last.back;'
+  breaks: "A controller that ran no cycle for a while counts a host as back for all of that time."
+  find: "lastAttemptAtMs) return probesEndedAt;"
+  replace: "lastAttemptAtMs) return last.back;"
   test: "a host that was recovered since this controller's last cycle counts as back only from now (I2)"
 
 - name: non-peers-vote
-  breaks: 'A view counts even if its writer is not a Raft peer.'
-  find: '(peers.length === 0 || peers.includes(name))'
-  replace: '(peers.length >= 0 || peers.includes(name))'
-  test: 'only controllers that are Raft peers have a vote'
+  breaks: "A view counts even if its writer is not a Raft peer."
+  find: "(peers.length === 0 || peers.includes(name))"
+  replace: "(peers.length >= 0 || peers.includes(name))"
+  test: "only controllers that are Raft peers have a vote"
 
 - name: late-maintenance-is-planned
-  breaks: 'A failed host that is then put in maintenance counts as planned, and no longer holds its neighbours.'
-  find: 'isPlannedOutage(facts) && (!isSameOutage || last.planned)'
-  replace: 'isPlannedOutage(facts)'
-  test: 'a maintenance or force-leave after a failure does not make it planned: the host still holds others (I6)'
+  breaks: "A failed host that is then put in maintenance counts as planned, and no longer holds its neighbours."
+  find: "isPlannedOutage(facts) && (!isSameOutage || last.planned)"
+  replace: "isPlannedOutage(facts)"
+  test: "a maintenance or force-leave after a failure does not make it planned: the host still holds others (I6)"
 
 # Following a recovery
 
 - name: closed-at-first-sight
-  breaks: 'An incident ends as soon as its host is up.'
-  find: '(world.uptime - backAt) * 1000 >= world.settings.confirmMs;'
-  replace: 'world.uptime >= backAt;'
-  test: 'an incident is closed once the host has been back for 15 s, for this controller and most others'
+  breaks: "An incident ends as soon as its host is up."
+  find: "(world.uptime - backAt) * 1000 >= world.settings.confirmMs;"
+  replace: "world.uptime >= backAt;"
+  test: "an incident is closed once the host has been back for 15 s, for this controller and most others"
 
 - name: closed-while-unknown
-  breaks: 'An incident is closed while it is unknown whether Masakari has its notification.'
-  find: 'nextLookUpAt(incident) !== null;'
-  replace: 'nextLookUpAt(incident) === 0;'
-  test: 'no incident is closed while a look-up is pending'
+  breaks: "An incident is closed while it is unknown whether Masakari has its notification."
+  find: "nextLookUpAt(incident) !== null;"
+  replace: "nextLookUpAt(incident) === 0;"
+  test: "no incident is closed while a look-up is pending"
 
 - name: closed-against-majority
-  breaks: 'An incident is closed although its host is failed for most controllers.'
-  find: 'votersAgainstClosing(host, world) === null ?'
-  replace: 'votersAgainstClosing(host, world) !== undefined ?'
-  test: 'an incident is closed once the host has been back for 15 s, for this controller and most others'
+  breaks: "An incident is closed although its host is failed for most controllers."
+  find: "votersAgainstClosing(host, world) === null ?"
+  replace: "votersAgainstClosing(host, world) !== undefined ?"
+  test: "an incident is closed once the host has been back for 15 s, for this controller and most others"
 
 - name: disabled-host-returns
-  breaks: 'A host that an operator had disabled gets VMs after its recovery.'
-  find: '? baseline?.disabled :'
-  replace: '? undefined :'
-  test: 'the return of a host that was disabled before its recovery is refused'
+  breaks: "A host that an operator had disabled gets VMs after its recovery."
+  find: "? baseline?.disabled :"
+  replace: "? undefined :"
+  test: "the return of a host that was disabled before its recovery is refused"
 
 - name: failed-look-up-is-empty
-  breaks: 'A look-up that failed counts as one that found nothing.'
-  find: 'throw new MasakariError(`${host}: look-up failed: ${found.error}`);'
+  breaks: "A look-up that failed counts as one that found nothing."
+  find: "throw new MasakariError(`${host}: look-up failed: ${found.error}`);"
   replace: "return { kind: 'nothing-there', observedAt };"
-  test: 'failed look-ups never count as empty ones (I2)'
+  test: "failed look-ups never count as empty ones (I2)"
 
 - name: unreachable-cell-counts
-  breaks: 'The VMs of an unreachable cell count as deleted.'
-  find: 'return service.value ?'
-  replace: 'return service.ok ?'
-  test: 'a recovery that Masakari has finished is followed until each VM runs or has failed'
+  breaks: "The VMs of an unreachable cell count as deleted."
+  find: "return service.value ?"
+  replace: "return service.ok ?"
+  test: "a recovery that Masakari has finished is followed until each VM runs or has failed"
 
 - name: started-twice
-  breaks: 'STARTED is sent though another controller has sent it.'
-  find: '&& started.tries === tries;'
-  replace: ';'
-  test: 'of two controllers that see STARTED pending, one sends it'
+  breaks: "STARTED is sent though another controller has sent it."
+  find: "&& started.tries === tries;"
+  replace: ";"
+  test: "of two controllers that see STARTED pending, one sends it"
 
 - name: status-of-any-incident
-  breaks: 'The status of a notification goes into whatever incident the host has by then.'
-  find: 'if (previous.uuid !== uuid) return previous;'
-  replace: ''
-  test: 'a late status is not stored in the next incident of the host (I2)'
+  breaks: "The status of a notification goes into whatever incident the host has by then."
+  find: "if (previous.uuid !== uuid) return previous;"
+  replace: ""
+  test: "a late status is not stored in the next incident of the host (I2)"
 
 # Compatibility with releases
 
 - name: released-digest
-  breaks: 'A new setting changes the digest of an unchanged configuration.'
-  find: 'fencing: toFencing(keys),'
-  replace: '...{ patience: 4 }, fencing: toFencing(keys),'
-  test: 'an unchanged configuration keeps its digest'
+  breaks: "A new setting changes the digest of an unchanged configuration."
+  find: "fencing: toFencing(keys),"
+  replace: "...{ patience: 4 }, fencing: toFencing(keys),"
+  test: "an unchanged configuration keeps its digest"
 
 - name: released-option
-  breaks: 'An option of a release is gone.'
+  breaks: "An option of a release is gone."
   find: "}, force: { type: 'boolean' },"
-  replace: '}'
-  test: 'every option in its help is still accepted'
+  replace: "}"
+  test: "every option in its help is still accepted"
 
 - name: released-secret
-  breaks: 'A token is derived from another label than the one on installed hosts.'
+  breaks: "A token is derived from another label than the one on installed hosts."
   find: "agentDefault: 'agents default',"
   replace: "agentDefault: 'default of agents',"
-  test: 'its secret gives the tokens and keys that the hosts have'
+  test: "its secret gives the tokens and keys that the hosts have"
 
 - name: released-setting
-  breaks: 'A configuration key of a release has another name.'
-  find: 'agent_probe: boolean,'
-  replace: 'knock: boolean,'
-  test: 'its configuration with every key is valid'
+  breaks: "A configuration key of a release has another name."
+  find: "agent_probe: boolean,"
+  replace: "knock: boolean,"
+  test: "its configuration with every key is valid"
 
 - name: released-stored-key
-  breaks: 'A maintenance may have a key that 0.2.0 refuses.'
-  find: 'shape.kvValue(overrideShape.properties);'
-  replace: 'shape.kvValue({ ...overrideShape.properties, ticket: shape.optional(shape.text) });'
-  test: 'nothing is stored that 0.2.0 would refuse'
+  breaks: "A maintenance may have a key that 0.2.0 refuses."
+  find: "shape.kvValue(overrideShape.properties);"
+  replace: "shape.kvValue({ ...overrideShape.properties, ticket: shape.optional(shape.text) });"
+  test: "nothing is stored that 0.2.0 would refuse"
 
 # Votes and storms
 
 - name: abstention-is-no
-  breaks: 'A controller that cannot evaluate a host votes against its recovery.'
+  breaks: "A controller that cannot evaluate a host votes against its recovery."
   find: "!isSeenAlive(state)) return 'abstain';"
   replace: "!isSeenAlive(state)) return 'no';"
-  test: 'a failed host is recovered if both others cannot read storage'
+  test: "a failed host is recovered if both others cannot read storage"
 
 - name: no-cooldown
-  breaks: 'A host that was down a moment ago is no evidence of a failing switch.'
-  find: 'uptime - back >= timers.stormCooldown'
-  replace: 'uptime - back >= -timers.stormCooldown'
-  test: 'a host is held while another that failed within two minutes of it is down, or back for less than five'
+  breaks: "A host that was down a moment ago is no evidence of a failing switch."
+  find: "uptime - back >= timers.stormCooldown"
+  replace: "uptime - back >= -timers.stormCooldown"
+  test: "a host is held while another that failed within two minutes of it is down, or back for less than five"
 
 - name: forgotten-host-not-correlated
-  breaks: 'A reported host that Consul has forgotten no longer holds those that failed with it.'
-  find: '= isUnknownToConsul ? uptime'
-  replace: '= isUnknownToConsul && now < 0 ? uptime'
-  test: 'a recovered host holds those that failed with it, even after Consul has forgotten it'
+  breaks: "A reported host that Consul has forgotten no longer holds those that failed with it."
+  find: "= isUnknownToConsul ? uptime"
+  replace: "= isUnknownToConsul && now < 0 ? uptime"
+  test: "a recovered host holds those that failed with it, even after Consul has forgotten it"
 
 - name: no-limit-per-hour
-  breaks: 'Any number of hosts is recovered within an hour, one after the other.'
-  find: 'recovered.length >= perHour'
-  replace: 'recovered.length >= perHour + 99'
-  test: 'a host is held if two others were recovered within the last hour'
+  breaks: "Any number of hosts is recovered within an hour, one after the other."
+  find: "recovered.length >= perHour"
+  replace: "recovered.length >= perHour + 99"
+  test: "a host is held if two others were recovered within the last hour"
 
 - name: other-matrix-votes
-  breaks: 'Controllers with another matrix vote like all others.'
+  breaks: "Controllers with another matrix vote like all others."
   find: "view.configuration === world.digest ? voteOf(view) : 'no'"
-  replace: 'voteOf(view)'
-  test: 'a failed host is held if both have another configuration'
+  replace: "voteOf(view)"
+  test: "a failed host is held if both have another configuration"
 
 - name: planned-work-counts
-  breaks: 'Hosts in maintenance hold a host that crashes.'
-  find: 'name === host || state.planned'
-  replace: 'name === host'
-  test: 'planned outages do not count as correlated, but failures during a pause or outside a segment do'
+  breaks: "Hosts in maintenance hold a host that crashes."
+  find: "name === host || state.planned"
+  replace: "name === host"
+  test: "planned outages do not count as correlated, but failures during a pause or outside a segment do"
 
 - name: tie-recovers
-  breaks: 'As many controllers against a recovery as for it are enough.'
-  find: 'yes.length > no.length'
-  replace: 'yes.length >= no.length'
-  test: 'a failed host is held if the only other one sees it healthy'
+  breaks: "As many controllers against a recovery as for it are enough."
+  find: "yes.length > no.length"
+  replace: "yes.length >= no.length"
+  test: "a failed host is held if the only other one sees it healthy"
