@@ -64,7 +64,7 @@ export const string = (description: string) => ({
 export const oneOf = (...values: readonly string[]) => ({
 	type: 'string',
 	enum: values,
-	description: `one of: ${values.join(', ')}`,
+	description: `${values.length > 1 ? 'one of: ' : ''}${values.join(', ')}`,
 });
 
 /** Each unit's length in ms, and its spellings. */

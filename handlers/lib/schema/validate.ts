@@ -128,7 +128,7 @@ function messageFor(raw: AjvError, node: SchemaNode, value: unknown): string {
 			return `${subject} too long, expected at most ${params['limit']} characters`;
 		}
 		case 'enum':
-			return `expected ${formatChoices(params['allowedValues'] as readonly unknown[])}`;
+			return `expected ${node.description ?? formatChoices(params['allowedValues'] as readonly unknown[])}`;
 		case 'const':
 			return `expected ${JSON.stringify(params['allowedValue'])}`;
 		default: {

@@ -120,6 +120,13 @@ test("every key is applied, networks keep the file's order, and paths are relati
 	assert.equal(config.kvPrefix, 'ha/host_monitor');
 });
 
+test('the fencing modes power-off and off give the same settings and the same digest', async () => {
+	assert.deepEqual(
+		await loadConfigFrom(`${minimalConfig}fencing: { mode: power-off, readings: 2 }\n`),
+		await loadConfigFrom(`${minimalConfig}fencing: { mode: off, readings: 2 }\n`),
+	);
+});
+
 test('enabled fencing gets its defaults or the given values, and its file is relative to the configuration', async () => {
 	const off = await loadConfigFrom(`${minimalConfig}fencing: { mode: off }\n`);
 	const readings = { readings: 3, timeoutMs: 10_000 };

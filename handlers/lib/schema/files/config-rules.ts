@@ -103,6 +103,19 @@ function* masakariProblems(source: OperatorFile): Generator<Problem> {
 }
 
 /**
+ * Ansible's YAML turns an unquoted `off` into `false`. That cannot be accepted, because it may just
+ * as well mean the opposite: no fencing.
+ */
+function* fencingModeProblems(source: OperatorFile): Generator<Problem> {
+	const path = '/fencing/mode';
+	const mode = valueAt(source.value, path);
+	if (typeof mode !== 'boolean') return;
+	const cause = mode ? '' : ' (Ansible turns an unquoted off into false)';
+	const advice = 'Write power-off to have failed hosts powered off, or none to disable fencing';
+	yield { path, message: `${mode} is not a fencing mode${cause}. ${advice}` };
+}
+
+/**
  * Yields the problems of a configuration that the schema does not find. Missing required keys are
  * left to the schema.
  */
@@ -130,4 +143,5 @@ export function* configProblems(source: OperatorFile): Generator<Problem> {
 	}
 	yield* durationProblems(source);
 	yield* masakariProblems(source);
+	yield* fencingModeProblems(source);
 }
