@@ -8,8 +8,9 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { messageOf } from '../../handlers/lib/errors.ts';
+import { readSources } from '../fixtures/repository.ts';
 import { consulBinary } from '../harness/consul/agent.ts';
-import { type Mutant, mutate, readMutants, readSources } from '../mutations/table.ts';
+import { type Mutant, mutate, readMutants } from '../mutations/table.ts';
 import { runTests, withCopy } from '../mutations/working-copy.ts';
 
 /** The titles of attacks that hostmonitor cannot stop, and only reports. */

@@ -14,6 +14,7 @@ import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { resetHistory } from '../fixtures/clusters/installed-cloud.ts';
 import { type Prometheus, type Sample, startPrometheus } from '../fixtures/clusters/prometheus.ts';
 import { healthyPipelineText } from '../fixtures/findings.ts';
+import { escapeRegExp } from '../fixtures/regexp.ts';
 import { eventually } from '../harness/eventually.ts';
 import { nights, pagerText } from '../harness/night/nights.ts';
 import { installShellCommands, type ShellCommands } from '../harness/night/shell.ts';
@@ -51,7 +52,7 @@ function isSuggested(command: string): boolean {
 	const [program = ''] = command.split(' ');
 	const suggestions = textReadSoFar.match(new RegExp(`\\b${program} [^\`\n#[]+`, 'g')) ?? [];
 	return suggestions.some((text) => {
-		const escaped = text.trim().replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
+		const escaped = escapeRegExp(text.trim());
 		return new RegExp(`^${escaped.replace(/\b[A-Z]{2,}…?/g, '.+')}$`).test(command);
 	});
 }

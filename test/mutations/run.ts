@@ -7,8 +7,9 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../handlers/lib/errors.ts';
+import { readSources } from '../fixtures/repository.ts';
 import type { TestResult } from './mutant-reporter.ts';
-import { type Mutant, mutate, readMutants, readSources } from './table.ts';
+import { type Mutant, mutate, readMutants } from './table.ts';
 import { runTests, withCopy } from './working-copy.ts';
 
 /** The table names tests by title. These files run all tests that it may name. */

@@ -1,8 +1,10 @@
 /** Reads the table of mutants, and finds the place in the product that each of them changes. */
 
-import { readdirSync, readFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { parse } from 'yaml';
+import { escapeRegExp } from '../fixtures/regexp.ts';
+import type { Sources } from '../fixtures/repository.ts';
 
 /** One row of `mutants.yaml`, which describes the columns. */
 export interface Mutant {
@@ -19,11 +21,6 @@ type Row = Omit<Mutant, 'tests' | 'attacks'> & {
 	readonly attack?: string | string[];
 };
 
-/** The text of each of the product's TypeScript files, by its path in the repository. */
-export type Sources = ReadonlyMap<string, string>;
-
-export const root = resolve(import.meta.dirname, '../..');
-
 export function readMutants(): Mutant[] {
 	const rows: Row[] = parse(readFileSync(join(import.meta.dirname, 'mutants.yaml'), 'utf8'));
 	return rows.map(({ test, attack = [], ...row }) => ({
@@ -32,17 +29,6 @@ export function readMutants(): Mutant[] {
 		attacks: [attack].flat(),
 	}));
 }
-
-export function readSources(): Sources {
-	const files = ['handlers', 'checks', 'scripts'].flatMap((folder) =>
-		readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
-			.filter((file) => file.endsWith('.ts'))
-			.map((file) => join(folder, file)),
-	);
-	return new Map(files.map((file) => [file, readFileSync(join(root, file), 'utf8')]));
-}
-
-export const escapeRegExp = (text: string): string => text.replace(/[.*+?^${}()|[\]\\/]/g, '\\$&');
 
 /** Returns the file that a mutant changes, with its new text. Throws unless `find` occurs once. */
 export function mutate(

@@ -4,8 +4,9 @@ import { randomUUID } from 'node:crypto';
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
+import { escapeRegExp } from '../fixtures/regexp.ts';
+import { root } from '../fixtures/repository.ts';
 import type { TestResult } from './mutant-reporter.ts';
-import { escapeRegExp, root } from './table.ts';
 
 const notCopied = ['.git', '.cache', 'dist', 'node_modules'];
 /** Longer than any test takes on a busy machine. It ends a mutant that loops. */

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { readSources, type Sources } from '../../mutations/table.ts';
+import { readSources, type Sources } from '../../fixtures/repository.ts';
 
 const below = (folder: string, ...paths: string[]) => paths.map((path) => folder + path);
 

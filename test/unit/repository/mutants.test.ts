@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Mutant, mutate, readMutants, readSources } from '../../mutations/table.ts';
+import { readSources } from '../../fixtures/repository.ts';
+import { type Mutant, mutate, readMutants } from '../../mutations/table.ts';
 
 const example: Mutant = {
 	name: 'example',

@@ -6,7 +6,7 @@ import { basename, dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import manifest from '../../../package.json' with { type: 'json' };
-import { root } from '../../mutations/table.ts';
+import { root } from '../../fixtures/repository.ts';
 import { canStart, runSideBySide } from '../../suites/schedule.ts';
 import { suitesCovering, suitesNamed, suitesUpTo } from '../../suites/select.ts';
 import { suites } from '../../suites/table.ts';
