@@ -87,6 +87,20 @@ function commandIndex(argv: readonly string[]): number {
 	return first && Object.hasOwn(acceptedCommands, first.word) ? first.at : -1;
 }
 
+/** Commands that wait, or that make requests for each host. */
+const slowCommands = ['return', 'protect', 'tokens', 'rotate', 'rehearse', 'events'];
+
+/**
+ * Returns the deadline of the whole run. It exceeds the slowest Masakari response that the command
+ * waits for. `status --watch` may run for weeks.
+ */
+export function deadlineSecondsOf(argv: readonly string[]): number {
+	const name = argv[commandIndex(argv)] ?? '';
+	if (name === 'status' && argv.includes('--watch')) return 14 * 86_400;
+	const isSlow = slowCommands.includes(name) || (name === 'validate' && argv.includes('--online'));
+	return isSlow ? 700 : 40;
+}
+
 function unknownCommandError(name: string): UsageError {
 	const suggestions = suggestCommands(name);
 	const hint = suggestions.length === 0 ? '' : `: did you mean ${suggestions.join(' or ')}?`;
@@ -135,11 +149,13 @@ export async function dispatch(
 			run.log('info', `${operatorUserName(run.env)}: hostmonitor ${quotedArguments.join(' ')}`);
 		}
 		return isDryRun
-			? { ...result, text: `Nothing was changed. It would say:\n${result.text}` }
+			? { ...result, text: `Dry run: nothing was changed. A real run would print:\n${result.text}` }
 			: result;
 	} catch (error) {
 		if (!(error instanceof UsageError)) throw error;
-		const usage = command ? usageOf(name, command) : 'see: hostmonitor --help';
+		const usage = command
+			? usageOf(name, command)
+			: 'To list the commands, run: hostmonitor --help';
 		throw new UsageError(`${error.message}\n${usage}`, { cause: error });
 	}
 }

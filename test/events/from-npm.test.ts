@@ -145,7 +145,7 @@ describe('on agents that run the copy installed by npm', () => {
 	});
 
 	test("validate passes, and a test event arrives from this controller's agent", async () => {
-		assert.match(await hostmonitor('validate', '--online'), /gives a session/);
+		assert.match(await hostmonitor('validate', '--online'), /can create sessions/);
 		await hostmonitor('events', '--test');
 		assert.deepEqual(
 			arrived.map(({ kind, controller }) => [kind, controller]),

@@ -185,7 +185,7 @@ const invalidVariables = [
 	['hostmonitor_admin=nobody', /hostmonitor_admin: .*Policy doesn't allow/],
 	[
 		'hostmonitor_name={{ inventory_hostname | replace("h4", "h44") }}',
-		/hostmonitor_name of a compute host: .* Nova has no compute host h44: it has/,
+		/hostmonitor_name of a compute host: .* Nova has no compute host h44,/,
 	],
 	['{"hostmonitor_config": {"confrm": "15s"}}', /hostmonitor_config, .* unknown key "confrm"/],
 	[

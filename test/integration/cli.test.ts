@@ -72,8 +72,8 @@ describe('hostmonitor', () => {
 			online,
 			/^ {2}storage: agent controller-1, hosts 2 up, 0 down, 0 left, 0 unknown$/m,
 		);
-		assert.match(online, /^ {2}KV: answers, live controllers: controller-1$/m);
-		assert.match(online, /^ {2}Masakari: answers, 2 hosts$/m);
+		assert.match(online, /^ {2}KV: readable, active controllers: controller-1$/m);
+		assert.match(online, /^ {2}Masakari: reachable, 2 hosts\b/m);
 		assert.doesNotMatch(online, /warning/);
 	});
 

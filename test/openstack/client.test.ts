@@ -102,13 +102,10 @@ describe('the client of the real Masakari', () => {
 			`written: ${keys}/clouds.yaml`,
 		];
 		const linesOf = ({ all }: BundleResult) => all.split('\n');
-		assert.match(
-			(await protect(known, fresh, 'nobody')).all,
-			/Nova has no compute host nobody: it has/,
-		);
+		assert.match((await protect(known, fresh, 'nobody')).all, /Nova has no compute host nobody,/);
 		assert.deepEqual(linesOf(await protect('--dry-run', known, fresh)).slice(1), missing);
 		assert.deepEqual(linesOf(await protect(known, fresh)), missing);
-		assert.deepEqual(linesOf(await protect(known, fresh)), ['Nothing is missing.']);
+		assert.match(linesOf(await protect(known, fresh)).join('\n'), /^Nothing to do.*$/);
 
 		const file = join(keys, 'clouds.yaml');
 		const [token = ''] = await renewTokens(file);

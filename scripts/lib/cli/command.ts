@@ -41,7 +41,8 @@ export interface Call extends Run {
 export function requireOneArgument(positionals: readonly string[], argumentName: string): string {
 	const [first, second] = positionals;
 	if (!first) throw new UsageError(`${argumentName} is missing`);
-	if (second !== undefined) throw new UsageError(`one ${argumentName}, not also "${second}"`);
+	if (second !== undefined)
+		throw new UsageError(`expected only one ${argumentName}, but also got "${second}"`);
 	return first;
 }
 
@@ -72,7 +73,7 @@ export function operatorUserName(env: Run['env']): string {
 export function parseOptionalReason(reason = ''): string {
 	const text = reason.trim();
 	if (/\p{Cc}/u.test(text)) {
-		throw new UsageError('--reason has more than one line, or control codes');
+		throw new UsageError('--reason must be one line of text, without control characters');
 	}
 	if (text.length <= maxTextLength) return text;
 	throw new UsageError(`--reason is longer than ${maxTextLength} characters`);
@@ -144,7 +145,8 @@ export function printResolvedHosts(
  */
 export function parseRequiredReason(reason: string | undefined): string {
 	const text = parseOptionalReason(reason);
-	if (text === '') throw new UsageError('--reason "TEXT" is missing: say why, somebody will ask');
+	if (text === '')
+		throw new UsageError('--reason "TEXT" is missing. Give a reason: other operators will see it');
 	return text;
 }
 
@@ -160,7 +162,9 @@ export function parseDurationOption(duration: string | undefined): number | unde
 	if (ms !== undefined && isWithinBounds(ms, durationBounds)) return ms;
 	const [, number] = /^([\d.]+) ?M?$/.exec(duration) ?? [];
 	if (number)
-		throw new UsageError(`--for ${duration}: say its unit, as in ${number}m or ${number}h`);
+		throw new UsageError(
+			`--for ${duration}: the unit is missing. Write, for example, ${number}m or ${number}h`,
+		);
 	throw new UsageError(`--for ${duration}: expected ${expectedDurationText(durationBounds)}`);
 }
 

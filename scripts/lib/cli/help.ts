@@ -50,7 +50,7 @@ export function usageOf(name: string, { usage }: Command): string {
 
 /** Returns the output of `hostmonitor COMMAND --help`. */
 export function helpOf(name: string, command: Command): string {
-	const common = 'Also --config FILE (or HOSTMONITOR_CONFIG) and --help.';
+	const common = 'Common options: --config FILE (or the variable HOSTMONITOR_CONFIG), --help.';
 	return [usageOf(name, command), reflow(command.help), common].join('\n\n');
 }
 
@@ -60,17 +60,33 @@ export function overviewOf(commands: Readonly<Record<string, Command>>): string 
 	const lines = [
 		'usage: hostmonitor [--config FILE] COMMAND [ARGUMENTS]',
 		'',
+		'hostmonitor detects failed compute hosts with Consul and reports them to OpenStack Masakari, which',
+		'evacuates their VMs. Run this command on a controller.',
+		'',
 		'Commands:',
 		...list,
 		'',
-		'  --config FILE  default: HOSTMONITOR_CONFIG, or /etc/hostmonitor/hostmonitor.yaml',
-		'  --help         of a command: hostmonitor help COMMAND',
-		'  --version',
+		'Options:',
+		'  --config FILE  the configuration file. Default: the variable HOSTMONITOR_CONFIG, or else',
+		'                 /etc/hostmonitor/hostmonitor.yaml',
+		'  --help         show this help, or after COMMAND the help of that command',
+		'  --version      print the version',
 		'',
-		"A HOST is its short or its whole name, in any case. Several may be written as n1,n2 or 'n[1:4]'.",
+		'HOST is a short or fully qualified host name, in upper or lower case. Several hosts can be given',
+		"as a list (n1,n2) or a range ('n[1:4]').",
 		'',
-		'Exit codes: 0 done, 64 usage, 65 the input or a value in KV is not as agreed, 69 Consul or',
-		'Masakari does not answer, 70 a bug, 75 not done in time, 78 configuration.',
+		'Exit codes:',
+		'  0   success',
+		'  1   render checked the files, and they differ',
+		'  64  invalid command line',
+		"  65  invalid input, invalid value in Consul's KV store, or the request was refused",
+		'  69  Consul or an OpenStack service is unavailable or returned an error',
+		'  70  internal error (a bug)',
+		'  75  timed out, was interrupted, or a write failed',
+		'  78  invalid configuration',
+		'',
+		'The manual starts at docs/README.md. The package installs it, and the other pages that messages',
+		'refer to, in /usr/share/doc/hostmonitor/.',
 	];
 	return reflow(lines.join('\n'));
 }

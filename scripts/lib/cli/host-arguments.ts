@@ -80,7 +80,7 @@ function expandArguments(args: readonly string[], known?: ReadonlySet<string>): 
 	const names = args.flatMap((arg) => {
 		const expanded = known?.has(hostIdOf(arg)) ? [arg] : expandRanges(arg);
 		if (expanded) return expanded;
-		throw new UsageError(`${quote(arg)} stands for more than ${maxExpandedNames} hosts`);
+		throw new UsageError(`${quote(arg)} expands to more than ${maxExpandedNames} hosts`);
 	});
 	if (names.length === 0) throw new UsageError('HOST is missing');
 	return names;
@@ -95,7 +95,7 @@ function parseNewHostName(name: string): string {
 	const hint = name.includes('@')
 		? 'leave out the user'
 		: 'expected only letters, digits and . _ -';
-	throw new UsageError(`${quote(name)} is no name of a host: ${hint}`);
+	throw new UsageError(`${quote(name)} is not a valid host name: ${hint}`);
 }
 
 /** Expands the arguments and validates each name as that of a new host. Removes duplicates. */
@@ -105,10 +105,14 @@ export const parseNewHostNames = (args: readonly string[]): string[] => [
 
 function unknownHostError(name: string, known: ReadonlySet<string>): InputError {
 	if (isPattern(name)) return new InputError(`${name} matches no host`);
-	if (/[[\]{}]/.test(name)) return new InputError(`${name} is no range such as n[1:4] or n{a,b}`);
+	if (/[[\]{}]/.test(name))
+		return new InputError(`${name} is not a valid range. Examples: n[1:4], n{a,b}`);
 	const similar = similarNames(hostIdOf(name), known);
-	const hint = similar.length === 0 ? '' : `: did you mean ${similar.join(', ')}?`;
-	return new InputError(`nobody knows a host ${hostIdOf(name)}${hint}`);
+	const hint =
+		similar.length === 0
+			? '. To list the hosts, run: hostmonitor status --all'
+			: `: did you mean ${similar.join(', ')}?`;
+	return new InputError(`unknown host ${hostIdOf(name)}${hint}`);
 }
 
 /**
@@ -124,11 +128,13 @@ export function resolveHosts(
 	const found = matchesOf(expandArguments(args, known), known).flatMap(
 		({ name, hosts, isAmbiguous }) => {
 			if (isAmbiguous)
-				throw new InputError(`${name} fits several hosts, say which: ${nameListText(hosts)}`);
+				throw new InputError(
+					`${name} matches several hosts. Use the full name of one: ${nameListText(hosts)}`,
+				);
 			const [first = name] = hosts;
 			if (mayBeNew && withoutTrailingDot(hostIdOf(name)).startsWith(`${first}.`)) {
 				throw new InputError(
-					`${name} may be a new host, or ${first}: if that is meant, say ${first}`,
+					`${name} is ambiguous: it may be a new host, or the known host ${first}. For the known host, use the name ${first}`,
 				);
 			}
 			if (hosts.length > 0) return hosts;
@@ -143,5 +149,7 @@ export function resolveHosts(
 export function resolveOneHost(arg: string, known: ReadonlySet<string>): string {
 	const [host = '', ...more] = resolveHosts([arg], known);
 	if (more.length === 0) return host;
-	throw new InputError(`one HOST at a time, and ${arg} is ${nameListText([host, ...more])}`);
+	throw new InputError(
+		`this command takes one HOST at a time, but ${arg} matches ${nameListText([host, ...more])}`,
+	);
 }

@@ -89,8 +89,8 @@ export async function updateKvValue<T>(
 		if (!(error instanceof ValueError) || error.key !== key) throw error;
 		const path = `${config.kvPrefix}/${key}`;
 		throw new InputError(
-			`${path} does not parse, and was not touched: ${error.why}\n` +
-				`see it: consul kv get ${path}\nremove it: consul kv delete ${path}`,
+			`the KV key ${path} has an invalid value, and was not changed: ${error.why}\n` +
+				`To see the value, run: consul kv get ${path}\nIf it is not needed, run: consul kv delete ${path}`,
 			{ cause: error },
 		);
 	}
@@ -119,11 +119,11 @@ export async function writePauseOrMaintenance<T>(
 		const { kv, log } = operator;
 		const entry = isMalformed(error) ? await kv.read(await readStoredKeyName(kv, key)) : null;
 		if (!entry || !(await replaceMalformed(kv, entry, next(null)))) throw error;
-		log('warn', `${key} did not parse, and is replaced: ${decodeValue(entry)}`);
+		log('warn', `Replaced the invalid value of the KV key ${key}. It was: ${decodeValue(entry)}`);
 	}
 }
 
-const rejectInDryRun = () => Promise.reject(new Error('a trial has no sessions'));
+const rejectInDryRun = () => Promise.reject(new Error('not available in a dry run'));
 
 /** Returns an overlay of `kv`: writes stay in memory and are visible to later reads. */
 function dryRunKv(kv: Kv): Kv {

@@ -57,6 +57,7 @@ import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
 import { groupEntries } from '../../../handlers/lib/schema/kv/stored-keys.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 import { type Diagnostics, openDiagnostics } from '../cli/diagnostics.ts';
+import { countText } from '../cli/tables.ts';
 import {
 	type CheckResult,
 	checkBmcs,
@@ -95,7 +96,8 @@ async function readCleansDeadServers(consul: Consul): Promise<boolean> {
 	const path = '/v1/operator/autopilot/configuration';
 	const answer = await readJson(consul, path);
 	const value = valueAt(answer, '/CleanupDeadServers');
-	if (typeof value !== 'boolean') throw new ConsulError(`consul: ${path}: not as agreed`);
+	if (typeof value !== 'boolean')
+		throw new ConsulError(`consul: ${path}: the response has no CleanupDeadServers`);
 	return value;
 }
 
@@ -217,7 +219,7 @@ function checkUnknownKeys(entries: readonly KvEntry[]): CheckResult {
 function checkKv({ kvPrefix, digest }: Config, stored: Stored): CheckResult {
 	const { views } = stored;
 	const live = Object.keys(views);
-	const passed = [`KV: answers, live controllers: ${live.join(', ') || 'none'}`];
+	const passed = [`KV: readable, active controllers: ${live.join(', ') || 'none'}`];
 	const differing = live.filter((item) => views[item]?.value.configuration !== digest);
 	const warnings = differing.map((controller) =>
 		finding('configuration-differs', 1, { controller }),
@@ -249,7 +251,9 @@ async function checkMasakari(
 		? await checkPermission({ masakari, clock }, loadMasakariIdentity(config, env, signal))
 		: null;
 	const context = { settings, reads, stored, now: clock.now() };
-	const passed = facts.ok ? [`Masakari: answers, ${facts.hosts.size} hosts`] : [];
+	const passed = facts.ok
+		? [`Masakari: reachable, ${countText(facts.hosts.size, 'host')} in failover segments`]
+		: [];
 	const paired = rekeyMasakariHosts(facts, context);
 	const findings = decideMasakariFindings(context, paired, permission);
 	if (!paired.ok) return { passed, findings };
@@ -257,7 +261,7 @@ async function checkMasakari(
 	// Without KV, hostmonitor's own notifications cannot be distinguished from another monitor's.
 	if (stored.index > 0) findings.push(...otherMonitorFindings(paired, stored));
 	if (nova.services.length > 0)
-		passed.push(`Nova: answers, ${nova.services.length} compute services`);
+		passed.push(`Nova: reachable, ${countText(nova.services.length, 'compute service')}`);
 	return { passed, findings };
 }
 
@@ -293,7 +297,10 @@ export async function checkForceDownPermission(
 			: [{ request: 'PUT /os-services/ID', error: update.error }]),
 	];
 	if (refusals.length === 0)
-		return { ...emptyResult, passed: ['Nova: would take forced_down from us'] };
+		return {
+			...emptyResult,
+			passed: ['Nova: hostmonitor is allowed to force a compute service down'],
+		};
 	return resultWithFindings(...refusals.map((refusal) => finding('nova-refuses', 1, refusal)));
 }
 

@@ -44,7 +44,9 @@ export function parseIni(file: string, text: string): Ini {
 		if (line !== '' && /^[ \t]/.test(rawLine)) {
 			if (isComment) continue;
 			if (!lastOption)
-				throw errorHere('is indented, but continues no value: take out the spaces before it');
+				throw errorHere(
+					'this line is indented, but does not continue a value. Remove the indentation',
+				);
 			lastOption.value += `\n${line}`;
 			continue;
 		}
@@ -93,10 +95,12 @@ function interpolate(ini: Ini, option: Option): string {
 					: optionAt(ini, first, second);
 			if (!referenced)
 				throw errorHere(
-					'its $ names no option of this file: write the value out, or $$ for a dollar sign',
+					'a $ reference names no option of this file. Write the value itself, or $$ for a dollar sign',
 				);
 			if (isSecretOption(referenced.key))
-				throw errorHere('its $ names a secret, which is not printed');
+				throw errorHere(
+					'a $ reference names a secret, which must not be printed. Remove the reference',
+				);
 			if (++substitutions > maxNestingDepth)
 				throw errorHere(`refers to itself, or to more than ${maxNestingDepth} options`);
 			return expand(referenced);
@@ -145,11 +149,11 @@ export function optionValue<T>(
 		throw optionError(
 			ini,
 			option,
-			'the next line is indented, so it is a part of this value: expected one line',
+			'the next line is indented, so it is part of this value. The value must be on one line',
 		);
 	}
 	const value = type.parse(text);
 	if (value !== undefined) return value;
-	const hint = /[#;]/.test(text) ? ': a comment needs a line of its own' : '';
+	const hint = /[#;]/.test(text) ? '. A comment must be on a line of its own' : '';
 	throw optionError(ini, option, `expected ${type.expected}${hint}`);
 }

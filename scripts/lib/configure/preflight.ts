@@ -47,7 +47,7 @@ export async function checkSessionAndWrites(
 	const findings: Finding[] = [];
 	try {
 		const session = await kv.createSession({
-			name: `hostmonitor trial of ${self}`,
+			name: `hostmonitor validate on ${self}`,
 			ttlSeconds: 10,
 			behavior: 'delete',
 		});
@@ -68,7 +68,8 @@ export async function checkSessionAndWrites(
 	if (error)
 		findings.push(finding('write-refused', 2, { keys: keys.filter((_, i) => errors[i]), error }));
 	return {
-		passed: findings.length > 0 ? [] : ['KV: gives a session, and takes our writes'],
+		passed:
+			findings.length > 0 ? [] : ['KV: this controller can create sessions and write its keys'],
 		findings,
 	};
 }
@@ -205,7 +206,7 @@ export async function checkBmcs(
 	const working = total - skipped - faults.length;
 	return {
 		passed: [
-			`BMCs: ${working} of ${total} answer as they should${skipped > 0 ? `, no time to ask ${skipped}` : ''}`,
+			`BMCs: ${working} of ${total} passed the power status check${skipped > 0 ? `, ${skipped} not queried within the time limit` : ''}`,
 		],
 		findings: faults.map(([name, fault]) => bmcFaultFinding(name, fault, working > 0 ? 1 : 2)),
 	};

@@ -85,7 +85,9 @@ interface AdminClient {
 /** Logs in as the administrator given by OS_CLOUD or the other OS_* variables. */
 async function openAdmin({ env, signal }: Call): Promise<AdminClient> {
 	if (!env['OS_CLOUD'] && !env['OS_AUTH_URL']) {
-		throw new UsageError('no administrator: OS_CLOUD or the other OS_* variables have to name one');
+		throw new UsageError(
+			'the credentials of an OpenStack administrator are missing. Set OS_CLOUD, or source an openrc file',
+		);
 	}
 	const { cloud } = loadCloud(undefined, env);
 	const { tls, authUrl: identity } = cloud;
@@ -282,7 +284,7 @@ async function resolveNovaHostNames(
 	if (unknown.length === 0)
 		return resolveHosts(args, known).map((host) => spellingByHost.get(host) ?? host);
 	throw new InputError(
-		`Nova has no compute host ${nameListText(unknown)}: it has ${nameListText(names) || 'none'}`,
+		`Nova has no compute host ${nameListText(unknown)}, so no host was added. Use the names in \`openstack compute service list\`: ${nameListText(names) || 'it lists none'}`,
 	);
 }
 
@@ -296,7 +298,9 @@ async function run(call: Call): Promise<CommandResult> {
 	const { segment = 'hostmonitor', keys: keysDirectory, 'dry-run': isDryRun = false } = values;
 	const { masakari, file } = await loadConfig(configPath(values.config, call.env));
 	if (masakari.auth === 'none') {
-		throw new ConfigError(`${file}: masakari: auth: is none, so there is nobody to ask`);
+		throw new ConfigError(
+			`${file}: masakari.auth is none, but protect needs Keystone. Set masakari.cloud, or add the hosts to a failover segment yourself`,
+		);
 	}
 	const admin = await openAdmin(call);
 	const changes = await addHostsToSegment(admin, hosts, segment, { isDryRun });
@@ -307,24 +311,28 @@ async function run(call: Call): Promise<CommandResult> {
 			...(await ensureCloudsFile(admin, name, { keysDirectory, secrets }, { isDryRun })),
 		);
 	}
-	return { text: changes.join('\n') || 'Nothing is missing.' };
+	return {
+		text: changes.join('\n') || 'Nothing to do: all hosts are already in a failover segment.',
+	};
 }
 
 /** Does everything for hostmonitor that needs an OpenStack administrator. */
 export const protect: Command = {
 	usage: ['[--segment NAME] [--keys DIR] [--dry-run] HOST...'],
-	summary: 'put hosts into failover segments, and make our credential',
+	summary: 'add hosts to a failover segment, and create a credential',
 	help: [
-		'Needs an administrator, whom OS_CLOUD or the other OS_* variables name. Hosts that are in a segment',
-		'already stay there. Names are those of `openstack compute service list`.',
+		'Adds compute hosts to a Masakari failover segment. Hosts that are already in a segment stay there.',
+		'Use the host names that `openstack compute service list` shows. The command needs the credentials',
+		'of an OpenStack administrator, in OS_CLOUD or the other OS_* variables.',
 		'',
 		'  OS_CLOUD=admin hostmonitor protect --keys ./keys compute-1 compute-2',
 		'',
-		'  --segment NAME  for hosts that are in none; made if it is missing. Default: hostmonitor',
-		'  --keys DIR      also make an application credential that allows no more than the calls of',
-		'                  hostmonitor, and leave it in DIR/clouds.yaml. From there `hostmonitor installer`',
-		'                  brings it to the controllers',
-		'  --dry-run       only say what would be made',
+		'  --segment NAME  the segment for hosts that are in none. If it does not exist, it is created with',
+		'                  the recovery method auto. Default: hostmonitor',
+		'  --keys DIR      also create a Keystone application credential, with access rules for only the API',
+		'                  calls that hostmonitor makes, and write it to DIR/clouds.yaml. `hostmonitor',
+		'                  installer` copies that file to the controllers',
+		'  --dry-run       print what would be created, and change nothing',
 	].join('\n'),
 	run,
 };

@@ -4,6 +4,7 @@
  */
 
 import { accessSync, constants } from 'node:fs';
+import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
 import { codeOf } from '../../../handlers/lib/io/connection.ts';
 import { configPath, loadConfig, loadFencing } from '../../../handlers/lib/io/load-config.ts';
@@ -11,28 +12,65 @@ import { type Env, loadCloud } from '../../../handlers/lib/io/openstack/credenti
 import { cacheDirProblem } from '../../../handlers/lib/io/openstack/token-file.ts';
 import { diskTexts } from '../../../handlers/lib/messages/capacity.ts';
 import { findingLine, textWithCode } from '../../../handlers/lib/messages/findings.ts';
+import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
-import { durationText, sectionText, tableText } from '../cli/tables.ts';
+import { countText, durationText, sectionText, tableText } from '../cli/tables.ts';
 import { runOnlineChecks } from './online-checks.ts';
+
+type Row = readonly [label: string, text: string];
+
+const modeTexts = {
+	act: 'act: failed hosts are reported to Masakari',
+	observe: 'observe: failed hosts are only shown. None is powered off or reported to Masakari',
+};
+
+/** By the internal name of the mode, in which `off` means "power the host off". */
+const fencingModeTexts = {
+	none: 'none: disabled. Masakari is notified without proof that the host is off',
+	verify: 'verify: enabled. A failed host is reported only if its BMC already reports it off',
+	off: 'power-off: enabled. A failed host is powered off before Masakari is notified',
+};
 
 /**
  * Summarizes the fencing settings. It loads the file of fence agents, and throws a ConfigError if
  * that is unusable.
  */
-function fencingLine({ settings: { fencing }, fencingFile }: Config): string {
-	if (fencing.mode === 'none' || fencingFile === undefined) return fencing.mode;
-	const { mode, readings, timeoutMs, forceDown } = fencing;
-	const agents = loadFencing(fencingFile);
-	const readingsText = `${readings} readings, ${durationText(timeoutMs)} each`;
-	const forceDownText = forceDown ? ', then Nova is told' : '';
-	return `${mode}, ${readingsText}, ${agents.size} hosts in ${fencingFile}${forceDownText}`;
+function fencingRows({ settings: { fencing, mode }, fencingFile }: Config): Row[] {
+	const modeRow: Row = ['fencing', fencingModeTexts[fencing.mode]];
+	if (fencing.mode === 'none' || fencingFile === undefined) return [modeRow];
+	const { readings, timeoutMs, forceDown } = fencing;
+	const details = [
+		...(mode === 'observe' ? ['takes effect only in mode act'] : []),
+		`fence agents for ${countText(loadFencing(fencingFile).size, 'host')} in ${fencingFile}`,
+		`the BMC must report off ${countText(readings, 'time')} in a row; a call times out after ${durationText(timeoutMs)}`,
+		...(forceDown ? ["the host's compute service is then forced down in Nova"] : []),
+	];
+	return [modeRow, ...details.map((text): Row => ['', text])];
+}
+
+/** Returns the grace period of a host that is down on all networks but `upOn`. */
+function gracePeriodMsIfUpOn(settings: Settings, upOn?: string): number {
+	const health = (network: string) => (network === upOn ? 'up' : 'down');
+	const vector = settings.networks.map((network) => [network, health(network)] as const);
+	return gracePeriodMs(Object.fromEntries(vector), settings);
+}
+
+function gracePeriodRows(settings: Settings): Row[] {
+	const unreachable = durationText(gracePeriodMsIfUpOn(settings));
+	const partlyReachable = durationText(gracePeriodMsIfUpOn(settings, settings.hub));
+	const rows: Row[] = [
+		['grace period', `${unreachable} for a host that is unreachable on all networks`],
+	];
+	if (settings.networks.length > 1)
+		rows.push(['', `${partlyReachable} for a failed host that is still up on some network`]);
+	return rows;
 }
 
 /** The Masakari settings, formatted for the output. */
 interface MasakariSummary {
-	readonly rows: readonly (readonly [string, string])[];
+	readonly rows: readonly Row[];
 	readonly warnings: readonly string[];
 }
 
@@ -48,18 +86,18 @@ function loadMasakariSummary({ masakari, cacheDir, file }: Config, env: Env): Ma
 		.filter((part) => part !== undefined)
 		.join(', ');
 	const problem = cacheDirProblem(cacheDir);
-	const consequence = 'until that is mended every run asks Keystone for a token';
+	const consequence = 'Until it is usable, every run requests a new Keystone token';
 	return {
 		rows: [
 			['masakari', cloud.description],
-			['keystone', `${cloud.authUrl}, by ${cloud.identity.method.replaceAll('_', ' ')}`],
-			['endpoint', cloud.endpoint ?? `of the catalog, ${regionAndInterface}`],
+			['keystone', `${cloud.authUrl}, with ${cloud.identity.method.replaceAll('_', ' ')}`],
+			['endpoint', cloud.endpoint ?? `from the service catalog (${regionAndInterface})`],
 			['cache_dir', cacheDir],
 		],
 		warnings: [
 			...warnings,
 			...deprecationNotes,
-			...(problem === null ? [] : [`cache_dir: ${cacheDir} ${problem}; ${consequence}`]),
+			...(problem === null ? [] : [`cache_dir: ${cacheDir} ${problem}. ${consequence}`]),
 		],
 	};
 }
@@ -67,20 +105,24 @@ function loadMasakariSummary({ masakari, cacheDir, file }: Config, env: Env): Ma
 function settingsText(config: Config, masakari: MasakariSummary): string {
 	const { kvPrefix, settings, digest } = config;
 	const { hosts, storm } = settings;
-	const exclude = hosts.exclude.length > 0 ? `, without ${hosts.exclude.join(' ')}` : '';
+	const exclude = hosts.exclude.length > 0 ? `, except ${hosts.exclude.join(' ')}` : '';
 	return tableText([
-		['mode', settings.mode],
+		['mode', modeTexts[settings.mode]],
 		['confirm', durationText(settings.confirmMs)],
+		...gracePeriodRows(settings),
 		['hosts', `${hosts.include.join(' ')}${exclude}`],
-		['servers', hosts.servers ? 'monitored' : 'not monitored'],
-		['storm', `at most ${storm.atOnce} at once, ${storm.perHour} an hour`],
+		['servers', `hosts that run a Consul server are ${hosts.servers ? '' : 'not '}monitored`],
+		[
+			'storm',
+			`automatic recovery of at most ${countText(storm.atOnce, 'host')} at once, and ${storm.perHour} per hour`,
+		],
 		['agent_probe', String(settings.agentProbe)],
-		['fencing', fencingLine(config)],
+		...fencingRows(config),
 		['vm_disks', diskTexts[config.vmDisks ?? 'unset']],
 		...masakari.rows,
 		...(config.eventProgram ? [['events', config.eventProgram[0] ?? '']] : []),
 		['kv_prefix', kvPrefix],
-		['digest', `${digest} (the same on every controller)`],
+		['digest', `${digest} (must be the same on every controller)`],
 	]);
 }
 
@@ -89,7 +131,7 @@ function networksText({ networks, settings, sameAs }: Config): string {
 		...settings.networks.map((network) => [
 			network,
 			networks[network]?.httpAddr ?? '',
-			network === settings.hub ? 'hub' : '',
+			network === settings.hub ? 'hub (holds the KV store)' : '',
 		]),
 		...Object.entries(sameAs).map(([network, other]) => [network, `the same as ${other}`, '']),
 	]);
@@ -101,14 +143,14 @@ function matrixText({ settings: { matrix } }: Config): string {
 }
 
 /**
- * Gossip can take 25 s to notice that a link is back. Without probes, only a longer `confirm`
+ * Gossip can take 25 s to notice that a link is back. Without probes, only a longer grace period
  * prevents a false recovery in that time.
  */
-function confirmWarnings({ settings: { agentProbe, confirmMs } }: Config): string[] {
-	if (agentProbe || confirmMs >= 30_000) return [];
-	const why = 'a host whose link comes back may be recovered all the same';
+function confirmWarnings({ settings }: Config): string[] {
+	const graceMs = gracePeriodMsIfUpOn(settings);
+	if (settings.agentProbe || graceMs >= 30_000) return [];
 	return [
-		`confirm: ${durationText(confirmMs)}, should be 30s or more with agent_probe: false: ${why}`,
+		`confirm: a grace period of ${durationText(graceMs)} is too short with agent_probe: false. A host may be evacuated although its link has come back. Set confirm to 30s or more`,
 	];
 }
 
@@ -120,7 +162,7 @@ function matrixWarnings({ settings: { matrix } }: Config): string[] {
 	const allDownRow = matrix.sequence.map(() => 'down').join('/');
 	if (matrix.actions[allDownRow] === 'recovery') return [];
 	return [
-		`matrix: has no recovery for ${allDownRow}: a host that loses its power is not recovered`,
+		`matrix: the row ${allDownRow} does not have the action recovery. A host that crashes or loses power is not evacuated. See docs/matrix.md`,
 	];
 }
 
@@ -133,13 +175,15 @@ function eventWarnings({ eventProgram: [program = ''] = [] }: Config): string[] 
 		if (program.includes('/')) accessSync(program, constants.X_OK);
 		return [];
 	} catch (error) {
-		return [`events.run: ${program} cannot be run, so nobody is woken: ${codeOf(error)}`];
+		return [
+			`events.run: ${program} cannot be executed (${codeOf(error)}), so no event is delivered. Check its path and permissions`,
+		];
 	}
 }
 
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, { online: { type: 'boolean' } });
-	rejectArguments(positionals, 'a file is named by --config FILE');
+	rejectArguments(positionals, 'specify the configuration file by --config FILE');
 	const config = await loadConfig(configPath(values.config, call.env));
 	const masakari = loadMasakariSummary(config, call.env);
 	const warnings = [
@@ -170,18 +214,24 @@ async function run(call: Call): Promise<CommandResult> {
 /** Prints the effective configuration, or its errors. */
 export const validate: Command = {
 	usage: ['[--online] [--config FILE]'],
-	summary: 'check the configuration and show what it comes to',
+	summary: 'check the configuration, and show the effective settings',
 	help: [
-		'Checks the configuration, its matrix and its cloud, and shows them with all defaults. What is wrong',
-		'is named with file and line, and the exit code is 78. Run it as the user of the agents: theirs are',
-		'the environment and the home directory in which a cloud is looked for.',
+		'Checks the configuration, its matrix and its OpenStack credentials, and prints the effective',
+		'settings, defaults included. If the configuration is invalid, the error names the file and the',
+		"place in it, and the exit code is 78. Run it as the Consul agents' user: clouds.yaml is looked up",
+		"with the caller's environment and home directory.",
 		'',
-		'  --online  also reads every network, the KV and Masakari as the controllers do, with a new token,',
-		'            and asks whether Masakari would take a notification (none is made, in mode observe',
-		'            neither), and whether Nova would be told of a dead host. It tries a session, the rights',
-		"            to write, each agent's address and the BMCs, and names hosts that nobody monitors, and",
-		'            notifications of another monitor. Exit code 69 where nobody would be recovered from here;',
-		'            what concerns single hosts is a warning',
+		'  --online  also test the services that the configuration refers to',
+		'',
+		'With --online it tests the following. It creates no notification and powers no host off.',
+		'',
+		"  Consul    every network is readable, the agents' addresses are right, and this controller can",
+		'            create a session and write to the KV store',
+		'  Masakari  a new Keystone token works, and may create notifications (also in mode observe)',
+		'  fencing   each BMC reports its power state, and Nova allows forcing a service down',
+		'  coverage  no compute host is unmonitored, and no other monitor sends notifications',
+		'',
+		'The exit code is 69 if any finding is critical. Most problems of single hosts are only warnings.',
 	].join('\n'),
 	run,
 };

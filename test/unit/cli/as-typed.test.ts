@@ -68,10 +68,10 @@ for (const [command, expectedHosts, isPrintedFirst] of [
 }
 
 for (const [command, expectedError] of [
-	['maintenance b --force --reason x', /say which: b\.east, b\.west/],
-	['maintenance a1.lab --force --reason x', /may be a new host, or a1/],
-	['maintenance a[1:3] --reason x', /nobody knows a host a3/],
-	['maintenance a[2:1] --reason x', /is no range/],
+	['maintenance b --force --reason x', /several hosts.*: b\.east, b\.west/],
+	['maintenance a1.lab --force --reason x', /may be a new host, or the known host a1/],
+	['maintenance a[1:3] --reason x', /unknown host a3/],
+	['maintenance a[2:1] --reason x', /is not a valid range/],
 	['maintenance root@a1 --force --reason x', /leave out the user/],
 	['recover n1* --reason x', /That is n1\.\n.*--yes/],
 	['explain a1,n1', /one HOST at a time/],

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { UsageError } from '../../../handlers/lib/errors.ts';
-import { commands, dispatch } from '../../../scripts/lib/main.ts';
+import { commands, deadlineSecondsOf, dispatch } from '../../../scripts/lib/main.ts';
 import { operatorOf } from '../../fixtures/memory/operator.ts';
 import { createSandbox } from '../../fixtures/memory/sandbox.ts';
 import { healthyHosts } from '../../fixtures/memory/world.ts';
@@ -15,15 +15,15 @@ const run = (...argv: string[]) => {
 };
 
 const usageErrors: readonly (readonly [command: string, because: RegExp])[] = [
-	['', /^a command is missing\nsee: hostmonitor --help$/],
-	['evacuate', /^there is no command "evacuate": did you mean recover\?\nsee/],
+	['', /^a command is missing\n.*run: hostmonitor --help$/],
+	['evacuate', /^there is no command "evacuate": did you mean recover\?\n/],
 	['staus', /did you mean status/],
 	['STATUS', /did you mean status/],
 	['ack n1', /did you mean acknowledge/],
 	['unpause', /did you mean resume/],
 	['maintainance n1 --reason pause', /did you mean maintenance/],
 	['help recovr', /did you mean recover/],
-	['pause --reason x --for 90', /say its unit, as in 90m/],
+	['pause --reason x --for 90', /unit is missing.* 90m/],
 	['installer --role compute --keys k root@n1', /leave out the user/],
 	['tokens --role compute --keys k n[0:99999]', /more than 10000 hosts/],
 	['constructor', /no command "constructor"/],
@@ -31,7 +31,7 @@ const usageErrors: readonly (readonly [command: string, because: RegExp])[] = [
 	['status n1', /unexpected argument "n1"/],
 	['status --config', /--config needs a value/],
 	['explain', /HOST is missing\nusage: hostmonitor explain HOST/],
-	['explain n1 n2', /one HOST, not also "n2"/],
+	['explain n1 n2', /only one HOST.* "n2"/],
 	['recover --reason x', /HOST is missing/],
 	['recover n1', /--reason "TEXT" is missing/],
 	['recover n1 --reason unlike n2', /^put the reason in quotes.*: --reason 'unlike n2'\nusage/],
@@ -70,6 +70,21 @@ for (const [command, expectedMessage] of usageErrors) {
 			assert.match(error.message, expectedMessage);
 			return true;
 		});
+	});
+}
+
+for (const [command, seconds] of [
+	['status', 40],
+	['status --watch', 14 * 86_400],
+	['validate', 40],
+	['--config a.yaml validate --online', 700],
+	['n1 return', 700],
+	['pause --reason rotate', 40],
+	['explain events', 40],
+	['--config tokens status', 40],
+] as const) {
+	test(`hostmonitor ${command} has a deadline of ${seconds} s`, () => {
+		assert.equal(deadlineSecondsOf(command.split(' ')), seconds);
 	});
 }
 

@@ -56,11 +56,11 @@ ${consulSection}matrix_config_file = matrix.yaml
 		mode: 'observe',
 		masakari: { cloud: 'monitor' },
 	});
-	assert.match(yaml, /^# disable_ipmi_check = false: .* see `fencing`$/m);
-	assert.match(yaml, /^# api_retry_max = 12: has no counterpart/m);
-	assert.match(yaml, /^# debug = false: has no counterpart/m);
+	assert.match(yaml, /^# disable_ipmi_check = false: .* see docs\/fencing\.md$/m);
+	assert.match(yaml, /^# api_retry_max = 12: has no equivalent/m);
+	assert.match(yaml, /^# debug = false: has no equivalent/m);
 	assert.match(yaml, /^# {5}cacert: \/etc\/ssl\/cloud\.pem$/m);
-	assert.match(yaml, /^# Of other monitors, which go on: callback$/m);
+	assert.match(yaml, /^# Sections that were not converted.*: callback$/m);
 	assert.match(yaml, /^# {7}username: "masakari"$/m);
 	assert.doesNotMatch(yaml, /hunter2/, 'I7');
 });
@@ -130,5 +130,5 @@ test('a comment after an address is refused', () => {
 test('a file for Pacemaker is imported, with an error that names what is missing', () => {
 	const { keys, error } = importText('[host]\nrestrict_to_remotes = true\n');
 	assert.deepEqual(keys.hosts, { servers: false });
-	assert.match(String(error), /is for Pacemaker.*consul\.d\/README\.md/s);
+	assert.match(String(error), /is for Pacemaker.*docs\/install-manual\.md/s);
 });

@@ -18,7 +18,7 @@ const cases: readonly (readonly [name: string, text: string, expected: number | 
 	],
 	['$ may name a section', `[api]\na=2\n[host]\nn=\${api.a}0`, 20],
 	['a comment after a value is refused', '[host]\nn = 20 ; s', /x:2: n: .* a line of its own/],
-	['an indented file is refused', '  [host]\n  n = 20', /x:1: is indented/],
+	['an indented file is refused', '  [host]\n  n = 20', /x:1: this line is indented/],
 	['an indented option is refused', '[host]\nn = 20\n m = 1', /x:2: n: the next line is indented/],
 	['an unknown $ is refused', '[host]\nn = $m', /names no option/],
 	['a circular $ reference is refused', '[host]\nn = $m$m\nm = $n', /refers to itself/],

@@ -57,7 +57,7 @@ function validateWithCloud(keys: string, mode = 0o640): Promise<string> {
 
 test('validate shows the settings with their defaults, and the matrix', async () => {
 	const text = await validateText(withoutKeystone);
-	assert.match(text, /^ storm at most 1 at once, 2 an hour$/m);
+	assert.match(text, /^ storm .* at most 1 host at once, and 2 per hour$/m);
 	assert.match(text, /^ management tenant storage action$/m);
 	assert.match(text, /^ up up down recovery$/m);
 	assert.doesNotMatch(text, /warnings/);
@@ -71,14 +71,21 @@ test('validate shows which networks share an agent, and omits the impossible row
 	assert.match(text, /^ management tenant action\n up up none\n up down none\n down up recovery$/m);
 });
 
+test('validate shows the grace periods of an unreachable and of a partly reachable host', async () => {
+	assert.match(
+		await validateText(`${withoutKeystone}confirm: 20s\n`),
+		/^ grace period 20s .* unreachable on all networks\n 80s .* still up on some network$/m,
+	);
+});
+
 for (const [keys, isWarned] of [
-	['agent_probe: false', true],
+	['agent_probe: false\nconfirm: 15s', true],
 	['agent_probe: false\nconfirm: 30s', false],
 	['confirm: 5s', false],
 ] as const) {
 	test(`validate ${isWarned ? 'warns' : 'does not warn'} of ${keys.replace('\n', ', ')}`, async () => {
 		const text = await validateText(`${withoutKeystone}${keys}\n`);
-		assert.equal(/^ confirm: 15s, should be 30s or more/m.test(text), isWarned);
+		assert.equal(/^ confirm: .* 15s is too short/m.test(text), isWarned);
 	});
 }
 
@@ -86,7 +93,7 @@ test('validate warns of a matrix that does not recover a host without power', as
 	writeFileSync(inDirectory('no-rows.yaml'), 'sequence: [storage]\nmatrix: []\n');
 	assert.match(
 		await validateText(`${withoutKeystone}matrix_file: no-rows.yaml\n`),
-		/^ matrix: has no recovery for down\/down\/down/m,
+		/^ matrix: the row down\/down\/down/m,
 	);
 });
 
@@ -94,8 +101,9 @@ test('validate summarizes fencing, and shows no option of a fence agent (I7)', a
 	const text = await validateWithFencing(
 		`hosts: { n1: { agent: fence_x, options: { password: ${secret} } } }`,
 	);
-	const line = `off, 3 readings, 10s each, 1 hosts in ${inDirectory('agents.yaml')}`;
-	assert.ok(text.includes(line), text);
+	assert.match(text, /^ fencing power-off: enabled\. A failed host is powered off/m);
+	assert.ok(text.includes(`for 1 host in ${inDirectory('agents.yaml')}`), text);
+	assert.match(text, /report off 3 times in a row; a call times out after 10s$/m);
 });
 
 test('validate rejects an unusable file of fence agents without quoting any of its values (I7, I8)', async () => {
@@ -120,8 +128,8 @@ test('validate shows the cloud and its file, and warns of insecure settings (I7)
 	const clouds = join(directory, 'clouds.yaml');
 	for (const line of [
 		`\n masakari cloud monitor in ${clouds}\n`,
-		'\n keystone https://ks:5000/v3, by password\n',
-		'\n endpoint of the catalog, public\n',
+		'\n keystone https://ks:5000/v3, with password\n',
+		'\n endpoint from the service catalog (public)\n',
 		`\n cache_dir ${directory}\n`,
 		`\n ${clouds}: has mode 0644, expected 0640: it holds a password that anybody can read\n`,
 	]) {

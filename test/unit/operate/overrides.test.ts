@@ -156,7 +156,7 @@ test('an unknown host is put into maintenance only with --force', async () => {
 	const sandbox = createSandbox(healthyHosts);
 	await assert.rejects(
 		runOperatorCommand(sandbox, 'maintenance', 'new-1', ...reasonOption),
-		/nobody knows a host new-1/,
+		/unknown host new-1/,
 	);
 	await assert.rejects(
 		runOperatorCommand(sandbox, 'maintenance', 'x*', ...reasonOption),
@@ -190,11 +190,10 @@ for (const [argv, key] of [
 		const before = sandbox.kv.readAll();
 		const path = `hostmonitor/${key}`;
 		await assert.rejects(runOperatorCommand(sandbox, ...argv), (error: Error) => {
-			assert.ok(
-				error.message.startsWith(`${path} does not parse, and was not touched`),
-				error.message,
+			assert.ok(error.message.startsWith(`the KV key ${path} has an invalid value`), error.message);
+			return error.message.endsWith(
+				`consul kv get ${path}\nIf it is not needed, run: consul kv delete ${path}`,
 			);
-			return error.message.endsWith(`consul kv get ${path}\nremove it: consul kv delete ${path}`);
 		});
 		assert.deepEqual(sandbox.kv.readAll(), before);
 	});

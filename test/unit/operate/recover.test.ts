@@ -120,10 +120,7 @@ test('an unknown host is refused, and similar names are suggested', async () => 
 		'w01',
 		...reasonOption,
 	);
-	await assert.rejects(
-		recovering,
-		/^HostmonitorError: nobody knows a host w01: did you mean w001,/,
-	);
+	await assert.rejects(recovering, /^HostmonitorError: unknown host w01: did you mean w001,/);
 });
 
 const { version, ...pause } = overrideOf();
@@ -144,6 +141,6 @@ test('a dry run prints the same text and writes nothing', async () => {
 	const sandbox = await createStormSandbox();
 	const before = sandbox.kv.readAll();
 	const output = await runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption, '--dry-run');
-	assert.match(output, /^Nothing was changed\. It would say:\nn1: Masakari is told within 30 s$/);
+	assert.match(output, /^Dry run: .*\nn1: Masakari is told within 30 s$/);
 	assert.deepEqual(sandbox.kv.readAll(), before);
 });
