@@ -6,9 +6,14 @@
  *
  * An argument selects one benchmark: `status` for `hostmonitor status`, `reaches` for the hosts'
  * reach checks, `room` for the capacity forecast.
+ *
+ * `npm run bench -- year [ROW…] [--kinds]` runs only on request. It simulates a year of faults, and
+ * compares hostmonitor's decisions with a model of masakari-monitors. `--kinds` adds a line for
+ * each kind of fault, and SEED draws other faults.
  */
 
 import { join } from 'node:path';
+import { runBundled } from '../test/fixtures/simulator/bundle.ts';
 import { measureCapacityCheck } from '../test/harness/bench/capacity.ts';
 import { measureController } from '../test/harness/bench/controller.ts';
 import { measureReachChecks } from '../test/harness/bench/reach-checks.ts';
@@ -155,6 +160,8 @@ async function benchmarkCapacity(node: string, { log }: Printer): Promise<boolea
 }
 
 async function main(): Promise<number> {
+	if (process.argv[2] === 'year')
+		return await runBundled('harness/bench/year/main.ts', process.argv.slice(3));
 	const printer = openPrinter({ isJson: false });
 	if (process.argv[2] === 'reaches') return (await benchmarkReachChecks(printer)) ? 0 : 1;
 	const node = join(await fetchNode(), 'bin/node');

@@ -1,0 +1,76 @@
+/** Judges what a monitor did in each sample, and adds that up to the figures of a year. */
+
+import { hosts, operatorSeconds, type Sample } from './faults.ts';
+
+/** What a monitor did in one sample. */
+export interface Outcome {
+	/** The notifications that Masakari accepted, oldest first. */
+	readonly notifications: readonly { readonly host: string; readonly at: number }[];
+	readonly poweredOff: ReadonlySet<string>;
+	/** The number of critical events. */
+	readonly pages: number;
+}
+
+export interface Result {
+	readonly sample: Pick<Sample, 'weight' | 'startsAt' | 'outages'>;
+	readonly outcome: Outcome;
+}
+
+/** The figures of a year. Each sample counts with its weight. */
+export interface Tally {
+	/** Living hosts that were reported or powered off for nothing, by the cause of their outage. */
+	readonly needless: Readonly<Record<'blip' | 'link' | 'switch', number>>;
+	readonly dead: number;
+	/** Dead hosts that were not reported in time, and did not reboot by themselves. */
+	readonly waitedForOperator: number;
+	/** Dead hosts that rebooted without having been reported. */
+	readonly rebootedUnreported: number;
+	/** From a death to its notification. Null if no dead host was reported. */
+	readonly seconds: { readonly median: number; readonly worst: number } | null;
+	readonly pages: number;
+}
+
+/** A living host whose link is back within this time gains nothing from a restart of its VMs. */
+export const shortOutageSeconds = 120;
+
+interface Delay {
+	readonly seconds: number;
+	readonly weight: number;
+}
+
+function medianAndWorst(delays: readonly Delay[]): Tally['seconds'] {
+	const sorted = delays.toSorted((a, b) => a.seconds - b.seconds);
+	const worst = sorted.at(-1)?.seconds ?? Number.NaN;
+	let remaining = sorted.reduce((sum, { weight }) => sum + weight, 0) / 2;
+	for (const { seconds, weight } of sorted) {
+		remaining -= weight;
+		if (remaining <= 0) return { median: seconds, worst };
+	}
+	return null;
+}
+
+export function tally(results: readonly Result[]): Tally {
+	const needless = { blip: 0, link: 0, switch: 0 };
+	const sums = { dead: 0, waitedForOperator: 0, rebootedUnreported: 0, pages: 0 };
+	const delays: Delay[] = [];
+	for (const { sample, outcome } of results) {
+		const { weight, startsAt, outages } = sample;
+		sums.pages += weight * outcome.pages;
+		for (const host of hosts) {
+			const outage = outages.find(({ node }) => node === host);
+			const notifiedAt = outcome.notifications.find((sent) => sent.host === host)?.at ?? Infinity;
+			if (outage?.cause === 'death') {
+				const seconds = notifiedAt - startsAt - outage.after;
+				sums.dead += weight;
+				if (seconds <= operatorSeconds) delays.push({ seconds, weight });
+				else if (outage.seconds === Infinity) sums.waitedForOperator += weight;
+				else sums.rebootedUnreported += weight;
+			} else if (notifiedAt < Infinity || outcome.poweredOff.has(host)) {
+				// A host without an outage of its own was hit by a fault at a controller.
+				if (!outage || outage.cause === 'switch') needless.switch += weight;
+				else if (outage.seconds < shortOutageSeconds) needless[outage.cause] += weight;
+			}
+		}
+	}
+	return { needless, ...sums, seconds: medianAndWorst(delays) };
+}
