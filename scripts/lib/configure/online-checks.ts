@@ -23,10 +23,9 @@ import {
 	type Consul,
 	openConsul,
 	readJson,
-	readNetwork,
 	readNodeName,
-	readReachChecks,
 } from '../../../handlers/lib/io/consul-client.ts';
+import { readNetwork, readReachChecks } from '../../../handlers/lib/io/consul-networks.ts';
 import { openKv } from '../../../handlers/lib/io/kv.ts';
 import {
 	loadMasakariIdentity,

@@ -16,11 +16,11 @@ import {
 } from '../../../handlers/lib/errors.ts';
 import { request } from '../../../handlers/lib/io/http.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
+import { describeResponse } from '../../../handlers/lib/io/openstack/api-request.ts';
 import { loadCloud } from '../../../handlers/lib/io/openstack/credentials.ts';
 import { openKeystoneSession } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import {
 	apiVersionHeader,
-	describeResponse,
 	openGet,
 	readAllPages,
 } from '../../../handlers/lib/io/openstack/masakari-lists.ts';

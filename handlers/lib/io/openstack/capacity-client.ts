@@ -26,8 +26,9 @@ import {
 import { parseHosts, parseSegments } from '../../schema/answers/masakari-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
 import { request } from '../http.ts';
+import { describeResponse, type RequestOptions } from './api-request.ts';
 import type { KeystoneSession } from './keystone-client.ts';
-import { describeResponse, type RequestOptions, readAllPages } from './masakari-lists.ts';
+import { readAllPages } from './masakari-lists.ts';
 
 /**
  * All VMs are listed again after this time, because Nova's `changes-since` misses changes of

@@ -20,8 +20,8 @@ import { type Config, digest } from '../../schema/files/config.ts';
 import { parseEndpoint, parseTime } from '../../schema/primitives.ts';
 import { truncate } from '../../schema/validate.ts';
 import { type HttpResponse, request } from '../http.ts';
+import { type Authorize, jsonBody, type RequestOptions } from './api-request.ts';
 import { type Env, loadCloud } from './credentials.ts';
-import { type Authorize, jsonBody, type RequestOptions } from './masakari-lists.ts';
 import { identityDigest, noTokenFile, openTokenFile, type TokenFile } from './token-file.ts';
 
 /**

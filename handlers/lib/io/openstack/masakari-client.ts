@@ -27,14 +27,16 @@ import { type Connection, HttpError, type HttpResponse, openConnection, request 
 import {
 	type Authorization,
 	type Authorize,
-	apiVersionHeader,
 	describeResponse,
-	expectJson,
 	jsonBody,
+	sendWithTokenRetry,
+} from './api-request.ts';
+import {
+	apiVersionHeader,
+	expectJson,
 	openGet,
 	readAllPages,
 	readMasakariFacts,
-	sendWithTokenRetry,
 } from './masakari-lists.ts';
 
 /** A connection to Masakari that is ready for one POST, or the error from connecting. */

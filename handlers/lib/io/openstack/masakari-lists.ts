@@ -1,9 +1,6 @@
-/**
- * Reads Masakari's paginated lists, and estimates its clock from the responses. Also has the
- * helpers for authorized requests that the other OpenStack clients share.
- */
+/** Reads Masakari's paginated lists, and estimates its clock from the responses. */
 
-import { answerText, generatedTimeAt } from '../../decide/recovery/notification.ts';
+import { generatedTimeAt } from '../../decide/recovery/notification.ts';
 import { MasakariError, messageOf } from '../../errors.ts';
 import type { MasakariFacts, SegmentHost } from '../../model/openstack.ts';
 import {
@@ -13,34 +10,14 @@ import {
 	parseSegments,
 	type Segment,
 } from '../../schema/answers/masakari-answers.ts';
-import type { TlsFiles } from '../../schema/files/config.ts';
 import type { Parse } from '../../schema/parse.ts';
-import { valueAt } from '../../schema/validate.ts';
 import { type HttpResponse, request } from '../http.ts';
-
-/** The endpoints and credentials for a request. */
-export interface Authorization {
-	/** Masakari's endpoint with the version, without a trailing slash: `http://masakari:15868/v1`. */
-	readonly endpoint: string;
-	/** Nova's endpoint with the version; null if the catalog has none. */
-	readonly nova?: string | null;
-	readonly headers: Readonly<Record<string, string>>;
-	readonly tls?: TlsFiles;
-	/** How far our wall clock is ahead of Keystone's; null if Keystone sent no `issued_at`. */
-	readonly clockOffsetMs?: number | null;
-	/** Call this on a 401, so that no process uses this token again. */
-	readonly discardToken?: () => void;
-	/**
-	 * Call this if a service is not at its endpoint. It refreshes the catalog, which may have a new
-	 * address. Never throws.
-	 */
-	readonly refreshCatalog?: () => Promise<void>;
-}
-
-/**
- * Returns the authorization for a request. It is called before every request, also concurrently.
- */
-export type Authorize = () => Promise<Authorization>;
+import {
+	type Authorize,
+	describeResponse,
+	type RequestOptions,
+	sendWithTokenRetry,
+} from './api-request.ts';
 
 /** GETs a path below the endpoint, and returns the response with any status. */
 type Get = (path: string) => Promise<HttpResponse>;
@@ -50,59 +27,6 @@ type Get = (path: string) => Promise<HttpResponse>;
  * without an engine it responds with 500 after 60 s.
  */
 export const apiVersionHeader = { 'OpenStack-API-Version': 'instance-ha 1.0' };
-
-/** The timeouts of a request, and the clock that timestamps its response. */
-export interface RequestOptions {
-	readonly signal: AbortSignal;
-	readonly timeoutMs: number;
-	readonly connectTimeoutMs: number;
-	readonly now: () => number;
-}
-
-/**
- * Whether the response came from a proxy or another service. Masakari and Nova respond with JSON,
- * and their 404 contains `itemNotFound`.
- */
-function isFromWrongService(response: HttpResponse): boolean {
-	const { status } = response;
-	const json = jsonBody(response);
-	if (status === 404) return valueAt(json, '/itemNotFound') === undefined;
-	return status !== 401 && json === undefined;
-}
-
-/**
- * Awaits a response. If there is none, or it is from the wrong service, the catalog is refreshed
- * for the next request.
- */
-export async function awaitOrRefreshCatalog(
-	{ refreshCatalog }: Authorization,
-	pendingResponse: Promise<HttpResponse>,
-): Promise<HttpResponse> {
-	const response = await pendingResponse.catch(async (error: unknown) => {
-		await refreshCatalog?.();
-		throw error;
-	});
-	if (isFromWrongService(response)) await refreshCatalog?.();
-	return response;
-}
-
-/**
- * Sends a request that is safe to repeat. If its token is refused, it is sent once more with a new
- * one.
- */
-export async function sendWithTokenRetry(
-	authorize: Authorize,
-	send: (authorization: Authorization) => Promise<HttpResponse>,
-): Promise<HttpResponse> {
-	for (let attempt = 1; ; attempt++) {
-		const authorization = await authorize();
-		const response = await awaitOrRefreshCatalog(authorization, send(authorization));
-		const { discardToken } = authorization;
-		if (response.status !== 401 || !discardToken) return response;
-		discardToken();
-		if (attempt === 2) return response;
-	}
-}
 
 /** Returns a function that sends authorized GET requests to Masakari. */
 export function openGet(authorize: Authorize, options: RequestOptions): Get {
@@ -125,23 +49,6 @@ export function openGet(authorize: Authorize, options: RequestOptions): Get {
 export function expectJson(response: HttpResponse, path: string): unknown {
 	if (response.status === 200) return response.json();
 	throw new MasakariError(`GET ${path}: ${describeResponse(response)}`);
-}
-
-/** Describes a response in one short line, for an error message. */
-export function describeResponse(response: HttpResponse): string {
-	const { status, statusText } = response;
-	return answerText({ status, statusText, json: jsonBody(response) });
-}
-
-/**
- * Returns the body if it is JSON, and undefined for anything else, such as a proxy's error page.
- */
-export function jsonBody(response: HttpResponse): unknown {
-	try {
-		return response.json();
-	} catch {
-		return undefined;
-	}
 }
 
 /** The requested page size. It equals Masakari's default `osapi_max_limit`. */

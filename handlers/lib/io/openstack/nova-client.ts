@@ -14,7 +14,7 @@ import {
 	awaitOrRefreshCatalog,
 	describeResponse,
 	type RequestOptions,
-} from './masakari-lists.ts';
+} from './api-request.ts';
 
 /**
  * The result of a call. `status` is the HTTP status of a refusal, or 0 if the catalog has no

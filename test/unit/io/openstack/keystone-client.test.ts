@@ -8,16 +8,16 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { MasakariError } from '../../../../handlers/lib/errors.ts';
+import type {
+	Authorization,
+	Authorize,
+} from '../../../../handlers/lib/io/openstack/api-request.ts';
 import {
 	issueToken,
 	loadMasakariIdentity,
 	openAuthorize,
 } from '../../../../handlers/lib/io/openstack/keystone-client.ts';
-import {
-	type Authorization,
-	type Authorize,
-	openGet,
-} from '../../../../handlers/lib/io/openstack/masakari-lists.ts';
+import { openGet } from '../../../../handlers/lib/io/openstack/masakari-lists.ts';
 import {
 	noTokenFile,
 	openTokenFile,

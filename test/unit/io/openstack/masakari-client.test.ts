@@ -7,8 +7,8 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { buildNotification } from '../../../../handlers/lib/decide/recovery/notification.ts';
 import { ConfigError } from '../../../../handlers/lib/errors.ts';
+import type { Authorize } from '../../../../handlers/lib/io/openstack/api-request.ts';
 import { openMasakari } from '../../../../handlers/lib/io/openstack/masakari-client.ts';
-import type { Authorize } from '../../../../handlers/lib/io/openstack/masakari-lists.ts';
 import { type Answer, serveJson } from '../../../fixtures/servers/json-server.ts';
 import { listen, type Peer } from '../../../fixtures/servers/loopback.ts';
 
