@@ -71,14 +71,14 @@ test('the page for 40 hosts is smaller than 1 MB', () => {
 
 test('clicking a failure shows its outcome, and the slider shows its start and its repair', async (t) => {
 	const page = await openPage(t, 'whole');
-	await failureButton(page, 'switch is dead').click();
+	await failureButton(page, 'switch is down').click();
 	assert.deepEqual([await countHosts(page, 'held'), await countHosts(page, 'reported')], [10, 1]);
 	assert.match(await visibleText(page, '#check'), /\[held-by-together\]/);
 	await page.getByRole('slider').hover();
 	await page.mouse.down();
 	await page.mouse.move(0, 500);
 	assert.deepEqual(
-		[await countHosts(page, 'cut off'), await countHosts(page, 'reported')],
+		[await countHosts(page, 'network down'), await countHosts(page, 'reported')],
 		[10, 0],
 	);
 	await page.mouse.move(1399, 500);
@@ -94,7 +94,7 @@ test('the keyboard alone can select a failure and step through its events', asyn
 	await press('Tab', 'Tab', 'ArrowDown');
 	assert.match(await visibleText(page, '#help'), /recover r1-n1 --is-off/);
 	await press('Tab', 'Tab', 'Tab', 'Tab', 'Home', 'ArrowRight');
-	assert.equal(await countHosts(page, 'taken for dead'), 1);
+	assert.equal(await countHosts(page, 'failure detected'), 1);
 	await press('End');
 	assert.equal(await countHosts(page, 'reported'), 1);
 });
@@ -120,7 +120,7 @@ for (const [width, colorScheme] of [
 			colorScheme,
 			hasTouch: true,
 		});
-		await failureButton(page, 'a rack loses its power').tap();
+		await failureButton(page, 'a rack loses power').tap();
 		const { y } = (await page.locator('#name').boundingBox()) ?? assert.fail();
 		assert.ok(y > -1 && y < 350, `${y}`);
 		assert.equal(await page.evaluate('document.documentElement.scrollWidth'), width);

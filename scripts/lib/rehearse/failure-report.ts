@@ -7,7 +7,9 @@ import { causeText } from '../../../handlers/lib/messages/holds.ts';
 import { shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
+import { timers } from '../../../handlers/lib/model/timers.ts';
 import { problemLines } from '../operate/status.ts';
+import { gracePeriodsOf } from './grace-periods.ts';
 import { compareNaturally } from './input.ts';
 import type { Change, RecoveryState } from './recorder.ts';
 import {
@@ -92,17 +94,19 @@ function reportTimesText(
 	const times = reports.map(({ after }) => after ?? 0).sort((a, b) => a - b);
 	const gap = times.findIndex((after, i) => after - (times[i - 1] ?? after) > 180);
 	const late = gap < 0 ? [] : times.splice(gap);
-	const text = `${times.length} ${verb} after ${durationRangeText(times)}`;
+	const text = `${countText(times.length, 'host')} ${verb} after ${durationRangeText(times)}`;
 	return gap < 0 ? text : `${text}, ${late.length} after ${durationRangeText(late)}`;
 }
 
 type TextByCause = Partial<Record<NonNullable<HostOutcome['cause']>, string>>;
 
-const leftAloneReasons: TextByCause = {
-	matrix: 'not dead by your matrix',
-	left: 'it left in good order',
+const notEvacuatedReasons: TextByCause = {
+	matrix: 'no action in the matrix',
+	left: 'clean shutdown',
 	unmonitored: 'not monitored',
-	'consul-maint': 'maintenance',
+	paused: 'recoveries are paused',
+	maintenance: 'in maintenance',
+	'consul-maint': 'in maintenance',
 };
 
 const outcomeTexts: Readonly<
@@ -110,57 +114,72 @@ const outcomeTexts: Readonly<
 > = {
 	needless: (outcomes) => reportTimesText(outcomes, 'REPORTED NEEDLESSLY'),
 	reported: reportTimesText,
-	waits: ({ length }) => `${countText(length, 'WAITS', 'WAIT')} FOR YOU`,
-	repair: ({ length }) => `${countText(length, 'waits', 'wait')} for the repair`,
+	waits: ({ length }) => `${countText(length, 'host NEEDS', 'hosts NEED')} AN OPERATOR`,
+	repair: ({ length }) => `${countText(length, 'host needs', 'hosts need')} a network repair`,
 	alone: (outcomes) => {
 		const causes = new Set(
-			outcomes.map(({ cause }) => (cause && leftAloneReasons[cause]) ?? cause),
+			outcomes.map(({ cause }) => (cause && notEvacuatedReasons[cause]) ?? cause),
 		);
-		return `${outcomes.length} left alone: ${[...causes].join(', ')}`;
+		return `${countText(outcomes.length, 'host')} not evacuated: ${[...causes].join(', ')}`;
 	},
-	back: ({ length }) => countText(length, 'back by itself', 'back by themselves'),
+	back: ({ length }) => `${countText(length, 'host')} back without evacuation`,
 };
 
-const maintenanceExplanation = 'A host in maintenance is not reported.';
+const maintenanceExplanation = 'A host in maintenance is not reported to Masakari.';
 
-const causeExplanations = ({ storm, fencing }: Settings): TextByCause => ({
-	'fell-together': `Hosts that fall together may be healthy behind a dead switch, so they are held (storm.at_once: ${storm.atOnce})${fencing.mode === 'none' ? '' : ', unless their BMCs keep saying off'}.`,
-	'per-hour': `Reports are limited to ${storm.perHour} an hour (storm.per_hour), so that one fault cannot empty the cloud.`,
+const causeExplanations = ({ storm, fencing, hub }: Settings): TextByCause => ({
+	'fell-together': `If more than ${countText(storm.atOnce, 'host fails', 'hosts fail')} at the same time (storm.at_once), they are held: they may still be running behind a failed switch.${fencing.mode === 'none' ? '' : ` A host is released once its BMC has reported power off for ${roughDurationText(timers.stormPowerOffProof)}.`}`,
+	'per-hour': `hostmonitor reports at most ${countText(storm.perHour, 'host')} per hour (storm.per_hour), so that one fault cannot take down host after host.`,
 	unproven:
-		'No BMC proves that the power is off. Without that proof a VM could run twice, and ruin its disk.',
-	'bmc-foreign': "The fence agent reaches another host's BMC, which proves nothing.",
+		'Masakari is not notified until the BMC confirms that the power is off. Otherwise a VM could run twice and corrupt its disk.',
+	'bmc-foreign':
+		"The fence agent is configured with another host's BMC, so it cannot confirm that this host is off.",
 	'masakari-unreadable':
-		'The controllers remember the host, and tell Masakari as soon as it answers.',
+		'The controllers keep the failure on record, and notify Masakari once it is available again.',
 	'local-disks':
-		'With vm_disks: ask you decide, since a recovery erases local disks. Here every host has one such VM.',
-	left: 'Work on a host must evacuate nobody. VMs that were still on it stay down.',
-	matrix: 'The matrix does not call that dead: the VMs stay where they are, without that network.',
-	'no-hub': 'Without most controllers Consul has no leader, and nothing is decided.',
-	blind: 'A network on which nobody answers makes no host dead, not even one that crashes.',
-	paused: 'Nobody is reported during a pause.',
+		'An evacuation erases local VM disks, so with vm_disks: ask an operator must approve it. In this simulation every host has one VM with a local disk.',
+	left: 'A host whose Consul agents left gracefully is not evacuated, because the shutdown was probably planned. VMs that were still on it stay down.',
+	matrix:
+		'The matrix has no recovery action for the loss of this network. The VMs stay on the host, without that network.',
+	unmonitored: 'The setting hosts excludes this host from monitoring.',
+	'no-hub': `Without a majority of the controllers, the Consul cluster on the ${hub} network has no quorum, and no host can be reported.`,
+	blind:
+		'If no host answers on a network, its state counts as unknown, not as down. No host is reported for losing that network, not even one that has crashed.',
+	paused: 'No host is reported while recoveries are paused.',
 	maintenance: maintenanceExplanation,
 	'consul-maint': maintenanceExplanation,
 	overdue:
-		'A host that is down when its maintenance ends stays held: somebody may still work on it.',
+		'A host that is down when its maintenance ends stays held, because it may still be under repair.',
 });
 
+const fencingExplanations: Readonly<Record<Settings['fencing']['mode'], string>> = {
+	none: 'Fencing is disabled, so the host is not powered off first.',
+	verify: 'Its BMC must confirm that the power is off before Masakari is notified.',
+	off: 'It is powered off through its BMC before Masakari is notified.',
+};
+
+/** Explains how a host that no gate holds comes to be reported. */
+function reportExplanations(settings: Settings, isPartlyReachable: boolean): string[] {
+	const { unreachableSeconds, partlyReachableSeconds } = gracePeriodsOf(settings);
+	const gracePeriod = isPartlyReachable
+		? `A host that is still up on another network has a grace period of ${partlyReachableSeconds} s, because its link may come back.`
+		: `A host that is down on all networks has a grace period of ${unreachableSeconds} s.`;
+	return [
+		`${gracePeriod} It is then reported if the controllers agree.`,
+		fencingExplanations[settings.fencing.mode],
+	];
+}
+
 function explanationsOf({ outcomes, recorder, testbed: { input } }: FinishedRun): string[] {
-	const byCause = causeExplanations(input.settings);
-	const proof =
-		input.settings.fencing.mode === 'none'
-			? 'Nobody cuts its power first'
-			: 'Its BMC has to say off first';
-	const usualRule = `A host is reported once most controllers agree that it is dead. ${proof}.`;
-	const partlyReachableRule =
-		'A host that still speaks on another network is given more time, since a link may come back.';
+	const { settings } = input;
+	const byCause = causeExplanations(settings);
 	const sentences = outcomes.flatMap(({ host, kind, cause }) => {
-		if (kind === 'needless') return 'The hosts were healthy, and these settings do not hold them.';
+		if (kind === 'needless')
+			return 'The outage was temporary, but it outlasted the grace period, and storm.at_once allows this many hosts to fail at the same time.';
 		if (cause) return byCause[cause] ?? [];
 		if (kind !== 'reported') return [];
 		const lost = recorder.lostNetworks.changes.find(({ hosts }) => hosts.includes(host))?.is ?? [];
-		return lost.length < input.settings.networks.length
-			? [partlyReachableRule, usualRule]
-			: usualRule;
+		return reportExplanations(settings, lost.length < settings.networks.length);
 	});
 	return [...new Set(sentences)];
 }
@@ -177,12 +196,12 @@ function namesText(hosts: readonly string[]): string {
 function explainDeadHosts({ outcomes, repairOnly }: FinishedRun): string[] {
 	const dead = outcomes.flatMap(({ host, kind }) => (kind === 'waits' ? [host] : []));
 	if (dead.length === 0 || !outcomes.some(({ kind }) => kind === 'repair')) return [];
-	const sign = `All networks of ${namesText(dead)} are down, while the other hosts still answer.`;
+	const sign = `All networks of ${namesText(dead)} are down, while the other hosts are still up on at least one.`;
 	if (!repairOnly) return [sign];
 	const { reported } = repairOnly;
 	return [
 		sign,
-		`If you only repair, and type nothing: ${reported.length > 0 ? reportTimesText(reported) : 'nobody is reported'}.`,
+		`Result of the repair alone, without any command: ${reported.length > 0 ? reportTimesText(reported) : 'no host is reported'}.`,
 	];
 }
 
@@ -200,28 +219,29 @@ function describeOperatorAction(
 	const { kind, hosts, refusal, reported } = attempt;
 	const actions = {
 		repair: failure.repairText,
-		recover: 'cut the power by BMC or plug, so that no VM runs there, and type',
-		recoverOff: 'make sure that the power is off, and type',
-		switchOff: `switch ${namesText(hosts)} off`,
+		recover: 'cuts the power by BMC or PDU, so that no VM can still be running, and then runs',
+		recoverOff: 'confirms on site that the power is off, and then runs',
+		switchOff: `powers off ${namesText(hosts)}`,
 	};
 	const isCommand = kind === 'recover' || kind === 'recoverOff';
 	const names = () => hosts.map(shellQuote).join(' ');
 	const yesOption = testbed.input.settings.holdsForDisks ? ' --yes' : '';
 	const results = [
-		...(refusal === null ? [] : [`it is refused: ${refusal.split('\n')[0]}`]),
+		...(refusal === null ? [] : [`the command is refused: ${refusal.split('\n')[0]}`]),
 		...(reported.length > 0 ? [reportTimesText(reported)] : []),
-		...(alarmEndsAfter === null ? ['the check stays critical'] : []),
+		...(alarmEndsAfter === null ? ['the health check stays critical'] : []),
 	];
 	return {
 		...attempt,
 		calm_after: alarmEndsAfter,
 		check: worstFindingLines(findings),
-		action: `You ${actions[kind]}`,
+		action: `The operator ${actions[kind]}`,
 		command: isCommand
 			? commandTexts[kind]({ name: 'HOST' }).replace('HOST', names) + yesOption
 			: null,
 		result:
-			results.join(', and ') || `the alarm ends after ${roughDurationText(alarmEndsAfter ?? 0)}`,
+			results.join(', and ') ||
+			`the health check is no longer critical after ${roughDurationText(alarmEndsAfter ?? 0)}`,
 	};
 }
 
@@ -248,7 +268,7 @@ function groupedEntriesOf<T>(
 	return groups.map(({ first, at, text, hosts }) => ({
 		at,
 		by,
-		text: `${namesText([...hosts])}${at - first > 30 && hosts.size > 1 ? ', one by one' : ''}: ${text}`,
+		text: `${namesText([...hosts])}${at - first > 30 && hosts.size > 1 ? ', one after another' : ''}: ${text}`,
 	}));
 }
 
@@ -259,14 +279,14 @@ function timelineOf(
 	const { lostNetworks, states, checks, lastHolds } = recorder;
 	const heldStateText = (host: string) => {
 		const hold = lastHolds.get(host);
-		if (hold?.kind === 'fell-together') return 'held: several hosts fell together';
-		return hold ? `held by ${hold.gate}: ${causeText(hold)}` : 'held';
+		if (hold?.kind === 'fell-together') return 'held: several hosts failed at the same time';
+		return hold ? `held: ${causeText(hold)}` : 'held';
 	};
 	const stateTexts = {
-		calm: 'no longer taken for dead',
-		suspect: 'taken for dead, not reported yet',
-		fencing: 'fencing: the power has to be off before VMs move',
-		unproven: 'the BMC does not say off, so Masakari is not told',
+		calm: 'no longer considered failed',
+		suspect: 'failure detected, not reported yet',
+		fencing: 'fencing started',
+		unproven: 'power-off not confirmed by the BMC, so Masakari is not notified',
 		reported: 'reported to Masakari',
 	};
 	const alarms = checks.filter(({ level }, i) => (level === 2) !== (checks[i - 1]?.level === 2));
@@ -288,7 +308,7 @@ function timelineOf(
 			}),
 		),
 		...groupedEntriesOf(lostNetworks.changes, 'cloud', (lost) =>
-			lost.length === 0 ? 'back on all networks' : null,
+			lost.length === 0 ? 'up on all networks again' : null,
 		),
 		...groupedEntriesOf(states.changes, 'hostmonitor', (value, host) =>
 			value === 'held' ? heldStateText(host) : stateTexts[value],
@@ -297,7 +317,10 @@ function timelineOf(
 			({ at, level }): TimelineEntry => ({
 				at,
 				by: 'check',
-				text: level === 2 ? 'The check is critical' : 'The check is critical no longer',
+				text:
+					level === 2
+						? 'The health check becomes critical'
+						: 'The health check is no longer critical',
 			}),
 		),
 	];
@@ -315,7 +338,7 @@ function alarmOf({ recorder, testbed }: FinishedRun): FailureReport['alarm'] {
 			{
 				at,
 				seconds,
-				text: `after ${roughDurationText(at)}, ${seconds === null ? 'until somebody acts' : `for ${roughDurationText(seconds)}`}`,
+				text: `after ${roughDurationText(at)}, ${seconds === null ? 'until an operator acts' : `for ${roughDurationText(seconds)}`}`,
 			},
 		];
 	});

@@ -18,7 +18,7 @@ export interface Failure {
 	readonly operatorArrivalMinutes?: number;
 	/** The failure ends soon and the hosts keep running, so any report is needless. */
 	readonly isHarmless?: true;
-	/** The text for what the operator repairs at `testbed.operatorArrivesAt`, if anything. */
+	/** The repair at `testbed.operatorArrivesAt`, if any. It completes "The operator …". */
 	readonly repairText?: string;
 	/** How long the repair takes. The operator deals with dead hosts meanwhile. */
 	readonly repairSeconds?: number;
@@ -75,7 +75,7 @@ function crashHostAfterHost(
 	at = 0,
 ): void {
 	if (host === undefined || at > testbed.operatorArrivesAt - 10 * minute) return;
-	testbed.cut([host], 'the VM crashes this host', { at, until: at + assumedTimes.boot.seconds });
+	testbed.cut([host], 'crashed by the VM', { at, until: at + assumedTimes.boot.seconds });
 	testbed.whenReported(host, (reportedAt) =>
 		crashHostAfterHost(testbed, nextHosts, reportedAt + assumedTimes.deadlyVm.seconds),
 	);
@@ -88,9 +88,9 @@ export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[
 	const { healthyHosts, controllers, hostsWithBrokenBmc, settings } = input;
 	const brokenBmcVictims = settings.fencing.mode === 'none' ? [] : hostsWithBrokenBmc.slice(0, 1);
 	const crash = (testbed: Testbed, victims = firstHost, at = 0) =>
-		testbed.cut(victims, 'crashes', { at });
+		testbed.cut(victims, 'crashed', { at });
 	const loseSwitch = (testbed: Testbed, on: string, victims = rack, repairSeconds = 0) =>
-		testbed.cut(victims, `the ${on} switch dies`, {
+		testbed.cut(victims, `${on} network down: the switch has failed`, {
 			until: testbed.operatorArrivesAt + repairSeconds,
 			on,
 		});
@@ -98,39 +98,39 @@ export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[
 		id,
 		name: `a host loses only its ${on} network`,
 		hosts: firstHost,
-		inject: (testbed) => testbed.cut(firstHost, `loses its ${on} link, and lives on`, { on }),
+		inject: (testbed) => testbed.cut(firstHost, `${on} link down, still running`, { on }),
 	});
 	const all: (Failure | false)[] = [
 		{ id: 'crash', name: 'a host crashes', hosts: firstHost, inject: (testbed) => crash(testbed) },
 		brokenBmcVictims.length > 0 && {
 			id: 'broken-bmc',
-			name: 'a host crashes whose BMC does not work today',
+			name: 'a host with a broken BMC crashes',
 			hosts: brokenBmcVictims,
 			inject: (testbed) => crash(testbed, brokenBmcVictims),
 		},
 		{
 			id: 'power',
-			name: 'a host loses its power, and its BMC too',
+			name: 'a host and its BMC lose power',
 			hosts: firstHost,
 			inject: (testbed) =>
-				testbed.cut(firstHost, 'loses its power; its BMC is silent', { bmc: 'nothing' }),
+				testbed.cut(firstHost, 'power lost, BMC unreachable', { bmc: 'nothing' }),
 		},
 		!!vital && loseCable('link', vital),
 		!!secondary && loseCable('other-link', secondary),
 		{
 			id: 'shutdown',
-			name: 'a host is shut down by hand, and stays off',
+			name: 'a host is shut down cleanly and stays off',
 			hosts: firstHost,
 			operatorArrivalMinutes: 130,
 			inject: (testbed) => testbed.shutDown(firstHost),
 		},
 		{
 			id: 'switch-restart',
-			name: "a rack's switches restart, 3 min",
+			name: "a rack's switches restart, which takes 3 min",
 			hosts: rack,
 			isHarmless: true,
 			inject: (testbed) =>
-				testbed.cut(rack, 'the switches restart; the hosts live on', {
+				testbed.cut(rack, 'all networks down while the switches restart, still running', {
 					until: 3 * minute,
 					keepsRunning: true,
 				}),
@@ -139,7 +139,7 @@ export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[
 			id: 'switch',
 			name: `a rack's ${vital} switch dies`,
 			hosts: rack,
-			repairText: 'repair the switch',
+			repairText: 'repairs the switch',
 			inject: (testbed) => loseSwitch(testbed, vital),
 		},
 		!!vital &&
@@ -147,7 +147,7 @@ export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[
 				id: 'network',
 				name: `all hosts lose their ${vital} network, then one crashes`,
 				hosts: healthyHosts,
-				repairText: 'repair the network',
+				repairText: 'repairs the network',
 				inject: (testbed) => {
 					loseSwitch(testbed, vital, [...healthyHosts]);
 					crash(testbed, firstHost, 5 * minute);
@@ -155,17 +155,17 @@ export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[
 			},
 		{
 			id: 'overheat',
-			name: 'a rack overheats and switches itself off',
+			name: 'a rack overheats and shuts down',
 			hosts: rack,
 			inject: (testbed) =>
-				testbed.cut(rack, 'too hot: the hosts switch off, their BMCs live on', { bmc: 'off' }),
+				testbed.cut(rack, 'thermal shutdown, BMC still reachable', { bmc: 'off' }),
 		},
 		{
 			id: 'rack-power',
-			name: 'a rack loses its power, and its BMCs too',
+			name: 'a rack loses power, including its BMCs',
 			hosts: rack,
 			inject: (testbed) =>
-				testbed.cut(rack, 'the rack loses its power; its BMCs are silent', { bmc: 'nothing' }),
+				testbed.cut(rack, 'rack power lost, BMC unreachable', { bmc: 'nothing' }),
 		},
 		rankedHosts.length > 3 && {
 			id: 'three-crashes',
@@ -178,7 +178,7 @@ export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[
 		},
 		rankedHosts.length > 3 && {
 			id: 'deadly-vm',
-			name: 'a VM crashes each host that it is moved to',
+			name: 'a VM crashes each host that it is evacuated to',
 			hosts: rankedHosts.slice(0, 15),
 			operatorArrivalMinutes: 75,
 			inject: (testbed) => crashHostAfterHost(testbed, rankedHosts.slice(0, 15)),
@@ -186,20 +186,20 @@ export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[
 		!!vital &&
 			otherRackHost.length > 0 && {
 				id: 'switch-and-crash',
-				name: `a ${vital} switch is dead, a host in another rack crashes`,
+				name: `a ${vital} switch is down, a host in another rack crashes`,
 				hosts: [...rack, ...otherRackHost],
-				repairText: 'repair the switch',
+				repairText: 'repairs the switch',
 				inject: (testbed) => {
 					loseSwitch(testbed, vital);
-					testbed.cut(otherRackHost, 'crashes, in another rack', { at: 5 * minute });
+					testbed.cut(otherRackHost, 'crashed, in another rack', { at: 5 * minute });
 				},
 			},
 		!!vital &&
 			rack.length > 1 && {
 				id: 'crash-behind-switch',
-				name: `a host crashes behind a dead ${vital} switch`,
+				name: `a host crashes behind a failed ${vital} switch`,
 				hosts: rack,
-				repairText: 'repair the switch',
+				repairText: 'repairs the switch',
 				repairSeconds: 3 * minute,
 				inject: (testbed, repairSeconds) => {
 					loseSwitch(testbed, vital, rack, repairSeconds);
@@ -208,7 +208,7 @@ export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[
 			},
 		{
 			id: 'masakari-away',
-			name: 'a host crashes while Masakari is away for 10 min',
+			name: 'a host crashes while Masakari is down for 10 min',
 			hosts: firstHost,
 			inject: (testbed) => {
 				testbed.makeMasakariUnreachable(10 * minute);
@@ -217,9 +217,9 @@ export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[
 		},
 		{
 			id: 'controllers-off',
-			name: 'a host crashes while most controllers are off',
+			name: 'a host crashes while the controllers have no quorum',
 			hosts: firstHost,
-			repairText: 'start the controllers',
+			repairText: 'starts the controllers',
 			inject: (testbed) => {
 				testbed.stopControllers(controllers.slice(-Math.ceil(controllers.length / 2)));
 				crash(testbed);

@@ -49,7 +49,7 @@ export async function readExport(
 ): Promise<Stored> {
 	const rows = await readJson(file, signal);
 	const formatError = new InputError(
-		`--kv ${file}: expected the JSON that consul kv export ${prefix}/ writes`,
+		`--kv ${file}: not a KV export. To create one, run: consul kv export ${prefix}/`,
 	);
 	if (!Array.isArray(rows)) throw formatError;
 	const entries = rows.flatMap((row: unknown) => {
@@ -61,6 +61,6 @@ export async function readExport(
 	});
 	if (entries.length > 0) return parseStored(entries, 1);
 	throw new InputError(
-		`--kv ${file}: has no key below ${prefix}/: export the hub's KV, and see kv_prefix`,
+		`--kv ${file}: the export has no key below ${prefix}/. Check kv_prefix, and export from the Consul cluster that the setting hub names (by default the first network)`,
 	);
 }

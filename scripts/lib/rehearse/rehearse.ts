@@ -62,7 +62,7 @@ function withValue(
 
 function withSetting(value: unknown, setting: string): unknown {
 	const [, path, text] = /^\s*([\w.-]+)\s*[=:]\s*(\S.*)$/.exec(setting) ?? [];
-	if (!path || !text) throw new UsageError('--set: expected KEY=VALUE, such as confirm=30s');
+	if (!path || !text) throw new UsageError('--set: expected KEY=VALUE, such as confirm=60s');
 	return withValue(value, path.split('.'), parseYaml('--set', text).value);
 }
 
@@ -79,7 +79,9 @@ async function readChangedSettings(config: Config, set: readonly string[]): Prom
 			{ cause },
 		);
 	}
-	throw new UsageError('--set cannot change the networks: name another file with --config');
+	throw new UsageError(
+		'--set cannot change the networks. To simulate other networks, use --config with another file',
+	);
 }
 
 async function readInput(config: Config, values: Values, call: Call): Promise<RehearsalInput> {
@@ -88,7 +90,7 @@ async function readInput(config: Config, values: Values, call: Call): Promise<Re
 	const rackSize = parseCount('--rack', values.rack, 100);
 	const now = Math.floor(Date.now() / 1000) * 1000;
 	if (hostCount !== undefined) {
-		if (values.kv !== undefined) throw new UsageError('either --kv FILE or --hosts NUMBER');
+		if (values.kv !== undefined) throw new UsageError('--kv and --hosts cannot be combined');
 		const stored = inventedKv(settings, hostCount, agents?.controllers ?? 3);
 		// The configuration's host filters do not match the invented hosts.
 		const hosts = { include: ['*'], exclude: [], servers: false };
@@ -100,9 +102,11 @@ async function readInput(config: Config, values: Values, call: Call): Promise<Re
 			: await readExport(values.kv, kvPrefix, call.signal);
 	const missing = settings.networks.find((network) => !stored.snapshots[network]);
 	if (missing !== undefined) {
-		const { error = 'is not there' } =
+		const { error = 'the snapshot does not exist' } =
 			stored.unreadable.find(({ key }) => key === `networks/${missing}`) ?? {};
-		throw new InputError(`KV networks/${missing}: ${error}. --hosts 40 plays invented hosts`);
+		throw new InputError(
+			`KV networks/${missing}: ${error}. To simulate example hosts without reading KV, use --hosts 40`,
+		);
 	}
 	const today = rehearsalInputOf(settings, stored, now, rackSize);
 	const input = values['all-well']
@@ -110,7 +114,7 @@ async function readInput(config: Config, values: Values, call: Call): Promise<Re
 		: today;
 	if (input.healthyHosts.length > 0 && input.controllers.length > 0) return input;
 	throw new InputError(
-		'KV lists no controller, or no host that is well: try --all-well, or --hosts 40',
+		`KV lists no ${input.controllers.length === 0 ? 'controller' : 'healthy host'}, so there is nothing to simulate. ${input.controllers.length > 0 && input.unhealthyHosts.length > 0 ? 'To treat all hosts as healthy, add --all-well' : 'To simulate example hosts without reading KV, use --hosts 40'}`,
 	);
 }
 
@@ -120,7 +124,9 @@ function findHealthyHost(
 ): string {
 	const host = resolveOneHost(argument, new Set([...healthyHosts, ...unhealthyHosts]));
 	if (unhealthyHosts.includes(host))
-		throw new InputError(`${host} is not well now: add --all-well`);
+		throw new InputError(
+			`${host} is currently unhealthy, so it cannot fail in the simulation. To treat it as healthy, add --all-well`,
+		);
 	return host;
 }
 
@@ -138,13 +144,16 @@ function findFailures(query: string, all: readonly Failure[]): readonly Failure[
 	if (partial.length > 0 && words.length > 0) return partial;
 	const list = tableText(all.map(({ id, name }) => [id, name]));
 	throw new UsageError(
-		`--failure ${query}: expected words of one of these, or its short name:\n${list}`,
+		`--failure ${query}: no failure matches. Give one of these ids, or words from its title:\n${list}`,
 	);
 }
 
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, options);
-	rejectArguments(positionals, 'name a failure with --failure "WORDS", and a host with --host');
+	rejectArguments(
+		positionals,
+		'select a failure with --failure "WORDS", and a host with --host NAME',
+	);
 	const { set = [], html } = values;
 	const config = await loadConfig(configPath(values.config, call.env));
 	const changedSettings = set.length > 0 ? await readChangedSettings(config, set) : null;
@@ -178,7 +187,7 @@ async function run(call: Call): Promise<CommandResult> {
 			),
 		};
 	}
-	call.printToStderr(`The page is in ${html}.`);
+	call.printToStderr(`Wrote the HTML report to ${html}.`);
 	return { text };
 }
 
@@ -188,20 +197,21 @@ export const rehearse: Command = {
 		'[--kv FILE] [--host NAME] [--rack NUMBER] [--all-well]',
 		'--hosts NUMBER',
 	],
-	summary: 'play what happens if a host, a rack or a switch dies',
+	summary: 'simulate host, rack and switch failures with your settings',
 	help: [
-		"Plays up to 17 failures on this cloud's hosts and settings, in virtual time, by the code that runs on",
-		'the controllers. It reads the configuration and KV, and changes nothing.',
+		"Simulates up to 17 failures with this cloud's hosts and settings, and shows which hosts would be",
+		"reported to Masakari, how soon, and which would need an operator. It runs the controllers' own",
+		'code in simulated time. It reads the configuration and Consul KV, and changes nothing.',
 		'',
-		'  --set KEY=VALUE  also play with this setting: confirm=30s, storm.at_once=3',
-		'  --failure WORDS  only failures with these words; a single one is told by the second',
-		'  --html FILE      also write a page that shows each failure, and needs no network',
-		'  --json           all of it, for other tools',
-		'  --kv FILE        read what consul kv export hostmonitor/ wrote, and ask no Consul; - is stdin',
-		'  --host NAME      the host that fails, and so the rack; default: one in the largest rack',
-		'  --rack NUMBER    this many hosts in a row are a rack; default: by their names, or else 10',
-		"  --all-well       without today's pauses, maintenance, incidents and broken BMCs",
-		'  --hosts NUMBER   invent this many hosts, and read no KV',
+		'  --set KEY=VALUE  compare the current settings with this one, such as confirm=60s or storm.at_once=3; can be repeated',
+		'  --failure WORDS  simulate only the failure with this id, or those with these words in their title; a single failure is shown with its timeline',
+		'  --html FILE      also write an interactive HTML report that works offline; with - it replaces the text on stdout',
+		'  --json           print the full report as JSON',
+		'  --kv FILE        read the output of "consul kv export hostmonitor/" instead of querying Consul; - is stdin',
+		'  --host NAME      the host that fails, which also selects the rack; default: a host in the largest rack',
+		'  --rack NUMBER    hosts per rack, in the order of their names; default: derive racks from the host names, or else 10',
+		'  --all-well       treat all hosts as healthy: ignore current outages, pauses, maintenance, incidents and broken BMCs',
+		'  --hosts NUMBER   simulate this many example hosts, without reading KV',
 	].join('\n'),
 	run,
 };

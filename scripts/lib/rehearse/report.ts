@@ -5,9 +5,9 @@
 
 import { nameListText, overrideText, timeText } from '../../../handlers/lib/messages/text.ts';
 import { isInForce } from '../../../handlers/lib/model/world.ts';
-import { durationText } from '../cli/tables.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
 import { countText, type FailureReport, roughDurationText } from './failure-report.ts';
+import { gracePeriodsOf } from './grace-periods.ts';
 import type { RehearsalInput } from './input.ts';
 import type { HostOutcome } from './run-failure.ts';
 
@@ -32,33 +32,33 @@ const outcomeLegend: Readonly<
 > = {
 	reported: [
 		'reported',
-		'Masakari is told. The VMs are down for longer: by default it waits 3 min, then moves them.',
+		'Masakari is notified. By default it waits another 3 min before it evacuates the VMs.',
 	],
-	needless: ['REPORTED NEEDLESSLY', 'The host was healthy, and is evacuated all the same.'],
-	waits: ['WAITS FOR YOU', 'The VMs stay down until somebody acts.'],
+	needless: ['REPORTED NEEDLESSLY', 'The host was healthy, but its VMs are evacuated.'],
+	waits: ['NEEDS AN OPERATOR', 'The VMs are not evacuated until an operator acts.'],
 	repair: [
-		'wait for the repair',
-		'The hosts live, and no VM is moved. VMs that need that network hang.',
+		'needs a network repair',
+		'The host is running and is not evacuated. VMs that need the failed network hang.',
 	],
-	alone: ['left alone', 'Nobody is told, since the settings or a person want it so.'],
-	back: ['back', 'The host returned, and no VM was moved.'],
+	alone: ['not evacuated', 'Masakari is not notified, as the settings or an operator intend.'],
+	back: ['back without evacuation', 'The host returned before it was reported.'],
 };
 
 /** Explains the terms in the report and in the check's output. */
 const glossary = Object.entries({
-	'the check': 'What your monitoring sees of hostmonitor.',
-	BMC: "A host's remote power switch: IPMI, iDRAC, iLO.",
-	fencing: 'Making sure that a host is off before its VMs start elsewhere.',
-	matrix: 'Your setting of which lost networks make a host dead.',
-	knock: "A controller's TCP connection to a host, to see whether it lives.",
-	hub: 'The Consul cluster in which the controllers keep their state.',
+	held: 'The host has failed, but a safety rule keeps hostmonitor from notifying Masakari.',
+	'grace period': 'How long a failure must last before the host is reported (setting confirm).',
+	'health check': 'The Consul check hostmonitor-pipeline, which runs on each controller.',
+	BMC: "A host's management controller (IPMI, iDRAC, iLO), which reads and switches its power.",
+	fencing: 'Making sure that a host is powered off before its VMs start elsewhere.',
+	matrix: 'The table that says which combinations of failed networks cause an evacuation.',
 }).map(([word, meaning]) => ({ word, meaning }));
 
 const notSimulated = [
-	'VMs: whether other hosts have room (hostmonitor status says that), and how long they need to start. By default Masakari first waits for 180 s (wait_period_after_service_update).',
-	'Your Masakari, Nova and BMCs, and fallback fence agents. Here Masakari knows every host, and all controllers work: hostmonitor status says whether that is so.',
-	'Your cabling. Here a rack has one switch for each network, BMCs do not depend on those, and only controllers that are compute hosts stand in a rack.',
-	'Other luck. Each failure is played once: in life its times differ by some seconds.',
+	'VMs: whether the other hosts have spare capacity (see hostmonitor status), and how long the VMs take to start. By default Masakari first waits 180 s (wait_period_after_service_update).',
+	'Your Masakari, Nova, BMCs and fallback fence agents. The simulation assumes that every host is in a failover segment and that all controllers work. To verify that, run: hostmonitor status',
+	'Your cabling. The simulation assumes one switch per rack and network, and BMCs that do not depend on those switches. A controller is in a rack only if it is also a compute host.',
+	'Variation in timing. Each failure is simulated once; real times differ by several seconds.',
 ];
 
 const activePauses = ({ stored, now }: RehearsalInput) =>
@@ -74,22 +74,24 @@ function currentDeviationsOf(input: RehearsalInput): string[] {
 		input;
 	return [
 		...(settings.mode === 'observe'
-			? ['mode is observe, so nobody is reported yet. This is what mode: act would do.']
+			? [
+					'mode: observe is set, so no host is reported yet. The results show what mode: act would do.',
+				]
 			: []),
 		...listIfAny(activePauses(input).map(overrideText), 'Recoveries are paused'),
 		...listIfAny(inMaintenance, 'In maintenance'),
 		...listIfAny(
 			settings.fencing.mode === 'none' ? [] : hostsWithBrokenBmc,
-			'BMCs that do not work',
+			'Hosts with a broken BMC',
 		),
 		...listIfAny(
 			Object.values(recentIncidents).map(({ name }) => name),
 			'Reported or powered off within the last hour',
 		),
-		...listIfAny(unhealthyHosts, 'Not well now, and so struck by no failure here'),
+		...listIfAny(unhealthyHosts, 'Currently unhealthy, and therefore left out of the simulation'),
 		...listIfAny(
 			stored.unreadable.map(({ key }) => key),
-			'Unreadable in KV and not played, though it may hold hosts',
+			'Unreadable in KV and ignored here, although this may block real evacuations',
 		),
 	];
 }
@@ -103,66 +105,68 @@ function adviceOf(input: RehearsalInput, rows: readonly FailureRow[]): Advice[] 
 	const outcomeIn = (id: string, cause: HostOutcome['cause']) =>
 		rows.find((row) => row.id === id)?.now.fates.find((outcome) => outcome.cause === cause);
 	const needingOperatorCount = rows.filter(({ now }) => now.needs_person).length;
-	const waitingCount = rows.filter(({ now }) =>
-		now.fates.some(({ kind }) => kind === 'waits'),
-	).length;
 	const rateLimited = outcomeIn('three-crashes', 'per-hour');
 	const candidates: [applies: unknown, code: string, what: string, why: string][] = [
 		[
 			rows.some(({ now }) => now.fates.some(({ kind }) => kind === 'needless')),
 			'needless',
-			'Lower storm.at_once, or raise confirm.',
-			'A switch that restarts has healthy hosts evacuated.',
+			'Lower storm.at_once, or set a longer grace period with confirm.',
+			'With these settings, a switch restart causes healthy hosts to be evacuated.',
 		],
 		[
 			activePauses(input).length > 0,
 			'paused',
-			'End the pause when its work is done.',
-			'No host is protected until then. --all-well plays the cloud without it.',
+			'Resume recoveries when the work is done.',
+			'No host is evacuated during a pause. To simulate the cloud without it, add --all-well.',
 		],
 		[
 			fencing.mode === 'none',
 			'no-fencing',
 			'Set up fencing.',
-			'Without it a host that only seems dead can run its VMs twice. Try --set fencing.mode=off, which powers dead hosts off.',
+			'Without it, the VMs of a host that is only disconnected can run twice. To simulate fencing, add --set fencing.mode=power-off.',
 		],
 		[
 			fencing.mode === 'verify',
 			'verify',
-			'See that something switches crashed hosts off.',
-			'With fencing.mode: verify hostmonitor does not. Try --set fencing.mode=off.',
+			'Make sure that another system powers off crashed hosts.',
+			'With fencing.mode: verify, hostmonitor only reads the power state. To compare, add --set fencing.mode=power-off.',
 		],
 		[
 			fencing.mode !== 'none' && hostsWithBrokenBmc.length > 0,
 			'broken-bmcs',
-			`Repair the BMC of ${nameListText(hostsWithBrokenBmc)}.`,
-			'If such a host crashes, it waits for you.',
+			`Repair the ${hostsWithBrokenBmc.length === 1 ? 'BMC' : 'BMCs'} of ${nameListText(hostsWithBrokenBmc)}.`,
+			'A host with a broken BMC cannot be fenced, so it is not evacuated until an operator acts.',
 		],
 		[
 			controllers.length < 3,
 			'controllers',
 			'Run three controllers.',
-			'With fewer, nothing is decided while one is off.',
+			'With fewer, Consul loses its quorum when one is down, and no host can be reported.',
 		],
 		[
 			needingOperatorCount > 0,
 			'pager',
-			'Have a critical check wake somebody.',
-			`A host WAITS FOR YOU in ${countText(waitingCount, 'failure')}${needingOperatorCount > waitingCount ? `, and hosts wait for a repair in ${needingOperatorCount - waitingCount} more` : ''}. Set events: in hostmonitor.yaml, as in "Have it wake you" of consul.d/README.md.`,
+			'Page an operator when the health check is critical.',
+			`${countText(needingOperatorCount, 'of these failures needs', 'of these failures need')} an operator or a repair. Set events in hostmonitor.yaml: see /usr/share/doc/hostmonitor/docs/events.md.`,
 		],
 		[
 			outcomeIn('power', 'unproven'),
 			'fallback',
 			'Give each host a fallback fence agent, if it has none.',
-			'A switched PDU in fencing.yaml proves a host off whose BMC died with it.',
+			'A switched PDU in fencing.yaml can confirm that a host is off when its BMC has lost power too.',
 		],
 		[
 			rateLimited,
 			'per-hour',
-			`Decide whether storm.per_hour: ${storm.perHour} suits you.`,
-			`One crash too many waits ${rateLimited?.after ? roughDurationText(rateLimited.after) : 'for you'}, but the same limit stops a VM that crashes host after host. Try --set storm.per_hour=${storm.perHour + 1}.`,
+			`Review the limit of ${countText(storm.perHour, 'host')} per hour (storm.per_hour).`,
+			`A crash beyond the limit ${rateLimited?.after ? `is reported only after ${roughDurationText(rateLimited.after)}` : 'needs an operator'}. The same limit stops a VM that crashes one host after another. To compare, add --set storm.per_hour=${storm.perHour + 1}.`,
 		],
-		[mode === 'observe', 'observe', 'Then set mode: act.', 'Until then no host is recovered.'],
+		[
+			mode === 'observe',
+			'observe',
+			'When you accept these results, set mode: act.',
+			'Until then no host is evacuated.',
+		],
 	];
 	return candidates.flatMap(([applies, code, what, why]) => (applies ? [{ code, what, why }] : []));
 }
@@ -175,18 +179,24 @@ function summaryOf({
 	areRacksByName,
 	controllers,
 }: RehearsalInput): string[] {
-	const { confirmMs, unreachableGraceMs, storm, fencing } = settings;
+	const { storm, fencing, networks } = settings;
+	const { unreachableSeconds, partlyReachableSeconds } = gracePeriodsOf(settings);
+	const gracePeriods =
+		networks.length > 1
+			? `${unreachableSeconds} s if all networks are down, otherwise ${partlyReachableSeconds} s`
+			: `${unreachableSeconds} s`;
 	const fencingTexts = {
-		none: 'No fencing: dead hosts are not powered off',
-		verify: 'A dead host must be off before Masakari is told',
-		off: 'A dead host is powered off before Masakari is told',
+		none: 'disabled',
+		verify: 'power state is only verified',
+		off: 'enabled (power-off)',
 	};
 	const rackSource = areRacksByName
-		? 'by their names'
-		: `assumed: ${racks[0]?.hosts.length} in a row`;
+		? 'grouped by host name'
+		: `assuming ${countText(racks[0]?.hosts.length ?? 0, 'host')} per rack`;
 	return [
 		`${countText(healthyHosts.length + unhealthyHosts.length, 'host')} in ${countText(racks.length, 'rack')} (${rackSource}), ${countText(controllers.length, 'controller')}.`,
-		`${fencingTexts[fencing.mode]}. confirm: ${durationText(confirmMs)}${unreachableGraceMs ? ` (${durationText(unreachableGraceMs)} if all networks are down)` : ''}, storm.at_once: ${storm.atOnce}, storm.per_hour: ${storm.perHour}.`,
+		`Grace period: ${gracePeriods}.`,
+		`Fencing: ${fencingTexts[fencing.mode]}. storm.at_once: ${storm.atOnce}, storm.per_hour: ${storm.perHour}.`,
 	];
 }
 

@@ -10,6 +10,7 @@ import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Hold } from '../../../handlers/lib/model/hold.ts';
 import { planAfter } from '../simulator/idle-cycles.ts';
 import type { Failure } from './failures.ts';
+import { gracePeriodsOf } from './grace-periods.ts';
 import type { RehearsalInput } from './input.ts';
 import { Recorder } from './recorder.ts';
 import { Testbed } from './testbed.ts';
@@ -75,9 +76,12 @@ type ActiveRun = Pick<FinishedRun, 'failure' | 'testbed' | 'recorder'> & {
  */
 const [earlyArrivalSeconds, lateArrivalSeconds] = [900, 4500];
 /**
- * The operator gives up if no host's state has changed for this long. It exceeds every back-off.
+ * The operator gives up if no host's state has changed for this long, which exceeds every back-off,
+ * plus the grace period: that starts again when the operator powers off a partly reachable host.
  */
 const giveUpSeconds = 400;
+/** The operator waits at least this long after each change, for gossip and the check to follow. */
+const settleSeconds = 45;
 
 /**
  * The BMCs of held hosts are read in every cycle, so those cycles are never idle. To save run time,
@@ -211,12 +215,13 @@ async function runOperatorAction(
 			refusal = text;
 		});
 	}
+	const timeoutSeconds = giveUpSeconds + gracePeriodsOf(testbed.input.settings).unreachableSeconds;
 	const isAlarmOver = () => recorder.currentFindings.every(({ level }) => level < 2);
 	const isFailedAndUnreported = (host: string) =>
 		!['calm', 'reported'].includes(states.currentOf(host));
 	await simulateUntil(run, () => {
 		const unchangedSeconds = testbed.elapsedSeconds - Math.max(at, states.changes.at(-1)?.at ?? 0);
-		if (unchangedSeconds < 45) return false;
+		if (unchangedSeconds < settleSeconds) return false;
 		const unreported = hosts.filter((host) => states.currentOf(host) !== 'reported');
 		const isNextCommandAdvised =
 			(kind === 'recover' && isAdvised('recoverOff', unreported, recorder)) ||
@@ -226,7 +231,7 @@ async function runOperatorAction(
 				? isAlarmOver() && !testbed.cloud.hosts.some(isFailedAndUnreported)
 				: unreported.length === 0;
 		return (
-			isResolved || isNextCommandAdvised || refusal !== null || unchangedSeconds > giveUpSeconds
+			isResolved || isNextCommandAdvised || refusal !== null || unchangedSeconds > timeoutSeconds
 		);
 	});
 	const reported = reportsIn(recorder).flatMap((report) =>

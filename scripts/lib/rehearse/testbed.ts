@@ -154,13 +154,13 @@ export class Testbed {
 			this.cloud.networks.leave(host, warmUpSeconds);
 			this.#bmcReadings.set(host, 'off');
 		}
-		this.#addEvent(0, hosts, 'is shut down in good order');
+		this.#addEvent(0, hosts, 'shut down cleanly');
 	}
 
 	makeMasakariUnreachable(until: number): void {
 		this.cloud.masakari.makeUnreachable(warmUpSeconds, warmUpSeconds + until);
-		this.#addEvent(0, [], 'Masakari stops answering');
-		this.#addEvent(until, [], 'Masakari answers again');
+		this.#addEvent(0, [], "Masakari's API becomes unavailable");
+		this.#addEvent(until, [], "Masakari's API is available again");
 	}
 
 	/** The controllers stay off until the operator arrives. */
@@ -169,7 +169,7 @@ export class Testbed {
 			this.cloud.stopController(name, warmUpSeconds, warmUpSeconds + this.operatorArrivesAt, {
 				isReboot: true,
 			});
-		this.#addEvent(0, names, 'switched off');
+		this.#addEvent(0, names, 'powered off');
 	}
 
 	whenReported(host: string, action: (at: number) => void): void {

@@ -22,9 +22,12 @@ const listText = (items: readonly string[]): string =>
 export function resultTableText({ failures, set }: Pick<Report, 'failures' | 'set'>): string {
 	const rows = failures.map(({ name, now, changed }) => {
 		const [currentResult, changedResult] = [resultText(now), changed ? resultText(changed) : ''];
-		return [name, currentResult, currentResult === changedResult ? 'the same' : changedResult];
+		return [name, currentResult, currentResult === changedResult ? 'same result' : changedResult];
 	});
-	return tableText(set.length > 0 ? [['', 'now', `with ${set.join(', ')}`], ...rows] : rows, '');
+	return tableText(
+		set.length > 0 ? [['', 'current settings', `with ${set.join(', ')}`], ...rows] : rows,
+		'',
+	);
 }
 
 /** Describes what the check reports, what the operator does, and the result. */
@@ -36,14 +39,14 @@ function operatorStepsText({
 }: FailureReport): string {
 	const steps = attempts.flatMap(({ check, action, command, result }, i) => [
 		i === 0
-			? `  You come after ${roughDurationText(operatorArrivesAt)}, and read:`
-			: '  Now you read:',
+			? `  An operator responds after ${roughDurationText(operatorArrivesAt)}. The health check shows:`
+			: '  The health check now shows:',
 		...check.map((line) => `    ${line}`),
 		...(command
-			? [`  ${action}:`, `    ${command}`, `  Then: ${result}.`]
-			: [`  ${action}. Then: ${result}.`]),
+			? [`  ${action}:`, `    ${command}`, `  Result: ${result}.`]
+			: [`  ${action}.`, `  Result: ${result}.`]),
 	]);
-	const alarmSentences = alarm ? [`The check is critical ${alarm.text}.`] : [];
+	const alarmSentences = alarm ? [`The health check is critical ${alarm.text}.`] : [];
 	return [wrap([...why, ...alarmSentences].join(' ')), ...steps].join('\n');
 }
 
@@ -79,26 +82,26 @@ export function reportText(report: Report): string {
 		alarm && !needs_person && !isSingleFailure ? [[name, alarm.text]] : [],
 	);
 	const disclaimer =
-		'Played in virtual time by the code that runs on the controllers. Nothing was touched.';
+		"This is a simulation with the controllers' own code. Nothing in your cloud was changed.";
 	return [
 		[...summary, ...today, disclaimer].join('\n'),
 		resultTableText(report),
 		...[legend, glossary].map((list) =>
 			tableText(list.map(({ word, meaning }) => [word, meaning])),
 		),
-		...sectionText(
-			'Before you sleep well',
-			listText(advice.map(({ what, why }) => `${what} ${why}`)),
-		),
+		...sectionText('Recommendations', listText(advice.map(({ what, why }) => `${what} ${why}`))),
 		...details,
-		...sectionText('The check is also critical when', tableText(alarms)),
-		...sectionText('Not played', listText(not_played)),
+		...sectionText('Other failures that make the health check critical', tableText(alarms)),
+		...sectionText('Not simulated', listText(not_played)),
 		...sectionText(
 			'Assumed times',
 			tableText(
 				assumed.map(({ what, seconds, source }) => [what, `${seconds} s`.padStart(5), source]),
 			),
 		),
-		'Other settings: --set confirm=30s. One failure by the second: --failure WORDS. A page: --html FILE.',
+		[
+			'To compare other settings, add --set KEY=VALUE. For the timeline of one failure, add',
+			'--failure WORDS. For an interactive report, add --html FILE.',
+		].join('\n'),
 	].join('\n\n');
 }

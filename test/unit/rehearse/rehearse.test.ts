@@ -79,9 +79,9 @@ describe('rehearse', () => {
 		}
 		assert.match(
 			failures.find(({ id }) => id === 'crash-behind-switch')?.now.why.join(' ') ?? '',
-			/All networks of r1-n1 are down.* type nothing: 1 reported/,
+			/All networks of r1-n1 are down.* without any command: 1 host reported/,
 		);
-		assert.match(advice[0]?.why ?? '', /WAITS FOR YOU in 5 failures, .* repair in 2 more/);
+		assert.match(advice[0]?.why ?? '', /^7 of these failures need an operator/);
 		assert.deepEqual(
 			advice.map(({ code }) => code),
 			['pager', 'fallback', 'per-hour', 'observe'],
@@ -90,16 +90,16 @@ describe('rehearse', () => {
 
 	test("a single failure is shown as a timeline, with the check's output, the command and its result", async () => {
 		const text = await outputOf({}, '--failure', 'Host POWER');
-		assert.match(text, /^ +0 s +r1-n1: loses its power/m);
+		assert.match(text, /^ +0 s +r1-n1: power lost/m);
 		assert.match(
 			text,
-			/\[not-reported-yet\]\n.*\n +hostmonitor recover r1-n1 --is-off --reason "TEXT"\n +Then: 1 reported/,
+			/\[not-reported-yet\]\n.*\n +hostmonitor recover r1-n1 --is-off --reason "TEXT"\n +Result: 1 host reported/,
 		);
 	});
 
 	test('--set shows both columns, and reveals a setting that evacuates healthy hosts', async () => {
 		const text = await outputOf({}, '--failure', 'switch-restart', '--set', 'storm.at_once=5');
-		assert.match(text, /2 back by themselves +2 REPORTED NEEDLESSLY/);
+		assert.match(text, /2 hosts back without evacuation +2 hosts REPORTED NEEDLESSLY/);
 	});
 
 	test('with vm_disks: ask a host waits for the operator, who switches it off and runs recover', async () => {
@@ -117,6 +117,19 @@ describe('rehearse', () => {
 				['hostmonitor recover r1-n1 --reason "TEXT" --yes', 1],
 			],
 		);
+	});
+
+	test('the summary and the explanation state the grace periods that were simulated', async () => {
+		const text = await outputOf({ settings: { confirm: '40s' } }, '--failure', 'link');
+		assert.match(text, /^Grace period: 40 s if all networks are down, otherwise 160 s\.$/m);
+		assert.match(text, /has a grace period of 160 s/);
+		assert.match(text, /1 host reported after 3 min/);
+	});
+
+	test('the operator waits for a long grace period that starts again with a power-off', async () => {
+		const settings = { confirm: '8m', vm_disks: 'ask' };
+		const { attempts } = await failureReport({ settings }, 'link');
+		assert.equal(attempts.at(-1)?.reported.length, 1);
 	});
 
 	const override = { who: 'ann', why: 'work', at: Date.now() };
@@ -185,7 +198,7 @@ describe('rehearse', () => {
 
 	test('invented hosts are monitored regardless of hosts.include', async () => {
 		const config = writeCloudFiles({ settings: { hosts: { include: ['r1-*'] } } }).slice(0, 2);
-		assert.match(await run([...config, '--hosts', '4', '--failure', 'crash']), /1 reported/);
+		assert.match(await run([...config, '--hosts', '4', '--failure', 'crash']), /1 host reported/);
 	});
 
 	test('a UTF-16 export from PowerShell is read', async () => {
@@ -209,11 +222,11 @@ describe('rehearse', () => {
 		[{}, ['--set', 'storm.atonce=2'], /--set: .*at_once/],
 		[{}, ['--failure', 'flood'], /\n +crash +a host crashes\n/],
 		[{}, ['--rack', '0'], /expected a number/],
-		[{}, ['--hosts', '4'], /either --kv/],
+		[{}, ['--hosts', '4'], /cannot be combined/],
 		[{}, ['--failure', 'other-link', '--html', '.'], /cannot be written/],
 		[{ settings: { kv_prefix: 'other' } }, [], /no key below other\//],
 		[{ kv: { 'networks/storage': 'torn' } }, [], /KV networks\/storage: /],
-		[{ hosts: [] }, [], /no host/],
+		[{ hosts: [] }, [], /no healthy host/],
 	];
 	for (const [cloud, argv, error] of invalidInputs) {
 		test(`invalid input is refused with ${error}`, () =>

@@ -17,7 +17,7 @@ export function pageOf(report: Report): string {
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta http-equiv="Content-Security-Policy" content="${contentSecurityPolicy}">
-<title>Your cloud's worst day</title>
+<title>hostmonitor: failure simulation</title>
 <style>${style}</style>
 <body>
 <noscript><pre>${reportText(report).replaceAll('&', '&amp;').replaceAll('<', '&lt;')}</pre></noscript>

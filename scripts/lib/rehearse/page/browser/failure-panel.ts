@@ -3,7 +3,7 @@
 import type { FailureReport } from '../../failure-report.ts';
 import type { FailureRow } from '../../report.ts';
 import { button, buttonsIn, element, fill, listItems } from './dom.ts';
-import { badge, durationText, tileTexts } from './labels.ts';
+import { badge, durationText, sourceTexts, tileTexts } from './labels.ts';
 import { drawSliderMarks, outcomeTime, seek } from './player.ts';
 import { excludedHosts } from './racks.ts';
 import { firstFailure, report, selectedReport, selection } from './selection.ts';
@@ -27,7 +27,7 @@ function drawResult({ result, why, alarm }: FailureReport): void {
 		return element('p', {}, badge(part), ` ${meaning}`);
 	});
 	fill('result', paragraphs);
-	fill('why', why.join(' '), alarm ? ` The check is critical ${alarm.text}.` : '');
+	fill('why', why.join(' '), alarm ? ` The health check is critical ${alarm.text}.` : '');
 }
 
 /** Draws the legend below the racks, with only the kinds of tile that occur in this failure. */
@@ -38,7 +38,11 @@ function drawTileLegend({ result, states }: FailureReport): void {
 	const badges = Object.entries(tileTexts)
 		.filter(([kind]) => kinds.has(kind))
 		.map(([kind, { long }]) => badge({ kind, text: long }));
-	fill('key', badges, `Links (● up, × down): ${report.cloud.networks.join(', ')}`);
+	fill(
+		'key',
+		badges,
+		`Networks (● up, × down), from left to right: ${report.cloud.networks.join(', ')}`,
+	);
 }
 
 function drawEvents({ lines: events }: FailureReport): void {
@@ -46,7 +50,7 @@ function drawEvents({ lines: events }: FailureReport): void {
 		button(
 			() => seek(at),
 			element('time', {}, durationText(at)),
-			element('small', {}, by),
+			element('small', {}, sourceTexts[by]),
 			element(by === 'cloud' || by === 'you' ? 'b' : 'span', {}, text),
 		),
 	);
@@ -54,11 +58,11 @@ function drawEvents({ lines: events }: FailureReport): void {
 }
 
 function drawOperatorSteps({ attempts, comes: operatorArrivesAt }: FailureReport): void {
-	const heading = `What you do, played here after ${durationText(operatorArrivesAt)}`;
+	const heading = `Operator's response, simulated after ${durationText(operatorArrivesAt)}`;
 	const steps = attempts.map(({ action, command, result }) => [
 		element('p', {}, action, command ? ':' : '.'),
 		command ? element('pre', {}, command) : '',
-		element('p', {}, 'Then: ', element('b', {}, result), '.'),
+		element('p', {}, 'Result: ', element('b', {}, result), '.'),
 	]);
 	fill('help', steps.length > 0 ? element('h3', {}, heading) : '', steps);
 }

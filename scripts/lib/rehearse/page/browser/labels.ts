@@ -23,15 +23,23 @@ export const symbolOf = (kind: string): string => symbols[kind] ?? '';
 
 /** The texts for each kind of host tile: short on the tile, long for its tooltip and the legend. */
 export const tileTexts = {
-	disconnected: { short: 'cut off', long: 'cut off or down' },
-	suspect: { short: 'dead?', long: 'taken for dead' },
-	held: { short: 'held', long: 'held: VMs stay' },
-	waits: { short: 'waits', long: 'dead, and held' },
-	fencing: { short: 'fencing', long: 'fencing' },
-	unproven: { short: 'no proof', long: 'not proven off' },
-	reported: { short: 'reported', long: 'reported: VMs move' },
-	excluded: { short: '', long: 'in maintenance, or not well today' },
-	healthy: { short: '', long: 'well' },
+	disconnected: { short: 'down', long: 'network down' },
+	suspect: { short: 'failed', long: 'failure detected' },
+	held: { short: 'held', long: 'held, not evacuated' },
+	waits: { short: 'held', long: 'down, needs an operator' },
+	fencing: { short: 'fencing', long: 'being fenced' },
+	unproven: { short: 'unfenced', long: 'power-off not confirmed' },
+	reported: { short: 'reported', long: 'reported to Masakari' },
+	excluded: { short: '', long: 'in maintenance, or already unhealthy' },
+	healthy: { short: '', long: 'healthy' },
+} as const;
+
+/** The label for the source of each event in the timeline. */
+export const sourceTexts = {
+	cloud: 'cloud',
+	hostmonitor: 'hostmonitor',
+	check: 'health check',
+	you: 'operator',
 } as const;
 
 export type TileKind = keyof typeof tileTexts;

@@ -61,8 +61,8 @@ function drawMoment(at: number): void {
 	const status = statuses[check?.level ?? 0] ?? '';
 	drawRacks();
 	fill('clock', durationText(at));
-	fill('level', badge({ kind: status, text: `check: ${status}` }));
-	fill('check', check?.lines.join('\n') || 'It has found nothing.');
+	fill('level', badge({ kind: status, text: `health check: ${status}` }));
+	fill('check', check?.lines.join('\n') || 'No findings.');
 	slider.ariaValueText = `${durationText(at)}. ${lastEvent?.text ?? ''}`;
 	for (const [i, eventButton] of buttonsIn('lines').entries()) {
 		const eventAt = events[i]?.at ?? 0;

@@ -52,7 +52,7 @@ function hostTile(host: string, layout: RackLayout, moment: Moment): HTMLElement
 	const lost = moment.lostNetworks.get(host) ?? [];
 	const kind = tileKindOf(host, moment);
 	const { short, long } = tileTexts[kind];
-	const title = `${host}: ${long}${lost.length > 0 ? `; without ${lost.join(', ')}` : ''}`;
+	const title = `${host}: ${long}${lost.length > 0 ? `; down on ${lost.join(', ')}` : ''}`;
 	const properties = { className: `host ${kind}`, title, role: 'img' };
 	if (layout === 'dense') return element('div', properties, symbolOf(kind));
 
