@@ -211,7 +211,7 @@ test('a CA is replaced in three steps, and a step is refused until the previous 
 	const old = await readCertificate('ca');
 	await rotate('ca');
 	await installOn(controllers);
-	await assert.rejects(rotate('ca'), { exitCode: 65, stderr: /reached h2:/ });
+	await assert.rejects(rotate('ca'), { exitCode: 65, stderr: /reached h2,/ });
 	await install(compute);
 	await rotate('ca');
 	await installOn(allHosts);
@@ -242,7 +242,7 @@ test('while a controller is off no other server is restarted, on a socket or on 
 	// has had time to notice.
 	// If h4 was a network's leader, the local agent's call to it hangs, and then fails.
 	const refusal = (network: string) =>
-		new RegExp(`consul@${network} is not restarted.*(2 of 3|rpc error making call)`);
+		new RegExp(`consul@${network} was not restarted.*(2 of 3|rpc error making call)`);
 	await Promise.all([
 		assertRefused('h1', refusal('management'), { edit: 's/10.78.0.4/10.78.0.9/' }),
 		assertRefused('h3', refusal('storage'), { edit: 's/10.79.0.4/10.79.0.9/' }),

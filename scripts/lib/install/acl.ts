@@ -67,36 +67,36 @@ export function aclSetupCommandsText({ kvPrefix, settings, networks }: Config): 
 			];
 		};
 		const controller = [
-			`# for each controller; its secret goes into token_file of ${network}, 0640 root:consul`,
+			`# For each controller. Save the SecretID in the file that networks.${network}.token_file names (0640 root:consul).`,
 			...perNodeCommands(
 				'hostmonitor',
 				isHub ? controllerRules(kvPrefix, '$NODE', '$NODE') : readOnlyRules,
 			),
 		];
 		const service = [
-			'# registers the check; its secret goes into agents.service_token_file',
+			'# Once: the token that registers the health checks. Save the SecretID in the file that agents.service_token_file names.',
 			policy('hostmonitor-service', serviceRules),
 			'consul acl token create -description "service hostmonitor" -policy-name hostmonitor-service',
 		];
 		const reachChecks = [
-			`# registers the hosts' own checks; its secret goes into agents.networks.${network}.reaches_token_file`,
+			`# Once: the token that registers the hosts' reachability checks. Save the SecretID in the file that agents.networks.${network}.reaches_token_file names.`,
 			policy(reachService, reachCheckRules),
 			`consul acl token create -description "service ${reachService}" -policy-name ${reachService}`,
 		];
 		return [
 			`### ${network}`,
 			`export CONSUL_HTTP_ADDR=${networks[network]?.httpAddr}`,
-			'# once; keep its secret: export CONSUL_HTTP_TOKEN=SECRET',
+			'# Once. Keep the SecretID, which is the management token, and run: export CONSUL_HTTP_TOKEN=SECRET',
 			'consul acl bootstrap',
 			'',
-			'# lent by every agent to any local process: it reads, and no more',
+			"# Once: the agents' default token. Any local process can use it, so it is read-only.",
 			policy('hostmonitor-read', isHub ? hubReadOnlyRules(kvPrefix) : readOnlyRules),
 			'consul acl token create -description "agents default" -policy-name hostmonitor-read',
-			'# on each host: consul acl set-agent-token default SECRET',
+			'# On each host, run: consul acl set-agent-token default SECRET',
 			'',
-			`# for each host; NODE is its node name`,
+			`# For each host, with NODE set to its node name.`,
 			...perNodeCommands('agent', agentRules('$NODE')),
-			'# on that host: consul acl set-agent-token agent SECRET',
+			'# On that host, run: consul acl set-agent-token agent SECRET',
 			'',
 			...controller,
 			...(isHub ? ['', ...service] : []),
@@ -104,9 +104,9 @@ export function aclSetupCommandsText({ kvPrefix, settings, networks }: Config): 
 		].join('\n');
 	});
 	const header = [
-		"# Agents start with `acl { enabled = true, default_policy = 'deny', enable_token_persistence = true }`.",
-		'# Run this on a controller, a block at a time. NODE is a node name in lower case,',
-		'# SECRET what a command printed.',
+		'# The agents must run with `acl { enabled = true, default_policy = "deny", enable_token_persistence = true }`.',
+		'# Run these commands on a controller, one block at a time. Set NODE to a node name in lower case.',
+		'# Replace SECRET with the SecretID that the command next to it prints.',
 	];
 	return [...header, '', parts.join('\n\n')].join('\n');
 }

@@ -49,7 +49,7 @@ export interface WatchesAndChecksInput {
 export function renderWatchesAndChecks(input: WatchesAndChecksInput): RenderedFile {
 	const { networks, hub, kvPrefix, network, configFile } = input;
 	if (!networks.includes(network)) {
-		throw new UsageError(`no network "${network}": there are ${networks.join(', ')}`);
+		throw new UsageError(`unknown network "${network}". The networks are ${networks.join(', ')}`);
 	}
 	const node = requireAbsolute('node', input.node ?? '/usr/lib/hostmonitor/bin/node');
 	const prefix = requireAbsolute('prefix', input.prefix ?? '/usr/lib/hostmonitor');
@@ -139,7 +139,8 @@ export interface AgentInput {
 	readonly isComputeHost?: boolean;
 	/**
 	 * Whether controllers use shorter gossip timings than Consul's defaults, to detect failures
-	 * sooner.
+	 * sooner. Only `server.json` gets them, which is for clusters that hostmonitor installs. In a
+	 * shared cluster they would make other programs lose their locks.
 	 */
 	readonly hasFastGossip?: boolean;
 }

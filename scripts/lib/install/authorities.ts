@@ -11,6 +11,7 @@ import { ConfigError, messageOf } from '../../../handlers/lib/errors.ts';
 import { caWarnDays } from '../../../handlers/lib/report/agents-check.ts';
 import { type Config, digest } from '../../../handlers/lib/schema/files/config.ts';
 import type { Call } from '../cli/command.ts';
+import { countText } from '../cli/tables.ts';
 import { runConsulTls } from './consul-program.ts';
 import { readKeyFile } from './secrets.ts';
 
@@ -27,7 +28,7 @@ async function readCertificate(path: string): Promise<X509Certificate> {
 	try {
 		return new X509Certificate(await readFile(path));
 	} catch (error) {
-		throw new ConfigError(`${path} is no certificate: ${messageOf(error)}`);
+		throw new ConfigError(`${path} cannot be read as a certificate: ${messageOf(error)}`);
 	}
 }
 
@@ -52,7 +53,7 @@ async function makeKeyPair(
 		await rm(path, { force: true });
 		await rename(join(workDirectory, `${generatedName}-key.pem`), join(folder, `${name}-key.pem`));
 		await rename(join(workDirectory, `${generatedName}.pem`), path);
-		return `made ${path}`;
+		return `created ${path}`;
 	} finally {
 		await rm(workDirectory, { recursive: true, force: true });
 	}
@@ -93,7 +94,7 @@ export async function ensureCertificates(
 		const [ca, key] = [resolve(folder, 'ca.pem'), resolve(folder, 'ca-key.pem')];
 		if (!existsSync(ca)) lines.push(await makeCa(folder, 'ca', call));
 		const caDaysLeft = Math.floor(daysLeft(await readCertificate(ca)));
-		const expiryMessage = `${ca} ${caDaysLeft < 0 ? 'has ended' : `ends in ${caDaysLeft} days`}: see hostmonitor rotate --help`;
+		const expiryMessage = `the CA ${ca} ${caDaysLeft < 0 ? 'has expired' : `expires in ${countText(caDaysLeft, 'day')}`}. Agents cannot connect to their servers with an expired CA. To replace it, see docs/key-rotation.md`;
 		const validityDays = Math.min(certificateValidityDays, caDaysLeft);
 		for (const kind of agentKinds) {
 			if (!renewAll && !(await needsNewCertificate(join(folder, `${kind}.pem`), key, validityDays)))

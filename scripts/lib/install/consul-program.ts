@@ -17,8 +17,11 @@ const runConsul = (args: readonly string[], { signal, env }: Run, cwd = '.') =>
 export async function runConsulTls(args: readonly string[], cwd: string, run: Run): Promise<void> {
 	const result = await runConsul(['tls', ...args], run, cwd);
 	if (!result.failed) return;
-	const reason = result.code === 'ENOENT' ? 'there is no consul on this host' : result.stderr;
-	throw new ConfigError(`certificates cannot be made: consul tls ${args.join(' ')}: ${reason}`);
+	const reason =
+		result.code === 'ENOENT'
+			? 'consul was not found. Install it on this machine, or set CONSUL_BIN'
+			: result.stderr;
+	throw new ConfigError(`cannot create certificates: consul tls ${args.join(' ')}: ${reason}`);
 }
 
 /**

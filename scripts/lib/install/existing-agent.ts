@@ -32,7 +32,7 @@ export async function readScriptCheckSetting(
 		const code = error instanceof Error ? codeOf(error.cause) : '';
 		if (code === 'ENOENT' || code === 'ECONNREFUSED') return 'no-agent';
 		throw new ConfigError(
-			`nothing was written, since the agent does not say whether it allows script checks: ${messageOf(error)}`,
+			`cannot query the agent to learn whether it allows script checks: ${messageOf(error)}. No agent file was written. Check the agent, and its http_addr and token_file in the configuration`,
 		);
 	}
 }

@@ -37,7 +37,7 @@ function controllerFiles(config: Config, text: string, token: string): FileToIns
 		const path = config.networks[network]?.tokenFile;
 		if (path) return path;
 		throw new ConfigError(
-			`${config.file}: networks: ${network}: has no token_file, expected a path: the token is written there`,
+			`${config.file}: networks.${network}.token_file is not set. The installer writes the controller's ACL token to that file. Set it, for example to /etc/hostmonitor/consul.token`,
 		);
 	});
 	return [
@@ -133,7 +133,7 @@ export async function loadInstallArguments({ argv, env }: Call) {
 	});
 	const hosts = parseNewHostNames(positionals);
 	const role = parseRole(values.role);
-	if (!role) throw new UsageError('--role is missing: controller or compute');
+	if (!role) throw new UsageError('--role is missing: expected controller or compute');
 	if (!values.keys) throw new UsageError('--keys DIR is missing');
 	return {
 		hosts,
@@ -177,20 +177,26 @@ async function run(call: Call): Promise<CommandResult> {
 /** Prints a script with everything that one host needs. */
 export const installer: Command = {
 	usage: ['--role controller|compute --keys DIR HOST'],
-	summary: "print a script that installs one host's agents",
+	summary: "print a shell script that installs one host's Consul agents",
 	help: [
-		'The script needs `consul` there, and on controllers this package. It writes the files of all agents,',
-		'keys included, and starts, reloads or restarts what has changed: a server only while the others are',
-		'a majority. The files fit the version of Consul on that host. It writes nothing if a port is taken, an',
-		'interface or the package is missing, the running agents have other keys, or a controller would get',
-		'the files of a compute host.',
-		'A second run changes nothing; with CHECK=yes it only says what it would do:',
+		"Prints a shell script that installs or updates the Consul agents of HOST. The script contains the host's",
+		'keys and tokens. Run it there as root. The host needs `consul`, and a controller also needs hostmonitor.',
 		'',
 		'  hostmonitor installer --role compute --keys ./keys n1 | ssh root@n1 sh',
 		'',
-		'  --role ROLE  controller or compute',
-		'  --keys DIR   certificates, and the secret from which gossip keys and ACL tokens follow. What is',
-		'               missing is made. Keep it secret, and off the hosts',
+		"The script writes the files for the host's version of Consul. It then starts, reloads or restarts the",
+		'agents that need it. A server is restarted only if the others keep the quorum, or if the cluster has',
+		'no leader anyway. A second run changes nothing. With CHECK=yes in its environment, the script only',
+		'prints what it would change.',
+		'',
+		'The script writes nothing if a port is in use, an interface or the package is missing, the running',
+		"cluster has another CA or (on a controller) another gossip key, or a controller would get a compute host's",
+		'files. See docs/install-manual.md.',
+		'',
+		'  --role ROLE  controller or compute. A host that is both is a controller',
+		'  --keys DIR   the keys directory: CAs, certificates, and the secret from which gossip keys and ACL',
+		'               tokens are derived. Missing files are created. It gives full access to the clusters,',
+		'               so keep it secret, and do not leave it on the hosts',
 	].join('\n'),
 	run,
 };

@@ -93,7 +93,7 @@ export function installerText({
 }: Installation): string {
 	return [
 		'#!/bin/sh',
-		`# Installs the Consul agents of ${host}. A second run changes nothing. With CHECK=yes it only says what it would do.`,
+		`# Installs the Consul agents of ${host}. A second run changes nothing. With CHECK=yes it only prints what it would change.`,
 		'set -eu',
 		'umask 022',
 		`CHECK=\${CHECK:-} HOST=${quoteIfNeeded(host)} SERVERS=${managementToken ? controllerCount : ''}`,

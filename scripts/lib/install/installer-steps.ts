@@ -17,7 +17,7 @@ fail() {
 }
 
 version=$(consul version 2>/dev/null | awk -F '[v.]' 'NR == 1 { printf "%d", $2 * 1000000 + $3 * 1000 + $4 }')
-[ "$version$CHECK" ] || fail 'this host has no program consul: see "Versions" in consul.d/README.md'
+[ "$version$CHECK" ] || fail 'Consul is not installed on this host. Nothing was changed. Install it, and run this again. For supported versions, see docs/requirements.md.'
 
 # NUMBER: succeeds if this host's Consul is older than that. 1014000 is 1.14.0.
 is_before() { [ "0$version" -lt "$1" ]; }
@@ -98,15 +98,15 @@ keeps_quorum() {
 # A server that has had no leader for longer than an election is not part of a quorum, and may restart.
 guard_quorum() {
 	if within 20 keeps_quorum || was_leaderless; then return 0; fi
-	[ "$live" ] || fail "$unit is not restarted, since it cannot be asked: $(cat "$work/error"). $anyway"
-	fail "$unit is not restarted: $live of $all servers vote, and without this one they are no majority." \
+	[ "$live" ] || fail "$unit was not restarted, because it cannot be queried and the quorum may depend on it: $(cat "$work/error"). $anyway"
+	fail "$unit was not restarted: $live of $all servers are live voters, so a restart would lose the quorum." \
 		'Bring the missing controller back, and run this again.'
 }
 
 authorities() { tr -d '\r\n' <"$1" | grep -o 'BEGIN CERTIFICATE-----[^-]*'; }
 other_keys() {
-	fail "$unit would be cut off: its cluster does not know this $1. Are these the keys of this cloud?" \
-		"To replace them, see hostmonitor rotate --help. $anyway"
+	fail "$unit would be cut off from its cluster, which does not accept this $1. Nothing was changed." \
+		"Check that --keys names the keys directory of this cloud. To replace keys, see docs/key-rotation.md. $anyway"
 }
 
 # Refuses a CA that the cluster does not trust, unless the agent is already cut off.
@@ -131,7 +131,8 @@ guard_ports() {
 	for port in $ports; do
 		for at in '*' '[::]' 0.0.0.0 127.0.0.1 $own; do
 			! ss -Hltn 2>/dev/null | grep -qF " $at:$port " ||
-				fail "$unit is not started: another program has port $port. See \"Ports and firewalls\" in consul.d/README.md."
+				fail "$unit cannot start: another program listens on port $port. Nothing was changed." \
+					"Set agents.networks.$network.port, or for the HTTP port http_addr. See docs/requirements.md."
 		done
 	done
 }
@@ -140,10 +141,11 @@ guard_ports() {
 guard_role() {
 	if [ -z "$SERVERS" ]; then
 		[ ! -e "$folder/server.json" ] ||
-			fail "$HOST is a controller: say --role controller, also if it is a compute host as well." \
-				'If it is no controller any more, see "Taking it away again" in consul.d/README.md first.'
+			fail "$HOST is a controller, but this installer is for a compute host. Nothing was changed." \
+				'Use --role controller, even if it is also a compute host.' \
+				'If it is no longer a controller, uninstall its agents first: see docs/upgrade.md.'
 	elif [ -z "$CHECK" ] && [ ! -e "$work/new/etc/systemd/system/consul@.service" ]; then
-		systemctl cat "$unit" >/dev/null 2>&1 || fail "$HOST has no unit $unit: install the package hostmonitor there."
+		systemctl cat "$unit" >/dev/null 2>&1 || fail "$HOST has no systemd unit $unit. Nothing was changed. First install the package hostmonitor there."
 	fi
 }
 
@@ -154,15 +156,15 @@ guard_files() {
 	cp -R "$work/new$folder/." "$work/all-$network"
 	echo '{ "data_dir": "/tmp" }' >"$work/data.json"
 	! run_consul validate "$work/all-$network" "$work/data.json" >/dev/null || return 0
-	! grep -q bind_addr "$work/error" || fail "$unit: this host has no interface $interface with an address."
-	fail "$unit: $(cat "$work/error")"
+	! grep -q bind_addr "$work/error" || fail "$unit: this host has no interface $interface with an address. Nothing was changed. Check agents.networks.$network.interface."
+	fail "$unit: Consul rejects the new configuration, so nothing was changed: $(cat "$work/error")"
 }`;
 
 const agentFunctions = `
 # NETWORK ADDRESS FOLDER INTERFACE PORTS: selects the agent for the next step.
 agent() {
 	network=$1 address=$2 folder=$3 interface=$4 ports=$5 unit=consul@$1
-	anyway="To go on all the same: systemctl stop $unit, and run this again."
+	anyway="To skip this check, stop the agent and run this again. Do so only if the new files are right and, on a controller, the other servers keep the quorum: systemctl stop $unit"
 	[ -e "$work/address-$1" ] || running_address >"$work/address-$1"
 	use_address "$(cat "$work/address-$1")"
 }
@@ -223,7 +225,8 @@ apply() {
 	# Compat 0.2.0: with that release's files, an old keyring would take effect again.
 	rm -f "$todo-$network" "/var/lib/consul/$network/serf/local.keyring"
 	use_address "$address"
-	within 60 "$is_back" || fail "$unit does not find the controllers: see journalctl -u $unit. $(cat "$work/error")"
+	within 60 "$is_back" || fail "$unit has its new files, but did not join a cluster with a leader within 60 s. $(cat "$work/error")" \\
+		"Check the controllers and the firewall. For the agent's log, run: journalctl -u $unit"
 }`;
 
 /**

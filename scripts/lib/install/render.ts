@@ -195,7 +195,7 @@ async function needsRestartForScriptChecks(
 	const scriptChecks = await readScriptCheckSetting(address, call.signal);
 	if (scriptChecks === 'no-agent') {
 		call.printToStderr(
-			`No agent runs at ${address.httpAddr}. An agent that gets this file for the first time needs a restart, not a reload.`,
+			`No Consul agent is running at ${address.httpAddr}. If an agent gets this file for the first time, restart it. Do not reload it: that would drop its services.`,
 		);
 	}
 	return scriptChecks === 'forbidden';
@@ -238,7 +238,7 @@ async function run(call: Call): Promise<CommandResult> {
 	);
 	if (networks.length === 0) {
 		throw new UsageError(
-			`no network "${network}": there are ${config.settings.networks.join(', ')}`,
+			`unknown network "${network}". The networks are ${config.settings.networks.join(', ')}`,
 		);
 	}
 	const { tls } = config.agents ?? defaultAgents;
@@ -249,12 +249,12 @@ async function run(call: Call): Promise<CommandResult> {
 		if (certificates) return { text: certificateLines.join('\n') };
 		throw new UsageError('--out DIR is missing');
 	}
-	if (!role && !network) throw new UsageError('--role is missing: controller or compute');
+	if (!role && !network) throw new UsageError('--role is missing: expected controller or compute');
 	if (!role && network && !check && (await needsRestartForScriptChecks(config, network, call))) {
 		const { lines } = await writeOrDiffFiles(out, [enableScriptChecksFile], { checkOnly: false });
 		const error = new ConfigError(
-			`not done: the agent of ${network} was started without script checks, so this file only allows them. ` +
-				'Restart that agent while all other servers vote, and run this again',
+			`the agent of the ${network} network was started without script checks, so it cannot load hostmonitor's checks yet. ` +
+				'The file that was written only enables script checks. Restart that agent while all other servers are healthy voters, and then run this command again',
 		);
 		return { text: lines.join('\n'), error };
 	}
@@ -286,25 +286,33 @@ export const render: Command = {
 		'--network NAME --out DIR [--prefix DIR] [--node PATH]',
 		'--acl',
 	],
-	summary: "write the configuration of Consul's agents",
+	summary: 'write the configuration files of the Consul agents',
 	help: [
-		'Writes whole agents of all networks, a folder each, for a controller or for a compute host; with',
-		"--network alone, what a controller's agent of that network has to load beside its own files. What is",
-		'there already and the same stays untouched, as do all other files. Addresses, ports and TLS are',
-		'those of `agents` in the configuration. The files are for the `consul` of this machine, unless',
-		'`agents.consul` names a version. Afterwards restart the agents, one server at a time. After --network',
-		'alone `consul reload` is enough: the agent is asked first, and you are told if it needs a restart.',
+		'Writes Consul configuration files. Files that are already up to date, and all other files in the',
+		'directory, are left alone.',
 		'',
-		'  --role ROLE         controller: servers, with watches and checks; compute: clients',
-		'  --out DIR           made if it is missing; /etc/consul.d on the host itself',
-		'  --check             write nothing, show what differs, and exit with 1 if anything does',
-		'  --certificates DIR  where the CA and the certificates of each network are, made if there are none:',
-		'                      keep it secret, and off the hosts',
-		'  --host NAME         also its name, gossip keys and ACL tokens, by the secret in that DIR:',
-		'                      `hostmonitor tokens` makes them in Consul',
-		'  --acl               print the policies and the commands that make the tokens',
-		'  --prefix DIR        where the executables are; default: /usr/lib/hostmonitor, or where npm put them',
-		'  --node PATH         default: /usr/lib/hostmonitor/bin/node, or with npm the Node that runs this',
+		'With --role, it writes the complete configuration of agents that are dedicated to hostmonitor: one',
+		'directory for each network, and the systemd unit. Addresses, ports and TLS come from the setting',
+		'`agents`. The files are for the version of `consul` on this machine, unless `agents.consul` names',
+		'another. Afterwards restart the agents, one server at a time.',
+		'',
+		'With --network and without --role, it writes only the watches and checks, for an agent that already',
+		'exists on a controller. Afterwards `consul reload` is enough, unless this command tells you to restart',
+		'the agent. See docs/existing-consul.md.',
+		'',
+		'  --role ROLE         controller (Consul servers, with watches and checks) or compute (Consul clients)',
+		'  --network NAME      write only the files of this network, directly into the output directory',
+		'  --out DIR           the output directory, created if it is missing. On the host itself: /etc/consul.d',
+		'  --check             write nothing, show the differences, and exit with 1 if there are any',
+		"  --certificates DIR  the keys directory, with each network's CA and certificates. Missing ones are",
+		'                      created. Keep it secret, and do not leave it on the hosts',
+		"  --host NAME         also write this host's node name, gossip keys and ACL tokens, derived from the",
+		'                      secret in the keys directory. `hostmonitor tokens` creates the tokens in Consul',
+		'  --acl               print the commands that create the ACL policies and tokens, and write nothing',
+		"  --prefix DIR        the directory of hostmonitor's executables. Default: /usr/lib/hostmonitor, or",
+		'                      where npm installed them',
+		'  --node PATH         the Node.js binary. Default: /usr/lib/hostmonitor/bin/node, or after an',
+		'                      installation with npm, the one that runs this command',
 	].join('\n'),
 	run,
 };

@@ -20,6 +20,7 @@ import {
 } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
+import { countText } from '../cli/tables.ts';
 import { fingerprintMetaKeys } from './agent-config.ts';
 import {
 	ensureCertificates,
@@ -43,8 +44,9 @@ interface Rotation {
 	readonly call: Call;
 }
 
+/** The Ansible playbook runs the installers itself, and cuts the output off at " Now run ". */
 const runInstallerText = 'Now run the installer on all hosts, controllers first';
-const runInstallerAndRepeatText = `${runInstallerText}, and then this command again.`;
+const runInstallerAndRepeatText = `${runInstallerText}, and then run this command again.`;
 /** Long, because a keyring request waits for every agent. */
 const requestTimeoutMs = 30_000;
 const keyringPath = '/v1/operator/keyring';
@@ -65,13 +67,16 @@ async function waitForFingerprints(
 	const path = '/v1/catalog/nodes?consistent';
 	for (let retriesLeft = 10; ; retriesLeft--) {
 		const nodes = parseNodes(await get(consul, path), path);
-		if (nodes.length === 0) throw new ConfigError(`${network}: the token may read no node`);
+		if (nodes.length === 0)
+			throw new ConfigError(
+				`${network}: Consul's catalog shows no nodes, so the last step cannot be verified. Check that the ACL token may read nodes`,
+			);
 		const outdated = nodes.filter(({ Meta }) => !expected.includes(Meta?.[metaKey] ?? ''));
 		if (outdated.length === 0) return;
 		if (retriesLeft === 0) {
 			throw new InputError(
-				`${network}: the last step has not reached ${nameListText(outdated.map(({ Node }) => Node))}: ` +
-					'run the installer there. With --yes they are cut off until you do',
+				`${network}: the last step has not reached ${nameListText(outdated.map(({ Node }) => Node))}, so the next step was not taken. ` +
+					'Run the installer there, and then run this command again. Use --yes only for hosts that are powered off: they will be cut off from the cluster until their installer has run',
 			);
 		}
 		await sleep(1000);
@@ -81,7 +86,10 @@ async function waitForFingerprints(
 function requireCaKeys({ config, keysDirectory }: Rotation): void {
 	for (const network of config.settings.networks) {
 		const path = join(keysDirectory, network, 'ca-key.pem');
-		if (!existsSync(path)) throw new ConfigError(`${path} is missing: nothing can be signed`);
+		if (!existsSync(path))
+			throw new ConfigError(
+				`${path} is missing, so no certificate can be signed. Check that --keys names the keys directory of this cloud`,
+			);
 	}
 }
 
@@ -90,13 +98,13 @@ async function rotateCertificates(rotation: Rotation): Promise<string> {
 	await ensureCertificates(rotation.config, rotation.keysDirectory, rotation.call, {
 		renewAll: true,
 	});
-	return `Step 1 of 1: there are new certificates. ${runInstallerText}.`;
+	return `Step 1 of 1: new certificates were created. ${runInstallerText}.`;
 }
 
 const caStepTexts = {
-	1: `a new CA is trusted, too. ${runInstallerAndRepeatText}`,
+	1: `a new CA was created. The hosts will trust both CAs. ${runInstallerAndRepeatText}`,
 	2: `the new CA has signed new certificates. ${runInstallerAndRepeatText}`,
-	3: `the old CA is no longer trusted. ${runInstallerText}.`,
+	3: `the old CA was removed. The hosts will trust only the new one. ${runInstallerText}.`,
 };
 
 async function rotateCa(rotation: Rotation): Promise<string> {
@@ -155,7 +163,7 @@ async function requireAllServersAlive(consul: Consul, network: string, { agents 
 	const expected = agents?.controllers ?? 3;
 	if (alive.length >= expected) return;
 	throw new InputError(
-		`${network}: ${alive.length} of ${expected} controllers are there: bring all back first`,
+		`${network}: only ${alive.length} of ${countText(expected, 'Consul server')} ${alive.length === 1 ? 'is' : 'are'} alive, so no key was replaced. Bring all controllers back, and run this command again`,
 	);
 }
 
@@ -175,7 +183,7 @@ async function addNewKeys(
 		const configuredKey = await readGossipKey(config, network);
 		if (configuredKey && installedKeys.has(configuredKey) && !isResumed) {
 			throw new InputError(
-				`${network}: first put a new key into its gossip_key_file: consul keygen`,
+				`${network}: its gossip_key_file holds a key that the cluster already has, so no key was replaced. Write a new key from \`consul keygen\` into that file, and run this command again`,
 			);
 		}
 		// The Ansible playbook uses these hashes to recognize a host that still has an earlier key.
@@ -196,7 +204,7 @@ async function addNewKeys(
 	}
 	await copyFile(join(keysDirectory, 'secret'), join(keysDirectory, 'secret-old'));
 	await rename(join(keysDirectory, 'secret-next'), join(keysDirectory, 'secret'));
-	return `Step 1 of 2: the clusters have new gossip keys and tokens, and still take the old ones. ${runInstallerAndRepeatText}`;
+	return `Step 1 of 2: the clusters have new gossip keys and tokens, and still accept the old ones. ${runInstallerAndRepeatText}`;
 }
 
 async function removeOldKeys(
@@ -219,7 +227,7 @@ async function removeOldKeys(
 		const { foreignTokenCount } = await deleteOldTokens(consul, old, current);
 		if (foreignTokenCount > 0)
 			lines.push(
-				`${network}: ${foreignTokenCount} tokens are not ours, and stay: see consul acl token list`,
+				`${network}: kept ${countText(foreignTokenCount, 'token')} that hostmonitor did not create. To review the tokens, run: consul acl token list`,
 			);
 	}
 	await rm(join(keysDirectory, 'secret-old'));
@@ -230,7 +238,7 @@ async function rotateKeys(rotation: Rotation): Promise<string> {
 	const fileExists = (name: string) => existsSync(join(rotation.keysDirectory, name));
 	if (!fileExists('secret'))
 		throw new ConfigError(
-			`${join(rotation.keysDirectory, 'secret')} is missing: name the keys of this cloud`,
+			`${join(rotation.keysDirectory, 'secret')} is missing. Check that --keys names the keys directory of this cloud`,
 		);
 	const step = fileExists('secret-old') && !fileExists('secret-next') ? removeOldKeys : addNewKeys;
 	return step(rotation, await loadOrCreateSecrets(rotation.keysDirectory));
@@ -265,19 +273,21 @@ async function run(call: Call): Promise<CommandResult> {
 /** Replaces the credentials that agents use among themselves, without stopping the cloud. */
 export const rotate: Command = {
 	usage: ['WHAT --keys DIR [--yes]'],
-	summary: 'replace keys, certificates or CAs on a living cloud',
+	summary: 'replace keys, certificates or CAs on a running cloud',
 	help: [
-		'Each run takes one step, and says what comes next. Between the steps `hostmonitor installer` has to',
-		'run on all hosts: the next step names those that you left out. Run it on a controller. WHAT is one of:',
+		'Replaces the credentials of the Consul clusters in steps. Run it on a controller. Each run takes one',
+		'step, and prints what to do next. After each step, run the script of `hostmonitor installer` on all',
+		'hosts. If a host was left out, the next step names it and stops. WHAT is one of:',
 		'',
-		'  keys          gossip keys and ACL tokens: two steps',
-		'  certificates  by the same CA: one step. The old ones stay valid',
-		'  ca            the CAs and their certificates: three steps',
+		'  keys          gossip keys and ACL tokens (two steps)',
+		'  certificates  certificates, signed by the same CA (one step). The old ones stay valid',
+		'  ca            the CAs and their certificates (three steps)',
 		'',
-		'After a theft replace `ca`, and then `keys`.',
+		'If credentials were stolen, rotate `ca` first, and then `keys`. See docs/key-rotation.md.',
 		'',
-		'  --keys DIR  the folder of `hostmonitor installer`',
-		'  --yes       go on without hosts that are off. They are cut off until their installer has run',
+		'  --keys DIR  the keys directory of `hostmonitor installer`',
+		'  --yes       continue although hosts missed the last step, or a controller is down. Use it only for',
+		'              hosts that are powered off: they are cut off from the clusters until their installer has run',
 	].join('\n'),
 	run,
 };

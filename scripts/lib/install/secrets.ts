@@ -81,6 +81,9 @@ export async function loadOrCreateSecrets(
 		if (!alreadyExists) throw new ConfigError(`${path} cannot be written: ${messageOf(error)}`);
 	}
 	const secret = (await readFile(path, 'utf8')).trim();
-	if (secret.length < 32) throw new ConfigError(`${path} is damaged: take it from a backup`);
+	if (secret.length < 32)
+		throw new ConfigError(
+			`${path} is damaged: it is too short. All gossip keys and ACL tokens are derived from it. Restore it from a backup`,
+		);
 	return secretsFrom(secret);
 }

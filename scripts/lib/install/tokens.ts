@@ -181,7 +181,7 @@ async function waitUntilAclsWork(consul: Consul): Promise<void> {
 		} catch (error) {
 			if (performance.now() > deadlineMs) {
 				const hint =
-					'A new cluster begins once all controllers are installed, and knows only their keys';
+					'A new cluster elects a leader only after all controllers are installed. Check that they are, and that --keys names the keys directory they were installed with';
 				throw new ConsulError(`${messageOf(error)}. ${hint}`, { cause: error });
 			}
 			await sleep(500);
@@ -199,7 +199,9 @@ async function run(call: Call): Promise<CommandResult> {
 			await waitUntilAclsWork(consul);
 			const specs = tokenSpecsFor(role, hosts, kvPrefix, { isHub: network === settings.hub });
 			const changed = await ensurePoliciesAndTokens(consul, specs, secrets);
-			return changed.map((purpose) => `made at ${network}: ${purpose}`);
+			// The Ansible playbook takes any output for a change, and reloads the controllers' agents if
+			// it contains "hostmonitor". So only the purpose may contain that word.
+			return changed.map((purpose) => `${network}: set up the ACL policy and token "${purpose}"`);
 		}),
 	);
 	return { text: lines.flat().join('\n') };
@@ -208,14 +210,14 @@ async function run(call: Call): Promise<CommandResult> {
 /** Creates the tokens of hosts that `hostmonitor installer` has set up, or will set up. */
 export const tokens: Command = {
 	usage: ['--role controller|compute --keys DIR HOST…'],
-	summary: 'make the ACL tokens of these hosts',
+	summary: 'create the Consul ACL policies and tokens of these hosts',
 	help: [
-		'Makes the policies and tokens that the files of `hostmonitor installer` name, on all networks. It',
-		'asks the agents of this controller, and waits until a new cluster has a leader. The management',
-		'token is then in management.token beside the other keys: CONSUL_HTTP_TOKEN_FILE can name it.',
+		'Creates, on all networks, the ACL policies and tokens that the files of `hostmonitor installer` refer',
+		'to. Run it on a controller. It waits briefly for a new cluster to elect a leader. It also writes',
+		"Consul's management token to DIR/management.token, which you can use as CONSUL_HTTP_TOKEN_FILE.",
 		'',
 		'  --role ROLE  controller or compute',
-		'  --keys DIR   the folder of `hostmonitor installer`',
+		'  --keys DIR   the keys directory of `hostmonitor installer`',
 	].join('\n'),
 	run,
 };

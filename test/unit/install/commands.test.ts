@@ -1,12 +1,14 @@
 /** Tests `installer`, `render` and `rotate` without a running cloud. */
 
 import assert from 'node:assert/strict';
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { execa } from 'execa';
+import { hasFastGossip } from '../../../handlers/lib/decide/host/outage.ts';
 import { ConfigError } from '../../../handlers/lib/errors.ts';
+import { loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { renderSite } from '../../../scripts/lib/install/agent-config.ts';
 import { readNextCaRotationStep } from '../../../scripts/lib/install/authorities.ts';
 import { dispatch } from '../../../scripts/lib/main.ts';
@@ -83,6 +85,17 @@ test('a CA rotation step that reached only one network is finished before the ne
 		replace(copy, storage);
 		await rotate();
 		assert.deepEqual([join(keys, 'management'), storage].map(readNextCaRotationStep), [next, next]);
+	}
+});
+
+test('agents that exist already get no gossip timings, because their cluster may be shared', async () => {
+	const [fenced, existing] = [join(dir, 'fenced.yaml'), join(dir, 'existing')];
+	writeFileSync(fenced, `${readFileSync(config, 'utf8')}\nfencing: { mode: off }`);
+	assert.ok(hasFastGossip((await loadConfig(fenced)).settings));
+	for (const network of ['management', 'storage']) {
+		await hostmonitor(['render', '--config', fenced, '--network', network, '--out', existing]);
+		assert.deepEqual(readdirSync(existing), ['hostmonitor.json']);
+		assert.doesNotMatch(readFileSync(join(existing, 'hostmonitor.json'), 'utf8'), /gossip/);
 	}
 });
 
