@@ -1,8 +1,8 @@
 #!/usr/bin/env tsx
 /**
- * `npm run night -- NIGHT` is an on-call exercise. It starts a small cloud on this machine and
- * breaks it. You get the pager's alert, the runbook and a shell. When you leave the shell, it
- * checks whether the cloud is repaired.
+ * `npm run exercise -- NAME`, or `npm run night`, is an on-call exercise. It starts a small cloud
+ * on this machine and breaks it. You get the pager's alert, the runbook and a shell. When you leave
+ * the shell, it checks whether the cloud is repaired.
  */
 
 import { spawn } from 'node:child_process';
@@ -30,10 +30,12 @@ async function main(): Promise<number> {
 	const [name = ''] = process.argv.slice(2);
 	const night = Object.hasOwn(nights, name) ? nights[name] : undefined;
 	if (night === undefined) {
-		console.error(`usage: npm run night -- ${Object.keys(nights).join(' | ')}`);
+		console.error(`usage: npm run exercise -- ${Object.keys(nights).join(' | ')}`);
 		return 64;
 	}
-	console.log('You are asleep. This takes a minute or two.');
+	console.log(
+		'On-call exercise: starting a test cloud and breaking it. This takes a minute or two.',
+	);
 	const testbed = await openTestbed();
 	const shell = await installShellCommands(testbed);
 	await night.breakCloud(testbed);
@@ -41,14 +43,14 @@ async function main(): Promise<number> {
 	if (!controller) throw new Error('a cloud without controllers');
 	const { environment } = controllerPaths(controller);
 	console.log(`
-Your pager:
+You are paged with this alert:
 ${pagerText(night.alert, testbed.rackHosts[0]?.name ?? '')}
 
-You are root on ${controller.name}. From there, ssh goes to ${otherHosts.map((host) => host.name).join(', ')} and ${switchName}.
-Your shell has an administrator's credentials for openstack.
-The BMC of compute-1 is compute-1-bmc, its user admin, its password admin, and so on.
-Another terminal becomes ${controller.name}, too, by: . ${environment}
-When you have repaired it, or want to go to sleep again: exit
+You are root on ${controller.name}. You can ssh to ${otherHosts.map((host) => host.name).join(', ')} and ${switchName}.
+The openstack command has administrator credentials.
+Each compute host has a BMC named HOST-bmc, such as compute-1-bmc (user admin, password admin).
+To use ${controller.name} from a second terminal, run: . ${environment}
+When you have repaired the cloud, or want to stop, run: exit
 `);
 	const env = { ...process.env, ...shell.env };
 	const bash = spawn('bash', ['--rcfile', environment, '-i'], {
@@ -57,12 +59,16 @@ When you have repaired it, or want to go to sleep again: exit
 		stdio: 'inherit',
 	});
 	await once(bash, 'exit');
-	console.log('Is it repaired? The checks run once more.');
+	console.log('Checking whether the cloud is repaired. This can take a minute.');
 	const problems = await waitForRepair(testbed);
-	console.log(problems.length === 0 ? 'Yes. Good night.' : `No:\n${problems.join('\n')}`);
+	console.log(
+		problems.length === 0
+			? 'Passed: every VM runs exactly once, and no health check is critical.'
+			: `Failed. These problems remain:\n${problems.join('\n')}`,
+	);
 	await shell.close();
 	await testbed.close();
 	return problems.length === 0 ? 0 : 1;
 }
 
-runMainAndExit('night', main);
+runMainAndExit('exercise', main);

@@ -154,7 +154,7 @@ function runCommand(services: Services, argv: readonly string[]): string {
 		if (match && !argv.includes('--help')) return handler(services, match.groups ?? {});
 	}
 	const usages = commands.map(([usage]) => `  openstack ${usage}`).join('\n');
-	throw new Error(`This night's openstack knows only:\n${usages}`);
+	throw new Error(`In this exercise, openstack supports only these commands:\n${usages}`);
 }
 
 type CommandHandler = (services: Services, args: Readonly<Record<string, string>>) => string;

@@ -33,7 +33,10 @@ async function untilCritical(
 		return outputs.every((text) => findingLinePattern(code, 2).test(text));
 	};
 	await eventually(allReportIt, { timeoutMs: 180_000, everyMs: 1000 }).catch((cause: unknown) => {
-		throw new Error(`${checkName} never said ${code}, but:\n${outputs.join('\n')}`, { cause });
+		throw new Error(
+			`The check ${checkName} did not report ${code}. Its output was:\n${outputs.join('\n')}`,
+			{ cause },
+		);
 	});
 }
 

@@ -167,7 +167,9 @@ async function runFakeCommand(
 		return tableText([['Name', 'State'], ...running.map((vm) => [vm.name, 'running'])], ' ');
 	}
 	if (command === 'uptime') return 'up 41 days';
-	throw new Error(`This night's ${hostName} knows only: virsh list, systemctl, uptime`);
+	throw new Error(
+		`In this exercise, ${hostName} supports only these commands: virsh list, systemctl, uptime`,
+	);
 }
 
 /** The fake `ipmitool`. A host's BMC is called `HOST-bmc`. */

@@ -145,7 +145,7 @@ export async function openTestbed(
 		await cloud.install(controller, { node, settings: allSettings });
 	}
 	const isHealthy = async () => (await testbed.findProblems()).length === 0;
-	await eventually(isHealthy, { timeoutMs: 120_000, what: 'a cloud that is well' });
+	await eventually(isHealthy, { timeoutMs: 120_000, what: 'a healthy cloud' });
 	return testbed;
 }
 
@@ -199,8 +199,8 @@ async function findProblems({ cloud, openstack, runCheck }: Testbed): Promise<st
 		const running = hostsWithCopy.filter((host) => hasPower(cloud.host(host)));
 		if (running.length === 1) return [];
 		return running.length === 0
-			? [`${name} does not run`]
-			: [`${name} runs twice, on ${running.join(' and ')}: its disk is destroyed`];
+			? [`${name} is not running`]
+			: [`${name} is running on both ${running.join(' and ')}, which corrupts its disk`];
 	});
 	const checkProblems = cloud.controllers.flatMap((controller) =>
 		(['pipeline', 'masakari'] as const).map(async (name) => {
