@@ -1,7 +1,7 @@
 #!/usr/bin/env tsx
 /**
  * `npm run demo:openstack` shows a complete recovery on real OpenStack services, with a BMC for
- * each host. A host crashes, and its VM has to run elsewhere within a minute. The host returns to
+ * each host. A host hangs, and its VM has to be evacuated to another host. The host returns to
  * service. Then a second host, whose nova-compute keeps running, loses first one network and then
  * another.
  *
@@ -19,10 +19,10 @@ import { openPrinter, runMainAndExit } from '../test/harness/demo/terminal.ts';
 
 const usage = `usage: npm run demo:openstack -- [--json] [--kept] [--more N] | --drill
 
-  --json    one JSON object a line
-  --kept    as with agents that you keep: the controllers' lack consul.d/fast-gossip.json
-  --more N  afterwards N more hosts lose their power or crash, in turn, and return
-  --drill   only the fire drill of consul.d/ROOM.md`;
+  --json    print one JSON object per line
+  --kept    use Consul's default gossip timing, as on existing clusters without consul.d/fast-gossip.json
+  --more N  afterwards fail N more hosts, which lose power and hang in turn; 9 gives five timings of each
+  --drill   run only the failover test of docs/operations.md`;
 
 async function main(): Promise<number> {
 	const boolean = { type: 'boolean' } as const;
@@ -41,7 +41,7 @@ async function main(): Promise<number> {
 	}
 	const extraFailures = Number(values.more ?? 0);
 	if (!Number.isInteger(extraFailures) || extraFailures < 0)
-		throw new Error(`--more ${values.more}: expected a number`);
+		throw new Error(`--more ${values.more}: expected a whole number, 0 or more`);
 	const demo = await setUpOpenStackDemo(openPrinter({ isJson: values.json ?? false }), {
 		hasDefaultGossip: values.kept ?? false,
 	});

@@ -1,8 +1,8 @@
 #!/usr/bin/env tsx
 /**
  * `npm run demo` starts real Consul clusters on loopback addresses, with the plugin set of `dist/`
- * and an embedded Masakari API. Hosts lose a network, crash alone and at the same time, come back
- * and are shut down.
+ * and an embedded Masakari API. One host crashes, one loses a network, and two crash at the same
+ * time.
  *
  * Exits with 0 only if Masakari received exactly the expected notifications. Cleans up after
  * itself, also on Ctrl-C.
@@ -16,8 +16,8 @@ import { setUpDemo } from '../test/harness/demo/testbed.ts';
 
 const usage = `usage: npm run demo -- [--json] [--keep]
 
-  --json  one JSON object a line
-  --keep  leaves the cloud running, and says how to look at it and how to break it`;
+  --json  print one JSON object per line
+  --keep  leave the cloud running afterwards, to inspect it and cause failures yourself`;
 
 async function main(): Promise<number> {
 	const boolean = { type: 'boolean' } as const;
@@ -27,8 +27,8 @@ async function main(): Promise<number> {
 		return 0;
 	}
 	const printer = openPrinter({ isJson: values.json ?? false });
-	printer.heading(`hostmonitor tells OpenStack that a compute host is dead: quickly, and never by mistake.
-A small cloud starts on this machine, which takes half a minute:`);
+	printer.heading(`hostmonitor detects failed compute hosts and notifies Masakari, which evacuates their VMs.
+This demo starts a small cloud on this machine, which takes about half a minute.`);
 	const demo = await setUpDemo(printer, values.keep ? interactiveSettings : {});
 	const exitCode = (await runScenario(demo)) ? 0 : 1;
 	if (values.keep) await runInteractively(demo, exitCode);

@@ -39,7 +39,7 @@ export function trackNotifications(
 	const rejectsOnUnexpected = new Promise<never>((_, reject) => {
 		masakari.on('notification', () => {
 			const [text] = unexpected();
-			if (text) reject(new Error(`Masakari was told ${text}, and should not have been`));
+			if (text) reject(new Error(`Masakari received an unexpected notification: ${text}`));
 		});
 	});
 	// Avoids an unhandled rejection. A caller that does not await it uses `problems` instead.
@@ -54,8 +54,10 @@ export function trackNotifications(
 				(call) => call.method === 'POST' && !isPermissionCheck(call),
 			);
 			return [
-				...expected.filter((text) => !received().includes(text)).map((text) => `not told: ${text}`),
-				...unexpected().map((text) => `told, and should not have been: ${text}`),
+				...expected
+					.filter((text) => !received().includes(text))
+					.map((text) => `missing notification: ${text}`),
+				...unexpected().map((text) => `unexpected notification: ${text}`),
 				...posts.flatMap(({ status, body }) =>
 					status === 202 ? [] : [`answered ${status}: ${JSON.stringify(body)}`],
 				),

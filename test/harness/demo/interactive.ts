@@ -17,10 +17,10 @@ export const interactiveSettings = { storm: { per_hour: 1000 } };
 
 /** The commands that the user can type, with their help texts. */
 const commandHelp = {
-	'kill HOST [NETWORK]': 'its agents die, or the one on this network',
-	'leave HOST [NETWORK]': 'they leave, as in a planned shutdown',
-	'start HOST [NETWORK]': 'it is repaired, and those that do not run are started',
-	'hostmonitor status': "the operator's command; without arguments it lists all that it can do",
+	'kill HOST [NETWORK]': "kill the host's Consul agents, or only the one on this network",
+	'leave HOST [NETWORK]': 'make them leave gracefully, as in a clean shutdown',
+	'start HOST [NETWORK]': 'start those that are not running, and end the maintenance in Masakari',
+	'hostmonitor status': 'run any hostmonitor command; hostmonitor --help lists them',
 };
 
 const agentActions: Readonly<Record<string, (agent: Agent) => Promise<void>>> = {
@@ -46,14 +46,19 @@ export async function runInteractively(demo: Demo, exitCode: number): Promise<ne
 		masakari: `curl -s ${masakari.url}/notifications`,
 		hostmonitor: hostmonitorCommand(cloud).join(' '),
 	};
-	printer.heading('The cloud lives on until Ctrl-C. To look at it, from another terminal:');
+	printer.heading(
+		'The cloud keeps running until you press Ctrl-C. To inspect it from another terminal:',
+	);
 	printer.logUntimed('kept', tableText(Object.entries(inspectionCommands)), inspectionCommands);
-	printer.heading('To break it, type here:');
+	printer.heading(
+		'The hosts of the scenario are being started again. To cause failures, enter here:',
+	);
 	printer.logUntimed('orders', tableText(Object.entries(commandHelp)), commandHelp);
 	masakari.on('notification', (row) => {
 		const fields = { notification: notificationText(row), status: row.status };
 		printer.log('notification', `Masakari: ${notificationText(row)}: ${row.status}`, fields);
 	});
+	for (const { name } of cloud.computes) await runCommand(demo, ['start', name]);
 	for await (const line of createInterface({ input: process.stdin })) {
 		const args = (line.match(/"[^"]*"|\S+/g) ?? []).map((arg) => arg.replaceAll('"', ''));
 		if (args.length === 0) continue;
@@ -67,7 +72,8 @@ async function runCommand({ cloud, masakari }: Demo, args: readonly string[]): P
 	const [command = '', hostName = '', network] = args;
 	if (command === 'hostmonitor') return await runHostmonitor(cloud, ...args.slice(1));
 	const action = Object.hasOwn(agentActions, command) ? agentActions[command] : undefined;
-	if (action === undefined) throw new Error(`there is no order "${command}"`);
+	if (action === undefined)
+		throw new Error(`Unknown command "${command}". Use kill, leave, start or hostmonitor.`);
 	const host = cloud.host(hostName);
 	// Masakari leaves a recovered host on maintenance until an operator clears that.
 	if (command === 'start') masakari.clearMaintenance(hostName);

@@ -10,6 +10,7 @@ import type { Stored } from '../../../handlers/lib/model/world.ts';
 import type { Cloud } from '../consul/cloud.ts';
 import type { Fields, Printer, Timeline } from './terminal.ts';
 import {
+	type ConsulObserver,
 	readPipelineCheck,
 	runHostmonitor,
 	untilCheckMatches,
@@ -18,11 +19,15 @@ import {
 	wallTimeToUptime,
 } from './testbed.ts';
 
-/** What the functions in this file need of a demo. */
-export interface DemoContext {
+/** What the milestones of a failure need of a demo. */
+export interface ObservedCloud {
+	readonly consul: ConsulObserver;
+}
+
+/** What the other functions in this file need. */
+export interface DemoContext extends ObservedCloud {
 	readonly cloud: Cloud;
 	readonly printer: Printer;
-	readonly confirmSeconds: number;
 }
 
 /**
@@ -30,45 +35,56 @@ export interface DemoContext {
  * not recovered.
  */
 export async function cutHubNetwork(
-	{ cloud, printer }: DemoContext,
+	{ cloud, consul, printer }: DemoContext,
 	host: string,
 ): Promise<Timeline> {
 	const { hub: network } = cloud;
-	const text = `loses its ${network} network: its agent there is killed`;
+	const text = `Its Consul agent on the ${network} network is killed.`;
 	const timeline = printer.startTimeline(host, 'cut', text, { network });
 	await cloud.host(host).agent(network).kill();
-	await awaitDetection({ cloud }, timeline, [network]);
+	await awaitDetection({ consul }, timeline, [network]);
 	const { controller, line } = await untilCheckMatches(
 		cloud,
 		findingLinePattern('left-alone', 1, host),
 	);
-	timeline.log('left_alone', `${controller}: ${line}`, { controller, line });
+	timeline.log('left_alone', `The health check on ${controller} reports:\n${line}`, {
+		controller,
+		line,
+	});
 	return timeline;
 }
 
 /** Waits until Consul has the host critical on each of these networks. */
 export async function awaitDetection(
-	{ cloud }: Pick<DemoContext, 'cloud'>,
+	{ consul }: ObservedCloud,
 	timeline: Timeline,
-	networks = cloud.networks,
+	networks = consul.networks,
 ): Promise<void> {
 	await Promise.all(
-		networks.map((network) => untilSerfStatus(cloud, network, timeline.host, 'critical')),
+		networks.map((network) => consul.untilSerfStatus(network, timeline.host, 'critical')),
 	);
-	timeline.log('detected', `Consul has noticed: down on ${networks.join(', ')}`, { networks });
+	const text = `Gossip has detected the failure: serfHealth is critical on ${networks.join(', ')}.`;
+	timeline.log('detected', text, { networks });
+}
+
+/** Whether this controller's own view has the host failed. */
+export function hasFailedIn({ views }: Stored, controller: string, host: string): boolean {
+	const state = views[controller]?.value.hosts[host];
+	return state !== undefined && isLastKnownFailed(state);
 }
 
 /** Waits until every controller's own view has the host failed. */
 export async function awaitFailedInAllViews(
-	{ cloud }: DemoContext,
-	timeline: Timeline,
+	{ consul }: ObservedCloud,
+	{ host, log }: Timeline,
 ): Promise<void> {
-	const names = cloud.controllers.map(({ name }) => name);
-	await untilStored(cloud, `${timeline.host} due for every controller`, ({ views }) => {
-		const states = names.map((name) => views[name]?.value.hosts[timeline.host]);
-		return states.every((state) => state && isLastKnownFailed(state)) || undefined;
-	});
-	timeline.log('agreed', `all controllers agree: it is dead`, { controllers: names });
+	const { controllers } = consul;
+	await consul.untilStored(
+		`${host} failed in every view`,
+		(stored) => controllers.every((name) => hasFailedIn(stored, name, host)) || undefined,
+	);
+	const text = `All ${controllers.length} controllers agree that it has failed. A majority is enough.`;
+	log('agreed', text, { controllers });
 }
 
 /**
@@ -76,12 +92,11 @@ export async function awaitFailedInAllViews(
  * The printed times are from the controllers' records, since all hosts share one clock here.
  */
 export async function awaitNotification(
-	{ cloud }: DemoContext,
+	{ consul }: ObservedCloud,
 	timeline: Timeline,
 ): Promise<string> {
 	const { host } = timeline;
-	const { controller, committed_at } = await untilStored(
-		cloud,
+	const { controller, committed_at } = await consul.untilStored(
 		`an incident of ${host}`,
 		({ incidents }) => {
 			const attempt = incidents[host]?.value.attempt;
@@ -89,17 +104,16 @@ export async function awaitNotification(
 			return attempt && attempt.number > 0 ? attempt : undefined;
 		},
 	);
-	const committedText = `it has stayed dead: ${controller} notes in KV that it tells Masakari`;
+	const committedText = `${controller} has taken the lock, and recorded the notification in KV before sending it.`;
 	timeline.log('committed', committedText, { controller }, wallTimeToUptime(committed_at));
-	const { uuid, notified_at } = await untilStored(
-		cloud,
+	const { uuid, notified_at } = await consul.untilStored(
 		`a notification in the incident of ${host}`,
 		({ incidents }) => {
 			const { uuid, notified_at } = incidents[host]?.value ?? {};
 			return uuid === undefined || notified_at === undefined ? undefined : { uuid, notified_at };
 		},
 	);
-	const acceptedText = `Masakari has it: notification ${uuid}`;
+	const acceptedText = `Masakari has accepted notification ${uuid}.`;
 	timeline.log('accepted', acceptedText, { uuid }, wallTimeToUptime(notified_at));
 	return uuid;
 }
@@ -107,13 +121,15 @@ export async function awaitNotification(
 /**
  * Waits until the host is up on every network, and a controller has started to confirm its return.
  */
-export async function awaitReturnDetected(context: DemoContext, timeline: Timeline): Promise<void> {
-	const { cloud, confirmSeconds } = context;
+export async function awaitReturnDetected(
+	{ cloud }: DemoContext,
+	timeline: Timeline,
+): Promise<void> {
 	const { host } = timeline;
 	await Promise.all(
 		cloud.networks.map((network) => untilSerfStatus(cloud, network, host, 'passing')),
 	);
-	timeline.log('serf_passing', 'Consul has noticed: up on all networks');
+	timeline.log('serf_passing', 'serfHealth is passing on all networks.');
 	const controller = await untilStored(cloud, `${host} back in a view`, ({ views }) =>
 		Object.keys(views).find((name) => {
 			const state = views[name]?.value.hosts[host];
@@ -121,7 +137,7 @@ export async function awaitReturnDetected(context: DemoContext, timeline: Timeli
 			return state && state.back !== null && !isLastKnownFailed(state);
 		}),
 	);
-	const text = `${controller} sees it back; that has to last for ${confirmSeconds} s, too`;
+	const text = `${controller} has detected its return. The incident is closed if it stays up.`;
 	timeline.log('returning', text, { controller });
 }
 
@@ -141,22 +157,7 @@ export async function awaitIncidentClosed(
 		if (!closed || stored.incidents[host]) return undefined;
 		return { key, at: wallTimeToUptime(closed.value.closed_at) };
 	});
-	timeline.log('closed', `its incident is closed, and in the history`, { key }, at);
-}
-
-/**
- * Waits until Masakari has accepted the host's STARTED. It does so only if the host is off
- * maintenance.
- */
-export async function awaitStartedAccepted(
-	{ cloud }: DemoContext,
-	timeline: Timeline,
-): Promise<void> {
-	await untilStored(cloud, 'STARTED accepted in the history', (stored) => {
-		const [, closed] = lastClosedIncident(stored, timeline.host) ?? [];
-		return closed?.value.started?.state === 'accepted' || undefined;
-	});
-	timeline.log('started', 'Masakari knows that it is back');
+	timeline.log('closed', 'The incident is closed, and moved to the history in KV.', { key }, at);
 }
 
 /** Prints the error, the controllers' diagnostics, and all notifications that Masakari received. */
@@ -168,10 +169,10 @@ export async function printDemoFailure(
 	const causes = error instanceof Error && error.cause ? [messageOf(error.cause)] : [];
 	const problems = [messageOf(error), ...causes];
 	const facts = await readDiagnostics(cloud);
-	printer.heading('What the controllers say');
+	printer.heading('Diagnostics from the controllers');
 	printer.logUntimed('diagnostics', JSON.stringify(facts, null, 2), facts);
 	printer.heading('FAILED');
-	const received = `Masakari was told: ${notifications.join(', ') || 'nothing'}`;
+	const received = `Notifications that Masakari received: ${notifications.join(', ') || 'none'}`;
 	const text = [...problems, received].map((line) => `  ${line}`).join('\n');
 	printer.logUntimed('result', text, { passed: false, problems, notifications });
 	return false;

@@ -1,12 +1,14 @@
 /**
- * The scenario of `npm run demo:openstack`: a host crashes, its VM is evacuated, and the host
+ * The scenario of `npm run demo:openstack`: a host hangs, its VM is evacuated, and the host
  * returns to service. Then a second host loses networks.
  */
 
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { parseAddress } from '../../../handlers/lib/decide/network/reading.ts';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import { loadConfig } from '../../../handlers/lib/io/load-config.ts';
+import { type GracePeriods, gracePeriodsOf } from '../../../scripts/lib/rehearse/grace-periods.ts';
 import { eventually } from '../eventually.ts';
 import { type Bmc, startBmc, writeFencingFile } from '../fence/bmc.ts';
 import { textAt } from '../openstack/real-keystone.ts';
@@ -17,9 +19,9 @@ import {
 	startOpenStackCloud,
 	storedNotificationText,
 } from '../openstack/with-consul.ts';
+import { fillBacklog } from './full-backlog.ts';
 import {
 	awaitDetection,
-	awaitFailedInAllViews,
 	awaitIncidentClosed,
 	awaitNotification,
 	awaitReturnDetected,
@@ -30,6 +32,7 @@ import {
 import type { Printer, Timeline } from './terminal.ts';
 import {
 	firstControllerConfigFile,
+	observerOf,
 	runHostmonitor,
 	untilControllersReady,
 	untilSerfStatus,
@@ -37,10 +40,19 @@ import {
 	waitTimeoutMs,
 	wallTimeToUptime,
 } from './testbed.ts';
-import { type MilestoneTimes, printTimings, withRecordedTimes } from './timings.ts';
+import {
+	type FailureKind,
+	failureLabels,
+	type MilestoneTimes,
+	printTimings,
+	withRecordedTimes,
+} from './timings.ts';
 
-/** A VM has to run again within this time after its host was killed, including `confirm`. */
-const maxRecoverySeconds = 60;
+/**
+ * A VM has to run again within this time, plus the grace period if its host still has power. This
+ * only catches a recovery that is stuck: the table of timings shows the real times.
+ */
+const recoveryMarginSeconds = 45;
 
 /**
  * Runs the scenario. Returns whether each VM ends on the right host, by exactly the expected
@@ -97,8 +109,10 @@ async function runExtraFailures(demo: OpenStackDemo, extraFailures: number): Pro
 		({ event }) => event === 'STOPPED',
 	);
 	if (stopped.length !== extraFailures + 2)
-		throw new Error(`Masakari was told ${stopped.length} times`);
-	const text = `Passed: ${extraFailures} more VMs ran again within ${maxRecoverySeconds} s each.`;
+		throw new Error(
+			`Masakari has ${stopped.length} STOPPED notifications, not ${extraFailures + 2}`,
+		);
+	const text = `Passed: the VM was evacuated in each additional failure (${extraFailures}).`;
 	demo.printer.logUntimed('result', text, { passed: true, more: extraFailures });
 }
 
@@ -133,7 +147,7 @@ async function printSuccess(
 		nova.readVm(crashedHostVm),
 		nova.readVm(cutOffHostVm),
 	]);
-	printer.heading("All that Masakari's database has:");
+	printer.heading("Notifications in Masakari's database:");
 	const lines = [
 		...notifications.map((text) => `  ${text}`),
 		`vm-1 runs on ${host}, vm-2 on ${cutOffVmNow.host}.`,
@@ -147,13 +161,10 @@ async function printSuccess(
  * Freezes the host's processes, and prints each milestone until its VM runs elsewhere. Returns the
  * notification's uuid.
  */
-async function showHostFailure(
-	demo: OpenStackDemo,
-	how: 'crashes' | 'loses its power',
-): Promise<string> {
+async function showHostFailure(demo: OpenStackDemo, how: FailureKind): Promise<string> {
 	const { printer, crashedHost } = demo;
-	printer.heading(`${crashedHost} ${how}. Its VM must run elsewhere, and nobody touches anything`);
-	const description = 'its three agents and its nova-compute fall silent; + is the time since then';
+	printer.heading(`${crashedHost} ${failureLabels[how]}. Its VM must be evacuated automatically`);
+	const description = 'Its three Consul agents and its nova-compute stop responding.';
 	const milestones: MilestoneTimes = new Map();
 	demo.milestoneTimesByFailure.set(how, [
 		...(demo.milestoneTimesByFailure.get(how) ?? []),
@@ -163,19 +174,20 @@ async function showHostFailure(
 		printer.startTimeline(crashedHost, 'kill', description, { how }),
 		milestones,
 	);
+	if (how === 'loses its power') demo.bmcs.get(crashedHost)?.setPower('off');
 	// In this demo `kill` sends SIGSTOP: see `setUpOpenStackDemo`.
 	await demo.kill(crashedHost);
 	demo.bmcs.get(crashedHost)?.setHostPids([]);
-	if (how === 'loses its power') demo.bmcs.get(crashedHost)?.setPower('off');
-	const [uuid, seconds] = await Promise.all([
-		awaitNotification(demo, timeline),
-		awaitEvacuation(demo, timeline, demo.crashedHostVm),
-		awaitDetection(demo, timeline),
-		awaitFailedInAllViews(demo, timeline),
-		awaitForcedDown(demo, timeline),
-	]);
-	if (seconds > maxRecoverySeconds)
-		throw new Error(`the VM ran again after ${seconds.toFixed(0)} s`);
+	await awaitDetection(demo, timeline);
+	await awaitForcedDown(demo, timeline);
+	const uuid = await awaitNotification(demo, timeline);
+	const seconds = await awaitEvacuation(demo, timeline, demo.crashedHostVm);
+	const maxSeconds =
+		recoveryMarginSeconds + (how === 'crashes' ? demo.gracePeriods.unreachableSeconds : 0);
+	if (seconds > maxSeconds)
+		throw new Error(
+			`the VM was ACTIVE after ${seconds.toFixed(0)} s; the limit is ${maxSeconds} s`,
+		);
 	await awaitRecoveryEnd(demo, timeline, uuid);
 	return uuid;
 }
@@ -196,13 +208,13 @@ async function awaitForcedDown({ cloud, bmcs }: OpenStackDemo, timeline: Timelin
 	if (bmcs.get(host)?.power() !== 'off') throw new Error(`${host} was not powered off`);
 	timeline.log(
 		'proven_off',
-		'its BMC has said three times that it is off',
+		'Its BMC has confirmed that the power is off.',
 		{},
 		wallTimeToUptime(times.provenOffAt),
 	);
 	timeline.log(
 		'forced_down',
-		'Nova is told that it is down (forced_down)',
+		'Its compute service is marked forced_down in Nova.',
 		{},
 		wallTimeToUptime(times.forcedDownAt),
 	);
@@ -223,15 +235,20 @@ async function awaitRecoveryEnd(
 		},
 		{ timeoutMs: waitTimeoutMs, everyMs: 300, what: `the end of ${uuid}` },
 	);
-	if (finalStatus !== 'finished') throw new Error(`Masakari's recovery ended ${finalStatus}`);
-	timeline.log('ended', 'Masakari: finished, and the host is left on maintenance', {
+	if (finalStatus !== 'finished')
+		throw new Error(`Masakari's recovery ended with the status ${finalStatus}`);
+	timeline.log('ended', 'Masakari has finished the recovery, and leaves the host in maintenance.', {
 		status: finalStatus,
 	});
 	const { total } = await untilStored(demo.cloud, 'all VMs in the incident', ({ incidents }) => {
 		const { masakari_status, vms } = incidents[timeline.host]?.value ?? {};
 		return masakari_status === finalStatus && vms?.running === vms?.total ? vms : undefined;
 	});
-	timeline.log('followed', `hostmonitor: ${total} of ${total} VMs run again`, { uuid });
+	timeline.log(
+		'followed',
+		`hostmonitor has verified that all VMs are running again (${total} of ${total}).`,
+		{ uuid },
+	);
 }
 
 /** Waits until the VM runs on another host. Returns the seconds since the fault. */
@@ -241,20 +258,15 @@ async function awaitEvacuation(
 	vm: string,
 ): Promise<number> {
 	const { to, beganAt, endedAt } = await nova.untilEvacuated(vm);
-	timeline.log('evacuating', 'Nova evacuates the VM', {}, wallTimeToUptime(beganAt));
+	timeline.log('evacuating', 'Nova has started to evacuate the VM.', {}, wallTimeToUptime(beganAt));
 	const { status, host } = await nova.readVm(vm);
 	if (status !== 'ACTIVE' || host !== to) throw new Error(`VM ${vm} is ${status} on ${host}`);
-	timeline.log(
-		'vm_active',
-		`Nova: the VM is ACTIVE on ${to}`,
-		{ vm, to },
-		wallTimeToUptime(endedAt),
-	);
+	timeline.log('vm_active', `The VM is ACTIVE on ${to}.`, { vm, to }, wallTimeToUptime(endedAt));
 	return wallTimeToUptime(endedAt) - timeline.startUptime;
 }
 
 /**
- * An extra wait after `confirm`, for several runs of the check. A host that was mistaken for dead
+ * An extra wait after the grace period, for several runs of the check. A host that was mistaken for dead
  * would be reported within this time.
  */
 const extraWaitSeconds = 20;
@@ -269,43 +281,43 @@ async function showNetworkLosses(demo: OpenStackDemo): Promise<string> {
 }
 
 async function showManagementLoss(demo: OpenStackDemo): Promise<void> {
-	const { cloud, printer, cutOffHost, confirmSeconds, openstack } = demo;
-	printer.heading(`${cutOffHost} loses its ${cloud.hub} network. Nothing may happen`);
+	const { cloud, printer, cutOffHost, gracePeriods, openstack } = demo;
+	printer.heading(`${cutOffHost} loses its ${cloud.hub} network. It must NOT be evacuated`);
 	const timeline = await cutHubNetwork(demo, cutOffHost);
 	// Nothing should happen, so there is no event to wait for.
-	await sleep((confirmSeconds + extraWaitSeconds) * 1000);
+	await sleep((gracePeriods.partlyReachableSeconds + extraWaitSeconds) * 1000);
 	const notifications = (await readStoredNotifications(openstack)).filter(
 		({ host }) => host === cutOffHost,
 	);
 	if (notifications.length > 0)
-		throw new Error(`Masakari was told ${notifications.map(storedNotificationText).join(', ')}`);
-	timeline.log('not_told', 'Masakari was told nothing of it');
+		throw new Error(
+			`Masakari received an unexpected notification: ${notifications.map(storedNotificationText).join(', ')}`,
+		);
+	timeline.log('not_told', 'The grace period has passed, and Masakari has not been notified.');
 	await verifyVmStayed(demo, timeline);
 	await cloud.host(cutOffHost).agent(cloud.hub).start();
 	demo.bmcs.get(cutOffHost)?.setHostPids(demo.pids(cutOffHost));
 	await untilSerfStatus(cloud, cloud.hub, cutOffHost, 'passing');
-	timeline.log('serf_passing', 'its agent is started again');
+	timeline.log('serf_passing', 'Its Consul agent is running again.');
 }
 
 async function showStorageLoss(demo: OpenStackDemo): Promise<string> {
 	const { cloud, printer, cutOffHost, cutOffHostVm } = demo;
 	const network = cloud.networks.at(-1) ?? cloud.hub;
 	printer.heading(
-		`${cutOffHost} loses its ${network} network; its nova-compute lives, until its power is cut`,
+		`${cutOffHost} loses its ${network} network. It keeps running, so it must be powered off first`,
 	);
 	const timeline = printer.startTimeline(
 		cutOffHost,
 		'cut',
-		`its agent on ${network} falls silent`,
+		`Its Consul agent on the ${network} network stops responding.`,
 		{ network },
 	);
 	cloud.host(cutOffHost).agent(network).pause();
-	const [uuid] = await Promise.all([
-		awaitNotification(demo, timeline),
-		awaitEvacuation(demo, timeline, cutOffHostVm),
-		awaitDetection(demo, timeline, [network]),
-		awaitForcedDown(demo, timeline),
-	]);
+	await awaitDetection(demo, timeline, [network]);
+	await awaitForcedDown(demo, timeline);
+	const uuid = await awaitNotification(demo, timeline);
+	await awaitEvacuation(demo, timeline, cutOffHostVm);
 	await awaitRecoveryEnd(demo, timeline, uuid);
 	return uuid;
 }
@@ -316,15 +328,14 @@ async function verifyVmStayed(
 ): Promise<void> {
 	const { status, host } = await nova.readVm(cutOffHostVm);
 	if (status !== 'ACTIVE' || host !== cutOffHost) throw new Error(`vm-2 is ${status} on ${host}`);
-	log('vm_stays', `Nova: vm-2 is ACTIVE on ${host}, where it was`);
+	log('vm_stays', `vm-2 is still ACTIVE on ${host}.`);
 }
 
 /** Starts the host again, and returns it to service as an operator would. */
 async function showReturn(demo: OpenStackDemo): Promise<void> {
 	const { cloud, printer, crashedHost, nova, bmcs } = demo;
-	printer.heading(`${crashedHost} is repaired, and comes back`);
-	const description =
-		'its power is on, its agents and its nova-compute run; + is the time since then';
+	printer.heading(`${crashedHost} is repaired, and returns to service`);
+	const description = 'It is powered on, and its Consul agents and nova-compute start.';
 	const timeline = printer.startTimeline(crashedHost, 'start', description);
 	bmcs.get(crashedHost)?.setPower('on');
 	await demo.start(crashedHost);
@@ -332,12 +343,12 @@ async function showReturn(demo: OpenStackDemo): Promise<void> {
 	await awaitReturnDetected(demo, timeline);
 	await awaitIncidentClosed(demo, timeline);
 	const output = await runHostmonitor(cloud, 'return', crashedHost);
-	timeline.log('returned', `hostmonitor return ${crashedHost}\n${output}`, {
+	timeline.log('returned', `$ hostmonitor return ${crashedHost}\n${output}`, {
 		said: output.split('\n'),
 	});
 	await nova.untilService(crashedHost, 'enabled', 'up');
 	const vm = await nova.bootVm(`new-on-${crashedHost}`, crashedHost);
-	timeline.log('new_vm', 'Nova: a new VM is ACTIVE on it', { vm });
+	timeline.log('new_vm', 'A new VM is ACTIVE on it.', { vm });
 }
 
 /** The testbed of the OpenStack demo, and the hosts and VMs that its scenario uses. */
@@ -352,7 +363,8 @@ export interface OpenStackDemo extends OpenStackCloud, DemoContext {
 	/** The simulated IPMI BMC of each host. Powering it off stops the host's processes. */
 	readonly bmcs: ReadonlyMap<string, Bmc>;
 	/** The milestone times of the host failures so far, by kind of failure. */
-	readonly milestoneTimesByFailure: Map<string, readonly MilestoneTimes[]>;
+	readonly milestoneTimesByFailure: Map<FailureKind, readonly MilestoneTimes[]>;
+	readonly gracePeriods: GracePeriods;
 }
 
 const [crashedHost, cutOffHost] = computeHosts;
@@ -363,7 +375,7 @@ export async function setUpOpenStackDemo(
 	{ hasDefaultGossip = false } = {},
 ): Promise<OpenStackDemo> {
 	const { log } = printer;
-	printer.heading('Set-up. OpenStack takes about a minute');
+	printer.heading('Starting OpenStack, which takes about a minute');
 	const gossip = hasDefaultGossip ? 'default' : 'fast-controllers';
 	const testbed = await startOpenStackCloud({
 		gossip,
@@ -373,12 +385,16 @@ export async function setUpOpenStackDemo(
 	const { openstack, cloud, nova } = testbed;
 	const { address, dir } = openstack;
 	const services = 'Keystone, Masakari, Nova, Placement, Glance, Neutron, RabbitMQ, PostgreSQL';
-	const text = `real OpenStack at ${address}: ${services}\nlogs: ${dir}/log`;
+	const text = `Started OpenStack at ${address}: ${services}.\nLogs: ${dir}/log`;
 	log('openstack_ready', text, { address, directory: dir });
-	log('clusters_ready', `three Consul clusters: 3 controllers, and ${computeHosts.join(', ')}`, {
-		networks: cloud.networks,
-		directory: cloud.dir,
-	});
+	log(
+		'clusters_ready',
+		`Started three Consul clusters with 3 controllers and ${computeHosts.join(', ')}.`,
+		{
+			networks: cloud.networks,
+			directory: cloud.dir,
+		},
+	);
 	const fencingFile = join(dir, 'fencing.yaml');
 	const bmcs = new Map<string, Bmc>();
 	for (const host of computeHosts) {
@@ -390,38 +406,51 @@ export async function setUpOpenStackDemo(
 		fencingFile,
 		Object.fromEntries([...bmcs].map(([host, { options }]) => [host, options])),
 	);
-	log('bmcs_ready', 'a BMC for each host, which fence_ipmilan powers off');
+	log('bmcs_ready', 'Started a simulated IPMI BMC for each host, for fence_ipmilan.');
 	// The `hostmonitor` command finds clouds.yaml by this variable, as the agents do.
 	process.env['OS_CLIENT_CONFIG_FILE'] = openstack.cloudsFile;
 	// On a fast machine the second host fails within two minutes of the first. The storm gate must
 	// not hold it.
 	const storm = { at_once: 10, per_hour: 100 };
-	// The fencing mode `off` means: power the host off.
 	await testbed.installHostmonitor({
 		storm,
 		agent_probe: true,
-		fencing: { mode: 'off', file: fencingFile },
+		fencing: { mode: 'power-off', file: fencingFile },
 	});
-	log('plugins_installed', 'the plugin set on the controllers; they know Masakari by clouds.yaml');
+	log(
+		'plugins_installed',
+		'Registered the watch handlers and checks on the controllers, with fencing.',
+	);
 	const boots = [nova.bootVm('vm-1', crashedHost), nova.bootVm('vm-2', cutOffHost)] as const;
 	const [crashedHostVm, cutOffHostVm] = await Promise.all([
 		...boots,
 		untilControllersReady({ cloud, printer }),
 	]);
 	const placementText = `vm-1 is ACTIVE on ${crashedHost}, vm-2 on ${cutOffHost}`;
-	log('vms_active', `Nova: ${placementText}`, {
+	log('vms_active', `${placementText}.`, {
 		vms: { [crashedHost]: crashedHostVm, [cutOffHost]: cutOffHostVm },
 	});
 	const config = await loadConfig(firstControllerConfigFile(cloud));
-	const confirmSeconds = config.settings.confirmMs / 1000;
+	const gracePeriods = gracePeriodsOf(config.settings);
+	const { unreachableSeconds, partlyReachableSeconds } = gracePeriods;
+	log(
+		'settings',
+		`The grace period is the default: ${unreachableSeconds} s if all networks are down, otherwise ${partlyReachableSeconds} s. It is shorter if the BMC reports power off.\nMasakari's wait_period_after_service_update is 0 here; its default adds 180 s. Nova uses its fake driver, so no guest has to boot.`,
+		{ grace_seconds: unreachableSeconds },
+	);
 	const close = async () => {
 		await testbed.close();
 		for (const bmc of bmcs.values()) await bmc.close();
 	};
 	// All hosts share one kernel, which would refuse the probes of a killed process, and so prove the
-	// host alive. A stopped process leaves them unanswered.
+	// host alive. A stopped process with a full backlog leaves them unanswered, as a dead host does.
 	const kill = async (host: string) => {
 		for (const pid of testbed.pids(host)) process.kill(pid, 'SIGSTOP');
+		const { snapshots } = await untilStored(cloud, 'the snapshots', (stored) => stored);
+		const gossipPorts = Object.values(snapshots).flatMap(({ value }) => value.up[host] || []);
+		await Promise.all(
+			gossipPorts.map(parseAddress).map(({ address, port }) => fillBacklog(address, port)),
+		);
 	};
 	const start = (host: string) => testbed.kill(host).then(() => testbed.start(host));
 	return {
@@ -436,6 +465,7 @@ export async function setUpOpenStackDemo(
 		cutOffHost,
 		cutOffHostVm,
 		bmcs,
-		confirmSeconds,
+		consul: observerOf(cloud),
+		gracePeriods,
 	};
 }

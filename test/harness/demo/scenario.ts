@@ -1,20 +1,18 @@
 /**
- * The scenario of `npm run demo`: one crash, two correlated crashes, then a repair and a planned
- * shutdown.
+ * The scenario of `npm run demo`: a crash that is reported, then two cases that are not: the loss
+ * of one network, and two crashes at the same time.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import { fixes } from '../../../handlers/lib/messages/text.ts';
+import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
+import { matrixRowText, tellCrashStory } from './crash-story.ts';
 import { notificationText } from './expected-notifications.ts';
 import {
 	awaitDetection,
-	awaitFailedInAllViews,
-	awaitIncidentClosed,
 	awaitNotification,
-	awaitReturnDetected,
-	awaitStartedAccepted,
 	cutHubNetwork,
 	printDemoFailure,
 } from './milestones.ts';
@@ -24,10 +22,10 @@ import {
 	runHostmonitor,
 	untilCheckMatches,
 	untilControllersReady,
-	untilSerfStatus,
 	untilStored,
-	waitTimeoutMs,
 } from './testbed.ts';
+
+const killText = 'Its three Consul agents are killed.';
 
 /** Runs the scenario. Returns whether Masakari received exactly the expected notifications. */
 export async function runScenario(demo: Demo): Promise<boolean> {
@@ -35,9 +33,9 @@ export async function runScenario(demo: Demo): Promise<boolean> {
 	const run = async () => {
 		await untilControllersReady(demo);
 		const startUptime = systemClock.uptime();
-		await showSingleFailure(demo);
+		await showCrash(demo);
+		await showNetworkLoss(demo);
 		await showCorrelatedFailures(demo);
-		await showReturn(demo);
 		return systemClock.uptime() - startUptime;
 	};
 	try {
@@ -53,83 +51,65 @@ export async function runScenario(demo: Demo): Promise<boolean> {
 
 function printSuccess({ printer, masakari, cutOffHost }: Demo, seconds: number): void {
 	const notifications = masakari.notifications.map(notificationText);
-	printer.heading('All that Masakari was told:');
+	printer.heading('Masakari received exactly these notifications:');
 	const lines = [
 		...notifications.map((text) => `  ${text}`),
-		`Nothing about ${cutOffHost}, which lost a network and was shut down as planned.`,
-		`Passed in ${seconds.toFixed(0)} s. To break such a cloud yourself: npm run demo -- --keep`,
+		`It received none for ${cutOffHost}, which lost only one network.`,
+		`The scenario passed in ${seconds.toFixed(0)} s. To cause failures yourself, run: npm run demo -- --keep`,
 	];
 	const fields = { passed: true, notifications, seconds: Math.round(seconds) };
 	printer.logUntimed('result', lines.join('\n'), fields);
 }
 
-/** One host loses a network that its VMs do not need, while another host crashes. */
-async function showSingleFailure(demo: Demo): Promise<void> {
-	const { printer, cutOffHost, crashedHost } = demo;
-	printer.heading(
-		`1. Two hosts are in trouble. Only ${crashedHost} is dead, and only it may be recovered`,
-	);
-	await Promise.all([cutHubNetwork(demo, cutOffHost), showCrash(demo)]);
-}
-
 async function showCrash(demo: Demo): Promise<void> {
 	const { cloud, printer, expectations, crashedHost } = demo;
+	printer.heading(`1. ${crashedHost} crashes, and is reported to Masakari`);
 	expectations.expect(`STOPPED ${crashedHost}`);
-	const timeline = printer.startTimeline(crashedHost, 'kill', 'dies: its three agents are killed');
+	const timeline = printer.startTimeline(crashedHost, 'kill', killText);
 	await cloud.host(crashedHost).kill();
-	await Promise.all([
-		awaitDetection(demo, timeline),
-		awaitFailedInAllViews(demo, timeline),
-		awaitNotification(demo, timeline),
-	]);
-	await awaitRecovery(demo, timeline);
+	await tellCrashStory(demo, timeline);
 }
 
-async function awaitRecovery({ masakari }: Demo, timeline: Timeline): Promise<void> {
-	const isFinished = () =>
-		masakari.notifications.some(({ host, status }) => {
-			return host.name === timeline.host && status === 'finished';
-		});
-	await masakari.waitFor(isFinished, waitTimeoutMs);
-	timeline.log('recovered', 'Masakari: finished. In a real cloud its VMs run elsewhere now');
+/** A host loses a network that its VMs do not need. It stays so until the demo ends. */
+async function showNetworkLoss(demo: Demo): Promise<void> {
+	const { cloud, printer, cutOffHost, matrix } = demo;
+	printer.heading(`2. ${cutOffHost} loses only its ${cloud.hub} network, and is NOT evacuated`);
+	const timeline = await cutHubNetwork(demo, cutOffHost);
+	const vector = Object.fromEntries(
+		cloud.networks.map((network) => [network, network === cloud.hub ? 'down' : 'up'] as const),
+	);
+	const why = 'Its VMs still reach their storage, so an evacuation would only interrupt them.';
+	const text = `The matrix has no action for this case:\n${matrixRowText(matrix, vector)}\n${why}`;
+	timeline.log('verdict', text, { vector, verdict: decideVerdict(matrix, vector) });
 }
 
-/** A failed host that no gate holds is reported within this time after `confirm`. */
-const reportMarginSeconds = 5;
+/** A failed host that no gate holds is reported within this time after its grace period. */
+const reportMarginSeconds = 3;
 
 /**
  * Two hosts fail at the same time. The cause may be their switch, so they are held until an
  * operator runs `recover`.
  */
 async function showCorrelatedFailures(demo: Demo): Promise<void> {
-	const { cloud, printer, expectations, correlatedHosts, confirmSeconds } = demo;
+	const { cloud, printer, expectations, correlatedHosts, graceSeconds } = demo;
 	const names = correlatedHosts.join(' and ');
-	printer.heading(`2. ${names} fall, too. Are they dead, or is it a switch, and their VMs run on?`);
-	const timelines = correlatedHosts.map((host) =>
-		printer.startTimeline(host, 'kill', 'its three agents are killed'),
-	);
+	printer.heading(`3. ${names} fail at the same time, and are NOT evacuated automatically`);
+	const timelines = correlatedHosts.map((host) => printer.startTimeline(host, 'kill', killText));
 	await Promise.all(correlatedHosts.map((host) => cloud.host(host).kill()));
-	const failureUptimes = await Promise.all(
-		timelines.map((timeline) => awaitStormHold(demo, timeline)),
-	);
-	const waitUntilUptime = Math.max(...failureUptimes) + confirmSeconds + reportMarginSeconds;
+	await Promise.all(timelines.map((timeline) => awaitDetection(demo, timeline)));
+	const failureUptimes: number[] = [];
+	for (const timeline of timelines) failureUptimes.push(await awaitStormHold(demo, timeline));
+	const waitUntilUptime = Math.max(...failureUptimes) + graceSeconds + reportMarginSeconds;
 	// Nothing should happen, so there is no event to wait for.
 	await sleep(Math.max(0, waitUntilUptime - systemClock.uptime()) * 1000);
-	const seconds = Math.floor(systemClock.uptime() - Math.min(...failureUptimes));
-	printer.heading(
-		`${seconds} s later nobody has told Masakari. An operator looks, and says: they are dead`,
-	);
+	printer.heading(`The grace period has passed, and Masakari has not been notified. A failed switch looks the same, and
+then the VMs would still be running. An operator confirms that both hosts are off, and releases them:`);
 	expectations.expect(...correlatedHosts.map((host) => `STOPPED ${host}`));
 	const reason = 'no power in their rack';
 	const output = await runHostmonitor(cloud, 'recover', ...correlatedHosts, '--reason', reason);
 	const text = `$ hostmonitor recover ${correlatedHosts.join(' ')} --reason "${reason}"\n${output}`;
 	printer.logUntimed('recover', text, { hosts: correlatedHosts, said: output });
-	await Promise.all(
-		timelines.map(async (timeline) => {
-			await awaitNotification(demo, timeline);
-			await awaitRecovery(demo, timeline);
-		}),
-	);
+	await Promise.all(timelines.map((timeline) => awaitNotification(demo, timeline)));
 }
 
 /**
@@ -139,7 +119,6 @@ async function showCorrelatedFailures(demo: Demo): Promise<void> {
 async function awaitStormHold(demo: Demo, timeline: Timeline): Promise<number> {
 	const { cloud } = demo;
 	const { host } = timeline;
-	await awaitDetection(demo, timeline);
 	const failedAt = await untilStored(cloud, `${host} held in a view`, ({ views }) => {
 		const states = Object.values(views).map(({ value }) => value.hosts[host]);
 		// `together` is the stored name of the storm gate, and `fell` the uptime at the failure.
@@ -152,47 +131,6 @@ async function awaitStormHold(demo: Demo, timeline: Timeline): Promise<number> {
 		fixes.recover({ name: host }),
 	);
 	const { controller, line } = await untilCheckMatches(cloud, heldPattern);
-	timeline.log('held', `${controller}: ${line}`, { controller, line });
+	timeline.log('held', `The health check on ${controller} reports:\n${line}`, { controller, line });
 	return failedAt;
-}
-
-/** The crashed host comes back while another host is shut down as planned. */
-async function showReturn(demo: Demo): Promise<void> {
-	const { printer, crashedHost, cutOffHost } = demo;
-	printer.heading(
-		`3. ${crashedHost} is repaired. ${cutOffHost} is shut down, and nothing may come of that`,
-	);
-	await Promise.all([showShutdown(demo), showRepair(demo)]);
-}
-
-async function showShutdown({ cloud, printer, cutOffHost, confirmSeconds }: Demo): Promise<void> {
-	await cloud.host(cutOffHost).agent(cloud.hub).start();
-	await untilSerfStatus(cloud, cloud.hub, cutOffHost, 'passing');
-	const timeline = printer.startTimeline(
-		cutOffHost,
-		'leave',
-		'is shut down: `consul leave` on its three agents',
-	);
-	await cloud.host(cutOffHost).leave();
-	await untilStored(cloud, `${cutOffHost} left in every snapshot`, ({ snapshots }) => {
-		const hasLeft = (network: string) => snapshots[network]?.value.left[cutOffHost] !== undefined;
-		return cloud.networks.every(hasLeft) || undefined;
-	});
-	timeline.log('left', 'every network knows that it left, and did not die');
-	const remainingSeconds =
-		timeline.startUptime + confirmSeconds + 2 * reportMarginSeconds - systemClock.uptime();
-	await sleep(Math.max(0, remainingSeconds) * 1000);
-}
-
-async function showRepair(demo: Demo): Promise<void> {
-	const { cloud, masakari, printer, expectations, crashedHost } = demo;
-	expectations.expect(`STARTED ${crashedHost}`);
-	masakari.clearMaintenance(crashedHost);
-	const update = `openstack segment host update SEGMENT ${crashedHost} --on_maintenance False`;
-	const text = `comes back: its agents are started. An operator has run\n${update}`;
-	const timeline = printer.startTimeline(crashedHost, 'start', text);
-	await cloud.host(crashedHost).start();
-	await awaitReturnDetected(demo, timeline);
-	await awaitIncidentClosed(demo, timeline);
-	await awaitStartedAccepted(demo, timeline);
 }

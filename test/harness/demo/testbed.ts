@@ -8,7 +8,9 @@ import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import { loadConfig } from '../../../handlers/lib/io/load-config.ts';
+import type { Matrix } from '../../../handlers/lib/model/matrix.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
+import { gracePeriodsOf } from '../../../scripts/lib/rehearse/grace-periods.ts';
 import {
 	consulGet,
 	type NodeCheck,
@@ -25,16 +27,19 @@ import type { Printer } from './terminal.ts';
 /** The testbed of the demo, and the hosts that its scenario uses. */
 export interface Demo {
 	readonly cloud: Cloud;
+	readonly consul: ConsulObserver;
 	readonly masakari: MasakariApi;
 	readonly expectations: ExpectedNotifications;
 	readonly printer: Printer;
-	/** The host that loses one network, and is shut down later. */
+	/** The host that loses one network. */
 	readonly cutOffHost: string;
-	/** The host that crashes alone, and comes back. */
+	/** The host that crashes alone. */
 	readonly crashedHost: string;
 	/** The two hosts that crash at the same time. */
 	readonly correlatedHosts: readonly string[];
-	readonly confirmSeconds: number;
+	readonly matrix: Matrix;
+	/** The grace period of a host that is down on all networks. */
+	readonly graceSeconds: number;
 	close(): Promise<void>;
 }
 
@@ -43,39 +48,62 @@ const computes = ['compute-1', 'compute-2', 'compute-3', 'compute-4'] as const;
 /** The build that runs on the controllers. */
 const dist = resolve(import.meta.dirname, '../../../dist');
 
+/**
+ * Shorter than the default, so that the demo ends within two minutes. It still exceeds the seconds
+ * between the detections of two hosts that crash at once, or the first would be reported.
+ */
+const confirm = '10s';
+
 /** The timeout for anything that is certain to happen. It allows for a busy machine. */
 export const waitTimeoutMs = 180_000;
 
 /** Starts Consul and Masakari, which end with this process. `settings` go into hostmonitor.yaml. */
 export async function setUpDemo(printer: Printer, settings: object): Promise<Demo> {
-	if (!existsSync(join(dist, 'checks/pipeline.js'))) throw new Error('no dist/: npm run build');
+	if (!existsSync(join(dist, 'checks/pipeline.js')))
+		throw new Error('dist/ is missing. Run: npm run build');
 	const { log } = printer;
 	const masakari = await startMasakariApi({ hosts: computes });
-	log('masakari_ready', 'a Masakari API that keeps what it is told', { url: masakari.url });
+	log('masakari_ready', 'Started a mock of the Masakari API.', { url: masakari.url });
 	const cloud = await startCloud({ computes: computes.length, args: ['-ui'] });
 	const { networks, controllers } = cloud;
 	const hosts = `${controllers.length} controllers and ${computes.length} compute hosts`;
 	log(
 		'clusters_ready',
-		`${hosts}, each with a real Consul agent on\nthree networks: ${networks.join(', ')}`,
+		`Started ${hosts}. Each runs one real Consul agent in each of three clusters: ${networks.join(', ')}.`,
 		{ networks, directory: cloud.dir },
 	);
-	const allSettings = { masakari: { endpoint: masakari.url, auth: 'none' }, ...settings };
+	const allSettings = { masakari: { endpoint: masakari.url, auth: 'none' }, confirm, ...settings };
 	await Promise.all(
 		controllers.map((controller) => cloud.install(controller, { settings: allSettings })),
 	);
-	log('plugins_installed', 'hostmonitor on the controllers: files, and one `consul reload`');
-	const { confirmMs } = (await loadConfig(firstControllerConfigFile(cloud))).settings;
+	log('plugins_installed', 'Registered the watch handlers and checks on the controllers.');
+	const configFile = firstControllerConfigFile(cloud);
+	const { settings: inUse } = await loadConfig(configFile);
+	const { settings: defaults } = await loadConfig(configFile, (value) =>
+		Object.fromEntries(Object.entries(value ?? {}).filter(([key]) => key !== 'confirm')),
+	);
+	const graceSeconds = gracePeriodsOf(inUse).unreachableSeconds;
+	const defaultGraceSeconds = gracePeriodsOf(defaults).unreachableSeconds;
+	log(
+		'settings',
+		[
+			`To save time, the demo sets confirm: ${confirm}. By default, the grace period of a host that is down on all networks is ${defaultGraceSeconds} s.`,
+			'The TCP probe is disabled, because all hosts share one kernel here. Fencing is disabled, as it is by default.',
+		].join('\n'),
+		{ grace_seconds: graceSeconds, default_grace_seconds: defaultGraceSeconds },
+	);
 	const [cutOffHost, crashedHost, ...correlatedHosts] = computes;
 	return {
 		cloud,
+		consul: observerOf(cloud),
 		masakari,
 		expectations: trackNotifications(masakari),
 		printer,
 		cutOffHost,
 		crashedHost,
 		correlatedHosts,
-		confirmSeconds: confirmMs / 1000,
+		matrix: inUse.matrix,
+		graceSeconds,
 		close: async () => {
 			await cloud.close();
 			await masakari.close();
@@ -165,6 +193,21 @@ export async function untilSerfStatus(
 	});
 }
 
+/** The waits on Consul from which a demo's story is told. A unit test replaces them. */
+export interface ConsulObserver {
+	readonly networks: readonly string[];
+	readonly controllers: readonly string[];
+	untilStored<Found>(what: string, find: (stored: Stored) => Found | undefined): Promise<Found>;
+	untilSerfStatus(network: string, host: string, status: 'passing' | 'critical'): Promise<void>;
+}
+
+export const observerOf = (cloud: Cloud): ConsulObserver => ({
+	networks: cloud.networks,
+	controllers: cloud.controllers.map(({ name }) => name),
+	untilStored: (what, find) => untilStored(cloud, what, find),
+	untilSerfStatus: (network, host, status) => untilSerfStatus(cloud, network, host, status),
+});
+
 /** The check that reports a controller's findings about hosts. The service has other checks too. */
 const pipelineCheckId = 'hostmonitor-pipeline';
 
@@ -195,7 +238,7 @@ export function untilCheckMatches(
 	};
 	return eventually(() => Promise.any(cloud.controllers.map(readMatch)), {
 		timeoutMs: waitTimeoutMs,
-		what: `a check that says ${pattern}`,
+		what: `a check whose output matches ${pattern}`,
 	});
 }
 
@@ -223,5 +266,5 @@ export async function untilControllersReady({
 	const path = '/v1/health/checks/hostmonitor?consistent';
 	const waitOptions = { timeoutMs: waitTimeoutMs, what: 'a passing check on every controller' };
 	await untilConsulResponse(firstControllerUrl(cloud, hub), path, allPassing, waitOptions);
-	printer.log('ready', 'every controller sees every host up, and its check is passing');
+	printer.log('ready', "All hosts are up, and every controller's health check is passing.");
 }

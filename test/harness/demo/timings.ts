@@ -8,11 +8,16 @@ import type { Printer, Timeline } from './terminal.ts';
 
 /** The column heading for each event of a timeline. */
 const columnHeadings = {
-	detected: 'Consul has noticed',
-	proven_off: 'proven off',
-	accepted: 'Masakari is told',
-	vm_active: 'the VM is ACTIVE',
+	detected: 'detected by gossip',
+	proven_off: 'power-off confirmed',
+	accepted: 'Masakari notified',
+	vm_active: 'VM ACTIVE elsewhere',
 };
+
+/** How a host fails. The keys are values in the JSON output. */
+export const failureLabels = { crashes: 'hangs', 'loses its power': 'loses power' } as const;
+
+export type FailureKind = keyof typeof failureLabels;
 
 /** For each event, the seconds since one host failed. */
 export type MilestoneTimes = Map<string, number>;
@@ -39,11 +44,11 @@ function minMedianMax(failures: readonly MilestoneTimes[], event: string) {
  */
 export function printTimings(
 	printer: Printer,
-	failures: ReadonlyMap<string, readonly MilestoneTimes[]>,
+	failures: ReadonlyMap<FailureKind, readonly MilestoneTimes[]>,
 ): void {
 	const lineOf = (cells: readonly string[]) =>
 		`  ${cells.map((cell) => cell.padEnd(21)).join('')}`.trimEnd();
-	printer.heading('Seconds since the death: shortest / median / longest');
+	printer.heading('Seconds since the failure: minimum / median / maximum');
 	printer.heading(lineOf(['', ...Object.values(columnHeadings)]));
 	for (const [how, samples] of failures) {
 		const spreads = Object.keys(columnHeadings).map(
@@ -52,6 +57,10 @@ export function printTimings(
 		const cells = spreads.map(([, spread]) => spread.join(' / '));
 		const numbers = spreads.map(([event, spread]) => [event, spread.map(Number)]);
 		const fields = { how, deaths: samples.length, ...Object.fromEntries(numbers) };
-		printer.logUntimed('seconds', lineOf([`${how} (${samples.length})`, ...cells]), fields);
+		printer.logUntimed(
+			'seconds',
+			lineOf([`${failureLabels[how]} (${samples.length})`, ...cells]),
+			fields,
+		);
 	}
 }

@@ -58,18 +58,18 @@ for (const { name, sent, problems, violation = 'nothing' } of [
 	{
 		name: 'fails at once when Masakari is notified of another host',
 		sent: [...expectedTexts, unexpectedText],
-		problems: [`Masakari: told, and should not have been: ${unexpectedText}`],
-		violation: `Masakari was told ${unexpectedText}, and should not have been`,
+		problems: [`Masakari: unexpected notification: ${unexpectedText}`],
+		violation: `Masakari received an unexpected notification: ${unexpectedText}`,
 	},
 	{
 		name: 'fails at its end when Masakari was not notified of the return',
 		sent: ['STOPPED compute-2'],
-		problems: ['Masakari: not told: STARTED compute-2'],
+		problems: ['Masakari: missing notification: STARTED compute-2'],
 	},
 	{
 		name: 'fails at its end when Masakari received no notification',
 		sent: [],
-		problems: expectedTexts.map((text) => `Masakari: not told: ${text}`),
+		problems: expectedTexts.map((text) => `Masakari: missing notification: ${text}`),
 	},
 ]) {
 	test(`the demo ${name}`, async (t) => {

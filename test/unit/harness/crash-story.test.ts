@@ -1,0 +1,78 @@
+/** Tests that the demo prints the steps of a crash in order, however the cloud's results arrive. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { emptyState } from '../../../handlers/lib/decide/host/state.ts';
+import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
+import {
+	buildNotification,
+	generatedTimeAt,
+} from '../../../handlers/lib/decide/recovery/notification.ts';
+import type { Stored } from '../../../handlers/lib/model/world.ts';
+import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
+import { loadConfigFrom, minimalConfig } from '../../fixtures/samples/config.ts';
+import { incident, view } from '../../fixtures/samples/values.ts';
+import { tellCrashStory } from '../../harness/demo/crash-story.ts';
+import type { Timeline } from '../../harness/demo/terminal.ts';
+import type { ConsulObserver } from '../../harness/demo/testbed.ts';
+import { startMasakariApi } from '../../harness/masakari/api.ts';
+
+const host = 'compute-2';
+const controllers = ['controller-1', 'controller-2', 'controller-3'];
+const snapshot = { ...emptySnapshot, down: { [host]: '127.0.0.5:8321' } };
+const notification = buildNotification(host, 'STOPPED', generatedTimeAt(Date.now()), 'NORMAL');
+
+const folderOf = <T>(names: readonly string[], value: T) =>
+	Object.fromEntries(names.map((name) => [name, { value, index: 1 }]));
+
+test('the steps are printed in order, even if gossip on one network is the last to finish', async (t) => {
+	const { networks, matrix } = (await loadConfigFrom(minimalConfig)).settings;
+	const masakari = await startMasakariApi({
+		hosts: [host],
+		engine: { pickupMs: 1, recoveryMs: 1 },
+	});
+	t.after(() => masakari.close());
+	await fetch(`${masakari.url}/notifications`, {
+		method: 'POST',
+		headers: { 'Content-Type': 'application/json' },
+		body: JSON.stringify(notification),
+	});
+	// KV already has the results of all later steps.
+	const stored: Stored = {
+		...parseStored([], 1),
+		snapshots: folderOf(networks, snapshot),
+		views: folderOf(controllers, { ...view, hosts: { [host]: { ...emptyState, fell: 1 } } }),
+		incidents: folderOf([host], { ...incident, uuid: 'uuid', notified_at: 1 }),
+	};
+	let detectOnFirstNetwork = () => {};
+	const lateDetection = new Promise<void>((resolve) => {
+		detectOnFirstNetwork = resolve;
+	});
+	const consul: ConsulObserver = {
+		networks,
+		controllers,
+		untilStored: async (what, find) => find(stored) ?? assert.fail(what),
+		untilSerfStatus: (network) => (network === networks[0] ? lateDetection : Promise.resolve()),
+	};
+	const printed = new Map<string, string>();
+	const log: Timeline['log'] = (event, text, _, at) => {
+		assert.equal(at, undefined, 'a recorded time could be earlier than the previous line');
+		printed.set(event, text);
+	};
+
+	const context = { consul, masakari, matrix, graceSeconds: 10 };
+	const story = tellCrashStory(context, { host, startUptime: 0, log });
+	await nextTurn();
+	assert.equal(printed.size, 0);
+	detectOnFirstNetwork();
+	await story;
+
+	assert.equal(
+		[...printed.keys()].join(' '),
+		'detected snapshots verdict grace_period agreed committed accepted request recovered',
+	);
+	const jsonIn = (event: string) => JSON.parse(printed.get(event)?.replace(/^.*\n/, '') ?? '');
+	assert.deepEqual(jsonIn('snapshots'), snapshot);
+	assert.deepEqual(jsonIn('request'), notification);
+});
