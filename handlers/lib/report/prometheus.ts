@@ -30,6 +30,8 @@ const helpTexts = {
 /** A metric's name without the prefix `hostmonitor_`. */
 export type MetricName = keyof typeof helpTexts;
 
+export { helpTexts as metricHelpTexts };
+
 const escapes: Readonly<Record<string, string>> = { '\\': '\\\\', '"': '\\"', '\n': '\\n' };
 const quoted = (text: string) => `"${text.replace(/[\\"\n]/g, (char) => escapes[char] ?? char)}"`;
 

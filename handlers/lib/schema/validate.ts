@@ -88,7 +88,7 @@ interface SchemaNode {
 }
 
 /** Describes what a schema expects: its `description` if it has one, or else its type. */
-function expectationOf(node: SchemaNode | undefined): string | undefined {
+export function expectationOf(node: SchemaNode | undefined): string | undefined {
 	return node?.description ?? (node?.type === undefined ? undefined : typeDescriptions[node.type]);
 }
 

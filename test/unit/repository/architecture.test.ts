@@ -16,7 +16,7 @@ const below = (folder: string, ...paths: string[]) => paths.map((path) => folder
  */
 const layers: readonly (readonly string[])[] = [
 	['scripts/', 'checks/', 'handlers/'],
-	below('scripts/lib/', 'manual.ts', 'build/'),
+	below('scripts/lib/', 'manual.ts', 'build/', 'docs/'),
 	below('scripts/lib/', 'main.ts'),
 	below('scripts/lib/', 'rehearse/', 'configure/'),
 	below('scripts/lib/', 'install/', 'operate/'),
@@ -78,8 +78,8 @@ function upwardImports(files: Sources): string[] {
 		const from = layerOf(file);
 		const isAllowed = (target: string) => {
 			const to = layerOf(target);
-			// The demos and the benchmark are not shipped, and run on the tests' harness.
-			const isDevTool = /^scripts\/(demo[\w-]*|night|bench|picture)\.ts$/.test(file);
+			// The developers' tools are not shipped, and use the tests' harness and samples.
+			const isDevTool = /^scripts\/(demo[\w-]*|night|bench|picture|docs)\.ts$/.test(file);
 			return to.path === from.path || to.row > from.row || (isDevTool && to.path === 'test/');
 		};
 		return targets.filter((target) => !isAllowed(target)).map((target) => `${file} -> ${target}`);

@@ -1,43 +1,62 @@
-# On this machine: the .deb or .rpm that `npm run package` made.
+# The role's variables. `npm run docs` copies the comment above each into docs/reference/ansible.md.
+
+# Required. The path, on the control node, of the .deb or .rpm that `npm run package` built.
 hostmonitor_package: ""
-# The path of the `consul` binary on this machine, or (without a slash) the package that installs
-# it.
+# The path of a `consul` binary on the control node, which is copied to all hosts. A value without a
+# slash is the name of the package to install instead.
 hostmonitor_consul: consul
-# If no repository of the hosts has that package: the text of a .sources file of apt, or of a .repo file of dnf.
+# A package repository to add for Consul, if the hosts have none that provides it: the content of a
+# .sources file for apt, or of a .repo file for dnf.
 hostmonitor_repository: ""
-# On this machine: certificates, gossip keys and tokens, created by the first run. Keep this file.
+# The file on the control node in which the first run saves all certificates, gossip keys and ACL
+# tokens. Keep it: later runs need it. It is encrypted only if a vault password file is configured.
 hostmonitor_keys: "{{ inventory_dir }}/hostmonitor.keys"
-# For one run, by -e: takes the next step of replacing `keys`, `certificates` or `ca`.
+# Set it with `-e` for one run, to take the next step of rotating `keys`, `certificates` or `ca`.
 hostmonitor_rotate: ""
 
-# The interface of each network; a host may have its own. Those of kolla-ansible and openstack-ansible are found.
+# The interface of the management network. It can be set per host. The default is that of
+# kolla-ansible or openstack-ansible.
 hostmonitor_management_interface: "{{ api_interface | default(network_interface) | default(management_bridge) | default('') }}"
+# The interface of the tenant network. It can be set per host. Networks with the same interface
+# share one Consul cluster.
 hostmonitor_tenant_interface: >-
   {{ tunnel_interface | default(network_interface) | default(tunnel_bridge) | default(hostmonitor_bridges.tunnel)
   | default(hostmonitor_management_interface) }}
+# The interface of the storage network. It can be set per host. Only openstack-ansible provides a
+# default.
 hostmonitor_storage_interface: "{{ hostmonitor_bridges.storage | default('') }}"
+# A host's name in Consul, which must match its name in Nova. Set it per host if the host's own name
+# is different.
+# hostmonitor_name: "{{ ansible_facts.nodename }}"
 
-# On this machine: a clouds.yaml. The controllers get it, unless the next variable is set.
+# The path of a clouds.yaml on the control node. It is copied to the controllers, unless
+# `hostmonitor_admin` is set.
 hostmonitor_clouds: ""
-# An administrator's cloud in that file. It is used to create the controllers' credential and to add
-# compute hosts to failover segments. It is not kept on any host.
+# The name of an administrator's cloud in that file. The playbook uses it to create a restricted
+# credential for the controllers, and to add compute hosts to failover segments. The administrator's
+# password is not kept on any host.
 hostmonitor_admin: ""
-# The failover segment of compute hosts that are in none; a host may have its own.
+# The Masakari failover segment for compute hosts that are in none yet. It can be set per host.
 hostmonitor_segment: hostmonitor
-# Where Masakari is: the cloud that the controllers use, or { endpoint: URL, auth: none }.
+# How the controllers reach Masakari: `{ cloud: NAME }`, or `{ endpoint: URL, auth: none }`.
 hostmonitor_masakari: { cloud: monitor }
-# observe: no host is powered off, and neither Masakari nor Nova is notified.
+# `act`: failed hosts are evacuated as soon as the playbook has finished. `observe`: no host is
+# powered off, and neither Masakari nor Nova is notified.
 hostmonitor_mode: act
-# The program that raises alarms, and its arguments: see consul.d/events/README.md.
+# The program that is run for each event, followed by its arguments: the setting `events.run`.
 hostmonitor_events: []
-# Options of curl for the programs mail and webhook. The controllers get curl, and this as /etc/hostmonitor/events.curl.
+# curl's options for the event programs `mail` and `webhook`. If it is set, the controllers get
+# curl, and this text as /etc/hostmonitor/events.curl.
 hostmonitor_events_curl: ""
-# Any other settings of hostmonitor.yaml.
+# Further settings for hostmonitor.yaml. They take precedence over those that the playbook derives.
+# For `fencing.mode`, write `power-off`: Ansible reads an unquoted `off` as `false`.
 hostmonitor_config: {}
-# How many compute hosts are changed at once. If one fails, the play ends after that batch.
+# How many compute hosts are changed at the same time. If one fails, the playbook stops after that
+# batch.
 hostmonitor_batch: 20
-# Recoveries are paused while the play runs. If the play fails, the pause expires after this time.
+# Evacuations are paused while the playbook changes an existing installation. If the playbook fails,
+# the pause expires after this time.
 hostmonitor_pause: 30m
-# false: go on even if `hostmonitor validate --online` already reports problems, or a failed host is
-# not yet recovered.
+# If `true`, the playbook changes nothing while `hostmonitor validate --online` fails, or while a
+# failed host has not been reported yet. Set `false` to use the playbook to repair an installation.
 hostmonitor_look_first: true

@@ -1,0 +1,47 @@
+/** Builds and reads the Markdown of the manual, as GitHub renders it. */
+
+/** Returns text as inline code. */
+export const code = (text: string): string =>
+	text.includes('`') ? `\`\` ${text} \`\`` : `\`${text}\``;
+
+export const codeBlock = (language: string, text: string): string =>
+	`\`\`\`${language}\n${text}\n\`\`\``;
+
+/** Escapes text that was written for a terminal. Its inline code is left as it is. */
+export const plainText = (text: string): string =>
+	text.replace(/`[^`]*`|[\\*<[\]]/g, (part) => (part.length > 1 ? part : `\\${part}`));
+
+export function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
+	const line = (cells: readonly string[]) =>
+		`| ${cells.map((cell) => cell.replaceAll('|', '\\|').replace(/\s*\n\s*/g, ' ')).join(' | ')} |`;
+	return [line(header), `|${'---|'.repeat(header.length)}`, ...rows.map(line)].join('\n');
+}
+
+/** Returns a generated page: a title, a notice for editors, and the paragraphs. */
+export function page(title: string, source: string, paragraphs: readonly string[]): string {
+	const notice = `<!-- Do not edit: \`npm run docs\` generates this page from ${source}. -->`;
+	return `${[`# ${title}`, notice, ...paragraphs].join('\n\n')}\n`;
+}
+
+/** Returns the anchor of a Markdown heading. */
+export const anchorOf = (heading: string): string =>
+	heading
+		.replace(/^#+ /, '')
+		.toLowerCase()
+		.replace(/[^\w\s-]/g, '')
+		.replace(/\s/g, '-');
+
+/** Throws unless exactly the things that exist are described. `file` has the descriptions. */
+export function requireDescriptions(
+	existing: readonly string[],
+	described: readonly string[],
+	file: string,
+): void {
+	const problems = [
+		...existing
+			.filter((name) => !described.includes(name))
+			.map((name) => `${name} has no description`),
+		...described.filter((name) => !existing.includes(name)).map((name) => `${name} does not exist`),
+	];
+	if (problems.length > 0) throw new Error(`${file}: ${problems.join('; ')}`);
+}

@@ -1,0 +1,46 @@
+/** Generates the reference pages, and the blocks in hand-written pages. */
+
+import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Finding } from '../../../handlers/lib/model/finding.ts';
+import { ansiblePage } from './ansible.ts';
+import { withBlocksFilled } from './blocks.ts';
+import { commandsPage } from './commands.ts';
+import { findingsPage } from './findings.ts';
+import { kvPage } from './kv.ts';
+import { metricsPage } from './metrics.ts';
+import { readRepositoryFile, root } from './repository.ts';
+import { settingsPage } from './settings.ts';
+
+/** The pages that may contain generated blocks. */
+const handWrittenPages = () => [
+	'README.md',
+	'checks/README.md',
+	...readdirSync(join(root, 'docs'))
+		.filter((name) => name.endsWith('.md'))
+		.map((name) => `docs/${name}`),
+];
+
+/**
+ * Returns the new text of each page that differs from the code, by its path. Throws if a setting, a
+ * variable, a metric or a KV key has no description.
+ */
+export function stalePages(samples: readonly Finding[]): Map<string, string> {
+	const pages: [string, string][] = [
+		['docs/reference/settings.md', settingsPage()],
+		['docs/reference/commands.md', commandsPage()],
+		['docs/reference/metrics.md', metricsPage()],
+		['docs/reference/kv.md', kvPage()],
+		['docs/reference/findings.md', findingsPage(samples)],
+		['docs/reference/ansible.md', ansiblePage()],
+		...handWrittenPages().map((path): [string, string] => [
+			path,
+			withBlocksFilled(path, readRepositoryFile(path), samples),
+		]),
+	];
+	return new Map(
+		pages.filter(
+			([path, text]) => !existsSync(join(root, path)) || readRepositoryFile(path) !== text,
+		),
+	);
+}

@@ -1,0 +1,72 @@
+/** The generated parts of the manual match the code. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
+import { parseOutbox } from '../../../handlers/lib/schema/kv/stored-annotations.ts';
+import { variableRows } from '../../../scripts/lib/docs/ansible.ts';
+import { withBlocksFilled } from '../../../scripts/lib/docs/blocks.ts';
+import { kvExampleBlock, kvKeys } from '../../../scripts/lib/docs/kv.ts';
+import { requireDescriptions } from '../../../scripts/lib/docs/markdown.ts';
+import { metricSources } from '../../../scripts/lib/docs/metrics.ts';
+import { stalePages } from '../../../scripts/lib/docs/pages.ts';
+import { readRepositoryFile } from '../../../scripts/lib/docs/repository.ts';
+import { everyFinding } from '../../fixtures/samples/every-finding.ts';
+
+test('every generated page is up to date, and everything in it has a description', () => {
+	const stale = [...stalePages(everyFinding).keys()];
+	assert.deepEqual(stale, [], `Out of date: ${stale.join(', ')}. Run: npm run docs`);
+});
+
+test('a key without a description is an error, and so is a description without a key', () => {
+	assert.throws(() => requireDescriptions(['a', 'b'], ['b', 'c'], 'FILE'), {
+		message: 'FILE: a has no description; c does not exist',
+	});
+});
+
+test('an Ansible variable needs a comment of its own', () => {
+	const described = '# One\n# line.\nhostmonitor_a: 1\n';
+	assert.deepEqual(variableRows(described), [['`hostmonitor_a`', '`1`', 'One\nline.']]);
+	assert.throws(
+		() => variableRows(`${described}hostmonitor_b: 2\n`),
+		/hostmonitor_b has no description/,
+	);
+});
+
+test("today's code reads each example of a KV value", () => {
+	const exampleOf = (key: string) => (kvExampleBlock(key) ?? '').replace(/^```.*$/gm, '');
+	const entries = Object.entries(kvKeys).map(([key, { example }]) => ({
+		Key: example,
+		Value: Buffer.from(exampleOf(key)).toString('base64'),
+		ModifyIndex: 1,
+		Flags: 0,
+	}));
+	assert.deepEqual(parseStored(entries, 1).unreadable, []);
+	parseOutbox(JSON.parse(exampleOf('events/')), 'events/');
+});
+
+test('the documented labels are those of the metrics that a real cloud exported', () => {
+	const exported = readRepositoryFile('test/fixtures/released/01cac0f/metrics.txt');
+	for (const [name, [, ...labels]] of Object.entries(metricSources)) {
+		const [sample] = new RegExp(`^hostmonitor_${name}[{ ].*`, 'm').exec(exported) ?? [];
+		if (sample) assert.deepEqual(sample.match(/\w+(?==")/g) ?? [], labels, name);
+	}
+});
+
+const [start, end] = ['<!-- generated: default-matrix -->', '<!-- end generated -->'];
+const fill = (...lines: string[]) => withBlocksFilled('page.md', lines.join('\n'), everyFinding);
+
+test('a block is replaced, the text around it stays, and a second run changes nothing', () => {
+	const filled = fill('Before', start, 'old', end, 'After');
+	assert.match(filled, /^Before\n<!--.*\n\n(\|.*\n){10}\n<!--.*\nAfter$/);
+	assert.equal(fill(filled), filled);
+});
+
+for (const [what, lines, message] of [
+	['without an end', [start, 'text'], /is not followed by/],
+	['whose end belongs to the next block', [start, 'text', start, end], /is not followed by/],
+	['of an unknown kind', ['<!-- generated: other -->', end], /names no known block/],
+	['with an unknown argument', ['<!-- generated: help other -->', end], /names no known block/],
+] as const) {
+	test(`a block ${what} is an error`, () => assert.throws(() => fill(...lines), message));
+}
