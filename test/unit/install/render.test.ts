@@ -197,7 +197,7 @@ test('a certificate that expires within a month is renewed by the same CA', asyn
 	await execa(consulBinary(), ['tls', 'cert', 'create', '-client', '-days', '29', ...ca], { cwd });
 	renameSync(join(cwd, 'storage-client-consul-0.pem'), join(cwd, 'client.pem'));
 	renameSync(join(cwd, 'storage-client-consul-0-key.pem'), join(cwd, 'client-key.pem'));
-	assert.equal(await make(), `made ${join(cwd, 'client.pem')}`);
+	assert.equal(await make(), `created ${join(cwd, 'client.pem')}`);
 	assert.equal(await make(), '');
 	assert.deepEqual(readFileSync(join(cwd, 'ca.pem')), before);
 });
