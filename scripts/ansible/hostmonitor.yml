@@ -1,6 +1,6 @@
-# Installs hostmonitor, and applies every later change: ansible-playbook -i INVENTORY
-# hostmonitor.yml
-- name: Protect compute hosts
+# Installs hostmonitor, and applies every later change. See docs/install-ansible.md.
+#   ansible-playbook -i INVENTORY hostmonitor.yml
+- name: Install hostmonitor and protect the compute hosts
   # A play without hosts would succeed silently. With localhost, its first task names what the
   # inventory lacks.
   hosts: "{{ (hostmonitor_controllers + hostmonitor_computes) or 'localhost' }}"

@@ -48,10 +48,7 @@ const writeFakeProgram = (name: string, text: string) =>
 
 test('if the keys cannot be saved, the output names the cause', async () => {
 	const vars = { hostmonitor_keys: join(workDir, 'none/keys'), hostmonitor_to_keep: largeInput };
-	assert.match(
-		await runFailingTasks('save-keys', vars),
-		/cannot be written on this machine: .*keys\.new/,
-	);
+	assert.match(await runFailingTasks('save-keys', vars), /cannot be written .*keys\.new/);
 });
 
 test("if the first controller cannot create the keys' directory, the output names the cause", async () => {
@@ -87,5 +84,5 @@ test('if an installer exits before it has read its input, the output names the c
 		hostmonitor_role: 'compute',
 		hostmonitor_expected: ['h1'],
 	};
-	assert.match(await runFailingTasks('install', vars), /Not done: h1.*no program consul/);
+	assert.match(await runFailingTasks('install', vars), /failed on h1.*no program consul/);
 });

@@ -190,7 +190,7 @@ const invalidVariables = [
 	['{"hostmonitor_config": {"confrm": "15s"}}', /hostmonitor_config, .* unknown key "confrm"/],
 	[
 		'{"hostmonitor_config": {"agents": {"networks": {"storage": {"port": 5000}}}}}',
-		/hostmonitor_config: another program has port 5001/,
+		/hostmonitor_config: another program listens on port 5001/,
 	],
 ] as const;
 for (const [variable, expectedError] of invalidVariables) {
@@ -334,7 +334,7 @@ test('a host that dies during an upgrade is reported once the pause is over, and
 	await hosts.powerOff('h5');
 	const { exitCode, all } = await playbookRun;
 	assert.notEqual(exitCode, 0, all);
-	assert.match(all, /To end it: hostmonitor resume ansible/);
+	assert.match(all, /hostmonitor\s+resume\s+ansible/);
 	assert.deepEqual(openStackLog, ['listens', 'credential', 'STOPPED h4']);
 	await hosts.sh('h1', 'hostmonitor resume ansible --yes');
 	await eventually(() => openStackLog.includes('STOPPED h5'), {

@@ -1,6 +1,6 @@
 galaxy_info:
   author: The authors of hostmonitor
-  description: Tells OpenStack's Masakari that a compute host is dead
+  description: Installs hostmonitor, which detects failed compute hosts with Consul and reports them to OpenStack Masakari
   license: Apache-2.0
   min_ansible_version: "2.15"
   platforms:

@@ -1,12 +1,12 @@
 # Builds each host's installer on the first controller, and runs the installers batch by batch.
-- name: Know each host's configuration
+- name: Render each host's configuration
   ansible.builtin.set_fact:
     hostmonitor_own_settings: "{{ hostmonitor_settings | to_nice_yaml }}"
 
-# One task of one host does it for all, because in a delegated task `ansible_host` may still be the
+# A single task generates all scripts, because in a delegated task `ansible_host` may still be the
 # delegating host's. The braces make sh read the whole script first. Ansible reads no output before
 # it has written all input, so the two could otherwise deadlock.
-- name: Write each host's installer
+- name: Generate each host's installer script
   ansible.builtin.command:
     cmd: sh
     stdin: |
@@ -31,20 +31,20 @@
   failed_when: false
   check_mode: false
 
-- name: Say why there are none
+- name: Check that the installer scripts were generated
   ansible.builtin.assert:
     that: hostmonitor_installers.rc == 0
     fail_msg: "{{ hostmonitor_installers.stderr | default(hostmonitor_installers.msg) }}"
     quiet: true
   run_once: true
 
-- name: Install the controllers' agents, one after the other
+- name: Install the controllers' Consul agents, one host at a time
   ansible.builtin.include_tasks: install.yml
   when: hostmonitor_role == 'controller'
   vars:
     hostmonitor_expected: "{{ hostmonitor_controllers }}"
 
-- name: Give all hosts their rights
+- name: Create the Consul ACL policies and tokens
   ansible.builtin.shell:
     cmd: |
       set -e
@@ -56,14 +56,15 @@
   register: hostmonitor_tokens
   changed_when: hostmonitor_tokens.stdout | trim | length > 0
 
-- name: Have the controllers' agents use their own at once
+# "hostmonitor" occurs in the output only if a token for the service or for a controller was set up.
+- name: Reload the controllers' agents, so that they use their new tokens
   ansible.builtin.systemd_service:
     name: "consul@{{ item }}"
     state: reloaded
   loop: "{{ hostmonitor_settings.agents.networks.keys() }}"
   when: hostmonitor_role == 'controller' and 'hostmonitor' in hostmonitor_tokens.stdout
 
-- name: Install the compute hosts' agents, one batch after the other
+- name: Install the compute hosts' Consul agents, in batches
   ansible.builtin.include_tasks: install.yml
   when: inventory_hostname in hostmonitor_expected
   loop: "{{ ansible_play_hosts_all | difference(hostmonitor_controllers) | batch(hostmonitor_batch | int) }}"

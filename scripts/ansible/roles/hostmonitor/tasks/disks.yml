@@ -1,13 +1,13 @@
 # Derives where VM disks are stored from the variables of kolla-ansible or openstack-ansible.
 # `vm_disks` in hostmonitor_config takes precedence.
-- name: See whether this release knows vm_disks
+- name: Check whether the installed release supports vm_disks
   ansible.builtin.stat:
     path: /usr/lib/hostmonitor/checks/room.js
   delegate_to: "{{ hostmonitor_first }}"
   run_once: true
   register: hostmonitor_capacity_check
 
-- name: Know where VM disks lie
+- name: Derive vm_disks from the inventory
   ansible.builtin.set_fact:
     hostmonitor_found_disks: >-
       {{ 'local' if 'local' in hostmonitor_disks else '' if 'unknown' in hostmonitor_disks else 'shared' }}

@@ -1,7 +1,7 @@
 # Runs the installer on one batch of hosts.
 # The installer contains secrets, but its output does not. The braces make sh read the whole script,
 # even if it exits early.
-- name: Run the installer
+- name: Run the installer script
   ansible.builtin.command:
     cmd: sh
     stdin: |
@@ -17,16 +17,16 @@
   failed_when: false
   check_mode: false
 
-- name: Say what it did
+- name: Show the installer's changes
   ansible.builtin.debug:
     msg: "{{ hostmonitor_installed.stdout_lines }}"
   when: hostmonitor_installed.stdout | default('') | length > 0
 
 # Only a run_once task ends the play for all hosts. No task above may fail, or no host might be left
 # to run this one.
-- name: Go on only if all of them are done
+- name: Check that the installer succeeded on every host of the batch
   ansible.builtin.assert:
     that: not hostmonitor_failed_installs
-    fail_msg: "Not done: {{ hostmonitor_failed_installs }}"
+    fail_msg: "The installer failed on {{ hostmonitor_failed_installs }}"
     quiet: true
   run_once: true

@@ -1,15 +1,15 @@
 # Creates or renews the cloud's keys and credential on the first controller.
-- name: Learn Consul's version
+- name: Read Consul's version
   ansible.builtin.command: consul version
   register: hostmonitor_consul_version
   changed_when: false
   check_mode: false
 
 # A host that failed inside a block still counts as part of the play, so the others would go on.
-- name: Go on only if all hosts have their packages
+- name: Check that the packages are installed on every host
   ansible.builtin.assert:
     that: not hostmonitor_lacking
-    fail_msg: "Packages are missing on {{ hostmonitor_lacking }}: the task that failed above says why."
+    fail_msg: "The packages could not be installed on {{ hostmonitor_lacking }}. See the failed task above."
     quiet: true
   vars:
     hostmonitor_lacking: >-
@@ -19,11 +19,13 @@
       {%- endfor -%}
   run_once: true
 
-- name: Bring the keys, and make those that are missing
+# This task matches two texts that every release prints: "made in" marks a change by
+# `hostmonitor protect`, and " Now run " starts the advice of `hostmonitor rotate` for manual installations.
+- name: Upload the keys, and create missing keys and OpenStack resources
   ansible.builtin.shell:
     cmd: |
       {{ hostmonitor_script_prelude }}
-      trap 'rm -f clouds.yaml' EXIT # an administrator's password is in it
+      trap 'rm -f clouds.yaml' EXIT # it may contain an administrator's password
       cat >hostmonitor.yaml <<'END'
       {{ hostmonitor_settings | to_nice_yaml }}
       END
@@ -50,7 +52,7 @@
   failed_when: false
   check_mode: false
 
-- name: Say what was made in OpenStack, or why there are no keys
+- name: Check that the keys were created, and show the changes in OpenStack
   ansible.builtin.assert:
     that: hostmonitor_all_keys.rc == 0
     success_msg: "{{ hostmonitor_all_keys.stderr_lines }}"
@@ -58,7 +60,7 @@
     quiet: "{{ not hostmonitor_all_keys.stderr | default('') }}"
   run_once: true
 
-- name: Keep new keys
+- name: Save the keys if they have changed
   ansible.builtin.include_tasks: save-keys.yml
   when: hostmonitor_all_keys.stdout not in hostmonitor_input_files
   vars:

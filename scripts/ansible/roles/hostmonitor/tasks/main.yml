@@ -1,14 +1,15 @@
 # The steps of the role, in their order.
-- name: Check the groups
+- name: Check the inventory groups
   ansible.builtin.assert:
     that: hostmonitor_controllers | length in [1, 3, 5] and hostmonitor_computes | length > 0
     fail_msg: >-
-      The inventory needs a group `control` with 3 or 5 controllers, and a group `compute`: there are
-      {{ hostmonitor_controllers | length }} and {{ hostmonitor_computes | length }} hosts in them.
+      The inventory needs a group `control` with 3 or 5 controllers, and a group `compute` with at least one host.
+      Controllers found: {{ hostmonitor_controllers | length }}. Compute hosts found: {{ hostmonitor_computes | length }}.
+      See docs/install-ansible.md.
     quiet: true
   run_once: true
 
-- name: Learn names and addresses
+- name: Gather host names and addresses
   ansible.builtin.setup:
     gather_subset: ["!all", "!min", network, platform, pkg_mgr]
 
@@ -16,7 +17,7 @@
   ansible.builtin.import_tasks: check.yml
   any_errors_fatal: true
 
-- name: Know the address of each network
+- name: Set each host's name, failover segment and addresses
   ansible.builtin.set_fact:
     hostmonitor_host: "{{ hostmonitor_name | default(ansible_facts.nodename) }}"
     hostmonitor_own_segment: "{{ hostmonitor_segment }}"
@@ -24,36 +25,38 @@
       {{ dict(hostmonitor_interfaces.keys() | zip(hostmonitor_interfaces.values()
       | map('replace', '-', '_') | map('extract', ansible_facts, ['ipv4', 'address']))) }}
 
-- name: Try the configuration
+- name: Run the preflight checks
   ansible.builtin.import_tasks: preflight.yml
   any_errors_fatal: true
 
-- name: Look first, and pause recoveries
+- name: Check the running cloud, and pause recoveries
   ansible.builtin.import_tasks: pause.yml
 
-- name: End here if nothing is installed yet, and nothing may be
+- name: End the play in check mode if hostmonitor is not installed yet
   ansible.builtin.meta: end_play
   when: ansible_check_mode and hostmonitor_before.rc != 0
 
-- name: Install everything
+- name: Install or update hostmonitor
   block:
     - name: Install the packages
       ansible.builtin.import_tasks: packages.yml
-    - name: Learn where VM disks lie
+    - name: Detect where VM disks are stored
       ansible.builtin.import_tasks: disks.yml
-    - name: Have the keys at hand
+    - name: Prepare the keys
       ansible.builtin.import_tasks: keys.yml
-    - name: Install the agents
+    - name: Install the Consul agents
       ansible.builtin.import_tasks: agents.yml
-    - name: Look at the result, and go on
+    - name: Verify the installation, and resume recoveries
       ansible.builtin.import_tasks: resume.yml
   rescue:
-    - name: Say what that means
+    - name: Report the failure, and whether recoveries are still paused
       ansible.builtin.fail:
-        msg: "Not done, for the reason above. {{ hostmonitor_paused.stdout | default('') }}"
+        msg: >-
+          The installation is incomplete. Fix the error above, and run the playbook again.
+          {{ hostmonitor_paused.stdout | default('') }}
       run_once: true
   always:
-    - name: Leave no keys behind
+    - name: Delete the temporary copy of the keys on the first controller
       ansible.builtin.file:
         path: "{{ hostmonitor_work }}"
         state: absent

@@ -1,6 +1,6 @@
-# Detects a cloud that was installed by hand. The play would overwrite its configuration, and give
-# its agents keys that their clusters do not accept.
-- name: Look for an installation, and for its gossip keys
+# Detects a cloud that was installed manually. The playbook would overwrite its configuration, and
+# give its agents keys that their clusters do not accept.
+- name: Detect existing agents, and hash their gossip keys
   ansible.builtin.command:
     cmd: sh
     stdin: |
@@ -16,7 +16,7 @@
   changed_when: false
   check_mode: false
 
-- name: Learn the gossip keys of this play
+- name: Hash the gossip keys of the keys file
   ansible.builtin.shell:
     cmd: |
       {{ hostmonitor_preflight_script }}
@@ -35,14 +35,14 @@
   failed_when: false
   check_mode: false
 
-- name: Go on only if each host with an installation has a key of this play
+- name: Check that existing agents were installed with this keys file
   ansible.builtin.assert:
     that: not hostmonitor_foreign_agents
     fail_msg: >-
-      hostmonitor_keys: this cloud was installed by hand, or with other keys than {{ hostmonitor_keys }}:
-      {{ hostmonitor_foreign_agents }}. Nothing was changed. If this play installed it, name the keys of that run in
-      hostmonitor_keys. If not, upgrade it by hand ("Upgrade" in consul.d/README.md), or hand it over to the play
-      ("A cloud that was installed by hand" in scripts/ansible/README.md).
+      hostmonitor_keys: this cloud was installed manually, or with other keys than {{ hostmonitor_keys }}:
+      {{ hostmonitor_foreign_agents }}. Nothing was changed. If this playbook installed the cloud, set hostmonitor_keys to
+      the keys file of that run. Otherwise upgrade the cloud manually (docs/upgrade.md), or let the playbook take it over
+      (docs/install-ansible.md).
       {{ hostmonitor_own_keys.stderr | default('') }}
     quiet: true
   vars:

@@ -1,5 +1,5 @@
 # Installs Consul on all hosts, and the hostmonitor package on the controllers.
-- name: Add the repository that has Consul
+- name: Add the package repository for Consul
   ansible.builtin.copy:
     content: "{{ hostmonitor_repository }}"
     dest: "/etc/{{ 'apt/sources.list.d/consul.sources' if ansible_facts.pkg_mgr == 'apt' else 'yum.repos.d/consul.repo' }}"
@@ -7,7 +7,7 @@
   when: hostmonitor_repository | length > 0
   register: hostmonitor_repository_now
 
-- name: Read what it has
+- name: Update the apt cache
   ansible.builtin.apt:
     update_cache: true
   when: ansible_facts.pkg_mgr == 'apt' and hostmonitor_repository_now is changed
@@ -17,7 +17,7 @@
     name: "{{ hostmonitor_consul }}"
   when: "'/' not in hostmonitor_consul"
 
-- name: Copy Consul
+- name: Copy the Consul binary
   ansible.builtin.copy:
     src: "{{ hostmonitor_consul }}"
     dest: /usr/bin/consul
@@ -25,13 +25,13 @@
     validate: "%s version"
   when: "'/' in hostmonitor_consul"
 
-- name: Install the .deb
+- name: Install the hostmonitor package (.deb)
   ansible.builtin.apt:
     deb: "{{ hostmonitor_copy }}"
     allow_downgrade: true # for a rollback
   when: hostmonitor_role == 'controller' and ansible_facts.pkg_mgr == 'apt'
 
-- name: Install the .rpm
+- name: Install the hostmonitor package (.rpm)
   ansible.builtin.dnf:
     name: "{{ hostmonitor_copy }}"
     disable_gpg_check: true
@@ -39,7 +39,7 @@
   when: hostmonitor_role == 'controller' and ansible_facts.pkg_mgr != 'apt'
 
 # Compat 0.2.0: that release refuses this key, and the whole file is replaced only minutes later.
-- name: On the way back, take vm_disks out of the configuration # noqa: command-instead-of-module
+- name: Remove vm_disks after a downgrade to a release without it # noqa: command-instead-of-module
   ansible.builtin.command:
     cmd: sed -i /^vm_disks:/d /etc/hostmonitor/hostmonitor.yaml
     removes: /etc/hostmonitor/hostmonitor.yaml
@@ -47,10 +47,10 @@
   when: hostmonitor_role == 'controller'
   changed_when: false
 
-- name: Give the controllers what sends events
+- name: Set up event delivery on the controllers
   when: hostmonitor_role == 'controller' and hostmonitor_events_curl | length > 0
   block:
-    - name: Look for curl
+    - name: Check whether curl is installed
       ansible.builtin.stat:
         path: /usr/bin/curl
       register: hostmonitor_curl
@@ -59,7 +59,7 @@
         name: curl
         update_cache: true
       when: not hostmonitor_curl.stat.exists
-    - name: Say where events go
+    - name: Write the curl options for events
       ansible.builtin.copy:
         content: "{{ hostmonitor_events_curl }}\n"
         dest: /etc/hostmonitor/events.curl

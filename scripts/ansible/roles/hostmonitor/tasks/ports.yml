@@ -1,7 +1,7 @@
 # Checks the ports early: the installer would find a conflict only after OpenStack was changed.
-# Ports follow the order of the networks in hostmonitor.yaml, which this play sorts by name, so a
-# cloud that was installed by hand may use other ports.
-- name: Look for ports that are taken, or that would move unasked
+# Ports follow the order of the networks in hostmonitor.yaml, which the playbook sorts by name, so
+# a cloud that was installed manually may use other ports.
+- name: Find ports that are in use, or that would change unintentionally
   ansible.builtin.command:
     cmd: sh
     stdin: |
@@ -10,12 +10,14 @@
         if systemctl -q is-active "consul@$1"; then
           gossip=$(cat /etc/consul.d/"$1"/*.json | sed -n 's/.*"serf_lan": \([0-9]*\).*/\1/p' | tail -n 1)
           [ "$4" = named ] || [ -z "$gossip" ] || [ "$gossip" = $(($3 + 1)) ] ||
-            echo "$1 would move to port $3. Keep its port: { agents: { networks: { $1: { port: $((gossip - 1)) } } } }"
+            echo "the running agent of the $1 network would move to port $3, and lose its cluster." \
+              "To keep its port, set: { agents: { networks: { $1: { port: $((gossip - 1)) } } } }"
           return
         fi
         for port in {{ '$3' if hostmonitor_role == 'controller' else '' }} $(($3 + 1)); do
           ss -Hltn | grep -qF -e " $2:$port " -e " 0.0.0.0:$port " -e " *:$port " -e " [::]:$port " -e " 127.0.0.1:$port " || continue
-          echo "another program has port $port. Name a free one: { agents: { networks: { $1: { port: $(($3 + 1000)) } } } }"
+          echo "another program listens on port $port, which the $1 network needs." \
+            "Set a free port, for example: { agents: { networks: { $1: { port: $(($3 + 1000)) } } } }"
           return
         done
       }
@@ -29,7 +31,7 @@
   changed_when: false
   check_mode: false
 
-- name: Go on only with ports that the agents can have
+- name: Check that the agents' ports are available
   ansible.builtin.assert:
     that: hostmonitor_ports.stdout | length == 0
     fail_msg: "hostmonitor_config: {{ hostmonitor_ports.stdout_lines | join('; ') }}"

@@ -1,5 +1,5 @@
 # Unpacks the package into memory and validates the variables with it. Nothing is installed yet.
-- name: Copy the package
+- name: Copy the hostmonitor package to the controllers
   ansible.builtin.copy:
     src: "{{ hostmonitor_package }}"
     dest: "{{ hostmonitor_copy }}"
@@ -8,14 +8,14 @@
   changed_when: false
   check_mode: false
 
-- name: Ask hostmonitor, Masakari and Nova
+- name: Validate the configuration, and test access to OpenStack
   ansible.builtin.shell:
     cmd: |
       {{ hostmonitor_preflight_script }}
-      # This play creates it later.
+      # On a first run the token file does not exist yet.
       [ -e /etc/hostmonitor/consul.token ] || sed -i /token_file/d hostmonitor.yaml
-      # Its findings go to stdout. Some are expected on bare hosts, where no network and no KV
-      # answers yet.
+      # Critical findings are redirected to stdout. Some are expected on a first run, when no Consul
+      # agent is running yet.
       hostmonitor validate --online --config hostmonitor.yaml 2>&1 >/dev/null || [ $? = 69 ]
       echo valid
       {% if hostmonitor_has_keystone %}
@@ -31,20 +31,22 @@
   failed_when: false
   check_mode: false
 
-- name: Go on only with a valid configuration
+- name: Check that the configuration is valid
   ansible.builtin.assert:
     that: "'valid' in hostmonitor_preflight.stdout_lines"
-    fail_msg: "hostmonitor_config, or another variable of hostmonitor.yaml: {{ hostmonitor_preflight.stdout }} {{ hostmonitor_preflight.stderr }}"
+    fail_msg: >-
+      hostmonitor_config, or another variable, gives an invalid hostmonitor.yaml. Nothing was installed.
+      {{ hostmonitor_preflight.stdout }} {{ hostmonitor_preflight.stderr }}
     quiet: true
   run_once: true
 
-- name: Leave a cloud alone that was installed by hand
+- name: Check that the cloud was not installed manually or with other keys
   ansible.builtin.import_tasks: manual-install.yml
 
 - name: Check the ports
   ansible.builtin.import_tasks: ports.yml
 
-- name: Know the program that would be copied
+- name: Compute the checksum of the Consul binary
   ansible.builtin.set_fact:
     hostmonitor_consul_sum: "{{ lookup('ansible.builtin.pipe', hostmonitor_sum_command | map('quote') | join(' ')) }}"
   vars:
@@ -57,7 +59,7 @@
   run_once: true
 
 # Replacing that binary would upgrade or downgrade the other Consul at its next start, unplanned.
-- name: Leave the program of another Consul alone
+- name: Check that the binary of another Consul agent would not be replaced
   ansible.builtin.command:
     cmd: sh
     stdin: |
@@ -65,14 +67,15 @@
         [ $process/exe -ef /usr/bin/consul ] || continue
         grep -qzx agent $process/cmdline && ! grep -q consul@ $process/cgroup || continue
         sha1sum /usr/bin/consul | grep -q ^{{ hostmonitor_consul_sum }} && break
-        echo 'hostmonitor_consul: another agent runs /usr/bin/consul here, which differs. Name a copy of that program.' >&2
+        echo 'hostmonitor_consul: another Consul agent on this host runs /usr/bin/consul, which differs from this binary.' \
+          'Replacing it would change the version of that agent. Set the variable to a copy of the installed binary.' >&2
         exit 1
       done
   when: "'/' in hostmonitor_consul"
   changed_when: false
   check_mode: false
 
-- name: Go on only with a Masakari that would listen
+- name: Check that Masakari would accept notifications
   ansible.builtin.assert:
     that: hostmonitor_complaints | length == 0
     fail_msg: "{{ hostmonitor_by }}: {{ hostmonitor_complaints | join(' ') }}"
@@ -89,10 +92,10 @@
   when: hostmonitor_look_first | bool
   run_once: true
 
-- name: Go on only if OpenStack can be given what it lacks
+- name: Check that the missing OpenStack resources can be created
   ansible.builtin.assert:
     that: hostmonitor_preflight.rc == 0
-    fail_msg: "hostmonitor_admin, or hostmonitor_name of a compute host: {{ hostmonitor_preflight.stderr }}"
+    fail_msg: "Check hostmonitor_admin, or hostmonitor_name of a compute host: {{ hostmonitor_preflight.stderr }}"
     success_msg: "{{ hostmonitor_preflight.stderr_lines }}"
     quiet: "{{ not ansible_check_mode }}"
   run_once: true

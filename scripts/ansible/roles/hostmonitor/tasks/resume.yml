@@ -1,11 +1,11 @@
 # Verifies the installed cloud, and ends the pause of recoveries.
-- name: Check everything
+- name: Run hostmonitor validate --online
   ansible.builtin.command: runuser -u consul -- hostmonitor validate --online
   delegate_to: "{{ hostmonitor_first }}"
   run_once: true
   changed_when: false
 
-- name: Learn which hosts were shut down
+- name: Find hosts that have left the Consul clusters
   ansible.builtin.command: hostmonitor status --json
   delegate_to: "{{ hostmonitor_first }}"
   run_once: true
@@ -14,7 +14,7 @@
   check_mode: false
 
 # With --limit it is unknown which hosts are missing.
-- name: Forget those that are no longer in the inventory
+- name: Forget hosts that have left and are no longer in the inventory
   ansible.builtin.command: hostmonitor forget {{ item | quote }} --reason 'no longer in the inventory'
   loop: "{{ hostmonitor_gone }}"
   when: hostmonitor_controllers | union(hostmonitor_computes) | difference(ansible_play_hosts_all) | length == 0
@@ -22,14 +22,14 @@
   run_once: true
   changed_when: true
 
-- name: End the pause of this play
+- name: End the playbook's pause of recoveries
   ansible.builtin.command: hostmonitor resume ansible
   when: hostmonitor_paused.rc | default(1) == 0
   delegate_to: "{{ hostmonitor_first }}"
   run_once: true
   changed_when: false
 
-- name: Know that the first run has come to its end
+- name: Mark the first installation as complete
   ansible.builtin.file:
     path: /etc/hostmonitor/unfinished
     state: absent
@@ -64,7 +64,7 @@
   ignore_errors: true
   changed_when: false
 
-- name: Learn how it is, in words
+- name: Run hostmonitor status
   ansible.builtin.command: hostmonitor status
   when: not ansible_check_mode
   delegate_to: "{{ hostmonitor_first }}"
@@ -73,7 +73,7 @@
   failed_when: false
   changed_when: false
 
-- name: Say how it is
+- name: Show the status, and fail if the wait for protection timed out
   ansible.builtin.debug:
     msg: >-
       {{ hostmonitor_status.stdout_lines + hostmonitor_status.stderr_lines

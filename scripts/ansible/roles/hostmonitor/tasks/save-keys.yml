@@ -1,7 +1,7 @@
-# Saves the cloud's keys on this machine.
+# Saves the cloud's keys on the Ansible control node.
 # An inventory may list localhost, as kolla-ansible's does. It then inherits the variables of all
 # hosts, which are wrong for it.
-- name: Write keys on this machine, in the vault if it has a password
+- name: Write the keys file on the control node, encrypted if a vault password file is set
   ansible.builtin.shell:
     cmd: |
       set -e
@@ -10,7 +10,7 @@
       trap 'cat >/dev/null; rm -f "$keys.new"' EXIT # with stdin unread, Ansible would lose the error message
       {{ ansible_playbook_python | quote ~ ' -m ansible vault encrypt' if hostmonitor_vault_file else 'cat' }} >"$keys.new"
       {{ 'mv "$keys.new" "$keys"' if hostmonitor_to_keep else '' }}
-    stdin: "{{ hostmonitor_to_keep or 'a trial' }}"
+    stdin: "{{ hostmonitor_to_keep or 'write test' }}"
     stdin_add_newline: false
   environment:
     ANSIBLE_VAULT_PASSWORD_FILE: "{{ hostmonitor_vault_file }}"
@@ -26,11 +26,11 @@
   changed_when: hostmonitor_to_keep | length > 0
   failed_when: false
 
-- name: Say why keys cannot be kept
+- name: Check that the keys file was written
   ansible.builtin.assert:
     that: hostmonitor_kept is skipped or hostmonitor_kept.rc | default(1) == 0
     fail_msg: >-
-      hostmonitor_keys: {{ hostmonitor_keys }} cannot be written on this machine:
+      hostmonitor_keys: {{ hostmonitor_keys }} cannot be written on the Ansible control node:
       {{ hostmonitor_kept.stderr | default(hostmonitor_kept.module_stderr) | default('') }}
       {{ hostmonitor_kept.msg | default('') }}
     quiet: true

@@ -77,7 +77,7 @@ hostmonitor_gone: >-
   {{ networks | sum(attribute='left', start=[]) | unique | difference(networks | sum(attribute='up', start=[]))
   | difference(networks | sum(attribute='down', start=[]))
   | difference(ansible_play_hosts_all | map('extract', hostvars, 'hostmonitor_host') | map('lower')) }}
-# Findings on hosts that have no agents yet.
+# Findings that are expected before the agents are installed.
 hostmonitor_bare_codes:
   [
     network-unreadable,
@@ -102,5 +102,5 @@ hostmonitor_failed_installs: >-
   {%- set comma = joiner('; ') -%}
   {%- for host in hostmonitor_expected if hostvars[host].hostmonitor_installed.rc | default(1) != 0 -%}
   {%- set result = hostvars[host].hostmonitor_installed | default({}) -%}
-  {{ comma() }}{{ host }}: {{ result.stderr | default(result.msg) | default('not reached') }}
+  {{ comma() }}{{ host }}: {{ result.stderr | default(result.msg) | default('the host is unreachable') }}
   {%- endfor -%}
