@@ -169,7 +169,7 @@ for (const [index, suite] of (['bookworm', 'trixie'] as const).entries()) {
 			const output = await sh('apt-get remove -y hostmonitor 2>&1');
 			assert.match(
 				output,
-				/dead hosts are not recovered any more.*\s+\/etc\/consul\.d\/management\/hostmonitor\.json/,
+				/no longer reports failed hosts.*\s+\/etc\/consul\.d\/management\/hostmonitor\.json/,
 			);
 		});
 
