@@ -160,7 +160,7 @@ test('a controller without the package gets no files', async () => {
 
 /** Runs step 4 of the guide, with the names of these hosts. */
 function runStepFour() {
-	const [block = assert.fail()] = commandsOf('consul.d/README.md', '4. Install the agents');
+	const [block = assert.fail()] = commandsOf('docs/install-manual.md', '4. Install the agents');
 	const input = block
 		.replace('control-1 control-2 control-3', controllers.join(' '))
 		.replace('compute-1 compute-2', compute);
@@ -265,7 +265,7 @@ test('a controller that is replaced under the same name becomes a voter, whether
 });
 
 test("uninstalling leaves the operator's own Consul intact", async () => {
-	const [stop, , remove] = commandsOf('consul.d/README.md', 'Taking it away again');
+	const [stop, , remove] = commandsOf('docs/upgrade.md', 'Uninstall');
 	await sh(`set +e; ${stop}${remove}systemctl restart own`);
 	await untilOwnConsulLists('consul mysql');
 	assert.equal(await sh('ls /etc/consul.d'), 'own.hcl');

@@ -1,5 +1,5 @@
 /**
- * `npm run demo:openstack -- --drill` runs the fire drill exactly as consul.d/ROOM.md prints it, on
+ * `npm run demo:openstack -- --drill` runs the failover test exactly as docs/operations.md prints it, on
  * the demo's empty host.
  */
 
@@ -21,7 +21,7 @@ export async function runFireDrill({
 	printer,
 	start,
 }: OpenStackDemo): Promise<boolean> {
-	const guide = readFileSync(new URL('../../../consul.d/ROOM.md', import.meta.url), 'utf8');
+	const guide = readFileSync(new URL('../../../docs/operations.md', import.meta.url), 'utf8');
 	const [, drill] = /```sh\n(\( set -e.*?)```/s.exec(guide) ?? [];
 	const bmc = bmcs.get(emptyHost);
 	if (!drill || !bmc) throw new Error(`the guide has no drill, or ${emptyHost} has no BMC`);
@@ -31,7 +31,7 @@ export async function runFireDrill({
 		`hostmonitor() { ${hostmonitorCommand(cloud).map(shellQuote).join(' ')} "$@"; }`,
 		drill,
 	];
-	printer.heading(`The fire drill, on ${emptyHost}`);
+	printer.heading(`The failover test, on ${emptyHost}`);
 	const env = { OS_CLOUD: 'admin', IPMI_PASSWORD: String(bmc.options['password']) };
 	const shell = execa('bash', ['-c', script.join('\n')], {
 		env,
