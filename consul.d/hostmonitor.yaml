@@ -1,77 +1,85 @@
-# /etc/hostmonitor/hostmonitor.yaml: the same on every controller. `hostmonitor validate` checks it.
+# /etc/hostmonitor/hostmonitor.yaml. Keep it the same on all controllers, and check it with
+# `hostmonitor validate`. This example has the common settings. All of them are described in
+# /usr/share/doc/hostmonitor/docs/reference/settings.md.
 
-# How to reach this host's agent on each network, in the order of the matrix.
+# The monitored networks, and the address of this controller's Consul agent on each.
 networks:
   management: { http_addr: "unix:///run/consul/management.sock" }
   tenant: { http_addr: "unix:///run/consul/tenant.sock" }
   storage: { http_addr: "unix:///run/consul/storage.sock" }
-  # Two networks that share one cable can share one cluster:
+  # A network that shares its physical link with another needs no Consul cluster of its own:
   # storage: { same_as: management }
-# Where Masakari is: a cloud of clouds.yaml.
+# The entry in clouds.yaml that has the credentials for Keystone and Masakari.
 masakari: { cloud: monitor }
 
-# act, the default: hosts are recovered. observe: no host is powered off, and neither Masakari nor
-# Nova is notified.
+# observe: hostmonitor only shows what it would do. No host is powered off, and neither Masakari nor
+# Nova is notified. act, the default: failed hosts are evacuated.
 mode: observe
 
-# When a host is dead. By default that is when its storage is down. A matrix of your own has the format of
-# masakari-monitors. A combination without a row means no action:
+# The matrix defines when a host has failed. By default, that is when it is down on the storage
+# network. A custom matrix has the format of masakari-monitors. A combination without a row causes
+# no action. See docs/matrix.md.
 #   sequence: [management, tenant, storage]
 #   matrix:
 #     - { health: [up, up, down], action: [recovery] }
 #     - { health: [down, down, down], action: [recovery] }
 # matrix_file: matrix.yaml
 
-# The grace period: a host must be unreachable for this long before it is recovered. A host that is
-# still up on any network waits four times as long. Without this line and with fencing.mode: off, an
-# unreachable host waits only 11 s, and the controllers' agents are installed with faster gossip.
+# The grace period before a failed host is reported. By default, a host that is down on all networks
+# waits 45 s, and one that is still up on some network 60 s. If you set confirm, they wait confirm
+# and four times confirm. Read docs/tuning.md before you shorten it.
 # confirm: 15s
 
-# Hosts that fail at the same time look like a network failure, and are not recovered. at_once: how
-# many may fail together and still be recovered. per_hour: how many may be recovered within an hour.
+# Several hosts that fail at the same time look like a switch failure, and are not evacuated.
+# at_once: how many hosts may fail together and still be evacuated.
+# per_hour: how many hosts may be evacuated within an hour.
 # storm: { at_once: 1, per_hour: 2 }
 
-# off: a failed host is powered off, and proven off, before Masakari is notified. Its BMC must
-# report off in `readings` consecutive readings, each within `timeout`. verify: the same proof, but
-# hostmonitor does not switch the power off. Both need fencing.yaml.
+# Fencing. Except for none, it needs fence agents and fencing.yaml. See docs/fencing.md.
+# none: no fencing.
+# power-off: a failed host is powered off before Masakari is notified. Its BMC must then report
+#   "off" in `readings` consecutive readings, each within `timeout`.
+# verify: the same readings are required, but hostmonitor does not switch the power off.
 # fencing: { mode: none, file: fencing.yaml, readings: 3, timeout: 10s, force_down: true }
 
-# Where VMs that boot from an image have their disks. shared: on Ceph or NFS. local: on their host,
-# so a recovery rebuilds such a VM from its image, and its data is lost. ask: local, and a failed
-# host with such a VM waits for hostmonitor recover. Without this line hosts are recovered
-# regardless of their disks.
+# Where VMs that boot from an image have their disks. See docs/storage.md.
+# shared: on Ceph or NFS.
+# local: on their host. An evacuation rebuilds such a VM from its image, and its data is lost.
+# ask: as local, but a failed host with such a VM is held until you run `hostmonitor recover`.
+# Unless this is ask, hosts are evacuated wherever their disks are.
 # vm_disks: shared
 
 # For the capacity forecast: repeat these settings if you have changed them in masakari.conf. See
-# ROOM.md.
+# docs/capacity.md.
 # room: { evacuate_all_instances: true, ignore_instances_in_error_state: false }
 
-# auto: a host that was recovered gets VMs again once it has been back for ten minutes. manual: by hostmonitor return.
+# How an evacuated host gets VMs again. manual: you run `hostmonitor return`. auto: hostmonitor does
+# that once the host has been back for ten minutes.
 # return_to_service: manual
 
-# Which hosts are monitored. Controllers are not, unless servers is true.
+# The hosts that are monitored. Set servers to true if controllers are also compute hosts.
 # hosts: { include: ["*"], exclude: [], servers: false }
 
-# Whether controllers probe a failed host's gossip port. Set false if a firewall would answer in the
-# host's place.
+# Whether controllers send a TCP probe to a failed host's gossip port. Set it to false if a firewall
+# would answer in the host's place.
 # agent_probe: true
 
-# The network whose Consul KV stores hostmonitor's state (by default the first), and the prefix of
-# its keys.
+# The network whose Consul cluster stores hostmonitor's state (by default the first one), and the
+# prefix of its KV keys.
 # hub: management
 # kv_prefix: hostmonitor
 
-# Where the checks keep Keystone's token, and the forecast.
+# Where the Keystone token and the capacity forecast are cached.
 # cache_dir: /var/cache/hostmonitor
 
-# Where the checks leave metrics for node_exporter's textfile collector: see monitoring/README.md.
+# Where the checks write metrics for node_exporter's textfile collector. See docs/monitoring.md.
 # metrics_dir: /var/lib/prometheus/node-exporter
 
-# The program that raises alarms. It gets each event as JSON on stdin. See events/README.md.
+# The program that is run for each event, with the event as JSON on stdin. See docs/events.md.
 # events: { run: [/usr/lib/hostmonitor/events/webhook, /etc/hostmonitor/events.curl] }
 
-# The Consul agents: `hostmonitor render` writes their files from this, and the check warns before a
-# certificate expires.
+# The Consul agents. `hostmonitor render` and `hostmonitor installer` write their configuration from
+# this section. If it is present, the health check warns before an agent's certificate expires.
 agents:
   tls: true
   # consul: 1.14.11

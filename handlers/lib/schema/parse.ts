@@ -27,13 +27,13 @@ export function parserOf<T>(name: string, shape: Shape<T>): Parse<T> {
 		if (result.ok) return result.value;
 		const [first] = result.errors;
 		const where = first?.path ? `${truncate(first.path, 120)} ` : '';
-		throw inputError(key, `${where}${first?.message ?? 'is not as agreed'}`);
+		throw inputError(key, `${where}${first?.message ?? 'has an unexpected format'}`);
 	};
 }
 
 /** Parses JSON text, or throws an InputError that quotes only the start of the text. */
 export function parseJson(text: string, key: string): unknown {
-	if (isTooDeep(text)) throw inputError(key, `is not JSON as agreed: ${tooDeepMessage}`);
+	if (isTooDeep(text)) throw inputError(key, `cannot be parsed: ${tooDeepMessage}`);
 	try {
 		return JSON.parse(text);
 	} catch {

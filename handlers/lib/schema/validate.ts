@@ -48,7 +48,15 @@ export function asValidate<T>(raw: AjvValidate, schema: object): Validate<T> {
 	return (value) => {
 		if (raw(value)) return { ok: true, value: value as T };
 		const ajvErrors = (raw.errors ?? []).filter(({ keyword }) => keyword !== 'propertyNames');
-		return { ok: false, errors: ajvErrors.map((error) => describeError(error, schema, value)) };
+		// A value of the wrong type is not one of the allowed values either. One message is enough.
+		const isImplied = ({ keyword, instancePath }: AjvError, index: number) => {
+			const previous = ajvErrors[index - 1];
+			return (
+				keyword === 'enum' && previous?.keyword === 'type' && previous.instancePath === instancePath
+			);
+		};
+		const distinct = ajvErrors.filter((error, index) => !isImplied(error, index));
+		return { ok: false, errors: distinct.map((error) => describeError(error, schema, value)) };
 	};
 }
 

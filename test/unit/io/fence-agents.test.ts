@@ -184,5 +184,5 @@ test("a fallback powers a host off, and does not get the BMC's password", async 
 test('two hosts on one outlet are refused', async () => {
 	const otherHosts = { n2: { fallback: { options: { behave: 'off', plug: 7 } } } };
 	const result = await fenceWithFallback('on', 'off', { otherHosts }).powerOff('n1');
-	assert.match(result.ok ? '' : result.error, /n2 has the BMC of n1/);
+	assert.match(result.ok ? '' : result.error, /n2 has the same BMC as n1/);
 });

@@ -116,7 +116,7 @@ test('errors in the matrix file name the matrix file', async () => {
 	writeFileSync(inDirectory('bad-matrix.yaml'), 'sequence: [storage]\nmatrix: 1\n');
 	await assert.rejects(loadConfigFrom(`${minimalConfig}matrix_file: bad-matrix.yaml\n`), {
 		code: 'CONFIG',
-		message: `${inDirectory('bad-matrix.yaml')}:2:9: matrix: is a number, expected a list of rows of health and action`,
+		message: `${inDirectory('bad-matrix.yaml')}:2:9: matrix: is a number, expected a list of rows, each with health and action`,
 	});
 });
 

@@ -14,20 +14,22 @@ testInvalidConfigs([
 		name: 'vm_disks: ask without Keystone',
 		text: `${minimalConfig.replace('cloud: monitor', 'endpoint: "http://masakari/v1", auth: none')}vm_disks: ask\n`,
 		expected: [
-			'6:11: vm_disks: ask needs Nova, and only Keystone says where that is: expected masakari: { cloud: NAME }',
+			'6:11: vm_disks: ask needs Nova, which hostmonitor can only find through Keystone. Set masakari: { cloud: NAME }',
 		],
 	},
 	{
 		name: 'a hub that is not a configured network',
 		text: `${minimalConfig}hub: mgmt
 `,
-		expected: ['6:6: hub: "mgmt" is no network, expected one of: management, tenant, storage'],
+		expected: [
+			'6:6: hub: "mgmt" is not a configured network, expected one of: management, tenant, storage',
+		],
 	},
 	...['nosuch', 'storage'].map((other) => ({
 		name: `same_as: ${other}, which has no agent`,
 		text: configWithStorageSameAs(other),
 		expected: [
-			`4:23: networks.storage.same_as: "${other}" has no agent of its own, expected a network with http_addr`,
+			`4:23: networks.storage.same_as: "${other}" is not a network with its own Consul agent. Name one that has http_addr`,
 		],
 	})),
 	{
@@ -35,21 +37,21 @@ testInvalidConfigs([
 		text: `${configWithStorageSameAs('management')}agents: { networks: { storage: { interface: br0 } } }
 `,
 		expected: [
-			'6:32: agents.networks.storage: has no agent of its own, expected its settings at management',
+			'6:32: agents.networks.storage: has no agent of its own, because of same_as. Move these settings to agents.networks.management',
 		],
 	},
 	{
 		name: 'two networks behind one agent (I5)',
 		text: minimalConfig.replace('8510"', '8500/"'),
 		expected: [
-			'3:24: networks.tenant.http_addr: is the agent of management: if they are one network, expected same_as: management',
+			'3:24: networks.tenant.http_addr: is the same address as that of management. If the two networks share a link, replace it with same_as: management',
 		],
 	},
 	{
 		name: 'no network named storage and no matrix',
 		text: minimalConfig.replace('storage', 'disks'),
 		expected: [
-			'2:3: networks: has no network storage, on which the default matrix rests: expected one, or a matrix_file',
+			'2:3: networks: the default matrix needs a network named storage. Add that network, or set matrix_file',
 		],
 	},
 	...['cloud: monitor, endpoint: "http://m/v1"', 'auth: none', 'endpoint: "http://m/v1"'].map(

@@ -128,6 +128,6 @@ for (const { name, value, expected } of invalidValues) {
 test('JSON that is nested too deeply is an InputError (I8)', () => {
 	assert.match(
 		parseErrorOf(() => parseJson('['.repeat(100_000), key), null),
-		/^is not JSON/,
+		/^cannot be parsed/,
 	);
 });

@@ -23,29 +23,33 @@ const invalid: readonly { name: string; text: string; expected: readonly string[
 		name: 'an empty file where no network is called storage',
 		text: '',
 		expected: [
-			`1:1: has no "sequence", expected a list of the networks' names`,
-			'1:1: has no "matrix", expected a list of rows of health and action',
+			`1:1: has no "sequence", expected a list of network names`,
+			'1:1: has no "matrix", expected a list of rows, each with health and action',
 		],
 	},
 	{
 		name: 'a file without rows',
 		text: 'sequence: [a, b]\n',
-		expected: ['1:1: has no "matrix", expected a list of rows of health and action'],
+		expected: ['1:1: has no "matrix", expected a list of rows, each with health and action'],
 	},
 	{
 		name: 'an empty sequence',
 		text: `sequence: []\nmatrix: []\n`,
-		expected: ["1:11: sequence: expected a list of the networks' names"],
+		expected: ['1:11: sequence: expected a list of network names'],
 	},
 	{
 		name: 'a vector with two different actions, and names the line of the first',
 		text: matrixYamlOf(['a', 'b'], [...twoNetworkRows, yamlRowOf(['down', 'up'], '')]),
-		expected: ['12:15: matrix[4].health: down/up is listed twice, expected once: first on line 8'],
+		expected: [
+			'12:15: matrix[4].health: down/up already has a different action on line 8. Remove one of the two rows',
+		],
 	},
 	{
 		name: 'a vector of the wrong length',
 		text: matrixYamlOf(['a', 'b'], [...twoNetworkRows, yamlRowOf(['up'], '')]),
-		expected: ['12:15: matrix[4].health: has 1 states, expected 2 as in sequence'],
+		expected: [
+			'12:15: matrix[4].health: expected one state for each network in sequence (2), but found 1',
+		],
 	},
 	{
 		name: 'unknown states and actions, all at once',
@@ -58,12 +62,12 @@ const invalid: readonly { name: string; text: string; expected: readonly string[
 	{
 		name: 'a sequence with a network that is not configured',
 		text: matrixYamlOf(['a', 'c'], twoNetworkRows),
-		expected: ['2:15: sequence[1]: "c" is no network, expected one of: a, b'],
+		expected: ['2:15: sequence[1]: "c" is not a configured network, expected one of: a, b'],
 	},
 	{
 		name: 'a sequence that names a network twice',
 		text: matrixYamlOf(['a', 'b', 'a'], yamlRowsOf(3, Array<Action>(8).fill('none'))),
-		expected: ['2:18: sequence[2]: "a" is listed twice, expected each network once'],
+		expected: ['2:18: sequence[2]: "a" is listed twice. Remove one'],
 	},
 ];
 

@@ -58,7 +58,7 @@ for (const [text, token] of tokenFiles) {
 		const file = 'consul.token';
 		if (token !== null) return assert.equal(parseSecret(file, text), token);
 		assert.throws(() => parseSecret(file, text), {
-			message: `${file}: expected one token or key, and nothing else but # comments`,
+			message: `${file}: must contain exactly one token or key, and otherwise only # comments`,
 		});
 	});
 }

@@ -44,7 +44,7 @@ test('shallow JSON is never too deep, and the same JSON inside 65 lists always i
 
 test('a KV value and a response that are too deep are refused without being parsed (I8)', () => {
 	const deep = '['.repeat(1_000_000);
-	assert.throws(() => parseJson(deep, 'paused'), /paused: is not JSON as agreed: nested deeper/);
+	assert.throws(() => parseJson(deep, 'paused'), /paused: cannot be parsed: nested deeper/);
 	assert.throws(
 		() => parseJsonBody(deep, 'application/json'),
 		/the answer is nested deeper than 64/,

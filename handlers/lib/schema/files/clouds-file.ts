@@ -313,7 +313,7 @@ export function toCloud(
 		const key = current in keys ? current : (deprecatedNames[current] ?? current);
 		const value = keys[key];
 		if (value === undefined || typeof value === 'string') return value;
-		report(key, 'is no text: put it in quotes');
+		report(key, 'must be text. Put it in quotes');
 		return '';
 	};
 	const identity = identityOf(getText, report);

@@ -47,11 +47,18 @@ function* sameAsProblems(source: OperatorFile, networks: readonly string[]): Gen
 		const sameAs = sameAsOf(network);
 		if (sameAs === undefined) {
 			if (keys.includes('http_addr') || keys.includes('same_as')) continue;
-			yield { path, message: 'has no http_addr, expected its agent, or same_as: NETWORK' };
+			yield {
+				path,
+				message:
+					'has no http_addr. Set it to the address of the Consul agent on this network, or set same_as: NETWORK',
+			};
 		} else if (keys.length > 1) {
-			yield { path, message: 'has other keys beside same_as, expected it alone' };
+			yield {
+				path,
+				message: 'same_as cannot be combined with other keys. Remove them, or remove same_as',
+			};
 		} else if (sameAs === network || !networks.includes(sameAs) || sameAsOf(sameAs) !== undefined) {
-			const message = `${quote(sameAs)} has no agent of its own, expected a network with http_addr`;
+			const message = `${quote(sameAs)} is not a network with its own Consul agent. Name one that has http_addr`;
 			yield { path: `${path}/same_as`, message: truncate(message, 300) };
 		}
 	}
@@ -77,7 +84,7 @@ function* agentAddressProblems(
 		}
 		const earlierNetwork = networkByAddress.get(address);
 		if (earlierNetwork !== undefined) {
-			const message = `is the agent of ${earlierNetwork}: if they are one network, expected same_as: ${earlierNetwork}`;
+			const message = `is the same address as that of ${earlierNetwork}. If the two networks share a link, replace it with same_as: ${earlierNetwork}`;
 			yield { path, message };
 		}
 		networkByAddress.set(address, network);
@@ -93,8 +100,8 @@ function* masakariProblems(source: OperatorFile): Generator<Problem> {
 		yield { path: '/masakari', message: `expected ${expectedMasakariText}` };
 	}
 	if (usesNoAuth && textAt(source, '/vm_disks') === 'ask') {
-		const message = 'ask needs Nova, and only Keystone says where that is';
-		yield { path: '/vm_disks', message: `${message}: expected masakari: { cloud: NAME }` };
+		const message = 'ask needs Nova, which hostmonitor can only find through Keystone';
+		yield { path: '/vm_disks', message: `${message}. Set masakari: { cloud: NAME }` };
 	}
 	const text = textAt(source, '/masakari/endpoint');
 	if (text !== undefined && text !== '' && parseEndpoint(text) === undefined) {
@@ -125,20 +132,20 @@ export function* configProblems(source: OperatorFile): Generator<Problem> {
 	yield* agentAddressProblems(source, networks);
 	const hub = textAt(source, '/hub');
 	if (hub !== undefined && hub !== '' && networks.length > 0 && !networks.includes(hub)) {
-		const message = `${quote(hub)} is no network, expected one of: ${networks.join(', ')}`;
+		const message = `${quote(hub)} is not a configured network, expected one of: ${networks.join(', ')}`;
 		yield { path: '/hub', message: truncate(message, 300) };
 	}
 	const hasMatrix = valueAt(source.value, '/matrix_file') !== undefined;
 	if (networks.length > 0 && !networks.includes('storage') && !hasMatrix) {
-		const message = 'has no network storage, on which the default matrix rests';
-		yield { path: '/networks', message: `${message}: expected one, or a matrix_file` };
+		const message = 'the default matrix needs a network named storage';
+		yield { path: '/networks', message: `${message}. Add that network, or set matrix_file` };
 	}
 	for (const network of source.keysAt('/agents/networks')) {
 		const sameAs = textAt(source, pointerTo('networks', network, 'same_as'));
 		if (networks.includes(network) && sameAs === undefined) continue;
 		const message = sameAs
-			? `has no agent of its own, expected its settings at ${sameAs}`
-			: `is no network, expected one of: ${networks.join(', ')}`;
+			? `has no agent of its own, because of same_as. Move these settings to agents.networks.${sameAs}`
+			: `is not a configured network, expected one of: ${networks.join(', ')}`;
 		yield { path: pointerTo('agents', 'networks', network), message: truncate(message, 300) };
 	}
 	yield* durationProblems(source);

@@ -26,14 +26,14 @@ const validate = compile<MatrixFile>(
 			...listOf(name),
 			minItems: 1,
 			maxItems: maxNetworks,
-			description: "a list of the networks' names",
+			description: 'a list of network names',
 		},
 		matrix: {
 			...listOf(
 				object({
 					health: {
 						...listOf({ type: 'string', enum: ['up', 'down'] }),
-						description: 'a list of up and down, one for each network of sequence',
+						description: 'a list with up or down for each network in sequence',
 					},
 					// masakari-monitors ignores unknown actions. They are rejected here, because a typo such
 					// as `recover` would leave a dead host unrecovered.
@@ -44,7 +44,7 @@ const validate = compile<MatrixFile>(
 				}),
 			),
 			maxItems: maxMatrixRows,
-			description: 'a list of rows of health and action',
+			description: 'a list of rows, each with health and action',
 		},
 	}),
 	{ allErrors: true },
@@ -75,10 +75,10 @@ function* sequenceProblems(
 	for (const [index, network] of sequence.entries()) {
 		const path = pointerTo('sequence', index);
 		if (!networks.includes(network)) {
-			const message = `${quote(network)} is no network, expected one of: ${networks.join(', ')}`;
+			const message = `${quote(network)} is not a configured network, expected one of: ${networks.join(', ')}`;
 			yield { path, message: truncate(message, 300) };
 		} else if (sequence.indexOf(network) < index) {
-			yield { path, message: `${quote(network)} is listed twice, expected each network once` };
+			yield { path, message: `${quote(network)} is listed twice. Remove one` };
 		}
 	}
 }
@@ -89,7 +89,10 @@ function* rowProblems(source: OperatorFile, file: MatrixFile): Generator<Problem
 	for (const [index, { health, action }] of file.matrix.entries()) {
 		const path = pointerTo('matrix', index, 'health');
 		if (health.length !== length) {
-			yield { path, message: `has ${health.length} states, expected ${length} as in sequence` };
+			yield {
+				path,
+				message: `expected one state for each network in sequence (${length}), but found ${health.length}`,
+			};
 			continue;
 		}
 		const vector = health.join('/');
@@ -98,7 +101,10 @@ function* rowProblems(source: OperatorFile, file: MatrixFile): Generator<Problem
 			firstRowByVector.set(vector, index);
 		} else if (file.matrix[firstIndex]?.action[0] !== action[0]) {
 			const { line } = source.positionOf(pointerTo('matrix', firstIndex, 'health'));
-			yield { path, message: `${vector} is listed twice, expected once: first on line ${line}` };
+			yield {
+				path,
+				message: `${vector} already has a different action on line ${line}. Remove one of the two rows`,
+			};
 		}
 	}
 }

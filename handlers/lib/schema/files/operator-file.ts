@@ -102,5 +102,7 @@ export function problemsError(source: OperatorFile, problems: readonly Problem[]
 export function parseSecret(file: string, text: string): string {
 	const secret = text.replace(/(^|\s)#.*/g, '').trim();
 	if (text.trim() === '' || /^[!-~]+$/.test(secret)) return secret;
-	throw new ConfigError(`${file}: expected one token or key, and nothing else but # comments`);
+	throw new ConfigError(
+		`${file}: must contain exactly one token or key, and otherwise only # comments`,
+	);
 }

@@ -218,7 +218,7 @@ const invalidFiles: readonly (readonly [string, string, readonly string[], secur
 		'values of the wrong type',
 		cloudsYaml(auth.replace(secret, '[a]'), '    verify: maybe\n    interface: inside\n'),
 		[
-			'password: is no text: put it in quotes',
+			'password: must be text. Put it in quotes',
 			'interface: expected public, internal or admin',
 			'verify: expected true or false, or the absolute path of a CA file',
 		].map(monitorError),
