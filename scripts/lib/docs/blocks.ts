@@ -8,6 +8,7 @@ import { findingLine } from '../../../handlers/lib/messages/findings.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { renderWatchesAndChecks } from '../install/agent-config.ts';
 import { helpBlock } from './commands.ts';
+import { examples } from './examples.ts';
 import { kvExampleBlock } from './kv.ts';
 import { code, codeBlock, requireDescriptions, table } from './markdown.ts';
 import { minimalConfig, standardNetworks } from './settings.ts';
@@ -91,6 +92,7 @@ const blocks: Readonly<Record<string, Block>> = {
 	'default-matrix': defaultMatrixTable,
 	kv: kvExampleBlock,
 	help: helpBlock,
+	example: (name) => examples[name],
 	finding: (findingCode, samples) => {
 		const sample = samples.find((candidate) => candidate.code === findingCode);
 		return sample && codeBlock('text', findingLine(sample));

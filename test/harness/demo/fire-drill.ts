@@ -1,6 +1,6 @@
 /**
- * `npm run demo:openstack -- --drill` runs the failover test exactly as docs/operations.md prints it, on
- * the demo's empty host.
+ * `npm run demo:openstack -- --drill` runs the failover test exactly as docs/operations.md prints
+ * it, on the demo's empty host.
  */
 
 import { readFileSync } from 'node:fs';
