@@ -128,7 +128,7 @@ const outcomeTexts: Readonly<
 const maintenanceExplanation = 'A host in maintenance is not reported to Masakari.';
 
 const causeExplanations = ({ storm, fencing, hub }: Settings): TextByCause => ({
-	'fell-together': `If more than ${countText(storm.atOnce, 'host fails', 'hosts fail')} at the same time (storm.at_once), they are held: they may still be running behind a failed switch.${fencing.mode === 'none' ? '' : ` A host is released once its BMC has reported power off for ${roughDurationText(timers.stormPowerOffProof)}.`}`,
+	'fell-together': `Hosts that fail at the same time are held (storm.at_once: ${storm.atOnce}), because they may still be running behind a failed switch.${fencing.mode === 'none' ? '' : ` A held host is reported once its BMC has shown power off for ${roughDurationText(timers.stormPowerOffProof)}.`}`,
 	'per-hour': `hostmonitor reports at most ${countText(storm.perHour, 'host')} per hour (storm.per_hour), so that one fault cannot take down host after host.`,
 	unproven:
 		'Masakari is not notified until the BMC confirms that the power is off. Otherwise a VM could run twice and corrupt its disk.',
@@ -163,7 +163,7 @@ function reportExplanations(settings: Settings, isPartlyReachable: boolean): str
 	const { unreachableSeconds, partlyReachableSeconds } = gracePeriodsOf(settings);
 	const gracePeriod = isPartlyReachable
 		? `A host that is still up on another network has a grace period of ${partlyReachableSeconds} s, because its link may come back.`
-		: `A host that is down on all networks has a grace period of ${unreachableSeconds} s.`;
+		: `A host that fails alone and is down on all networks has a grace period of ${unreachableSeconds} s.`;
 	return [
 		`${gracePeriod} It is then reported if the controllers agree.`,
 		fencingExplanations[settings.fencing.mode],
