@@ -25,7 +25,7 @@ try {
 	);
 	const page = await browser.newPage({ viewport: { width: 1320, height: 1110 } });
 	await page.goto(`${pathToFileURL(html)}#switch-and-crash`);
-	await page.screenshot({ path: join(root, 'scripts/rehearse.png') });
+	await page.screenshot({ path: join(root, 'docs/rehearse.png') });
 	const lines = resultTableText({
 		set: [],
 		failures: report.failures.filter(({ id }) => failuresInReadme.includes(id)),
