@@ -19,8 +19,8 @@ const usage = `usage: npm run package -- [--arch amd64|arm64] [--out DIR] [--ver
 
   --arch     default: this machine's
   --out      default: .cache/packages
-  --version  default: that of package.json, the commit's time and the commit, so that each build has its own
-  --fast     for tests: packed in seconds, and a third larger`;
+  --version  default: the version in package.json, followed by the commit's time and hash
+  --fast     compress less, for tests: this takes seconds, and the packages are a third larger`;
 
 /** The newest nfpm that Debian 13's Go can build. */
 const nfpmVersion = '2.43.0';
@@ -32,7 +32,7 @@ async function buildNfpmIfMissing(): Promise<string> {
 		const { failed } = await execa('go', ['version'], { reject: false });
 		if (failed)
 			throw new Error(
-				'Go 1.23 or later is missing: Debian 13 has it as golang-go, others find it at https://go.dev/dl',
+				'Go 1.23 or later is needed to build nfpm. Install golang-go on Debian 13, or get it from https://go.dev/dl',
 			);
 		console.error('package: building nfpm, once');
 		const module = `github.com/goreleaser/nfpm/v2/cmd/nfpm@v${nfpmVersion}`;
@@ -46,7 +46,7 @@ async function renderNfpmConfig(values: Readonly<Record<string, string>>): Promi
 	const text = await readFile(join(root, 'scripts/package/nfpm.yaml'), 'utf8');
 	return text.replaceAll(/\$\{(\w+)\}/g, (_, name: string) => {
 		const value = values[name];
-		if (value === undefined) throw new Error(`nfpm.yaml: nobody knows \${${name}}`);
+		if (value === undefined) throw new Error(`nfpm.yaml: \${${name}} is not a known variable`);
 		return value;
 	});
 }
@@ -59,7 +59,8 @@ async function main(): Promise<void> {
 	});
 	if (values.help) return console.log(usage);
 	const { arch = process.arch === 'x64' ? 'amd64' : process.arch, fast = false } = values;
-	if (!['amd64', 'arm64'].includes(arch)) throw new Error(`--arch ${arch}: amd64 or arm64`);
+	if (!['amd64', 'arm64'].includes(arch))
+		throw new Error(`--arch ${arch}: expected amd64 or arm64`);
 	const outDir = resolve(values.out ?? join(cacheDirectory, 'packages'));
 	const [node, nfpm] = await Promise.all([fetchNode(arch), buildNfpmIfMissing()]);
 	await mkdir(outDir, { recursive: true });

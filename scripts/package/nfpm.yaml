@@ -20,7 +20,10 @@ contents:
   - { dst: /usr/share/doc/hostmonitor/checks, type: dir }
   - { dst: /usr/share/doc/hostmonitor/consul.d, type: dir }
   - { dst: /usr/share/doc/hostmonitor/consul.d/events, type: dir }
+  - { dst: /usr/share/doc/hostmonitor/consul.d/management, type: dir }
   - { dst: /usr/share/doc/hostmonitor/consul.d/monitoring, type: dir }
+  - { dst: /usr/share/doc/hostmonitor/docs, type: dir }
+  - { dst: /usr/share/doc/hostmonitor/docs/reference, type: dir }
 
   - { src: dist/package.json, dst: /usr/lib/hostmonitor/, file_info: &text { mode: 0644 } }
   - {
@@ -35,7 +38,15 @@ contents:
   - { src: "${NODE}/bin/node", dst: /usr/lib/hostmonitor/bin/node, file_info: *program }
   - { src: "${NODE}/LICENSE", dst: /usr/share/doc/hostmonitor/LICENSE.node, file_info: *text }
   - { src: consul.d/hostmonitor.yaml, dst: /usr/lib/hostmonitor/hostmonitor.yaml, file_info: *text }
-  # The guides keep their paths from the repository, because they link to each other.
+  # The manual and what it links to keep their paths from the repository, so that the links work.
+  - { src: README.md, dst: /usr/share/doc/hostmonitor/, file_info: *text }
+  - { src: docs/*.md, dst: /usr/share/doc/hostmonitor/docs/, file_info: *text }
+  - { src: docs/*.png, dst: /usr/share/doc/hostmonitor/docs/, file_info: *text }
+  - { src: docs/reference/*.md, dst: /usr/share/doc/hostmonitor/docs/reference/, file_info: *text }
+  - { src: consul.d/hostmonitor.yaml, dst: /usr/share/doc/hostmonitor/consul.d/, file_info: *text }
+  - src: consul.d/management/hostmonitor.json
+    dst: /usr/share/doc/hostmonitor/consul.d/management/
+    file_info: *text
   - { src: CHANGELOG.md, dst: /usr/share/doc/hostmonitor/, file_info: *text }
   - { src: checks/README.md, dst: /usr/share/doc/hostmonitor/checks/, file_info: *text }
   - { src: consul.d/fast-gossip.json, dst: /usr/share/doc/hostmonitor/consul.d/, file_info: *text }
