@@ -257,7 +257,8 @@ const agents = ({ plain: { agents: defaults } }: Defaults): Section => ({
 			default: value(defaults?.tls),
 		},
 		'agents.directory': {
-			meaning: "The directory that contains a folder for each network's agent, on every host.",
+			meaning:
+				"The absolute path of the directory that contains a folder for each network's agent, on every host.",
 			default: value(defaults?.directory),
 		},
 		'agents.service_token_file': {

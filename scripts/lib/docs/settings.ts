@@ -94,7 +94,7 @@ export function settingsPage(): string {
 		[
 			'hostmonitor has three files of its own: [`hostmonitor.yaml`](#hostmonitoryaml), and optionally [`fencing.yaml`](#fencingyaml) and a [matrix file](#matrix-file). `hostmonitor validate` checks them, and prints the settings that are in effect.',
 			'## hostmonitor.yaml',
-			`The file is ${code(defaultFile)}, unless \`--config\` or \`HOSTMONITOR_CONFIG\` names another. Keep it the same on all controllers: a controller whose settings for decisions differ votes against the others. [An example](../../consul.d/hostmonitor.yaml) is included.`,
+			`The file is ${code(defaultFile)}, unless \`--config\` or \`HOSTMONITOR_CONFIG\` names another. Keep it the same on all controllers: controllers compare the digest that \`validate\` prints, and one with a different digest votes against the others. [An example](../../consul.d/hostmonitor.yaml) is included.`,
 			'`storm.at_once` stands for the key `at_once` in the section `storm`. Relative paths start at the directory of the file. A duration needs a unit: `90s`, `2m`, `1m30s`. An unknown key is an error.',
 			...sections.flatMap(({ title, introduction }, index) => [
 				`### ${title}`,
