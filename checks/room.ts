@@ -31,7 +31,7 @@ async function check(run: Run): Promise<CheckResult> {
 	);
 	return {
 		exit,
-		text: findings.length > 0 ? text : `${text}\n${capacityText(report)}`,
+		text: findings.length > 0 ? text : `${text}\ncapacity: ${capacityText(report)}`,
 		findings,
 		metrics: () => capacityMetrics(report),
 	};

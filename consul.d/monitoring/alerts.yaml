@@ -25,10 +25,10 @@ groups:
         for: 3m
         labels: { severity: critical }
         annotations:
-          summary: No host would be recovered if it died now
+          summary: No host would be evacuated if it failed now
           description: >-
-            No controller can see a host die and tell Masakari. No VM is down by this alone.
-            On a controller, type: hostmonitor status
+            No controller can detect a host failure and notify Masakari. This alone takes no VM down.
+            On a controller, run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#no-controller-works
 
       - alert: HostmonitorHostNotRecovered
@@ -37,10 +37,10 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: A host looks dead, and nobody recovers it
+          summary: A host may have failed, and is not being evacuated
           description: >-
-            Either the host is dead, or only a network is down. Find out which before you do anything.
-            For the host and what holds it, type on a controller: hostmonitor status
+            If the host has crashed, its VMs are down. If only a network has failed, they still run and must not be
+            evacuated. Find out which before you act. For the host and the cause, on a controller run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#a-host-is-dead-and-nobody-recovers-it
 
       - alert: HostmonitorRecoveryFailed
@@ -50,9 +50,9 @@ groups:
           )
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.host }} died, and its recovery has failed or stands still"
+          summary: "The evacuation of {{ $labels.host }} has failed or is stuck"
           description: >-
-            Its VMs are down, and need a person. For what happened, type on a controller:
+            VMs that were not moved are down, and need an operator. For the details, on a controller run:
             hostmonitor explain {{ $labels.host }}
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#recovery-failed
 
@@ -63,9 +63,10 @@ groups:
           )
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.host }} lives although it was powered off, and its VMs may run twice"
+          summary: "The VMs of {{ $labels.host }} may be running twice"
           description: >-
-            Cut its power by hand, now. Then see whose BMC fencing.yaml names for it.
+            {{ $labels.host }} was taken to be powered off, but still sends heartbeats to Nova. Two copies of a VM
+            corrupt its disk. Cut the power of {{ $labels.host }} by hand now. Then correct its BMC in fencing.yaml.
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#vms-run-twice
 
       # Warnings, which can wait until the morning.
@@ -78,10 +79,10 @@ groups:
           unless on (host) hostmonitor_incident_opened_timestamp_seconds{state=~"failed|ignored|stalled"}
         labels: { severity: info }
         annotations:
-          summary: "{{ $labels.host }} died, and Masakari recovers its VMs"
+          summary: "{{ $labels.host }} failed, and Masakari is evacuating it or has done so"
           description: >-
-            Another alert wakes you if that fails or stands still.
-            This ends when the host is back. It needs to be put into service again by hand.
+            Another alert fires if the evacuation fails or gets stuck. This one ends when the host is back.
+            Once it is repaired and fit to run VMs, on a controller run: hostmonitor return {{ $labels.host }}
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#host-reported
 
       - alert: HostmonitorHostsUnprotected
@@ -96,8 +97,8 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} hosts would not be recovered if they died now"
-          description: "Their VMs run. On a controller, type: hostmonitor status"
+          summary: "{{ $value }} host{{ if ne $value 1.0 }}s{{ end }} would not be evacuated after a failure"
+          description: "This alone takes no VM down. For the hosts and the causes, on a controller run: hostmonitor status"
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#what-the-checks-say-and-what-to-do
 
       - alert: HostmonitorNoRoom
@@ -110,8 +111,8 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: VMs of {{ $value }} host{{ if gt $value 1.0 }}s{{ end }} would find no room in a recovery
-          description: "No VM is down. On a controller, type: hostmonitor status"
+          summary: Spare capacity is too low to evacuate {{ $value }} of the hosts
+          description: "No VM is down, but some would stay down if such a host failed. Free or add capacity. For the hosts, on a controller run: hostmonitor status"
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#no-room
 
       - alert: HostmonitorControllerFails
@@ -129,10 +130,10 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: Something is wrong with {{ $value }} controller{{ if gt $value 1.0 }}s{{ end }}, and the others act
+          summary: Host monitoring is impaired on {{ $value }} controller{{ if gt $value 1.0 }}s{{ end }}
           description: >-
-            No VM is down. A controller does not run its checks, or does not reach a network or Masakari.
-            On each controller, type: hostmonitor status
+            A controller is not running its checks, or cannot query a network or Masakari. Crashed hosts are still
+            evacuated. On each controller, run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#something-is-wrong-with-a-controller
 
       - alert: HostmonitorConfigurationsDiffer
@@ -140,8 +141,8 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: Controllers have different configurations, and may not agree when a host dies
-          description: "On each controller, compare the digest that this prints: hostmonitor validate"
+          summary: The controllers have different configurations
+          description: "They vote against each other, which can block an evacuation. To compare their digests, on each controller run: hostmonitor validate"
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#configuration-differs
 
       - alert: HostmonitorClockDrifts
@@ -150,9 +151,10 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: A clock is {{ printf "%.0f" $value }} s away from Masakari's
+          summary: A controller's clock differs from Masakari's by {{ printf "%.0f" $value }} s
           description: >-
-            No VM is down. A controller with a wrong clock notifies nobody, and the others act in its place. It is
+            A controller with a wrong clock reports no failed hosts, and the others take over. No VM is down.
+            Check the time synchronisation on:
             {{ range query "abs(hostmonitor_clock_offset_seconds) > 6" }}{{ .Labels.instance }} {{ end }}
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#clock-wrong-clock-unknown
 
@@ -162,5 +164,5 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Recoveries have been paused for four hours
-          description: "Nobody is recovered meanwhile. If the work is done, type on a controller: hostmonitor resume"
+          description: "No failed host is evacuated during a pause. If the work is done, on a controller run: hostmonitor resume"
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#paused

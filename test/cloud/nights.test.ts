@@ -87,25 +87,25 @@ const firingAlertNames = async () =>
  * has failed.
  */
 const expectedPanels: Readonly<Record<string, readonly string[]>> = {
-	'Hosts that would be recovered if they died now': ['2'],
-	'Hosts that would not': ['1'],
-	'Controllers that work': ['3'],
+	'Protected hosts': ['2'],
+	'Unprotected hosts': ['1'],
+	'Working controllers': ['3'],
 	Recoveries: ['0'],
 	'Hosts that are not up, by network': [
 		...['management', 'storage', 'tenant'].flatMap((network) =>
 			['down 1', 'left 0', 'unknown 0', 'vanished 0'].map((state) => `${network} ${state}`),
 		),
 	],
-	'Why hosts would not be recovered': ['dead 1'],
+	'Unprotected hosts, by reason': ['dead 1'],
 	'Open incidents': ['compute-1 failed +'],
-	'What was done, a day': [
+	'Notifications, evacuations and fencing per day': [
 		...['accepted +', 'ambiguous 0', 'refused 0', 'unsent 0'],
 		...['failed +', 'finished 0', 'ignored 0', 'failed 0', 'proven 0'],
 	],
-	'How long the checks take': ['masakari', 'pipeline'].flatMap((check) =>
+	'Check duration': ['masakari', 'pipeline'].flatMap((check) =>
 		controllerNames.map((name) => `${check} ${name} +`),
 	),
-	"Clocks beside Masakari's": controllerNames.map((name) => `${name} +`),
+	'Clock offset from Masakari': controllerNames.map((name) => `${name} +`),
 };
 
 interface Dashboard {

@@ -73,7 +73,7 @@ test('a mail reaches all its recipients', async () => {
 	assert.equal(result.exitCode, 0, result.all);
 	assert.match(
 		lines.join('\n'),
-		/RCPT TO:<ann@.*RCPT TO:<bo@.*\nSubject: [^\n]*test.*\n\na test alarm/s,
+		/RCPT TO:<ann@.*RCPT TO:<bo@.*\nSubject: [^\n]*test.*\n\nThis is a test event/s,
 	);
 });
 

@@ -112,7 +112,10 @@ describe('executables', { concurrency: 3 }, () => {
 		test(`${check} is critical, not a warning, if it cannot run`, async () => {
 			const { exitCode, stdout, stderr } = await runBundle(check, ['--config', '/none.yaml'], '');
 			assert.deepEqual([exitCode, stderr], [3, '']);
-			assert.match(stdout, /^.* \[check-failed\]\n\/none\.yaml: there is no configuration/);
+			assert.match(
+				stdout,
+				/^.{1,79}\n.* \[check-failed\]\n\/none\.yaml: there is no configuration/,
+			);
 		});
 	}
 });

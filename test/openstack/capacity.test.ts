@@ -110,7 +110,7 @@ describe('the forecast on a nearly full cloud', () => {
 		assert.match(stdout, findingLinePattern('no-room', 1, crowdedHost));
 		await untilOutputMatches(
 			['status'],
-			/^room: if crowded died now, [45] of its 9 VMs .* \(4 to 5\)/m,
+			/^room: if crowded failed now, [45] of its 9 VMs .* \(between 4 and 5\)/m,
 		);
 		await untilOutputMatches(['metrics'], /^hostmonitor_vms_without_room\{host="crowded"\} [45]$/m);
 		await untilOutputMatches(
@@ -119,7 +119,7 @@ describe('the forecast on a nearly full cloud', () => {
 		);
 		await untilOutputMatches(
 			['maintenance', 'n2', '--reason', 'fans', '--dry-run'],
-			/^With n2 away, no further host may die/m,
+			/^Without n2, capacity is short/m,
 		);
 	});
 

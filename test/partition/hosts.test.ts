@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
-import { healthText } from '../../handlers/lib/messages/text.ts';
+import { lostNetworksText } from '../../handlers/lib/messages/text.ts';
 import { hasCause, heldWithFailureOlderThan } from '../fixtures/clusters/holds.ts';
 import { type PartitionCloud, startPartitionCloud } from './partition.ts';
 
@@ -61,7 +61,7 @@ for (const { host, what, vector } of [
 
 test('a host that lost management and tenant but not storage is left alone, and every check says so', () =>
 	cloud.untilAllChecksMatch(
-		findingLinePattern('left-alone', 1, healthText({ management: 'down', tenant: 'down' })),
+		findingLinePattern('left-alone', 1, lostNetworksText({ management: 'down', tenant: 'down' })),
 		findingLinePattern('left-alone', 1, 'reachable'),
 	));
 

@@ -2,46 +2,47 @@
 
 import type { CloudForecast, Shortage } from '../capacity/forecast.ts';
 import type { CapacityReport, UnknownReason } from '../capacity/report.ts';
-import { nameListText, shellQuote, shorten } from './text.ts';
+import { countText, nameListText, shorten } from './text.ts';
 
 /** `1 VM`, `2 VMs` */
-export const vmCountText = (count: number): string => `${count} VM${count === 1 ? '' : 's'}`;
+export const vmCountText = (count: number): string => countText(count, 'VM');
 
 const unknownReasonTexts: Readonly<
 	Record<UnknownReason['kind'], (about: readonly string[]) => string>
 > = {
-	'not-read': () => 'the check hostmonitor-room has left no answer here yet; it runs every 10 min',
+	'not-read': () => 'the check hostmonitor-room has no result here yet; it runs every 10 min',
 	outdated: () => 'the check hostmonitor-room has stopped on this controller',
-	unlisted: ([service]) => `the catalog does not say where ${service} is`,
+	unlisted: ([service]) => `Keystone's catalog has no endpoint for ${service}`,
 	refused: ([service, request, error]) =>
-		`our credential may not ${request} of ${service} (hostmonitor protect --keys makes one that may): ${error}`,
+		`${service} refuses ${request} with hostmonitor's credential (hostmonitor protect --keys creates one with that permission): ${error}`,
 	'not-admin': () =>
 		'Nova shows all server groups only to an administrator: use the role admin or hostmonitor',
 	unreadable: (about) => about.join(': '),
-	slow: ([service]) => `the reading takes too long (last asked: ${service})`,
+	slow: ([service]) => `the queries took too long (the last one went to ${service})`,
 	'silent-cell': (hosts) => `Nova's cell of ${nameListText(hosts)} does not answer`,
 	'left-out': (hosts) =>
-		`Placement does not list ${nameListText(hosts)}: see its max_allocation_candidates`,
+		`Placement does not list ${nameListText(hosts)}: check its max_allocation_candidates`,
 };
 
 /** Explains why there is no forecast. */
 export const unknownReasonText = ({ kind, about }: UnknownReason): string =>
-	shorten(`cannot tell: ${unknownReasonTexts[kind](about)}`, 300);
+	shorten(`no forecast: ${unknownReasonTexts[kind](about)}`, 300);
 
 /** Describes how many VMs could not be placed if this host failed. */
 export function shortageText({ host, vms, without_room, at_least, at_most }: Shortage): string {
-	const prefix = `if ${shorten(host, 255)} died now`;
+	const prefix = `if ${shorten(host, 255)} failed now`;
+	const ofAll = `of its ${vmCountText(vms)}`;
 	if (without_room === 0)
-		return `${prefix}, up to ${at_most} of its ${vmCountText(vms)} might find no room`;
-	const range = at_least === at_most ? '' : ` (${at_least} to ${at_most})`;
-	return `${prefix}, ${without_room} of its ${vmCountText(vms)} would find no room${range}`;
+		return `${prefix}, up to ${at_most} ${ofAll} might not fit on other hosts`;
+	const range = at_least === at_most ? '' : ` (between ${at_least} and ${at_most})`;
+	return `${prefix}, ${without_room} ${ofAll} would not fit on other hosts${range}`;
 }
 
 /** Describes whether any two hosts may fail. It continues the sentence that any one host may. */
 function pairsText({ hosts_to_spare, pairs, hosts }: CloudForecast): string {
 	if (hosts < 2) return '';
-	if (hosts_to_spare >= 2) return ', and any two';
-	if (pairs.length === 0) return '; there are too many pairs to try them all';
+	if (hosts_to_spare >= 2) return ', or any two';
+	if (pairs.length === 0) return '; there are too many pairs of hosts to check them all';
 	const pairNames = pairs.slice(0, 3).map((pair) => shorten(pair.join(' with '), 520));
 	return `, but not ${pairNames.join(', nor ')}${pairs.length > 3 ? ', nor some other pairs' : ''}`;
 }
@@ -50,12 +51,12 @@ function forecastText(forecast: CloudForecast): string {
 	const { short, hosts } = forecast;
 	const [worst, ...others] = short;
 	if (hosts === 0) return 'no host of a failover segment is up in Nova';
-	if (worst === undefined) return `any host may die${pairsText(forecast)}`;
+	if (worst === undefined) return `enough for the failure of any one host${pairsText(forecast)}`;
 	const names = nameListText(others.map(({ host }) => shorten(host, 255)));
 	return [
 		shortageText(worst),
-		...(others.length > 0 ? [`room is also short for ${names}`] : []),
-		...(short.length < hosts ? ['any other host may die'] : []),
+		...(others.length > 0 ? [`capacity is also short for ${names}`] : []),
+		...(short.length < hosts ? ['enough for the failure of any other host'] : []),
 	].join('; ');
 }
 
@@ -74,30 +75,26 @@ export function drainedHostsText(
 	forecast: CloudForecast & { stranded: number },
 ): string {
 	const { short, stranded, hosts } = forecast;
-	const prefix = `With ${nameListText(drainedHosts)} away`;
+	const prefix = `Without ${nameListText(drainedHosts)}`;
 	const shortHosts = nameListText(short.map(({ host }) => host));
 	const remaining =
 		short.length > 0
-			? `no further host may die: room is short for the VMs of ${shortHosts}`
-			: `any further host may die${pairsText(forecast)}`;
+			? `capacity is short if another host fails: the VMs of ${shortHosts} may not fit elsewhere`
+			: `capacity is enough for the failure of any one more host${pairsText(forecast)}`;
 	const strandedText =
 		stranded > 0
-			? ` Nova would find no other host for ${vmCountText(stranded)} of the hosts that are away.`
+			? ` Nova would find no other host for ${vmCountText(stranded)} of the hosts in maintenance.`
 			: '';
 	return `${prefix}, ${hosts === 0 ? 'no host is left' : remaining}.${strandedText}`;
 }
 
-/** The command that lists the forecast for each VM of a host. */
-export const explainCommand = ({ name }: { readonly name: string }): string =>
-	`hostmonitor explain ${shellQuote(name)}`;
-
 const dataLossText =
-	'a recovery rebuilds VMs from their images, and what they had written is lost, except on volumes';
+	'an evacuation rebuilds VMs from their images, and all their data is lost, except on volumes';
 
 /** What a recovery does to the disks of VMs, by the value of the setting `vm_disks`. */
 export const diskTexts = {
-	shared: 'shared: a recovery keeps them',
+	shared: 'shared: an evacuation keeps them',
 	local: `local: ${dataLossText}`,
-	ask: `ask: ${dataLossText}. So a dead host with such VMs waits for hostmonitor recover`,
-	unset: `not set. If they lie on the compute hosts, ${dataLossText}`,
+	ask: `ask: ${dataLossText}. So a failed host with such VMs waits for an operator`,
+	unset: `not set. If they are local to the compute hosts, ${dataLossText}`,
 };

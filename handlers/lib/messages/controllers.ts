@@ -2,164 +2,217 @@
 
 import type { ControllerFindingFacts } from '../model/finding.ts';
 import {
+	countText,
 	fixes,
 	type MessageTemplates,
 	nameListText,
+	networksText,
 	overrideText,
 	shellQuote,
 	shellQuotePath,
+	unreadableKeyAdvice,
 } from './text.ts';
+
+const expiryText = (days: number): string =>
+	days < 0
+		? 'has expired'
+		: `expires in ${days === 0 ? 'less than a day' : countText(days, 'day')}`;
+
+const reinstall = 'run the Ansible playbook or the installer again';
+const showStatus = () => 'hostmonitor status';
+const showAgents = () => "systemctl status 'consul@*'";
+const showJournal = () => 'journalctl -t hostmonitor';
 
 /** By finding code. */
 export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	'no-controller-works': {
-		fix: () => 'hostmonitor status',
-		text: (_, fix) => `no controller works: type ${fix} on each`,
+		fix: showStatus,
+		text: (_, fix) =>
+			`No controller is running its checks. A host that fails now would not be evacuated. On each controller, run: ${fix}`,
 	},
 	'controller-silent': {
-		fix: () => 'hostmonitor status',
-		text: ({ controller }, fix) => `controller ${controller} is silent: type ${fix} there`,
+		fix: showStatus,
+		text: ({ controller }, fix) =>
+			`Controller ${controller} is not running its checks, or cannot write to Consul's KV. The other controllers decide without it. On ${controller}, run: ${fix}`,
 	},
-	'controller-cannot-notify': { text: ({ controller, error }) => `on ${controller}: ${error}` },
+	'controller-cannot-notify': {
+		fix: showStatus,
+		text: ({ controller, error }, fix) =>
+			`Controller ${controller} cannot notify Masakari: ${error}. Failed hosts are evacuated only if another controller can. On ${controller}, run: ${fix}`,
+	},
 	// A controller yields: after an error, it leaves recoveries to the others for a while.
 	'stands-back': {
 		text: ({ controller, error }) =>
-			controller
-				? `${controller} leaves recoveries to the others: ${error}`
-				: `this controller leaves recoveries to the others for a while: ${error}`,
+			`${controller ? `Controller ${controller}` : 'This controller'} could not complete a recovery step (${error}). It lets the other controllers try first for up to 90 s. If this repeats, fix that error.`,
 	},
 	'configuration-differs': {
 		fix: () => 'hostmonitor validate',
 		text: ({ controller }, fix) =>
-			`${controller} has another configuration: compare what ${fix} prints`,
+			`Controller ${controller} has a different configuration from this one. They vote against each other, which can block an evacuation. To compare their digests, on both run: ${fix}`,
 	},
-	'hub-silent': { text: () => 'no decisions: the hub does not answer' },
-	'hub-unreadable': { text: ({ error }) => `KV: ${error}` },
+	'hub-silent': {
+		fix: showAgents,
+		text: (_, fix) =>
+			`The Consul cluster that stores the KV (usually management) is unreachable, has no quorum, or refuses requests. This controller cannot report failed hosts. On each controller, run: ${fix}`,
+	},
+	'hub-unreadable': {
+		fix: showAgents,
+		text: ({ error }, fix) =>
+			`Cannot use Consul's KV (${error}). This controller cannot report failed hosts without it. On each controller, run: ${fix}`,
+	},
 	'network-unreadable': {
-		text: ({ network, controller, error }) =>
-			`${network} cannot be read${controller ? ` by ${controller}` : ''}: ${error}`,
+		fix: ({ network }) => `systemctl status consul@${shellQuote(network)}`,
+		text: ({ network, controller, error }, fix) =>
+			`${controller ? `Controller ${controller}` : 'This controller'} cannot query the Consul cluster on the ${network} network (${error}). It cannot tell which hosts have lost that network. Check its link, then run there: ${fix}`,
 	},
-	'networks-lost': { text: ({ networks }) => `no controller can read ${networks.join(', ')}` },
+	'networks-lost': {
+		fix: showAgents,
+		text: ({ networks }, fix) =>
+			`No controller can query Consul on ${networksText(networks)}. A host that fails now would not be evacuated. Check the switches, then on each controller run: ${fix}`,
+	},
 	'key-unreadable': {
 		fix: ({ prefix, key }) => `consul kv get ${shellQuotePath(`${prefix}/${key}`)}`,
 		text: ({ key, error }, fix) =>
-			`KV ${key}: ${error}: see it with ${fix}; say a pause or maintenance anew, delete any other`,
+			`The KV key ${key} cannot be parsed (${error}). Evacuations that depend on it are blocked. ${unreadableKeyAdvice(key)} To see its value, run: ${fix}`,
 	},
-	'key-too-new': { text: ({ key, error }) => `KV ${key}: ${error}` },
+	'key-too-new': {
+		text: ({ key, error }) =>
+			`A newer release wrote the KV key ${key} (${error}). This controller takes no action that depends on it. Do not delete the key. Upgrade this controller.`,
+	},
 	'lock-stuck': {
 		fix: fixes.deleteKey,
-		text: (_, fix) => `somebody keeps the lock, so nobody is recovered: ${fix}`,
+		text: (_, fix) =>
+			`The lock in KV has been held for over 2 min, longer than any controller needs it. No host can be evacuated. Unless somebody took it on purpose, run: ${fix}`,
 	},
 	paused: {
-		fix: ({ pause }) => `hostmonitor resume ${shellQuote(pause)}`,
-		text: ({ said: override }, fix) => `recoveries are paused by ${overrideText(override)}: ${fix}`,
+		fix: fixes.resume,
+		text: ({ said: override }, fix) =>
+			`Recoveries are paused (by ${overrideText(override)}). No failed host is evacuated. If that work is done, run: ${fix}`,
 	},
 	'recover-ignored': {
 		fix: fixes.deleteKey,
 		text: ({ name }, fix) =>
-			`the key recover/${name} is ignored, it does not end within 15 min: ${fix}`,
+			`The KV key recover/${name} does not expire within 15 min, so it was probably written by hand. It has no effect. To remove it, run: ${fix}`,
 	},
 	'watch-dead': {
 		fix: () => "systemctl reload 'consul@*'",
 		text: ({ watch }, fix) =>
-			`${watch} did not run after a change: its watch is dead, or it fails: ${fix}`,
+			`The Consul watch handler ${watch} did not complete after a change. Failed hosts are still reported, some seconds later. To restart the watches on this controller, run: ${fix}`,
 	},
-	'step-failed': { text: ({ error }) => `not done, tried again in 10 s: ${error}` },
-	'check-failed': { text: ({ check }) => `${check}: cannot tell` },
-	'check-late': { text: ({ check }) => `${check}: did not end in time` },
-	'no-metrics': { text: ({ error }) => `no metrics: ${error}` },
+	'step-failed': {
+		fix: showJournal,
+		text: ({ error }, fix) =>
+			`A step of this controller's check failed (${error}). It is retried within 10 s. If this lasts for minutes, run: ${fix}`,
+	},
+	'check-failed': {
+		fix: () => 'hostmonitor validate',
+		text: ({ check }, fix) =>
+			`The check hostmonitor-${check} ended with an error, so it did not do its work on this controller. To check the configuration, run: ${fix}`,
+	},
+	'check-late': {
+		fix: showJournal,
+		text: ({ check }, fix) =>
+			`The check hostmonitor-${check} timed out, so it did not finish its work on this controller. Check this controller's load and disks, then run: ${fix}`,
+	},
+	'no-metrics': {
+		text: ({ error }) =>
+			`Cannot write the metrics (${error}). Prometheus gets no current values from this controller. Let the user consul write to metrics_dir.`,
+	},
 	'ca-ends': {
 		fix: () => 'hostmonitor rotate ca --keys DIR',
 		text: ({ network, days }, fix) =>
-			`${network}: the CA of all its agents ${days < 0 ? 'has ended' : `ends in ${days} days`}: ${fix}`,
+			`The CA certificate of the ${network} network ${expiryText(days)}. Without it the Consul agents cannot connect, and failed hosts may not be evacuated. Read docs/key-rotation.md, then run: ${fix}`,
 	},
 	'certificate-ends': {
 		text: ({ network, days }) =>
-			`${network}: its agent's certificate ${days < 0 ? 'has ended' : `ends in ${days} days`}: ` +
-			'what installed the agents brings a new one if you run it again',
+			`The certificate of this controller's Consul agent on the ${network} network ${expiryText(days)}. Without it the agent cannot connect. To renew it, ${reinstall}.`,
 	},
 	'certificate-unreadable': {
-		text: ({ network, error }) => `${network}: its agent's certificate cannot be read: ${error}`,
+		text: ({ network, error }) =>
+			`Cannot read the certificate of this controller's Consul agent on the ${network} network (${error}). Its expiry is not monitored. To restore it, ${reinstall}.`,
 	},
 	'no-tls': {
 		text: () =>
-			'the agents talk without TLS: whoever reaches a server can take the cluster over: see .github/SECURITY.md',
+			'The Consul agents do not use TLS. Anyone who can reach a Consul server can take over its cluster. Enable TLS: see .github/SECURITY.md.',
 	},
 	'agent-port-open': {
 		text: ({ network }) =>
-			`${network}: any local user could take its agent's port, and get our token: ` +
-			'use a unix socket, or https with ca_file',
+			`The Consul agent of the ${network} network is reached over an unverified TCP port. A local user could take that port and steal hostmonitor's token. Set http_addr to a unix socket, or to https with ca_file.`,
 	},
 	'consul-vulnerable': {
 		text: ({ network, version }) =>
-			`${network}: Consul ${version} lets any compute host take the cluster over (CVE-2021-37219): upgrade it`,
+			`Consul ${version} on the ${network} network has CVE-2021-37219. Any compute host can take over that cluster. Upgrade Consul.`,
 	},
 	'agent-names-differ': {
 		text: ({ agents }) => {
 			const names = Object.entries(agents).map(([network, name]) => `${name} on ${network}`);
-			return `the agents of this host have different names: ${names.join(', ')}`;
+			return `This controller's Consul agents have different node names (${names.join(', ')}). One machine would count as several hosts. Check each network's http_addr, then give the agents one node_name, or set networks.NAME.node_names.`;
 		},
 	},
 	'datacenter-shared': {
 		text: ({ networks, datacenter }) =>
-			`${networks.join(', ')} are all called datacenter ${datacenter}: swapped ports would not be noticed`,
+			`The Consul clusters of ${networksText(networks)} have the same datacenter name, ${datacenter}. Swapped agent addresses would go unnoticed. Give each cluster its own name.`,
 	},
 	'keys-unknown': {
 		text: ({ keys }) =>
-			`KV has keys that this release does not know, and that hold nobody: ${nameListText(keys)}`,
+			`This release ignores ${countText(keys.length, 'unknown KV key')} (${nameListText(keys)}). Such a key prevents no evacuation. If that was the intent, use hostmonitor maintenance.`,
 	},
 	'entry-fits-nobody': {
 		text: ({ list, entry }) =>
-			`hosts.${list}: ${entry} matches no host: it takes names, * and ?, and ranges such as n[1:4]`,
+			`The entry ${entry} in hosts.${list} matches no host, so it has no effect. Check its spelling: entries are names, patterns with * and ?, or ranges such as n[1:4].`,
 	},
 	'entry-ambiguous': {
 		text: ({ list, entry, hosts }) =>
-			`hosts.${list}: ${entry} fits several hosts, say which: ${nameListText(hosts)}`,
+			`The entry ${entry} in hosts.${list} matches several hosts (${nameListText(hosts)}), so it ${list === 'exclude' ? 'excludes all' : 'includes none'} of them. Write the host's full name.`,
 	},
 	'session-refused': {
-		text: ({ error }) => `the hub gives no session, so this controller recovers nobody: ${error}`,
+		fix: () => 'hostmonitor render --acl',
+		text: ({ error }, fix) =>
+			`Consul refused to create a session (${error}). This controller cannot take the lock, so it cannot report failed hosts. For the policy that its token needs, run: ${fix}`,
 	},
 	'write-refused': {
-		text: ({ keys, error }) => `this controller cannot write ${nameListText(keys)} in KV: ${error}`,
+		fix: () => 'hostmonitor render --acl',
+		text: ({ keys, error }, fix) =>
+			`This controller cannot write to Consul's KV (keys: ${nameListText(keys)}; ${error}). It may be unable to report failed hosts. For the policy that its token needs, run: ${fix}`,
 	},
 	'address-stray': {
 		text: ({ name, network, address, expected, found }) =>
-			`${name}: its agent of ${network} has ${address}, which is on ${found} and not on ${expected}: correct its bind_addr`,
+			`The ${network} agent of ${name} has the address ${address}, which belongs to the network of ${found}, not of ${expected}. A failure of its ${network} link would go unnoticed. Correct the agent's bind_addr.`,
 	},
 	'interface-missing': {
 		text: ({ network, expected }) =>
-			`${network}: this host has no interface ${expected} with an address: see agents.networks`,
+			`This host has no interface ${expected} with an address, so the Consul agent of the ${network} network cannot bind to it. Correct the interface under agents.networks in hostmonitor.yaml.`,
 	},
 	// Healthy hosts do not answer TCP probes of their gossip port.
 	'doors-silent': {
 		text: ({ network, names }) =>
-			`${network}: no answer to a knock at ${nameListText(names)}: open the gossip port for TCP`,
+			`TCP probes of the gossip port get no answer on the ${network} network from ${nameListText(names)}, although Consul lists each as up. A false alarm of gossip could cause an evacuation. Open that port for TCP in the firewall.`,
 	},
 	'reaches-missing': {
 		text: ({ network, names }) =>
-			`${network}: no checks of reaches.json on ${nameListText(names)}, so a changed address may look like a lost network: run what installed the agents again`,
+			`The reachability checks (reaches.json) are missing from the ${network} agent of ${nameListText(names)}. A changed address could look like a lost network, and cause an evacuation. To add them, ${reinstall}.`,
 	},
 	'event-unsent': {
 		fix: () => 'hostmonitor events --test',
 		text: ({ id, controller, error, lost }, fix) =>
-			`event ${id} ${lost ? 'is given up' : 'is tried again'}: ${error}: type ${fix} on ${controller}`,
+			`The event ${id} could not be delivered (${error}), and ${lost ? 'is no longer retried' : 'will be retried'}. You may have missed an alert. On ${controller}, run: ${fix}`,
 	},
 	'events-not-loaded': {
 		text: () =>
-			'this controller sends no events, since its agent lacks the check: run what installed the agents again',
+			`Events are configured, but this controller's Consul agent lacks the check hostmonitor-events, so it sends none. To add the check, ${reinstall}.`,
 	},
 	'raft-refused': {
 		text: ({ network }) =>
-			`${network}: the token may not ask Raft, so a compute host could pass for a server, ` +
-			'and not be monitored: add operator = "read" to its policy',
+			`The token of the ${network} network may not list Consul's Raft peers. A compute host could claim to be a server, and escape monitoring. Add operator = "read" to the token's policy.`,
 	},
 	'autopilot-cleans': {
 		fix: () => 'consul operator autopilot set-config -cleanup-dead-servers=false',
 		text: ({ network }, fix) =>
-			`${network}: autopilot makes dead servers look like a leave: ${fix}`,
+			`Consul's autopilot removes dead servers on the ${network} network. A crashed server then looks cleanly shut down, and is not evacuated. Against that cluster, run: ${fix}`,
 	},
 	'autopilot-unknown': {
-		text: ({ network, error }) =>
-			`${network}: whether autopilot makes dead servers look like a leave is not known: ${error}`,
+		fix: () => 'consul operator autopilot get-config',
+		text: ({ network, error }, fix) =>
+			`Cannot read Consul's autopilot settings on the ${network} network (${error}). If CleanupDeadServers is true, a crashed server is not evacuated. Against that cluster, run: ${fix}`,
 	},
 };

@@ -3,7 +3,7 @@
  */
 
 import type { QueuedEvent } from '../model/event.ts';
-import { fixes, type Message, shorten } from './text.ts';
+import { countText, fixes, type Message, shorten } from './text.ts';
 
 /** A VM that is or was on the failed host. `host` is where Nova has it now. */
 export interface EventVm {
@@ -18,10 +18,31 @@ export interface EventVm {
 export const eventMessages = {
 	hostBack: (name: string, needsReturn: boolean): Message => {
 		const fix = needsReturn ? fixes.return({ name }) : null;
-		return { fix, text: `${name} is back${fix ? `: to give it VMs again, ${fix}` : ''}` };
+		return {
+			fix,
+			text: `${name} is up again.${fix ? ` It gets no VMs until it is returned to service. If it is fit to run VMs, run: ${fix}` : ''}`,
+		};
 	},
-	test: (who: string): Message => ({ fix: null, text: `a test alarm by ${who}: nothing is wrong` }),
+	test: (who: string): Message => ({
+		fix: null,
+		text: `This is a test event, sent by ${who}. Nothing is wrong.`,
+	}),
 };
+
+/** Summarises an event for a mail's subject. A later release may have queued an unknown kind. */
+function subjectText({ kind, code, host, sender }: QueuedEvent): string {
+	if (code === 'vms-run-twice') return `the VMs of ${host} may be running twice`;
+	if (code === 'vms-stopped') return `${host} is up again, but its VMs may be stopped`;
+	const subjects: Readonly<Record<string, string>> = {
+		'host-waits': `${host} may have failed, and is not being evacuated`,
+		'host-recovered': `${host} failed, and has been evacuated`,
+		'recovery-failed': `the evacuation of ${host} has failed or is stuck`,
+		'host-back': `${host} is up again`,
+		'controller-fails': `host monitoring is impaired (${code})`,
+		test: `test event from ${sender}`,
+	};
+	return subjects[kind] ?? host ?? code ?? sender;
+}
 
 /** The input of the event program. */
 export interface EventInput {
@@ -50,15 +71,16 @@ export function eventInput(event: QueuedEvent, vms: readonly EventVm[] | null): 
 	const lines = [
 		code ? `${text} [${code}]` : text,
 		'',
-		...(fix ? [`Command: ${fix}`] : []),
 		...vmLines.slice(0, maxListedVms),
-		...(vmLines.length > maxListedVms ? [`and ${vmLines.length - maxListedVms} more VMs`] : []),
-		`Event ${id} of ${at}, sent by ${controller}`,
+		...(vmLines.length > maxListedVms
+			? [`and ${countText(vmLines.length - maxListedVms, 'more VM')}`]
+			: []),
+		`Event ${id} at ${at}, sent by ${controller}`,
 	];
 	return {
 		stdin: `${JSON.stringify({ id, kind, level, at, controller, host, vms, code, text, fix })}\n`,
 		env: {
-			HOSTMONITOR_SUBJECT: oneLine(`hostmonitor ${level}: ${kind} ${host ?? code ?? controller}`),
+			HOSTMONITOR_SUBJECT: oneLine(`hostmonitor ${level}: ${subjectText(event)} [${kind}]`),
 			HOSTMONITOR_MESSAGE: lines.map(oneLine).join('\n'),
 		},
 	};

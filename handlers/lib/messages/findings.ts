@@ -5,8 +5,9 @@
 import type { Code, Finding, FindingFacts, Level } from '../model/finding.ts';
 import { controllerMessages } from './controllers.ts';
 import { hostMessages } from './hosts.ts';
-import { clockOffsetText, openStackMessages } from './openstack.ts';
+import { openStackMessages } from './openstack.ts';
 import {
+	clockOffsetText,
 	type Message,
 	type MessageTemplates,
 	renderMessage,
@@ -53,10 +54,10 @@ export function findingLinePattern(code: Code, level?: Level, mentioning?: strin
 }
 
 /**
- * Returns the text under which this controller stores a finding in KV. The other controllers show
- * it after this controller's name, so it must not contain "this controller".
+ * Returns why this controller cannot notify Masakari, as it stores that in KV. The other controllers
+ * show the clause after this controller's name, so it must not contain "this controller".
  */
-export function textForPeers(found: Finding): string {
-	const isClock = found.code === 'clock-wrong';
-	return shorten(isClock ? clockOffsetText('its', found.why.seconds, found.fix) : found.text, 300);
+export function textForPeers({ code, why: facts, text }: Finding): string {
+	if (code === 'clock-wrong') return `its clock is ${clockOffsetText(facts.seconds)}`;
+	return shorten('error' in facts ? facts.error : text, 300);
 }

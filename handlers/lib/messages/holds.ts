@@ -1,94 +1,291 @@
 /**
- * Messages about gates: why a gate holds a failed host (blocks its recovery), what the operator can
- * do about it, and what an open gate means.
+ * Messages about holds: why a failed host is not evacuated, what the operator can do about it, and
+ * what an open gate means. A held host's message is its state, then its causes, then one remedy.
  */
 
 import type { HeldHostFacts } from '../model/finding.ts';
 import type { Cause, Causes, GateName, Hold } from '../model/hold.ts';
 import { reasons } from './reasons.ts';
 import {
-	ambiguousNameText,
+	ambiguousName,
+	clockOffsetText,
 	fixes,
-	healthText,
-	hostNameRuleText,
+	lostNetworksText,
 	type Message,
-	type MessageTemplate,
-	type MessageTemplates,
+	nameListText,
+	networksText,
 	overrideText,
-	renderMessage,
+	refusedName,
 	shellQuote,
-	shortenMessage,
+	shorten,
 	timeText,
+	unreadableKeyAdvice,
 } from './text.ts';
 
-function failedTogetherText({ others, power }: Causes['fell-together']): string {
-	const more = others.length > 3 ? ' …' : '';
-	return `together with ${others.slice(0, 3).join(', ')}${more}${power ? `, and its BMC says ${power}` : ''}`;
+/**
+ * The facts about a held host that its remedy depends on. `only`: it is partly reachable, and these
+ * are the networks on which it is not up. `gone`: `forget` would accept it. `answers`: something
+ * answers at its address. `dead` is false if it has not really failed.
+ */
+type HeldHost = Pick<HeldHostFacts, 'name' | 'only' | 'gone' | 'answers'> & { dead?: boolean };
+
+interface CauseTemplate<Facts> {
+	/** A clause that completes "Not evacuated: …", without advice. Views in KV store it. */
+	readonly cause: (facts: Facts) => string;
+	/** Whole sentences that say what to do. */
+	readonly remedy: (hold: Facts & Pick<Hold, 'gate'>, host: HeldHost) => Message;
+	/** Replaces "Not evacuated" where an evacuation may be under way. */
+	readonly effect?: string;
 }
 
-const causeTemplates: MessageTemplates<Causes> = {
-	stored: { text: ({ text }) => text },
-	'key-unreadable': { text: ({ key, error }) => `KV ${key}: ${error}` },
-	'key-too-new': { text: ({ key, error }) => `KV ${key}: ${error}` },
-	paused: { text: ({ pause, said: override }) => `${pause}, by ${overrideText(override)}` },
-	maintenance: { text: ({ said: override }) => overrideText(override) },
-	'consul-maint': { text: ({ networks }) => `consul maint on ${networks.join(', ')}` },
-	overdue: {
-		text: ({ said: override }) => `still down after the maintenance of ${overrideText(override)}`,
-	},
-	left: { text: ({ networks }) => `left ${networks.join(', ')}` },
-	'bmc-foreign': { text: () => reasons.bmcForeign },
-	'fell-together': { text: (cause) => `fell ${failedTogetherText(cause)}` },
-	'fell-in-gap': { text: ({ network }) => `all of ${network} may have failed with it` },
-	'per-hour': {
-		text: ({ others }) => `${others.slice(0, 3).join(', ')} were reported within the hour`,
-	},
-	outvoted: { text: ({ controllers }) => `${controllers.join(', ')} would not recover it` },
-	answers: { text: ({ controller }) => `its agent answers ${controller}` },
-	'clock-wrong': { text: ({ seconds }) => `this controller's is ${seconds} s from Masakari's` },
-	'local-disks': { text: ({ vms }) => `a recovery would erase the disks of ${vms} of its VMs` },
-	'disks-unknown': {
-		text: ({ error }) =>
-			`a recovery may erase disks of its VMs: ${error ?? 'Nova is not asked yet'}`,
-	},
-	'masakari-unreadable': { text: ({ error }) => `it does not answer: ${error}` },
-	'name-refused': { text: () => `it takes no host of this name, only ${hostNameRuleText}` },
-	'no-segment': { fix: fixes.addToSegment, text: (_, fix) => `in no failover segment: ${fix}` },
-	'name-ambiguous': { text: ambiguousNameText },
-	'segment-disabled': {
-		fix: fixes.enableSegment,
-		text: (_, fix) => `its segment is disabled: ${fix}`,
-	},
-	'told-already': { text: () => 'it has been told already, and its answer is being read' },
-	'told-by-others': {
-		// `well` is true if the host is up on some network. Then `recover` is not advised.
-		fix: (cause) => (cause.well ? null : fixes.recover(cause)),
-		text: ({ generated_time, uuid }, fix) => {
-			const help = fix ? `if its VMs are still down, ${fix}` : 'that ends an hour later';
-			return `told at ${generated_time} (${uuid}), and we have no record of it: ${help}`;
-		},
-	},
-	'out-of-service': {
-		// `alive`: the host has not really failed, so it can be returned to service.
-		fix: ({ name, segment, alive }) =>
-			alive
-				? fixes.return({ name })
-				: `openstack segment host update --on_maintenance False ${shellQuote(segment)} ${shellQuote(name)}`,
-		text: (_, fix) => `on maintenance there since an earlier recovery, or by hand: ${fix}`,
-	},
-	'too-soon': { text: ({ until }) => `it takes the next one after ${timeText(until)}` },
-	observing: { text: () => 'only observing' },
+const advice = (text: string): Message => ({ fix: null, text });
+
+/** Advice that ends with a command. The last sentence of `lead` is the command's condition. */
+const command = (lead: string, fix: string): Message => ({ fix, text: `${lead}, run: ${fix}` });
+
+/** Whether the host is up on all networks, so that its hold is only a forecast. */
+const isHealthy = ({ dead, only }: HeldHost): boolean =>
+	dead === false || (only !== undefined && Object.keys(only).length === 0);
+
+/**
+ * Advises `recover` after `lead`, unless the host may be running: its VMs would then run twice.
+ * `ifPartlyReachable` replaces the default advice, which is to repair the lost networks.
+ */
+function recoverRemedy(
+	host: HeldHost,
+	lead: string,
+	{ fix = fixes.recover(host), ifPartlyReachable = '' } = {},
+): Message {
+	const { name, only, answers, gone } = host;
+	if (isHealthy(host)) return advice('An operator would have to decide.');
+	if (only) {
+		const repair = `Repair ${networksText(Object.keys(only))}.`;
+		return advice(ifPartlyReachable || `${repair} Only if that is impossible, power ${name} off.`);
+	}
+	if (!answers) return command(lead, fix);
+	const inUse = 'Its address still answers, so it may be running under another name.';
+	return gone
+		? command(`${inUse} If it was renamed or replaced`, fixes.forget(host))
+		: advice(`${inUse} Look for that address in consul members.`);
+}
+
+/** The remedy for a BMC in doubt. It also suits a partly reachable host, which is fenced first. */
+function bmcRemedy(_: unknown, host: HeldHost): Message {
+	const check = `Check that fencing.yaml names the BMC of ${host.name}.`;
+	if (isHealthy(host)) return advice(check);
+	const lead = `${check} Only if it does and ${host.name} has really failed`;
+	return host.only ? command(lead, fixes.recover(host)) : recoverRemedy(host, lead);
+}
+
+const diskLossRemedy = (_: unknown, host: HeldHost): Message =>
+	recoverRemedy(
+		host,
+		'Repair the host to keep the data. Only if it is powered off and you accept losing the data',
+	);
+
+const firstNamesText = (names: readonly string[]): string =>
+	`${names.slice(0, 3).join(', ')}${names.length > 3 ? ' and others' : ''}`;
+
+/** What a BMC's reading says about hosts that failed together. `nothing`: it did not answer. */
+const stormReadingTexts = {
+	unread: 'which looks like a switch failure',
+	on: 'and its BMC reports power on, which looks like a switch failure',
+	off: 'and its BMC reports power off, which counts as proof only after 5 min',
+	nothing: 'and its BMC does not answer',
 };
 
-const causeMessage = <K extends keyof Causes>(cause: Cause<K>): Message =>
-	renderMessage<Causes[K]>(causeTemplates[cause.kind], cause);
+const stormText = ({ others, power }: Causes['fell-together']): string =>
+	`at about the same time as ${firstNamesText(others)}, ${stormReadingTexts[power ?? 'unread']}`;
+
+const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Kind]> } = {
+	stored: {
+		cause: ({ text }) => text,
+		// Only the gate is known. For `power` that is enough, since all its causes have one remedy.
+		remedy: (hold, host) =>
+			hold.gate === 'power'
+				? bmcRemedy(hold, host)
+				: command('For its current state', fixes.explain(host)),
+	},
+	'key-unreadable': {
+		cause: ({ key, error }) => `the KV key ${key} cannot be parsed (${error})`,
+		remedy: ({ key }) => advice(unreadableKeyAdvice(key)),
+	},
+	'key-too-new': {
+		cause: ({ key, error }) => `a newer release wrote the KV key ${key} (${error})`,
+		remedy: () => advice('Upgrade this controller. Do not delete the key.'),
+	},
+	paused: {
+		cause: ({ said }) => `recoveries are paused (by ${overrideText(said)})`,
+		remedy: ({ pause }) => command('If that work is done', fixes.resume({ pause })),
+	},
+	maintenance: {
+		cause: ({ said }) => `it is in maintenance (by ${overrideText(said)})`,
+		remedy: (_, { name }) =>
+			command('If that work is done', `hostmonitor maintenance --clear ${shellQuote(name)}`),
+	},
+	'consul-maint': {
+		cause: ({ networks }) => `it is in Consul's maintenance mode on ${networksText(networks)}`,
+		remedy: (_, { name }) =>
+			command(
+				`If that work is done, log in to ${name} and, for each of these agents`,
+				'consul maint -disable',
+			),
+	},
+	overdue: {
+		cause: ({ said }) =>
+			`it was still down when its maintenance expired (by ${overrideText(said)})`,
+		remedy: (_, host) =>
+			recoverRemedy(
+				host,
+				'If the work goes on, renew the maintenance. Only if nobody is working on it and it is powered off',
+			),
+	},
+	left: {
+		cause: ({ networks }) =>
+			`it left Consul gracefully (${networks.join(', ')}), as in a shutdown, and has not returned`,
+		remedy: (_, host) =>
+			recoverRemedy(
+				host,
+				`Check its console.${host.gone ? ' If it was retired, use hostmonitor forget.' : ''} Only if it is powered off and its VMs should move`,
+				{ ifPartlyReachable: 'Unless it is shutting down, start the Consul agents that left.' },
+			),
+	},
+	'bmc-foreign': { cause: () => reasons.bmcForeign, remedy: bmcRemedy },
+	'fell-together': {
+		cause: (storm) => `it failed ${stormText(storm)}`,
+		remedy: ({ power }, host) => {
+			if (power === 'off')
+				return recoverRemedy(
+					host,
+					`Check the rack's power. To skip that wait, and only if ${host.name} will stay off`,
+				);
+			if (power !== 'nothing')
+				return recoverRemedy(host, `Check their switch. Only if ${host.name} is powered off`);
+			// Fencing is impossible without the BMC, so the operator's statement has to be the proof.
+			return recoverRemedy(
+				host,
+				`Check their switch and power supply. Only if you have seen that ${host.name} has no power`,
+				{ fix: fixes.recoverConfirmedOff(host) },
+			);
+		},
+	},
+	'fell-in-gap': {
+		cause: ({ network }) =>
+			`the whole ${network} network could not be observed around that time, which looks like a switch failure`,
+		remedy: (_, host) =>
+			recoverRemedy(host, `Check the switch. Only if ${host.name} is powered off`),
+	},
+	'per-hour': {
+		cause: ({ others }) =>
+			`the hourly limit of recoveries (storm.per_hour) is used up by ${firstNamesText(others)}`,
+		remedy: (_, host) =>
+			recoverRemedy(
+				host,
+				`Check whether these failures have a common cause. Only if ${host.name} is powered off`,
+			),
+	},
+	outvoted: {
+		cause: ({ controllers }) =>
+			`no majority of the controllers votes for it (against: ${nameListText(controllers)})`,
+		remedy: (_, host) => {
+			const compare = 'Compare hostmonitor status on each controller.';
+			return recoverRemedy(host, `${compare} Only if ${host.name} is powered off`, {
+				ifPartlyReachable: compare,
+			});
+		},
+	},
+	answers: {
+		cause: ({ controller }) =>
+			`it still answers the TCP probes of controller ${controller}, so it seems to be running`,
+		remedy: ({ controller }, { name }) =>
+			advice(
+				`Check the network path to ${name}, then its Consul agents. If a proxy or firewall answers ${controller} in its place, set agent_probe: false.`,
+			),
+	},
+	'clock-wrong': {
+		cause: ({ seconds }) => `this controller's clock is ${clockOffsetText(seconds)}`,
+		remedy: () =>
+			command(
+				'A controller with a correct clock can take over. To correct this one',
+				'chronyc makestep',
+			),
+	},
+	'local-disks': {
+		cause: ({ vms }) => `an evacuation would erase the local disks of ${vms} of its VMs`,
+		remedy: diskLossRemedy,
+	},
+	'disks-unknown': {
+		cause: ({ error }) =>
+			`an evacuation may erase local disks, and Nova has not listed its VMs ${error === null ? 'yet' : `(${error})`}`,
+		remedy: diskLossRemedy,
+	},
+	'masakari-unreadable': {
+		cause: ({ error }) => `Masakari cannot be queried (${error})`,
+		remedy: () => advice('Restore access to Masakari. hostmonitor keeps trying.'),
+	},
+	'name-refused': { cause: () => refusedName.cause, remedy: () => advice(refusedName.advice) },
+	'no-segment': {
+		cause: () => 'it is in no failover segment of Masakari',
+		remedy: (host) => command('If Masakari should evacuate it', fixes.addToSegment(host)),
+	},
+	'name-ambiguous': { cause: ambiguousName.cause, remedy: () => advice(ambiguousName.advice) },
+	'segment-disabled': {
+		cause: ({ segment }) => `its failover segment ${segment} is disabled in Masakari`,
+		remedy: (facts) => command('Unless that is intended', fixes.enableSegment(facts)),
+	},
+	'told-already': {
+		effect: 'Not reported again',
+		cause: () => 'Masakari already has the notification, and hostmonitor is still recording that',
+		remedy: () => advice('No action is needed.'),
+	},
+	'told-by-others': {
+		effect: 'Not reported again',
+		cause: ({ generated_time, uuid }) =>
+			`Masakari already has a notification (${uuid}, ${generated_time}) that hostmonitor has no record of`,
+		// `well`: the host is up on some network.
+		remedy: ({ well, name }) =>
+			well
+				? advice('This ends by itself an hour after that notification.')
+				: command(
+						`Only if ${name} is powered off and its VMs are still down`,
+						fixes.recover({ name }),
+					),
+	},
+	'out-of-service': {
+		cause: () => 'Masakari has it on maintenance, after an earlier evacuation or set by hand',
+		// `alive`: the host has not really failed, so it can be returned to service.
+		remedy: ({ name, segment, alive }) =>
+			alive
+				? command('If it is fit to run VMs again', fixes.return({ name }))
+				: command(
+						'If nobody is working on it and its VMs should be evacuated',
+						`openstack segment host update --on_maintenance False ${shellQuote(segment)} ${shellQuote(name)}`,
+					),
+	},
+	'too-soon': {
+		cause: ({ until }) =>
+			`until ${timeText(until)} Masakari would refuse the notification as a duplicate of the last one`,
+		remedy: () => advice('No action is needed: this ends by itself.'),
+	},
+	observing: {
+		cause: () => 'this controller only observes (mode: observe)',
+		remedy: () => advice('To allow evacuations, set mode: act on every controller.'),
+	},
+};
+
+const templateOf = <K extends keyof Causes>({ kind }: Cause<K>): CauseTemplate<Causes[K]> =>
+	causeTemplates[kind];
 
 /** Describes why a gate holds a host. The text is short enough to be stored in a view in KV. */
-export const causeText = (cause: Cause): string => shortenMessage(causeMessage(cause), 200);
+export const causeText = (cause: Cause): string => shorten(templateOf(cause).cause(cause), 200);
 
 /** Like `causeText`, for a what-if evaluation of a host that has not really failed. */
 export const whatIfCauseText = (cause: Cause): string =>
-	cause.kind === 'fell-together' ? `would fall ${failedTogetherText(cause)}` : causeText(cause);
+	cause.kind === 'fell-together' ? `it would fail ${stormText(cause)}` : causeText(cause);
+
+/** Returns what the operator can do to end a hold. */
+export const remedyFor = (host: HeldHost, hold: Hold): Message =>
+	templateOf(hold).remedy(hold, host);
 
 /** The facts that the descriptions of open gates need. */
 interface OpenGateFacts {
@@ -98,201 +295,64 @@ interface OpenGateFacts {
 	readonly segment: string | undefined;
 }
 
-/**
- * The facts about a held host that its remedy depends on. `only`: it is partly reachable, and these
- * are the networks on which it is not up. `gone`: `forget` would accept it. `answers`: something
- * answers at its address.
- */
-type HeldHost = Pick<HeldHostFacts, 'name' | 'only' | 'gone' | 'answers'>;
-
-interface GateTexts {
-	/** Describes the condition that holds while the gate is open. */
-	readonly open: (facts: OpenGateFacts) => string;
-	/**
-	 * How the operator can open the gate. Absent if the message of the cause already includes that.
-	 */
-	readonly remedy?: MessageTemplate<HeldHost>;
-}
-
-const gateTexts: Readonly<Record<GateName, GateTexts>> = {
-	unreadable: {
-		open: () => 'KV is readable',
-		remedy: {
-			text: () => 'see it with consul kv get; say a pause or maintenance anew, delete any other',
-		},
-	},
-	paused: {
-		open: () => 'nobody has paused recoveries',
-		remedy: { fix: () => 'hostmonitor resume', text: (_, fix) => fix },
-	},
-	maintenance: {
-		open: () => 'it is not in maintenance',
-		remedy: {
-			fix: ({ name }) => `hostmonitor maintenance --clear ${shellQuote(name)}`,
-			text: (_, fix) => fix,
-		},
-	},
-	overdue: {
-		open: () => 'no maintenance ended while it was down',
-		remedy: {
-			fix: fixes.recover,
-			text: (_, fix) => `if nobody works on it, ${fix}; else renew its maintenance`,
-		},
-	},
-	leaving: {
-		open: () => 'it left no network',
-		remedy: {
-			fix: fixes.recover,
-			text: ({ name, gone }, fix) => (gone ? `${fix}, or forget ${name}` : fix),
-		},
-	},
-	power: {
-		open: () => 'its BMC does not contradict itself',
-		remedy: {
-			fix: fixes.recover,
-			text: ({ name }, fix) => `see whether that BMC is ${name}'s, then ${fix}`,
-		},
-	},
-	together: {
-		open: () => 'it fell alone',
-		remedy: {
-			fix: fixes.recover,
-			text: (_, fix) => `see its switch; if the host itself is dead, ${fix}`,
-		},
-	},
-	outvoted: {
-		open: ({ voters }) => `most controllers would recover it: ${voters.join(', ')}`,
-		remedy: { fix: fixes.recover, text: (_, fix) => `see why those controllers differ, or ${fix}` },
-	},
-	alive: {
-		open: () => 'its agent answers no other controller',
-		remedy: {
-			text: ({ name }) =>
-				`restart ${name}'s agent, or set agent_probe: false if something else answers for it`,
-		},
-	},
-	clock: {
-		open: ({ offsetMs }) =>
-			offsetMs === null
-				? "nothing tells Masakari's time"
-				: `this controller's clock is ${(offsetMs / 1000).toFixed(1)} s from Masakari's`,
-		remedy: {
-			fix: () => 'chronyc makestep',
-			text: (_, fix) => `set this controller's clock: ${fix}`,
-		},
-	},
-	disks: {
-		open: () => "it does not wait because of its VMs' disks",
-		remedy: {
-			fix: fixes.recover,
-			text: (_, fix) => `repair the host; to rebuild them from their images, ${fix}`,
-		},
-	},
-	masakari: {
-		open: ({ segment }) =>
-			`Masakari takes a notification of it${segment ? `, in segment ${segment}` : ''}`,
-	},
-	mode: { open: () => 'this controller acts', remedy: { text: () => 'set mode: act' } },
+const openGateTexts: Readonly<Record<GateName, (facts: OpenGateFacts) => string>> = {
+	unreadable: () => 'the KV keys that concern it can be parsed',
+	paused: () => 'recoveries are not paused',
+	maintenance: () => 'it is not in maintenance',
+	overdue: () => 'no maintenance expired while it was down',
+	leaving: () => 'none of its Consul agents left gracefully',
+	power: () => 'nothing contradicts the readings of its BMC',
+	together: () => 'no limit on simultaneous or hourly failures applies',
+	outvoted: ({ voters }) => `a majority of the controllers votes for it: ${voters.join(', ')}`,
+	alive: () => "it answers no other controller's TCP probe",
+	clock: ({ offsetMs }) =>
+		offsetMs === null
+			? "Masakari's time is unknown, so the clock is not checked"
+			: `this controller's clock is ${(offsetMs / 1000).toFixed(1)} s from Masakari's`,
+	disks: () => 'it is not held for the local disks of its VMs (vm_disks)',
+	masakari: ({ segment }) =>
+		`Masakari would accept a notification${segment ? ` (segment ${segment})` : ''}`,
+	mode: () => 'this controller may act (mode: act)',
 };
 
 /** Describes the condition that holds while this gate is open. */
 export const openGateText = (gate: GateName, facts: OpenGateFacts): string =>
-	gateTexts[gate].open(facts);
+	openGateTexts[gate](facts);
 
 /**
- * The remedy if the BMC does not answer: fencing is impossible, so the operator must confirm
- * power-off.
+ * Lists the causes of a host's holds. The vote is left out if the other controllers vote no because
+ * of a gate that is listed anyway.
  */
-const unreachableBmcRemedy: MessageTemplate<HeldHost> = {
-	fix: fixes.recoverConfirmedOff,
-	text: (_, fix) => `see its switch; if you have seen that it has no power, ${fix}`,
-};
-
-/** The remedy if something answers at the host's address. `recover` is refused in that case. */
-const addressInUseRemedy: MessageTemplate<HeldHost> = {
-	fix: (host) => (host.gone ? fixes.forget(host) : null),
-	text: (_, fix) =>
-		`somebody answers at its address: ${fix ? `if it was renamed or replaced, ${fix}` : 'see consul members'}`,
-};
-
-/** The remedy for a pause includes its name, because `resume` needs one if there are several. */
-const pauseRemedy: MessageTemplate<Causes['paused']> = {
-	fix: ({ pause }) => `hostmonitor resume ${shellQuote(pause)}`,
-	text: (_, fix) => fix,
-};
-
-/** A `consul maint` can only be ended through the agent on which it was started. */
-const consulMaintRemedy: MessageTemplate<HeldHost> = {
-	fix: () => 'consul maint -disable',
-	text: (_, fix) => `on that host, by each of these agents, ${fix}`,
-};
-
-/**
- * Returns the hold whose remedy is shown. The gate `alive` comes first, because `recover` is
- * refused while the host answers any controller.
- */
-const primaryHold = (holds: readonly Hold[]) =>
-	holds.find(({ gate }) => gate === 'alive') ?? holds[0];
-
-/** Returns what the operator can do to end a hold. The text is empty if the cause includes it. */
-export function remedyFor(host: HeldHost, hold: Hold): Message {
-	// Never advise deleting a key that a later release wrote.
-	const remedy = hold.kind !== 'key-too-new' && gateTexts[hold.gate].remedy;
-	if (!remedy) return { fix: causeMessage(hold).fix, text: '' };
-	// Never advise `recover` for a host that is partly reachable. The exception is the gate `power`:
-	// there, fencing would power the host off first.
-	if (host.only && remedy.fix === fixes.recover && hold.gate !== 'power') {
-		return {
-			fix: null,
-			text: `it lives: repair ${Object.keys(host.only).join(', ')}; only if that fails, power it off`,
-		};
-	}
-	if (host.answers && remedy.fix === fixes.recover) return renderMessage(addressInUseRemedy, host);
-	if (hold.kind === 'paused') return renderMessage(pauseRemedy, hold);
-	if (hold.kind === 'consul-maint') return renderMessage(consulMaintRemedy, host);
-	// The power state `nothing` means that the BMC did not answer.
-	const isBmcUnreachable = hold.kind === 'fell-together' && hold.power === 'nothing';
-	return renderMessage(isBmcUnreachable ? unreachableBmcRemedy : remedy, host);
-}
-
-/**
- * Lists the gates that hold a host, with their causes. `outvoted` is left out if the other
- * controllers vote no because of a gate that is listed anyway.
- */
-export function closedGatesText({
-	name,
-	only: affectedNetworks,
-	holds,
-	dead,
-}: HeldHostFacts): string {
+export function causesText(holds: readonly Hold[]): string {
 	const isVoteExplained = holds.some(({ gate }) =>
 		['together', 'leaving', 'overdue'].includes(gate),
 	);
 	const shownHolds = holds.filter(({ gate }) => gate !== 'outvoted' || !isVoteExplained);
-	const gates = shownHolds.map((hold) => {
-		// The cause is most likely a switch, so the message names the affected networks.
-		const networksText =
-			affectedNetworks && hold.gate === 'together' ? `; only ${healthText(affectedNetworks)}` : '';
-		return `${hold.gate} (${causeText(hold)}${networksText})`;
-	});
-	return `${name} ${dead ? 'is' : 'would be'} held by ${gates.join(', ')}`;
+	return shownHolds.map(causeText).join('; also, ');
 }
 
 /**
- * The template of the `held-by-*` findings: the closed gates, and the remedy for the primary hold.
+ * Returns the remedy of the first hold. The gate `alive` comes before all others, because `recover`
+ * is refused while the host answers any controller.
  */
-export const heldByTemplate = {
-	fix: ({ holds, ...host }: Omit<HeldHostFacts, 'dead'>) => {
-		const primary = primaryHold(holds);
-		return primary ? remedyFor(host, primary).fix : null;
-	},
-	text: (held: HeldHostFacts) => {
-		const primary = primaryHold(held.holds);
-		const remedy = primary && remedyFor(held, primary).text;
-		return `${closedGatesText(held)}${remedy ? `: ${remedy}` : ''}`;
-	},
-};
+export function primaryRemedy(host: HeldHost & Pick<HeldHostFacts, 'holds'>): Message {
+	const hold = host.holds.find(({ gate }) => gate === 'alive') ?? host.holds[0];
+	return hold ? remedyFor(host, hold) : advice('');
+}
 
-/** Returns the `held-by-*` message of a failed host. */
-export const heldHostMessageText = (name: string, holds: readonly Hold[]): string =>
-	heldByTemplate.text({ name, holds, dead: true });
+/** Describes a held host's state and the effect of its holds, up to the colon before the causes. */
+function heldStateText(host: HeldHostFacts): string {
+	const { name, only, holds } = host;
+	if (isHealthy(host)) return `${name} is up, but would not be evacuated if it failed now`;
+	const effect = (holds[0] && templateOf(holds[0]).effect) ?? 'Not evacuated';
+	if (only) return `${name} is still running, but is ${lostNetworksText(only)}. ${effect}`;
+	const isDisputed = holds.every(({ gate }) => gate === 'outvoted' || gate === 'alive');
+	return `${name} is unreachable${isDisputed ? ' from this controller' : ''}. ${effect}`;
+}
+
+/** The template of the `held-by-*` findings. */
+export const heldByTemplate = {
+	fix: (host: HeldHostFacts) => primaryRemedy(host).fix,
+	text: (host: HeldHostFacts) =>
+		`${heldStateText(host)}: ${causesText(host.holds)}. ${primaryRemedy(host).text}`,
+};

@@ -2,43 +2,66 @@
 
 import type { HostFindingFacts, IncidentProgress, NotifiedHostFacts } from '../model/finding.ts';
 import type { VmCount } from '../model/incident.ts';
-import { causeText, heldByTemplate } from './holds.ts';
+import { causesText, causeText, heldByTemplate, primaryRemedy } from './holds.ts';
 import { reasons } from './reasons.ts';
 import {
+	agentUnitsText,
+	countText,
 	fixes,
-	healthText,
+	lostNetworksText,
 	type MessageTemplates,
 	nameListText,
+	networksText,
 	shellQuote,
 	timeText,
 } from './text.ts';
 
 /** Summarises a recovery: `12 of 14 VMs run again, 2 failed: db-3 (No valid host was found.), …` */
 export function vmRecoveryText({ total, running, failed, why: failureReasons }: VmCount): string {
-	if (total === 0) return 'it had no VMs';
-	const more = failed > failureReasons.length ? ' …' : '';
+	if (total === 0) return 'it had no running VMs';
+	const more = failed > failureReasons.length ? ' and others' : '';
 	const failures = failed > 0 ? `, ${failed} failed: ${failureReasons.join(', ')}${more}` : '';
-	return `${running} of ${total} VMs run again${failures}`;
+	return `${running} of ${countText(total, 'VM')} ${running === 1 ? 'runs' : 'run'} again${failures}`;
 }
 
 /** Advises which Masakari setting shortens its wait before an evacuation to `seconds`. */
 export const masakariWaitAdvice = (seconds: number): string =>
-	`most of that time Masakari waited: wait_period_after_service_update = ${seconds} in masakari.conf`;
+	`Masakari's own wait took most of that time. To shorten it, set wait_period_after_service_update = ${seconds} in masakari.conf.`;
+
+const statusTexts: Readonly<Record<NotifiedHostFacts['status'], (name: string) => string>> = {
+	accepted: (name) => `Masakari has been notified that ${name} failed`,
+	new: (name) => `Masakari has been notified that ${name} failed, and has yet to evacuate it`,
+	running: (name) => `Masakari is evacuating ${name}`,
+	error: (name) => `Masakari had an error while evacuating ${name}, and will retry`,
+	finished: (name) => `Masakari has finished the evacuation of ${name}`,
+	failed: (name) => `Masakari reports that the evacuation of ${name} failed`,
+	ignored: (name) => `Masakari ignored the failure of ${name}`,
+};
 
 const recoveryStatusText = ({ name, status, uuid, vms }: NotifiedHostFacts): string =>
-	`${name}: recovery ${status} by Masakari (${uuid})${vms ? `, ${vmRecoveryText(vms)}` : ''}`;
+	`${statusTexts[status](name)} (notification ${uuid})${vms ? `: ${vmRecoveryText(vms)}` : ''}.`;
 
+const attemptTexts = {
+	open: 'has no result yet',
+	accepted: 'was accepted',
+	refused: 'was refused',
+	unsent: 'could not be delivered',
+	ambiguous: 'got no clear answer',
+};
+
+/** Describes why an open incident has no accepted notification yet. */
 function progressText(progress: IncidentProgress): string {
-	const error = progress.error ? `: ${progress.error}` : '';
-	if (progress.kind === 'attempt') return `attempt ${progress.number} ${progress.outcome}${error}`;
-	const { proven, mode, offs, readings, nova } = progress;
-	const parts = [
-		proven ? 'proven off' : 'not proven off',
-		// The fencing mode `off` means that hostmonitor powers the host off.
-		...(mode === 'off' ? [`${offs} power-offs tried`] : []),
-		`${readings} readings of off`,
-	];
-	return `${parts.join(', ')}${error}${nova === null ? '' : `, until Nova has it down: ${nova}`}`;
+	const error = progress.error ? ` (${progress.error})` : '';
+	if (progress.kind === 'attempt')
+		return `attempt ${progress.number} to notify Masakari ${attemptTexts[progress.outcome ?? 'open']}${error}`;
+	const { proven, offs, nova } = progress;
+	if (!proven) {
+		const attempts = offs > 0 ? ` after ${countText(offs, 'power-off attempt')}` : '';
+		return `its BMC has not confirmed that it is off${attempts}${error}`;
+	}
+	const next =
+		nova === null ? 'Masakari is notified next' : `Nova has not marked it down yet (${nova})`;
+	return `it is confirmed to be powered off${error}, and ${next}`;
 }
 
 /** By finding code. */
@@ -59,121 +82,150 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'maintenance-ends': {
 		fix: fixes.setMaintenance,
 		text: ({ name, until }, fix) =>
-			`${name} is down, and its maintenance ends at ${timeText(until)}: if the work goes on, ${fix}`,
+			`${name} is down, and its maintenance expires at ${timeText(until)}. It is still not evacuated then, but the check becomes critical. If the work goes on, run: ${fix}`,
 	},
 	'pause-ends': {
 		fix: fixes.setMaintenance,
 		text: ({ name, until }, fix) =>
-			`${name} is down, and may be recovered when the pause ends at ${timeText(until)}: if somebody works on it, ${fix}`,
+			`${name} is down, and the pause expires at ${timeText(until)}. It may then be evacuated and, with fencing, powered off. If somebody is working on it, run: ${fix}`,
 	},
 	'to-be-reported': {
 		text: ({ name, ill: affectedNetworks }) =>
-			`${name} is dead (${healthText(affectedNetworks)}), to be reported`,
+			`${name} is ${lostNetworksText(affectedNetworks)}. Unless it returns within its grace period, Masakari will be notified to evacuate it. No action is needed yet.`,
 	},
 	'not-reported-yet': {
 		// `silent`: neither the host nor its BMC answers.
-		fix: (facts) => (facts.silent ? fixes.recoverConfirmedOff(facts) : heldByTemplate.fix(facts)),
-		text: ({ progress, silent: isBmcUnreachable, ...host }, fix) => {
-			const { name, holds } = host;
+		fix: (facts) => (facts.silent ? fixes.recoverConfirmedOff(facts) : primaryRemedy(facts).fix),
+		text: (facts, fix) => {
+			const { name, holds, progress, silent: isBmcUnreachable } = facts;
+			const state = `${name} has failed. Not evacuated yet: ${progressText(progress)}`;
 			if (isBmcUnreachable)
-				return `${name}: if you have seen that it has no power, ${fix}: ${progressText(progress)}`;
-			const gates = holds.length > 0 ? `; ${heldByTemplate.text({ ...host, dead: true })}` : '';
-			return `${name}: not reported yet, ${progressText(progress)}${gates}`;
+				return `${state}. It may still be running behind a failed switch. Only if you have seen that ${name} has no power, run: ${fix}`;
+			if (holds.length > 0)
+				return `${state}; also, ${causesText(holds)}. ${primaryRemedy(facts).text}`;
+			return `${state}. hostmonitor keeps trying. If this lasts, fix the cause that is named here.`;
 		},
 	},
 	// Here and below, `gone` means that `forget` would accept the host.
 	'host-lost': {
 		fix: fixes.recover,
 		text: ({ name, ill: affectedNetworks, gone }, fix) =>
-			`Consul lost sight of ${name} (${healthText(affectedNetworks)}): ${fix}${gone ? `, or forget ${name}` : ''}`,
+			`${name} is up on no network: it is ${lostNetworksText(affectedNetworks)}. Not evacuated: Consul cannot confirm that it has failed. Check its console.${gone ? ' If it was retired, use hostmonitor forget.' : ''} Only if it is powered off, run: ${fix}`,
 	},
 	'address-taken': {
 		fix: (facts) => (facts.gone ? fixes.forget(facts) : null),
 		text: ({ name, network, address }, fix) =>
-			`a node of another name has ${name}'s address ${address} on ${network}: ` +
-			(fix ? `if ${name} was renamed or replaced, ${fix}` : 'see consul members'),
+			`A Consul node with another name now has the address of ${name} (${address}) on the ${network} network. ${name} is not evacuated, since it may be the same machine. ` +
+			(fix
+				? `If ${name} was renamed or replaced, run: ${fix}`
+				: 'Look for that address in consul members.'),
 	},
 	'address-changed': {
 		fix: (facts) => `${fixes.forget(facts)} --address`,
 		text: ({ name, network, address, moved_to, answers }, fix) =>
-			`${name} moved to ${moved_to} on ${network}, ` +
-			(answers ? `and somebody still answers at ${address}` : 'which counts after five minutes') +
-			`: if you moved it, ${fix}`,
+			`Consul lists ${name} at a new address, ${moved_to}, on the ${network} network${answers ? `, but ${address} still answers` : ''}. ` +
+			`A failure of ${name} is not detected until the old address has not answered for 5 min. If you changed the address, run: ${fix}`,
 	},
 	'host-undecided': {
 		text: ({ name, ill: affectedNetworks }) =>
-			`${name}: ${healthText(affectedNetworks)}; nobody can tell whether it is dead`,
+			`${name} is ${lostNetworksText(affectedNetworks)}. Not evacuated: hostmonitor cannot tell whether it has failed. If this lasts over a minute, check the host, and whether the controllers can query each network.`,
 	},
-	'host-dead': { text: ({ name }) => `${name} is dead, or was until now` },
+	'host-dead': {
+		fix: fixes.explain,
+		text: ({ name }, fix) =>
+			`${name} has failed, or its last incident is still open, so it does not count as protected. For the state of its evacuation, run: ${fix}`,
+	},
 	'died-again': {
 		fix: fixes.deleteKey,
 		text: ({ name, uuid, lives: isPartlyReachable }, fix) =>
-			`${name} may have died again since it was reported (${uuid}): if its VMs are down, ` +
+			`${name} may have failed again since notification ${uuid}, and is not evacuated a second time. If its VMs run elsewhere, use hostmonitor acknowledge. ` +
 			(isPartlyReachable
-				? `power it off, then ${fix}`
-				: `${fix}, then ${fixes.recover({ name })}`) +
-			`; else ${fixes.acknowledge({ name })}`,
+				? `Only if they are down, power ${name} off (it is still running), then run: ${fix}`
+				: `Only if they are down and ${name} is powered off, run: ${fix} && ${fixes.recover({ name })}`),
 	},
 	'storm-limit': {
-		text: ({ hold }) => `a host that dies now waits for hostmonitor recover: ${causeText(hold)}`,
+		text: ({ hold }) =>
+			`A host that fails now would not be evacuated automatically: ${causeText(hold)}. No action is needed unless another host fails.`,
 	},
-	'host-reported': { text: recoveryStatusText },
+	'host-reported': {
+		text: (facts) =>
+			`${recoveryStatusText(facts)} This finding stays until ${facts.name} is repaired and back.`,
+	},
 	'recovery-failed': {
 		fix: fixes.acknowledge,
 		text: (facts, fix) => {
-			const areAllVmsRunning = facts.vms !== null && facts.vms.running === facts.vms.total;
-			const firstStep = facts.back ? 'it is back, so start its VMs there' : 'move its VMs by hand';
-			return `${recoveryStatusText(facts)}: ${areAllVmsRunning ? '' : `${firstStep}, then `}${fix}`;
+			const { name, vms, back } = facts;
+			const status = recoveryStatusText(facts);
+			if (vms !== null && vms.running === vms.total)
+				return `${status} No VM needs to be moved. To end the alert, run: ${fix}`;
+			const repair = back
+				? `${name} is back, so do not evacuate: start the VMs that are still on it`
+				: `Make sure that ${name} is off, evacuate its remaining VMs by hand (this erases local disks)`;
+			return `${status} Masakari will not retry. ${repair}, then run: ${fix}`;
 		},
 	},
 	'recovery-stalled': {
 		fix: ({ uuid }) => `openstack notification show ${shellQuote(uuid ?? 'UUID')}`,
-		text: (facts, fix) =>
-			`${recoveryStatusText(facts)}, and stands still: see masakari-engine, and ${fix}`,
+		text: ({ name, status, vms }, fix) =>
+			`The evacuation of ${name} is stuck: Masakari's notification is still "${status}"${vms ? `, and ${vmRecoveryText(vms)}` : ''}. VMs that were not moved are down. Check masakari-engine, then run: ${fix}`,
 	},
 	'vms-run-twice': {
 		fix: fixes.acknowledge,
 		text: ({ name }, fix) =>
-			`${name} still reports to Nova although it was powered off, so its VMs may run twice. ` +
-			`Cut its power by hand, correct fencing.yaml, then ${fix}`,
+			`${name} was taken to be powered off, but still sends heartbeats to Nova. Its VMs may be running twice and corrupting their disks. Cut the power of ${name} by hand now. Then correct its BMC in fencing.yaml, and run: ${fix}`,
 	},
 	'coming-back': {
 		text: (facts) =>
-			`${'status' in facts ? recoveryStatusText(facts) : `${facts.name}: not reported`}, coming back`,
+			'status' in facts
+				? `${facts.name} is up again, and its incident will close shortly. ${recoveryStatusText(facts)} It gets no VMs until it is returned to service with hostmonitor return.`
+				: `${facts.name} is up again before Masakari accepted a notification, and its incident will close shortly. Check that its VMs are running.`,
 	},
 	'vms-stopped': {
 		fix: (facts) => (facts.forced_down ? fixes.return(facts) : null),
 		text: ({ name }, fix) =>
-			`${name} was powered off, and came back before Masakari was told: ${fix ? `${fix}, then ` : ''}start its VMs, and ${fixes.acknowledge({ name })}`,
+			`hostmonitor powered ${name} off, and it came back before Masakari was notified. Its VMs were not evacuated, and may still be stopped. ` +
+			(fix
+				? `Start them, then use hostmonitor acknowledge. Nova still has ${name} forced down, so first run: ${fix}`
+				: `Start them, then run: ${fixes.acknowledge({ name })}`),
 	},
+	// A link that has just failed looks the same for some seconds, so the link comes first.
 	'agent-dead': {
-		text: ({ name, networks, late }) => {
-			const more = late ? '; if its VMs hang, power it off' : '';
-			return `${name} lives: restart its consul agent of ${networks.join(', ')}${more}`;
-		},
+		text: ({ name, networks, late }) =>
+			`${name} is running, but Consul has lost its agent on ${networksText(networks)}. Not evacuated: the host still seems reachable there. Check its link. If the link works, restart ${agentUnitsText(networks)} on ${name}.` +
+			(late ? ` Only if its VMs hang, power ${name} off.` : ''),
 	},
 	'host-unseen': {
 		text: ({ name, networks }) =>
-			`${name} is not seen on ${networks.join(', ')}: start its agent there`,
+			`Consul does not list ${name} on ${networksText(networks)}. It would not be evacuated if it failed now. On ${name}, start ${agentUnitsText(networks)}.`,
 	},
 	'left-alone': {
 		text: ({ name, ill: affectedNetworks }) =>
-			`${name}: ${healthText(affectedNetworks)}; the matrix leaves it alone`,
+			`${name} is ${lostNetworksText(affectedNetworks)}. Not evacuated: the matrix prescribes no recovery for this. Check its link and its Consul agent there.`,
 	},
 	'never-recovered': {
-		text: ({ name }) => `the matrix never has ${name} recovered: see matrix_file`,
+		text: ({ name }) =>
+			`${name} would not be evacuated even if it crashed, because the matrix prescribes no recovery for that. Check the file that matrix_file names.`,
 	},
 	'twin-nodes': {
 		text: ({ network, nodes }) =>
-			`${network}: ${nodes.join(' and ')} are one host: consul force-leave -prune the dead one`,
+			`The Consul nodes ${nodes.join(' and ')} on the ${network} network count as one host, which is up if any of them is. Find the obsolete one in consul members. Only for that one, run: consul force-leave -prune NODE`,
 	},
-	'bmc-foreign': { text: ({ name }) => `${name}: ${reasons.bmcForeign}` },
-	'bmc-unreadable': { text: ({ name, error }) => `${name}: ${error}` },
+	'bmc-foreign': {
+		text: ({ name }) =>
+			`${name} cannot be fenced: ${reasons.bmcForeign}. It would not be evacuated, and a power-off could hit the wrong machine. Correct its entry in fencing.yaml.`,
+	},
+	'bmc-unreadable': {
+		text: ({ name, error }) =>
+			`${name} cannot be fenced from here: ${error}. If no controller reaches its BMC, it would not be evacuated. Check the BMC and its entry in fencing.yaml.`,
+	},
 	'bmc-without-host': {
 		text: ({ name, near: similarHosts }) =>
 			similarHosts.length > 0
-				? `${name}: has a fence agent, and may be ${nameListText(similarHosts)}: write the exact name`
-				: `${name}: has a fence agent, and no network knows it`,
+				? `The entry ${name} in fencing.yaml is not used, because it could mean ${nameListText(similarHosts)}. Write the host's full name.`
+				: `The entry ${name} in fencing.yaml is not used, because it matches no monitored host. Correct the name, or remove the entry.`,
 	},
-	'bmcs-left': { text: ({ left, total }) => `${left} of ${total} BMCs were left to later runs` },
+	'bmcs-left': {
+		text: ({ left, total }) =>
+			`This run had no time to query ${left} of ${countText(total, 'BMC')}. Later runs continue from there. No action is needed.`,
+	},
 };

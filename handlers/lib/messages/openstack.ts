@@ -1,133 +1,143 @@
 /** Message templates for findings about Masakari and Nova. */
 
 import type { OpenStackFindingFacts } from '../model/finding.ts';
-import { explainCommand, shortageText } from './capacity.ts';
+import { shortageText } from './capacity.ts';
 import {
-	ambiguousNameText,
+	agentUnitsText,
+	ambiguousName,
+	capitalize,
+	clockOffsetText,
 	fixes,
-	hostNameRuleText,
 	type MessageTemplates,
 	nameListText,
+	networksText,
+	refusedName,
 	shellQuote,
 	shorten,
 	timeText,
 } from './text.ts';
 
-/** Describes a clock that is `seconds` ahead of Masakari's, or behind it if that is negative. */
-export function clockOffsetText(whose: string, seconds: number, fix: string | null): string {
-	const offsetText = `${Math.abs(seconds)} s ${seconds > 0 ? 'ahead of' : 'behind'} Masakari's`;
-	return `${whose} clock is ${offsetText}, so it notifies nobody: ${fix}`;
-}
-
-/** Returns the command that fixes a refused notification, by HTTP status, and the text after it. */
+/** Returns the command for a refused notification, by HTTP status, and the advice before it. */
 function refusalRemedy(status: number | undefined) {
 	if (status === 401) {
-		const after = ': its access rules must allow POST /v1/notifications';
-		return { fix: 'openstack application credential show NAME', after };
+		const lead = "The credential's access rules must allow POST /v1/notifications. To see them";
+		return { lead, fix: 'openstack application credential show NAME' };
 	}
 	return status === 403
-		? { fix: 'openstack role add --user USER --project PROJECT admin', after: '' }
-		: { fix: 'hostmonitor validate --online', after: ' asks again' };
+		? {
+				lead: "To give hostmonitor's user the role that Masakari's default policy requires",
+				fix: 'openstack role add --user USER --project PROJECT admin',
+			}
+		: { lead: 'Fix that error. Then, to test again', fix: 'hostmonitor validate --online' };
 }
 
 /** How to get an unmonitored host monitored, by what is missing. */
 const unmonitoredRemedies = {
-	agents: 'install its agents',
-	include: 'add it to hosts.include',
-	servers: 'set hosts.servers to true',
+	agents: 'Install its Consul agents',
+	include: 'Add it to hosts.include',
+	servers: 'It is a Consul server, so set hosts.servers to true',
 };
+
+const unprotected = 'It would not be evacuated if it failed now.';
 
 /** By finding code. */
 export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 	'masakari-unreadable': {
-		text: ({ error }) => `Masakari cannot be read, so nobody is notified: ${error}`,
+		text: ({ error }) =>
+			`This controller cannot query Masakari (${error}). It cannot report failed hosts until that works. Check masakari-api, Keystone and hostmonitor's credentials.`,
 	},
 	'masakari-refuses': {
 		fix: ({ status }) => refusalRemedy(status).fix,
 		text: ({ status, error }, fix) =>
-			`Masakari takes no notification from us: ${error}: ${fix}${refusalRemedy(status).after}`,
+			`Masakari refuses hostmonitor's notifications (${error}). Failed hosts cannot be evacuated. ${refusalRemedy(status).lead}, run: ${fix}`,
 	},
 	'credentials-end': {
 		fix: () => 'openstack application credential create',
 		text: ({ ends_at }, fix) =>
-			`our credentials end at ${new Date(ends_at).toISOString().slice(0, 16)}Z, ` +
-			`nobody is notified after that: ${fix}, or openstack user password set`,
+			`hostmonitor's OpenStack credentials expire at ${timeText(ends_at)}. After that no failed host is evacuated. Put new ones into clouds.yaml on each controller: set a new password, or run: ${fix} NAME`,
 	},
 	'clock-wrong': {
 		fix: () => 'chronyc makestep',
-		text: ({ seconds }, fix) => clockOffsetText("this controller's", seconds, fix),
+		text: ({ seconds }, fix) =>
+			`This controller's clock is ${clockOffsetText(seconds)}. It reports no failed host until they agree. If Masakari's clock is the correct one, on this controller run: ${fix}`,
 	},
 	'clock-unknown': {
 		text: () =>
-			"nothing tells Masakari's time, since its answers have no Date: " +
-			'in HAProxy, http-response set-header Date %[date,http_date]',
+			"Masakari's responses have no Date header, so a wrong clock on this controller would go unnoticed. If HAProxy is in front of Masakari, add to its configuration: http-response set-header Date %[date,http_date]",
 	},
 	'notification-unknown': {
 		fix: fixes.deleteKey,
 		text: ({ name, uuid, foreign }, fix) => {
 			const details = foreign
-				? `its notification ${uuid} is of another host`
-				: `Masakari knows no notification ${uuid}`;
-			return `${name} counts as reported, but ${details}: if it is dead, ${fix}`;
+				? `its notification ${uuid} is for another host`
+				: `Masakari has no notification ${uuid}`;
+			return `KV records ${name} as reported, but ${details}. Its VMs may never have been evacuated. Deleting the record has it reported again. Only if ${name} is powered off, run: ${fix}`;
 		},
 	},
 	'out-of-service': {
 		fix: fixes.return,
 		text: ({ name }, fix) =>
-			`${name}: up, but on maintenance in Masakari, so nobody evacuates it next time: ${fix}`,
+			`${name} is up, but Masakari still has it on maintenance. ${unprotected} If it is fit to run VMs again, run: ${fix}`,
 	},
 	'return-waits': {
-		text: ({ name, error }) => `${name} does not return to service by itself: ${error}`,
+		text: ({ name, error }) =>
+			`${name} is back, but gets no VMs yet. It has not returned to service automatically: ${error}`,
 	},
 	'segment-disabled': {
 		fix: fixes.enableSegment,
 		text: ({ segment, names }, fix) =>
-			`segment ${segment} is disabled, nobody recovers ${nameListText(names)}: ${fix}`,
+			`The failover segment ${segment} is disabled in Masakari, so ${nameListText(names)} would not be evacuated after a failure. Unless that is intended, run: ${fix}`,
 	},
 	'no-segment': {
 		fix: fixes.addToSegment,
 		text: ({ name }, fix) =>
-			`${name} is in no failover segment of Masakari: ${fix}, or see hosts.exclude`,
+			`${name} is in no failover segment of Masakari. ${unprotected} If that is intended, add it to hosts.exclude. Otherwise run: ${fix}`,
 	},
 	'segment-host-server': {
 		text: ({ name, segment }) =>
-			`${name}: in segment ${segment}, and a Consul server: not monitored unless hosts.servers is true`,
+			`${name} is in the failover segment ${segment}, but is not monitored, because it is a Consul server. ${unprotected} To monitor it, set hosts.servers to true.`,
 	},
 	'segment-host-unknown': {
 		fix: ({ name, segment }) =>
 			`openstack segment host delete ${shellQuote(segment)} ${shellQuote(name)}`,
 		text: ({ name, segment }, fix) =>
-			`${name}: in segment ${segment}, and no network knows it: start its agents, or ${fix}`,
+			`${name} is in the failover segment ${segment}, but Consul lists it on no network. Its failure would go unnoticed. Start its Consul agents. Only if the host was retired, run: ${fix}`,
 	},
 	'segment-host-unseen': {
 		text: ({ name, segment, networks }) =>
-			`${name}: in segment ${segment}, and not seen on ${networks.join(', ')}: start its agent there`,
+			`${name} is in the failover segment ${segment}, but Consul does not list it on ${networksText(networks)}. It may not be evacuated if it fails. On ${name}, start ${agentUnitsText(networks)}.`,
 	},
 	'name-refused': {
 		text: ({ name }) =>
-			`${shorten(name, 60)}: Masakari takes no host of this name, only ${hostNameRuleText}: ` +
-			'rename its node, or see node_names in hostmonitor.yaml',
+			`The host "${shorten(name, 60)}" would not be evacuated: ${refusedName.cause}. ${refusedName.advice}`,
 	},
-	'name-ambiguous': { text: (details) => `${details.name}: ${ambiguousNameText(details)}` },
+	'name-ambiguous': {
+		text: (facts) =>
+			`${facts.name} would not be evacuated: ${ambiguousName.cause(facts)}. ${ambiguousName.advice}`,
+	},
 	'host-unmonitored': {
 		text: ({ name, lacks: missing }) =>
-			`${name} is a compute host that nobody monitors: ${unmonitoredRemedies[missing]}, or name it in hosts.exclude`,
+			`The compute host ${name} is not monitored. Its failure would go unnoticed. ${unmonitoredRemedies[missing]}. If it needs no monitoring, add it to hosts.exclude.`,
 	},
 	'other-monitor': {
 		text: ({ of: host, at }) =>
-			`somebody else told Masakari of ${host} at ${timeText(at)}: in mode act, Masakari's own host monitor ` +
-			'has to be stopped: masakari-hostmonitor, masakari-host-monitor, or the container masakari_hostmonitor',
+			`Another monitor or a person notified Masakari about ${host} at ${timeText(at)}. A second monitor bypasses hostmonitor's safety rules. With mode: act, stop Masakari's own: the service masakari-hostmonitor or masakari-host-monitor, or the container masakari_hostmonitor.`,
 	},
 	'no-room': {
-		fix: explainCommand,
-		text: (details, fix) => `${shortageText({ ...details, host: details.name })}: ${fix}`,
+		fix: fixes.explain,
+		text: (details, fix) =>
+			`${capitalize(shortageText({ ...details, host: details.name }))}. No VM is down because of this. Free or add capacity. To see which VMs, run: ${fix}`,
 	},
 	'nova-unlisted': {
-		text: ({ error }) => `nobody can tell whether all compute hosts are monitored: ${error}`,
+		text: ({ error }) =>
+			`Cannot list Nova's compute services (${error}). A compute host that is not monitored could go unnoticed. Check Nova's API, and that hostmonitor's credentials allow GET /os-services.`,
 	},
-	'nova-unreadable': { text: ({ error }) => `Nova: ${error}` },
+	'nova-unreadable': {
+		text: ({ error }) =>
+			`Cannot query Nova (${error}). A fenced host cannot be marked down there, so its evacuation would start minutes later. Check Nova's API and hostmonitor's credentials.`,
+	},
 	'nova-refuses': {
 		text: ({ request, error }) =>
-			`${request}: ${error}: VMs of a dead host wait for minutes: see Fencing in consul.d/README.md`,
+			`Nova refused ${request} (${error}). A fenced host cannot be marked down there, so its evacuation would start minutes later. Grant the permissions in docs/fencing.md.`,
 	},
 };

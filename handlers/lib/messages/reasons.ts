@@ -4,51 +4,51 @@
  * never parsed.
  */
 
-import { fixes, shellQuote } from './text.ts';
+import { countText, fixes, networksText, shellQuote } from './text.ts';
 
-const baselineUnknownText = 'it is not known whether somebody had disabled it before its recovery';
+const baselineUnknownText =
+	'it is unknown whether an operator had disabled it before its evacuation';
 
 export const reasons = {
 	// Networks
-	notRead: 'not read',
-	noProbeAnswered: 'nobody answers a knock',
-	trimmedByAcl: 'the answer is incomplete: an ACL left nodes out',
+	notRead: 'it was not queried',
+	noProbeAnswered: 'no host answers a TCP probe there',
+	trimmedByAcl: "the answer is incomplete, because the token's ACL policy hides some nodes",
 	sharedAgent: (network: string, other: string) =>
-		`the agent of ${network} is also that of ${other}`,
+		`the networks ${network} and ${other} are configured with the same Consul agent`,
 	foreignAgent: (datacenter: string) => `its agent belongs to datacenter ${datacenter}`,
 	noLongerFailed: (name: string, unreadable: readonly { network: string; error: string }[]) =>
 		[
-			`${name} was not to be recovered any more at the last look`,
-			...unreadable.map(({ network, error }) => `${network} cannot be read: ${error}`),
+			`the final check no longer allowed the recovery of ${name}`,
+			...unreadable.map(({ network, error }) => `cannot query the ${network} network: ${error}`),
 		].join('; '),
 
 	// BMCs
-	bmcUnreadable: (error: string) => `its BMC cannot be read: ${error}`,
-	bmcForeign: "its BMC says off, but it is up: it is another host's BMC",
-	bmcOn: 'its BMC says on',
-	bmcOnAgain: 'its BMC said off, and says on again',
+	bmcUnreadable: (error: string) => `its BMC cannot be queried (${error})`,
+	bmcForeign: "its BMC reported power off while the host was up, so it must be another host's BMC",
+	bmcOn: 'its BMC reports power on',
+	bmcOnAgain: 'its BMC reported power off, and then power on again',
 	offButUp: (networks: readonly string[]) =>
-		`its BMC says off, but it is up on ${networks.join(', ')}`,
-	offButSendsHeartbeats: 'its BMC says off, but it still reports to Nova',
+		`its BMC reports power off, but the host is up on ${networksText(networks)}`,
+	offButSendsHeartbeats: 'its BMC reports power off, but the host still sends heartbeats to Nova',
 
 	// Masakari and Nova
-	noNotification: (answer: string) => `no valid notification in: ${answer}`,
-	recentHeartbeat: 'it reported to Nova a moment ago',
-	vmFailed: (vm: string, fault: string | null) => `${vm} (${fault ?? 'Nova does not say why'})`,
+	noNotification: (answer: string) => `the response contains no valid notification: ${answer}`,
+	recentHeartbeat: 'its last heartbeat to Nova is too recent',
+	vmFailed: (vm: string, fault: string | null) => `${vm} (${fault ?? 'Nova gives no reason'})`,
 
 	// Returning a host to service
 	disabledByOthers: (name: string, reason: string | null) => {
-		const fix = `openstack compute service set --enable ${shellQuote(name)} nova-compute`;
-		const advice = "ask them, unless that is Masakari's service_disable_reason";
-		return `somebody else has disabled it in Nova (${reason ?? 'no reason given'}): ${advice}; then ${fix}, and ${fixes.return({ name })}`;
+		const enable = `openstack compute service set --enable ${shellQuote(name)} nova-compute`;
+		return `it was disabled in Nova (${reason ?? 'no reason given'}). Only if whoever did that agrees, or that is Masakari's service_disable_reason, run: ${enable} && ${fixes.return({ name })}`;
 	},
 	baselineUnknown: (name: string) =>
-		`${baselineUnknownText}: if nobody had, ${fixes.return({ name })}`,
+		`${baselineUnknownText}. If it is fit to run VMs, run: ${fixes.return({ name })}`,
 	enabledWithoutBaseline: (name: string) =>
-		`${baselineUnknownText}: if so, openstack compute service set --disable ${shellQuote(name)} nova-compute`,
-	computeUnlisted: 'Nova has to list its nova-compute: does its cell answer?',
-	noComputeHeartbeat: 'its nova-compute has to report to Nova: is it started?',
+		`${baselineUnknownText}. If it should stay disabled, run: openstack compute service set --disable ${shellQuote(name)} nova-compute`,
+	computeUnlisted: 'Nova does not list its nova-compute service. Check that its cell is up.',
+	noComputeHeartbeat: 'its nova-compute sends no heartbeats to Nova. Check that it is running.',
 	oldCopies: (count: number) =>
-		`its nova-compute has to remove the old copies of ${count} VMs that were moved`,
-	changeNotShown: 'Nova has taken the change, and does not show it yet',
+		`its nova-compute has yet to clean up after ${countText(count, 'evacuated VM')}.`,
+	changeNotShown: 'Nova has accepted the change, but does not show it yet.',
 };

@@ -8,7 +8,8 @@ import type { Override } from '../model/kv.ts';
 
 /**
  * Turns facts into a message. `fix` returns the command that the operator should run, if there is
- * one. `text` returns the sentence, which includes that command.
+ * one. `text` says what happened, what follows from it, and what to do. The command comes last, in
+ * one sentence with its condition. A condition precedes its action, because a long text is cut.
  */
 export interface MessageTemplate<Facts> {
 	readonly fix?: (facts: Facts) => string | null;
@@ -42,16 +43,56 @@ export function shorten(text: string, maxLength: number): string {
 }
 
 /**
- * Shortens a message to about `maxLength`. It cuts the text before the command, never the command.
+ * Shortens a message to about `maxLength`. It never cuts the command or its sentence, which has the
+ * condition for running it.
  */
 export function shortenMessage({ text, fix }: Message, maxLength: number): string {
 	const fixIndex = fix === null ? -1 : text.lastIndexOf(fix);
-	if (fixIndex < 0 || text.length <= maxLength) return shorten(text, maxLength);
-	// Also keep up to 60 characters before the command: they hold the condition for running it.
-	const tailStart = Math.max(fixIndex - 60, text.lastIndexOf(': ', fixIndex) + 2);
-	const tail = shorten(text.slice(tailStart), Infinity);
-	return `${shorten(text.slice(0, tailStart), Math.max(80, maxLength - tail.length - 1))} ${tail}`;
+	const sentenceEnd = text.lastIndexOf('. ', fixIndex);
+	if (fixIndex < 0 || sentenceEnd < 0 || text.length <= maxLength) return shorten(text, maxLength);
+	const tail = shorten(text.slice(sentenceEnd + 1), Infinity);
+	const head = shorten(text.slice(0, sentenceEnd + 1), Math.max(120, maxLength - tail.length - 1));
+	return `${head} ${tail}`;
 }
+
+/** `1 VM`, `2 VMs` */
+export const countText = (count: number, noun: string): string =>
+	`${count} ${noun}${count === 1 ? '' : 's'}`;
+
+/** Makes a clause the start of a sentence. The clause must not begin with a name. */
+export const capitalize = (clause: string): string =>
+	clause.charAt(0).toUpperCase() + clause.slice(1);
+
+/** `a`, `a and b`, `a, b and c` */
+const andListText = (items: readonly string[]): string =>
+	[items.slice(0, -1).join(', '), ...items.slice(-1)].filter(Boolean).join(' and ');
+
+/** `the storage network`, `the tenant and storage networks` */
+export const networksText = (networks: readonly string[]): string =>
+	`the ${andListText(networks)} network${networks.length === 1 ? '' : 's'}`;
+
+/** Names the systemd units of the Consul agents on these networks. */
+export const agentUnitsText = (networks: readonly string[]): string =>
+	andListText(networks.map((network) => `consul@${network}`));
+
+const lostHealthTexts = {
+	down: 'down',
+	left: 'no longer a Consul member',
+	unknown: 'in an unknown state',
+};
+
+/** Completes "HOST is …" with the networks on which it is not up: `down on the storage network`. */
+export function lostNetworksText(vector: Vector): string {
+	const parts = Object.entries(lostHealthTexts).flatMap(([health, text]) => {
+		const networks = Object.keys(vector).filter((network) => vector[network] === health);
+		return networks.length > 0 ? [`${text} on ${networksText(networks)}`] : [];
+	});
+	return parts.join(', and ') || lostHealthTexts.unknown;
+}
+
+/** Describes a clock that is `seconds` ahead of Masakari's, or behind it if that is negative. */
+export const clockOffsetText = (seconds: number): string =>
+	`${Math.abs(seconds)} s ${seconds > 0 ? 'ahead of' : 'behind'} Masakari's`;
 
 /** Formats a time as Masakari does: ISO 8601 in UTC, in whole seconds. */
 export function timeText(ms: number): string {
@@ -85,6 +126,8 @@ export const fixes = {
 		`hostmonitor recover ${shellQuote(name)} --is-off --reason "TEXT"`,
 	setMaintenance: ({ name }: Named) =>
 		`hostmonitor maintenance ${shellQuote(name)} --for 4h --reason "TEXT"`,
+	resume: ({ pause }: { readonly pause: string }) => `hostmonitor resume ${shellQuote(pause)}`,
+	explain: ({ name }: Named) => `hostmonitor explain ${shellQuote(name)}`,
 	forget: ({ name }: Named) => `hostmonitor forget ${shellQuote(name)}`,
 	acknowledge: ({ name }: Named) => `hostmonitor acknowledge ${shellQuote(name)}`,
 	return: ({ name }: Named) => `hostmonitor return ${shellQuote(name)}`,
@@ -95,8 +138,19 @@ export const fixes = {
 		`openstack segment update --is_enabled True ${shellQuote(segment)}`,
 };
 
-/** Describes the host names that Masakari accepts in a notification. */
-export const hostNameRuleText = '1 to 255 of A-Z a-z 0-9 . _ -';
+/** Why Masakari would refuse a host's name in a notification, and how to fix that. */
+export const refusedName = {
+	cause: 'Masakari accepts only host names of 1 to 255 letters, digits, dots, _ and -',
+	advice: 'Rename its Consul node, or map the name with networks.NAME.node_names.',
+};
+
+/** Says how to repair a KV key that does not parse. Deleting an operator's hold would end it. */
+export function unreadableKeyAdvice(key: string): string {
+	const hold = /^paused$/i.test(key) ? 'pause' : /^maintenance\//i.test(key) ? 'maintenance' : null;
+	return hold
+		? `To replace it, use hostmonitor ${hold}. Deleting it ends the ${hold}, and may start an evacuation at once.`
+		: 'Save its value, then delete the key.';
+}
 
 /** Describes an operator's override: who set it, until when, and why. */
 export function overrideText({ who, why: reason, until }: Override): string {
@@ -111,11 +165,14 @@ export function healthText(vector: Vector, upDespiteConsul: readonly string[] = 
 	return Object.entries(vector)
 		.map(
 			([network, health]) =>
-				`${network} ${upDespiteConsul.includes(network) ? 'up without its agent' : health}`,
+				`${network} ${upDespiteConsul.includes(network) ? 'up (but Consul has lost its agent)' : health}`,
 		)
 		.join(', ');
 }
 
 /** Explains that several Masakari hosts match a host's name, and how to fix that. */
-export const ambiguousNameText = ({ names }: { readonly names: readonly string[] }): string =>
-	`nobody can tell whether it is Masakari's ${nameListText(names)}: set its agents' node_name to Nova's name for it`;
+export const ambiguousName = {
+	cause: ({ names }: { readonly names: readonly string[] }) =>
+		`its name does not identify one host in Masakari (candidates: ${nameListText(names)})`,
+	advice: "Set the node_name of its Consul agents to the host's name in Nova.",
+};

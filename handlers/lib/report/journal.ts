@@ -1,47 +1,59 @@
 /** The messages for the systemd journal: what a controller decided, and what it did. */
 
-import { closedGatesText } from '../messages/holds.ts';
+import { causesText } from '../messages/holds.ts';
+import { networksText } from '../messages/text.ts';
 import type { Change } from './changes.ts';
 import type { FailureCounts } from './pipeline-check.ts';
+
+const holdCodesText = (gates: readonly string[]): string =>
+	gates.map((gate) => `[held-by-${gate}]`).join(' ');
 
 /** Describes one change of a controller's view in one line. */
 export function changeText(change: Change): string {
 	switch (change.kind) {
 		case 'dead':
-			return `dead: ${change.networks.join(', ')}`;
+			return `${change.host} has failed${change.networks.length > 0 ? `: it is down on ${networksText(change.networks)}` : ''}`;
 		case 'alive':
-			return 'dead no longer';
+			return `${change.host} no longer counts as failed`;
 		case 'held':
 			// No remedy is given: it depends on whether the host is partly reachable, which a view lacks.
-			return closedGatesText({ name: change.host, holds: change.holds, dead: true });
+			return `${change.host} is not evacuated: ${causesText(change.holds)} ${holdCodesText(change.holds.map(({ gate }) => gate))}`;
 		case 'released':
-			return 'held no longer';
+			return `no safety rule holds ${change.host} any longer`;
 		case 'unreadable':
-			return `${change.network} cannot be read: ${change.error}`;
+			return `cannot query the ${change.network} network: ${change.error}`;
 		case 'readable':
-			return `${change.network} can be read again`;
+			return `the ${change.network} network can be queried again`;
 	}
 }
 
 /** The log message for each action. */
 export const journalTexts = {
 	poweringOff: (name: string) => `powering ${name} off`,
-	powerOffFailed: (name: string) => `${name} may not be off`,
-	powerRead: (power: string) => `its BMC says ${power}`,
-	forcedDown: 'Nova has it down',
-	notForcedDown: 'Nova is not told yet',
+	powerOffFailed: (name: string) => `the power-off of ${name} failed, so it may still be running`,
+	powerRead: (power: string) =>
+		power === 'error' ? 'cannot query the BMC' : `the BMC reports power ${power}`,
+	forcedDown: 'marked the compute service as forced down in Nova',
+	notForcedDown: 'the compute service is not forced down in Nova yet',
 	attempted: (name: string, number: number, outcome: string) =>
-		`attempt ${number} of ${name}: ${outcome}`,
-	yields: 'leaves recoveries to the others',
-	recoveryStatus: (status: string | undefined) => `recovery ${status}`,
-	closed: (reason: string) => `closed: ${reason}`,
-	wasHeld: (gates: readonly string[]) => `back, was held by ${gates.join(', ')}`,
-	startedNotification: (outcome: string) => `STARTED: ${outcome}`,
-	enabledInNova: 'enabled in Nova',
-	offMaintenance: 'off maintenance in Masakari',
-	event: (id: string, error: string | null) => `event ${id}: ${error ?? 'sent'}`,
+		outcome === 'nothing-there'
+			? `attempt ${number} to notify Masakari of ${name}: not found in Masakari's list`
+			: `attempt ${number} to notify Masakari of ${name}: ${outcome}`,
+	yields: 'letting the other controllers try first',
+	recoveryStatus: (status: string | undefined) => `evacuation status in Masakari: ${status}`,
+	closed: (reason: string) =>
+		`closed the incident: ${reason === 'returned' ? 'the host is back' : 'an operator ran hostmonitor forget'}`,
+	wasHeld: (gates: readonly string[]) =>
+		`the host is back, and was not evacuated ${holdCodesText(gates)}`,
+	startedNotification: (outcome: string) =>
+		`notification of the host's return (STARTED): ${outcome}`,
+	enabledInNova: 'enabled the compute service in Nova',
+	offMaintenance: 'ended the maintenance in Masakari',
+	event: (id: string, error: string | null) =>
+		error === null ? `event ${id}: sent` : `event ${id}: not sent: ${error}`,
 	lockNotRenewed: (error: string) => `the lock could not be renewed: ${error}`,
-	lockNotReleased: (error: string) => `the lock ends with its session's TTL: ${error}`,
+	lockNotReleased: (error: string) =>
+		`the lock could not be released, and will expire with its session: ${error}`,
 };
 
 /** Summarises a cycle in one line for a handler's log. */
@@ -54,13 +66,13 @@ export function cycleText(
 		readonly isLeftToAnotherRun: boolean;
 	},
 ): string {
-	const parts = [
-		`${failed} due`,
-		`${held} held`,
-		...(result.notified.length > 0 ? [`notified ${result.notified.join(', ')}`] : []),
-		...(result.attemptedFencing.length > 0 ? [`fenced ${result.attemptedFencing.join(', ')}`] : []),
-		...(result.closed.length > 0 ? [`closed ${result.closed.join(', ')}`] : []),
-		...(result.isLeftToAnotherRun ? ['the lock is elsewhere'] : []),
-	];
-	return parts.join(', ');
+	const action = (verb: string, hosts: readonly string[]) =>
+		hosts.length > 0 ? [`${verb} ${hosts.join(', ')}`] : [];
+	return [
+		`hosts: ${failed} failed, ${held} held`,
+		...action('notified Masakari of', result.notified),
+		...action('attempted to fence', result.attemptedFencing),
+		...action('closed the incident of', result.closed),
+		...(result.isLeftToAnotherRun ? ['another run holds the lock'] : []),
+	].join('; ');
 }

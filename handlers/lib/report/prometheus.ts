@@ -1,30 +1,33 @@
 /** The Prometheus text format, and the names and help texts of all metrics. */
 
 const helpTexts = {
-	hosts: 'Monitored hosts by network and state.',
-	hosts_unrecovered: 'Hosts that are dead, or may be, and need somebody to see to it.',
-	hosts_held: 'Dead hosts that are not recovered, by the gate that holds them.',
+	hosts: 'Number of monitored hosts, by network and state.',
+	hosts_unrecovered:
+		'Number of hosts that have or may have failed, are not being evacuated, and need an operator.',
+	hosts_held: 'Number of failed hosts that are not evacuated, by the safety rule that holds them.',
 	incident_opened_timestamp_seconds:
-		'When each incident began that is open, or still needs a person.',
-	build_info: 'The version that runs, and a digest of its configuration.',
-	network_readable: 'Whether this controller can read the network.',
-	paused: 'Whether somebody has paused recoveries.',
-	notifications_total: 'Attempts to tell Masakari of a dead host, by result.',
-	recoveries_total: "Recoveries that have ended, by Masakari's word.",
-	fencing_total: 'Power-offs that were proven, and steps towards them that failed.',
-	masakari_up: 'Whether Masakari answers.',
-	clock_offset_seconds: "By how much this controller's clock is ahead of Masakari's.",
-	hosts_protected: 'Hosts that would be recovered if they died now.',
-	hosts_unprotected: 'Hosts that would not, by reason.',
-	room_known: 'Whether the last reading could tell if VMs would find room.',
-	room_read_timestamp_seconds: 'When that reading ended.',
-	hosts_to_spare: 'How many hosts may die before a VM finds no room: 0, 1, or 2 for two or more.',
-	vms_without_room: 'VMs that would find no room if their host died now.',
-	vms_never_moved: 'VMs that no recovery moves, however much room there is.',
-	check_last_run_timestamp_seconds: 'When the check last began.',
-	check_duration_seconds: 'How long it took.',
-	check_status: '0 passing, 1 warning, 2 critical, 3 cannot tell.',
-	check_findings: 'What the check has found, by code and level.',
+		'Unix time at which an incident was opened, for each that is open or still needs an operator.',
+	build_info: 'Always 1. The labels are the running version and the digest of its configuration.',
+	network_readable: "1 if this controller can query the network's Consul cluster, else 0.",
+	paused: '1 if an operator has paused recoveries, else 0.',
+	notifications_total:
+		'Attempts of all controllers to notify Masakari of a failed host, by result.',
+	recoveries_total: 'Evacuations that have ended, by their final status in Masakari.',
+	fencing_total: 'Hosts confirmed to be powered off (proven), and fencing steps that failed.',
+	masakari_up: '1 if this controller can query Masakari, else 0.',
+	clock_offset_seconds: "Seconds by which this controller's clock is ahead of Masakari's.",
+	hosts_protected: 'Number of hosts that would be evacuated if one of them failed now.',
+	hosts_unprotected: 'Number of hosts that would not be evacuated if they failed now, by reason.',
+	room_known: '1 if the last capacity check produced a forecast, else 0.',
+	room_read_timestamp_seconds: 'Unix time at which the last capacity check finished.',
+	hosts_to_spare:
+		'Number of hosts that can fail before a VM no longer fits elsewhere: 0, 1, or 2 for two or more.',
+	vms_without_room: 'Number of VMs that would not fit on other hosts if this host failed now.',
+	vms_never_moved: 'Number of VMs that no evacuation would move, whatever the spare capacity.',
+	check_last_run_timestamp_seconds: 'Unix time at which the last run of the check started.',
+	check_duration_seconds: 'Duration of the last run of the check, in seconds.',
+	check_status: 'Result of the check: 0 passing, 1 warning, 2 critical, 3 the check itself failed.',
+	check_findings: 'Number of findings of the check, by code and level.',
 };
 
 /** A metric's name without the prefix `hostmonitor_`. */

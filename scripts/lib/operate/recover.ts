@@ -13,7 +13,7 @@ import { isPattern } from '../../../handlers/lib/decide/network/host-match.ts';
 import { holdsOn, type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { annotationKey } from '../../../handlers/lib/decide/recovery/annotations.ts';
 import { InputError } from '../../../handlers/lib/errors.ts';
-import { causeText, heldHostMessageText } from '../../../handlers/lib/messages/holds.ts';
+import { causeText, heldByTemplate } from '../../../handlers/lib/messages/holds.ts';
 import { healthText } from '../../../handlers/lib/messages/text.ts';
 import { verdictIfUp } from '../../../handlers/lib/model/matrix.ts';
 import { escapeForKey } from '../../../handlers/lib/model/names.ts';
@@ -21,7 +21,7 @@ import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { timersMs } from '../../../handlers/lib/model/timers.ts';
 import type { HostFacts, World } from '../../../handlers/lib/model/world.ts';
 import { observe, observeWithMasakari } from '../../../handlers/lib/observe.ts';
-import { addressChangeFinding } from '../../../handlers/lib/report/host-findings.ts';
+import { addressChangeFinding, remedyFactsOf } from '../../../handlers/lib/report/host-findings.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
 import { parseHostOverride } from '../../../handlers/lib/schema/kv/stored.ts';
 import { parseDeclaredOff } from '../../../handlers/lib/schema/kv/stored-annotations.ts';
@@ -147,7 +147,8 @@ function whatHappensNextText(facts: HostFacts, currentPlan: Plan): string {
 	const { world } = currentPlan;
 	// Ignore the vote: the other controllers have not seen the override yet.
 	const holds = holdsOn(host, currentPlan).filter(({ gate }) => gate !== 'outvoted');
-	if (holds.length > 0) return `Not yet: ${heldHostMessageText(name, holds)}`;
+	if (holds.length > 0)
+		return `Not yet: ${heldByTemplate.text({ ...remedyFactsOf(facts, world), holds, dead: true })}`;
 	if (liveViews(world).length === 0) return `${name}: nobody acts: no controller's check runs`;
 	if (majorityDigest(world) !== world.digest) {
 		return `${name}: most controllers have another configuration than this one, and decide by theirs: compare what hostmonitor validate prints`;

@@ -50,7 +50,7 @@ test('recover accepts the loss of local disks only with --yes', async () => {
 	await actions(sandbox);
 	await assert.rejects(
 		runOperatorCommand(sandbox, 'recover', 'n1', '--reason', 'burnt'),
-		/erase the disks/,
+		/erase the local disks/,
 	);
 	await runOperatorCommand(sandbox, 'recover', 'n1', '--reason', 'burnt', '--yes');
 	assert.ok((await actions(sandbox)).includes(post));

@@ -49,23 +49,46 @@ test('a name in a command is quoted as one shell argument', () => {
 });
 
 const novaFinding = (level: 1 | 2, error = 'x') => finding('nova-unreadable', level, { error });
-test('the output of a check starts with a summary, followed by the findings', () => {
+test('the output of a check starts with a summary, followed by the findings, worst first', () => {
 	assert.deepEqual(checkOutput([], '3 hosts'), { exit: 0, text: '3 hosts' });
-	assert.deepEqual(checkOutput([novaFinding(1, 'down')], ''), {
+	const [warning, critical] = [novaFinding(1), novaFinding(2)];
+	assert.deepEqual(checkOutput([warning], ''), {
 		exit: 1,
-		text: 'warning: 0 critical, 1 warning\nwarning: Nova: down [nova-unreadable]',
+		text: `warning: 1 warning\n${findingLine(warning)}`,
 	});
-	assert.equal(checkOutput([novaFinding(1), novaFinding(2)], '').exit, 2);
+	const { exit, text } = checkOutput([warning, warning, critical], '');
+	assert.equal(exit, 2);
+	assert.deepEqual(text.split('\n').slice(0, 2), [
+		'critical: 1 critical finding, 2 warnings',
+		findingLine(critical),
+	]);
 });
 test('the output of a check fits into what Consul keeps, and names the command that lists the rest', () => {
 	const many = Array.from({ length: 900 }, () => novaFinding(2, 'ü'.repeat(400)));
-	const { text } = checkOutput(many, '', 'hostmonitor validate');
-	const lines = text.split('\n');
-	assert.ok(Buffer.byteLength(text) < 4096);
-	assert.ok((lines[0]?.length ?? 99) < 80);
-	assert.equal(lines.at(-1), `and ${902 - lines.length} more: hostmonitor validate`);
-	assert.match(text, findingLinePattern('nova-unreadable', 2), 'a truncated line keeps its code');
+	for (const findings of [many, everyFinding]) {
+		const { text } = checkOutput(findings, '', 'hostmonitor validate');
+		assert.ok(Buffer.byteLength(text) < 4096);
+		assert.match(text, /^.{1,79}\n.*, run: hostmonitor validate$/s);
+	}
 	assert.deepEqual(fitLinesToOutputLimit(['a', 'b']), ['a', 'b']);
+});
+test('many findings of one code do not hide the code or the host of another', () => {
+	const many = hostNames(100).map((name) => finding('vms-run-twice', 2, { name }));
+	const { text } = checkOutput([...many, finding('host-dead', 2, { name: 'last' })], '');
+	assert.ok(text.includes(findingLine(many[0] ?? assert.fail())));
+	assert.match(text, findingLinePattern('host-dead', 2, 'last'));
+});
+test('a shortened message keeps its command, together with its condition', () => {
+	const holds = [{ gate: 'disks', kind: 'disks-unknown', error: 'x. '.repeat(99) }] as const;
+	const found = finding('held-by-disks', 2, { name: 'n1', holds, dead: true });
+	assert.match(findingLine(found, 100), /… Only if it is powered off .*, run: hostmonitor recover/);
+});
+test('recover is suggested only after a condition, and never for a host that is up everywhere', () => {
+	for (const { text, why } of everyFinding) {
+		if (!text.includes('hostmonitor recover')) continue;
+		assert.match(text, /[Oo]nly if [^.]*, run: [^.]*hostmonitor recover/);
+		assert.ok(!('dead' in why) || why.dead, text);
+	}
 });
 test('the output of a passing check is one line under 80 characters', () => {
 	assert.equal(checkOutput([], 'x'.repeat(200)).text.length, 79);
@@ -73,7 +96,7 @@ test('the output of a passing check is one line under 80 characters', () => {
 
 test('a network on which only a probe shows the host as up is marked as without agent', () => {
 	const text = healthText({ tenant: 'down', storage: 'up' }, ['storage']);
-	assert.equal(text, 'tenant down, storage up without its agent');
+	assert.equal(text, 'tenant down, storage up (but Consul has lost its agent)');
 });
 test('the text of an override has its author, its end and its reason', () => {
 	assert.equal(overrideText(overrideOf()), 'ann: kernel update');
@@ -88,9 +111,9 @@ test('each finding is worded as in fixtures/samples/every-finding.txt', () => {
 	assert.deepEqual(everyFinding.map(textWithCode), lines.trimEnd().split('\n'));
 });
 test('the journal names the gates of a held host, but does not suggest recover: it may be up', () => {
-	const holds = [{ gate: 'together', kind: 'stored', text: 'fell together with n2' }] as const;
+	const holds = [{ gate: 'together', kind: 'stored', text: 'it failed with n2' }] as const;
 	const line = changeText({ level: 'warn', kind: 'held', host: 'n1', holds });
-	assert.equal(line, 'n1 is held by together (fell together with n2)');
+	assert.equal(line, 'n1 is not evacuated: it failed with n2 [held-by-together]');
 });
 test('each finding code has an example', () => {
 	assert.deepEqual(new Set(everyFinding.map(({ code }) => code)), new Set(findingCodes));
@@ -117,7 +140,7 @@ test('the text of a wrong clock for other controllers does not contain "this con
 });
 test('a what-if text does not state that the host has failed', () => {
 	const text = whatIfCauseText({ kind: 'fell-together', others: ['n2'], power: null });
-	assert.equal(text, 'would fall together with n2');
+	assert.match(text, /^it would fail at about the same time as n2/);
 });
 test('a passing check prints how much it monitors, and what it leaves out', () => {
 	const counts = { hosts: 23, networks: 3, inMaintenance: 1, isActing: false };
@@ -125,17 +148,17 @@ test('a passing check prints how much it monitors, and what it leaves out', () =
 		passingTexts.pipeline(counts),
 		'23 hosts on 3 networks (1 in maintenance, mode: observe)',
 	);
-	assert.equal(passingTexts.fencing({ total: 3, left: 2 }), '1 BMCs answer, 2 left to later runs');
+	assert.equal(passingTexts.fencing({ total: 3, left: 2 }), '1 BMC answers, 2 left to later runs');
 });
 test('a handler summarises a cycle in one line', () => {
 	const result = {
 		notified: ['n1'],
 		closed: ['n2'],
-		attemptedFencing: [],
+		attemptedFencing: ['n3'],
 		isLeftToAnotherRun: true,
 	};
 	assert.equal(
 		cycleText({ failed: 2, held: 2 }, result),
-		'2 due, 2 held, notified n1, closed n2, the lock is elsewhere',
+		'hosts: 2 failed, 2 held; notified Masakari of n1; attempted to fence n3; closed the incident of n2; another run holds the lock',
 	);
 });

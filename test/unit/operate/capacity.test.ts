@@ -25,11 +25,11 @@ const cloudWithFreeGb = (...gbs: number[]) =>
 const readingOf = (cloud: Cloud) => ({ ok: true, cloud }) as const;
 
 for (const [cloud, line] of [
-	[cloudWithFreeGb(8, 8), 'any host may die, and any two'],
-	[cloudWithFreeGb(8, 0), 'any host may die, but not n1 with n2'],
+	[cloudWithFreeGb(8, 8), 'enough for the failure of any one host, or any two'],
+	[cloudWithFreeGb(8, 0), 'enough for the failure of any one host, but not n1 with n2'],
 	[
 		cloudWithFreeGb(4),
-		'if n1 died now, 1 of its 3 VMs would find no room (1 to 2); any other host may die',
+		'if n1 failed now, 1 of its 3 VMs would not fit on other hosts (between 1 and 2); enough for the failure of any other host',
 	],
 ] as const) {
 	test(`status shows the capacity in one line: ${line}`, () => {
@@ -40,7 +40,7 @@ for (const [cloud, line] of [
 
 test('without Nova, status only warns of disks that are configured as local', () => {
 	assert.deepEqual(capacityLines(null, undefined, 0), []);
-	assert.match(capacityLines(null, 'local', 0).join(), /what they had written is lost/);
+	assert.match(capacityLines(null, 'local', 0).join(), /all their data is lost/);
 });
 
 test('explain names each VM that would not run again, and the setting that changes it', () => {
@@ -84,7 +84,7 @@ test('a VM name cannot inject line breaks or control codes', () => {
 test('maintenance shows the remaining capacity, even if Nova spells the host differently', () => {
 	const cloud = cloudOf([host('N2.example.org', 8), host('n3', 0)], [vm('a', 4)]);
 	assert.deepEqual(remainingCapacityLines(['n2'], readingOf(cloud)), [
-		'With N2.example.org away, no further host may die: room is short for the VMs of n1.',
+		'Without N2.example.org, capacity is short if another host fails: the VMs of n1 may not fit elsewhere.',
 	]);
 	assert.deepEqual(remainingCapacityLines(['controller'], readingOf(cloud)), []);
 });

@@ -10,6 +10,7 @@ import {
 	outagesText,
 	parseHealthVector,
 } from '../../../scripts/lib/operate/explain.ts';
+import { literalPattern } from '../../fixtures/findings.ts';
 import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import { createSandbox, runOneCycle } from '../../fixtures/memory/sandbox.ts';
@@ -76,7 +77,10 @@ test('controllers that hold a host for the same reason are not shown as disagree
 	] as const) {
 		const views = { c2: viewOf(others), c3: viewOf(others) };
 		const output = decisionText('n1', {}, planAfter(60, twoFailed, views));
-		assert.match(output, new RegExp(`^ {2}outvoted +HOLDS +${expected}$`, 'm'));
+		assert.match(
+			output,
+			new RegExp(`^ {2}outvoted +HOLDS +${literalPattern(expected).source}$`, 'm'),
+		);
 	}
 });
 

@@ -184,7 +184,7 @@ test('with a custom service_disable_reason, the refusal names that setting and t
 		...sandbox.nova.service,
 		disabledReason: 'HA: host failed',
 	};
-	const advice = /service_disable_reason.* --enable n1 nova-compute, and hostmonitor return n1$/;
+	const advice = /service_disable_reason.* --enable n1 nova-compute && hostmonitor return n1$/;
 	await assert.rejects(runOperatorCommand(sandbox, 'return', 'n1'), advice);
 	sandbox.nova.service = sandbox.nova.service && { ...sandbox.nova.service, isEnabled: true };
 	sendHeartbeat(sandbox);

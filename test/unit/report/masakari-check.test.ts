@@ -272,7 +272,8 @@ test('each finding is one line and the output fits, whatever hosts and segments 
 			assert.ok(Buffer.byteLength(text) < 4096, `${Buffer.byteLength(text)} bytes`);
 			assert.doesNotMatch(lines.join(''), /[\p{Cc}\u2028\u2029]/u);
 			const more = /(\d+)\D*hostmonitor validate --online$/.exec(lines.at(-1) ?? '');
-			const listed = lines.length - 1 - (more ? 1 : 0);
+			const abridged = lines.filter((line) => /^\w+: \d+ more finding/.test(line));
+			const listed = lines.length - abridged.length - 1 - (more ? 1 : 0);
 			assert.equal(listed + Number(more?.[1] ?? 0), found.length);
 		}),
 	);

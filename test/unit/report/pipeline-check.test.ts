@@ -157,7 +157,7 @@ test('a host whose verdict is undecided for 30 s is critical (I9)', () => {
 test('a failed host is critical if the storage network cannot be read', () => {
 	const found = summaries(planAfter(60, { ...dead, unreadable: ['storage'] }));
 	assert.deepEqual(found, [
-		'2 network-unreadable',
+		'2 network-unreadable: systemctl status consul@storage',
 		'2 host-lost n1: hostmonitor recover n1 --reason "TEXT"',
 	]);
 });
@@ -320,7 +320,7 @@ for (const { name, result, expected, why } of [
 	{
 		name: 'a network cannot be read',
 		result: plan(worldOf({ unreadable: ['tenant'] })),
-		expected: '2 network-unreadable',
+		expected: '2 network-unreadable: systemctl status consul@tenant',
 		why: { network: 'tenant', error: 'no leader' },
 	},
 	{
