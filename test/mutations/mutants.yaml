@@ -602,6 +602,12 @@
 
 # Masakari's answers
 
+- name: post-is-repeated
+  breaks: "A notification is repeated after a server error, like the idempotent requests."
+  find: "const response = await connection.request({ method: 'POST',"
+  replace: "const response = await requestWithRetries({ url: `${authorization.endpoint}/notifications`, connectTimeoutMs: 3000, method: 'POST',"
+  test: "a notification is never repeated after a 500 (I2)"
+
 - name: ambiguous-is-unsent
   breaks: "A POST that was written and not answered is taken for one that was never written."
   find: "result.phase === 'connect' ? { kind: 'unsent', error } : { kind: 'ambiguous', error, scope: 'controller'"

@@ -94,7 +94,7 @@ export async function openResettableSocket(
 		};
 		const onAbort = () => fail('aborted while connecting');
 		const onError = (error: unknown) => fail(describeNetworkError(error), codeOf(error));
-		const onClose = () => fail('connection closed by the other side');
+		const onClose = () => fail('connection closed by the other side', 'ECONNRESET');
 		const timer = setTimeout(() => {
 			fail(`no connection within ${timeoutMs} ms`);
 		}, timeoutMs);

@@ -9,6 +9,7 @@ import type { TlsFiles } from '../schema/files/config.ts';
 import { isTooDeep, tooDeepMessage } from '../schema/parse.ts';
 import {
 	type ConnectOptions,
+	codeOf,
 	describeNetworkError,
 	HttpError,
 	type HttpPhase,
@@ -54,16 +55,26 @@ export async function openConnection(
 	};
 }
 
+/** A request, and where to connect for it. */
+export interface SingleRequest extends Omit<HttpRequest, 'path'> {
+	readonly url: string | URL;
+	readonly tls?: TlsFiles | undefined;
+	readonly socketPath?: string | undefined;
+	readonly connectTimeoutMs?: number | undefined;
+	/** Called just before the request is written. */
+	readonly onConnected?: () => void;
+}
+
 /** Connects and sends one request. Connecting has its own timeout, 3 s by default. */
-export async function request(
-	options: Omit<HttpRequest, 'path'> & {
-		readonly url: string | URL;
-		readonly tls?: TlsFiles | undefined;
-		readonly socketPath?: string | undefined;
-		readonly connectTimeoutMs?: number | undefined;
-	},
-): Promise<HttpResponse> {
-	const { url: address, tls, socketPath, connectTimeoutMs: timeoutMs = 3_000, ...rest } = options;
+export async function request(options: SingleRequest): Promise<HttpResponse> {
+	const {
+		url: address,
+		tls,
+		socketPath,
+		connectTimeoutMs: timeoutMs = 3_000,
+		onConnected,
+		...rest
+	} = options;
 	const url = parseUrl(address);
 	const fullRequest = { ...rest, path: `${url.pathname}${url.search}` };
 	let connection: Connection;
@@ -79,6 +90,7 @@ export async function request(
 			throw new HttpError(targetOf(url, fullRequest), error.phase, error.reason, error.code);
 		throw error;
 	}
+	onConnected?.();
 	return await connection.request(fullRequest);
 }
 
@@ -135,15 +147,15 @@ export function sendAndReceive(
 			clearTimeout(timer);
 			signal.removeEventListener('abort', onAbort);
 		};
-		const fail = (reason: string) => {
+		const fail = (reason: string, code?: string) => {
 			if (!isPending) return;
 			markSettled();
 			link.reset();
-			reject(new HttpError(target, phase, reason));
+			reject(new HttpError(target, phase, reason, code));
 		};
 		const onAbort = () => fail('aborted');
-		const onError = (error: unknown) => fail(describeNetworkError(error));
-		const onClose = () => fail('connection closed by the other side');
+		const onError = (error: unknown) => fail(describeNetworkError(error), codeOf(error));
+		const onClose = () => fail('connection closed by the other side', 'ECONNRESET');
 		const timer = setTimeout(() => {
 			fail(`no complete answer within ${timeoutMs} ms`);
 		}, timeoutMs);

@@ -24,6 +24,7 @@ import {
 	openGet,
 	readAllPages,
 } from '../../../handlers/lib/io/openstack/masakari-lists.ts';
+import { requestWithRetries } from '../../../handlers/lib/io/retry.ts';
 import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import { hostIdOf } from '../../../handlers/lib/model/names.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
@@ -102,7 +103,7 @@ async function openAdmin({ env, signal }: Call): Promise<AdminClient> {
 		urls: { ...urls, identity },
 		read: openGet(async () => ({ endpoint: urls['instance-ha'], headers, tls }), requestOptions),
 		send: async (method, url, body) => {
-			const response = await request({
+			const response = await (method === 'GET' ? requestWithRetries : request)({
 				url,
 				method,
 				headers: {

@@ -38,6 +38,8 @@ export interface RequestOptions {
 	readonly timeoutMs: number;
 	readonly connectTimeoutMs: number;
 	readonly now: () => number;
+	/** See `requestWithRetries`. */
+	readonly retriesAfter?: Promise<unknown>;
 }
 
 /**

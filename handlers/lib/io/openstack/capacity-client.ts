@@ -1,6 +1,6 @@
 /**
  * Reads the input of the capacity forecast from Nova, Placement and Masakari. It sends only GET
- * requests, one at a time.
+ * requests, and reads one list at a time.
  */
 
 import type {
@@ -25,7 +25,7 @@ import {
 } from '../../schema/answers/capacity-answers.ts';
 import { parseHosts, parseSegments } from '../../schema/answers/masakari-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
-import { request } from '../http.ts';
+import { requestWithRetries } from '../retry.ts';
 import { describeResponse, type RequestOptions } from './api-request.ts';
 import type { KeystoneSession } from './keystone-client.ts';
 import { readAllPages } from './masakari-lists.ts';
@@ -91,7 +91,7 @@ async function send({ urls, token, tls, requestOptions }: Client, [service, path
 	};
 	// A page contains the user data of a thousand VMs, up to 64 KB each.
 	const maxBytes = 128 * 1024 * 1024;
-	const pendingResponse = request({
+	const pendingResponse = requestWithRetries({
 		url: `${urls[service]}${path}`,
 		method: 'GET',
 		headers,

@@ -19,7 +19,8 @@ import type { CloudConfig } from '../../schema/files/clouds-file.ts';
 import { type Config, digest } from '../../schema/files/config.ts';
 import { parseEndpoint, parseTime } from '../../schema/primitives.ts';
 import { truncate } from '../../schema/validate.ts';
-import { type HttpResponse, request } from '../http.ts';
+import type { HttpResponse } from '../http.ts';
+import { requestWithRetries } from '../retry.ts';
 import { type Authorize, jsonBody, type RequestOptions } from './api-request.ts';
 import { type Env, loadCloud } from './credentials.ts';
 import { identityDigest, noTokenFile, openTokenFile, type TokenFile } from './token-file.ts';
@@ -92,11 +93,13 @@ function novaOrPlacementEndpoint(
 
 /** Requests a new token, and returns it with Keystone's details about it. */
 async function requestToken(cloud: CloudConfig, requestOptions: RequestOptions) {
-	const response = await request({
+	const response = await requestWithRetries({
 		url: `${cloud.authUrl}/auth/tokens`,
 		method: 'POST',
 		headers: { Accept: 'application/json', 'Content-Type': 'application/json' },
 		body: JSON.stringify({ auth: authBodyOf(cloud) }),
+		// A login that is repeated only leaves an unused token behind.
+		isHedged: true,
 		tls: cloud.tls,
 		...requestOptions,
 	});
@@ -188,7 +191,7 @@ async function readCredentialsExpiry(
 		const { user, application_credential: credential } = issued;
 		if (!credential) return parseTime(user?.password_expires_at);
 		const path = `users/${user?.id}/application_credentials/${credential.id}`;
-		const response = await request({
+		const response = await requestWithRetries({
 			url: `${cloud.authUrl}/${path}`,
 			method: 'GET',
 			headers: { Accept: 'application/json', 'X-Auth-Token': token },

@@ -23,7 +23,8 @@ import {
 import type { MasakariAddress } from '../../schema/files/config.ts';
 import { valueAt } from '../../schema/validate.ts';
 import { allowManyListeners } from '../clock.ts';
-import { type Connection, HttpError, type HttpResponse, openConnection, request } from '../http.ts';
+import { type Connection, HttpError, type HttpResponse, openConnection } from '../http.ts';
+import { requestWithRetries } from '../retry.ts';
 import {
 	type Authorization,
 	type Authorize,
@@ -150,10 +151,11 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 			}
 		},
 		testNotifyPermission: async (now) => {
+			// This POST may be repeated, because Masakari never stores it.
 			const body = JSON.stringify(permissionProbeNotification(now()));
 			try {
 				const response = await sendWithTokenRetry(authorize, (authorization) =>
-					request({
+					requestWithRetries({
 						url: `${authorization.endpoint}/notifications`,
 						method: 'POST',
 						headers: {
@@ -178,7 +180,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 				const found = items.find(({ name }) => name === segment);
 				const path = `/segments/${found?.uuid}/hosts/${uuid}`;
 				const response = await sendWithTokenRetry(authorize, ({ endpoint, headers, tls }) =>
-					request({
+					requestWithRetries({
 						url: `${endpoint}${path}`,
 						method: 'PUT',
 						headers: { ...postHeaders, ...headers },

@@ -11,7 +11,8 @@ import {
 	type Segment,
 } from '../../schema/answers/masakari-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
-import { type HttpResponse, request } from '../http.ts';
+import type { HttpResponse } from '../http.ts';
+import { requestWithRetries } from '../retry.ts';
 import {
 	type Authorize,
 	describeResponse,
@@ -32,7 +33,7 @@ export const apiVersionHeader = { 'OpenStack-API-Version': 'instance-ha 1.0' };
 export function openGet(authorize: Authorize, options: RequestOptions): Get {
 	return (path) =>
 		sendWithTokenRetry(authorize, ({ endpoint, headers, tls }) =>
-			request({
+			requestWithRetries({
 				url: `${endpoint}${path}`,
 				method: 'GET',
 				headers: { Accept: 'application/json', ...apiVersionHeader, ...headers },
@@ -99,12 +100,20 @@ export async function readMasakariFacts(
 ): Promise<MasakariFacts> {
 	const { now } = options;
 	const get = openGet(authorize, options);
+	const pendingSegments = readAllPages(get, '/segments', {}, parseSegments);
+	// If all of Masakari is down, only the request for the segments is repeated.
+	const getBesideSegments = openGet(authorize, { ...options, retriesAfter: pendingSegments });
 	const list = (query: Readonly<Record<string, string>>) =>
-		readAllPages(get, '/notifications', { type: 'COMPUTE_HOST', ...query }, parseNotifications);
+		readAllPages(
+			getBesideSegments,
+			'/notifications',
+			{ type: 'COMPUTE_HOST', ...query },
+			parseNotifications,
+		);
 	try {
 		// The other lists are read afterwards, so that only these three wait if Masakari is down.
 		const [segments, recent, unprocessed] = await Promise.all([
-			readAllPages(get, '/segments', {}, parseSegments),
+			pendingSegments,
 			list({ 'generated-since': generatedTimeAt(now() - lookbackMs) }),
 			list({ status: 'new' }),
 		]);

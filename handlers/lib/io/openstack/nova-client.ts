@@ -8,7 +8,8 @@ import { messageOf } from '../../errors.ts';
 import type { Vm } from '../../model/openstack.ts';
 import { parseEvacuations, parseServices, parseVms } from '../../schema/answers/nova-answers.ts';
 import type { Parse } from '../../schema/parse.ts';
-import { type HttpResponse, request } from '../http.ts';
+import type { HttpResponse } from '../http.ts';
+import { requestWithRetries } from '../retry.ts';
 import {
 	type Authorize,
 	awaitOrRefreshCatalog,
@@ -71,7 +72,7 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 		path: string,
 		body?: object,
 	): Promise<HttpResponse> {
-		return await request({
+		return await requestWithRetries({
 			url: `${address}${path}`,
 			method,
 			headers: {

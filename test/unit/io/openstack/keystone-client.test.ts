@@ -31,7 +31,7 @@ import {
 import type { CloudConfig } from '../../../../handlers/lib/schema/files/clouds-file.ts';
 import { now } from '../../../fixtures/memory/world.ts';
 import { cloudAt, directory, secret } from '../../../fixtures/samples/clouds.ts';
-import type { Answer } from '../../../fixtures/servers/json-server.ts';
+import { type Answer, serveJson } from '../../../fixtures/servers/json-server.ts';
 import { catalogOf, type Keystone, startKeystone } from '../../../fixtures/servers/keystone.ts';
 import { listen, type Peer, tlsFile } from '../../../fixtures/servers/loopback.ts';
 
@@ -76,6 +76,13 @@ for (const [name, changes, identity, project] of bodies) {
 		assert.deepEqual(keystone.requests, [{ url: '/v3/auth/tokens', body: { auth } }]);
 	});
 }
+
+test('a login is repeated after a server error', async (t) => {
+	const issued = { token: { ...expiry, catalog: catalogOf('http://m') } };
+	const answers = [{ status: 201, headers, json: issued }, fault(500, 'No database.')];
+	const { endpoint } = await serveJson(t, () => answers.pop() ?? {});
+	assert.equal((await issueToken(cloudAt(endpoint), limits)).token, 'x');
+});
 
 test("if the cloud overrides Masakari's endpoint, only Nova's is taken from the catalog", async (t) => {
 	const keystone = await startKeystone(t);
