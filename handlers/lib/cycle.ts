@@ -68,7 +68,9 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 			result: { ...result, failures: [...result.failures, ...repairFailures] },
 		};
 	}
-	throw new WriteError(`controllers/${context.self}: written ${maxTries} times by others`);
+	throw new WriteError(
+		`controllers/${context.self}: not updated, because other processes changed it ${maxTries} times meanwhile`,
+	);
 }
 
 /**
@@ -189,7 +191,7 @@ export async function refreshSnapshot(context: Context, network: string): Promis
 				return;
 			}
 		} else if (hasElapsed(timers.leaderElection)) {
-			throw new ConsulError(`${network} cannot be read: ${reading?.error ?? 'not asked'}`);
+			throw new ConsulError(`${network} cannot be read: ${reading?.error ?? 'it was not queried'}`);
 		}
 		await clock.sleep(timersMs.snapshotRetry);
 	}

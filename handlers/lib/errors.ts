@@ -40,7 +40,7 @@ export class LaterReleaseError extends ValueError {
 	constructor(key: string, version: number) {
 		super(
 			key,
-			`a later release wrote it (version ${version}): keep it, and upgrade hostmonitor here`,
+			`written by a newer release (format version ${version}). Do not delete it. Upgrade hostmonitor on this controller`,
 		);
 	}
 }

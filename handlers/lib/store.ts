@@ -86,7 +86,9 @@ export async function updateKey<T>(
 				: await kv.putCas(key, JSON.stringify({ ...after, ...unknownFields }), index);
 		if (isWritten) return after;
 	}
-	throw new WriteError(`${key}: changed ${maxTries} times while it was being written`);
+	throw new WriteError(
+		`${key}: changed ${maxTries} times during this update, so it was not written. Try again`,
+	);
 }
 
 /** The key of a host's open incident, in this release's spelling. */

@@ -66,13 +66,13 @@ test('a BMC that cannot be reached is an error', async () => {
 	const timedOut = await openTestFence(fenceOptionsFor(await findFreeUdpPort()), 3000).readPower(
 		'n1',
 	);
-	assert.deepEqual(timedOut, { kind: 'error', error: 'fence_ipmilan did not end within 3 s' });
+	assert.deepEqual(timedOut, { kind: 'error', error: 'fence_ipmilan timed out after 3 s' });
 });
 
 test('a request to a hanging BMC times out, and a later one succeeds', async () => {
 	bmc.pause();
 	const result = await openTestFence(bmc.options, 3000).powerOff('n1');
-	assert.deepEqual(result, { ok: false, error: 'off: fence_ipmilan did not end within 3 s' });
+	assert.deepEqual(result, { ok: false, error: 'off: fence_ipmilan timed out after 3 s' });
 	bmc.resume();
 	assert.deepEqual(await openTestFence().readPower('n1'), { kind: 'on' });
 });
@@ -80,7 +80,7 @@ test('a request to a hanging BMC times out, and a later one succeeds', async () 
 test('a power-off that has no effect is an error, and the host reads as on', async () => {
 	bmc.setIgnoresPowerCommands(true);
 	const off = await openTestFence(bmc.options, 10_000).powerOff('n1');
-	assert.deepEqual(off, { ok: false, error: 'off: fence_ipmilan did not end within 10 s' });
+	assert.deepEqual(off, { ok: false, error: 'off: fence_ipmilan timed out after 10 s' });
 	assert.deepEqual(await openTestFence().readPower('n1'), { kind: 'on' });
 	bmc.setIgnoresPowerCommands(false);
 });

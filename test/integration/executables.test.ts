@@ -66,7 +66,7 @@ describe('executables', { concurrency: 3 }, () => {
 
 		test(`${handler} exits with 78 and names the file and line of a configuration error`, async () => {
 			const { message } = expectOneLogLine(await runHandler(handler, '/none.yaml'), 78);
-			assert.match(message, /\/none\.yaml: there is no configuration/);
+			assert.match(message, /\/none\.yaml: configuration file not found/);
 			const invalidConfig = 'networks:\n  storage: { http_addr: ftp://n }\nconfirm: soon\n';
 			const file = writeFile('wrong.yaml', invalidConfig);
 			const { message: locations } = expectOneLogLine(await runHandler(handler, file), 78);
@@ -80,7 +80,7 @@ describe('executables', { concurrency: 3 }, () => {
 				JSON.stringify({ networks, masakari: unreachableMasakari }),
 			);
 			const { message } = expectOneLogLine(await runHandler(handler, file), 69);
-			assert.match(message, /127\.0\.0\.1:9\/\S+: connection refused: no agent runs there/);
+			assert.match(message, /127\.0\.0\.1:9\/\S+: connection refused\. No Consul agent/);
 		});
 	}
 
@@ -114,7 +114,7 @@ describe('executables', { concurrency: 3 }, () => {
 			assert.deepEqual([exitCode, stderr], [3, '']);
 			assert.match(
 				stdout,
-				/^.{1,79}\n.* \[check-failed\]\n\/none\.yaml: there is no configuration/,
+				/^.{1,79}\n.* \[check-failed\]\n\/none\.yaml: configuration file not found/,
 			);
 		});
 	}

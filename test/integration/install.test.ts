@@ -239,7 +239,7 @@ describe('an installation by hostmonitor render', () => {
 		const node = JSON.stringify({ Node: 'n1', Address: '127.0.0.9', Check });
 		const root = tokenOf('storage', 'root');
 		assert.equal(await send('storage', 'PUT', '/v1/catalog/register', root, node), 200);
-		assert.match((await result).stdout, /own\.yaml: there is no configuration/);
+		assert.match((await result).stdout, /own\.yaml: configuration file not found/);
 	});
 
 	test('the agent’s default token cannot write, and a controller cannot write another’s view', async () => {

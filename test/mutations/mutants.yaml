@@ -631,7 +631,7 @@
 
 - name: look-up-of-any-host
   breaks: "A look-up of a host that Masakari does not know matches rows of any host."
-  find: "if (!hostUuid) return { ok: false, error: 'Masakari knows no such host' }; const query = { source_host_uuid: hostUuid,"
+  find: "if (!hostUuid) return { ok: false, error: 'the host is in no Masakari segment' }; const query = { source_host_uuid: hostUuid,"
   replace: "const query = { source_host_uuid: hostUuid ?? '',"
   test: "a look-up of a host that is not in Masakari fails"
 
@@ -879,7 +879,7 @@
 
 - name: failed-look-up-is-empty
   breaks: "A look-up that failed counts as one that found nothing."
-  find: "throw new MasakariError(`${host}: look-up failed: ${found.error}`);"
+  find: "throw new MasakariError(`${host}: cannot list notifications: ${found.error}`);"
   replace: "return { kind: 'nothing-there', observedAt };"
   test: "failed look-ups never count as empty ones (I2)"
 

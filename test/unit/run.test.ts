@@ -82,14 +82,14 @@ const logLine = (level: string, message: string) =>
 const cases: readonly (readonly [what: string, exit: number, out: RegExp, error: RegExp])[] = [
 	['handler well', 0, /^$/, logLine('info', 'done')],
 	['handler error', 78, /^$/, logLine('error', 'x: /x.yaml:1:1: first; /x.yaml:2:1: second')],
-	['handler deaf', 75, /^$/, logLine('error', 'x: did not end in time')],
+	['handler deaf', 75, /^$/, logLine('error', 'x: did not shut down in time')],
 	[
 		'check error',
 		3,
 		/^.{1,79}\n.* \[check-failed\]\n\/x.yaml:1:1: first\n\/x.yaml:2:1: second$/,
 		/^$/,
 	],
-	['check hangs', 3, /^.{1,79}\n.* \[check-failed\]\nnot done within 1 s$/, /^$/],
+	['check hangs', 3, /^.{1,79}\n.* \[check-failed\]\ntimed out after 1 s$/, /^$/],
 	['command error', 78, /^$/, /^x: \/x.yaml:1:1: first\n\/x.yaml:2:1: second$/],
 ];
 test('each kind of executable ends in time, with the exit code and output that its caller expects', async () => {

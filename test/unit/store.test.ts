@@ -66,7 +66,7 @@ test('an update gives up if others keep writing the value', async () => {
 	const changing = updateKey({ ...kv, read }, key, parseHostOverride, appendToReason);
 	await assert.rejects(
 		changing,
-		new WriteError(`${key}: changed 8 times while it was being written`),
+		new WriteError(`${key}: changed 8 times during this update, so it was not written. Try again`),
 	);
 	assert.equal(reads, 8);
 });

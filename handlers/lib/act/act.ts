@@ -190,7 +190,7 @@ async function lookUpOutcome(
 ): Promise<AttemptOutcome> {
 	const observedAt = context.clock.now();
 	const found = await lookUpNotifications(host, incident, world, context);
-	if (!found.ok) throw new MasakariError(`${host}: look-up failed: ${found.error}`);
+	if (!found.ok) throw new MasakariError(`${host}: cannot list notifications: ${found.error}`);
 	const ownRow = found.rows.find((row) => isOwnNotification(row, incident));
 	return ownRow
 		? { kind: 'accepted', uuid: ownRow.uuid, status: ownRow.status }

@@ -82,10 +82,10 @@ export async function commitIntent(
 	const { host, name } = step.host;
 	const committedAt = clock.uptime();
 	if (committedAt - world.readsBeganAt > timers.observationLifetime) {
-		return { failure: `${name}: the reads that authorise it are old` };
+		return { failure: `${name}: the observation is too old to act on; the next cycle tries again` };
 	}
 	const committed = await commitIncident(kv, world, host, incident, lock);
 	return committed.ok
 		? { deadline: committedAt + timers.commitLifetime }
-		: { failure: `${name}: not committed: ${committed.error}` };
+		: { failure: `${name}: cannot record the action in KV: ${committed.error}` };
 }

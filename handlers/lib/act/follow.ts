@@ -90,7 +90,9 @@ export async function followRecovery(
 	// For a host that is back this is no error. If it persists, the recovery is reported as stalled.
 	if (!statusRead.ok && historyKey) return;
 	if (!statusRead.ok)
-		throw new MasakariError(`${host}: status of ${uuid} unknown: ${statusRead.error}`);
+		throw new MasakariError(
+			`${host}: cannot read the status of notification ${uuid}: ${statusRead.error}`,
+		);
 	const { status } = statusRead;
 	const vms = await readVmCount(incident, vmsRunningBefore(host, incident, stored), context);
 	const service =

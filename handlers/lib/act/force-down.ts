@@ -27,11 +27,12 @@ async function requestForceDown(
 	incident: Incident,
 	{ nova, clock }: Context,
 ): Promise<ForceDownOutcome> {
-	if (nova === null) return notYet('nobody says where Nova is');
+	if (nova === null)
+		return notYet("Nova's endpoint is unknown, because Keystone is not configured");
 	const found = await nova.readService(incident.name);
 	if (!found.ok) return notYet(found.error);
 	const service = found.value;
-	if (service === null) return notYet(`Nova knows no nova-compute of ${incident.name}`);
+	if (service === null) return notYet(`Nova has no nova-compute service on ${incident.name}`);
 	if (service.isForcedDown) return { kind: 'down' };
 	const objection = forceDownObjection(service, incident, clock.now());
 	if (objection) return objection;
@@ -50,7 +51,7 @@ async function forceDownAndRecord(
 	const isInTime = clock.uptime() <= deadline;
 	const outcome = isInTime
 		? await requestForceDown(incident, context)
-		: notYet('stopped between the commit and the request');
+		: notYet('the request was not sent, because this process was delayed after recording it in KV');
 	await updateIncident(uninterruptibleKv, host, (current) =>
 		current.opened_at === incident.opened_at
 			? withForceDownOutcome(current, outcome, clock.now())
@@ -78,7 +79,7 @@ export async function startForceDown(
 	const { step, world } = revalidated;
 	const { host, name, incident: openIncident } = step.host;
 	if (await recheckIsOnAndCancelDeclaredOff(step, world, context))
-		return notStartedResult(`${name}: its BMC says on`);
+		return notStartedResult(`${name}: its BMC reports that the power is on`);
 	const start = newAttemptStart(world, context);
 	const withForceDown = withForceDownBegun(
 		openIncident,

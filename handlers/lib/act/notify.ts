@@ -40,7 +40,8 @@ const notSent = (failure: string | null): NotifyResult => ({ isAccepted: false, 
 
 const isTooLate = ({ clock, postStartDeadline }: Context): boolean =>
 	clock.uptime() > postStartDeadline;
-const outOfTimeError = (name: string) => `${name}: no time is left in this run for a POST`;
+const outOfTimeError = (name: string) =>
+	`${name}: this run has no time left to notify Masakari; the next run does`;
 
 /**
  * Builds the incident that is committed before the POST. It has everything that another controller
@@ -83,7 +84,11 @@ async function postUnlessExpired(
 ): Promise<PostAnswer> {
 	if (clock.uptime() > Math.min(deadline, postStartDeadline)) {
 		connection.close();
-		return { kind: 'unsent', error: 'stopped between the commit and the write' };
+		return {
+			kind: 'unsent',
+			error:
+				'the notification was not sent, because this process was delayed after recording it in KV',
+		};
 	}
 	return connection.post(buildNotification(name, 'STOPPED', attempt.generated_time));
 }
@@ -132,7 +137,7 @@ async function commitAndPost(
 	const { step, world } = revalidated;
 	const { host, name } = step.host;
 	if (await recheckIsOnAndCancelDeclaredOff(step, world, context))
-		return notSent(`${name}: its BMC says on`);
+		return notSent(`${name}: its BMC reports that the power is on`);
 	const incident = incidentForAttempt(step, world, context);
 	if (isTooLate(context)) return notSent(outOfTimeError(name));
 	const committed = await commitIntent(incident, revalidated, lock, context);

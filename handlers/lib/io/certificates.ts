@@ -53,7 +53,7 @@ export async function readCertificateExpiry(path: string): Promise<number | stri
 	try {
 		const { X509Certificate } = await import('node:crypto');
 		const expiresAt = Date.parse(new X509Certificate(readFileSync(path)).validTo);
-		return Number.isNaN(expiresAt) ? 'its end is no date' : expiresAt;
+		return Number.isNaN(expiresAt) ? 'its expiry date is invalid' : expiresAt;
 	} catch (error) {
 		return messageOf(error);
 	}

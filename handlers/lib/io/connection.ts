@@ -77,7 +77,7 @@ export async function openResettableSocket(
 	const { timeoutMs, signal } = options;
 	const startTls = url.protocol === 'https:' ? await prepareTls(url, options.tls) : undefined;
 	if (startTls === undefined && url.protocol !== 'http:') {
-		throw connectError(url, 'neither an http nor an https URL');
+		throw connectError(url, 'the URL must begin with http:// or https://');
 	}
 	return await new Promise<ResettableSocket>((resolve, reject) => {
 		const raw = new ResettingSocket();
@@ -94,7 +94,7 @@ export async function openResettableSocket(
 		};
 		const onAbort = () => fail('aborted while connecting');
 		const onError = (error: unknown) => fail(describeNetworkError(error), codeOf(error));
-		const onClose = () => fail('connection closed by the other side', 'ECONNRESET');
+		const onClose = () => fail('connection closed by the server', 'ECONNRESET');
 		const timer = setTimeout(() => {
 			fail(`no connection within ${timeoutMs} ms`);
 		}, timeoutMs);
@@ -150,7 +150,7 @@ function readTlsFile(url: URL, path: string, kind: keyof typeof pemHeaders): str
 	}
 	if (pemHeaders[kind].test(text)) return text;
 	const expected = `expected PEM, with a line -----BEGIN ${kind.toUpperCase()}-----`;
-	throw connectError(url, `TLS: ${path} holds no ${kind}: ${expected}`);
+	throw connectError(url, `TLS: ${path} contains no ${kind}: ${expected}`);
 }
 
 /**
@@ -233,20 +233,20 @@ export class HttpError extends Error {
 const reasonsByCode: Readonly<Record<string, string>> = {
 	EACCES: 'permission denied',
 	ENOENT: 'no such file',
-	ENOTFOUND: 'no such host name',
-	EAI_AGAIN: 'the name server does not answer',
-	EAI_FAIL: 'the name server failed',
+	ENOTFOUND: 'host name not found in DNS',
+	EAI_AGAIN: 'the DNS server does not respond',
+	EAI_FAIL: 'the DNS lookup failed',
 	ECONNREFUSED: 'connection refused',
-	ECONNRESET: 'connection closed by the other side',
+	ECONNRESET: 'connection closed by the server',
 	ECONNABORTED: 'connection closed',
-	EPIPE: 'connection closed by the other side',
+	EPIPE: 'connection closed by the server',
 	EHOSTUNREACH: 'no route to the host',
 	ENETUNREACH: 'no route to the network',
 	EHOSTDOWN: 'the host is down',
 	ENETDOWN: 'the network is down',
 	EADDRNOTAVAIL: 'no local address or port to connect from',
-	ETIMEDOUT: 'the other side does not answer',
-	HPE_HEADER_OVERFLOW: 'the headers of the answer are too large',
+	ETIMEDOUT: 'connection timed out',
+	HPE_HEADER_OVERFLOW: 'the response headers are too large',
 };
 
 /** Describes a socket, TLS or HTTP parser error of Node, without any data from the request. */

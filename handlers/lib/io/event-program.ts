@@ -55,13 +55,13 @@ export function runEventProgram(
 			}
 			finish(reason);
 		};
-		const onAbort = () => kill('was ended with this run');
-		const timer = setTimeout(() => kill(`did not end within ${timeoutMs / 1000} s`), timeoutMs);
+		const onAbort = () => kill("was killed because hostmonitor's run was aborted");
+		const timer = setTimeout(() => kill(`timed out after ${timeoutMs / 1000} s`), timeoutMs);
 		signal.addEventListener('abort', onAbort, { once: true });
 		child.on('error', (error) => finish(`cannot be run: ${codeOf(error)}`));
 		// Child processes are not killed after an exit: sendmail delivers in the background.
 		child.on('exit', (code, killedBy) =>
-			finish(code === 0 ? null : `ended with ${code ?? killedBy}`),
+			finish(code === 0 ? null : `failed with ${code === null ? killedBy : `exit code ${code}`}`),
 		);
 		// A program need not read its input.
 		child.stdin.on('error', () => {});

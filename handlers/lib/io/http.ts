@@ -155,9 +155,9 @@ export function sendAndReceive(
 		};
 		const onAbort = () => fail('aborted');
 		const onError = (error: unknown) => fail(describeNetworkError(error), codeOf(error));
-		const onClose = () => fail('connection closed by the other side', 'ECONNRESET');
+		const onClose = () => fail('connection closed by the server', 'ECONNRESET');
 		const timer = setTimeout(() => {
-			fail(`no complete answer within ${timeoutMs} ms`);
+			fail(`no complete response within ${timeoutMs} ms`);
 		}, timeoutMs);
 		signal.addEventListener('abort', onAbort, { once: true });
 		if (signal.aborted) return onAbort();
@@ -174,7 +174,7 @@ export function sendAndReceive(
 				size += chunk.length;
 				chunks.push(chunk);
 				if (size > maxBytes) {
-					fail(`the answer is over ${maxBytes} bytes`);
+					fail(`the response is larger than ${maxBytes} bytes`);
 				}
 			});
 			incoming.once('end', () => {
@@ -258,12 +258,12 @@ function headersOf(url: URL, { body, headers }: HttpRequest): Record<string, str
  */
 export function parseJsonBody(text: string, type = 'no content type'): unknown {
 	if (!/^application\/(?:[\w.-]+\+)?json\b/i.test(type)) {
-		throw new Error(`the answer is not JSON but ${type.slice(0, 60)}`);
+		throw new Error(`expected a JSON response, got ${type.slice(0, 60)}`);
 	}
-	if (isTooDeep(text)) throw new Error(`the answer is ${tooDeepMessage}`);
+	if (isTooDeep(text)) throw new Error(`the response is ${tooDeepMessage}`);
 	try {
 		return JSON.parse(text);
 	} catch {
-		throw new Error('the answer says it is JSON and is not');
+		throw new Error('the response is not valid JSON');
 	}
 }

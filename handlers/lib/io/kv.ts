@@ -134,7 +134,7 @@ export function openKv(consul: Consul, prefix: string): Kv {
 		if (response.status === 413) {
 			const bytes = Buffer.byteLength(body);
 			throw new WriteError(
-				`${fullKey(key)}: ${bytes} bytes are more than Consul takes in one value`,
+				`${fullKey(key)}: ${bytes} bytes exceed Consul's size limit for a KV value`,
 			);
 		}
 		return response.text().trim() === 'true';

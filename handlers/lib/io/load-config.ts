@@ -38,8 +38,8 @@ function readConfigText(path: string): string {
 	} catch (error) {
 		if (!(error instanceof Error) || codeOf(error.cause) !== 'ENOENT') throw error;
 		const hint =
-			'run this on a controller, name the file with --config, or write it as consul.d/README.md says';
-		throw new ConfigError(`${path}: there is no configuration: ${hint}`);
+			'Run this on a controller, or pass the file with --config. To create one, see docs/install-manual.md';
+		throw new ConfigError(`${path}: configuration file not found. ${hint}`);
 	}
 }
 
@@ -77,7 +77,9 @@ export function loadFencing(file: string): FenceAgents {
 	const permissions = stat.mode & 0o777;
 	if ((permissions & 0o077) !== 0) {
 		const octal = permissions.toString(8).padStart(4, '0');
-		throw new ConfigError(`${file}: has mode ${octal}, expected 0600: it holds passwords`);
+		throw new ConfigError(
+			`${file}: has mode ${octal}, expected 0600, because it contains passwords`,
+		);
 	}
 	return parseFencingFile(parseYaml(file, text, fencingYamlOptions));
 }

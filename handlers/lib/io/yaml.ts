@@ -38,7 +38,7 @@ export function readOperatorFile(file: string): { readonly text: string; readonl
 	try {
 		descriptor = openSync(file, constants.O_RDONLY | constants.O_NONBLOCK); // opening a FIFO would block
 		const stat = fstatSync(descriptor);
-		if (!stat.isFile()) throw new Error('it is no file');
+		if (!stat.isFile()) throw new Error('it is not a regular file');
 		if (stat.size > maxFileMiB * 2 ** 20) throw new Error(`it is larger than ${maxFileMiB} MiB`);
 		const bytes = readFileSync(descriptor);
 		if (!isUtf8(bytes)) throw new Error('it is not UTF-8 text: save it as UTF-8');
@@ -47,7 +47,7 @@ export function readOperatorFile(file: string): { readonly text: string; readonl
 		// Node's own message repeats the path: `ENOENT: no such file or directory, open '…'`.
 		const [reason = ''] = messageOf(cause).split(', ');
 		const hint = reason.startsWith('EACCES')
-			? ": use sudo, or see to the file's owner and mode"
+			? ". Use sudo, or check the file's owner and mode"
 			: '';
 		throw new ConfigError(`${file}: cannot be read: ${reason}${hint}`, { cause });
 	} finally {
@@ -65,15 +65,15 @@ const tooDeepMessage = `has more than ${maxNestingDepth} levels`;
 const messagesByCode: Partial<Record<ErrorCode, string>> = {
 	TAB_AS_INDENT: 'is indented with a tab, expected spaces',
 	MULTIPLE_DOCS:
-		'a second document begins here, expected one: take out the --- or ... between them',
+		'a second document begins here, expected only one: remove the --- or ... between them',
 	BAD_INDENT: 'is not indented like its neighbours, or a bracket above is not closed',
 	BLOCK_AS_IMPLICIT_KEY:
 		'the next line is indented too far, or a value with ": " in it needs quotes',
 	MULTILINE_IMPLICIT_KEY:
 		'expected KEY: VALUE, with a space after the colon, and indented like its neighbours',
 	BAD_DQ_ESCAPE: 'a value with a backslash needs single quotes',
-	TAG_RESOLVE_FAILED: 'a value that begins with ! needs quotes: tags are not taken',
-	NON_STRING_KEY: 'expected a word as the key: is a {{ template }} not filled in?',
+	TAG_RESOLVE_FAILED: 'a value that begins with ! needs quotes: YAML tags are not supported',
+	NON_STRING_KEY: 'expected a plain key: check for a {{ template }} that was not rendered',
 	RESOURCE_EXHAUSTION: tooDeepMessage,
 };
 
@@ -175,7 +175,7 @@ function entriesOf(map: YAMLMap, path: readonly string[], walk: Walk): Map<strin
 		}
 		if (entries.has(name) && !walk.yamlOptions.allowDuplicateKeys) {
 			const keyName = walk.yamlOptions.containsSecrets ? 'this key' : `key ${quote(name)}`;
-			recordProblem(key, `${keyName} is there twice, expected once`, walk);
+			recordProblem(key, `${keyName} is defined twice`, walk);
 		}
 		entries.set(name, { keyOffset: offsetOf(key), tree });
 	}
@@ -267,7 +267,10 @@ export function parseYaml(file: string, text: string, yamlOptions: YamlOptions =
 	const markdownFenceOffset = errors.length > 0 ? normalized.search(/^```/m) : -1;
 	if (markdownFenceOffset >= 0) {
 		throw configError(file, [
-			{ ...positionAt(markdownFenceOffset), message: 'is Markdown: take out the lines with ```' },
+			{
+				...positionAt(markdownFenceOffset),
+				message: 'contains a Markdown code fence: remove the lines with ```',
+			},
 		]);
 	}
 	// After a tab, correct lines cause errors too. So if there are tabs, only they are reported.

@@ -53,7 +53,7 @@ test('a failure to read the status of one host does not affect the others', asyn
 	const { result } = await runOneCycle(sandbox, 'c1', {
 		masakari: { ...masakari, readNotificationStatus },
 	});
-	assert.deepEqual(result.failures, ['n1: status of row-n1-60 unknown: 500']);
+	assert.deepEqual(result.failures, ['n1: cannot read the status of notification row-n1-60: 500']);
 	assert.equal(incidentIn(sandbox, 'n2')?.masakari_status, 'running');
 });
 test('a late status is not stored in the next incident of the host (I2)', async () => {

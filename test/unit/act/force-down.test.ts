@@ -177,7 +177,7 @@ test('hosts that lost power in a storm are forced down too', async () => {
 	Object.assign(sandbox.bmcs, { n1: { power: 'off' }, n2: { power: 'off' } });
 	sandbox.nova.service = null;
 	await sandbox.runCycles(40);
-	assert.equal(incidentIn(sandbox)?.nova?.error, 'Nova knows no nova-compute of n1');
+	assert.equal(incidentIn(sandbox)?.nova?.error, 'Nova has no nova-compute service on n1');
 	assert.deepEqual(Object.keys(viewIn(sandbox)?.hosts['n1']?.held ?? {}), []);
 	await sandbox.runCycles(30);
 	assert.deepEqual(requests(sandbox), [notifyRequest]);

@@ -218,7 +218,11 @@ for (const [name, change] of changesBeforeCommit) {
 		sandbox.before('transact', () => change(sandbox));
 		const { result } = await runOneCycle(sandbox);
 		assert.equal(sandbox.posts.length, 0);
-		assert.match(result.failures.join(), /^n1: not committed: /, 'the failure is reported');
+		assert.match(
+			result.failures.join(),
+			/^n1: cannot record the action in KV: /,
+			'the failure is reported',
+		);
 	});
 }
 test('an override that an operator replaces before the commit also stops the POST (I4)', async () => {
@@ -262,7 +266,9 @@ test(`reads that are older than ${timers.observationLifetime} s authorise no com
 	});
 	const { result } = await runOneCycle(sandbox);
 	assertNothingSent(sandbox);
-	assert.deepEqual(result.failures, ['n1: the reads that authorise it are old']);
+	assert.deepEqual(result.failures, [
+		'n1: the observation is too old to act on; the next cycle tries again',
+	]);
 });
 test(`a process that is paused for more than ${timers.commitLifetime} s after the commit sends nothing (I1)`, async () => {
 	const sandbox = await sandboxWithFailedHost();
@@ -284,7 +290,9 @@ test('a run that is out of time reports no host, and does not even connect', asy
 	const { result } = await runOneCycle(sandbox, 'c1', { postStartDeadline: clock.uptime() - 1 });
 	assertNothingSent(sandbox);
 	assert.ok(!sandbox.effects.includes('connect'));
-	assert.deepEqual(result.failures, ['n1: no time is left in this run for a POST']);
+	assert.deepEqual(result.failures, [
+		'n1: this run has no time left to notify Masakari; the next run does',
+	]);
 });
 test('a POST is not sent if the commit used up the remaining time', async () => {
 	const sandbox = await sandboxWithFailedHost();

@@ -131,11 +131,11 @@ test('validate shows the cloud and its file, and warns of insecure settings (I7)
 		'\n keystone https://ks:5000/v3, with password\n',
 		'\n endpoint from the service catalog (public)\n',
 		`\n cache_dir ${directory}\n`,
-		`\n ${clouds}: has mode 0644, expected 0640: it holds a password that anybody can read\n`,
+		`\n ${clouds}: has mode 0644, expected 0640: all users can read the password in it\n`,
 	]) {
 		assert.ok(text.includes(line), text);
 	}
-	assert.match(text, /\n cloud monitor: verify is false: .* are not checked$/);
+	assert.match(text, /\n cloud monitor: verify is false: .* are not verified$/);
 });
 
 test('validate rejects an unusable cloud, and names the file and the key (I7, I8)', async () => {

@@ -191,7 +191,7 @@ for (const scheme of schemes) {
 		assert.equal(await peer.ended, 'RST');
 		const error = await failure;
 		assert.equal(error.phase, 'written');
-		assert.equal(error.message, `${target}: no complete answer within 15000 ms`);
+		assert.equal(error.message, `${target}: no complete response within 15000 ms`);
 	});
 
 	test(`${scheme}: the timeout covers a body that stops half way`, async (t) => {
@@ -201,7 +201,7 @@ for (const scheme of schemes) {
 		await new Promise((resolve) => setImmediate(resolve));
 		t.mock.timers.tick(15_000);
 		assert.equal(await peer.ended, 'RST');
-		assert.match((await failure).message, /no complete answer within 15000 ms$/);
+		assert.match((await failure).message, /no complete response within 15000 ms$/);
 	});
 
 	test(`${scheme}: a body over the size limit resets the connection`, async (t) => {
@@ -293,12 +293,12 @@ const refused: { name: string; tls?: TlsFiles; message: RegExp }[] = [
 	{
 		name: 'a key file without a key',
 		tls: { caFile, certFile: client.certFile, keyFile: caFile },
-		message: /ca\.pem holds no private key/,
+		message: /ca\.pem contains no private key/,
 	},
 	{
 		name: 'a CA file without a certificate',
 		tls: { caFile: client.keyFile },
-		message: /client\.key holds no certificate: expected PEM/,
+		message: /client\.key contains no certificate: expected PEM/,
 	},
 ];
 for (const { name, tls, message } of refused) {

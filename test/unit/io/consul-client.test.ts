@@ -55,13 +55,13 @@ test('an error names the agent and the path, and no secret (I7)', async (t) => {
 	await assert.rejects(
 		pendingCall,
 		new ConsulError(
-			`consul: ${httpAddr}/v1/kv/x: 403 Permission denied: that needs a token with key:read`,
+			`consul: ${httpAddr}/v1/kv/x: 403 Permission denied. This request needs an ACL token with key:read`,
 		),
 	);
 	const missingAgent = openConsul({ httpAddr: `unix://${dir}/away.sock`, tls: {} }, signal);
 	await assert.rejects(
 		missingAgent.call({ method: 'GET', path: '/v1/x' }),
-		/away\.sock.*no agent runs there/,
+		/away\.sock.*No Consul agent/,
 	);
 	assert.throws(() => openConsul({ httpAddr, tokenFile: `${dir}/none`, tls: {} }, signal), {
 		code: 'CONFIG',

@@ -19,7 +19,7 @@ test('a program gets no credentials, and need not read its event', async () => {
 test("a failure names neither the program's arguments nor its output (I7)", async () => {
 	assert.equal(
 		await runEventProgram(sh('echo secret >&2; exit 3'), input, options),
-		'/bin/sh ended with 3',
+		'/bin/sh failed with exit code 3',
 	);
 	assert.equal(
 		await runEventProgram(['/nowhere'], input, options),

@@ -69,9 +69,9 @@ const readings: readonly { behave: string; expected: unknown }[] = [
 	{ behave: 'denied', expected: { kind: 'error', error: 'agent exited with 3' } },
 	{
 		behave: 'usage',
-		expected: { kind: 'error', error: 'agent exited with 2 and did not say Status: OFF' },
+		expected: { kind: 'error', error: 'agent exited with 2, but did not print Status: OFF' },
 	},
-	{ behave: 'killed', expected: { kind: 'error', error: 'agent was ended by SIGKILL' } },
+	{ behave: 'killed', expected: { kind: 'error', error: 'agent was killed by SIGKILL' } },
 	{ behave: 'child', expected: { kind: 'off' } },
 	{ behave: 'orphan', expected: { kind: 'off' } },
 ];
@@ -98,7 +98,7 @@ test('options are passed on stdin, and none in the arguments or the environment 
 for (const behave of ['hang', 'stubborn', 'nest']) {
 	test(`an agent that does not exit (${behave}) is killed together with its children`, async () => {
 		const result = await fenceOf(behave, { timeoutMs: 1500 }).readPower('n1');
-		assert.deepEqual(result, { kind: 'error', error: 'agent did not end within 1.5 s' });
+		assert.deepEqual(result, { kind: 'error', error: 'agent timed out after 1.5 s' });
 		const pids = existsSync(record) ? invocations().map(({ pid, child }) => pid ?? child) : [];
 		for (const pid of pids)
 			await eventually(() => !isAlive(pid), { what: `process ${pid} has exited` });
@@ -110,7 +110,10 @@ test('an agent is killed when the run is aborted', async () => {
 	const off = fenceOf('hang', { signal: abortController.signal }).powerOff('n1');
 	await eventually(() => invocations().length > 0, { what: 'the agent has started' });
 	abortController.abort();
-	assert.deepEqual(await off, { ok: false, error: 'off: agent this run is being ended' });
+	assert.deepEqual(await off, {
+		ok: false,
+		error: "off: agent was cancelled because hostmonitor's run was aborted",
+	});
 	const [{ pid } = assert.fail('the agent did not run')] = invocations();
 	await eventually(() => !isAlive(pid), { what: 'the agent has exited' });
 });
@@ -119,7 +122,10 @@ test('a missing agent program, a host without an agent, and an unusable fencing 
 	const error = (text: string) => ({ kind: 'error', error: text });
 	const missing = await fenceOf('on', { agent: inDirectory('dangling') }).readPower('n1');
 	assert.deepEqual(missing, error('dangling cannot be run: ENOENT'));
-	assert.deepEqual(await fenceOf('on').readPower('n2'), error('no fence agent for it'));
+	assert.deepEqual(
+		await fenceOf('on').readPower('n2'),
+		error('no fence agent is configured for this host'),
+	);
 	const worldReadable = fenceOf('on');
 	chmodSync(inDirectory('fence-agents.yaml'), 0o644);
 	const result = await worldReadable.powerOff('n1');

@@ -152,13 +152,13 @@ const notJson: { name: string; type: string; body: string; message: RegExp }[] =
 		name: 'HTML',
 		type: 'text/html; charset=UTF-8',
 		body: '<html>',
-		message: /is not JSON but text\/html/,
+		message: /expected a JSON response, got text\/html/,
 	},
 	{
 		name: 'JSON without a content type',
 		type: '',
 		body: '{}',
-		message: /is not JSON but no content type/,
+		message: /expected a JSON response, got no content type/,
 	},
 	{
 		name: 'truncated JSON',

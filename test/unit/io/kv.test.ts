@@ -92,7 +92,7 @@ test('a value that is too large for Consul gives an error with its key and size'
 	});
 	await assert.rejects(pendingPut, {
 		code: 'PARTLY',
-		message: 'hostmonitor/controllers/c1: 600000 bytes are more than Consul takes in one value',
+		message: "hostmonitor/controllers/c1: 600000 bytes exceed Consul's size limit for a KV value",
 	});
 });
 

@@ -21,7 +21,7 @@ testInvalidConfigs([
 	{
 		name: 'a duplicate key',
 		text: `${minimalConfig}confirm: 15s\nconfirm: 20s\n`,
-		expected: ['7:1: key "confirm" is there twice, expected once'],
+		expected: ['7:1: key "confirm" is defined twice'],
 	},
 	{
 		name: 'tabs',
@@ -48,24 +48,24 @@ testInvalidConfigs([
 	{
 		name: 'a file that was copied with its Markdown code fence',
 		text: ['```yaml', minimalConfig, '```'].join('\n'),
-		expected: ['1:1: is Markdown: take out the lines with ```'],
+		expected: ['1:1: contains a Markdown code fence: remove the lines with ```'],
 	},
 	{
 		name: 'two documents',
 		text: `${minimalConfig}---\n${minimalConfig}`,
 		expected: [
-			'6:1: a second document begins here, expected one: take out the --- or ... between them',
+			'6:1: a second document begins here, expected only one: remove the --- or ... between them',
 		],
 	},
 	{
 		name: "another language's tag",
 		text: `${minimalConfig}hub: !!python/object:os.system storage\n`,
-		expected: ['6:6: a value that begins with ! needs quotes: tags are not taken'],
+		expected: ['6:6: a value that begins with ! needs quotes: YAML tags are not supported'],
 	},
 	{
 		name: 'a key that is not text',
 		text: `${minimalConfig}? { a: b }\n: c\n`,
-		expected: ['6:3: expected a word as the key: is a {{ template }} not filled in?'],
+		expected: ['6:3: expected a plain key: check for a {{ template }} that was not rendered'],
 	},
 	{
 		name: 'bytes that are not UTF-8',
@@ -104,11 +104,11 @@ test('a huge file is parsed, and a deeply nested one gives a short error (I8)', 
 test('a missing configuration file gives an error that names it', async () => {
 	await assert.rejects(loadConfig(inDirectory('absent.yaml')), {
 		code: 'CONFIG',
-		message: /absent\.yaml: there is no configuration: .* --config/,
+		message: /absent\.yaml: configuration file not found.* --config/,
 	});
 	await assert.rejects(loadConfig(directory), {
 		code: 'CONFIG',
-		message: `${directory}: cannot be read: it is no file`,
+		message: `${directory}: cannot be read: it is not a regular file`,
 	});
 });
 

@@ -103,7 +103,7 @@ test('a host that is down is not returned, nor one that an operator has disabled
 test('return fails at once if Nova is not in the catalog', async () => {
 	const sandbox = await createSandboxWithRecoveredHost();
 	const context = sandbox.open();
-	const error = 'the catalog does not say where Nova is';
+	const error = "Keystone's catalog has no endpoint for Nova";
 	const readService = async () => ({ ok: false, error, status: 0 }) as const;
 	const nova = context.nova && { ...context.nova, readService };
 	Object.assign(sandbox, { open: () => ({ ...context, nova }) });

@@ -47,6 +47,6 @@ test('a KV value and a response that are too deep are refused without being pars
 	assert.throws(() => parseJson(deep, 'paused'), /paused: cannot be parsed: nested deeper/);
 	assert.throws(
 		() => parseJsonBody(deep, 'application/json'),
-		/the answer is nested deeper than 64/,
+		/the response is nested deeper than 64/,
 	);
 });

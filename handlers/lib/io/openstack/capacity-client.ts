@@ -133,7 +133,7 @@ async function readPages<T>(
 		all.push(...rows);
 		if (!hasMore || rows.length === 0) return all;
 	}
-	throw new CapacityUnknownError('unreadable', ['Nova', `a list has over ${maxPages} pages`]);
+	throw new CapacityUnknownError('unreadable', ['Nova', `a list has more than ${maxPages} pages`]);
 }
 
 function nextPageQuery(rows: readonly { readonly id: string }[]): Query {

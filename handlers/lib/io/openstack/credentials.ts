@@ -37,7 +37,7 @@ interface Source extends OperatorFile {
 	readonly mode: number;
 }
 
-const unverifiedWarning = 'the certificates of Keystone and Masakari are not checked';
+const unverifiedWarning = 'the certificates of Keystone and Masakari are not verified';
 
 /**
  * Loads the file at `explicitPath`, or else the first match in `folders`. Returns an empty list if
@@ -60,7 +60,7 @@ function loadFirstFile(
 	if (file === undefined) return [];
 	const { text, stat } = readOperatorFile(file);
 	if ((stat.mode & 0o002) !== 0) {
-		throw new ConfigError(`${file}: anybody can write to it: chmod o-w ${file}`);
+		throw new ConfigError(`${file}: is writable by all users. Run: chmod o-w ${file}`);
 	}
 	return [{ ...parseYaml(file, text, cloudsYamlOptions), mode: stat.mode & 0o777 }];
 }
@@ -69,7 +69,7 @@ function permissionWarnings({ file, mode }: Source, keys: CloudKeys): string[] {
 	const hasSecret = Boolean(keys['password'] ?? keys['application_credential_secret']);
 	if (!hasSecret || (mode & 0o004) === 0) return [];
 	const octal = mode.toString(8).padStart(4, '0');
-	return [`${file}: has mode ${octal}, expected 0640: it holds a password that anybody can read`];
+	return [`${file}: has mode ${octal}, expected 0640: all users can read the password in it`];
 }
 
 function loadFromFiles(
@@ -86,7 +86,7 @@ function loadFromFiles(
 	if (sources.length === 0) {
 		const places = folders.join(', ');
 		throw new ConfigError(
-			`cloud ${name}: no clouds.yaml in ${places}, and no OS_CLIENT_CONFIG_FILE that names one`,
+			`cloud ${name}: no clouds.yaml in ${places}. Create one there, or set OS_CLIENT_CONFIG_FILE`,
 		);
 	}
 	try {
@@ -174,7 +174,7 @@ export function loadCloud(
 	}
 	if (name === undefined && !env['OS_AUTH_URL']) {
 		throw new ConfigError(
-			'masakari: names no cloud, and neither OS_CLOUD nor OS_AUTH_URL is set: expected one of them',
+			'no OpenStack credentials are configured. Set masakari.cloud, OS_CLOUD or OS_AUTH_URL',
 		);
 	}
 	return fromEnvironment(env, home);

@@ -54,12 +54,12 @@ function refusalMessage({ description, identity }: CloudConfig, response: HttpRe
 		statusText,
 		json: quotableStatuses.includes(status) ? json : undefined,
 	});
-	if (status === 401) return `does not take the credentials of ${description}: ${detail}`;
+	if (status === 401) return `rejected the credentials of ${description}: ${detail}`;
 	if (status === 404 && json !== undefined && identity.method === 'application_credential') {
-		return `does not know the application credential of ${description}: ${detail}`;
+		return `cannot find the application credential of ${description}: ${detail}`;
 	}
-	if (status === 300 || status === 404) return `no Keystone v3 there: ${detail}`;
-	return `gives no token: ${detail}`;
+	if (status === 300 || status === 404) return `auth_url is not a Keystone v3 endpoint: ${detail}`;
+	return `cannot issue a token: ${detail}`;
 }
 
 /** Returns Masakari's endpoint: the cloud's override, or else the entry in the token's catalog. */
@@ -67,7 +67,7 @@ function masakariEndpoint(cloud: CloudConfig, { catalog = [] }: TokenDetails): s
 	const found = selectEndpoint(catalog, cloud);
 	if (!found.ok) throw new Error(found.error);
 	const endpoint = versionedEndpoint(found.url);
-	if (endpoint === undefined) throw new Error("instance-ha's url in the catalog is no address");
+	if (endpoint === undefined) throw new Error("the catalog's URL for instance-ha is invalid");
 	return endpoint;
 }
 
@@ -105,8 +105,8 @@ async function requestToken(cloud: CloudConfig, requestOptions: RequestOptions) 
 	});
 	if (response.status !== 201) throw new Error(refusalMessage(cloud, response));
 	const token = response.headers['x-subject-token'] ?? '';
-	if (!hasTokenFormat(token)) throw new Error('an answer without a token');
-	return { token, issued: parseTokenResponse(response.json(), 'its answer').token };
+	if (!hasTokenFormat(token)) throw new Error('the response contains no token');
+	return { token, issued: parseTokenResponse(response.json(), 'the response').token };
 }
 
 /**
@@ -121,7 +121,7 @@ export async function issueToken(
 		const { token, issued } = await requestToken(cloud, requestOptions);
 		const now = requestOptions.now();
 		const expiresAt = parseTime(issued.expires_at);
-		if (expiresAt === null) throw new Error('expires_at is no time that exists');
+		if (expiresAt === null) throw new Error('expires_at is not a valid time');
 		const issuedAt = parseTime(issued.issued_at);
 		return {
 			version: 1,

@@ -128,7 +128,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 		listNotifications: async (hostUuid, since) => {
 			// Notifications identify a host only by uuid, and hosts that fail together share a
 			// generated_time.
-			if (!hostUuid) return { ok: false, error: 'Masakari knows no such host' };
+			if (!hostUuid) return { ok: false, error: 'the host is in no Masakari segment' };
 			const query = { source_host_uuid: hostUuid, type: 'COMPUTE_HOST', 'generated-since': since };
 			try {
 				const { items } = await readAllPages(get, '/notifications', query, parseNotifications);
@@ -229,7 +229,9 @@ function withoutToken(address: MasakariAddress): Authorize {
 		const { endpoint, tls } = address;
 		return async () => ({ endpoint, headers: {}, tls });
 	}
-	throw new ConfigError(`cloud ${address.cloud ?? 'of OS_CLOUD'}: Masakari wants a token there`);
+	throw new ConfigError(
+		`cloud ${address.cloud ?? 'of OS_CLOUD'}: Masakari requires a Keystone token`,
+	);
 }
 
 const postHeaders = {

@@ -83,7 +83,7 @@ export async function readAllPages<T>(
 		marker = found.marker;
 		if (found.items.length < minFullPageRows) return { items, responses };
 	}
-	throw new MasakariError(`GET ${path}: over ${maxPages} pages`);
+	throw new MasakariError(`GET ${path}: the list has more than ${maxPages} pages`);
 }
 
 /** How many segments are read in parallel. */

@@ -96,7 +96,7 @@ export function openNova(authorize: Authorize, requestOptions: RequestOptions): 
 		try {
 			const authorization = await authorize();
 			if (!authorization.nova)
-				return { ok: false, error: 'the catalog does not say where Nova is', status: 0 };
+				return { ok: false, error: "Keystone's catalog has no endpoint for Nova", status: 0 };
 			let response = await awaitOrRefreshCatalog(
 				authorization,
 				send(authorization, method, path, body),
@@ -163,7 +163,9 @@ async function rejectIfCellUnreachable<T>(
 	if (!list.ok || list.value.length > 0) return list;
 	const service = await nova.readService(host);
 	if (!service.ok) return service;
-	return service.value ? list : { ok: false, error: `Nova lists no nova-compute of ${host}` };
+	return service.value
+		? list
+		: { ok: false, error: `Nova lists no nova-compute service on ${host}` };
 }
 
 /** Lists the VMs on a host. An unreachable cell is an error, not an empty list. */

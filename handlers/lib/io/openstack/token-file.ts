@@ -27,14 +27,15 @@ export function cacheDirProblem(directory: string): string | null {
 	try {
 		const stat = fs.statSync(directory);
 		const uid = process.getuid?.();
-		if (!stat.isDirectory()) return 'is no directory';
-		if ((stat.mode & 0o022) !== 0) return 'can be written to by others, expected mode 0700';
+		if (!stat.isDirectory()) return 'is not a directory';
+		if ((stat.mode & 0o022) !== 0) return 'is writable by other users, expected mode 0700';
 		if (uid !== 0 && stat.uid !== uid) return 'belongs to another user';
 		fs.accessSync(directory, fs.constants.W_OK | fs.constants.X_OK);
 		return null;
 	} catch (error) {
 		const [reason = ''] = messageOf(error).split(', ');
-		if (reason.startsWith('ENOENT')) return 'is not there (a run makes it, if it may)';
+		if (reason.startsWith('ENOENT'))
+			return 'does not exist (hostmonitor creates it if it has the permission)';
 		return `cannot be used: ${reason}`;
 	}
 }

@@ -143,7 +143,10 @@ export function selectEndpoint(
 	const regions = new Set(matching.map(({ region }) => region));
 	if (regions.size > 1) {
 		const found = formatList([...regions].map(String));
-		return { ok: false, error: `${type} is in several regions, say which: ${found}` };
+		return {
+			ok: false,
+			error: `${type} has endpoints in several regions. Set region_name to one of: ${found}`,
+		};
 	}
 	const [first] = matching;
 	if (first !== undefined) return { ok: true, url: first.url };

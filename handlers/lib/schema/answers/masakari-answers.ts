@@ -120,7 +120,7 @@ function pageOf<R extends { readonly id: number }, T>(
 function toRow(raw: shape.TypeOf<typeof row>, key: string): NotificationRow {
 	const { event, host_status } = raw.payload ?? {};
 	const generatedAt = parseTime(raw.generated_time);
-	if (generatedAt === null) throw inputError(key, 'generated_time is no time that exists');
+	if (generatedAt === null) throw inputError(key, 'generated_time is not a valid time');
 	return {
 		uuid: raw.notification_uuid,
 		source_host_uuid: raw.source_host_uuid,

@@ -288,7 +288,7 @@ for (const [name, text, expected, secure] of invalidFiles) {
 test("only the cloud's own settings can disable certificate verification, and that gives a warning", () => {
 	const { warnings } = loadCloudFrom(cloudsYaml(auth, '    verify: false\n'));
 	assert.deepEqual(warnings, [
-		'cloud monitor: verify is false: the certificates of Keystone and Masakari are not checked',
+		'cloud monitor: verify is false: the certificates of Keystone and Masakari are not verified',
 	]);
 	writeTempFile('clouds.yaml', cloudsYaml(auth, '    verify: true\n'));
 	assert.deepEqual(loadCloud('monitor', { ...env, OS_INSECURE: 'true' }).cloud.tls, {});
@@ -297,11 +297,11 @@ test("only the cloud's own settings can disable certificate verification, and th
 test('a world-readable password gives a warning, and a world-writable file is refused', () => {
 	const file = join(directory, 'clouds.yaml');
 	assert.deepEqual(loadCloudFrom(cloudsYaml(auth), 'clouds: {}\n', 0o644).warnings, [
-		`${file}: has mode 0644, expected 0640: it holds a password that anybody can read`,
+		`${file}: has mode 0644, expected 0640: all users can read the password in it`,
 	]);
 	assert.deepEqual(
 		errorLinesOf(() => loadCloudFrom(cloudsYaml(auth), 'clouds: {}\n', 0o666)),
-		['clouds.yaml: anybody can write to it: chmod o-w clouds.yaml'],
+		['clouds.yaml: is writable by all users. Run: chmod o-w clouds.yaml'],
 	);
 });
 
@@ -395,6 +395,6 @@ test('an invalid variable is reported by its name, without its value (I7, I8)', 
 	);
 	assert.deepEqual(
 		errorLinesOf(() => loadCloud(undefined, { OS_REGION_NAME: 'R1' })),
-		['masakari: names no cloud, and neither OS_CLOUD nor OS_AUTH_URL is set: expected one of them'],
+		['no OpenStack credentials are configured. Set masakari.cloud, OS_CLOUD or OS_AUTH_URL'],
 	);
 });

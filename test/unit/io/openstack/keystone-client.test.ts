@@ -113,55 +113,59 @@ const refusals: readonly (readonly [string, Answer, string, Partial<CloudConfig>
 	[
 		'a wrong password',
 		fault(401, 'The request you have made requires authentication.'),
-		'does not take the credentials of cloud monitor: 401 The request you have made requires authentication.',
+		'rejected the credentials of cloud monitor: 401 The request you have made requires authentication.',
 	],
 	[
 		'an unknown application credential',
 		fault(404, 'Could not find Application Credential: a.'),
-		'does not know the application credential of cloud monitor: 404 Could not find Application Credential: a.',
+		'cannot find the application credential of cloud monitor: 404 Could not find Application Credential: a.',
 		{ identity: credential },
 	],
 	[
 		'the address of another service',
 		{ status: 404, raw: '<html>' },
-		'no Keystone v3 there: 404 Not Found',
+		'auth_url is not a Keystone v3 endpoint: 404 Not Found',
 	],
 	[
 		'an address without a version',
 		{ status: 300, json: { versions: {} } },
-		'no Keystone v3 there: 300 Multiple Choices',
+		'auth_url is not a Keystone v3 endpoint: 300 Multiple Choices',
 	],
 	[
 		'a 400 that echoes the password (I7)',
 		fault(400, echoedPassword),
-		'gives no token: 400 Bad Request',
+		'cannot issue a token: 400 Bad Request',
 	],
 	[
 		'a 403 that echoes the password (I7)',
 		fault(403, echoedPassword),
-		'gives no token: 403 Invalid input for password: ***',
+		'cannot issue a token: 403 Invalid input for password: ***',
 	],
-	["a proxy's error page", { status: 503, raw: secret }, 'gives no token: 503 Service Unavailable'],
-	['a 201 without a token', { json: { token: expiry } }, 'an answer without a token'],
+	[
+		"a proxy's error page",
+		{ status: 503, raw: secret },
+		'cannot issue a token: 503 Service Unavailable',
+	],
+	['a 201 without a token', { json: { token: expiry } }, 'the response contains no token'],
 	[
 		'a token with characters that are invalid in a header',
 		{ json: { token: expiry }, headers: { 'X-Subject-Token': `a ${secret}` } },
-		'an answer without a token',
+		'the response contains no token',
 	],
 	[
 		'a 201 with an HTML page',
 		{ raw: '<html>', headers },
-		'POST HOST/v3/auth/tokens: the answer is not JSON but text/html',
+		'POST HOST/v3/auth/tokens: expected a JSON response, got text/html',
 	],
 	[
 		'a token without an expiry',
 		{ json: { token: {} }, headers },
-		'its answer: /token has no "expires_at", expected a time such as 2024-01-31T09:30:00.000000',
+		'the response: /token has no "expires_at", expected a time such as 2024-01-31T09:30:00.000000',
 	],
 	[
 		'an invalid expiry date',
 		{ json: { token: { expires_at: '2026-13-41T12:00:00Z' } }, headers },
-		'expires_at is no time that exists',
+		'expires_at is not a valid time',
 	],
 	[
 		'a token without a catalog',
@@ -171,7 +175,7 @@ const refusals: readonly (readonly [string, Answer, string, Partial<CloudConfig>
 	[
 		'an address with a password in the catalog (I7)',
 		{ json: { token: { ...expiry, catalog: catalogOf(`http://u:${secret}@m/v1`) } }, headers },
-		"instance-ha's url in the catalog is no address",
+		"the catalog's URL for instance-ha is invalid",
 	],
 ];
 for (const [name, response, expected, changes] of refusals) {
@@ -298,11 +302,11 @@ test('while Keystone is down a token is used into its last minute, but never aft
 	const last = await start()();
 	assert.equal(tokenOf(last), 't1');
 	clock.now += 6_000;
-	await assert.rejects(start()(), /^HostmonitorError: Keystone .*: gives no token: 503/);
+	await assert.rejects(start()(), /^HostmonitorError: Keystone .*: cannot issue a token: 503/);
 	clock.now -= 600_000;
 	const { discardToken } = await authorize();
 	discardToken?.();
-	await assert.rejects(authorize(), /gives no token: 503/);
+	await assert.rejects(authorize(), /cannot issue a token: 503/);
 });
 
 test('after a large clock offset the next run gets a new token, so that a corrected clock is noticed', async (t) => {
@@ -407,7 +411,7 @@ const lookupCases: readonly (readonly [string, CatalogService[], string, string]
 		'no region and several matches',
 		[twoRegions],
 		'public',
-		'instance-ha is in several regions, say which: R1, R2',
+		'instance-ha has endpoints in several regions. Set region_name to one of: R1, R2',
 	],
 	['the alias ha', [service('ha', 'public - http://ha')], 'public', 'http://ha'],
 	[

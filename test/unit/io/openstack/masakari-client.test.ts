@@ -107,7 +107,7 @@ test('a POST that hangs is reset after 15 s, and is ambiguous', async (t) => {
 	const posted = connection.post(notification);
 	await peer.requestStarted;
 	t.mock.timers.tick(15_000);
-	const error = `POST ${host}/v1/p-1/notifications: no complete answer within 15000 ms`;
+	const error = `POST ${host}/v1/p-1/notifications: no complete response within 15000 ms`;
 	assert.deepEqual(await posted, { kind: 'ambiguous', error, scope: 'controller' });
 	assert.equal(await peer.ended, 'RST');
 });
@@ -158,7 +158,7 @@ test('a look-up requests the notifications of one host since a given time', asyn
 
 test('a look-up of a host that is not in Masakari fails', async () => {
 	const found = await open(closedEndpoint).listNotifications(undefined, '2026-11-22T12:00:00Z');
-	assert.deepEqual(found, { ok: false, error: 'Masakari knows no such host' });
+	assert.deepEqual(found, { ok: false, error: 'the host is in no Masakari segment' });
 });
 
 const statuses: readonly (readonly [string, Answer, object])[] = [

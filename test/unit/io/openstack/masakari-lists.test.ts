@@ -201,7 +201,7 @@ const errors: readonly (readonly [string, Answer, RegExp])[] = [
 	[
 		'an HTML page with status 200',
 		{ raw: '<html>' },
-		/^GET 127\.0\.0\.1:\d+\/v1\/segments: the answer is not JSON but text\/html$/,
+		/^GET 127\.0\.0\.1:\d+\/v1\/segments: expected a JSON response, got text\/html$/,
 	],
 	[
 		'a row without a required field',
@@ -216,7 +216,7 @@ const errors: readonly (readonly [string, Answer, RegExp])[] = [
 	[
 		'an invalid date',
 		{ json: { segments: [], notifications: [row(1, '2026-13-40T12:00:00', null)] } },
-		/^GET \/notifications: generated_time is no time that exists$/,
+		/^GET \/notifications: generated_time is not a valid time$/,
 	],
 ];
 for (const [name, response, error] of errors) {

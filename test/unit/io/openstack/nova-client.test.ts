@@ -195,7 +195,7 @@ test('a Nova that is down, hangs, or is not in the catalog gives an error result
 	const hanging = createServer(() => {});
 	const url = await listenUntilEnd(t, hanging);
 	for (const [nova, expected] of [
-		[null, /^the catalog does not say where Nova is$/],
+		[null, /^Keystone's catalog has no endpoint for Nova$/],
 		['http://127.0.0.1:9/v2.1', /^Nova: .*connection refused$/],
 		[url, /^Nova: .*within 100 ms$/],
 	] as const) {

@@ -121,11 +121,14 @@ test('an unusable directory caches nothing, and the reason is reported', () => {
 	fs.chmodSync(folder, 0o777);
 	file.write(cached);
 	assert.equal(fs.existsSync(path), false);
-	assert.equal(cacheDirProblem(folder), 'can be written to by others, expected mode 0700');
+	assert.equal(cacheDirProblem(folder), 'is writable by other users, expected mode 0700');
 	const missingPath = join(directory, 'none');
-	assert.equal(cacheDirProblem(missingPath), 'is not there (a run makes it, if it may)');
+	assert.equal(
+		cacheDirProblem(missingPath),
+		'does not exist (hostmonitor creates it if it has the permission)',
+	);
 	fs.writeFileSync(missingPath, secret);
-	assert.equal(cacheDirProblem(missingPath), 'is no directory');
+	assert.equal(cacheDirProblem(missingPath), 'is not a directory');
 	const cacheBelowFile = openTokenFile(join(missingPath, 'deeper'), cloud);
 	cacheBelowFile.write(cached);
 	cacheBelowFile.drop(cached.token);
