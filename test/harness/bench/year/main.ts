@@ -28,7 +28,7 @@ type Row = { readonly name: string } & (
 	| { readonly kind: 'hostmonitor'; readonly config: readonly string[] }
 );
 
-const [fencing, confirm] = ['fencing: { mode: off }', 'confirm: 15s'];
+const [fencing, confirm] = ['fencing: { mode: power-off }', 'confirm: 15s'];
 
 const rows: readonly Row[] = [
 	{ name: 'upstream-60x1', kind: 'upstream', polling: { intervalSeconds: 60, sampleCount: 1 } },
