@@ -69,7 +69,7 @@ test('an error names the agent and the path, and no secret (I7)', async (t) => {
 });
 test('the hint about a missing port is given only for an address without one', () => {
 	const hintOf = (httpAddr: string) => portHint({ httpAddr, tls: {} });
-	assert.match(hintOf('http://[::1]'), /port 80 was asked.*:8500/);
+	assert.match(hintOf('http://[::1]'), /port 80 was used.*:8500/);
 	assert.deepEqual(['http://[::1]:8500', 'unix:///a.sock'].map(hintOf), ['', '']);
 });
 test('a status that the caller accepts is not an error', async (t) => {

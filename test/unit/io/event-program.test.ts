@@ -30,6 +30,6 @@ test("a failure names neither the program's arguments nor its output (I7)", asyn
 test('a program that hangs is killed', async () => {
 	assert.match(
 		(await runEventProgram(sh('sleep 600'), input, { ...options, timeoutMs: 50 })) ?? '',
-		/did not end/,
+		/timed out/,
 	);
 });

@@ -164,7 +164,7 @@ const notJson: { name: string; type: string; body: string; message: RegExp }[] =
 		name: 'truncated JSON',
 		type: 'application/json',
 		body: '{"token":"s3cret',
-		message: /says it is JSON and is not$/,
+		message: /is not valid JSON$/,
 	},
 ];
 for (const { name, type, body, message } of notJson) {

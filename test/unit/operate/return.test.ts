@@ -109,7 +109,7 @@ test('return fails at once if Nova is not in the catalog', async () => {
 	Object.assign(sandbox, { open: () => ({ ...context, nova }) });
 	await assert.rejects(
 		runOperatorCommand(sandbox, 'return', 'n1'),
-		/n1 is not returned .*does not say where/,
+		/n1 is not returned .*no endpoint for Nova/,
 	);
 });
 
