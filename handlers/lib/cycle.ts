@@ -47,6 +47,19 @@ async function repairSnapshots(context: Context, world: World): Promise<string[]
 	return failures;
 }
 
+/** Observes everything, or records that the hub could not be read, and throws. */
+async function observeOrRecordOutage(context: Context): Promise<World> {
+	const { clock, hubOutage } = context;
+	const startedAt = clock.uptime();
+	try {
+		return await observe(context);
+	} catch (error) {
+		if (error instanceof ConsulError)
+			hubOutage.write({ began: hubOutage.read()?.began ?? startedAt, ended: clock.uptime() });
+		throw error;
+	}
+}
+
 /**
  * Runs one cycle. With `isCheck` it also renews the session of this controller's view, repairs the
  * snapshots, and reads the BMCs of hosts that failed in a storm. BMCs are slow, so they are read
@@ -54,11 +67,13 @@ async function repairSnapshots(context: Context, world: World): Promise<string[]
  */
 export async function runCycle(context: Context, { isCheck = false } = {}): Promise<Cycle> {
 	for (let tries = 0; tries < maxTries; tries++) {
-		const world = await observe(context);
+		const world = await observeOrRecordOutage(context);
 		if (isCheck) await renewViewSession(context, world.stored);
 		const repairFailures = isCheck ? await repairSnapshots(context, world) : [];
 		const cyclePlan = plan(world);
 		if (!(await putView(context, world, cyclePlan.view))) continue;
+		// The view has the outage now, as an observation gap.
+		if (world.hubOutage) context.hubOutage.clear();
 		const result = await act(cyclePlan, context);
 		const hasDetectedPowerLoss = await detectPowerLoss(cyclePlan, context);
 		if (isCheck) await recordPowerInStorm(cyclePlan, context);

@@ -32,6 +32,8 @@ interface HostRecord {
 	/** When it last observed that clearly. */
 	readonly at: number;
 	readonly isClear: boolean;
+	/** Whether any view in KV had the host dead when that observation began. */
+	readonly wasSuspected?: boolean;
 }
 
 /** The model's record of the view that a controller has published. */
@@ -82,11 +84,13 @@ interface CheckerInput extends Pick<Cloud, 'time' | 'kv' | 'masakari' | 'hosts'>
 	readonly truth: GroundTruth;
 	/** How many hosts may fail at once, and how many may be reported within an hour. */
 	readonly storm: { readonly atOnce: number; readonly perHour: number };
+	/** How long an unreachable host must be dead before it is reported. */
+	readonly graceSeconds: number;
 	readonly countCoverage: CountCoverage;
 	readonly hasFaults: () => boolean;
 }
 
-/** How long a host must be dead before it is reported, and up before it counts as back. */
+/** How long a host must be up before it counts as back. */
 const confirmSeconds = 15;
 /** How long a failure must last if the host is still reachable on another network. */
 const partlyReachableSeconds = 60;
@@ -170,7 +174,11 @@ export class InvariantChecker {
 				return [host, neverObserved];
 			if (liveness === 'unclear' && last) return [host, { ...last, isClear: false }];
 			const since = last?.liveness === liveness ? last.since : observation.at;
-			return [host, { liveness, since, at: observation.at, isClear: liveness !== 'unclear' }];
+			const wasSuspected = [...kvContent.published.values()].some(
+				(view) => view.hosts.get(host)?.liveness === 'dead',
+			);
+			const isClear = liveness !== 'unclear';
+			return [host, { liveness, since, at: observation.at, isClear, wasSuspected }];
 		});
 		const published = { configuration, hosts: new Map(hosts) };
 		this.#published = new Map([...this.#published, [controller, published]]);
@@ -339,7 +347,7 @@ export class InvariantChecker {
 	}
 
 	/**
-	 * I1, I4, I5: the host has been dead for `confirm`, and that was not planned. `recover` may
+	 * I1, I4, I5: the host has been dead for its grace period, and that was not planned. `recover` may
 	 * release a host whose state is unclear, but must not get a live host reported.
 	 */
 	#checkDead(host: string, { controller, observation }: Actor, hasOverride: boolean): void {
@@ -363,7 +371,7 @@ export class InvariantChecker {
 		this.#expect(isDead, `I1, I5: ${host} was posted, and its storage is ${condition}`);
 		const seconds = time.seconds - (truth.outageStart(host, 'storage', gossipStateAt) ?? Infinity);
 		const minSeconds = seemsUnreachable(observation, host)
-			? confirmSeconds
+			? this.#simulation.graceSeconds
 			: partlyReachableSeconds;
 		const isLongEnough = isForgotten || seconds >= minSeconds;
 		this.#expect(isLongEnough, `I1: ${host} was posted after ${seconds} s`);
@@ -390,11 +398,13 @@ export class InvariantChecker {
 		const failedAt = own?.get(host)?.since ?? 0;
 		const votes = this.#otherViews(actor).map(({ hosts, configuration }): Liveness => {
 			if (configuration !== actor.configuration) return 'alive';
-			const { liveness, at, isClear } = hosts.get(host) ?? neverObserved;
+			const { liveness, at, isClear, wasSuspected } = hosts.get(host) ?? neverObserved;
 			if (isClear) return liveness;
 			// A controller that cannot observe the host now may have seen it alive after its failure had
-			// reached all controllers, or may remember it as dead.
-			if (liveness === 'alive' && at >= failedAt + maxGossipLagSeconds) return liveness;
+			// reached all controllers, or may remember it as dead. If no view showed the failure yet, it
+			// saw a healthy host like any other, and had nothing to record.
+			const isSeenAlive = liveness === 'alive' && at >= failedAt + maxGossipLagSeconds;
+			if (isSeenAlive && wasSuspected) return liveness;
 			const isDead = liveness === 'dead' || truth.isDead(host, 'storage', actor.observation.at);
 			return isDead ? 'dead' : 'unclear';
 		});

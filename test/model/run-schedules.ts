@@ -82,14 +82,14 @@ class ScheduleRun {
 		return truth.conditionOf(host, 'storage').condition === 'dead';
 	}
 
-	/** Returns how many seconds later than a wholly unreachable host this one may be reported. */
+	/** Returns how many seconds later than after `confirm` this host may be reported. */
 	#extraSecondsOf(host: string): number {
 		const { truth } = this.#simulation;
 		return networks.some((name) =>
 			aliveConditions.includes(truth.conditionOf(host, name).condition),
 		)
 			? partlyReachableExtraSeconds
-			: 0;
+			: this.#schedule.graceSeconds - confirmSeconds;
 	}
 
 	/** I9: whether only faults can keep this host from being reported. */

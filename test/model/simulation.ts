@@ -278,13 +278,19 @@ export function setUpSimulation(
 	countCoverage: CountCoverage,
 	print: (text: string) => void,
 ): Simulation {
-	const { kind, faults } = schedule;
+	const { kind, faults, graceSeconds } = schedule;
 	const scripts =
 		kind === 'together' ? [...schedule.scripts, 'dead' as const].slice(-3) : schedule.scripts;
 	const hosts = scripts.map((_, i) => `n${i + 1}`);
 	const storm = kind === 'together' ? settings.storm : { atOnce: 3, perHour: 100 };
 	// Two hosts are always healthy. By probing them a controller detects that it is isolated.
-	const cloud = new Cloud(schedule.seed, [...hosts, 'w1', 'w2'], { ...settings, storm });
+	const cloud = new Cloud(schedule.seed, [...hosts, 'w1', 'w2'], {
+		...settings,
+		storm,
+		unreachableGraceMs: graceSeconds * 1000,
+	});
+	// The ground truth has no heartbeats.
+	cloud.power.hasNova = false;
 	const { time, kv, masakari } = cloud;
 	const log = (text: string) => print(`${time.seconds.toFixed(2).padStart(7)} ${text}`);
 	const hasFaults = () => time.seconds < simulation.faultsUntil;
@@ -296,6 +302,7 @@ export function setUpSimulation(
 		hosts,
 		truth,
 		storm,
+		graceSeconds,
 		countCoverage,
 		hasFaults,
 	});

@@ -190,8 +190,8 @@
 
 - name: alive-not-held
   breaks: "A host whose agent answers another controller is recovered."
-  find: "otherViews(context).find(([, { hosts }]) => hosts[host]?.answered);"
-  replace: "otherViews(context).find(() => false);"
+  find: "name !== host && hosts[host]?.answered"
+  replace: "false"
   test: "the gate alive holds a host whose agent answers another controller"
 
 - name: clock-not-held
@@ -276,8 +276,8 @@
 
 - name: isolated-controller-decides
   breaks: "A controller trusts a network on which none of its probes is answered."
-  find: "&& unanswered > 1;"
-  replace: "&& unanswered < 0;"
+  find: "&& unanswered.length > 1;"
+  replace: "&& unanswered.length < 0;"
   test: "a controller whose probes all fail on a network does not trust its reading of it (I5)"
 
 - name: answered-probe-ignored
@@ -429,9 +429,9 @@
   test: "a host whose clone replaced it in the catalog is failed if gossip has it down and a probe goes unanswered"
 
 - name: gap-holds-crash
-  breaks: "A host that crashes waits because a network could not be read before."
-  find: "if (isUpNowhere(vector))"
-  replace: "if (isUpNowhere(vector) && host === '')"
+  breaks: "A host that crashes waits because a single network could not be read before."
+  find: "networks.every(isLostInGap)"
+  replace: "networks.some(isLostInGap)"
   test: "an observation gap does not hold an unreachable host"
 
 - name: dead-host-reach-check-counts
@@ -448,8 +448,8 @@
 
 - name: late-port-not-correlated
   breaks: "A port that is late after the repair of a whole network counts as a single failure."
-  find: "if (network !== undefined) return { kind: 'fell-in-gap'"
-  replace: "if (network === '') return { kind: 'fell-in-gap'"
+  find: "return network === undefined ? null : { kind: 'fell-in-gap', network };"
+  replace: "return null;"
   test: "a partly reachable host that fails just after an observation gap waits until five minutes after the gap (I6)"
 
 - name: partial-failure-holds-crash
@@ -466,14 +466,14 @@
 
 - name: new-address-holds-crash
   breaks: "A neighbour's agent holds a crash anew each time gossip loses it."
-  find: "if (hasLostAllNetworks && uptime >= neighbourChecksTrustedAt(state))"
+  find: "if (hasLostAllNetworks && uptime >= candidate.latest + timers.detectionSkew)"
   replace: "if (false)"
-  test: "a neighbour that is masked later holds a crashed host for only 15 s, and a cycle is scheduled for then"
+  test: "a neighbour that is masked later holds a crashed host for only 15 s"
 
 - name: no-longer-grace-period
   breaks: "A partly reachable host is recovered as soon as an unreachable one."
-  find: "partlyReachableFactor = 4;"
-  replace: "partlyReachableFactor = 1;"
+  find: "signOfLifeFactor = 4;"
+  replace: "signOfLifeFactor = 1;"
   test: "a partly reachable host is recovered after four times confirm (I1)"
 
 - name: grace-period-not-restarted
@@ -533,8 +533,8 @@
 
 - name: unread-network-is-unreachable
   breaks: "A controller that cannot read a network treats a host that is up there as unreachable."
-  find: "gracePeriodMs(vectorWithUpFromPeers(facts, context), settings) / 1000"
-  replace: "gracePeriodMs(facts.vector, settings) / 1000"
+  find: "gracePeriodMs(vectorWithUpFromPeers(facts, world), world.settings)"
+  replace: "gracePeriodMs(facts.vector, world.settings)"
   test: "a host that only the others see up gets the grace period of a partly reachable host (I1)"
 
 - name: unread-reach-check-fails
@@ -839,16 +839,16 @@
   replace: "lastAttemptAtMs) return last.back;"
   test: "a host that was recovered since this controller's last cycle counts as back only from now (I2)"
 
-- name: non-peers-vote
-  breaks: "A view counts even if its writer is not a Raft peer."
-  find: "(peers.length === 0 || peers.includes(name))"
-  replace: "(peers.length >= 0 || peers.includes(name))"
-  test: "only controllers that are Raft peers have a vote"
+- name: clients-do-not-vote
+  breaks: "The view of a controller that runs a Consul client is no vote."
+  find: "session === undefined ? [] : [[name, value]]"
+  replace: "session === undefined || !stored.snapshots['management']?.value.servers.includes(name) ? [] : [[name, value]]"
+  test: "a failed host is held if both others run Consul clients and see it healthy"
 
 - name: late-maintenance-is-planned
   breaks: "A failed host that is then put in maintenance counts as planned, and no longer holds its neighbours."
-  find: "isPlannedOutage(facts) && (!isSameOutage || last.planned)"
-  replace: "isPlannedOutage(facts)"
+  find: "planned: (!isSameOutage || last.planned) &&"
+  replace: "planned:"
   test: "a maintenance or force-leave after a failure does not make it planned: the host still holds others (I6)"
 
 # Following a recovery
@@ -976,3 +976,95 @@
   find: "yes.length > no.length"
   replace: "yes.length >= no.length"
   test: "a failed host is held if the only other one sees it healthy"
+
+# Patience with silence
+
+- name: short-default-grace
+  breaks: "By default an unreachable host waits only 15 s."
+  find: "unreachableGrace: 45,"
+  replace: "unreachableGrace: 15,"
+  test: "an unreachable host waits 45 s unless confirm is set"
+
+- name: accepted-is-silent
+  breaks: "A kernel that accepts connections does not lengthen the grace period."
+  find: "results.get(host) === 'accepted'"
+  replace: "false"
+  test: "a host whose kernel accepts connections waits 60 s"
+
+- name: accepted-host-found-off
+  breaks: "A BMC that reports off is believed while the host accepts connections."
+  find: "if (acceptsConnections(host, world)) return false;"
+  replace: ""
+  test: "a host whose kernel accepts connections waits 60 s"
+
+- name: heartbeats-ignored
+  breaks: "A host is powered off while Nova receives its heartbeats."
+  find: "check: heartbeatHold,"
+  replace: "check: () => null,"
+  test: "Nova is asked before the power-off, which waits"
+
+- name: old-heartbeat-holds
+  breaks: "A heartbeat from before the failure holds a dead host."
+  find: "&& heartbeatAt > silentFrom;"
+  replace: ";"
+  test: "heartbeats do not hold a host if the last one may be older than its failure"
+
+- name: heartbeats-are-no-vote
+  breaks: "A controller that cannot reach Nova recovers a host that the others hold for its heartbeats."
+  find: "['together', 'leaving', 'alive']"
+  replace: "['together', 'leaving']"
+  test: "controllers that see heartbeats outvote one that cannot reach Nova"
+
+- name: total-gap-ignored
+  breaks: "After an outage of everything, the last host to return is recovered."
+  find: "? { kind: 'after-total-outage' } : null;"
+  replace: "? null : null;"
+  test: "an unreachable host is held for five minutes after no network could be read"
+
+- name: hub-outage-forgotten
+  breaks: "The time in which the hub could not be read is no observation gap."
+  find: "if (error instanceof ConsulError) hubOutage.write("
+  replace: "if (false) hubOutage.write("
+  test: "cycles that cannot read the hub leave an observation gap"
+
+- name: boot-is-no-gap
+  breaks: "A controller that has just booted recovers the hosts that are still booting."
+  find: "if (view !== undefined && view.boot_id !== bootId) return { began: 0, ended: uptime };"
+  replace: ""
+  test: "a controller holds an unreachable host for five minutes after its own boot"
+
+- name: election-is-a-gap
+  breaks: "An ordinary leader election holds a dead host for five minutes."
+  find: "hubOutage.began - timers.checkInterval"
+  replace: "hubOutage.began - 3 * timers.checkInterval"
+  test: "the election of the hub's leader holds no host"
+
+- name: forgotten-host-down-at-once
+  breaks: "A host that Consul has forgotten is down after one reading of off."
+  find: "const isOff = hasLongBeenOff(unexpiredPowerReading(last, uptime));"
+  replace: "const isOff = last?.power?.says === 'off';"
+  test: "whose BMC reads off for 290 s"
+
+- name: controller-probes-itself
+  breaks: "A converged node answers its own probe, and so is never recovered."
+  find: "facts.host !== world.self && needsProbe"
+  replace: "needsProbe"
+  test: "a controller never probes its own address"
+
+- name: power-off-costs-quorum
+  breaks: "A server is powered off although the hub needs it."
+  find: "2 * remaining > voterCount"
+  replace: "2 * remaining + 2 > voterCount"
+  test: "it keeps its power for the quorum"
+
+- name: failed-power-off-counts
+  breaks: "Power-offs that failed use up the hourly limit."
+  find: "(hasFailed ? undefined : fencing?.off_at)"
+  replace: "fencing?.off_at"
+  test: "power-offs that have failed do not count"
+
+- name: returned-host-is-empty
+  breaks: "A host that was returned to service by hand still counts as empty."
+  find: "if (masakari?.ok && !masakari.hosts.get(host)?.on_maintenance) return false;"
+  replace: ""
+  test: "a recovered host that was returned in Masakari by hand"

@@ -3,9 +3,11 @@
  * neighbours. Also how soon a host is reported with fencing, and the hold for local disks.
  */
 
-import { networks, powerOffFencing } from '../fixtures/memory/world.ts';
+import { networks } from '../fixtures/memory/world.ts';
 import {
 	crash,
+	enableWatches,
+	fencingOptions,
 	hostNames,
 	loseOnly,
 	n01Reported,
@@ -23,10 +25,6 @@ const withoutReachChecks =
 		script(cloud);
 	};
 
-const enableWatches: Script = (cloud) => {
-	for (const controller of cloud.controllers) controller.hasWatches = true;
-};
-
 const partlyReachable: readonly Scenario[] = [
 	{
 		name: "a host's storage agent is unreachable for 30 min while its link works: not reported",
@@ -36,7 +34,7 @@ const partlyReachable: readonly Scenario[] = [
 	},
 	{
 		name: "a host's storage agent hangs, then the host crashes: reported",
-		until: 640,
+		until: 690,
 		expected: [['n01', 600]],
 		script: (cloud) => {
 			cloud.networks.hang('n01', 100, Infinity, ['storage']);
@@ -54,7 +52,7 @@ const partlyReachable: readonly Scenario[] = [
 	},
 	{
 		name: 'a crashed host returns with a hung storage agent and crashes again: reported twice',
-		until: 3060,
+		until: 3090,
 		expected: [...n01Reported, ['n01', 3000]],
 		script: (cloud) => {
 			cloud.networks.cut('n01', 100, 600);
@@ -62,12 +60,6 @@ const partlyReachable: readonly Scenario[] = [
 			returnToService(cloud, 'n01', 900);
 			cloud.networks.cut('n01', 3000);
 		},
-	},
-	{
-		name: 'all agents of a host hang: reported',
-		until: 140,
-		expected: n01Reported,
-		script: (cloud) => cloud.networks.hang('n01', 100),
 	},
 	...[withoutReachChecks, (script: Script) => script].map(
 		(withChecksOrNot, i): Scenario => ({
@@ -98,21 +90,32 @@ const partlyReachable: readonly Scenario[] = [
 ];
 
 const neighbours: readonly Scenario[] = [
-	...[450, 10].map(
-		(since): Scenario => ({
-			name: `a host crashes at 500 s, and a neighbour's storage port flaps from ${since} s: reported`,
-			until: 700,
-			expected: [['n01', 500]],
-			script: (cloud) => {
-				for (let at = since; at < 2000; at += 50)
-					cloud.networks.cut('n02', at, at + 20, ['storage']);
-				cloud.networks.cut('n01', 500);
-			},
-		}),
+	...(
+		[
+			[12, 18],
+			[20, 30],
+			[40, 15],
+		] as const
+	).flatMap(([down, up]) =>
+		(['has just begun', 'has long been going on'] as const).map(
+			(since): Scenario => ({
+				name: `a host crashes in any phase of a neighbour's storage flap (${down} s down, ${up} s up) that ${since}: reported within 65 s`,
+				until: 500 + 45 + 20,
+				expected: [['n01', 500]],
+				script: (cloud) => {
+					enableWatches(cloud);
+					const phase = cloud.time.between(-15, down + up);
+					const first = 500 - phase - (since === 'has just begun' ? 0 : 8 * (down + up));
+					for (let at = first; at < 600; at += down + up)
+						cloud.networks.cut('n02', at, at + down, ['storage']);
+					cloud.time.withFixedRandom(0.25, () => cloud.networks.cut('n01', 500));
+				},
+			}),
+		),
 	),
 	{
-		name: 'a host crashes while gossip finds and loses a neighbour: reported within 30 s',
-		until: 500 + 30,
+		name: 'a host crashes while gossip finds and loses a neighbour: reported within 60 s',
+		until: 500 + 60,
 		expected: [['n01', 500]],
 		script: (cloud) => {
 			enableWatches(cloud);
@@ -183,11 +186,20 @@ const neighbours: readonly Scenario[] = [
 		},
 	},
 	{
+		name: 'a switch with all networks of one host and two of another restarts, and the first port is late: neither is reported',
+		until: 700,
+		expected: [],
+		script: (cloud) => {
+			cloud.networks.cut('n01', 100, 400);
+			cloud.networks.cut('n02', 100, 170, ['storage', 'tenant']);
+		},
+	},
+	{
 		name: 'a host crashes and returns, then its storage switch dies: only the crash is reported',
 		until: 900,
 		expected: n01Reported,
 		script: (cloud) => {
-			cloud.networks.cut('n01', 100, 160);
+			cloud.networks.cut('n01', 100, 190);
 			for (const host of rack) cloud.networks.cut(host, 300, Infinity, ['storage']);
 		},
 	},
@@ -214,11 +226,6 @@ const neighbours: readonly Scenario[] = [
 	},
 ];
 
-/** The default settings of a cloud with fencing. */
-const fencingOptions = {
-	settings: { fencing: { ...powerOffFencing, forceDown: true }, unreachableGraceMs: 11_000 },
-} as const;
-
 /** The host dies, and gossip detects that after 2.5 s. Its last heartbeat in Nova was at 100 s. */
 const diesAt =
 	(at: number, power: 'on' | 'off'): Script =>
@@ -230,9 +237,9 @@ const diesAt =
 
 const fencingDeadlines: readonly Scenario[] = [
 	{
-		name: 'with fencing, a host crashes: powered off and reported within 22 s',
-		until: 109 + 22,
-		expected: [['n01', 109, 2.5 + 11]],
+		name: 'with fencing, a host crashes: powered off and reported within 56 s',
+		until: 109 + 56,
+		expected: [['n01', 109, 2.5 + 45]],
 		poweredOff: ['n01'],
 		forcedDown: ['n01'],
 		script: diesAt(109, 'on'),
@@ -255,12 +262,12 @@ const fencingDeadlines: readonly Scenario[] = [
 		options: fencingOptions,
 	},
 	{
-		name: 'with fencing, a host hangs for up to 13 s, and later a switch dies: none is reported',
+		name: 'with fencing, a host hangs for up to 60 s, and later a switch dies: none is reported',
 		until: 800,
 		expected: [],
 		script: (cloud) => {
 			enableWatches(cloud);
-			cloud.networks.hang('n09', 100, 100 + cloud.time.between(8, 13));
+			cloud.networks.hang('n09', 100, 100 + cloud.time.between(8, 60));
 			for (const host of rack) cloud.networks.cut(host, 600);
 		},
 		options: fencingOptions,

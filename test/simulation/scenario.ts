@@ -5,6 +5,7 @@
 
 import type { Settings } from '../../handlers/lib/model/settings.ts';
 import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
+import { powerOffFencing } from '../fixtures/memory/world.ts';
 
 /**
  * A host that must be reported, when it failed, and the minimum delay. No other host may be
@@ -25,7 +26,12 @@ export interface Scenario {
 	readonly forcedDown?: readonly string[];
 	readonly script: Script;
 	/** Deviations from the default of three controllers, twelve hosts and the default settings. */
-	readonly options?: { controllers?: number; hosts?: number; settings?: Partial<Settings> };
+	readonly options?: {
+		/** The number of controllers, or their names if they are compute hosts too. */
+		controllers?: number | readonly string[];
+		hosts?: number;
+		settings?: Partial<Settings>;
+	};
 }
 
 /** Returns `n01`, `n02` and so on. */
@@ -41,6 +47,15 @@ export const loseOnly =
 	(network: string): Script =>
 	(cloud) =>
 		cloud.networks.cut('n01', 100, Infinity, [network]);
+
+export const enableWatches: Script = (cloud) => {
+	for (const controller of cloud.controllers) controller.hasWatches = true;
+};
+
+/** The default settings of a cloud with fencing. */
+export const fencingOptions = {
+	settings: { fencing: { ...powerOffFencing, forceDown: true } },
+} as const;
 
 /** The hosts behind one switch. */
 export const rack = hostNames(4);

@@ -1,20 +1,29 @@
 /** The list of all scenarios, and how one of them is run on the simulator. */
 
 import { createHash } from 'node:crypto';
+import { timersMs } from '../../handlers/lib/model/timers.ts';
 import { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { settings } from '../fixtures/memory/world.ts';
 import { clearCaches } from '../fixtures/simulator/memo.ts';
+import { convergedScenarios } from './converged.ts';
 import { gossipScenarios } from './gossip.ts';
 import { partialFailureScenarios } from './partial-failures.ts';
 import { hostNames, type Scenario } from './scenario.ts';
+import { signsOfLifeScenarios } from './signs-of-life.ts';
 import { singleHostScenarios } from './single-host.ts';
 import { stormScenarios } from './storms.ts';
+import { totalOutageScenarios } from './total-outages.ts';
+
+const defaultSettings = { ...settings, unreachableGraceMs: timersMs.unreachableGrace };
 
 export const scenarios: readonly Scenario[] = [
 	...singleHostScenarios,
 	...stormScenarios,
 	...gossipScenarios,
 	...partialFailureScenarios,
+	...signsOfLifeScenarios,
+	...totalOutageScenarios,
+	...convergedScenarios,
 ];
 
 /**
@@ -29,7 +38,7 @@ export async function runScenario(
 	clearCaches();
 	const { hosts = 12, controllers, settings: changed } = scenario.options ?? {};
 	const seed = createHash('sha256').update(`${scenario.name} ${run}`).digest().readInt32BE();
-	const cloud = new Cloud(seed, hostNames(hosts), { ...settings, ...changed }, controllers);
+	const cloud = new Cloud(seed, hostNames(hosts), { ...defaultSettings, ...changed }, controllers);
 	// Every 20th run skips no cycle, so that no scenario passes only because cycles are skipped.
 	cloud.skipsIdleCycles = run % 20 !== 0;
 	prepare?.(cloud);

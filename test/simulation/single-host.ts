@@ -9,6 +9,7 @@ import { networks, powerOffFencing, settings } from '../fixtures/memory/world.ts
 import {
 	crash,
 	type Expected,
+	enableWatches,
 	loseOnly,
 	n01Reported,
 	rack,
@@ -29,16 +30,26 @@ const basicScenarios: readonly Scenario[] = [
 	),
 	...[1, 2, 3].map(
 		(controllers): Scenario => ({
-			name: `a host crashes, ${controllers} controller(s) with watches: reported within 3 s of gossip plus confirm`,
-			until: 100 + 13 + 15 + 3,
-			expected: n01Reported,
+			name: `a host crashes, ${controllers} controller(s) with watches: reported within 3 s of gossip plus the grace period`,
+			until: 100 + 13 + 45 + 3,
+			expected: [['n01', 100, 45]],
 			script: (cloud) => {
-				for (const controller of cloud.controllers) controller.hasWatches = true;
+				enableWatches(cloud);
 				crash(cloud);
 			},
 			options: { controllers },
 		}),
 	),
+	{
+		name: 'a host crashes, with confirm: 15s: reported within 3 s of gossip plus confirm',
+		until: 100 + 13 + 15 + 3,
+		expected: [['n01', 100, 15]],
+		script: (cloud) => {
+			enableWatches(cloud);
+			crash(cloud);
+		},
+		options: { settings: { unreachableGraceMs: 15_000 } },
+	},
 	{
 		name: 'a host loses only its storage network: reported',
 		until: 300,
@@ -193,9 +204,9 @@ const controllerFaults: readonly Scenario[] = [
 		},
 	},
 	{
-		name: 'a host crashes while the controllers have no quorum: reported when it returns',
-		until: 1200,
-		expected: [['n01', 400]],
+		name: 'a host crashes while the controllers have no quorum: reported 5 min after it returns',
+		until: 1300,
+		expected: [['n01', 900, 290]],
 		script: (cloud) => {
 			cloud.stopController('c2', 100, 900);
 			cloud.stopController('c3', 200);
@@ -291,6 +302,40 @@ const matrixRollouts = (
 	}),
 );
 
+/** A matrix that recovers a host that is down on any network. */
+const eagerMatrix: Settings['matrix'] = {
+	sequence: settings.networks,
+	actions: Object.fromEntries(
+		Object.keys(settings.matrix.actions).map((row) => [
+			row,
+			row.includes('down') ? 'recovery' : 'none',
+		]),
+	),
+};
+
+const clientControllers = [1, 3].map(
+	(controllers): Scenario => ({
+		name: `${controllers} controller(s) run Consul clients${controllers > 1 ? ', one with a wrong matrix' : ''}; a host loses tenant, another crashes: only that is reported`,
+		until: 700,
+		expected: [['n02', 500]],
+		script: (cloud) => {
+			for (const { name } of cloud.controllers) {
+				for (const network of networks)
+					cloud.networks.agentOf(name, network).useOtherServers(['s1', 's2', 's3']);
+			}
+			const wrong = cloud.controllers[2];
+			if (wrong)
+				Object.assign(wrong, {
+					settings: { ...wrong.settings, matrix: eagerMatrix },
+					digest: 'wrong',
+				});
+			loseOnly('tenant')(cloud);
+			cloud.networks.cut('n02', 500);
+		},
+		options: { controllers },
+	}),
+);
+
 /**
  * The host loses its storage, and its VMs keep running until its power is cut. Only then may Nova
  * and Masakari be notified.
@@ -341,5 +386,6 @@ export const singleHostScenarios: readonly Scenario[] = [
 	...basicScenarios,
 	...controllerFaults,
 	...matrixRollouts,
+	...clientControllers,
 	...bmcFaults,
 ];

@@ -8,9 +8,11 @@ import { networks, powerOffFencing } from '../fixtures/memory/world.ts';
 import {
 	crash,
 	type Expected,
+	fencingOptions,
 	hostNames,
 	n01Reported,
 	rack,
+	returnToService,
 	type Scenario,
 	type Script,
 } from './scenario.ts';
@@ -104,7 +106,7 @@ const severalHosts: readonly Scenario[] = [
 	{
 		// More hosts fail than can be probed in one cycle.
 		name: 'a storage switch with 140 of 160 hosts dies, and another host crashes: it is reported',
-		until: 260,
+		until: 290,
 		expected: [['n01', 200]],
 		script: ({ networks }) => {
 			for (const host of hostNames(160).slice(20)) networks.cut(host, 50, Infinity, ['storage']);
@@ -150,6 +152,35 @@ const severalHosts: readonly Scenario[] = [
 			for (const [i, host] of hostNames(3).entries()) cloud.networks.cut(host, 100 + i * 600);
 		},
 	},
+	{
+		name: 'two power-offs fail and their hosts return, then a third host crashes: it is reported',
+		until: 1420,
+		expected: [['n03', 1300]],
+		poweredOff: ['n03'],
+		forcedDown: ['n03'],
+		script: (cloud) => {
+			cloud.networks.cut('n01', 100, 190);
+			cloud.networks.cut('n02', 700, 790);
+			cloud.networks.cut('n03', 1300);
+			cloud.power.bmcReading = (host) => (host === 'n03' ? 'on' : 'nothing');
+		},
+		options: fencingOptions,
+	},
+	...[false, true].map(
+		(isReturned): Scenario => ({
+			name: isReturned
+				? 'a recovered host is returned to service by hand, and fails with another: both are held'
+				: 'a recovered host is still out of service, and fails with another: that one is reported',
+			until: 1100,
+			expected: isReturned ? n01Reported : [...n01Reported, ['n02', 1000]],
+			script: (cloud) => {
+				cloud.masakari.recoverySuccessRate = 1;
+				cloud.networks.cut('n01', 100, 300);
+				if (isReturned) returnToService(cloud, 'n01', 500);
+				for (const host of hostNames(2)) cloud.networks.cut(host, 1000);
+			},
+		}),
+	),
 	{
 		name: 'a VM crashes every host that it is moved to: only two are reported',
 		until: 3600,

@@ -16,10 +16,12 @@ import {
 	lockHolderOf,
 	publishPeerView,
 	putInKv,
+	runOneCycle,
 	type Sandbox,
 	sandboxWithFailedHost,
 	storedIn,
 	takeLockAsPeer,
+	throwConsulTimeout,
 } from '../fixtures/memory/sandbox.ts';
 import {
 	healthyHosts,
@@ -230,3 +232,17 @@ for (const { name, settings: changes, change, maxObservations } of obstacles) {
 		assert.ok(tookSeconds <= 62, `${tookSeconds} s`);
 	});
 }
+
+test('cycles that cannot read the hub leave an observation gap in the next view (I6)', async () => {
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'down/down/down' });
+	for (let i = 0; i < 3; i++) {
+		sandbox.before('readAll', throwConsulTimeout);
+		await assert.rejects(runOneCycle(sandbox));
+		sandbox.advanceSeconds(10);
+	}
+	await runOneCycle(sandbox);
+	assert.equal(sandbox.open().hubOutage.read(), null);
+	sandbox.advanceSeconds(60);
+	const { plan } = await runOneCycle(sandbox);
+	assert.deepEqual(Object.keys(plan.view.hosts['n1']?.held ?? {}), ['together']);
+});

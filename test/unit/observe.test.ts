@@ -135,7 +135,33 @@ test('a controller whose probes all fail on a network does not trust its reading
 	assert.equal(networks['storage'], reasons.noProbeAnswered, 'also if all hosts are down');
 });
 
-test('observeAll reads Masakari even if no host has failed', async () => {
+test('if no compute host is up, the other servers show that a network works', async () => {
+	const hosts = withSameHealth(['n1', 'n2'], 'down/down/down');
+	const liveVoters = new Map([
+		['c1', 'own'],
+		['c2', 'other'],
+	]);
+	const reads = Object.entries(readsOf(hosts)).map(([n, read]) => [n, { ...read, liveVoters }]);
+	const { world, addresses } = await observeOnce(createSandbox(hosts), {
+		readNetworks: async () => Object.fromEntries(reads),
+		probe: async (address) => (address === 'other' ? 'answered' : 'silent'),
+	});
+	assert.deepEqual(
+		[plan(world).view.networks['storage'], addresses.includes('own')],
+		[null, false],
+	);
+});
+test('hosts that have left or are in maintenance do not make a network unreadable', async () => {
+	const sandbox = createSandbox({
+		n1: 'down/down/down',
+		n2: 'left/left/left',
+		n3: 'down/down/down',
+	});
+	putInKv(sandbox, 'maintenance/n3', overrideOf());
+	assert.equal((await runOneCycle(sandbox)).plan.view.networks['storage'], null);
+});
+
+test('observeWithMasakari reads Masakari even if no host has failed', async () => {
 	const { masakari } = await observeWithMasakari(createSandbox(healthyHosts).open());
 	assert.equal(masakari.ok, true);
 });

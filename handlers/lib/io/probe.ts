@@ -32,7 +32,7 @@ const noResponseCodes = [
  *
  * A live agent closes its side in response (`answered`). It never sends data or closes first. A
  * peer that does, or that resets, may be anything that responds in place of a dead host, so it
- * counts as `silent`. Time is counted in ticks, so that time in which this process was stopped does
+ * counts as `silent`. A connection that just stays open is `accepted`. Time is counted in ticks, so that time in which this process was stopped does
  * not count towards the timeout.
  */
 export function probe(agentAddress: string, signal: AbortSignal): Promise<ProbeResult> {
@@ -50,7 +50,7 @@ export function probe(agentAddress: string, signal: AbortSignal): Promise<ProbeR
 		};
 		const finishAsSilent = () => finish('silent');
 		const timer = setInterval(() => {
-			if (--ticksLeft <= 0) finishAsSilent();
+			if (--ticksLeft <= 0) finish(socket.connecting ? 'silent' : 'accepted');
 			else if (!socket.connecting && ++connectedTicks === 2) socket.end();
 		}, tickMs);
 		if (signal.aborted) return finishAsSilent();

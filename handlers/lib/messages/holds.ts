@@ -175,6 +175,15 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		remedy: (_, host) =>
 			recoverRemedy(host, `Check the switch. Only if ${host.name} is powered off`),
 	},
+	'after-total-outage': {
+		cause: () =>
+			'this controller could not observe any host around that time, as after a power cut or a restart of the core switch, so it may only be late',
+		remedy: (_, host) =>
+			recoverRemedy(
+				host,
+				`This hold ends 5 min after that outage. To skip the wait, and only if ${host.name} is powered off and will stay off`,
+			),
+	},
 	'per-hour': {
 		cause: ({ others }) =>
 			`the hourly limit of recoveries (storm.per_hour) is used up by ${firstNamesText(others)}`,
@@ -182,6 +191,24 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 			recoverRemedy(
 				host,
 				`Check whether these failures have a common cause. Only if ${host.name} is powered off`,
+			),
+	},
+	'sends-heartbeats': {
+		cause: () => 'Nova still receives its heartbeats, so it is running and Consul is wrong',
+		remedy: (_, host) =>
+			command(
+				`Check its Consul agents, its addresses and its firewall. Only if ${host.name} is powered off`,
+				fixes.recover(host),
+			),
+	},
+	'needed-for-quorum': {
+		cause: ({ network, remaining, servers }) =>
+			`powering it off would leave ${remaining} of ${servers} Consul servers on ${network}, and without a quorum no host can be evacuated`,
+		remedy: ({ network, remaining, servers }, { name }) =>
+			advice(
+				remaining + 1 < servers
+					? `Bring the other servers on ${network} back, or repair the network that ${name} has lost.`
+					: `Repair the network that ${name} has lost, or add a server on ${network}.`,
 			),
 	},
 	outvoted: {
@@ -303,6 +330,8 @@ const openGateTexts: Readonly<Record<GateName, (facts: OpenGateFacts) => string>
 	leaving: () => 'none of its Consul agents left gracefully',
 	power: () => 'nothing contradicts the readings of its BMC',
 	together: () => 'no limit on simultaneous or hourly failures applies',
+	heartbeat: () => 'no heartbeat in Nova contradicts Consul',
+	quorum: () => 'no power-off would cost Consul its quorum',
 	outvoted: ({ voters }) => `a majority of the controllers votes for it: ${voters.join(', ')}`,
 	alive: () => "it answers no other controller's TCP probe",
 	clock: ({ offsetMs }) =>
@@ -325,7 +354,7 @@ export const openGateText = (gate: GateName, facts: OpenGateFacts): string =>
  */
 export function causesText(holds: readonly Hold[]): string {
 	const isVoteExplained = holds.some(({ gate }) =>
-		['together', 'leaving', 'overdue'].includes(gate),
+		['together', 'leaving', 'overdue', 'heartbeat'].includes(gate),
 	);
 	const shownHolds = holds.filter(({ gate }) => gate !== 'outvoted' || !isVoteExplained);
 	return shownHolds.map(causeText).join('; also, ');
@@ -347,6 +376,8 @@ function heldStateText(host: HeldHostFacts): string {
 	const effect = (holds[0] && templateOf(holds[0]).effect) ?? 'Not evacuated';
 	if (only) return `${name} is still running, but is ${lostNetworksText(only)}. ${effect}`;
 	const isDisputed = holds.every(({ gate }) => gate === 'outvoted' || gate === 'alive');
+	if (holds.some(({ gate }) => gate === 'heartbeat'))
+		return `${name} is down in Consul on all networks. ${effect}`;
 	return `${name} is unreachable${isDisputed ? ' from this controller' : ''}. ${effect}`;
 }
 

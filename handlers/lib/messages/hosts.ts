@@ -73,6 +73,8 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'held-by-leaving': heldByTemplate,
 	'held-by-power': heldByTemplate,
 	'held-by-together': heldByTemplate,
+	'held-by-heartbeat': heldByTemplate,
+	'held-by-quorum': heldByTemplate,
 	'held-by-outvoted': heldByTemplate,
 	'held-by-alive': heldByTemplate,
 	'held-by-clock': heldByTemplate,

@@ -59,6 +59,10 @@ export type Reading =
 			readonly maintenance: ReadonlySet<string>;
 			/** The Raft peers, and former peers until they are seen alive as clients. */
 			readonly servers: ReadonlySet<string>;
+			/** The number of voting Raft peers. */
+			readonly voterCount: number;
+			/** The addresses of the voting peers that are up, by name. */
+			readonly liveVoters: ReadonlyMap<string, string>;
 			/** The addresses of all live members, including servers. */
 			readonly liveAddresses: ReadonlySet<string>;
 			/** Pairs of member names that map to the same host, such as `N1` and `n1`. */

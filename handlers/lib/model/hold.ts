@@ -14,6 +14,8 @@ export const gateNames = [
 	'leaving',
 	'power',
 	'together',
+	'heartbeat',
+	'quorum',
 	'outvoted',
 	'alive',
 	'clock',
@@ -46,8 +48,14 @@ export interface Causes {
 	'fell-together': { others: readonly string[]; power: Power['says'] | null };
 	/** The host lost this network during or near an observation gap. */
 	'fell-in-gap': { network: string };
+	/** The host became unreachable during or near an observation gap on all networks. */
+	'after-total-outage': unknown;
 	/** The rate limit is reached. `others` were recovered within the last hour. */
 	'per-hour': { others: readonly string[] };
+	/** Nova has received a heartbeat since Consul reported the host down on all networks. */
+	'sends-heartbeats': unknown;
+	/** After the host's power-off, only `remaining` of the hub's `servers` would be up. */
+	'needed-for-quorum': { network: string; remaining: number; servers: number };
 	outvoted: { controllers: readonly string[] };
 	/** The host's agent answers the probes of this other controller. */
 	answers: { controller: string };

@@ -120,7 +120,10 @@ const hostStateShape = shape.object({
 	 * above describe the last known phase.
 	 */
 	unsure: shape.orNull(shape.number),
-	/** The outage is planned: when it began, the host was in maintenance or an agent had left. */
+	/**
+	 * The outage is planned: when it began, the host was in maintenance or out of service, or an
+	 * agent had left.
+	 */
 	planned: shape.boolean,
 	/** The verdict is `none`, and an agent that Consul has lost answered this controller's probe. */
 	answered: shape.boolean,

@@ -35,10 +35,15 @@ export interface Settings {
 	/** The setting `confirm`: the base of the grace period, and how long a host must be back. */
 	readonly confirmMs: number;
 	/**
-	 * Replaces `confirmMs` as the grace period of a host that is unreachable on all networks. It
-	 * changes no vote, and is not part of the digest.
+	 * Replaces `confirmMs` as the grace period of a host that is unreachable on all networks. Absent
+	 * if the operator has set `confirm`. It is not part of the digest.
 	 */
 	readonly unreachableGraceMs?: number;
+	/**
+	 * The management network, which carries nova-compute's heartbeats. Absent if it is not monitored.
+	 * It follows from the network names, and is not part of the digest.
+	 */
+	readonly heartbeatNetwork?: string;
 	readonly mode: 'act' | 'observe';
 	readonly hosts: {
 		readonly include: readonly string[];

@@ -16,16 +16,16 @@ export const timers = {
 	// The grace period: `gracePeriodMs` in `decide/host/outage.ts` chooses between these
 
 	/**
-	 * The default of the setting `confirm`, which is the grace period of an unreachable host. It lets
-	 * a host that gossip has wrongly declared failed refute that. A partly reachable host gets four
-	 * times `confirm`.
+	 * The grace period of an unreachable host, unless `confirm` is set. Silence is no evidence: where
+	 * all networks share one bond, an LACP failover or spanning tree silences a healthy host for up
+	 * to 50 s, of which gossip needs some to detect it.
+	 */
+	unreachableGrace: 45,
+	/**
+	 * The default of the setting `confirm`. A host that shows a sign of life gets four times
+	 * `confirm` as its grace period, and a host must be back for `confirm` to end its outage.
 	 */
 	defaultConfirm: 15,
-	/**
-	 * The grace period of an unreachable host if `confirm` is not set and fencing powers hosts off.
-	 * It can be shorter, because the VMs of a host that only hung cannot run twice then.
-	 */
-	graceWithPowerOff: 11,
 
 	// Detection
 
@@ -79,6 +79,11 @@ export const timers = {
 	 * and cycles are 10 s apart, so this must exceed their sum.
 	 */
 	minObservationGap: 30,
+	/**
+	 * A neighbour that kept a network, and was back sooner than this, had a flapping port. A switch
+	 * takes longer to restart.
+	 */
+	minSwitchOutage: 45,
 	/** The period in which at most `storm.per_hour` hosts are recovered. */
 	rateLimitPeriod: 3600,
 

@@ -77,11 +77,23 @@ export const actualKey = ({ legacyKeys }: Stored, key: string): string =>
  *
  * - `answered`: the agent is alive.
  * - `refused`: the kernel is alive, and the agent is not.
+ * - `accepted`: something accepted the connection, and no agent served it. That may be the kernel
+ *   of a host that hangs, or a proxy in front of a dead one.
  * - `silent`: there was no answer, which alone proves nothing.
  * - `none`: no valid probe was possible. The host's address has changed or belongs to another
  *   member, or more hosts have failed than can be probed.
  */
-export type ProbeResult = 'answered' | 'refused' | 'silent' | 'none';
+export type ProbeResult = 'answered' | 'refused' | 'accepted' | 'silent' | 'none';
+
+/** Whether a probe was sent, and neither the host's agent nor a refusal answered it. */
+export const isUnanswered = (probe: ProbeResult | undefined): boolean =>
+	probe === 'silent' || probe === 'accepted';
+
+/** A period in seconds since boot. */
+export interface Period {
+	readonly began: number;
+	readonly ended: number;
+}
 
 /** Everything that one decision depends on. Nothing else may influence it (I3). */
 export interface World {
@@ -123,6 +135,16 @@ export interface World {
 	readonly masakari: MasakariFacts | null;
 	/** The VMs of each failed host. They are read only with `vm_disks: ask`. */
 	readonly vms?: ReadonlyMap<string, VmsOnHost>;
+	/**
+	 * For unreachable hosts whose compute service is up in Nova, its last heartbeat in wall ms. A
+	 * host is absent if Nova could not be read.
+	 */
+	readonly heartbeats?: ReadonlyMap<string, number>;
+	/**
+	 * The period in which this controller's cycles could not read the hub, if no cycle has stored a
+	 * view since.
+	 */
+	readonly hubOutage: Period | null;
 }
 
 /** The world, plus the host states that this controller has just computed from it. */

@@ -2,6 +2,7 @@
 
 import { gates, holdsFromStored } from '../decide/gates/gates.ts';
 import { answeringOldAddress, isForgettable } from '../decide/host/address.ts';
+import { isOutOfService } from '../decide/host/out-of-service.ts';
 import { gracePeriodMs, hasCatalogOutageOn } from '../decide/host/outage.ts';
 import {
 	failedAt,
@@ -58,7 +59,7 @@ function failedHostLevel(
 				? 1
 				: 0;
 	}
-	// A partly reachable host that no gate holds is only waiting for its longer grace period.
+	// A host that no gate holds is only waiting for its grace period.
 	const { settings } = world;
 	const isUnheld = Object.keys(held).length === 0;
 	const waitMs = Math.max(
@@ -193,6 +194,14 @@ export function addressChangeFinding(
  * or unknown to Consul. Returns null if there is nothing to report.
  */
 export function hostFindingWithoutIncident(facts: HostFacts, plan: Plan): Finding | null {
+	const found = hostFinding(facts, plan);
+	// No VM is at risk on a host that is out of service.
+	return found?.level === 2 && isOutOfService(facts.host, plan.world)
+		? { ...found, level: 1 }
+		: found;
+}
+
+function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 	const { view, world } = plan;
 	const { host, name, vector, verdict, upDespiteConsul, maintenance } = facts;
 	const { settings, snapshots, uptime } = world;

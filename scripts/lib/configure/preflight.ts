@@ -17,6 +17,7 @@ import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { ReachChecks, SuccessfulReading } from '../../../handlers/lib/model/health.ts';
 import { escapeForKey } from '../../../handlers/lib/model/names.ts';
 import type { World } from '../../../handlers/lib/model/world.ts';
+import { isUnanswered } from '../../../handlers/lib/model/world.ts';
 import {
 	bmcFaultFinding,
 	countBmcs,
@@ -151,7 +152,7 @@ export async function findUnansweredAddresses(
 	const unanswered: string[] = [];
 	while (pending.length > 0) {
 		const probes = pending.splice(0, maxParallelProbes).map(async ({ name, agentAddress }) => {
-			if ((await probe(agentAddress)) === 'silent' && (await probe(agentAddress)) === 'silent')
+			if (isUnanswered(await probe(agentAddress)) && isUnanswered(await probe(agentAddress)))
 				unanswered.push(name);
 		});
 		await Promise.all(probes);

@@ -132,6 +132,11 @@ const causeExplanations = ({ storm, fencing, hub }: Settings): TextByCause => ({
 	'per-hour': `hostmonitor reports at most ${countText(storm.perHour, 'host')} per hour (storm.per_hour), so that one fault cannot take down host after host.`,
 	unproven:
 		'Masakari is not notified until the BMC confirms that the power is off. Otherwise a VM could run twice and corrupt its disk.',
+	'after-total-outage': `After an outage of everything, a host that is late is held for ${roughDurationText(timers.stormCooldown)}, because ports and hosts come back one by one.`,
+	'sends-heartbeats':
+		'A host whose heartbeats still reach Nova is running, whatever Consul reports, so it is not evacuated.',
+	'needed-for-quorum':
+		'A Consul server is not powered off if the others would lose their quorum, because Masakari could not be notified then.',
 	'bmc-foreign':
 		"The fence agent is configured with another host's BMC, so it cannot confirm that this host is off.",
 	'masakari-unreadable':

@@ -108,7 +108,9 @@ export class Recorder {
 	#recordLostNetworks(at: number): void {
 		const { cloud, input } = this.#testbed;
 		for (const host of [...cloud.hosts, ...input.controllers]) {
-			const lost = input.settings.networks.filter((n) => cloud.networks.cutSince(host, n) !== null);
+			const lost = input.settings.networks.filter(
+				(n) => cloud.networks.linkDownSince(host, n) !== null,
+			);
 			this.lostNetworks.set(at, host, lost);
 		}
 	}

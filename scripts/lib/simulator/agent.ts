@@ -4,6 +4,7 @@
  */
 
 import {
+	alive,
 	type CatalogCheck,
 	decideReading,
 	type Member,
@@ -32,13 +33,20 @@ export class Agent {
 	readonly faults = { unreadable: 0, isolated: 0 };
 	/** Called when the catalog has changed, to fire a watch. */
 	onCatalogChange = () => {};
-	readonly #peers: readonly Peer[];
+	#peers: readonly Peer[];
 	#cached: { readonly inputs: readonly object[]; readonly reading: Reading } | null = null;
 
 	constructor(controller: string, network: string, servers: readonly string[]) {
 		this.controller = controller;
 		this.network = network;
 		this.#peers = servers.map((node) => ({ node, address: addressOn(network, node) }));
+	}
+
+	/** Turns the controllers' agents into clients of these servers, which run nothing of ours. */
+	useOtherServers(servers: readonly string[]): void {
+		const controllers = this.#peers.map(({ node }) => node);
+		this.#peers = servers.map((node) => ({ node, address: addressOn(this.network, node) }));
+		this.setMemberStatus([...controllers, ...servers], alive);
 	}
 
 	/**

@@ -4,41 +4,45 @@
  */
 
 export const assumedTimes = {
-	bmc: { seconds: 0.5, what: 'a BMC answers', source: 'a guess: yours may need seconds' },
+	bmc: {
+		seconds: 0.5,
+		what: 'response time of a BMC',
+		source: 'estimate; yours may take several seconds',
+	},
 	request: {
 		seconds: 0.1,
-		what: 'Consul, Masakari or Nova answers',
-		source: 'a guess of the longest time',
+		what: 'response time of Consul, Masakari and Nova',
+		source: 'estimated maximum',
 	},
 	novaReport: {
 		seconds: 10,
-		what: 'a host reports to Nova again',
+		what: 'interval of nova-compute heartbeats',
 		source: "Nova's default report_interval",
 	},
 	novaDown: {
 		seconds: 60,
-		what: 'Nova misses a dead host',
+		what: 'until Nova marks a failed host down',
 		source: "Nova's default service_down_time",
 	},
 	recovery: {
 		seconds: 8,
-		what: 'Masakari ends a recovery',
-		source: 'a guess, which no result includes',
+		what: 'duration of a recovery in Masakari',
+		source: 'estimate; not included in any result',
 	},
 	deadlyVm: {
 		seconds: 300,
-		what: 'a moved VM crashes its next host',
-		source: 'a guess',
+		what: 'until a faulty VM crashes its next host',
+		source: 'estimate',
 	},
-	boot: { seconds: 240, what: 'a host boots again after that', source: 'a guess' },
+	boot: { seconds: 240, what: 'reboot of a host after that crash', source: 'estimate' },
 	gossip: {
 		seconds: 7,
-		what: 'Consul notices a dead host',
-		source: 'measured with 24 hosts; more take longer',
+		what: 'until gossip detects a failed host',
+		source: 'measured with 24 hosts; larger clusters take longer',
 	},
 	fastGossip: {
 		seconds: 3.5,
-		what: 'the same, with fencing',
-		source: 'measured likewise, with fast-gossip.json',
+		what: 'the same, with faster gossip',
+		source: 'measured with 24 hosts and fast-gossip.json',
 	},
 } as const;

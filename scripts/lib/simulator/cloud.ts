@@ -96,11 +96,15 @@ export class Cloud implements Environment {
 		this.kv = createExpiringKv(time, hasLeader);
 		this.masakari = new VirtualMasakari(hosts, time);
 		this.power = new VirtualPower(time, networks);
+		this.power.onPowerOff = (host) => {
+			if (servers.includes(host)) this.stopController(host, time.seconds);
+		};
 		this.controllers = servers.map((name) => ({
 			name,
 			bootedAt: -time.between(1000, 1e6),
 			clockOffsetMs: time.between(-2000, 2000),
 			reachesMasakari: true,
+			hubOutage: null,
 			settings,
 			digest: 'first',
 			hasWatches: time.chance(0.5),
@@ -156,7 +160,7 @@ export class Cloud implements Environment {
 	killProcesses(name: string, { isReboot = false } = {}): void {
 		const controller = this.controller(name);
 		for (const process of [...controller.runningProcesses]) process.end('killed');
-		if (isReboot) controller.bootedAt = this.time.seconds;
+		if (isReboot) Object.assign(controller, { bootedAt: this.time.seconds, hubOutage: null });
 	}
 
 	/** Switches a controller off for a while, including its Consul agents. */

@@ -15,7 +15,7 @@ import type { Kv, KvOperation, TransactionResult } from '../../../handlers/lib/i
 import type { Masakari } from '../../../handlers/lib/io/openstack/masakari-client.ts';
 import type { ReachChecks, Reading } from '../../../handlers/lib/model/health.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import type { ProbeResult, Stored } from '../../../handlers/lib/model/world.ts';
+import type { Period, ProbeResult, Stored } from '../../../handlers/lib/model/world.ts';
 import type { Agent } from './agent.ts';
 import type { Networks } from './networks.ts';
 import type { VirtualPower } from './power.ts';
@@ -36,6 +36,8 @@ export interface Machine {
 	/** The error of its wall clock. */
 	clockOffsetMs: number;
 	reachesMasakari: boolean;
+	/** What the product records on its disk while it cannot read the hub. */
+	hubOutage: Period | null;
 }
 
 /** The simulated systems that all processes share. */
@@ -287,6 +289,11 @@ export function openContext(
 		self: name,
 		bootId: `boot-${name}-${bootedAt}`,
 		previousObservationAt: null,
+		hubOutage: {
+			read: () => machine.hubOutage,
+			write: (hubOutage) => Object.assign(machine, { hubOutage }),
+			clear: () => Object.assign(machine, { hubOutage: null }),
+		},
 		clock: {
 			uptime,
 			now: () => time.wallTimeMs + machine.clockOffsetMs,
@@ -317,10 +324,7 @@ export function openContext(
 			return answer;
 		},
 		postStartDeadline: uptime() + postStartDeadlineSeconds,
-		nova:
-			settings.fencing.mode === 'none' && !settings.holdsForDisks
-				? null
-				: power.openNova(process, settings),
+		nova: power.hasNova ? power.openNova(process, settings) : null,
 		fence: power.openFence(process, name, settings),
 		fenceEndDeadline: uptime() + fenceDeadlineSeconds,
 		log: observer.log ?? (() => {}),

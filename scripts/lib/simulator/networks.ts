@@ -16,8 +16,10 @@ interface Cluster {
 	leader: Agent | null;
 	/** The current address of each host. */
 	readonly addresses: Map<string, string>;
-	/** By node, the number of faults that disconnect it, and since when it is disconnected. */
-	readonly cuts: Map<string, { readonly count: number; readonly since: number }>;
+	/** By node, the number of faults that disconnect its agent. */
+	readonly cuts: Map<string, number>;
+	/** By node, since when its link is down. */
+	readonly linksDown: Map<string, number>;
 	/** By host, the status that gossip converges on. A host that has never changed has no entry. */
 	readonly gossipStatus: Map<string, number>;
 	/** Hosts whose agent is unreachable although their link works. */
@@ -64,7 +66,12 @@ export class Networks {
 			const addresses = new Map(hosts.map((host) => [host, host]));
 			const leader = time.pick(agents) ?? null;
 			const cluster = { agents, leader, addresses, cuts: new Map(), gossipStatus: new Map() };
-			this.#clusters.set(network, { ...cluster, hung: new Set(), reachedNetworks: new Map() });
+			this.#clusters.set(network, {
+				...cluster,
+				linksDown: new Map(),
+				hung: new Set(),
+				reachedNetworks: new Map(),
+			});
 		}
 	}
 
@@ -88,8 +95,8 @@ export class Networks {
 	}
 
 	/**
-	 * Makes a host's agents unreachable while its links work: they hang, or the cluster refuses their
-	 * new addresses.
+	 * Stalls a host's agents. Its links work, its kernel accepts connections, and nova-compute goes on
+	 * sending heartbeats.
 	 */
 	hang(host: string, from: number, to = Infinity, on = this.#networkNames): void {
 		for (const { hung } of on.map((network) => this.#cluster(network))) {
@@ -173,6 +180,13 @@ export class Networks {
 		});
 	}
 
+	/** Removes a host from the gossip of all servers, which do not restore it when they restart. */
+	forgetMember(host: string): void {
+		for (const { agents } of this.#clusters.values())
+			for (const agent of agents) agent.setMemberStatus([host], null);
+		this.changeCount++;
+	}
+
 	/** Injects a false gossip status for a node, which is never refuted. */
 	forgeGossip(node: string, at: number, status: number, address?: string): void {
 		const time = this.#time;
@@ -231,46 +245,62 @@ export class Networks {
 		return leader.controller === name || !this.#isCut(name, network);
 	}
 
-	/** Returns since when a node is disconnected from this network, or null if it is connected. */
-	cutSince(node: string, network: string): number | null {
-		const cut = this.#cluster(network).cuts.get(node);
-		return cut && cut.count > 0 ? cut.since : null;
+	/** Returns since when a node's link to this network is down, or null if it works. */
+	linkDownSince(node: string, network: string): number | null {
+		return this.#cluster(network).linksDown.get(node) ?? null;
 	}
 
+	/** Whether a node's agent is disconnected, because it hangs or its link is down. */
 	#isCut(node: string, network: string): boolean {
-		return this.cutSince(node, network) !== null;
+		return (this.#cluster(network).cuts.get(node) ?? 0) > 0;
+	}
+
+	/** Whether a node's link works, although its agent may hang. */
+	#hasLink(node: string, network: string): boolean {
+		const { cuts, hung } = this.#cluster(network);
+		return (cuts.get(node) ?? 0) <= (hung.has(node) ? 1 : 0);
 	}
 
 	/** Returns the result of a controller's probe of an address. */
 	probe(name: string, target: string): ProbeResult {
 		const dot = target.lastIndexOf('.');
 		const [address, network] = [target.slice(0, dot), target.slice(dot + 1)];
+		const { addresses, agents } = this.#cluster(network);
+		// A machine reaches its own address without a cable.
+		if (address === (addresses.get(name) ?? name)) return 'answered';
 		const isIsolated =
 			this.#isCut(name, network) || this.agentOf(name, network).faults.isolated > 0;
 		if (isIsolated || this.#time.chance(this.probeLossRate)) return 'silent';
-		const { addresses } = this.#cluster(network);
-		const isReachableThere = (host: string) =>
-			addresses.get(host) === address && !this.#isCut(host, network);
-		return (
-			this.#fixedProbeResults.get(target) ??
-			(isReachableThere(address) || this.#hosts.some(isReachableThere) ? 'answered' : 'silent')
-		);
+		const fixed = this.#fixedProbeResults.get(target);
+		if (fixed) return fixed;
+		const isLinkedThere = (node: string) =>
+			(addresses.get(node) ?? node) === address && this.#hasLink(node, network);
+		const node =
+			addresses.has(address) && isLinkedThere(address)
+				? address
+				: [...this.#hosts, ...agents.map(({ controller }) => controller)].find(isLinkedThere);
+		if (node === undefined) return 'silent';
+		return this.#isCut(node, network) ? 'accepted' : 'answered';
 	}
 
-	/** Returns the passing reach checks of these hosts in one network's catalog. */
+	/**
+	 * Returns the passing reach checks of these hosts in one network's catalog. A host that is also a
+	 * controller always reaches itself.
+	 */
 	reachChecks(network: string, hosts: readonly string[]): ReachChecks {
-		const { reachedNetworks } = this.#cluster(network);
-		const passing = (host: string) =>
-			(reachedNetworks.get(host) ?? this.#networkNames).map((name) => reachCheckId(name, 1));
+		const { reachedNetworks, agents } = this.#cluster(network);
+		const passing = (host: string) => {
+			const reached = reachedNetworks.get(host) ?? this.#networkNames;
+			return agents.flatMap(({ controller }, i) =>
+				(controller === host ? this.#networkNames : reached).map((n) => reachCheckId(n, i + 1)),
+			);
+		};
 		return new Map(this.hasReachChecks ? hosts.map((host) => [host, passing(host)]) : []);
 	}
 
 	/** Updates the reach checks of each agent of a host, within their interval plus timeout. */
 	#updateReachChecks(host: string): void {
-		const isReached = (network: string) => {
-			const { cuts, hung } = this.#cluster(network);
-			return (cuts.get(host)?.count ?? 0) <= (hung.has(host) ? 1 : 0);
-		};
+		const isReached = (network: string) => this.#hasLink(host, network);
 		for (const network of this.#networkNames) {
 			this.#time.after(this.#time.between(1, 13), () => {
 				if (this.#isCut(host, network) || this.hostsWithoutCatalogAccess.has(host)) return;
@@ -319,9 +349,10 @@ export class Networks {
 	#changeLink(node: string, network: string, change: 1 | -1): void {
 		const time = this.#time;
 		const cluster = this.#cluster(network);
-		const { agents, cuts, gossipStatus } = cluster;
-		const since = this.cutSince(node, network) ?? time.seconds;
-		cuts.set(node, { count: (cuts.get(node)?.count ?? 0) + change, since });
+		const { agents, cuts, linksDown, gossipStatus } = cluster;
+		cuts.set(node, (cuts.get(node) ?? 0) + change);
+		if (this.#hasLink(node, network)) linksDown.delete(node);
+		else if (!linksDown.has(node)) linksDown.set(node, time.seconds);
 		this.changeCount++;
 		const agent = agents.find(({ controller }) => controller === node);
 		if (cluster.addresses.has(node)) this.#updateReachChecks(node);

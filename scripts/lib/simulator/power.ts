@@ -34,6 +34,12 @@ export class VirtualPower {
 	readonly forcedDown = new Set<string>();
 	/** By host, the VMs that Nova lists. They are never evacuated. */
 	readonly vms = new Map<string, readonly Vm[]>();
+	/** By host, when its nova-compute stops although its link works. */
+	readonly heartbeatsEndAt = new Map<string, number>();
+	/** False for a cloud in which Masakari is reached without Keystone, so that Nova is not found. */
+	hasNova = true;
+	/** Called when a fence agent has cut a host's power. */
+	onPowerOff = (_host: string) => {};
 	readonly #time: Timeline;
 	readonly #networks: Networks;
 
@@ -72,17 +78,21 @@ export class VirtualPower {
 	#powerOff(host: string): void {
 		this.poweredOff.add(host);
 		this.#networks.cut(host, this.#time.seconds);
+		this.onPowerOff(host);
 	}
 
-	/** Returns the Nova client of one process. Hosts send their heartbeats over the hub's network. */
-	openNova(process: Process, { hub }: Settings): Nova {
+	/** Returns the Nova client of one process. */
+	openNova(process: Process, { hub, heartbeatNetwork = hub }: Settings): Nova {
 		const request = <T>(apply: () => T) =>
 			process
 				.effect(() => ({ ok: true as const, value: apply() }))
 				.catch(() => ({ ok: false as const, error: 'no answer' }));
 		const serviceOf = (host: string) => {
 			const { seconds, epochMs } = this.#time;
-			const connectedUntil = this.#networks.cutSince(host, hub) ?? seconds;
+			const connectedUntil = Math.min(
+				this.#networks.linkDownSince(host, heartbeatNetwork) ?? seconds,
+				this.heartbeatsEndAt.get(host) ?? seconds,
+			);
 			const updatedAt =
 				epochMs + Math.floor(connectedUntil / heartbeatSeconds) * heartbeatSeconds * 1000;
 			const isForcedDown = this.forcedDown.has(host);

@@ -209,7 +209,9 @@ test('the force-down comes first and Masakari is notified once, whichever effect
 });
 
 test('a host with heartbeats whose BMC reports off has the wrong BMC, and is not recovered (I10)', async () => {
-	const sandbox = createFencingSandbox('down/down/down', forceDownSettings);
+	// The heartbeats travel on a network that is not monitored, so no gate holds the host for them.
+	const settings = { ...forceDownSettings, heartbeatNetwork: 'other' };
+	const sandbox = createFencingSandbox('down/down/down', settings);
 	sandbox.bmcs['n1'] = { power: 'off' };
 	for (let cycle = 0; cycle < 15; cycle++) {
 		const service = sandbox.nova.service ?? assert.fail();

@@ -57,13 +57,17 @@ const otherServers: readonly { name: string; onConnection: (socket: Socket) => v
 		onConnection: (socket) => void socket.on('end', () => socket.resetAndDestroy()).resume(),
 	},
 	{ name: 'resets immediately', onConnection: (socket) => void socket.resetAndDestroy() },
-	{ name: 'accepts the connection and hangs', onConnection: (socket) => void socket.resume() },
 ];
 for (const { name, onConnection } of otherServers) {
 	test(`a server that ${name} proves nothing`, async (t) => {
 		assert.equal(await probe(await serve(t, onConnection), neverAborted), 'silent');
 	});
 }
+
+test('a connection that is accepted and never served is told apart from no answer', async (t) => {
+	const address = await serve(t, (socket) => void socket.resume());
+	assert.equal(await probe(address, neverAborted), 'accepted');
+});
 
 test('a refused connection is reported as refused, which shows that the kernel is alive', async () => {
 	const server = createServer().listen(0, '127.0.0.1');

@@ -5,6 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { configPath } from '../../../handlers/lib/io/load-config.ts';
 import { defaultMatrix } from '../../../handlers/lib/model/matrix.ts';
@@ -70,6 +71,8 @@ test('the minimal configuration gets every documented default', async () => {
 			nodeNames: {},
 			matrix: defaultMatrix(['management', 'tenant', 'storage']),
 			confirmMs: 15_000,
+			unreachableGraceMs: 45_000,
+			heartbeatNetwork: 'management',
 			mode: 'act',
 			hosts: { include: ['*'], exclude: [], servers: false },
 			storm: { atOnce: 1, perHour: 2 },
@@ -111,6 +114,7 @@ test("every key is applied, networks keep the file's order, and paths are relati
 		hub: '2',
 		nodeNames: { 2: '*-s' },
 		confirmMs: 120_000,
+		heartbeatNetwork: 'management',
 		mode: 'observe',
 		hosts: { include: ['compute-*'], exclude: ['compute-9'], servers: true },
 		storm: { atOnce: 3, perHour: 4 },
@@ -213,14 +217,30 @@ test('the configuration path comes from --config, else from the environment, els
 	assert.throws(() => configPath('', {}), UsageError);
 });
 
-test('an unreachable host that is powered off first has a grace period of 11 s unless confirm is set, and the digest is the same', async () => {
-	const fenced = await loadConfigFrom(`${minimalConfig}fencing: { mode: off }\n`);
-	const withConfirm = await loadConfigFrom(
-		`${minimalConfig}fencing: { mode: off }\nconfirm: 15s\n`,
-	);
-	assert.deepEqual(
-		[fenced.settings.unreachableGraceMs, withConfirm.settings.unreachableGraceMs],
-		[11_000, undefined],
-	);
-	assert.equal(fenced.digest, withConfirm.digest);
-});
+for (const fencing of ['none', 'power-off']) {
+	test(`with the fencing mode ${fencing} an unreachable host waits 45 s unless confirm is set, and the digest is the same`, async () => {
+		const config = `${minimalConfig}fencing: { mode: ${fencing} }\n`;
+		const configs = [await loadConfigFrom(config), await loadConfigFrom(`${config}confirm: 15s\n`)];
+		assert.deepEqual(
+			configs.map(({ settings }) => gracePeriodMs({ storage: 'down' }, settings)),
+			[45_000, 15_000],
+		);
+		assert.equal(configs[0]?.digest, configs[1]?.digest);
+	});
+}
+
+const agent = (name: string) => `${name}: { http_addr: "unix:///run/${name}.sock" }`;
+for (const [networks, expected] of [
+	[[agent('storage'), agent('Mgmt')], 'Mgmt'],
+	[[agent('storage'), 'management: { same_as: storage }'], 'storage'],
+	[[agent('red'), agent('tenant'), agent('storage')], 'red'],
+	[[agent('tenant'), agent('storage')], undefined],
+] as const) {
+	const names = networks.map((line) => line.split(':')[0]).join(', ');
+	test(`of the networks ${names}, ${expected ?? 'none'} carries Nova's heartbeats`, async () => {
+		const { settings } = await loadConfigFrom(
+			`networks: { ${networks.join(', ')} }\nmasakari: { cloud: monitor }\n`,
+		);
+		assert.equal(settings.heartbeatNetwork, expected);
+	});
+}

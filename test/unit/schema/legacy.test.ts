@@ -138,8 +138,9 @@ test('the history of 0.1.0 keeps the hosts that were held, were only observed, o
 
 test('controllers of 0.1.0 vote against a recovery until the majority is upgraded', async () => {
 	const sandbox = upgradedWith('n1');
-	const view = { version: 1, boot_id: 'b', configuration: 'x', mode: 'act', networks: {}, due: {} };
+	const common = { version: 1, configuration: 'x', mode: 'act', networks: {}, due: {} };
 	for (const name of ['c1', 'c2', 'c3']) {
+		const view = { ...common, boot_id: `boot-${name}` };
 		const session = sandbox.kv.createSession({ name, ttlSeconds: 60, behavior: 'delete' });
 		sandbox.kv.acquire(`controllers/${name}`, JSON.stringify(view), session);
 	}

@@ -33,6 +33,7 @@ import { mayBeInRepair } from '../recovery/annotations.ts';
 import { isOwnNotification } from '../recovery/notification.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { disksHold } from './disks.ts';
+import { heartbeatHold } from './heartbeats.ts';
 import { stormHold } from './storm.ts';
 
 interface Gate {
@@ -105,6 +106,19 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 		isOpenedByRecover: true,
 		isOpenedByPowerOff: true,
 	},
+	// Nova still receives the heartbeats of a host that Consul has down on all networks (I1).
+	heartbeat: {
+		check: heartbeatHold,
+		isOpenedByRecover: true,
+		isOpenedByPowerOff: true,
+		storedAs: 'alive',
+	},
+	// The host runs a Consul server without which the hub would have no quorum (I11).
+	quorum: {
+		check: quorumHold,
+		isOpenedByPowerOff: true,
+		storedAs: 'masakari',
+	},
 	// No majority of the controllers votes for the recovery (I1).
 	outvoted: {
 		check: ({ host }, context) => {
@@ -120,9 +134,14 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 	// The host's agent answers the probes of another controller (I1).
 	alive: {
 		check: ({ host }, context) => {
-			const found = otherViews(context).find(([, { hosts }]) => hosts[host]?.answered);
+			// Compat 0.3.0: a controller of that release probes its own address.
+			const found = otherViews(context).find(
+				([name, { hosts }]) => name !== host && hosts[host]?.answered,
+			);
 			return found ? { kind: 'answers', controller: found[0] } : null;
 		},
+		// For `heartbeat`, which is stored under this name, and needs the host's name in Masakari.
+		needsMasakari: true,
 	},
 	// This controller's clock differs from Masakari's, so it would misdate the notification.
 	clock: {
@@ -200,6 +219,22 @@ function unreadableKeyHold({ host }: HostFacts, { stored, settings }: PlanContex
 	if (unreadable === undefined) return null;
 	const kind = unreadable.isFromLaterRelease ? 'key-too-new' : 'key-unreadable';
 	return { kind, key: unreadable.key, error: unreadable.error };
+}
+
+// The gate `quorum`
+
+/**
+ * Without a quorum there is no KV, so Masakari could not be notified after the power-off, of this
+ * host or of any other. A server that is already down on the hub costs nothing.
+ */
+function quorumHold({ host, vector }: HostFacts, { settings, reads }: PlanContext): Cause | null {
+	const { hub, fencing } = settings;
+	const reading = reads[hub];
+	if (fencing.mode !== 'off' || vector[hub] !== 'up' || !reading?.ok) return null;
+	const { liveVoters, voterCount } = reading;
+	const remaining = liveVoters.size - 1;
+	if (!liveVoters.has(host) || 2 * remaining > voterCount) return null;
+	return { kind: 'needed-for-quorum', network: hub, remaining, servers: voterCount };
 }
 
 // The gate `masakari`

@@ -2,6 +2,9 @@
  * An observation gap is a period in which this controller could not determine which hosts were down
  * on a network. All of them may have failed and come back unobserved. A switch port that is slow to
  * return then looks like a single failed host, so the storm gate takes gaps into account.
+ *
+ * While this controller is switched off, or cannot read the hub, it runs no cycle. That is a gap on
+ * all networks.
  */
 
 import type { View } from '../../model/kv.ts';
@@ -10,7 +13,10 @@ import type { World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { isPlannedOutage, probeAddress } from '../host/probes.ts';
 
-/** Times are seconds since boot. `ended` is null while the gap lasts. */
+/**
+ * Times are seconds since boot. `ended` is null while the gap lasts. A gap that includes the boot
+ * begins at 0, and its length is unknown.
+ */
 export interface ObservationGap {
 	readonly began: number;
 	readonly ended: number | null;
@@ -25,12 +31,35 @@ const gapKey = (network: string): string => `gap ${network}`;
 /** Whether this key of a view's `watches` holds an observation gap. */
 export const isGapKey = (name: string): boolean => name.startsWith(gapKey(''));
 
-function lastGap(network: string, { stored, self, bootId, uptime }: World): ObservationGap | null {
+function storedGap(
+	network: string,
+	{ stored, self, bootId, uptime }: World,
+): ObservationGap | null {
 	const view = stored.views[self]?.value;
 	const entry = view?.boot_id === bootId ? view.watches[gapKey(network)] : undefined;
 	// A restarted container keeps its host's boot id, but its uptime starts again at 0.
 	if (entry === undefined || (entry.changed ?? entry.saw) > uptime) return null;
 	return { began: entry.saw, ended: entry.changed };
+}
+
+/** Returns the gap in which no cycle ran, if this is the first cycle after it. */
+function gapWithoutCycles(world: World): ObservationGap | null {
+	const { stored, self, bootId, uptime, hubOutage } = world;
+	// The view of the last boot is gone if it has expired, and that needs a hub that kept running.
+	const view = stored.views[self]?.value;
+	if (view !== undefined && view.boot_id !== bootId) return { began: 0, ended: uptime };
+	if (hubOutage === null) return null;
+	// The hub was lost some time between the last good cycle and the first that failed.
+	const began = Math.max(1, Math.floor(hubOutage.began - timers.checkInterval));
+	if (hubOutage.ended - began < timers.minObservationGap) return null;
+	return { began, ended: Math.min(uptime, hubOutage.ended + timers.checkInterval) };
+}
+
+function lastGap(network: string, world: World): ObservationGap | null {
+	const [earlier, later] = [storedGap(network, world), gapWithoutCycles(world)];
+	if (earlier === null || later === null) return earlier ?? later;
+	const ended = earlier.ended && later.ended && Math.max(earlier.ended, later.ended);
+	return { began: Math.min(earlier.began, later.began), ended };
 }
 
 /**
@@ -54,9 +83,8 @@ export function observationGap(network: string, world: World): ObservationGap | 
 	if (isUnobservable) return { began: last?.began ?? Math.floor(uptime), ended: null };
 	if (last === null) return null;
 	const ended = last.ended ?? uptime;
-	const isRelevant =
-		ended - last.began >= timers.minObservationGap && uptime - ended < timers.stormCooldown;
-	return isRelevant ? { began: last.began, ended } : null;
+	const isLong = last.began === 0 || ended - last.began >= timers.minObservationGap;
+	return isLong && uptime - ended < timers.stormCooldown ? { began: last.began, ended } : null;
 }
 
 /** Returns the gaps of all networks in the form in which a view stores them. */

@@ -3,7 +3,7 @@
  * evacuating them would restart VMs that still run. So a failed host is held if:
  *
  * 1. at least `storm.at_once` other hosts failed at about the same time,
- * 2. it is partly reachable, and lost a network that this controller could not observe then, or
+ * 2. it failed while this controller could not observe whether others did, too, or
  * 3. `storm.per_hour` other hosts were recovered within the last hour.
  *
  * A "neighbour" is any other host: the gate uses no topology. It is "masked" if Consul has it down,
@@ -33,6 +33,7 @@ import {
 	isLastKnownFailed,
 	lastOutageStart,
 	phaseOf,
+	returnedAt,
 } from '../host/state.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { observationGap } from './observation-gaps.ts';
@@ -55,6 +56,8 @@ interface Candidate extends Span {
 interface Neighbour extends Span {
 	/** Its last known phase is `failed`, or it is masked by reach checks that are not trusted. */
 	readonly isDown: boolean;
+	/** When it came back; null if it has not. */
+	readonly backAt: number | null;
 }
 
 /** Up to this many correlated hosts are named in a hold, also if fewer would close the gate. */
@@ -74,19 +77,12 @@ export function stormHold(facts: HostFacts, context: PlanContext): Cause | null 
 		return { kind: 'fell-together', others: correlated, power };
 	}
 
-	const network = networkLostInGap(facts, context);
-	if (network !== undefined) return { kind: 'fell-in-gap', network };
+	const gapCause = gapHold(facts, context);
+	if (gapCause !== null) return gapCause;
 
 	const recovered = recentlyRecovered(host, context);
 	return recovered.length >= perHour ? { kind: 'per-hour', others: recovered } : null;
 }
-
-/**
- * Returns from when the passing reach checks of a crashed host's neighbours are trusted. By then
- * gossip has detected every host that failed simultaneously with it.
- */
-export const neighbourChecksTrustedAt = (state: HostState): number =>
-	(lastOutageStart(state) ?? 0) + timers.detectionSkew;
 
 // Rule 1: correlated failures
 
@@ -122,8 +118,9 @@ function candidateOf(host: string, context: PlanContext): Candidate {
 	if (hasLiveAgentWithoutReachChecks(host, context))
 		return { ...candidate, distrustSeconds: Infinity };
 	// A neighbour whose agent has a new address is masked again and again, because gossip keeps
-	// losing it. So the distrust must end at a fixed time, or each repeat would delay the recovery.
-	if (hasLostAllNetworks && uptime >= neighbourChecksTrustedAt(state))
+	// losing it. So the distrust ends once gossip has detected every simultaneous failure, or each
+	// repeat would delay the recovery.
+	if (hasLostAllNetworks && uptime >= candidate.latest + timers.detectionSkew)
 		return { ...candidate, distrustSeconds: 0 };
 	return { ...candidate, distrustSeconds: timers.reachCheckLag };
 }
@@ -139,11 +136,11 @@ function neighbourOf(
 	// A host is masked if Consul has it down, and only its own reach checks keep it from failing.
 	const maskedAt = maskedSince(host, state, context);
 	if (maskedAt !== null && context.uptime - maskedAt < distrustSeconds) {
-		return { first: first ?? maskedAt, latest: maskedAt, isDown: true };
+		return { first: first ?? maskedAt, latest: maskedAt, isDown: true, backAt: null };
 	}
 	return first === null || latest === null
 		? null
-		: { first, latest, isDown: isLastKnownFailed(state) };
+		: { first, latest, isDown: isLastKnownFailed(state), backAt: returnedAt(state) };
 }
 
 function recordedFailures(
@@ -163,11 +160,13 @@ function recordedFailures(
 
 /**
  * Whether both latest failures were simultaneous. A flapping port can match by chance, so a
- * neighbour that is up again counts only if its first failure matches too.
+ * neighbour that is up again counts only if it was down for as long as a switch is, and its first
+ * failure matches too.
  */
 function isSameEvent(neighbour: Neighbour, candidate: Candidate): boolean {
 	if (!isSimultaneous(neighbour.latest, candidate.latest)) return false;
 	if (neighbour.isDown) return true;
+	if ((neighbour.backAt ?? Infinity) - neighbour.latest < timers.minSwitchOutage) return false;
 	return [candidate.first, candidate.latest].some((at) => isSimultaneous(neighbour.first, at));
 }
 
@@ -183,19 +182,26 @@ function stayedUpOnSomeNetwork(host: string, state: HostState, { reads }: PlanCo
 // Rule 2: observation gaps
 
 /**
- * Returns a network that the host lost during or near an observation gap. All other hosts may have
- * lost it too and come back unobserved, so this one may only be the last port of a repaired switch.
+ * Holds a host that lost a network during or near an observation gap. All other hosts may have
+ * lost it too and come back unobserved, so this one may only be the last port of a repaired switch,
+ * or the last host to boot. Only a gap on all networks can explain an unreachable host.
  */
-function networkLostInGap({ host, vector }: HostFacts, context: PlanContext): string | undefined {
-	// A fault of one network does not make a host unreachable on all of them.
-	if (isUpNowhere(vector)) return undefined;
+function gapHold(facts: HostFacts, context: PlanContext): Cause | null {
+	const { host, vector, incident } = facts;
+	// The recovery began before the gap, when the other hosts could be observed.
+	if (incident) return null;
+	const { networks } = context.settings;
 	const own = failureSpan(host, context);
-	return context.settings.networks.find((network) => {
-		const gap = vector[network] === 'down' ? observationGap(network, context) : null;
-		return (
-			gap && isWithinStormWindow({ first: gap.began, latest: gap.ended ?? context.uptime }, own)
-		);
-	});
+	const isLostInGap = (network: string) => {
+		const gap = observationGap(network, context);
+		if (gap === null) return false;
+		const first = gap.began === 0 ? -Infinity : gap.began;
+		return isWithinStormWindow({ first, latest: gap.ended ?? context.uptime }, own);
+	};
+	if (isUpNowhere(vector))
+		return networks.every(isLostInGap) ? { kind: 'after-total-outage' } : null;
+	const network = networks.find((name) => vector[name] === 'down' && isLostInGap(name));
+	return network === undefined ? null : { kind: 'fell-in-gap', network };
 }
 
 // Rule 3: the rate limit
@@ -211,13 +217,13 @@ function recentlyRecovered(host: string, { stored, now }: PlanContext): string[]
 	return [...new Set(counted.map(([name]) => name))];
 }
 
-/**
- * Whether the host's notification was accepted, or else its power-off committed, within the period.
- * `now` is wall time in ms.
- */
+/** Whether the host was reported or powered off within the period. `now` is wall time in ms. */
 function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolean {
+	// A power-off counts from its commit, until it turns out to have failed.
+	const hasFailed = fencing && fencing.failures > 0 && fencing.power !== 'off' && !fencing.doubt;
+	const at = notified_at ?? (hasFailed ? undefined : fencing?.off_at);
 	// The absolute value drops a record from the far future, dated before the clock was set back.
-	return Math.abs(now - (notified_at ?? fencing?.off_at ?? 0)) < timersMs.rateLimitPeriod;
+	return at !== undefined && Math.abs(now - at) < timersMs.rateLimitPeriod;
 }
 
 /**

@@ -18,11 +18,13 @@ import { reachCheckPasses } from './reach-checks.ts';
 import { hasRecoverOverride } from './recover-override.ts';
 import {
 	awaitsNotification,
+	hasLongBeenOff,
 	hasLongRunWithoutNetwork,
 	isLastKnownFailed,
 	isSeenAlive,
 	lastState,
 	liveViews,
+	unexpiredPowerReading,
 } from './state.ts';
 
 /** A host with what KV holds about it: its open incident and this controller's last state. */
@@ -123,8 +125,9 @@ export function consulHealthOn(network: string, storedHost: StoredHost, world: W
 	// have to suffice.
 	const lastAddress = snapshot?.up[host] ?? snapshot?.unknown[host];
 	if (node && lastAddress && settings.agentProbe) return 'down';
-	// Restarted Consul servers forget dead members.
-	return wasLastSeenDown(storedHost, network, world) ? 'down' : 'unknown';
+	// Restarted Consul servers forget dead members, and never learn of a host that does not boot.
+	const isOff = hasLongBeenOff(unexpiredPowerReading(last, uptime));
+	return isOff || wasLastSeenDown(storedHost, network, world) ? 'down' : 'unknown';
 }
 
 /**

@@ -12,29 +12,42 @@ import type { HostState } from '../../model/kv.ts';
 import { verdictIfUp } from '../../model/matrix.ts';
 import type { Settings } from '../../model/settings.ts';
 import type { HostFacts, World } from '../../model/world.ts';
+import { vectorWithUpFromPeers } from './vote.ts';
 
 // The grace period
 
 /**
- * A partly reachable host gets this many times `confirm`: 60 s with the default of 15 s. A
+ * A host that shows a sign of life gets this many times `confirm`: 60 s with the default of 15 s. A
  * restarting switch port, a moved cable or a NIC reset interrupts one network for up to 50 s.
  */
-const partlyReachableFactor = 4;
+const signOfLifeFactor = 4;
 
 /** Returns how long a host with this vector must stay failed before it is recovered. */
 export function gracePeriodMs(vector: Vector, { confirmMs, unreachableGraceMs }: Settings): number {
 	const unreachableMs = unreachableGraceMs ?? confirmMs;
-	return isUpNowhere(vector) ? unreachableMs : partlyReachableFactor * confirmMs;
+	return isUpNowhere(vector) ? unreachableMs : signOfLifeFactor * confirmMs;
 }
 
+/** Whether the host's kernel accepts the connection of a probe, although no agent answers it. */
+export const acceptsConnections = (host: string, { probes }: Pick<World, 'probes'>): boolean =>
+	Object.values(probes).some((results) => results.get(host) === 'accepted');
+
 /**
- * Whether the controllers' agents are tuned to detect a failure in half the usual time. The tuning
- * goes with `timers.graceWithPowerOff`, and that timer is chosen for it: with gossip's
- * detection time, a host must be unreachable for at least 13 s. A `confirm` that an operator has
- * set assumes Consul's default timing.
+ * Returns the grace period of a failed host, given all its signs of life: a network on which it is
+ * up for this or another controller, or a kernel that accepts connections.
  */
-export const hasFastGossip = ({ unreachableGraceMs }: Settings): boolean =>
-	unreachableGraceMs !== undefined;
+export const hostGracePeriodMs = (facts: HostFacts, world: World): number =>
+	acceptsConnections(facts.host, world)
+		? signOfLifeFactor * world.settings.confirmMs
+		: gracePeriodMs(vectorWithUpFromPeers(facts, world), world.settings);
+
+/**
+ * Whether the controllers' agents that we install are tuned to detect a failure in half the usual
+ * time, so that a host without power is reported sooner. A `confirm` that an operator has set
+ * assumes Consul's default timing.
+ */
+export const hasFastGossip = ({ unreachableGraceMs, fencing }: Settings): boolean =>
+	fencing.mode === 'off' && unreachableGraceMs !== undefined;
 
 // The identity of an outage
 

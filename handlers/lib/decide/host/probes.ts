@@ -4,13 +4,22 @@
  * A probe is a TCP connection to the gossip port of a host's agent. An answer or a refusal proves
  * that the host is alive. No answer proves nothing, because this controller may be the one that is
  * cut off. To detect that, it also probes two "control hosts" that are up on each network.
+ *
+ * A controller that is also a compute host never probes itself, because it reaches its own address
+ * without a cable.
  */
 
 import { reasons } from '../../messages/reasons.ts';
 import { isUpNowhere, type NetworkReadings, type Reading } from '../../model/health.ts';
 import { timers } from '../../model/timers.ts';
-import type { HostFacts, ProbeResult, World } from '../../model/world.ts';
-import { addressIn } from '../network/snapshot.ts';
+import {
+	type HostFacts,
+	isInForce,
+	isUnanswered,
+	type ProbeResult,
+	type World,
+} from '../../model/world.ts';
+import { addressIn, hasVanished } from '../network/snapshot.ts';
 import { addressChanges } from './address.ts';
 import { awaitsNotification } from './state.ts';
 
@@ -33,7 +42,9 @@ export function hostsToProbe(
 	hosts: ReadonlyMap<string, HostFacts>,
 ): Readonly<Record<string, readonly string[]>> {
 	if (!world.settings.agentProbe) return {};
-	const candidates = [...hosts.values()].filter((facts) => needsProbe(facts, world));
+	const candidates = [...hosts.values()].filter(
+		(facts) => facts.host !== world.self && needsProbe(facts, world),
+	);
 	const namesOf = (list: readonly HostFacts[]) => list.map(({ host }) => host);
 	const entries = Object.entries(world.reads).map(([network, reading]) => {
 		const notUp = candidates.filter(({ vector }) => vector[network] !== 'up');
@@ -53,19 +64,26 @@ function needsProbe({ host, verdict, vector, incident }: HostFacts, world: World
 	// network may never come back, and then only a probe shows that the host has.
 	if (incident && isUpNowhere(vector)) return false;
 	// If Consul has lost a host that still answers, operators must not be advised to recover it.
-	const hasVanished =
-		isUpNowhere(vector) && Object.values(world.snapshots).some(({ vanished }) => host in vanished);
-	return verdict === 'recovery' || hasVanished;
+	return verdict === 'recovery' || (isUpNowhere(vector) && hasVanished(host, world));
 }
 
-/** Picks the control hosts of a network. The choice rotates through all hosts that are up there. */
+/**
+ * Picks the control hosts of a network. The choice rotates through all hosts that are up there.
+ * Consul servers are taken only if those are too few: a controller can reach its neighbours in the
+ * rack and still be cut off from the compute hosts.
+ */
 function controlHosts(reading: Reading, { self, uptime }: World): string[] {
-	const nodes = reading.ok ? [...reading.nodes] : [];
-	const up = nodes.flatMap(([host, { health }]) =>
+	if (!reading.ok) return [];
+	const up = [...reading.nodes].flatMap(([host, { health }]) =>
 		health === 'up' && host !== self ? [host] : [],
 	);
 	const offset = Math.floor(uptime / timers.controlHostRotation) % Math.max(1, up.length);
-	return [...up.slice(offset), ...up].slice(0, controlHostCount);
+	const rotated = [
+		...up.slice(offset, offset + controlHostCount),
+		...up.slice(0, controlHostCount),
+	];
+	const servers = [...reading.liveVoters.keys()].filter((server) => server !== self);
+	return [...new Set([...rotated, ...servers])].slice(0, controlHostCount);
 }
 
 /**
@@ -76,6 +94,8 @@ export function probeAddress(host: string, network: string, world: World): strin
 	const reading = world.reads[network];
 	const node = reading?.ok ? reading.nodes.get(host) : undefined;
 	if (node?.alive) return node.address ?? null;
+	const serverAddress = reading?.ok ? reading.liveVoters.get(host) : undefined;
+	if (serverAddress) return serverAddress;
 	if (addressChanges(host, world).some((change) => change.network === network)) return null;
 	return addressIn(world.snapshots[network], host) || node?.address || null;
 }
@@ -83,15 +103,25 @@ export function probeAddress(host: string, network: string, world: World): strin
 /**
  * Returns the reads, with an error for each network on which this controller is isolated (I5):
  * several probes went unanswered there, and none was answered. One unanswered probe is not enough,
- * because that host may be the only monitored one, and dead.
+ * because that host may be the only monitored one, and dead. A host that has left, or is in
+ * maintenance, is not expected to answer.
  */
-export function trustedReads({ reads, probes, self }: World): NetworkReadings {
+export function trustedReads({ reads, probes, snapshots, stored, now }: World): NetworkReadings {
+	const isInMaintenance = (host: string) => {
+		const override = stored.maintenance[host]?.value;
+		return override !== undefined && isInForce(override, now);
+	};
 	return Object.fromEntries(
 		Object.entries(reads).map(([network, reading]) => {
-			const probesOfOthers = [...(probes[network] ?? [])].filter(([host]) => host !== self);
-			const results = probesOfOthers.map(([, result]) => result);
-			const unanswered = results.filter((result) => result === 'silent').length;
-			const isIsolated = reading.ok && !results.some(provesAlive) && unanswered > 1;
+			const results = [...(probes[network] ?? [])];
+			const unanswered = results.filter(
+				([host, result]) =>
+					isUnanswered(result) &&
+					snapshots[network]?.left[host] === undefined &&
+					!isInMaintenance(host),
+			);
+			const isAnswered = results.some(([, result]) => provesAlive(result));
+			const isIsolated = reading.ok && !isAnswered && unanswered.length > 1;
 			return [network, isIsolated ? { ok: false, error: reasons.noProbeAnswered } : reading];
 		}),
 	);

@@ -125,21 +125,18 @@ export function unexpiredPowerReading(last: HostState | undefined, uptime: numbe
 	return power && uptime - power.read <= timers.powerReadingLifetime ? power : null;
 }
 
+/** Whether every reading of the BMC has been `off` for `timers.stormPowerOffProof`. */
+export const hasLongBeenOff = (power: Power | null): boolean =>
+	power?.says === 'off' && power.read - power.since >= timers.stormPowerOffProof;
+
 /**
- * Returns the views of all live controllers, including this one. A view counts if a session holds
- * it and its controller is a Raft peer of the hub. While the peers are unknown, a session is
- * enough.
+ * Returns the views of all live controllers, including this one: those that a session holds. It
+ * does not matter whether a controller's agent is a Consul server or a client.
  */
-export function liveViews({ settings, stored, snapshots }: World): readonly [string, View][] {
-	const peers = snapshots[settings.hub]?.servers ?? [];
-	const live: [string, View][] = [];
-	for (const name of Object.keys(stored.views)) {
-		const view = stored.views[name];
-		if (view?.session !== undefined && (peers.length === 0 || peers.includes(name))) {
-			live.push([name, view.value]);
-		}
-	}
-	return live;
+export function liveViews({ stored }: Pick<World, 'stored'>): readonly [string, View][] {
+	return Object.entries(stored.views).flatMap(([name, { value, session }]): [string, View][] =>
+		session === undefined ? [] : [[name, value]],
+	);
 }
 
 /**

@@ -21,6 +21,7 @@ import {
 	type World,
 	zeroIfFarAhead,
 } from '../../model/world.ts';
+import { isOutOfService } from './out-of-service.ts';
 import {
 	isNewOutage,
 	markAllRegained,
@@ -134,7 +135,9 @@ function failedState(facts: HostFacts, world: World): HostState {
 		back: last?.back ?? null,
 		// A maintenance or a force-leave after the failure does not make the outage planned. Its
 		// cause may still be a switch.
-		planned: isPlannedOutage(facts) && (!isSameOutage || last.planned),
+		planned:
+			(!isSameOutage || last.planned) &&
+			(isPlannedOutage(facts) || isOutOfService(facts.host, world)),
 		outage: { ...recentlyLostNetworks(facts, world), ...withUndatedOutagesMarked(indexes, vector) },
 	};
 

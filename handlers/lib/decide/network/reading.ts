@@ -231,6 +231,11 @@ export function decideReading(
 			});
 		}
 	}
+	const liveVoters = peers.flatMap((host) => {
+		const member = members.get(host);
+		const isUp = member && decideHealth(serfHealth.get(host), member.Status) === 'up';
+		return isUp ? [[host, memberAddress(member)] as const] : [];
+	});
 	const agent = ownAgent(members.get(hostIdOf(self)));
 	return {
 		ok: true,
@@ -239,6 +244,8 @@ export function decideReading(
 		registered: new Set(serfHealth.keys()),
 		maintenance: new Set([...maintenance].filter((host) => included.has(host))),
 		servers,
+		voterCount: responses.peers.length,
+		liveVoters: new Map(liveVoters),
 		liveAddresses,
 		twins,
 		...(agent && { agent }),

@@ -7,7 +7,7 @@ import type { NetworkReadings, Reading, SuccessfulReading, Vector } from '../../
 import type { Snapshot } from '../../model/kv.ts';
 import type { Settings } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
-import type { ProbeResult, Stored } from '../../model/world.ts';
+import { isUnanswered, type ProbeResult, type Stored, type World } from '../../model/world.ts';
 
 type ListName = 'up' | 'down' | 'left' | 'vanished' | 'unknown';
 export const snapshotLists: readonly ListName[] = ['up', 'down', 'left', 'vanished', 'unknown'];
@@ -40,6 +40,10 @@ export function addressIn(snapshot: Snapshot | undefined, host: string): string 
 	const state = snapshotLists.find((list) => snapshot?.[list][host] !== undefined);
 	return state && snapshot?.[state][host];
 }
+
+/** Whether some network has forgotten the host, as restarted servers do with dead members. */
+export const hasVanished = (host: string, { snapshots }: Pick<World, 'snapshots'>): boolean =>
+	Object.values(snapshots).some(({ vanished }) => host in vanished);
 
 /** Returns the hosts that gossip lists at a new address, each with its old address. */
 export function movedHosts(
@@ -79,8 +83,8 @@ function decideAddresses(
 		}
 		const since = previous.moving[host] ?? now;
 		const probe = probes?.get(host);
-		if (probe === 'silent' && now - since >= timersMs.addressChange) addresses[host] = address;
-		else if (probe === 'silent' || (probe === undefined && host in previous.moving)) {
+		if (isUnanswered(probe) && now - since >= timersMs.addressChange) addresses[host] = address;
+		else if (isUnanswered(probe) || (probe === undefined && host in previous.moving)) {
 			moving[host] = since;
 		}
 	}

@@ -2,7 +2,8 @@
  * Detects hosts that lost their power by themselves. Their BMCs are only read, and no host is
  * powered off. There are two cases:
  *
- * 1. In a storm, a host is released from the storm gate once its BMC has long reported off.
+ * 1. In a storm, a host is released from the storm gate once its BMC has long reported off. On the
+ *    same evidence, a host that restarted Consul servers have never seen counts as down.
  * 2. A single host whose BMC reports off does not have to wait for its full grace period.
  *
  * Readings are stored as `power` in the controller's state of the host: `says` is `on`, `off` or
@@ -14,17 +15,19 @@ import { isUpNowhere } from '../../model/health.ts';
 import type { HostState, Power, View } from '../../model/kv.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostFacts, PlanContext, World } from '../../model/world.ts';
-import { gracePeriodMs } from '../host/outage.ts';
+import { acceptsConnections, gracePeriodMs } from '../host/outage.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
 import {
 	awaitsNotification,
 	emptyState,
 	failedAt,
+	hasLongBeenOff,
 	lastOutageStart,
 	phaseOf,
 	unexpiredPowerReading,
 } from '../host/state.ts';
 import { otherViews } from '../host/vote.ts';
+import { hasVanished } from '../network/snapshot.ts';
 import type { PowerReading } from './fencing.ts';
 
 // Case 1: hosts that failed in a storm
@@ -32,9 +35,17 @@ import type { PowerReading } from './fencing.ts';
 const isFailedOrUnknown = (state: HostState): boolean =>
 	['failed', 'unknown'].includes(phaseOf(state));
 
+/** Whether Consul has forgotten a host that is up nowhere, and no recovery of it has begun. */
+const isMissing = (host: string, world: World): boolean =>
+	hasVanished(host, world) &&
+	!world.stored.incidents[host] &&
+	!world.stored.maintenance[host] &&
+	Object.values(world.snapshots).every(({ up, left }) => !(host in up || host in left));
+
 /**
  * Returns the hosts whose BMCs are polled: those that the storm gate (`together`) holds, or held
- * until they were proven off. The host with the oldest reading comes first.
+ * until they were proven off, and those that have vanished from Consul. The host with the oldest
+ * reading comes first.
  */
 export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World): readonly string[] {
 	const { fencing, mode } = world.settings;
@@ -49,7 +60,8 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 		// Skip a host that an operator has declared off. Its dead BMC would delay every check while a
 		// rack is being recovered.
 		if (world.stored.annotations['said-off'][host] && hasRecoverOverride(world, host)) return false;
-		return needsReading && isFailedOrUnknown(state) && awaitsNotification(world, host);
+		if (!isFailedOrUnknown(state)) return false;
+		return isMissing(host, world) || (needsReading && awaitsNotification(world, host));
 	});
 	const lastReadAt = ({ power }: HostState) => power?.read ?? 0;
 	return polled.sort(([, a], [, b]) => lastReadAt(a) - lastReadAt(b)).map(([host]) => host);
@@ -82,7 +94,7 @@ function votesOff(state: HostState | undefined): boolean | null {
 	if (state === undefined || !isFailedOrUnknown(state)) return false;
 	const { power } = state;
 	if (power === null || power.says === 'nothing') return null;
-	return power.says === 'off' && power.read - power.since >= timers.stormPowerOffProof;
+	return hasLongBeenOff(power);
 }
 
 /**
@@ -114,6 +126,8 @@ export function bmcsToReadEarly(
 		const failedSince = failedAt(view.hosts[host]);
 		if (verdict !== 'recovery' || !isUpNowhere(vector) || incident || failedSince === null)
 			return [];
+		// A new series would replace the one that has just proven the host off.
+		if (hasLongBeenOff(power)) return [];
 		const isHeldAtMostByVote = Object.keys(held).every((gate) => gate === 'outvoted');
 		const isEarly =
 			uptime - failedSince < gracePeriodMs(vector, settings) / 1000 - timers.powerLossGrace;
@@ -128,13 +142,17 @@ export function bmcsToReadEarly(
  * host became unreachable.
  */
 export function hasFreshPowerLossProof(
-	{ vector }: HostFacts,
+	{ host, vector }: HostFacts,
 	state: HostState,
-	{ settings: { fencing }, uptime }: World,
+	world: World,
 ): boolean {
+	const { settings, uptime } = world;
+	const { fencing } = settings;
 	const { power } = state;
 	const failedSince = failedAt(state);
 	if (fencing.mode === 'none' || power?.says !== 'off' || !isUpNowhere(vector)) return false;
+	// A host without power accepts no connection, so the BMC may belong to another host.
+	if (acceptsConnections(host, world)) return false;
 	const isFresh =
 		failedSince !== null &&
 		power.since >= failedSince &&

@@ -7,12 +7,15 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
 import { deadWatches } from '../../../../handlers/lib/decide/watches.ts';
+import { fencingIncidentOf } from '../../../fixtures/memory/fencing.ts';
 import {
 	closedGatesOf,
 	healthyExcept,
 	healthyHosts,
 	hostNames,
+	incidentOf,
 	masakariOf,
+	networks,
 	notifiedIncidentOf,
 	now,
 	overrideOf,
@@ -20,6 +23,7 @@ import {
 	planAfterTimeline,
 	planFromView,
 	plannedNotifications,
+	uptime,
 	viewOf,
 	type WorldSpec,
 	withSameHealth,
@@ -280,6 +284,33 @@ test('hosts that lost their power together do not count towards the rate limit',
 	assert.deepEqual(plannedNotifications(after(0)), ['n1']);
 });
 
+for (const [what, fencing, isCounted] of [
+	['are under way', { failures: 0 }, true],
+	['have failed', { failures: 1 }, false],
+	['may have hit other hosts', { failures: 1, power: 'off' }, true],
+] as const) {
+	test(`power-offs that ${what} ${isCounted ? 'count' : 'do not count'} towards the rate limit`, () => {
+		const incidents = Object.fromEntries(
+			['n2', 'n3'].map((host) => [host, fencingIncidentOf(host, -1000, fencing)]),
+		);
+		const result = planAfter(30, { ...dead, kv: { incidents } });
+		assert.deepEqual(closedGatesOf(result), isCounted ? ['together'] : []);
+	});
+}
+
+for (const [seconds, isHeld] of [
+	[44, false],
+	[45, true],
+] as const) {
+	test(`a neighbour that lost only its storage for ${seconds} s ${isHeld ? 'still holds' : 'does not hold'} an unreachable host`, () => {
+		const result = planAfterTimeline([
+			[0, healthyExcept({ n1: 'down/down/down', n2: 'up/up/down' })],
+			[seconds, dead],
+		]);
+		assert.deepEqual(closedGatesOf(result), isHeld ? ['together'] : []);
+	});
+}
+
 for (const [what, neighbour, seconds, isHeld] of [
 	['lost only its storage half a minute before', 'up/up/down', 30, false],
 	['lost only its storage in the same moment', 'up/up/down', 10, true],
@@ -333,7 +364,7 @@ test("a neighbour's stale reach check does not hide the failure of their switch 
 	);
 });
 
-test('a neighbour that is masked later holds a crashed host for only 15 s, and a cycle is scheduled for then', () => {
+test('a neighbour that is masked later holds a crashed host for only 15 s, and a cycle is scheduled for the end of its grace period', () => {
 	const cycles = [
 		[0, healthyExcept({ n1: unreachable })],
 		[10, withMaskedNeighbour(unreachable)],
@@ -378,7 +409,7 @@ test('a partly reachable host that fails just after an observation gap waits unt
 });
 
 for (const [what, cycles] of [
-	['an unreachable host', [...gapCycles(400), [410, dead]]],
+	['an unreachable host if it was on one network only', [...gapCycles(400), [410, dead]]],
 	['a host that fails more than two minutes later', [...gapCycles(400), [521, storageDown]]],
 	['a host that is up on that network', [...gapCycles(400, 'tenant'), [410, storageDown]]],
 	['any host if it was only a leader election', [...gapCycles(25), [30, storageDown]]],
@@ -388,12 +419,51 @@ for (const [what, cycles] of [
 	});
 }
 
-test('an observation gap from before a reboot holds no host', () => {
-	const { view } = planAfterTimeline(gapCycles(400));
-	assert.deepEqual(
-		closedGatesOf(planFromView(storageDown, 410, { ...view, boot_id: 'boot-0' })),
-		[],
-	);
+/** The first cycles that could not read the hub, in seconds after `uptime`. */
+const hubLost = (began: number, ended: number): WorldSpec => ({
+	...dead,
+	hubOutage: { began: uptime + began, ended: uptime + ended },
+});
+
+for (const [what, cycles] of [
+	[
+		'no network could be read',
+		[
+			[0, { ...healthy, unreadable: networks }],
+			[400, dead],
+		],
+	],
+	[
+		'the hub could not be read',
+		[
+			[0, healthy],
+			[400, hubLost(370, 390)],
+		],
+	],
+] as const) {
+	test(`an unreachable host is held for five minutes after ${what} (I6)`, () => {
+		const { view } = planAfterTimeline(cycles);
+		assert.deepEqual(closedGatesOf(planFromView(dead, 699, view)), ['together']);
+		assert.deepEqual(plannedNotifications(planFromView(dead, 700, view)), ['n1']);
+	});
+}
+
+test("the election of the hub's leader holds no host", () => {
+	assert.deepEqual(closedGatesOf(planAfterTimeline([[0, hubLost(-21, -10)]])), []);
+});
+
+test('a controller holds an unreachable host for five minutes after its own boot (I6)', () => {
+	const ofLastBoot = { ...viewOf(healthy), boot_id: 'boot-0' };
+	// The first cycle runs 12 s after the boot.
+	const { view } = planFromView(dead, 12 - uptime, ofLastBoot);
+	assert.deepEqual(closedGatesOf(planFromView(dead, 311 - uptime, view)), ['together']);
+	assert.deepEqual(plannedNotifications(planFromView(dead, 312 - uptime, view)), ['n1']);
+});
+
+test('a gap does not interrupt a recovery that has begun', () => {
+	const incidents = { n1: incidentOf('n1', -60, { attempt: { outcome: 'unsent' } }) };
+	const result = planAfterTimeline([[0, { ...hubLost(-50, -10), kv: { incidents } }]]);
+	assert.deepEqual(closedGatesOf(result), []);
 });
 
 test('a stored observation gap is not reported as a dead watch', () => {

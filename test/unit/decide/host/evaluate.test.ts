@@ -9,9 +9,9 @@ import {
 	emptySnapshot,
 } from '../../../../handlers/lib/decide/network/snapshot.ts';
 import { plan } from '../../../../handlers/lib/decide/plan.ts';
+import { withHostPower } from '../../../../handlers/lib/decide/recovery/power-loss.ts';
 import {
 	allUpSnapshotsOf,
-	closedGatesOf,
 	failedHostState,
 	healthyExcept,
 	healthyHosts,
@@ -20,7 +20,9 @@ import {
 	notifiedIncidentOf,
 	overrideOf,
 	planAfter,
+	planFromView,
 	plannedNotifications,
+	powerOffFencing,
 	readingOf,
 	readsOf,
 	settings,
@@ -193,19 +195,6 @@ test('a recovered host that is back without its storage agent is probed, so that
 	const world = worldOf({ ...storageDown, kv: { incidents } });
 	assert.equal(hostsToProbe(world, evaluateHosts(world))['storage']?.at(-1), 'n1');
 });
-test('only controllers that are Raft peers have a vote', () => {
-	const nonPeer = { x1: viewOf(allHealthy) };
-	const views = { ...nonPeer, x2: viewOf(allHealthy), x3: viewOf(allHealthy) };
-	assert.deepEqual(closedGatesOf(planAfter(30, dead, views)), []);
-});
-test('until the hub has been read for the first time, every live view counts (I1)', () => {
-	const { tenant = emptySnapshot, storage: storageSnapshot = emptySnapshot } =
-		worldOf(dead).snapshots;
-	const kv = { snapshots: { tenant, storage: storageSnapshot } };
-	const spec = { ...dead, unreadable: ['management'], kv };
-	const views = { c2: viewOf(allHealthy), c3: viewOf(allHealthy) };
-	assert.deepEqual(closedGatesOf(planAfter(30, spec, views)), ['outvoted']);
-});
 const allHealthy: WorldSpec = { hosts: healthyHosts };
 
 test('a host whose clone replaced it in the catalog is failed if gossip has it down and a probe goes unanswered', () => {
@@ -229,3 +218,31 @@ test('partly reachable hosts are probed after unreachable and control hosts, so 
 	const targets = new Set(hostsToProbe(world, evaluateHosts(world))['storage']);
 	assert.deepEqual([...targets], ['n2', 'w1', 'n1']);
 });
+
+test('a host whose kernel accepts connections waits 60 s, even if its BMC reports it off (I1)', () => {
+	const hangs = {
+		...healthyExcept({ n1: 'down/down/down' }),
+		probes: { 'n1/storage': 'accepted' },
+		settings: { fencing: powerOffFencing },
+	} as const;
+	const { view } = planAfter(0, hangs);
+	const readAsOff = withHostPower(view, 'n1', { says: 'off', since: uptime, read: uptime + 3 });
+	assert.equal(planFromView(hangs, 5, readAsOff).next, uptime + 60);
+});
+
+for (const [power, seconds, verdict] of [
+	['off', 320, 'recovery'],
+	['off', 290, 'undecided'],
+	['on', 320, 'undecided'],
+	['nothing', 320, 'undecided'],
+] as const) {
+	test(`a host that Consul has forgotten, and whose BMC reads ${power} for ${seconds} s, has the verdict ${verdict}`, () => {
+		const result = planAfter(seconds, {
+			...healthyExcept({ n1: 'absent/absent/absent' }),
+			kv: { snapshots: allUpSnapshotsOf(readsOf(healthyHosts)) },
+			powers: { n1: power },
+			settings: { fencing: powerOffFencing },
+		});
+		assert.equal(result.hosts.get('n1')?.verdict, verdict);
+	});
+}

@@ -94,8 +94,7 @@ test('after a reboot a host is still failed or back, and that is confirmed anew'
 	const rebooted = (view: View) => ({ ...view, boot_id: 'boot-0' });
 	const { view } = planAfter(30, dead);
 	const first = planFromView(dead, 40, rebooted(view));
-	assert.deepEqual(plannedNotifications(first), []);
-	assert.deepEqual(plannedNotifications(planFromView(dead, 55, first.view)), ['n1']);
+	assert.equal(first.view.hosts['n1']?.fell, uptime + 40);
 	const notifiedKv = { incidents: { n1: notifiedIncidentOf('n1', 20) } };
 	const healthy = { ...healthyExcept({}), kv: notifiedKv };
 	const back = rebooted(planFromView(healthy, 40, view).view);

@@ -45,6 +45,7 @@ for (const [what, others, isReported] of [
 	['both others have it failed', { c2: yesView, c3: yesView }, true],
 	['one of two others sees it healthy', { c2: yesView, c3: noView }, true],
 	['the only other one sees it healthy', { c2: noView }, false],
+	['both others run Consul clients and see it healthy (I1)', { a: noView, b: noView }, false],
 	['both others see it healthy (I1)', { c2: noView, c3: noView }, false],
 	['both others were restarted and cannot evaluate it', { c2: restarted, c3: restarted }, true],
 	['both others cannot read storage', { c2: storageUnreadable, c3: storageUnreadable }, true],

@@ -1,0 +1,76 @@
+/** Controllers that are compute hosts too: their own failure, and the hub's quorum (I1, I11). */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { evaluateHosts } from '../../../../handlers/lib/decide/host/evaluate.ts';
+import { hostsToProbe } from '../../../../handlers/lib/decide/host/probes.ts';
+import { holdsOn, type Plan } from '../../../../handlers/lib/decide/plan.ts';
+import {
+	failedHostState,
+	healthyExcept,
+	healthyHosts,
+	overrideOf,
+	planAfter,
+	powerOffFencing,
+	readsOf,
+	viewOf,
+	type WorldSpec,
+	worldOf,
+} from '../../../fixtures/memory/world.ts';
+
+const gatesOfN1 = (result: Plan) => holdsOn('n1', result).map(({ gate }) => gate);
+const storageDown = healthyExcept({ n1: 'up/up/down' });
+
+test('a controller never probes its own address', () => {
+	const isProbedBy = (self: string) => {
+		const world = worldOf({ ...storageDown, self });
+		return hostsToProbe(world, evaluateHosts(world))['storage']?.includes('n1');
+	};
+	assert.deepEqual([isProbedBy('n1'), isProbedBy('n2')], [false, true]);
+});
+
+test('a controller of 0.3.0 that answers its own probe does not hold itself', () => {
+	const yes = viewOf(storageDown);
+	const answered = { ...yes, hosts: { n1: failedHostState(0, { fell: null, answered: true }) } };
+	assert.deepEqual(gatesOfN1(planAfter(60, storageDown, { n1: answered, n2: yes })), []);
+});
+
+/** n1 has this health. These voters of the hub are up, out of `voterCount`. */
+function withVoters(health: string, live: readonly string[], voterCount: number): WorldSpec {
+	const hosts = { ...healthyHosts, n1: health };
+	const reads = readsOf(hosts);
+	const liveVoters = new Map(live.map((name) => [name, name]));
+	const hub = reads['management'];
+	assert.ok(hub?.ok);
+	return {
+		hosts,
+		reads: { ...reads, management: { ...hub, voterCount, liveVoters } },
+		settings: { fencing: powerOffFencing },
+	};
+}
+
+for (const [health, live, voterCount, isHeld] of [
+	['up/up/down', ['n1', 'n2', 'n3'], 3, false],
+	['up/up/down', ['n1', 'n2'], 3, true],
+	['up/up/down', ['n1', 'n2'], 2, true],
+	['up/up/down', ['n1'], 1, true],
+	['up/up/down', ['n1', 'n2', 'n3'], 5, true],
+	['up/up/down', ['n2', 'n3'], 3, false],
+	['down/down/down', ['n2', 'n3'], 3, false],
+] as const) {
+	test(`n1 is ${health}, and ${live} of ${voterCount} voters are up: it ${isHeld ? 'keeps its power for the quorum' : 'is fenced'}`, () => {
+		const result = planAfter(60, withVoters(health, live, voterCount));
+		assert.deepEqual(gatesOfN1(result), isHeld ? ['quorum'] : []);
+	});
+}
+
+test('recover does not allow a power-off that costs the quorum', () => {
+	const kv = { recover: { n1: overrideOf(900) } };
+	const result = planAfter(60, { ...withVoters('up/up/down', ['n1', 'n2'], 3), kv });
+	assert.deepEqual(gatesOfN1(result), ['quorum']);
+});
+
+test('without a power-off the quorum is not at risk', () => {
+	const result = planAfter(60, { ...withVoters('up/up/down', ['n1', 'n2'], 3), settings: {} });
+	assert.deepEqual(gatesOfN1(result), []);
+});
