@@ -14,6 +14,7 @@ import type { Report } from './lib/rehearse/report.ts';
 import { resultTableText } from './lib/rehearse/text-report.ts';
 
 const failuresInReadme = ['crash', 'power', 'switch-restart', 'switch', 'three-crashes'];
+const width = 1320;
 const root = resolve(import.meta.dirname, '..');
 const browser = await openBrowser();
 const dir = await mkdtemp(join(tmpdir(), 'hostmonitor-picture-'));
@@ -23,9 +24,16 @@ try {
 	const report: Report = JSON.parse(
 		(await execa(join(root, 'dist/scripts/hostmonitor.js'), argv)).stdout,
 	);
-	const page = await browser.newPage({ viewport: { width: 1320, height: 1110 } });
+	const page = await browser.newPage({ viewport: { width, height: 1110 } });
 	await page.goto(`${pathToFileURL(html)}#switch-and-crash`);
-	await page.screenshot({ path: join(root, 'docs/rehearse.png') });
+	// The picture ends below the list of failures, whose height depends on its texts.
+	const list = await page.getByRole('navigation').boundingBox();
+	if (list === null) throw new Error('the page shows no list of failures');
+	await page.screenshot({
+		path: join(root, 'docs/rehearse.png'),
+		fullPage: true,
+		clip: { x: 0, y: 0, width, height: Math.ceil(list.y + list.height) + 8 },
+	});
 	const lines = resultTableText({
 		set: [],
 		failures: report.failures.filter(({ id }) => failuresInReadme.includes(id)),
