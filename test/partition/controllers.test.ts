@@ -9,8 +9,15 @@ import { join } from 'node:path';
 import { after, afterEach, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
-import { untilFaultTolerant, waitTimeoutMs } from '../fixtures/clusters/installed-cloud.ts';
-import { isStoppedFor } from '../fixtures/clusters/notifications.ts';
+import type { Incident } from '../../handlers/lib/model/incident.ts';
+import { heldBy, runCli } from '../fixtures/clusters/holds.ts';
+import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
+import {
+	runningHubUrl,
+	untilFaultTolerant,
+	waitTimeoutMs,
+} from '../fixtures/clusters/installed-cloud.ts';
+import { isStoppedFor, notifiedIncident } from '../fixtures/clusters/notifications.ts';
 import { matrixYamlOf, networks, yamlRowsOf } from '../fixtures/samples/matrix.ts';
 import { eventually } from '../harness/eventually.ts';
 import { slow, slowIf } from '../suites/slow.ts';
@@ -24,8 +31,6 @@ const deadHosts: string[] = [];
 const [first, second, third] = ['controller-1', 'controller-2', 'controller-3'] as const;
 
 before(async () => {
-	// Nine hosts die. One must remain: a controller trusts a network only while some host answers its
-	// probes there.
 	const size = { computes: 10, gossip: 'default' } as const;
 	cloud = await startPartitionCloud(size, { confirm: `${confirmSeconds}s`, storm });
 });
@@ -61,6 +66,22 @@ afterEach(async () => {
 async function powerOff(host: string): Promise<void> {
 	deadHosts.push(host);
 	await cloud.powerOff(host);
+}
+
+/**
+ * After a long outage of the hub, a dead host is held for five minutes. This ends that wait as an
+ * operator would, and then removes the views, so that the outage does not hold the next test's host.
+ */
+async function untilReportedAfterOutage(host: string): Promise<Incident> {
+	const { incidents } = await cloud.until(
+		`${host} held or reported`,
+		(stored) => (notifiedIncident(host)(stored) || heldBy(host, 'together')(stored)) && stored,
+	);
+	const recover = () => runCli(cloud, 'recover', host, '--reason', 'it has no power');
+	if (!incidents[host]) await eventually(recover, { timeoutMs: waitTimeoutMs });
+	const incident = await cloud.untilReportedOnce(host);
+	await openHubKv(runningHubUrl(cloud)).remove('controllers/?recurse');
+	return incident;
 }
 
 test('a host that one controller could not reach is recovered when it dies', async () => {
@@ -127,7 +148,7 @@ for (const [index, { network, host, expectedLine }] of [
 		await sleep(2 * confirmSeconds * 1000);
 		const reconnectedAt = Date.now();
 		for (const name of [second, third]) await cloud.nets.reconnect(name, network);
-		const { attempt } = await cloud.untilReportedOnce(host);
+		const { attempt } = await untilReportedAfterOutage(host);
 		assert.ok(attempt.committed_at > reconnectedAt, 'no attempt is committed without a quorum');
 	});
 }
@@ -171,7 +192,7 @@ test(
 		const agent = cloud.host(name).agent('management');
 		await agent.stop();
 		await agent.start();
-		await cloud.untilReportedOnce('compute-9');
+		await untilReportedAfterOutage('compute-9');
 		await cloud.nets.clearFilters(name);
 	},
 );

@@ -77,7 +77,8 @@ export async function startPartitionCloud(
 	const nets = await makeNets(networks, [...servers, ...computeNames(size.computes)]);
 	const cloud = await startInstalledCloud(
 		{ ...size, place: nets },
-		{ agent_probe: true, ...settings },
+		// `cache_dir` is relative to each controller's configuration.
+		{ agent_probe: true, cache_dir: '.', ...settings },
 		{ address: nets.bridgeAddress },
 	);
 	const computes = new Set(cloud.computes.map(({ name }) => name));

@@ -74,6 +74,24 @@ test('no host is reported when the whole storage switch dies and comes back (I5)
 	cloud.assertNoneReported();
 });
 
+test(
+	'a host whose port is late after the core switch has restarted is held (I6)',
+	slow,
+	async () => {
+		await cloud.resetHistory();
+		const [late = '', ...others] = [...cloud.computes, ...cloud.controllers].map(
+			({ name }) => name,
+		);
+		for (const name of [late, ...others]) await cloud.nets.cut(name);
+		await sleep(60_000);
+		for (const name of others) await cloud.nets.reconnect(name);
+		await cloud.until('held', heldWithFailureOlderThan(30, late, 'together'));
+		await cloud.nets.reconnect(late);
+		await cloud.untilListed(late, 'up');
+		cloud.assertNoneReported();
+	},
+);
+
 test('two hosts that lose power are held until an operator runs `recover`', async () => {
 	const dead = ['compute-7', 'compute-8'];
 	await cloud.resetHistory();

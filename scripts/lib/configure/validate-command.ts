@@ -86,7 +86,8 @@ function loadMasakariSummary({ masakari, cacheDir, file }: Config, env: Env): Ma
 		.filter((part) => part !== undefined)
 		.join(', ');
 	const problem = cacheDirProblem(cacheDir);
-	const consequence = 'Until it is usable, every run requests a new Keystone token';
+	const consequence =
+		'Until it is usable, every run requests a new Keystone token, and a host that is late after a restart of the core switch may be evacuated';
 	return {
 		rows: [
 			['masakari', cloud.description],

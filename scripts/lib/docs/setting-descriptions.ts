@@ -223,7 +223,7 @@ const storageAndOutput = ({ plain }: Defaults): Section => ({
 		},
 		cache_dir: {
 			meaning:
-				"Where the Keystone token and the capacity forecast are cached, and events are queued while KV is unavailable. It must belong to the agents' user, and be writable by no other.",
+				"Where the Keystone token and the capacity forecast are cached, and where events and the time of the outage are kept while KV is unavailable. It must belong to the agents' user, and be writable by no other.",
 			default: value(plain.cacheDir),
 		},
 		metrics_dir: {
