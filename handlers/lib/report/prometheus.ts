@@ -1,6 +1,6 @@
 /** The Prometheus text format, and the names and help texts of all metrics. */
 
-const helpTexts = {
+export const helpTexts = {
 	hosts: 'Number of monitored hosts, by network and state.',
 	hosts_unrecovered:
 		'Number of hosts that have or may have failed, are not being evacuated, and need an operator.',
@@ -32,8 +32,6 @@ const helpTexts = {
 
 /** A metric's name without the prefix `hostmonitor_`. */
 export type MetricName = keyof typeof helpTexts;
-
-export { helpTexts as metricHelpTexts };
 
 const escapes: Readonly<Record<string, string>> = { '\\': '\\\\', '"': '\\"', '\n': '\\n' };
 const quoted = (text: string) => `"${text.replace(/[\\"\n]/g, (char) => escapes[char] ?? char)}"`;

@@ -4,7 +4,7 @@ import { parse } from 'yaml';
 import { snapshotLists } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { gateNames } from '../../../handlers/lib/model/hold.ts';
 import { finalStatuses } from '../../../handlers/lib/model/incident.ts';
-import { type MetricName, metricHelpTexts } from '../../../handlers/lib/report/prometheus.ts';
+import { helpTexts, type MetricName } from '../../../handlers/lib/report/prometheus.ts';
 import { code, page, plainText, requireDescriptions, table } from './markdown.ts';
 import { readRepositoryFile } from './repository.ts';
 
@@ -62,11 +62,9 @@ const labelValues: readonly (readonly [label: string, values: string])[] = [
 ];
 
 function metricsTable(): string {
-	const described = Object.entries(metricSources).filter(
-		([name]) => metricHelpTexts[name as MetricName],
-	);
+	const described = Object.entries(metricSources).filter(([name]) => helpTexts[name as MetricName]);
 	requireDescriptions(
-		Object.keys(metricHelpTexts),
+		Object.keys(helpTexts),
 		described.map(([name]) => name),
 		'scripts/lib/docs/metrics.ts',
 	);
@@ -77,7 +75,7 @@ function metricsTable(): string {
 			name.endsWith('_total') ? 'counter' : 'gauge',
 			codeList(labels),
 			check,
-			plainText(metricHelpTexts[name as MetricName]),
+			plainText(helpTexts[name as MetricName]),
 		]),
 	);
 }

@@ -46,7 +46,7 @@ const tlsKeys = (prefix: string, server: string): Section['keys'] => ({
 const networks = (): Section => ({
 	title: 'Networks',
 	introduction:
-		'`networks` is required, and has one entry for each monitored network. Without a `matrix_file`, one of them must be named `storage`.',
+		"`networks` is required, and has one entry for each monitored network. Without a `matrix_file`, one of them must be named `storage`. The network that carries Nova's heartbeats is recognised by the name `management`, `manage`, `mgmt` or `api`. If there are three or more networks and none has such a name, it is taken to be `hub`.",
 	keys: {
 		'networks.NAME.http_addr': {
 			meaning: "The HTTP API of this controller's Consul agent on that network.",
@@ -101,7 +101,7 @@ function decisions({ plain: { settings, autoReturnToService } }: Defaults): Sect
 				default: 'a host has failed if `storage` is down',
 			},
 			confirm: {
-				meaning: `The grace period: a host that is down on all networks must stay down for this long before it is reported. A host that is still up on some network waits ${partlyReachableMs / settings.confirmMs} times as long. An outage ends once the host has been back for this long. If \`confirm\` is not set, a host that is down on all networks waits ${code(durationText(unreachableMs))}.`,
+				meaning: `The grace period: a host that is down on all networks must stay down for this long before it is reported. A host that is still up on some network, or whose kernel still accepts connections, waits ${partlyReachableMs / settings.confirmMs} times as long. An outage ends once the host has been back for this long. If \`confirm\` is not set, a host that is down on all networks waits ${code(durationText(unreachableMs))}. With fencing, a host whose BMC reports it off waits only ${code(durationText(timersMs.powerLossGrace))}.`,
 				default: `${code(durationText(settings.confirmMs))}, but see the meaning`,
 			},
 			'storm.at_once': {
