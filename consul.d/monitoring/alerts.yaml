@@ -41,7 +41,7 @@ groups:
           description: >-
             If the host has crashed, its VMs are down. If only a network has failed, they still run and must not be
             evacuated. Find out which before you act. For the host and the cause, on a controller run: hostmonitor status
-          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#a-host-is-dead-and-nobody-recovers-it
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#a-failed-host-is-not-evacuated
 
       - alert: HostmonitorRecoveryFailed
         expr: |
@@ -99,7 +99,7 @@ groups:
         annotations:
           summary: "{{ $value }} host{{ if ne $value 1.0 }}s{{ end }} would not be evacuated after a failure"
           description: "This alone takes no VM down. For the hosts and the causes, on a controller run: hostmonitor status"
-          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#what-the-checks-say-and-what-to-do
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#runbook
 
       - alert: HostmonitorNoRoom
         expr: |
@@ -134,7 +134,7 @@ groups:
           description: >-
             A controller is not running its checks, or cannot query a network or Masakari. Crashed hosts are still
             evacuated. On each controller, run: hostmonitor status
-          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#something-is-wrong-with-a-controller
+          runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#controllers
 
       - alert: HostmonitorConfigurationsDiffer
         expr: count(count by (configuration) (hostmonitor_build_info and on (instance) hostmonitor:works)) > 1

@@ -250,7 +250,7 @@ test('while a controller is off no other server is restarted, on a socket or on 
 });
 
 test('a controller that is replaced under the same name becomes a voter, whether the runbook is followed before or after', async () => {
-	const [block = assert.fail()] = commandsOf('checks/README.md', 'A controller is replaced');
+	const [block = assert.fail()] = commandsOf('checks/README.md', 'Replace a controller');
 	const removeController = () => sh(`${managementEnv}; ${block.replace('=NAME', '=h4')}`);
 	await untilVoters(2);
 	await removeController();

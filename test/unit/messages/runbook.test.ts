@@ -20,18 +20,35 @@ test('each code is in exactly one heading of the runbook, and no heading has an 
 	assert.deepEqual(usedCodes.toSorted(), findingCodes.toSorted());
 });
 
+test('each entry has Meaning, Impact, Diagnosis and Mitigation, in that order', () => {
+	const entries = page.split(/^(?=##+ )/m).filter((section) => section.startsWith('### '));
+	assert.ok(entries.length > 0);
+	for (const entry of entries) {
+		const parts = entry.match(/(?<=^\*\*)\w+(?=\.\*\* \S)/gm);
+		assert.deepEqual(parts, ['Meaning', 'Impact', 'Diagnosis', 'Mitigation'], entry);
+	}
+});
+
 /**
- * Compat 0.2.0: the anchors that its alerts link to. Users have copied those into their Prometheus.
+ * Compat 0.2.0 and 0.3.0: the anchors that their alerts link to. Users have copied those into their
+ * Prometheus.
  */
 const releasedAnchors = [
 	'a-host-is-dead-and-nobody-recovers-it',
 	'a-recovery-did-not-work',
 	'clock-is-nothing-tells-masakaris-time',
+	'clock-wrong-clock-unknown',
+	'configuration-differs',
 	'has-another-configuration',
+	'host-reported',
 	'no-controller-works',
+	'no-room',
+	'paused',
 	'recoveries-are-paused-by',
+	'recovery-failed',
 	'something-is-wrong-with-a-controller',
 	'still-reports-to-nova-although-it-was-powered-off',
+	'vms-run-twice',
 	'what-the-checks-say-and-what-to-do',
 ];
 
@@ -58,7 +75,8 @@ test('each code that the Ansible role uses exists', () => {
 
 test('each hostmonitor command in the runbook or in a finding exists, with its options', () => {
 	const fixes = everyFinding.flatMap(({ fix }) => fix ?? []);
-	const text = [page.replaceAll(/\n */g, ' '), ...fixes].join('\n');
+	const code = page.match(/```.*?```|`[^`]+`/gs) ?? [];
+	const text = [...code, ...fixes].join('\n');
 	const commandLines =
 		text.match(/hostmonitor [a-z]+(?: (?:--?[\w-]+|'[^']*'|[A-Z\d][\w…]*|keys))*/g) ?? [];
 	const invalid = commandLines.filter((line) => {
