@@ -132,8 +132,8 @@ groups:
         annotations:
           summary: Host monitoring is impaired on {{ $value }} controller{{ if gt $value 1.0 }}s{{ end }}
           description: >-
-            A controller is not running its checks, or cannot query a network or Masakari. Crashed hosts are still
-            evacuated. On each controller, run: hostmonitor status
+            A controller is not running its checks, or cannot query a network or Masakari. The other controllers
+            take over if they can. On each controller, run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#controllers
 
       - alert: HostmonitorConfigurationsDiffer

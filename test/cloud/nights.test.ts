@@ -157,8 +157,8 @@ const repairs: Readonly<Record<string, () => Promise<void>>> = {
 			/management up, .*storage down/,
 		);
 		// The command refuses to recover a host that still runs.
-		const recover = 'hostmonitor recover compute-1 --reason dead';
-		assert.match(await runSuggested(recover), /they would run twice\. Power it off first\n/);
+		const recover = 'hostmonitor recover compute-1 --reason "dead"';
+		assert.match(await runSuggested(recover), /they would run twice\. Power it off first\.\n/);
 		await runCommand('ssh storage-switch reload');
 	},
 	'password-expired': async () => {
@@ -190,7 +190,7 @@ const repairs: Readonly<Record<string, () => Promise<void>>> = {
 			const command = `ipmitool -I lanplus -U admin -a -H ${host}-bmc power status`;
 			assert.match(await runSuggested(command, { input: 'admin\n' }), /off/);
 		}
-		await runSuggested("hostmonitor recover compute-1 compute-2 --reason 'no power'");
+		await runSuggested('hostmonitor recover compute-1 compute-2 --reason "no power"');
 	},
 	'recovery-refused': async () => {
 		await assertDashboard();

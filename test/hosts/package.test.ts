@@ -125,7 +125,7 @@ for (const [index, suite] of (['bookworm', 'trixie'] as const).entries()) {
 				systemd-run -q /usr/bin/consul agent ${agent} -data-dir /srv/consul`,
 			);
 			const status = () => sh('hostmonitor status');
-			const isProtected = async () => (await status()).startsWith('1 of 1 hosts are protected.');
+			const isProtected = async () => (await status()).startsWith('1 of 1 host is protected.');
 			await eventually(isProtected, { timeoutMs: 60_000, what: 'a protected host' });
 			const since = await sh('date +%s');
 			const journal = () => sh(`journalctl -t hostmonitor -o cat --since @${since}`);

@@ -52,9 +52,9 @@ describe('hostmonitor', () => {
 
 	test('refuses to recover a running host, and explains what would happen if it died', async () => {
 		const refusal = await runCli(65, 'recover compute-1 --reason x');
-		assert.match(refusal, /^hostmonitor: compute-1 lives: .*\nNothing was changed\.$/);
+		assert.match(refusal, /^hostmonitor: compute-1 is running: .*\nNothing was changed\.$/);
 		const explained = await runCli(0, 'explain compute-1');
-		assert.match(explained, /^If it died now: recovered after 30s\.$/m);
+		assert.match(explained, /^If it failed now: evacuated after a grace period of 30s\.$/m);
 	});
 
 	test('status --watch runs until it is interrupted', async () => {
@@ -138,7 +138,7 @@ describe('hostmonitor', () => {
 		const networks = { management: closedPort(1), tenant: closedPort(2), storage: closedPort(3) };
 		const unreachableConfig = shared.writeConfig({ networks });
 		const expectedMessage =
-			/^hostmonitor: nobody can tell from here who is protected: the hub cannot be read\n.*refused/;
+			/^hostmonitor: Cannot tell which hosts are protected, because Consul's KV cannot be read.*\n.*refused/;
 		assert.match(await runCli(69, 'status', unreachableConfig), expectedMessage);
 	});
 });

@@ -110,12 +110,12 @@ describe('the forecast on a nearly full cloud', () => {
 		assert.match(stdout, findingLinePattern('no-room', 1, crowdedHost));
 		await untilOutputMatches(
 			['status'],
-			/^room: if crowded failed now, [45] of its 9 VMs .* \(between 4 and 5\)/m,
+			/^capacity: if crowded failed now, [45] of its 9 VMs .* \(between 4 and 5\)/m,
 		);
 		await untilOutputMatches(['metrics'], /^hostmonitor_vms_without_room\{host="crowded"\} [45]$/m);
 		await untilOutputMatches(
 			['explain', crowdedHost],
-			/disks +WOULD HOLD.*\n {2}large +\S+ +room: /s,
+			/disks +WOULD HOLD.*\n {2}large +\S+ +capacity: /s,
 		);
 		await untilOutputMatches(
 			['maintenance', 'n2', '--reason', 'fans', '--dry-run'],
@@ -130,7 +130,7 @@ describe('the forecast on a nearly full cloud', () => {
 	async function readUnknownReason(env = {}) {
 		const { exitCode, stdout } = await run('checks/room', [], env);
 		assert.equal(exitCode, 0, stdout);
-		assert.match(stdout, /^cannot tell: /m);
+		assert.match(stdout, /^capacity: no forecast: /m);
 		const status: { room: CapacityReport; protection: Record<string, unknown> } = JSON.parse(
 			await hostmonitor(['status', '--json']),
 		);

@@ -203,12 +203,12 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 	},
 	'needed-for-quorum': {
 		cause: ({ network, remaining, servers }) =>
-			`powering it off would leave ${remaining} of ${servers} Consul servers on ${network}, and without a quorum no host can be evacuated`,
-		remedy: ({ network, remaining, servers }, { name }) =>
+			`powering it off would leave ${remaining} of ${servers} Consul servers on the ${network} network, and without a quorum no host can be evacuated`,
+		remedy: ({ remaining, servers }, { name }) =>
 			advice(
 				remaining + 1 < servers
-					? `Bring the other servers on ${network} back, or repair the network that ${name} has lost.`
-					: `Repair the network that ${name} has lost, or add a server on ${network}.`,
+					? `Bring the other servers back, or repair the network that ${name} has lost.`
+					: `Repair the network that ${name} has lost, or add a Consul server.`,
 			),
 	},
 	outvoted: {

@@ -43,13 +43,15 @@ export function capacityLines(
 	if (report === null) return diskLossLines(disks);
 	const { read_at, outlook } = report;
 	const age =
-		read_at === null ? '' : ` (read ${Math.max(0, Math.round((now - read_at) / 60_000))} min ago)`;
+		read_at === null
+			? ''
+			: ` (checked ${Math.max(0, Math.round((now - read_at) / 60_000))} min ago)`;
 	const neverMovedCount = outlook?.vms_never_moved;
 	return [
-		`room: ${capacityText(report)}${age}`,
+		`capacity: ${capacityText(report)}${age}`,
 		...(neverMovedCount
 			? [
-					`never moved, whatever the room: ${vmCountText(neverMovedCount)}; hostmonitor explain HOST says why`,
+					`${vmCountText(neverMovedCount)} would never be evacuated, whatever the capacity. To see why, run: hostmonitor explain HOST`,
 				]
 			: []),
 		...diskLossLines(disks),
@@ -72,13 +74,13 @@ const resourceUnits: Readonly<Record<string, string>> = {
 function refusalText(refusal: Refusal): string {
 	switch (refusal.kind) {
 		case 'no-host':
-			return 'room: no other host is up and enabled';
+			return 'capacity: no other host is up and enabled';
 		case 'no-reserved-host':
-			return 'room: its segment has no reserved host that is up';
+			return 'capacity: its segment has no reserved host that is up';
 		case 'room':
-			return `room: no host that may take it has ${refusal.amount} ${resourceUnits[refusal.resource] ?? refusal.resource} left`;
+			return `capacity: no eligible host has ${refusal.amount} ${resourceUnits[refusal.resource] ?? refusal.resource} free`;
 		case 'zone':
-			return `zone: no other host of ${refusal.zone} can take it`;
+			return `zone: no other host in the availability zone ${refusal.zone} can take it`;
 		case 'group':
 			return 'group: its server group allows it on no other host';
 		case 'trait': {
@@ -91,9 +93,9 @@ function refusalText(refusal: Refusal): string {
 }
 
 const notMovedTexts = ({ settings }: Cloud): Record<StayReason, string> => ({
-	affinity: 'affinity: Nova evacuates no server group of that policy; soft-affinity would move',
-	'in-error': 'left alone: it is in ERROR, and ignore_instances_in_error_state is true',
-	unmarked: `left alone: it lacks ${settings.ha_enabled_instance_metadata_key}=True, and evacuate_all_instances is false`,
+	affinity: 'affinity: Nova does not evacuate a server group with this policy; use soft-affinity',
+	'in-error': 'skipped: it is in ERROR, and ignore_instances_in_error_state is true',
+	unmarked: `skipped: it lacks ${settings.ha_enabled_instance_metadata_key}=True, and evacuate_all_instances is false`,
 });
 
 /** Returns why a VM would not run again after a recovery, or null if it would. */
@@ -102,8 +104,8 @@ function placementProblemText(placement: VmForecast, cloud: Cloud): string | nul
 	if (placement.kind === 'stays') return notMovedTexts(cloud)[placement.why];
 	const { status } = placement.vm;
 	if (status === 'ERROR')
-		return 'moved, and in ERROR again; ignore_instances_in_error_state would leave it';
-	return wasRunning(placement.vm) ? null : `moved, and then off: it is ${status} now`;
+		return 'moved, but in ERROR again; ignore_instances_in_error_state would skip it';
+	return wasRunning(placement.vm) ? null : `moved, but then stopped, because it is ${status} now`;
 }
 
 /**
@@ -121,8 +123,8 @@ function movedVmWarnings(moved: readonly PlacedVm[], cloud: Cloud, disks: VmDisk
 		? `since release 15, ${haMetadataKey} last`
 		: `up to release 14, ${haMetadataKey} first`;
 	const diskLossText = disks
-		? `Lose what they wrote to local disks (vm_disks: ${disks})`
-		: 'Lose what they wrote, if their disks are local (vm_disks is not set)';
+		? `Would lose the data on their local disks (vm_disks: ${disks})`
+		: 'Would lose their data if their disks are local (vm_disks is not set)';
 	return [
 		...listVms(
 			disks === 'shared' ? [] : moved.filter(({ hasOwnDisk }) => hasOwnDisk),
@@ -130,11 +132,11 @@ function movedVmWarnings(moved: readonly PlacedVm[], cloud: Cloud, disks: VmDisk
 		),
 		...listVms(
 			moved.filter(({ hasVolumes }) => hasVolumes),
-			"Fail if a volume is encrypted, unless Barbican's policy gives Masakari the key",
+			"Would fail if a volume is encrypted, unless Barbican's policy gives Masakari the key",
 		),
 		...listVms(
 			moved.slice(recoveryThreads),
-			`Wait, since Masakari moves ${recoveryThreads} at a time (host_failure_recovery_threads; ${order})`,
+			`Would have to wait, because Masakari moves ${recoveryThreads} at a time (host_failure_recovery_threads; ${order})`,
 		),
 	];
 }
@@ -145,9 +147,10 @@ function movedVmWarnings(moved: readonly PlacedVm[], cloud: Cloud, disks: VmDisk
  */
 export function placementsText(host: string, reading: CapacityReading, disks: VmDisks): string {
 	if (!reading.ok)
-		return [`Its VMs: ${unknownReasonText(reading.unknownReason)}`, ...diskLossLines(disks)].join(
-			'\n',
-		);
+		return [
+			`Capacity for its VMs: ${unknownReasonText(reading.unknownReason)}`,
+			...diskLossLines(disks),
+		].join('\n');
 	const { cloud } = reading;
 	if (!cloud.hosts.some(({ name }) => name === host))
 		return `Nova has no host called ${host}, so Masakari would move none of its VMs.`;
@@ -161,16 +164,18 @@ export function placementsText(host: string, reading: CapacityReading, disks: Vm
 	});
 	const moved = placements.filter(({ kind }) => kind === 'moves').map(({ vm }) => vm);
 	const zones = isZonePinningUnknown(cloud)
-		? ', and on which are pinned to their zone (room.zones)'
+		? ', and on which VMs are pinned to their zone (room.zones)'
 		: '';
 	return [
-		`In a recovery now, ${placements.length - rows.length} of ${vmCountText(placements.length)} would run again.`,
+		`If it were evacuated now, ${placements.length - rows.length} of ${vmCountText(placements.length)} would run again.`,
 		...(rows.length > 0 ? [tableText(rows)] : []),
 		...(at_least < at_most
-			? [`${at_least} to ${at_most} find no room: it depends on which come first${zones}.`]
+			? [
+					`Between ${at_least} and ${at_most} would not fit on other hosts. That depends on the order in which they are moved${zones}.`,
+				]
 			: []),
 		...movedVmWarnings(moved, cloud, disks),
-		"Not counted: PCI devices, GPUs, NUMA, huge pages, cells, and filters that are not Nova's default.",
+		"Not considered: PCI devices, GPUs, NUMA, huge pages, cells, and filters that are not Nova's default.",
 	].join('\n');
 }
 
@@ -182,7 +187,7 @@ export function remainingCapacityLines(
 	hosts: readonly string[],
 	reading: CapacityReading,
 ): string[] {
-	if (!reading.ok) return [`Room meanwhile: ${unknownReasonText(reading.unknownReason)}`];
+	if (!reading.ok) return [`Remaining capacity: ${unknownReasonText(reading.unknownReason)}`];
 	const names = reading.cloud.hosts.map(({ name }) => name);
 	const matching = new Set(hosts.flatMap(hostMatcher(new Set(names.map(hostIdOf)))));
 	const novaNames = names.filter((name) => matching.has(hostIdOf(name))).sort();

@@ -40,7 +40,7 @@ async function sendThroughEventsCheck(
 	const event = createTestEvent(self, call);
 	const updateQueue = queueInKv(uninterruptibleKv);
 	await updateQueue((queue) => [...queue, event]);
-	call.printToStderr(`Waiting for the check hostmonitor-events of ${self}, which runs every 10 s.`);
+	call.printToStderr(`Waiting for the check hostmonitor-events on ${self}, which runs every 10 s.`);
 	try {
 		for (const deadlineMs = performance.now() + sendTimeoutMs; performance.now() < deadlineMs; ) {
 			await sleep(500, undefined, { signal: call.signal });
@@ -48,11 +48,13 @@ async function sendThroughEventsCheck(
 			if (queued?.state === 'sent') return event.id;
 			if (queued?.error) {
 				throw new ConfigError(
-					`events.run: ${queued.error}\nsee what it prints: runuser -u consul -- hostmonitor events --test --direct`,
+					`events.run: ${queued.error}\nThe test event was not delivered. To see the program's output, run: runuser -u consul -- hostmonitor events --test --direct`,
 				);
 			}
 		}
-		throw new DeadlineError('the check did not send it: see journalctl -t hostmonitor');
+		throw new DeadlineError(
+			'The check hostmonitor-events did not send the test event within 2 min. Real events may not be sent either. To see why, run: journalctl -t hostmonitor',
+		);
 	} finally {
 		await updateQueue((queue) => queue.filter(({ id }) => id !== event.id));
 	}
@@ -79,7 +81,7 @@ async function openIfCheckIsLoaded(call: Call, config: string): Promise<Operator
 	} catch (error) {
 		if (!(error instanceof HostmonitorError)) throw error;
 		call.printToStderr(
-			`warning: only the program is tried, since the agent cannot be asked: ${messageOf(error)}`,
+			`warning: Cannot query the Consul agent (${messageOf(error)}). Only the program is tested, not the check that starts it.`,
 		);
 	}
 	return null;
@@ -95,26 +97,27 @@ async function run(call: Call): Promise<CommandResult> {
 	const { file, eventProgram } = await loadConfig(configPath(values.config, call.env));
 	if (!eventProgram) {
 		throw new ConfigError(
-			`${file}: has no events: { run: [PROGRAM] }: see consul.d/events/README.md`,
+			`${file}: events are not configured. Add events: { run: [PROGRAM] }, as described in docs/events.md`,
 		);
 	}
 	const operator = values.direct ? null : await openIfCheckIsLoaded(call, file);
 	const id = operator
 		? await sendThroughEventsCheck(operator, call)
 		: await sendDirectly(eventProgram, call);
-	return { text: `${eventProgram[0]} took the event ${id}. Look whether it has arrived.` };
+	return { text: `${eventProgram[0]} accepted the event ${id}. Check that it has arrived.` };
 }
 
 export const events: Command = {
 	usage: ['--test [--direct]'],
-	summary: 'send a test alarm',
+	summary: 'send a test event',
 	help: [
-		"Has this controller's agent start the program of `events.run` with an event of the kind `test`, as it",
-		'does at night: with its user, in its unit. If the agent does not run the check hostmonitor-events, the',
-		'command says so, and starts the program itself. The exit code is 78 if the program fails.',
+		"Has this controller's Consul agent start the program in `events.run` with an event of the kind",
+		'`test`. It runs as the same user and in the same systemd unit as for a real event. If the agent',
+		'lacks the check hostmonitor-events, the command warns and starts the program itself. The exit',
+		'code is 78 if the program fails.',
 		'',
-		'  --test    send one event',
-		'  --direct  start the program as you, without the agent, and show what it prints',
+		'  --test    send one test event',
+		'  --direct  start the program as the current user, without the agent, and show its output',
 	].join('\n'),
 	run,
 };

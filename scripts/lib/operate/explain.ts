@@ -7,7 +7,7 @@ import { nameInNova } from '../../../handlers/lib/decide/gates/disks.ts';
 import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
 import { answeringOldAddress } from '../../../handlers/lib/decide/host/address.ts';
 import { evaluateHost } from '../../../handlers/lib/decide/host/evaluate.ts';
-import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
+import { gracePeriodMs, hostGracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
 import { hasRecoverOverride } from '../../../handlers/lib/decide/host/recover-override.ts';
 import { emptyState, lastOutageStart } from '../../../handlers/lib/decide/host/state.ts';
 import { otherViews, votesOnRecovery } from '../../../handlers/lib/decide/host/vote.ts';
@@ -23,7 +23,7 @@ import {
 	whatIfCauseText,
 } from '../../../handlers/lib/messages/holds.ts';
 import { masakariWaitAdvice, vmRecoveryText } from '../../../handlers/lib/messages/hosts.ts';
-import { fixes, healthText, timeText } from '../../../handlers/lib/messages/text.ts';
+import { fixes, healthText, networksText, timeText } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { type Health, isUpNowhere, type Vector } from '../../../handlers/lib/model/health.ts';
 import { gateNames } from '../../../handlers/lib/model/hold.ts';
@@ -87,9 +87,7 @@ function outvotedText(
 	const isHeldBySameGate = otherViews(context).every(
 		([, { hosts }]) => hosts[host]?.held[firstGate] !== undefined,
 	);
-	return isHeldBySameGate
-		? `the other controllers hold it for the same reason: ${firstGate}`
-		: defaultText;
+	return isHeldBySameGate ? 'the other controllers hold it for the same reason' : defaultText;
 }
 
 /** Returns a table of all gates in their order, each with the reason why it is open or closed. */
@@ -115,8 +113,8 @@ function gatesText(
 			return [
 				[
 					gate,
-					'open',
-					isOverridden ? 'hostmonitor recover has opened it' : openGateText(gate, openGateFacts),
+					'ok',
+					isOverridden ? 'overridden by hostmonitor recover' : openGateText(gate, openGateFacts),
 				],
 			];
 		}
@@ -140,21 +138,24 @@ function outcomeText(
 	{ isHypothetical = true } = {},
 ): string {
 	const { name, verdict, vector } = evaluation.facts;
-	if (verdict === 'none') return 'left alone, so says the matrix.';
+	if (verdict === 'none')
+		return 'not evacuated, because the matrix prescribes no recovery for this.';
 	if (verdict === 'undecided') {
 		const unknown = Object.keys(vector).filter((network) => vector[network] === 'unknown');
 		const reason =
 			unknown.length > 0
-				? `nobody can tell while ${unknown.join(', ')} is unknown`
-				: 'a node of another name has its address';
+				? `its state on ${networksText(unknown)} is unknown`
+				: 'a Consul node with another name has its address';
 		const mayBeRunning =
 			!isUpNowhere(vector) || answeringOldAddress(evaluation.facts, evaluation.context);
 		const advice =
-			isHypothetical || mayBeRunning ? '' : ` If it is dead: ${fixes.recover({ name })}`;
-		return `left alone, since ${reason}.${advice}`;
+			isHypothetical || mayBeRunning
+				? ''
+				: ` Only if it is powered off, run: ${fixes.recover({ name })}`;
+		return `not evacuated, because ${reason}.${advice}`;
 	}
 	const isHeld = evaluation.holds.length > 0;
-	return `${isHeld ? 'held.' : ifNotHeld}\n${gatesText(evaluation, { isHypothetical })}`;
+	return `${isHeld ? 'not evacuated, because a safety rule holds it.' : ifNotHeld}\n${gatesText(evaluation, { isHypothetical })}`;
 }
 
 /** Describes the host's current health, and for how long it has been failed. */
@@ -165,7 +166,7 @@ function currentHealthText(
 ) {
 	const outageStart = lastOutageStart(state);
 	const hasFailed = verdict === 'recovery' && outageStart !== null;
-	const since = hasFailed ? ` It has been so for ${Math.round(uptime - outageStart)} s.` : '';
+	const since = hasFailed ? ` It failed ${Math.round(uptime - outageStart)} s ago.` : '';
 	return `${name}: ${healthText(vector, upDespiteConsul)}.${since}`;
 }
 
@@ -187,8 +188,10 @@ export function decisionText(
 	const context = { ...world, states: new Map(Object.entries(view.hosts)) };
 	const healthLine = currentHealthText(facts, state, world);
 	const { incident } = facts;
+	const evacuatedAfterText = (ms: number) =>
+		`evacuated after a grace period of ${durationText(ms)}.`;
 	const recoveredAfterText = (assumed: Vector) =>
-		`recovered after ${durationText(gracePeriodMs({ ...facts.vector, ...assumed }, world.settings))}.`;
+		evacuatedAfterText(gracePeriodMs({ ...facts.vector, ...assumed }, world.settings));
 	if (Object.keys(assumedHealth).length > 0) {
 		const outcome = outcomeText(
 			whatIf(host, assumedHealth, context),
@@ -198,20 +201,22 @@ export function decisionText(
 	}
 	if (incident?.state === 'notified') {
 		const { masakari_status = 'new', uuid } = incident;
-		return `${healthLine}\nMasakari has been told. Status of the recovery: ${masakari_status} (${uuid}).`;
+		return `${healthLine}\nMasakari has been notified. Status of the recovery: ${masakari_status} (${uuid}).`;
 	}
 	if (facts.verdict === 'none') {
 		const crashVector = vectorAfterCrash(host, world);
 		const unprotected = decideProtection(currentPlan, faults, kvPrefix).get(host);
 		const outcome = unprotected
-			? `not recovered: ${textWithCode(unprotected)}`
+			? `not evacuated. ${textWithCode(unprotected)}`
 			: recoveredAfterText(crashVector);
-		return `${healthLine}\nIf it died now: ${outcomeText(whatIf(host, crashVector, context), outcome)}`;
+		return `${healthLine}\nIf it failed now: ${outcomeText(whatIf(host, crashVector, context), outcome)}`;
 	}
 	const finding = decidePipelineFindings(currentPlan).find(
 		(found) => found.host === host && isAboutUnrecoveredHost(found),
 	);
-	const outcome = finding ? textWithCode(finding) : recoveredAfterText({});
+	const outcome = finding
+		? textWithCode(finding)
+		: evacuatedAfterText(hostGracePeriodMs(facts, world));
 	return `${healthLine}\nNow: ${outcomeText({ facts, holds: holdsOn(host, currentPlan), context }, outcome, { isHypothetical: false })}`;
 }
 
@@ -228,40 +233,50 @@ const statementEvent = (action: string, statement: CommandRecord | undefined): T
  */
 function timelineOf(record: Incident | ClosedIncident | HeldOutage): TimelineEvent[] {
 	if (!('attempt' in record)) {
-		const gatesThatHeld = Object.entries(record.held).map(([gate, why]) => `${gate} (${why})`);
+		const gatesThatHeld = Object.entries(record.held).map(
+			([gate, why]) => `${why} [held-by-${gate}]`,
+		);
 		return [
-			[record.fell_at, `dead, held by ${gatesThatHeld.join(', ')}`],
-			[record.closed_at, 'back'],
+			[record.fell_at, `failed, and not evacuated: ${gatesThatHeld.join('; ')}`],
+			[record.closed_at, 'up again'],
 		];
 	}
 	const { fencing, nova, vms, attempt, masakari_status, uuid } = record;
 	const attemptText = attempt.number > 1 ? `, attempt ${attempt.number}` : '';
 	const lastAttemptAt = attempt.number > 0 ? attempt.committed_at : undefined;
 	return [
-		[record.seen_at, 'last seen'],
+		[record.seen_at, 'last seen up'],
 		[record.fell_at, record.outages ? `down on ${Object.keys(record.outages).join(', ')}` : 'down'],
-		[record.opened_at, `confirmed: ${healthText(record.vector)}`],
-		statementEvent('said to be dead', record.recover),
+		[record.opened_at, `failure confirmed: ${healthText(record.vector)}`],
+		statementEvent('recovery requested', record.recover),
 		// The force-down step starts only after a proof of power-off, so its start dates an earlier
 		// proof. The time of that proof is otherwise lost, because an expired proof is replaced by a
 		// new power-off.
-		[nova && nova.since < (fencing?.off_at ?? 0) ? nova.since : undefined, 'found off'],
-		[fencing?.off_at, 'powered off'],
+		[
+			nova && nova.since < (fencing?.off_at ?? 0) ? nova.since : undefined,
+			'found to be powered off',
+		],
+		[fencing?.off_at, 'power-off requested'],
 		[
 			fencing?.proven_at,
-			fencing?.readings === 0 && record.recover ? 'said to be off' : 'proven to be off',
+			fencing?.readings === 0 && record.recover
+				? 'declared to be off by the operator'
+				: 'confirmed to be off by its BMC',
 		],
-		[nova?.down_at, 'Nova has it down'],
+		[nova?.down_at, 'forced down in Nova'],
 		record.notified_at === undefined
-			? [lastAttemptAt, `not accepted by Masakari${attemptText}: ${attempt.error ?? 'no answer'}`]
-			: [record.notified_at, `accepted by Masakari${attemptText} (${uuid})`],
+			? [
+					lastAttemptAt,
+					`notification not accepted by Masakari${attemptText}: ${attempt.error ?? 'no answer'}`,
+				]
+			: [record.notified_at, `notification accepted by Masakari${attemptText} (${uuid})`],
 		[vms?.first_at, 'the first VM runs again'],
 		[vms?.last_at, vms ? vmRecoveryText(vms) : ''],
-		[record.status_at, `recovery ${masakari_status}`],
+		[record.status_at, `evacuation status: ${masakari_status}`],
 		statementEvent('acknowledged', record.acknowledged),
 		statementEvent('forgotten', record.forgotten),
 		'closed_at' in record
-			? [record.closed_at, record.reason === 'returned' ? 'back' : 'closed']
+			? [record.closed_at, record.reason === 'returned' ? 'up again' : 'incident closed']
 			: [undefined, ''],
 		['closed_at' in record ? record.served_at : undefined, 'returned to service'],
 	];
@@ -335,12 +350,13 @@ async function run(call: Call): Promise<CommandResult> {
 /** Shows why a host is or is not recovered. */
 export const explain: Command = {
 	usage: ['HOST [--if NETWORK=HEALTH]...'],
-	summary: 'why a host is recovered, or not, and its last outages',
+	summary: 'show why a host is or is not evacuated, and its last outages',
 	help: [
-		'Shows every gate in its order, and why it is open or holds the host. Of a host that lives it says',
-		'what would be if it died now. It asks Nova, and names each VM that would not run again. Nothing is written.',
+		'Lists each safety rule, and whether it holds the host, that is, prevents its evacuation. For a',
+		'healthy host it shows what would happen if it failed now. It also queries Nova, and names each VM',
+		'that would not run again. It changes nothing.',
 		'',
-		'  --if NETWORK=HEALTH  suppose this: up, down, left or unknown',
+		'  --if NETWORK=HEALTH  assume this state on that network: up, down, left or unknown',
 	].join('\n'),
 	run,
 };

@@ -15,7 +15,7 @@ import {
 	recoveryProblem,
 } from '../../../handlers/lib/decide/recovery/vms.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
-import { shellQuote } from '../../../handlers/lib/messages/text.ts';
+import { networksText, shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { CommandRecord, Incident } from '../../../handlers/lib/model/incident.ts';
 import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
 import { escapeForKey } from '../../../handlers/lib/model/names.ts';
@@ -46,12 +46,12 @@ function reasonNotToForget(host: string, world: World): string | null {
 	const up = networksListing(host, 'up', world);
 	if (up.length > 0) {
 		const maintenanceCommand = `hostmonitor maintenance ${shellQuote(host)} --reason "TEXT"`;
-		return `${host} is up on ${up.join(', ')}. To retire it, shut it down first. To keep it from being recovered: ${maintenanceCommand}`;
+		return `${host} is up on ${networksText(up)}, so it cannot be forgotten. To retire it, shut it down first. To only prevent its evacuation, run: ${maintenanceCommand}`;
 	}
 	const down = networksListing(host, 'down', world);
 	if (down.length === 0) return null;
 	const pruneCommand = `consul force-leave -prune ${shellQuote(host)}`;
-	return `${host} is down on ${down.join(', ')}, not gone. If it never returns, first: ${pruneCommand}`;
+	return `Consul still lists ${host} as down on ${networksText(down)}, so it cannot be forgotten. Only if it will never return, first run on each such network: ${pruneCommand}`;
 }
 
 /**
@@ -109,7 +109,7 @@ async function forgetOnNetwork(
 	const vector = vectorsOf(settings, currentSnapshots(settings, {}, stored)).get(host) ?? {};
 	if (vector[network] === 'up' || vector[network] === 'down') {
 		throw new InputError(
-			`${host} is ${vector[network]} on ${network}, not gone: nothing to forget`,
+			`Consul still lists ${host} as ${vector[network]} on the ${network} network, so it cannot be forgotten there.`,
 		);
 	}
 	await updateKvValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
@@ -123,17 +123,20 @@ async function forgetOnNetwork(
 		});
 	const lines = [`Forgotten on ${network}: ${host}.`];
 	if (verdictIf('down') !== 'recovery') {
-		lines.push(`It is not recovered if it dies: the matrix needs ${network} for that.`);
+		lines.push(
+			`It would not be evacuated if it failed, because the matrix needs the ${network} network for that.`,
+		);
 	}
 	// If the matrix reaches a verdict without this network, the incident closes in the normal way.
 	if (!stored.incidents[host] || verdictIf('up') === 'none') return lines.join(' ');
 	if (others.some((other) => vector[other] !== 'up')) {
-		return [...lines, 'Its incident stays open: say this again once it is up on the others.'].join(
-			' ',
-		);
+		return [
+			...lines,
+			'Its incident stays open. Repeat this command once it is up on the other networks.',
+		].join(' ');
 	}
 	await markIncidentForgotten(host, forgotten, operator);
-	return [...lines, 'Its incident is closed within 10 s.'].join(' ');
+	return [...lines, 'Its incident will be closed within 10 s.'].join(' ');
 }
 
 /** Makes probes use a host's new address, although another machine still answers at the old one. */
@@ -149,11 +152,13 @@ async function forgetOldAddress(
 		await updateKvValue(operator, `networks/${network}`, parseSnapshot, (snapshot) => {
 			return snapshot && withNewAddress(snapshot, host, moved_to);
 		});
-		lines.push(`${network}: ${host} is at ${moved_to}, and ${address} is forgotten.`);
+		lines.push(
+			`On the ${network} network, ${host} is now probed at ${moved_to} instead of ${address}.`,
+		);
 	}
 	if (lines.length > 0) return lines.join('\n');
 	throw new InputError(
-		`${host} has no old address${onlyNetwork ? ` on ${onlyNetwork}` : ''}: nothing to forget`,
+		`${host} has no old address${onlyNetwork ? ` on ${onlyNetwork}` : ''}, so there is nothing to forget.`,
 	);
 }
 
@@ -182,24 +187,24 @@ async function runForget(call: Call): Promise<CommandResult> {
 	// A dry run first, so that a value that does not parse cannot leave the host half forgotten.
 	await forgetEverywhere(host, stored, forgotten, withDryRunKv(operator));
 	const openIncident = await forgetEverywhere(host, stored, forgotten, operator);
-	const closing = openIncident ? ' Its incident is closed within 10 s.' : '';
-	return { text: `Forgotten: ${host}.${closing} If it comes back, it is a new host.` };
+	const closing = openIncident ? ' Its incident will be closed within 10 s.' : '';
+	return { text: `Forgotten: ${host}.${closing} If it comes back, it counts as a new host.` };
 }
 
 /** Removes what remains in KV of a host that will not come back. */
 export const forget: Command = {
 	usage: ['HOST [--address] [--network NAME] [--reason "TEXT"] [--dry-run]'],
-	summary: 'forget a host that is gone for good, or its old address',
+	summary: 'remove a retired host, or its old address, from KV',
 	help: [
-		'For a host that left its networks, or that Consul lost, and that will not come back. Its incident is',
-		'closed, and what operators said of it is deleted. It is refused while a network shows the host up or',
-		'down. The old name of a renamed host is gone.',
+		'For a host that has left Consul or is no longer listed there, and that will not come back, such',
+		'as the old name of a renamed host. Its incident is closed, and its maintenance and any pending',
+		'`recover` are deleted. The command is refused while Consul lists the host as up or down.',
 		'',
-		'  --address       only its old address, which another machine has now. If the host is silent at its',
-		'                  new address, it is recovered',
-		'  --network NAME  only there: the host goes on without that network, and keeps its maintenance',
-		'  --reason "TEXT"   for the record',
-		'  --dry-run       only say what would happen',
+		'  --address        forget only its old address, which another machine now has. If the host is',
+		'                   unreachable at its new address, it is then evacuated',
+		'  --network NAME   forget it only on this network. It keeps its maintenance',
+		'  --reason "TEXT"  why; stored in the history',
+		'  --dry-run        print what would happen, and change nothing',
 	].join('\n'),
 	run: runForget,
 };
@@ -251,23 +256,27 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 			}
 			if (closedWithProblem.length > 0) return incident;
 			const { state, masakari_status = state } = incident;
-			throw new InputError(`${host}: its recovery is ${masakari_status}: nothing to acknowledge`);
+			throw new InputError(
+				`The recovery of ${host} has the status "${masakari_status}" and needs no operator, so there is nothing to acknowledge.`,
+			);
 		},
 	);
-	if (!openIncident) throw new InputError(`${host} has no open incident`);
+	if (!openIncident)
+		throw new InputError(`${host} has no open incident, so there is nothing to acknowledge.`);
 	return { text: `Acknowledged: the alert ends. A warning stays until ${host} is back.` };
 }
 
 /** Records that an operator is handling a recovery that Masakari could not complete. */
 export const acknowledge: Command = {
 	usage: ['HOST [--reason "TEXT"]'],
-	summary: 'say that you take care of a recovery that did not work',
+	summary: 'end the alert of a failed evacuation that you are handling',
 	help: [
-		'For a recovery that has failed or stands still, also after its host is back, or may have died again.',
-		'Also for a host that we powered off, and that came back before its VMs were moved.',
-		'The check turns from critical to warning. The incident stays open until the host is back.',
+		'For an evacuation that has failed or is stuck, also after the host is back or may have failed',
+		'again. Also for a fenced host that still sends heartbeats, or that came back before its VMs were',
+		'moved. The finding turns from critical into a warning. No VM is moved or started, and the incident',
+		'stays open until the host is back.',
 		'',
-		'  --reason "TEXT"  for the record',
+		'  --reason "TEXT"  why; stored in the history',
 	].join('\n'),
 	run: runAcknowledge,
 };

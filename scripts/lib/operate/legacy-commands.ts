@@ -53,10 +53,13 @@ async function runApprove(call: Call): Promise<CommandResult> {
 	const approved = requested.filter((host) => mayApprove(host, currentPlan));
 	const notApproved = requested.filter((host) => !approved.includes(host));
 	const lines = [
-		...(requested.length === 0 ? ['No host is held because it fell together with others.'] : []),
+		...(requested.length === 0
+			? ['No host is held because it failed at the same time as others.']
+			: []),
 		...(approved.length > 0 ? [await requestRecovery(approved, why, call, values)] : []),
 		...notApproved.map(
-			(host) => `${host}: no approval would have it recovered: hostmonitor explain ${host}`,
+			(host) =>
+				`${host} is not approved, because that would not have it evacuated. To see why, run: hostmonitor explain ${host}`,
 		),
 		'approve is now called: hostmonitor recover HOST --reason "TEXT"',
 	];
@@ -68,12 +71,13 @@ export const approve: Command = {
 	usage: ['HOST... --reason "TEXT" [--yes]', '--all --reason "TEXT" [--yes]'],
 	summary: 'the earlier name of recover',
 	help: [
-		'The earlier name of `hostmonitor recover`, for hosts that the matrix calls dead. A host that left',
-		'its networks, or whose BMC is in doubt, stays held.',
+		'The earlier name of `hostmonitor recover`, for hosts that count as failed under the matrix. Use it',
+		'only for hosts that are powered off. A host that left Consul gracefully, or whose BMC is in doubt,',
+		'stays held.',
 		'',
-		'  --all          every host that is held because it fell together with others',
-		'  --yes          also if a network has the host up, and no fence agent powers it off',
-		'  --reason "TEXT"  why, for whoever is on call',
+		'  --all            all hosts that are held by the limits on simultaneous and hourly failures',
+		'  --yes            proceed even if a host is up on some network and fencing is disabled',
+		'  --reason "TEXT"  why; stored, and shown to whoever is on call',
 	].join('\n'),
 	run: runApprove,
 };
@@ -106,8 +110,8 @@ export const simulate: Command = {
 	usage: ['[HOST] [NETWORK=HEALTH...]'],
 	summary: 'the earlier name of explain',
 	help: [
-		'The earlier name of `hostmonitor explain HOST --if NETWORK=HEALTH`. Without HOST it says what the',
-		'matrix makes of these networks, while all others are up.',
+		'The earlier name of `hostmonitor explain HOST --if NETWORK=HEALTH`. Without HOST it prints the',
+		"matrix's verdict for these states, assuming that all other networks are up.",
 	].join('\n'),
 	run: runSimulate,
 };

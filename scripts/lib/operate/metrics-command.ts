@@ -37,10 +37,11 @@ async function run(call: Call): Promise<CommandResult> {
 
 export const metrics: Command = {
 	usage: [''],
-	summary: 'hosts, networks and recoveries in numbers, for Prometheus',
-	help:
-		"Prints what this controller sees now in Prometheus' text format. If `metrics_dir` of\n" +
-		'hostmonitor.yaml is set, each check writes its numbers there, for node_exporter, and also how\n' +
-		'it ran: hostmonitor_check_*.',
+	summary: 'print the current metrics for Prometheus',
+	help: [
+		"Prints this controller's current metrics in Prometheus' text format. If `metrics_dir` is set in",
+		'hostmonitor.yaml, the checks write the same metrics there for node_exporter, and add',
+		'hostmonitor_check_* about their own runs.',
+	].join('\n'),
 	run,
 };

@@ -38,11 +38,11 @@ import { remainingCapacityLines } from './capacity.ts';
 
 /** Returns why this controller cannot predict which hosts would be recovered, or null if it can. */
 function whyUnpredictable({ self, stored, reads, masakari }: World): string | null {
-	if (stored.views[self] === undefined) return `the check of ${self} does not run`;
+	if (stored.views[self] === undefined) return `the check on ${self} is not running`;
 	for (const [network, reading] of Object.entries(reads)) {
-		if (!reading.ok) return `${network} cannot be read: ${reading.error}`;
+		if (!reading.ok) return `the ${network} network cannot be queried (${reading.error})`;
 	}
-	return masakari?.ok ? null : `Masakari does not answer: ${masakari?.error}`;
+	return masakari?.ok ? null : `Masakari cannot be queried (${masakari?.error})`;
 }
 
 /**
@@ -52,7 +52,7 @@ function whyUnpredictable({ self, stored, reads, masakari }: World): string | nu
 function immediateRecoveryWarning(world: World): string | null {
 	const recoveredNames = hostsRecoveredWithoutDelay(world).map(({ name }) => name);
 	if (recoveredNames.length > 0)
-		return `Dead hosts that are then recovered at once: ${nameListText(recoveredNames)}.`;
+		return `Failed hosts that are then evacuated at once: ${nameListText(recoveredNames)}.`;
 	const failed = [...plan(world).hosts.values()].filter(({ host, verdict }) => {
 		return (
 			awaitsNotification(world, host) || (verdict === 'recovery' && !world.stored.incidents[host])
@@ -61,15 +61,16 @@ function immediateRecoveryWarning(world: World): string | null {
 	const reason = failed.length > 0 ? whyUnpredictable(world) : null;
 	const names = nameListText(failed.map(({ name }) => name));
 	return (
-		reason && `Hosts that may then be recovered at once: ${names}. Nobody can tell here: ${reason}.`
+		reason &&
+		`Hosts that may then be evacuated at once: ${names}. This controller cannot tell, because ${reason}.`
 	);
 }
 
 const releaseOptions = { 'dry-run': { type: 'boolean' }, yes: { type: 'boolean' } } as const;
 
 const releaseOptionsHelp = [
-	'  --yes           also if dead hosts are recovered at once: without it they are only named',
-	'  --dry-run       only say what would happen',
+	'  --yes           proceed even if failed hosts are then evacuated at once',
+	'  --dry-run       print what would happen, and change nothing',
 ];
 
 /**
@@ -85,10 +86,11 @@ async function releaseHoldIfConfirmed(
 	const dryRun = withDryRunKv(operator);
 	if (!(await removeHold(dryRun))) return [];
 	const warning = immediateRecoveryWarning(await observeWithMasakari(dryRun));
-	if (warning && !values.yes && !values['dry-run']) {
-		throw new InputError(`${warning}\nNothing was changed. If that is meant, add --yes`);
-	}
+	const refusal = 'Nothing was changed. If that is intended, add --yes';
+	const needsYes = warning !== null && !values.yes;
+	if (needsYes && !values['dry-run']) throw new InputError(`${warning}\n${refusal}`);
 	await removeHold(operator);
+	if (needsYes) return [warning, 'A real run needs --yes. Without it, it changes nothing.'];
 	return warning ? [warning] : [];
 }
 
@@ -108,7 +110,7 @@ async function runPause(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptionsWithReason(call.argv, options, { takesHosts: false });
 	rejectArguments(
 		positionals,
-		'a pause holds all hosts, and is written as --for 30m --reason "TEXT"',
+		'a pause applies to all hosts, and takes only options, such as --for 30m --reason "TEXT"',
 	);
 	const name = values.name ?? pauseNameOf(operatorUserName(call.env));
 	if (name !== pauseNameOf(name)) {
@@ -125,10 +127,10 @@ async function runPause(call: Call): Promise<CommandResult> {
 	});
 	const { [name]: renewed, ...others } = existing;
 	const lines = [
-		`${renewed ? 'Still paused' : 'Paused'}: no host is recovered${untilText(override)}.`,
+		`${renewed ? 'Still paused' : 'Paused'}: no host is evacuated${untilText(override)}.`,
 		...(renewed ? [`It replaces the pause by ${overrideText(renewed)}`] : []),
 		...pauseLines('Also paused: ', others),
-		`To end it: hostmonitor resume ${name}`,
+		`To end it, run: hostmonitor resume ${name}`,
 	];
 	return { text: lines.join('\n') };
 }
@@ -136,15 +138,15 @@ async function runPause(call: Call): Promise<CommandResult> {
 /** Holds the recovery of all hosts. */
 export const pause: Command = {
 	usage: ['--reason "TEXT" [--name NAME] [--for DURATION]'],
-	summary: 'recover nobody until resume',
+	summary: 'stop all evacuations and power-offs until resume',
 	help: [
-		'No host is recovered until `hostmonitor resume NAME`, or until DURATION (30m, 2h) is over. What',
-		'Masakari has been told before goes on. Pauses of different names do not end each other. Said again,',
-		'reason and end are renewed.',
+		'No failed host is powered off or reported to Masakari until `hostmonitor resume NAME`, or until',
+		'DURATION is over. Evacuations that Masakari has already accepted go on. Pauses with different',
+		'names are independent. Repeating the command replaces the reason and the end.',
 		'',
-		'  --reason "TEXT"   why, for whoever is on call',
-		'  --name NAME     default: your user name',
-		'  --for DURATION  default: until resume',
+		'  --reason "TEXT"  why; stored, and shown to whoever is on call',
+		'  --name NAME      the name of the pause. Default: your user name',
+		'  --for DURATION   such as 30m or 2h. Default: until resume',
 	].join('\n'),
 	run: runPause,
 };
@@ -159,7 +161,9 @@ function choosePause(pauses: PausesByName, requestedName: string | undefined): s
 		return Object.hasOwn(pauses, requestedName) ? requestedName : null;
 	if (second === undefined) return first;
 	const list = pauseLines('  ', pauses).join('\n');
-	throw new InputError(`There is more than one pause, say which: hostmonitor resume NAME\n${list}`);
+	throw new InputError(
+		`There is more than one pause. To end one of them, run: hostmonitor resume NAME\n${list}`,
+	);
 }
 
 async function runResume(call: Call): Promise<CommandResult> {
@@ -180,7 +184,7 @@ async function runResume(call: Call): Promise<CommandResult> {
 	const ended =
 		name === null
 			? `There is no pause${requestedName ? ` ${requestedName}` : ''}.`
-			: `Ended: ${name}.`;
+			: `Ended the pause ${name}.`;
 	return { text: [ended, ...pauseLines('Still paused: ', others), ...warnings].join('\n') };
 }
 
@@ -189,7 +193,9 @@ export const resume: Command = {
 	usage: ['[NAME] [--yes] [--dry-run]'],
 	summary: 'end a pause',
 	help: [
-		'Without NAME it ends the only pause there is, or lists them. It is no error if there is none.',
+		'Ends the pause NAME. Without NAME it ends the only pause, or lists them if there are several. It',
+		'is no error if there is none. If failed hosts would then be evacuated at once, the command names',
+		'them and changes nothing, unless you add --yes.',
 		'',
 		...releaseOptionsHelp,
 	].join('\n'),
@@ -201,8 +207,9 @@ function consulMaintenanceLines(hosts: readonly string[], { snapshots }: Stored)
 	return Object.entries(snapshots).flatMap(([network, { value }]) => {
 		const held = hosts.filter((host) => value.maintenance.includes(host));
 		if (held.length === 0) return [];
-		const command = `consul maint -disable, by the agent of ${network} there`;
-		return [`Still in maintenance by Consul: ${nameListText(held)}: ${command}`];
+		return [
+			`Still in Consul's maintenance mode: ${nameListText(held)}. To end that, against each host's own ${network} agent run: consul maint -disable`,
+		];
 	});
 }
 
@@ -249,14 +256,16 @@ async function runMaintenance(call: Call): Promise<CommandResult> {
 		force: { type: 'boolean' },
 	});
 	if (call.argv.length === 0)
-		throw new UsageError('HOST is missing: hostmonitor status says who is in maintenance');
+		throw new UsageError(
+			'HOST is missing. To see which hosts are in maintenance, run: hostmonitor status',
+		);
 	const hostArguments = requireHosts(positionals);
 	if (
 		!values.clear &&
 		hostArguments.length > 1 &&
 		/^(end|off|clear|stop|disable)$/.test(hostArguments[0] ?? '')
 	) {
-		throw new UsageError('a maintenance is ended by --clear');
+		throw new UsageError('to end a maintenance, use --clear');
 	}
 	const disallowedOptions = values.clear
 		? (['reason', 'for', 'force'] as const)
@@ -296,13 +305,17 @@ async function runMaintenance(call: Call): Promise<CommandResult> {
 	const lines = [
 		`In maintenance${untilText(override)}: ${nameListText(hosts)}.`,
 		...(unknown.length > 0
-			? [`Nobody knows ${nameListText(unknown)} yet: only a node of exactly that name is held.`]
+			? [
+					`Not in Consul yet: ${nameListText(unknown)}. The maintenance applies only to a node with exactly that name.`,
+				]
 			: []),
 		...(notified.length > 0
-			? [`Masakari goes on with its recovery of ${nameListText(notified)}.`]
+			? [
+					`Masakari was already notified of ${nameListText(notified)}. A maintenance does not stop that evacuation.`,
+				]
 			: []),
 		...(capacity ? remainingCapacityLines([...hosts, ...alreadyInMaintenance], capacity) : []),
-		`To end it: hostmonitor maintenance --clear ${(hosts.length > hostArguments.length ? hostArguments : hosts).map(shellQuote).join(' ')}`,
+		`To end it, run: hostmonitor maintenance --clear ${(hosts.length > hostArguments.length ? hostArguments : hosts).map(shellQuote).join(' ')}`,
 	];
 	return { text: lines.join('\n') };
 }
@@ -313,17 +326,18 @@ export const maintenance: Command = {
 		'HOST... --reason "TEXT" [--for DURATION] [--force] [--dry-run]',
 		'--clear HOST... [--yes] [--dry-run]',
 	],
-	summary: 'keep hosts from being recovered, or end that',
+	summary: 'exempt hosts from evacuation during planned work, or end that',
 	help: [
-		"HOST is a name, or a pattern such as 'rack1-*'. It is not recovered until this is cleared, or until",
-		'DURATION (30m, 2h) is over. Said again, reason and end are renewed. `consul maint` on any of its',
-		'agents does the same. A host that is down when DURATION is over stays held, and is critical.',
-		'It also says how many more hosts may die while all hosts in maintenance are emptied and away.',
+		"HOST is a name, or a pattern such as 'rack1-*'. It is neither powered off nor evacuated until the",
+		'maintenance is cleared, or DURATION is over. `consul maint` on any of its agents has the same',
+		'effect. Repeating the command replaces the reason and the end. A host that is down when DURATION',
+		'is over stays held, and the check becomes critical. The command also shows whether the remaining',
+		'hosts have the capacity for another failure once all hosts in maintenance are drained.',
 		'',
-		'  --reason "TEXT"   why, for whoever is on call',
-		'  --for DURATION  default: until it is cleared',
-		'  --force         also for a host that nobody knows yet',
-		'  --clear         end it; it is no error if the host was not in maintenance',
+		'  --reason "TEXT"  why; stored, and shown to whoever is on call',
+		'  --for DURATION   such as 30m or 2h. Default: until it is cleared',
+		'  --force          accept a host that Consul does not list yet',
+		'  --clear          end the maintenance. It is no error if there is none',
 		...releaseOptionsHelp,
 	].join('\n'),
 	run: runMaintenance,

@@ -4,8 +4,9 @@
  */
 
 import { disksHold } from '../../../handlers/lib/decide/gates/disks.ts';
+import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
 import { answeringOldAddress } from '../../../handlers/lib/decide/host/address.ts';
-import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
+import { hostGracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
 import { isDeclaredOff } from '../../../handlers/lib/decide/host/recover-override.ts';
 import { liveViews } from '../../../handlers/lib/decide/host/state.ts';
 import { majorityDigest, otherViews } from '../../../handlers/lib/decide/host/vote.ts';
@@ -14,12 +15,12 @@ import { holdsOn, type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { annotationKey } from '../../../handlers/lib/decide/recovery/annotations.ts';
 import { InputError } from '../../../handlers/lib/errors.ts';
 import { causeText, heldByTemplate } from '../../../handlers/lib/messages/holds.ts';
-import { healthText } from '../../../handlers/lib/messages/text.ts';
+import { healthText, networksText } from '../../../handlers/lib/messages/text.ts';
 import { verdictIfUp } from '../../../handlers/lib/model/matrix.ts';
 import { escapeForKey } from '../../../handlers/lib/model/names.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { timersMs } from '../../../handlers/lib/model/timers.ts';
-import type { HostFacts, World } from '../../../handlers/lib/model/world.ts';
+import type { HostFacts, PlanContext, World } from '../../../handlers/lib/model/world.ts';
 import { observe, observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { addressChangeFinding, remedyFactsOf } from '../../../handlers/lib/report/host-findings.ts';
 import type { CommandResult } from '../../../handlers/lib/run.ts';
@@ -60,28 +61,29 @@ function networksUpElsewhere({ host, vector }: HostFacts, world: World): string[
  */
 function reasonToRefuse(
 	facts: HostFacts,
-	{ view, world }: Plan,
+	world: PlanContext,
 	{ hasIsOffOption = false } = {},
 ): string | null {
-	const { host, name, vector, verdict, upDespiteConsul, incident } = facts;
+	const { name, vector, verdict, upDespiteConsul, incident } = facts;
 	if (incident?.state === 'notified') {
 		const { masakari_status = 'new', uuid } = incident;
-		return `${name}: Masakari has been told already, and its recovery is ${masakari_status} (${uuid})`;
+		return `Masakari has already been notified of ${name} (notification ${uuid}, status "${masakari_status}"), and is not notified twice.`;
 	}
-	const advice = 'If its VMs are down all the same, power it off first';
-	const { alive: aliveReason } = view.hosts[host]?.held ?? {};
-	if (aliveReason) return `${name} lives: ${aliveReason}. ${advice}`;
+	const advice = 'If its VMs are down all the same, power it off first.';
 	if (verdict === 'none') {
-		return `${name} lives: ${healthText(vector, upDespiteConsul)}, and the matrix leaves it alone. ${advice}`;
+		return `${name} is running: ${healthText(vector, upDespiteConsul)}. The matrix prescribes no recovery for this. ${advice}`;
 	}
+	// Not read from the view, which also stores the gate `heartbeat` under this name.
+	const answering = gates.alive.check(facts, world);
+	if (answering) return `${name} cannot be recovered: ${causeText(answering)}. ${advice}`;
 	const addressChange = hasIsOffOption ? undefined : answeringOldAddress(facts, world);
 	if (addressChange) {
 		const { text } = addressChangeFinding(facts, addressChange, world);
-		return `${text}. If you have seen that ${name} has no power, add --is-off`;
+		return `${text}\nOnly if you have seen that ${name} has no power, add --is-off.`;
 	}
 	const up = networksUpElsewhere(facts, world);
 	if (verdictIfUp(world.settings.matrix, vector, up) !== 'none') return null;
-	return `${name} lives: other controllers see it up on ${up.join(', ')}. ${advice}`;
+	return `${name} is running: other controllers have it up on ${networksText(up)}. ${advice}`;
 }
 
 /** How long the command waits for a BMC. */
@@ -95,11 +97,13 @@ async function readSignsOfPower(
 	{ fence, settings }: OperatorContext,
 ): Promise<string[]> {
 	const up = Object.keys(vector).filter((network) => vector[network] === 'up');
-	if (up.length > 0) return [`${name} is not off: it is up on ${up.join(', ')}`];
+	if (up.length > 0) return [`${name} is not off: it is up on ${networksText(up)}.`];
 	const isOn =
 		settings.fencing.mode !== 'none' && (await fence.readPower(host, bmcTimeoutMs)).kind === 'on';
 	return isOn
-		? [`${name} is not off: its fence agent says on. If it is off, correct fencing.yaml`]
+		? [
+				`${name} is not off: its BMC reports power on. If the host is really off, fencing.yaml names the wrong BMC.`,
+			]
 		: [];
 }
 
@@ -110,7 +114,18 @@ async function readSignsOfPower(
 function duplicateVmWarning({ name, vector }: HostFacts, { fencing }: Settings): string | null {
 	const up = Object.keys(vector).filter((network) => vector[network] === 'up');
 	if (fencing.mode !== 'none' || up.length === 0) return null;
-	return `${name} is up on ${up.join(', ')}: if its VMs run, they would run twice. Power it off first`;
+	return `${name} is still up on ${networksText(up)}, and fencing is disabled. If its VMs are running, they would run twice. Power it off first.`;
+}
+
+/** Warns if Nova has received a heartbeat since Consul lost the host. `recover` overrides that hold. */
+function heartbeatWarning(facts: HostFacts, context: PlanContext): string | null {
+	if (gates.heartbeat.check(facts, context) === null) return null;
+	const effect = {
+		none: 'If its VMs are running, they would run twice. Power it off first.',
+		verify: 'It is evacuated only once its BMC reports power off.',
+		off: 'It would be powered off, which stops any VM that still runs there.',
+	}[context.settings.fencing.mode];
+	return `${facts.name} seems to be running: Nova has received its heartbeats since Consul lost it. ${effect}`;
 }
 
 /**
@@ -121,24 +136,28 @@ function diskLossWarning({ host, name }: HostFacts, world: World): string | null
 	if (!world.settings.holdsForDisks) return null;
 	const notQueried = { kind: 'disks-unknown', error: null } as const;
 	const cause = world.vms?.has(host) ? disksHold(host, world) : notQueried;
-	return cause && `${name}: ${causeText(cause)}`;
+	return cause && `${name}: ${causeText(cause)}.`;
 }
 
 /**
- * Describes the next steps, and estimates when Masakari is notified: after the grace period, plus
- * 15 s for the next check to finish. Fencing and Nova's heartbeat timeout can add to that.
+ * Describes the next steps. Only the first has a deadline: the grace period, plus 15 s for the next
+ * check to finish. How long a BMC and Nova's heartbeat timeout take after that is not known here.
  */
 function nextStepsText(
-	{ vector }: HostFacts,
-	settings: Settings,
+	facts: HostFacts,
+	world: World,
 	{ skipsFencing }: { readonly skipsFencing: boolean },
 ): string {
-	const stepsByFencingMode = {
-		none: 'Masakari is told',
-		verify: 'its BMC is read, and then Masakari is told,',
-		off: 'it is powered off, and then Masakari is told,',
-	};
-	return `${stepsByFencingMode[skipsFencing ? 'none' : settings.fencing.mode]} within ${Math.ceil(gracePeriodMs(vector, settings) / 1000) + 15} s`;
+	const { fencing } = world.settings;
+	const within = `within ${Math.ceil(hostGracePeriodMs(facts, world) / 1000) + 15} s`;
+	const needsBmc = fencing.mode !== 'none' && !skipsFencing;
+	const conditions = [
+		...(needsBmc ? ['its BMC has confirmed that it is off'] : []),
+		...(fencing.mode !== 'none' && fencing.forceDown ? ['it has been forced down in Nova'] : []),
+	];
+	if (conditions.length === 0) return `Masakari will be notified ${within}.`;
+	const bmcStep = fencing.mode === 'verify' ? 'its BMC will be queried' : 'it will be powered off';
+	return `${needsBmc ? bmcStep : 'its recovery will begin'} ${within}. Masakari is notified later, once ${conditions.join(' and ')}.`;
 }
 
 /** Describes what happens next to a host that has the override. */
@@ -148,12 +167,13 @@ function whatHappensNextText(facts: HostFacts, currentPlan: Plan): string {
 	// Ignore the vote: the other controllers have not seen the override yet.
 	const holds = holdsOn(host, currentPlan).filter(({ gate }) => gate !== 'outvoted');
 	if (holds.length > 0)
-		return `Not yet: ${heldByTemplate.text({ ...remedyFactsOf(facts, world), holds, dead: true })}`;
-	if (liveViews(world).length === 0) return `${name}: nobody acts: no controller's check runs`;
+		return `The request is stored, but another safety rule applies. ${heldByTemplate.text({ ...remedyFactsOf(facts, world), holds, dead: true })}`;
+	if (liveViews(world).length === 0)
+		return `${name} is not evacuated yet, because no controller is running its checks. On each controller, run: hostmonitor status`;
 	if (majorityDigest(world) !== world.digest) {
-		return `${name}: most controllers have another configuration than this one, and decide by theirs: compare what hostmonitor validate prints`;
+		return `${name} may not be evacuated: most controllers have a different configuration from this one, and decide by theirs. To compare their digests, on each controller run: hostmonitor validate`;
 	}
-	return `${name}: ${nextStepsText(facts, world.settings, { skipsFencing: isDeclaredOff(facts, world) })}`;
+	return `${name}: ${nextStepsText(facts, world, { skipsFencing: isDeclaredOff(facts, world) })}`;
 }
 
 /**
@@ -196,9 +216,10 @@ export async function requestRecovery(
 	await storeOverrides(dryRun);
 	const currentPlan = plan(await observe(dryRun, observed));
 	const facts = hosts.flatMap((host) => currentPlan.hosts.get(host) ?? []);
+	const context = { ...currentPlan.world, states: new Map(Object.entries(currentPlan.view.hosts)) };
 	const refusals = facts.flatMap(
 		(hostFacts) =>
-			reasonToRefuse(hostFacts, currentPlan, { hasIsOffOption: values['is-off'] ?? false }) ?? [],
+			reasonToRefuse(hostFacts, context, { hasIsOffOption: values['is-off'] ?? false }) ?? [],
 	);
 	if (values['is-off'] && refusals.length === 0) {
 		const signs = await Promise.all(
@@ -209,32 +230,37 @@ export async function requestRecovery(
 	if (refusals.length > 0) {
 		throw new InputError([...refusals, 'Nothing was changed.'].join('\n'));
 	}
-	const duplicateVmWarnings = facts.flatMap(
-		(hostFacts) => duplicateVmWarning(hostFacts, operator.settings) ?? [],
+	const runningHostWarnings = facts.flatMap(
+		(hostFacts) =>
+			duplicateVmWarning(hostFacts, operator.settings) ??
+			heartbeatWarning(hostFacts, context) ??
+			[],
 	);
 	const diskLossWarnings = facts.flatMap(
 		(hostFacts) => diskLossWarning(hostFacts, currentPlan.world) ?? [],
 	);
+	const isByPattern = hostArguments.some(isPattern);
+	const warnings = [...runningHostWarnings, ...diskLossWarnings];
 	const conditions = [
-		...(duplicateVmWarnings.length > 0 ? ['you know that no VM runs there'] : []),
-		...(diskLossWarnings.length > 0 ? ['those VMs may begin anew from their images'] : []),
+		...(runningHostWarnings.length > 0 ? ['you know that no VM is running there'] : []),
+		...(diskLossWarnings.length > 0 ? ['you accept losing the data on those disks'] : []),
+		...(isByPattern ? ['you mean all of these hosts'] : []),
 	];
-	const isConfirmed = values.yes || values['dry-run'];
-	if (conditions.length > 0 && !isConfirmed) {
-		const advice = `Nothing was changed. If ${conditions.join(', and ')}, add --yes`;
-		throw new InputError([...duplicateVmWarnings, ...diskLossWarnings, advice].join('\n'));
-	}
-	if (hostArguments.some(isPattern) && !isConfirmed) {
-		throw new InputError(
-			`That is ${hosts.join(', ')}.\nNothing was changed. If all of them are meant, add --yes`,
-		);
-	}
+	const needsYes = conditions.length > 0 && !values.yes;
+	const refusal = [
+		...(isByPattern ? [`The hosts are ${hosts.join(', ')}.`] : []),
+		...warnings,
+		`Nothing was changed. Only if ${conditions.join(', and ')}, add --yes`,
+	];
+	if (needsYes && !values['dry-run']) throw new InputError(refusal.join('\n'));
 	printResolvedHosts(hosts, why, call);
 	await storeOverrides(operator);
-	const disks = operator.config.vmDisks === 'local' ? diskLossLines('local') : diskLossWarnings;
-	return [...disks, ...facts.map((hostFacts) => whatHappensNextText(hostFacts, currentPlan))].join(
-		'\n',
-	);
+	return [
+		...(needsYes ? [...refusal, 'With --yes it would print:'] : []),
+		...warnings,
+		...(operator.config.vmDisks === 'local' ? diskLossLines('local') : []),
+		...facts.map((hostFacts) => whatHappensNextText(hostFacts, currentPlan)),
+	].join('\n');
 }
 
 async function runRecover(call: Call): Promise<CommandResult> {
@@ -250,19 +276,24 @@ async function runRecover(call: Call): Promise<CommandResult> {
 /** Overrides the gates that have `isOpenedByRecover`. */
 export const recover: Command = {
 	usage: ['HOST... --reason "TEXT" [--is-off] [--yes] [--dry-run]'],
-	summary: 'say that hosts are dead, and have them recovered',
+	summary: 'have failed hosts evacuated although a safety rule holds them',
 	help: [
-		'For dead hosts that are not recovered because they fell together, left their networks, are seen',
-		'otherwise by other controllers, or are lost to Consul. Be sure: a host that lives gets a second copy',
-		'of its VMs. It is refused while the matrix leaves the host alone, or its address answers: power the',
-		'host off first. The word holds for 15 minutes, or until Masakari has been told. Pauses, maintenance',
-		'and what Masakari refuses still hold the host, and are named.',
+		'Use this only for a host that is powered off. If it is still running, two copies of each VM write',
+		'to the same disk. With `fencing.mode: power-off`, the host is powered off first.',
 		'',
-		'  --is-off       you have seen that it has no power: the proof, where its BMC does not answer',
-		'  --yes          also for a pattern such as "rack1-*", or if a network has the host up, and no fence agent powers it off,',
-		'                 or if VMs would lose their disks (vm_disks: ask)',
-		'  --reason "TEXT"  why, for whoever is on call',
-		'  --dry-run      only say what would happen',
+		'It overrides these holds: simultaneous failures, the hourly limit, a graceful leave, an expired',
+		"maintenance, a BMC in doubt, heartbeats in Nova, the controllers' vote, local disks, and a host that Consul no longer",
+		'lists. A pause, a maintenance, `mode: observe`, the need for a Consul quorum and a refusal by Masakari still apply, and are',
+		'named. The request lasts 15 minutes, or until Masakari is notified. It is refused if the matrix',
+		'prescribes no recovery for the host, or its address answers: power the host off first.',
+		'',
+		'  --is-off         you have seen that the host has no power. With fencing, this replaces the',
+		'                   confirmation of a BMC that does not answer',
+		"  --yes            proceed even if HOST is a pattern such as 'rack1-*', if the host is up on some",
+		'                   network and fencing is disabled, if Nova receives its heartbeats, or if VMs',
+		'                   would lose disks (vm_disks: ask)',
+		'  --reason "TEXT"  why; stored, and shown to whoever is on call',
+		'  --dry-run        print what would happen, with all warnings and refusals, and change nothing',
 	].join('\n'),
 	run: runRecover,
 };

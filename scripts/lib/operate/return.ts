@@ -31,15 +31,18 @@ async function tryToReturn(
 	const { name, vector, verdict, upDespiteConsul } = evaluateHost(host, world);
 	if (verdict !== 'none') {
 		throw new InputError(
-			`${name} is not back: ${healthText(vector, upDespiteConsul)}. Start it first`,
+			`${name} is not back (${healthText(vector, upDespiteConsul)}), so it cannot return to service. Start it first.`,
 		);
 	}
 	const { masakari, stored } = world;
-	if (!masakari?.ok) return `Masakari has to answer: ${masakari?.error}`;
+	if (!masakari?.ok) return `Masakari cannot be queried (${masakari?.error}).`;
 	const masakariHost = masakari.hosts.get(host);
 	if (masakariHost === undefined)
-		throw new InputError(`${name} is in no failover segment of Masakari`);
-	if (stored.incidents[host]) return 'the controllers have to see it well for a while';
+		throw new InputError(
+			`${name} is in no failover segment of Masakari, so it cannot return to service.`,
+		);
+	if (stored.incidents[host])
+		return 'the controllers close its incident once it has stayed up for a while.';
 	const printForHost = (text: string) => print(`${name}: ${text}`);
 	const next = await returnToService(masakariHost, stored, operator, printForHost, 'person');
 	if (next.kind === 'refuse')
@@ -60,10 +63,12 @@ async function run(call: Call): Promise<CommandResult> {
 		host ??= resolveOneHost(name, knownHosts(world));
 		const waitingFor = await tryToReturn(host, world, operator);
 		if (waitingFor === null)
-			return { text: `${host} is in service: it gets VMs, and is recovered.` };
+			return {
+				text: `${host} is in service: it gets VMs again, and can be evacuated if it fails.`,
+			};
 		if (clock.uptime() >= deadline)
 			throw new WriteError(`${host} is not in service yet: ${waitingFor}`);
-		if (waitingFor !== lastPrinted) print(`${host}: waiting, ${waitingFor}`);
+		if (waitingFor !== lastPrinted) print(`${host}: waiting: ${waitingFor}`);
 		lastPrinted = waitingFor;
 		await clock.sleep(retryIntervalMs);
 	}
@@ -72,12 +77,12 @@ async function run(call: Call): Promise<CommandResult> {
 /** Undoes what a recovery changed about its host in Nova and Masakari. */
 export const returnHost: Command = {
 	usage: ['HOST'],
-	summary: 'give a host VMs again that was recovered and is back',
+	summary: 'return a repaired host to service after its evacuation',
 	help: [
-		'Masakari disables a dead host in Nova and leaves it on maintenance. So it gets no VMs, and its next',
-		'death is ignored. This undoes both, and forced_down, once nova-compute has removed the old copies of',
-		'VMs that were moved. It waits for that for 10 minutes at most. A host that somebody disabled for',
-		'another reason is refused. Said again, it does no harm.',
+		'During an evacuation, Masakari disables the host in Nova and sets it on maintenance. The host then',
+		'gets no VMs, and its next failure is ignored. This command undoes both, and clears forced_down. It',
+		'first waits up to 10 minutes for nova-compute to remove the old copies of the evacuated VMs. It',
+		'refuses a host that an operator disabled for another reason. It is safe to repeat.',
 	].join('\n'),
 	run,
 };

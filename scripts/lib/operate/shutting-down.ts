@@ -24,7 +24,8 @@ async function run(call: Call): Promise<CommandResult> {
 	rejectArguments(positionals);
 	const operator = await call.open(call, values);
 	const { self, settings, clock } = operator;
-	if (!settings.hosts.servers) return { text: `${self} is not monitored: nothing to do.` };
+	if (!settings.hosts.servers)
+		return { text: `${self} is not monitored, so it needs no maintenance.` };
 	const deadline = clock.uptime() + leaderElectionSeconds;
 	for (;;) {
 		try {
@@ -32,7 +33,7 @@ async function run(call: Call): Promise<CommandResult> {
 			// hold the recovery that caused it.
 			const { incidents } = await readStored(operator);
 			if (isPowerOffCommitted(incidents[self]?.value))
-				return { text: `${self} is being recovered.` };
+				return { text: `${self} is being fenced, so it is not put into maintenance.` };
 			await updateKvValue(
 				operator,
 				`maintenance/${escapeForKey(self)}`,
@@ -50,11 +51,12 @@ async function run(call: Call): Promise<CommandResult> {
 /** Keeps a controller that is also a compute host from being recovered while it reboots. */
 export const shuttingDown: Command = {
 	usage: ['[--config FILE]'],
-	summary: 'say that this controller is shut down in good order',
+	summary: "mark this controller's shutdown as planned",
 	help: [
-		'The unit consul@.service runs this. If you start agents another way, run it before they stop for a',
-		'shutdown. With `hosts: { servers: true }` this controller is then in maintenance, until its own check',
-		'runs again. If it is not back after two hours, the check is critical.',
+		'The unit consul@.service runs this command. If you start the agents another way, run it before',
+		'they stop for a shutdown. With `hosts: { servers: true }` it puts this controller into maintenance',
+		'until its own check runs again, so that it is not evacuated. If it is not back after two hours,',
+		'the check becomes critical.',
 	].join('\n'),
 	run,
 };

@@ -14,7 +14,7 @@ import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { ConsulError, InputError, messageOf } from '../../../handlers/lib/errors.ts';
 import { findingLine } from '../../../handlers/lib/messages/findings.ts';
 import { vmRecoveryText } from '../../../handlers/lib/messages/hosts.ts';
-import { nameListText, timeText } from '../../../handlers/lib/messages/text.ts';
+import { countText, nameListText, timeText } from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Vector } from '../../../handlers/lib/model/health.ts';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
@@ -119,7 +119,7 @@ export function composeJsonStatus(
 export const problemLines = (findings: readonly Finding[]): string[] =>
 	groupFindings(findings).flatMap(({ first, others }) => [
 		findingLine(first),
-		...(others.length > 0 ? [`  and the same of ${nameListText(others)}`] : []),
+		...(others.length > 0 ? [`  The same finding applies to ${nameListText(others)}.`] : []),
 	]);
 
 /** The limit of problem lines, so that the whole status fits on a screen. */
@@ -156,7 +156,7 @@ function lastOutageLines({ history, held }: Stored): string[] {
 	if (!last) return [];
 	const vms = 'vms' in last && last.vms ? `, ${vmRecoveryText(last.vms)}` : '';
 	return [
-		`last outage: ${last.name}${vms}, until ${timeText(last.closed_at)}: hostmonitor explain ${last.name}`,
+		`last outage: ${last.name}, ended ${timeText(last.closed_at)}${vms}. For its timeline, run: hostmonitor explain ${last.name}`,
 	];
 }
 
@@ -183,15 +183,20 @@ export function statusText(
 	const [protectedCount, total] = [protection.size - unprotected.length, protection.size];
 	return [
 		protectedCount === 0 && hasLessAccessThanChecks(world)
-			? 'Nobody can tell from here which hosts are protected.'
-			: `${protectedCount} of ${total} hosts are protected.`,
+			? 'Cannot tell which hosts are protected: this command has less access than the checks.'
+			: `${protectedCount} of ${countText(total, 'host')} ${protectedCount === 1 || total === 1 ? 'is' : 'are'} protected.`,
 		...(hiddenCount > 0
-			? [...problems, `${hiddenCount} more lines: hostmonitor status --all`]
+			? [
+					...problems,
+					`To see ${countText(hiddenCount, 'more line')}, run: hostmonitor status --all`,
+				]
 			: problems),
 		'',
 		networksText(world),
 		`controllers: ${Object.keys(stored.views).join(', ') || 'none'}`,
-		...(unmonitored > 0 ? [`compute hosts that nobody monitors: ${unmonitored} more`] : []),
+		...(unmonitored > 0
+			? [`not monitored, and not counted above: ${countText(unmonitored, 'compute host')}`]
+			: []),
 		...lastOutageLines(stored),
 	].join('\n');
 }
@@ -232,7 +237,12 @@ async function readStatusJson(operator: OperatorContext): Promise<CommandResult>
 	const text = JSON.stringify(output, null, 2);
 	if (stored.unreadable.length === 0) return { text };
 	const lines = stored.unreadable.map(({ key, error }) => `${kvPrefix}/${key}: ${error}`);
-	return { text, error: new InputError(`not readable in KV, and left out:\n${lines.join('\n')}`) };
+	return {
+		text,
+		error: new InputError(
+			`these KV values cannot be parsed, and were left out:\n${lines.join('\n')}`,
+		),
+	};
 }
 
 type StatusOptions = Parameters<Call['open']>[1] & { readonly all?: boolean | undefined };
@@ -256,7 +266,7 @@ async function readStatusText(call: Call, values: StatusOptions): Promise<string
 	} catch (error) {
 		if (!(error instanceof ConsulError)) throw error;
 		throw new ConsulError(
-			`nobody can tell from here who is protected: the hub cannot be read\n${error.message}`,
+			`Cannot tell which hosts are protected, because Consul's KV cannot be read. Other controllers may still work.\n${error.message}`,
 		);
 	}
 }
@@ -281,18 +291,18 @@ async function watch(call: Call, values: StatusOptions): Promise<CommandResult> 
 /** Shows the controllers' shared state and their findings. */
 export const status: Command = {
 	usage: ['[--all] [--watch]', '--json'],
-	summary: 'who is protected, what is wrong, and what to type',
+	summary: 'show which hosts are protected, what is wrong, and what to do',
 	help: [
-		'A host is protected if Masakari would be told of it if it died now, and alone. Below that number',
-		'stands what is wrong, the worst first. `hostmonitor explain HOST` says more of one host.',
-		'The [code] at the end of a line is a heading of the runbook, checks/README.md.',
-		'The line `room:` says whether the VMs of a dead host would fit on the others. It is read every 10 min.',
+		'A host is protected if Masakari would be notified if it alone failed now. The findings follow that',
+		'count, the worst first. The [code] at the end of each is an entry of the runbook,',
+		'checks/README.md. The line `capacity:` shows whether the VMs of a failed host would fit on the',
+		'other hosts, and is updated every 10 min. For one host, use `hostmonitor explain HOST`.',
 		'',
-		'  --all    also if that is more than a screen',
-		'  --watch  again every 10 s',
-		'  --json   {protection, findings, controllers, networks, hosts, paused, room, vm_disks}. A finding',
-		'           is {code, level, host, why, fix, text}. A value in KV that does not parse is named on',
-		'           stderr, and the exit code is 65',
+		'  --all    show all findings, even if they do not fit on a screen',
+		'  --watch  refresh every 10 s',
+		'  --json   print {protection, findings, controllers, networks, hosts, paused, room, vm_disks}. A',
+		'           finding is {code, level, host, why, fix, text}. If a KV value cannot be parsed, it is',
+		'           named on stderr, and the exit code is 65',
 	].join('\n'),
 	run: async (call) => {
 		const { values, positionals } = parseOptions(call.argv, {

@@ -73,7 +73,7 @@ for (const [command, expectedError] of [
 	['maintenance a[1:3] --reason x', /unknown host a3/],
 	['maintenance a[2:1] --reason x', /is not a valid range/],
 	['maintenance root@a1 --force --reason x', /leave out the user/],
-	['recover n1* --reason x', /That is n1\.\n.*--yes/],
+	['recover n1* --reason x', /The hosts are n1\.\n.*--yes/],
 	['explain a1,n1', /one HOST at a time/],
 ] as const) {
 	test(`${command} is refused`, () => assert.rejects(runCommand(command), expectedError));

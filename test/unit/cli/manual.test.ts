@@ -42,7 +42,7 @@ test('the man page contains the help of every command, and no line of it is take
 			page.replaceAll('\\-', '-').includes(`.SS ${name}\n.nf\nusage: hostmonitor ${name}`),
 			name,
 		);
-		assert.ok(page.includes(summary.replaceAll("'", '\\(aq')), summary);
+		assert.ok(page.replaceAll('\\-', '-').includes(summary.replaceAll("'", '\\(aq')), summary);
 	}
 	const requests = new Set(page.match(/^[.'].*?(?= |$)/gm));
 	assert.deepEqual([...requests].sort(), ['.SH', '.SS', '.TH', '.fi', '.nf']);

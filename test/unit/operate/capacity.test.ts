@@ -34,7 +34,9 @@ for (const [cloud, line] of [
 ] as const) {
 	test(`status shows the capacity in one line: ${line}`, () => {
 		const report = { read_at: 0, outlook: forecastCloud(cloud), doubt: null };
-		assert.deepEqual(capacityLines(report, 'shared', 240_000), [`room: ${line} (read 4 min ago)`]);
+		assert.deepEqual(capacityLines(report, 'shared', 240_000), [
+			`capacity: ${line} (checked 4 min ago)`,
+		]);
 	});
 }
 
@@ -62,14 +64,14 @@ test('explain names each VM that would not run again, and the setting that chang
 		...withSettings({ evacuate_all_instances: false, host_failure_recovery_threads: 2 }),
 	});
 	assert.deepEqual(placementsText('n1', readingOf(cloud), 'local').split('\n').slice(0, -1), [
-		'In a recovery now, 2 of 6 VMs would run again.',
-		'  plain  IDp  left alone: it lacks HA_Enabled=True, and evacuate_all_instances is false',
-		'  big    IDb  room: no host that may take it has 32768 MB of memory left',
-		'  tied   IDt  affinity: Nova evacuates no server group of that policy; soft-affinity would move',
-		'  idle   IDi  moved, and then off: it is PAUSED now',
-		'Lose what they wrote to local disks (vm_disks: local): web, idle',
-		"Fail if a volume is encrypted, unless Barbican's policy gives Masakari the key: db",
-		'Wait, since Masakari moves 2 at a time (host_failure_recovery_threads; since release 15, HA_Enabled last): idle',
+		'If it were evacuated now, 2 of 6 VMs would run again.',
+		'  plain  IDp  skipped: it lacks HA_Enabled=True, and evacuate_all_instances is false',
+		'  big    IDb  capacity: no eligible host has 32768 MB of memory free',
+		'  tied   IDt  affinity: Nova does not evacuate a server group with this policy; use soft-affinity',
+		'  idle   IDi  moved, but then stopped, because it is PAUSED now',
+		'Would lose the data on their local disks (vm_disks: local): web, idle',
+		"Would fail if a volume is encrypted, unless Barbican's policy gives Masakari the key: db",
+		'Would have to wait, because Masakari moves 2 at a time (host_failure_recovery_threads; since release 15, HA_Enabled last): idle',
 	]);
 });
 
@@ -77,7 +79,7 @@ test('a VM name cannot inject line breaks or control codes', () => {
 	const cloud = cloudOf([], [vm('a', 1, { name: 'Bücher\n\u001b[2J\u202ex' })]);
 	assert.match(
 		placementsText('n1', readingOf(cloud), 'shared'),
-		/^ {2}Bücher \[2Jx {2}a {2}room: /m,
+		/^ {2}Bücher \[2Jx {2}a {2}capacity: /m,
 	);
 });
 

@@ -32,9 +32,9 @@ test('explain shows every gate in order, and treats a healthy host as if it cras
 	const output = await runOperatorCommand(sandbox, 'explain', 'N1');
 	assert.match(
 		output,
-		/^n1: management up, tenant up, storage up\.\nIf it died now: recovered after 15s\.$/m,
+		/^n1: management up, tenant up, storage up\.\nIf it failed now: evacuated after a grace period of 15s\.$/m,
 	);
-	const shown = [...output.matchAll(/^ {2}(\w+) +open /gm)].map(([, gate]) => gate);
+	const shown = [...output.matchAll(/^ {2}(\w+) +ok /gm)].map(([, gate]) => gate);
 	assert.deepEqual(shown, Object.keys(gates));
 });
 
@@ -44,7 +44,10 @@ test('explain shows what holds a failed host, for how long it has been failed, a
 	sandbox.advanceSeconds(60);
 	await runOneCycle(sandbox);
 	const output = await runOperatorCommand(sandbox, 'explain', 'n1');
-	assert.match(output, /^n1: .*\. It has been so for 60 s\.\nNow: held\.$/m);
+	assert.match(
+		output,
+		/^n1: .*\. It failed 60 s ago\.\nNow: not evacuated, because a safety rule holds it\.$/m,
+	);
 	assert.match(
 		output,
 		/^ {2}together +HOLDS .*\bn2\b.*\n .*hostmonitor recover n1 --reason "TEXT"/m,
@@ -60,7 +63,7 @@ test('explain does not describe a healthy host as failed, and does not suggest r
 	const sandbox = createSandbox({ ...healthyHosts, n2: 'down/down/down' });
 	await runOneCycle(sandbox);
 	const output = await runOperatorCommand(sandbox, 'explain', 'n1');
-	assert.match(output, /^If it died now: held\.$/m);
+	assert.match(output, /^If it failed now: not evacuated, because a safety rule holds it\.$/m);
 	assert.match(output, /^ {2}together +WOULD HOLD /m);
 	assert.ok(
 		output.includes(whatIfCauseText({ kind: 'fell-together', others: ['n2'], power: null })),
@@ -72,7 +75,7 @@ test('explain does not describe a healthy host as failed, and does not suggest r
 test('controllers that hold a host for the same reason are not shown as disagreeing', () => {
 	const twoFailed = healthyExcept({ n1: 'down/down/down', n2: 'down/down/down' });
 	for (const [others, expected] of [
-		[twoFailed, 'the other controllers hold it for the same reason: together'],
+		[twoFailed, 'the other controllers hold it for the same reason'],
 		[{}, causeText({ kind: 'outvoted', controllers: ['c2', 'c3'] })],
 	] as const) {
 		const views = { c2: viewOf(others), c3: viewOf(others) };
@@ -85,11 +88,14 @@ test('controllers that hold a host for the same reason are not shown as disagree
 });
 
 for (const [change, outcome] of [
-	['tenant=down', 'With tenant down: left alone, so says the matrix.'],
-	['STORAGE=down', 'With storage down: recovered after 1m.'],
+	[
+		'tenant=down',
+		'With tenant down: not evacuated, because the matrix prescribes no recovery for this.',
+	],
+	['STORAGE=down', 'With storage down: evacuated after a grace period of 1m.'],
 	[
 		'storage=unknown',
-		'With storage unknown: left alone, since nobody can tell while storage is unknown.',
+		'With storage unknown: not evacuated, because its state on the storage network is unknown.',
 	],
 ] as const) {
 	test(`explain --if ${change}: ${outcome}`, async () => {
@@ -142,18 +148,18 @@ test('the last three outages are shown as timelines, the newest first', () => {
 	assert.equal(
 		text,
 		`2026-11-22T11:59:00Z
-  +0 s  confirmed: management up, tenant up, storage down
-  +0 s  not accepted by Masakari, attempt 2: 503
+  +0 s  failure confirmed: management up, tenant up, storage down
+  +0 s  notification not accepted by Masakari, attempt 2: 503
 2026-11-22T10:59:44Z
   +0 s    down
-  +16 s   confirmed: management up, tenant up, storage down
-  +16 s   accepted by Masakari (row-N1-3600)
-  +17 s   said to be dead by ann: no power
-  +116 s  recovery finished
-  +616 s  back
+  +16 s   failure confirmed: management up, tenant up, storage down
+  +16 s   notification accepted by Masakari (row-N1-3600)
+  +17 s   recovery requested by ann: no power
+  +116 s  evacuation status: finished
+  +616 s  up again
 2026-11-22T10:00:00Z
-  +0 s    dead, held by paused (night, by ann)
-  +100 s  back`,
+  +0 s    failed, and not evacuated: night, by ann [held-by-paused]
+  +100 s  up again`,
 	);
 });
 
@@ -177,21 +183,21 @@ test('a timeline shows where the time went, and which Masakari setting made the 
 		outagesText('n1', storedOf({ history: { a: recovered } })),
 		`2026-11-22T11:00:00Z
   +0 s    down
-  +16 s   confirmed: management down, tenant down, storage down
-  +18 s   powered off
-  +24 s   proven to be off
-  +25 s   Nova has it down
-  +26 s   accepted by Masakari (u)
+  +16 s   failure confirmed: management down, tenant down, storage down
+  +18 s   power-off requested
+  +24 s   confirmed to be off by its BMC
+  +25 s   forced down in Nova
+  +26 s   notification accepted by Masakari (u)
   +214 s  the first VM runs again
   +220 s  ${vmRecoveryText(recovered.vms)}
-  +230 s  recovery finished
-  +900 s  back
+  +230 s  evacuation status: finished
+  +900 s  up again
   +960 s  returned to service
   ${masakariWaitAdvice(0)}`,
 	);
 	const foundOff = { ...recovered, nova: { since: at(16), down_at: at(17) } };
 	assert.match(
 		outagesText('n1', storedOf({ history: { a: foundOff } })),
-		/found off\n.*Nova has it down\n.*powered off/,
+		/found to be powered off\n.*forced down in Nova\n.*power-off requested/,
 	);
 });

@@ -31,8 +31,8 @@ function sandboxWithStorageSnapshot(storage: Partial<Snapshot>): Sandbox {
 }
 
 for (const [state, expectedError] of [
-	['up', /n1 is up on storage\. .*: hostmonitor maintenance n1 --reason "TEXT"$/],
-	['down', /n1 is down on storage, not gone\. .*: consul force-leave -prune n1$/],
+	['up', /n1 is up on the storage network, .*: hostmonitor maintenance n1 --reason "TEXT"$/],
+	['down', /lists n1 as down on the storage network, .*: consul force-leave -prune n1$/],
 ] as const) {
 	test(`I4: a host that is ${state} on any network is not forgotten`, async () => {
 		const sandbox = sandboxWithStorageSnapshot({ [state]: { n1: '' } });
@@ -49,7 +49,7 @@ for (const state of ['left', 'vanished'] as const) {
 		putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -60));
 		putInKv(sandbox, 'maintenance/n1', overrideOf());
 		const output = await runOperatorCommand(sandbox, 'forget', 'N1', '--reason', 'scrapped');
-		assert.match(output, /^Forgotten: n1\. Its incident is closed within 10 s\./);
+		assert.match(output, /^Forgotten: n1\. Its incident will be closed within 10 s\./);
 		const { snapshots, maintenance } = storedIn(sandbox);
 		assert.deepEqual(snapshots['storage']?.value, { ...emptySnapshot, [state]: { n2: '' } });
 		assert.deepEqual(Object.keys(maintenance), []);
@@ -75,7 +75,7 @@ test('only a recovery that needs an operator can be acknowledged', async () => {
 	putInKv(sandbox, 'hosts/n1', notifiedIncidentOf('n1', -60));
 	await assert.rejects(
 		runOperatorCommand(sandbox, 'acknowledge', 'n1'),
-		/is new: nothing to acknowledge/,
+		/status "new" .* nothing to acknowledge/,
 	);
 	for (const [masakari_status, fields] of [
 		['failed', {}],
@@ -107,7 +107,7 @@ test('a host that is forgotten on one network keeps its maintenance, and its inc
 	putInKv(sandbox, 'maintenance/n1', overrideOf());
 	await assert.rejects(
 		runOperatorCommand(sandbox, 'forget', 'n1', '--network', 'tenant'),
-		/is up on tenant/,
+		/as up on the tenant network/,
 	);
 	await assert.rejects(
 		runOperatorCommand(sandbox, 'forget', 'n1', '--network', 'san'),
@@ -115,7 +115,7 @@ test('a host that is forgotten on one network keeps its maintenance, and its inc
 	);
 	assert.match(
 		await runOperatorCommand(sandbox, 'forget', 'n1', '--network', 'storage'),
-		/matrix needs storage/,
+		/matrix needs the storage network/,
 	);
 	const { snapshots, maintenance } = storedIn(sandbox);
 	assert.deepEqual(snapshots['storage']?.value, { ...emptySnapshot, maintenance: ['n1'] });

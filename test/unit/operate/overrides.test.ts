@@ -50,13 +50,13 @@ test('pauses with different names coexist, and are ended one by one', async () =
 	assert.deepEqual([ann?.until, deploy?.until], [undefined, now + 1_800_000]);
 	await assert.rejects(
 		runOperatorCommand(sandbox, 'resume'),
-		/say which: .*\n {2}ann, by .*\n {2}deploy, by /,
+		/more than one pause.*\n {2}ann, by .*\n {2}deploy, by /,
 	);
 	assert.match(
 		await runOperatorCommand(sandbox, 'resume', 'deploy'),
-		/^Ended: deploy\.\nStill paused: ann/,
+		/^Ended the pause deploy\.\nStill paused: ann/,
 	);
-	assert.equal(await runOperatorCommand(sandbox, 'resume'), 'Ended: ann.');
+	assert.equal(await runOperatorCommand(sandbox, 'resume'), 'Ended the pause ann.');
 	assert.equal(sandbox.kv.read('paused'), null);
 	assert.equal(await runOperatorCommand(sandbox, 'resume'), 'There is no pause.');
 	assert.equal(await runOperatorCommand(sandbox, 'resume', 'deploy'), 'There is no pause deploy.');
@@ -98,7 +98,7 @@ for (const [command, key, value] of holds) {
 	const argv = command.split(' ');
 	test(`${command} names the hosts that would be recovered at once, and requires --yes`, async () => {
 		const sandbox = await sandboxWithFailedHostHeldBy(key, value);
-		const warning = /Dead hosts that are then recovered at once: n1\./;
+		const warning = /Failed hosts that are then evacuated at once: n1\./;
 		await assert.rejects(runOperatorCommand(sandbox, ...argv), warning);
 		assert.match(await runOperatorCommand(sandbox, ...argv, '--dry-run'), warning);
 		assert.ok(sandbox.kv.read(key));
@@ -120,7 +120,8 @@ for (const [command, key, value] of holds) {
 	test(`${command} warns if this controller cannot predict which hosts would be recovered`, async () => {
 		const sandbox = await sandboxWithFailedHostHeldBy(key, value);
 		sandbox.unreadable = ['storage'];
-		const warning = /may then be recovered at once: n1\. .*: storage cannot be read: no leader\./;
+		const warning =
+			/may then be evacuated at once: n1\. .* storage network cannot be queried \(no leader\)/;
 		await assert.rejects(runOperatorCommand(sandbox, ...argv), warning);
 	});
 }
@@ -140,7 +141,7 @@ test('maintenance accepts names and patterns, prints its end once, and can be re
 	assert.equal(
 		output,
 		`In maintenance until 2026-11-22T14:00:00Z: ${nameListText(maintenanceIn(sandbox))}.\n` +
-			"To end it: hostmonitor maintenance --clear N1 'w00?'",
+			"To end it, run: hostmonitor maintenance --clear N1 'w00?'",
 	);
 	assert.equal(maintenanceIn(sandbox).length, 10);
 	assert.equal(storedIn(sandbox).maintenance['n1']?.value.why, 'new switch');
@@ -171,7 +172,10 @@ test("--clear warns if the host is still in Consul's own maintenance", async () 
 	const snapshot = allUpSnapshotsOf(readsOf(healthyHosts))['storage'];
 	putInKv(sandbox, 'networks/storage', { ...snapshot, maintenance: ['n1'] });
 	const output = await runOperatorCommand(sandbox, 'maintenance', '--clear', 'n1');
-	assert.match(output, /^Still in maintenance by Consul: n1: consul maint -disable, .* storage/m);
+	assert.match(
+		output,
+		/^Still in Consul's maintenance mode: n1\. .* storage .*: consul maint -disable$/m,
+	);
 });
 
 for (const [argv, key] of [

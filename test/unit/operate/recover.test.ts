@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { healthText } from '../../../handlers/lib/messages/text.ts';
 import { literalPattern } from '../../fixtures/findings.ts';
+import { createFencingSandbox } from '../../fixtures/memory/fencing.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
 import {
 	createSandbox,
@@ -34,7 +35,7 @@ async function createStormSandbox(): Promise<Sandbox> {
 test('recover releases one host of a storm, and the other stays held', async () => {
 	const sandbox = await createStormSandbox();
 	const output = await runOperatorCommand(sandbox, 'recover', 'N1', ...reasonOption);
-	assert.equal(output, 'n1: Masakari is told within 30 s');
+	assert.equal(output, 'n1: Masakari will be notified within 30 s.');
 	const { who, why: reason, at, until } = storedIn(sandbox).recover['n1']?.value ?? assert.fail();
 	assert.match(who, /^ann@./);
 	assert.deepEqual([reason, at, until], ['no power', now + 60_000, now + 960_000]);
@@ -46,7 +47,7 @@ test('recover releases one host of a storm, and the other stays held', async () 
 	assert.equal(incidentIn(sandbox)?.recover?.why, 'no power');
 	await assert.rejects(
 		runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption),
-		/n1: Masakari has been told already/,
+		/Masakari has already been notified of n1/,
 	);
 });
 
@@ -56,7 +57,7 @@ test('a host that was never in Consul is recovered under its name in Masakari', 
 	sandbox.hosts = { ...healthyHosts, N9: 'absent/absent/absent' };
 	assert.match(
 		await runOperatorCommand(sandbox, 'recover', 'n9', ...reasonOption),
-		/^N9: Masakari is told/,
+		/^N9: Masakari will be notified/,
 	);
 	await runOneCycle(sandbox);
 	sandbox.advanceSeconds(16);
@@ -71,7 +72,12 @@ const refusals: readonly (readonly [
 	probeResult: Sandbox['probeResult'],
 	RegExp,
 ])[] = [
-	['is up on storage', 'down/down/up', 'silent', /^HostmonitorError: n1 lives: .* storage up, /],
+	[
+		'is up on storage',
+		'down/down/up',
+		'silent',
+		/^HostmonitorError: n1 is running: .* storage up\. /,
+	],
 	['answers a probe on storage', 'up/up/down', 'answered', answersProbePattern],
 	[
 		'is unknown to Consul but answers a probe',
@@ -87,7 +93,7 @@ for (const [what, healths, probeResult, expectedError] of refusals) {
 		const before = sandbox.kv.readAll();
 		const recovering = runOperatorCommand(sandbox, 'recover', 'n2', 'n1', ...reasonOption);
 		await assert.rejects(recovering, expectedError);
-		await assert.rejects(recovering, /power it off first\nNothing was changed\.$/);
+		await assert.rejects(recovering, /power it off first\.\nNothing was changed\.$/);
 		assert.deepEqual(sandbox.kv.readAll(), before);
 	});
 }
@@ -96,12 +102,12 @@ test('recover requires --yes for a host that is still up on a network', async ()
 	const sandbox = createSandbox({ ...healthyHosts, n1: 'up/up/down', n2: 'up/up/down' });
 	await runOneCycle(sandbox);
 	const risk =
-		/^HostmonitorError: n1 is up on management, tenant: .* run twice\. Power it off first\nNothing was changed\./;
+		/^HostmonitorError: n1 is still up on the management and tenant networks.* run twice\. Power it off first\.\nNothing was changed\./;
 	await assert.rejects(runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption), risk);
 	assert.deepEqual(Object.keys(storedIn(sandbox).recover), []);
 	assert.match(
 		await runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption, '--yes'),
-		/^n1: Masakari is told/,
+		/would run twice.*\nn1: Masakari will be notified/,
 	);
 });
 
@@ -110,7 +116,10 @@ test('I5: recover is refused if this controller cannot read a network on which o
 	for (const self of ['c1', 'c2', 'c3']) await runOneCycle(sandbox, self);
 	sandbox.unreadable = ['storage'];
 	const recovering = runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption);
-	await assert.rejects(recovering, /n1 lives: other controllers see it up on storage\. /);
+	await assert.rejects(
+		recovering,
+		/n1 is running: other controllers have it up on the storage network/,
+	);
 });
 
 test('an unknown host is refused, and similar names are suggested', async () => {
@@ -133,7 +142,10 @@ for (const [gate, key, value, command] of [
 		const sandbox = await createStormSandbox();
 		putInKv(sandbox, key, value);
 		const output = await runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption);
-		assert.match(output, new RegExp(`^Not yet: .*${gate}.*hostmonitor ${command}`));
+		assert.match(
+			output,
+			new RegExp(`another safety rule applies.*${gate}.*hostmonitor ${command}`),
+		);
 	});
 }
 
@@ -141,6 +153,41 @@ test('a dry run prints the same text and writes nothing', async () => {
 	const sandbox = await createStormSandbox();
 	const before = sandbox.kv.readAll();
 	const output = await runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption, '--dry-run');
-	assert.match(output, /^Dry run: .*\nn1: Masakari is told within 30 s$/);
+	assert.match(output, /^Dry run: .*\nn1: Masakari will be notified within 30 s\.$/);
 	assert.deepEqual(sandbox.kv.readAll(), before);
+});
+
+test('a dry run prints all that a real run is refused with, and what --yes would lead to', async () => {
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'up/up/down' });
+	await runOneCycle(sandbox);
+	const argv = ['recover', 'n1*', ...reasonOption];
+	const refusal = await runOperatorCommand(sandbox, ...argv).catch((error: Error) => error.message);
+	assert.match(refusal, /^The hosts are n1\.\n.*would run twice.*\nNothing was changed.*--yes$/);
+	const output = await runOperatorCommand(sandbox, ...argv, '--dry-run');
+	assert.ok(output.includes(`${refusal}\nWith --yes it would print:\n`), output);
+	assert.deepEqual(Object.keys(storedIn(sandbox).recover), []);
+});
+
+test('with fencing, recover promises a time only for the power-off, not for the notification', async () => {
+	const fencing = { mode: 'off', readings: 3, timeoutMs: 10_000, forceDown: true } as const;
+	const sandbox = createSandbox({ ...healthyHosts, n1: dead, n2: dead }, { fencing });
+	await runOneCycle(sandbox);
+	assert.match(
+		await runOperatorCommand(sandbox, 'recover', 'n1', ...reasonOption),
+		/^n1: it will be powered off within \d+ s\. Masakari is notified later, once its BMC .* Nova\.$/,
+	);
+});
+
+test('recover overrides the heartbeats of a host only with --yes, after a warning', async () => {
+	const sandbox = createFencingSandbox();
+	await runOneCycle(sandbox);
+	sandbox.advanceSeconds(100);
+	const service = sandbox.nova.service ?? assert.fail();
+	sandbox.nova.service = { ...service, isUp: true, updatedAt: sandbox.open().clock.now() - 5000 };
+	await runOneCycle(sandbox);
+	const argv = ['recover', 'n1', ...reasonOption];
+	await assert.rejects(runOperatorCommand(sandbox, ...argv), /n1 seems to be running.*\n.*--yes$/);
+	await runOperatorCommand(sandbox, ...argv, '--yes');
+	await runOneCycle(sandbox);
+	assert.equal(incidentIn(sandbox)?.fencing?.offs, 1);
 });

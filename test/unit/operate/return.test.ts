@@ -64,7 +64,7 @@ test('a host that is back is returned to service, in Nova first, once the old co
 		});
 	});
 	const output = await runOperatorCommand(sandbox, 'return', 'N1');
-	assert.equal(output, 'n1 is in service: it gets VMs, and is recovered.');
+	assert.equal(output, 'n1 is in service: it gets VMs again, and can be evacuated if it fails.');
 	assert.deepEqual([sandbox.requests().at(-1), sandbox.onMaintenance.size], ['Nova: n1 back', 0]);
 	const { isEnabled, isForcedDown } = sandbox.nova.service ?? assert.fail();
 	assert.deepEqual([isEnabled, isForcedDown], [true, false]);
@@ -92,7 +92,7 @@ test('a host that is down is not returned, nor one that an operator has disabled
 	sandbox.hosts = { ...fourHealthyHosts, n1: 'up/up/down' };
 	await assert.rejects(
 		runOperatorCommand(sandbox, 'return', 'n1'),
-		/n1 is not back: .* Start it first/,
+		/n1 is not back .* Start it first/,
 	);
 	assert.deepEqual(
 		[sandbox.onMaintenance.size, sandbox.requests().includes('Nova: n1 back')],

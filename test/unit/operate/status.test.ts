@@ -90,7 +90,10 @@ test('I8: status --json names the values that it cannot parse, after the rest of
 	putInKv(sandbox, 'paused', 'oops');
 	await assert.rejects(runOperatorCommand(sandbox, 'status', '--json'), (error) => {
 		assert.ok(error instanceof InputError);
-		assert.match(error.message, /^not readable in KV, .*:\nhostmonitor\/paused: is not JSON/);
+		assert.match(
+			error.message,
+			/^these KV values cannot be parsed, .*:\nhostmonitor\/paused: is not JSON/,
+		);
 		return true;
 	});
 	assert.match(
@@ -137,7 +140,7 @@ test('every host that is not protected is named, with the reason and the command
 	for (const line of [
 		findingLinePattern('segment-host-unseen', 1, 'n2'),
 		findingLinePattern('held-by-leaving', 1, 'hostmonitor recover n3'),
-		/--clear w001.* \[held-by-maintenance\]\n {2}and the same of w002, w003$/m,
+		/--clear w001.* \[held-by-maintenance\]\n {2}The same finding applies to w002, w003\.$/m,
 	]) {
 		assert.match(text, line);
 	}
@@ -182,7 +185,10 @@ test('the status of a thousand hosts fits on a screen when a whole switch is dea
 	const currentPlan = planAfter(60, { hosts }, controllers);
 	const text = statusText(currentPlan);
 	assert.match(text, /^952 of 1000 hosts are protected\.\ncritical: .* \[held-by-together\]\n/);
-	assert.match(text, literalPattern(`and the same of ${nameListText(hostNames(48).slice(1))}`));
+	assert.match(
+		text,
+		literalPattern(`The same finding applies to ${nameListText(hostNames(48).slice(1))}`),
+	);
 	assert.ok(text.split('\n').length <= 24, text);
 });
 
@@ -195,7 +201,7 @@ test('lines that do not fit are counted, and --all shows them', () => {
 	});
 	const disabled = { ...currentPlan.world, masakari: { ...masakari, hosts: new Map(known) } };
 	const text = statusTextOfPlan({ ...currentPlan, world: disabled });
-	assert.match(text, /^18 more lines: hostmonitor status --all$/m);
+	assert.match(text, /^To see 18 more lines, run: hostmonitor status --all$/m);
 	assert.doesNotMatch(
 		statusTextOfPlan({ ...currentPlan, world: disabled }, { showAll: true }),
 		/more lines/,
@@ -207,6 +213,6 @@ test('without the hub, the first line states that protection is unknown', async 
 	sandbox.before('readAll', throwConsulTimeout);
 	await assert.rejects(
 		runOperatorCommand(sandbox, 'status'),
-		/nobody can tell from here who is protected: the hub cannot be read/,
+		/Cannot tell which hosts are protected, because Consul's KV cannot be read/,
 	);
 });

@@ -180,7 +180,10 @@ for (const { name, sample, parse, optional = [], records = [] } of kinds) {
 	});
 	test(`${name} of a higher version is refused, with advice (I8)`, () => {
 		const laterVersion = { ...Object(sample), version: 2 };
-		assert.match(parseErrorOf(parse, laterVersion), /version 2.*keep it, and upgrade hostmonitor/);
+		assert.match(
+			parseErrorOf(parse, laterVersion),
+			/version 2.*Do not delete it\. Upgrade hostmonitor/,
+		);
 		parseErrorOf(parse, { ...laterVersion, version: '1' });
 	});
 	test(`no JSON makes the parser of ${name} throw anything but an InputError (I8)`, () => {

@@ -90,7 +90,7 @@ test('the old name of a renamed host is recovered only if an operator declares i
 	);
 	assert.match(
 		await runOperatorCommand(sandbox, 'recover', 'n1', '--is-off', '--reason', 'seen'),
-		/Masakari is told/,
+		/Masakari will be notified/,
 	);
 });
 
