@@ -13,7 +13,7 @@ import { openSharedCloud } from './shared-cloud.ts';
 
 const consulD = resolve(import.meta.dirname, '../../consul.d');
 
-test('a probe is answered by a running agent, times out on a hung one, and is refused for a dead one (I1)', async () => {
+test('a probe is answered by a running agent, only accepted for a hung one, and refused for a dead one (I1)', async () => {
 	const { cloud } = await openSharedCloud();
 	const agents = cloud.computes.map((host) => host.agent('tenant'));
 	const [first = assert.fail(), second = assert.fail()] = agents;
@@ -25,7 +25,7 @@ test('a probe is answered by a running agent, times out on a hung one, and is re
 	await untilProbeResults(['answered', 'answered']);
 	first.pause();
 	await second.kill();
-	await untilProbeResults(['silent', 'refused']);
+	await untilProbeResults(['accepted', 'refused']);
 	first.resume();
 	await untilProbeResults(['answered', 'refused']);
 });
