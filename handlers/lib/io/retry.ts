@@ -34,6 +34,8 @@ interface IdempotentRequest extends SingleRequest {
 	 * them find out whether the whole service is down.
 	 */
 	readonly retriesAfter?: Promise<unknown>;
+	/** Called before each attempt but the first. */
+	readonly onRepeat?: () => void;
 }
 
 /**
@@ -42,7 +44,7 @@ interface IdempotentRequest extends SingleRequest {
  * repeats share one `timeoutMs`, counted from the start.
  */
 export function requestWithRetries(options: IdempotentRequest): Promise<HttpResponse> {
-	const { isHedged = options.method === 'GET', retriesAfter, ...single } = options;
+	const { isHedged = options.method === 'GET', retriesAfter, onRepeat, ...single } = options;
 	const { timeoutMs, connectTimeoutMs } = single;
 	const cancelRest = new AbortController();
 	const signal = AbortSignal.any([single.signal, cancelRest.signal]);
@@ -96,6 +98,7 @@ export function requestWithRetries(options: IdempotentRequest): Promise<HttpResp
 				attempts[index] = state;
 				if (isHedged) scheduleAttempt(limitMs * hedgeAfterFraction);
 			};
+			if (index > 0) onRepeat?.();
 			enter('connecting', connectTimeoutMs);
 			const result = request({ ...single, signal, onConnected: () => enter('waiting', timeoutMs) });
 			const outcome = await result.then(

@@ -38,8 +38,9 @@ export interface RequestOptions {
 	readonly timeoutMs: number;
 	readonly connectTimeoutMs: number;
 	readonly now: () => number;
-	/** See `requestWithRetries`. */
+	/** See `requestWithRetries` for these two. */
 	readonly retriesAfter?: Promise<unknown>;
+	readonly onRepeat?: () => void;
 }
 
 /**

@@ -23,7 +23,7 @@ import {
 import type { MasakariAddress } from '../../schema/files/config.ts';
 import { valueAt } from '../../schema/validate.ts';
 import { allowManyListeners } from '../clock.ts';
-import { type Connection, HttpError, type HttpResponse, openConnection } from '../http.ts';
+import { type Connection, HttpError, type HttpResponse, openConnection, request } from '../http.ts';
 import { requestWithRetries } from '../retry.ts';
 import {
 	type Authorization,
@@ -111,7 +111,11 @@ interface MasakariOptions {
 export function openMasakari(address: MasakariAddress, options: MasakariOptions): Masakari {
 	const { signal, getTimeoutMs: timeoutMs = 10_000, connectTimeoutMs = 3_000 } = options;
 	const authorize = options.authorize ?? withoutToken(address);
-	const requestOptions = { signal, timeoutMs, connectTimeoutMs, now: Date.now };
+	let hasFailingServer = false;
+	const onRepeat = () => {
+		hasFailingServer = true;
+	};
+	const requestOptions = { signal, timeoutMs, connectTimeoutMs, now: Date.now, onRepeat };
 	const get = openGet(authorize, requestOptions);
 	return {
 		readFacts: async (now) => {
@@ -199,6 +203,7 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 		connect: async () => {
 			try {
 				const authorization = await authorize();
+				if (hasFailingServer) await skipFailingServer(authorization, signal);
 				const { endpoint, tls } = authorization;
 				const connectOptions = { tls, timeoutMs: connectTimeoutMs, signal };
 				const connection = await openConnection(endpoint, connectOptions);
@@ -222,6 +227,30 @@ export function openMasakari(address: MasakariAddress, options: MasakariOptions)
 			}
 		},
 	};
+}
+
+/** The balancer is assumed to have at most this many servers, each of which answers this fast. */
+const [maxServers, serverResponseMs] = [5, 500];
+
+/**
+ * Sends single GETs until one fails. A POST that meets the failing server cannot be repeated for a
+ * minute, and a load balancer that takes its servers in turn sends the next request to another one.
+ * With any other balancer this changes nothing.
+ */
+async function skipFailingServer({ endpoint, headers, tls }: Authorization, signal: AbortSignal) {
+	for (let i = 0; i < maxServers; i++) {
+		const response = await request({
+			url: `${endpoint}/segments?limit=1`,
+			method: 'GET',
+			headers: { Accept: 'application/json', ...apiVersionHeader, ...headers },
+			tls,
+			signal,
+			timeoutMs: serverResponseMs,
+			connectTimeoutMs: serverResponseMs,
+			now: Date.now,
+		}).catch(() => null);
+		if (response?.status !== 200) return;
+	}
 }
 
 function withoutToken(address: MasakariAddress): Authorize {

@@ -66,6 +66,20 @@ test('a host is forced down and taken out of maintenance despite a failing serve
 	assert.ok((await masakari.endMaintenance({ ...host, segment: 'az1' })).ok);
 });
 
+for (const failingTurn of [0, 1, 2]) {
+	test(`the notification avoids server ${failingTurn + 1} of three in a round robin, which fails`, async (t) => {
+		let turns = 0;
+		const { masakari } = await openClients(t, () =>
+			turns++ % 3 === failingTurn ? serverError : healthy,
+		);
+		while (turns < 3) await masakari.listNotifications('h-1', '2026-11-22T12:00:00Z');
+		const connection = await masakari.connect();
+		assert.ok(connection.ok);
+		connection.close();
+		assert.notEqual(turns % 3, failingTurn);
+	});
+}
+
 for (const [name, answer] of [
 	['a 500', serverError],
 	['a reset', { reset: true }],
