@@ -8,6 +8,7 @@ import { resolve } from 'node:path';
 import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
 import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
 import type { Code } from '../../../handlers/lib/model/finding.ts';
+import { anchorOf } from '../../../scripts/lib/docs/markdown.ts';
 import { eventually } from '../eventually.ts';
 import { masakariDisabledReason } from './fake-openstack.ts';
 import type { Testbed } from './testbed.ts';
@@ -107,14 +108,6 @@ function runbookCommand(url: string): string {
 	const headingIndex = lines.findIndex((line) => line.startsWith('#') && anchorOf(line) === anchor);
 	return `less +${headingIndex + 1} ${runbook}`;
 }
-
-/** Returns the anchor of a Markdown heading. */
-export const anchorOf = (heading: string): string =>
-	heading
-		.replace(/^#+ /, '')
-		.toLowerCase()
-		.replace(/[^\w\s-]/g, '')
-		.replace(/\s/g, '-');
 
 /**
  * Returns the pager's text for an alert about this host: its summary, its description, and the

@@ -24,6 +24,7 @@ import {
 } from '../../../handlers/lib/report/metrics.ts';
 import { metricsText } from '../../../handlers/lib/report/prometheus.ts';
 import { decideProtection } from '../../../handlers/lib/report/protection.ts';
+import { anchorOf } from '../../../scripts/lib/docs/markdown.ts';
 import {
 	allUpSnapshotsOf,
 	healthyExcept,
@@ -40,7 +41,6 @@ import {
 	withSameHealth,
 	worldOf,
 } from '../../fixtures/memory/world.ts';
-import { anchorOf } from '../../harness/night/nights.ts';
 
 const folder = resolve(import.meta.dirname, '../../../consul.d/monitoring');
 const alerts = join(folder, 'alerts.yaml');

@@ -7,9 +7,9 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { findingCodes } from '../../../handlers/lib/messages/findings.ts';
 import { helpOf } from '../../../scripts/lib/cli/help.ts';
+import { anchorOf } from '../../../scripts/lib/docs/markdown.ts';
 import { commands } from '../../../scripts/lib/main.ts';
 import { everyFinding } from '../../fixtures/samples/every-finding.ts';
-import { anchorOf } from '../../harness/night/nights.ts';
 
 const read = (path: string) => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
 const page = read('checks/README.md');
