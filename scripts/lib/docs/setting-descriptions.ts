@@ -101,8 +101,8 @@ function decisions({ plain: { settings, autoReturnToService } }: Defaults): Sect
 				default: 'a host has failed if `storage` is down',
 			},
 			confirm: {
-				meaning: `The grace period: a host that is down on all networks must stay down for this long before it is reported. A host that is still up on some network, or whose kernel still accepts connections, waits ${partlyReachableMs / settings.confirmMs} times as long. An outage ends once the host has been back for this long. If \`confirm\` is not set, a host that is down on all networks waits ${code(durationText(unreachableMs))}. With fencing, a host whose BMC reports it off waits only ${code(durationText(timersMs.powerLossGrace))}.`,
-				default: `${code(durationText(settings.confirmMs))}, but see the meaning`,
+				meaning: `The grace period of a host that is down on all networks. If it is not set, that is ${code(durationText(unreachableMs))}, and ${code(durationText(partlyReachableMs))} for a host that is still up on some network. If it is set, the latter waits ${partlyReachableMs / settings.confirmMs} times \`confirm\`. See [all of its effects](../failure-handling.md#grace-periods).`,
+				default: 'not set',
 			},
 			'storm.at_once': {
 				meaning: `How many hosts may fail within ${code(durationText(timersMs.stormWindow))} of each other and still be evacuated. If more fail, that looks like a switch failure, and they are held.`,
@@ -134,7 +134,7 @@ function decisions({ plain: { settings, autoReturnToService } }: Defaults): Sect
 			},
 			vm_disks: {
 				meaning:
-					'Where VMs that boot from an image have their disks. `shared`: on Ceph or NFS. `local`: on their host, so that an evacuation rebuilds them from the image and loses their data. `ask`: as `local`, and a failed host with such a VM is held until you run `hostmonitor recover`; this needs Keystone. Only `ask` changes a decision. See [VM disks](../storage.md).',
+					'Where VMs that boot from an image have their disks. `shared`: on Ceph or NFS. `local`: on their host, so that an evacuation rebuilds them from the image and loses their data. `ask`: as `local`, and a failed host with a VM that boots from an image is held until you run `hostmonitor recover`; this needs Keystone. Only `ask` changes a decision. See [VM disks](../storage.md).',
 			},
 			return_to_service: {
 				meaning: `How an evacuated host gets VMs again. \`manual\`: you run \`hostmonitor return\`. \`auto\`: hostmonitor does that once the host has been back for ${code(durationText(timersMs.autoReturnDelay))}.`,
@@ -240,7 +240,7 @@ const storageAndOutput = ({ plain }: Defaults): Section => ({
 const agents = ({ plain: { agents: defaults } }: Defaults): Section => ({
 	title: 'Consul agents',
 	introduction:
-		"`hostmonitor render` and `hostmonitor installer` write the agents' configuration from this section. If it is present, the health check also warns before an agent's certificate expires. Leave it out if you configure the agents yourself.",
+		"`hostmonitor render` and `hostmonitor installer` write the agents' configuration from this section. If it is present, `hostmonitor-pipeline` also warns before an agent's certificate expires. With agents of your own, you need it only to [add the reachability checks](../existing-consul.md#add-the-reachability-checks).",
 	keys: {
 		'agents.consul': {
 			meaning:
@@ -253,7 +253,7 @@ const agents = ({ plain: { agents: defaults } }: Defaults): Section => ({
 		},
 		'agents.tls': {
 			meaning:
-				'Whether the agents use mutual TLS for RPC. Without it, anyone who can reach the RPC port of a server can take over its cluster, and the health check warns of that.',
+				'Whether the agents use mutual TLS for RPC. Without it, anyone who can reach the RPC port of a server can take over its cluster, and `hostmonitor-pipeline` warns of that.',
 			default: value(defaults?.tls),
 		},
 		'agents.directory': {
