@@ -110,7 +110,7 @@ describe('the forecast on a nearly full cloud', () => {
 		assert.match(stdout, findingLinePattern('no-room', 1, crowdedHost));
 		await untilOutputMatches(
 			['status'],
-			/^capacity: if crowded failed now, [45] of its 9 VMs .* \(between 4 and 5\)/m,
+			/^capacity: if crowded failed now, [45] of its 9 VMs .* \(4 to 5 VMs, /m,
 		);
 		await untilOutputMatches(['metrics'], /^hostmonitor_vms_without_room\{host="crowded"\} [45]$/m);
 		await untilOutputMatches(

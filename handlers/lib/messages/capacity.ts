@@ -34,7 +34,10 @@ export function shortageText({ host, vms, without_room, at_least, at_most }: Sho
 	const ofAll = `of its ${vmCountText(vms)}`;
 	if (without_room === 0)
 		return `${prefix}, up to ${at_most} ${ofAll} might not fit on other hosts`;
-	const range = at_least === at_most ? '' : ` (between ${at_least} and ${at_most})`;
+	const range =
+		at_least === at_most
+			? ''
+			: ` (${at_least} to ${at_most} VMs, depending on the order of their moves)`;
 	return `${prefix}, ${without_room} ${ofAll} would not fit on other hosts${range}`;
 }
 

@@ -7,7 +7,7 @@ import {
 	type MessageTemplates,
 	nameListText,
 	networksText,
-	overrideText,
+	pauseText,
 	shellQuote,
 	shellQuotePath,
 	unreadableKeyAdvice,
@@ -86,8 +86,8 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	},
 	paused: {
 		fix: fixes.resume,
-		text: ({ said: override }, fix) =>
-			`Recoveries are paused (by ${overrideText(override)}). No failed host is evacuated. If that work is done, run: ${fix}`,
+		text: (facts, fix) =>
+			`Recoveries are paused (${pauseText(facts)}). No failed host is evacuated. If that work is done, run: ${fix}`,
 	},
 	'recover-ignored': {
 		fix: fixes.deleteKey,
@@ -155,7 +155,7 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	},
 	'keys-unknown': {
 		text: ({ keys }) =>
-			`This release ignores ${countText(keys.length, 'unknown KV key')} (${nameListText(keys)}). Such a key prevents no evacuation. If that was the intent, use hostmonitor maintenance.`,
+			`This release ignores ${countText(keys.length, 'unknown KV key')} (${nameListText(keys)}). Hosts are evacuated regardless of such a key. If it was meant to hold a host, use hostmonitor maintenance.`,
 	},
 	'entry-fits-nobody': {
 		text: ({ list, entry }) =>
@@ -177,16 +177,16 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	},
 	'address-stray': {
 		text: ({ name, network, address, expected, found }) =>
-			`The ${network} agent of ${name} has the address ${address}, which belongs to the network of ${found}, not of ${expected}. A failure of its ${network} link would go unnoticed. Correct the agent's bind_addr.`,
+			`The ${network} agent of ${name} has the address ${address}, which belongs to the network of ${found}, not of ${expected}. A failure of its ${network} link would go unnoticed. Correct the interface in the Ansible inventory or in hostmonitor.yaml, then ${reinstall}. Only if you manage the agent yourself, correct its bind_addr.`,
 	},
 	'interface-missing': {
 		text: ({ network, expected }) =>
-			`This host has no interface ${expected} with an address, so the Consul agent of the ${network} network cannot bind to it. Correct the interface under agents.networks in hostmonitor.yaml.`,
+			`This controller has no interface ${expected} with an address, so the Consul agent of the ${network} network cannot bind to it. Correct the interface in the Ansible inventory, or under agents.networks in hostmonitor.yaml.`,
 	},
 	// Healthy hosts do not answer TCP probes of their gossip port.
 	'doors-silent': {
 		text: ({ network, names }) =>
-			`TCP probes of the gossip port get no answer on the ${network} network from ${nameListText(names)}, although Consul lists each as up. A false alarm of gossip could cause an evacuation. Open that port for TCP in the firewall.`,
+			`TCP probes of the gossip port get no answer on the ${network} network from ${nameListText(names)}, although Consul lists each as up. A false alarm of gossip could cause an evacuation. In the firewall, open TCP to the port that consul members shows for them on that network.`,
 	},
 	'reaches-missing': {
 		text: ({ network, names }) =>

@@ -8,13 +8,16 @@ import type { Cause, Causes, GateName, Hold } from '../model/hold.ts';
 import { reasons } from './reasons.ts';
 import {
 	ambiguousName,
+	clearOnMaintenanceText,
 	clockOffsetText,
+	evacuateByHandText,
 	fixes,
 	lostNetworksText,
 	type Message,
 	nameListText,
 	networksText,
 	overrideText,
+	pauseText,
 	refusedName,
 	shellQuote,
 	shorten,
@@ -49,39 +52,62 @@ const isHealthy = ({ dead, only }: HeldHost): boolean =>
 
 /**
  * Advises `recover` after `lead`, unless the host may be running: its VMs would then run twice.
- * `ifPartlyReachable` replaces the default advice, which is to repair the lost networks.
+ * A partly reachable host should get its networks back, or else be powered off first; `proviso` is
+ * a further condition for that. `ifPartlyReachable` replaces this advice.
  */
 function recoverRemedy(
 	host: HeldHost,
 	lead: string,
-	{ fix = fixes.recover(host), ifPartlyReachable = '' } = {},
+	{ fix = fixes.recover(host), ifPartlyReachable = '', proviso = '' } = {},
 ): Message {
 	const { name, only, answers, gone } = host;
 	if (isHealthy(host)) return advice('An operator would have to decide.');
 	if (only) {
 		const repair = `Repair ${networksText(Object.keys(only))}.`;
-		return advice(ifPartlyReachable || `${repair} Only if that is impossible, power ${name} off.`);
+		// The power-off does not end the hold. `fix` stays null, because the host is still running.
+		const lastResort = `Only if that is impossible${proviso}, power ${name} off and, once it is off, run: ${fix}`;
+		return advice(ifPartlyReachable || `${repair} ${lastResort}`);
 	}
 	if (!answers) return command(lead, fix);
-	const inUse = 'Its address still answers, so it may be running under another name.';
+	const inUse =
+		'Its address still answers: either it was renamed, or it is down and another machine has the address (see address-taken in the runbook).';
 	return gone
-		? command(`${inUse} If it was renamed or replaced`, fixes.forget(host))
+		? command(`${inUse} Only if it was renamed or has no VMs left`, fixes.forget(host))
 		: advice(`${inUse} Look for that address in consul members.`);
 }
 
-/** The remedy for a BMC in doubt. It also suits a partly reachable host, which is fenced first. */
-function bmcRemedy(_: unknown, host: HeldHost): Message {
-	const check = `Check that fencing.yaml names the BMC of ${host.name}.`;
+/**
+ * The remedy for a BMC in doubt, which starts with `check`. It also suits a partly reachable host,
+ * which is fenced first.
+ */
+function bmcRemedy(check: string, host: HeldHost): Message {
 	if (isHealthy(host)) return advice(check);
-	const lead = `${check} Only if it does and ${host.name} has really failed`;
+	const lead = `${check} Only if the BMC is the right one, ${host.name} has really failed, and you accept a power-off through that BMC`;
 	return host.only ? command(lead, fixes.recover(host)) : recoverRemedy(host, lead);
 }
+
+/** A BMC that is on again holds its host only after a power-off. Other doubts also arise without. */
+const powerOffWarning = (doubt: string): string =>
+	`hostmonitor ${doubt === reasons.bmcOnAgain ? 'had' : 'may have'} sent it a power-off. If fencing.yaml names the wrong BMC, that hit another host: check this first.`;
+
+/** The remedy for a host's name. Its agents can be reconfigured only while it is running. */
+const renameRemedy = (rename: string, host: HeldHost): Message =>
+	advice(
+		isHealthy(host) || host.only
+			? rename
+			: `${evacuateByHandText(host.name)} Once it runs again: ${rename}`,
+	);
 
 const diskLossRemedy = (_: unknown, host: HeldHost): Message =>
 	recoverRemedy(
 		host,
 		'Repair the host to keep the data. Only if it is powered off and you accept losing the data',
+		{ proviso: ' and you accept losing the data' },
 	);
+
+/** The advice for a partly reachable host whose hold ends by itself. */
+const expiringHoldText = (when: string, { name, only = {} }: HeldHost): string =>
+	`This hold ends ${when}, and ${name} is then evacuated while running. Repair ${networksText(Object.keys(only))} before that, or hold the host with hostmonitor maintenance.`;
 
 const firstNamesText = (names: readonly string[]): string =>
 	`${names.slice(0, 3).join(', ')}${names.length > 3 ? ' and others' : ''}`;
@@ -103,19 +129,22 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		// Only the gate is known. For `power` that is enough, since all its causes have one remedy.
 		remedy: (hold, host) =>
 			hold.gate === 'power'
-				? bmcRemedy(hold, host)
+				? bmcRemedy(powerOffWarning(hold.text), host)
 				: command('For its current state', fixes.explain(host)),
 	},
 	'key-unreadable': {
 		cause: ({ key, error }) => `the KV key ${key} cannot be parsed (${error})`,
-		remedy: ({ key }) => advice(unreadableKeyAdvice(key)),
+		remedy: ({ key }) =>
+			advice(
+				`With the default kv_prefix, its path is hostmonitor/${key}. ${unreadableKeyAdvice(key)}`,
+			),
 	},
 	'key-too-new': {
 		cause: ({ key, error }) => `a newer release wrote the KV key ${key} (${error})`,
 		remedy: () => advice('Upgrade this controller. Do not delete the key.'),
 	},
 	paused: {
-		cause: ({ said }) => `recoveries are paused (by ${overrideText(said)})`,
+		cause: (facts) => `recoveries are paused (${pauseText(facts)})`,
 		remedy: ({ pause }) => command('If that work is done', fixes.resume({ pause })),
 	},
 	maintenance: {
@@ -125,9 +154,11 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 	},
 	'consul-maint': {
 		cause: ({ networks }) => `it is in Consul's maintenance mode on ${networksText(networks)}`,
-		remedy: (_, { name }) =>
+		remedy: (_, host) =>
 			command(
-				`If that work is done, log in to ${name} and, for each of these agents`,
+				isHealthy(host) || host.only
+					? `If the work is done, log in to ${host.name} and, for each of these agents`
+					: `Only its own agents can end that. ${evacuateByHandText(host.name)} Otherwise, when the work is done, start it and, for each of these agents`,
 				'consul maint -disable',
 			),
 	},
@@ -138,6 +169,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 			recoverRemedy(
 				host,
 				'If the work goes on, renew the maintenance. Only if nobody is working on it and it is powered off',
+				{ proviso: ' and nobody is working on it' },
 			),
 	},
 	left: {
@@ -146,11 +178,14 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		remedy: (_, host) =>
 			recoverRemedy(
 				host,
-				`Check its console.${host.gone ? ' If it was retired, use hostmonitor forget.' : ''} Only if it is powered off and its VMs should move`,
+				`Check its console.${host.gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it is powered off and its VMs should move`,
 				{ ifPartlyReachable: 'Unless it is shutting down, start the Consul agents that left.' },
 			),
 	},
-	'bmc-foreign': { cause: () => reasons.bmcForeign, remedy: bmcRemedy },
+	'bmc-foreign': {
+		cause: () => reasons.bmcForeign,
+		remedy: (_, host) => bmcRemedy(`Check that fencing.yaml names the BMC of ${host.name}.`, host),
+	},
 	'fell-together': {
 		cause: (storm) => `it failed ${stormText(storm)}`,
 		remedy: ({ power }, host) => {
@@ -173,7 +208,9 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		cause: ({ network }) =>
 			`the whole ${network} network could not be observed around that time, which looks like a switch failure`,
 		remedy: (_, host) =>
-			recoverRemedy(host, `Check the switch. Only if ${host.name} is powered off`),
+			recoverRemedy(host, `Check the switch. Only if ${host.name} is powered off`, {
+				ifPartlyReachable: expiringHoldText('5 min after the network is observed again', host),
+			}),
 	},
 	'after-total-outage': {
 		cause: () =>
@@ -190,14 +227,15 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		remedy: (_, host) =>
 			recoverRemedy(
 				host,
-				`Check whether these failures have a common cause. Only if ${host.name} is powered off`,
+				`This hold ends within an hour. Check whether these failures have a common cause. To skip the wait, and only if ${host.name} is powered off`,
+				{ ifPartlyReachable: expiringHoldText('within an hour', host) },
 			),
 	},
 	'sends-heartbeats': {
 		cause: () => 'Nova still receives its heartbeats, so it is running and Consul is wrong',
 		remedy: (_, host) =>
 			command(
-				`Check its Consul agents, its addresses and its firewall. Only if ${host.name} is powered off`,
+				`This hold ends if they stop, or Nova cannot be queried. Check its Consul agents, its addresses and its firewall. Only if ${host.name} is powered off`,
 				fixes.recover(host),
 			),
 	},
@@ -233,7 +271,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		cause: ({ seconds }) => `this controller's clock is ${clockOffsetText(seconds)}`,
 		remedy: () =>
 			command(
-				'A controller with a correct clock can take over. To correct this one',
+				"A controller whose clock agrees can take over. Find out which clock is wrong. Only if it is this controller's",
 				'chronyc makestep',
 			),
 	},
@@ -250,12 +288,18 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		cause: ({ error }) => `Masakari cannot be queried (${error})`,
 		remedy: () => advice('Restore access to Masakari. hostmonitor keeps trying.'),
 	},
-	'name-refused': { cause: () => refusedName.cause, remedy: () => advice(refusedName.advice) },
+	'name-refused': {
+		cause: () => refusedName.cause,
+		remedy: (_, host) => renameRemedy(refusedName.advice, host),
+	},
 	'no-segment': {
 		cause: () => 'it is in no failover segment of Masakari',
 		remedy: (host) => command('If Masakari should evacuate it', fixes.addToSegment(host)),
 	},
-	'name-ambiguous': { cause: ambiguousName.cause, remedy: () => advice(ambiguousName.advice) },
+	'name-ambiguous': {
+		cause: ambiguousName.cause,
+		remedy: (_, host) => renameRemedy(ambiguousName.advice, host),
+	},
 	'segment-disabled': {
 		cause: ({ segment }) => `its failover segment ${segment} is disabled in Masakari`,
 		remedy: (facts) => command('Unless that is intended', fixes.enableSegment(facts)),
@@ -272,9 +316,11 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		// `well`: the host is up on some network.
 		remedy: ({ well, name }) =>
 			well
-				? advice('This ends by itself an hour after that notification.')
+				? advice(
+						'This hold ends an hour after that notification, but Masakari usually keeps the host on maintenance. Once it is fit to run VMs, use hostmonitor return.',
+					)
 				: command(
-						`Only if ${name} is powered off and its VMs are still down`,
+						`Only if ${name} is powered off and its VMs are still down, ${clearOnMaintenanceText} and, after that`,
 						fixes.recover({ name }),
 					),
 	},

@@ -6,6 +6,7 @@ import { causesText, causeText, heldByTemplate, primaryRemedy } from './holds.ts
 import { reasons } from './reasons.ts';
 import {
 	agentUnitsText,
+	clearOnMaintenanceText,
 	countText,
 	fixes,
 	lostNetworksText,
@@ -40,6 +41,13 @@ const statusTexts: Readonly<Record<NotifiedHostFacts['status'], (name: string) =
 
 const recoveryStatusText = ({ name, status, uuid, vms }: NotifiedHostFacts): string =>
 	`${statusTexts[status](name)} (notification ${uuid})${vms ? `: ${vmRecoveryText(vms)}` : ''}.`;
+
+/** For a host that is back. Unless it was acknowledged, a failure has the code `recovery-failed`. */
+function acknowledgedText({ status, vms }: NotifiedHostFacts): string {
+	if (status !== 'failed' && status !== 'ignored') return '';
+	const mayBeDown = vms === null || vms.running < vms.total;
+	return ` An operator has acknowledged that${mayBeDown ? ', but VMs may still be down: check them' : ''}.`;
+}
 
 const attemptTexts = {
 	open: 'has no result yet',
@@ -93,7 +101,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	},
 	'to-be-reported': {
 		text: ({ name, ill: affectedNetworks }) =>
-			`${name} is ${lostNetworksText(affectedNetworks)}. Unless it returns within its grace period, Masakari will be notified to evacuate it. No action is needed yet.`,
+			`${name} is ${lostNetworksText(affectedNetworks)}. Unless it returns within its grace period, it is evacuated, and with fencing.mode: power-off it is powered off first. If this finding is critical, that is overdue: look for other findings in hostmonitor status.`,
 	},
 	'not-reported-yet': {
 		// `silent`: neither the host nor its BMC answers.
@@ -103,8 +111,11 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 			const state = `${name} has failed. Not evacuated yet: ${progressText(progress)}`;
 			if (isBmcUnreachable)
 				return `${state}. It may still be running behind a failed switch. Only if you have seen that ${name} has no power, run: ${fix}`;
+			// With the gate `power`, the error and the hold are the same problem.
+			const hasOwnError = progress.error && holds.every(({ gate }) => gate !== 'power');
+			const fixError = hasOwnError ? 'Fix the error of that attempt, and end the hold too. ' : '';
 			if (holds.length > 0)
-				return `${state}; also, ${causesText(holds)}. ${primaryRemedy(facts).text}`;
+				return `${state}; also, ${causesText(holds)}. ${fixError}${primaryRemedy(facts).text}`;
 			return `${state}. hostmonitor keeps trying. If this lasts, fix the cause that is named here.`;
 		},
 	},
@@ -112,14 +123,14 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'host-lost': {
 		fix: fixes.recover,
 		text: ({ name, ill: affectedNetworks, gone }, fix) =>
-			`${name} is up on no network: it is ${lostNetworksText(affectedNetworks)}. Not evacuated: Consul cannot confirm that it has failed. Check its console.${gone ? ' If it was retired, use hostmonitor forget.' : ''} Only if it is powered off, run: ${fix}`,
+			`${name} is unreachable on all networks, and is ${lostNetworksText(affectedNetworks)}. Not evacuated: Consul cannot confirm that it has failed. Check its console.${gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it is powered off, run: ${fix}`,
 	},
 	'address-taken': {
 		fix: (facts) => (facts.gone ? fixes.forget(facts) : null),
 		text: ({ name, network, address }, fix) =>
-			`A Consul node with another name now has the address of ${name} (${address}) on the ${network} network. ${name} is not evacuated, since it may be the same machine. ` +
+			`A Consul node with another name now has the address of ${name} (${address}) on the ${network} network. Either ${name} was renamed, or it is down and so are its VMs. It is not evacuated: to have that done, see the runbook. ` +
 			(fix
-				? `If ${name} was renamed or replaced, run: ${fix}`
+				? `Only if ${name} was renamed or has no VMs left, run: ${fix}`
 				: 'Look for that address in consul members.'),
 	},
 	'address-changed': {
@@ -142,16 +153,23 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 		text: ({ name, uuid, lives: isPartlyReachable }, fix) =>
 			`${name} may have failed again since notification ${uuid}, and is not evacuated a second time. If its VMs run elsewhere, use hostmonitor acknowledge. ` +
 			(isPartlyReachable
-				? `Only if they are down, power ${name} off (it is still running), then run: ${fix}`
-				: `Only if they are down and ${name} is powered off, run: ${fix} && ${fixes.recover({ name })}`),
+				? `Only if they are down, power ${name} off (it is still running)`
+				: `Only if they are down and ${name} is powered off`) +
+			`, ${clearOnMaintenanceText} and, after that, run: ${fix} && ${fixes.recover({ name })}`,
 	},
 	'storm-limit': {
 		text: ({ hold }) =>
 			`A host that fails now would not be evacuated automatically: ${causeText(hold)}. No action is needed unless another host fails.`,
 	},
 	'host-reported': {
-		text: (facts) =>
-			`${recoveryStatusText(facts)} This finding stays until ${facts.name} is repaired and back.`,
+		text: (facts) => {
+			const { name, vms } = facts;
+			const warning =
+				vms?.total === 0
+					? ''
+					: ` If ${name} is still running, power it off before you repair its network, or the old copies of its VMs corrupt their disks.`;
+			return `${recoveryStatusText(facts)}${warning} This finding stays until ${name} is repaired and back.`;
+		},
 	},
 	'recovery-failed': {
 		fix: fixes.acknowledge,
@@ -161,25 +179,25 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 			if (vms !== null && vms.running === vms.total)
 				return `${status} No VM needs to be moved. To end the alert, run: ${fix}`;
 			const repair = back
-				? `${name} is back, so do not evacuate: start the VMs that are still on it`
-				: `Make sure that ${name} is off, evacuate its remaining VMs by hand (this erases local disks)`;
+				? `${name} is back, so do not evacuate: start the VMs that are still on it (after hostmonitor return, if Nova has it forced down)`
+				: `Evacuating a VM erases its local disks; repairing ${name} keeps them. Only if ${name} is off, and the remaining VMs have no local disks or you accept losing them, evacuate them by hand`;
 			return `${status} Masakari will not retry. ${repair}, then run: ${fix}`;
 		},
 	},
 	'recovery-stalled': {
 		fix: ({ uuid }) => `openstack notification show ${shellQuote(uuid ?? 'UUID')}`,
 		text: ({ name, status, vms }, fix) =>
-			`The evacuation of ${name} is stuck: Masakari's notification is still "${status}"${vms ? `, and ${vmRecoveryText(vms)}` : ''}. VMs that were not moved are down. Check masakari-engine, then run: ${fix}`,
+			`The evacuation of ${name} is stuck: Masakari's notification is still "${status}"${vms ? `, and ${vmRecoveryText(vms)}` : ''}. VMs that were not moved are down. Do not move VMs by hand meanwhile. Check masakari-engine, then run: ${fix}`,
 	},
 	'vms-run-twice': {
 		fix: fixes.acknowledge,
 		text: ({ name }, fix) =>
-			`${name} was taken to be powered off, but still sends heartbeats to Nova. Its VMs may be running twice and corrupting their disks. Cut the power of ${name} by hand now. Then correct its BMC in fencing.yaml, and run: ${fix}`,
+			`${name} was taken to be powered off, but still sends heartbeats to Nova. Its VMs may be running twice and corrupting their disks. Cut the power of ${name} by hand now. Unless somebody used recover --is-off, fencing.yaml names the wrong BMC, and another host may have lost power. Check that and the VMs' disks, then run: ${fix}`,
 	},
 	'coming-back': {
 		text: (facts) =>
 			'status' in facts
-				? `${facts.name} is up again, and its incident will close shortly. ${recoveryStatusText(facts)} It gets no VMs until it is returned to service with hostmonitor return.`
+				? `${facts.name} is up again, and its incident will close shortly. ${recoveryStatusText(facts)}${acknowledgedText(facts)} ${facts.name} gets no new VMs until it is returned to service with hostmonitor return.`
 				: `${facts.name} is up again before Masakari accepted a notification, and its incident will close shortly. Check that its VMs are running.`,
 	},
 	'vms-stopped': {
@@ -187,14 +205,16 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 		text: ({ name }, fix) =>
 			`hostmonitor powered ${name} off, and it came back before Masakari was notified. Its VMs were not evacuated, and may still be stopped. ` +
 			(fix
-				? `Start them, then use hostmonitor acknowledge. Nova still has ${name} forced down, so first run: ${fix}`
+				? `Nova still has ${name} forced down. First run ${fix}, then start the VMs, then use hostmonitor acknowledge.`
 				: `Start them, then run: ${fixes.acknowledge({ name })}`),
 	},
 	// A link that has just failed looks the same for some seconds, so the link comes first.
 	'agent-dead': {
 		text: ({ name, networks, late }) =>
 			`${name} is running, but Consul has lost its agent on ${networksText(networks)}. Not evacuated: the host still seems reachable there. Check its link. If the link works, restart ${agentUnitsText(networks)} on ${name}.` +
-			(late ? ` Only if its VMs hang, power ${name} off.` : ''),
+			(late
+				? ` Only if its VMs hang, cut the power of ${name}: after a clean shutdown it would not be evacuated.`
+				: ''),
 	},
 	'host-unseen': {
 		text: ({ name, networks }) =>

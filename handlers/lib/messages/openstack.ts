@@ -6,7 +6,9 @@ import {
 	agentUnitsText,
 	ambiguousName,
 	capitalize,
+	clearOnMaintenanceText,
 	clockOffsetText,
+	evacuateByHandText,
 	fixes,
 	type MessageTemplates,
 	nameListText,
@@ -38,6 +40,8 @@ const unmonitoredRemedies = {
 	servers: 'It is a Consul server, so set hosts.servers to true',
 };
 
+const noHeartbeats =
+	'Meanwhile a host that Consul wrongly has as down is not held by its heartbeats.';
 const unprotected = 'It would not be evacuated if it failed now.';
 
 /** By finding code. */
@@ -71,7 +75,7 @@ export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 			const details = foreign
 				? `its notification ${uuid} is for another host`
 				: `Masakari has no notification ${uuid}`;
-			return `KV records ${name} as reported, but ${details}. Its VMs may never have been evacuated. Deleting the record has it reported again. Only if ${name} is powered off, run: ${fix}`;
+			return `KV records ${name} as reported, but ${details}. Its VMs may never have been evacuated. To have it reported again, and only if ${name} is powered off, ${clearOnMaintenanceText} and, after that, run: ${fix}`;
 		},
 	},
 	'out-of-service': {
@@ -81,7 +85,7 @@ export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 	},
 	'return-waits': {
 		text: ({ name, error }) =>
-			`${name} is back, but gets no VMs yet. It has not returned to service automatically: ${error}`,
+			`${name} is back, but gets no VMs. Its automatic return to service is blocked: ${error}`,
 	},
 	'segment-disabled': {
 		fix: fixes.enableSegment,
@@ -101,7 +105,7 @@ export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 		fix: ({ name, segment }) =>
 			`openstack segment host delete ${shellQuote(segment)} ${shellQuote(name)}`,
 		text: ({ name, segment }, fix) =>
-			`${name} is in the failover segment ${segment}, but Consul lists it on no network. Its failure would go unnoticed. Start its Consul agents. Only if the host was retired, run: ${fix}`,
+			`${name} is in the failover segment ${segment}, but Consul lists it on no network. It may already be down, and is not evacuated. If it is running, start its Consul agents. ${evacuateByHandText(name)} Only if it was retired, run: ${fix}`,
 	},
 	'segment-host-unseen': {
 		text: ({ name, segment, networks }) =>
@@ -130,14 +134,14 @@ export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 	},
 	'nova-unlisted': {
 		text: ({ error }) =>
-			`Cannot list Nova's compute services (${error}). A compute host that is not monitored could go unnoticed. Check Nova's API, and that hostmonitor's credentials allow GET /os-services.`,
+			`Cannot list Nova's compute services (${error}). A compute host that is not monitored could go unnoticed. ${noHeartbeats} Check Nova's API, and that hostmonitor's credentials allow GET /os-services.`,
 	},
 	'nova-unreadable': {
 		text: ({ error }) =>
-			`Cannot query Nova (${error}). A fenced host cannot be marked down there, so its evacuation would start minutes later. Check Nova's API and hostmonitor's credentials.`,
+			`Cannot query Nova (${error}). A fenced host cannot be marked down there, so its evacuation would start minutes later, and with vm_disks: ask not at all. ${noHeartbeats} Check Nova's API and hostmonitor's credentials.`,
 	},
 	'nova-refuses': {
 		text: ({ request, error }) =>
-			`Nova refused ${request} (${error}). A fenced host cannot be marked down there, so its evacuation would start minutes later. Grant the permissions in docs/fencing.md.`,
+			`Nova refused ${request} (${error}). A fenced host cannot be marked down there, so its evacuation would start minutes later.${request.startsWith('GET') ? ` ${noHeartbeats}` : ''} Grant the permissions in docs/fencing.md.`,
 	},
 };

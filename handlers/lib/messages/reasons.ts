@@ -40,7 +40,7 @@ export const reasons = {
 	// Returning a host to service
 	disabledByOthers: (name: string, reason: string | null) => {
 		const enable = `openstack compute service set --enable ${shellQuote(name)} nova-compute`;
-		return `it was disabled in Nova (${reason ?? 'no reason given'}). Only if whoever did that agrees, or that is Masakari's service_disable_reason, run: ${enable} && ${fixes.return({ name })}`;
+		return `it was disabled in Nova (${reason ?? 'no reason given'}), by an operator or by Masakari with a custom service_disable_reason. Only if no operator objects, and virsh list --all there shows no old copy of an evacuated VM, run: ${enable} && ${fixes.return({ name })}`;
 	},
 	baselineUnknown: (name: string) =>
 		`${baselineUnknownText}. If it is fit to run VMs, run: ${fixes.return({ name })}`,

@@ -138,6 +138,13 @@ export const fixes = {
 		`openstack segment update --is_enabled True ${shellQuote(segment)}`,
 };
 
+/** The step without which Masakari refuses a second notification for a host. */
+export const clearOnMaintenanceText = 'set its on_maintenance to False in Masakari';
+
+/** The advice for a failed host that no command of hostmonitor can have evacuated. */
+export const evacuateByHandText = (name: string): string =>
+	`If ${name} cannot be started, make sure that it is off, and follow the runbook to evacuate its VMs by hand.`;
+
 /** Why Masakari would refuse a host's name in a notification, and how to fix that. */
 export const refusedName = {
 	cause: 'Masakari accepts only host names of 1 to 255 letters, digits, dots, _ and -',
@@ -149,13 +156,17 @@ export function unreadableKeyAdvice(key: string): string {
 	const hold = /^paused$/i.test(key) ? 'pause' : /^maintenance\//i.test(key) ? 'maintenance' : null;
 	return hold
 		? `To replace it, use hostmonitor ${hold}. Deleting it ends the ${hold}, and may start an evacuation at once.`
-		: 'Save its value, then delete the key.';
+		: 'Save its value, then delete the key, which lets a blocked evacuation start.';
 }
 
 /** Describes an operator's override: who set it, until when, and why. */
 export function overrideText({ who, why: reason, until }: Override): string {
 	return `${who}${until === undefined ? '' : ` until ${timeText(until)}`}: ${reason}`;
 }
+
+/** Describes a pause: its name, who set it, until when, and why. */
+export const pauseText = ({ pause, said }: { pause: string; said: Override }): string =>
+	`pause "${pause}", by ${overrideText(said)}`;
 
 /**
  * Describes a host's health on each network. `upDespiteConsul` lists the networks on which the host

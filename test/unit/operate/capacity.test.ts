@@ -29,7 +29,7 @@ for (const [cloud, line] of [
 	[cloudWithFreeGb(8, 0), 'enough for the failure of any one host, but not n1 with n2'],
 	[
 		cloudWithFreeGb(4),
-		'if n1 failed now, 1 of its 3 VMs would not fit on other hosts (between 1 and 2); enough for the failure of any other host',
+		'if n1 failed now, 1 of its 3 VMs would not fit on other hosts (1 to 2 VMs, depending on the order of their moves); enough for the failure of any other host',
 	],
 ] as const) {
 	test(`status shows the capacity in one line: ${line}`, () => {
