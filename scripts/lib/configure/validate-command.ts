@@ -109,7 +109,7 @@ function settingsText(config: Config, masakari: MasakariSummary): string {
 	const exclude = hosts.exclude.length > 0 ? `, except ${hosts.exclude.join(' ')}` : '';
 	return tableText([
 		['mode', modeTexts[settings.mode]],
-		['confirm', durationText(settings.confirmMs)],
+		['confirm', settings.unreachableGraceMs ? 'not set' : durationText(settings.confirmMs)],
 		...gracePeriodRows(settings),
 		['hosts', `${hosts.include.join(' ')}${exclude}`],
 		['servers', `hosts that run a Consul server are ${hosts.servers ? '' : 'not '}monitored`],
