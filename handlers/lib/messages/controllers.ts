@@ -63,7 +63,7 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	'network-unreadable': {
 		fix: ({ network }) => `systemctl status consul@${shellQuote(network)}`,
 		text: ({ network, controller, error }, fix) =>
-			`${controller ? `Controller ${controller}` : 'This controller'} cannot query the Consul cluster on the ${network} network (${error}). It cannot tell which hosts have lost that network. Check its link, then run there: ${fix}`,
+			`${controller ? `Controller ${controller}` : 'This controller'} cannot query the Consul cluster on the ${network} network (${error}). It cannot tell which hosts have lost that network. Check its link to that network, then on ${controller || 'this controller'} run: ${fix}`,
 	},
 	'networks-lost': {
 		fix: showAgents,
@@ -73,7 +73,7 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	'key-unreadable': {
 		fix: ({ prefix, key }) => `consul kv get ${shellQuotePath(`${prefix}/${key}`)}`,
 		text: ({ key, error }, fix) =>
-			`The KV key ${key} cannot be parsed (${error}). Evacuations that depend on it are blocked. ${unreadableKeyAdvice(key)} To see its value, run: ${fix}`,
+			`The KV key ${key} cannot be parsed (${error}). Evacuations that depend on it are blocked. ${unreadableKeyAdvice(key)} To see the key's value, run: ${fix}`,
 	},
 	'key-too-new': {
 		text: ({ key, error }) =>
@@ -92,7 +92,7 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	'recover-ignored': {
 		fix: fixes.deleteKey,
 		text: ({ name }, fix) =>
-			`The KV key recover/${name} does not expire within 15 min, so it was probably written by hand. It has no effect. To remove it, run: ${fix}`,
+			`The KV key recover/${name} does not expire within 15 min, or is dated in the future, so it was probably written by hand or with a wrong clock. It has no effect. To remove it, run: ${fix}`,
 	},
 	'watch-dead': {
 		fix: () => "systemctl reload 'consul@*'",
@@ -190,7 +190,7 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	},
 	'reaches-missing': {
 		text: ({ network, names }) =>
-			`The reachability checks (reaches.json) are missing from the ${network} agent of ${nameListText(names)}. A changed address could look like a lost network, and cause an evacuation. To add them, ${reinstall}.`,
+			`The ${network} agent of ${nameListText(names)} lacks the Consul checks of reaches.json, with which a host shows that it still reaches another network. A changed address could look like a lost network, and cause an evacuation. To add them, ${reinstall}.`,
 	},
 	'event-unsent': {
 		fix: () => 'hostmonitor events --test',
@@ -208,11 +208,11 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	'autopilot-cleans': {
 		fix: () => 'consul operator autopilot set-config -cleanup-dead-servers=false',
 		text: ({ network }, fix) =>
-			`Consul's autopilot removes dead servers on the ${network} network. A crashed server then looks cleanly shut down, and is not evacuated. Against that cluster, run: ${fix}`,
+			`Consul's autopilot removes dead servers on the ${network} network. A crashed server then looks cleanly shut down, and is not evacuated. With CONSUL_HTTP_ADDR set to an agent of that network, run: ${fix}`,
 	},
 	'autopilot-unknown': {
 		fix: () => 'consul operator autopilot get-config',
 		text: ({ network, error }, fix) =>
-			`Cannot read Consul's autopilot settings on the ${network} network (${error}). If CleanupDeadServers is true, a crashed server is not evacuated. Against that cluster, run: ${fix}`,
+			`Cannot read Consul's autopilot settings on the ${network} network (${error}). If CleanupDeadServers is true, a crashed server is not evacuated. With CONSUL_HTTP_ADDR set to an agent of that network, run: ${fix}`,
 	},
 };

@@ -64,7 +64,7 @@ function recoverRemedy(
 	if (isHealthy(host)) return advice('An operator would have to decide.');
 	if (only) {
 		const repair = `Repair ${networksText(Object.keys(only))}.`;
-		// The power-off does not end the hold. `fix` stays null, because the host is still running.
+		// A power-off alone may not end the hold. `fix` stays null, because the host is still running.
 		const lastResort = `Only if that is impossible${proviso}, power ${name} off and, once it is off, run: ${fix}`;
 		return advice(ifPartlyReachable || `${repair} ${lastResort}`);
 	}
@@ -105,9 +105,13 @@ const diskLossRemedy = (_: unknown, host: HeldHost): Message =>
 		{ proviso: ' and you accept losing the data' },
 	);
 
+/** Warns of a hold that ends by itself. It comes first in a remedy, because a long text is cut. */
+const holdEndText = (when: string, { name }: HeldHost): string =>
+	`This hold ends ${when}; ${name} may then be powered off or evacuated, even if running. hostmonitor maintenance prevents that.`;
+
 /** The advice for a partly reachable host whose hold ends by itself. */
-const expiringHoldText = (when: string, { name, only = {} }: HeldHost): string =>
-	`This hold ends ${when}, and ${name} is then evacuated while running. Repair ${networksText(Object.keys(only))} before that, or hold the host with hostmonitor maintenance.`;
+const expiringHoldText = (when: string, host: HeldHost): string =>
+	`${holdEndText(when, host)} Repair ${networksText(Object.keys(host.only ?? {}))}.`;
 
 const firstNamesText = (names: readonly string[]): string =>
 	`${names.slice(0, 3).join(', ')}${names.length > 3 ? ' and others' : ''}`;
@@ -194,13 +198,19 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 					host,
 					`Check the rack's power. To skip that wait, and only if ${host.name} will stay off`,
 				);
+			const end = holdEndText('5 min after the others are back', host);
+			const ifPartlyReachable = `${end} Repair the network. Only if you cannot, power it off and, once off, run: ${fixes.recover(host)}`;
 			if (power !== 'nothing')
-				return recoverRemedy(host, `Check their switch. Only if ${host.name} is powered off`);
+				return recoverRemedy(
+					host,
+					`${end} Check their switch. Only if ${host.name} is powered off`,
+					{ ifPartlyReachable },
+				);
 			// Fencing is impossible without the BMC, so the operator's statement has to be the proof.
 			return recoverRemedy(
 				host,
-				`Check their switch and power supply. Only if you have seen that ${host.name} has no power`,
-				{ fix: fixes.recoverConfirmedOff(host) },
+				`${end} Check their switch and power. Only if you have seen that ${host.name} has no power`,
+				{ fix: fixes.recoverConfirmedOff(host), ifPartlyReachable },
 			);
 		},
 	},
@@ -214,11 +224,11 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 	},
 	'after-total-outage': {
 		cause: () =>
-			'this controller could not observe any host around that time, as after a power cut or a restart of the core switch, so it may only be late',
+			'no host could be observed around that time, as after a power cut or switch restart, so it may still be booting, or its port may be late',
 		remedy: (_, host) =>
 			recoverRemedy(
 				host,
-				`This hold ends 5 min after that outage. To skip the wait, and only if ${host.name} is powered off and will stay off`,
+				`${holdEndText('5 min after that outage', host)} Only if it is powered off and will stay off`,
 			),
 	},
 	'per-hour': {
@@ -227,7 +237,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		remedy: (_, host) =>
 			recoverRemedy(
 				host,
-				`This hold ends within an hour. Check whether these failures have a common cause. To skip the wait, and only if ${host.name} is powered off`,
+				`${holdEndText('within an hour', host)} Look for a common cause. To skip the wait, and only if ${host.name} is powered off`,
 				{ ifPartlyReachable: expiringHoldText('within an hour', host) },
 			),
 	},
@@ -235,7 +245,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		cause: () => 'Nova still receives its heartbeats, so it is running and Consul is wrong',
 		remedy: (_, host) =>
 			command(
-				`This hold ends if they stop, or Nova cannot be queried. Check its Consul agents, its addresses and its firewall. Only if ${host.name} is powered off`,
+				`This hold ends if they stop, or Nova cannot be queried, and ${host.name} is then evacuated. hostmonitor maintenance prevents that. Check its Consul agents, addresses and firewall. Only if it is powered off`,
 				fixes.recover(host),
 			),
 	},
@@ -253,8 +263,10 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		cause: ({ controllers }) =>
 			`no majority of the controllers votes for it (against: ${nameListText(controllers)})`,
 		remedy: (_, host) => {
-			const compare = 'Compare hostmonitor status on each controller.';
-			return recoverRemedy(host, `${compare} Only if ${host.name} is powered off`, {
+			const compare =
+				'They still reach it, hold it themselves, or have another configuration. Compare hostmonitor status on each controller.';
+			const lead = `${compare} ${host.name} may be down with its VMs. Only if it is powered off`;
+			return recoverRemedy(host, lead, {
 				ifPartlyReachable: compare,
 			});
 		},
@@ -264,7 +276,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 			`it still answers the TCP probes of controller ${controller}, so it seems to be running`,
 		remedy: ({ controller }, { name }) =>
 			advice(
-				`Check the network path to ${name}, then its Consul agents. If a proxy or firewall answers ${controller} in its place, set agent_probe: false.`,
+				`Check the network path to ${name}, then its Consul agents. Only if a proxy or firewall answers ${controller} in its place, set agent_probe: false on every controller. That turns off the probes of all hosts.`,
 			),
 	},
 	'clock-wrong': {
@@ -276,7 +288,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 			),
 	},
 	'local-disks': {
-		cause: ({ vms }) => `an evacuation would erase the local disks of ${vms} of its VMs`,
+		cause: ({ vms }) => `an evacuation may erase the local disks of ${vms} of its VMs`,
 		remedy: diskLossRemedy,
 	},
 	'disks-unknown': {

@@ -42,6 +42,15 @@ const statusTexts: Readonly<Record<NotifiedHostFacts['status'], (name: string) =
 const recoveryStatusText = ({ name, status, uuid, vms }: NotifiedHostFacts): string =>
 	`${statusTexts[status](name)} (notification ${uuid})${vms ? `: ${vmRecoveryText(vms)}` : ''}.`;
 
+const powerOffFirstText = (name: string): string =>
+	`If ${name} is still running, power it off before you repair its network`;
+
+/** Warns of the old copies of evacuated VMs, unless the host had none or is already back. */
+const oldCopiesWarning = ({ name, vms, back }: NotifiedHostFacts): string =>
+	back || vms?.total === 0
+		? ''
+		: ` ${powerOffFirstText(name)}, or the old copies of its VMs corrupt their disks.`;
+
 /** For a host that is back. Unless it was acknowledged, a failure has the code `recovery-failed`. */
 function acknowledgedText({ status, vms }: NotifiedHostFacts): string {
 	if (status !== 'failed' && status !== 'ignored') return '';
@@ -97,7 +106,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'pause-ends': {
 		fix: fixes.setMaintenance,
 		text: ({ name, until }, fix) =>
-			`${name} is down, and the pause expires at ${timeText(until)}. It may then be evacuated and, with fencing, powered off. If somebody is working on it, run: ${fix}`,
+			`${name} is down, and the pause expires at ${timeText(until)}. It may then be evacuated, and with fencing.mode: power-off it is powered off first. If somebody is working on it, run: ${fix}`,
 	},
 	'to-be-reported': {
 		text: ({ name, ill: affectedNetworks }) =>
@@ -123,21 +132,25 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'host-lost': {
 		fix: fixes.recover,
 		text: ({ name, ill: affectedNetworks, gone }, fix) =>
-			`${name} is unreachable on all networks, and is ${lostNetworksText(affectedNetworks)}. Not evacuated: Consul cannot confirm that it has failed. Check its console.${gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it is powered off, run: ${fix}`,
+			`${name} is not known to be up on any network: it is ${lostNetworksText(affectedNetworks)}. Not evacuated: Consul cannot confirm that it has failed. Check its console.${gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it is powered off, run: ${fix}`,
 	},
 	'address-taken': {
 		fix: (facts) => (facts.gone ? fixes.forget(facts) : null),
 		text: ({ name, network, address }, fix) =>
-			`A Consul node with another name now has the address of ${name} (${address}) on the ${network} network. Either ${name} was renamed, or it is down and so are its VMs. It is not evacuated: to have that done, see the runbook. ` +
+			`Consul has lost ${name} on the ${network} network, and a node with another name has its address (${address}). Unless ${name} was renamed, it may be down with its VMs. It is not evacuated: to have that done, see address-taken in the runbook. ` +
 			(fix
 				? `Only if ${name} was renamed or has no VMs left, run: ${fix}`
 				: 'Look for that address in consul members.'),
 	},
 	'address-changed': {
 		fix: (facts) => `${fixes.forget(facts)} --address`,
-		text: ({ name, network, address, moved_to, answers }, fix) =>
-			`Consul lists ${name} at a new address, ${moved_to}, on the ${network} network${answers ? `, but ${address} still answers` : ''}. ` +
-			`A failure of ${name} is not detected until the old address has not answered for 5 min. If you changed the address, run: ${fix}`,
+		text: ({ name, network, address, moved_to, answers, not_up: isNotUp }, fix) => {
+			const oldAddress = answers ? `, but ${address} still answers` : '';
+			const wait = 'until the old address has not answered for 5 min';
+			return isNotUp
+				? `${name} is not up on the ${network} network, and may be down with its VMs. Consul lists it at a new address, ${moved_to}${oldAddress}. It is not evacuated ${wait}. Check its console. To allow the evacuation now, and only if you changed the address and ${name} is powered off, run: ${fix}`
+				: `Consul lists ${name} at a new address, ${moved_to}, on the ${network} network${oldAddress}. A failure of ${name} would not be detected ${wait}. If you changed the address, run: ${fix}`;
+		},
 	},
 	'host-undecided': {
 		text: ({ name, ill: affectedNetworks }) =>
@@ -159,17 +172,11 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	},
 	'storm-limit': {
 		text: ({ hold }) =>
-			`A host that fails now would not be evacuated automatically: ${causeText(hold)}. No action is needed unless another host fails.`,
+			`The evacuation of a host that fails now would be delayed${hold.kind === 'per-hour' ? ' by up to an hour' : ' until this hold ends'}: ${causeText(hold)}. No action is needed unless another host fails.`,
 	},
 	'host-reported': {
-		text: (facts) => {
-			const { name, vms } = facts;
-			const warning =
-				vms?.total === 0
-					? ''
-					: ` If ${name} is still running, power it off before you repair its network, or the old copies of its VMs corrupt their disks.`;
-			return `${recoveryStatusText(facts)}${warning} This finding stays until ${name} is repaired and back.`;
-		},
+		text: (facts) =>
+			`${recoveryStatusText(facts)}${oldCopiesWarning(facts)} This finding stays until ${facts.name} is repaired and back.`,
 	},
 	'recovery-failed': {
 		fix: fixes.acknowledge,
@@ -177,17 +184,20 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 			const { name, vms, back } = facts;
 			const status = recoveryStatusText(facts);
 			if (vms !== null && vms.running === vms.total)
-				return `${status} No VM needs to be moved. To end the alert, run: ${fix}`;
+				return `${status} No VM needs to be moved.${oldCopiesWarning(facts)} To end the alert, run: ${fix}`;
+			// One sentence, because the sentence of the command is never cut.
 			const repair = back
 				? `${name} is back, so do not evacuate: start the VMs that are still on it (after hostmonitor return, if Nova has it forced down)`
-				: `Evacuating a VM erases its local disks; repairing ${name} keeps them. Only if ${name} is off, and the remaining VMs have no local disks or you accept losing them, evacuate them by hand`;
+				: `${powerOffFirstText(name)}; only if it is off, and you accept that the remaining VMs lose any local disks (repairing ${name} keeps them), evacuate them by hand`;
 			return `${status} Masakari will not retry. ${repair}, then run: ${fix}`;
 		},
 	},
 	'recovery-stalled': {
 		fix: ({ uuid }) => `openstack notification show ${shellQuote(uuid ?? 'UUID')}`,
-		text: ({ name, status, vms }, fix) =>
-			`The evacuation of ${name} is stuck: Masakari's notification is still "${status}"${vms ? `, and ${vmRecoveryText(vms)}` : ''}. VMs that were not moved are down. Do not move VMs by hand meanwhile. Check masakari-engine, then run: ${fix}`,
+		text: (facts, fix) => {
+			const { name, status, vms } = facts;
+			return `The evacuation of ${name} is stuck: Masakari's notification is still "${status}"${vms ? `, and ${vmRecoveryText(vms)}` : ''}.${oldCopiesWarning(facts)} VMs that were not moved are down. Do not move VMs by hand meanwhile: check masakari-engine, then run: ${fix}`;
+		},
 	},
 	'vms-run-twice': {
 		fix: fixes.acknowledge,
@@ -230,7 +240,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	},
 	'twin-nodes': {
 		text: ({ network, nodes }) =>
-			`The Consul nodes ${nodes.join(' and ')} on the ${network} network count as one host, which is up if any of them is. Find the obsolete one in consul members. Only for that one, run: consul force-leave -prune NODE`,
+			`The Consul nodes ${nodes.join(' and ')} on the ${network} network count as one host, which is up if any of them is. Find the obsolete one in consul members. Only if it is listed as failed or left, and will not return under that name, run: consul force-leave -prune NODE`,
 	},
 	'bmc-foreign': {
 		text: ({ name }) =>

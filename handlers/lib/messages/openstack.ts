@@ -41,7 +41,7 @@ const unmonitoredRemedies = {
 };
 
 const noHeartbeats =
-	'Meanwhile a host that Consul wrongly has as down is not held by its heartbeats.';
+	'Meanwhile Nova heartbeats cannot stop the evacuation of a running host that Consul has as down.';
 const unprotected = 'It would not be evacuated if it failed now.';
 
 /** By finding code. */
@@ -142,6 +142,6 @@ export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 	},
 	'nova-refuses': {
 		text: ({ request, error }) =>
-			`Nova refused ${request} (${error}). A fenced host cannot be marked down there, so its evacuation would start minutes later.${request.startsWith('GET') ? ` ${noHeartbeats}` : ''} Grant the permissions in docs/fencing.md.`,
+			`Nova refused ${request} (${error}). A fenced host cannot be marked down there, so its evacuation would start minutes later.${request.startsWith('GET') ? ` ${noHeartbeats}` : ''} Grant the permissions in docs/requirements.md#openstack-credentials.`,
 	},
 };

@@ -44,9 +44,13 @@ export function shorten(text: string, maxLength: number): string {
 
 /**
  * Shortens a message to about `maxLength`. It never cuts the command or its sentence, which has the
- * condition for running it.
+ * condition for running it. A last sentence with a command that is not the `fix` is dropped whole.
  */
 export function shortenMessage({ text, fix }: Message, maxLength: number): string {
+	const lastSentenceAt = text.lastIndexOf('. ') + 1;
+	const endsWithCommand = lastSentenceAt > 0 && text.includes('run: ', lastSentenceAt);
+	if (fix === null && endsWithCommand && text.length > maxLength)
+		return shorten(`${text.slice(0, lastSentenceAt)} …`, maxLength);
 	const fixIndex = fix === null ? -1 : text.lastIndexOf(fix);
 	const sentenceEnd = text.lastIndexOf('. ', fixIndex);
 	if (fixIndex < 0 || sentenceEnd < 0 || text.length <= maxLength) return shorten(text, maxLength);
@@ -143,7 +147,7 @@ export const clearOnMaintenanceText = 'set its on_maintenance to False in Masaka
 
 /** The advice for a failed host that no command of hostmonitor can have evacuated. */
 export const evacuateByHandText = (name: string): string =>
-	`If ${name} cannot be started, make sure that it is off, and follow the runbook to evacuate its VMs by hand.`;
+	`If ${name} cannot be started, make sure that it is off, and evacuate its VMs by hand (see recovery-failed in the runbook).`;
 
 /** Why Masakari would refuse a host's name in a notification, and how to fix that. */
 export const refusedName = {
@@ -154,9 +158,12 @@ export const refusedName = {
 /** Says how to repair a KV key that does not parse. Deleting an operator's hold would end it. */
 export function unreadableKeyAdvice(key: string): string {
 	const hold = /^paused$/i.test(key) ? 'pause' : /^maintenance\//i.test(key) ? 'maintenance' : null;
-	return hold
-		? `To replace it, use hostmonitor ${hold}. Deleting it ends the ${hold}, and may start an evacuation at once.`
-		: 'Save its value, then delete the key, which lets a blocked evacuation start.';
+	if (hold)
+		return `To replace it, use hostmonitor ${hold}. Deleting it ends the ${hold}, and may start an evacuation at once.`;
+	const deletion = 'Save its value, then delete the key, which lets a blocked evacuation start.';
+	return /^hosts\//i.test(key)
+		? `${deletion} After that, only if the host is powered off and its VMs are still down, run: ${fixes.recover({ name: 'HOST' })}.`
+		: deletion;
 }
 
 /** Describes an operator's override: who set it, until when, and why. */

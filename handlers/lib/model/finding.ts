@@ -69,7 +69,8 @@ export interface HostFindingFacts extends Record<`held-by-${GateName}`, HeldHost
 	/** The host is up on no network, and Consul cannot confirm that it is down. */
 	'host-lost': AboutHost<{ ill: Vector; gone: boolean }>;
 	'address-taken': AboutHost<{ network: string; address: string; gone: boolean }>;
-	'address-changed': AboutHost<AddressChange>;
+	/** `not_up`: the host is not up on that network now, so this is no forecast. */
+	'address-changed': AboutHost<AddressChange & { not_up?: true }>;
 	'host-undecided': AboutHost<{ ill: Vector }>;
 	'host-dead': AboutHost;
 	/** `lives`: the host is up on at least one network. */

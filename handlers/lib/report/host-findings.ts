@@ -2,6 +2,7 @@
 
 import { gates, holdsFromStored } from '../decide/gates/gates.ts';
 import { answeringOldAddress, isForgettable } from '../decide/host/address.ts';
+import { evaluateHost } from '../decide/host/evaluate.ts';
 import { isOutOfService } from '../decide/host/out-of-service.ts';
 import { gracePeriodMs, hasCatalogOutageOn } from '../decide/host/outage.ts';
 import {
@@ -185,7 +186,15 @@ export function addressChangeFinding(
 	world: World,
 ): Finding {
 	const { network, address, moved_to } = addressChange;
-	if (moved_to !== null) return finding('address-changed', 1, { name, ...addressChange });
+	if (moved_to !== null) {
+		// The caller's facts may be those of a what-if, so the real host is evaluated.
+		const isNotUp = evaluateHost(host, world).vector[network] !== 'up';
+		return finding('address-changed', 1, {
+			name,
+			...addressChange,
+			...(isNotUp && { not_up: true }),
+		});
+	}
 	return finding('address-taken', 1, { name, network, address, gone: isForgettable(host, world) });
 }
 

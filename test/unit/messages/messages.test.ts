@@ -83,6 +83,10 @@ test('a shortened message keeps its command, together with its condition', () =>
 	const found = finding('held-by-disks', 2, { name: 'n1', holds, dead: true });
 	assert.match(findingLine(found, 100), /… Only if it is powered off .*, run: hostmonitor recover/);
 });
+test('a shortened message never ends in half a command', () => {
+	const found = finding('twin-nodes', 1, { network: 'storage', nodes: ['N1', 'n1'] });
+	assert.match(findingLine(found, found.text.length - 1), /consul members\. … \[/);
+});
 test('recover is suggested only after a condition, and never for a host that is up everywhere', () => {
 	for (const { text, why } of everyFinding) {
 		if (!text.includes('hostmonitor recover')) continue;

@@ -125,6 +125,7 @@ test('a host whose old address answers is unprotected until that address is forg
 	await runCheck();
 	const unprotected = decideProtection(await runCheck(), []).get('n1');
 	assert.equal(unprotected?.code, 'address-changed');
+	assert.ok(!('not_up' in unprotected.why));
 	await runFix(unprotected.fix);
 	assert.equal(decideProtection(await runCheck(), []).get('n1'), null);
 	await assert.rejects(runFix(unprotected.fix), /no old address/);
@@ -133,6 +134,17 @@ test('a host whose old address answers is unprotected until that address is forg
 	sandbox.advanceSeconds(16);
 	await runOneCycle(sandbox);
 	assert.equal(sandbox.posts[0]?.hostname, 'n1');
+});
+
+test('the finding of a moved host that fails while its old address answers has the fact not_up', async () => {
+	const { runCheck } = cloudWith([
+		['n1', 'elsewhere', failed],
+		['new', 'n1', alive],
+	]);
+	await runCheck();
+	const [finding] = decidePipelineFindings(await runCheck());
+	assert.equal(finding?.code, 'address-changed');
+	assert.ok('not_up' in finding.why);
 });
 
 test('no finding suggests recover for a partly reachable host, or forget where it would be refused', () => {
