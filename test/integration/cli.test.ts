@@ -47,7 +47,7 @@ describe('hostmonitor', () => {
 			/^0 of 2 .*\n.*hostmonitor resume night.* \[paused\]$/m,
 		);
 		assert.deepEqual(Object.keys(JSON.parse(await runCli(0, 'status --json')).paused), ['night']);
-		assert.equal(await runCli(0, 'resume'), 'Ended: night.');
+		assert.equal(await runCli(0, 'resume'), 'Ended the pause night.');
 	});
 
 	test('refuses to recover a running host, and explains what would happen if it died', async () => {
