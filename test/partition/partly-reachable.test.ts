@@ -43,7 +43,7 @@ async function installReachChecks({ controllers, computes }: PartitionCloud): Pr
 
 test('a hung agent, a new address and 40 s without a link cause no recovery, but a crash meanwhile does', async (t) => {
 	const computes = ['hung', 'moved', 'away', 'dead', 'well', 'witness'];
-	const cloud = await startPartitionCloud({ computes, gossip: 'default' }, { confirm: '15s' });
+	const cloud = await startPartitionCloud({ computes, gossip: 'default' }, { confirm: undefined });
 	t.after(cloud.close);
 	const { nets, host } = cloud;
 	await installReachChecks(cloud);
