@@ -66,8 +66,9 @@ groups:
           summary: "The VMs of {{ $labels.host }} may be running twice"
           description: >-
             {{ $labels.host }} was taken to be powered off, but still sends heartbeats to Nova. Two copies of a VM
-            corrupt its disk. Cut the power of {{ $labels.host }} by hand now. Unless somebody used recover --is-off,
-            fencing.yaml names the wrong BMC, and another host may have lost power. Check that and the VMs' disks.
+            corrupt its disk. Cut the power of {{ $labels.host }} by hand now, not through the BMC in fencing.yaml.
+            Unless somebody used recover --is-off, that is the wrong BMC, and another host may have lost power. Check
+            that and the VMs' disks, and correct fencing.yaml on every controller.
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#vms-run-twice
 
       # Warnings, which can wait until the morning.

@@ -73,21 +73,21 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	'key-unreadable': {
 		fix: ({ prefix, key }) => `consul kv get ${shellQuotePath(`${prefix}/${key}`)}`,
 		text: ({ key, error }, fix) =>
-			`The KV key ${key} cannot be parsed (${error}). Evacuations that depend on it are blocked. ${unreadableKeyAdvice(key)} To see the key's value, run: ${fix}`,
+			`The KV key ${key} cannot be parsed (${error}). Evacuations that depend on it are blocked. Save the output of ${fix} first. ${unreadableKeyAdvice(key)}`,
 	},
 	'key-too-new': {
 		text: ({ key, error }) =>
-			`A newer release wrote the KV key ${key} (${error}). This controller takes no action that depends on it. Do not delete the key. Upgrade this controller.`,
+			`A newer release wrote the KV key ${key} (${error}). This controller takes no action that depends on it, but one with that release still does. Do not delete the key. Upgrade this controller.`,
 	},
 	'lock-stuck': {
 		fix: fixes.deleteKey,
 		text: (_, fix) =>
-			`The lock in KV has been held for over 2 min, longer than any controller needs it. No host can be evacuated. Unless somebody took it on purpose, run: ${fix}`,
+			`The lock in KV has been held for over 2 min, longer than any controller needs it. No host can be evacuated. Once it is deleted, failed hosts may be powered off or evacuated at once. Unless somebody took it on purpose, run: ${fix}`,
 	},
 	paused: {
 		fix: fixes.resume,
 		text: (facts, fix) =>
-			`Recoveries are paused (${pauseText(facts)}). No failed host is evacuated. If that work is done, run: ${fix}`,
+			`Recoveries are paused (${pauseText(facts)}). No failed host is evacuated. When the pause ends, such hosts may be powered off or evacuated at once. If that work is done, run: ${fix}`,
 	},
 	'recover-ignored': {
 		fix: fixes.deleteKey,
@@ -159,11 +159,11 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	},
 	'entry-fits-nobody': {
 		text: ({ list, entry }) =>
-			`The entry ${entry} in hosts.${list} matches no host, so it has no effect. Check its spelling: entries are names, patterns with * and ?, or ranges such as n[1:4].`,
+			`The entry ${entry} in hosts.${list} matches no host, so it has no effect. A host that it was meant for is ${list === 'exclude' ? 'still' : 'not'} monitored. Check its spelling on every controller: entries are names, patterns with * and ?, or ranges such as n[1:4].`,
 	},
 	'entry-ambiguous': {
 		text: ({ list, entry, hosts }) =>
-			`The entry ${entry} in hosts.${list} matches several hosts (${nameListText(hosts)}), so it ${list === 'exclude' ? 'excludes all' : 'includes none'} of them. Write the host's full name.`,
+			`The entry ${entry} in hosts.${list} matches several hosts (${nameListText(hosts)}), so it ${list === 'exclude' ? 'excludes all' : 'includes none'} of them. Write the host's full name, on every controller.`,
 	},
 	'session-refused': {
 		fix: () => 'hostmonitor render --acl',
@@ -190,7 +190,7 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	},
 	'reaches-missing': {
 		text: ({ network, names }) =>
-			`The ${network} agent of ${nameListText(names)} lacks the Consul checks of reaches.json, with which a host shows that it still reaches another network. A changed address could look like a lost network, and cause an evacuation. To add them, ${reinstall}.`,
+			`The ${network} agent of ${nameListText(names)} lacks the Consul checks of reaches.json, which test the host's other networks from the host itself. Without them, an agent's changed address could look like a lost network, and a running host could be evacuated. To add them, ${reinstall}.`,
 	},
 	'event-unsent': {
 		fix: () => 'hostmonitor events --test',

@@ -7,9 +7,11 @@ import type { HeldHostFacts } from '../model/finding.ts';
 import type { Cause, Causes, GateName, Hold } from '../model/hold.ts';
 import { reasons } from './reasons.ts';
 import {
+	agentAccessNote,
 	ambiguousName,
 	clearOnMaintenanceText,
 	clockOffsetText,
+	diskLossNote,
 	evacuateByHandText,
 	fixes,
 	lostNetworksText,
@@ -50,27 +52,47 @@ const command = (lead: string, fix: string): Message => ({ fix, text: `${lead}, 
 const isHealthy = ({ dead, only }: HeldHost): boolean =>
 	dead === false || (only !== undefined && Object.keys(only).length === 0);
 
+const noTimeout = 'This hold has no timeout.';
+
+/** Warns of a hold that ends by itself. `end` is a clause that says when. */
+const holdEndText = (end: string, { name }: HeldHost): string =>
+	`${end}; ${name} may then be powered off or evacuated, even if running. hostmonitor maintenance prevents that.`;
+
+/** Starts the remedy of a hold after whose end, which `when` names, the recovery begins. */
+const releaseWarning = (when: string, host: HeldHost): string =>
+	isHealthy(host)
+		? ''
+		: `${when}, ${host.name} may be powered off or evacuated at once, even if running. `;
+
+const repairText = ({ only = {} }: HeldHost): string =>
+	`Repair ${networksText(Object.keys(only))}.`;
+
 /**
  * Advises `recover` after `lead`, unless the host may be running: its VMs would then run twice.
  * A partly reachable host should get its networks back, or else be powered off first; `proviso` is
- * a further condition for that. `ifPartlyReachable` replaces this advice.
+ * a further condition for that. `ifPartlyReachable` replaces this advice. `end` says whether the
+ * hold ends by itself, and comes first because a long text is cut. `note` follows the condition.
  */
 function recoverRemedy(
 	host: HeldHost,
 	lead: string,
-	{ fix = fixes.recover(host), ifPartlyReachable = '', proviso = '' } = {},
+	{
+		end = noTimeout,
+		fix = fixes.recover(host),
+		ifPartlyReachable = '',
+		note = diskLossNote,
+		proviso = '',
+	} = {},
 ): Message {
 	const { name, only, answers, gone } = host;
 	if (isHealthy(host)) return advice('An operator would have to decide.');
 	if (only) {
-		const repair = `Repair ${networksText(Object.keys(only))}.`;
 		// A power-off alone may not end the hold. `fix` stays null, because the host is still running.
-		const lastResort = `Only if that is impossible${proviso}, power ${name} off and, once it is off, run: ${fix}`;
-		return advice(ifPartlyReachable || `${repair} ${lastResort}`);
+		const lastResort = `Only if that is impossible${proviso}, power ${name} off and, once it is off${note}, run: ${fixes.recover(host)}`;
+		return advice(`${end} ${ifPartlyReachable || `${repairText(host)} ${lastResort}`}`);
 	}
-	if (!answers) return command(lead, fix);
-	const inUse =
-		'Its address still answers: either it was renamed, or it is down and another machine has the address (see address-taken in the runbook).';
+	if (!answers) return command(`${end} ${lead}${note}`, fix);
+	const inUse = `${end} Its address still answers: either it was renamed, or it is down and another machine has the address (see address-taken in the runbook).`;
 	return gone
 		? command(`${inUse} Only if it was renamed or has no VMs left`, fixes.forget(host))
 		: advice(`${inUse} Look for that address in consul members.`);
@@ -80,15 +102,17 @@ function recoverRemedy(
  * The remedy for a BMC in doubt, which starts with `check`. It also suits a partly reachable host,
  * which is fenced first.
  */
-function bmcRemedy(check: string, host: HeldHost): Message {
+function bmcRemedy(check: string, end: string, host: HeldHost): Message {
 	if (isHealthy(host)) return advice(check);
-	const lead = `${check} Only if the BMC is the right one, ${host.name} has really failed, and you accept a power-off through that BMC`;
-	return host.only ? command(lead, fixes.recover(host)) : recoverRemedy(host, lead);
+	const lead = 'Only if all have the right BMC and you accept a power-off';
+	return host.only
+		? command(`${check} ${end} ${lead}${diskLossNote}`, fixes.recover(host))
+		: recoverRemedy(host, lead, { end: `${check} ${end}` });
 }
 
 /** A BMC that is on again holds its host only after a power-off. Other doubts also arise without. */
 const powerOffWarning = (doubt: string): string =>
-	`hostmonitor ${doubt === reasons.bmcOnAgain ? 'had' : 'may have'} sent it a power-off. If fencing.yaml names the wrong BMC, that hit another host: check this first.`;
+	`hostmonitor ${doubt === reasons.bmcOnAgain ? 'had' : 'may have'} sent it a power-off. If fencing.yaml names the wrong BMC, that hit another host: check that, and correct it on every controller.`;
 
 /** The remedy for a host's name. Its agents can be reconfigured only while it is running. */
 const renameRemedy = (rename: string, host: HeldHost): Message =>
@@ -98,20 +122,12 @@ const renameRemedy = (rename: string, host: HeldHost): Message =>
 			: `${evacuateByHandText(host.name)} Once it runs again: ${rename}`,
 	);
 
-const diskLossRemedy = (_: unknown, host: HeldHost): Message =>
+const diskLossRemedy = (end: string, host: HeldHost): Message =>
 	recoverRemedy(
 		host,
 		'Repair the host to keep the data. Only if it is powered off and you accept losing the data',
-		{ proviso: ' and you accept losing the data' },
+		{ end, note: '', proviso: ' and you accept losing the data' },
 	);
-
-/** Warns of a hold that ends by itself. It comes first in a remedy, because a long text is cut. */
-const holdEndText = (when: string, { name }: HeldHost): string =>
-	`This hold ends ${when}; ${name} may then be powered off or evacuated, even if running. hostmonitor maintenance prevents that.`;
-
-/** The advice for a partly reachable host whose hold ends by itself. */
-const expiringHoldText = (when: string, host: HeldHost): string =>
-	`${holdEndText(when, host)} Repair ${networksText(Object.keys(host.only ?? {}))}.`;
 
 const firstNamesText = (names: readonly string[]): string =>
 	`${names.slice(0, 3).join(', ')}${names.length > 3 ? ' and others' : ''}`;
@@ -133,36 +149,46 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		// Only the gate is known. For `power` that is enough, since all its causes have one remedy.
 		remedy: (hold, host) =>
 			hold.gate === 'power'
-				? bmcRemedy(powerOffWarning(hold.text), host)
+				? bmcRemedy(powerOffWarning(hold.text), noTimeout, host)
 				: command('For its current state', fixes.explain(host)),
 	},
 	'key-unreadable': {
 		cause: ({ key, error }) => `the KV key ${key} cannot be parsed (${error})`,
 		remedy: ({ key }) =>
 			advice(
-				`With the default kv_prefix, its path is hostmonitor/${key}. ${unreadableKeyAdvice(key)}`,
+				`With the default kv_prefix, its path is hostmonitor/${key}. Save its value first. ${unreadableKeyAdvice(key)}`,
 			),
 	},
 	'key-too-new': {
 		cause: ({ key, error }) => `a newer release wrote the KV key ${key} (${error})`,
-		remedy: () => advice('Upgrade this controller. Do not delete the key.'),
+		remedy: () =>
+			advice(
+				'A controller with that release can still power off or evacuate hosts. Upgrade this controller. Do not delete the key.',
+			),
 	},
 	paused: {
 		cause: (facts) => `recoveries are paused (${pauseText(facts)})`,
-		remedy: ({ pause }) => command('If that work is done', fixes.resume({ pause })),
+		remedy: ({ pause }, host) =>
+			command(
+				`${releaseWarning('When the pause ends', host)}If that work is done`,
+				fixes.resume({ pause }),
+			),
 	},
 	maintenance: {
 		cause: ({ said }) => `it is in maintenance (by ${overrideText(said)})`,
-		remedy: (_, { name }) =>
-			command('If that work is done', `hostmonitor maintenance --clear ${shellQuote(name)}`),
+		remedy: (_, host) =>
+			command(
+				`${releaseWarning('If the maintenance is cleared (not if it expires)', host)}If that work is done`,
+				`hostmonitor maintenance --clear ${shellQuote(host.name)}`,
+			),
 	},
 	'consul-maint': {
 		cause: ({ networks }) => `it is in Consul's maintenance mode on ${networksText(networks)}`,
 		remedy: (_, host) =>
 			command(
 				isHealthy(host) || host.only
-					? `If the work is done, log in to ${host.name} and, for each of these agents`
-					: `Only its own agents can end that. ${evacuateByHandText(host.name)} Otherwise, when the work is done, start it and, for each of these agents`,
+					? `${releaseWarning('When that ends', host)}If the work is done, log in to ${host.name} and, for each of these agents ${agentAccessNote}`
+					: `Only its own agents can end that. ${evacuateByHandText(host.name)} Otherwise start it after the work and, for each of these agents ${agentAccessNote}`,
 				'consul maint -disable',
 			),
 	},
@@ -182,13 +208,21 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		remedy: (_, host) =>
 			recoverRemedy(
 				host,
-				`Check its console.${host.gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it is powered off and its VMs should move`,
-				{ ifPartlyReachable: 'Unless it is shutting down, start the Consul agents that left.' },
+				`Check its console, and try to start it.${host.gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it is powered off and its VMs should move`,
+				{
+					ifPartlyReachable:
+						'It does not answer there, so its VMs may hang. Unless it is shutting down, repair its links first, or it may be evacuated; then start the Consul agents that left.',
+				},
 			),
 	},
 	'bmc-foreign': {
 		cause: () => reasons.bmcForeign,
-		remedy: (_, host) => bmcRemedy(`Check that fencing.yaml names the BMC of ${host.name}.`, host),
+		remedy: (_, host) =>
+			bmcRemedy(
+				'Correct fencing.yaml on every controller: any may send the power-off.',
+				'This hold ends if the BMC reports on; a power-off may follow.',
+				host,
+			),
 	},
 	'fell-together': {
 		cause: (storm) => `it failed ${stormText(storm)}`,
@@ -197,20 +231,18 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 				return recoverRemedy(
 					host,
 					`Check the rack's power. To skip that wait, and only if ${host.name} will stay off`,
+					{ end: 'It is then evacuated.' },
 				);
-			const end = holdEndText('5 min after the others are back', host);
-			const ifPartlyReachable = `${end} Repair the network. Only if you cannot, power it off and, once off, run: ${fixes.recover(host)}`;
+			const end = holdEndText('No timeout: held until 5 min after the others return', host);
 			if (power !== 'nothing')
-				return recoverRemedy(
-					host,
-					`${end} Check their switch. Only if ${host.name} is powered off`,
-					{ ifPartlyReachable },
-				);
+				return recoverRemedy(host, `Check their switch. Only if ${host.name} is powered off`, {
+					end,
+				});
 			// Fencing is impossible without the BMC, so the operator's statement has to be the proof.
 			return recoverRemedy(
 				host,
-				`${end} Check their switch and power. Only if you have seen that ${host.name} has no power`,
-				{ fix: fixes.recoverConfirmedOff(host), ifPartlyReachable },
+				`Check their switch. Only if you have seen that ${host.name} has no power`,
+				{ end, fix: fixes.recoverConfirmedOff(host) },
 			);
 		},
 	},
@@ -219,7 +251,8 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 			`the whole ${network} network could not be observed around that time, which looks like a switch failure`,
 		remedy: (_, host) =>
 			recoverRemedy(host, `Check the switch. Only if ${host.name} is powered off`, {
-				ifPartlyReachable: expiringHoldText('5 min after the network is observed again', host),
+				end: holdEndText('This hold ends 5 min after the network is observed again', host),
+				ifPartlyReachable: repairText(host),
 			}),
 	},
 	'after-total-outage': {
@@ -228,24 +261,28 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		remedy: (_, host) =>
 			recoverRemedy(
 				host,
-				`${holdEndText('5 min after that outage', host)} Only if it is powered off and will stay off`,
+				'Only if it is powered off and will stay off',
+				// The note does not fit, and the evacuation follows within minutes anyway.
+				{ end: holdEndText('This hold ends 5 min after that outage', host), note: '' },
 			),
 	},
 	'per-hour': {
 		cause: ({ others }) =>
 			`the hourly limit of recoveries (storm.per_hour) is used up by ${firstNamesText(others)}`,
 		remedy: (_, host) =>
-			recoverRemedy(
-				host,
-				`${holdEndText('within an hour', host)} Look for a common cause. To skip the wait, and only if ${host.name} is powered off`,
-				{ ifPartlyReachable: expiringHoldText('within an hour', host) },
-			),
+			recoverRemedy(host, `Look for a common cause. Only if ${host.name} is powered off`, {
+				end: holdEndText(
+					'This hold ends by itself, maybe after hours (oldest failure first)',
+					host,
+				),
+				ifPartlyReachable: repairText(host),
+			}),
 	},
 	'sends-heartbeats': {
 		cause: () => 'Nova still receives its heartbeats, so it is running and Consul is wrong',
 		remedy: (_, host) =>
 			command(
-				`This hold ends if they stop, or Nova cannot be queried, and ${host.name} is then evacuated. hostmonitor maintenance prevents that. Check its Consul agents, addresses and firewall. Only if it is powered off`,
+				`${holdEndText('This hold ends if they stop or Nova cannot be queried', host)} Check its agents, addresses and firewall. Only if it is powered off`,
 				fixes.recover(host),
 			),
 	},
@@ -254,19 +291,17 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 			`powering it off would leave ${remaining} of ${servers} Consul servers on the ${network} network, and without a quorum no host can be evacuated`,
 		remedy: ({ remaining, servers }, { name }) =>
 			advice(
-				remaining + 1 < servers
-					? `Bring the other servers back, or repair the network that ${name} has lost.`
-					: `Repair the network that ${name} has lost, or add a Consul server.`,
+				`${noTimeout} Repair the network that ${name} has lost. If you ${remaining + 1 < servers ? 'bring the other servers back' : 'add a Consul server'} first, ${name} is powered off and evacuated. hostmonitor maintenance prevents that.`,
 			),
 	},
 	outvoted: {
 		cause: ({ controllers }) =>
 			`no majority of the controllers votes for it (against: ${nameListText(controllers)})`,
 		remedy: (_, host) => {
-			const compare =
-				'They still reach it, hold it themselves, or have another configuration. Compare hostmonitor status on each controller.';
+			const compare = 'Compare hostmonitor status on each controller.';
 			const lead = `${compare} ${host.name} may be down with its VMs. Only if it is powered off`;
 			return recoverRemedy(host, lead, {
+				end: 'They still reach it, hold it themselves, or have another configuration; the hold ends if they agree.',
 				ifPartlyReachable: compare,
 			});
 		},
@@ -276,7 +311,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 			`it still answers the TCP probes of controller ${controller}, so it seems to be running`,
 		remedy: ({ controller }, { name }) =>
 			advice(
-				`Check the network path to ${name}, then its Consul agents. Only if a proxy or firewall answers ${controller} in its place, set agent_probe: false on every controller. That turns off the probes of all hosts.`,
+				`This hold lasts while it answers. Check the network path to ${name}, then its Consul agents. Only if a proxy or firewall answers ${controller} in its place, and you accept its evacuation, turn off all probes: set agent_probe: false on every controller.`,
 			),
 	},
 	'clock-wrong': {
@@ -289,16 +324,20 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 	},
 	'local-disks': {
 		cause: ({ vms }) => `an evacuation may erase the local disks of ${vms} of its VMs`,
-		remedy: diskLossRemedy,
+		remedy: (_, host) => diskLossRemedy(noTimeout, host),
 	},
 	'disks-unknown': {
 		cause: ({ error }) =>
 			`an evacuation may erase local disks, and Nova has not listed its VMs ${error === null ? 'yet' : `(${error})`}`,
-		remedy: diskLossRemedy,
+		remedy: (_, host) =>
+			diskLossRemedy('This hold ends if Nova shows that all boot from volumes.', host),
 	},
 	'masakari-unreadable': {
 		cause: ({ error }) => `Masakari cannot be queried (${error})`,
-		remedy: () => advice('Restore access to Masakari. hostmonitor keeps trying.'),
+		remedy: (_, host) =>
+			advice(
+				`${releaseWarning('Once it answers', host)}Restore access to Masakari. hostmonitor keeps trying.`,
+			),
 	},
 	'name-refused': {
 		cause: () => refusedName.cause,
@@ -306,7 +345,11 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 	},
 	'no-segment': {
 		cause: () => 'it is in no failover segment of Masakari',
-		remedy: (host) => command('If Masakari should evacuate it', fixes.addToSegment(host)),
+		remedy: (facts, host) =>
+			command(
+				`${releaseWarning('Once it is in one', host)}If Masakari should evacuate it`,
+				fixes.addToSegment(facts),
+			),
 	},
 	'name-ambiguous': {
 		cause: ambiguousName.cause,
@@ -314,7 +357,11 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 	},
 	'segment-disabled': {
 		cause: ({ segment }) => `its failover segment ${segment} is disabled in Masakari`,
-		remedy: (facts) => command('Unless that is intended', fixes.enableSegment(facts)),
+		remedy: (facts, host) =>
+			command(
+				`${releaseWarning('Once it is enabled', host)}Unless ${isHealthy(host) ? 'that is intended' : 'it was disabled on purpose'}`,
+				fixes.enableSegment(facts),
+			),
 	},
 	'told-already': {
 		effect: 'Not reported again',
@@ -332,29 +379,37 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 						'This hold ends an hour after that notification, but Masakari usually keeps the host on maintenance. Once it is fit to run VMs, use hostmonitor return.',
 					)
 				: command(
-						`Only if ${name} is powered off and its VMs are still down, ${clearOnMaintenanceText} and, after that`,
+						`This hold ends an hour after it, but on_maintenance usually stays set. Only if ${name} is powered off and its VMs are still down${diskLossNote}, ${clearOnMaintenanceText} and, after that`,
 						fixes.recover({ name }),
 					),
 	},
 	'out-of-service': {
 		cause: () => 'Masakari has it on maintenance, after an earlier evacuation or set by hand',
 		// `alive`: the host has not really failed, so it can be returned to service.
-		remedy: ({ name, segment, alive }) =>
+		remedy: ({ name, segment, alive }, host) =>
 			alive
 				? command('If it is fit to run VMs again', fixes.return({ name }))
 				: command(
-						'If nobody is working on it and its VMs should be evacuated',
+						`${releaseWarning('Once you clear that', host)}If nobody is working on it and its VMs should be evacuated`,
 						`openstack segment host update --on_maintenance False ${shellQuote(segment)} ${shellQuote(name)}`,
 					),
 	},
 	'too-soon': {
 		cause: ({ until }) =>
 			`until ${timeText(until)} Masakari would refuse the notification as a duplicate of the last one`,
-		remedy: () => advice('No action is needed: this ends by itself.'),
+		remedy: (_, host) =>
+			advice(
+				isHealthy(host)
+					? 'No action is needed: this ends by itself.'
+					: holdEndText('This hold ends by itself', host),
+			),
 	},
 	observing: {
 		cause: () => 'this controller only observes (mode: observe)',
-		remedy: () => advice('To allow evacuations, set mode: act on every controller.'),
+		remedy: (_, host) =>
+			advice(
+				`${releaseWarning('With mode: act', host)}To allow evacuations, set mode: act on every controller.`,
+			),
 	},
 };
 

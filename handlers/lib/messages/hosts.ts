@@ -5,9 +5,11 @@ import type { VmCount } from '../model/incident.ts';
 import { causesText, causeText, heldByTemplate, primaryRemedy } from './holds.ts';
 import { reasons } from './reasons.ts';
 import {
+	agentAccessNote,
 	agentUnitsText,
 	clearOnMaintenanceText,
 	countText,
+	diskLossNote,
 	fixes,
 	lostNetworksText,
 	type MessageTemplates,
@@ -101,38 +103,39 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'maintenance-ends': {
 		fix: fixes.setMaintenance,
 		text: ({ name, until }, fix) =>
-			`${name} is down, and its maintenance expires at ${timeText(until)}. It is still not evacuated then, but the check becomes critical. If the work goes on, run: ${fix}`,
+			`${name} is down or has lost a network, and its maintenance expires at ${timeText(until)}. It is still not evacuated then, but the check becomes critical. If the work goes on, run: ${fix}`,
 	},
 	'pause-ends': {
 		fix: fixes.setMaintenance,
 		text: ({ name, until }, fix) =>
-			`${name} is down, and the pause expires at ${timeText(until)}. It may then be evacuated, and with fencing.mode: power-off it is powered off first. If somebody is working on it, run: ${fix}`,
+			`${name} is down or has lost a network, and the pause expires at ${timeText(until)}. It may then be evacuated even if running, and with fencing.mode: power-off it is powered off first. If somebody is working on it, run: ${fix}`,
 	},
 	'to-be-reported': {
 		text: ({ name, ill: affectedNetworks }) =>
-			`${name} is ${lostNetworksText(affectedNetworks)}. Unless it returns within its grace period, it is evacuated, and with fencing.mode: power-off it is powered off first. If this finding is critical, that is overdue: look for other findings in hostmonitor status.`,
+			`${name} is ${lostNetworksText(affectedNetworks)}, but may still be running. After its grace period it is evacuated (with fencing.mode: power-off, powered off first). hostmonitor maintenance prevents that. Once it is evacuated, power it off before you repair its network, or its old VMs corrupt their disks. If this is critical, the evacuation is overdue: see hostmonitor status.`,
 	},
 	'not-reported-yet': {
 		// `silent`: neither the host nor its BMC answers.
 		fix: (facts) => (facts.silent ? fixes.recoverConfirmedOff(facts) : primaryRemedy(facts).fix),
 		text: (facts, fix) => {
 			const { name, holds, progress, silent: isBmcUnreachable } = facts;
-			const state = `${name} has failed. Not evacuated yet: ${progressText(progress)}`;
+			const state = `${name} counts as failed. Not evacuated yet: ${progressText(progress)}`;
 			if (isBmcUnreachable)
-				return `${state}. It may still be running behind a failed switch. Only if you have seen that ${name} has no power, run: ${fix}`;
+				return `${state}. It may still be running behind a failed switch. Only if you have seen that ${name} has no power${diskLossNote}, run: ${fix}`;
 			// With the gate `power`, the error and the hold are the same problem.
 			const hasOwnError = progress.error && holds.every(({ gate }) => gate !== 'power');
 			const fixError = hasOwnError ? 'Fix the error of that attempt, and end the hold too. ' : '';
 			if (holds.length > 0)
 				return `${state}; also, ${causesText(holds)}. ${fixError}${primaryRemedy(facts).text}`;
-			return `${state}. hostmonitor keeps trying. If this lasts, fix the cause that is named here.`;
+			const isProvenOff = progress.kind === 'fencing' && progress.proven;
+			return `${state}.${isProvenOff ? '' : ' Unless it was fenced, it may still be running.'} hostmonitor keeps trying. If this lasts, fix the cause that is named here.`;
 		},
 	},
 	// Here and below, `gone` means that `forget` would accept the host.
 	'host-lost': {
 		fix: fixes.recover,
 		text: ({ name, ill: affectedNetworks, gone }, fix) =>
-			`${name} is not known to be up on any network: it is ${lostNetworksText(affectedNetworks)}. Not evacuated: Consul cannot confirm that it has failed. Check its console.${gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it is powered off, run: ${fix}`,
+			`${name} is not known to be up on any network: it is ${lostNetworksText(affectedNetworks)}. Not evacuated until Consul confirms a failure, or fencing finds it off for 5 min. Check its console.${gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it is powered off${diskLossNote}, run: ${fix}`,
 	},
 	'address-taken': {
 		fix: (facts) => (facts.gone ? fixes.forget(facts) : null),
@@ -159,20 +162,20 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'host-dead': {
 		fix: fixes.explain,
 		text: ({ name }, fix) =>
-			`${name} has failed, or its last incident is still open, so it does not count as protected. For the state of its evacuation, run: ${fix}`,
+			`${name} counts as failed (it may still be running), or its last incident is still open, so it is not protected. For the state of its evacuation, run: ${fix}`,
 	},
 	'died-again': {
 		fix: fixes.deleteKey,
 		text: ({ name, uuid, lives: isPartlyReachable }, fix) =>
-			`${name} may have failed again since notification ${uuid}, and is not evacuated a second time. If its VMs run elsewhere, use hostmonitor acknowledge. ` +
+			`${name} may have failed again since notification ${uuid}, and is not evacuated a second time. If all its VMs run elsewhere, use hostmonitor acknowledge. ` +
 			(isPartlyReachable
-				? `Only if they are down, power ${name} off (it is still running)`
-				: `Only if they are down and ${name} is powered off`) +
+				? `Only if they are down${diskLossNote}, power ${name} off (it is still running)`
+				: `Only if they are down and ${name} is powered off${diskLossNote}`) +
 			`, ${clearOnMaintenanceText} and, after that, run: ${fix} && ${fixes.recover({ name })}`,
 	},
 	'storm-limit': {
 		text: ({ hold }) =>
-			`The evacuation of a host that fails now would be delayed${hold.kind === 'per-hour' ? ' by up to an hour' : ' until this hold ends'}: ${causeText(hold)}. No action is needed unless another host fails.`,
+			`The evacuation of a host that fails now would be delayed${hold.kind === 'per-hour' ? ', by over an hour if other hosts wait too (oldest failure first)' : ' until this hold ends'}: ${causeText(hold)}. No action is needed unless another host fails.`,
 	},
 	'host-reported': {
 		text: (facts) =>
@@ -202,7 +205,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'vms-run-twice': {
 		fix: fixes.acknowledge,
 		text: ({ name }, fix) =>
-			`${name} was taken to be powered off, but still sends heartbeats to Nova. Its VMs may be running twice and corrupting their disks. Cut the power of ${name} by hand now. Unless somebody used recover --is-off, fencing.yaml names the wrong BMC, and another host may have lost power. Check that and the VMs' disks, then run: ${fix}`,
+			`${name} was taken to be powered off, but still sends heartbeats to Nova. Its VMs may run twice and corrupt their disks. Cut its power by hand now, not through the BMC in fencing.yaml, which may be another host's. If so, check that host, and fix the file on every controller. Acknowledging also silences a failed evacuation, so check all VMs, then run: ${fix}`,
 	},
 	'coming-back': {
 		text: (facts) =>
@@ -223,7 +226,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 		text: ({ name, networks, late }) =>
 			`${name} is running, but Consul has lost its agent on ${networksText(networks)}. Not evacuated: the host still seems reachable there. Check its link. If the link works, restart ${agentUnitsText(networks)} on ${name}.` +
 			(late
-				? ` Only if its VMs hang, cut the power of ${name}: after a clean shutdown it would not be evacuated.`
+				? ` Only if its VMs hang, and you accept an evacuation that erases local disks, cut the power of ${name}: after a clean shutdown it would not be evacuated.`
 				: ''),
 	},
 	'host-unseen': {
@@ -232,7 +235,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	},
 	'left-alone': {
 		text: ({ name, ill: affectedNetworks }) =>
-			`${name} is ${lostNetworksText(affectedNetworks)}. Not evacuated: the matrix prescribes no recovery for this. Check its link and its Consul agent there.`,
+			`${name} is ${lostNetworksText(affectedNetworks)}, but may still be running. Not evacuated: the matrix prescribes no recovery for this. Check its link and its Consul agent there.`,
 	},
 	'never-recovered': {
 		text: ({ name }) =>
@@ -240,11 +243,11 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	},
 	'twin-nodes': {
 		text: ({ network, nodes }) =>
-			`The Consul nodes ${nodes.join(' and ')} on the ${network} network count as one host, which is up if any of them is. Find the obsolete one in consul members. Only if it is listed as failed or left, and will not return under that name, run: consul force-leave -prune NODE`,
+			`The Consul nodes ${nodes.join(' and ')} on the ${network} network count as one host, which is up if any of them is. With an agent of that network ${agentAccessNote}, find the obsolete one in consul members. Only if it is listed as failed or left, and will not return under that name, run: consul force-leave -prune NODE`,
 	},
 	'bmc-foreign': {
 		text: ({ name }) =>
-			`${name} cannot be fenced: ${reasons.bmcForeign}. It would not be evacuated, and a power-off could hit the wrong machine. Correct its entry in fencing.yaml.`,
+			`${name} cannot be fenced: ${reasons.bmcForeign}. It would not be evacuated, and a power-off could hit the wrong machine. Correct its entry in fencing.yaml on every controller: any of them may send the power-off.`,
 	},
 	'bmc-unreadable': {
 		text: ({ name, error }) =>
@@ -253,8 +256,8 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'bmc-without-host': {
 		text: ({ name, near: similarHosts }) =>
 			similarHosts.length > 0
-				? `The entry ${name} in fencing.yaml is not used, because it could mean ${nameListText(similarHosts)}. Write the host's full name.`
-				: `The entry ${name} in fencing.yaml is not used, because it matches no monitored host. Correct the name, or remove the entry.`,
+				? `The entry ${name} in fencing.yaml is not used, because it could mean ${nameListText(similarHosts)}. The host that it was meant for cannot be fenced without an entry, and would not be evacuated. Write the host's full name, on every controller.`
+				: `The entry ${name} in fencing.yaml is not used, because it matches no monitored host. If it is misspelt, the host that it was meant for cannot be fenced, and would not be evacuated. On every controller, correct the name, or remove the entry if that host is gone.`,
 	},
 	'bmcs-left': {
 		text: ({ left, total }) =>

@@ -36,8 +36,8 @@ function refusalRemedy(status: number | undefined) {
 /** How to get an unmonitored host monitored, by what is missing. */
 const unmonitoredRemedies = {
 	agents: 'Install its Consul agents',
-	include: 'Add it to hosts.include',
-	servers: 'It is a Consul server, so set hosts.servers to true',
+	include: 'Add it to hosts.include on every controller',
+	servers: 'It is a Consul server, so set hosts.servers to true on every controller',
 };
 
 const noHeartbeats =
@@ -95,11 +95,11 @@ export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 	'no-segment': {
 		fix: fixes.addToSegment,
 		text: ({ name }, fix) =>
-			`${name} is in no failover segment of Masakari. ${unprotected} If that is intended, add it to hosts.exclude. Otherwise run: ${fix}`,
+			`${name} is in no failover segment of Masakari. ${unprotected} If that is intended, add it to hosts.exclude on every controller. Otherwise run: ${fix}`,
 	},
 	'segment-host-server': {
 		text: ({ name, segment }) =>
-			`${name} is in the failover segment ${segment}, but is not monitored, because it is a Consul server. ${unprotected} To monitor it, set hosts.servers to true.`,
+			`${name} is in the failover segment ${segment}, but is not monitored, because it is a Consul server. ${unprotected} To monitor it, set hosts.servers to true on every controller.`,
 	},
 	'segment-host-unknown': {
 		fix: ({ name, segment }) =>
@@ -121,7 +121,7 @@ export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 	},
 	'host-unmonitored': {
 		text: ({ name, lacks: missing }) =>
-			`The compute host ${name} is not monitored. Its failure would go unnoticed. ${unmonitoredRemedies[missing]}. If it needs no monitoring, add it to hosts.exclude.`,
+			`The compute host ${name} is not monitored. Its failure would go unnoticed. ${unmonitoredRemedies[missing]}. If it needs no monitoring, add it to hosts.exclude on every controller.`,
 	},
 	'other-monitor': {
 		text: ({ of: host, at }) =>

@@ -145,9 +145,15 @@ export const fixes = {
 /** The step without which Masakari refuses a second notification for a host. */
 export const clearOnMaintenanceText = 'set its on_maintenance to False in Masakari';
 
+/** Follows the condition for `recover`, which also overrides the hold of `vm_disks: ask`. */
+export const diskLossNote = ' (recover erases local disks)';
+
+/** Points to the instructions for running `consul` against the agent of one network. */
+export const agentAccessNote = '(runbook: Sockets and tokens)';
+
 /** The advice for a failed host that no command of hostmonitor can have evacuated. */
 export const evacuateByHandText = (name: string): string =>
-	`If ${name} cannot be started, make sure that it is off, and evacuate its VMs by hand (see recovery-failed in the runbook).`;
+	`If ${name} cannot be started, make sure that it is off, and evacuate its VMs by hand, which erases local disks (runbook: recovery-failed).`;
 
 /** Why Masakari would refuse a host's name in a notification, and how to fix that. */
 export const refusedName = {
@@ -155,15 +161,19 @@ export const refusedName = {
 	advice: 'Rename its Consul node, or map the name with networks.NAME.node_names.',
 };
 
-/** Says how to repair a KV key that does not parse. Deleting an operator's hold would end it. */
+/**
+ * Says how to repair a KV key that does not parse, after its value was saved. Deleting an operator's
+ * hold would end it.
+ */
 export function unreadableKeyAdvice(key: string): string {
 	const hold = /^paused$/i.test(key) ? 'pause' : /^maintenance\//i.test(key) ? 'maintenance' : null;
 	if (hold)
-		return `To replace it, use hostmonitor ${hold}. Deleting it ends the ${hold}, and may start an evacuation at once.`;
-	const deletion = 'Save its value, then delete the key, which lets a blocked evacuation start.';
-	return /^hosts\//i.test(key)
-		? `${deletion} After that, only if the host is powered off and its VMs are still down, run: ${fixes.recover({ name: 'HOST' })}.`
-		: deletion;
+		return `To replace it, use hostmonitor ${hold}. Deleting it ends the ${hold}, and may start a power-off or evacuation at once.`;
+	const deletion = 'Then delete the key, which lets a blocked power-off or evacuation start.';
+	if (!/^hosts\//i.test(key)) return deletion;
+	// A name that is escaped in the key is left to the operator.
+	const name = /^hosts\/([a-z\d.-]+)$/i.exec(key)?.[1] ?? 'HOST';
+	return `${deletion} Only if ${name} is powered off and its VMs stay down${diskLossNote}, ${clearOnMaintenanceText} and, after that, run: ${fixes.recover({ name })}`;
 }
 
 /** Describes an operator's override: who set it, until when, and why. */

@@ -23,7 +23,13 @@ import {
 	whatIfCauseText,
 } from '../../../handlers/lib/messages/holds.ts';
 import { masakariWaitAdvice, vmRecoveryText } from '../../../handlers/lib/messages/hosts.ts';
-import { fixes, healthText, networksText, timeText } from '../../../handlers/lib/messages/text.ts';
+import {
+	diskLossNote,
+	fixes,
+	healthText,
+	networksText,
+	timeText,
+} from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import { type Health, isUpNowhere, type Vector } from '../../../handlers/lib/model/health.ts';
 import { gateNames } from '../../../handlers/lib/model/hold.ts';
@@ -122,7 +128,7 @@ function gatesText(
 			return [[gate, closedLabel, outvotedText(host, causeText(hold), firstGate, context)]];
 		}
 		if (isHypothetical && isOpenedByRecover) return [[gate, closedLabel, whatIfCauseText(hold)]];
-		const { text } = remedyFor(remedyFactsOf(facts, context), hold);
+		const { text } = remedyFor({ ...remedyFactsOf(facts, context), dead: !isHypothetical }, hold);
 		return [[gate, closedLabel, causeText(hold)], ...(text ? [['', '', text]] : [])];
 	});
 	return tableText(rows);
@@ -151,7 +157,7 @@ function outcomeText(
 		const advice =
 			isHypothetical || mayBeRunning
 				? ''
-				: ` Only if it is powered off, run: ${fixes.recover({ name })}`;
+				: ` Only if it is powered off${diskLossNote}, run: ${fixes.recover({ name })}`;
 		return `not evacuated, because ${reason}.${advice}`;
 	}
 	const isHeld = evaluation.holds.length > 0;
