@@ -56,7 +56,7 @@ const noTimeout = 'This hold has no timeout.';
 
 /** Warns of a hold that ends by itself. `end` is a clause that says when. */
 const holdEndText = (end: string, { name }: HeldHost): string =>
-	`${end}; ${name} may then be powered off or evacuated, even if running. hostmonitor maintenance prevents that.`;
+	`${end}. If ${name} is not back by then, it may be powered off or evacuated, even if running. To prevent that, use hostmonitor maintenance.`;
 
 /** Starts the remedy of a hold after whose end, which `when` names, the recovery begins. */
 const releaseWarning = (when: string, host: HeldHost): string =>
@@ -64,8 +64,11 @@ const releaseWarning = (when: string, host: HeldHost): string =>
 		? ''
 		: `${when}, ${host.name} may be powered off or evacuated at once, even if running. `;
 
+/** The old VMs of such a host would write to their disks as soon as its network is back. */
+const beforeRepair = 'First power off any host that was evacuated but still runs, then repair';
+
 const repairText = ({ only = {} }: HeldHost): string =>
-	`Repair ${networksText(Object.keys(only))}.`;
+	`${beforeRepair} ${networksText(Object.keys(only))}.`;
 
 /**
  * Advises `recover` after `lead`, unless the host may be running: its VMs would then run twice.
@@ -233,15 +236,19 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 					`Check the rack's power. To skip that wait, and only if ${host.name} will stay off`,
 					{ end: 'It is then evacuated.' },
 				);
-			const end = holdEndText('No timeout: held until 5 min after the others return', host);
+			const end = holdEndText('Held while the others are down, and for 5 min more', host);
 			if (power !== 'nothing')
-				return recoverRemedy(host, `Check their switch. Only if ${host.name} is powered off`, {
-					end,
-				});
+				return recoverRemedy(
+					host,
+					`${beforeRepair} their switch. Only if ${host.name} is powered off`,
+					{
+						end,
+					},
+				);
 			// Fencing is impossible without the BMC, so the operator's statement has to be the proof.
 			return recoverRemedy(
 				host,
-				`Check their switch. Only if you have seen that ${host.name} has no power`,
+				`Check their power. Only if you have seen that ${host.name} has no power`,
 				{ end, fix: fixes.recoverConfirmedOff(host) },
 			);
 		},
@@ -250,7 +257,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		cause: ({ network }) =>
 			`the whole ${network} network could not be observed around that time, which looks like a switch failure`,
 		remedy: (_, host) =>
-			recoverRemedy(host, `Check the switch. Only if ${host.name} is powered off`, {
+			recoverRemedy(host, `${beforeRepair} the switch. Only if ${host.name} is powered off`, {
 				end: holdEndText('This hold ends 5 min after the network is observed again', host),
 				ifPartlyReachable: repairText(host),
 			}),
@@ -259,12 +266,9 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		cause: () =>
 			'no host could be observed around that time, as after a power cut or switch restart, so it may still be booting, or its port may be late',
 		remedy: (_, host) =>
-			recoverRemedy(
-				host,
-				'Only if it is powered off and will stay off',
-				// The note does not fit, and the evacuation follows within minutes anyway.
-				{ end: holdEndText('This hold ends 5 min after that outage', host), note: '' },
-			),
+			recoverRemedy(host, 'Only if it is powered off and will stay off', {
+				end: holdEndText('This hold ends 5 min after that outage', host),
+			}),
 	},
 	'per-hour': {
 		cause: ({ others }) =>
@@ -282,7 +286,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		cause: () => 'Nova still receives its heartbeats, so it is running and Consul is wrong',
 		remedy: (_, host) =>
 			command(
-				`${holdEndText('This hold ends if they stop or Nova cannot be queried', host)} Check its agents, addresses and firewall. Only if it is powered off`,
+				`${holdEndText('This hold ends if they stop or Nova cannot be queried', host)} Check its agents, addresses and firewall. Only if it is powered off${diskLossNote}`,
 				fixes.recover(host),
 			),
 	},
@@ -291,7 +295,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 			`powering it off would leave ${remaining} of ${servers} Consul servers on the ${network} network, and without a quorum no host can be evacuated`,
 		remedy: ({ remaining, servers }, { name }) =>
 			advice(
-				`${noTimeout} Repair the network that ${name} has lost. If you ${remaining + 1 < servers ? 'bring the other servers back' : 'add a Consul server'} first, ${name} is powered off and evacuated. hostmonitor maintenance prevents that.`,
+				`${noTimeout} Repair the network that ${name} has lost. If you ${remaining + 1 < servers ? 'bring the other servers back' : 'add a Consul server'} first, ${name} is powered off and evacuated. To prevent that, use hostmonitor maintenance.`,
 			),
 	},
 	outvoted: {

@@ -112,7 +112,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	},
 	'to-be-reported': {
 		text: ({ name, ill: affectedNetworks }) =>
-			`${name} is ${lostNetworksText(affectedNetworks)}, but may still be running. After its grace period it is evacuated (with fencing.mode: power-off, powered off first). hostmonitor maintenance prevents that. Once it is evacuated, power it off before you repair its network, or its old VMs corrupt their disks. If this is critical, the evacuation is overdue: see hostmonitor status.`,
+			`${name} is ${lostNetworksText(affectedNetworks)}, but may still be running. After its grace period it is evacuated (with fencing.mode: power-off, powered off first). To prevent that, use hostmonitor maintenance. Once it is evacuated, power it off before you repair its network, or its old VMs corrupt their disks. If this is critical, the evacuation is overdue: see hostmonitor status.`,
 	},
 	'not-reported-yet': {
 		// `silent`: neither the host nor its BMC answers.
@@ -243,7 +243,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	},
 	'twin-nodes': {
 		text: ({ network, nodes }) =>
-			`The Consul nodes ${nodes.join(' and ')} on the ${network} network count as one host, which is up if any of them is. With an agent of that network ${agentAccessNote}, find the obsolete one in consul members. Only if it is listed as failed or left, and will not return under that name, run: consul force-leave -prune NODE`,
+			`The Consul nodes ${nodes.join(' and ')} on the ${network} network count as one host. The node that is up counts, so no VM is affected. With an agent of that network ${agentAccessNote}, find the obsolete one in consul members. Only if it is listed as failed or left, and will not return under that name, run: consul force-leave -prune NODE`,
 	},
 	'bmc-foreign': {
 		text: ({ name }) =>

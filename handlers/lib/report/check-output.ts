@@ -14,7 +14,7 @@ import type { MonitoredCounts } from './pipeline-check.ts';
 const maxFindingsBytes = 3500;
 
 /** A message in a check's output is shortened to about this length. */
-const maxMessageLength = 400;
+const maxMessageLength = 560;
 
 const byteCount = (lines: readonly string[]): number => Buffer.byteLength(`${lines.join('\n')}\n`);
 
