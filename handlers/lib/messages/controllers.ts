@@ -43,7 +43,7 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	// A controller yields: after an error, it leaves recoveries to the others for a while.
 	'stands-back': {
 		text: ({ controller, error }) =>
-			`${controller ? `Controller ${controller}` : 'This controller'} could not complete a recovery step (${error}). It lets the other controllers try first for up to 90 s. If this repeats, fix that error.`,
+			`${controller ? `Controller ${controller}` : 'This controller'} could not complete a recovery step (${error}). It lets the other controllers try first for up to 90 s, so the evacuation is delayed only if they fail too. If this repeats, fix that error.`,
 	},
 	'configuration-differs': {
 		fix: () => 'hostmonitor validate',
@@ -53,12 +53,12 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 	'hub-silent': {
 		fix: showAgents,
 		text: (_, fix) =>
-			`The Consul cluster that stores the KV (usually management) is unreachable, has no quorum, or refuses requests. This controller cannot report failed hosts. On each controller, run: ${fix}`,
+			`The Consul cluster that stores the KV (usually management) is unreachable, has no quorum, or refuses requests. This controller cannot report failed hosts; if all controllers say so, none can. On each controller, run: ${fix}`,
 	},
 	'hub-unreadable': {
 		fix: showAgents,
 		text: ({ error }, fix) =>
-			`Cannot use Consul's KV (${error}). This controller cannot report failed hosts without it. On each controller, run: ${fix}`,
+			`Cannot use Consul's KV (${error}). This controller cannot report failed hosts without it; if all controllers say so, none can. On each controller, run: ${fix}`,
 	},
 	'network-unreadable': {
 		fix: ({ network }) => `systemctl status consul@${shellQuote(network)}`,

@@ -56,7 +56,7 @@ const noTimeout = 'This hold has no timeout.';
 
 /** Warns of a hold that ends by itself. `end` is a clause that says when. */
 const holdEndText = (end: string, { name }: HeldHost): string =>
-	`${end}. If ${name} is not back by then, it may be powered off or evacuated, even if running. To prevent that, use hostmonitor maintenance.`;
+	`${end}. If ${name} still counts as failed then, it may be powered off or evacuated, even if running. To prevent that, use hostmonitor maintenance.`;
 
 /** Starts the remedy of a hold after whose end, which `when` names, the recovery begins. */
 const releaseWarning = (when: string, host: HeldHost): string =>
@@ -64,11 +64,16 @@ const releaseWarning = (when: string, host: HeldHost): string =>
 		? ''
 		: `${when}, ${host.name} may be powered off or evacuated at once, even if running. `;
 
-/** The old VMs of such a host would write to their disks as soon as its network is back. */
-const beforeRepair = 'First power off any host that was evacuated but still runs, then repair';
+/** The old VMs of an evacuated host would write to their disks as soon as its network is back. */
+const repairAfterCheck = (what: string): string =>
+	`Repair ${what}, but if another host there was evacuated and still runs, power that one off first.`;
 
 const repairText = ({ only = {} }: HeldHost): string =>
-	`${beforeRepair} ${networksText(Object.keys(only))}.`;
+	repairAfterCheck(networksText(Object.keys(only)));
+
+/** The usual condition of `recover`. Starting the host instead keeps its local disks. */
+const ifItStaysOff = ({ name }: HeldHost): string =>
+	`If ${name} is off, try to start it. Only if it stays off`;
 
 /**
  * Advises `recover` after `lead`, unless the host may be running: its VMs would then run twice.
@@ -91,7 +96,7 @@ function recoverRemedy(
 	if (isHealthy(host)) return advice('An operator would have to decide.');
 	if (only) {
 		// A power-off alone may not end the hold. `fix` stays null, because the host is still running.
-		const lastResort = `Only if that is impossible${proviso}, power ${name} off and, once it is off${note}, run: ${fixes.recover(host)}`;
+		const lastResort = `Only if the network cannot be repaired${proviso}, power ${name} off and, once it is off${note}, run: ${fixes.recover(host)}`;
 		return advice(`${end} ${ifPartlyReachable || `${repairText(host)} ${lastResort}`}`);
 	}
 	if (!answers) return command(`${end} ${lead}${note}`, fix);
@@ -201,7 +206,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		remedy: (_, host) =>
 			recoverRemedy(
 				host,
-				'If the work goes on, renew the maintenance. Only if nobody is working on it and it is powered off',
+				'If the work goes on, renew the maintenance. Otherwise try to start it. Only if nobody is working on it and it stays off',
 				{ proviso: ' and nobody is working on it' },
 			),
 	},
@@ -211,7 +216,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		remedy: (_, host) =>
 			recoverRemedy(
 				host,
-				`Check its console, and try to start it.${host.gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it is powered off and its VMs should move`,
+				`Check its console, and try to start it.${host.gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it stays off and its VMs should move`,
 				{
 					ifPartlyReachable:
 						'It does not answer there, so its VMs may hang. Unless it is shutting down, repair its links first, or it may be evacuated; then start the Consul agents that left.',
@@ -222,7 +227,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		cause: () => reasons.bmcForeign,
 		remedy: (_, host) =>
 			bmcRemedy(
-				'Correct fencing.yaml on every controller: any may send the power-off.',
+				'Check that other host, and correct fencing.yaml on every controller: any may send the power-off.',
 				'This hold ends if the BMC reports on; a power-off may follow.',
 				host,
 			),
@@ -238,13 +243,9 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 				);
 			const end = holdEndText('Held while the others are down, and for 5 min more', host);
 			if (power !== 'nothing')
-				return recoverRemedy(
-					host,
-					`${beforeRepair} their switch. Only if ${host.name} is powered off`,
-					{
-						end,
-					},
-				);
+				return recoverRemedy(host, `${repairAfterCheck('their switch')} ${ifItStaysOff(host)}`, {
+					end,
+				});
 			// Fencing is impossible without the BMC, so the operator's statement has to be the proof.
 			return recoverRemedy(
 				host,
@@ -257,7 +258,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		cause: ({ network }) =>
 			`the whole ${network} network could not be observed around that time, which looks like a switch failure`,
 		remedy: (_, host) =>
-			recoverRemedy(host, `${beforeRepair} the switch. Only if ${host.name} is powered off`, {
+			recoverRemedy(host, `${repairAfterCheck('the switch')} ${ifItStaysOff(host)}`, {
 				end: holdEndText('This hold ends 5 min after the network is observed again', host),
 				ifPartlyReachable: repairText(host),
 			}),
@@ -274,7 +275,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		cause: ({ others }) =>
 			`the hourly limit of recoveries (storm.per_hour) is used up by ${firstNamesText(others)}`,
 		remedy: (_, host) =>
-			recoverRemedy(host, `Look for a common cause. Only if ${host.name} is powered off`, {
+			recoverRemedy(host, `Look for a common cause. ${ifItStaysOff(host)}`, {
 				end: holdEndText(
 					'This hold ends by itself, maybe after hours (oldest failure first)',
 					host,
@@ -303,7 +304,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 			`no majority of the controllers votes for it (against: ${nameListText(controllers)})`,
 		remedy: (_, host) => {
 			const compare = 'Compare hostmonitor status on each controller.';
-			const lead = `${compare} ${host.name} may be down with its VMs. Only if it is powered off`;
+			const lead = `${compare} ${host.name} may be down with its VMs. ${ifItStaysOff(host)}`;
 			return recoverRemedy(host, lead, {
 				end: 'They still reach it, hold it themselves, or have another configuration; the hold ends if they agree.',
 				ifPartlyReachable: compare,

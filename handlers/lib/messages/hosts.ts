@@ -135,7 +135,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'host-lost': {
 		fix: fixes.recover,
 		text: ({ name, ill: affectedNetworks, gone }, fix) =>
-			`${name} is not known to be up on any network: it is ${lostNetworksText(affectedNetworks)}. Not evacuated until Consul confirms a failure, or fencing finds it off for 5 min. Check its console.${gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it is powered off${diskLossNote}, run: ${fix}`,
+			`${name} is not known to be up on any network: it is ${lostNetworksText(affectedNetworks)}. Not evacuated until Consul confirms a failure, or fencing finds it off for 5 min. Check its console, and try to start it.${gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it stays off${diskLossNote}, run: ${fix}`,
 	},
 	'address-taken': {
 		fix: (facts) => (facts.gone ? fixes.forget(facts) : null),
@@ -205,7 +205,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'vms-run-twice': {
 		fix: fixes.acknowledge,
 		text: ({ name }, fix) =>
-			`${name} was taken to be powered off, but still sends heartbeats to Nova. Its VMs may run twice and corrupt their disks. Cut its power by hand now, not through the BMC in fencing.yaml, which may be another host's. If so, check that host, and fix the file on every controller. Acknowledging also silences a failed evacuation, so check all VMs, then run: ${fix}`,
+			`${name} was taken to be powered off, but still sends heartbeats to Nova. Its VMs may run twice and corrupt their disks. Cut its power by hand now, not through the BMC in fencing.yaml, which may be another host's. If so, check that host, and fix the file on every controller. Acknowledging also silences an evacuation that fails, so wait for its end and check all VMs, then run: ${fix}`,
 	},
 	'coming-back': {
 		text: (facts) =>

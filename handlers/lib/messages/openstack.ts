@@ -48,7 +48,7 @@ const unprotected = 'It would not be evacuated if it failed now.';
 export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 	'masakari-unreadable': {
 		text: ({ error }) =>
-			`This controller cannot query Masakari (${error}). It cannot report failed hosts until that works. Check masakari-api, Keystone and hostmonitor's credentials.`,
+			`This controller cannot query Masakari (${error}). It cannot report failed hosts until that works, but other controllers may. Check masakari-api, Keystone and hostmonitor's credentials.`,
 	},
 	'masakari-refuses': {
 		fix: ({ status }) => refusalRemedy(status).fix,
