@@ -112,15 +112,20 @@ function recoverRemedy(
  */
 function bmcRemedy(check: string, end: string, host: HeldHost): Message {
 	if (isHealthy(host)) return advice(check);
-	const lead = 'Only if all have the right BMC and you accept a power-off';
+	const lead = `${host.name} may be running: check its console. Only if it has really failed, all controllers have the right BMC, and you accept a power-off`;
 	return host.only
 		? command(`${check} ${end} ${lead}${diskLossNote}`, fixes.recover(host))
 		: recoverRemedy(host, lead, { end: `${check} ${end}` });
 }
 
+const wrongBmcText =
+	'fencing.yaml names the wrong BMC and another host lost its power: check that, and correct the file on every controller.';
+
 /** A BMC that is on again holds its host only after a power-off. Other doubts also arise without. */
 const powerOffWarning = (doubt: string): string =>
-	`hostmonitor ${doubt === reasons.bmcOnAgain ? 'had' : 'may have'} sent it a power-off. If fencing.yaml names the wrong BMC, that hit another host: check that, and correct it on every controller.`;
+	doubt === reasons.bmcOnAgain
+		? `hostmonitor had sent it a power-off. Either somebody has started it since, or ${wrongBmcText}`
+		: `hostmonitor may have sent it a power-off. Perhaps ${wrongBmcText}`;
 
 /** The remedy for a host's name. Its agents can be reconfigured only while it is running. */
 const renameRemedy = (rename: string, host: HeldHost): Message =>
@@ -277,7 +282,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		remedy: (_, host) =>
 			recoverRemedy(host, `Look for a common cause. ${ifItStaysOff(host)}`, {
 				end: holdEndText(
-					'This hold ends by itself, maybe after hours (oldest failure first)',
+					'This hold ends by itself, but that can take hours (oldest failure first)',
 					host,
 				),
 				ifPartlyReachable: repairText(host),
