@@ -73,7 +73,7 @@ const repairText = ({ only = {} }: HeldHost): string =>
 
 /** The usual condition of `recover`. Starting the host instead keeps its local disks. */
 const ifItStaysOff = ({ name }: HeldHost): string =>
-	`If ${name} is off, try to start it. Only if it stays off`;
+	`If ${name} is off, try to start it. Only if it is powered off and will stay off`;
 
 /**
  * Advises `recover` after `lead`, unless the host may be running: its VMs would then run twice.
@@ -211,7 +211,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		remedy: (_, host) =>
 			recoverRemedy(
 				host,
-				'If the work goes on, renew the maintenance. Otherwise try to start it. Only if nobody is working on it and it stays off',
+				'If the work goes on, renew the maintenance. Otherwise try to start it. Only if nobody is working on it, and it is powered off and will stay off',
 				{ proviso: ' and nobody is working on it' },
 			),
 	},
@@ -221,7 +221,7 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 		remedy: (_, host) =>
 			recoverRemedy(
 				host,
-				`Check its console, and try to start it.${host.gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it stays off and its VMs should move`,
+				`Check its console, and try to start it.${host.gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it is powered off and its VMs should move`,
 				{
 					ifPartlyReachable:
 						'It does not answer there, so its VMs may hang. Unless it is shutting down, repair its links first, or it may be evacuated; then start the Consul agents that left.',

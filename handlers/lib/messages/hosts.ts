@@ -135,7 +135,7 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	'host-lost': {
 		fix: fixes.recover,
 		text: ({ name, ill: affectedNetworks, gone }, fix) =>
-			`${name} is not known to be up on any network: it is ${lostNetworksText(affectedNetworks)}. Not evacuated until Consul confirms a failure, or fencing finds it off for 5 min. Check its console, and try to start it.${gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it stays off${diskLossNote}, run: ${fix}`,
+			`${name} is not known to be up on any network: it is ${lostNetworksText(affectedNetworks)}. Not evacuated until Consul confirms a failure, or fencing finds it off for 5 min. Check its console, and try to start it.${gone ? ' If it was retired and has no VMs, use hostmonitor forget.' : ''} Only if it is powered off and will stay off${diskLossNote}, run: ${fix}`,
 	},
 	'address-taken': {
 		fix: (facts) => (facts.gone ? fixes.forget(facts) : null),

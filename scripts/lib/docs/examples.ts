@@ -89,11 +89,7 @@ async function renderExamples(): Promise<Record<string, string>> {
 			['maintenance', 'compute-3', '--for', '2h', '--reason', 'replace a DIMM'],
 			['maintenance', '--clear', 'compute-3'],
 		),
-		pause: await consoleBlock(
-			healthy,
-			['pause', '--for', '30m', '--reason', 'switch upgrade'],
-			['resume'],
-		),
+		pause: await consoleBlock(healthy, ['pause', '--reason', 'switch upgrade'], ['resume']),
 	};
 }
 
