@@ -18,7 +18,14 @@ import type { World } from './model/world.ts';
 import { observe } from './observe.ts';
 import { cycleText } from './report/journal.ts';
 import { countFailedAndHeld } from './report/pipeline-check.ts';
-import { putSnapshot, putView, readStored, recordHandlerRun, renewViewSession } from './store.ts';
+import {
+	hasIncidentChanged,
+	putSnapshot,
+	putView,
+	readStored,
+	recordHandlerRun,
+	renewViewSession,
+} from './store.ts';
 
 /** The plan of one cycle, and the result of acting on it. */
 export interface Cycle {
@@ -61,6 +68,18 @@ async function observeOrRecordOutage(context: Context): Promise<World> {
 }
 
 /**
+ * Whether a notification that looks foreign was sent by another run of ours, after KV was read. It
+ * must not be reported as a hold.
+ */
+async function hasMissedIncident({ holds, world }: Plan, { kv }: Context): Promise<boolean> {
+	for (const [host, closedGates] of holds) {
+		const looksForeign = closedGates.some(({ kind }) => kind === 'told-by-others');
+		if (looksForeign && (await hasIncidentChanged(kv, world.stored, host))) return true;
+	}
+	return false;
+}
+
+/**
  * Runs one cycle. With `isCheck` it also renews the session of this controller's view, repairs the
  * snapshots, and reads the BMCs of hosts that failed in a storm. BMCs are slow, so they are read
  * last.
@@ -71,6 +90,7 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 		if (isCheck) await renewViewSession(context, world.stored);
 		const repairFailures = isCheck ? await repairSnapshots(context, world) : [];
 		const cyclePlan = plan(world);
+		if (await hasMissedIncident(cyclePlan, context)) continue;
 		if (!(await putView(context, world, cyclePlan.view))) continue;
 		// The view has the outage now, as an observation gap.
 		if (world.hubOutage) context.hubOutage.clear();

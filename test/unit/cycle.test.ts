@@ -246,3 +246,16 @@ test('cycles that cannot read the hub leave an observation gap in the next view 
 	const { plan } = await runOneCycle(sandbox);
 	assert.deepEqual(Object.keys(plan.view.hosts['n1']?.held ?? {}), ['together']);
 });
+
+test('a notification that another run sends after KV was read is not taken for a foreign one', async () => {
+	const sandbox = await sandboxWithFailedHost();
+	const { masakari } = sandbox.open();
+	let otherRun: Promise<unknown> | undefined;
+	const readFacts: typeof masakari.readFacts = async (now) => {
+		otherRun ??= runOneCycle(sandbox);
+		await otherRun;
+		return masakari.readFacts(now);
+	};
+	const { plan } = await runOneCycle(sandbox, 'c1', { masakari: { ...masakari, readFacts } });
+	assert.deepEqual([sandbox.posts.length, plan.holds.get('n1')], [1, undefined]);
+});
