@@ -10,7 +10,8 @@ import { after, afterEach, before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import type { Incident } from '../../handlers/lib/model/incident.ts';
-import { heldBy, runCli } from '../fixtures/clusters/holds.ts';
+import type { Stored } from '../../handlers/lib/model/world.ts';
+import { runCli } from '../fixtures/clusters/holds.ts';
 import { openHubKv } from '../fixtures/clusters/hub-kv.ts';
 import {
 	runningHubUrl,
@@ -73,9 +74,12 @@ async function powerOff(host: string): Promise<void> {
  * operator would, and then removes the views, so that the outage does not hold the next test's host.
  */
 async function untilReportedAfterOutage(host: string): Promise<Incident> {
+	// One controller is enough to hold the host, if the vote is then a tie.
+	const isHeld = ({ views }: Stored) =>
+		Object.values(views).some(({ value }) => value.hosts[host]?.held['together']);
 	const { incidents } = await cloud.until(
 		`${host} held or reported`,
-		(stored) => (notifiedIncident(host)(stored) || heldBy(host, 'together')(stored)) && stored,
+		(stored) => (notifiedIncident(host)(stored) || isHeld(stored)) && stored,
 	);
 	const recover = () => runCli(cloud, 'recover', host, '--reason', 'it has no power');
 	if (!incidents[host]) await eventually(recover, { timeoutMs: waitTimeoutMs });
