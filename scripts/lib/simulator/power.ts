@@ -70,6 +70,7 @@ export class VirtualPower {
 				const kind = await request(host, 'status', Math.min(limitMs, timeoutMs));
 				return kind === 'nothing' ? { kind: 'error', error } : { kind };
 			},
+			powerOn: async () => ({ ok: false, error: 'no recovery powers a host on' }),
 			powerOff: async (host) =>
 				(await request(host, 'off', timeoutMs)) === 'nothing' ? { ok: false, error } : { ok: true },
 		};
