@@ -9,13 +9,14 @@
  * - While hosts are down it checks that Masakari has their notifications, because an incident in KV
  *   may be forged or restored from a backup.
  * - With `return_to_service: auto` it returns recovered hosts to service once they are back.
+ * - It asks Nova about hosts whose return to service may have been interrupted.
  *
  * It reads Masakari, every network and KV, and writes `right-to-notify` and
  * `notifiers/<controller>`.
  */
 
 import { refreshPermissionIfDue } from '../handlers/lib/act/permission.ts';
-import { autoReturnHosts } from '../handlers/lib/act/return-host.ts';
+import { autoReturnHosts, checkPartlyReturnedHosts } from '../handlers/lib/act/return-host.ts';
 import { type Context, openContext } from '../handlers/lib/context.ts';
 import { plan } from '../handlers/lib/decide/plan.ts';
 import { loadMasakariIdentity } from '../handlers/lib/io/openstack/keystone-client.ts';
@@ -70,10 +71,13 @@ async function check(run: Run): Promise<CheckResult> {
 	const statuses = masakariFacts.ok
 		? await readNotificationStatuses(stored, context)
 		: new Map<string, NotificationLookUp>();
-	const mayReturn = config.autoReturnToService && isActing && masakariFacts.ok;
-	const returnFindings = mayReturn
-		? await autoReturnHosts(hostsInService(world, masakariFacts), stored, context)
-		: [];
+	const fitHosts = masakariFacts.ok ? hostsInService(world, masakariFacts) : [];
+	const mayReturn = config.autoReturnToService && isActing;
+	const blocked = mayReturn ? await autoReturnHosts(fitHosts, stored, context) : [];
+	const others = fitHosts.filter(
+		({ name }) => !blocked.some(({ host }) => host === name.toLowerCase()),
+	);
+	const returnFindings = [...blocked, ...(await checkPartlyReturnedHosts(others, stored, context))];
 	const hosts = masakariFacts.ok ? [...masakariFacts.hosts.values()] : [];
 	const segments = new Set(hosts.map(({ segment }) => segment));
 	const healthyText = passingTexts.masakari(hosts.length, segments.size, isActing);

@@ -124,6 +124,12 @@
 
 # Fencing
 
+- name: return-enables-first
+  breaks: "A returning host gets VMs while Masakari would ignore its failure."
+  find: "return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'enable', service };"
+  replace: "return { kind: 'enable', service };"
+  test: "a host gets no VMs while Masakari refuses to end its maintenance"
+
 - name: early-off-while-up
   breaks: "An early reading of off is a proof although the host is reachable again."
   find: "'off' || !isUpNowhere(vector))"

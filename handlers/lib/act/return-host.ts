@@ -4,10 +4,11 @@
  */
 
 import type { Context } from '../context.ts';
-import { baselineOf } from '../decide/recovery/baseline.ts';
+import { baselineOf, disabledByOperator } from '../decide/recovery/baseline.ts';
 import {
 	lastClosedIncident,
 	mayAutoReturn,
+	mayBePartlyReturned,
 	nextReturnStep,
 	type ReturnStep,
 } from '../decide/recovery/return-to-service.ts';
@@ -35,19 +36,22 @@ function stepAfterError({
 	return { kind: [0, 401, 403].includes(status) ? 'refuse' : 'wait', why: error } as const;
 }
 
+/** Returns the host's baseline in KV, which may be from an earlier outage. */
+function storedBaseline({ name }: SegmentHost, stored: Stored) {
+	const lastClosed = lastClosedIncident(name.toLowerCase(), stored);
+	const host = lastClosed ? hostOfRecord(lastClosed.key, lastClosed.record) : name.toLowerCase();
+	return stored.annotations.before[host]?.value;
+}
+
 async function readNextStep(
 	host: SegmentHost,
 	stored: Stored,
 	{ nova, clock }: Context,
+	lacksRequiredBaseline: boolean,
 ): Promise<ReturnStep> {
-	const hostKey = host.name.toLowerCase();
-	const lastClosed = lastClosedIncident(hostKey, stored);
-	const backAt = lastClosed?.record.closed_at ?? 0;
-	const baseline =
-		stored.annotations.before[
-			lastClosed ? hostOfRecord(lastClosed.key, lastClosed.record) : hostKey
-		]?.value;
-	const facts = { host, before: baseline, backAt, now: clock.now() };
+	const backAt = lastClosedIncident(host.name.toLowerCase(), stored)?.record.closed_at ?? 0;
+	const before = storedBaseline(host, stored);
+	const facts = { host, before, lacksRequiredBaseline, backAt, now: clock.now() };
 	if (nova === null) return nextReturnStep({ ...facts, evacuations: [] });
 	const service = await nova.readService(host.name);
 	if (!service.ok) return stepAfterError(service);
@@ -65,7 +69,7 @@ function hasBaseline({ name }: SegmentHost, stored: Stored): boolean {
 	);
 }
 
-/** One pass changes Nova, one changes Masakari, and the last finds both done. */
+/** One pass changes Masakari, one changes Nova, and the last finds both done. */
 const maxPasses = 3;
 
 /**
@@ -82,25 +86,28 @@ export async function returnToService(
 	printProgress: (text: string) => void,
 	initiator: 'person' | 'itself',
 ): Promise<Extract<ReturnStep, { kind: 'done' | 'wait' | 'refuse' }>> {
+	const lacksBaseline = !hasBaseline(host, stored);
 	let current = host;
 	for (let pass = 0; pass < maxPasses; pass++) {
-		const step = await readNextStep(current, stored, context);
+		const step = await readNextStep(
+			current,
+			stored,
+			context,
+			lacksBaseline && initiator === 'itself',
+		);
 		if (step.kind === 'done') {
 			await recordInService(host, stored, context);
 			return step;
 		}
 		if (step.kind === 'wait' || step.kind === 'refuse') return step;
-		const lacksBaseline =
-			step.kind === 'enable' && !step.service.isEnabled && !hasBaseline(host, stored);
-		if (lacksBaseline && initiator === 'itself')
-			return { kind: 'refuse', why: reasons.baselineUnknown(host.name) };
 		const answer = await applyStep(step, host, context);
 		if (!answer.ok) return stepAfterError(answer);
 		if (step.kind === 'end-maintenance') current = { ...host, on_maintenance: false };
 		printProgress(
 			step.kind === 'enable' ? journalTexts.enabledInNova : journalTexts.offMaintenance,
 		);
-		if (lacksBaseline) printProgress(reasons.enabledWithoutBaseline(host.name));
+		if (lacksBaseline && step.kind === 'enable' && !step.service.isEnabled)
+			printProgress(reasons.enabledWithoutBaseline(host.name));
 	}
 	return { kind: 'wait', why: reasons.changeNotShown };
 }
@@ -142,6 +149,29 @@ export async function autoReturnHosts(
 		const next = await returnToService(host, stored, context, logProgress, 'itself');
 		if (next.kind === 'done') continue;
 		findings.push(finding('return-waits', 1, { name, error: next.why }));
+	}
+	return findings;
+}
+
+/**
+ * Returns a finding for each recovered host that Masakari has in service and Nova does not, unless
+ * an operator has disabled it. If both have it in service, that is recorded.
+ */
+export async function checkPartlyReturnedHosts(
+	hosts: readonly SegmentHost[],
+	stored: Stored,
+	context: Context,
+): Promise<Finding[]> {
+	const findings: Finding[] = [];
+	for (const host of hosts.filter((candidate) => mayBePartlyReturned(candidate, stored))) {
+		const { name } = host;
+		const found = await context.nova?.readService(name);
+		// Each further request to a failing Nova would use up more of the check's time.
+		if (!found?.ok) break;
+		const service = found.value;
+		if (service?.isEnabled && !service.isForcedDown) await recordInService(host, stored, context);
+		else if (service && !disabledByOperator(service, storedBaseline(host, stored)))
+			findings.push(finding('return-waits', 1, { name, error: reasons.partlyReturned(name) }));
 	}
 	return findings;
 }

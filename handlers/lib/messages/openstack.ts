@@ -85,7 +85,7 @@ export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 	},
 	'return-waits': {
 		text: ({ name, error }) =>
-			`${name} is back, but gets no VMs. Its automatic return to service is blocked: ${error}`,
+			`${name} is back, but gets no VMs yet. Its return to service is not complete: ${error}`,
 	},
 	'segment-disabled': {
 		fix: fixes.enableSegment,

@@ -4,6 +4,7 @@
  * never parsed.
  */
 
+import type { SegmentHost } from '../model/openstack.ts';
 import { countText, fixes, networksText, shellQuote } from './text.ts';
 
 const baselineUnknownText =
@@ -38,14 +39,18 @@ export const reasons = {
 	vmFailed: (vm: string, fault: string | null) => `${vm} (${fault ?? 'Nova gives no reason'})`,
 
 	// Returning a host to service
-	disabledByOthers: (name: string, reason: string | null) => {
-		const enable = `openstack compute service set --enable ${shellQuote(name)} nova-compute`;
+	disabledByOthers: (host: Pick<SegmentHost, 'name' | 'segment'>, reason: string | null) => {
+		const { name, segment } = host;
+		// Masakari comes first, so that the host gets no VMs while its failure would be ignored.
+		const enable = `openstack segment host update --on_maintenance False ${shellQuote(segment)} ${shellQuote(name)} && openstack compute service set --enable ${shellQuote(name)} nova-compute`;
 		return `it was disabled in Nova (${reason ?? 'no reason given'}), by an operator or by Masakari with a custom service_disable_reason. Only if no operator objects, and virsh list --all there shows no old copy of an evacuated VM, run: ${enable} && ${fixes.return({ name })}`;
 	},
 	baselineUnknown: (name: string) =>
 		`${baselineUnknownText}. If it is fit to run VMs, run: ${fixes.return({ name })}`,
 	enabledWithoutBaseline: (name: string) =>
 		`${baselineUnknownText}. If it should stay disabled, run: openstack compute service set --disable ${shellQuote(name)} nova-compute`,
+	partlyReturned: (name: string) =>
+		`Masakari has it in service, but Nova still has it disabled or forced down. If it is fit to run VMs, run: ${fixes.return({ name })}`,
 	computeUnlisted: 'Nova does not list its nova-compute service. Check that its cell is up.',
 	noComputeHeartbeat: 'its nova-compute sends no heartbeats to Nova. Check that it is running.',
 	oldCopies: (count: number) =>

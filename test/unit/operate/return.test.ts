@@ -5,7 +5,11 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { autoReturnHosts, returnToService } from '../../../handlers/lib/act/return-host.ts';
+import {
+	autoReturnHosts,
+	checkPartlyReturnedHosts,
+	returnToService,
+} from '../../../handlers/lib/act/return-host.ts';
 import { reasons } from '../../../handlers/lib/messages/reasons.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { literalPattern } from '../../fixtures/findings.ts';
@@ -50,7 +54,7 @@ function sendHeartbeat({ nova, open }: FencingSandbox): void {
 	nova.service = nova.service && { ...nova.service, updatedAt: open().clock.now() };
 }
 
-test('a host that is back is returned to service, in Nova first, once the old copies of its VMs are gone', async () => {
+test('a host that is back is returned to service once the old copies of its VMs are gone', async () => {
 	const sandbox = await createSandboxWithRecoveredHost();
 	sandbox.nova.evacuations = [{ vm: 'vm-1', status: 'done', to: 'n2' }];
 	sandbox.after('readFacts', () => {
@@ -170,7 +174,7 @@ for (const baseline of ['missing', 'from an earlier outage']) {
 		assert.deepEqual(await autoReturnHosts([host], stored, sandbox.open()), [
 			finding('return-waits', 1, { name: 'n1', error: reasons.baselineUnknown('n1') }),
 		]);
-		assert.equal(sandbox.nova.service?.isEnabled, false);
+		assert.deepEqual([sandbox.nova.service?.isEnabled, sandbox.onMaintenance.size], [false, 1]);
 		const messages: string[] = [];
 		await returnToService(host, stored, sandbox.open(), (text) => messages.push(text), 'person');
 		assert.equal(sandbox.nova.service?.isEnabled, true);
@@ -184,10 +188,45 @@ test('with a custom service_disable_reason, the refusal names that setting and t
 		...sandbox.nova.service,
 		disabledReason: 'HA: host failed',
 	};
-	const advice = /service_disable_reason.* --enable n1 nova-compute && hostmonitor return n1$/;
+	const advice =
+		/service_disable_reason.* --on_maintenance False \S+ n1 && .* --enable n1 nova-compute && hostmonitor return n1$/;
 	await assert.rejects(runOperatorCommand(sandbox, 'return', 'n1'), advice);
 	sandbox.nova.service = sandbox.nova.service && { ...sandbox.nova.service, isEnabled: true };
 	sendHeartbeat(sandbox);
 	await runOperatorCommand(sandbox, 'return', 'n1');
 	assert.deepEqual([sandbox.nova.service?.isForcedDown, sandbox.onMaintenance.size], [false, 0]);
+});
+
+test('a host gets no VMs while Masakari refuses to end its maintenance', async () => {
+	const sandbox = await createSandboxWithRecoveredHost();
+	sendHeartbeat(sandbox);
+	const context = sandbox.open();
+	const endMaintenance = async () => ({ ok: false, error: 'Masakari: 409', status: 409 }) as const;
+	const masakari = { ...context.masakari, endMaintenance };
+	Object.assign(sandbox, { open: () => ({ ...context, masakari }) });
+	await assert.rejects(runOperatorCommand(sandbox, 'return', 'n1'), /not in service yet/);
+	assert.equal(sandbox.nova.service?.isEnabled, false);
+});
+
+test('a return that stops between Masakari and Nova is reported until it is completed, also by hand', async () => {
+	const sandbox = await createSandboxWithRecoveredHost();
+	const host = {
+		uuid: 'u',
+		name: 'n1',
+		on_maintenance: false,
+		segment: 's',
+		segment_enabled: true,
+	};
+	const check = () => checkPartlyReturnedHosts([host], storedIn(sandbox), sandbox.open());
+	const servedAt = () => Object.values(storedIn(sandbox).history)[0]?.value.served_at;
+	assert.deepEqual(
+		[await check(), servedAt()],
+		[[finding('return-waits', 1, { name: 'n1', error: reasons.partlyReturned('n1') })], undefined],
+	);
+	const service = sandbox.nova.service ?? assert.fail();
+	sandbox.nova.service = { ...service, disabledReason: 'bad memory' };
+	assert.deepEqual(await check(), [], 'an operator wants it disabled');
+	sandbox.nova.service = { ...service, isEnabled: true, isForcedDown: false };
+	assert.deepEqual(await check(), []);
+	assert.ok(servedAt());
 });

@@ -1,7 +1,8 @@
 /**
  * Decides how a recovered host that is back returns to service, so that it gets VMs again. Only the
- * changes of its recovery are undone, in an order that Nova accepts: first the compute service is
- * enabled, then the host's maintenance in Masakari is ended.
+ * changes of its recovery are undone. Its maintenance in Masakari is ended first, and then its
+ * compute service is enabled. Either request can fail, and in the other order the host would get
+ * VMs while Masakari ignores its failure.
  */
 
 import { reasons } from '../../messages/reasons.ts';
@@ -20,6 +21,8 @@ interface ReturningHost {
 	readonly service?: ComputeService | null;
 	/** The baseline: what Nova reported of the host before its recovery. */
 	readonly before?: Baseline | undefined;
+	/** The baseline is required but missing, so an operator may have disabled the host. */
+	readonly lacksRequiredBaseline?: boolean;
 	readonly evacuations: readonly Evacuation[];
 	/** When its incident was closed (wall ms); 0 if unknown. */
 	readonly backAt: number;
@@ -40,8 +43,9 @@ export type ReturnStep =
 const statusesWithOldCopy = ['accepted', 'pre-migrating', 'done'];
 
 /**
- * Returns the next step for a host that is back. Its maintenance in Masakari has to end in any
- * case: until then its next failure cannot be reported.
+ * Returns the next step for a host that is back. Nothing is changed until both changes are
+ * allowed. A host that already gets VMs leaves its maintenance in any case, because until then its
+ * next failure cannot be reported.
  */
 export function nextReturnStep(returning: ReturningHost): ReturnStep {
 	const { host, service, evacuations, before, backAt, now } = returning;
@@ -50,16 +54,17 @@ export function nextReturnStep(returning: ReturningHost): ReturnStep {
 		return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'done' };
 	}
 	const disabled = disabledByOperator(service, before);
-	if (disabled)
-		return { kind: 'refuse', why: reasons.disabledByOthers(host.name, disabled.reason) };
+	if (disabled) return { kind: 'refuse', why: reasons.disabledByOthers(host, disabled.reason) };
+	if (returning.lacksRequiredBaseline && !service.isEnabled)
+		return { kind: 'refuse', why: reasons.baselineUnknown(host.name) };
 	const { updatedAt } = service;
 	const minHeartbeatAt = Math.max(backAt - timersMs.clockSkew, now - timersMs.returnHeartbeatAge);
 	if (updatedAt === null || updatedAt < minHeartbeatAt) {
 		return { kind: 'wait', why: reasons.noComputeHeartbeat };
 	}
 	const oldCopies = evacuations.filter(({ status }) => statusesWithOldCopy.includes(status)).length;
-	if (oldCopies === 0) return { kind: 'enable', service };
-	return { kind: 'wait', why: reasons.oldCopies(oldCopies) };
+	if (oldCopies > 0) return { kind: 'wait', why: reasons.oldCopies(oldCopies) };
+	return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'enable', service };
 }
 
 /**
@@ -73,6 +78,18 @@ const awaitsReturnToService = ({ reason, state, nova, served_at }: ClosedInciden
 export function lastClosedIncident(host: string, { history }: Pick<Stored, 'history'>) {
 	const [last] = closedIncidentsOf(host, history).sort(([, a], [, b]) => b.closed_at - a.closed_at);
 	return last ? { key: last[0], record: last[1] } : null;
+}
+
+/**
+ * Whether a recovered host has left its maintenance in Masakari, and its return to service is not
+ * recorded. Either the return was interrupted before Nova, or an operator did it by hand.
+ */
+export function mayBePartlyReturned(
+	{ name, on_maintenance }: SegmentHost,
+	stored: Stored,
+): boolean {
+	const record = lastClosedIncident(name.toLowerCase(), stored)?.record;
+	return !on_maintenance && record?.state === 'notified' && awaitsReturnToService(record);
 }
 
 /**

@@ -39,15 +39,19 @@ interface CaseInput {
 	readonly on_maintenance?: boolean;
 }
 const cases: readonly (readonly [name: string, given: CaseInput, expected: string | RegExp])[] = [
-	['a host with a heartbeat and no old copies of VMs is enabled first', {}, 'enable'],
 	[
-		'a host whose old copies are removed is enabled',
-		{ evacuations: [moved('completed')] },
+		'a host with a heartbeat and no old copies of VMs leaves maintenance first',
+		{},
+		'end-maintenance',
+	],
+	[
+		'a host that has left maintenance, and whose old copies are removed, is enabled',
+		{ evacuations: [moved('completed')], on_maintenance: false },
 		'enable',
 	],
 	[
 		'a host whose evacuations failed is enabled without waiting',
-		{ evacuations: [moved('error'), moved('failed')] },
+		{ evacuations: [moved('error'), moved('failed')], on_maintenance: false },
 		'enable',
 	],
 	...['accepted', 'pre-migrating', 'done'].map(
@@ -67,7 +71,7 @@ const cases: readonly (readonly [name: string, given: CaseInput, expected: strin
 	[
 		'a host that an operator has disabled is refused',
 		{ service: { disabledReason: 'bad memory' } },
-		`refuse: ${reasons.disabledByOthers('n1', 'bad memory')}`,
+		`refuse: ${reasons.disabledByOthers({ name: 'n1', segment: 's' }, 'bad memory')}`,
 	],
 	[
 		'a host that was disabled without a reason is refused',
@@ -76,7 +80,7 @@ const cases: readonly (readonly [name: string, given: CaseInput, expected: strin
 	],
 	[
 		'a host that is enabled and forced down is enabled all the same',
-		{ service: { isEnabled: true, disabledReason: null } },
+		{ service: { isEnabled: true, disabledReason: null }, on_maintenance: false },
 		'enable',
 	],
 	['a host that Nova has in service leaves maintenance', { service: inService }, 'end-maintenance'],
