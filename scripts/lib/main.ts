@@ -20,6 +20,7 @@ import { rotate } from './install/rotate.ts';
 import { tokens } from './install/tokens.ts';
 import { events } from './operate/events-command.ts';
 import { explain } from './operate/explain.ts';
+import { fence } from './operate/fence/command.ts';
 import { acknowledge, forget } from './operate/incidents.ts';
 import { approve, simulate } from './operate/legacy-commands.ts';
 import { metrics } from './operate/metrics-command.ts';
@@ -42,7 +43,7 @@ const wantsHelp = (argv: readonly string[]): boolean => {
 const synonyms: Readonly<Record<string, readonly string[]>> = {
 	status: ['list', 'ls', 'state', 'health', 'hosts'],
 	explain: ['why', 'show', 'describe', 'info', 'history', 'log'],
-	recover: ['evacuate', 'failover', 'fence'],
+	recover: ['evacuate', 'failover'],
 	return: ['enable', 'restore'],
 	pause: ['stop', 'suspend', 'freeze', 'disable', 'hold'],
 	resume: ['unpause', 'continue', 'start', 'unfreeze'],
@@ -92,11 +93,12 @@ const slowCommands = ['return', 'protect', 'tokens', 'rotate', 'rehearse', 'even
 
 /**
  * Returns the deadline of the whole run. It exceeds the slowest Masakari response that the command
- * waits for. `status --watch` may run for weeks.
+ * waits for. `status --watch` may run for weeks, and `fence` waits for a host to boot.
  */
 export function deadlineSecondsOf(argv: readonly string[]): number {
 	const name = argv[commandIndex(argv)] ?? '';
 	if (name === 'status' && argv.includes('--watch')) return 14 * 86_400;
+	if (name === 'fence') return 3600;
 	const isSlow = slowCommands.includes(name) || (name === 'validate' && argv.includes('--online'));
 	return isSlow ? 700 : 40;
 }
@@ -186,6 +188,7 @@ export const commands: Readonly<Record<string, Command>> = {
 	maintenance,
 	forget,
 	acknowledge,
+	fence,
 	metrics,
 	events,
 	validate,

@@ -1074,3 +1074,41 @@
   find: "if (masakari?.ok && !masakari.hosts.get(host)?.on_maintenance) return false;"
   replace: ""
   test: "a recovered host that was returned in Masakari by hand"
+
+# The test of fencing
+
+- name: fence-test-takes-vms
+  breaks: "`fence --test` powers off a host that has VMs."
+  find: "if (vms.length > 0) yield `it has"
+  replace: "if (vms.length > 1) yield `it has"
+  test: "the fencing test refuses a host that has a VM"
+
+- name: fence-test-takes-enabled-host
+  breaks: "`fence --test` powers off a host that may get VMs."
+  find: "if (service.isEnabled) yield `it is enabled"
+  replace: "if (false) yield `it is enabled"
+  test: "the fencing test refuses a host that is enabled in Nova"
+
+- name: fence-test-costs-quorum
+  breaks: "`fence --test` powers off a server that the quorum needs."
+  find: "quorumRefusals, holdRefusals]"
+  replace: "holdRefusals]"
+  test: "the fencing test refuses a host that the quorum needs"
+
+- name: fence-test-takes-own-controller
+  breaks: "`fence --test` powers off the controller that it runs on."
+  find: "if (host === world.self) yield"
+  replace: "if (false) yield"
+  test: "the fencing test refuses a host that is this controller"
+
+- name: fence-test-without-maintenance
+  breaks: "The host of `fence --test` is reported to Masakari."
+  find: "await holds.startMaintenance(host);"
+  replace: ""
+  test: "the fencing test powers a host off and on"
+
+- name: fence-test-recovers-wrong-host
+  breaks: "The host that a wrong BMC has powered off is recovered."
+  find: "await holds.startMaintenance(other);"
+  replace: ";"
+  test: "that host is not recovered (agent_probe: true)"

@@ -77,7 +77,7 @@ export function overviewOf(commands: Readonly<Record<string, Command>>): string 
 		'',
 		'Exit codes:',
 		'  0   success',
-		'  1   render checked the files, and they differ',
+		'  1   render found files that differ, or the test of fence failed',
 		'  64  invalid command line',
 		"  65  invalid input, invalid value in Consul's KV store, or the request was refused",
 		'  69  Consul or an OpenStack service is unavailable or returned an error',

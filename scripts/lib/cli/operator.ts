@@ -29,7 +29,7 @@ export type OperatorContext = Context & {
 	readonly diagnostics?: Diagnostics;
 };
 
-/** A command never notifies Masakari and never fences a host, so both deadlines are zero. */
+/** A command never notifies Masakari and starts no round of fencing, so both deadlines are zero. */
 const commandTimeLimits = {
 	postStartDeadlineSeconds: 0,
 	fenceDeadlineSeconds: 0,

@@ -41,6 +41,7 @@ const usageErrors: readonly (readonly [command: string, because: RegExp])[] = [
 	['acknowledge n1 --reason on my way', /quotes.* --reason 'on my way'/],
 	['pause --reason new switch --for 1h', /quotes.* --reason 'new switch'/],
 	['recover n1 --reason x --for 1h', /Unknown option '--for'/],
+	['fence n1 --yes', /--test is missing.* hostmonitor recover/],
 	['return', /HOST is missing/],
 	['return n1 --dry-run', /Unknown option '--dry-run'/],
 	['pause', /--reason "TEXT" is missing/],

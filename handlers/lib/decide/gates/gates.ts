@@ -8,7 +8,7 @@
  */
 
 import { causeText } from '../../messages/holds.ts';
-import { isUpNowhere } from '../../model/health.ts';
+import { isUpNowhere, type Reading } from '../../model/health.ts';
 import { type Cause, type GateName, gateNames, type Hold } from '../../model/hold.ts';
 import { closedIncidentsOf, isPowerOffCommitted } from '../../model/incident.ts';
 import { foreignBmcFault, type HostState } from '../../model/kv.ts';
@@ -229,12 +229,21 @@ function unreadableKeyHold({ host }: HostFacts, { stored, settings }: PlanContex
  */
 function quorumHold({ host, vector }: HostFacts, { settings, reads }: PlanContext): Cause | null {
 	const { hub, fencing } = settings;
-	const reading = reads[hub];
-	if (fencing.mode !== 'off' || vector[hub] !== 'up' || !reading?.ok) return null;
+	if (fencing.mode !== 'off' || vector[hub] !== 'up') return null;
+	const loss = quorumLossWithout(host, reads[hub]);
+	return loss && { kind: 'needed-for-quorum', network: hub, ...loss };
+}
+
+/** Returns how many servers of a network would remain without this host, if that is no quorum. */
+export function quorumLossWithout(
+	host: string,
+	reading: Reading | undefined,
+): { readonly remaining: number; readonly servers: number } | null {
+	if (!reading?.ok) return null;
 	const { liveVoters, voterCount } = reading;
 	const remaining = liveVoters.size - 1;
 	if (!liveVoters.has(host) || 2 * remaining > voterCount) return null;
-	return { kind: 'needed-for-quorum', network: hub, remaining, servers: voterCount };
+	return { remaining, servers: voterCount };
 }
 
 // The gate `masakari`

@@ -1,0 +1,188 @@
+/**
+ * `hostmonitor fence --test`: powers an empty host off and on with the fence agents of a recovery.
+ * This file has the command line, the order of the steps, and the result.
+ */
+
+import { nameInNova } from '../../../../handlers/lib/decide/gates/disks.ts';
+import { evaluateHost } from '../../../../handlers/lib/decide/host/evaluate.ts';
+import { InputError, UsageError } from '../../../../handlers/lib/errors.ts';
+import { readVmsCheckingCell } from '../../../../handlers/lib/io/openstack/nova-client.ts';
+import { nameListText, shellQuote } from '../../../../handlers/lib/messages/text.ts';
+import type { World } from '../../../../handlers/lib/model/world.ts';
+import { observeWithMasakari } from '../../../../handlers/lib/observe.ts';
+import { type CommandResult, parseOptions } from '../../../../handlers/lib/run.ts';
+import {
+	type Call,
+	type Command,
+	operatorUserName,
+	requireOneArgument,
+} from '../../cli/command.ts';
+import { knownHosts, resolveOneHost } from '../../cli/host-arguments.ts';
+import type { OperatorContext } from '../../cli/operator.ts';
+import { durationText, tableText } from '../../cli/tables.ts';
+import { maintenanceMs, openTestHolds, pauseName, type TestHolds } from './holds.ts';
+import {
+	awaitReturn,
+	bootSeconds,
+	type PowerCycleResult,
+	type PowerTest,
+	powerCycleLimitMs,
+	powerOffAndOn,
+} from './power-cycle.ts';
+import { decideRefusals, type HostInNova } from './refusals.ts';
+
+async function readHostInNova(
+	host: string,
+	world: World,
+	{ nova }: OperatorContext,
+): Promise<HostInNova> {
+	if (nova === null) return { ok: false, error: 'hostmonitor has no credentials for Keystone' };
+	const name = nameInNova(host, world) ?? evaluateHost(host, world).name;
+	const service = await nova.readService(name);
+	if (!service.ok) return service;
+	if (service.value === null) return { ok: false, error: `Nova has no compute host ${name}` };
+	const vms = await readVmsCheckingCell(name, nova);
+	return vms.ok ? { ok: true, service: service.value, vms: vms.value } : vms;
+}
+
+const clearCommand = (hosts: readonly string[]) =>
+	`hostmonitor maintenance --clear ${hosts.map(shellQuote).join(' ')}`;
+
+/** Returns what the operator agrees to with `--yes`. */
+function warningLines(host: string, { reads, settings }: World): string[] {
+	const hub = reads[settings.hub];
+	return [
+		`${host} is powered off without a shutdown, and then on again. Recoveries are paused until it is down.`,
+		'If its entry in fencing.yaml is wrong, another machine loses its power instead, with all its VMs.',
+		...(hub?.ok && hub.liveVoters.has(host)
+			? [`${host} is also a controller: its other services stop, and may raise alerts.`]
+			: []),
+	];
+}
+
+/** Returns what went wrong with the power cycle, and what to do about it. */
+function problemLines(host: string, result: PowerCycleResult): string[] {
+	const { offError, onError, wentDown, othersDown } = result;
+	const others = nameListText(othersDown);
+	const problems = [
+		offError !== null &&
+			`A recovery could not prove that ${host} is off, and would not evacuate it: ${offError}. Check its entry in fencing.yaml, the BMC user's permissions and fencing.timeout.`,
+		offError === null &&
+			!wentDown &&
+			`The BMC reported off, but ${host} kept running. Its entry in fencing.yaml controls another machine, or only one of its power supplies. A recovery would start its VMs twice: correct the entry now.`,
+		othersDown.length > 0 &&
+			`Went down during the test: ${others}. The entry of ${host} probably controls that power. To prevent an evacuation, the test has set a maintenance of ${durationText(maintenanceMs)}. Check the VMs there, correct fencing.yaml, and then run: ${clearCommand(othersDown)}`,
+		onError !== null &&
+			`The power-on failed: ${onError}. Switch the machine on yourself, at the BMC that fencing.yaml has for ${host}.`,
+	].filter((line) => line !== false);
+	const isSwitchedOn = problems.length > 0 && onError === null;
+	return isSwitchedOn ? [...problems, 'The power was switched on again.'] : problems;
+}
+
+/** Runs the test under its holds. Returns the lines of its problems and of what remains. */
+async function runUnderHolds(test: PowerTest, holds: TestHolds) {
+	const { host } = test;
+	await holds.startMaintenance(host);
+	const result = await powerOffAndOn(test);
+	for (const other of result.othersDown) await holds.startMaintenance(other);
+	await holds.resume();
+	const problems = problemLines(host, result);
+	const isLeftOff = result.wentDown && result.onError !== null;
+	if (isLeftOff || !(await awaitReturn(test, result))) {
+		const late = `${host} is not back ${bootSeconds / 60} minutes after the power-on. Check its console.`;
+		const held = `It stays in maintenance. If it is down when that expires, the check becomes critical. Once it is back, run: ${clearCommand([host])}`;
+		return { problems: [...problems, ...(result.onError === null ? [late] : [])], notes: [held] };
+	}
+	const isEnded = await holds.endMaintenance(host);
+	return { problems, notes: isEnded ? [] : [`${host} is still in an operator's maintenance.`] };
+}
+
+async function runTest(
+	subject: Omit<PowerTest, 'onStep' | 'signal'>,
+	call: Call,
+): Promise<CommandResult> {
+	const { host, settings, operator } = subject;
+	const rows: string[][] = [];
+	const onStep = (step: string, seconds: number) => {
+		rows.push([step, `${seconds.toFixed(1)} s`.padStart(7)]);
+		call.printToStderr(`${host}: ${step}: ${seconds.toFixed(1)} s`);
+	};
+	const holds = openTestHolds(operator, call);
+	await holds.pause(powerCycleLimitMs(settings));
+	// This is printed in advance, because a command that is killed can print nothing.
+	call.printToStderr(
+		`If this command is interrupted, switch the power on at the BMC that fencing.yaml has for ${host}, and run: hostmonitor resume ${pauseName}\n` +
+			`Once ${host} is back, end the test's maintenance, if it has set one: ${clearCommand([host])}`,
+	);
+	call.log('warn', `${operatorUserName(call.env)}: powers ${host} off and on, to test its fencing`);
+	const { problems, notes } = await runUnderHolds(
+		{ ...subject, signal: call.signal, onStep },
+		holds,
+	);
+	const hasPassed = problems.length === 0;
+	const headline = `The fencing test of ${host} has ${hasPassed ? 'passed' : 'failed'}.`;
+	call.log(hasPassed ? 'info' : 'warn', [headline, ...problems].join(' '));
+	const lines = [
+		headline,
+		tableText(rows),
+		`fencing.timeout is ${durationText(settings.timeoutMs)}. ${host} is still disabled in Nova.`,
+		...problems,
+		...notes,
+	];
+	return { text: lines.join('\n'), ...(!hasPassed && { exit: 1 }) };
+}
+
+const options = {
+	test: { type: 'boolean' },
+	yes: { type: 'boolean' },
+	'dry-run': { type: 'boolean' },
+} as const;
+
+async function run(call: Call): Promise<CommandResult> {
+	const { values, positionals } = parseOptions(call.argv, options);
+	if (!values.test)
+		throw new UsageError(
+			'--test is missing. To evacuate a failed host, see: hostmonitor recover --help',
+		);
+	const name = requireOneArgument(positionals, 'HOST');
+	const operator = await call.open(call, values);
+	const { fencing: settings } = operator.settings;
+	const host = resolveOneHost(name, knownHosts(await observeWithMasakari(operator)));
+	// A BMC can take minutes, so the rest is read after it.
+	const power = settings.mode === 'none' ? null : await operator.fence.readPower(host);
+	const world = await observeWithMasakari(operator);
+	const nova = await readHostInNova(host, world, operator);
+	const refusals = decideRefusals({ host, world, nova, power });
+	if (refusals.length > 0 || settings.mode === 'none') {
+		const list = refusals.map((refusal) => `- ${refusal}`);
+		throw new InputError([`${host} cannot be tested. Nothing was changed.`, ...list].join('\n'));
+	}
+	const warning = warningLines(host, world).join('\n');
+	if (values['dry-run']) return { text: warning };
+	if (!values.yes)
+		throw new InputError(`${warning}\nNothing was changed. To run the test, add --yes`);
+	call.printToStderr(warning);
+	return await runTest({ host, before: world, settings, operator }, call);
+}
+
+/** Tests the power-off that a recovery would depend on. */
+export const fence: Command = {
+	usage: ['--test HOST [--yes] [--dry-run]'],
+	summary: 'test fencing: power an empty host off and on',
+	help: [
+		'Powers HOST off with the fence agents, timeout and number of readings of a recovery, checks that it is',
+		'this host that goes down, powers it on, and waits up to 15 minutes for it. It prints the time of each',
+		'step. If the entry of HOST in fencing.yaml is wrong, another machine loses its power. The test reports',
+		'that, and switches it on again. The exit code is 1 if the test fails.',
+		'',
+		'HOST must be up, disabled in Nova and without VMs. It must not be this controller, and Consul must keep',
+		'its quorum without it. The test needs fencing.mode: power-off, and also works with mode: observe.',
+		'',
+		'Masakari is not notified. HOST is in maintenance until it is back, and all recoveries are paused until',
+		'it is down. If the command is interrupted, HOST may stay off, and both expire by themselves.',
+		'',
+		'  --yes      run the test',
+		'  --dry-run  only show every refusal and warning',
+	].join('\n'),
+	run,
+};

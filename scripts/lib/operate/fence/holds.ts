@@ -1,0 +1,74 @@
+/**
+ * The holds that keep `hostmonitor fence --test` from causing a recovery or an alert. Both expire,
+ * because the command may be killed. A host that is down when its maintenance expires stays held,
+ * and becomes critical (I4).
+ *
+ * - The tested host is in maintenance until it is back.
+ * - All recoveries are paused until it is known which host lost its power. If two entries of
+ *   fencing.yaml are swapped, the recovery of that host would take a false proof from the other BMC.
+ */
+
+import { InputError } from '../../../../handlers/lib/errors.ts';
+import type { HostOverride, Override, Pauses } from '../../../../handlers/lib/model/kv.ts';
+import { escapeForKey } from '../../../../handlers/lib/model/names.ts';
+import { isInForce } from '../../../../handlers/lib/model/world.ts';
+import { parseHostOverride, parsePauses } from '../../../../handlers/lib/schema/kv/stored.ts';
+import { type Call, createOverride } from '../../cli/command.ts';
+import { type OperatorContext, updateKvValue } from '../../cli/operator.ts';
+
+/** There is one name for all tests, so that two cannot take a Consul server each. */
+export const pauseName = 'fence-test';
+
+/** Enough for the power-off and for the wait for the boot. */
+export const maintenanceMs = 30 * 60_000;
+
+/** The reason of the test's holds, by which it recognizes those of an interrupted test, too. */
+const reason = 'hostmonitor fence --test';
+
+/** Whether this maintenance is in force, and was not set by a test. */
+export const isOperatorsMaintenance = (
+	maintenance: HostOverride | null | undefined,
+	now: number,
+): maintenance is HostOverride =>
+	!!maintenance && maintenance.why !== reason && isInForce(maintenance, now);
+
+/** Sets and ends the holds of one test. */
+export interface TestHolds {
+	/** Throws an InputError if another test has its pause. */
+	pause(durationMs: number): Promise<void>;
+	resume(): Promise<void>;
+	/** Puts a host into maintenance, unless an operator has done that. */
+	startMaintenance(host: string): Promise<void>;
+	/** Ends the test's maintenance of a host. Returns false if an operator's remains. */
+	endMaintenance(host: string): Promise<boolean>;
+}
+
+export function openTestHolds(operator: OperatorContext, { env }: Call): TestHolds {
+	const { clock } = operator;
+	const updatePause = (next: (current: Override | undefined) => Override | null) =>
+		updateKvValue<Pauses>(operator, 'paused', parsePauses, (stored) => {
+			const { [pauseName]: current, ...others } = stored?.pauses ?? {};
+			const own = next(current);
+			const pauses = { ...others, ...(own && { [pauseName]: own }) };
+			return Object.keys(pauses).length > 0 ? { version: 1, pauses } : null;
+		});
+	const updateMaintenance = (host: string, own: HostOverride | null) =>
+		updateKvValue(operator, `maintenance/${escapeForKey(host)}`, parseHostOverride, (current) =>
+			isOperatorsMaintenance(current, clock.now()) ? current : own,
+		);
+	return {
+		pause: async (durationMs) => {
+			const own = createOverride(operator, env, reason, durationMs);
+			await updatePause((current) => {
+				if (!current || !isInForce(current, own.at)) return own;
+				throw new InputError(`another test has just begun, by ${current.who}`);
+			});
+		},
+		resume: async () => void (await updatePause(() => null)),
+		startMaintenance: async (host) => {
+			const own = createOverride(operator, env, reason, maintenanceMs);
+			await updateMaintenance(host, { version: 1, ...own });
+		},
+		endMaintenance: async (host) => (await updateMaintenance(host, null)) === null,
+	};
+}

@@ -1,0 +1,185 @@
+/**
+ * The steps of `hostmonitor fence --test`: powers a host off as a recovery does, watches which
+ * hosts go down, powers it on, and waits for its return. Each step is timed.
+ */
+
+import { evaluateHost } from '../../../../handlers/lib/decide/host/evaluate.ts';
+import { probeAddress } from '../../../../handlers/lib/decide/host/probes.ts';
+import { awaitsNotification } from '../../../../handlers/lib/decide/host/state.ts';
+import type { EnabledFencing } from '../../../../handlers/lib/decide/recovery/fencing.ts';
+import { HostmonitorError } from '../../../../handlers/lib/errors.ts';
+import { timers, timersMs } from '../../../../handlers/lib/model/timers.ts';
+import type { World } from '../../../../handlers/lib/model/world.ts';
+import { observe } from '../../../../handlers/lib/observe.ts';
+import type { OperatorContext } from '../../cli/operator.ts';
+import { isUpEverywhere } from './refusals.ts';
+
+/** Consul detects a power-off within this time, even with default gossip in a large cluster. */
+const detectionSeconds = 120;
+export const bootSeconds = 900;
+/** Shorter than the time that a run has to end after a signal. */
+const pollIntervalMs = 2000;
+/** A BMC can refuse commands for some seconds after its host has lost power. */
+const [powerOnAttempts, powerOnIntervalMs] = [3, pollIntervalMs];
+
+/** Returns how long `powerOffAndOn` may take, with three minutes for switching the power. */
+export const powerCycleLimitMs = ({ readings, timeoutMs }: EnabledFencing): number =>
+	readings * timeoutMs + (detectionSeconds + 180) * 1000;
+
+/** One test of one host. */
+export interface PowerTest {
+	readonly host: string;
+	/** The observation before the power-off. */
+	readonly before: World;
+	readonly settings: EnabledFencing;
+	readonly operator: OperatorContext;
+	readonly signal: AbortSignal;
+	/** Receives each step when it has ended, with its duration. */
+	readonly onStep: (step: string, seconds: number) => void;
+}
+
+export interface PowerCycleResult {
+	/** Why a recovery would have had no proof that the host is off, or null if it would. */
+	readonly offError: string | null;
+	readonly onError: string | null;
+	/** When the power-on ended, in seconds since boot. */
+	readonly poweredOnAt: number;
+	/** Whether Consul had the tested host down on all networks. */
+	readonly wentDown: boolean;
+	/** The other hosts that went down meanwhile. */
+	readonly othersDown: readonly string[];
+}
+
+/** Runs one call of the fence agent, and reports its duration. */
+async function timed<T>(test: PowerTest, step: string, call: () => Promise<T>): Promise<T> {
+	const { clock } = test.operator;
+	const startedAt = clock.uptime();
+	const result = await call();
+	test.signal.throwIfAborted();
+	test.onStep(step, clock.uptime() - startedAt);
+	return result;
+}
+
+/** Observes until `isDone` is true, or `deadline` (seconds since boot). Returns whether it was. */
+async function observeUntil(
+	{ operator, signal }: PowerTest,
+	deadline: number,
+	isDone: (world: World) => boolean,
+): Promise<boolean> {
+	for (;;) {
+		const world = await observe(operator).catch((error: unknown) => {
+			// A failed read must not leave the host off. The hub may only be electing a new leader.
+			if (error instanceof HostmonitorError) return null;
+			throw error;
+		});
+		signal.throwIfAborted();
+		if (world && isDone(world)) return true;
+		if (operator.clock.uptime() >= deadline) return false;
+		await operator.clock.sleep(pollIntervalMs);
+	}
+}
+
+/** Powers the host off, and reads its BMC as often as a proof needs. Returns the error, or null. */
+async function powerOffAndProve(test: PowerTest): Promise<string | null> {
+	const { host, settings } = test;
+	const { fence, clock } = test.operator;
+	const result = await timed(test, 'power off', () => fence.powerOff(host));
+	if (!result.ok) return result.error;
+	for (let number = 1; number <= settings.readings; number++) {
+		const nextAt = clock.uptime() * 1000 + timersMs.powerReadingInterval;
+		const step = `reading ${number} of ${settings.readings}`;
+		const reading = await timed(test, step, () => fence.readPower(host));
+		if (reading.kind === 'error') return reading.error;
+		if (reading.kind === 'on') return `the BMC reports on in ${step}`;
+		if (number < settings.readings) await clock.sleep(Math.max(0, nextAt - clock.uptime() * 1000));
+	}
+	return null;
+}
+
+/** Whether an agent of the host answers a probe, which shows at once that it still has power. */
+async function answersProbe({ host, before, operator }: PowerTest): Promise<boolean> {
+	const { networks, agentProbe } = before.settings;
+	const addresses = agentProbe ? networks.flatMap((n) => probeAddress(host, n, before) ?? []) : [];
+	return (await Promise.all(addresses.map((at) => operator.probe(at)))).includes('answered');
+}
+
+/** Returns the error of the last attempt, or null. */
+async function powerOn(test: PowerTest): Promise<string | null> {
+	const { fence, clock } = test.operator;
+	for (let attempt = 1; ; attempt++) {
+		const result = await timed(test, 'power on', () => fence.powerOn(test.host));
+		if (result.ok) return null;
+		if (attempt === powerOnAttempts) return result.error;
+		await clock.sleep(powerOnIntervalMs);
+	}
+}
+
+/** A host has `left` if its BMC answers a power-off with a graceful shutdown. */
+const isDownEverywhere = (host: string, world: World): boolean =>
+	Object.values(evaluateHost(host, world).vector).every((h) => h === 'down' || h === 'left');
+
+/** Returns the hosts and Consul servers that were up on the hub before, and are down now. */
+function newlyDown(before: World, world: World): string[] {
+	const [earlier, current] = [before, world].map(({ reads, settings }) => reads[settings.hub]);
+	if (!earlier?.ok || !current?.ok) return [];
+	const hosts = [...earlier.nodes].flatMap(([host, { health }]) =>
+		health === 'up' && !current.nodes.get(host)?.alive && isDownEverywhere(host, world) ? host : [],
+	);
+	const servers = [...earlier.liveVoters.keys()].filter(
+		(server) => !earlier.nodes.has(server) && !current.liveVoters.has(server),
+	);
+	return [...hosts, ...servers];
+}
+
+/**
+ * Powers the host off and on. It is powered on even if the power-off failed, because a BMC may
+ * carry out a command after the fence agent has given up.
+ */
+export async function powerOffAndOn(test: PowerTest): Promise<PowerCycleResult> {
+	const { host, before, onStep } = test;
+	const { clock } = test.operator;
+	const startedAt = clock.uptime();
+	const down = new Set<string>();
+	const watchUntil = (deadline: number, isDone: () => boolean) =>
+		observeUntil(test, deadline, (world) => {
+			for (const name of newlyDown(before, world)) down.add(name);
+			return isDone();
+		});
+
+	const proofError = await powerOffAndProve(test);
+	if (proofError === null) onStep('proven off, in total', clock.uptime() - startedAt);
+	const detectionDeadline = clock.uptime() + detectionSeconds;
+	// Another machine may have lost its power then, and must get it back without waiting for gossip.
+	const isStillRunning = proofError === null && (await answersProbe(test));
+	const wentDown = !isStillRunning && (await watchUntil(detectionDeadline, () => down.has(host)));
+	if (wentDown) onStep('down in Consul, in total', clock.uptime() - startedAt);
+	// Another host may share an outlet with this one, and gossip may detect it later.
+	const skewDeadline = clock.uptime() + timers.detectionSkew;
+
+	const onError = await powerOn(test);
+	const poweredOnAt = clock.uptime();
+	if (wentDown) await watchUntil(skewDeadline, () => false);
+	else await watchUntil(detectionDeadline, () => down.size > 0);
+	const othersDown = [...down].filter((name) => name !== host);
+	const isEarlyProof = isStillRunning && down.has(host);
+	const offError = isEarlyProof ? 'the BMC reported off while the host still ran' : proofError;
+	return { offError, onError, poweredOnAt, wentDown: down.has(host), othersDown };
+}
+
+/**
+ * Waits until the host is up, and failed for no controller: ending its maintenance any sooner
+ * would start its recovery. Returns false after `bootSeconds`.
+ */
+export async function awaitReturn(
+	test: PowerTest,
+	{ poweredOnAt, wentDown }: PowerCycleResult,
+): Promise<boolean> {
+	const { host, operator, onStep } = test;
+	const isBack = await observeUntil(
+		test,
+		poweredOnAt + bootSeconds,
+		(world) => isUpEverywhere(host, world) && !awaitsNotification(world, host),
+	);
+	if (isBack && wentDown) onStep('boot, until up in Consul', operator.clock.uptime() - poweredOnAt);
+	return isBack;
+}

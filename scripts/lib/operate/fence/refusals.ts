@@ -1,0 +1,92 @@
+/** Decides whether `hostmonitor fence --test` may power a host off. It is pure. */
+
+import { quorumLossWithout } from '../../../../handlers/lib/decide/gates/gates.ts';
+import { evaluateHost } from '../../../../handlers/lib/decide/host/evaluate.ts';
+import { awaitsNotification } from '../../../../handlers/lib/decide/host/state.ts';
+import type { ComputeService } from '../../../../handlers/lib/decide/recovery/compute-service.ts';
+import type { PowerReading } from '../../../../handlers/lib/decide/recovery/fencing.ts';
+import {
+	healthText,
+	nameListText,
+	overrideText,
+	shellQuote,
+} from '../../../../handlers/lib/messages/text.ts';
+import type { Vm } from '../../../../handlers/lib/model/openstack.ts';
+import { isInForce, type World } from '../../../../handlers/lib/model/world.ts';
+import { countText } from '../../cli/tables.ts';
+import { isOperatorsMaintenance, maintenanceMs, pauseName } from './holds.ts';
+
+/** What Nova shows of a host, or why it could not be read. */
+export type HostInNova =
+	| { readonly ok: true; readonly service: ComputeService; readonly vms: readonly Vm[] }
+	| { readonly ok: false; readonly error: string };
+
+/** Everything that the refusals depend on. */
+export interface TestFacts {
+	readonly host: string;
+	readonly world: World;
+	readonly nova: HostInNova;
+	/** Null if fencing is disabled. */
+	readonly power: PowerReading | null;
+}
+
+/** Whether Consul has the host up on every network. */
+export function isUpEverywhere(host: string, world: World): boolean {
+	const { vector, upDespiteConsul } = evaluateHost(host, world);
+	return upDespiteConsul.length === 0 && Object.values(vector).every((health) => health === 'up');
+}
+
+function* hostRefusals({ host, world, power }: TestFacts): Generator<string> {
+	if (world.settings.fencing.mode !== 'off')
+		yield 'fencing.mode is not power-off, so no recovery powers a host off. See docs/fencing.md';
+	if (host === world.self)
+		yield 'it is this controller, which could not switch itself on again. Run the test on another controller';
+	if (!isUpEverywhere(host, world)) {
+		const { vector, upDespiteConsul } = evaluateHost(host, world);
+		const health = healthText(vector, upDespiteConsul);
+		yield `it is not up on every network (${health}), so the test could not tell whether the power-off hits it`;
+	} else if (power?.kind === 'off') {
+		yield 'its BMC reports off although it is up, so that BMC belongs to another machine. Correct its entry in fencing.yaml';
+	}
+	if (power?.kind === 'error') yield `its BMC cannot be read: ${power.error}`;
+}
+
+function* novaRefusals({ nova }: TestFacts): Generator<string> {
+	if (!nova.ok) {
+		yield `Nova cannot show that it is disabled and has no VMs: ${nova.error}`;
+		return;
+	}
+	const { service, vms } = nova;
+	if (service.isEnabled)
+		yield `it is enabled in Nova, and may get VMs. Run: openstack compute service set --disable ${shellQuote(service.host)} nova-compute`;
+	if (vms.length > 0)
+		yield `it has ${countText(vms.length, 'VM')}: ${nameListText(vms.map(({ name }) => name))}. Migrate all VMs first`;
+}
+
+/** The rule of I11, for every network: without a quorum on one, no host can fail there. */
+function* quorumRefusals({ host, world }: TestFacts): Generator<string> {
+	for (const network of world.settings.networks) {
+		const loss = quorumLossWithout(host, world.reads[network]);
+		if (loss)
+			yield `without it only ${loss.remaining} of ${loss.servers} Consul servers of ${network} would run, which is no quorum`;
+	}
+}
+
+function* holdRefusals({ host, world }: TestFacts): Generator<string> {
+	const { stored, now } = world;
+	const recovering = Object.keys(stored.incidents).filter(
+		(other) => other === host || awaitsNotification(world, other),
+	);
+	if (recovering.length > 0)
+		yield `a recovery is in progress, which the test would disturb: ${nameListText(recovering)}. To follow it, run: hostmonitor status`;
+	const pause = stored.paused?.value.pauses[pauseName];
+	if (pause && isInForce(pause, now))
+		yield `another test is running, by ${overrideText(pause)}. If it was interrupted, run: hostmonitor resume ${pauseName}`;
+	const maintenance = stored.maintenance[host]?.value;
+	if (isOperatorsMaintenance(maintenance, now) && !isInForce(maintenance, now + maintenanceMs))
+		yield `its maintenance may expire during the test, which would raise an alert. Extend it to more than ${maintenanceMs / 60_000} minutes, or clear it`;
+}
+
+/** Returns every reason not to test the host. */
+export const decideRefusals = (facts: TestFacts): string[] =>
+	[hostRefusals, novaRefusals, quorumRefusals, holdRefusals].flatMap((rule) => [...rule(facts)]);
