@@ -108,7 +108,7 @@ export const suites: Readonly<Record<string, Suite>> = {
 	hosts: {
 		proves: 'The package and the Ansible play work on Debian hosts with systemd',
 		tier: 'ci',
-		setup: ['consul', 'build', 'ansible', 'openstack'],
+		setup: ['consul', 'build', 'ansible', 'openstack', 'fencing'],
 		command: nodeTest('test/hosts/*.test.ts'),
 		commandInCi: `QUICK=1 ${nodeTest('test/hosts/*.test.ts')}`,
 		covers: [...hosts, ...lib('run.ts', 'io/journal.ts'), 'scripts/lib/', 'scripts/setup-ansible'],

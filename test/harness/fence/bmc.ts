@@ -90,10 +90,11 @@ user 2 true "admin" "${bmcPassword}" admin 10 none md2 md5 straight
 export async function startBmc(
 	address = '127.0.0.1',
 	signal: 'KILL' | 'STOP' = 'KILL',
+	fixedPort?: number,
 ): Promise<Bmc> {
 	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-bmc-'));
 	const cancelCleanup = atExit(() => rmSync(dir, { recursive: true, force: true }));
-	const port = await findFreeUdpPort(address);
+	const port = fixedPort ?? (await findFreeUdpPort(address));
 	const path = (name: string) => join(dir, name);
 	mkdirSync(path('state'));
 	copyFileSync(resolve(import.meta.dirname, 'chassis'), path('chassis'));

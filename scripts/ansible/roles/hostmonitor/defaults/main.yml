@@ -43,13 +43,24 @@ hostmonitor_masakari: { cloud: monitor }
 # `act`: failed hosts are evacuated as soon as the playbook has finished. `observe`: no host is
 # powered off, and neither Masakari nor Nova is notified.
 hostmonitor_mode: act
+# The fencing mode: `none`, `verify` or `power-off`.
+hostmonitor_fencing: none
+# A compute host's entry in fencing.yaml, such as `{ options: { ip: 10.9.0.1 } }`. Set it per host.
+hostmonitor_bmc: {}
+# The section `defaults` of fencing.yaml: the fence agent and the options that all hosts share. Take
+# passwords from a vault.
+hostmonitor_bmc_defaults: {}
+# The packages with the fence agents. The controllers get them if fencing is enabled and a host has
+# a `hostmonitor_bmc`.
+hostmonitor_fence_packages: "{{ ['fence-agents', 'ipmitool'] if ansible_facts.pkg_mgr == 'apt' else ['fence-agents-all'] }}"
+# The path of a custom matrix on the control node. It is copied to the controllers.
+hostmonitor_matrix: ""
 # The program that is run for each event, followed by its arguments: the setting `events.run`.
 hostmonitor_events: []
 # curl's options for the event programs `mail` and `webhook`. If it is set, the controllers get
 # curl, and this text as /etc/hostmonitor/events.curl.
 hostmonitor_events_curl: ""
 # Further settings for hostmonitor.yaml. They take precedence over those that the playbook derives.
-# For `fencing.mode`, write `power-off`: Ansible reads an unquoted `off` as `false`.
 hostmonitor_config: {}
 # How many compute hosts are changed at the same time. If one fails, the playbook stops after that
 # batch.

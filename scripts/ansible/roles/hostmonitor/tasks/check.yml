@@ -20,6 +20,7 @@
   vars:
     hostmonitor_more_files: >-
       {{ (['hostmonitor_consul'] if '/' in hostmonitor_consul else [])
+      + (['hostmonitor_matrix'] if hostmonitor_matrix else [])
       + (['hostmonitor_clouds'] if hostmonitor_clouds or hostmonitor_admin else []) }}
   run_once: true
 
@@ -40,6 +41,17 @@
   ansible.builtin.assert:
     that: hostmonitor_rotate in ['', 'keys', 'certificates', 'ca']
     fail_msg: "hostmonitor_rotate: expected keys, certificates or ca."
+    quiet: true
+  run_once: true
+
+# `off` is refused even as text, which it is in an INI inventory and after -e.
+- name: Check the value of hostmonitor_fencing
+  ansible.builtin.assert:
+    that: hostmonitor_fencing in ['none', 'verify', 'power-off']
+    fail_msg: >-
+      hostmonitor_fencing: {{ hostmonitor_fencing | to_json }} is not a fencing mode.
+      {{ 'Ansible turns an unquoted off into false.' if hostmonitor_fencing is false else '' }}
+      Write power-off to have failed hosts powered off, verify to only read their BMCs, or none to disable fencing.
     quiet: true
   run_once: true
 

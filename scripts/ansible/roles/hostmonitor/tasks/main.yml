@@ -25,16 +25,28 @@
       {{ dict(hostmonitor_interfaces.keys() | zip(hostmonitor_interfaces.values()
       | map('replace', '-', '_') | map('extract', ansible_facts, ['ipv4', 'address']))) }}
 
+- name: Prepare fencing.yaml
+  ansible.builtin.import_tasks: fencing-file.yml
+  any_errors_fatal: true
+
 - name: Run the preflight checks
   ansible.builtin.import_tasks: preflight.yml
   any_errors_fatal: true
 
-- name: Check the running cloud, and pause recoveries
-  ansible.builtin.import_tasks: pause.yml
+- name: Check the running cloud
+  ansible.builtin.import_tasks: running-cloud.yml
 
 - name: End the play in check mode if hostmonitor is not installed yet
   ansible.builtin.meta: end_play
   when: ansible_check_mode and hostmonitor_before.rc != 0
+
+- name: Install and try the fence agents
+  ansible.builtin.import_tasks: fence-agents.yml
+  when: hostmonitor_bmc_hosts | length > 0
+  any_errors_fatal: true
+
+- name: Pause recoveries
+  ansible.builtin.import_tasks: pause.yml
 
 - name: Install or update hostmonitor
   block:
@@ -46,6 +58,12 @@
       ansible.builtin.import_tasks: keys.yml
     - name: Install the Consul agents
       ansible.builtin.import_tasks: agents.yml
+    # Only now has every controller a configuration that does not need the file.
+    - name: Delete the playbook's fencing.yaml if fencing is disabled
+      ansible.builtin.file:
+        path: /etc/hostmonitor/fencing.yaml
+        state: absent
+      when: hostmonitor_role == 'controller' and not hostmonitor_has_fencing | bool and hostmonitor_installed_bmcs.stdout | length > 0
     - name: Verify the installation, and resume recoveries
       ansible.builtin.import_tasks: resume.yml
   rescue:

@@ -1,4 +1,5 @@
-# Installs Consul on all hosts, and the hostmonitor package on the controllers.
+# Installs Consul on all hosts. The controllers also get the hostmonitor package, and the files that
+# its configuration refers to.
 - name: Add the package repository for Consul
   ansible.builtin.copy:
     content: "{{ hostmonitor_repository }}"
@@ -46,6 +47,26 @@
     creates: /usr/lib/hostmonitor/checks/room.js
   when: hostmonitor_role == 'controller'
   changed_when: false
+
+- name: Write fencing.yaml
+  ansible.builtin.copy:
+    content: "{{ hostmonitor_fencing_text }}"
+    dest: /etc/hostmonitor/fencing.yaml
+    owner: consul
+    group: consul
+    mode: "0600"
+  when: hostmonitor_role == 'controller' and hostmonitor_bmc_hosts | length > 0
+  diff: false
+  no_log: true
+
+- name: Copy the matrix
+  ansible.builtin.copy:
+    src: "{{ hostmonitor_matrix }}"
+    dest: /etc/hostmonitor/matrix.yaml
+    owner: root
+    group: consul
+    mode: "0640"
+  when: hostmonitor_role == 'controller' and hostmonitor_matrix | length > 0
 
 - name: Set up event delivery on the controllers
   when: hostmonitor_role == 'controller' and hostmonitor_events_curl | length > 0

@@ -35,7 +35,7 @@
   ansible.builtin.assert:
     that: "'valid' in hostmonitor_preflight.stdout_lines"
     fail_msg: >-
-      hostmonitor_config, or another variable, gives an invalid hostmonitor.yaml. Nothing was installed.
+      hostmonitor_config, or another variable, gives an invalid hostmonitor.yaml, fencing.yaml or matrix. Nothing was installed.
       {{ hostmonitor_preflight.stdout }} {{ hostmonitor_preflight.stderr }}
     quiet: true
   run_once: true

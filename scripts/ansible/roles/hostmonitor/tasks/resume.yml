@@ -3,6 +3,7 @@
   ansible.builtin.command: runuser -u consul -- hostmonitor validate --online
   delegate_to: "{{ hostmonitor_first }}"
   run_once: true
+  register: hostmonitor_final_validation
   changed_when: false
 
 - name: Find hosts that have left the Consul clusters
@@ -77,6 +78,7 @@
   ansible.builtin.debug:
     msg: >-
       {{ hostmonitor_status.stdout_lines + hostmonitor_status.stderr_lines
+      + hostmonitor_final_validation.stdout_lines | select('search', '^ *BMCs: | .bmc-[a-z-]+.$') | map('trim') | list
       + (hostmonitor_all_keys.stderr_lines if hostmonitor_rotate else []) }}
   failed_when: hostmonitor_waited is failed
   when: not ansible_check_mode

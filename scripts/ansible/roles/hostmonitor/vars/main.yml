@@ -17,9 +17,13 @@ hostmonitor_first: "{{ hostmonitor_controllers | first }}"
 hostmonitor_work: /run/hostmonitor-install
 hostmonitor_has_keystone: "{{ hostmonitor_masakari.auth | default('') != 'none' }}"
 hostmonitor_vault_file: "{{ lookup('ansible.builtin.config', 'DEFAULT_VAULT_PASSWORD_FILE') or '' }}"
-# Sent to the first controller and deleted there afterwards: the keys from this machine, and an
-# operator's clouds.yaml.
+hostmonitor_has_fencing: "{{ hostmonitor_settings.fencing.mode | default('none') in ['verify', 'power-off', 'off'] }}"
+# Sent to the first controller and deleted there afterwards: fencing.yaml and the matrix, the keys
+# from this machine, and an operator's clouds.yaml. An empty matrix is sent as a comment, to tell it
+# from none.
 hostmonitor_input_files: |
+  fencing.yaml:{{ hostmonitor_fencing_text | b64encode }}
+  matrix.yaml:{{ (lookup('ansible.builtin.file', hostmonitor_matrix) or '#') | b64encode if hostmonitor_matrix else '' }}
   {{ lookup('ansible.builtin.file', hostmonitor_keys) if hostmonitor_keys is ansible.builtin.exists else '' }}
   ---
   {{ lookup('ansible.builtin.file', hostmonitor_clouds) if hostmonitor_clouds else '' }}
@@ -31,6 +35,12 @@ hostmonitor_script_prelude: |
   mkdir -p {{ hostmonitor_work }}/keys
   cd {{ hostmonitor_work }}
   cat >told
+  for file in fencing.yaml matrix.yaml; do
+    sed -n "1,2s/^$file://p" told | base64 -d >$file
+    # Without one from the playbook, the operator's own file is used.
+    [ -s $file ] || cp /etc/hostmonitor/$file . 2>/dev/null || rm $file
+  done
+  sed -i 1,2d told
   sed '/^---$/,$d' told >keys.txt
   base64 -d keys.txt >keys.tgz
   sed '0,/^---$/d' told >clouds.yaml

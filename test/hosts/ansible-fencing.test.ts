@@ -1,0 +1,211 @@
+/**
+ * Tests the section "Fencing" of docs/install-ansible.md on real Debian hosts, with its own
+ * examples: Debian's fence_ipmilan runs in the Consul agent's unit, against simulated BMCs.
+ */
+
+import assert from 'node:assert/strict';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, join, resolve } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import { execa } from 'execa';
+import { consulBinary } from '../harness/consul/agent.ts';
+import { eventually } from '../harness/eventually.ts';
+import { bmcPassword } from '../harness/fence/bmc.ts';
+import { slow } from '../suites/slow.ts';
+import { type Hosts, sshKey, startHosts } from './hosts.ts';
+
+const root = resolve(import.meta.dirname, '../..');
+let workDir: string;
+let hosts: Hosts;
+let stopServers = () => {};
+/** The lines that `bmcs-and-masakari.ts` prints. */
+const serverLog: string[] = [];
+
+const pathOf = (name: string) => join(workDir, name);
+
+/** Writes the guide's examples, with the user and the cipher suite of the simulated BMCs. */
+function writeExamples(): void {
+	const guide = readFileSync(join(root, 'docs/install-ansible.md'), 'utf8');
+	const section = guide.slice(guide.indexOf('\n## Fencing\n'));
+	const examples = section.match(/(?<=```(yaml|ini)\n).*?(?=```)/gs) ?? [];
+	for (const [i, name] of ['vault.yml', 'plain.yml', 'multinode', 'kolla.yml'].entries()) {
+		const text = (examples[i] ?? assert.fail(`the guide has no example for ${name}`))
+			.replace('username: hostmonitor', 'username: admin, cipher: 3')
+			.replace('quote it', bmcPassword);
+		writeFileSync(pathOf(name), text);
+	}
+}
+
+/** Writes the inventory without fencing. Its names of the compute hosts are not their own. */
+function writeInventory(): void {
+	const vars = {
+		ansible_user: 'root',
+		ansible_ssh_private_key_file: sshKey,
+		ansible_ssh_common_args: '-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null',
+		hostmonitor_consul: consulBinary(),
+		hostmonitor_package: pathOf('hostmonitor_1.0.0_amd64.deb'),
+		hostmonitor_management_interface: 'host0',
+		hostmonitor_storage_interface: 'host0',
+		hostmonitor_masakari: { endpoint: 'http://10.77.0.1:15868/v1', auth: 'none' },
+		hostmonitor_matrix: pathOf('matrix.yaml'),
+	};
+	const at = (number: number) => ({ ansible_host: `10.77.0.${number + 1}` });
+	const control = { hosts: { h1: at(1) } };
+	const compute = { hosts: { 'compute-1': at(2), 'compute-2': at(3) } };
+	writeFileSync(pathOf('inventory.yml'), JSON.stringify({ control, compute, all: { vars } }));
+	const matrix = [{ health: ['down', 'down', 'down'], action: ['recovery'] }];
+	const sequence = ['management', 'tenant', 'storage'];
+	writeFileSync(vars.hostmonitor_matrix, JSON.stringify({ sequence, matrix }));
+}
+
+/** Gives h1 a local archive with Debian's fence agents, since the hosts can reach no mirror. */
+async function provideFencePackages(): Promise<void> {
+	mkdirSync(pathOf('archive/partial'), { recursive: true });
+	writeFileSync(pathOf('status'), `${await hosts.sh('h1', 'cat /var/lib/dpkg/status')}\n`);
+	const download = `apt-get -qq -y --download-only --no-install-recommends -o Debug::NoLocking=1 \\
+			-o Dir::State::status="$PWD/../status" -o Dir::Cache="$PWD/.." -o Dir::Cache::archives="$PWD" \\
+			install fence-agents ipmitool
+		for deb in *.deb; do
+			name=$(echo "$deb" | tr % _)
+			[ "$name" = "$deb" ] || mv "$deb" "$name"
+			dpkg-deb -f "$name"
+			echo "Filename: ./$name"
+			echo "Size: $(stat -c %s "$name")"
+			echo "SHA256: $(sha256sum <"$name" | cut -d ' ' -f 1)"
+			echo
+		done >Packages
+		tar -cf ../archive.tar Packages *.deb`;
+	await execa('sh', ['-ec', download], { cwd: pathOf('archive') });
+	await hosts.copy('h1', pathOf('archive.tar'), '/srv/archive.tar');
+	await hosts.sh(
+		'h1',
+		"tar -xf /srv/archive.tar -C /srv && echo 'deb [trusted=yes] file:/srv ./' >/etc/apt/sources.list",
+	);
+}
+
+function ansible(...command: readonly string[]) {
+	const [file = '', ...args] = hosts.commandOnBridge(...command);
+	const env = {
+		ANSIBLE_HOME: workDir,
+		ANSIBLE_SSH_CONTROL_PATH_DIR: pathOf('cp'),
+		ANSIBLE_VAULT_PASSWORD_FILE: pathOf('vault-password'),
+		LC_ALL: 'C.UTF-8',
+		PATH: [join(root, '.cache/ansible/bin'), process.env['PATH']].join(delimiter),
+		PYTHONWARNINGS: 'ignore',
+	};
+	return execa(file, args, { cwd: join(root, 'scripts/ansible'), env, all: true, reject: false });
+}
+
+/** Runs the playbook with its most verbose output, which must never have the password (I7). */
+async function runPlaybook(expectedExitCode: 0 | 2, ...args: readonly string[]) {
+	const common = ['-i', pathOf('inventory.yml'), '-e', `@${pathOf('vault.yml')}`, '--diff', '-vvv'];
+	const { exitCode, all } = await ansible(
+		'ansible-playbook',
+		...common,
+		...args,
+		'hostmonitor.yml',
+	);
+	assert.equal(exitCode, expectedExitCode, all.slice(-8000));
+	// Base64 has three spellings of a text, depending on its offset.
+	const encoded = [0, 1, 2].map((offset) => btoa(bmcPassword.slice(offset)).slice(0, -4));
+	for (const secret of [bmcPassword, ...encoded]) assert.ok(!all.includes(secret), secret);
+	const changed = [...all.matchAll(/^(\S+) +: ok=\d+ +changed=[1-9]/gm)].map(([, host]) => host);
+	return { changed, output: all.replaceAll(/\s+/g, ' ') };
+}
+
+const plainAnsible = () => ['-i', pathOf('plain.yml')];
+const fencingMode = async () =>
+	/^ +fencing +([\w-]+)/m.exec(await hosts.sh('h1', 'hostmonitor validate'))?.[1];
+
+describe('fencing with the playbook', slow, () => {
+	before(async () => {
+		workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-ansible-fencing-'));
+		for (const setup of ['setup-ansible', 'setup-fencing'])
+			await execa('sh', [join(root, 'scripts', setup)]);
+		const make = ['scripts/package.ts', '--fast', '--out', workDir, '--version', '1.0.0'];
+		await execa(process.execPath, ['--import', 'tsx', ...make], { cwd: root });
+		hosts = await startHosts(3, 'bookworm');
+		await hosts.sh('h1', 'ip addr add 10.9.0.100/24 dev host0');
+		await provideFencePackages();
+		const servers = [process.execPath, '--import', 'tsx', 'test/hosts/bmcs-and-masakari.ts'];
+		const [file = '', ...args] = hosts.commandOnBridge(...servers);
+		const running = execa(file, args, { cwd: root, reject: false, stderr: 'inherit' });
+		stopServers = () => running.kill();
+		running.stdout.on('data', (chunk) => serverLog.push(...String(chunk).trim().split('\n')));
+		writeExamples();
+		writeInventory();
+		writeFileSync(pathOf('vault-password'), 'vault');
+		assert.equal((await ansible('ansible-vault', 'encrypt', pathOf('vault.yml'))).exitCode, 0);
+		await eventually(() => serverLog.includes('listens'), { timeoutMs: 60_000, what: 'the BMCs' });
+	});
+	after(async () => {
+		stopServers();
+		await hosts?.close();
+		rmSync(workDir, { recursive: true, force: true });
+	});
+
+	const invalidVariables = [
+		['hostmonitor_fencing=off', /hostmonitor_fencing: .*Write power-off .* or none/],
+		['{"hostmonitor_config": {"fencing": {"mode": false}}}', /Write power-off .* or none/],
+		['{"hostmonitor_bmc": {}}', /hostmonitor_bmc: .* not set for compute-1, compute-2/],
+		['{"hostmonitor_bmc": {"options": {"ip": "10.9.0.1"}}}', /h3 has the same BMC as h2/],
+		['hostmonitor_matrix=/etc/passwd', /hostmonitor-install\/matrix\.yaml:\d/],
+	] as const;
+	for (const [variable, expectedError] of invalidVariables) {
+		test(`${variable} stops the playbook before it changes anything`, async () => {
+			const { changed, output } = await runPlaybook(2, ...plainAnsible(), '-e', variable);
+			assert.match(output, expectedError);
+			assert.deepEqual(changed, []);
+		});
+	}
+
+	test('a first installation has fencing, and the files have their owners and modes', async () => {
+		const { output } = await runPlaybook(0, ...plainAnsible());
+		assert.match(output, /BMCs: 2 of 2 /);
+		assert.equal(await fencingMode(), 'power-off');
+		assert.equal(
+			await hosts.sh('h1', 'cd /etc/hostmonitor; stat -c "%U:%G %a" fencing.yaml matrix.yaml'),
+			'consul:consul 600\nroot:consul 640',
+		);
+	});
+
+	test("the password is only in the controller's fencing.yaml (I7)", async () => {
+		const places = '/etc /root /run /tmp /var/cache /var/lib /var/log';
+		// The password is passed on stdin, or the search would find its own command line.
+		const search = `read -r word; grep -rlsF "$word" ${places}; journalctl | grep -F "$word" || true`;
+		const input = `${bmcPassword}\n`;
+		const found = await Promise.all(['h1', 'h2'].map((host) => hosts.sh(host, search, { input })));
+		assert.deepEqual(found, ['/etc/hostmonitor/fencing.yaml', '']);
+	});
+
+	test("a second run changes nothing, even with kolla-ansible's example and a host left out", async () => {
+		const kolla = ['-i', pathOf('multinode'), '-e', `@${pathOf('kolla.yml')}`];
+		assert.deepEqual((await runPlaybook(0, ...kolla, '--limit', 'all:!compute-2')).changed, []);
+	});
+
+	test('the playbook turns fencing off, and deletes the passwords', async () => {
+		await runPlaybook(0, ...plainAnsible(), '-e', 'hostmonitor_fencing=none');
+		assert.equal(await fencingMode(), 'none');
+		assert.doesNotMatch(await hosts.sh('h1', 'ls /etc/hostmonitor'), /fencing/);
+	});
+
+	test('with a password that the BMCs refuse, fencing is not turned on', async () => {
+		const { changed, output } = await runPlaybook(
+			2,
+			...plainAnsible(),
+			'-e',
+			'vault_bmc_password=wrong',
+		);
+		assert.match(output, /hostmonitor_bmc_defaults: .*h2 .*\[bmc-unreadable\]/);
+		assert.deepEqual(changed, []);
+	});
+
+	test('once the playbook has turned fencing on, a host that dies is powered off and then reported', async () => {
+		await runPlaybook(0, ...plainAnsible());
+		// Its BMC still reports on, as that of a host that hangs.
+		await hosts.powerOff('h2');
+		await eventually(() => serverLog.length > 1, { timeoutMs: 180_000, what: 'the notification' });
+		assert.deepEqual(serverLog, ['listens', 'STOPPED h2: h2 is off, h3 is on']);
+	});
+});
