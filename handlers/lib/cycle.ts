@@ -6,6 +6,7 @@
 
 import { type ActResult, act, takeRecoveryStep } from './act/act.ts';
 import { detectPowerLoss, recordPowerInStorm } from './act/fence.ts';
+import { watchVms } from './act/watch-vms.ts';
 import type { Context } from './context.ts';
 import { currentSnapshots, emptySnapshot } from './decide/network/snapshot.ts';
 import { mayNeedRecovery, type Plan, plan } from './decide/plan.ts';
@@ -81,8 +82,8 @@ async function hasMissedIncident({ holds, world }: Plan, { kv }: Context): Promi
 
 /**
  * Runs one cycle. With `isCheck` it also renews the session of this controller's view, repairs the
- * snapshots, and reads the BMCs of hosts that failed in a storm. BMCs are slow, so they are read
- * last.
+ * snapshots, reads the BMCs of hosts that failed in a storm, and lists the VMs of hosts that have
+ * failed or are back. Those requests are slow, so they come last.
  */
 export async function runCycle(context: Context, { isCheck = false } = {}): Promise<Cycle> {
 	for (let tries = 0; tries < maxTries; tries++) {
@@ -95,8 +96,10 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 		// The view has the outage now, as an observation gap.
 		if (world.hubOutage) context.hubOutage.clear();
 		const result = await act(cyclePlan, context);
+		const vmsWatched = isCheck ? watchVms(cyclePlan, context) : null;
 		const hasDetectedPowerLoss = await detectPowerLoss(cyclePlan, context);
 		if (isCheck) await recordPowerInStorm(cyclePlan, context);
+		await vmsWatched;
 		return {
 			plan: cyclePlan,
 			hasDetectedPowerLoss,

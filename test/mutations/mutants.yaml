@@ -124,6 +124,12 @@
 
 # Fencing
 
+- name: stopped-vms-unchecked
+  breaks: "A host that is back gets an all-clear although its VMs are stopped."
+  find: "const vmsWatched = isCheck ? watchVms(cyclePlan, context) : null;"
+  replace: "const vmsWatched = null;"
+  test: "stopped VMs are reported if a host reboots within its grace period"
+
 - name: return-enables-first
   breaks: "A returning host gets VMs while Masakari would ignore its failure."
   find: "return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'enable', service };"

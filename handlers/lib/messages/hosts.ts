@@ -215,11 +215,13 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	},
 	'vms-stopped': {
 		fix: (facts) => (facts.forced_down ? fixes.return(facts) : null),
-		text: ({ name }, fix) =>
-			`hostmonitor powered ${name} off, and it came back before Masakari was notified. Its VMs were not evacuated, and may still be stopped. ` +
+		text: ({ name, stopped }, fix) =>
+			(stopped === undefined
+				? `hostmonitor powered ${name} off, and it came back before Masakari was notified. Its VMs were not evacuated, and may still be stopped. `
+				: `${name} is back from an outage in which it was not evacuated. VMs that were running on it are now stopped (${stopped}). `) +
 			(fix
 				? `Nova still has ${name} forced down. First run ${fix}, then start the VMs, then use hostmonitor acknowledge.`
-				: `Start them, then run: ${fixes.acknowledge({ name })}`),
+				: `Start them${stopped === undefined ? ', then' : '. If they are meant to stay stopped,'} run: ${fixes.acknowledge({ name })}`),
 	},
 	// A link that has just failed looks the same for some seconds, so the link comes first.
 	'agent-dead': {

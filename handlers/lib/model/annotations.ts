@@ -21,6 +21,25 @@ export const baselineShape = shape.kvValue({
 	running: shape.optional(shape.listOf(shape.name)),
 });
 
+/** KV `vm-watch/<host>/`: the VMs that must run again when a failed host is back. */
+export type VmWatch = shape.TypeOf<typeof vmWatchShape>;
+
+const vmWatchShape = shape.kvValue({
+	/** The host's name in Nova. */
+	name: shape.name,
+	/** When the VMs were listed, in wall ms. It identifies the outage. */
+	at: shape.time,
+	/** The ids of the VMs that were running then, and are still watched. */
+	running: shape.listOf(shape.name),
+	/** Those of them that the outage has stopped. */
+	stopped: shape.listOf(shape.name),
+	/** When they were last compared; absent until the host is back. */
+	checked_at: shape.optional(shape.time),
+	/** The first such check at which nova-compute had a heartbeat. */
+	heard_at: shape.optional(shape.time),
+	acknowledged: shape.optional(commandRecordShape),
+});
+
 /** The value of each kind of annotation. */
 export const annotationShapes = {
 	/** The `recover` with the same `at` was given `--is-off`: the operator declares the host off. */
@@ -31,6 +50,7 @@ export const annotationShapes = {
 	 */
 	'in-repair': shape.kvValue({ until: shape.time }),
 	before: baselineShape,
+	'vm-watch': vmWatchShape,
 };
 
 export type AnnotationKind = keyof typeof annotationShapes;

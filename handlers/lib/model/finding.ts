@@ -81,7 +81,11 @@ export interface HostFindingFacts extends Record<`held-by-${GateName}`, HeldHost
 	'recovery-stalled': NotifiedHostFacts;
 	'vms-run-twice': AboutHost;
 	'coming-back': NotifiedHostFacts | AboutHost;
-	'vms-stopped': AboutHost<{ forced_down: boolean }>;
+	/**
+	 * `stopped` counts the VMs that Nova shows stopped, and `since` identifies their outage. Both are
+	 * absent if we powered the host off, which is certain to have stopped its VMs.
+	 */
+	'vms-stopped': AboutHost<{ forced_down: boolean; stopped?: number; since?: number }>;
 	/**
 	 * The host is up on `networks`, but its Consul agents there are not. `late`: without them it
 	 * would count as failed, and that has lasted too long.

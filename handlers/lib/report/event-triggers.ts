@@ -129,12 +129,27 @@ function hostBackTriggerOfIncident(
 	const needsReturn = state === 'notified' && served_at === undefined;
 	const back = hostBackTrigger(host, opened_at, { needsReturn });
 	const stopped = findings.find(
-		({ code, why: facts }) => code === 'vms-stopped' && facts.name === name,
+		({ code, why: facts }) => code === 'vms-stopped' && facts.name === name && !facts.stopped,
 	);
 	const trigger =
 		stopped && state !== 'notified' ? triggerOf(back.kind, back.about, stopped) : back;
 	return { ...trigger, host, actor: attempt.controller };
 }
+
+/** The outage of a host whose VMs Nova shows stopped ends with a critical event. */
+const stoppedVmTriggers = (found: Finding): EventTrigger[] =>
+	found.code === 'vms-stopped' && found.why.since !== undefined && found.host !== null
+		? [triggerOf('host-back', [found.host, found.why.since, found.code], found)]
+		: [];
+
+/** Whether a host's VMs need an operator, so that its return must not be sent as an all-clear. */
+const hasVmAlert = (host: string | null, findings: readonly Finding[]): boolean =>
+	findings.some(
+		({ level, code, host: other }) =>
+			other === host &&
+			level === 2 &&
+			(code === 'vms-stopped' || recoveryFailureCodes.includes(code)),
+	);
 
 /**
  * Returns the `controller-fails` trigger for a finding that impairs one controller or all of them:
@@ -210,7 +225,10 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 			...findings
 				.filter(({ code }) => blockingCodes.includes(code))
 				.map((found) => controllerProblemTrigger(found)),
-			...endedOutageTriggers,
+			...endedOutageTriggers.filter(
+				({ level, host }) => level !== 'info' || !hasVmAlert(host, findings),
+			),
+			...findings.flatMap(stoppedVmTriggers),
 			...findings.flatMap((found) => failedRecoveryTriggers(found, stored)),
 			...Object.entries(stored.incidents).flatMap(([host, { value }]) =>
 				recoveredTriggers(host, value),
@@ -220,6 +238,7 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 		isBack: (host, observer) => {
 			// Controllers that disagree about a host would report it as failed and as back in turns.
 			if (observer !== self && stored.views[observer]) return false;
+			if (hasVmAlert(host, findings)) return false;
 			if (stored.incidents[host] || evaluateHost(host, world).verdict !== 'none') return false;
 			return (uptime - (returnedAt(view.hosts[host]) ?? -Infinity)) * 1000 >= settings.confirmMs;
 		},

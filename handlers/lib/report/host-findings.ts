@@ -16,7 +16,9 @@ import { holdsOn, type Plan } from '../decide/plan.ts';
 import { mayBeInRepair } from '../decide/recovery/annotations.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import { needsOperatorProof } from '../decide/recovery/fencing.ts';
-import { recoveryProblem } from '../decide/recovery/vms.ts';
+import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
+import { hostsWithStoppedVms } from '../decide/recovery/vm-watch.ts';
+import { powerOffsWithoutNotification, recoveryProblem } from '../decide/recovery/vms.ts';
 import type {
 	Finding,
 	HeldHostFacts,
@@ -24,7 +26,7 @@ import type {
 	NotifiedHostFacts,
 } from '../model/finding.ts';
 import { type AddressChange, isUpNowhere, type Vector } from '../model/health.ts';
-import { type Incident, isPowerOffCommitted } from '../model/incident.ts';
+import { type ClosedIncident, type Incident, isPowerOffCommitted } from '../model/incident.ts';
 import type { HostState } from '../model/kv.ts';
 import { decideVerdict } from '../model/matrix.ts';
 import { type HostFacts, isInForce, type World, zeroIfFarAhead } from '../model/world.ts';
@@ -84,6 +86,35 @@ export function recoveryFinding(
 	if (stillSendsHeartbeats(incident) && !acknowledged) return finding('vms-run-twice', 2, { name });
 	if (problem) return finding(`recovery-${problem}`, 2, details);
 	return finding('host-reported', 1, details);
+}
+
+/** `nova` is set if the host was forced down, and `served_at` once it is back in service. */
+const isStillForcedDown = (record: ClosedIncident | undefined): boolean =>
+	record?.nova !== undefined && !record.served_at;
+
+/**
+ * Reports hosts that are back without an evacuation, and whose VMs have to be started: we powered
+ * them off, or Nova shows their VMs stopped.
+ */
+export function stoppedVmFindings(world: World): Finding[] {
+	const poweredOff = powerOffsWithoutNotification(world);
+	const shownByNova = hostsWithStoppedVms(world).filter(
+		({ host }) => !poweredOff.some((other) => other.host === host && other.needsOperator),
+	);
+	return [
+		...shownByNova.map(({ host, watch: { name, stopped, at } }) => {
+			const record = lastClosedIncident(host, world.stored)?.record;
+			const forced_down = record?.state !== 'notified' && isStillForcedDown(record);
+			const details = { name, forced_down, stopped: stopped.length, since: at };
+			return { ...finding('vms-stopped', 2, details), host };
+		}),
+		...poweredOff
+			.filter(({ host }) => !shownByNova.some((other) => other.host === host))
+			.map(({ host, record, needsOperator }) => {
+				const details = { name: record.name, forced_down: isStillForcedDown(record) };
+				return { ...finding('vms-stopped', needsOperator ? 2 : 1, details), host };
+			}),
+	];
 }
 
 function progressOf({ state, attempt, fencing, nova }: Incident): IncidentProgress {

@@ -8,7 +8,7 @@ import { hasValidLifetime } from '../decide/host/recover-override.ts';
 import { isLastKnownFailed } from '../decide/host/state.ts';
 import { otherViews } from '../decide/host/vote.ts';
 import type { Plan } from '../decide/plan.ts';
-import { powerOffsWithoutNotification, problemsOfReturnedHosts } from '../decide/recovery/vms.ts';
+import { problemsOfReturnedHosts } from '../decide/recovery/vms.ts';
 import { deadWatches } from '../decide/watches.ts';
 import type { Code, Finding } from '../model/finding.ts';
 import { isUpNowhere } from '../model/health.ts';
@@ -16,7 +16,12 @@ import { gateNames } from '../model/hold.ts';
 import { escapeForKey } from '../model/names.ts';
 import { isInForce, type Stored, type World } from '../model/world.ts';
 import { finding, worstFirst } from './findings.ts';
-import { hostFindingWithoutIncident, incidentFinding, recoveryFinding } from './host-findings.ts';
+import {
+	hostFindingWithoutIncident,
+	incidentFinding,
+	recoveryFinding,
+	stoppedVmFindings,
+} from './host-findings.ts';
 
 /** No run holds the lock for longer than this, because it releases the lock before any wait. */
 const maxLockMs = 120_000;
@@ -45,17 +50,6 @@ export function rewrittenHealthCheckFindings({ hosts, world }: Plan, kvPrefix: s
 		};
 		return [{ ...finding('died-again', acknowledged ? 1 : 2, details), host }];
 	});
-}
-
-/** Reports hosts that were fenced but not evacuated, so that their VMs have to be started. */
-function stoppedVmFindings(world: World): Finding[] {
-	return powerOffsWithoutNotification(world).map(
-		({ host, record: { name, nova, served_at }, needsOperator }) => {
-			// `nova` is set if the host was forced down, and `served_at` once it is back in service.
-			const details = { name, forced_down: nova !== undefined && !served_at };
-			return { ...finding('vms-stopped', needsOperator ? 2 : 1, details), host };
-		},
-	);
 }
 
 /** The check warns this long before a maintenance or a pause ends. */

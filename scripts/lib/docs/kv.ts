@@ -117,6 +117,21 @@ export const kvKeys: Readonly<Record<string, KeyDescription>> = {
 			'Only if it is malformed. hostmonitor then cannot tell which VMs should run again, or that an operator had disabled the host.',
 		example: 'before/compute-1/',
 	},
+	'vm-watch/HOST/': {
+		summary: 'The VMs that were running when a host failed, to be compared when it is back.',
+		details: '`stopped` lists those that Nova has shown stopped since the host came back.',
+		writer:
+			'Any controller. It is deleted when Masakari is notified, or some minutes after the last comparison.',
+		deletion: 'Yes. VMs that this outage has stopped are then not reported.',
+		example: 'vm-watch/compute-2/',
+		value: {
+			version: 1,
+			name: 'compute-2',
+			at: exampleTime,
+			running: ['6f1c1f0e-5a0b-4c56-9d0e-3b7a1c2d4e5f'],
+			stopped: [],
+		},
+	},
 	lock: {
 		summary: 'The lock that lets only one controller at a time power off or report a host.',
 		details: 'The key is empty while the lock is free.',

@@ -8,7 +8,9 @@ import {
 	withoutHost,
 } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { plan } from '../../../handlers/lib/decide/plan.ts';
+import { annotationKey } from '../../../handlers/lib/decide/recovery/annotations.ts';
 import { stillSendsHeartbeats } from '../../../handlers/lib/decide/recovery/compute-service.ts';
+import { hostsWithStoppedVms } from '../../../handlers/lib/decide/recovery/vm-watch.ts';
 import {
 	powerOffsWithoutNotification,
 	problemsOfReturnedHosts,
@@ -28,6 +30,7 @@ import {
 	parseIncident,
 	parseSnapshot,
 } from '../../../handlers/lib/schema/kv/stored.ts';
+import { parseVmWatch } from '../../../handlers/lib/schema/kv/stored-annotations.ts';
 import { readStored, updateClosedIncident } from '../../../handlers/lib/store.ts';
 import {
 	type Call,
@@ -238,8 +241,18 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 	for (const { key } of closedWithProblem) {
 		await updateClosedIncident(operator.kv, key, (closed) => ({ ...closed, acknowledged }));
 	}
-	if (closedWithProblem.length > 0 && !stored.incidents[host])
-		return { text: 'Acknowledged: the alert ends.' };
+	const hasStoppedVms = hostsWithStoppedVms({ stored }).some((other) => other.host === host);
+	if (hasStoppedVms) {
+		const key = annotationKey('vm-watch', host);
+		await updateKvValue(
+			operator,
+			key,
+			parseVmWatch,
+			(watch) => watch && { ...watch, acknowledged },
+		);
+	}
+	const hasEndedAlert = closedWithProblem.length > 0 || hasStoppedVms;
+	if (hasEndedAlert && !stored.incidents[host]) return { text: 'Acknowledged: the alert ends.' };
 	const isPossiblyFailedAgain = await mayHaveFailedAgain(host, operator);
 	const openIncident = await updateKvValue(
 		operator,
@@ -254,7 +267,7 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 			) {
 				return incident && { ...incident, acknowledged };
 			}
-			if (closedWithProblem.length > 0) return incident;
+			if (hasEndedAlert) return incident;
 			const { state, masakari_status = state } = incident;
 			throw new InputError(
 				`The recovery of ${host} has the status "${masakari_status}" and needs no operator, so there is nothing to acknowledge.`,
@@ -273,8 +286,8 @@ export const acknowledge: Command = {
 	help: [
 		'For an evacuation that has failed or is stuck, also after the host is back or may have failed',
 		'again. Also for a fenced host that still sends heartbeats, or that came back before its VMs were',
-		'moved. The finding turns from critical into a warning. No VM is moved or started, and the incident',
-		'stays open until the host is back.',
+		'moved, and for a host that is back with stopped VMs. The finding is no longer critical. No VM is',
+		'moved or started, and the incident stays open until the host is back.',
 		'',
 		'  --reason "TEXT"  why; stored in the history',
 	].join('\n'),

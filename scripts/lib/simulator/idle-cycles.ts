@@ -5,6 +5,7 @@
 
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { bmcsToReadInStorm } from '../../../handlers/lib/decide/recovery/power-loss.ts';
+import { isVmWatchOver } from '../../../handlers/lib/decide/recovery/vm-watch.ts';
 import { isSameJson } from '../../../handlers/lib/model/world.ts';
 import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 
@@ -31,6 +32,9 @@ export function idleSeconds(current: Plan): number {
 	if (steps.length > 0 || isAddressChanging || bmcsToReadInStorm(view, world).length > 0) return 0;
 	// Heartbeats end without any change in the simulated networks.
 	if (world.heartbeats?.size) return 0;
+	// The VMs of a host that is back are polled, too.
+	const vmWatches = Object.values(world.stored.annotations['vm-watch']);
+	if (vmWatches.some(({ value }) => value.checked_at && !isVmWatchOver(value))) return 0;
 	const findingLevels = (candidate: Plan) =>
 		decidePipelineFindings(candidate)
 			.map(({ level }) => level)

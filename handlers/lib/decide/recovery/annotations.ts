@@ -13,6 +13,7 @@ import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { awaitsNotification } from '../host/state.ts';
 import { lastClosedIncident } from './return-to-service.ts';
+import { isVmWatchNeeded } from './vm-watch.ts';
 import { followAfterReturnMs } from './vms.ts';
 
 /** Compat 0.2.0: the key ends with `/`, so that release takes it for a folder and skips it. */
@@ -76,6 +77,7 @@ export function outdatedAnnotations(world: World): { key: string; index: number 
 			const last = lastClosedIncident(host, stored)?.record;
 			return last?.reason === 'returned' && last.served_at === undefined;
 		}),
+		...outdatedOfKind('vm-watch', (watch, host) => isVmWatchNeeded(watch, host, world)),
 		// An operator's declaration that the host is off. The command writes it just before its
 		// `recover` override, so a new one is kept even without that override.
 		...outdatedOfKind(

@@ -7,6 +7,7 @@
 import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
 import {
+	type CommandRecord,
 	finalStatuses,
 	hostOfRecord,
 	type Incident,
@@ -74,10 +75,18 @@ export const problemsOfReturnedHosts = (world: Pick<World, 'stored' | 'now'>) =>
 		({ record }) => !record.acknowledged && recoveryProblem(record, world.now),
 	);
 
+/** Stored in place of an operator's acknowledgement. An operator's name always contains `@`. */
+export const automaticAcknowledgement = (at: number): CommandRecord => ({
+	who: 'hostmonitor',
+	why: 'its VMs run again',
+	at,
+});
+
 /**
  * Returns the hosts that we powered off, and that came back before Masakari was notified. Their VMs
  * were neither moved nor started. `needsOperator` is true until that is acknowledged, unless no VM
- * was running there or the incident was closed by `forget`.
+ * was running there or the incident was closed by `forget`. A host is left out once Nova has shown
+ * that its VMs run again.
  */
 export function powerOffsWithoutNotification({ stored, now }: Pick<World, 'stored' | 'now'>) {
 	return Object.entries(stored.history).flatMap(([key, { value: record }]) => {
@@ -85,6 +94,7 @@ export function powerOffsWithoutNotification({ stored, now }: Pick<World, 'store
 		const wasPoweredOff =
 			fencing !== undefined && fencing.offs > 0 && fencing.proven_at !== undefined;
 		if (state === 'notified' || !wasPoweredOff || now - closed_at > followAfterReturnMs) return [];
+		if (acknowledged?.who === automaticAcknowledgement(now).who) return [];
 		const host = hostOfRecord(key, record);
 		// A baseline taken after the power-off may list the VMs as stopped.
 		const baseline = baselineOf(host, record, stored);

@@ -18,6 +18,7 @@ import { type Parse, versionedParser } from '../parse.ts';
 export const parseDeclaredOff = versionedParser('said-off-note', annotationShapes['said-off']);
 const parseInRepair = versionedParser('in-repair-note', annotationShapes['in-repair']);
 const parseBaseline = versionedParser('before-note', annotationShapes.before);
+export const parseVmWatch = versionedParser('vm-watch-note', annotationShapes['vm-watch']);
 
 /**
  * Returns the annotations among these entries. `parseAll` parses entries by host, and reports those
@@ -42,6 +43,7 @@ export function parseAnnotations(
 		'said-off': parseAll(byHost('said-off'), parseDeclaredOff),
 		'in-repair': parseAll(byHost('in-repair'), parseInRepair),
 		before: parseAll(byHost('before'), parseBaseline),
+		'vm-watch': parseAll(byHost('vm-watch'), parseVmWatch),
 	};
 }
 
