@@ -3,8 +3,10 @@
  * written only by this file, `store.ts` and `lock.ts`.
  */
 
+import { annotationKey } from './decide/recovery/annotations.ts';
 import type { Kv, KvOperation, TransactionResult } from './io/kv.ts';
 import type { Lock } from './lock.ts';
+import type { EarlyReturn } from './model/annotations.ts';
 import type { ClosedIncident, HeldOutage, Incident } from './model/incident.ts';
 import { escapeForKey } from './model/names.ts';
 import { actualKey, type World } from './model/world.ts';
@@ -25,13 +27,14 @@ function unchangedCondition(
  * Builds the transaction that commits a notification attempt, a force-down or a round of fencing.
  * It fails if the lock was lost, or if the incident or an operator's override has changed
  * meanwhile. A notification attempt consumes the operator's `recover` override; the other steps
- * keep it.
+ * keep it. A round for a host that has returned early is recorded in `earlyReturn`.
  */
 export function commitTransaction(
 	{ stored }: World,
 	host: string,
 	incident: Incident,
 	lock: Pick<Lock, 'session'>,
+	earlyReturn?: EarlyReturn,
 ): KvOperation[] {
 	const hostKeyIn = (folder: string) => actualKey(stored, `${folder}/${escapeForKey(host)}`);
 	const recover = stored.recover[host];
@@ -48,6 +51,11 @@ export function commitTransaction(
 		// The delete-cas below is not enough: it also succeeds if the override has been withdrawn.
 		unchangedCondition(hostKeyIn('recover'), recover),
 	];
+	if (earlyReturn) {
+		const key = annotationKey('early-return', host);
+		const index = stored.annotations['early-return'][host]?.index ?? 0;
+		operations.push({ verb: 'cas', key, value: JSON.stringify(earlyReturn), index });
+	}
 	if (recover && incident.state === 'notifying') {
 		operations.push({ verb: 'delete-cas', key: hostKeyIn('recover'), index: recover.index });
 	}

@@ -124,6 +124,51 @@
 
 # Fencing
 
+- name: closes-during-evacuation
+  breaks: "The incident of a fenced host is closed while its VMs are still being moved."
+  find: "if (keepsIncidentOpen(host, incident, world.stored, now)) return null;"
+  replace: ""
+  test: "the incident of a fenced host stays open during its evacuation"
+
+- name: refence-host-in-service
+  breaks: "A host is powered off although an operator has withdrawn its forced_down."
+  find: "return service.isForcedDown ? null : reasons.inServiceAgain;"
+  replace: "return null;"
+  test: "a fenced host that boots during its evacuation pages, and keeps its power, if its forced_down was withdrawn"
+
+- name: refence-after-evacuation
+  breaks: "A host is powered off although its evacuation has just ended."
+  find: "if (finalStatuses.includes(status)) return reasons.evacuationOver;"
+  replace: ""
+  test: "a fenced host that boots during its evacuation pages, and keeps its power, if the evacuation ends just before the power-off"
+
+- name: refence-trusts-doubted-bmc
+  breaks: "A BMC that reported off while its host was up may still cut some host's power."
+  find: "if (earlyReturn.doubt) return reasons.bmcForeign;"
+  replace: ""
+  test: "a fenced host that boots during its evacuation pages, and keeps its power, if its BMC has reported off while it was up"
+
+- name: refence-unbounded
+  breaks: "A host that somebody keeps switching on is powered off for ever."
+  find: "if (earlyReturn.offs >= maxPowerOffs) return"
+  replace: "if (false) return"
+  test: "a fenced host that keeps booting is powered off three more times"
+
+- name: refence-ignores-gates
+  breaks: "A host is powered off again in a pause, in maintenance, or at the cost of the quorum."
+  find: "return cause ? causeText(cause) : null;"
+  replace: "return null;"
+  test:
+    - "a fenced host that boots during its evacuation pages, and keeps its power, if the mode is observe"
+    - "a fenced host that boots during its evacuation pages, and keeps its power, if it is in maintenance"
+    - "a fenced host that boots during its evacuation pages, and keeps its power, if the hub needs it for its quorum"
+
+- name: early-return-unnoticed
+  breaks: "A fenced host that boots again runs on while its VMs are evacuated."
+  find: "if (earlyReturn && earlyReturn !== 'wait') steps.push(earlyReturn);"
+  replace: ""
+  test: "a fenced host that boots during its evacuation is powered off again"
+
 - name: stopped-vms-unchecked
   breaks: "A host that is back gets an all-clear although its VMs are stopped."
   find: "const vmsWatched = isCheck ? watchVms(cyclePlan, context) : null;"

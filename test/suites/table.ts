@@ -133,6 +133,15 @@ export const suites: Readonly<Record<string, Suite>> = {
 		cores: 1,
 		exclusive: 'openstack',
 	},
+	'early-return': {
+		proves: 'A fenced host that boots during its evacuation by real Masakari is powered off again',
+		tier: 'nightly',
+		setup: ['consul', 'build', 'openstack'],
+		command: onOpenStack('early-return.test.ts'),
+		covers: [...openstack, 'scripts/openstack', 'scripts/setup-openstack'],
+		cores: 1,
+		exclusive: 'openstack',
+	},
 	nemesis: {
 		proves: 'Random faults of controllers and Masakari lose or repeat no notification',
 		tier: 'ci',

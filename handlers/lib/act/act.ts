@@ -16,10 +16,11 @@ import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
 import { hasIncidentChanged, putAnnotation, recordAttemptOutcome } from '../store.ts';
 import { closeIncident, deleteOutdatedKeys, notifyHostStarted, recordHeldOutage } from './close.ts';
-import { startFencingRound } from './fence.ts';
+import { type StartResult, startFencingRound } from './fence.ts';
 import { followRecovery, recordBaseline } from './follow.ts';
 import { startForceDown } from './force-down.ts';
 import { lookUpNotifications, notify } from './notify.ts';
+import { recordEarlyReturn, startRefenceRound } from './refence.ts';
 
 /** What a cycle did. `notified`, `closed` and `attemptedFencing` list hosts. */
 export interface ActResult {
@@ -64,13 +65,23 @@ interface LockedResult {
 }
 
 /**
- * Runs the steps that need the lock. At most one host is reported, fenced or forced down per cycle.
+ * Runs the steps that need the lock. At most one host is reported, fenced or forced down per cycle,
+ * and at most one is powered off again.
  */
 async function actLocked(
 	{ steps, world }: Pick<Plan, 'steps' | 'world'>,
 	lock: Lock,
 	context: Context,
 ): Promise<LockedResult> {
+	// The host that has had the fewest rounds, so that one whose BMC fails does not block the others.
+	const [refence] = stepsOf(steps, 'refence').sort(
+		(a, b) => a.earlyReturn.round - b.earlyReturn.round,
+	);
+	const refenced = refence && (await startRefenceRound(refence, world, lock, context));
+	// Attach a handler at once: an unhandled rejection would end the process.
+	const completionOf = (start: StartResult | null | undefined) =>
+		inBatches(start?.completion ? [start.completion] : [], (promise) => promise);
+	const refenceRound = completionOf(refenced);
 	const recovery = recoveryStepIn(steps);
 	const notification =
 		recovery?.kind === 'notify' ? await notify(recovery, world, lock, context) : null;
@@ -81,8 +92,7 @@ async function actLocked(
 				? await startForceDown(recovery, world, lock, context)
 				: null;
 	const recoveryHosts = recovery ? [recovery.host.host] : [];
-	// Attach a handler at once: an unhandled rejection would end the process.
-	const round = inBatches(started?.completion ? [started.completion] : [], (promise) => promise);
+	const round = completionOf(started);
 	const closed: string[] = [];
 	const closeFailures = await inBatches(stepsOf(steps, 'close'), async (step) => {
 		if (await closeIncident(step, lock, world, context)) closed.push(step.host);
@@ -93,14 +103,18 @@ async function actLocked(
 	return {
 		notified: notification?.isAccepted ? recoveryHosts : [],
 		closed,
-		attemptedFencing: started?.completion ? recoveryHosts : [],
+		attemptedFencing: [
+			...(started?.completion ? recoveryHosts : []),
+			...(refence && refenced?.completion ? [refence.host] : []),
+		],
 		failures: [
 			notification?.failure,
 			started?.failure,
+			refenced?.failure,
 			...closeFailures,
 			...historyFailures,
 		].filter((failure) => failure != null),
-		backgroundFailures: round,
+		backgroundFailures: Promise.all([round, refenceRound]).then((failures) => failures.flat()),
 	};
 }
 
@@ -145,12 +159,16 @@ export async function act(plan: Plan, context: Context): Promise<ActResult> {
 		resolveAttempt(step, world, context),
 	);
 	const recovery = recoveryStepIn(steps);
-	const needsLock = recovery !== undefined || stepsOf(steps, 'close', 'record-held').length > 0;
+	const needsLock =
+		recovery !== undefined || stepsOf(steps, 'refence', 'close', 'record-held').length > 0;
 	// If another run has taken this step since our observation, leave it the lock for the next step.
 	const isStepTaken =
 		recovery && (await hasIncidentChanged(context.kv, world.stored, recovery.host.host));
 	const lock = needsLock && !isStepTaken ? await tryTakeLock(context) : null;
 	const locked = lock ? await actLocked(plan, lock, context).finally(lock.release) : nothingDone;
+	const returnFailures = await inBatches(stepsOf(steps, 'record-return'), (step) =>
+		recordEarlyReturn(step, world, context),
+	);
 	const notifyUpFailures = await inBatches(stepsOf(steps, 'notify-up'), (step) =>
 		notifyHostStarted(step, world.masakari, context),
 	);
@@ -172,6 +190,7 @@ export async function act(plan: Plan, context: Context): Promise<ActResult> {
 		failures: [
 			...lookUpFailures,
 			...failures,
+			...returnFailures,
 			...notifyUpFailures,
 			...followFailures,
 			...annotationFailures,

@@ -11,9 +11,10 @@ import { generatedTimeAt } from '../decide/recovery/notification.ts';
 import { type RecoveryStep, recoveryStepIn } from '../decide/steps.ts';
 import { noLongerFailedReason } from '../decide/view.ts';
 import type { Lock } from '../lock.ts';
+import type { EarlyReturn } from '../model/annotations.ts';
 import type { Incident } from '../model/incident.ts';
 import { timers } from '../model/timers.ts';
-import type { AttemptStart, World } from '../model/world.ts';
+import type { AttemptStart, HostFacts, World } from '../model/world.ts';
 import { observe } from '../observe.ts';
 import { putView, yieldToPeers } from '../store.ts';
 import { commitIncident } from '../transactions.ts';
@@ -75,16 +76,17 @@ export function newAttemptStart({ masakari }: World, { self, clock }: Context): 
  */
 export async function commitIntent(
 	incident: Incident,
-	{ step, world }: ValidStep<RecoveryStep>,
+	{ step, world }: ValidStep<{ readonly host: Pick<HostFacts, 'host' | 'name'> }>,
 	lock: Lock,
 	{ clock, kv }: Context,
+	earlyReturn?: EarlyReturn,
 ): Promise<{ readonly deadline: number } | { readonly failure: string }> {
 	const { host, name } = step.host;
 	const committedAt = clock.uptime();
 	if (committedAt - world.readsBeganAt > timers.observationLifetime) {
 		return { failure: `${name}: the observation is too old to act on; the next cycle tries again` };
 	}
-	const committed = await commitIncident(kv, world, host, incident, lock);
+	const committed = await commitIncident(kv, world, host, incident, lock, earlyReturn);
 	return committed.ok
 		? { deadline: committedAt + timers.commitLifetime }
 		: { failure: `${name}: cannot record the action in KV: ${committed.error}` };

@@ -10,6 +10,7 @@ import {
 	vmsRunningBefore,
 } from '../decide/recovery/baseline.ts';
 import { isVerifyingForceDown, withHeartbeat } from '../decide/recovery/compute-service.ts';
+import { isProofNeeded } from '../decide/recovery/early-return.ts';
 import { countVms, successfulEvacuations, withMasakariStatus } from '../decide/recovery/vms.ts';
 import type { RecoveryStep, StepOf } from '../decide/steps.ts';
 import { MasakariError } from '../errors.ts';
@@ -95,10 +96,11 @@ export async function followRecovery(
 		);
 	const { status } = statusRead;
 	const vms = await readVmCount(incident, vmsRunningBefore(host, incident, stored), context);
-	const service =
-		!historyKey && isVerifyingForceDown(incident, clock.now())
-			? await nova?.readService(incident.name)
-			: null;
+	const needsHeartbeat =
+		isVerifyingForceDown(incident, clock.now()) ||
+		(incident.nova !== undefined &&
+			isProofNeeded({ ...incident, masakari_status: status }, clock.now()));
+	const service = !historyKey && needsHeartbeat ? await nova?.readService(incident.name) : null;
 	let [hasNewStatus, hasNewCount] = [false, false];
 	const withProgress = (previous: Incident): Incident => {
 		if (previous.uuid !== uuid) return previous;

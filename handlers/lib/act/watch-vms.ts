@@ -28,7 +28,8 @@ const maxHostsPerCycle = 8;
 async function readHost(name: string, nova: Nova) {
 	const [service, vms] = await Promise.all([nova.readService(name), nova.readVms(name)]);
 	if (!service.ok || !vms.ok) return null;
-	return service.value ? { service: service.value, vms: vms.value } : 'unlisted';
+	if (service.value === null) return 'unlisted' as const;
+	return { service: service.value, vms: vms.value };
 }
 
 /** Ends the alert of a host that we powered off, once the VMs that it had then run again. */

@@ -3,6 +3,7 @@
  * `plan.ts` schedules the steps of the recovery itself.
  */
 
+import type { EarlyReturn } from '../model/annotations.ts';
 import type { ClosedIncident, HeldOutage, Incident } from '../model/incident.ts';
 import type { HostState } from '../model/kv.ts';
 import type { NotificationRow } from '../model/openstack.ts';
@@ -17,7 +18,7 @@ import {
 } from './recovery/closing.ts';
 import { needsFollowUp, recoveriesOfReturnedHosts } from './recovery/vms.ts';
 
-/** One action that may be taken now. The first five kinds need the lock. */
+/** One action that may be taken now. The first six kinds need the lock. */
 export type Step =
 	/** Notify Masakari that the host has failed: open its incident, or begin the next attempt. */
 	| {
@@ -30,9 +31,19 @@ export type Step =
 	| { readonly kind: 'force-down'; readonly host: HostFacts; readonly isFoundOff: boolean }
 	/** Power the host off, or read its BMC. */
 	| { readonly kind: 'fence'; readonly host: HostFacts; readonly next: 'off' | 'read' }
+	/** The same for a fenced host that runs again during its evacuation. */
+	| {
+			readonly kind: 'refence';
+			readonly host: string;
+			readonly incident: Incident;
+			readonly earlyReturn: EarlyReturn;
+			readonly next: 'off' | 'read';
+	  }
 	| { readonly kind: 'close'; readonly host: string; readonly reason: ClosedIncident['reason'] }
 	/** Record in the history that gates held a host until it came back. */
 	| { readonly kind: 'record-held'; readonly host: string; readonly outage: HeldOutage }
+	/** Record that a fenced host runs again during its evacuation. */
+	| { readonly kind: 'record-return'; readonly host: string; readonly incident: Incident }
 	/** Masakari has our notification: record it in the incident as accepted. */
 	| { readonly kind: 'adopt'; readonly host: string; readonly row: NotificationRow }
 	/** Search Masakari for a notification whose POST has an unknown result. */

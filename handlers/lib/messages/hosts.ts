@@ -1,6 +1,11 @@
 /** Message templates for findings about failed or degraded hosts, their VMs and their BMCs. */
 
-import type { HostFindingFacts, IncidentProgress, NotifiedHostFacts } from '../model/finding.ts';
+import type {
+	EarlyReturnFacts,
+	HostFindingFacts,
+	IncidentProgress,
+	NotifiedHostFacts,
+} from '../model/finding.ts';
 import type { VmCount } from '../model/incident.ts';
 import { causesText, causeText, heldByTemplate, primaryRemedy } from './holds.ts';
 import { reasons } from './reasons.ts';
@@ -81,6 +86,19 @@ function progressText(progress: IncidentProgress): string {
 	const next =
 		nova === null ? 'Masakari is notified next' : `Nova has not marked it down yet (${nova})`;
 	return `it is confirmed to be powered off${error}, and ${next}`;
+}
+
+function earlyReturnText(name: string, { state, offs, reason }: EarlyReturnFacts): string {
+	const danger = `${name} was taken to be off, but ran again during its evacuation. Its VMs may`;
+	if (state === 'down') {
+		const cause = offs > 0 ? 'hostmonitor has powered it off again' : 'It is unreachable again';
+		return `${danger} have run twice. ${cause}. Keep it off until the evacuation has ended.`;
+	}
+	const action =
+		state === 'left-on'
+			? `It is not powered off again: ${reason}. If virsh lists a VM there, cut its power now.`
+			: `hostmonitor is powering it off again${reason ? ` (last attempt: ${reason})` : ''}. If it stays on, cut its power by hand.`;
+	return `${danger} be running twice. ${action}`;
 }
 
 /** By finding code. */
@@ -204,8 +222,10 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	},
 	'vms-run-twice': {
 		fix: fixes.acknowledge,
-		text: ({ name }, fix) =>
-			`${name} was taken to be powered off, but still sends heartbeats to Nova. Its VMs may run twice and corrupt their disks. Cut its power by hand now, not through the BMC in fencing.yaml, which may be another host's. If so, check that host, and fix the file on every controller. Acknowledging also silences an evacuation that fails, so wait for its end and check all VMs, then run: ${fix}`,
+		text: ({ name, returned }, fix) =>
+			returned
+				? `${earlyReturnText(name, returned)} When the evacuation is over, check its VMs' disks, and run: ${fix}`
+				: `${name} was taken to be powered off, but still sends heartbeats to Nova. Its VMs may run twice and corrupt their disks. Cut its power by hand now, not through the BMC in fencing.yaml, which may be another host's. If so, check that host, and fix the file on every controller. Acknowledging also silences an evacuation that fails, so wait for its end and check all VMs, then run: ${fix}`,
 	},
 	'coming-back': {
 		text: (facts) =>

@@ -38,6 +38,17 @@ export const reasons = {
 	recentHeartbeat: 'its last heartbeat to Nova is too recent',
 	vmFailed: (vm: string, fault: string | null) => `${vm} (${fault ?? 'Nova gives no reason'})`,
 
+	// Powering off a fenced host that runs again during its evacuation
+	evacuationOver: 'its evacuation has ended, or began over two hours ago',
+	evacuationUnknown: 'Masakari does not report whether its evacuation has ended',
+	serviceUnknown: 'Nova does not report whether it is still out of service',
+	inServiceAgain: 'Nova may schedule VMs to it, or its forced_down was withdrawn',
+	incidentClosed: 'its incident has been closed',
+	modeSwitchesNothing: 'fencing.mode is not power-off',
+	acknowledged: 'an operator has acknowledged the incident',
+	poweredOffTooOften: (count: number) => `it was already tried ${count} times`,
+	powerOffTooLate: 'off: not sent, because this process was delayed after recording it in KV',
+
 	// Returning a host to service
 	disabledByOthers: (host: Pick<SegmentHost, 'name' | 'segment'>, reason: string | null) => {
 		const { name, segment } = host;

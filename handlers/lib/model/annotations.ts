@@ -40,6 +40,30 @@ const vmWatchShape = shape.kvValue({
 	acknowledged: shape.optional(commandRecordShape),
 });
 
+/** KV `early-return/<host>/`: a fenced host ran again before its evacuation was over. */
+export type EarlyReturn = shape.TypeOf<typeof earlyReturnShape>;
+
+const earlyReturnShape = shape.kvValue({
+	/** The `opened_at` of its incident. All times are wall ms. */
+	opened_at: shape.time,
+	/** When the host was first seen running again. */
+	at: shape.time,
+	/** Counts the runs of its fence agent, each of which is committed first. */
+	round: shape.count,
+	/** The number of power-offs that were committed since. `off_at` is the time of the last. */
+	offs: shape.count,
+	off_at: shape.optional(shape.time),
+	/** When its BMC reported on; absent if another round has begun since. */
+	on_at: shape.optional(shape.time),
+	/** No round may begin before this time. */
+	next_try: shape.time,
+	/** Why the last attempt failed, or was not made. */
+	error: shape.optional(shape.text),
+	/** Its BMC reported off while the host was running, so it is not used again. */
+	doubt: shape.optional(shape.boolean),
+	acknowledged: shape.optional(commandRecordShape),
+});
+
 /** The value of each kind of annotation. */
 export const annotationShapes = {
 	/** The `recover` with the same `at` was given `--is-off`: the operator declares the host off. */
@@ -50,6 +74,7 @@ export const annotationShapes = {
 	 */
 	'in-repair': shape.kvValue({ until: shape.time }),
 	before: baselineShape,
+	'early-return': earlyReturnShape,
 	'vm-watch': vmWatchShape,
 };
 

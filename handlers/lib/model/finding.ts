@@ -43,6 +43,16 @@ export type NotifiedHostFacts = AboutHost<{
 	back?: true;
 }>;
 
+/**
+ * What became of a fenced host that ran again. `offs` counts our power-offs since then. `reason` is
+ * why it is left on, or why the last attempt to power it off failed.
+ */
+export interface EarlyReturnFacts {
+	state: 'powering-off' | 'left-on' | 'down';
+	offs: number;
+	reason: string | null;
+}
+
 /** The progress of an incident whose notification Masakari has not accepted yet. */
 export type IncidentProgress =
 	| { kind: 'attempt'; number: number; outcome: Attempt['outcome'] | 'open'; error: string | null }
@@ -79,7 +89,8 @@ export interface HostFindingFacts extends Record<`held-by-${GateName}`, HeldHost
 	'host-reported': NotifiedHostFacts;
 	'recovery-failed': NotifiedHostFacts;
 	'recovery-stalled': NotifiedHostFacts;
-	'vms-run-twice': AboutHost;
+	/** `returned` is set if the host ran again during its evacuation. */
+	'vms-run-twice': AboutHost<{ returned?: EarlyReturnFacts }>;
 	'coming-back': NotifiedHostFacts | AboutHost;
 	/**
 	 * `stopped` counts the VMs that Nova shows stopped, and `since` identifies their outage. Both are

@@ -177,6 +177,11 @@ export const timers = {
 	 * A controller whose fencing failed retries this much later than others, which may reach the BMC.
 	 */
 	fencingHandover: 15,
+	/**
+	 * A fenced host is kept off for at most this long after the notification. An evacuation that
+	 * takes longer has stalled, and an operator may have started the host on purpose.
+	 */
+	proofHold: 7200,
 
 	// Nova
 

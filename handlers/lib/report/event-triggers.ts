@@ -142,7 +142,7 @@ const stoppedVmTriggers = (found: Finding): EventTrigger[] =>
 		? [triggerOf('host-back', [found.host, found.why.since, found.code], found)]
 		: [];
 
-/** Whether a host's VMs need an operator, so that its return must not be sent as an all-clear. */
+/** Whether a host's VMs need an operator, so that no all-clear may be sent for it. */
 const hasVmAlert = (host: string | null, findings: readonly Finding[]): boolean =>
 	findings.some(
 		({ level, code, host: other }) =>
@@ -231,7 +231,7 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 			...findings.flatMap(stoppedVmTriggers),
 			...findings.flatMap((found) => failedRecoveryTriggers(found, stored)),
 			...Object.entries(stored.incidents).flatMap(([host, { value }]) =>
-				recoveredTriggers(host, value),
+				hasVmAlert(host, findings) ? [] : recoveredTriggers(host, value),
 			),
 			...findings.flatMap(unrecoveredHostTriggers),
 		],

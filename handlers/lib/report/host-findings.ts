@@ -15,11 +15,19 @@ import {
 import { holdsOn, type Plan } from '../decide/plan.ts';
 import { mayBeInRepair } from '../decide/recovery/annotations.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
+import {
+	earlyReturnOf,
+	isRunningAgain,
+	keepsIncidentOpen,
+	unacknowledgedEarlyReturns,
+} from '../decide/recovery/early-return.ts';
 import { needsOperatorProof } from '../decide/recovery/fencing.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { hostsWithStoppedVms } from '../decide/recovery/vm-watch.ts';
 import { powerOffsWithoutNotification, recoveryProblem } from '../decide/recovery/vms.ts';
+import { reasonNotToRefence } from '../decide/refence.ts';
 import type {
+	EarlyReturnFacts,
 	Finding,
 	HeldHostFacts,
 	IncidentProgress,
@@ -75,7 +83,7 @@ function failedHostLevel(
 /** Returns the finding for the recovery of a host that Masakari was notified of. */
 export function recoveryFinding(
 	incident: Incident,
-	{ isBack }: { isBack: boolean },
+	{ isBack, hasReturnedEarly = false }: { isBack: boolean; hasReturnedEarly?: boolean },
 	now: number,
 ): Finding {
 	const { name, vms = null, masakari_status, acknowledged, uuid = null } = incident;
@@ -83,9 +91,26 @@ export function recoveryFinding(
 	const problem = acknowledged ? null : recoveryProblem(incident, now);
 	if (isBack && problem) return finding(`recovery-${problem}`, 2, { ...details, back: true });
 	if (isBack) return finding('coming-back', 1, details);
-	if (stillSendsHeartbeats(incident) && !acknowledged) return finding('vms-run-twice', 2, { name });
+	// `earlyReturnFindings` explains the heartbeats of a host that has returned early.
+	if (stillSendsHeartbeats(incident) && !acknowledged && !hasReturnedEarly)
+		return finding('vms-run-twice', 2, { name });
 	if (problem) return finding(`recovery-${problem}`, 2, details);
 	return finding('host-reported', 1, details);
+}
+
+/** Reports fenced hosts that ran again during their evacuation, and what is done about each. */
+export function earlyReturnFindings({ hosts, world }: Plan): Finding[] {
+	return unacknowledgedEarlyReturns(world).map(({ host, incident, earlyReturn }) => {
+		const facts = hosts.get(host) ?? evaluateHost(host, world);
+		const { offs, error = null, next_try } = earlyReturn;
+		// The last allowed power-off may still be under way.
+		const isUnderWay = offs > 0 && error === null && world.now < next_try;
+		const obstacle = isUnderWay ? null : reasonNotToRefence(facts, incident, earlyReturn, world);
+		const returned: EarlyReturnFacts = isRunningAgain(facts, incident, world.now)
+			? { state: obstacle ? 'left-on' : 'powering-off', offs, reason: obstacle ?? error }
+			: { state: 'down', offs, reason: null };
+		return { ...finding('vms-run-twice', 2, { name: incident.name, returned }), host };
+	});
 }
 
 /** `nova` is set if the host was forced down, and `served_at` once it is back in service. */
@@ -133,7 +158,11 @@ export function incidentFinding(host: string, incident: Incident, plan: Plan): F
 	const [facts, hostState] = [hosts.get(host), view.hosts[host]];
 	const { name, state, opened_at } = incident;
 	const isBack = facts?.verdict === 'none';
-	if (state === 'notified') return recoveryFinding(incident, { isBack }, world.now);
+	if (state === 'notified') {
+		const mayClose = isBack && !keepsIncidentOpen(host, incident, world.stored, world.now);
+		const hasReturnedEarly = earlyReturnOf(host, incident, world.stored) !== undefined;
+		return recoveryFinding(incident, { isBack: mayClose, hasReturnedEarly }, world.now);
+	}
 	if (isBack) return finding('coming-back', 1, { name });
 	// The incident was opened `confirm` after the failure, so this is twice `confirm` after it.
 	const isLate = world.now - zeroIfFarAhead(opened_at, world.now) >= world.settings.confirmMs;

@@ -30,6 +30,8 @@ export function changeText(change: Change): string {
 /** The log message for each action. */
 export const journalTexts = {
 	poweringOff: (name: string) => `powering ${name} off`,
+	returnedEarly: (name: string) => `${name} is running again before its evacuation has ended`,
+	poweringOffAgain: (name: string) => `powering ${name} off again, until its evacuation has ended`,
 	powerOffFailed: (name: string) => `the power-off of ${name} failed, so it may still be running`,
 	powerRead: (power: string) =>
 		power === 'error' ? 'cannot query the BMC' : `the BMC reports power ${power}`,

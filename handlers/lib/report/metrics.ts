@@ -4,6 +4,7 @@ import { gates } from '../decide/gates/gates.ts';
 import { snapshotLists } from '../decide/network/snapshot.ts';
 import { holdsOn, type Plan } from '../decide/plan.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
+import { unacknowledgedEarlyReturns } from '../decide/recovery/early-return.ts';
 import { problemsOfReturnedHosts, recoveryProblem } from '../decide/recovery/vms.ts';
 import { levelNames } from '../messages/findings.ts';
 import type { Finding } from '../model/finding.ts';
@@ -69,9 +70,15 @@ function hostMetrics(plan: Plan): Metric[] {
 		host,
 		record: value,
 	}));
-	const openedSamples = [...open, ...problemsOfReturnedHosts(world)].map(({ host, record }) => {
+	const early = new Map(
+		unacknowledgedEarlyReturns(world).map(({ host, incident }) => [host, incident]),
+	);
+	const records = new Map(
+		[...open, ...problemsOfReturnedHosts(world)].map(({ host, record }) => [host, record]),
+	);
+	const openedSamples = [...new Map([...records, ...early])].map(([host, record]) => {
 		return {
-			labels: { host, state: stateLabelOf(record, world.now) },
+			labels: { host, state: early.has(host) ? 'alive' : stateLabelOf(record, world.now) },
 			value: Math.round(record.opened_at / 1000),
 		};
 	});

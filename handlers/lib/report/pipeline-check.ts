@@ -17,6 +17,7 @@ import { escapeForKey } from '../model/names.ts';
 import { isInForce, type Stored, type World } from '../model/world.ts';
 import { finding, worstFirst } from './findings.ts';
 import {
+	earlyReturnFindings,
 	hostFindingWithoutIncident,
 	incidentFinding,
 	recoveryFinding,
@@ -131,6 +132,7 @@ export function decidePipelineFindings(plan: Plan, kvPrefix = 'hostmonitor'): Fi
 		...controllerFindings(plan, kvPrefix),
 		...stuckLockFindings(world, kvPrefix),
 		...rewrittenHealthCheckFindings(plan, kvPrefix),
+		...earlyReturnFindings(plan),
 		...stoppedVmFindings(world),
 		...expiringOverrideFindings(plan),
 	];

@@ -117,6 +117,24 @@ export const kvKeys: Readonly<Record<string, KeyDescription>> = {
 			'Only if it is malformed. hostmonitor then cannot tell which VMs should run again, or that an operator had disabled the host.',
 		example: 'before/compute-1/',
 	},
+	'early-return/HOST/': {
+		summary: 'A fenced host ran again before its evacuation had ended.',
+		details: '`offs` counts how often it was powered off again.',
+		writer:
+			'Any controller. It is deleted when the host has returned to service, or a day after its incident was closed.',
+		deletion:
+			'Only if it is malformed. The alert ends, and the limit of power-offs starts again. Use `hostmonitor acknowledge` instead.',
+		example: 'early-return/compute-1/',
+		value: {
+			version: 1,
+			opened_at: exampleTime - 120_000,
+			at: exampleTime - 5000,
+			round: 2,
+			offs: 1,
+			off_at: exampleTime,
+			next_try: exampleTime + 15_000,
+		},
+	},
 	'vm-watch/HOST/': {
 		summary: 'The VMs that were running when a host failed, to be compared when it is back.',
 		details: '`stopped` lists those that Nova has shown stopped since the host came back.',

@@ -10,6 +10,7 @@ import {
 import { plan } from '../../../handlers/lib/decide/plan.ts';
 import { annotationKey } from '../../../handlers/lib/decide/recovery/annotations.ts';
 import { stillSendsHeartbeats } from '../../../handlers/lib/decide/recovery/compute-service.ts';
+import { unacknowledgedEarlyReturns } from '../../../handlers/lib/decide/recovery/early-return.ts';
 import { hostsWithStoppedVms } from '../../../handlers/lib/decide/recovery/vm-watch.ts';
 import {
 	powerOffsWithoutNotification,
@@ -30,7 +31,10 @@ import {
 	parseIncident,
 	parseSnapshot,
 } from '../../../handlers/lib/schema/kv/stored.ts';
-import { parseVmWatch } from '../../../handlers/lib/schema/kv/stored-annotations.ts';
+import {
+	parseEarlyReturn,
+	parseVmWatch,
+} from '../../../handlers/lib/schema/kv/stored-annotations.ts';
 import { readStored, updateClosedIncident } from '../../../handlers/lib/store.ts';
 import {
 	type Call,
@@ -251,7 +255,19 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 			(watch) => watch && { ...watch, acknowledged },
 		);
 	}
-	const hasEndedAlert = closedWithProblem.length > 0 || hasStoppedVms;
+	const hasReturnedEarly = unacknowledgedEarlyReturns({ stored, now }).some(
+		(other) => other.host === host,
+	);
+	if (hasReturnedEarly) {
+		const key = annotationKey('early-return', host);
+		await updateKvValue(
+			operator,
+			key,
+			parseEarlyReturn,
+			(current) => current && { ...current, acknowledged },
+		);
+	}
+	const hasEndedAlert = closedWithProblem.length > 0 || hasStoppedVms || hasReturnedEarly;
 	if (hasEndedAlert && !stored.incidents[host]) return { text: 'Acknowledged: the alert ends.' };
 	const isPossiblyFailedAgain = await mayHaveFailedAgain(host, operator);
 	const openIncident = await updateKvValue(
@@ -262,6 +278,7 @@ async function runAcknowledge(call: Call): Promise<CommandResult> {
 			if (
 				!incident ||
 				isPossiblyFailedAgain ||
+				hasReturnedEarly ||
 				recoveryProblem(incident, now) ||
 				stillSendsHeartbeats(incident)
 			) {
@@ -287,7 +304,8 @@ export const acknowledge: Command = {
 		'For an evacuation that has failed or is stuck, also after the host is back or may have failed',
 		'again. Also for a fenced host that still sends heartbeats, or that came back before its VMs were',
 		'moved, and for a host that is back with stopped VMs. The finding is no longer critical. No VM is',
-		'moved or started, and the incident stays open until the host is back.',
+		'moved or started, and the incident stays open until the host is back. A fenced host that boots',
+		'during its evacuation is then no longer powered off again.',
 		'',
 		'  --reason "TEXT"  why; stored in the history',
 	].join('\n'),

@@ -62,6 +62,8 @@ export class VirtualMasakari {
 	isUnreachable = false;
 	/** The fraction of recoveries that finish successfully. */
 	recoverySuccessRate = 0.9;
+	/** Its `wait_period_after_service_update`, by which each evacuation is longer. */
+	waitSeconds = 0;
 	/** Increases with each change of its notifications or hosts. */
 	changeCount = 0;
 	readonly #hosts: readonly string[];
@@ -158,7 +160,7 @@ export class VirtualMasakari {
 			row.status = 'running';
 			this.changeCount++;
 			if (row.event === 'STOPPED') this.setMaintenance(row.host, true);
-			time.after(time.between(1, assumedTimes.recovery.seconds), () => {
+			time.after(this.waitSeconds + time.between(1, assumedTimes.recovery.seconds), () => {
 				row.status = time.chance(this.recoverySuccessRate) ? 'finished' : 'failed';
 				this.changeCount++;
 			});

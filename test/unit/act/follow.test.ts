@@ -101,7 +101,7 @@ test('only VMs that ran before, and still exist, have to run again', async () =>
 });
 
 test('a recovery that fails after its host is back is critical until it is acknowledged', async () => {
-	const sandbox = createFencingSandbox();
+	const sandbox = createFencingSandbox('down/down/down', { fencing: { mode: 'none' } });
 	const { masakari } = sandbox.open();
 	masakari.readNotificationStatus = async () => ({ ok: true, status: 'running' });
 	await sandbox.runCycles(6);

@@ -12,6 +12,7 @@ import { timers, timersMs } from '../../model/timers.ts';
 import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { evaluateHost } from '../host/evaluate.ts';
 import { awaitsNotification } from '../host/state.ts';
+import { currentEarlyReturns } from './early-return.ts';
 import { lastClosedIncident } from './return-to-service.ts';
 import { isVmWatchNeeded } from './vm-watch.ts';
 import { followAfterReturnMs } from './vms.ts';
@@ -77,6 +78,9 @@ export function outdatedAnnotations(world: World): { key: string; index: number 
 			const last = lastClosedIncident(host, stored)?.record;
 			return last?.reason === 'returned' && last.served_at === undefined;
 		}),
+		...outdatedOfKind('early-return', (_, host) =>
+			currentEarlyReturns(world).some((other) => other.host === host),
+		),
 		...outdatedOfKind('vm-watch', (watch, host) => isVmWatchNeeded(watch, host, world)),
 		// An operator's declaration that the host is off. The command writes it just before its
 		// `recover` override, so a new one is kept even without that override.

@@ -21,6 +21,7 @@ import {
 import { failedAt, returnedAt } from '../host/state.ts';
 import { votersAgainstClosing } from '../host/vote.ts';
 import { type AttemptOutcome, isAttemptUnresolved, nextLookUpAt, withOutcome } from './attempts.ts';
+import { keepsIncidentOpen } from './early-return.ts';
 import { generatedTimeAt, type PostAnswer } from './notification.ts';
 
 /** How many closed incidents are always kept, and how many at most, however recent they are. */
@@ -40,6 +41,7 @@ const sameReturnWindowMs = 120_000;
  * Returns why an open incident may be closed now, or null if it must stay open. A host has returned
  * once its verdict has been `none` for `confirm` on this controller, and most other controllers
  * agree. Closed incidents are not looked up in Masakari, so one with pending look-ups stays open.
+ * So does that of a fenced host until its evacuation is over.
  */
 export function reasonToClose(
 	incident: Incident,
@@ -56,6 +58,7 @@ export function reasonToClose(
 	const now = correctedWallTime(world.now, world.masakari);
 	if (hasPendingLookUp || now - zeroIfFarAhead(offAt, now) < timersMs.powerOffDetection)
 		return null;
+	if (keepsIncidentOpen(host, incident, world.stored, now)) return null;
 	const isConfirmed = (world.uptime - backAt) * 1000 >= world.settings.confirmMs;
 	return isConfirmed && votersAgainstClosing(host, world) === null ? 'returned' : null;
 }

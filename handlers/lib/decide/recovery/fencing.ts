@@ -84,7 +84,7 @@ export function nextFencingStep(
 }
 
 /** How long a fencing round blocks other controllers, even if its own controller dies. */
-const leaseMs = ({ timeoutMs }: EnabledFencing) =>
+export const leaseMs = ({ timeoutMs }: EnabledFencing) =>
 	timeoutMs + timersMs.powerReadingInterval + timersMs.clockSkew;
 
 /**

@@ -18,6 +18,10 @@ import { type Parse, versionedParser } from '../parse.ts';
 export const parseDeclaredOff = versionedParser('said-off-note', annotationShapes['said-off']);
 const parseInRepair = versionedParser('in-repair-note', annotationShapes['in-repair']);
 const parseBaseline = versionedParser('before-note', annotationShapes.before);
+export const parseEarlyReturn = versionedParser(
+	'early-return-note',
+	annotationShapes['early-return'],
+);
 export const parseVmWatch = versionedParser('vm-watch-note', annotationShapes['vm-watch']);
 
 /**
@@ -43,6 +47,7 @@ export function parseAnnotations(
 		'said-off': parseAll(byHost('said-off'), parseDeclaredOff),
 		'in-repair': parseAll(byHost('in-repair'), parseInRepair),
 		before: parseAll(byHost('before'), parseBaseline),
+		'early-return': parseAll(byHost('early-return'), parseEarlyReturn),
 		'vm-watch': parseAll(byHost('vm-watch'), parseVmWatch),
 	};
 }

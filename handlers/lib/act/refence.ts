@@ -1,0 +1,136 @@
+/**
+ * Records that a fenced host runs again during its evacuation, and powers it off again (I12). The
+ * rules are in `decide/refence.ts` and `decide/recovery/early-return.ts`.
+ *
+ * Like any fencing round, each reading and each power-off is revalidated and committed under the
+ * lock, and its fence agent runs without the lock.
+ */
+
+import type { Context } from '../context.ts';
+import { plan } from '../decide/plan.ts';
+import { annotationKey } from '../decide/recovery/annotations.ts';
+import {
+	newEarlyReturn,
+	powerOffObjection,
+	withoutSignsOfReturn,
+	withRefenceBegun,
+	withRefenceError,
+	withRefenceReading,
+	withRefenceResult,
+} from '../decide/recovery/early-return.ts';
+import { leaseMs } from '../decide/recovery/fencing.ts';
+import { type StepOf, stepsOf } from '../decide/steps.ts';
+import type { Lock } from '../lock.ts';
+import { reasons } from '../messages/reasons.ts';
+import type { EarlyReturn } from '../model/annotations.ts';
+import { finalStatuses, type Incident } from '../model/incident.ts';
+import type { World } from '../model/world.ts';
+import { observe } from '../observe.ts';
+import { journalTexts } from '../report/journal.ts';
+import { parseEarlyReturn } from '../schema/kv/stored-annotations.ts';
+import { putAnnotation, updateIncident, updateKey } from '../store.ts';
+import { commitIntent } from './commit.ts';
+import { hasTimeForFenceAgent, notStartedResult, type StartResult } from './fence.ts';
+
+/** Returns the evacuation's current status, or null if Masakari does not provide it. */
+async function readStatus({ uuid }: Incident, { masakari }: Context) {
+	const answer = uuid === undefined ? null : await masakari.readNotificationStatus(uuid);
+	return answer?.ok ? answer.status : null;
+}
+
+/** Stores an early return, which raises the alert, unless the status in KV was only out of date. */
+export async function recordEarlyReturn(
+	{ host, incident }: StepOf<'record-return'>,
+	{ stored, now }: World,
+	context: Context,
+): Promise<void> {
+	const status = await readStatus(incident, context);
+	if (status && finalStatuses.includes(status)) return;
+	await putAnnotation(context, stored, 'early-return', host, newEarlyReturn(incident, now));
+	context.log('warn', journalTexts.returnedEarly(incident.name), { host });
+}
+
+/** A reading or a power-off that is committed to KV. */
+interface RefenceRound {
+	readonly host: string;
+	readonly name: string;
+	readonly next: 'off' | 'read';
+	readonly earlyReturn: EarlyReturn;
+	/** The power-off must begin by this time, in seconds since boot. */
+	readonly deadline: number;
+}
+
+/** Runs a committed round, and stores its result unless another round has begun. */
+async function runRefenceRound(context: Context, round: RefenceRound): Promise<void> {
+	const { clock, fence, log, uninterruptibleKv: kv } = context;
+	const { host, name, earlyReturn } = round;
+	const record = (update: (current: EarlyReturn) => EarlyReturn) =>
+		updateKey(kv, annotationKey('early-return', host), parseEarlyReturn, (current) =>
+			current?.opened_at === earlyReturn.opened_at && current.round === earlyReturn.round
+				? update(current)
+				: current,
+		);
+	if (round.next === 'read') {
+		const reading = await fence.readPower(host);
+		log('info', journalTexts.powerRead(reading.kind), { host });
+		await record((current) => withRefenceReading(current, reading, clock.now()));
+		return;
+	}
+	const isInTime = clock.uptime() <= round.deadline;
+	if (isInTime) log('warn', journalTexts.poweringOffAgain(name), { host, decision: 'off' });
+	const result = isInTime
+		? await fence.powerOff(host)
+		: { ok: false as const, error: reasons.powerOffTooLate };
+	await record((current) => withRefenceResult(current, result, clock.now()));
+	if (!result.ok)
+		return log('warn', journalTexts.powerOffFailed(name), { host, reason: result.error });
+	// A slow power-off leaves time for more heartbeats.
+	await updateIncident(kv, host, (current) =>
+		current.opened_at === earlyReturn.opened_at ? withoutSignsOfReturn(current) : current,
+	);
+}
+
+async function readObjection(incident: Incident, context: Context): Promise<string | null> {
+	const [status, service] = await Promise.all([
+		readStatus(incident, context),
+		context.nova?.readService(incident.name),
+	]);
+	return powerOffObjection(incident, status, service?.ok ? service.value : null);
+}
+
+/** Commits and starts one round, if a new observation confirms the step. Needs the lock. */
+export async function startRefenceRound(
+	planned: StepOf<'refence'>,
+	previous: World,
+	lock: Lock,
+	context: Context,
+): Promise<StartResult> {
+	const {
+		settings: { fencing },
+		clock,
+	} = context;
+	if (fencing.mode !== 'off' || !hasTimeForFenceAgent(context, fencing))
+		return notStartedResult(null);
+	const { host, next } = planned;
+	const [observed, objection] = await Promise.all([
+		observe(context, previous),
+		next === 'off' ? readObjection(planned.incident, context) : null,
+	]);
+	const { world, steps } = plan(observed);
+	const step = stepsOf(steps, 'refence').find((other) => other.host === host);
+	if (step?.next !== next || step.incident.opened_at !== planned.incident.opened_at)
+		return notStartedResult(null);
+	if (objection !== null) {
+		const refused = withRefenceError(step.earlyReturn, objection, clock.now());
+		await putAnnotation(context, world.stored, 'early-return', host, refused);
+		return notStartedResult(null);
+	}
+	const { name } = step.incident;
+	const earlyReturn = withRefenceBegun(step.earlyReturn, next, clock.now(), leaseMs(fencing));
+	const incident = next === 'off' ? withoutSignsOfReturn(step.incident) : step.incident;
+	const target = { step: { host: { host, name } }, world };
+	const committed = await commitIntent(incident, target, lock, context, earlyReturn);
+	if ('failure' in committed) return notStartedResult(committed.failure);
+	const round = { host, name, next, earlyReturn, deadline: committed.deadline };
+	return { completion: runRefenceRound(context, round), failure: null };
+}

@@ -1,0 +1,176 @@
+/**
+ * A proof that a host is off has to hold until its evacuation is over (I12). Nova evacuates a host
+ * that is forced down even if it runs again, so the VMs of a host that boots early can run twice.
+ * This file detects such an early return, and records what is done about it in the annotation
+ * `early-return`. `decide/refence.ts` decides whether the host may be powered off again.
+ *
+ * `forced_down` is never withdrawn instead. Nova refuses that once a VM has moved, and before that
+ * it makes the evacuation fail for good. All times are wall ms.
+ */
+
+import { reasons } from '../../messages/reasons.ts';
+import { shorten } from '../../messages/text.ts';
+import type { EarlyReturn } from '../../model/annotations.ts';
+import { isUpNowhere } from '../../model/health.ts';
+import { finalStatuses, type Incident, type NotificationStatus } from '../../model/incident.ts';
+import { timersMs } from '../../model/timers.ts';
+import type { HostFacts, Stored, World } from '../../model/world.ts';
+import { type ComputeService, stillSendsHeartbeats } from './compute-service.ts';
+import type { PowerOffResult, PowerReading } from './fencing.ts';
+import { lastClosedIncident } from './return-to-service.ts';
+import { followAfterReturnMs } from './vms.ts';
+
+/** Whether the host was proven off, and Masakari may still move its VMs. */
+export function isProofNeeded(incident: Incident, now: number): boolean {
+	const { state, fencing, forgotten, masakari_status = 'new', notified_at = 0, vms } = incident;
+	if (state !== 'notified' || fencing?.proven_at === undefined || forgotten) return false;
+	const hasMovedAll = vms !== undefined && vms.total > 0 && vms.running === vms.total;
+	const isOver = finalStatuses.includes(masakari_status) || hasMovedAll;
+	return !isOver && Math.abs(now - notified_at) < timersMs.proofHold;
+}
+
+/** Whether a host that was proven off is up on a network, or sends heartbeats to Nova. */
+export function isRunningAgain(
+	{ vector }: Pick<HostFacts, 'vector'>,
+	incident: Incident,
+	now: number,
+): boolean {
+	// Right after the proof, this controller's gossip may only be late.
+	const isSettled = Math.abs(now - (incident.fencing?.proven_at ?? now)) >= timersMs.detectionSkew;
+	return (isSettled && !isUpNowhere(vector)) || stillSendsHeartbeats(incident);
+}
+
+/** Returns the early return that belongs to this incident, if there is one. */
+export function earlyReturnOf(
+	host: string,
+	{ opened_at }: Incident,
+	{ annotations }: Stored,
+): EarlyReturn | undefined {
+	const earlyReturn = annotations['early-return'][host]?.value;
+	return earlyReturn?.opened_at === opened_at ? earlyReturn : undefined;
+}
+
+export const newEarlyReturn = ({ opened_at }: Incident, now: number): EarlyReturn => ({
+	version: 1,
+	opened_at,
+	at: now,
+	round: 0,
+	offs: 0,
+	next_try: 0,
+});
+
+/**
+ * Whether the incident must stay open although its host is up. It does while the proof is needed,
+ * unless an operator has taken over, and until the networks have detected another power-off.
+ */
+export function keepsIncidentOpen(host: string, incident: Incident, stored: Stored, now: number) {
+	const { off_at = -Infinity, acknowledged } = earlyReturnOf(host, incident, stored) ?? {};
+	if (Math.abs(now - off_at) < timersMs.powerOffDetection) return true;
+	return isProofNeeded(incident, now) && !acknowledged && !incident.acknowledged;
+}
+
+/**
+ * Returns the early returns with their incidents. That may be a closed one, because the old copies
+ * of the VMs may run until the host has returned to service.
+ */
+export function currentEarlyReturns({ stored, now }: Pick<World, 'stored' | 'now'>) {
+	return Object.keys(stored.annotations['early-return']).flatMap((host) => {
+		const closed = lastClosedIncident(host, stored)?.record;
+		const isRecent =
+			closed?.reason === 'returned' &&
+			closed.served_at === undefined &&
+			now - closed.closed_at < followAfterReturnMs;
+		const incident = stored.incidents[host]?.value ?? (isRecent ? closed : undefined);
+		const earlyReturn = incident && earlyReturnOf(host, incident, stored);
+		return incident && earlyReturn ? [{ host, incident, earlyReturn }] : [];
+	});
+}
+
+/** Returns the early returns that are critical, because no operator has acknowledged them. */
+export const unacknowledgedEarlyReturns = (world: Pick<World, 'stored' | 'now'>) =>
+	currentEarlyReturns(world).filter(({ earlyReturn }) => !earlyReturn.acknowledged);
+
+/**
+ * Returns why Masakari's and Nova's latest answers forbid the power-off, or null if they do not.
+ * Either is null if it could not be read. The evacuation must be unfinished, and the host must get
+ * no VMs, because new ones would be killed.
+ */
+export function powerOffObjection(
+	{ nova }: Incident,
+	status: NotificationStatus | null,
+	service: ComputeService | null,
+): string | null {
+	if (status === null) return reasons.evacuationUnknown;
+	if (finalStatuses.includes(status)) return reasons.evacuationOver;
+	if (nova?.down_at !== undefined) {
+		if (service === null) return reasons.serviceUnknown;
+		return service.isForcedDown ? null : reasons.inServiceAgain;
+	}
+	// Masakari disables the host as soon as it takes up the notification.
+	if (service === null) return status === 'new' ? reasons.serviceUnknown : null;
+	return service.isEnabled && !service.isForcedDown ? reasons.inServiceAgain : null;
+}
+
+/** Returns the early return to commit before a fence agent runs. It blocks others for `leaseMs`. */
+export function withRefenceBegun(
+	earlyReturn: EarlyReturn,
+	next: 'off' | 'read',
+	now: number,
+	leaseMs: number,
+): EarlyReturn {
+	// A reading of `on` allows only one power-off.
+	const { on_at: _, ...rest } = earlyReturn;
+	const powerOff = next === 'off' && { offs: rest.offs + 1, off_at: now };
+	return { ...rest, ...powerOff, round: rest.round + 1, next_try: now + leaseMs };
+}
+
+/**
+ * Returns the incident without what would misread our own power-off: its new outage as a second
+ * failure, and the heartbeats before it as a host that still runs.
+ */
+export function withoutSignsOfReturn(incident: Incident): Incident {
+	const { outages: _, ...rest } = incident;
+	if (incident.nova === undefined) return rest;
+	const { heard_at: __, reports: ___, ...nova } = incident.nova;
+	return { ...rest, nova };
+}
+
+/** Returns the early return with the reason why this attempt failed, and a pause before the next. */
+export const withRefenceError = (
+	earlyReturn: EarlyReturn,
+	error: string,
+	now: number,
+): EarlyReturn => ({
+	...earlyReturn,
+	error: shorten(error, 300),
+	next_try: now + timersMs.firstRetry,
+});
+
+/**
+ * Returns the early return with a reading of the BMC. A BMC that reports off while its host runs
+ * may be another host's, and is not used again, unless our own power-off has yet to be detected.
+ */
+export function withRefenceReading(
+	earlyReturn: EarlyReturn,
+	reading: PowerReading,
+	now: number,
+): EarlyReturn {
+	if (reading.kind === 'error')
+		return withRefenceError(earlyReturn, reasons.bmcUnreadable(reading.error), now);
+	const { error: _, ...rest } = earlyReturn;
+	if (reading.kind === 'on') return { ...rest, on_at: now, next_try: 0 };
+	const isExpected = Math.abs(now - (rest.off_at ?? -Infinity)) < timersMs.powerOffDetection;
+	return isExpected ? { ...rest, next_try: now + timersMs.firstRetry } : { ...rest, doubt: true };
+}
+
+/** Returns the early return with the result of a power-off. The networks show whether it worked. */
+export function withRefenceResult(
+	earlyReturn: EarlyReturn,
+	result: PowerOffResult,
+	now: number,
+): EarlyReturn {
+	const { error: _, ...rest } = { ...earlyReturn, off_at: now };
+	return result.ok
+		? { ...rest, next_try: now + timersMs.detectionSkew }
+		: withRefenceError(rest, result.error, now);
+}

@@ -1,0 +1,83 @@
+/**
+ * Decides whether a fenced host that runs again during its evacuation is powered off again (I12).
+ * This cuts the power of a host that is up, so two independent sources must agree: the networks or
+ * Nova show it running, and the BMC that proved it off now reports on. Under the lock,
+ * `powerOffObjection` then checks Masakari's and Nova's latest answers.
+ */
+
+import { causeText } from '../messages/holds.ts';
+import { reasons } from '../messages/reasons.ts';
+import type { EarlyReturn } from '../model/annotations.ts';
+import type { GateName } from '../model/hold.ts';
+import type { Incident } from '../model/incident.ts';
+import { timersMs } from '../model/timers.ts';
+import { type HostFacts, type World, zeroIfFarAhead } from '../model/world.ts';
+import { gates } from './gates/gates.ts';
+import { majorityDigest } from './host/vote.ts';
+import { earlyReturnOf, isProofNeeded, isRunningAgain } from './recovery/early-return.ts';
+import type { StepOf } from './steps.ts';
+
+/** A host that keeps coming back is probably being switched on by a person. */
+const maxPowerOffs = 3;
+
+/**
+ * The gates that forbid any power-off. Nothing opens them here, not even `recover`. The others only
+ * ask whether the host has failed, or whether Masakari can be notified.
+ */
+const powerOffGates: readonly GateName[] = [
+	'unreadable',
+	'paused',
+	'maintenance',
+	'power',
+	'quorum',
+	'mode',
+];
+
+/** Returns why a host that has returned early is left running, or null if it is not. */
+export function reasonNotToRefence(
+	facts: HostFacts,
+	incident: Incident,
+	earlyReturn: EarlyReturn,
+	world: World,
+): string | null {
+	if (!isProofNeeded(incident, world.now)) return reasons.evacuationOver;
+	// Compat 0.3.0: that release closes the incident of a host that is up.
+	if (facts.incident === undefined) return reasons.incidentClosed;
+	if (world.settings.fencing.mode !== 'off') return reasons.modeSwitchesNothing;
+	if (incident.acknowledged || earlyReturn.acknowledged) return reasons.acknowledged;
+	if (earlyReturn.doubt) return reasons.bmcForeign;
+	if (earlyReturn.offs >= maxPowerOffs) return reasons.poweredOffTooOften(earlyReturn.offs);
+	const context = { ...world, states: new Map() };
+	const [cause] = powerOffGates.flatMap((gate) => gates[gate].check(facts, context) ?? []);
+	return cause ? causeText(cause) : null;
+}
+
+/**
+ * Whether this controller may act. It must not cut its own power, must see the hub's quorum, and
+ * must have the majority's configuration.
+ */
+const isFitToRefence = (host: string, world: World): boolean =>
+	host !== world.self &&
+	world.reads[world.settings.hub]?.ok === true &&
+	majorityDigest(world) === world.digest;
+
+/**
+ * Returns the next step for a fenced host that runs again, `wait` if that step is not due yet, or
+ * null if there is none.
+ */
+export function earlyReturnStep(
+	facts: HostFacts,
+	world: World,
+): StepOf<'record-return' | 'refence'> | 'wait' | null {
+	const { host, incident } = facts;
+	const { stored, now } = world;
+	if (!incident || !isProofNeeded(incident, now) || !isRunningAgain(facts, incident, now))
+		return null;
+	const earlyReturn = earlyReturnOf(host, incident, stored);
+	if (earlyReturn === undefined) return { kind: 'record-return', host, incident };
+	if (reasonNotToRefence(facts, incident, earlyReturn, world) !== null) return null;
+	if (!isFitToRefence(host, world)) return null;
+	if (now < zeroIfFarAhead(earlyReturn.next_try, now)) return 'wait';
+	const isOn = Math.abs(now - (earlyReturn.on_at ?? -Infinity)) < timersMs.fencingProofLifetime;
+	return { kind: 'refence', host, incident, earlyReturn, next: isOn ? 'off' : 'read' };
+}
