@@ -10,7 +10,7 @@ import manifest from '../../package.json' with { type: 'json' };
 import { type Call, type Command, operatorUserName } from './cli/command.ts';
 import { helpOf, overviewOf, usageOf } from './cli/help.ts';
 import { similarNames } from './cli/host-arguments.ts';
-import { openOperatorContext, withDryRunKv } from './cli/operator.ts';
+import { forDryRun, openOperatorContext } from './cli/operator.ts';
 import { importCommand } from './configure/import.ts';
 import { protect } from './configure/protect.ts';
 import { validate } from './configure/validate-command.ts';
@@ -143,7 +143,7 @@ export async function dispatch(
 		const isDryRun = argv.includes('--dry-run');
 		const openForCommand: Call['open'] = async (commandRun, values) => {
 			const operator = await open(commandRun, values);
-			return isDryRun ? withDryRunKv(operator) : operator;
+			return isDryRun ? forDryRun(operator) : operator;
 		};
 		const result = await command.run({ ...run, argv, open: openForCommand, printToStderr });
 		if (!isDryRun && !result.exit && !result.error && auditedCommands.includes(command)) {

@@ -14,7 +14,12 @@ import type { Run } from '../../../handlers/lib/run.ts';
 import { decodeValue, type KvEntry } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import type { KvValueParser } from '../../../handlers/lib/schema/parse.ts';
-import { readStoredKeyName, replaceMalformed, updateKey } from '../../../handlers/lib/store.ts';
+import {
+	checkWritable,
+	readStoredKeyName,
+	replaceMalformed,
+	updateKey,
+} from '../../../handlers/lib/store.ts';
 import { type Diagnostics, openDiagnostics } from './diagnostics.ts';
 
 /** The clients that a command uses. `config.kvPrefix` lets messages show the full path of a key. */
@@ -162,3 +167,22 @@ export const withDryRunKv = (operator: OperatorContext): OperatorContext => ({
 	...operator,
 	kv: dryRunKv(operator.kv),
 });
+
+/**
+ * Returns the context for a command with `--dry-run`. Consul is still asked whether the token may
+ * write each key, so that the command is refused as a real run would be.
+ */
+export function forDryRun(operator: OperatorContext): OperatorContext {
+	const kv = dryRunKv(operator.kv);
+	const ifWritable = <T>(key: string, write: () => Promise<T>) =>
+		checkWritable(operator.kv, key).then(write);
+	return {
+		...operator,
+		kv: {
+			...kv,
+			putCas: (key, ...rest) => ifWritable(key, () => kv.putCas(key, ...rest)),
+			deleteCas: (key, ...rest) => ifWritable(key, () => kv.deleteCas(key, ...rest)),
+		},
+		log: (level, text, ...rest) => operator.log(level, `Dry run: ${text}`, ...rest),
+	};
+}

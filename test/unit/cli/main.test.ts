@@ -122,3 +122,15 @@ test('the journal records who ran a command that holds or releases hosts', async
 	await runAsAnn('resume', '--dry-run');
 	assert.deepEqual(journal, ["ann: hostmonitor pause --reason 'new switch'"]);
 });
+
+test('a dry run is refused if the token may not write, as the real command is', async () => {
+	const operator = operatorOf(createSandbox(healthyHosts));
+	const kv = { ...operator.kv, putCas: () => Promise.reject(new Error('Permission denied')) };
+	const argv = ['maintenance', 'n1', '--reason', 'new disk', '--dry-run'];
+	const call = { argv, env: { SUDO_USER: 'ann' }, signal: new AbortController().signal, log() {} };
+	const open = async () => ({ ...operator, kv });
+	await assert.rejects(
+		dispatch(call, open, () => {}),
+		/Permission denied/,
+	);
+});
