@@ -131,7 +131,7 @@ export async function writePauseOrMaintenance<T>(
 const rejectInDryRun = () => Promise.reject(new Error('not available in a dry run'));
 
 /** Returns an overlay of `kv`: writes stay in memory and are visible to later reads. */
-function dryRunKv(kv: Kv): Kv {
+function dryRunKv(kv: Kv, { checksPermission = false } = {}): Kv {
 	const changed = new Map<string, KvEntry | null>();
 	return {
 		readAll: async () => {
@@ -144,11 +144,13 @@ function dryRunKv(kv: Kv): Kv {
 		},
 		read: async (key) => changed.get(key) ?? (changed.has(key) ? null : kv.read(key)),
 		putCas: async (Key, value, index) => {
+			if (checksPermission) await checkWritable(kv, Key);
 			const Value = Buffer.from(value).toString('base64');
 			changed.set(Key, { Key, Value, ModifyIndex: index + 1, Flags: 0 });
 			return true;
 		},
 		deleteCas: async (key) => {
+			if (checksPermission) await checkWritable(kv, key);
 			changed.set(key, null);
 			return true;
 		},
@@ -172,17 +174,8 @@ export const withDryRunKv = (operator: OperatorContext): OperatorContext => ({
  * Returns the context for a command with `--dry-run`. Consul is still asked whether the token may
  * write each key, so that the command is refused as a real run would be.
  */
-export function forDryRun(operator: OperatorContext): OperatorContext {
-	const kv = dryRunKv(operator.kv);
-	const ifWritable = <T>(key: string, write: () => Promise<T>) =>
-		checkWritable(operator.kv, key).then(write);
-	return {
-		...operator,
-		kv: {
-			...kv,
-			putCas: (key, ...rest) => ifWritable(key, () => kv.putCas(key, ...rest)),
-			deleteCas: (key, ...rest) => ifWritable(key, () => kv.deleteCas(key, ...rest)),
-		},
-		log: (level, text, ...rest) => operator.log(level, `Dry run: ${text}`, ...rest),
-	};
-}
+export const forDryRun = (operator: OperatorContext): OperatorContext => ({
+	...operator,
+	kv: dryRunKv(operator.kv, { checksPermission: true }),
+	log: (level, text, ...rest) => operator.log(level, `Dry run: ${text}`, ...rest),
+});
