@@ -7,15 +7,16 @@
  * `bmcs/<controller>` for `hostmonitor status`.
  */
 
-import { bmcReadsThatFit, readBmcs } from '../handlers/lib/act/fence.ts';
+import { checkBmcsOf } from '../handlers/lib/act/check-bmcs.ts';
+import { bmcReadsThatFit } from '../handlers/lib/act/read-power.ts';
 import { openContext } from '../handlers/lib/context.ts';
 import { hostsOfConsul, rekeyByHost } from '../handlers/lib/decide/network/host-match.ts';
 import { currentSnapshots, vectorsOf } from '../handlers/lib/decide/network/snapshot.ts';
-import { openFence } from '../handlers/lib/io/fence-agents.ts';
 import { loadFencing } from '../handlers/lib/io/load-config.ts';
 import { textWithCode } from '../handlers/lib/messages/findings.ts';
 import { checkOutput, passingTexts } from '../handlers/lib/report/check-output.ts';
 import {
+	checkTimeoutMs,
 	countBmcs,
 	decideBmcFindings,
 	findBmcFaults,
@@ -53,25 +54,17 @@ async function check(run: Run): Promise<CheckResult> {
 	const consulHosts = hostsOfConsul({ stored, reads: await context.readNetworks(stored) });
 	const hostsWithBmc = new Set(rekeyByHost(loadFencing(config.fencingFile), consulHosts).keys());
 	const hostsToRead = new Set([...hostsWithBmc, ...(await readVectors()).keys()]);
-	const { timeoutMs } = settings.fencing;
-	const perPeriod = bmcReadsThatFit(readBudgetMs, timeoutMs);
+	const perPeriod = bmcReadsThatFit(readBudgetMs, checkTimeoutMs(settings.fencing));
 	const order = pollingOrder(hostsToRead, clock.now(), { perPeriod, periodMs: maxRunPeriodMs });
-	const fence = openFence(
-		config.fencingFile,
-		{ timeoutMs, signal: run.signal },
-		() => consulHosts,
-		{
-			readsBoth: true,
-		},
-	);
-	const readings = await readBmcs({ ...context, fence }, timeoutMs, order);
+	const fencing = { file: config.fencingFile, settings: settings.fencing, known: consulHosts };
+	const { readings, obstacles, warnings } = await checkBmcsOf(order, fencing, context, run.signal);
 	if (isAnyBmcContradicted(readings, await readVectors())) await clock.sleep(recheckDelayMs);
 	const vectors = await readVectors();
 	await updateBmcFaults(context, (previous) =>
-		mergeBmcFaults(previous, readings, findBmcFaults(readings, vectors)),
+		mergeBmcFaults(previous, readings, findBmcFaults(readings, vectors, obstacles)),
 	);
 	const count = countBmcs(readings);
-	const findings = decideBmcFindings(readings, vectors, hostsWithBmc);
+	const findings = [...decideBmcFindings(readings, vectors, hostsWithBmc, obstacles), ...warnings];
 	const { exit, text } = checkOutput(findings, passingTexts.fencing(count));
 	if (exit === 0 || count.left === 0) return { exit, findings, text };
 	return { exit, findings, text: `${text}\n${textWithCode(finding('bmcs-left', 1, count))}` };

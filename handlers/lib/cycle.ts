@@ -5,12 +5,13 @@
  */
 
 import { type ActResult, act, takeRecoveryStep } from './act/act.ts';
-import { detectPowerLoss, recordPowerInStorm } from './act/fence.ts';
+import { detectPowerLoss, recordPowerInStorm } from './act/read-power.ts';
 import { watchVms } from './act/watch-vms.ts';
 import type { Context } from './context.ts';
 import { currentSnapshots, emptySnapshot } from './decide/network/snapshot.ts';
 import { mayNeedRecovery, type Plan, plan } from './decide/plan.ts';
 import { isFencingInProgress } from './decide/recovery/fencing.ts';
+import { isProvenOffInStorm } from './decide/recovery/power-loss.ts';
 import { recoveryStepIn, stepsOf } from './decide/steps.ts';
 import { latestSnapshotIndex, networkFingerprint, snapshotWatch } from './decide/watches.ts';
 import { ConsulError, messageOf, WriteError } from './errors.ts';
@@ -81,6 +82,16 @@ async function hasMissedIncident({ holds, world }: Plan, { kv }: Context): Promi
 }
 
 /**
+ * Whether the check should take further steps in the same run. No handler is running when a rack is
+ * proven off, and with one step in each run its last host would wait for minutes.
+ */
+const hasForcedDownInStorm = ({ steps, view, world }: Plan, { attemptedFencing }: ActResult) =>
+	attemptedFencing.length > 0 &&
+	stepsOf(steps, 'force-down').some(({ host }) =>
+		isProvenOffInStorm(host.host, { ...world, states: new Map(Object.entries(view.hosts)) }),
+	);
+
+/**
  * Runs one cycle. With `isCheck` it also renews the session of this controller's view, repairs the
  * snapshots, reads the BMCs of hosts that failed in a storm, and lists the VMs of hosts that have
  * failed or are back. Those requests are slow, so they come last.
@@ -96,6 +107,7 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 		// The view has the outage now, as an observation gap.
 		if (world.hubOutage) context.hubOutage.clear();
 		const result = await act(cyclePlan, context);
+		if (isCheck && hasForcedDownInStorm(cyclePlan, result)) await reportProvenHosts(context, world);
 		const vmsWatched = isCheck ? watchVms(cyclePlan, context) : null;
 		const hasDetectedPowerLoss = await detectPowerLoss(cyclePlan, context);
 		if (isCheck) await recordPowerInStorm(cyclePlan, context);
@@ -134,16 +146,23 @@ function nextCycleAt(
 /**
  * Takes the recovery steps that are due one after the other, until one fails or notifies Masakari.
  * Each step probes the host itself, under the lock. A full cycle before each step would wait for
- * the same probes to time out twice.
+ * the same probes to time out twice. Returns whether it has fenced or forced down any host.
  */
-async function takeDueSteps(context: Context, { probes }: World): Promise<void> {
-	for (;;) {
+async function takeDueSteps(context: Context, { probes }: World): Promise<boolean> {
+	for (let hasActed = false; ; hasActed = true) {
 		const { steps, world } = plan(await observe(context, undefined, probes));
 		const step = recoveryStepIn(steps);
-		if (step === undefined) return;
+		if (step === undefined) return hasActed;
 		const mayContinue = await takeRecoveryStep(step, world, context);
-		if (!mayContinue) return;
+		if (!mayContinue) return hasActed;
 	}
+}
+
+/** Notifies Masakari of the host that was just forced down, and of others while time is left. */
+async function reportProvenHosts(context: Context, world: World): Promise<void> {
+	await takeDueSteps(context, world);
+	const hasTime = () => context.clock.uptime() + timers.bmcResponse < context.postStartDeadline;
+	while (hasTime() && (await takeDueSteps(context, world)));
 }
 
 /**

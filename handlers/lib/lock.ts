@@ -1,6 +1,7 @@
 /**
  * The lock that lets only one run at a time recover hosts. It is the KV key `lock`, held by a
- * Consul session. KV is written only by this file, `store.ts` and `transactions.ts`.
+ * Consul session. KV is written only by this file, `device-lock.ts`, `store.ts` and
+ * `transactions.ts`.
  */
 
 import type { Context } from './context.ts';

@@ -1,6 +1,6 @@
 /**
  * Reads the hub's KV, and writes single keys of it. KV is written only by this file,
- * `transactions.ts` and `lock.ts`. Writes use check-and-set, because other runs and other
+ * `transactions.ts` and the two locks. Writes use check-and-set, because other runs and other
  * controllers write concurrently.
  */
 

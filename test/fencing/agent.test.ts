@@ -79,8 +79,14 @@ test('a request to a hanging BMC times out, and a later one succeeds', async () 
 
 test('a power-off that has no effect is an error, and the host reads as on', async () => {
 	bmc.setIgnoresPowerCommands(true);
-	const off = await openTestFence(bmc.options, 10_000).powerOff('n1');
-	assert.deepEqual(off, { ok: false, error: 'off: fence_ipmilan timed out after 10 s' });
+	const off = await openTestFence({ ...bmc.options, power_timeout: 2 }).powerOff('n1');
+	assert.deepEqual(off, { ok: false, error: 'off: fence_ipmilan exited with 1' });
 	assert.deepEqual(await openTestFence().readPower('n1'), { kind: 'on' });
 	bmc.setIgnoresPowerCommands(false);
+});
+
+test("Pacemaker's delay does not hold up a power-off, and the host can be powered on again", async () => {
+	const fence = openTestFence({ ...bmc.options, delay: 600 });
+	assert.deepEqual([await fence.powerOff('n1'), bmc.power()], [{ ok: true }, 'off']);
+	assert.deepEqual([await fence.powerOn('n1'), bmc.power()], [{ ok: true }, 'on']);
 });

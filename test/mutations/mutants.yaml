@@ -189,14 +189,14 @@
 
 - name: early-read-once
   breaks: "One early reading of off is a proof."
-  find: "({ kind } = await fence.readPower(host, timersMs.bmcResponse));"
-  replace: ""
+  find: "readAt = clock.uptime(); reading = await fence.readPower(host, timersMs.bmcResponse);"
+  replace: "readAt = clock.uptime();"
   test: "a single reading of off does not shorten the grace period (I10)"
 
 - name: fallback-overrules-bmc
   breaks: "An outlet that is off counts although the BMC reports on."
-  find: "if (!('error' in first)) return first;"
-  replace: ""
+  find: "first.kind === 'error' ? await readFallback("
+  replace: "first.kind !== 'off' ? await readFallback("
   test: "the fallback is used only if the first agent fails, but the check reads both"
 
 - name: forced-down-despite-heartbeat
@@ -239,8 +239,8 @@
 
 - name: declared-off-against-bmc
   breaks: "An operator's `--is-off` still counts after the BMC reported on."
-  find: "if (isOn && declaredOff)"
-  replace: "if (false && declaredOff)"
+  find: "if (declaredOff) await deleteAnnotation("
+  replace: "if (false) await deleteAnnotation("
   test: "--is-off is no longer a proof once its BMC reports on (I10)"
 
 # Gates
@@ -635,8 +635,8 @@
 
 - name: lock-not-renewed
   breaks: "The lock is not renewed while requests are in flight."
-  find: "clock.every(timersMs.lockRenewal,"
-  replace: "clock.every(timersMs.lockRenewal, () => void"
+  find: "clock.every(timersMs.lockRenewal, renew)"
+  replace: "clock.every(timersMs.lockRenewal, () => void renew)"
   test: "a lock is renewed while a request is in flight"
 
 - name: no-fresh-reads
@@ -1163,3 +1163,47 @@
   find: "await holds.startMaintenance(other);"
   replace: ";"
   test: "that host is not recovered (agent_probe: true)"
+
+# Fence devices
+
+- name: outlet-list-not-split
+  breaks: "An agent gets a list of outlets, of which it may switch and read only the first."
+  find: "mapAgents(agents, agentPerOutlet)"
+  replace: "agents"
+  test: "an agent runs for each of 7 and 8"
+
+- name: one-outlet-off-is-off
+  breaks: "A host counts as off although one of its outlets cannot be read."
+  find: "if (failed) return failed;"
+  replace: "if (failed) return readings.find(({ kind }) => kind === 'off') ?? failed;"
+  test: "outlets [off,dead] with the fallback [] read as error"
+
+- name: shared-outlet-switched
+  breaks: "An outlet that also feeds another host is switched off."
+  find: "if (refusal) return { ok: false, error: refusal };"
+  replace: ""
+  test: "no outlet is switched if one is also that of another host"
+
+- name: late-power-off-unchecked
+  breaks: "A slow device powers off a host that is back, or in maintenance."
+  find: "if (!(await isStillPlanned().catch(() => false))) return false;"
+  replace: ""
+  test: "a power-off that is delayed after its commit needs a new observation"
+
+- name: routine-reading-jumps-queue
+  breaks: "Routine readings keep a power-off from its device."
+  find: "if (isOwnTurn && !holder?.Session &&"
+  replace: "if (!holder?.Session &&"
+  test: "a recovery that waits for a device goes before a routine reading"
+
+- name: proof-survives-reading-of-on
+  breaks: "A host that was found on again is reported when its BMC misses the next reading."
+  find: "await recordInRound(context, round, false, withProofWithdrawn);"
+  replace: ""
+  test: "a reading of on withdraws the proof, even if the BMC misses the next reading"
+
+- name: peer-ignores-reading-of-on
+  breaks: "Another controller reports a host that one has just found on again."
+  find: "!declaredOff && step.isFoundOff && isReadAsOn(host, world)"
+  replace: "false"
+  test: "a reading of on withdraws a proof of power loss"

@@ -3,6 +3,7 @@
  * configured differently, or while its BMC is faulty.
  */
 
+import assert from 'node:assert/strict';
 import type { Settings } from '../../handlers/lib/model/settings.ts';
 import type { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { networks, powerOffFencing, settings } from '../fixtures/memory/world.ts';
@@ -367,9 +368,35 @@ const bmcFaults: readonly Scenario[] = [
 	),
 	fencingScenario(
 		'is slower than the timeout',
-		{ poweredOff: ['n01'], isReported: false },
+		{ poweredOff: [], isReported: false },
 		({ power }) => power.slowBmcSeconds.set('n01', 12),
 	),
+	{
+		name: 'a host dies whose BMC needs 90 s for a power-off, and then another: that one is reported first',
+		until: 330,
+		expected: [
+			['n01', 100, 130],
+			['n02', 150],
+		],
+		poweredOff: ['n01', 'n02'],
+		script: (cloud) => {
+			cloud.power.slowPowerOffSeconds.set('n01', 90);
+			cloud.networks.cut('n01', 100);
+			cloud.networks.cut('n02', 150);
+			cloud.time.at(234, () => assert.deepEqual([...cloud.power.poweredOff], ['n02']));
+		},
+		options: { settings: { fencing: powerOffFencing, storm: { atOnce: 2, perHour: 4 } } },
+	},
+	{
+		name: 'a host is back while its slow BMC is being read: it keeps its power',
+		until: 400,
+		expected: [],
+		script: (cloud) => {
+			cloud.power.slowBmcSeconds.set('n01', 40);
+			cloud.networks.cut('n01', 100, 180);
+		},
+		options: { settings: { fencing: { ...powerOffFencing, timeoutMs: 60_000 } } },
+	},
 	{
 		...fencingScenario(
 			"is another host's",

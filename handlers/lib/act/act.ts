@@ -60,7 +60,7 @@ interface LockedResult {
 	readonly closed: readonly string[];
 	readonly attemptedFencing: readonly string[];
 	readonly failures: readonly string[];
-	/** Resolves to the errors of that fencing round or force-down when it has ended. */
+	/** Resolves to the errors of that fencing round or force-down, once it needs no more waiting. */
 	readonly backgroundFailures: Promise<readonly string[]>;
 }
 

@@ -3,11 +3,11 @@
  * rules are in `decide/refence.ts` and `decide/recovery/early-return.ts`.
  *
  * Like any fencing round, each reading and each power-off is revalidated and committed under the
- * lock, and its fence agent runs without the lock.
+ * lock, and its fence agent runs in a process of its own.
  */
 
 import type { Context } from '../context.ts';
-import { plan } from '../decide/plan.ts';
+import { type Plan, plan } from '../decide/plan.ts';
 import { annotationKey } from '../decide/recovery/annotations.ts';
 import {
 	newEarlyReturn,
@@ -18,19 +18,21 @@ import {
 	withRefenceReading,
 	withRefenceResult,
 } from '../decide/recovery/early-return.ts';
-import { leaseMs } from '../decide/recovery/fencing.ts';
+import { reasonNotToRefence } from '../decide/refence.ts';
 import { type StepOf, stepsOf } from '../decide/steps.ts';
 import type { Lock } from '../lock.ts';
-import { reasons } from '../messages/reasons.ts';
 import type { EarlyReturn } from '../model/annotations.ts';
 import { finalStatuses, type Incident } from '../model/incident.ts';
+import { timersMs } from '../model/timers.ts';
 import type { World } from '../model/world.ts';
 import { observe } from '../observe.ts';
 import { journalTexts } from '../report/journal.ts';
+import type { FencingJob } from '../schema/fencing-job.ts';
 import { parseEarlyReturn } from '../schema/kv/stored-annotations.ts';
-import { putAnnotation, updateIncident, updateKey } from '../store.ts';
+import { putAnnotation, readStored, updateIncident, updateKey } from '../store.ts';
 import { commitIntent } from './commit.ts';
-import { hasTimeForFenceAgent, notStartedResult, type StartResult } from './fence.ts';
+import { notStartedResult, type StartResult, startedInOwnProcess } from './fence.ts';
+import { powerOffPermission, whileLeased } from './fencing-round.ts';
 
 /** Returns the evacuation's current status, or null if Masakari does not provide it. */
 async function readStatus({ uuid }: Incident, { masakari }: Context) {
@@ -50,43 +52,48 @@ export async function recordEarlyReturn(
 	context.log('warn', journalTexts.returnedEarly(incident.name), { host });
 }
 
-/** A reading or a power-off that is committed to KV. */
-interface RefenceRound {
-	readonly host: string;
-	readonly name: string;
-	readonly next: 'off' | 'read';
-	readonly earlyReturn: EarlyReturn;
-	/** The power-off must begin by this time, in seconds since boot. */
-	readonly deadline: number;
+const isSameRound = (earlyReturn: EarlyReturn | null | undefined, job: FencingJob) =>
+	earlyReturn?.opened_at === job.openedAt && earlyReturn.round === job.round;
+
+/** Whether nothing forbids a power-off that was committed a while ago. */
+async function isStillNeeded(job: FencingJob, { hosts, world }: Plan, context: Context) {
+	const facts = hosts.get(job.host);
+	const earlyReturn = world.stored.annotations['early-return'][job.host]?.value;
+	if (!facts?.incident || !earlyReturn || !isSameRound(earlyReturn, job)) return false;
+	// The commit has counted this power-off already.
+	const before = { ...earlyReturn, offs: earlyReturn.offs - 1 };
+	if (reasonNotToRefence(facts, facts.incident, before, world) !== null) return false;
+	return (await readObjection(facts.incident, context)) === null;
 }
 
 /** Runs a committed round, and stores its result unless another round has begun. */
-async function runRefenceRound(context: Context, round: RefenceRound): Promise<void> {
+export async function runRefenceRound(job: FencingJob, context: Context): Promise<void> {
 	const { clock, fence, log, uninterruptibleKv: kv } = context;
-	const { host, name, earlyReturn } = round;
+	const { host } = job;
+	const { annotations, incidents } = await readStored(context);
+	if (!isSameRound(annotations['early-return'][host]?.value, job)) return;
+	const name = incidents[host]?.value.name ?? host;
 	const record = (update: (current: EarlyReturn) => EarlyReturn) =>
 		updateKey(kv, annotationKey('early-return', host), parseEarlyReturn, (current) =>
-			current?.opened_at === earlyReturn.opened_at && current.round === earlyReturn.round
-				? update(current)
-				: current,
+			current && isSameRound(current, job) ? update(current) : current,
 		);
-	if (round.next === 'read') {
-		const reading = await fence.readPower(host);
+	const renew = () =>
+		record((current) => ({ ...current, next_try: clock.now() + timersMs.fencingLease }));
+	if (job.next === 'read') {
+		const reading = await whileLeased(context, renew, fence.readPower(host));
 		log('info', journalTexts.powerRead(reading.kind), { host });
 		await record((current) => withRefenceReading(current, reading, clock.now()));
 		return;
 	}
-	const isInTime = clock.uptime() <= round.deadline;
-	if (isInTime) log('warn', journalTexts.poweringOffAgain(name), { host, decision: 'off' });
-	const result = isInTime
-		? await fence.powerOff(host)
-		: { ok: false as const, error: reasons.powerOffTooLate };
+	log('warn', journalTexts.poweringOffAgain(name), { host, decision: 'off' });
+	const isAllowed = powerOffPermission(context, job, (now) => isStillNeeded(job, now, context));
+	const result = await whileLeased(context, renew, fence.powerOff(host, isAllowed));
 	await record((current) => withRefenceResult(current, result, clock.now()));
 	if (!result.ok)
 		return log('warn', journalTexts.powerOffFailed(name), { host, reason: result.error });
 	// A slow power-off leaves time for more heartbeats.
 	await updateIncident(kv, host, (current) =>
-		current.opened_at === earlyReturn.opened_at ? withoutSignsOfReturn(current) : current,
+		current.opened_at === job.openedAt ? withoutSignsOfReturn(current) : current,
 	);
 }
 
@@ -109,7 +116,7 @@ export async function startRefenceRound(
 		settings: { fencing },
 		clock,
 	} = context;
-	if (fencing.mode !== 'off' || !hasTimeForFenceAgent(context, fencing))
+	if (fencing.mode !== 'off' || clock.uptime() > context.fenceEndDeadline)
 		return notStartedResult(null);
 	const { host, next } = planned;
 	const [observed, objection] = await Promise.all([
@@ -126,11 +133,11 @@ export async function startRefenceRound(
 		return notStartedResult(null);
 	}
 	const { name } = step.incident;
-	const earlyReturn = withRefenceBegun(step.earlyReturn, next, clock.now(), leaseMs(fencing));
+	const earlyReturn = withRefenceBegun(step.earlyReturn, next, clock.now(), timersMs.fencingLease);
 	const incident = next === 'off' ? withoutSignsOfReturn(step.incident) : step.incident;
 	const target = { step: { host: { host, name } }, world };
 	const committed = await commitIntent(incident, target, lock, context, earlyReturn);
 	if ('failure' in committed) return notStartedResult(committed.failure);
-	const round = { host, name, next, earlyReturn, deadline: committed.deadline };
-	return { completion: runRefenceRound(context, round), failure: null };
+	const round = { openedAt: earlyReturn.opened_at, round: earlyReturn.round, ...committed };
+	return startedInOwnProcess({ kind: 'refence', host, next, vector: {}, ...round }, context);
 }

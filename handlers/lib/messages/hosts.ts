@@ -273,7 +273,13 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	},
 	'bmc-unreadable': {
 		text: ({ name, error }) =>
-			`${name} cannot be fenced from here: ${error}. If no controller reaches its BMC, it would not be evacuated. Check the BMC and its entry in fencing.yaml.`,
+			`${name} cannot be fenced from here: ${error}. If that is so on every controller, it would not be evacuated. Check the BMC and its entry in fencing.yaml.`,
+	},
+	'bmc-slow': {
+		text: ({ name, seconds, timeout }) =>
+			timeout === null
+				? `A reading of the BMC of ${name} took ${seconds} s. A power-off needs three logins or more, and may not end within two minutes. Find out why the login is slow.`
+				: `A reading of the BMC of ${name} took ${seconds} s, and times out after ${timeout} s. If it gets slower, the host cannot be fenced. Raise fencing.timeout.`,
 	},
 	'bmc-without-host': {
 		text: ({ name, near: similarHosts }) =>

@@ -27,6 +27,11 @@ export const reasons = {
 	// BMCs
 	bmcUnreadable: (error: string) => `its BMC cannot be queried (${error})`,
 	bmcForeign: "its BMC reported power off while the host was up, so it must be another host's BMC",
+	deviceBusy: 'its BMC or PDU was in use by another login',
+	outletOff: 'it is off while another outlet is on, so it may not feed this host',
+	powerOffWithdrawn: 'not sent, because a new observation no longer allowed it',
+	bmcTooSlow:
+		'a reading of its BMC takes so long that a power-off would not end within two minutes',
 	bmcOn: 'its BMC reports power on',
 	bmcOnAgain: 'its BMC reported power off, and then power on again',
 	offButUp: (networks: readonly string[]) =>
@@ -47,7 +52,6 @@ export const reasons = {
 	modeSwitchesNothing: 'fencing.mode is not power-off',
 	acknowledged: 'an operator has acknowledged the incident',
 	poweredOffTooOften: (count: number) => `it was already tried ${count} times`,
-	powerOffTooLate: 'off: not sent, because this process was delayed after recording it in KV',
 
 	// Returning a host to service
 	disabledByOthers: (host: Pick<SegmentHost, 'name' | 'segment'>, reason: string | null) => {

@@ -110,6 +110,8 @@ export interface HostFindingFacts extends Record<`held-by-${GateName}`, HeldHost
 	'twin-nodes': { network: string; nodes: readonly string[] };
 	'bmc-foreign': AboutHost;
 	'bmc-unreadable': AboutHost<{ error: string }>;
+	/** A reading took `seconds`. `timeout` is null if the limit is that of a power-off. */
+	'bmc-slow': AboutHost<{ seconds: number; timeout: number | null }>;
 	/** `near`: the hosts that the name in `fencing.yaml` may refer to. */
 	'bmc-without-host': AboutHost<{ near: readonly string[] }>;
 	/** `left` of `total` BMCs were not read in this run of the check. */

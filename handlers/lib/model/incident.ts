@@ -62,7 +62,7 @@ const fencingShape = shape.object({
 	round: shape.count,
 	/** The controller that runs this round. */
 	controller: shape.name,
-	/** The number of power-offs that were committed. `off_at` is the time of the last. */
+	/** The number of power-offs that were committed. `off_at` is about when the last ended. */
 	offs: shape.count,
 	off_at: shape.optional(shape.time),
 	/**

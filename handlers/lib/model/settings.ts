@@ -11,7 +11,7 @@ export type FencingSettings =
 			readonly mode: 'verify' | 'off';
 			/** How many consecutive readings of `off` are the proof. */
 			readonly readings: number;
-			/** A fence agent that takes longer is killed. */
+			/** A fence agent that takes longer for a reading is killed. */
 			readonly timeoutMs: number;
 			/** A host that is proven off is set to `forced_down` in Nova. */
 			readonly forceDown?: true;

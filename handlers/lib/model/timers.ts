@@ -182,6 +182,42 @@ export const timers = {
 	 * takes longer has stalled, and an operator may have started the host on purpose.
 	 */
 	proofHold: 7200,
+	/**
+	 * The time for one power-off by a device that has just answered a reading. An agent logs in at
+	 * least three times for it, and waits for the power to drop.
+	 */
+	powerOffTimeout: 120,
+	/**
+	 * A fencing round blocks other controllers for this long after its last renewal, even if its own
+	 * controller dies. It must exceed `clockSkew` plus two renewals.
+	 */
+	fencingLease: 21,
+	/** A round whose agent is still running renews its lease this often. */
+	fencingLeaseRenewal: 5,
+	/**
+	 * A run waits this long for the fencing round that it has started, which is enough for most BMCs.
+	 * Then it returns to its other work, and the round goes on.
+	 */
+	fencingRoundWait: 10,
+	/**
+	 * A fencing round waits at most this long for a device that is in use, and then logs in anyway.
+	 * It exceeds the default timeout of a reading, so whoever still has the device is probably stuck.
+	 */
+	deviceWait: 12,
+	/** A recovery that waits for a device checks this often whether it is free. */
+	devicePoll: 0.1,
+	/** The same for routine readings, of which many may wait for long. */
+	routineDevicePoll: 0.5,
+	/**
+	 * Once a controller has found a host without power, the others leave its BMC free until this long
+	 * after the failure. It exceeds `powerLossGrace`, at whose end the BMC is read once more.
+	 */
+	powerLossHandover: 5.5,
+	/**
+	 * In a storm, hosts that share a device are read no more often than this, instead of in every
+	 * cycle. It leaves time for one missed cycle within `powerReadingLifetime`.
+	 */
+	sharedDeviceReadingInterval: 20,
 
 	// Nova
 
@@ -190,7 +226,7 @@ export const timers = {
 	 * every 10 s, and the rest allows for clock skew.
 	 */
 	heartbeatTimeout: 20,
-	/** In fencing mode `off`, one missed heartbeat is enough if the host lost its power by itself. */
+	/** In mode `power-off`, one missed heartbeat is enough if the host lost its power by itself. */
 	heartbeatTimeoutAfterPowerLoss: 12,
 	/**
 	 * The pause before another attempt to force a host down, short because the recovery waits for it.

@@ -3,11 +3,13 @@
  */
 
 import { hostMatcher } from '../decide/network/host-match.ts';
-import type { PowerReading } from '../decide/recovery/fencing.ts';
+import type { EnabledFencing, PowerReading } from '../decide/recovery/fencing.ts';
 import { reasons } from '../messages/reasons.ts';
 import type { Finding, Level } from '../model/finding.ts';
 import type { Vector } from '../model/health.ts';
 import { type BmcFaults, foreignBmcFault } from '../model/kv.ts';
+import { timers, timersMs } from '../model/timers.ts';
+import type { Period } from '../model/world.ts';
 import { finding } from './findings.ts';
 
 /** The power reading of each host; null if time ran out, so that it is left to a later run. */
@@ -34,6 +36,41 @@ export function countBmcs(readings: BmcReadings): { total: number; left: number 
 	return { total: readings.size, left };
 }
 
+/** A power-off logs in at least three times: to read, to switch, and to read again. */
+const impossibleReadingSeconds = timers.powerOffTimeout / 3;
+/** Real devices need some more readings, until the power has dropped. */
+const riskyReadingSeconds = timers.powerOffTimeout / 5;
+/** A reading that takes this share of its timeout will sometimes exceed it. */
+const riskyShareOfTimeout = 0.8;
+
+/** The check's timeout for one reading. A longer one would not fit into its run. */
+export const checkTimeoutMs = ({ timeoutMs }: EnabledFencing): number =>
+	Math.min(timeoutMs, timersMs.powerOffTimeout / 3 + 5000);
+
+/**
+ * Judges each host by its slowest reading. `tooSlow` has the faults of those whose power-off cannot
+ * end in time, and `warnings` is about those with little time to spare.
+ */
+export function judgeReadingTimes(
+	runs: ReadonlyMap<string, readonly Period[]>,
+	{ mode, timeoutMs }: EnabledFencing,
+): { tooSlow: Map<string, string>; warnings: Finding[] } {
+	const tooSlow = new Map<string, string>();
+	const warnings: Finding[] = [];
+	const timeout = timeoutMs / 1000;
+	for (const name of [...runs.keys()].sort()) {
+		const slowest = Math.max(...(runs.get(name) ?? []).map(({ began, ended }) => ended - began));
+		const seconds = Math.round(slowest);
+		if (mode === 'off' && slowest >= impossibleReadingSeconds)
+			tooSlow.set(name, reasons.bmcTooSlow);
+		else if (mode === 'off' && slowest > riskyReadingSeconds)
+			warnings.push(finding('bmc-slow', 1, { name, seconds, timeout: null }));
+		else if (slowest > riskyShareOfTimeout * timeout)
+			warnings.push(finding('bmc-slow', 1, { name, seconds, timeout }));
+	}
+	return { tooSlow, warnings };
+}
+
 type Vectors = ReadonlyMap<string, Vector>;
 
 /**
@@ -52,15 +89,19 @@ export const isAnyBmcContradicted = (readings: BmcReadings, vectors: Vectors): b
 	[...readings].some(([host, reading]) => isContradicted(host, reading, vectors));
 
 /**
- * Returns the fault of each faulty BMC by host: it does not answer, or it belongs to another host.
+ * Returns the fault of each faulty BMC by host: it does not answer, it belongs to another host, or
+ * it has one of the `obstacles` to a power-off.
  */
 export function findBmcFaults(
 	readings: BmcReadings,
 	vectors: Vectors,
+	obstacles: ReadonlyMap<string, string> = new Map(),
 ): Readonly<Record<string, string>> {
 	const faults: Record<string, string> = {};
 	for (const [host, reading] of readings) {
-		if (reading?.kind === 'error') faults[host] = reasons.bmcUnreadable(reading.error);
+		const readError = reading?.kind === 'error' ? reasons.bmcUnreadable(reading.error) : undefined;
+		const fault = obstacles.get(host) ?? readError;
+		if (fault !== undefined) faults[host] = fault;
 		if (isContradicted(host, reading, vectors)) faults[host] = foreignBmcFault;
 	}
 	return faults;
@@ -100,8 +141,9 @@ export function decideBmcFindings(
 	readings: BmcReadings,
 	vectors: Vectors,
 	hostsWithFenceAgent: ReadonlySet<string>,
+	obstacles?: ReadonlyMap<string, string>,
 ): Finding[] {
-	const faults = Object.entries(findBmcFaults(readings, vectors)).sort(([a], [b]) =>
+	const faults = Object.entries(findBmcFaults(readings, vectors, obstacles)).sort(([a], [b]) =>
 		a < b ? -1 : 1,
 	);
 	const similarHostsOf = hostMatcher(new Set(vectors.keys()));

@@ -103,8 +103,7 @@ export type DurationBounds = readonly [from: string, to: string];
 /** The bounds of every duration in the configuration. */
 export const durationBounds = {
 	confirm: ['1s', '10m'],
-	// checks/pipeline has 21 s for one cycle and one fence agent together.
-	fencing: ['2s', '15s'],
+	fencing: ['2s', '2m'],
 } satisfies Record<string, DurationBounds>;
 
 /** Describes a valid duration, for error messages. */

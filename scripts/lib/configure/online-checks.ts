@@ -363,7 +363,9 @@ export async function runOnlineChecks(config: Config, run: Run): Promise<CheckRe
 			(missing) => resultWithFindings(...missing),
 			() => emptyResult,
 		),
-		storedOrEmpty.then((kvState) => checkBmcs(config, { reads, stored: kvState }, signal)),
+		storedOrEmpty.then((kvState) =>
+			checkBmcs(config, { reads, stored: kvState }, { kv, self: self ?? 'validate', signal }),
+		),
 		checkNovaPermission(config, run).catch(criticalOnError('nova-unreadable')),
 	]);
 	const agentResult = checkAgentNetworks(reads, config.settings.networks);

@@ -4,14 +4,13 @@
  */
 
 import { BlockList, isIPv4 } from 'node:net';
-import { readBmcs } from '../../../handlers/lib/act/fence.ts';
+import { checkBmcsOf } from '../../../handlers/lib/act/check-bmcs.ts';
 import type { Context } from '../../../handlers/lib/context.ts';
 import { hostsOfConsul } from '../../../handlers/lib/decide/network/host-match.ts';
 import { parseAddress } from '../../../handlers/lib/decide/network/reading.ts';
 import { currentSnapshots, vectorsOf } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { messageOf } from '../../../handlers/lib/errors.ts';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
-import { openFence } from '../../../handlers/lib/io/fence-agents.ts';
 import type { Kv } from '../../../handlers/lib/io/kv.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { ReachChecks, SuccessfulReading } from '../../../handlers/lib/model/health.ts';
@@ -20,6 +19,7 @@ import type { World } from '../../../handlers/lib/model/world.ts';
 import { isUnanswered } from '../../../handlers/lib/model/world.ts';
 import {
 	bmcFaultFinding,
+	checkTimeoutMs,
 	countBmcs,
 	findBmcFaults,
 } from '../../../handlers/lib/report/fencing-check.ts';
@@ -189,26 +189,31 @@ const bmcQueryLimitSeconds = 45;
 export async function checkBmcs(
 	{ settings, fencingFile }: Config,
 	world: Pick<World, 'reads' | 'stored'>,
-	signal: AbortSignal,
+	{ kv, self, signal }: { readonly kv: Kv; readonly self: string; readonly signal: AbortSignal },
 ): Promise<CheckResult> {
 	const vectors = vectorsOf(settings, currentSnapshots(settings, world.reads, world.stored));
-	if (settings.fencing.mode === 'none' || vectors.size === 0) return { passed: [], findings: [] };
-	const { timeoutMs } = settings.fencing;
-	const known = hostsOfConsul(world);
-	const fence = openFence(fencingFile, { timeoutMs, signal }, () => known, { readsBoth: true });
-	const fenceEndDeadline = systemClock.uptime() + bmcQueryLimitSeconds + timeoutMs / 1000;
-	const results = await readBmcs(
-		{ clock: systemClock, fence, fenceEndDeadline },
-		timeoutMs,
+	if (settings.fencing.mode === 'none' || fencingFile === undefined || vectors.size === 0)
+		return { passed: [], findings: [] };
+	const fencing = { file: fencingFile, settings: settings.fencing, known: hostsOfConsul(world) };
+	const fenceEndDeadline =
+		systemClock.uptime() + bmcQueryLimitSeconds + checkTimeoutMs(settings.fencing) / 1000;
+	const context = { kv, uninterruptibleKv: kv, clock: systemClock, self, fenceEndDeadline };
+	const { readings, obstacles, warnings } = await checkBmcsOf(
 		vectors.keys(),
+		fencing,
+		context,
+		signal,
 	);
-	const faults = Object.entries(findBmcFaults(results, vectors)).sort();
-	const { total, left: skipped } = countBmcs(results);
-	const working = total - skipped - faults.length;
+	const faults = Object.entries(findBmcFaults(readings, vectors, obstacles)).sort();
+	const { total, left: skipped } = countBmcs(readings);
+	const working = total - skipped - faults.filter(([name]) => readings.get(name)).length;
 	return {
 		passed: [
 			`BMCs: ${working} of ${total} passed the power status check${skipped > 0 ? `, ${skipped} not queried within the time limit` : ''}`,
 		],
-		findings: faults.map(([name, fault]) => bmcFaultFinding(name, fault, working > 0 ? 1 : 2)),
+		findings: [
+			...faults.map(([name, fault]) => bmcFaultFinding(name, fault, working > 0 ? 1 : 2)),
+			...warnings,
+		],
 	};
 }

@@ -12,9 +12,11 @@ import { type Env, loadCloud } from '../../../handlers/lib/io/openstack/credenti
 import { cacheDirProblem } from '../../../handlers/lib/io/openstack/token-file.ts';
 import { diskTexts } from '../../../handlers/lib/messages/capacity.ts';
 import { findingLine, textWithCode } from '../../../handlers/lib/messages/findings.ts';
+import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import { fencingObstacles } from '../../../handlers/lib/schema/files/fencing-file.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { countText, durationText, sectionText, tableText } from '../cli/tables.ts';
 import { runOnlineChecks } from './online-checks.ts';
@@ -44,7 +46,7 @@ function fencingRows({ settings: { fencing, mode }, fencingFile }: Config): Row[
 	const details = [
 		...(mode === 'observe' ? ['takes effect only in mode act'] : []),
 		`fence agents for ${countText(loadFencing(fencingFile).size, 'host')} in ${fencingFile}`,
-		`the BMC must report off ${countText(readings, 'time')} in a row; a call times out after ${durationText(timeoutMs)}`,
+		`the BMC must report off ${countText(readings, 'time')} in a row; a reading times out after ${durationText(timeoutMs)}`,
 		...(forceDown ? ["the host's compute service is then forced down in Nova"] : []),
 	];
 	return [modeRow, ...details.map((text): Row => ['', text])];
@@ -182,6 +184,18 @@ function eventWarnings({ eventProgram: [program = ''] = [] }: Config): string[] 
 	}
 }
 
+/** Names the hosts that could not be fenced, as far as the fencing file alone shows that. */
+function fencingWarnings({ settings: { fencing }, fencingFile }: Config): string[] {
+	if (fencingFile === undefined) return [];
+	const obstacles = fencingObstacles(loadFencing(fencingFile), fencing.mode === 'off');
+	const hostsByObstacle = new Map<string, string[]>();
+	for (const [host, obstacle] of obstacles)
+		hostsByObstacle.set(obstacle, [...(hostsByObstacle.get(obstacle) ?? []), host]);
+	return [...hostsByObstacle].map(
+		([obstacle, hosts]) => `${fencingFile}: ${nameListText(hosts)} cannot be fenced: ${obstacle}`,
+	);
+}
+
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, { online: { type: 'boolean' } });
 	rejectArguments(positionals, 'specify the configuration file by --config FILE');
@@ -191,6 +205,7 @@ async function run(call: Call): Promise<CommandResult> {
 		...config.deprecationNotes,
 		...confirmWarnings(config),
 		...matrixWarnings(config),
+		...fencingWarnings(config),
 		...eventWarnings(config),
 		...masakari.warnings,
 	];

@@ -1,6 +1,7 @@
 /** Generates docs/reference/kv.md: what each key in Consul's KV store is for, with an example. */
 
 import { outboxKey } from '../../../handlers/lib/act/send-events.ts';
+import { deviceLockFolder } from '../../../handlers/lib/device-lock.ts';
 import { textForPeers } from '../../../handlers/lib/messages/findings.ts';
 import { annotationShapes } from '../../../handlers/lib/model/annotations.ts';
 import { timersMs } from '../../../handlers/lib/model/timers.ts';
@@ -157,6 +158,15 @@ export const kvKeys: Readonly<Record<string, KeyDescription>> = {
 		deletion: 'Only if a finding reports that the lock is stuck.',
 		example: 'lock',
 	},
+	[`${deviceLockFolder}ID/`]: {
+		summary: 'The controller that is logged in to a BMC or PDU.',
+		details:
+			"`ID` is a hash of the device's address. A recovery that waits for the device holds `devices/ID/next/`. `devices/series-HOST/` is held while a host that has just failed is read.",
+		writer: 'Any controller, for as long as one fence agent runs. It is deleted with its session.',
+		deletion: 'Yes. A device that allows only one login may then refuse one.',
+		example: `${deviceLockFolder}5e0c7b1f9a3d4c62/`,
+		value: { version: 1, controller: 'controller-1', at: exampleTime },
+	},
 	[outboxKey]: {
 		summary: 'The queue of events that are due or were sent recently.',
 		writer: 'The events check, on every controller.',
@@ -253,7 +263,12 @@ export function kvExampleBlock(key: string): string | undefined {
 const topLevelOf = (key: string) => key.split('/')[0] ?? '';
 
 export function kvPage(): string {
-	const existing = [...knownTopLevelKeys, ...Object.keys(annotationShapes), outboxKey];
+	const existing = [
+		...knownTopLevelKeys,
+		...Object.keys(annotationShapes),
+		deviceLockFolder,
+		outboxKey,
+	];
 	requireDescriptions(
 		existing.map(topLevelOf),
 		Object.keys(kvKeys).map(topLevelOf),

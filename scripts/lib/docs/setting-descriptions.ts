@@ -167,7 +167,7 @@ function fencing({ plain, fenced }: Defaults): Section {
 			},
 			'fencing.timeout': {
 				meaning:
-					'A fence agent that runs for longer is killed. If a host has a fallback, each of its two agents gets half of this time.',
+					'The time for one reading of one BMC or outlet. A device that answers within it then gets up to two minutes for a power-off. See [Slow devices](../fencing.md#slow-devices).',
 				default: value(durationText(settings.timeoutMs)),
 			},
 			'fencing.force_down': {
@@ -300,8 +300,17 @@ export const fencingFileKeys: Section['keys'] = {
 	},
 	'hosts.HOST.options': {
 		meaning:
-			'What the agent reads on stdin, such as `ip`, `username` and `password`. hostmonitor sets `action` itself.',
+			'What the agent reads on stdin, such as `ip`, `username` and `password`. hostmonitor sets `action` itself. `plug` may be a list of outlets.',
 		default: '`defaults.options`, for each option that is not set here',
+	},
+	'hosts.HOST.outlets[].agent': {
+		meaning:
+			'For a host that is fed by several devices: the agent of one of them. The host is off if all of them report off.',
+		default: "the host's `agent`",
+	},
+	'hosts.HOST.outlets[].options': {
+		meaning: 'The options of that device, such as `ip` and `plug`.',
+		default: "the host's `options`, for each option that is not set here",
 	},
 	'hosts.HOST.fallback.agent': {
 		meaning: 'A second agent that is used if the first one fails, such as that of a switched PDU.',
@@ -310,6 +319,14 @@ export const fencingFileKeys: Section['keys'] = {
 	'hosts.HOST.fallback.options': {
 		meaning: 'The options of the second agent.',
 		default: '`defaults.fallback.options`, for each option that is not set here',
+	},
+	'hosts.HOST.fallback.outlets[].agent': {
+		meaning: 'For a fallback on several PDUs: the agent of one of them.',
+		default: "the fallback's `agent`",
+	},
+	'hosts.HOST.fallback.outlets[].options': {
+		meaning: 'The options of that PDU.',
+		default: "the fallback's `options`, for each option that is not set here",
 	},
 	'defaults.agent': { meaning: 'The agent of each host that names none.' },
 	'defaults.options': { meaning: 'The options that all hosts share.' },

@@ -3,6 +3,7 @@
  * started the way Consul agents start them.
  */
 
+import { runFencingJob } from '../../../handlers/lib/act/fencing-job.ts';
 import type { Context } from '../../../handlers/lib/context.ts';
 import { refreshSnapshot, runCycle, runCyclesUntilIdle } from '../../../handlers/lib/cycle.ts';
 import { hasFastGossip } from '../../../handlers/lib/decide/host/outage.ts';
@@ -11,6 +12,7 @@ import type { Plan } from '../../../handlers/lib/decide/plan.ts';
 import { aggregateWatch } from '../../../handlers/lib/decide/watches.ts';
 import type { Override } from '../../../handlers/lib/model/kv.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
+import type { FencingJob } from '../../../handlers/lib/schema/fencing-job.ts';
 import { recordHandlerRun } from '../../../handlers/lib/store.ts';
 import { addressOn } from './agent.ts';
 import { assumedTimes } from './assumed-times.ts';
@@ -45,6 +47,7 @@ export interface Controller extends Machine {
 const timeLimits = {
 	check: { timeout: 25, killed: 30, lastPost: 9, fence: 22 },
 	aggregate: { timeout: 90, killed: Infinity, lastPost: 60, fence: 85 },
+	fenceHost: { timeout: 900, killed: Infinity, lastPost: 0, fence: 880 },
 	snapshot: { timeout: 20, killed: Infinity, lastPost: 0, fence: 0 },
 };
 const [checkIntervalSeconds, throttledIntervalSeconds] = [10, 35];
@@ -208,6 +211,12 @@ export class Cloud implements Environment {
 			})
 			.finally(() => process.end('exit'));
 		return process;
+	}
+
+	startFencingProcess(name: string, job: FencingJob): Process {
+		return this.#spawn(this.controller(name), 'fenceHost', (context) =>
+			runFencingJob(job, context),
+		);
 	}
 
 	/**

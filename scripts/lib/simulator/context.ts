@@ -10,12 +10,16 @@ import {
 	type Notification,
 	type PostResult,
 } from '../../../handlers/lib/decide/recovery/notification.ts';
+import { openDeviceLocks } from '../../../handlers/lib/device-lock.ts';
 import { ConsulError } from '../../../handlers/lib/errors.ts';
+import type { Clock } from '../../../handlers/lib/io/clock.ts';
 import type { Kv, KvOperation, TransactionResult } from '../../../handlers/lib/io/kv.ts';
 import type { Masakari } from '../../../handlers/lib/io/openstack/masakari-client.ts';
+import { powerControl } from '../../../handlers/lib/io/power-control.ts';
 import type { ReachChecks, Reading } from '../../../handlers/lib/model/health.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import type { Period, ProbeResult, Stored } from '../../../handlers/lib/model/world.ts';
+import type { FencingJob } from '../../../handlers/lib/schema/fencing-job.ts';
 import type { Agent } from './agent.ts';
 import type { Networks } from './networks.ts';
 import type { VirtualPower } from './power.ts';
@@ -55,6 +59,8 @@ export interface Environment {
 	readonly blockingQueries: Map<() => void, string>;
 	/** Called after a process has written a key, so that watches can fire. */
 	onWritten(key: string): void;
+	/** Starts the executable `fence-host` on a controller. */
+	startFencingProcess(controller: string, job: FencingJob): Process;
 }
 
 type FaultEvent =
@@ -281,6 +287,19 @@ export function openContext(
 	const { name, bootedAt, settings, digest } = machine;
 	const uptime = () => time.seconds - bootedAt;
 	const kv = openKv(run);
+	const clock: Clock = {
+		uptime,
+		now: () => time.wallTimeMs + machine.clockOffsetMs,
+		random: time.random,
+		every: (ms, act) => process.every(ms, act),
+		sleep: (ms) => process.sleep(ms / 1000),
+	};
+	const locks = openDeviceLocks({ kv, uninterruptibleKv: kv, clock, self: name });
+	const timeoutMs = settings.fencing.mode === 'none' ? 0 : settings.fencing.timeoutMs;
+	const outletsOf = (host: string) => ({
+		primary: [power.openBmc(process, name, host)],
+		fallback: [],
+	});
 	// All probes of one cycle run concurrently, so they share one delay.
 	let probing = { at: -1, done: Promise.resolve() };
 	return {
@@ -294,13 +313,7 @@ export function openContext(
 			write: (hubOutage) => Object.assign(machine, { hubOutage }),
 			clear: () => Object.assign(machine, { hubOutage: null }),
 		},
-		clock: {
-			uptime,
-			now: () => time.wallTimeMs + machine.clockOffsetMs,
-			random: time.random,
-			every: (ms, act) => process.every(ms, act),
-			sleep: (ms) => process.sleep(ms / 1000),
-		},
+		clock,
 		kv,
 		uninterruptibleKv: kv,
 		masakari: openMasakari(run),
@@ -325,7 +338,12 @@ export function openContext(
 		},
 		postStartDeadline: uptime() + postStartDeadlineSeconds,
 		nova: power.hasNova ? power.openNova(process, settings) : null,
-		fence: power.openFence(process, name, settings),
+		fence: powerControl(outletsOf, { clock, timeoutMs, locks }),
+		startFencingProcess: (job, waitMs) =>
+			new Promise((resolve) => {
+				environment.startFencingProcess(name, job).onEnd(() => process.after(0, resolve));
+				process.after(waitMs / 1000, resolve);
+			}),
 		fenceEndDeadline: uptime() + fenceDeadlineSeconds,
 		log: observer.log ?? (() => {}),
 	};

@@ -3,8 +3,8 @@
  * wrong, and its heartbeats in Nova.
  */
 
-import type { Fence } from '../../../handlers/lib/io/fence-agents.ts';
 import type { Nova } from '../../../handlers/lib/io/openstack/nova-client.ts';
+import type { Outlet } from '../../../handlers/lib/io/power-control.ts';
 import type { Power } from '../../../handlers/lib/model/kv.ts';
 import type { Vm } from '../../../handlers/lib/model/openstack.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
@@ -27,6 +27,12 @@ export class VirtualPower {
 	bmcReading: (host: string, controller: string) => Power['says'] = () => 'on';
 	/** By host, how long each operation of its slow BMC takes. */
 	readonly slowBmcSeconds = new Map<string, number>();
+	/** By host, how long a power-off takes, if that is longer than a reading. */
+	readonly slowPowerOffSeconds = new Map<string, number>();
+	/** By host, a device that it shares with others. It refuses a login while it has another. */
+	readonly singleLoginDevices = new Map<string, string>();
+	/** How many logins such devices have refused. */
+	refusedLogins = 0;
 	/** By host, the other host whose BMC its fence agent reaches by mistake. */
 	readonly wrongBmcs = new Map<string, string>();
 	/** Hosts that a fence agent has powered off, and hosts that are forced down in Nova. */
@@ -40,6 +46,8 @@ export class VirtualPower {
 	hasNova = true;
 	/** Called when a fence agent has cut a host's power. */
 	onPowerOff = (_host: string) => {};
+	/** By device, when its current login ends. */
+	readonly #busyUntil = new Map<string, number>();
 	readonly #time: Timeline;
 	readonly #networks: Networks;
 
@@ -48,32 +56,43 @@ export class VirtualPower {
 		this.#networks = networks;
 	}
 
-	/**
-	 * Returns the fence agents of one process. With a dead BMC an agent uses up its whole timeout.
-	 */
-	openFence(process: Process, controller: string, { fencing }: Settings): Fence {
-		const timeoutMs = fencing.mode === 'none' ? 0 : fencing.timeoutMs;
+	/** Returns a host's BMC for one process. With a dead BMC an agent uses up its whole timeout. */
+	openBmc(process: Process, controller: string, target: string): Outlet {
 		const error = 'the fence agent did not end in time';
-		const request = async (target: string, action: 'status' | 'off', limitMs: number) => {
+		const sharedDevice = this.singleLoginDevices.get(target);
+		const request = async (action: 'status' | 'off', limitMs: number) => {
 			const host = this.wrongBmcs.get(target) ?? target;
 			const reading = this.bmcReading(host, controller);
-			const seconds =
-				reading === 'nothing' ? Infinity : (this.slowBmcSeconds.get(host) ?? bmcSeconds);
+			const offSeconds = action === 'off' ? this.slowPowerOffSeconds.get(host) : undefined;
+			const answerSeconds = offSeconds ?? this.slowBmcSeconds.get(host) ?? bmcSeconds;
+			const seconds = reading === 'nothing' ? Infinity : answerSeconds;
+			const runSeconds = Math.min(seconds, limitMs / 1000);
+			if (sharedDevice !== undefined && !this.#logIn(sharedDevice, runSeconds)) return 'nothing';
 			// A slow BMC cuts the power even after the fence agent has timed out.
 			if (action === 'off') this.#time.after(seconds, () => this.#powerOff(host));
-			await process.sleep(Math.min(seconds, limitMs / 1000));
-			if (seconds > limitMs / 1000) return 'nothing';
+			await process.sleep(runSeconds);
+			if (seconds > runSeconds) return 'nothing';
 			return this.poweredOff.has(host) ? 'off' : reading;
 		};
 		return {
-			readPower: async (host, limitMs = timeoutMs) => {
-				const kind = await request(host, 'status', Math.min(limitMs, timeoutMs));
+			device: async () => sharedDevice ?? `bmc-${target}`,
+			read: async (limitMs) => {
+				const kind = await request('status', limitMs);
 				return kind === 'nothing' ? { kind: 'error', error } : { kind };
 			},
-			powerOn: async () => ({ ok: false, error: 'no recovery powers a host on' }),
-			powerOff: async (host) =>
-				(await request(host, 'off', timeoutMs)) === 'nothing' ? { ok: false, error } : { ok: true },
+			switch: async (action, limitMs) => {
+				if (action === 'on') return { ok: false, error: 'no recovery powers a host on' };
+				return (await request('off', limitMs)) === 'nothing' ? { ok: false, error } : { ok: true };
+			},
 		};
+	}
+
+	#logIn(device: string, seconds: number): boolean {
+		const now = this.#time.seconds;
+		const isFree = now >= (this.#busyUntil.get(device) ?? 0);
+		if (isFree) this.#busyUntil.set(device, now + seconds);
+		else this.refusedLogins++;
+		return isFree;
 	}
 
 	#powerOff(host: string): void {

@@ -100,14 +100,25 @@ test('a maintenance set between the revalidation and the commit prevents the pow
 	assert.deepEqual([sandbox.requests(), incidentIn(sandbox)], [[], undefined]);
 });
 
-test('a process that is paused between the commit and the power-off does not power the host off', async () => {
-	const sandbox = await sandboxReadyToFence();
-	sandbox.after('transact', () => sandbox.advanceSeconds(2.1));
-	await sandbox.runCycles(1);
-	assert.deepEqual(sandbox.requests(), []);
-	await sandbox.runCycles(12);
-	assert.deepEqual([powerOffs(sandbox), posts(sandbox)], [['off n1'], ['POST n1 NORMAL']]);
-});
+for (const [what, meanwhile, expected] of [
+	['is still down', () => {}, ['off n1']],
+	['is up again', (sandbox: FencingSandbox) => switchOn(sandbox, 'up/up/up'), []],
+	[
+		'is in maintenance',
+		(sandbox: FencingSandbox) => putInKv(sandbox, 'maintenance/n1', overrideOf()),
+		[],
+	],
+] as const) {
+	test(`a power-off that is delayed after its commit needs a new observation: the host ${what}`, async () => {
+		const sandbox = await sandboxReadyToFence();
+		sandbox.after('transact', () => {
+			sandbox.advanceSeconds(2.1);
+			meanwhile(sandbox);
+		});
+		await sandbox.runCycles(1);
+		assert.deepEqual(powerOffs(sandbox), expected);
+	});
+}
 
 for (const healths of ['down/down/down', 'up/up/down']) {
 	test(`a host that is ${healths} with an unreachable BMC is reported once the BMC is back`, async () => {
@@ -166,6 +177,26 @@ test('a host that is switched on just before the POST is neither reported nor po
 	await sandbox.runCycles(10);
 	assert.equal(incidentIn(sandbox), undefined, 'it is back, and its incident is closed');
 	assert.deepEqual([powerOffs(sandbox), posts(sandbox)], [['off n1'], []]);
+});
+
+test('a reading of on withdraws the proof, even if the BMC misses the next reading (I10)', async () => {
+	const sandbox = await sandboxProvenOff();
+	switchOn(sandbox);
+	await sandbox.runCycles(1);
+	sandbox.bmcs['n1'] = { power: 'on', error: 'silent' };
+	await sandbox.runCycles(4);
+	assert.deepEqual(posts(sandbox), []);
+});
+
+test('a reading of on withdraws a proof of power loss, also that of another controller (I10)', async () => {
+	const sandbox = createFencingSandbox();
+	sandbox.bmcs['n1'] = { power: 'off' };
+	for (const self of ['c1', 'c2']) await runOneCycle(sandbox, self);
+	switchOn(sandbox);
+	await runOneCycle(sandbox, 'c1');
+	sandbox.bmcs['n1'] = { power: 'on', error: 'silent' };
+	for (const self of ['c1', 'c2']) await runOneCycle(sandbox, self);
+	assert.deepEqual(posts(sandbox), []);
 });
 
 test('a host that was switched on and stays down is powered off again after a recover override', async () => {

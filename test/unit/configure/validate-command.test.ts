@@ -103,7 +103,7 @@ test('validate summarizes fencing, and shows no option of a fence agent (I7)', a
 	);
 	assert.match(text, /^ fencing power-off: enabled\. A failed host is powered off/m);
 	assert.ok(text.includes(`for 1 host in ${inDirectory('agents.yaml')}`), text);
-	assert.match(text, /report off 3 times in a row; a call times out after 10s$/m);
+	assert.match(text, /report off 3 times in a row; a reading times out after 10s$/m);
 });
 
 test('validate rejects an unusable file of fence agents without quoting any of its values (I7, I8)', async () => {

@@ -85,7 +85,7 @@ for (const { behave, expected } of readings) {
 
 test('options are passed on stdin, and none in the arguments or the environment (I7)', async () => {
 	assert.deepEqual(await fenceOf('off').powerOff('n1'), { ok: true });
-	const [{ argv, env, lines } = assert.fail('the agent did not run')] = invocations();
+	const { argv, env, lines } = invocations().at(-1) ?? assert.fail('the agent did not run');
 	assert.deepEqual(argv, []);
 	assert.ok(!JSON.stringify(env).includes(secret), 'no secret in the environment');
 	assert.equal(env['HOME'], undefined, 'the environment is not inherited');
@@ -183,7 +183,7 @@ test("a fallback powers a host off, and does not get the BMC's password", async 
 	assert.deepEqual(await fenceWithFallback('denied', 'off').powerOff('n1'), { ok: true });
 	assert.deepEqual(
 		invocations().map(({ lines }) => lines.includes(`password=${secret}`)),
-		[true, false],
+		[true, false, false],
 	);
 });
 
@@ -191,4 +191,18 @@ test('two hosts on one outlet are refused', async () => {
 	const otherHosts = { n2: { fallback: { options: { behave: 'off', plug: 7 } } } };
 	const result = await fenceWithFallback('on', 'off', { otherHosts }).powerOff('n1');
 	assert.match(result.ok ? '' : result.error, /n2 has the same BMC as n1/);
+});
+
+test('a device has one id under its name and its address, and another on a port of its own', async () => {
+	const entry = (options: object) => ({ agent: wrapper, options });
+	const hosts = {
+		n1: entry({ ip: 'localhost', plug: 1 }),
+		n2: entry({ ipaddr: '127.0.0.1', plug: '2,3' }),
+		n3: entry({ ip: '127.0.0.1', ipport: 6230 }),
+	};
+	const file = inDirectory('devices.yaml');
+	writeFileSync(file, JSON.stringify({ hosts }), { mode: 0o600 });
+	const fence = openFence(file, { timeoutMs: 1000, signal: neverAborted });
+	assert.deepEqual(await fence.devicesOf('n1'), await fence.devicesOf('n2'));
+	assert.notDeepEqual(await fence.devicesOf('n1'), await fence.devicesOf('n3'));
 });

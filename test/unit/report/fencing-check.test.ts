@@ -13,6 +13,7 @@ import {
 	decideBmcFindings,
 	findBmcFaults,
 	isAnyBmcContradicted,
+	judgeReadingTimes,
 	mergeBmcFaults,
 	pollingOrder,
 } from '../../../handlers/lib/report/fencing-check.ts';
@@ -175,3 +176,19 @@ test('the output for a thousand broken BMCs fits into what Consul keeps of a che
 	assert.ok(Buffer.byteLength(text) < 4096, `${Buffer.byteLength(text)} bytes`);
 	assert.match(text, /^critical: .*\b1000\b/);
 });
+
+for (const [seconds, timeoutMs, mode, expected] of [
+	[6, 10_000, 'off', []],
+	[9, 10_000, 'off', ['bmc-slow']],
+	[30, 60_000, 'off', ['bmc-slow']],
+	[41, 60_000, 'off', ['fault']],
+	[41, 60_000, 'verify', []],
+] as const) {
+	test(`a reading of ${seconds} s with a timeout of ${timeoutMs} ms in mode ${mode} gives [${expected}]`, () => {
+		const runs = new Map([['n1', [{ began: 100, ended: 100 + seconds }]]]);
+		const { tooSlow, warnings } = judgeReadingTimes(runs, { mode, timeoutMs, readings: 3 });
+		const faults = findBmcFaults(new Map([['n1', { kind: 'on' }]]), new Map(), tooSlow);
+		const found = [...Object.keys(faults).map(() => 'fault'), ...warnings.map(({ code }) => code)];
+		assert.deepEqual(found, expected);
+	});
+}

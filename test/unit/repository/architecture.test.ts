@@ -50,7 +50,13 @@ const pureFolders = below(
 /**
  * The only files that write to KV. `io/kv.ts` is the client, and `simulator/` has a KV of its own.
  */
-const kvWriters = below('handlers/lib/', 'store.ts', 'transactions.ts', 'lock.ts');
+const kvWriters = below(
+	'handlers/lib/',
+	'store.ts',
+	'transactions.ts',
+	'lock.ts',
+	'device-lock.ts',
+);
 
 const sources = readSources();
 
@@ -139,7 +145,7 @@ test("only `state.ts` and `transition.ts` read the times from which a host's pha
 	assert.deepEqual(readers, below('handlers/lib/decide/host/', 'state.ts', 'transition.ts'));
 });
 
-test('only the store, the transactions and the lock write to KV', () => {
+test('only the store, the transactions and the locks write to KV', () => {
 	const writers = filesThat(
 		(file, text) =>
 			!file.startsWith('scripts/lib/simulator/') &&

@@ -1,7 +1,7 @@
 /**
  * Decides how a failed host is fenced, that is, proven to be off so that none of its VMs can run
- * twice (I10). In mode `off` the host is powered off first; in mode `verify` its BMC is only read.
- * The proof is `settings.readings` consecutive readings of `off`.
+ * twice (I10). In mode `power-off` the host is powered off first; in mode `verify` its BMC is only
+ * read. The proof is `settings.readings` consecutive readings of `off`.
  *
  * Fencing proceeds in rounds. A round is committed to KV, and then one controller runs the fence
  * agent. Hosts that the storm gate holds are not powered off: see `power-loss.ts`. All times are
@@ -21,7 +21,8 @@ import { backOffMs } from './attempts.ts';
 export type PowerReading =
 	| { readonly kind: 'on' }
 	| { readonly kind: 'off' }
-	| { readonly kind: 'error'; readonly error: string };
+	/** `isUnread`: the device was in use until the time was up, so this says nothing about it. */
+	| { readonly kind: 'error'; readonly error: string; readonly isUnread?: true };
 
 /**
  * The result of a power-off command. Success is no proof that the host is off: only readings are.
@@ -60,9 +61,9 @@ export function isFencingInProgress({ incidents }: Pick<Stored, 'incidents'>): b
 
 /**
  * Returns the next step for a host that has to be proven off, or null if it has to wait for the
- * networks to detect the power-off. In mode `off` the host is powered off first, and again if its
- * BMC still reports on. Readings are no proof while any network has the host up, or once they are
- * older than `timers.fencingProofLifetime`.
+ * networks to detect the power-off. In mode `power-off` the host is powered off first, and again if
+ * its BMC still reports on. Readings are no proof while any network has the host up, or once they
+ * are older than `timers.fencingProofLifetime`.
  */
 export function nextFencingStep(
 	host: Pick<HostFacts, 'vector'>,
@@ -82,10 +83,6 @@ export function nextFencingStep(
 		fencing && fencing.readings >= settings.readings && hasRecentReading(fencing, now);
 	return isProven ? 'notify' : 'read';
 }
-
-/** How long a fencing round blocks other controllers, even if its own controller dies. */
-export const leaseMs = ({ timeoutMs }: EnabledFencing) =>
-	timeoutMs + timersMs.powerReadingInterval + timersMs.clockSkew;
 
 /**
  * Returns a new incident that begins with fencing. Attempt number 0 means that nothing has been
@@ -134,7 +131,7 @@ export function withNewRound(
 		round: lastFencing.round + 1,
 		controller,
 		readings: next === 'read' && hasRecentReading(lastFencing, now) ? lastFencing.readings : 0,
-		next_try: now + leaseMs(settings),
+		next_try: now + timersMs.fencingLease,
 	};
 	return { ...(previous ?? newFencingIncident(host, start)), state: 'fencing', fencing };
 }
@@ -200,14 +197,35 @@ export interface RoundProgress {
 function updateRound(
 	incident: Incident,
 	{ round, continues, now }: RoundProgress,
-	settings: EnabledFencing,
 	update: (fencing: Fencing) => Fencing,
 ): Incident {
 	const { fencing, state } = incident;
 	if (fencing?.round !== round || state === 'notified') return incident;
-	const next_try = continues ? now + leaseMs(settings) : now;
+	const next_try = continues ? now + timersMs.fencingLease : now;
 	return { ...incident, fencing: update({ ...fencing, next_try }) };
 }
+
+/** Whether this round is the last that was committed for this incident, and is still needed. */
+export const isCurrentRound = (
+	incident: Incident | undefined,
+	{ openedAt, round }: { readonly openedAt: number; readonly round: number },
+): boolean =>
+	incident?.opened_at === openedAt &&
+	incident.fencing?.round === round &&
+	incident.state !== 'notified';
+
+/**
+ * Returns the incident while the round's agent is still running. A slow power-off also moves
+ * `off_at`: heartbeats and gossip contradict it only once the power may really have been cut.
+ */
+export const withRenewedLease = (
+	incident: Incident,
+	action: 'off' | 'read',
+	progress: RoundProgress,
+): Incident =>
+	updateRound(incident, progress, (fencing) =>
+		action === 'off' ? { ...fencing, off_at: progress.now } : fencing,
+	);
 
 /**
  * Counts another consecutive failure, discards the readings, and delays the next round by a
@@ -232,12 +250,21 @@ export function withPowerOffResult(
 	incident: Incident,
 	result: PowerOffResult,
 	progress: RoundProgress,
-	settings: EnabledFencing,
 ): Incident {
-	return updateRound(incident, progress, settings, (fencing) =>
+	return updateRound(incident, progress, (fencing) =>
 		result.ok ? fencing : withFailure(fencing, result.error, progress),
 	);
 }
+
+/**
+ * Returns the incident after a last reading has found the host on. The next round decides what that
+ * means, because this reading had little time: it may be that of a fallback outlet, which is on
+ * also while the BMC keeps the host off.
+ */
+export const withProofWithdrawn = (incident: Incident, progress: RoundProgress): Incident =>
+	updateRound(incident, progress, ({ proven_at: _, ...fencing }) =>
+		withFailure(fencing, reasons.bmcOn, progress),
+	);
 
 /**
  * Returns why a BMC reading cannot be trusted, or null if it can. A host that was off and is on
@@ -266,7 +293,7 @@ export function withBmcReading(
 	progress: RoundProgress,
 	settings: EnabledFencing,
 ): Incident {
-	return updateRound(incident, progress, settings, (fencing) => {
+	return updateRound(incident, progress, (fencing) => {
 		if (reading.kind === 'error') return withFailure(fencing, reading.error, progress);
 		const { now } = progress;
 		const { error: _, ...afterReading } = { ...fencing, power: reading.kind, read_at: now };

@@ -14,7 +14,7 @@
 import { isUpNowhere } from '../../model/health.ts';
 import type { HostState, Power, View } from '../../model/kv.ts';
 import { timers, timersMs } from '../../model/timers.ts';
-import type { HostFacts, PlanContext, World } from '../../model/world.ts';
+import type { HostFacts, PlanContext, Stored, World } from '../../model/world.ts';
 import { acceptsConnections, gracePeriodMs } from '../host/outage.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
 import {
@@ -23,6 +23,7 @@ import {
 	failedAt,
 	hasLongBeenOff,
 	lastOutageStart,
+	liveViews,
 	phaseOf,
 	unexpiredPowerReading,
 } from '../host/state.ts';
@@ -45,7 +46,7 @@ const isMissing = (host: string, world: World): boolean =>
 /**
  * Returns the hosts whose BMCs are polled: those that the storm gate (`together`) holds, or held
  * until they were proven off, and those that have vanished from Consul. The host with the oldest
- * reading comes first.
+ * reading comes first. Each controller begins elsewhere, so that all hosts on one PDU are read soon.
  */
 export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World): readonly string[] {
 	const { fencing, mode } = world.settings;
@@ -64,7 +65,46 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 		return isMissing(host, world) || (needsReading && awaitsNotification(world, host));
 	});
 	const lastReadAt = ({ power }: HostState) => power?.read ?? 0;
-	return polled.sort(([, a], [, b]) => lastReadAt(a) - lastReadAt(b)).map(([host]) => host);
+	const peers = otherViews(world);
+	const rank = peers.filter(([name]) => name < world.self).length;
+	const start = Math.floor((polled.length * rank) / (peers.length + 1));
+	const rotated = [...polled.slice(start), ...polled.slice(0, start)];
+	return rotated.sort(([, a], [, b]) => lastReadAt(a) - lastReadAt(b)).map(([host]) => host);
+}
+
+/** For how long a controller has read the host as off, or -1 if its last reading is not `off`. */
+const secondsOff = (power: Power | null | undefined): number =>
+	power?.says === 'off' ? Math.max(0, power.read - power.since) : -1;
+
+/**
+ * Whether this controller leaves out a reading of a host in a storm, to keep its device free. The
+ * device takes one login at a time, and a series breaks after `timers.powerReadingLifetime`.
+ *
+ * If `isDeviceShared` with other failed hosts, only the controller with the longest series goes on.
+ * The others read once in its second minute, and then abstain, unless they have read `on`. A BMC
+ * that does not answer this controller is left to one that it answers: each try blocks it for long.
+ */
+export function skipsStormReading(
+	host: string,
+	isDeviceShared: boolean,
+	{ hosts }: Pick<View, 'hosts'>,
+	world: World,
+): boolean {
+	const own = hosts[host]?.power ?? null;
+	// For a missing host each controller needs a proof of its own.
+	if (own?.says === 'on' || isMissing(host, world)) return false;
+	const longerSeries = otherViews(world).flatMap(([, view]) => {
+		const seconds = secondsOff(view.hosts[host]?.power);
+		return seconds > secondsOff(own) ? [seconds] : [];
+	});
+	if (!isDeviceShared) return longerSeries.length > 0 && own?.says === 'nothing';
+	if (longerSeries.length > 0)
+		return own !== null || Math.floor(Math.max(...longerSeries) / 60) !== 1;
+	if (own?.says !== 'off') return false;
+	// Until the proof is due, readings only have to keep the series from breaking.
+	const completesProof =
+		!hasLongBeenOff(own) && world.uptime - own.since >= timers.stormPowerOffProof;
+	return !completesProof && world.uptime - own.read < timers.sharedDeviceReadingInterval;
 }
 
 /** Returns the view with these readings, which were taken between `from` and `to`. */
@@ -138,6 +178,28 @@ export function bmcsToReadEarly(
 }
 
 /**
+ * Decides for a process that has waited for another's early readings. It needs none if that was a
+ * process of this controller, or has had the host reported. Otherwise it reads too, to go on if the
+ * other controller cannot, but `later` than that one's last reading before the notification.
+ */
+export function earlySeriesTurn(
+	host: string,
+	stored: Stored,
+	self: string,
+	uptime: number,
+): 'now' | 'later' | 'is-off' | 'needless' {
+	const state = stored.views[self]?.value.hosts[host];
+	const failedSince = failedAt(state);
+	if (failedSince === null || stored.incidents[host]?.value.state === 'notified') return 'needless';
+	if (state?.power && state.power.read >= failedSince)
+		return state.power.says === 'off' ? 'is-off' : 'needless';
+	const isReadOff = liveViews({ stored }).some(
+		([, { hosts }]) => hosts[host]?.power?.says === 'off',
+	);
+	return isReadOff && uptime - failedSince < timers.powerLossHandover ? 'later' : 'now';
+}
+
+/**
  * Whether this controller has just read the host as off `fencing.readings` times, all after the
  * host became unreachable.
  */
@@ -163,6 +225,10 @@ export function hasFreshPowerLossProof(
 		(power.read - power.since) * 1000 > (fencing.readings - 1) * timersMs.powerReadingInterval - 50
 	);
 }
+
+/** Whether the last reading of any live controller is `on`. */
+export const isReadAsOn = (host: string, world: World): boolean =>
+	liveViews(world).some(([, { hosts }]) => hosts[host]?.power?.says === 'on');
 
 /** Returns the view with a new power reading of one host. */
 export function withHostPower(view: View, host: string, power: Power): View {

@@ -428,7 +428,6 @@ test('after a failed power-off the BMC is read first, because the power-off may 
 		deepFreeze(fencingIncidentOf('n1', -60)),
 		{ ok: false, error: 'off: it hung' },
 		progress(),
-		powerOffFencing,
 	);
 	assert.deepEqual([failed.fencing?.error, failed.fencing?.failures], ['off: it hung', 1]);
 	assert.equal(nextFencingStep(host, failed, powerOffFencing, now), 'read');

@@ -1,0 +1,25 @@
+#!/usr/bin/env tsx
+/**
+ * Runs one round of fencing that `aggregate-hosts` or `checks/pipeline` has committed to KV. They
+ * start it, and pass the round on stdin. It does nothing unless KV has that round as the host's
+ * current one.
+ */
+
+import { runFencingJob } from './lib/act/fencing-job.ts';
+import { openContext } from './lib/context.ts';
+import { parseOptions, readStdinJson, runHandler } from './lib/run.ts';
+import { parseFencingInput } from './lib/schema/fencing-job.ts';
+
+/** Enough for two slow outlets, two more of a fallback, and the readings. */
+const limits = {
+	postStartDeadlineSeconds: 0,
+	fenceDeadlineSeconds: 880,
+	masakariGetTimeoutMs: 4000,
+};
+
+void runHandler('fence-host', 900, async (run) => {
+	const { job, knownHosts } = parseFencingInput(await readStdinJson(process.stdin), 'stdin');
+	const { values } = parseOptions(run.argv, {});
+	await runFencingJob(job, await openContext(run, limits, values, new Set(knownHosts)));
+	return `${job.host}: round ${job.round} of fencing has ended`;
+});

@@ -1,0 +1,145 @@
+/**
+ * Runs a committed round of fencing: powers the host off, and reads its BMC to prove that it is off
+ * (I10). The rules are in `decide/recovery/fencing.ts`. A round has a process of its own and needs
+ * no lock, so a slow device delays nothing else. Results are stored even while it is being aborted.
+ */
+
+import type { Context } from '../context.ts';
+import { failedAt } from '../decide/host/state.ts';
+import { type Plan, plan } from '../decide/plan.ts';
+import {
+	isCurrentRound,
+	type PowerReading,
+	type RoundProgress,
+	withBmcReading,
+	withPowerOffResult,
+	withRenewedLease,
+} from '../decide/recovery/fencing.ts';
+import { isUpNowhere } from '../model/health.ts';
+import type { Incident } from '../model/incident.ts';
+import { timers, timersMs } from '../model/timers.ts';
+import { observe } from '../observe.ts';
+import { journalTexts } from '../report/journal.ts';
+import type { FencingJob } from '../schema/fencing-job.ts';
+import { readStored, updateIncident } from '../store.ts';
+
+/**
+ * Sleeps until the next reading may begin. The last one began at `readAt`, in seconds since boot.
+ */
+export const sleepUntilNextReading = ({ clock }: Context, readAt: number): Promise<void> =>
+	clock.sleep(Math.max(0, timersMs.powerReadingInterval - (clock.uptime() - readAt) * 1000));
+
+/** Stores a result of this round. Does nothing if the incident has been replaced by a newer one. */
+export async function recordInRound(
+	{ uninterruptibleKv, clock }: Context,
+	{ host, openedAt, round }: Pick<FencingJob, 'host' | 'openedAt' | 'round'>,
+	continues: boolean,
+	update: (incident: Incident, progress: RoundProgress) => Incident,
+): Promise<void> {
+	const progress = { round, continues, now: clock.now(), random: clock.random() };
+	await updateIncident(uninterruptibleKv, host, (current) =>
+		current.opened_at === openedAt ? update(current, progress) : current,
+	);
+}
+
+/** Calls `renew` until `call` has ended, so that no other controller begins a round meanwhile. */
+export async function whileLeased<T>(
+	{ clock }: Context,
+	renew: () => Promise<unknown>,
+	call: Promise<T>,
+): Promise<T> {
+	let renewal: Promise<unknown> = Promise.resolve();
+	const stop = clock.every(timersMs.fencingLeaseRenewal, () => {
+		renewal = renewal.then(renew).catch(() => {});
+	});
+	const result = await call.finally(stop);
+	// A renewal must not overwrite the round's result.
+	await renewal;
+	return result;
+}
+
+const leaseRenewal = (context: Context, job: FencingJob, action: FencingJob['next']) => () =>
+	recordInRound(context, job, true, (incident, progress) =>
+		withRenewedLease(incident, action, progress),
+	);
+
+/**
+ * Returns the question that is asked right before an outlet is switched. If the device was slow or
+ * busy, the commit has expired: the host may be back, or in maintenance by now (I1, I4). Everything
+ * is then observed again, and `allows` decides.
+ */
+export function powerOffPermission(
+	context: Context,
+	job: FencingJob,
+	allows: (current: Plan) => boolean | Promise<boolean>,
+): () => Promise<boolean> {
+	const { clock } = context;
+	let { deadline } = job;
+	const isStillPlanned = async () => {
+		const current = plan(await observe(context));
+		const isAllowed = await allows(current);
+		return isAllowed && clock.uptime() - current.world.readsBeganAt <= timers.observationLifetime;
+	};
+	return async () => {
+		if (clock.uptime() <= deadline) return true;
+		if (!(await isStillPlanned().catch(() => false))) return false;
+		deadline = clock.uptime() + timers.commitLifetime;
+		return true;
+	};
+}
+
+/** Whether the host has been failed ever since this round's commit, and no gate holds it. */
+const isStillFailed = (job: FencingJob, { holds, view, world }: Plan): boolean =>
+	isCurrentRound(world.stored.incidents[job.host]?.value, job) &&
+	(failedAt(view.hosts[job.host]) ?? Infinity) <= job.deadline &&
+	holds.get(job.host)?.length === 0;
+
+/** Powers the host off. Returns whether this round goes on to read the BMC. */
+async function powerOff(context: Context, job: FencingJob, name: string): Promise<boolean> {
+	const { fence, log } = context;
+	const { host, vector } = job;
+	log('warn', journalTexts.poweringOff(name), { host, decision: 'off' });
+	const isAllowed = powerOffPermission(context, job, (current) => isStillFailed(job, current));
+	const call = fence.powerOff(host, isAllowed);
+	const result = await whileLeased(context, leaseRenewal(context, job, 'off'), call);
+	// No reading counts while a network has the host up, so gossip has to detect the power-off first.
+	const continues = result.ok && isUpNowhere(vector);
+	await recordInRound(context, job, continues, (incident, progress) =>
+		withPowerOffResult(incident, result, progress),
+	);
+	if (!result.ok) log('warn', journalTexts.powerOffFailed(name), { host, reason: result.error });
+	return continues;
+}
+
+function logReading({ log }: Context, host: string, reading: PowerReading): void {
+	const isReadError = reading.kind === 'error';
+	log(isReadError ? 'warn' : 'info', journalTexts.powerRead(reading.kind), {
+		host,
+		...(isReadError && { reason: reading.error }),
+	});
+}
+
+/**
+ * Powers the host off if that is the next step. Then reads its BMC until the host is proven off, a
+ * reading is not `off`, or the time is up. Every result is stored, and only KV can throw.
+ */
+export async function runFencingRound(job: FencingJob, context: Context): Promise<void> {
+	const { clock, fence, fenceEndDeadline } = context;
+	const { fencing: settings } = context.settings;
+	const incident = (await readStored(context)).incidents[job.host]?.value;
+	if (settings.mode === 'none' || !incident || !isCurrentRound(incident, job)) return;
+	if (job.next === 'off' && !(await powerOff(context, job, incident.name))) return;
+	for (let readings = (incident.fencing?.readings ?? 0) + 1; ; readings++) {
+		const readAt = clock.uptime();
+		const renew = leaseRenewal(context, job, 'read');
+		const reading = await whileLeased(context, renew, fence.readPower(job.host));
+		const hasTime = clock.uptime() + settings.timeoutMs / 1000 < fenceEndDeadline;
+		const continues = reading.kind === 'off' && readings < settings.readings && hasTime;
+		await recordInRound(context, job, continues, (current, progress) =>
+			withBmcReading(current, reading, job, progress, settings),
+		);
+		logReading(context, job.host, reading);
+		if (!continues) return;
+		await sleepUntilNextReading(context, readAt);
+	}
+}

@@ -1,0 +1,160 @@
+/**
+ * Reads the BMCs of hosts that may have lost their power by themselves, and stores the readings in
+ * this controller's view. The rules are in `decide/recovery/power-loss.ts`.
+ */
+
+import type { Context } from '../context.ts';
+import type { Plan } from '../decide/plan.ts';
+import type { EnabledFencing, PowerReading } from '../decide/recovery/fencing.ts';
+import {
+	bmcsToReadEarly,
+	bmcsToReadInStorm,
+	earlySeriesTurn,
+	skipsStormReading,
+	withHostPower,
+	withStormPowerReadings,
+} from '../decide/recovery/power-loss.ts';
+import { openDeviceLocks } from '../device-lock.ts';
+import { maxParallelFenceAgents } from '../io/device-queue.ts';
+import { escapeForKey } from '../model/names.ts';
+import { timers, timersMs } from '../model/timers.ts';
+import type { Period } from '../model/world.ts';
+import { readStored, updateView } from '../store.ts';
+import { sleepUntilNextReading } from './fencing-round.ts';
+
+/** More than the agents that run at once, because the hosts on one PDU wait for each other. */
+const maxHostsInProgress = 8 * maxParallelFenceAgents;
+
+/** Returns how many BMCs can be read within `ms`, even if every one of them times out. */
+export const bmcReadsThatFit = (ms: number, timeoutMs: number): number =>
+	maxParallelFenceAgents * Math.max(1, Math.floor(ms / timeoutMs));
+
+/**
+ * Reads the BMCs of these hosts as a routine, in the given order. A host gets null if the time is
+ * up before its turn comes. `runs` has the agents that answered for each host, in their order.
+ */
+export async function readBmcs(
+	{ clock, fence, fenceEndDeadline }: Pick<Context, 'clock' | 'fence' | 'fenceEndDeadline'>,
+	hosts: Iterable<string>,
+) {
+	const readings = new Map<string, PowerReading | null>();
+	const runs = new Map<string, Period[]>();
+	const waiting = [...hosts];
+	const read = async (host: string) => {
+		const remainingMs = (fenceEndDeadline - clock.uptime()) * 1000;
+		if (remainingMs <= 0) return null;
+		const onAnswer = (run: Period) => void runs.set(host, [...(runs.get(host) ?? []), run]);
+		const reading = await fence.readPower(host, remainingMs, { isRoutine: true, onAnswer });
+		return reading.kind === 'error' && reading.isUnread ? null : reading;
+	};
+	const worker = async () => {
+		for (let host = waiting.shift(); host !== undefined; host = waiting.shift())
+			readings.set(host, await read(host));
+	};
+	await Promise.all(Array.from({ length: maxHostsInProgress }, worker));
+	return { readings, runs };
+}
+
+/** Returns those of the hosts that have a device in common with another of them. */
+async function hostsThatShareDevices(hosts: readonly string[], { fence }: Context) {
+	const devices = await Promise.all(hosts.map((host) => fence.devicesOf(host)));
+	const users = new Map<string, number>();
+	for (const device of devices.flat()) users.set(device, (users.get(device) ?? 0) + 1);
+	return new Set(hosts.filter((_, i) => devices[i]?.some((device) => users.get(device) !== 1)));
+}
+
+/**
+ * Reads the BMCs of the hosts that failed in a storm, and stores the readings in this controller's
+ * view, where they count as its vote.
+ */
+export async function recordPowerInStorm({ view, world }: Plan, context: Context): Promise<void> {
+	const { clock } = context;
+	const polled = bmcsToReadInStorm(view, world);
+	if (polled.length === 0) return;
+	// Hosts that are reported count too. Otherwise all controllers would begin anew with the last one.
+	const sharing = await hostsThatShareDevices(Object.keys(view.hosts), context);
+	const hosts = polled.filter((host) => !skipsStormReading(host, sharing.has(host), view, world));
+	if (hosts.length === 0) return;
+	const from = clock.uptime();
+	const { readings, runs } = await readBmcs(context, hosts);
+	const to = clock.uptime();
+	// Each host has its own times, because the last on a PDU is read long after the first.
+	const timesOf = (host: string) => ({
+		from: runs.get(host)?.[0]?.began ?? from,
+		to: runs.get(host)?.at(-1)?.ended ?? to,
+	});
+	await updateView(context, (current) =>
+		[...readings].reduce(
+			(updated, entry) => withStormPowerReadings(updated, new Map([entry]), timesOf(entry[0])),
+			current,
+		),
+	);
+}
+
+/** The longest time that a series of early readings takes, in seconds. */
+const seriesSeconds = ({ readings }: EnabledFencing) =>
+	readings * (timers.bmcResponse + timers.powerReadingInterval);
+
+/** Reads a BMC as often as a proof needs, or until a reading is not `off`, and stores the result. */
+async function readSeries(host: string, settings: EnabledFencing, context: Context) {
+	const { clock, fence } = context;
+	const since = clock.uptime();
+	let readAt = since;
+	let reading = await fence.readPower(host, timersMs.bmcResponse);
+	for (let left = settings.readings - 1; left > 0 && reading.kind === 'off'; left--) {
+		await sleepUntilNextReading(context, readAt);
+		readAt = clock.uptime();
+		reading = await fence.readPower(host, timersMs.bmcResponse);
+	}
+	// The device was busy, so the next cycle tries again.
+	if (reading.kind === 'error' && reading.isUnread) return false;
+	// `says` is the reported state, and `read` the time of the last reading.
+	const says = reading.kind === 'error' ? 'nothing' : reading.kind;
+	const power = { says, since, read: clock.uptime() } as const;
+	await updateView(context, (current) => withHostPower(current, host, power));
+	return says === 'off';
+}
+
+/**
+ * Returns whether a host that has just become unreachable is off. All handlers and checks ask that
+ * at the same moment. They take turns for a whole series: if they took turns for each reading, all
+ * of them would finish late.
+ */
+async function isOffByEarlyReadings(host: string, settings: EnabledFencing, context: Context) {
+	const { clock, fenceEndDeadline } = context;
+	const lastStart = Math.min(
+		fenceEndDeadline - seriesSeconds(settings),
+		clock.uptime() + seriesSeconds(settings),
+	);
+	const takeLock = (until: number) =>
+		openDeviceLocks(context)(`series-${escapeForKey(host)}`, { isRoutine: false, until });
+	if (clock.uptime() > lastStart) return false;
+	let release = await takeLock(0);
+	while (release === null) {
+		if (clock.uptime() > lastStart) return false;
+		release = await takeLock(clock.uptime() + timers.routineDevicePoll);
+		const stored = await readStored(context).catch(() => null);
+		const turn = stored ? earlySeriesTurn(host, stored, context.self, clock.uptime()) : 'needless';
+		if (turn === 'now') continue;
+		await release?.();
+		release = null;
+		if (turn !== 'later') return turn === 'is-off';
+		await clock.sleep(timersMs.routineDevicePoll);
+	}
+	return readSeries(host, settings, context).finally(release);
+}
+
+/**
+ * Reads the BMCs of the hosts that have just become unreachable. Returns whether any host is off,
+ * and so need not wait for its full grace period.
+ */
+export async function detectPowerLoss(
+	{ hosts, view, world }: Plan,
+	context: Context,
+): Promise<boolean> {
+	const { fencing } = context.settings;
+	if (fencing.mode === 'none') return false;
+	const candidates = bmcsToReadEarly(hosts, view, world).slice(0, maxParallelFenceAgents);
+	const results = candidates.map((host) => isOffByEarlyReadings(host, fencing, context));
+	return (await Promise.all(results)).includes(true);
+}

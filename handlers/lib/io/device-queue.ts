@@ -1,0 +1,77 @@
+/**
+ * Lets the fence agents of one process take turns at each device, since many PDUs and chassis allow
+ * only one login. The first in the queue also takes the device's lock, which excludes other
+ * processes and controllers.
+ */
+
+import { timers } from '../model/timers.ts';
+import type { Clock } from './clock.ts';
+
+/** How a caller waits for a device. */
+export interface Wait {
+	/** A routine reading lets every recovery go first. */
+	readonly isRoutine: boolean;
+	/**
+	 * When to give up, in seconds since boot. With Infinity the caller does not give up: after
+	 * `timers.deviceWait` it uses the device without its lock.
+	 */
+	readonly until: number;
+}
+
+/** Takes a device's lock. Returns the function that releases it, or null if the time is up. */
+export type DeviceLocks = (device: string, wait: Wait) => Promise<(() => Promise<void>) | null>;
+
+/** Runs `use` when it is the caller's turn at the device. Returns null if the time is up first. */
+export type DeviceQueue = <T>(
+	device: string,
+	wait: Wait,
+	use: () => Promise<T>,
+) => Promise<T | null>;
+
+/** At most this many fence agents of one process run at once. Each is a Python process. */
+export const maxParallelFenceAgents = 16;
+
+/** Returns a function that runs at most `size` actions at once, in the order of the calls. */
+function limitTo(size: number) {
+	const waiting: (() => void)[] = [];
+	let free = size;
+	return async <T>(action: () => Promise<T>): Promise<T> => {
+		if (free > 0) free--;
+		else await new Promise<void>((resolve) => waiting.push(resolve));
+		try {
+			return await action();
+		} finally {
+			const next = waiting.shift();
+			if (next) next();
+			else free++;
+		}
+	};
+}
+
+const noLocks: DeviceLocks = async () => async () => {};
+
+export function openDeviceQueue(clock: Pick<Clock, 'uptime'>, locks = noLocks): DeviceQueue {
+	const inProcess = limitTo(maxParallelFenceAgents);
+	const queues = new Map<string, ReturnType<typeof limitTo>>();
+	// A stuck holder delays only the first of the several logins that a fencing round needs.
+	const stuckDevices = new Set<string>();
+	const useLocked = async <T>(device: string, wait: Wait, use: () => Promise<T>) => {
+		if (clock.uptime() > wait.until) return null;
+		const insists = wait.until === Infinity;
+		const patience = stuckDevices.has(device) ? 0 : timers.deviceWait;
+		const until = insists ? clock.uptime() + patience : wait.until;
+		const release = await locks(device, { ...wait, until });
+		if (release === null && !insists) return null;
+		stuckDevices[release === null ? 'add' : 'delete'](device);
+		try {
+			return await use();
+		} finally {
+			await release?.();
+		}
+	};
+	return (device, wait, use) => {
+		const inQueue = queues.get(device) ?? limitTo(1);
+		queues.set(device, inQueue);
+		return inQueue(() => inProcess(() => useLocked(device, wait, use)));
+	};
+}

@@ -1,0 +1,41 @@
+/**
+ * Starts the executable `fence-host`, which outlives the run that starts it. A power-off can take
+ * minutes. Consul would kill a check by then, and runs no other handler of a watch meanwhile.
+ */
+
+import { realpathSync } from 'node:fs';
+import { extname, join } from 'node:path';
+import { WriteError } from '../errors.ts';
+import type { FencingJob } from '../schema/fencing-job.ts';
+
+/** Resolves when the process has ended, or after `waitMs`. Rejects if it has failed by then. */
+export async function startFencingProcess(
+	configFile: string,
+	input: { readonly job: FencingJob; readonly knownHosts: readonly string[] },
+	waitMs: number,
+): Promise<void> {
+	// Imported lazily, because most runs fence no host.
+	const { spawn } = await import('node:child_process');
+	// Every executable is in a folder beside `handlers/`, as a bundle or as a source file.
+	const self = realpathSync(process.argv[1] ?? '');
+	const program = join(self, '../../handlers', `fence-host${extname(self)}`);
+	const child = spawn(process.execPath, [...process.execArgv, program, '--config', configFile], {
+		// Its own process group, and none of our pipes: Consul kills the one, and waits for the others.
+		detached: true,
+		stdio: ['pipe', 'ignore', 'ignore'],
+	});
+	child.stdin.on('error', () => {});
+	child.stdin.end(JSON.stringify(input));
+	let timer: NodeJS.Timeout | undefined;
+	const failure = await new Promise<string | null>((resolve) => {
+		timer = setTimeout(resolve, waitMs, null);
+		child.on('error', ({ message }) => resolve(message));
+		child.on('exit', (code, signal) => resolve(code === 0 ? null : `ended with ${code ?? signal}`));
+	});
+	clearTimeout(timer);
+	child.unref();
+	if (failure !== null)
+		throw new WriteError(
+			`${input.job.host}: the fencing round did not finish: ${program} ${failure}`,
+		);
+}

@@ -1,0 +1,242 @@
+/**
+ * Reads and switches all power of a host. Its outlets are used one by one, and it is off only if
+ * all of them are (I10). If that fails, the same is tried with the outlets of its fallback.
+ */
+
+import type { PowerOffResult, PowerReading } from '../decide/recovery/fencing.ts';
+import { reasons } from '../messages/reasons.ts';
+import { timersMs } from '../model/timers.ts';
+import type { Period } from '../model/world.ts';
+import type { HostFencing } from '../schema/files/fencing-file.ts';
+import type { Clock } from './clock.ts';
+import { type DeviceLocks, type DeviceQueue, openDeviceQueue } from './device-queue.ts';
+
+interface ReadOptions {
+	/** The reading waits while a recovery needs the device. */
+	readonly isRoutine?: boolean;
+	/** Called for each agent that has answered, with its start and end in seconds since boot. */
+	readonly onAnswer?: (run: Period) => void;
+}
+
+/** Power control of hosts. No call throws, and no error contains an option's value (I7). */
+export interface Fence {
+	/**
+	 * Reads the host's power state. Each agent gets the configured timeout. `limitMs` limits the
+	 * whole call, with the time that it waits for devices.
+	 */
+	readPower(host: string, limitMs?: number, options?: ReadOptions): Promise<PowerReading>;
+	/**
+	 * Powers the host off, which can take minutes. `isStillAllowed` is asked right before each outlet
+	 * is switched. Success does not prove that the host is off: only `readPower` does.
+	 */
+	powerOff(host: string, isStillAllowed?: () => Promise<boolean>): Promise<PowerOffResult>;
+	/** Powers the host on, for an operator's test. No recovery does that. */
+	powerOn(host: string): Promise<PowerOffResult>;
+	/** Returns the ids of the host's BMC and PDUs, each once. */
+	devicesOf(host: string): Promise<readonly string[]>;
+}
+
+/** A BMC, or one outlet of a PDU or chassis. */
+export interface Outlet {
+	/** Why it must not be used. */
+	readonly refusal?: string;
+	/** Returns the id of the device that is logged in to. */
+	device(): Promise<string>;
+	read(timeoutMs: number): Promise<PowerReading>;
+	switch(action: 'off' | 'on', timeoutMs: number): Promise<PowerOffResult>;
+}
+
+interface Setup {
+	readonly clock: Pick<Clock, 'uptime'>;
+	/** The timeout of one reading. */
+	readonly timeoutMs: number;
+	/** For the fencing check: every outlet is read, also those of the fallback. */
+	readonly readsBoth?: boolean;
+	readonly locks?: DeviceLocks;
+}
+
+/** What the steps of one call share. `endsAt` is in seconds since boot, and may be Infinity. */
+interface Call extends Setup, ReadOptions {
+	readonly queue: DeviceQueue;
+	readonly endsAt: number;
+}
+
+const notRead: PowerReading = { kind: 'error', error: reasons.deviceBusy, isUnread: true };
+const isUnread = (reading: PowerReading) => reading.kind === 'error' && reading.isUnread === true;
+
+const refusalOf = (outlets: readonly Outlet[]) => outlets.find(({ refusal }) => refusal)?.refusal;
+
+const outletText = (index: number, { length }: readonly unknown[], error: string) =>
+	length > 1 ? `outlet ${index + 1} of ${length}: ${error}` : error;
+
+/**
+ * No agent is started with less time than this. The check needs the whole timeout, because it
+ * reports a timeout as a fault.
+ */
+function minRunMs({ readsBoth, isRoutine, timeoutMs }: Call): number {
+	if (readsBoth) return timeoutMs;
+	return isRoutine ? Math.min(timeoutMs, timersMs.bmcResponse) : 250;
+}
+
+async function readOutlet(outlet: Outlet, call: Call): Promise<PowerReading> {
+	const { clock, queue, endsAt, isRoutine = false } = call;
+	const wait = { isRoutine, until: endsAt - minRunMs(call) / 1000 };
+	const answer = await queue(await outlet.device(), wait, async () => {
+		const began = clock.uptime();
+		const limitMs = Math.min(call.timeoutMs, Math.max(minRunMs(call), (endsAt - began) * 1000));
+		const reading = await outlet.read(limitMs);
+		if (reading.kind !== 'error') call.onAnswer?.({ began, ended: clock.uptime() });
+		return reading;
+	});
+	return answer ?? notRead;
+}
+
+/**
+ * Reads a list of outlets. One that is on is enough for the host to run. The check takes it for a
+ * fault if another is off: that one may not be the host's, and a third may feed it.
+ */
+async function readOutlets(outlets: readonly Outlet[], call: Call): Promise<PowerReading> {
+	const refusal = refusalOf(outlets);
+	if (refusal) return { kind: 'error', error: refusal };
+	const readings: PowerReading[] = [];
+	for (const [index, outlet] of outlets.entries()) {
+		const reading = await readOutlet(outlet, call);
+		if (reading.kind === 'on' && !call.readsBoth) return reading;
+		const error = reading.kind === 'error' && { error: outletText(index, outlets, reading.error) };
+		readings.push({ ...reading, ...error });
+	}
+	const failed = readings.find(({ kind }) => kind === 'error');
+	if (failed) return failed;
+	const firstOff = readings.findIndex(({ kind }) => kind === 'off');
+	if (firstOff < 0) return { kind: 'on' };
+	return readings.every(({ kind }) => kind === 'off')
+		? { kind: 'off' }
+		: { kind: 'error', error: outletText(firstOff, outlets, reasons.outletOff) };
+}
+
+/**
+ * The result is `on` only if the fallback reports it too, so that a wrong outlet is noticed before
+ * it is needed. An `off` from either takes precedence over an error.
+ */
+async function readBoth({ primary, fallback }: HostFencing<Outlet>, call: Call) {
+	const first = await readOutlets(primary, call);
+	if (fallback.length === 0) return first;
+	const second = await readOutlets(fallback, call);
+	return first.kind === 'on' || second.kind === 'off' ? second : first;
+}
+
+/** Reads the fallback after `first`, a reading of the primary outlets that has failed. */
+async function readFallback(
+	fallback: readonly Outlet[],
+	first: Extract<PowerReading, { kind: 'error' }>,
+	call: Call,
+): Promise<PowerReading> {
+	const second = await readOutlets(fallback, call);
+	// An outlet is also on while the host is off, which a BMC that was only busy would have shown.
+	if (second.kind === 'off') return second;
+	if (isUnread(first) || isUnread(second)) return notRead;
+	return second.kind === 'on' ? second : { ...second, error: `${first.error}; ${second.error}` };
+}
+
+/** Runs `use` on each outlet, also after a failure. Returns the first failure. */
+async function switchOutlets(
+	outlets: readonly Outlet[],
+	{ queue }: Call,
+	use: (outlet: Outlet) => Promise<PowerOffResult>,
+): Promise<PowerOffResult> {
+	const refusal = refusalOf(outlets);
+	if (refusal) return { ok: false, error: refusal };
+	const errors: string[] = [];
+	for (const [index, outlet] of outlets.entries()) {
+		const wait = { isRoutine: false, until: Infinity };
+		const result = await queue(await outlet.device(), wait, () => use(outlet));
+		if (!result?.ok) errors.push(outletText(index, outlets, result?.error ?? reasons.deviceBusy));
+	}
+	const [error] = errors;
+	return error === undefined ? { ok: true } : { ok: false, error };
+}
+
+/**
+ * Only a device that answers a reading gets `limitMs` for the power-off. So a dead one costs no
+ * more than a reading, before the fallback or another controller is tried.
+ */
+const powerOffOutlets = (
+	outlets: readonly Outlet[],
+	call: Call,
+	limitMs: number,
+	isStillAllowed: () => Promise<boolean>,
+) =>
+	switchOutlets(outlets, call, async (outlet) => {
+		const reading = await outlet.read(call.timeoutMs);
+		if (reading.kind === 'error') return { ok: false, error: reading.error };
+		if (!(await isStillAllowed())) return { ok: false, error: reasons.powerOffWithdrawn };
+		return outlet.switch('off', limitMs);
+	});
+
+/** A power-off is three logins and a pause. With a fallback it gets no more time than that. */
+const loginsPerPowerOff = 4;
+
+/** Returns the `Fence` of one process. `outletsOf` returns an error if a host has no outlets. */
+export function powerControl(
+	outletsOf: (host: string) => HostFencing<Outlet> | string,
+	setup: Setup,
+): Fence {
+	const { clock, timeoutMs } = setup;
+	const unlimited: Call = {
+		...setup,
+		queue: openDeviceQueue(clock, setup.locks),
+		endsAt: Infinity,
+	};
+	// A BMC that has lost its power would otherwise use up a timeout in each reading of a proof.
+	const usesFallback = new Set<string>();
+	return {
+		readPower: async (host, limitMs = Infinity, options = {}) => {
+			const outlets = outletsOf(host);
+			if (typeof outlets === 'string') return { kind: 'error', error: outlets };
+			const startedAt = clock.uptime();
+			const call = { ...unlimited, ...options, endsAt: startedAt + limitMs / 1000 };
+			if (setup.readsBoth) return readBoth(outlets, call);
+			if (outlets.fallback.length === 0) return readOutlets(outlets.primary, call);
+			const first = await readOutlets(outlets.primary, {
+				...call,
+				endsAt: startedAt + limitMs / 2000,
+				timeoutMs: usesFallback.has(host) ? Math.min(timeoutMs, timersMs.bmcResponse) : timeoutMs,
+			});
+			const reading =
+				first.kind === 'error' ? await readFallback(outlets.fallback, first, call) : first;
+			usesFallback[first.kind === 'error' && reading.kind === 'off' ? 'add' : 'delete'](host);
+			return reading;
+		},
+		powerOff: async (host, isStillAllowed = async () => true) => {
+			const outlets = outletsOf(host);
+			if (typeof outlets === 'string') return { ok: false, error: outlets };
+			const { primary, fallback } = outlets;
+			const fullMs = timersMs.powerOffTimeout;
+			const limitMs =
+				fallback.length > 0 ? Math.min(fullMs, loginsPerPowerOff * timeoutMs) : fullMs;
+			const first = await powerOffOutlets(primary, unlimited, limitMs, isStillAllowed);
+			if (first.ok) return first;
+			if (fallback.length === 0) return { ok: false, error: `off: ${first.error}` };
+			const second = await powerOffOutlets(fallback, unlimited, fullMs, isStillAllowed);
+			if (!second.ok) return { ok: false, error: `off: ${first.error}; ${second.error}` };
+			usesFallback.add(host);
+			return second;
+		},
+		devicesOf: async (host) => {
+			const outlets = outletsOf(host);
+			const all = typeof outlets === 'string' ? [] : [...outlets.primary, ...outlets.fallback];
+			return [...new Set(await Promise.all(all.map((outlet) => outlet.device())))];
+		},
+		// Either list may have cut the power. The fallback comes first, since the BMC needs it too.
+		powerOn: async (host) => {
+			const outlets = outletsOf(host);
+			if (typeof outlets === 'string') return { ok: false, error: outlets };
+			const switchOn = (outlet: Outlet) => outlet.switch('on', timersMs.powerOffTimeout);
+			const fallback = await switchOutlets(outlets.fallback, unlimited, switchOn);
+			const primary = await switchOutlets(outlets.primary, unlimited, switchOn);
+			const result = !primary.ok && outlets.fallback.length > 0 ? fallback : primary;
+			usesFallback.delete(host);
+			return result.ok ? result : { ok: false, error: `on: ${result.error}` };
+		},
+	};
+}

@@ -1,0 +1,122 @@
+/**
+ * Runs one ClusterLabs fence agent, to read or switch one BMC or outlet.
+ *
+ * This uses node:child_process rather than execa. An agent counts as finished when it exits, even
+ * if one of its children keeps a pipe open, and its whole process group is killed. execa would wait
+ * for the pipes, and kill only the agent.
+ */
+
+import type { PowerOffResult, PowerReading } from '../decide/recovery/fencing.ts';
+import type { FenceAgent } from '../schema/files/fence-options.ts';
+
+/**
+ * How an agent's process ended. `stdout` may contain a password, so it must never be logged or
+ * stored.
+ */
+type AgentResult =
+	| { readonly kind: 'exited'; readonly code: number; readonly stdout: string }
+	| { readonly kind: 'failed'; readonly error: string };
+
+export interface FenceLimits {
+	readonly timeoutMs: number;
+	readonly signal: AbortSignal;
+}
+
+const maxStdoutBytes = 64 * 1024;
+/** How long to wait for the rest of an agent's output after it has exited. */
+const drainMs = 500;
+
+/** Runs one agent until it exits or times out, and then kills all processes that it started. */
+async function runAgent(
+	{ agent, options }: FenceAgent,
+	action: 'status' | 'off' | 'on',
+	{ timeoutMs, signal }: FenceLimits,
+): Promise<AgentResult> {
+	// Imported lazily, because most runs fence no host.
+	const { spawn } = await import('node:child_process');
+	return await new Promise((resolve) => {
+		if (signal.aborted)
+			return resolve({
+				kind: 'failed',
+				error: "was cancelled because hostmonitor's run was aborted",
+			});
+		const child = spawn(agent, [], {
+			cwd: '/',
+			env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' },
+			// Its own process group, so that its children can be killed with it.
+			detached: true,
+			stdio: ['pipe', 'pipe', 'ignore'],
+		});
+		let stdout = '';
+		const killProcessGroup = () => {
+			try {
+				if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
+			} catch {
+				// The process group has already exited.
+			}
+		};
+		const finish = (result: AgentResult) => {
+			clearTimeout(timer);
+			signal.removeEventListener('abort', onAbort);
+			killProcessGroup();
+			child.stdin.destroy();
+			child.stdout.destroy();
+			child.unref();
+			resolve(result);
+		};
+		const onAbort = () =>
+			finish({ kind: 'failed', error: "was cancelled because hostmonitor's run was aborted" });
+		const timeoutMessage = `timed out after ${Math.round(timeoutMs / 100) / 10} s`;
+		const timer = setTimeout(() => finish({ kind: 'failed', error: timeoutMessage }), timeoutMs);
+		signal.addEventListener('abort', onAbort, { once: true });
+		child.on('error', (error: NodeJS.ErrnoException) => {
+			finish({ kind: 'failed', error: `cannot be run: ${error.code ?? error.name}` });
+		});
+		child.on('exit', (code, killedBy) => {
+			const result: AgentResult =
+				code === null
+					? { kind: 'failed', error: `was killed by ${killedBy}` }
+					: { kind: 'exited', code, stdout: '' };
+			const onDrained = () => finish(result.kind === 'exited' ? { ...result, stdout } : result);
+			child.on('close', onDrained);
+			// If a child of the agent keeps stdout open, use the output that has arrived by then.
+			setTimeout(onDrained, drainMs).unref();
+		});
+		child.stdout.setEncoding('latin1');
+		child.stdout.on('data', (chunk: string) => {
+			if (stdout.length < maxStdoutBytes) stdout += chunk;
+		});
+		// Write errors are ignored: an agent that does not read its options fails by itself.
+		child.stdin.on('error', () => {});
+		const lines = Object.entries({ ...options, action }).map(([key, value]) => `${key}=${value}\n`);
+		child.stdin.end(lines.join(''));
+	});
+}
+
+/** The agent's file name, for error messages. */
+const nameOf = ({ agent }: FenceAgent) => agent.slice(agent.lastIndexOf('/') + 1);
+
+/** Reads the power state of one BMC or outlet. */
+export async function readStatus(agent: FenceAgent, limits: FenceLimits): Promise<PowerReading> {
+	const result = await runAgent(agent, 'status', limits);
+	const errorReading = (error: string) =>
+		({ kind: 'error', error: `${nameOf(agent)} ${error}` }) as const;
+	if (result.kind === 'failed') return errorReading(result.error);
+	if (result.code === 0) return { kind: 'on' };
+	if (result.code !== 2) return errorReading(`exited with ${result.code}`);
+	// Exit code 2 means `off`, but Python, sh and argparse also exit with 2 if they cannot start.
+	const isOff = /^\s*status:\s*off\s*$/im.test(result.stdout);
+	return isOff ? { kind: 'off' } : errorReading('exited with 2, but did not print Status: OFF');
+}
+
+/** Switches one BMC or outlet. */
+export async function switchPower(
+	agent: FenceAgent,
+	action: 'off' | 'on',
+	limits: FenceLimits,
+): Promise<PowerOffResult> {
+	const result = await runAgent(agent, action, limits);
+	if (result.kind === 'exited' && result.code === 0) return { ok: true };
+	const error = result.kind === 'failed' ? result.error : `exited with ${result.code}`;
+	return { ok: false, error: `${nameOf(agent)} ${error}` };
+}

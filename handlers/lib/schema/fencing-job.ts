@@ -1,0 +1,28 @@
+/** What a run passes to the process that it starts for a fencing round. */
+
+import { healthShape } from '../model/health.ts';
+import * as shape from '../shape.ts';
+import { parserOf } from './parse.ts';
+
+/** A round of fencing that is committed to KV. */
+export type FencingJob = shape.TypeOf<typeof jobShape>;
+
+const jobShape = shape.object({
+	/** `refence`: the host has booted during its evacuation, and the round is in that annotation. */
+	kind: shape.oneOf('fence', 'refence'),
+	host: shape.name,
+	next: shape.oneOf('off', 'read'),
+	/** The host's health when the round was committed. Empty for `refence`. */
+	vector: shape.recordOf(healthShape),
+	/** The incident's `opened_at` and the round's number, which identify the commit. */
+	openedAt: shape.time,
+	round: shape.count,
+	/** A power-off that begins later needs a new observation. In seconds since boot. */
+	deadline: shape.time,
+});
+
+/** Parses the stdin of `fence-host`. `knownHosts` are matched with the names in the fencing file. */
+export const parseFencingInput = parserOf(
+	'fencing-input',
+	shape.object({ job: jobShape, knownHosts: shape.listOf(shape.string) }),
+);

@@ -1,0 +1,213 @@
+/**
+ * What the options of ClusterLabs fence agents mean: which outlets and which device they name, and
+ * which of them keep an agent from cutting the power. No text here contains an option's value (I7).
+ */
+
+import { basename } from 'node:path';
+
+/** One run of a fence agent: it switches one BMC or one outlet. */
+export interface FenceAgent {
+	/** Absolute path of the agent. */
+	readonly agent: string;
+	/**
+	 * The options that the agent reads on stdin. They contain secrets, and must not be passed
+	 * anywhere else.
+	 */
+	readonly options: Readonly<Record<string, string>>;
+	/** Another host that has the same outlet. The agent must then not be used. */
+	readonly sharedWith?: string;
+}
+
+/** Maps the aliases that fence agents accept to the canonical option names. */
+const optionAliases = new Map([
+	['ipaddr', 'ip'],
+	['port', 'plug'],
+	['secure', 'ssh'],
+	['sudo', 'use_sudo'],
+]);
+
+export function optionName(key: string): string {
+	const name = key.replaceAll('-', '_');
+	return optionAliases.get(name) ?? name;
+}
+
+const optionOf = ({ options }: FenceAgent, name: string): string | undefined =>
+	Object.entries(options).find(([key]) => optionName(key) === name)?.[1];
+
+const withoutOption = (options: FenceAgent['options'], name: string) =>
+	Object.fromEntries(Object.entries(options).filter(([key]) => optionName(key) !== name));
+
+// Outlets
+
+/** Returns the agent with this outlet, under the name of the option that the file uses. */
+function withPlug(agent: FenceAgent, plug: string): FenceAgent {
+	const key = Object.keys(agent.options).find((name) => optionName(name) === 'plug') ?? 'plug';
+	return { ...agent, options: { ...withoutOption(agent.options, 'plug'), [key]: plug } };
+}
+
+/**
+ * Returns the agent with the host's outlets from `pcmk_host_map`, such as `n1:7,8;n2:9`, unless it
+ * has a `plug`. Pacemaker does that itself, and agents ignore the map.
+ */
+export function withMappedPlug(agent: FenceAgent, host: string): FenceAgent {
+	if (optionOf(agent, 'plug') !== undefined) return agent;
+	const map = (optionOf(agent, 'pcmk_host_map') ?? '').replaceAll(/\s*,\s*/g, ',');
+	const entries = [...map.matchAll(/([^\s;:=]+)[:=]((?:\\.|[^\s;])+)/g)];
+	const [, , plug] = entries.find(([, name]) => name?.toLowerCase() === host) ?? [];
+	return plug === undefined ? agent : withPlug(agent, plug.replaceAll(/\\(.)/g, '$1'));
+}
+
+/** An outlet's number: `7`, `A7` on a PDU with banks, or `2:7` in a chain of PDUs. */
+const outletNumber = /^([A-Z]{0,2}|\d+:)\d+$/;
+
+/**
+ * Splits a list of outlets. Names are split only where an agent would split them, because they may
+ * contain spaces. A range such as `1-7` is not expanded: it may be outlet 7 of bank 1.
+ */
+function splitPlugs(list: string, separator = ','): string[] {
+	const plugs = list.split(separator || ',').flatMap((part) => {
+		const words = part.split(/[\s,;+&]+/).filter((word) => word !== '');
+		return words.every((word) => outletNumber.test(word)) ? words : [part.trim()];
+	});
+	return [...new Set(plugs)];
+}
+
+/**
+ * Returns one agent for each outlet. Given a list, the SNMP agents for APC, Eaton and IBM switch
+ * and read only its first outlet, and report success.
+ */
+export function agentPerOutlet(agent: FenceAgent): FenceAgent[] {
+	const plugs = splitPlugs(optionOf(agent, 'plug') ?? '', optionOf(agent, 'plug_separator'));
+	return plugs.length === 0 ? [agent] : plugs.map((plug) => withPlug(agent, plug));
+}
+
+// Devices
+
+/** The ports of SSH, telnet, HTTP, SNMP, HTTPS and IPMI. Behind them is one and the same device. */
+const standardPorts = [22, 23, 80, 161, 443, 623];
+
+/** Where an agent logs in. `port` is null unless it selects one of several devices at `host`. */
+export interface DeviceAddress {
+	readonly host: string;
+	readonly port: number | null;
+}
+
+/** Returns one spelling for all spellings of an IP address or a DNS name. */
+function canonicalHost(host: string): string {
+	const url = `http://${host.includes(':') ? `[${host}]` : host}`;
+	const isAddress = /^[\w.:-]+$/.test(host) && URL.canParse(url);
+	return isAddress ? new URL(url).hostname.replaceAll(/^\[|\]$|\.$/g, '') : host;
+}
+
+/** Returns the address of an agent's device, or null if its options have none. */
+export function addressOf(agent: FenceAgent): DeviceAddress | null {
+	const isPlugAnAddress = optionOf(agent, 'port_as_ip') !== undefined;
+	const text = (isPlugAnAddress ? optionOf(agent, 'plug') : undefined) ?? optionOf(agent, 'ip');
+	if (!text) return null;
+	const authority = /^\w+:\/\/(?:[^/]*@)?([^/]+)/.exec(text)?.[1] ?? text;
+	const [, bracketed, plain, portInAddress] =
+		/^(?:\[(.+)\]|([^:]+))(?::(\d+))?$/.exec(authority) ?? [];
+	const port = Number(portInAddress ?? optionOf(agent, 'ipport') ?? optionOf(agent, 'udpport'));
+	return {
+		host: canonicalHost(bracketed ?? plain ?? authority),
+		port: port && !standardPorts.includes(port) ? port : null,
+	};
+}
+
+/**
+ * Options for how an agent logs in and behaves, as opposed to which device it controls. Two hosts
+ * that differ only in these share a BMC.
+ */
+const nonTargetOptions = [
+	/pass|secret|token|_key$|_script$|_kg$/,
+	/^(login|username|user|identity_file|community|auth|privlvl|cipher|method|lanplus)$/,
+	/^snmp_(version|auth_prot|sec_level|priv_prot)$/,
+	/^(ssh|secure|ssh_options|ssl|ssl_secure|ssl_insecure|notls|tls1_0|inet4_only|inet6_only)$/,
+	/timeout$|^(delay|power_wait|retry_on|stonith_status_sleep|missing_as_off)$/,
+	/_path$|^(verbose|verbose_level|debug|debug_file|quiet|command_prompt|cmd_prompt|use_sudo)$/,
+];
+
+/** Returns the options that select a BMC or an outlet, sorted, and without those in `except`. */
+function targetOptions({ options }: FenceAgent, except?: RegExp): string[][] {
+	return (
+		Object.entries(options)
+			.map(([key, value]) => [optionName(key.toLowerCase()), value] as const)
+			.filter(([key]) => ![...nonTargetOptions, except].some((pattern) => pattern?.test(key)))
+			// Numbers are normalized: plug 007 may be plug 7, and target 0x82 is target 130.
+			.map(
+				([key, value]) =>
+					[key, /^(\d+|0x[\da-f]+)$/i.test(value) ? String(BigInt(value)) : value] as const,
+			)
+			.map(([key, value]) => [key, key === 'ip' ? value.toLowerCase() : value])
+			.sort(([a = ''], [b = '']) => (a < b ? -1 : 1))
+	);
+}
+
+/** Identifies an entry that was copied: the same agent, with the same address and outlets. */
+export const entryIdOf = (agent: FenceAgent): string =>
+	JSON.stringify([agent.agent, targetOptions(agent)]);
+
+/** Identifies the device of an agent whose options have no address. */
+export const addresslessDeviceIdOf = (agent: FenceAgent): string =>
+	JSON.stringify([basename(agent.agent), targetOptions(agent, /^(plug|switch)|^pcmk_/)]);
+
+/** Identifies a BMC or an outlet, whichever agent reaches it, and however its address is spelled. */
+export function outletIdOf(agent: FenceAgent): string {
+	const [, chained, plug = optionOf(agent, 'plug') ?? ''] =
+		/^(\d+):(\d+)$/.exec(optionOf(agent, 'plug') ?? '') ?? [];
+	// In a chain of PDUs, agents take the first unless `switch` is set.
+	const options = { ...agent.options, switch: chained ?? optionOf(agent, 'switch') ?? '1' };
+	return JSON.stringify([
+		addressOf(agent) ?? agent.agent,
+		targetOptions(withPlug({ ...agent, options }, plug), /^(ip|ipport|plug_separator)$|^pcmk_/),
+	]);
+}
+
+// Options that get in the way of a power-off
+
+/**
+ * Returns the agent without `delay`. In Pacemaker it decides which of two nodes wins if they fence
+ * each other. Here it would only cut the power long after the host was last probed.
+ */
+export const withoutDelay = (agent: FenceAgent): FenceAgent => ({
+	...agent,
+	options: withoutOption(agent.options, 'delay'),
+});
+
+/** Agents whose action `off` leaves the host running, or that cannot report its power state. */
+const agentsWithoutPowerControl =
+	/^fence_(scsi|mpath|brocade|cisco_mds|sanbox2|ifmib|compute|evacuate|kdump|heuristics_ping|ack_manual)$/;
+
+const isSet = () => true;
+const isOverAMinute = (seconds: string) => Number(seconds) > 60;
+
+/** Options with which a reading succeeds, but a power-off does not. */
+const obstacles: readonly (readonly [
+	option: string,
+	applies: (value: string) => boolean,
+	effect: string,
+])[] = [
+	[
+		'privlvl',
+		(level) => /^(user|callback)$/i.test(level),
+		'does not allow switching the power. Use operator or administrator',
+	],
+	['graceful', isSet, 'asks for a shutdown, which a hung host ignores. Remove it'],
+	['help', isSet, 'makes the agent print a text and do nothing. Remove it'],
+	['version', isSet, 'makes the agent print a text and do nothing. Remove it'],
+	['power_wait', isOverAMinute, 'leaves a power-off too little time. Use at most 60'],
+	['stonith_status_sleep', isOverAMinute, 'leaves a power-off too little time. Use at most 60'],
+];
+
+/** Returns why this agent cannot cut a host's power, or null if nothing in its options says so. */
+export function powerOffObstacleOf(agent: FenceAgent): string | null {
+	const name = basename(agent.agent);
+	if (agentsWithoutPowerControl.test(name))
+		return `${name} does not switch the power. Use the agent of a BMC or a PDU`;
+	const [option, , effect] =
+		obstacles.find(([key, applies]) => {
+			const value = optionOf(agent, key);
+			return value !== undefined && applies(value);
+		}) ?? [];
+	return option === undefined ? null : `the option ${option} of ${name} ${effect}`;
+}
