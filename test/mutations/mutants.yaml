@@ -55,7 +55,7 @@
 - name: grace-period-ignored
   breaks: "A failed host is reported without a grace period."
   find: "Math.max(confirmedAt, retryAt,"
-  replace: "Math.max(graceStart, retryAt,"
+  replace: "Math.max(outageStart, retryAt,"
   test: "an unreachable host is recovered after 15 s, and the plan schedules that time"
 
 - name: forced-down-without-proof
