@@ -41,3 +41,6 @@ export function durationText(ms: number): string {
 	const unit = units.find(([, size]) => ms > 0 && ms % size === 0);
 	return unit ? `${ms / unit[1]}${unit[0]}` : `${ms}ms`;
 }
+
+/** Formats the output of `--json`. */
+export const jsonText = (value: unknown): string => JSON.stringify(value, null, 2);

@@ -4,8 +4,7 @@
  */
 
 import { accessSync, constants } from 'node:fs';
-import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
-import { ConsulError } from '../../../handlers/lib/errors.ts';
+import { ConfigError, ConsulError } from '../../../handlers/lib/errors.ts';
 import { codeOf } from '../../../handlers/lib/io/connection.ts';
 import { configPath, loadConfig, loadFencing } from '../../../handlers/lib/io/load-config.ts';
 import { type Env, loadCloud } from '../../../handlers/lib/io/openstack/credentials.ts';
@@ -20,6 +19,7 @@ import { fencingObstacles } from '../../../handlers/lib/schema/files/fencing-fil
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { countText, durationText, sectionText, tableText } from '../cli/tables.ts';
 import { runOnlineChecks } from './online-checks.ts';
+import { gracePeriodMsIfUpOn, invalidJson, validJson } from './validate-json.ts';
 
 type Row = readonly [label: string, text: string];
 
@@ -50,13 +50,6 @@ function fencingRows({ settings: { fencing, mode }, fencingFile }: Config): Row[
 		...(forceDown ? ["the host's compute service is then forced down in Nova"] : []),
 	];
 	return [modeRow, ...details.map((text): Row => ['', text])];
-}
-
-/** Returns the grace period of a host that is down on all networks but `upOn`. */
-function gracePeriodMsIfUpOn(settings: Settings, upOn?: string): number {
-	const health = (network: string) => (network === upOn ? 'up' : 'down');
-	const vector = settings.networks.map((network) => [network, health(network)] as const);
-	return gracePeriodMs(Object.fromEntries(vector), settings);
 }
 
 function gracePeriodRows(settings: Settings): Row[] {
@@ -196,10 +189,13 @@ function fencingWarnings({ settings: { fencing }, fencingFile }: Config): string
 	);
 }
 
-async function run(call: Call): Promise<CommandResult> {
-	const { values, positionals } = parseOptions(call.argv, { online: { type: 'boolean' } });
-	rejectArguments(positionals, 'specify the configuration file by --config FILE');
-	const config = await loadConfig(configPath(values.config, call.env));
+interface Options {
+	readonly online?: boolean | undefined;
+	readonly json?: boolean | undefined;
+}
+
+async function validateFile(file: string, values: Options, call: Call): Promise<CommandResult> {
+	const config = await loadConfig(file);
 	const masakari = loadMasakariSummary(config, call.env);
 	const warnings = [
 		...config.deprecationNotes,
@@ -215,21 +211,39 @@ async function run(call: Call): Promise<CommandResult> {
 		...sectionText('matrix', matrixText(config)),
 		...sectionText('warnings', warnings.map((text) => `  ${text}`).join('\n')),
 	];
-	if (!values.online) return { text: offline.join('\n\n') };
+	if (!values.online)
+		return { text: values.json ? validJson(config, warnings, null) : offline.join('\n\n') };
 	const online = await runOnlineChecks(config, call);
 	const failures = online.findings.filter(({ level }) => level === 2).map(textWithCode);
 	const onlineWarnings = online.findings.filter(({ level }) => level === 1);
 	const lines = [...online.passed, ...onlineWarnings.map((warning) => findingLine(warning))];
 	const onlineSection = sectionText('online', lines.map((line) => `  ${line}`).join('\n'));
 	return {
-		text: [...offline, ...onlineSection].join('\n\n'),
+		text: values.json
+			? validJson(config, warnings, online)
+			: [...offline, ...onlineSection].join('\n\n'),
 		...(failures.length > 0 && { error: new ConsulError(failures.join('\n')) }),
 	};
 }
 
+async function run(call: Call): Promise<CommandResult> {
+	const { values, positionals } = parseOptions(call.argv, {
+		online: { type: 'boolean' },
+		json: { type: 'boolean' },
+	});
+	rejectArguments(positionals, 'specify the configuration file by --config FILE');
+	const file = configPath(values.config, call.env);
+	try {
+		return await validateFile(file, values, call);
+	} catch (error) {
+		if (!values.json || !(error instanceof ConfigError)) throw error;
+		return { text: invalidJson(file, error), error };
+	}
+}
+
 /** Prints the effective configuration, or its errors. */
 export const validate: Command = {
-	usage: ['[--online] [--config FILE]'],
+	usage: ['[--online] [--json] [--config FILE]'],
 	summary: 'check the configuration, and show the effective settings',
 	help: [
 		'Checks the configuration, its matrix and its OpenStack credentials, and prints the effective',
@@ -238,6 +252,8 @@ export const validate: Command = {
 		"with the caller's environment and home directory.",
 		'',
 		'  --online  also test the services that the configuration refers to',
+		'  --json    print {file, valid, errors, warnings, digest, settings, online}, also if the configuration',
+		'            is invalid. `online` is {passed, findings}, or null. The exit codes stay the same',
 		'',
 		'With --online it tests the following. It creates no notification and powers no host off.',
 		'',

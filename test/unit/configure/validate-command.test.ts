@@ -63,6 +63,34 @@ test('validate shows the settings with their defaults, and the matrix', async ()
 	assert.doesNotMatch(text, /warnings/);
 });
 
+async function validateJson(text: string) {
+	const file = inDirectory('validated.yaml');
+	writeFileSync(file, text);
+	const { signal } = new AbortController();
+	const argv = ['validate', '--json', '--config', file];
+	const { text: output, error } = await dispatch({ argv, env, signal, log: () => {} });
+	assert.ok(!output.includes(secret), `I7: ${output}`);
+	return { ...JSON.parse(output), error };
+}
+
+test('validate --json has the effective settings and the warnings, and no argument of the event program', async () => {
+	const { valid, settings, warnings, digest, online } = await validateJson(
+		`${withoutKeystone}confirm: 20s\nevents: { run: [/missing, ${secret}] }\n`,
+	);
+	assert.deepEqual([valid, online, warnings.length], [true, null, 1]);
+	assert.match(digest, /^[\da-f]+$/);
+	assert.deepEqual(settings.grace_period_seconds, { unreachable: 20, partly_reachable: 80 });
+	assert.deepEqual(settings.storm, { at_once: 1, per_hour: 2 });
+	assert.deepEqual(settings.matrix.rows[1], { health: ['up', 'up', 'down'], action: 'recovery' });
+});
+
+test('validate --json describes an invalid file with the same keys, and still fails', async () => {
+	const invalid = await validateJson(`${withoutKeystone}confirm: soon\nmoed: act\n`);
+	assert.deepEqual(Object.keys(invalid), Object.keys(await validateJson(withoutKeystone)));
+	assert.deepEqual([invalid.valid, invalid.errors.length], [false, 2]);
+	assert.ok(invalid.error instanceof ConfigError);
+});
+
 test('validate shows which networks share an agent, and omits the impossible rows of the matrix', async () => {
 	const text = await validateText(
 		withoutKeystone.replace(/( {2}storage:).*/, '$1 { same_as: management }'),

@@ -1,0 +1,101 @@
+/** The output of `hostmonitor validate --json`. Other tools rely on its keys. */
+
+import { gracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
+import type { ConfigError } from '../../../handlers/lib/errors.ts';
+import type { Finding } from '../../../handlers/lib/model/finding.ts';
+import type { Settings } from '../../../handlers/lib/model/settings.ts';
+import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import { jsonText } from '../cli/tables.ts';
+
+/** The result of `--online`: the tests that passed, and the findings of the others. */
+interface OnlineResult {
+	readonly passed: readonly string[];
+	readonly findings: readonly Finding[];
+}
+
+/** Returns the grace period of a host that is down on all networks but `upOn`. */
+export function gracePeriodMsIfUpOn(settings: Settings, upOn?: string): number {
+	const health = (network: string) => (network === upOn ? 'up' : 'down');
+	const vector = settings.networks.map((network) => [network, health(network)] as const);
+	return gracePeriodMs(Object.fromEntries(vector), settings);
+}
+
+function fencingOf({ settings: { fencing }, fencingFile }: Config) {
+	if (fencing.mode === 'none') return { mode: fencing.mode };
+	return {
+		mode: fencing.mode === 'off' ? 'power-off' : fencing.mode,
+		file: fencingFile,
+		readings: fencing.readings,
+		timeout_seconds: fencing.timeoutMs / 1000,
+		force_down: fencing.forceDown ?? false,
+	};
+}
+
+/**
+ * Returns the effective settings, named as in the configuration file. Only the event program's name
+ * is included, because its arguments may contain a secret (I7).
+ */
+function settingsOf(config: Config) {
+	const { settings, masakari, networks, sameAs } = config;
+	const { matrix, storm, hub } = settings;
+	return {
+		mode: settings.mode,
+		confirm_seconds: settings.unreachableGraceMs ? null : settings.confirmMs / 1000,
+		grace_period_seconds: {
+			unreachable: gracePeriodMsIfUpOn(settings) / 1000,
+			partly_reachable:
+				settings.networks.length > 1 ? gracePeriodMsIfUpOn(settings, hub) / 1000 : null,
+		},
+		hosts: settings.hosts,
+		storm: { at_once: storm.atOnce, per_hour: storm.perHour },
+		agent_probe: settings.agentProbe,
+		fencing: fencingOf(config),
+		vm_disks: config.vmDisks ?? null,
+		masakari:
+			masakari.auth === 'none'
+				? { auth: masakari.auth, endpoint: masakari.endpoint }
+				: { auth: masakari.auth, cloud: masakari.cloud ?? null },
+		events: config.eventProgram?.[0] ?? null,
+		kv_prefix: config.kvPrefix,
+		hub,
+		networks: Object.fromEntries([
+			...settings.networks.map((name) => [name, { http_addr: networks[name]?.httpAddr }]),
+			...Object.entries(sameAs).map(([name, other]) => [name, { same_as: other }]),
+		]),
+		matrix: {
+			sequence: matrix.sequence,
+			rows: Object.entries(matrix.actions).map(([row, action]) => ({
+				health: row.split('/'),
+				action,
+			})),
+		},
+	};
+}
+
+/** Describes a valid configuration. `online` is null without `--online`. */
+export const validJson = (
+	config: Config,
+	warnings: readonly string[],
+	online: OnlineResult | null,
+): string =>
+	jsonText({
+		file: config.file,
+		valid: true,
+		errors: [],
+		warnings,
+		digest: config.digest,
+		settings: settingsOf(config),
+		online: online && { passed: online.passed, findings: online.findings },
+	});
+
+/** Describes an invalid configuration, with the same keys. */
+export const invalidJson = (file: string, { message }: ConfigError): string =>
+	jsonText({
+		file,
+		valid: false,
+		errors: message.split('\n'),
+		warnings: [],
+		digest: null,
+		settings: null,
+		online: null,
+	});
