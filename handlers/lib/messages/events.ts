@@ -3,7 +3,8 @@
  */
 
 import type { QueuedEvent } from '../model/event.ts';
-import { countText, fixes, type Message, shorten } from './text.ts';
+import { sampleVms, testMessage } from './test-event.ts';
+import { countText, escapeBidiControls, fixes, type Message, shorten } from './text.ts';
 
 /** A VM that is or was on the failed host. `host` is where Nova has it now. */
 export interface EventVm {
@@ -23,10 +24,7 @@ export const eventMessages = {
 			text: `${name} is up again.${fix ? ` It gets no VMs until it is returned to service. If it is fit to run VMs, run: ${fix}` : ''}`,
 		};
 	},
-	test: (who: string): Message => ({
-		fix: null,
-		text: `This is a test event, sent by ${who}. Nothing is wrong.`,
-	}),
+	test: testMessage,
 };
 
 /** Summarises an event for a mail's subject. A later release may have queued an unknown kind. */
@@ -56,32 +54,38 @@ const maxListedVms = 50;
 /**
  * Removes line breaks. Any user can name a VM, and must not be able to inject lines into a mail.
  */
-const oneLine = (line: string) => shorten(line.replace(/\p{Cc}/gu, ' '), 500);
+const oneLine = (line: string) => shorten(line, 500);
+
+/** A receiver displays the strings of the JSON, so the escapes must be in the strings themselves. */
+const escapeStrings = (_: string, value: unknown) =>
+	typeof value === 'string' ? escapeBidiControls(value) : value;
 
 /**
  * Formats the event as one line of JSON for stdin, and as plain text in environment variables for
- * programs that cannot parse JSON. `vms` is null if Nova did not provide them.
+ * programs that cannot parse JSON. `novaVms` is null if Nova did not provide them.
  */
-export function eventInput(event: QueuedEvent, vms: readonly EventVm[] | null): EventInput {
+export function eventInput(event: QueuedEvent, novaVms: readonly EventVm[] | null): EventInput {
+	const vms = event.kind === 'test' ? sampleVms() : novaVms;
 	const { id, kind, level, host, code, text, fix, sender: controller } = event;
 	const at = new Date(event.at).toISOString();
 	const vmLines = (vms ?? []).map(
 		(vm) => `VM ${vm.name} (${vm.id}) of project ${vm.project ?? '?'}: ${vm.status} on ${vm.host}`,
 	);
 	const lines = [
-		code ? `${text} [${code}]` : text,
+		// The queue has limited the text already. Another cut could take the end of its command.
+		shorten(code ? `${text} [${code}]` : text, Infinity),
 		'',
-		...vmLines.slice(0, maxListedVms),
+		...vmLines.slice(0, maxListedVms).map(oneLine),
 		...(vmLines.length > maxListedVms
 			? [`and ${countText(vmLines.length - maxListedVms, 'more VM')}`]
 			: []),
-		`Event ${id} at ${at}, sent by ${controller}`,
+		oneLine(`Event ${id} at ${at}, sent by ${controller}`),
 	];
 	return {
-		stdin: `${JSON.stringify({ id, kind, level, at, controller, host, vms, code, text, fix })}\n`,
+		stdin: `${JSON.stringify({ id, kind, level, at, controller, host, vms, code, text, fix }, escapeStrings)}\n`,
 		env: {
 			HOSTMONITOR_SUBJECT: oneLine(`hostmonitor ${level}: ${subjectText(event)} [${kind}]`),
-			HOSTMONITOR_MESSAGE: lines.map(oneLine).join('\n'),
+			HOSTMONITOR_MESSAGE: lines.join('\n'),
 		},
 	};
 }

@@ -36,17 +36,33 @@ export function renderMessage<Facts>(template: MessageTemplate<Facts>, facts: Fa
 /** A list of names in a message is cut after this many. */
 const maxListedNames = 5;
 
+/**
+ * Writes the characters that change the direction of text as `\u202e`. Otherwise a reason or a VM's
+ * name could make the command beside it read differently. JSON keeps its meaning.
+ */
+export const escapeBidiControls = (text: string): string =>
+	text.replace(
+		/\p{Bidi_Control}/gu,
+		(char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
+	);
+
 /** Collapses text into one line without control characters, and truncates it to `maxLength`. */
 export function shorten(text: string, maxLength: number): string {
-	const line = text.replace(/[\p{Cc}\s]+/gu, ' ').trim();
-	return line.length <= maxLength ? line : `${line.slice(0, maxLength - 1)}…`;
+	const line = escapeBidiControls(text)
+		.replace(/[\p{Cc}\s]+/gu, ' ')
+		.trim();
+	if (line.length <= maxLength) return line;
+	// Half of a surrogate pair cannot be encoded as UTF-8.
+	return `${line.slice(0, maxLength - 1).replace(/\p{Surrogate}$/u, '')}…`;
 }
 
 /**
  * Shortens a message to about `maxLength`. It never cuts the command or its sentence, which has the
  * condition for running it. A last sentence with a command that is not the `fix` is dropped whole.
  */
-export function shortenMessage({ text, fix }: Message, maxLength: number): string {
+export function shortenMessage(message: Message, maxLength: number): string {
+	const text = escapeBidiControls(message.text);
+	const fix = message.fix && escapeBidiControls(message.fix);
 	const lastSentenceAt = text.lastIndexOf('. ') + 1;
 	const endsWithCommand = lastSentenceAt > 0 && text.includes('run: ', lastSentenceAt);
 	if (fix === null && endsWithCommand && text.length > maxLength)
@@ -178,7 +194,8 @@ export function unreadableKeyAdvice(key: string): string {
 
 /** Describes an operator's override: who set it, until when, and why. */
 export function overrideText({ who, why: reason, until }: Override): string {
-	return `${who}${until === undefined ? '' : ` until ${timeText(until)}`}: ${reason}`;
+	const end = until === undefined ? '' : ` until ${timeText(until)}`;
+	return escapeBidiControls(`${who}${end}: ${reason}`);
 }
 
 /** Describes a pause: its name, who set it, until when, and why. */

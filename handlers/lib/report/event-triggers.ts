@@ -11,6 +11,7 @@ import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
 import { eventMessages } from '../messages/events.ts';
 import { levelNames } from '../messages/findings.ts';
+import { failureSummaryText, recoveredMessage } from '../messages/recovery-summary.ts';
 import type { Message } from '../messages/text.ts';
 import type { Code, Finding, Level } from '../model/finding.ts';
 import { type ClosedIncident, hostOfRecord, type Incident } from '../model/incident.ts';
@@ -94,7 +95,9 @@ function failedRecoveryTriggers(found: Finding, stored: Stored): EventTrigger[] 
 	const incident = stored.incidents[host]?.value ?? lastClosedIncident(host, stored)?.record;
 	if (!incident) return [];
 	const trigger = triggerOf('recovery-failed', [host, incident.opened_at, code], found);
-	return [{ ...trigger, actor: incident.attempt.controller }];
+	// After a power-off that did not last, the summary would contradict the alert.
+	const summary = code === 'vms-run-twice' ? '' : `${failureSummaryText(incident)} `;
+	return [{ ...trigger, text: summary + trigger.text, actor: incident.attempt.controller }];
 }
 
 function recoveredTriggers(host: string, incident: Incident): EventTrigger[] {
@@ -103,7 +106,9 @@ function recoveredTriggers(host: string, incident: Incident): EventTrigger[] {
 		return [];
 	const found = finding('host-reported', 1, { name, uuid, status, vms });
 	const trigger = triggerOf('host-recovered', [host, opened_at], found);
-	return [{ ...trigger, host, level: 'info', actor: attempt.controller }];
+	return [
+		{ ...trigger, ...recoveredMessage(incident), host, level: 'info', actor: attempt.controller },
+	];
 }
 
 /**

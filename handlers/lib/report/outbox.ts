@@ -64,7 +64,7 @@ export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp):
 		host,
 		level,
 		code,
-		text: shortenMessage(trigger, 560),
+		text: shortenMessage(trigger, kind === 'recovery-failed' ? 800 : 560),
 		fix,
 		state: minDurationMs ? 'young' : 'due',
 		at: now,

@@ -3,7 +3,7 @@
 import { hostname, userInfo } from 'node:os';
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { maxNameLength, maxTextLength } from '../../../handlers/lib/limits.ts';
-import { shellQuote } from '../../../handlers/lib/messages/text.ts';
+import { escapeBidiControls, shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { Override } from '../../../handlers/lib/model/kv.ts';
 import { hostIdOf } from '../../../handlers/lib/model/names.ts';
 import { type CommandResult, parseOptions, type Run } from '../../../handlers/lib/run.ts';
@@ -74,6 +74,12 @@ export function parseOptionalReason(reason = ''): string {
 	const text = reason.trim();
 	if (/\p{Cc}/u.test(text)) {
 		throw new UsageError('--reason must be one line of text, without control characters');
+	}
+	const [bidiControl] = /\p{Bidi_Control}/u.exec(text) ?? [];
+	if (bidiControl) {
+		throw new UsageError(
+			`--reason contains the invisible character ${escapeBidiControls(bidiControl)}, which changes the direction of text. Type the reason instead of pasting it`,
+		);
 	}
 	if (text.length <= maxTextLength) return text;
 	throw new UsageError(`--reason is longer than ${maxTextLength} characters`);

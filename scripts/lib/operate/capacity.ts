@@ -62,7 +62,7 @@ export function capacityLines(
  * Returns a VM's name, safe to print. The VM's owner chose it, so it must not be able to move the
  * cursor, start a new line or reverse the text direction.
  */
-const printableName = ({ name }: PlacedVm) => shorten(name.replace(/\p{Bidi_Control}/gu, ''), 40);
+const printableName = ({ name }: PlacedVm) => shorten(name, 40);
 
 const resourceUnits: Readonly<Record<string, string>> = {
 	MEMORY_MB: 'MB of memory',

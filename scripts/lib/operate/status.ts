@@ -14,7 +14,12 @@ import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { ConsulError, InputError, messageOf } from '../../../handlers/lib/errors.ts';
 import { findingLine } from '../../../handlers/lib/messages/findings.ts';
 import { vmRecoveryText } from '../../../handlers/lib/messages/hosts.ts';
-import { countText, nameListText, timeText } from '../../../handlers/lib/messages/text.ts';
+import {
+	countText,
+	escapeBidiControls,
+	nameListText,
+	timeText,
+} from '../../../handlers/lib/messages/text.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Vector } from '../../../handlers/lib/model/health.ts';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
@@ -282,7 +287,7 @@ async function watch(call: Call, values: StatusOptions): Promise<CommandResult> 
 		const text = await readStatusText({ ...call, signal }, values).catch(messageOf);
 		if (call.signal.aborted) break;
 		const clearScreen = stdout.isTTY ? '\x1b[H\x1b[2J' : '';
-		stdout.write(`${clearScreen}${timeText(Date.now())}  ${text}\n`);
+		stdout.write(`${clearScreen}${timeText(Date.now())}  ${escapeBidiControls(text)}\n`);
 		await sleep(refreshIntervalMs, undefined, { signal: call.signal }).catch(() => {});
 	}
 	return { text: '' };

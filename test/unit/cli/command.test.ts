@@ -12,7 +12,15 @@ import {
 
 test('a reason must be one line of text, because checks show it on one line', () => {
 	assert.equal(parseRequiredReason(' new disk\n'), 'new disk');
-	for (const reason of [undefined, ' ', 'a\nb', 'a\u001b[2J', 'x'.repeat(4097)]) {
+	for (const reason of [
+		undefined,
+		' ',
+		'a\nb',
+		'a\u001b[2J',
+		'a\u202eb',
+		'a\u2067b',
+		'x'.repeat(4097),
+	]) {
 		assert.throws(() => parseRequiredReason(reason), UsageError);
 	}
 });

@@ -32,6 +32,11 @@ test('shorten gives one line without control characters, and marks a truncation'
 	assert.equal(shorten(' two\r\n lines\u0007 ', 20), 'two lines');
 	assert.equal(shorten('x'.repeat(21), 20), `${'x'.repeat(19)}…`);
 });
+test('shorten splits no character, and escapes those that change the direction of text', () => {
+	assert.equal(shorten('ab🚀cd', 4), 'ab…');
+	assert.equal(shorten('שלום \u202eabc', 20), 'שלום \\u202eabc');
+	assert.equal(overrideText({ ...overrideOf(), why: 'a\u061cb' }), 'ann: a\\u061cb');
+});
 test('a list shows five names, and counts the rest', () => {
 	assert.equal(nameListText(['a', 'b']), 'a, b');
 	assert.equal(nameListText(hostNames(7)), 'n001, n002, n003, n004, n005 and 2 more');

@@ -3,6 +3,7 @@
  * escaped data, so they cannot inject markup.
  */
 
+import { escapeBidiControls } from '../../../../handlers/lib/messages/text.ts';
 import type { Report } from '../report.ts';
 import { reportText } from '../text-report.ts';
 import { readAssets } from './assets.ts';
@@ -11,6 +12,10 @@ const contentSecurityPolicy =
 	"default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'";
 
 export function pageOf(report: Report): string {
+	const text = escapeBidiControls(reportText(report));
+	const json = JSON.stringify(report, (_, value: unknown) =>
+		typeof value === 'string' ? escapeBidiControls(value) : value,
+	);
 	const { body, script, style } = readAssets();
 	return `<!doctype html>
 <html lang="en">
@@ -20,9 +25,9 @@ export function pageOf(report: Report): string {
 <title>hostmonitor: failure simulation</title>
 <style>${style}</style>
 <body>
-<noscript><pre>${reportText(report).replaceAll('&', '&amp;').replaceAll('<', '&lt;')}</pre></noscript>
+<noscript><pre>${text.replaceAll('&', '&amp;').replaceAll('<', '&lt;')}</pre></noscript>
 ${body}
-<script type="application/json" id="report">${JSON.stringify(report).replaceAll('<', '\\u003c')}</script>
+<script type="application/json" id="report">${json.replaceAll('<', '\\u003c')}</script>
 <script type="module">${script}</script>
 </html>
 `;

@@ -1,0 +1,63 @@
+/** Summarises a recovery for its event: the failure, the power-off, the VMs, and the next step. */
+
+import type { ClosedIncident, Incident } from '../model/incident.ts';
+import { vmRecoveryText } from './hosts.ts';
+import { fixes, lostNetworksText, type Message, timeText } from './text.ts';
+
+const failedAt = ({ fell_at, opened_at }: Incident): number => fell_at ?? opened_at;
+
+/** `45 s`, `3 min 20 s` */
+function elapsedText(ms: number): string {
+	const seconds = Math.max(0, Math.round(ms / 1000));
+	return seconds < 120 ? `${seconds} s` : `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
+}
+
+function powerText({ fencing, recover }: Incident): string {
+	if (fencing?.proven_at === undefined) {
+		return fencing?.offs
+			? 'hostmonitor tried to power it off, but cannot prove that it is off.'
+			: 'hostmonitor did not power it off.';
+	}
+	if (fencing.readings === 0 && recover) return 'An operator declared it powered off.';
+	return fencing.offs > 0
+		? 'hostmonitor powered it off.'
+		: 'Its BMC reported it off, so hostmonitor did not power it off.';
+}
+
+/** Says when the host failed, on which networks, and whether it was powered off. */
+export const failureSummaryText = (incident: Incident): string =>
+	`${incident.name} failed at ${timeText(failedAt(incident))}: it was ${lostNetworksText(incident.vector)}. ${powerText(incident)}`;
+
+function evacuationText(incident: Incident): string {
+	const { vms, status_at } = incident;
+	const endedAt = vms?.last_at ?? status_at;
+	const after =
+		endedAt === undefined ? '' : `, ${elapsedText(endedAt - failedAt(incident))} after the failure`;
+	if (!vms) return `Masakari has evacuated it${after}. Nova did not tell how many VMs run again.`;
+	return `Masakari has evacuated it: ${vmRecoveryText(vms)}${vms.total > 0 ? after : ''}.`;
+}
+
+function nextStep(incident: Incident | ClosedIncident): Message {
+	const isBack = 'closed_at' in incident;
+	if (isBack && incident.served_at !== undefined)
+		return { fix: null, text: 'It is back in service.' };
+	const fix = fixes.return(incident);
+	const mayRunOldCopies =
+		!isBack && incident.fencing?.proven_at === undefined && incident.vms?.total !== 0;
+	const warning = mayRunOldCopies
+		? 'If it is still running, power it off before you repair its network, or the old copies of its VMs corrupt their disks. '
+		: '';
+	const condition = isBack
+		? 'It is up again. If it is fit to run VMs'
+		: 'Once it is repaired and up';
+	return {
+		fix,
+		text: `${warning}It gets no VMs until it is returned to service. ${condition}, run: ${fix}`,
+	};
+}
+
+/** The message of a recovery that Masakari has finished. */
+export function recoveredMessage(incident: Incident | ClosedIncident): Message {
+	const { fix, text } = nextStep(incident);
+	return { fix, text: `${failureSummaryText(incident)} ${evacuationText(incident)} ${text}` };
+}

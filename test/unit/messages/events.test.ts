@@ -1,0 +1,95 @@
+/** Tests the text of events: the summary of a recovery, the test event, and users' text in them. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { eventInput, eventMessages } from '../../../handlers/lib/messages/events.ts';
+import { recoveredMessage } from '../../../handlers/lib/messages/recovery-summary.ts';
+import type { ClosedIncident, Fencing } from '../../../handlers/lib/model/incident.ts';
+import { decideTriggers } from '../../../handlers/lib/report/event-triggers.ts';
+import { queuedEventOf } from '../../../handlers/lib/report/outbox.ts';
+import { healthyExcept, notifiedIncidentOf, now, planAfter } from '../../fixtures/memory/world.ts';
+
+const stamp = { self: 'c1', now };
+const provenOff: Fencing = {
+	mode: 'off',
+	round: 1,
+	controller: 'c1',
+	offs: 1,
+	readings: 3,
+	failures: 0,
+	next_try: now,
+	proven_at: now,
+};
+const recovered = notifiedIncidentOf('n1', -150, {
+	masakari_status: 'finished',
+	vector: { management: 'up', tenant: 'down', storage: 'down' },
+	fell_at: now - 200_000,
+	status_at: now + 10_000,
+	vms: { total: 14, running: 14, failed: 0, why: [], last_at: now },
+});
+
+function eventOf(kind: string, incident: typeof recovered) {
+	const spec = { ...healthyExcept({ n1: 'up/down/down' }), kv: { incidents: { n1: incident } } };
+	const trigger = decideTriggers(planAfter(40, spec)).triggers.find((t) => t.kind === kind);
+	return queuedEventOf(trigger ?? assert.fail(`no ${kind}`), stamp);
+}
+
+test("a recovery's event has the failure, the power-off, the VMs and the next step", () => {
+	const { text, fix } = eventOf('host-recovered', { ...recovered, fencing: provenOff });
+	assert.equal(
+		text,
+		'n1 failed at 2026-11-22T11:56:40Z: it was down on the tenant and storage networks. hostmonitor powered it off. Masakari has evacuated it: 14 of 14 VMs run again, 3 min 20 s after the failure. It gets no VMs until it is returned to service. Once it is repaired and up, run: hostmonitor return n1',
+	);
+	assert.equal(fix, 'hostmonitor return n1');
+});
+
+const { proven_at: _, ...unproven } = provenOff;
+const recover = { who: 'ann', why: 'unplugged', at: now };
+const back = { reason: 'returned', closed_at: now } as const;
+const rows: readonly (readonly [string, Partial<ClosedIncident>, RegExp])[] = [
+	['without fencing', {}, /did not power it off\..* power it off before you repair its network/],
+	['without a proof', { fencing: unproven }, /cannot prove that it is off\..* still running/],
+	['that was off already', { fencing: { ...provenOff, offs: 0 } }, /Its BMC reported it off/],
+	['declared off', { fencing: { ...provenOff, readings: 0 }, recover }, /An operator declared/],
+	[
+		'without VMs',
+		{ vms: { total: 0, running: 0, failed: 0, why: [] } },
+		/no running VMs\. It gets/,
+	],
+	['that is back', back, /failure\. It gets no VMs .* It is up again\. If it is fit/],
+	['that is in service again', { ...back, served_at: now }, /failure\. It is back in service\.$/],
+];
+for (const [what, changes, expected] of rows) {
+	test(`the summary is true of a host ${what}`, () => {
+		assert.match(recoveredMessage({ ...recovered, ...changes }).text, expected);
+	});
+}
+
+test('the event of a failed recovery has the summary, the failed VMs and the whole command', () => {
+	const vms = { total: 14, running: 13, failed: 1, why: ['db-3 (No valid host was found.)'] };
+	const event = eventOf('recovery-failed', { ...recovered, fencing: provenOff, vms });
+	assert.match(
+		eventInput(event, null).env['HOSTMONITOR_MESSAGE'] ?? '',
+		/^n1 failed at .* powered it off\. .*13 of 14 VMs.*db-3 \(No valid host was found\.\).* run: hostmonitor acknowledge n1 \[/,
+	);
+});
+
+test('the test event is no smaller than the alarm for a host with 300 VMs', () => {
+	const about = { kind: 'test', about: [], level: 'info', code: null, host: null } as const;
+	const sample = eventInput(queuedEventOf({ ...about, ...eventMessages.test('ann') }, stamp), null);
+	const vm = { id: 'x'.repeat(36), name: 'web-frontend-100', status: 'ACTIVE', host: 'compute-17' };
+	const vms = Array.from({ length: 300 }, () => ({ ...vm, project: 'f'.repeat(32) }));
+	assert.ok(
+		sample.stdin.length >= eventInput(eventOf('host-recovered', recovered), vms).stdin.length,
+	);
+	assert.ok(Buffer.byteLength(JSON.parse(sample.stdin).text) > 998);
+});
+
+test('no character of a stored text or of a VM changes the direction of an event', () => {
+	const event = { ...eventOf('host-recovered', recovered), text: 'switch \u202eabc' };
+	const vm = { id: 'a', name: 'web\u2067', status: 'ACTIVE', project: null, host: 'n2' };
+	const { stdin, env } = eventInput(event, [vm]);
+	const { text, vms } = JSON.parse(stdin);
+	assert.deepEqual([text, vms[0].name], ['switch \\u202eabc', 'web\\u2067']);
+	assert.match(env['HOSTMONITOR_MESSAGE'] ?? '', /^switch \\u202eabc.*VM web\\u2067 /s);
+});
