@@ -1,14 +1,20 @@
 #!/usr/bin/env tsx
 /**
  * The capacity check: would the VMs of each host fit on the other hosts if it failed now? It is a
- * script check of the service `hostmonitor`, run every 10 min by each controller's hub agent. It
- * reads Nova, Placement and Masakari, and writes two files in `cache_dir`. It does not use Consul,
- * so it delays no other check and no recovery. If the capacity is unknown, it prints the reason and
- * passes.
+ * script check of the service `hostmonitor`, run by each controller's hub agent. It reads Nova,
+ * Placement and Masakari, and writes its result to `cache_dir`. It does not use Consul, so it delays
+ * no other check and no recovery. If the capacity is unknown, it prints the reason and passes.
+ *
+ * Consul starts a check at a random time within its first interval. So that interval is short, and
+ * with the argument `if-due` the check repeats its last result until a reading is due, every 10 min.
  */
 
 import { getPriority, setPriority } from 'node:os';
-import { capacityTimeoutSeconds, renewCapacityReport } from '../handlers/lib/act/capacity.ts';
+import {
+	capacityTimeoutSeconds,
+	readReportUnlessDue,
+	renewCapacityReport,
+} from '../handlers/lib/act/capacity.ts';
 import { configPath, loadConfig } from '../handlers/lib/io/load-config.ts';
 import { capacityText } from '../handlers/lib/messages/capacity.ts';
 import { capacityMetrics, shortageFindings } from '../handlers/lib/report/capacity-check.ts';
@@ -18,11 +24,11 @@ import { type CheckResult, parseOptions, type Run, runCheck } from '../handlers/
 async function check(run: Run): Promise<CheckResult> {
 	// Lower the CPU priority, so that everything else comes first on a busy controller.
 	setPriority(Math.max(getPriority(), 10));
-	const { values } = parseOptions(run.argv, {});
-	const report = await renewCapacityReport(
-		await loadConfig(configPath(values.config, run.env)),
-		run,
-	);
+	// Compat 0.3.0: `if-due` is no option, because that release would refuse one after a rollback.
+	const { values, positionals } = parseOptions(run.argv, {});
+	const config = await loadConfig(configPath(values.config, run.env));
+	const cached = positionals.includes('if-due') ? readReportUnlessDue(config, Date.now()) : null;
+	const report = cached ?? (await renewCapacityReport(config, run));
 	const findings = shortageFindings(report);
 	const { exit, text } = checkOutput(
 		findings,

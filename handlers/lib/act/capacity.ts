@@ -5,9 +5,10 @@
 
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Cloud, hostsOmittedByPlacement } from '../capacity/cloud.ts';
+import type { Cloud } from '../capacity/cloud.ts';
 import { forecastCloud } from '../capacity/forecast.ts';
 import type { CapacityReport, UnknownReason } from '../capacity/report.ts';
+import { hostsOmittedByPlacement, hostsWithMissingVms } from '../capacity/resources.ts';
 import { messageOf } from '../errors.ts';
 import { codeOf } from '../io/connection.ts';
 import {
@@ -24,8 +25,9 @@ import {
 	type Inventory,
 	parseCapacityReport,
 	parseInventory,
+	parseSchedule,
 } from '../schema/answers/capacity-answers.ts';
-import type { Config } from '../schema/files/config.ts';
+import { type Config, digest } from '../schema/files/config.ts';
 import { type Parse, parseJson } from '../schema/parse.ts';
 
 /** The parts of the configuration and of the run that a capacity reading needs. */
@@ -36,7 +38,11 @@ export type CapacityReading =
 	| { readonly ok: true; readonly cloud: Cloud }
 	| { readonly ok: false; readonly unknownReason: UnknownReason };
 
-const cacheFiles = { report: 'room.json', inventory: 'room-inventory.json' };
+const cacheFiles = {
+	report: 'room.json',
+	inventory: 'room-inventory.json',
+	schedule: 'room-schedule.json',
+};
 
 /** The timeout of a whole reading: in the periodic check, and in an operator's command. */
 export const capacityTimeoutSeconds = { check: 1500, command: 15 };
@@ -48,12 +54,37 @@ const requestLimits = { timeoutMs: 90_000, connectTimeoutMs: 3000, now: Date.now
 const readCached = <T>({ cacheDir }: CapacityConfig, name: string, parse: Parse<T>): T =>
 	parse(parseJson(readFileSync(join(cacheDir, name), 'utf8'), name), name);
 
-function readCachedInventory(config: CapacityConfig): Inventory | null {
+function readCachedOrNull<T>(config: CapacityConfig, name: string, parse: Parse<T>): T | null {
 	try {
-		return readCached(config, cacheFiles.inventory, parseInventory);
+		return readCached(config, name, parse);
 	} catch {
 		return null;
 	}
+}
+
+const readingIntervalMs = 10 * 60_000;
+/**
+ * A reading without a forecast is repeated after this time, which doubles up to the interval.
+ * During an installation, the credential or the segment may come a moment after the check.
+ */
+const firstRetryMs = 15_000;
+
+const settingsDigestOf = ({ masakari, capacity }: CapacityConfig) => digest([masakari, capacity]);
+
+function scheduleAfter({ outlook }: CapacityReport, config: CapacityConfig) {
+	const settings = settingsDigestOf(config);
+	if (outlook && outlook.hosts > 0) return { settings, waitMs: readingIntervalMs, failures: 0 };
+	const failures = readCachedOrNull(config, cacheFiles.schedule, parseSchedule)?.failures ?? 0;
+	const waitMs = Math.min(firstRetryMs * 2 ** failures, readingIntervalMs);
+	return { settings, waitMs, failures: failures + 1 };
+}
+
+/** Returns the cached report, or null if a new reading is due or the settings have changed. */
+export function readReportUnlessDue(config: CapacityConfig, now: number): CapacityReport | null {
+	const schedule = readCachedOrNull(config, cacheFiles.schedule, parseSchedule);
+	if (schedule?.settings !== settingsDigestOf(config)) return null;
+	const report = readCachedOrNull(config, cacheFiles.report, parseCapacityReport);
+	return Math.abs(now - (report?.read_at ?? 0)) < schedule.waitMs ? report : null;
 }
 
 async function readCapacityWithin(
@@ -72,12 +103,19 @@ async function readCapacityWithin(
 			loadCloud(masakari.cloud, env, file).cloud,
 			requestOptions,
 		);
-		const cachedInventory = readCachedInventory(config);
+		const cachedInventory = readCachedOrNull(config, cacheFiles.inventory, parseInventory);
 		const { cloud, inventory } = await readCloud(session, requestOptions, {
 			...scope,
 			settings,
 			cached: cachedInventory,
 		});
+		const incompleteHosts = hostsWithMissingVms(cloud);
+		if (incompleteHosts.length > 0)
+			return {
+				ok: false,
+				unknownReason: { kind: 'missing-vms', about: incompleteHosts },
+				inventory,
+			};
 		const omittedHosts = hostsOmittedByPlacement(cloud);
 		if (omittedHosts.length > 0)
 			return { ok: false, unknownReason: { kind: 'left-out', about: omittedHosts }, inventory };
@@ -128,7 +166,9 @@ export async function renewCapacityReport(
 			? { read_at, outlook: forecastCloud(reading.cloud), doubt: null }
 			: reportWithoutForecast(reading.unknownReason, read_at);
 		// A run that is aborted, as when the Consul agent stops, must not replace the last report.
-		if (!run.signal.aborted) writeCache(cacheFiles.report, report);
+		if (run.signal.aborted) return report;
+		writeCache(cacheFiles.report, report);
+		writeCache(cacheFiles.schedule, scheduleAfter(report, config));
 		return report;
 	} catch (error) {
 		return reportWithoutForecast(unknownReasonOf(error), Date.now());

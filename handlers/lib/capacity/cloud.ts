@@ -10,6 +10,19 @@ import * as shape from '../shape.ts';
  */
 export type Amounts = Readonly<Record<string, number>>;
 
+/** What Nova's scheduler considers, and the forecast cannot. The names are public in JSON. */
+export type Uncounted = shape.TypeOf<typeof uncountedShape>;
+export const uncountedShape = shape.oneOf(
+	'pinned-cpus',
+	'mixed-cpus',
+	'isolated-cpus',
+	'numa',
+	'huge-pages',
+	'devices',
+	'host-properties',
+	'unlisted-vms',
+);
+
 /** A VM that is assigned to a host. */
 export type PlacedVm = shape.TypeOf<typeof placedVmShape>;
 export const placedVmShape = shape.object({
@@ -30,6 +43,8 @@ export const placedVmShape = shape.object({
 	hasVolumes: shape.boolean,
 	/** True if the VM is marked for evacuation: its metadata has `HA_Enabled: True`. */
 	isMarked: shape.boolean,
+	/** Absent if the forecast can check all that the VM's flavor requires. */
+	uncounted: shape.optional(shape.listOf(uncountedShape)),
 });
 
 /** A compute host. */
@@ -45,6 +60,8 @@ export interface Host {
 	readonly used: Amounts;
 	/** The physical resources. No single VM gets more, whatever the overcommit. */
 	readonly size: Amounts;
+	/** The lowest `max_instances_per_host` of the host's aggregates, if any has one. */
+	readonly maxVms?: number | undefined;
 }
 
 /** A Nova server group. A soft policy never rules out a host. */
@@ -61,12 +78,15 @@ export interface Segment {
 	readonly hosts: readonly { readonly name: string; readonly reserved: boolean }[];
 }
 
-/** Settings that no API exposes. Those from masakari.conf have the same names as there. */
+/** Settings that no API exposes. Those from masakari.conf and nova.conf have the same names as there. */
 export interface CapacitySettings {
 	readonly evacuate_all_instances: boolean;
 	readonly ignore_instances_in_error_state: boolean;
 	readonly ha_enabled_instance_metadata_key: string;
 	readonly host_failure_recovery_threads: number;
+	readonly add_reserved_host_to_aggregate: boolean;
+	/** Absent if Nova's scheduler has no filter that limits the number of VMs on a host. */
+	readonly max_instances_per_host?: number;
 	/** Whether VMs must stay in their availability zones. Used only if Nova does not expose that. */
 	readonly zones: 'pinned' | 'free' | 'unknown';
 }
@@ -76,6 +96,7 @@ export const defaultCapacitySettings: CapacitySettings = {
 	ignore_instances_in_error_state: false,
 	ha_enabled_instance_metadata_key: 'HA_Enabled',
 	host_failure_recovery_threads: 3,
+	add_reserved_host_to_aggregate: false,
 	zones: 'unknown',
 };
 
@@ -127,21 +148,4 @@ export function addAmounts(a: Amounts, b: Amounts): Amounts {
 	const sum = { ...a };
 	for (const resource in b) sum[resource] = (sum[resource] ?? 0) + (b[resource] ?? 0);
 	return sum;
-}
-
-/**
- * Returns the hosts that are missing from Placement's answer although they must have free capacity,
- * which happens when `max_allocation_candidates` truncates it. A host whose memory is completely
- * allocated is rightly missing, so only hosts that are less than half full count.
- */
-export function hostsOmittedByPlacement({ hosts, vms }: Cloud): string[] {
-	const byHost = vmsByHost(vms);
-	const isLessThanHalfFull = ({ name, size }: Host) => {
-		const used = (byHost.get(name) ?? []).map(({ needs }) => needs).reduce(addAmounts, {});
-		return 2 * (used['MEMORY_MB'] ?? 0) < (size['MEMORY_MB'] ?? 0);
-	};
-	return hosts
-		.filter((host) => host.isUp && host.isEnabled && !('MEMORY_MB' in host.capacity))
-		.filter(isLessThanHalfFull)
-		.map(({ name }) => name);
 }

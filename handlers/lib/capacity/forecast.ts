@@ -12,8 +12,10 @@ import {
 	inEvacuationOrder,
 	type PlacedVm,
 	skipReason,
+	uncountedShape,
 	vmsByHost,
 } from './cloud.ts';
+import { uncountedOn, withSchedulerResources } from './resources.ts';
 import { type Move, type Refusal, Scheduler } from './scheduler.ts';
 
 /** Why a VM would stay on its failed host, regardless of free capacity. */
@@ -57,6 +59,8 @@ export const cloudForecastShape = shape.object({
 	vms: shape.count,
 	vms_never_moved: shape.count,
 	vms_with_own_disk: shape.count,
+	/** What may make the forecast wrong for this cloud. Compat 0.3.0: its cached report lacks it. */
+	not_counted: shape.optional(shape.listOf(uncountedShape)),
 });
 
 /**
@@ -70,7 +74,8 @@ const maxShuffledHosts = 20;
 const [maxFatalPairs, maxVmsInPairSearch] = [10, 40_000];
 
 /** Builds the schedulers and indexes that all forecasts for one cloud share. */
-function createContext(cloud: Cloud) {
+function createContext(listedCloud: Cloud) {
+	const cloud = withSchedulerResources(listedCloud);
 	const { hosts, vms, segments, settings } = cloud;
 	const scheduler = new Scheduler(cloud, { pinsZones: settings.zones === 'pinned' });
 	return {
@@ -105,14 +110,17 @@ const stayReason = (vm: PlacedVm, { cloud, scheduler }: ForecastContext): StayRe
 function reservedHostFor(
 	host: string,
 	taken: ReadonlySet<string>,
-	{ segmentOf, upHosts }: ForecastContext,
+	{ cloud, segmentOf, upHosts }: ForecastContext,
 ): Host[] | undefined {
 	const { method, hosts = [] } = segmentOf.get(host) ?? {};
 	if (method !== 'reserved_host' && method !== 'rh_priority') return undefined;
 	const first = hosts.find(({ name, reserved }) => reserved && !taken.has(name));
 	if (first === undefined && method === 'rh_priority') return undefined;
 	const spare = first && upHosts.get(first.name);
-	return spare ? [spare] : [];
+	if (!spare) return [];
+	// Nova refuses to add a host to an aggregate of another zone than its own.
+	const joinsZone = cloud.settings.add_reserved_host_to_aggregate && spare.zone === null;
+	return [joinsZone ? { ...spare, zone: upHosts.get(host)?.zone ?? null } : spare];
 }
 
 /** Returns the evacuations that Masakari would request from Nova if these hosts failed. */
@@ -277,6 +285,7 @@ export function forecastCloud(cloud: Cloud): CloudForecast {
 		vms: vms.length,
 		vms_never_moved: vms.length - moved.length,
 		vms_with_own_disk: moved.filter(({ hasOwnDisk }) => hasOwnDisk).length,
+		not_counted: uncountedOn(hosts, cloud),
 	};
 }
 
@@ -286,8 +295,9 @@ export function forecastCloud(cloud: Cloud): CloudForecast {
  */
 export function forecastAfterDraining(
 	drainedHosts: ReadonlySet<string>,
-	cloud: Cloud,
+	listedCloud: Cloud,
 ): CloudForecast & { stranded: number } {
+	const cloud = withSchedulerResources(listedCloud);
 	const moves = cloud.vms.filter(({ host }) => drainedHosts.has(host)).map((vm) => ({ vm }));
 	const scheduler = new Scheduler(cloud, { pinsZones: cloud.settings.zones === 'pinned' });
 	const placed = scheduler.place(moves, drainedHosts);

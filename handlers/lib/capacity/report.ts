@@ -16,6 +16,7 @@ const unknownReasonShape = shape.object({
 		'slow',
 		'silent-cell',
 		'left-out',
+		'missing-vms',
 	),
 	/** The details, depending on `kind`: a service, a request with its error, or host names. */
 	about: shape.listOf(shape.string),

@@ -10,6 +10,7 @@ import {
 	type PlacedVm,
 	type ServerGroup,
 } from './cloud.ts';
+import { countedResourcesOf } from './resources.ts';
 
 /** Why Nova finds no host for a VM. `room` means that no host has enough of a resource. */
 export type Refusal =
@@ -112,9 +113,7 @@ export class Scheduler {
 			// A zone that no aggregate has, such as the default `nova`, does not restrict the VM.
 			return known.has(zone) ? zone : null;
 		};
-		// A resource that no host provides comes from other providers, as GPUs do. It is ignored.
-		const provided = hosts.flatMap(({ capacity }) => Object.keys(capacity));
-		this.#countedResources = new Set(['VCPU', 'PCPU', 'MEMORY_MB', ...provided]);
+		this.#countedResources = countedResourcesOf(hosts);
 	}
 
 	/**

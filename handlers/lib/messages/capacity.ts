@@ -1,5 +1,6 @@
 /** Messages about the capacity forecast, and about what a recovery does to the disks of VMs. */
 
+import type { Uncounted } from '../capacity/cloud.ts';
 import type { CloudForecast, Shortage } from '../capacity/forecast.ts';
 import type { CapacityReport, UnknownReason } from '../capacity/report.ts';
 import { countText, nameListText, shorten } from './text.ts';
@@ -10,7 +11,7 @@ export const vmCountText = (count: number): string => countText(count, 'VM');
 const unknownReasonTexts: Readonly<
 	Record<UnknownReason['kind'], (about: readonly string[]) => string>
 > = {
-	'not-read': () => 'the check hostmonitor-room has no result here yet; it runs every 10 min',
+	'not-read': () => 'the check hostmonitor-room has no result here yet; it starts within a minute',
 	outdated: () => 'the check hostmonitor-room has stopped on this controller',
 	unlisted: ([service]) => `Keystone's catalog has no endpoint for ${service}`,
 	refused: ([service, request, error]) =>
@@ -22,7 +23,27 @@ const unknownReasonTexts: Readonly<
 	'silent-cell': (hosts) => `Nova's cell of ${nameListText(hosts)} does not answer`,
 	'left-out': (hosts) =>
 		`Placement does not list ${nameListText(hosts)}: check its max_allocation_candidates`,
+	'missing-vms': (hosts) =>
+		`Nova lists fewer VMs on ${nameListText(hosts)} than Placement has allocated: a cell is too slow, or allocations have leaked (nova-manage placement audit)`,
 };
+
+const uncountedTexts: Readonly<Record<Uncounted, string>> = {
+	'pinned-cpus': 'pinned CPUs',
+	'mixed-cpus': 'mixed CPUs',
+	'isolated-cpus': 'isolated CPUs',
+	numa: 'NUMA nodes',
+	'huge-pages': 'huge pages',
+	devices: 'GPUs and other devices',
+	'host-properties': 'host properties that flavors require',
+	'unlisted-vms': 'allocations of VMs that Nova does not list',
+};
+
+/** Names what a forecast could not count. */
+export const uncountedText = (kinds: readonly Uncounted[]): string =>
+	kinds.map((kind) => uncountedTexts[kind]).join(', ');
+
+const notCountedClause = ({ not_counted = [] }: CloudForecast) =>
+	not_counted.length > 0 ? `; not counted: ${uncountedText(not_counted)}` : '';
 
 /** Explains why there is no forecast. */
 export const unknownReasonText = ({ kind, about }: UnknownReason): string =>
@@ -69,7 +90,7 @@ export const capacityText = ({
 	doubt: unknownReason,
 }: CapacityReport): string =>
 	forecast
-		? forecastText(forecast)
+		? forecastText(forecast) + notCountedClause(forecast)
 		: unknownReasonText(unknownReason ?? { kind: 'not-read', about: [] });
 
 /** Describes the remaining capacity while these hosts are drained for planned work. */
@@ -88,7 +109,7 @@ export function drainedHostsText(
 		stranded > 0
 			? ` Nova would find no other host for ${vmCountText(stranded)} of the hosts in maintenance.`
 			: '';
-	return `${prefix}, ${hosts === 0 ? 'no host is left' : remaining}.${strandedText}`;
+	return `${prefix}, ${hosts === 0 ? 'no host is left' : remaining + notCountedClause(forecast)}.${strandedText}`;
 }
 
 const dataLossText =

@@ -21,7 +21,7 @@ export const reportWithoutForecast = (
 	doubt: reason,
 });
 
-/** A report is outdated after this time. By then the check has missed three runs. */
+/** A report is outdated after this time. By then the check has missed three readings. */
 const maxReportAgeMs = 40 * 60_000;
 
 /** Returns the cached report, or a report without a forecast if it is outdated. */

@@ -182,7 +182,7 @@ function fencing({ plain, fenced }: Defaults): Section {
 const capacity = ({ plain: { capacity: defaults } }: Defaults): Section => ({
 	title: 'Capacity forecast',
 	introduction:
-		'These affect only the [capacity forecast](../capacity.md), and no evacuation. No API exposes them. Repeat each of the first four here if you have changed it in `masakari.conf`.',
+		'These affect only the [capacity forecast](../capacity.md), and no evacuation. No API exposes them. Repeat each of the first five here if you have changed it in `masakari.conf`.',
 	keys: {
 		'room.evacuate_all_instances': {
 			meaning:
@@ -200,6 +200,15 @@ const capacity = ({ plain: { capacity: defaults } }: Defaults): Section => ({
 		'room.host_failure_recovery_threads': {
 			meaning: 'How many VMs of a host Masakari evacuates at the same time.',
 			default: value(defaults.host_failure_recovery_threads),
+		},
+		'room.add_reserved_host_to_aggregate': {
+			meaning: "If `true`, a reserved host joins the failed host's availability zone.",
+			default: value(defaults.add_reserved_host_to_aggregate),
+		},
+		'room.max_instances_per_host': {
+			meaning:
+				"The option of that name in `nova.conf`. Set it if the scheduler uses `NumInstancesFilter` or `AggregateNumInstancesFilter`, as with openstack-ansible, where it is 50. An aggregate's property of that name takes precedence.",
+			default: 'no limit',
 		},
 		'room.zones': {
 			meaning:

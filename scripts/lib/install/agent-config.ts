@@ -84,9 +84,11 @@ export function renderWatchesAndChecks(input: WatchesAndChecksInput): RenderedFi
 			check('Masakari', '60s', '50s'),
 			...(input.hasFencingCheck ? [check('Fencing', '5m', '2m')] : []),
 			...(input.hasEventsCheck ? [check('Events', '10s', '90s')] : []),
-			// Starts as passing. Otherwise it would be critical until its first run, for up to ten
-			// minutes.
-			...(input.hasCapacityCheck ? [{ ...check('Room', '10m', '30m'), status: 'passing' }] : []),
+			// Starts as passing. Otherwise it would be critical until its first run has ended, which
+			// can take minutes in a large cloud.
+			...(input.hasCapacityCheck
+				? [{ ...check('Room', '40s', '30m', 'if-due'), status: 'passing' }]
+				: []),
 		],
 	};
 	return jsonFile('hostmonitor.json', {

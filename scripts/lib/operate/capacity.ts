@@ -13,6 +13,7 @@ import {
 	type VmForecast,
 } from '../../../handlers/lib/capacity/forecast.ts';
 import type { CapacityReport } from '../../../handlers/lib/capacity/report.ts';
+import { uncountedOn, vmSlot } from '../../../handlers/lib/capacity/resources.ts';
 import type { Refusal } from '../../../handlers/lib/capacity/scheduler.ts';
 import { hostMatcher } from '../../../handlers/lib/decide/network/host-match.ts';
 import { wasRunning } from '../../../handlers/lib/decide/recovery/baseline.ts';
@@ -20,6 +21,7 @@ import {
 	capacityText,
 	diskTexts,
 	drainedHostsText,
+	uncountedText,
 	unknownReasonText,
 	vmCountText,
 } from '../../../handlers/lib/messages/capacity.ts';
@@ -78,6 +80,8 @@ function refusalText(refusal: Refusal): string {
 		case 'no-reserved-host':
 			return 'capacity: its segment has no reserved host that is up';
 		case 'room':
+			if (refusal.resource === vmSlot)
+				return 'capacity: every eligible host has reached max_instances_per_host';
 			return `capacity: no eligible host has ${refusal.amount} ${resourceUnits[refusal.resource] ?? refusal.resource} free`;
 		case 'zone':
 			return `zone: no other host in the availability zone ${refusal.zone} can take it`;
@@ -155,7 +159,12 @@ export function placementsText(host: string, reading: CapacityReading, disks: Vm
 	if (!cloud.hosts.some(({ name }) => name === host))
 		return `Nova has no host called ${host}, so Masakari would move none of its VMs.`;
 	const { placements, at_least, at_most } = forecastHost(host, cloud);
-	if (placements.length === 0) return 'It has no VMs.';
+	const uncounted = uncountedOn([host], cloud);
+	const uncountedLines =
+		uncounted.length > 0
+			? [`Not counted, so Nova may decide otherwise: ${uncountedText(uncounted)}.`]
+			: [];
+	if (placements.length === 0) return ['It has no VMs.', ...uncountedLines].join('\n');
 	const rows = placements.flatMap((placement) => {
 		const text = placementProblemText(placement, cloud);
 		return text === null
@@ -175,7 +184,8 @@ export function placementsText(host: string, reading: CapacityReading, disks: Vm
 				]
 			: []),
 		...movedVmWarnings(moved, cloud, disks),
-		"Not considered: PCI devices, GPUs, NUMA, huge pages, cells, and filters that are not Nova's default.",
+		...uncountedLines,
+		'Not considered: what images and ports require, cell boundaries, and optional scheduler filters.',
 	].join('\n');
 }
 

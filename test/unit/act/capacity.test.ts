@@ -10,9 +10,11 @@ import { type TestContext, test } from 'node:test';
 import {
 	readCachedCapacityReport,
 	readCapacity,
+	readReportUnlessDue,
 	renewCapacityReport,
 } from '../../../handlers/lib/act/capacity.ts';
 import { defaultCapacitySettings } from '../../../handlers/lib/capacity/cloud.ts';
+import { capacityText } from '../../../handlers/lib/messages/capacity.ts';
 import { shortageFindings } from '../../../handlers/lib/report/capacity-check.ts';
 import { placedVmOf } from '../../../handlers/lib/schema/answers/capacity-answers.ts';
 import { parseVms } from '../../../handlers/lib/schema/answers/nova-answers.ts';
@@ -58,6 +60,59 @@ test('the check caches its report, which is valid for 40 minutes', async (t) => 
 		readCachedCapacityReport(config, (report.read_at ?? 0) + minutes * 60_000);
 	assert.deepEqual(reportAfter(40), report);
 	assert.deepEqual([reportAfter(41)?.outlook, reportAfter(41)?.doubt?.kind], [null, 'outdated']);
+});
+
+test('a reading is due at once, then every 10 min, and when its settings change', async (t) => {
+	const { config, check } = await startCloud(t);
+	assert.equal(readReportUnlessDue(config, Date.now()), null);
+	const report = await check();
+	const readAt = report.read_at ?? 0;
+	assert.deepEqual(readReportUnlessDue(config, readAt + 599_000), report);
+	assert.equal(readReportUnlessDue(config, readAt + 600_000), null);
+	const capacity = { ...config.capacity, max_instances_per_host: 50 };
+	assert.equal(readReportUnlessDue({ ...config, capacity }, readAt), null);
+});
+
+test('a reading without a forecast is repeated soon, and then less often', async (t) => {
+	const { config, check } = await startCloud(t, { role: 'reader' });
+	for (const seconds of [15, 30, 60, 120, 240, 480, 600, 600]) {
+		const dueAt = ((await check()).read_at ?? 0) + seconds * 1000;
+		assert.notEqual(readReportUnlessDue(config, dueAt - 1), null);
+		assert.equal(readReportUnlessDue(config, dueAt), null);
+	}
+});
+
+test('a list that lacks a cell gives no forecast, and the next reading completes it', async (t) => {
+	const { listed, check } = await startCloud(t, {
+		hosts: { n1: 4096, n2: 2048 },
+		forcedResponses: { '/v2.1/servers/detail': { json: { servers: [] } } },
+	});
+	assert.deepEqual((await check()).doubt, { kind: 'missing-vms', about: ['n1'] });
+	listed.forcedResponses = {};
+	const { vms, short, not_counted } = (await check()).outlook ?? {};
+	assert.deepEqual([vms, short?.length, not_counted], [3, 1, []]);
+});
+
+test('a small allocation without a VM is named, and does not prevent the forecast', async (t) => {
+	const vms = [listedVm(2, 'n1', 256, { status: 'SOFT_DELETED' }), listedVm(1, 'n1', 4096)];
+	const { check } = await startCloud(t, { hosts: { n1: 8192, n2: 8192 }, vms });
+	assert.deepEqual((await check()).outlook?.not_counted, ['unlisted-vms']);
+});
+
+test("the lowest valid limit of a host's aggregates counts", async (t) => {
+	const aggregates = ['7', '1', 'many'].map((max_instances_per_host) => {
+		return { availability_zone: null, hosts: ['n2'], metadata: { max_instances_per_host } };
+	});
+	const forcedResponses = { '/v2.1/os-aggregates': { json: { aggregates } } };
+	const { check } = await startCloud(t, { forcedResponses });
+	assert.equal((await check()).outlook?.short[0]?.without_room, 2);
+});
+
+test('the forecast names what it cannot count', async (t) => {
+	const extra_specs = { 'hw:cpu_policy': 'dedicated', 'resources:VGPU': '1' };
+	const vms = [listedVm(1, 'n1', 0, { flavor: { vcpus: 4, ram: 1024, extra_specs } })];
+	const { check } = await startCloud(t, { vms });
+	assert.match(capacityText(await check()), /^enough .*; not counted: GPUs .*, pinned CPUs$/);
 });
 
 test('a later reading fetches only the VMs that are new, moved or deleted', async (t) => {
@@ -124,6 +179,19 @@ test('in a large cloud only the check may list all VMs', async (t) => {
 	assert.equal(listed.rowsSent, 0);
 });
 
+test('GPUs and network cards do not make a cloud large', async (t) => {
+	const resources = { MEMORY_MB: { capacity: 4096, used: 0 } };
+	const provider_summaries = Object.fromEntries(
+		Array.from({ length: 60 }, (_, i) => [
+			listedVm(i, '', 0).id,
+			{ resources: i < 2 ? resources : {}, traits: [] },
+		]),
+	);
+	const forcedResponses = { '/allocation_candidates': { json: { provider_summaries } } };
+	const { read } = await startCloud(t, { forcedResponses });
+	assert.equal((await read()).hosts.length, 2);
+});
+
 test('server groups are read beyond the first page', async (t) => {
 	const groups = ['1', 2, 3].map((max) => ({
 		policy: 'anti-affinity',
@@ -188,3 +256,25 @@ test('a VM that boots from a volume needs no root disk, and extra specs are coun
 		[true, undefined],
 	);
 });
+
+const mixed = { 'hw:cpu_policy': 'mixed' };
+for (const [extra_specs, cpus, uncounted] of [
+	[{ 'hw:mem_page_size': 'small' }, { VCPU: 8 }, undefined],
+	[{ 'hw:mem_page_size': '1GB', 'hw:numa_nodes': '2' }, { VCPU: 8 }, ['numa', 'huge-pages']],
+	[{ 'pci_passthrough:alias': 'a100:1' }, { VCPU: 8 }, ['devices']],
+	[{ ...mixed, 'hw:cpu_dedicated_mask': '0-5,^2' }, { VCPU: 3, PCPU: 5 }, ['mixed-cpus']],
+	[{ ...mixed, 'hw:cpu_realtime_mask': '^0-1' }, { VCPU: 2, PCPU: 6 }, ['mixed-cpus']],
+	[
+		{ 'hw:cpu_policy': 'dedicated', 'hw:emulator_threads_policy': 'isolate' },
+		{ PCPU: 9 },
+		['pinned-cpus', 'isolated-cpus'],
+	],
+] as const) {
+	test(`a flavor with 8 vCPUs and ${JSON.stringify(extra_specs)}`, () => {
+		const vm = placedVmOf(listedVm(1, 'n1', 0, { flavor: { vcpus: 8, extra_specs } }), '');
+		assert.deepEqual(
+			[vm?.needs, vm?.uncounted],
+			[{ MEMORY_MB: 0, DISK_GB: 0, ...cpus }, uncounted],
+		);
+	});
+}

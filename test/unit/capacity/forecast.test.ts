@@ -32,6 +32,7 @@ const [emptyHosts, nearlyFullHosts] = [[host('n2', 32)], [host('n2', 4)]];
 const haEnabledVm = vm('a', 4, { isMarked: true });
 const hostsInTwoZones = [host('n1', 0, { zone: 'east' }), host('n2', 32, { zone: 'west' })];
 const withSpare = [...emptyHosts, host('spare', 4, { isEnabled: false })];
+const eastWithSpare = [host('n1', 0, { zone: 'east' }), host('spare', 4, { isEnabled: false })];
 const withSegment = (method: string, ...names: string[]) => ({
 	segments: [
 		{ method, hosts: ['n1', ...names].map((name) => ({ name, reserved: name === 'spare' })) },
@@ -172,6 +173,46 @@ const rules: readonly (readonly [
 		'rh_priority works without a reserved host',
 		cloudOf(emptyHosts, [a], withSegment('rh_priority')),
 		{ a: 'n2' },
+	],
+	[
+		'a reserved host is outside the zone of a pinned VM',
+		cloudOf(eastWithSpare, [{ ...a, zone: 'east' }], withSegment('reserved_host', 'spare')),
+		{ a: 'zone' },
+	],
+	[
+		'Masakari can be set to add the reserved host to that zone',
+		cloudOf(eastWithSpare, [{ ...a, zone: 'east' }], {
+			...withSegment('reserved_host', 'spare'),
+			...withSettings({ add_reserved_host_to_aggregate: true }),
+		}),
+		{ a: 'spare' },
+	],
+	[
+		'the limit of VMs on a host counts those that are already there',
+		cloudOf(
+			emptyHosts,
+			[a, b, vm('c', 4, { host: 'n2' })],
+			withSettings({ max_instances_per_host: 2 }),
+		),
+		{ a: 'n2', b: 'room' },
+	],
+	[
+		"an aggregate's limit of VMs takes precedence over the setting",
+		cloudOf([host('n2', 32, { maxVms: 2 })], [a, b], withSettings({ max_instances_per_host: 1 })),
+		{ a: 'n2', b: 'n2' },
+	],
+	[
+		'a pinned VM gets VCPU if no host has PCPU',
+		cloudOf(emptyHosts, [vm('a', 1, { needs: { PCPU: 4 } })]),
+		{ a: 'n2' },
+	],
+	[
+		'a pinned VM needs PCPU if any host has them',
+		cloudOf(
+			[...emptyHosts, host('n3', 8, { capacity: { PCPU: 3 } })],
+			[vm('a', 1, { needs: { PCPU: 4 } })],
+		),
+		{ a: 'room' },
 	],
 ];
 for (const [rule, cloud, placements] of rules) {

@@ -12,6 +12,11 @@ import type {
 	ServerGroup,
 } from '../../capacity/cloud.ts';
 import type { UnknownReason } from '../../capacity/report.ts';
+import {
+	hostsOmittedByPlacement,
+	needsOf,
+	unlistedMemoryByHost,
+} from '../../capacity/resources.ts';
 import { messageOf } from '../../errors.ts';
 import {
 	type Inventory,
@@ -250,6 +255,12 @@ function hostsOf(
 			zone ? hosts.map((host) => [host, zone]) : [],
 		),
 	);
+	const maxVmsOf = new Map<string, number>();
+	for (const { hosts, metadata = {} } of aggregates) {
+		const limit = Number(metadata['max_instances_per_host']);
+		for (const host of Number.isInteger(limit) ? hosts : [])
+			maxVmsOf.set(host, Math.min(limit, maxVmsOf.get(host) ?? limit));
+	}
 	return hypervisors.map(({ id, host, size }) => {
 		const { resources = {}, traits = [] } = providers[id] ?? {};
 		const amounts = (key: 'capacity' | 'used') =>
@@ -267,6 +278,7 @@ function hostsOf(
 			capacity: amounts('capacity'),
 			used: amounts('used'),
 			size,
+			maxVms: maxVmsOf.get(host),
 		};
 	});
 }
@@ -286,6 +298,28 @@ async function readMasakari(client: Client): Promise<Pick<Cloud, 'segments' | 'm
 	// of first.
 	const { status } = await send(client, ['instance-ha', '/segments?limit=1', '1.3']);
 	return { segments, movesMarkedLast: status !== 406 };
+}
+
+/** The search for missing VMs ends after this many hosts without any, so that leaks cost little. */
+const maxFruitlessListings = 3;
+
+/**
+ * Lists the VMs of those hosts again on which Placement has allocated more than the known VMs need.
+ * A cell that was too slow for the list of all VMs usually answers these short ones.
+ */
+async function withMissingVms(client: Client, cloud: Cloud): Promise<Cloud> {
+	const haMetadataKey = cloud.settings.ha_enabled_instance_metadata_key;
+	const suspects = unlistedMemoryByHost(cloud).map(({ host }) => host.name);
+	const memoryOf = (vms: readonly PlacedVm[]) => needsOf(vms)['MEMORY_MB'] ?? 0;
+	let [{ vms }, fruitless] = [cloud, 0];
+	for (const host of [...suspects, ...hostsOmittedByPlacement(cloud)]) {
+		const listed = await readUpdatedVms(client, [], { host }, haMetadataKey);
+		if (memoryOf(listed) > memoryOf(vms.filter((vm) => vm.host === host))) {
+			const ids = new Set(listed.map(({ id }) => id));
+			vms = [...vms.filter((vm) => vm.host !== host && !ids.has(vm.id)), ...listed];
+		} else if (++fruitless === maxFruitlessListings) break;
+	}
+	return { ...cloud, vms };
 }
 
 /**
@@ -327,12 +361,15 @@ export async function readCloud(
 	) {
 		// Read the cheap lists first, so that a failure happens before Nova spends minutes listing all
 		// VMs.
-		const providers = Object.keys((await readHostStates(client)).providers);
-		if (!mayRelist && providers.length > maxHostsWithoutCache)
+		const summaries = (await readHostStates(client)).providers;
+		const providers = Object.keys(summaries);
+		// A GPU or a network card is a provider, too, but has no memory.
+		const hosts = Object.values(summaries).filter(({ resources }) => 'MEMORY_MB' in resources);
+		if (!mayRelist && hosts.length > maxHostsWithoutCache)
 			throw new CapacityUnknownError('not-read');
 		const hypervisors = await readHypervisors(client);
 		const vms = await readUpdatedVms(client, [], {}, haMetadataKey);
-		inventory = { version: 1, source, listedAt: now, updatedAt: now, vms, hypervisors, providers };
+		inventory = { version: 2, source, listedAt: now, updatedAt: now, vms, hypervisors, providers };
 	}
 	const since = new Date(inventory.updatedAt - overlapMs).toISOString();
 	const updatedVms = await readUpdatedVms(
@@ -354,12 +391,15 @@ export async function readCloud(
 	const providers = [...new Set([...inventory.providers, ...Object.keys(states.providers)])];
 	const hasNewHost = providers.length > inventory.providers.length;
 	const hypervisors = hasNewHost ? await readHypervisors(client) : inventory.hypervisors;
-	const cloud = {
+	const cloud = await withMissingVms(client, {
 		...masakari,
 		hosts: hostsOf(hypervisors, states),
 		vms,
 		groups: states.groups,
 		settings,
+	});
+	return {
+		cloud,
+		inventory: { ...inventory, updatedAt: now, vms: cloud.vms, hypervisors, providers },
 	};
-	return { cloud, inventory: { ...inventory, updatedAt: now, vms, hypervisors, providers } };
 }

@@ -3,21 +3,22 @@
  * data that is cached between two reads.
  */
 
-import { type Amounts, type PlacedVm, placedVmShape } from '../../capacity/cloud.ts';
+import { type PlacedVm, placedVmShape } from '../../capacity/cloud.ts';
 import { capacityReportShape } from '../../capacity/report.ts';
 import * as shape from '../../shape.ts';
 import { parserOf } from '../parse.ts';
 import { uuid } from '../primitives.ts';
+import {
+	anyObject,
+	extraSpecsOf,
+	flavorShape,
+	numberOrText,
+	resourcesOf,
+	uncountedOf,
+} from './flavor.ts';
 import { imageShape } from './nova-answers.ts';
 
-/**
- * An object whose keys and values users choose. They are not validated, so that none of them can
- * make a whole list unreadable.
- */
-const anyObject: shape.Shape<Readonly<Record<string, unknown>>> = { type: 'object' };
 const links = shape.optional(shape.listOf(shape.object({ rel: shape.string })));
-const amount = shape.optional(shape.orNull(shape.number));
-const numberOrText: shape.Shape<number | string> = { anyOf: [shape.number, shape.string] };
 
 type Server = shape.TypeOf<typeof server>;
 const server = shape.object({
@@ -29,15 +30,7 @@ const server = shape.object({
 	'OS-EXT-SRV-ATTR:host': shape.orNull(shape.string),
 	'os-extended-volumes:volumes_attached': shape.optional(shape.listOf(anyObject)),
 	pinned_availability_zone: shape.optional(shape.orNull(shape.string)),
-	/** It may be empty for a deleted VM. */
-	flavor: shape.object({
-		vcpus: amount,
-		ram: amount,
-		disk: amount,
-		ephemeral: amount,
-		swap: shape.optional(numberOrText),
-		extra_specs: shape.optional(anyObject),
-	}),
+	flavor: flavorShape,
 });
 
 /** `GET /servers/detail`, from microversion 2.47 on. */
@@ -46,33 +39,6 @@ export const parseServerPage = parserOf(
 	shape.object({ servers: shape.listOf(server), servers_links: links }),
 );
 
-/** Returns the extra specs `PREFIX:NAME` of a VM's flavor, as pairs of NAME and value. */
-const extraSpecsOf = ({ flavor }: Server, prefix: string) =>
-	Object.entries(flavor.extra_specs ?? {}).flatMap(([key, value]) =>
-		key.startsWith(`${prefix}:`) ? [[key.slice(prefix.length + 1), value] as const] : [],
-	);
-
-/**
- * Returns the resources that Nova requests from Placement for a VM. A VM that boots from a volume
- * needs no root disk, regardless of its flavor.
- */
-function resourcesOf(vm: Server): Amounts {
-	const { vcpus, ram, disk, ephemeral, swap = 0, extra_specs = {} } = vm.flavor;
-	const resourceOverrides = extraSpecsOf(vm, 'resources').map(([resource, count]) => [
-		resource,
-		Number(count) || 0,
-	]);
-	const isDedicated =
-		extra_specs['hw:cpu_policy'] === 'dedicated' || Number(extra_specs['resources:PCPU']) > 0;
-	const rootGb = vm.image === '' ? 0 : (disk ?? 0);
-	return {
-		MEMORY_MB: ram ?? 0,
-		[isDedicated ? 'PCPU' : 'VCPU']: vcpus ?? 0,
-		DISK_GB: rootGb + (ephemeral ?? 0) + Math.ceil(Number(swap) / 1024),
-		...Object.fromEntries(resourceOverrides),
-	};
-}
-
 /**
  * Converts a Nova server for the forecast. Returns null if it is deleted or on no host.
  * `haMetadataKey` is the metadata key that marks a VM for evacuation, `HA_Enabled` by default.
@@ -80,19 +46,24 @@ function resourcesOf(vm: Server): Amounts {
 export function placedVmOf(vm: Server, haMetadataKey: string): PlacedVm | null {
 	const { id, status, 'OS-EXT-SRV-ATTR:host': host, pinned_availability_zone: zone } = vm;
 	if (!host || status === 'DELETED' || status === 'SOFT_DELETED') return null;
+	const uncounted = uncountedOf(vm.flavor);
 	return {
 		id,
 		name: vm.name || id,
 		host,
 		status,
-		needs: resourcesOf(vm),
+		needs: resourcesOf(vm.flavor, vm.image === ''),
 		traits: Object.fromEntries(
-			extraSpecsOf(vm, 'trait').map(([trait, requirement]) => [trait, requirement === 'required']),
+			extraSpecsOf(vm.flavor, 'trait').map(([trait, requirement]) => [
+				trait,
+				requirement === 'required',
+			]),
 		),
 		...(zone !== undefined && { zone }),
 		hasOwnDisk: vm.image !== '' || (vm.flavor.ephemeral ?? 0) > 0,
 		hasVolumes: (vm['os-extended-volumes:volumes_attached'] ?? []).length > 0,
 		isMarked: /^\s*(1|t|true|on|y|yes)\s*$/i.test(String(vm.metadata[haMetadataKey])),
+		...(uncounted.length > 0 && { uncounted }),
 	};
 }
 
@@ -132,6 +103,7 @@ export const parseHypervisorPage = parserOf(
 const aggregate = shape.object({
 	availability_zone: shape.orNull(shape.string),
 	hosts: shape.listOf(shape.string),
+	metadata: shape.optional(anyObject),
 });
 
 /** `GET /os-aggregates` */
@@ -169,7 +141,7 @@ export const parseProviders = parserOf(
  */
 export type Inventory = shape.TypeOf<typeof inventoryShape>;
 const inventoryShape = shape.object({
-	version: shape.exactly(1),
+	version: shape.exactly(2),
 	/**
 	 * Nova's endpoint and the metadata key that marks VMs. If either changes, the cache is invalid.
 	 */
@@ -194,3 +166,15 @@ const inventoryShape = shape.object({
 
 export const parseInventory = parserOf('room-inventory', inventoryShape);
 export const parseCapacityReport = parserOf('room-report', capacityReportShape);
+
+/** When the check reads the cloud again. */
+export const parseSchedule = parserOf(
+	'room-schedule',
+	shape.object({
+		/** The digest of the settings of the last reading. */
+		settings: shape.string,
+		waitMs: shape.time,
+		/** How many readings in a row gave no forecast for any host. */
+		failures: shape.count,
+	}),
+);
