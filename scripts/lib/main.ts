@@ -21,6 +21,7 @@ import { tokens } from './install/tokens.ts';
 import { events } from './operate/events-command.ts';
 import { explain } from './operate/explain.ts';
 import { fence } from './operate/fence/command.ts';
+import { history } from './operate/history.ts';
 import { acknowledge, forget } from './operate/incidents.ts';
 import { approve, simulate } from './operate/legacy-commands.ts';
 import { metrics } from './operate/metrics-command.ts';
@@ -42,7 +43,8 @@ const wantsHelp = (argv: readonly string[]): boolean => {
 /** For each command, the names that other tools use for it. They only serve as suggestions. */
 const synonyms: Readonly<Record<string, readonly string[]>> = {
 	status: ['list', 'ls', 'state', 'health', 'hosts'],
-	explain: ['why', 'show', 'describe', 'info', 'history', 'log'],
+	explain: ['why', 'show', 'describe', 'info'],
+	history: ['log', 'logs', 'outages', 'incidents', 'last'],
 	recover: ['evacuate', 'failover'],
 	return: ['enable', 'restore'],
 	pause: ['stop', 'suspend', 'freeze', 'disable', 'hold'],
@@ -181,6 +183,7 @@ const auditedCommands = [
 export const commands: Readonly<Record<string, Command>> = {
 	status,
 	explain,
+	history,
 	recover,
 	return: returnHost,
 	pause,

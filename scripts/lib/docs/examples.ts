@@ -37,6 +37,17 @@ async function cloudAfterFailure(failed: readonly string[], networks?: readonly 
 	return { cloud, notifications };
 }
 
+/** Returns a cloud in which a switch has restarted, and a host has later crashed and come back. */
+async function cloudAfterOutages() {
+	const cloud = new Cloud(seed, hosts, minimalConfig().settings, controllers);
+	cloud.skipsIdleCycles = true;
+	cloud.masakari.recoverySuccessRate = 1;
+	for (const host of hosts.slice(1, 3)) cloud.networks.cut(host, failureAt, 210, ['storage']);
+	cloud.networks.cut('compute-1', 600, 900);
+	await cloud.time.runUntil(1000);
+	return cloud;
+}
+
 /** Runs `hostmonitor ARGV` on the first controller. Returns the command line and its output. */
 async function transcript(cloud: Cloud, argv: readonly string[]): Promise<string> {
 	const machine = cloud.controller('control-1');
@@ -82,6 +93,7 @@ async function renderExamples(): Promise<Record<string, string>> {
 		'status-storage-switch': await consoleBlock(withoutSwitch, ['status']),
 		'snapshot-storage-switch': snapshotBlock(withoutSwitch),
 		'explain-held': await consoleBlock(withoutPower, ['explain', 'compute-1']),
+		history: await consoleBlock(await cloudAfterOutages(), ['history']),
 		recover: await consoleBlock(withoutPower, ['recover', ...pair, '--reason', 'BMCs report off']),
 		'status-healthy': await consoleBlock(healthy, ['status']),
 		maintenance: await consoleBlock(

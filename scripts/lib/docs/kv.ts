@@ -63,9 +63,9 @@ export const kvKeys: Readonly<Record<string, KeyDescription>> = {
 	'history/TIME-HOST': {
 		summary: 'A closed incident, or an outage during which the host was held until it came back.',
 		details:
-			'`hostmonitor explain HOST` shows these records. A closed incident has the fields of `hosts/HOST`.',
+			'`hostmonitor history` lists these records. A closed incident has the fields of `hosts/HOST`.',
 		writer:
-			'The controller that closes the incident, or `hostmonitor forget`. Controllers delete the oldest records.',
+			'The controller that closes the incident, or `hostmonitor forget`. Controllers delete [old records](../operations.md#list-past-outages).',
 		deletion:
 			"Yes, if it is older than two hours and its host is back in service. Newer records count towards `storm.per_hour`, and identify hostmonitor's own notifications.",
 		example: 'history/20261226T042959Z-compute-3',

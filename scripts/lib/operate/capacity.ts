@@ -189,6 +189,15 @@ export function placementsText(host: string, reading: CapacityReading, disks: Vm
 	].join('\n');
 }
 
+/** Lists a host's VMs for `explain --json`. `problem` is null if the VM would run again. */
+export function vmForecasts(host: string, reading: CapacityReading) {
+	if (!reading.ok || !reading.cloud.hosts.some(({ name }) => name === host)) return null;
+	return forecastHost(host, reading.cloud).placements.map((placement) => {
+		const { id, name } = placement.vm;
+		return { id, name, problem: placementProblemText(placement, reading.cloud) };
+	});
+}
+
 /**
  * Describes for `maintenance` the capacity that is left without these hosts. Their names are
  * spelled as in Consul.

@@ -10,6 +10,8 @@ import {
 	outagesText,
 	parseHealthVector,
 } from '../../../scripts/lib/operate/explain.ts';
+import { explainHost } from '../../../scripts/lib/operate/explanation.ts';
+import { outagesIn } from '../../../scripts/lib/operate/outages.ts';
 import { literalPattern } from '../../fixtures/findings.ts';
 import { fencingIncidentOf } from '../../fixtures/memory/fencing.ts';
 import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
@@ -79,7 +81,7 @@ test('controllers that hold a host for the same reason are not shown as disagree
 		[{}, causeText({ kind: 'outvoted', controllers: ['c2', 'c3'] })],
 	] as const) {
 		const views = { c2: viewOf(others), c3: viewOf(others) };
-		const output = decisionText('n1', {}, planAfter(60, twoFailed, views));
+		const output = decisionText(explainHost('n1', {}, planAfter(60, twoFailed, views)));
 		assert.match(
 			output,
 			new RegExp(`^ {2}outvoted +HOLDS +${literalPattern(expected).source}$`, 'm'),
@@ -120,7 +122,30 @@ test('--if accepts only configured networks and valid health values', () => {
 	);
 });
 
-test('the last three outages are shown as timelines, the newest first', () => {
+test('explain --json has the health, the decision, each gate and the outages', async () => {
+	const sandbox = createSandbox({ ...healthyHosts, n1: 'down/down/down', n2: 'down/down/down' });
+	await runOneCycle(sandbox);
+	sandbox.advanceSeconds(60);
+	await runOneCycle(sandbox);
+	const explain = async (...argv: string[]) =>
+		JSON.parse(await runOperatorCommand(sandbox, 'explain', '--json', ...argv));
+	const { host, health, decision, gates: states, outages } = await explain('N1');
+	assert.deepEqual([host, health.verdict, health.failed_for_seconds], ['n1', 'recovery', 60]);
+	assert.deepEqual([decision.premise, decision.outcome], ['now', 'held']);
+	const closed = states.find(({ holds }: { holds: boolean }) => holds);
+	assert.deepEqual(
+		[closed.gate, closed.fix],
+		['together', 'hostmonitor recover n1 --reason "TEXT"'],
+	);
+	assert.deepEqual([outages[0].outcome, outages[0].ended_at], ['held', null]);
+	const assumed = await explain('n3', '--if', 'tenant=down');
+	assert.deepEqual([assumed.decision.outcome, assumed.gates], ['none', []]);
+});
+
+const timelinesOf = (contents: Parameters<typeof storedOf>[0]) =>
+	outagesText(outagesIn(storedOf(contents), now));
+
+test('outages are shown as timelines, the newest first', () => {
 	const statement = { who: 'ann', why: 'no power', at: now - 3599_000 };
 	const returned = {
 		...notifiedIncidentOf('N1', -3600, {
@@ -141,10 +166,11 @@ test('the last three outages are shown as timelines, the newest first', () => {
 		closed_at: now - 7100_000,
 	} as const;
 	const refused = incidentOf('N1', -60, { attempt: { number: 2, error: '503' } });
-	const text = outagesText(
-		'n1',
-		storedOf({ incidents: { n1: refused }, history: { b: returned }, held: { a: held } }),
-	);
+	const text = timelinesOf({
+		incidents: { n1: refused },
+		history: { b: returned },
+		held: { a: held },
+	});
 	assert.equal(
 		text,
 		`2026-11-22T11:59:00Z
@@ -180,7 +206,7 @@ test('a timeline shows where the time went, and which Masakari setting made the 
 		reason: 'returned',
 	} as const;
 	assert.equal(
-		outagesText('n1', storedOf({ history: { a: recovered } })),
+		timelinesOf({ history: { a: recovered } }),
 		`2026-11-22T11:00:00Z
   +0 s    down
   +16 s   failure confirmed: management down, tenant down, storage down
@@ -197,7 +223,7 @@ test('a timeline shows where the time went, and which Masakari setting made the 
 	);
 	const foundOff = { ...recovered, nova: { since: at(16), down_at: at(17) } };
 	assert.match(
-		outagesText('n1', storedOf({ history: { a: foundOff } })),
+		timelinesOf({ history: { a: foundOff } }),
 		/found to be powered off\n.*forced down in Nova\n.*power-off requested/,
 	);
 });

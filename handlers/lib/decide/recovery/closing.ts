@@ -24,13 +24,22 @@ import { type AttemptOutcome, isAttemptUnresolved, nextLookUpAt, withOutcome } f
 import { keepsIncidentOpen } from './early-return.ts';
 import { generatedTimeAt, type PostAnswer } from './notification.ts';
 
-/** How many closed incidents are always kept, and how many at most, however recent they are. */
-const [minHistoryLength, maxHistoryLength] = [200, 2000];
 /**
- * A record is kept this long even if newer ones displace it. The `masakari` gate needs it to
- * recognise the notifications of the last hour, and those whose status is still `new`.
+ * The limits of the history. They apply to closed incidents and to held outages separately. Every
+ * cycle reads all of KV, so the history cannot grow without a limit.
  */
-const minRetentionMs = 7_200_000;
+export const historyLimits = {
+	/** The newest records are kept, however old they are. */
+	minCount: 200,
+	/** Further records are kept for this long, as far as they fit into `maxCount`. */
+	retentionMs: 7 * 86_400_000,
+	maxCount: 2000,
+};
+/**
+ * A closed incident of this age displaces all older ones. The `masakari` gate needs it to recognise
+ * the notifications of the last hour, and those whose status is still `new`.
+ */
+const neededByGatesMs = 7_200_000;
 /**
  * All controllers detect a host's return within this time, so records that are this close are
  * duplicates.
@@ -157,15 +166,31 @@ export function withStartedAnswer(closed: ClosedIncident, answer: PostAnswer): C
 	return { ...closed, started: { ...started, state, error: answer.error } };
 }
 
+/**
+ * Returns the keys beyond `historyLimits`. If a week has too many records, the hosts with the most
+ * lose their oldest, so that a flapping rack does not displace the outages of other hosts.
+ */
+function keysBeyondLimits(records: Stored['history'] | Stored['held'], now: number): string[] {
+	const { minCount, retentionMs, maxCount } = historyLimits;
+	const newestFirst = Object.keys(records).sort().reverse();
+	if (newestFirst.length <= minCount) return [];
+	const countByHost = new Map<string, number>();
+	const expired: string[] = [];
+	const kept: { key: string; rank: number }[] = [];
+	for (const [i, key] of newestFirst.entries()) {
+		const { name = '', reason, closed_at = 0 } = records[key]?.value ?? {};
+		const count = (countByHost.get(name) ?? 0) + 1;
+		countByHost.set(name, count);
+		const isNeeded = i < minCount || (reason !== 'held' && now - closed_at <= neededByGatesMs);
+		if (isNeeded || now - closed_at <= retentionMs) kept.push({ key, rank: isNeeded ? 0 : count });
+		else expired.push(key);
+	}
+	const displaced = kept.sort((a, b) => a.rank - b.rank).slice(maxCount);
+	return [...expired, ...displaced.map(({ key }) => key)].sort();
+}
+
 /** Returns the keys of the history records that can be deleted, oldest first. */
-export function outdatedHistoryKeys(
+export const outdatedHistoryKeys = (
 	{ history, held }: Pick<Stored, 'history' | 'held'>,
 	now: number,
-): string[] {
-	const keys = Object.keys(history).sort().reverse();
-	const isOld = (key: string) => now - (history[key]?.value.closed_at ?? 0) > minRetentionMs;
-	const closed = keys.filter(
-		(key, i) => i >= maxHistoryLength || (i >= minHistoryLength && isOld(key)),
-	);
-	return [...closed.reverse(), ...Object.keys(held).sort().slice(0, -minHistoryLength)];
-}
+): string[] => [...keysBeyondLimits(history, now), ...keysBeyondLimits(held, now)];

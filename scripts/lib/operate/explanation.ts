@@ -1,0 +1,223 @@
+/**
+ * Works out why a host is or is not recovered. An `Explanation` is part of `explain --json`, so
+ * other tools rely on its keys.
+ */
+
+import { gates } from '../../../handlers/lib/decide/gates/gates.ts';
+import { answeringOldAddress } from '../../../handlers/lib/decide/host/address.ts';
+import { evaluateHost } from '../../../handlers/lib/decide/host/evaluate.ts';
+import { gracePeriodMs, hostGracePeriodMs } from '../../../handlers/lib/decide/host/outage.ts';
+import { hasRecoverOverride } from '../../../handlers/lib/decide/host/recover-override.ts';
+import { lastOutageStart } from '../../../handlers/lib/decide/host/state.ts';
+import { otherViews, votesOnRecovery } from '../../../handlers/lib/decide/host/vote.ts';
+import { holdsOn, type Plan } from '../../../handlers/lib/decide/plan.ts';
+import { vectorAfterCrash, type WhatIf, whatIf } from '../../../handlers/lib/decide/what-if.ts';
+import { textWithCode } from '../../../handlers/lib/messages/findings.ts';
+import {
+	causeText,
+	openGateText,
+	remedyFor,
+	whatIfCauseText,
+} from '../../../handlers/lib/messages/holds.ts';
+import {
+	diskLossNote,
+	fixes,
+	healthText,
+	networksText,
+} from '../../../handlers/lib/messages/text.ts';
+import type { Finding } from '../../../handlers/lib/model/finding.ts';
+import { isUpNowhere, type Vector } from '../../../handlers/lib/model/health.ts';
+import { type GateName, gateNames } from '../../../handlers/lib/model/hold.ts';
+import type { Verdict } from '../../../handlers/lib/model/matrix.ts';
+import type { HostFacts, PlanContext } from '../../../handlers/lib/model/world.ts';
+import { remedyFactsOf } from '../../../handlers/lib/report/host-findings.ts';
+import {
+	decidePipelineFindings,
+	isAboutUnrecoveredHost,
+} from '../../../handlers/lib/report/pipeline-check.ts';
+import { decideProtection } from '../../../handlers/lib/report/protection.ts';
+import { durationText } from '../cli/tables.ts';
+
+/** One gate, with the reason why it is open or closed. */
+interface GateState {
+	readonly gate: GateName;
+	readonly holds: boolean;
+	readonly text: string;
+	/** What the operator can do. `fix` is the command in it, which needs the advice's condition. */
+	readonly advice: string | null;
+	readonly fix: string | null;
+}
+
+interface Outcome {
+	/**
+	 * `evacuation`: nothing keeps the host from being evacuated. `finding`: no gate holds it, but
+	 * `finding` says what else is wrong. `none` and `undecided` are the matrix's verdicts.
+	 */
+	readonly outcome: 'evacuation' | 'notified' | 'held' | 'finding' | 'none' | 'undecided';
+	readonly text: string;
+	readonly grace_period_seconds?: number;
+	readonly finding?: Finding;
+}
+
+export interface Explanation {
+	readonly host: string;
+	readonly health: {
+		readonly vector: Vector;
+		readonly verdict: Verdict;
+		readonly failed_for_seconds: number | null;
+		readonly text: string;
+	};
+	readonly decision: Outcome & {
+		/** The host as it is, as if it crashed now, or as if it had the `assumed` health. */
+		readonly premise: 'now' | 'if-failed' | 'assumed';
+		readonly assumed: Vector;
+	};
+	/** Empty if the gates do not matter: the verdict is not `recovery`, or Masakari is notified. */
+	readonly gates: readonly GateState[];
+}
+
+/**
+ * Explains the gate `outvoted` for a host that an earlier gate also holds. Usually the other
+ * controllers vote no because that same gate holds the host there, which is no disagreement.
+ */
+function outvotedText(
+	host: string,
+	defaultText: string,
+	firstGate: string,
+	context: PlanContext,
+): string {
+	const isHeldBySameGate = otherViews(context).every(
+		([, { hosts }]) => hosts[host]?.held[firstGate] !== undefined,
+	);
+	return isHeldBySameGate ? 'the other controllers hold it for the same reason' : defaultText;
+}
+
+/** Returns all gates in their order. No `recover` is suggested for a hypothetical failure. */
+function gateStatesOf({ facts, holds, context }: WhatIf, isHypothetical: boolean): GateState[] {
+	const { host } = facts;
+	const hasOverride = hasRecoverOverride(context, host);
+	const firstGate = holds[0]?.gate ?? '';
+	const masakari = context.masakari?.ok ? context.masakari : null;
+	const openGateFacts = {
+		voters: votesOnRecovery(host, context).yes,
+		offsetMs: masakari?.offsetMs ?? null,
+		segment: masakari?.hosts.get(host)?.segment,
+	};
+	return gateNames.map((gate) => {
+		const { isOpenedByRecover } = gates[gate];
+		const hold = holds.find((candidate) => candidate.gate === gate);
+		const withText = (text: string) => ({ gate, holds: !!hold, text, advice: null, fix: null });
+		if (hold === undefined) {
+			const isOverridden = isOpenedByRecover && hasOverride;
+			return withText(
+				isOverridden ? 'overridden by hostmonitor recover' : openGateText(gate, openGateFacts),
+			);
+		}
+		if (gate === 'outvoted' && firstGate !== gate)
+			return withText(outvotedText(host, causeText(hold), firstGate, context));
+		if (isHypothetical && isOpenedByRecover) return withText(whatIfCauseText(hold));
+		const remedy = remedyFor({ ...remedyFactsOf(facts, context), dead: !isHypothetical }, hold);
+		return { ...withText(causeText(hold)), advice: remedy.text || null, fix: remedy.fix };
+	});
+}
+
+/** Returns the outcome for a host. `ifNotHeld` is that of a failed host which no gate holds. */
+function outcomeOf(evaluation: WhatIf, ifNotHeld: Outcome, isHypothetical: boolean): Outcome {
+	const { name, verdict, vector } = evaluation.facts;
+	if (verdict === 'none') {
+		const text = 'not evacuated, because the matrix prescribes no recovery for this.';
+		return { outcome: verdict, text };
+	}
+	if (verdict === 'undecided') {
+		const unknown = Object.keys(vector).filter((network) => vector[network] === 'unknown');
+		const reason =
+			unknown.length > 0
+				? `its state on ${networksText(unknown)} is unknown`
+				: 'a Consul node with another name has its address';
+		const mayBeRunning =
+			!isUpNowhere(vector) || answeringOldAddress(evaluation.facts, evaluation.context);
+		const advice =
+			isHypothetical || mayBeRunning
+				? ''
+				: ` Only if it is powered off${diskLossNote}, run: ${fixes.recover({ name })}`;
+		return { outcome: verdict, text: `not evacuated, because ${reason}.${advice}` };
+	}
+	if (evaluation.holds.length === 0) return ifNotHeld;
+	return { outcome: 'held', text: 'not evacuated, because a safety rule holds it.' };
+}
+
+/** Describes the host's current health, and for how long it has been failed. */
+function healthOf(facts: HostFacts, { view, world }: Plan): Explanation['health'] {
+	const { host, name, vector, upDespiteConsul, verdict } = facts;
+	const outageStart = verdict === 'recovery' ? lastOutageStart(view.hosts[host]) : null;
+	const seconds = outageStart === null ? null : Math.round(world.uptime - outageStart);
+	const since = seconds === null ? '' : ` It failed ${seconds} s ago.`;
+	const text = `${name}: ${healthText(vector, upDespiteConsul)}.${since}`;
+	return { vector, verdict, failed_for_seconds: seconds, text };
+}
+
+const evacuationAfter = (graceMs: number): Outcome => ({
+	outcome: 'evacuation',
+	text: `evacuated after a grace period of ${durationText(graceMs)}.`,
+	grace_period_seconds: graceMs / 1000,
+});
+
+/**
+ * Explains the decision about a host. A failed host is taken as it is, and a healthy one as if it
+ * crashed now. With `assumed`, it is taken as if its networks had that health. `faults` are the
+ * findings that keep this controller from notifying Masakari.
+ */
+export function explainHost(
+	host: string,
+	assumed: Vector,
+	currentPlan: Plan,
+	faults: readonly Finding[] = [],
+	kvPrefix?: string,
+): Explanation {
+	const { world, view } = currentPlan;
+	const facts = evaluateHost(host, world);
+	const context = { ...world, states: new Map(Object.entries(view.hosts)) };
+	const health = healthOf(facts, currentPlan);
+	const explained = (
+		premise: Explanation['decision']['premise'],
+		evaluation: WhatIf,
+		ifNotHeld: Outcome,
+	): Explanation => ({
+		host,
+		health,
+		decision: { premise, assumed, ...outcomeOf(evaluation, ifNotHeld, premise !== 'now') },
+		gates:
+			evaluation.facts.verdict === 'recovery' ? gateStatesOf(evaluation, premise !== 'now') : [],
+	});
+	const evacuationWith = (vector: Vector) =>
+		evacuationAfter(gracePeriodMs({ ...facts.vector, ...vector }, world.settings));
+	if (Object.keys(assumed).length > 0)
+		return explained('assumed', whatIf(host, assumed, context), evacuationWith(assumed));
+	if (facts.incident?.state === 'notified') {
+		const { masakari_status = 'new', uuid } = facts.incident;
+		const text = `Masakari has been notified. Status of the recovery: ${masakari_status} (${uuid}).`;
+		const decision = { premise: 'now', assumed, outcome: 'notified', text } as const;
+		return { host, health, decision, gates: [] };
+	}
+	if (facts.verdict === 'none') {
+		const crashVector = vectorAfterCrash(host, world);
+		const finding = decideProtection(currentPlan, faults, kvPrefix).get(host);
+		return explained(
+			'if-failed',
+			whatIf(host, crashVector, context),
+			finding
+				? { outcome: 'finding', text: `not evacuated. ${textWithCode(finding)}`, finding }
+				: evacuationWith(crashVector),
+		);
+	}
+	const finding = decidePipelineFindings(currentPlan).find(
+		(found) => found.host === host && isAboutUnrecoveredHost(found),
+	);
+	return explained(
+		'now',
+		{ facts, holds: holdsOn(host, currentPlan), context },
+		finding
+			? { outcome: 'finding', text: textWithCode(finding), finding }
+			: evacuationAfter(hostGracePeriodMs(facts, world)),
+	);
+}

@@ -1,0 +1,224 @@
+/** `hostmonitor history`: lists the outages that KV has a record of, by time or by host. */
+
+import { historyLimits } from '../../../handlers/lib/decide/recovery/closing.ts';
+import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
+import { timeText } from '../../../handlers/lib/messages/text.ts';
+import type { Stored } from '../../../handlers/lib/model/world.ts';
+import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
+import { parseDuration } from '../../../handlers/lib/schema/primitives.ts';
+import { readStored } from '../../../handlers/lib/store.ts';
+import type { Call, Command } from '../cli/command.ts';
+import { hostsInKv, resolveHosts } from '../cli/host-arguments.ts';
+import { countText, jsonText, tableText } from '../cli/tables.ts';
+import { type Outage, type OutageOutcome, outagesIn } from './outages.ts';
+
+const dayMs = 86_400_000;
+
+/** Parses an ISO 8601 date, with or without a time. Without a zone it is UTC, like the output. */
+function parseDate(text: string): number | undefined {
+	const [, date, time = '00:00', zone = 'Z'] =
+		/^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?))? ?(?:(Z|[+-]\d\d:\d\d)|UTC)?$/.exec(
+			text.toUpperCase(),
+		) ?? [];
+	const ms = Date.parse(`${date}T${time}${zone}`);
+	// Date.parse takes February 30 for a day in March.
+	return date && !Number.isNaN(ms) && timeText(Date.parse(date)).startsWith(date) ? ms : undefined;
+}
+
+/** Parses the value of `--since` or `--until`: a date, or a duration that counts back from now. */
+export function parseTimeOption(option: string, value: string, now: number): number {
+	const text = value.trim();
+	const daysBack = ['today', 'yesterday'].indexOf(text.toLowerCase());
+	if (daysBack >= 0) return (Math.floor(now / dayMs) - daysBack) * dayMs;
+	const agoMs = parseDuration(text.replace(/^-| ago$/g, ''));
+	const ms = agoMs === undefined ? parseDate(text) : now - agoMs;
+	if (ms !== undefined) return ms;
+	throw new UsageError(
+		`${option} ${value}: expected a duration such as 12h or 7d, today, yesterday, or a time such as 2026-11-22 or 2026-11-22T21:30`,
+	);
+}
+
+/** Formats a duration in at most two units: `45 s`, `12 min`, `3 h 5 min`, `2 d 4 h`. */
+function lengthText(seconds: number): string {
+	if (seconds < 120) return `${seconds} s`;
+	const minutes = Math.round(seconds / 60);
+	if (minutes < 60) return `${minutes} min`;
+	if (minutes < 24 * 60) return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+	const hours = Math.round(minutes / 60);
+	return `${Math.floor(hours / 24)} d ${hours % 24} h`;
+}
+
+const outcomeTexts: Readonly<Record<Exclude<OutageOutcome, 'held'>, string>> = {
+	recovering: 'Masakari not notified yet',
+	'not-notified': 'not evacuated',
+	evacuating: 'being evacuated',
+	evacuated: 'evacuated',
+	'evacuation-failed': 'evacuation failed',
+	'evacuation-stalled': 'evacuation stalled',
+};
+
+function outcomeText({ outcome, held, powered_off, end }: Outage): string {
+	// The other controllers vote against every host that another gate holds there.
+	const gates = Object.keys(held).filter((gate, _, all) => gate !== 'outvoted' || all.length === 1);
+	return [
+		...(powered_off ? ['powered off'] : []),
+		outcome === 'held'
+			? `not evacuated ${gates.map((gate) => `[held-by-${gate}]`).join(' ')}`
+			: outcomeTexts[outcome],
+		...(end === 'returned' ? [] : [end ?? 'ongoing']),
+	].join(', ');
+}
+
+function vmsText({ vms, notification }: Outage): string {
+	if (vms === null) return notification === null ? '-' : 'unknown';
+	if (vms.total === 0) return 'no VMs';
+	const after = vms.running_after_seconds;
+	return `${vms.running} of ${vms.total}${after === null ? '' : ` after ${lengthText(after)}`}`;
+}
+
+const byTimeText = (outages: readonly Outage[]): string =>
+	tableText(
+		[
+			['began', 'host', 'duration', 'VMs run again', 'outcome'],
+			...outages.map((outage) => [
+				outage.began_at,
+				outage.host,
+				lengthText(outage.duration_seconds),
+				vmsText(outage),
+				outcomeText(outage),
+			]),
+		],
+		'',
+	);
+
+/** Sums up each host's outages, which are given newest first. The host with the most comes first. */
+function totalsByHost(outages: readonly Outage[]) {
+	const byHost = new Map<string, Outage[]>();
+	for (const outage of outages)
+		byHost.set(outage.host, [...(byHost.get(outage.host) ?? []), outage]);
+	const totals = [...byHost].map(([host, own]) => {
+		const sum = (count: (outage: Outage) => number) => own.reduce((n, one) => n + count(one), 0);
+		return {
+			host,
+			outages: own.length,
+			duration_seconds: sum(({ duration_seconds }) => duration_seconds),
+			evacuations: sum(({ notification }) => Number(notification !== null)),
+			vms: {
+				total: sum(({ vms }) => vms?.total ?? 0),
+				running: sum(({ vms }) => vms?.running ?? 0),
+			},
+			last_began_at: own[0]?.began_at ?? '',
+		};
+	});
+	return totals.sort((a, b) => b.outages - a.outages || b.duration_seconds - a.duration_seconds);
+}
+
+const byHostText = (outages: readonly Outage[]): string =>
+	tableText(
+		[
+			['host', 'outages', 'duration', 'evacuations', 'VMs run again', 'last began'],
+			...totalsByHost(outages).map((total) => [
+				total.host,
+				`${total.outages}`,
+				lengthText(total.duration_seconds),
+				`${total.evacuations}`,
+				total.vms.total > 0 ? `${total.vms.running} of ${total.vms.total}` : '-',
+				total.last_began_at,
+			]),
+		],
+		'',
+	);
+
+/**
+ * Returns how far back KV remembers: when the oldest record ended, and after which time no record
+ * can have been deleted. The latter is null if there are too few for any to have been deleted.
+ */
+function retentionOf({ history, held }: Stored) {
+	const endsByKind = [history, held].map((records) =>
+		Object.values(records)
+			.map(({ value }) => value.closed_at)
+			.sort((a, b) => b - a),
+	);
+	const oldest = endsByKind.flatMap((ends) => ends.at(-1) ?? []);
+	const lastCertain = endsByKind.flatMap((ends) => ends[historyLimits.minCount - 1] ?? []);
+	return {
+		oldest_record_at: oldest.length > 0 ? timeText(Math.min(...oldest)) : null,
+		complete_after: lastCertain.length > 0 ? timeText(Math.max(...lastCertain)) : null,
+	};
+}
+
+const retentionDays = historyLimits.retentionMs / dayMs;
+
+function retentionText({ oldest_record_at, complete_after }: ReturnType<typeof retentionOf>) {
+	if (oldest_record_at === null) return 'KV has no record of an outage that has ended.';
+	const oldest = `The oldest record in KV is from ${oldest_record_at}.`;
+	if (complete_after === null) return `${oldest} The controllers have deleted none.`;
+	return `${oldest} Outages that ended by ${complete_after} may be missing: they are kept for ${retentionDays} days, up to ${historyLimits.maxCount} records.`;
+}
+
+const options = {
+	since: { type: 'string' },
+	until: { type: 'string' },
+	'by-host': { type: 'boolean' },
+	json: { type: 'boolean' },
+} as const;
+
+async function run(call: Call): Promise<CommandResult> {
+	const { values, positionals } = parseOptions(call.argv, options);
+	const operator = await call.open(call, values);
+	const now = operator.clock.now();
+	const since =
+		values.since === undefined ? -Infinity : parseTimeOption('--since', values.since, now);
+	const until =
+		values.until === undefined ? Infinity : parseTimeOption('--until', values.until, now);
+	if (since > until) throw new UsageError('--since is later than --until');
+	const stored = await readStored(operator);
+	const all = outagesIn(stored, now);
+	// A host that was forgotten is only in the history.
+	const known = new Set([...hostsInKv(stored), ...all.map(({ host }) => host)]);
+	const hosts = positionals.length > 0 ? new Set(resolveHosts(positionals, known)) : known;
+	const outages = all.filter(
+		({ host, began_at, ended_at }) =>
+			hosts.has(host) &&
+			Date.parse(began_at) <= until &&
+			(ended_at === null || Date.parse(ended_at) >= since),
+	);
+	const retention = retentionOf(stored);
+	const totals = totalsByHost(outages);
+	const lines =
+		outages.length === 0
+			? [`No outage ${all.length > 0 ? 'matches' : 'is recorded'}.`, retentionText(retention)]
+			: [
+					values['by-host'] ? byHostText(outages) : byTimeText(outages),
+					'',
+					`${countText(outages.length, 'outage')} of ${countText(totals.length, 'host')}. For timelines, run: hostmonitor explain HOST`,
+					retentionText(retention),
+				];
+	const text = values.json ? jsonText({ outages, hosts: totals, ...retention }) : lines.join('\n');
+	const unreadable = stored.unreadable
+		.filter(({ key }) => /^(history|hosts)\//i.test(key))
+		.map(({ key, error }) => `\n${operator.config.kvPrefix}/${key}: ${error}`);
+	if (unreadable.length === 0) return { text };
+	const message = `these KV values cannot be parsed, and were left out:${unreadable.join('')}`;
+	return { text, error: new InputError(message) };
+}
+
+/** Lists past and ongoing outages. */
+export const history: Command = {
+	usage: ['[HOST...] [--since TIME] [--until TIME] [--by-host] [--json]'],
+	summary: 'list outages, with their duration, outcome and VMs',
+	help: [
+		'Lists the outages in which a host was powered off, reported to Masakari or held by a safety rule,',
+		'the newest first. A host that was back before any of that has no record. It reads only KV.',
+		'',
+		`KV keeps the records of the last ${retentionDays} days, up to ${historyLimits.maxCount} recoveries and as many held outages, and`,
+		`the newest ${historyLimits.minCount} of each however old they are. The last line says how far back they go.`,
+		'',
+		'  --since TIME  only outages that lasted until TIME or longer. TIME is a duration before now (12h, 7d),',
+		'                today, yesterday, or a time (2026-11-22, 2026-11-22T21:30), in UTC unless it has an offset',
+		'  --until TIME  only outages that had begun by TIME',
+		'  --by-host     one line for each host, with its totals',
+		'  --json        print {outages, hosts, oldest_record_at, complete_after}. Each outage has its timeline',
+	].join('\n'),
+	run,
+};

@@ -1,0 +1,221 @@
+/**
+ * Describes the outages that KV has a record of, for `history` and `explain`. An `Outage` is part
+ * of their `--json`, so other tools rely on its keys.
+ */
+
+import { isLastKnownFailed, liveViews } from '../../../handlers/lib/decide/host/state.ts';
+import {
+	recoveryProblem,
+	suggestedMasakariWaitSeconds,
+} from '../../../handlers/lib/decide/recovery/vms.ts';
+import { masakariWaitAdvice, vmRecoveryText } from '../../../handlers/lib/messages/hosts.ts';
+import { healthText, timeText } from '../../../handlers/lib/messages/text.ts';
+import {
+	type ClosedIncident,
+	type CommandRecord,
+	type HeldOutage,
+	hostOfRecord,
+	type Incident,
+} from '../../../handlers/lib/model/incident.ts';
+import type { Stored } from '../../../handlers/lib/model/world.ts';
+
+/** A host that gates hold now. It has no record yet, and is only in the controllers' views. */
+type CurrentHold = Pick<HeldOutage, 'held' | 'fell_at'>;
+
+type OutageRecord = Incident | ClosedIncident | HeldOutage | CurrentHold;
+
+/** What became of the recovery. `recovering` is the time before Masakari is notified. */
+export type OutageOutcome =
+	| 'held'
+	| 'recovering'
+	| 'not-notified'
+	| 'evacuating'
+	| 'evacuated'
+	| 'evacuation-failed'
+	| 'evacuation-stalled';
+
+/** One outage of one host. Times are ISO 8601 in UTC. */
+export interface Outage {
+	readonly host: string;
+	readonly began_at: string;
+	/** When the controllers recorded its end. Null while it lasts. */
+	readonly ended_at: string | null;
+	readonly end: ClosedIncident['reason'] | null;
+	/** Until its end, or until now. */
+	readonly duration_seconds: number;
+	readonly outcome: OutageOutcome;
+	/** The networks on which the host was down. Null for a held outage, whose record lacks them. */
+	readonly networks: readonly string[] | null;
+	/** The gates that held the host, each with its reason. */
+	readonly held: Readonly<Record<string, string>>;
+	/** Whether hostmonitor requested a power-off, and the host was then proven off. */
+	readonly powered_off: boolean;
+	/** The id of the notification in Masakari. */
+	readonly notification: string | null;
+	/** Null if the host was not evacuated, or Nova did not provide the numbers. */
+	readonly vms: {
+		readonly total: number;
+		readonly running: number;
+		readonly failed: number;
+		readonly why: readonly string[];
+		/** From the start of the outage until the last of the `running` VMs ran again. */
+		readonly running_after_seconds: number | null;
+	} | null;
+	/** `seconds` count from the first event, which may be the last sign of life before the outage. */
+	readonly timeline: readonly {
+		readonly at: string;
+		readonly seconds: number;
+		readonly text: string;
+	}[];
+	/** How the next recovery could be faster. */
+	readonly advice: string | null;
+}
+
+type TimelineEvent = readonly [at: number | undefined, text: string];
+
+const statementEvent = (action: string, statement: CommandRecord | undefined): TimelineEvent => [
+	statement?.at,
+	`${action} by ${statement?.who}${statement?.why ? `: ${statement.why}` : ''}`,
+];
+
+/**
+ * Returns the events of one outage that its KV record contains. Times are wall-clock milliseconds,
+ * and undefined for events that did not happen.
+ */
+function timelineOf(record: OutageRecord): TimelineEvent[] {
+	if (!('attempt' in record)) {
+		const gatesThatHeld = Object.entries(record.held).map(
+			([gate, why]) => `${why} [held-by-${gate}]`,
+		);
+		return [
+			[record.fell_at, `failed, and not evacuated: ${gatesThatHeld.join('; ')}`],
+			['closed_at' in record ? record.closed_at : undefined, 'up again'],
+		];
+	}
+	const { fencing, nova, vms, attempt, masakari_status, uuid } = record;
+	const attemptText = attempt.number > 1 ? `, attempt ${attempt.number}` : '';
+	const lastAttemptAt = attempt.number > 0 ? attempt.committed_at : undefined;
+	return [
+		[record.seen_at, 'last seen up'],
+		[record.fell_at, record.outages ? `down on ${Object.keys(record.outages).join(', ')}` : 'down'],
+		[record.opened_at, `failure confirmed: ${healthText(record.vector)}`],
+		statementEvent('recovery requested', record.recover),
+		// The force-down step starts only after a proof of power-off, so its start dates an earlier
+		// proof. The time of that proof is otherwise lost, because an expired proof is replaced by a
+		// new power-off.
+		[
+			nova && nova.since < (fencing?.off_at ?? 0) ? nova.since : undefined,
+			'found to be powered off',
+		],
+		[fencing?.off_at, 'power-off requested'],
+		[
+			fencing?.proven_at,
+			fencing?.readings === 0 && record.recover
+				? 'declared to be off by the operator'
+				: 'confirmed to be off by its BMC',
+		],
+		[nova?.down_at, 'forced down in Nova'],
+		record.notified_at === undefined
+			? [
+					lastAttemptAt,
+					`notification not accepted by Masakari${attemptText}: ${attempt.error ?? 'no answer'}`,
+				]
+			: [record.notified_at, `notification accepted by Masakari${attemptText} (${uuid})`],
+		[vms?.first_at, 'the first VM runs again'],
+		[vms?.last_at, vms ? vmRecoveryText(vms) : ''],
+		[record.status_at, `evacuation status: ${masakari_status}`],
+		statementEvent('acknowledged', record.acknowledged),
+		statementEvent('forgotten', record.forgotten),
+		'closed_at' in record
+			? [record.closed_at, record.reason === 'returned' ? 'up again' : 'incident closed']
+			: [undefined, ''],
+		['closed_at' in record ? record.served_at : undefined, 'returned to service'],
+	];
+}
+
+function outcomeOf(record: OutageRecord, now: number): OutageOutcome {
+	if (!('attempt' in record)) return 'held';
+	if (record.state !== 'notified') return 'closed_at' in record ? 'not-notified' : 'recovering';
+	const problem = recoveryProblem(record, now);
+	if (problem) return `evacuation-${problem}`;
+	const { masakari_status, vms } = record;
+	return masakari_status === 'finished' && vms?.running === vms?.total ? 'evacuated' : 'evacuating';
+}
+
+/** Never negative, although the clocks of two controllers may differ. */
+const secondsBetween = (from: number, to: number) => Math.max(0, Math.round((to - from) / 1000));
+
+const startOf = (record: OutageRecord): number =>
+	'attempt' in record ? (record.fell_at ?? record.opened_at) : record.fell_at;
+
+function outageOf(host: string, record: OutageRecord, now: number): Outage {
+	const incident = 'attempt' in record ? record : undefined;
+	const closed = 'closed_at' in record ? record : undefined;
+	const { vector, fencing, vms } = incident ?? {};
+	const start = startOf(record);
+	const events = timelineOf(record)
+		.flatMap(([at, text]) => (at === undefined ? [] : [{ at, text }]))
+		.sort((a, b) => a.at - b.at);
+	const sufficientWaitSeconds = incident ? suggestedMasakariWaitSeconds(incident) : null;
+	return {
+		host,
+		began_at: timeText(start),
+		ended_at: closed ? timeText(closed.closed_at) : null,
+		end: closed ? (closed.reason === 'forgotten' ? 'forgotten' : 'returned') : null,
+		duration_seconds: secondsBetween(start, closed?.closed_at ?? now),
+		outcome: outcomeOf(record, now),
+		networks: vector ? Object.keys(vector).filter((network) => vector[network] === 'down') : null,
+		held: 'held' in record ? record.held : {},
+		powered_off: fencing?.proven_at !== undefined && fencing.offs > 0,
+		notification: incident?.uuid ?? null,
+		vms: vms
+			? {
+					total: vms.total,
+					running: vms.running,
+					failed: vms.failed,
+					why: vms.why,
+					running_after_seconds:
+						vms.last_at === undefined ? null : secondsBetween(start, vms.last_at),
+				}
+			: null,
+		timeline: events.map(({ at, text }) => ({
+			at: timeText(at),
+			seconds: secondsBetween(events[0]?.at ?? at, at),
+			text,
+		})),
+		advice: sufficientWaitSeconds === null ? null : masakariWaitAdvice(sufficientWaitSeconds),
+	};
+}
+
+/** Returns the hosts without an incident that any live controller holds now. */
+function currentHolds(stored: Stored): Map<string, CurrentHold> {
+	const holds = new Map<string, CurrentHold>();
+	for (const [, view] of liveViews({ stored })) {
+		for (const [host, state] of Object.entries(view.hosts)) {
+			const { fell_at, held } = state;
+			const isHeld = isLastKnownFailed(state) && Object.keys(held).length > 0;
+			if (!isHeld || fell_at === null || stored.incidents[host]) continue;
+			const other = holds.get(host);
+			holds.set(host, {
+				held: { ...other?.held, ...held },
+				fell_at: Math.min(fell_at, other?.fell_at ?? fell_at),
+			});
+		}
+	}
+	return holds;
+}
+
+/** Returns all outages in KV, ongoing ones included. The one that began last comes first. */
+export function outagesIn(stored: Stored, now: number): Outage[] {
+	const { incidents, history, held } = stored;
+	const records: (readonly [string, OutageRecord])[] = [
+		...currentHolds(stored),
+		...Object.entries(incidents).map(([host, { value }]) => [host, value] as const),
+		...[...Object.entries(history), ...Object.entries(held)].map(
+			([key, { value }]) => [hostOfRecord(key, value), value] as const,
+		),
+	];
+	return records
+		.sort(([, a], [, b]) => startOf(b) - startOf(a))
+		.map(([host, record]) => outageOf(host, record, now));
+}
