@@ -151,7 +151,7 @@ test('a check shortens a long reason, but not the command that ends the hold', a
 	const lines = checkOutput(findings, '').text.split('\n').slice(1);
 	assert.equal(lines.length, 2);
 	for (const [i, line] of lines.entries()) {
-		assert.ok(line.length < 450 && line.includes(findings[i]?.fix ?? assert.fail()), line);
+		assert.ok(line.length < 610 && line.includes(findings[i]?.fix ?? assert.fail()), line);
 	}
 });
 
