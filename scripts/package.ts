@@ -1,7 +1,8 @@
 #!/usr/bin/env tsx
 /**
  * `npm run package` builds a .deb and an .rpm from `dist/`, with a bundled Node. Both come from the
- * one nfpm configuration in `scripts/package/`. Needs Go to build nfpm, but not root.
+ * one nfpm configuration in `scripts/package/`. It then packs them into an Ansible collection. Needs
+ * Go to build nfpm, but not root.
  */
 
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -12,12 +13,13 @@ import { execa } from 'execa';
 import { messageOf } from '../handlers/lib/errors.ts';
 import manifest from '../package.json' with { type: 'json' };
 import { cacheDirectory, ensureCachedFolder, fetchNode } from './lib/build/cached.ts';
+import { packCollection } from './lib/build/collection.ts';
 import { readPackageVersion } from './lib/build/package-version.ts';
 import { bashCompletion, manualPage } from './lib/manual.ts';
 
-const usage = `usage: npm run package -- [--arch amd64|arm64] [--out DIR] [--version VERSION] [--fast]
+const usage = `usage: npm run package -- [--arch amd64|arm64]... [--out DIR] [--version VERSION] [--fast]
 
-  --arch     default: this machine's
+  --arch     default: this machine's. Give it twice for a collection with both
   --out      default: .cache/packages
   --version  default: the version in package.json, followed by the commit's time and hash
   --fast     compress less, for tests: this takes seconds, and the packages are a third larger`;
@@ -51,49 +53,62 @@ async function renderNfpmConfig(values: Readonly<Record<string, string>>): Promi
 	});
 }
 
+interface Build {
+	readonly version: string;
+	readonly fast: boolean;
+	readonly workDir: string;
+	readonly outDir: string;
+}
+
+/** Builds the .deb and the .rpm of one architecture, and returns their paths. */
+async function buildPackages(arch: string, build: Build): Promise<string[]> {
+	const { version, fast, workDir, outDir } = build;
+	const [node, nfpm] = await Promise.all([fetchNode(arch), buildNfpmIfMissing()]);
+	const configText = await renderNfpmConfig({
+		VERSION: version,
+		ARCH: arch,
+		DESCRIPTION: manifest.description,
+		NODE: node,
+		MADE: workDir,
+		COMPRESSION: fast ? 'zstd' : 'xz',
+	});
+	const configFile = join(workDir, 'nfpm.yaml');
+	await writeFile(configFile, configText);
+	if (!fast) console.error(`package: packing for ${arch}, which takes a minute or two`);
+	return await Promise.all(
+		['deb', 'rpm'].map(async (packager) => {
+			const args = ['package', '--config', configFile, '--packager', packager, '--target', outDir];
+			const { stdout } = await execa(nfpm, args, { cwd: root });
+			return stdout.slice(stdout.lastIndexOf(outDir));
+		}),
+	);
+}
+
 async function main(): Promise<void> {
 	const string = { type: 'string' } as const;
 	const boolean = { type: 'boolean' } as const;
+	const strings = { type: 'string', multiple: true } as const;
 	const { values } = parseArgs({
-		options: { arch: string, out: string, version: string, fast: boolean, help: boolean },
+		options: { arch: strings, out: string, version: string, fast: boolean, help: boolean },
 	});
 	if (values.help) return console.log(usage);
-	const { arch = process.arch === 'x64' ? 'amd64' : process.arch, fast = false } = values;
-	if (!['amd64', 'arm64'].includes(arch))
-		throw new Error(`--arch ${arch}: expected amd64 or arm64`);
+	const architectures = new Set(values.arch ?? [process.arch === 'x64' ? 'amd64' : process.arch]);
+	for (const arch of architectures) {
+		if (!['amd64', 'arm64'].includes(arch))
+			throw new Error(`--arch ${arch}: expected amd64 or arm64`);
+	}
+	const version = values.version ?? (await readPackageVersion(root, manifest.version));
 	const outDir = resolve(values.out ?? join(cacheDirectory, 'packages'));
-	const [node, nfpm] = await Promise.all([fetchNode(arch), buildNfpmIfMissing()]);
-	await mkdir(outDir, { recursive: true });
+	for (const folder of [outDir, cacheDirectory]) await mkdir(folder, { recursive: true });
 	const workDir = await mkdtemp(join(cacheDirectory, 'package-'));
 	try {
 		await writeFile(join(workDir, 'completion'), bashCompletion());
 		await writeFile(join(workDir, 'hostmonitor.8.gz'), gzipSync(manualPage(), { level: 9 }));
-		const configText = await renderNfpmConfig({
-			VERSION: values.version ?? (await readPackageVersion(root, manifest.version)),
-			ARCH: arch,
-			DESCRIPTION: manifest.description,
-			NODE: node,
-			MADE: workDir,
-			COMPRESSION: fast ? 'zstd' : 'xz',
-		});
-		const configFile = join(workDir, 'nfpm.yaml');
-		await writeFile(configFile, configText);
-		if (!fast) console.error('package: packing, which takes a minute or two');
-		await Promise.all(
-			['deb', 'rpm'].map(async (packager) => {
-				const args = [
-					'package',
-					'--config',
-					configFile,
-					'--packager',
-					packager,
-					'--target',
-					outDir,
-				];
-				const { stdout } = await execa(nfpm, args, { cwd: root });
-				console.log(stdout.split('\n').at(-1)?.replace(/^.*: /, ''));
-			}),
-		);
+		const build = { version, fast: values.fast ?? false, workDir, outDir };
+		const packages: string[] = [];
+		for (const arch of architectures) packages.push(...(await buildPackages(arch, build)));
+		const collection = { version, packages, workDir: join(workDir, 'collection'), outDir };
+		console.log([...packages, await packCollection(collection)].join('\n'));
 	} finally {
 		await rm(workDir, { recursive: true, force: true });
 	}

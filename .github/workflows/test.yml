@@ -3,10 +3,13 @@ name: test
 
 on:
   push:
+    branches: ["**"]
   pull_request:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+  # release.yml calls it for a tag.
+  workflow_call:
 
 permissions:
   contents: read

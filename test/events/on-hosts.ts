@@ -110,7 +110,7 @@ after(async () => {
 });
 
 test('after the playbook has run, a test event reaches the webhook', async () => {
-	await ansible('ansible', 'control', '--become', '-a', 'hostmonitor events --test');
+	await ansible('ansible-playbook', 'hostmonitor.yml', '--tags', 'test_alarm');
 	const { kind, id } = JSON.parse(await hosts.sh('h1', 'cat /srv/arrived'));
 	assert.equal(kind, 'test');
 	assert.ok(

@@ -22,6 +22,9 @@ let stopServers = () => {};
 /** The lines that `bmcs-and-masakari.ts` prints. */
 const serverLog: string[] = [];
 
+const listPackages = 'dpkg --get-selections';
+let initialPackages: string;
+
 const pathOf = (name: string) => join(workDir, name);
 
 /** Writes the guide's examples, with the user and the cipher suite of the simulated BMCs. */
@@ -128,6 +131,7 @@ describe('fencing with the playbook', slow, () => {
 		hosts = await startHosts(3, 'bookworm');
 		await hosts.sh('h1', 'ip addr add 10.9.0.100/24 dev host0');
 		await provideFencePackages();
+		initialPackages = await hosts.sh('h1', listPackages);
 		const servers = [process.execPath, '--import', 'tsx', 'test/hosts/bmcs-and-masakari.ts'];
 		const [file = '', ...args] = hosts.commandOnBridge(...servers);
 		const running = execa(file, args, { cwd: root, reject: false, stderr: 'inherit' });
@@ -207,5 +211,11 @@ describe('fencing with the playbook', slow, () => {
 		await hosts.powerOff('h2');
 		await eventually(() => serverLog.length > 1, { timeoutMs: 180_000, what: 'the notification' });
 		assert.deepEqual(serverLog, ['listens', 'STOPPED h2: h2 is off, h3 is on']);
+	});
+
+	test('the removal also takes away the fence agents and their dependencies', async () => {
+		const removal = ['-e', 'hostmonitor_state=absent', '-e', 'hostmonitor_delete_kv=true'];
+		await runPlaybook(0, ...plainAnsible(), ...removal, '--limit', 'all:!compute-1');
+		assert.equal(await hosts.sh('h1', listPackages), initialPackages);
 	});
 });

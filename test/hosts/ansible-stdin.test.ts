@@ -24,7 +24,11 @@ async function runFailingTasks(tasks: string, vars: object, hosts = ['h1']): Pro
 	const role = { name: join(root, 'scripts/ansible/roles/hostmonitor'), tasks_from: tasks };
 	const play = { hosts: 'all', gather_facts: false, tasks: [{ import_role: role }] };
 	const localVars = { ansible_python_interpreter: '{{ ansible_playbook_python }}' };
-	const roleVars = { hostmonitor_first: 'h1', hostmonitor_work: workDir, hostmonitor_settings: {} };
+	const roleVars = {
+		_hostmonitor_first: 'h1',
+		_hostmonitor_work: workDir,
+		_hostmonitor_settings: {},
+	};
 	writeFileSync(join(workDir, 'play.yml'), JSON.stringify([play]));
 	writeFileSync(join(workDir, 'vars.json'), JSON.stringify({ ...localVars, ...roleVars, ...vars }));
 	const args = ['-c', 'local', '-i', `${hosts},`, '-e', '@vars.json', 'play.yml'];
@@ -47,15 +51,15 @@ const writeFakeProgram = (name: string, text: string) =>
 	writeFileSync(join(workDir, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
 
 test('if the keys cannot be saved, the output names the cause', async () => {
-	const vars = { hostmonitor_keys: join(workDir, 'none/keys'), hostmonitor_to_keep: largeInput };
+	const vars = { hostmonitor_keys: join(workDir, 'none/keys'), _hostmonitor_to_keep: largeInput };
 	assert.match(await runFailingTasks('save-keys', vars), /cannot be written .*keys\.new/);
 });
 
 test("if the first controller cannot create the keys' directory, the output names the cause", async () => {
 	writeFakeProgram('consul', 'true');
 	const vars = {
-		hostmonitor_work: join(workDir, 'play.yml/work'),
-		hostmonitor_input_files: largeInput,
+		_hostmonitor_work: join(workDir, 'play.yml/work'),
+		_hostmonitor_input_files: largeInput,
 	};
 	const output = await runFailingTasks('keys', vars);
 	assert.match(output, /Not a directory/);
@@ -67,9 +71,9 @@ test('if one installer of a large cloud cannot be generated, the output names th
 		'case "$*" in *h3) echo "h3 has no address" >&2 && exit 1 ;; esac; head -c 100000 /dev/zero',
 	);
 	const vars = {
-		hostmonitor_settings: { plenty: largeInput },
+		_hostmonitor_settings: { plenty: largeInput },
 		hostmonitor_controllers: ['h1'],
-		hostmonitor_host: '{{ inventory_hostname }}',
+		_hostmonitor_host: '{{ inventory_hostname }}',
 	};
 	assert.match(
 		await runFailingTasks('agents', vars, ['h1', 'h2', 'h3', 'h4']),
@@ -80,9 +84,9 @@ test('if one installer of a large cloud cannot be generated, the output names th
 test('if an installer exits before it has read its input, the output names the cause', async () => {
 	const installer = Buffer.from(`echo 'no program consul' >&2\nexit 1\n${largeInput}`);
 	const vars = {
-		hostmonitor_installers: { stdout_lines: [`h1 ${installer.toString('base64')}`] },
-		hostmonitor_role: 'compute',
-		hostmonitor_expected: ['h1'],
+		_hostmonitor_installers: { stdout_lines: [`h1 ${installer.toString('base64')}`] },
+		_hostmonitor_role: 'compute',
+		_hostmonitor_expected: ['h1'],
 	};
 	assert.match(await runFailingTasks('install', vars), /failed on h1.*no program consul/);
 });

@@ -1,21 +1,21 @@
 /**
- * Tests `scripts/ansible` on real Debian hosts: from bare hosts to a protected cloud in one
- * playbook run.
+ * Tests the Ansible collection on real Debian hosts: from bare hosts to a protected cloud in one
+ * playbook run, and back. The playbook has only Ansible, ssh and the built files.
  */
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, join, resolve } from 'node:path';
+import { delimiter, dirname, join, resolve } from 'node:path';
 import { after, before, test } from 'node:test';
+import { rootCertificates } from 'node:tls';
 import { execa } from 'execa';
 import { findingLinePattern } from '../../handlers/lib/messages/findings.ts';
 import { consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
-import { type Hosts, sshKey, startHosts } from './hosts.ts';
+import { type Hosts, listSystemState, sshKey, startHosts } from './hosts.ts';
 
 const root = resolve(import.meta.dirname, '../..');
-const role = join(root, 'scripts/ansible');
 const workDir = mkdtempSync(join(tmpdir(), 'hostmonitor-ansible-'));
 const controllers = ['h1', 'h2', 'h3'];
 const computes = ['h4', 'h5', 'h6'];
@@ -23,6 +23,9 @@ const addedHost = 'h7';
 const nextVersion = '99.0.0';
 let hosts: Hosts;
 let stopOpenStack = () => {};
+let setMaintenance = (_verb: 'set' | 'clear', _host: string) => {};
+/** The files, users and groups of each host before the installation. */
+const initialStates = new Map<string, string>();
 /**
  * The lines that the fake OpenStack prints: one at its start, and one for each credential or
  * notification.
@@ -31,8 +34,13 @@ const openStackLog: string[] = [];
 /** The OpenStack administrator's password, which must not reach any host. */
 const password = 'open-sesame';
 
+/** These tests kill two hosts within minutes, which must not close the storm gate. */
+const storm = { at_once: 3, per_hour: 10 };
+/** The playbook derives this from openstack-ansible's defaults. */
+const room = { max_instances_per_host: 50 };
+
 const env = {
-	ANSIBLE_CONFIG: join(role, 'ansible.cfg'),
+	ANSIBLE_FORKS: '20',
 	ANSIBLE_HOME: workDir,
 	// SSH control connections outlive a playbook, and an earlier run's hosts had the same addresses.
 	ANSIBLE_SSH_CONTROL_PATH_DIR: join(workDir, 'cp'),
@@ -40,8 +48,35 @@ const env = {
 	LC_ALL: 'C.UTF-8',
 	ANSIBLE_VAULT_PASSWORD_FILE: join(workDir, 'vault-password'),
 	PATH: [join(root, '.cache/ansible/bin'), process.env['PATH']].join(delimiter),
+	OSA_CONFIG_DIR: join(workDir, 'openstack_deploy'),
 	PYTHONWARNINGS: 'ignore',
 };
+
+/** The operator's PATH: Ansible, and the programs that every Linux has. */
+const operatorPath = [join(root, '.cache/ansible/bin'), join(workDir, 'bin')].join(delimiter);
+const basicPrograms = ['ssh', 'sftp', 'scp', 'sh', 'cat', 'head', 'mkdir', 'mv', 'rm', 'sleep'];
+
+function writeJson(path: string, value: object): void {
+	mkdirSync(dirname(join(workDir, path)), { recursive: true });
+	writeFileSync(join(workDir, path), JSON.stringify(value));
+}
+
+/** Writes the variable files of both deployment tools. In each, a later file corrects an earlier one. */
+function writeDeploymentFiles(): void {
+	writeJson('globals.yml', { network_interface: 'bond0', nova_backend_ceph: 'no' });
+	writeJson('globals.d/network.yml', { network_interface: 'host0' });
+	writeJson('globals.d/network.yml.old', { network_interface: 'bond1' });
+	writeJson('globals.d/hostmonitor.yaml', {
+		hostmonitor_storage_interface: 'storage',
+		hostmonitor_config: { storm, room },
+	});
+	writeJson('openstack_deploy/user_a.yml', { management_bridge: 'br-mgmt' });
+	writeJson('openstack_deploy/user_variables.yml', {
+		management_bridge: 'host0',
+		nova_nfs_client: [{ local_path: '/var/lib/nova/images' }],
+		hostmonitor_config: { storm },
+	});
+}
 
 const hostGroup = (names: readonly string[]) => {
 	const address = (name: string) => `10.77.0.${Number(name.slice(1)) + 1}`;
@@ -59,14 +94,13 @@ interface Inventory {
 const kollaInventory = (compute: readonly string[]): Inventory => {
 	return {
 		vars: {
-			network_interface: 'host0',
-			hostmonitor_storage_interface: 'storage',
 			// This path exists only on the test hosts, not on this machine.
 			ansible_python_interpreter: '/opt/python',
 		},
 		children: {
 			control: hostGroup(controllers),
 			compute: hostGroup(compute),
+			'nova-api': { children: { control: {} } },
 			deployment: { hosts: { localhost: { ansible_connection: 'local' } } },
 		},
 	};
@@ -79,32 +113,30 @@ const openstackAnsibleInventory = (compute: readonly string[]): Inventory => {
 	});
 	return {
 		vars: {
-			management_bridge: 'host0',
 			provider_networks: [
 				bridge('host0', { ip_from_q: 'management' }),
-				bridge('host0', { ip_from_q: 'tunnel' }),
+				bridge('br-pod2', { ip_from_q: 'pod2_storage', reference_group: 'pod2_hosts' }),
+				bridge('host0', { ip_from_q: 'tunnel_az1' }),
 				bridge('br-vlan'),
-				bridge('storage', { ip_from_q: 'storage' }),
+				bridge('storage', { ip_from_q: 'pod1_storage', reference_group: 'pod1_hosts' }),
 			],
 		},
 		children: {
 			'shared-infra_hosts': hostGroup(controllers),
 			compute_hosts: hostGroup(compute),
+			pod1_hosts: hostGroup([...controllers, ...compute]),
 			all_containers: { hosts: { 'h1-utility-container-5f1e': { ansible_host: '10.77.0.99' } } },
 		},
 	};
 };
 
 /** Writes the operator's inventory, which should need ten variables at most. */
-function writeInventory(version: string, { vars, children }: Inventory = kollaInventory(computes)) {
+function writeInventory({ vars, children }: Inventory = kollaInventory(computes)) {
 	const roleVars = {
 		ansible_user: 'root',
 		ansible_ssh_private_key_file: sshKey,
 		ansible_ssh_common_args: '-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null',
 		hostmonitor_consul: consulBinary(),
-		hostmonitor_package: join(workDir, `hostmonitor_${version}_amd64.deb`),
-		// These tests kill two hosts within minutes, which must not close the storm gate.
-		hostmonitor_config: { storm: { at_once: 3, per_hour: 10 } },
 		hostmonitor_clouds: join(workDir, 'clouds.yaml'),
 		hostmonitor_admin: 'admin',
 	};
@@ -113,10 +145,14 @@ function writeInventory(version: string, { vars, children }: Inventory = kollaIn
 }
 
 async function runPlaybook(...args: readonly string[]) {
-	const inventory = join(workDir, 'inventory.yml');
-	const command = ['ansible-playbook', '-i', inventory, 'hostmonitor.yml', ...args];
-	const [file = '', ...rest] = hosts.commandOnBridge(...command);
-	return await execa(file, rest, { cwd: role, env, all: true, reject: false });
+	const command = ['ansible-playbook', '-i', 'inventory.yml', 'hostmonitor.deploy.site', ...args];
+	const [file = '', ...rest] = hosts.commandOnBridge('env', `PATH=${operatorPath}`, ...command);
+	return await execa(file, rest, { cwd: workDir, env, input: '', all: true, reject: false });
+}
+
+async function installCollection(version: string): Promise<void> {
+	const args = ['collection', 'install', `hostmonitor-deploy-${version}.tar.gz`];
+	await execa('ansible-galaxy', args, { cwd: workDir, env: { ...env, PATH: operatorPath } });
 }
 
 /** Returns the hosts that the playbook's recap lists as changed. */
@@ -129,11 +165,18 @@ before(async () => {
 		const make = ['scripts/package.ts', '--fast', '--out', workDir, '--version', version];
 		await execa(process.execPath, ['--import', 'tsx', ...make], { cwd: root });
 	}
+	mkdirSync(join(workDir, 'bin'));
+	for (const name of basicPrograms) symlinkSync(`/usr/bin/${name}`, join(workDir, 'bin', name));
+	await installCollection('1.0.0');
+	writeDeploymentFiles();
+	// As with kolla-ansible, only this machine has the CA file.
+	const cacert = join(workDir, 'root.crt');
+	writeFileSync(cacert, rootCertificates[0] ?? '');
 	writeFileSync(env.ANSIBLE_VAULT_PASSWORD_FILE, 'vault');
 	const cloudOf = (username: string) => {
 		const user = { username, password, user_domain_name: 'Default' };
 		const project = { project_name: 'admin', project_domain_name: 'Default' };
-		return { auth: { auth_url: 'http://10.77.0.1:5000', ...user, ...project } };
+		return { auth: { auth_url: 'http://10.77.0.1:5000', ...user, ...project }, cacert };
 	};
 	const clouds = { admin: cloudOf('admin'), nobody: cloudOf('nobody') };
 	writeFileSync(join(workDir, 'clouds.yaml'), JSON.stringify({ clouds }));
@@ -150,12 +193,16 @@ before(async () => {
 		),
 	);
 	await hosts.sh('h5', 'systemd-run -q --socket-property=ListenStream=5001 true');
+	await hosts.sh('h2', 'systemd-run -q --unit kolla-masakari_hostmonitor-container sleep infinity');
+	for (const host of ['h1', 'h2', 'h6'])
+		initialStates.set(host, await hosts.sh(host, listSystemState));
 	const openstack = join(root, 'test/hosts/openstack-alone.ts');
 	const names = [password, ...computes, addedHost];
 	const start = [process.execPath, '--import', 'tsx', openstack, '10.77.0.1', ...names];
 	const [file = '', ...args] = hosts.commandOnBridge(...start);
 	const running = execa(file, args, { cwd: root, reject: false });
 	stopOpenStack = () => running.kill();
+	setMaintenance = (verb, host) => void running.stdin.write(`${verb} ${host}\n`);
 	running.stdout.on('data', (chunk) => openStackLog.push(...String(chunk).trim().split('\n')));
 	await eventually(() => openStackLog.includes('listens'), { what: 'OpenStack listens' });
 });
@@ -165,18 +212,24 @@ after(async () => {
 	rmSync(workDir, { recursive: true, force: true });
 });
 
-test('the role is clean under ansible-lint', async () => {
-	await execa('ansible-lint', ['--offline', role], { env, all: true });
+test("the playbook and the role pass ansible-lint's production profile", async () => {
+	const args = ['--offline', '--profile', 'production', '--strict'];
+	await execa('ansible-lint', args, { cwd: join(root, 'scripts/ansible'), env, all: true });
 });
 
 test('an inventory without our groups is an error', async () => {
-	writeInventory('1.0.0', { vars: {}, children: {} });
+	writeInventory({ vars: {}, children: {} });
 	const { exitCode, all } = await runPlaybook();
 	assert.equal(exitCode, 2, all);
 	assert.match(all, /The inventory needs a group/);
 });
 
 const invalidVariables = [
+	[
+		'hostmonitor_moed=observe',
+		/hostmonitor_moed: unknown variable. Did you mean hostmonitor_mode\?/,
+	],
+	['hostmonitor_state=removed', /hostmonitor_state must be one of: present, absent/],
 	[
 		'hostmonitor_storage_interface=br-stor',
 		/hostmonitor_storage_interface: h4 has no interface 'br-stor'/,
@@ -195,10 +248,10 @@ const invalidVariables = [
 ] as const;
 for (const [variable, expectedError] of invalidVariables) {
 	test(`${variable} stops the playbook before it changes anything`, async () => {
-		writeInventory('1.0.0');
+		writeInventory();
 		const { exitCode, all } = await runPlaybook('-e', variable);
 		assert.equal(exitCode, 2, all);
-		assert.match(all.replaceAll(/\s+/g, ' ').replaceAll("''", "'"), expectedError);
+		assert.match(all.replaceAll('\\"', '"'), expectedError);
 		assert.deepEqual(changedHosts(all), []);
 	});
 }
@@ -239,10 +292,25 @@ const assertProtected = async (count: number) => {
 	assert.match(status, new RegExp(expectedStatus));
 };
 
-test('one command brings bare hosts to a protected cloud', async () => {
-	writeInventory('1.0.0');
-	await runPlaybookOk();
+test('the tag preflight changes nothing, and warns if the keys would not be encrypted', async () => {
+	const output = await runPlaybookOk('--tags', 'preflight', '-e', '_hostmonitor_vault_file=');
+	assert.match(output, /WARNING: The keys in \S+ are stored unencrypted/);
+	assert.deepEqual(changedHosts(output), []);
+});
+
+test('one command brings bare hosts to a protected cloud, and says what it found', async () => {
+	writeInventory();
+	const output = await runPlaybookOk();
 	await assertProtected(3);
+	for (const line of [
+		/"Variable files: \S+globals.yml, \S+hostmonitor.yaml, \S+network.yml"/,
+		/"Network tenant: host0, the same as management"/,
+		/"Network storage: storage, 10.79.0.2 on h1"/,
+		/"VM disks: local/,
+		/own host monitor runs on h2, .* disable --now kolla-masakari_hostmonitor-container"/,
+	])
+		assert.match(output, line);
+	assert.doesNotMatch(output, /unencrypted/);
 });
 
 test("with kolla-ansible's defaults, status says that a recovery erases disks", async () => {
@@ -275,20 +343,29 @@ test('a cloud that was installed with other keys is left alone', async () => {
 	await assertRefused([...controllers, ...computes], '-e', `hostmonitor_keys=${keys}`);
 });
 
-test('a second run changes nothing, even with an inventory of openstack-ansible', async () => {
-	writeInventory('1.0.0', openstackAnsibleInventory(computes));
-	assert.deepEqual(changedHosts(await runPlaybookOk()), []);
+test("a second run changes nothing, even with openstack-ansible's files and a host in Masakari's maintenance", async (t) => {
+	setMaintenance('set', 'h6');
+	t.after(() => setMaintenance('clear', 'h6'));
+	writeInventory(openstackAnsibleInventory(computes));
+	const output = await runPlaybookOk('--tags', 'install');
+	assert.deepEqual(changedHosts(output), []);
+	assert.match(output, /2 of 3 hosts are protected/);
 });
 
 test('the same playbook adds a compute host, and changes no other compute host', async () => {
-	writeInventory('1.0.0', kollaInventory([...computes, addedHost]));
+	writeInventory(kollaInventory([...computes, addedHost]));
 	// The first controller changes too, because it creates the new host's tokens.
 	assert.deepEqual(changedHosts(await runPlaybookOk()), ['h1', addedHost]);
 	await assertProtected(4);
 });
 
 test('--check shows the effect of a changed variable: only the agents that use it are restarted', async () => {
-	const change = { confirm: '20s', agents: { networks: { storage: { port: 9320 } } } };
+	const change = {
+		storm,
+		room,
+		confirm: '20s',
+		agents: { networks: { storage: { port: 9320 } } },
+	};
 	const all = await runPlaybookOk('--check', '-e', JSON.stringify({ hostmonitor_config: change }));
 	assert.deepEqual(changedHosts(all), [...controllers, ...computes, addedHost]);
 	assert.match(all, /differs: \/etc\/hostmonitor\/hostmonitor\.yaml/);
@@ -304,7 +381,7 @@ test('a host that was shut down and removed from the inventory is forgotten', as
 	const leftLine = findingLinePattern('held-by-leaving', undefined, addedHost);
 	const hasLeft = async () => leftLine.test(await hosts.sh('h1', 'hostmonitor status'));
 	await eventually(hasLeft, { timeoutMs: 60_000, everyMs: 1000, what: 'the host to have left' });
-	writeInventory('1.0.0');
+	writeInventory();
 	assert.deepEqual(changedHosts(await runPlaybookOk()), ['h1']);
 	await assertProtected(3);
 });
@@ -327,7 +404,7 @@ test('a compute host whose power is cut is reported once', async () => {
 });
 
 test('a host that dies during an upgrade is reported once the pause is over, and no other host is', async () => {
-	writeInventory(nextVersion);
+	await installCollection(nextVersion);
 	const playbookRun = runPlaybook('--limit', 'all:!h4');
 	const isPaused = async () => /ansible/.test(await hosts.sh('h2', 'hostmonitor status --json'));
 	await eventually(isPaused, { timeoutMs: 300_000, everyMs: 1000, what: 'the pause' });
@@ -347,7 +424,26 @@ test('a host that dies during an upgrade is reported once the pause is over, and
 test('the same playbook rolls back to the earlier package', async () => {
 	const installed = () => hosts.sh('h3', 'dpkg-query -W hostmonitor | cut -f 2');
 	assert.equal(await installed(), nextVersion);
-	writeInventory('1.0.0');
-	await runPlaybookOk('--limit', 'all:!h4:!h5');
+	const earlier = `hostmonitor_package=${join(workDir, 'hostmonitor_1.0.0_amd64.deb')}`;
+	await runPlaybookOk('--limit', 'all:!h4:!h5', '-e', earlier);
 	assert.equal(await installed(), '1.0.0');
+});
+
+const removal = ['--limit', 'all:!h4:!h5', '-e', 'hostmonitor_state=absent'];
+
+test('without a confirmation, the removal only lists what it would remove', async () => {
+	const { exitCode, all } = await runPlaybook(...removal);
+	assert.equal(exitCode, 2, all);
+	assert.match(all, /On h6: \/var\/lib\/consul\/management, .*\/usr\/bin\/consul/);
+	assert.match(all, /Nothing was removed/);
+	assert.deepEqual(changedHosts(all), []);
+});
+
+test('after the removal the hosts are as before, the credential is gone, and no host was reported', async () => {
+	await runPlaybookOk(...removal, '-e', 'hostmonitor_delete_kv=true');
+	for (const [host, initialState] of initialStates) {
+		assert.deepEqual((await hosts.sh(host, listSystemState)).split('\n'), initialState.split('\n'));
+		assert.equal(await hosts.sh(host, "systemctl list-units --plain --no-legend 'consul*'"), '');
+	}
+	assert.deepEqual(openStackLog.slice(2), ['STOPPED h4', 'STOPPED h5', 'credential deleted']);
 });

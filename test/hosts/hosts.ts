@@ -26,6 +26,18 @@ export interface Hosts {
 /** The private SSH key that root on each host accepts. */
 export const sshKey = resolve(import.meta.dirname, '../../.cache/hosts/key');
 
+/**
+ * Paths that are not compared: the state of package managers, Ansible and systemd, and the files of these
+ * tests.
+ */
+const ignoredPaths =
+	'/proc /sys /run /tmp /srv /root/.rpmdb /root/.ansible /var/log /var/cache/apt /var/cache/debconf /var/cache/ldconfig ' +
+	'/var/lib/apt /var/lib/dpkg /var/lib/rpm /var/lib/systemd';
+
+/** A shell command that lists all other files on a host, and its users and groups. */
+export const listSystemState = `find / -xdev \\( -path ${ignoredPaths.replaceAll(' ', ' -o -path ')} \\) -prune -o -print | sort
+	cat /etc/passwd /etc/group`;
+
 /** Boots the hosts. They are stopped by `close`, or at the latest when this process exits. */
 export async function startHosts(
 	count: number,

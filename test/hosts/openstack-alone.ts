@@ -4,10 +4,12 @@
  * the tests.
  *
  * Arguments: ADDRESS PASSWORD HOST…
+ * A line `set HOST` or `clear HOST` on stdin changes that host's maintenance in Masakari.
  */
 
 import { randomUUID } from 'node:crypto';
 import { createServer, type IncomingMessage } from 'node:http';
+import { createInterface } from 'node:readline';
 import { json } from 'node:stream/consumers';
 import { catalogOf } from '../fixtures/servers/keystone.ts';
 import { apiErrorAnswer } from '../harness/masakari/answers.ts';
@@ -37,6 +39,11 @@ const masakari = await startMasakariApi({
 // The event fires again whenever a row is updated. Only new rows are printed.
 masakari.on('notification', ({ host, payload, updatedAt }) => {
 	if (updatedAt === null) console.log(`${payload['event']} ${host.name}`);
+});
+
+createInterface(process.stdin).on('line', (line) => {
+	const [verb, host = ''] = line.split(' ');
+	masakari[verb === 'set' ? 'setMaintenance' : 'clearMaintenance'](host);
 });
 
 /** Returns the value at this path of a request body, as a string. */
@@ -95,7 +102,14 @@ async function answer({ method, url = '', headers }: IncomingMessage, body: unkn
 		console.log('credential');
 		return { status: 201, value: { application_credential: created } };
 	}
-	const found = credentials.filter(({ name }) => name === searchParams.get('name'));
+	if (method === 'DELETE') {
+		const index = credentials.findIndex(({ id }) => pathname.endsWith(`/${id}`));
+		if (index < 0) return { status: 404, value: {} };
+		credentials.splice(index, 1);
+		console.log('credential deleted');
+		return { status: 204, value: undefined };
+	}
+	const found = credentials.filter(({ name }) => name === (searchParams.get('name') ?? name));
 	return { status: 200, value: { application_credentials: found } };
 }
 

@@ -13,7 +13,7 @@ import manifest from '../../package.json' with { type: 'json' };
 import { consulBinary } from '../harness/consul/agent.ts';
 import { eventually } from '../harness/eventually.ts';
 import { slowIf } from '../suites/slow.ts';
-import { type Hosts, startHosts } from './hosts.ts';
+import { type Hosts, listSystemState, startHosts } from './hosts.ts';
 
 const packagesDir = mkdtempSync(join(tmpdir(), 'hostmonitor-packages-'));
 const nextVersion = '99.0.0';
@@ -29,18 +29,6 @@ after(() => rmSync(packagesDir, { recursive: true, force: true }));
 
 const deb = (version: string) => join(packagesDir, `hostmonitor_${version}_amd64.deb`);
 const rpm = (version: string) => join(packagesDir, `hostmonitor-${version}-1.x86_64.rpm`);
-
-/**
- * Paths that are not compared: the state of package managers and systemd, and the files of these
- * tests.
- */
-const ignoredPaths =
-	'/proc /sys /run /tmp /srv /root/.rpmdb /var/log /var/cache/apt /var/cache/debconf /var/cache/ldconfig ' +
-	'/var/lib/apt /var/lib/dpkg /var/lib/rpm /var/lib/systemd';
-
-/** A shell command that lists all other files on a host, and its users and groups. */
-const listSystemState = `find / -xdev \\( -path ${ignoredPaths.replaceAll(' ', ' -o -path ')} \\) -prune -o -print | sort
-	cat /etc/passwd /etc/group`;
 
 /** A single controller with a single network interface. Its agent runs in the packaged unit. */
 const configuration = `

@@ -114,6 +114,9 @@ describe('the client of the real Masakari', () => {
 		const { novaUrl } = openstack;
 		assert.equal(await statusOf(`${novaUrl}/os-services`), 200);
 		assert.equal(await statusOf(`${novaUrl}/flavors`), 401);
+
+		assert.match((await protect('--revoke')).all, /^deleted in Keystone: /);
+		assert.match((await protect('--revoke')).all, /^Nothing to do: this user has no /);
 	});
 
 	test('while Keystone is down, cached tokens still deliver a notification (I2)', async () => {

@@ -35,7 +35,7 @@ import {
 import { parseServices } from '../../../handlers/lib/schema/answers/nova-answers.ts';
 import type { CloudConfig } from '../../../handlers/lib/schema/files/clouds-file.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
-import { type Call, type Command, requireHosts } from '../cli/command.ts';
+import { type Call, type Command, rejectArguments, requireHosts } from '../cli/command.ts';
 import { parseNewHostNames, resolveHosts, resolveOneHost } from '../cli/host-arguments.ts';
 import { loadOrCreateSecrets, type Secrets, tokenPurposes } from '../install/secrets.ts';
 
@@ -116,6 +116,7 @@ async function openAdmin({ env, signal }: Call): Promise<AdminClient> {
 				tls,
 				...requestOptions,
 			});
+			if (response.status === 204) return null;
 			if (response.status >= 200 && response.status < 300) return response.json();
 			throw new MasakariError(`${method} ${url}: ${describeResponse(response)}`);
 		},
@@ -222,6 +223,22 @@ async function ensureCloudsFile(
 	];
 }
 
+/** Deletes the credential in the keys directory's clouds.yaml, and returns what happened. */
+async function revokeCredential(call: Call, keysDirectory: string, { isDryRun }: DryRunOption) {
+	const path = join(keysDirectory, 'clouds.yaml');
+	const text = existsSync(path) ? await readFile(path, 'utf8') : '';
+	const id = /^# Made by `hostmonitor protect`.*?_credential_id: "([\w-]+)"/s.exec(text)?.[1];
+	if (id === undefined) return `Nothing to do: ${path} has no credential that this command made.`;
+	const { send, urls } = await openAdmin(call);
+	const user = valueAt(await send('GET', `${urls.identity}/auth/tokens`), '/token/user/id');
+	const url = `${urls.identity}/users/${user}/application_credentials`;
+	const all = valueAt(await send('GET', url), '/application_credentials');
+	if (!Array.isArray(all) || !all.some((credential) => valueAt(credential, '/id') === id))
+		return `Nothing to do: this user has no application credential ${id}.`;
+	if (!isDryRun) await send('DELETE', `${url}/${id}`);
+	return `deleted in Keystone: the application credential ${id}`;
+}
+
 /** Adds the hosts that are in no failover segment to this one. Returns a line for each change. */
 async function addHostsToSegment(
 	{ send, read, urls }: AdminClient,
@@ -294,9 +311,15 @@ async function run(call: Call): Promise<CommandResult> {
 		keys: { type: 'string' },
 		segment: { type: 'string' },
 		'dry-run': { type: 'boolean' },
+		revoke: { type: 'boolean' },
 	});
-	const hosts = requireHosts(positionals);
 	const { segment = 'hostmonitor', keys: keysDirectory, 'dry-run': isDryRun = false } = values;
+	if (values.revoke) {
+		rejectArguments(positionals);
+		if (keysDirectory === undefined) throw new UsageError('--keys DIR is missing');
+		return { text: await revokeCredential(call, keysDirectory, { isDryRun }) };
+	}
+	const hosts = requireHosts(positionals);
 	const { masakari, file } = await loadConfig(configPath(values.config, call.env));
 	if (masakari.auth === 'none') {
 		throw new ConfigError(
@@ -319,7 +342,7 @@ async function run(call: Call): Promise<CommandResult> {
 
 /** Does everything for hostmonitor that needs an OpenStack administrator. */
 export const protect: Command = {
-	usage: ['[--segment NAME] [--keys DIR] [--dry-run] HOST...'],
+	usage: ['[--segment NAME] [--keys DIR] [--dry-run] HOST...', '--revoke --keys DIR [--dry-run]'],
 	summary: 'add hosts to a failover segment, and create a credential',
 	help: [
 		'Adds compute hosts to a Masakari failover segment. Hosts that are already in a segment stay there.',
@@ -333,7 +356,9 @@ export const protect: Command = {
 		'  --keys DIR      also create a Keystone application credential, with access rules for only the API',
 		'                  calls that hostmonitor makes, and write it to DIR/clouds.yaml. `hostmonitor',
 		'                  installer` copies that file to the controllers',
-		'  --dry-run       print what would be created, and change nothing',
+		'  --revoke        delete that credential. Only after uninstalling: controllers that still use it can',
+		'                  no longer report failed hosts',
+		'  --dry-run       print what would be done, and change nothing',
 	].join('\n'),
 	run,
 };

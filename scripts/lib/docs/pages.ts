@@ -3,7 +3,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
-import { ansiblePage } from './ansible.ts';
+import { ansiblePage, argumentSpecs } from './ansible.ts';
 import { withBlocksFilled } from './blocks.ts';
 import { commandsPage } from './commands.ts';
 import { findingsPage } from './findings.ts';
@@ -33,6 +33,7 @@ export function stalePages(samples: readonly Finding[]): Map<string, string> {
 		['docs/reference/kv.md', kvPage()],
 		['docs/reference/findings.md', findingsPage(samples)],
 		['docs/reference/ansible.md', ansiblePage()],
+		['scripts/ansible/roles/hostmonitor/meta/argument_specs.yml', argumentSpecs()],
 		...handWrittenPages().map((path): [string, string] => [
 			path,
 			withBlocksFilled(path, readRepositoryFile(path), samples),

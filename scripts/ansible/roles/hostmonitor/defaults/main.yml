@@ -1,6 +1,21 @@
-# The role's variables. `npm run docs` copies the comment above each into docs/reference/ansible.md.
+# The role's variables. `npm run docs` copies the comment above each into docs/reference/ansible.md and
+# meta/argument_specs.yml. The role refuses a variable that is missing there.
 
-# Required. The path, on the control node, of the .deb or .rpm that `npm run package` built.
+# `present` installs or updates hostmonitor. `absent` removes it, with its Consul agents and their data.
+hostmonitor_state: present
+# Set it to `true` to let `absent` delete Consul's KV store without asking.
+hostmonitor_delete_kv: false
+# The controllers' names in the inventory. To choose others for the playbook, set it with `-e`.
+hostmonitor_controllers: >-
+  {{ groups.get('control') or groups.get('shared_infra_hosts') or groups.get('shared-infra_hosts') or [] }}
+# The compute hosts' names in the inventory. To choose others for the playbook, set it with `-e`.
+hostmonitor_computes: "{{ groups.get('compute') or groups.get('compute_hosts') or [] }}"
+# The directory with kolla-ansible's `globals.yml` and `globals.d/`, or with openstack-ansible's
+# `user_*.yml`. `auto` finds it if the inventory is one of theirs. With `""`, no files are read.
+hostmonitor_deployment_dir: auto
+
+# The path of a .deb or .rpm on the control node. Required in a checkout. The collection contains
+# the packages.
 hostmonitor_package: ""
 # The path of a `consul` binary on the control node, which is copied to all hosts. A value without a
 # slash is the name of the package to install instead.
@@ -16,21 +31,23 @@ hostmonitor_rotate: ""
 
 # The interface of the management network. It can be set per host. The default is that of
 # kolla-ansible or openstack-ansible.
-hostmonitor_management_interface: "{{ api_interface | default(network_interface) | default(management_bridge) | default('') }}"
+hostmonitor_management_interface: >-
+  {{ api_interface | default(network_interface) | default(management_bridge)
+  | default(_hostmonitor_bridges.management) | default('') }}
 # The interface of the tenant network. It can be set per host. Networks with the same interface
 # share one Consul cluster.
 hostmonitor_tenant_interface: >-
-  {{ tunnel_interface | default(network_interface) | default(tunnel_bridge) | default(hostmonitor_bridges.tunnel)
+  {{ tunnel_interface | default(network_interface) | default(tunnel_bridge) | default(_hostmonitor_bridges.tunnel)
   | default(hostmonitor_management_interface) }}
 # The interface of the storage network. It can be set per host. Only openstack-ansible provides a
 # default.
-hostmonitor_storage_interface: "{{ hostmonitor_bridges.storage | default('') }}"
+hostmonitor_storage_interface: "{{ _hostmonitor_bridges.storage | default('') }}"
 # A host's name in Consul, which must match its name in Nova. Set it per host if the host's own name
 # is different.
 # hostmonitor_name: "{{ ansible_facts.nodename }}"
 
 # The path of a clouds.yaml on the control node. It is copied to the controllers, unless
-# `hostmonitor_admin` is set.
+# `hostmonitor_admin` is set. The CA file that it names is copied if the controllers lack it.
 hostmonitor_clouds: ""
 # The name of an administrator's cloud in that file. The playbook uses it to create a restricted
 # credential for the controllers, and to add compute hosts to failover segments. The administrator's
@@ -52,7 +69,7 @@ hostmonitor_bmc: {}
 hostmonitor_bmc_defaults: {}
 # The packages with the fence agents. The controllers get them if fencing is enabled and a host has
 # a `hostmonitor_bmc`.
-hostmonitor_fence_packages: "{{ ['fence-agents', 'ipmitool'] if ansible_facts.pkg_mgr == 'apt' else ['fence-agents-all'] }}"
+hostmonitor_fence_packages: "{{ ['fence-agents', 'ipmitool'] if ansible_facts.get('pkg_mgr') == 'apt' else ['fence-agents-all'] }}"
 # The path of a custom matrix on the control node. It is copied to the controllers.
 hostmonitor_matrix: ""
 # The program that is run for each event, followed by its arguments: the setting `events.run`.

@@ -1,48 +1,48 @@
-# Renders fencing.yaml in memory, as `hostmonitor_fencing_text`. That is empty if fencing is disabled,
+# Renders fencing.yaml in memory, as `_hostmonitor_fencing_text`. That is empty if fencing is disabled,
 # or if the operator maintains the file on the controllers.
 
 # No name is printed for an operator's own file. The exit code is 2 if there is no file.
 - name: Read the host names in the installed fencing.yaml
   ansible.builtin.command: # noqa: command-instead-of-module
     argv: [sed, -n, "s/^  # inventory name and host name: //p", /etc/hostmonitor/fencing.yaml]
-  delegate_to: "{{ hostmonitor_first }}"
+  delegate_to: "{{ _hostmonitor_first }}"
   run_once: true
-  register: hostmonitor_installed_bmcs
+  register: _hostmonitor_installed_bmcs
   changed_when: false
   failed_when: false
   check_mode: false
 
 - name: Find the compute hosts that have a BMC
   ansible.builtin.set_fact:
-    hostmonitor_bmc_hosts: >-
+    _hostmonitor_bmc_hosts: >-
       {{ hostmonitor_computes | map('extract', hostvars) | selectattr('hostmonitor_bmc', 'defined')
-      | selectattr('hostmonitor_bmc') | map(attribute='inventory_hostname') | list if hostmonitor_has_fencing | bool else [] }}
+      | selectattr('hostmonitor_bmc') | map(attribute='inventory_hostname') | list if _hostmonitor_has_fencing | bool else [] }}
   run_once: true
   no_log: true
 
 - name: Check that every compute host has a BMC
   ansible.builtin.assert:
-    that: hostmonitor_without_bmc | length == 0 or hostmonitor_may_lack_bmc | bool
+    that: _hostmonitor_without_bmc | length == 0 or _hostmonitor_may_lack_bmc | bool
     fail_msg: >-
-      hostmonitor_bmc: fencing is enabled, but this variable is not set for {{ hostmonitor_without_bmc | sort | join(', ') }},
+      hostmonitor_bmc: fencing is enabled, but this variable is not set for {{ _hostmonitor_without_bmc | sort | join(', ') }},
       or uses an undefined variable. A host without a BMC would never be evacuated. Nothing was changed.
       See docs/install-ansible.md#fencing.
     quiet: true
   vars:
-    hostmonitor_without_bmc: "{{ hostmonitor_computes | difference(hostmonitor_bmc_hosts) }}"
-    hostmonitor_has_own_file: >-
-      {{ hostmonitor_config.fencing.file is defined or (hostmonitor_installed_bmcs.rc == 0 and not hostmonitor_installed_bmcs.stdout) }}
+    _hostmonitor_without_bmc: "{{ hostmonitor_computes | difference(_hostmonitor_bmc_hosts) }}"
+    _hostmonitor_has_own_file: >-
+      {{ hostmonitor_config.fencing.file is defined or (_hostmonitor_installed_bmcs.rc == 0 and not _hostmonitor_installed_bmcs.stdout) }}
     # A host that is not monitored needs none.
-    hostmonitor_may_lack_bmc: >-
+    _hostmonitor_may_lack_bmc: >-
       {{ (hostmonitor_config.hosts.include is defined or hostmonitor_config.hosts.exclude is defined)
-      if hostmonitor_bmc_hosts else hostmonitor_has_own_file }}
-  when: hostmonitor_has_fencing | bool
+      if _hostmonitor_bmc_hosts else _hostmonitor_has_own_file }}
+  when: _hostmonitor_has_fencing | bool
   run_once: true
 
 - name: Check that hostmonitor_config does not replace the playbook's files
   ansible.builtin.assert:
     that:
-      - hostmonitor_bmc_hosts | length == 0 or hostmonitor_config.fencing.file is not defined
+      - _hostmonitor_bmc_hosts | length == 0 or hostmonitor_config.fencing.file is not defined
       - hostmonitor_matrix | length == 0 or hostmonitor_config.matrix_file is not defined
     fail_msg: >-
       hostmonitor_config: remove fencing.file if you set hostmonitor_bmc, and matrix_file if you set hostmonitor_matrix.
@@ -52,6 +52,6 @@
 
 - name: Render fencing.yaml from hostmonitor_bmc and hostmonitor_bmc_defaults
   ansible.builtin.set_fact:
-    hostmonitor_fencing_text: "{{ lookup('ansible.builtin.template', 'fencing.yaml.j2') if hostmonitor_bmc_hosts else '' }}"
+    _hostmonitor_fencing_text: "{{ lookup('ansible.builtin.template', 'fencing.yaml.j2') if _hostmonitor_bmc_hosts else '' }}"
   run_once: true
   no_log: true

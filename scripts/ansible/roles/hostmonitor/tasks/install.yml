@@ -6,27 +6,27 @@
     cmd: sh
     stdin: |
       {
-      {{ dict(hostmonitor_installers.stdout_lines | map('split'))[inventory_hostname] | b64decode }}
+      {{ dict(_hostmonitor_installers.stdout_lines | map('split'))[inventory_hostname] | b64decode }}
       }
   environment:
     CHECK: "{{ 'yes' if ansible_check_mode else '' }}"
-  throttle: "{{ 1 if hostmonitor_role == 'controller' else 0 }}"
+  throttle: "{{ 1 if _hostmonitor_role == 'controller' else 0 }}"
   no_log: true
-  register: hostmonitor_installed
-  changed_when: hostmonitor_installed.stdout | length > 0
+  register: _hostmonitor_installed
+  changed_when: _hostmonitor_installed.stdout | length > 0
   failed_when: false
   check_mode: false
 
 - name: Show the installer's changes
   ansible.builtin.debug:
-    msg: "{{ hostmonitor_installed.stdout_lines }}"
-  when: hostmonitor_installed.stdout | default('') | length > 0
+    msg: "{{ _hostmonitor_installed.stdout_lines }}"
+  when: _hostmonitor_installed.stdout | default('') | length > 0
 
 # Only a run_once task ends the play for all hosts. No task above may fail, or no host might be left
 # to run this one.
 - name: Check that the installer succeeded on every host of the batch
   ansible.builtin.assert:
-    that: not hostmonitor_failed_installs
-    fail_msg: "The installer failed on {{ hostmonitor_failed_installs }}"
+    that: not _hostmonitor_failed_installs
+    fail_msg: "The installer failed on {{ _hostmonitor_failed_installs }}"
     quiet: true
   run_once: true

@@ -1,20 +1,20 @@
 # Creates or renews the cloud's keys and credential on the first controller.
 - name: Read Consul's version
   ansible.builtin.command: consul version
-  register: hostmonitor_consul_version
+  register: _hostmonitor_consul_version
   changed_when: false
   check_mode: false
 
 # A host that failed inside a block still counts as part of the play, so the others would go on.
 - name: Check that the packages are installed on every host
   ansible.builtin.assert:
-    that: not hostmonitor_lacking
-    fail_msg: "The packages could not be installed on {{ hostmonitor_lacking }}. See the failed task above."
+    that: not _hostmonitor_lacking
+    fail_msg: "The packages could not be installed on {{ _hostmonitor_lacking }}. See the failed task above."
     quiet: true
   vars:
-    hostmonitor_lacking: >-
+    _hostmonitor_lacking: >-
       {%- set comma = joiner(', ') -%}
-      {%- for host in ansible_play_hosts if hostvars[host].hostmonitor_consul_version.rc | default(1) != 0 -%}
+      {%- for host in ansible_play_hosts if hostvars[host]._hostmonitor_consul_version.rc | default(1) != 0 -%}
       {{ comma() }}{{ host }}
       {%- endfor -%}
   run_once: true
@@ -24,10 +24,10 @@
 - name: Upload the keys, and create missing keys and OpenStack resources
   ansible.builtin.shell:
     cmd: |
-      {{ hostmonitor_script_prelude }}
+      {{ _hostmonitor_script_prelude }}
       trap 'rm -f clouds.yaml' EXIT # it may contain an administrator's password
       cat >hostmonitor.yaml <<'END'
-      {{ hostmonitor_settings | to_nice_yaml }}
+      {{ _hostmonitor_settings | to_nice_yaml }}
       END
       {% if hostmonitor_rotate and not ansible_check_mode %}
       hostmonitor rotate {{ hostmonitor_rotate | quote }} --keys keys --config hostmonitor.yaml \
@@ -35,7 +35,7 @@
       sed 's/ Now run .*//' step >&2
       {% endif %}
       {% if hostmonitor_admin %}
-      {{ '' if ansible_check_mode else hostmonitor_protect }}
+      {{ '' if ansible_check_mode else _hostmonitor_protect }}
       {% else %}
       [ ! -e clouds.yaml ] || cmp -s clouds.yaml keys/clouds.yaml || cp clouds.yaml keys
       {% endif %}
@@ -43,25 +43,25 @@
       hostmonitor installer --role controller --keys keys --config hostmonitor.yaml any >/dev/null
       tar -czf keys.tgz --sort=name -C keys .
       base64 keys.tgz
-    stdin: "{{ hostmonitor_input_files }}"
-  delegate_to: "{{ hostmonitor_first }}"
+    stdin: "{{ _hostmonitor_input_files }}"
+  delegate_to: "{{ _hostmonitor_first }}"
   run_once: true
   no_log: true
-  register: hostmonitor_all_keys
-  changed_when: "'made in' in hostmonitor_all_keys.stderr"
+  register: _hostmonitor_all_keys
+  changed_when: "'made in' in _hostmonitor_all_keys.stderr"
   failed_when: false
   check_mode: false
 
 - name: Check that the keys were created, and show the changes in OpenStack
   ansible.builtin.assert:
-    that: hostmonitor_all_keys.rc == 0
-    success_msg: "{{ hostmonitor_all_keys.stderr_lines }}"
-    fail_msg: "{{ hostmonitor_all_keys.stderr | default(hostmonitor_all_keys.msg) }}"
-    quiet: "{{ not hostmonitor_all_keys.stderr | default('') }}"
+    that: _hostmonitor_all_keys.rc == 0
+    success_msg: "{{ _hostmonitor_all_keys.stderr_lines }}"
+    fail_msg: "{{ _hostmonitor_all_keys.stderr | default(_hostmonitor_all_keys.msg) }}"
+    quiet: "{{ not _hostmonitor_all_keys.stderr | default('') }}"
   run_once: true
 
 - name: Save the keys if they have changed
   ansible.builtin.include_tasks: save-keys.yml
-  when: hostmonitor_all_keys.stdout not in hostmonitor_input_files
+  when: _hostmonitor_all_keys.stdout not in _hostmonitor_input_files
   vars:
-    hostmonitor_to_keep: "{{ hostmonitor_all_keys.stdout }}"
+    _hostmonitor_to_keep: "{{ _hostmonitor_all_keys.stdout }}"

@@ -1,83 +1,65 @@
-# The steps of the role, in their order.
-- name: Check the inventory groups
-  ansible.builtin.assert:
-    that: hostmonitor_controllers | length in [1, 3, 5] and hostmonitor_computes | length > 0
-    fail_msg: >-
-      The inventory needs a group `control` with 3 or 5 controllers, and a group `compute` with at least one host.
-      Controllers found: {{ hostmonitor_controllers | length }}. Compute hosts found: {{ hostmonitor_computes | length }}.
-      See docs/install-ansible.md.
-    quiet: true
-  run_once: true
+# The steps of the role, in their order. docs/install-ansible.md describes the tags.
+- name: Read the inventory
+  tags: always
+  any_errors_fatal: true
+  block:
+    - name: Check the inventory groups
+      ansible.builtin.assert:
+        that: hostmonitor_controllers | length in [1, 3, 5] and hostmonitor_computes | length > 0
+        fail_msg: >-
+          The inventory needs a group `control` with 3 or 5 controllers, and a group `compute` with at least one host.
+          Controllers found: {{ hostmonitor_controllers | length }}. Compute hosts found: {{ hostmonitor_computes | length }}.
+          See docs/install-ansible.md.
+        quiet: true
+      run_once: true
+    - name: Read the variables of kolla-ansible or openstack-ansible
+      ansible.builtin.import_tasks: deployment.yml
+    - name: Check the names of the variables
+      ansible.builtin.import_tasks: arguments.yml
 
 - name: Gather host names and addresses
   ansible.builtin.setup:
     gather_subset: ["!all", "!min", network, platform, pkg_mgr]
+  tags: always
 
 - name: Check the variables
   ansible.builtin.import_tasks: check.yml
   any_errors_fatal: true
+  tags: always
 
 - name: Set each host's name, failover segment and addresses
   ansible.builtin.set_fact:
-    hostmonitor_host: "{{ hostmonitor_name | default(ansible_facts.nodename) }}"
-    hostmonitor_own_segment: "{{ hostmonitor_segment }}"
-    hostmonitor_addresses: >-
-      {{ dict(hostmonitor_interfaces.keys() | zip(hostmonitor_interfaces.values()
+    _hostmonitor_host: "{{ hostmonitor_name | default(ansible_facts.nodename) }}"
+    _hostmonitor_own_segment: "{{ hostmonitor_segment }}"
+    _hostmonitor_own_interfaces: "{{ _hostmonitor_interfaces }}"
+    _hostmonitor_addresses: >-
+      {{ dict(_hostmonitor_interfaces.keys() | zip(_hostmonitor_interfaces.values()
       | map('replace', '-', '_') | map('extract', ansible_facts, ['ipv4', 'address']))) }}
+  tags: always
 
-- name: Prepare fencing.yaml
-  ansible.builtin.import_tasks: fencing-file.yml
+- name: Prepare the package and the credentials
+  ansible.builtin.import_tasks: inputs.yml
   any_errors_fatal: true
-
-- name: Run the preflight checks
-  ansible.builtin.import_tasks: preflight.yml
-  any_errors_fatal: true
-
-- name: Check the running cloud
-  ansible.builtin.import_tasks: running-cloud.yml
-
-- name: End the play in check mode if hostmonitor is not installed yet
-  ansible.builtin.meta: end_play
-  when: ansible_check_mode and hostmonitor_before.rc != 0
-
-- name: Install and try the fence agents
-  ansible.builtin.import_tasks: fence-agents.yml
-  when: hostmonitor_bmc_hosts | length > 0
-  any_errors_fatal: true
-
-- name: Pause recoveries
-  ansible.builtin.import_tasks: pause.yml
+  tags: [preflight, install]
 
 - name: Install or update hostmonitor
-  block:
-    - name: Install the packages
-      ansible.builtin.import_tasks: packages.yml
-    - name: Detect where VM disks are stored
-      ansible.builtin.import_tasks: disks.yml
-    - name: Prepare the keys
-      ansible.builtin.import_tasks: keys.yml
-    - name: Install the Consul agents
-      ansible.builtin.import_tasks: agents.yml
-    # Only now has every controller a configuration that does not need the file.
-    - name: Delete the playbook's fencing.yaml if fencing is disabled
-      ansible.builtin.file:
-        path: /etc/hostmonitor/fencing.yaml
-        state: absent
-      when: hostmonitor_role == 'controller' and not hostmonitor_has_fencing | bool and hostmonitor_installed_bmcs.stdout | length > 0
-    - name: Verify the installation, and resume recoveries
-      ansible.builtin.import_tasks: resume.yml
-  rescue:
-    - name: Report the failure, and whether recoveries are still paused
-      ansible.builtin.fail:
-        msg: >-
-          The installation is incomplete. Fix the error above, and run the playbook again.
-          {{ hostmonitor_paused.stdout | default('') }}
-      run_once: true
-  always:
-    - name: Delete the temporary copy of the keys on the first controller
-      ansible.builtin.file:
-        path: "{{ hostmonitor_work }}"
-        state: absent
-      when: inventory_hostname == hostmonitor_first
-      changed_when: false
-      check_mode: false
+  ansible.builtin.include_tasks: present.yml
+  when: hostmonitor_state == 'present'
+  tags: [preflight, install]
+
+- name: Verify that the hosts are protected
+  ansible.builtin.import_tasks: verify.yml
+  when: hostmonitor_state == 'present' and not ansible_check_mode
+  tags: [install, verify]
+
+# Not the tag `never`, which any tag of the calling play would override.
+- name: Send a test alarm from each controller
+  ansible.builtin.command: hostmonitor events --test
+  when: hostmonitor_state == 'present' and _hostmonitor_role == 'controller' and 'test_alarm' in ansible_run_tags
+  changed_when: false
+  tags: test_alarm
+
+- name: Remove hostmonitor
+  ansible.builtin.include_tasks: absent.yml
+  when: hostmonitor_state == 'absent'
+  tags: install

@@ -7,50 +7,54 @@
       config=/etc/hostmonitor/hostmonitor.yaml
       {
         grep -rls -e snapshot-network -e aggregate-hosts /etc/consul.d
-        find {{ hostmonitor_interfaces | map('regex_replace', '^', '/etc/consul.d/') | join(' ') }} -type f
+        find {{ _hostmonitor_interfaces | map('regex_replace', '^', '/etc/consul.d/') | join(' ') }} -type f
         cmp -s $config /usr/lib/hostmonitor/hostmonitor.yaml || ls $config
       } 2>/dev/null | head -n 1 | grep . || exit 0
-      {{ hostmonitor_key_hashes }}
+      {{ _hostmonitor_key_hashes }}
       key_hashes /etc/consul.d/*/local.json 2>/dev/null
-  register: hostmonitor_found
+  register: _hostmonitor_found
   changed_when: false
   check_mode: false
 
 - name: Hash the gossip keys of the keys file
   ansible.builtin.shell:
     cmd: |
-      {{ hostmonitor_preflight_script }}
+      {{ _hostmonitor_preflight_script }}
+      # Without the settings that name further files, which a removal does not send.
+      cat >hostmonitor.yaml <<'END'
+      {{ _hostmonitor_settings | dict2items | rejectattr('key', 'in', ['fencing', 'matrix_file']) | items2dict | to_nice_yaml }}
+      END
       rm -f keys/*/ca-key.pem # in this copy only, so that no certificate is renewed: Consul may be missing
       hostmonitor render --role compute --host any --certificates keys --config hostmonitor.yaml --out any >/dev/null
-      {{ hostmonitor_key_hashes }}
+      {{ _hostmonitor_key_hashes }}
       key_hashes any/*/local.json
       [ ! -e keys/earlier-gossip ] || cat keys/earlier-gossip
-    stdin: "{{ hostmonitor_input_files }}"
+    stdin: "{{ _hostmonitor_input_files }}"
   when: hostmonitor_keys is ansible.builtin.exists
-  delegate_to: "{{ hostmonitor_first }}"
+  delegate_to: "{{ _hostmonitor_first }}"
   run_once: true
   no_log: true
-  register: hostmonitor_own_keys
+  register: _hostmonitor_own_keys
   changed_when: false
   failed_when: false
   check_mode: false
 
 - name: Check that existing agents were installed with this keys file
   ansible.builtin.assert:
-    that: not hostmonitor_foreign_agents
+    that: not _hostmonitor_foreign_agents
     fail_msg: >-
       hostmonitor_keys: this cloud was installed manually, or with other keys than {{ hostmonitor_keys }}:
-      {{ hostmonitor_foreign_agents }}. Nothing was changed. If this playbook installed the cloud, set hostmonitor_keys to
-      the keys file of that run. Otherwise upgrade the cloud manually (docs/upgrade.md), or let the playbook take it over
+      {{ _hostmonitor_foreign_agents }}. Nothing was changed. If this playbook installed the cloud, set hostmonitor_keys to
+      the keys file of that run. Otherwise upgrade or uninstall it manually (docs/upgrade.md), or let the playbook take it over
       (docs/install-ansible.md).
-      {{ hostmonitor_own_keys.stderr | default('') }}
+      {{ _hostmonitor_own_keys.stderr | default('') }}
     quiet: true
   vars:
-    hostmonitor_foreign_agents: >-
+    _hostmonitor_foreign_agents: >-
       {%- set comma = joiner(', ') -%}
-      {%- set own = hostmonitor_own_keys.stdout_lines | default([]) -%}
+      {%- set own = _hostmonitor_own_keys.stdout_lines | default([]) -%}
       {%- for host in ansible_play_hosts -%}
-      {%- set found = hostvars[host].hostmonitor_found.stdout_lines -%}
+      {%- set found = hostvars[host]._hostmonitor_found.stdout_lines -%}
       {%- if found and found | intersect(own) | length == 0 -%}
       {{ comma() }}{{ host }} has {{ found | first }}{%- endif -%}
       {%- endfor -%}

@@ -6,12 +6,12 @@
     dest: "/etc/{{ 'apt/sources.list.d/consul.sources' if ansible_facts.pkg_mgr == 'apt' else 'yum.repos.d/consul.repo' }}"
     mode: "0644"
   when: hostmonitor_repository | length > 0
-  register: hostmonitor_repository_now
+  register: _hostmonitor_repository_now
 
 - name: Update the apt cache
   ansible.builtin.apt:
     update_cache: true
-  when: ansible_facts.pkg_mgr == 'apt' and hostmonitor_repository_now is changed
+  when: ansible_facts.pkg_mgr == 'apt' and _hostmonitor_repository_now is changed
 
 - name: Install Consul
   ansible.builtin.package:
@@ -28,16 +28,16 @@
 
 - name: Install the hostmonitor package (.deb)
   ansible.builtin.apt:
-    deb: "{{ hostmonitor_copy }}"
+    deb: "{{ _hostmonitor_copy }}"
     allow_downgrade: true # for a rollback
-  when: hostmonitor_role == 'controller' and ansible_facts.pkg_mgr == 'apt'
+  when: _hostmonitor_role == 'controller' and ansible_facts.pkg_mgr == 'apt'
 
 - name: Install the hostmonitor package (.rpm)
   ansible.builtin.dnf:
-    name: "{{ hostmonitor_copy }}"
+    name: "{{ _hostmonitor_copy }}"
     disable_gpg_check: true
     allow_downgrade: true
-  when: hostmonitor_role == 'controller' and ansible_facts.pkg_mgr != 'apt'
+  when: _hostmonitor_role == 'controller' and ansible_facts.pkg_mgr != 'apt'
 
 # Compat 0.2.0: that release refuses this key, and the whole file is replaced only minutes later.
 - name: Remove vm_disks after a downgrade to a release without it # noqa: command-instead-of-module
@@ -45,17 +45,34 @@
     cmd: sed -i /^vm_disks:/d /etc/hostmonitor/hostmonitor.yaml
     removes: /etc/hostmonitor/hostmonitor.yaml
     creates: /usr/lib/hostmonitor/checks/room.js
-  when: hostmonitor_role == 'controller'
+  when: _hostmonitor_role == 'controller'
   changed_when: false
+
+# Compat 0.3.0: the same for this key, and for its section if that is empty then.
+- name: Remove max_instances_per_host after a downgrade to a release without it
+  ansible.builtin.shell:
+    cmd: |
+      grep -rqF max_instances_per_host /usr/lib/hostmonitor/scripts || ! grep -q max_instances_per_host hostmonitor.yaml ||
+        sed -i -zE 's/\n +max_instances_per_host:[^\n]*//; s/\nroom:\n$/\n/; s/\nroom:(\n[^ ])/\1/' hostmonitor.yaml
+    chdir: /etc/hostmonitor
+  when: _hostmonitor_role == 'controller'
+  changed_when: false
+
+- name: Write OpenStack's CA file
+  ansible.builtin.copy:
+    content: "{{ _hostmonitor_ca_text }}\n"
+    dest: "{{ _hostmonitor_installed_ca }}"
+    mode: "0644"
+  when: _hostmonitor_role == 'controller' and _hostmonitor_ca_text is defined
 
 - name: Write fencing.yaml
   ansible.builtin.copy:
-    content: "{{ hostmonitor_fencing_text }}"
+    content: "{{ _hostmonitor_fencing_text }}"
     dest: /etc/hostmonitor/fencing.yaml
     owner: consul
     group: consul
     mode: "0600"
-  when: hostmonitor_role == 'controller' and hostmonitor_bmc_hosts | length > 0
+  when: _hostmonitor_role == 'controller' and _hostmonitor_bmc_hosts | length > 0
   diff: false
   no_log: true
 
@@ -66,20 +83,20 @@
     owner: root
     group: consul
     mode: "0640"
-  when: hostmonitor_role == 'controller' and hostmonitor_matrix | length > 0
+  when: _hostmonitor_role == 'controller' and hostmonitor_matrix | length > 0
 
 - name: Set up event delivery on the controllers
-  when: hostmonitor_role == 'controller' and hostmonitor_events_curl | length > 0
+  when: _hostmonitor_role == 'controller' and hostmonitor_events_curl | length > 0
   block:
     - name: Check whether curl is installed
       ansible.builtin.stat:
         path: /usr/bin/curl
-      register: hostmonitor_curl
+      register: _hostmonitor_curl
     - name: Install curl
       ansible.builtin.package:
         name: curl
         update_cache: true
-      when: not hostmonitor_curl.stat.exists
+      when: not _hostmonitor_curl.stat.exists
     - name: Write the curl options for events
       ansible.builtin.copy:
         content: "{{ hostmonitor_events_curl }}\n"

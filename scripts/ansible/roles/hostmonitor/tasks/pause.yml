@@ -3,9 +3,9 @@
 - name: Pause recoveries
   ansible.builtin.command: >-
     hostmonitor pause --name ansible --for {{ hostmonitor_pause }} --reason 'Ansible installs hostmonitor'
-  when: hostmonitor_before.rc == 0
-  delegate_to: "{{ hostmonitor_first }}"
+  when: _hostmonitor_before.rc == 0
+  delegate_to: "{{ _hostmonitor_first }}"
   run_once: true
-  register: hostmonitor_paused
+  register: _hostmonitor_paused
   changed_when: false
-  failed_when: hostmonitor_paused.rc | default(0) != 0 and hostmonitor_look_first | bool
+  failed_when: _hostmonitor_paused.rc | default(0) != 0 and hostmonitor_look_first | bool

@@ -14,25 +14,25 @@
               "To keep its port, set: { agents: { networks: { $1: { port: $((gossip - 1)) } } } }"
           return
         fi
-        for port in {{ '$3' if hostmonitor_role == 'controller' else '' }} $(($3 + 1)); do
+        for port in {{ '$3' if _hostmonitor_role == 'controller' else '' }} $(($3 + 1)); do
           ss -Hltn | grep -qF -e " $2:$port " -e " 0.0.0.0:$port " -e " *:$port " -e " [::]:$port " -e " 127.0.0.1:$port " || continue
           echo "another program listens on port $port, which the $1 network needs." \
             "Set a free port, for example: { agents: { networks: { $1: { port: $(($3 + 1000)) } } } }"
           return
         done
       }
-      {% set settings = hostmonitor_settings %}
+      {% set settings = _hostmonitor_settings %}
       {% for name in settings.networks | sort if 'same_as' not in settings.networks[name] %}
       {% set port = settings.agents.networks[name].port | default(0) %}
-      check_port {{ name | quote }} {{ hostmonitor_addresses[name] | default('0.0.0.0') }} \
+      check_port {{ name | quote }} {{ _hostmonitor_addresses[name] | default('0.0.0.0') }} \
         {{ port or 8300 + 10 * loop.index0 }} {{ 'named' if port else 'default' }}
       {% endfor %}
-  register: hostmonitor_ports
+  register: _hostmonitor_ports
   changed_when: false
   check_mode: false
 
 - name: Check that the agents' ports are available
   ansible.builtin.assert:
-    that: hostmonitor_ports.stdout | length == 0
-    fail_msg: "hostmonitor_config: {{ hostmonitor_ports.stdout_lines | join('; ') }}"
+    that: _hostmonitor_ports.stdout | length == 0
+    fail_msg: "hostmonitor_config: {{ _hostmonitor_ports.stdout_lines | join('; ') }}"
     quiet: true

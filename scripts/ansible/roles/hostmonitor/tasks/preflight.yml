@@ -1,42 +1,33 @@
 # Unpacks the package into memory and validates the variables with it. Nothing is installed yet.
-- name: Copy the hostmonitor package to the controllers
-  ansible.builtin.copy:
-    src: "{{ hostmonitor_package }}"
-    dest: "{{ hostmonitor_copy }}"
-    mode: "0644"
-  when: hostmonitor_role == 'controller'
-  changed_when: false
-  check_mode: false
-
 - name: Validate the configuration, and test access to OpenStack
   ansible.builtin.shell:
     cmd: |
-      {{ hostmonitor_preflight_script }}
+      {{ _hostmonitor_preflight_script }}
       # On a first run the token file does not exist yet.
       [ -e /etc/hostmonitor/consul.token ] || sed -i /token_file/d hostmonitor.yaml
       # Critical findings are redirected to stdout. Some are expected on a first run, when no Consul
       # agent is running yet.
       hostmonitor validate --online --config hostmonitor.yaml 2>&1 >/dev/null || [ $? = 69 ]
       echo valid
-      {% if hostmonitor_has_keystone %}
+      {% if _hostmonitor_has_keystone %}
       dry_run=--dry-run
-      {{ hostmonitor_protect }}
+      {{ _hostmonitor_protect }}
       {% endif %}
-    stdin: "{{ hostmonitor_input_files }}"
-  delegate_to: "{{ hostmonitor_first }}"
+    stdin: "{{ _hostmonitor_input_files }}"
+  delegate_to: "{{ _hostmonitor_first }}"
   run_once: true
   no_log: true
-  register: hostmonitor_preflight
+  register: _hostmonitor_preflight
   changed_when: false
   failed_when: false
   check_mode: false
 
 - name: Check that the configuration is valid
   ansible.builtin.assert:
-    that: "'valid' in hostmonitor_preflight.stdout_lines"
+    that: "'valid' in _hostmonitor_preflight.stdout_lines"
     fail_msg: >-
       hostmonitor_config, or another variable, gives an invalid hostmonitor.yaml, fencing.yaml or matrix. Nothing was installed.
-      {{ hostmonitor_preflight.stdout }} {{ hostmonitor_preflight.stderr }}
+      {{ _hostmonitor_preflight.stdout }} {{ _hostmonitor_preflight.stderr }}
     quiet: true
   run_once: true
 
@@ -48,9 +39,9 @@
 
 - name: Compute the checksum of the Consul binary
   ansible.builtin.set_fact:
-    hostmonitor_consul_sum: "{{ lookup('ansible.builtin.pipe', hostmonitor_sum_command | map('quote') | join(' ')) }}"
+    _hostmonitor_consul_sum: "{{ lookup('ansible.builtin.pipe', _hostmonitor_sum_command | map('quote') | join(' ')) }}"
   vars:
-    hostmonitor_sum_command:
+    _hostmonitor_sum_command:
       - "{{ ansible_playbook_python }}"
       - -c
       - import hashlib, sys; print(hashlib.sha1(open(sys.argv[1], "rb").read()).hexdigest())
@@ -66,7 +57,7 @@
       for process in /proc/[0-9]*; do
         [ $process/exe -ef /usr/bin/consul ] || continue
         grep -qzx agent $process/cmdline && ! grep -q consul@ $process/cgroup || continue
-        sha1sum /usr/bin/consul | grep -q ^{{ hostmonitor_consul_sum }} && break
+        sha1sum /usr/bin/consul | grep -q ^{{ _hostmonitor_consul_sum }} && break
         echo 'hostmonitor_consul: another Consul agent on this host runs /usr/bin/consul, which differs from this binary.' \
           'Replacing it would change the version of that agent. Set the variable to a copy of the installed binary.' >&2
         exit 1
@@ -77,25 +68,25 @@
 
 - name: Check that Masakari would accept notifications
   ansible.builtin.assert:
-    that: hostmonitor_complaints | length == 0
-    fail_msg: "{{ hostmonitor_by }}: {{ hostmonitor_complaints | join(' ') }}"
+    that: _hostmonitor_complaints | length == 0
+    fail_msg: "{{ _hostmonitor_by }}: {{ _hostmonitor_complaints | join(' ') }}"
     quiet: true
   vars:
-    hostmonitor_by: >-
+    _hostmonitor_by: >-
       {{ 'hostmonitor_admin' if hostmonitor_admin else 'hostmonitor_clouds' if hostmonitor_clouds else 'hostmonitor_masakari' }}
     # A line ends with its [code]. Compat 0.2.0: lines of that release have none, and are matched by
     # their beginning.
-    hostmonitor_complaints: >-
-      {{ hostmonitor_preflight.stdout_lines | map('regex_replace', '^hostmonitor: ', '')
-      | reject('search', ' .(' ~ hostmonitor_bare_codes | join('|') ~ ')]$')
-      | reject('match', '(?!.*[a-z]]$)(valid$|' ~ hostmonitor_interfaces.keys() | join('|') ~ '|KV|the agents of this host)') }}
+    _hostmonitor_complaints: >-
+      {{ _hostmonitor_preflight.stdout_lines | map('regex_replace', '^hostmonitor: ', '')
+      | reject('search', ' .(' ~ _hostmonitor_bare_codes | join('|') ~ ')]$')
+      | reject('match', '(?!.*[a-z]]$)(valid$|' ~ _hostmonitor_interfaces.keys() | join('|') ~ '|KV|the agents of this host)') }}
   when: hostmonitor_look_first | bool
   run_once: true
 
 - name: Check that the missing OpenStack resources can be created
   ansible.builtin.assert:
-    that: hostmonitor_preflight.rc == 0
-    fail_msg: "Check hostmonitor_admin, or hostmonitor_name of a compute host: {{ hostmonitor_preflight.stderr }}"
-    success_msg: "{{ hostmonitor_preflight.stderr_lines }}"
+    that: _hostmonitor_preflight.rc == 0
+    fail_msg: "Check hostmonitor_admin, or hostmonitor_name of a compute host: {{ _hostmonitor_preflight.stderr }}"
+    success_msg: "{{ _hostmonitor_preflight.stderr_lines }}"
     quiet: "{{ not ansible_check_mode }}"
   run_once: true

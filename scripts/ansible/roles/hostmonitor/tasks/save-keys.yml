@@ -8,12 +8,12 @@
       umask 077
       keys={{ hostmonitor_keys | quote }}
       trap 'cat >/dev/null; rm -f "$keys.new"' EXIT # with stdin unread, Ansible would lose the error message
-      {{ ansible_playbook_python | quote ~ ' -m ansible vault encrypt' if hostmonitor_vault_file else 'cat' }} >"$keys.new"
-      {{ 'mv "$keys.new" "$keys"' if hostmonitor_to_keep else '' }}
-    stdin: "{{ hostmonitor_to_keep or 'write test' }}"
+      {{ ansible_playbook_python | quote ~ ' -m ansible vault encrypt' if _hostmonitor_vault_file else 'cat' }} >"$keys.new"
+      {{ 'mv "$keys.new" "$keys"' if _hostmonitor_to_keep else '' }}
+    stdin: "{{ _hostmonitor_to_keep or 'write test' }}"
     stdin_add_newline: false
   environment:
-    ANSIBLE_VAULT_PASSWORD_FILE: "{{ hostmonitor_vault_file }}"
+    ANSIBLE_VAULT_PASSWORD_FILE: "{{ _hostmonitor_vault_file }}"
   vars:
     ansible_connection: local
     ansible_become: false
@@ -22,16 +22,16 @@
   become: false
   run_once: true
   no_log: true
-  register: hostmonitor_kept
-  changed_when: hostmonitor_to_keep | length > 0
+  register: _hostmonitor_kept
+  changed_when: _hostmonitor_to_keep | length > 0
   failed_when: false
 
 - name: Check that the keys file was written
   ansible.builtin.assert:
-    that: hostmonitor_kept is skipped or hostmonitor_kept.rc | default(1) == 0
+    that: _hostmonitor_kept is skipped or _hostmonitor_kept.rc | default(1) == 0
     fail_msg: >-
       hostmonitor_keys: {{ hostmonitor_keys }} cannot be written on the Ansible control node:
-      {{ hostmonitor_kept.stderr | default(hostmonitor_kept.module_stderr) | default('') }}
-      {{ hostmonitor_kept.msg | default('') }}
+      {{ _hostmonitor_kept.stderr | default(_hostmonitor_kept.module_stderr) | default('') }}
+      {{ _hostmonitor_kept.msg | default('') }}
     quiet: true
   run_once: true

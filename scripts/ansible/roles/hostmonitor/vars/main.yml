@@ -1,46 +1,109 @@
-# Values that the tasks share. They are internal: operators set those in defaults/main.yml.
-hostmonitor_interfaces:
+# Values that the tasks share. Internal names begin with an underscore, because the role refuses
+# every `hostmonitor_*` that is not in defaults/main.yml.
+_hostmonitor_specs: "{{ (lookup('ansible.builtin.file', role_path ~ '/meta/argument_specs.yml') | from_yaml).argument_specs }}"
+_hostmonitor_known: "{{ _hostmonitor_specs.values() | map(attribute='options') | map('list') | flatten }}"
+# Only kolla-ansible's inventory has a group of this name.
+_hostmonitor_is_kolla: >-
+  {{ 'nova-api' in groups or kolla_internal_vip_address is defined
+  or _hostmonitor_read_paths | map('basename') | select('eq', 'globals.yml') | list | length > 0 }}
+_hostmonitor_deployment_dirs: >-
+  {{ [hostmonitor_deployment_dir] | select | list if hostmonitor_deployment_dir != 'auto'
+  else [lookup('ansible.builtin.env', 'KOLLA_CONFIG_PATH'), inventory_dir | default(''), '/etc/kolla'] | select | list if 'nova-api' in groups
+  else [lookup('ansible.builtin.env', 'OSA_CONFIG_DIR'), '/etc/openstack_deploy'] | select | list if 'compute_hosts' in groups
+  else [] }}
+# The variable files of the first of those directories that has any.
+_hostmonitor_deployment_files: >-
+  {%- set found = [] -%}
+  {%- for dir in _hostmonitor_deployment_dirs | map('expanduser') | map('realpath') if dir is ansible.builtin.directory -%}
+  {%- set more = q('ansible.builtin.fileglob', dir ~ '/globals.d/*') if (dir ~ '/globals.d') is ansible.builtin.directory else [] -%}
+  {%- set _ = found.append(q('ansible.builtin.fileglob', dir ~ '/globals.yml')
+  + more | select('search', '[.](ya?ml|json)$') | sort(case_sensitive=true)
+  + q('ansible.builtin.fileglob', dir ~ '/user_*.yml') | sort(case_sensitive=true)) -%}
+  {%- endfor -%}
+  {{ found | select | first | default([]) }}
+_hostmonitor_read_paths: "{{ _hostmonitor_read_files.results | default([]) | map(attribute='item') | list }}"
+_hostmonitor_interfaces:
   management: "{{ hostmonitor_management_interface }}"
   tenant: "{{ hostmonitor_tenant_interface }}"
   storage: "{{ hostmonitor_storage_interface }}"
-# openstack-ansible's bridge for each network.
-hostmonitor_bridges: >-
-  {{ provider_networks | default([]) | map(attribute='network') | selectattr('ip_from_q', 'defined')
-  | items2dict('ip_from_q', 'container_bridge') }}
-hostmonitor_role: "{{ 'controller' if inventory_hostname in hostmonitor_controllers else 'compute' }}"
-hostmonitor_settings: >-
+# openstack-ansible's bridge for each network. With pods or zones, the address queues have names such
+# as pod1_tunnel or tunnel_az1, and `reference_group` names their hosts.
+_hostmonitor_bridges: >-
+  {%- set bridges = {} -%}
+  {%- for network in provider_networks | default([]) | map(attribute='network') | reverse
+  if network.ip_from_q is defined and network.container_bridge is defined
+  and network.reference_group | default('all') in group_names + ['all'] -%}
+  {%- set kind = 'management' if network.is_management_address | default(network.is_container_address) | default(false) | bool
+  else 'tunnel' if 'tunnel' in network.ip_from_q or network.type | default('') in ['vxlan', 'geneve']
+  else 'storage' if 'storage' in network.ip_from_q else network.ip_from_q -%}
+  {%- if network.ip_from_q == kind or kind not in bridges -%}
+  {%- set _ = bridges.update({kind: network.container_bridge}) -%}
+  {%- endif -%}
+  {%- endfor -%}
+  {{ bridges }}
+# openstack-ansible enables a filter that limits the VMs on a host, by default to 50.
+_hostmonitor_max_instances: >-
+  {%- set overrides = nova_nova_conf_overrides.filter_scheduler | default({}) -%}
+  {%- set filters = overrides.enabled_filters | default([nova_scheduler_default_filters | default('NumInstancesFilter'),
+  nova_scheduler_extra_filters | default([])]) -%}
+  {{ overrides.max_instances_per_host | default(nova_max_instances_per_host) | default(50)
+  if provider_networks is defined and 'NumInstancesFilter' in filters | string else '' }}
+_hostmonitor_role: "{{ 'controller' if inventory_hostname in hostmonitor_controllers else 'compute' }}"
+_hostmonitor_settings: >-
   {{ lookup('ansible.builtin.template', 'hostmonitor.yaml.j2') | from_yaml | combine(hostmonitor_config, recursive=True) }}
-# A place that apt and dnf neither search nor clean up.
-hostmonitor_copy: "/var/cache/{{ hostmonitor_package | basename }}"
-hostmonitor_first: "{{ hostmonitor_controllers | first }}"
+# The collection has the packages in the role's files/.
+_hostmonitor_package_pattern: >-
+  {{ '*_' ~ {'x86_64': 'amd64', 'aarch64': 'arm64'}.get(ansible_facts.architecture) ~ '.deb'
+  if ansible_facts.pkg_mgr == 'apt' else '*.' ~ ansible_facts.architecture ~ '.rpm' }}
+_hostmonitor_package: >-
+  {{ hostmonitor_package or (q('ansible.builtin.fileglob', role_path ~ '/files/' ~ _hostmonitor_package_pattern) | first | default('')
+  if (role_path ~ '/files') is ansible.builtin.directory else '') }}
+# A place that apt and dnf neither search nor clean up. Removing the package deletes it.
+_hostmonitor_copy: "/var/cache/hostmonitor-package.{{ 'deb' if ansible_facts.pkg_mgr == 'apt' else 'rpm' }}"
+# What a host lacked before the role ran, one a line: `binary`, `user` or `package NAME`.
+_hostmonitor_record: /var/lib/hostmonitor-ansible
+# Compat 0.3.0: that release kept no record. A Consul binary that it copied counts as the role's.
+_hostmonitor_read_record: >-
+  cat {{ _hostmonitor_record }} 2>/dev/null ||
+  {{ '{ echo binary; echo user; }' if '/' in hostmonitor_consul and _hostmonitor_found.stdout else 'true' }}
+_hostmonitor_installed_ca: /etc/hostmonitor/openstack-ca.pem
+_hostmonitor_own_cas: "{{ hostmonitor_controllers | map('extract', hostvars, ['_hostmonitor_own_ca', 'stdout']) | list }}"
+_hostmonitor_clouds_text: "{{ lookup('ansible.builtin.file', hostmonitor_clouds) if hostmonitor_clouds else '' }}"
+_hostmonitor_first: "{{ hostmonitor_controllers | first }}"
 # A directory in the first controller's memory, which exists while the play runs.
-hostmonitor_work: /run/hostmonitor-install
-hostmonitor_has_keystone: "{{ hostmonitor_masakari.auth | default('') != 'none' }}"
-hostmonitor_vault_file: "{{ lookup('ansible.builtin.config', 'DEFAULT_VAULT_PASSWORD_FILE') or '' }}"
-hostmonitor_has_fencing: "{{ hostmonitor_settings.fencing.mode | default('none') in ['verify', 'power-off', 'off'] }}"
-# Sent to the first controller and deleted there afterwards: fencing.yaml and the matrix, the keys
-# from this machine, and an operator's clouds.yaml. An empty matrix is sent as a comment, to tell it
-# from none.
-hostmonitor_input_files: |
-  fencing.yaml:{{ hostmonitor_fencing_text | b64encode }}
+_hostmonitor_work: /run/hostmonitor-install
+_hostmonitor_has_keystone: "{{ hostmonitor_masakari.auth | default('') != 'none' }}"
+_hostmonitor_vault_file: "{{ lookup('ansible.builtin.config', 'DEFAULT_VAULT_PASSWORD_FILE') or '' }}"
+_hostmonitor_is_encrypted: >-
+  {{ hostmonitor_keys is ansible.builtin.exists
+  and lookup('ansible.builtin.pipe', 'head -c 14 ' ~ hostmonitor_keys | quote) == '$ANSIBLE_VAULT' }}
+# Printed before the first change, and again at the end.
+_hostmonitor_warnings: "{{ lookup('ansible.builtin.template', 'warnings.j2') | default('', true) | split('\n') | select | list }}"
+_hostmonitor_has_fencing: "{{ _hostmonitor_settings.fencing.mode | default('none') in ['verify', 'power-off', 'off'] }}"
+# Sent to the first controller and deleted there afterwards: fencing.yaml, the matrix, OpenStack's
+# CA, the keys from this machine, and an operator's clouds.yaml. An empty matrix is sent as a comment,
+# to tell it from none.
+_hostmonitor_input_files: |
+  fencing.yaml:{{ _hostmonitor_fencing_text | default('') | b64encode }}
   matrix.yaml:{{ (lookup('ansible.builtin.file', hostmonitor_matrix) or '#') | b64encode if hostmonitor_matrix else '' }}
+  openstack-ca.pem:{{ _hostmonitor_ca_text | default('') | b64encode }}
   {{ lookup('ansible.builtin.file', hostmonitor_keys) if hostmonitor_keys is ansible.builtin.exists else '' }}
   ---
-  {{ lookup('ansible.builtin.file', hostmonitor_clouds) if hostmonitor_clouds else '' }}
-hostmonitor_script_prelude: |
+  {{ _hostmonitor_clouds_text | replace(_hostmonitor_ca_path, _hostmonitor_installed_ca) if _hostmonitor_ca_text is defined else _hostmonitor_clouds_text }}
+_hostmonitor_script_prelude: |
   set -e
   trap 'cat >/dev/null' EXIT # with stdin unread, Ansible would lose the error message
   umask 077
-  rm -rf {{ hostmonitor_work }}
-  mkdir -p {{ hostmonitor_work }}/keys
-  cd {{ hostmonitor_work }}
+  rm -rf {{ _hostmonitor_work }}
+  mkdir -p {{ _hostmonitor_work }}/keys
+  cd {{ _hostmonitor_work }}
   cat >told
-  for file in fencing.yaml matrix.yaml; do
-    sed -n "1,2s/^$file://p" told | base64 -d >$file
+  for file in fencing.yaml matrix.yaml openstack-ca.pem; do
+    sed -n "1,3s/^$file://p" told | base64 -d >$file
     # Without one from the playbook, the operator's own file is used.
     [ -s $file ] || cp /etc/hostmonitor/$file . 2>/dev/null || rm $file
   done
-  sed -i 1,2d told
+  sed -i 1,3d told
   sed '/^---$/,$d' told >keys.txt
   base64 -d keys.txt >keys.tgz
   sed '0,/^---$/d' told >clouds.yaml
@@ -48,47 +111,48 @@ hostmonitor_script_prelude: |
   [ ! -s keys.tgz ] || tar -xzf keys.tgz -C keys
   grep -q . clouds.yaml || rm clouds.yaml
 # Before anything is installed, `hostmonitor` runs the command of the unpacked package.
-hostmonitor_preflight_script: |
-  {{ hostmonitor_script_prelude }}
-  trap 'rm -rf {{ hostmonitor_work }}' EXIT
+_hostmonitor_preflight_script: |
+  {{ _hostmonitor_script_prelude }}
+  trap 'rm -rf {{ _hostmonitor_work }}' EXIT
   [ -e clouds.yaml ] || [ ! -e /etc/hostmonitor/clouds.yaml ] || cp /etc/hostmonitor/clouds.yaml .
+  [ ! -e clouds.yaml ] || sed -i 's|{{ _hostmonitor_installed_ca }}|{{ _hostmonitor_work }}/openstack-ca.pem|' clouds.yaml
   cat >hostmonitor.yaml <<'END'
-  {{ hostmonitor_settings | combine({'masakari': {'cloud': hostmonitor_admin}} if hostmonitor_admin else {}) | to_nice_yaml }}
+  {{ _hostmonitor_settings | combine({'masakari': {'cloud': hostmonitor_admin}} if hostmonitor_admin else {}) | to_nice_yaml }}
   END
   mkdir package
   if command -v dpkg >/dev/null; then
-    dpkg -x {{ hostmonitor_copy }} package
+    dpkg -x {{ _hostmonitor_copy }} package
   else
-    rpm2cpio {{ hostmonitor_copy }} >package.cpio
+    rpm2cpio {{ _hostmonitor_copy }} >package.cpio
     (cd package && cpio -id <../package.cpio)
   fi
   hostmonitor() { package/usr/lib/hostmonitor/bin/node package/usr/lib/hostmonitor/scripts/hostmonitor.js "$@"; }
 # A function that prints a hash of each gossip key in these files: the key itself stays on its host.
-hostmonitor_key_hashes: >-
+_hostmonitor_key_hashes: >-
   key_hashes() { sed -n 's/.*"encrypt": *"\([^"]*\)".*/\1/p' "$@" |
   while read -r key; do echo "$key" | sha256sum | cut -c 1-16; done; }
 # Runs as the administrator, or else with the controllers' credential, which can only read.
-hostmonitor_protect: |
+_hostmonitor_protect: |
   export OS_CLOUD={{ (hostmonitor_admin or hostmonitor_masakari.cloud) | quote }}
   [ ! -e clouds.yaml ] || export OS_CLIENT_CONFIG_FILE=clouds.yaml
-  {% for segment, hosts in hostmonitor_compute_facts | groupby('hostmonitor_own_segment') %}
+  {% for segment, hosts in _hostmonitor_compute_facts | groupby('_hostmonitor_own_segment') %}
   hostmonitor protect --config hostmonitor.yaml {{ '--keys keys' if hostmonitor_admin }} --segment {{ segment | quote }} $dry_run \
-    {{ hosts | map(attribute='hostmonitor_host') | join(' ') }} >&2
+    {{ hosts | map(attribute='_hostmonitor_host') | join(' ') }} >&2
   {% endfor %}
-hostmonitor_compute_facts: "{{ hostmonitor_computes | intersect(ansible_play_hosts) | map('extract', hostvars) }}"
-hostmonitor_dead: >-
-  {%- set status = hostmonitor_status.stdout | from_json -%}
+_hostmonitor_compute_facts: "{{ hostmonitor_computes | intersect(ansible_play_hosts) | map('extract', hostvars) }}"
+_hostmonitor_dead: >-
+  {%- set status = _hostmonitor_status.stdout | from_json -%}
   {%- set planned = status.protection | dict2items | selectattr('value')
   | selectattr('value.reason', 'in', ['leaving', 'maintenance', 'overdue']) | map(attribute='key') -%}
   {{ status.hosts | dict2items | selectattr('value.verdict', 'eq', 'recovery') | rejectattr('value.incident')
   | map(attribute='key') | difference(planned) }}
-hostmonitor_gone: >-
-  {%- set networks = (hostmonitor_status.stdout | from_json).networks.values() -%}
+_hostmonitor_gone: >-
+  {%- set networks = (_hostmonitor_status.stdout | from_json).networks.values() -%}
   {{ networks | sum(attribute='left', start=[]) | unique | difference(networks | sum(attribute='up', start=[]))
   | difference(networks | sum(attribute='down', start=[]))
-  | difference(ansible_play_hosts_all | map('extract', hostvars, 'hostmonitor_host') | map('lower')) }}
+  | difference(ansible_play_hosts_all | map('extract', hostvars, '_hostmonitor_host') | map('lower')) }}
 # Findings that are expected before the agents are installed.
-hostmonitor_bare_codes:
+_hostmonitor_bare_codes:
   [
     network-unreadable,
     hub-unreadable,
@@ -99,18 +163,24 @@ hostmonitor_bare_codes:
   ]
 # A removed host stays in its segment until an operator deletes it there. Nova may also have hosts
 # that are not in the play.
-hostmonitor_leftover_codes:
+_hostmonitor_leftover_codes:
   [segment-host-unknown, segment-host-unseen, segment-host-server, host-unmonitored, nova-unlisted]
-# In mode observe no host is protected, as intended.
-hostmonitor_wanted_holds: "{{ ['mode'] if hostmonitor_settings.mode == 'observe' else [] }}"
-hostmonitor_control_names: "{{ hostmonitor_controllers | map('extract', hostvars, 'hostmonitor_host') | join(' ') }}"
-hostmonitor_compute_names: >-
-  {{ hostmonitor_computes | intersect(ansible_play_hosts) | map('extract', hostvars, 'hostmonitor_host') | join(' ') }}
+# Reasons for an unprotected host that the installation has not caused, and their findings: a
+# maintenance, in Masakari or in hostmonitor, and the mode observe.
+_hostmonitor_wanted_holds: "{{ ['maintenance'] + (['mode'] if _hostmonitor_settings.mode == 'observe' else []) }}"
+_hostmonitor_wanted_codes: "{{ _hostmonitor_wanted_holds | map('regex_replace', '^', 'held-by-') | list + ['out-of-service'] }}"
+_hostmonitor_control_names: "{{ hostmonitor_controllers | map('extract', hostvars, '_hostmonitor_host') | join(' ') }}"
+_hostmonitor_compute_names: >-
+  {{ hostmonitor_computes | intersect(ansible_play_hosts) | map('extract', hostvars, '_hostmonitor_host') | join(' ') }}
 # Hosts whose agents were not installed, and why. A host that failed inside a block still counts as
 # part of the play.
-hostmonitor_failed_installs: >-
+_hostmonitor_failed_installs: >-
   {%- set comma = joiner('; ') -%}
-  {%- for host in hostmonitor_expected if hostvars[host].hostmonitor_installed.rc | default(1) != 0 -%}
-  {%- set result = hostvars[host].hostmonitor_installed | default({}) -%}
+  {%- for host in _hostmonitor_expected if hostvars[host]._hostmonitor_installed.rc | default(1) != 0 -%}
+  {%- set result = hostvars[host]._hostmonitor_installed | default({}) -%}
   {{ comma() }}{{ host }}: {{ result.stderr | default(result.msg) | default('the host is unreachable') }}
   {%- endfor -%}
+_hostmonitor_networks: "{{ _hostmonitor_interfaces | list | union(_hostmonitor_settings.networks | list) | sort | map('quote') | join(' ') }}"
+_hostmonitor_must_ask: >-
+  {{ not ansible_check_mode and not hostmonitor_delete_kv | bool
+  and ansible_play_hosts | map('extract', hostvars, ['_hostmonitor_removals', 'stdout']) | select | list | length > 0 }}

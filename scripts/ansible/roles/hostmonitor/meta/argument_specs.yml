@@ -1,0 +1,141 @@
+# Generated from defaults/main.yml by `npm run docs`.
+argument_specs:
+  main:
+    short_description: Install, update or remove hostmonitor and its Consul agents
+    options:
+      hostmonitor_state:
+        description: C(present) installs or updates hostmonitor. C(absent) removes it, with its Consul agents and their data.
+        type: str
+        default: present
+        choices:
+          - present
+          - absent
+      hostmonitor_delete_kv:
+        description: Set it to C(true) to let C(absent) delete Consul's KV store without asking.
+        type: bool
+        default: false
+      hostmonitor_controllers:
+        description: The controllers' names in the inventory. To choose others for the playbook, set it with C(-e).
+        type: list
+      hostmonitor_computes:
+        description: The compute hosts' names in the inventory. To choose others for the playbook, set it with C(-e).
+        type: list
+      hostmonitor_deployment_dir:
+        description: The directory with kolla-ansible's C(globals.yml) and C(globals.d/), or with openstack-ansible's
+          C(user_*.yml). C(auto) finds it if the inventory is one of theirs. With C(""), no files are read.
+        type: str
+        default: auto
+      hostmonitor_package:
+        description: The path of a .deb or .rpm on the control node. Required in a checkout. The collection contains the packages.
+        type: str
+      hostmonitor_consul:
+        description: The path of a C(consul) binary on the control node, which is copied to all hosts. A value without a slash
+          is the name of the package to install instead.
+        type: str
+        default: consul
+      hostmonitor_repository:
+        description: "A package repository to add for Consul, if the hosts have none that provides it: the content of a .sources
+          file for apt, or of a .repo file for dnf."
+        type: str
+      hostmonitor_keys:
+        description: "The file on the control node in which the first run saves all certificates, gossip keys and ACL tokens.
+          Keep it: later runs need it. It is encrypted only if a vault password file is configured."
+        type: str
+      hostmonitor_rotate:
+        description: Set it with C(-e) for one run, to take the next step of rotating C(keys), C(certificates) or C(ca).
+        type: str
+        choices:
+          - ""
+          - keys
+          - certificates
+          - ca
+      hostmonitor_management_interface:
+        description: The interface of the management network. It can be set per host. The default is that of kolla-ansible or
+          openstack-ansible.
+        type: str
+      hostmonitor_tenant_interface:
+        description: The interface of the tenant network. It can be set per host. Networks with the same interface share one
+          Consul cluster.
+        type: str
+      hostmonitor_storage_interface:
+        description: The interface of the storage network. It can be set per host. Only openstack-ansible provides a default.
+        type: str
+      hostmonitor_name:
+        description: A host's name in Consul, which must match its name in Nova. Set it per host if the host's own name is
+          different.
+        type: str
+      hostmonitor_clouds:
+        description: The path of a clouds.yaml on the control node. It is copied to the controllers, unless C(hostmonitor_admin)
+          is set. The CA file that it names is copied if the controllers lack it.
+        type: str
+      hostmonitor_admin:
+        description: The name of an administrator's cloud in that file. The playbook uses it to create a restricted credential
+          for the controllers, and to add compute hosts to failover segments. The administrator's password is not kept
+          on any host.
+        type: str
+      hostmonitor_segment:
+        description: The Masakari failover segment for compute hosts that are in none yet. It can be set per host.
+        type: str
+        default: hostmonitor
+      hostmonitor_masakari:
+        description: "How the controllers reach Masakari: C({ cloud: NAME }), or C({ endpoint: URL, auth: none })."
+        type: dict
+        default:
+          cloud: monitor
+      hostmonitor_mode:
+        description: "C(act): failed hosts are evacuated as soon as the playbook has finished. C(observe): no host is powered
+          off, and neither Masakari nor Nova is notified."
+        type: str
+        default: act
+        choices:
+          - act
+          - observe
+      hostmonitor_fencing:
+        description: "The fencing mode: C(none), C(verify) or C(power-off)."
+        type: raw
+        default: none
+      hostmonitor_fence_packages:
+        description: The packages with the fence agents. The controllers get them if fencing is enabled and a host has a
+          C(hostmonitor_bmc).
+        type: list
+      hostmonitor_matrix:
+        description: The path of a custom matrix on the control node. It is copied to the controllers.
+        type: str
+      hostmonitor_events:
+        description: "The program that is run for each event, followed by its arguments: the setting C(events.run)."
+        type: list
+        default: []
+      hostmonitor_events_curl:
+        description: curl's options for the event programs C(mail) and C(webhook). If it is set, the controllers get curl, and
+          this text as /etc/hostmonitor/events.curl.
+        type: str
+      hostmonitor_config:
+        description: Further settings for hostmonitor.yaml. They take precedence over those that the playbook derives.
+        type: dict
+        default: {}
+      hostmonitor_batch:
+        description: How many compute hosts are changed at the same time. If one fails, the playbook stops after that batch.
+        type: int
+        default: 20
+      hostmonitor_pause:
+        description: Evacuations are paused while the playbook changes an existing installation. If the playbook fails, the
+          pause expires after this time.
+        type: str
+        default: 30m
+      hostmonitor_look_first:
+        description: If C(true), the playbook changes nothing while C(hostmonitor validate --online) fails, or while a failed
+          host has not been reported yet. Set C(false) to use the playbook to repair an installation.
+        type: bool
+        default: true
+  fencing-file:
+    short_description: The BMCs, which main reads if fencing is enabled
+    options:
+      hostmonitor_bmc:
+        description: "A compute host's entry in fencing.yaml, such as C({ options: { ip: 10.9.0.1 } }). Set it per host."
+        type: dict
+        default: {}
+      hostmonitor_bmc_defaults:
+        description: "The section C(defaults) of fencing.yaml: the fence agent and the options that all hosts share. Take
+          passwords from a vault."
+        type: dict
+        default: {}

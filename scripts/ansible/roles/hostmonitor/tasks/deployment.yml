@@ -1,0 +1,46 @@
+# Reads the files that kolla-ansible and openstack-ansible pass to their own playbooks, in their order.
+- name: Check that hostmonitor_deployment_dir has variable files
+  ansible.builtin.assert:
+    that: _hostmonitor_deployment_files | length > 0
+    fail_msg: >-
+      hostmonitor_deployment_dir: {{ hostmonitor_deployment_dir }} on the Ansible control node has no globals.yml of
+      kolla-ansible, and no user_*.yml of openstack-ansible.
+    quiet: true
+  when: hostmonitor_deployment_dir | default('', true) not in ['', 'auto']
+  run_once: true
+
+# The files may have passwords, which Ansible would print with -v, or in a syntax error.
+- name: Read the deployment's variable files
+  ansible.builtin.include_vars:
+    file: "{{ item }}"
+  loop: "{{ _hostmonitor_deployment_files }}"
+  run_once: true
+  no_log: true
+  register: _hostmonitor_read_files
+  ignore_errors: true
+
+- name: Check that the variable files could be read
+  ansible.builtin.assert:
+    that: _hostmonitor_read_files is not failed
+    fail_msg: >-
+      hostmonitor_deployment_dir: cannot read {{ _hostmonitor_read_files.results | default([]) | select('failed') | map(attribute='item') | join(', ') }}.
+      Check the permissions and the YAML syntax. For an encrypted file, give Ansible its vault password. To read no
+      files, set hostmonitor_deployment_dir to "".
+    quiet: true
+  run_once: true
+
+# Their BMCs and disks are part of the configuration, too.
+- name: Read the variable files for the compute hosts that --limit leaves out
+  ansible.builtin.include_vars:
+    file: "{{ item.1 }}"
+  loop: "{{ hostmonitor_computes | difference(ansible_play_hosts_all) | product(_hostmonitor_read_paths) }}"
+  delegate_to: "{{ item.0 }}"
+  delegate_facts: true
+  run_once: true
+  no_log: true
+
+# kolla-ansible keeps it beside its own playbooks. Other variables may refer to it.
+- name: Use kolla-ansible's default interface
+  ansible.builtin.set_fact:
+    network_interface: eth0 # noqa: var-naming[no-role-prefix]
+  when: _hostmonitor_is_kolla | bool and network_interface is not defined

@@ -1,0 +1,66 @@
+# Installs hostmonitor, or applies a change to it.
+- name: Check that the cloud can be changed
+  tags: [preflight, install]
+  any_errors_fatal: true
+  block:
+    - name: Show what was found
+      ansible.builtin.import_tasks: summary.yml
+    - name: Prepare fencing.yaml
+      ansible.builtin.import_tasks: fencing-file.yml
+    - name: Run the preflight checks
+      ansible.builtin.import_tasks: preflight.yml
+    - name: Check the running cloud
+      ansible.builtin.import_tasks: running-cloud.yml
+    - name: End the play in check mode if hostmonitor is not installed yet
+      ansible.builtin.meta: end_play
+      when: ansible_check_mode and _hostmonitor_before.rc != 0
+
+- name: Record what the hosts lack, for a later removal
+  ansible.builtin.import_tasks: record.yml
+  any_errors_fatal: true
+  tags: install
+
+- name: Install and try the fence agents
+  ansible.builtin.import_tasks: fence-agents.yml
+  when: _hostmonitor_bmc_hosts | length > 0
+  any_errors_fatal: true
+  tags: install
+
+- name: Pause recoveries
+  ansible.builtin.import_tasks: pause.yml
+  tags: install
+
+- name: Change the hosts
+  tags: install
+  block:
+    - name: Install the packages
+      ansible.builtin.import_tasks: packages.yml
+    - name: Choose the derived settings that the installed release supports
+      ansible.builtin.import_tasks: derived-settings.yml
+    - name: Prepare the keys
+      ansible.builtin.import_tasks: keys.yml
+    - name: Install the Consul agents
+      ansible.builtin.import_tasks: agents.yml
+    # Only now has every controller a configuration that does not need the file.
+    - name: Delete the playbook's fencing.yaml if fencing is disabled
+      ansible.builtin.file:
+        path: /etc/hostmonitor/fencing.yaml
+        state: absent
+      when: _hostmonitor_role == 'controller' and not _hostmonitor_has_fencing | bool and _hostmonitor_installed_bmcs.stdout | length > 0
+    - name: Validate the installation, and resume recoveries
+      ansible.builtin.import_tasks: resume.yml
+  rescue:
+    - name: Report the failure, and whether recoveries are still paused
+      ansible.builtin.fail:
+        msg: >-
+          The installation is incomplete. Fix the error above, and run the playbook again.
+          {{ _hostmonitor_paused.stdout | default('') }}
+      run_once: true
+  always:
+    - name: Delete the temporary copy of the keys on the first controller
+      ansible.builtin.file:
+        path: "{{ _hostmonitor_work }}"
+        state: absent
+      when: inventory_hostname == _hostmonitor_first
+      changed_when: false
+      check_mode: false

@@ -1,0 +1,42 @@
+# Prints what the role has derived from the inventory and the hosts, before anything is changed.
+- name: Look for Masakari's own host monitor
+  ansible.builtin.command:
+    cmd: sh
+    stdin: |
+      for unit in masakari-host-monitor masakari-hostmonitor kolla-masakari_hostmonitor-container; do
+        ! systemctl -q is-active $unit || echo "systemctl disable --now $unit"
+      done
+      for engine in docker podman; do
+        timeout 10 $engine ps -q --filter name=masakari_hostmonitor 2>/dev/null </dev/null | grep -q . &&
+          echo "$engine rm -f masakari_hostmonitor"
+      done
+      true
+  register: _hostmonitor_old_monitor
+  changed_when: false
+  check_mode: false
+
+- name: Derive the kind of VM disks from the inventory
+  ansible.builtin.set_fact:
+    _hostmonitor_derived_disks: >-
+      {{ 'local' if 'local' in _hostmonitor_disks else '' if 'unknown' in _hostmonitor_disks else 'shared' }}
+  vars:
+    # One value for each compute host. An NFS share counts only if Nova's instances are on it. A
+    # directory of kolla-ansible's may or may not be an NFS mount.
+    _hostmonitor_disks: >-
+      {% for host in hostmonitor_computes | map('extract', hostvars) %}
+      {% set home = host.nova_system_home_folder | default('/var/lib/nova') %}
+      {% set mounts = host.nova_nfs_client | default([], true) | map(attribute='local_path', default='') | map('regex_replace', '/+$', '') %}
+      {% if host.nova_backend_ceph | default(false) | bool or host.nova_libvirt_images_rbd_pool | default('')
+      or mounts | intersect([home, home ~ '/instances']) %} shared
+      {% elif '/' in host.nova_instance_datadir_volume | default('') or not host.enable_nova_libvirt_container | default(true) | bool %} unknown
+      {% elif _hostmonitor_is_kolla | bool or 'nova_backend_ceph' in host or 'network_interface' in host
+      or 'nova_libvirt_images_rbd_pool' in host or 'provider_networks' in host %} local
+      {% else %} unknown
+      {% endif %}
+      {% endfor %}
+  run_once: true
+
+- name: Show the networks, interfaces and kind of disks
+  ansible.builtin.debug:
+    msg: "{{ lookup('ansible.builtin.template', 'summary.j2').splitlines() + _hostmonitor_warnings }}"
+  run_once: true

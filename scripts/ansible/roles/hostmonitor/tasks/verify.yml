@@ -1,0 +1,47 @@
+# Waits until the hosts are protected, and shows the status.
+# Compat 0.2.0: that release has no `findings`. A host that --limit leaves out may be off.
+- name: Wait until all hosts are protected
+  ansible.builtin.command: hostmonitor status --json
+  delegate_to: "{{ _hostmonitor_first }}"
+  run_once: true
+  register: _hostmonitor_waited
+  until:
+    - _hostmonitor_waited.rc == 0
+    - (_hostmonitor_waited.stdout | from_json).protection | length > 0
+    - >-
+      (_hostmonitor_waited.stdout | from_json).protection | dict2items
+      | selectattr('key', 'in', _hostmonitor_in_play) | selectattr('value')
+      | rejectattr('value.reason', 'in', _hostmonitor_wanted_holds)
+      | rejectattr('key', 'in', _hostmonitor_out_of_service) | list | length == 0
+    - >-
+      (_hostmonitor_waited.stdout | from_json).findings | default([])
+      | selectattr('host', 'in', _hostmonitor_in_play | difference(_hostmonitor_out_of_service) + [none])
+      | rejectattr('code', 'in', _hostmonitor_leftover_codes + _hostmonitor_wanted_codes) | list | length == 0
+  vars:
+    _hostmonitor_in_play: "{{ ansible_play_hosts_all | map('extract', hostvars, '_hostmonitor_host') | map('lower') | list }}"
+    _hostmonitor_out_of_service: >-
+      {{ (_hostmonitor_waited.stdout | from_json).findings | default([]) | selectattr('code', 'eq', 'out-of-service')
+      | map(attribute='host') | list }}
+  retries: 20
+  delay: 3
+  # If the wait fails, the last task prints the reason as text. The JSON would fill many screens.
+  no_log: true
+  ignore_errors: true
+  changed_when: false
+
+- name: Run hostmonitor status
+  ansible.builtin.command: hostmonitor status
+  delegate_to: "{{ _hostmonitor_first }}"
+  run_once: true
+  register: _hostmonitor_status
+  failed_when: false
+  changed_when: false
+
+- name: Show the status, and fail if the wait for protection timed out
+  ansible.builtin.debug:
+    msg: >-
+      {{ _hostmonitor_status.stdout_lines + _hostmonitor_status.stderr_lines
+      + _hostmonitor_final_validation.stdout_lines | default([]) | select('search', '^ *BMCs: | .bmc-[a-z-]+.$') | map('trim') | list
+      + (_hostmonitor_all_keys.stderr_lines | default([]) if hostmonitor_rotate else []) + _hostmonitor_warnings }}
+  failed_when: _hostmonitor_waited is failed
+  run_once: true
