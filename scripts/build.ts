@@ -34,7 +34,7 @@ async function main(): Promise<void> {
 }
 
 async function findExecutables(): Promise<string[]> {
-	const found = ['scripts/hostmonitor.ts'];
+	const found = ['scripts/hostmonitor.ts', 'scripts/send-event.ts'];
 	for (const directory of ['handlers', 'checks']) {
 		for (const entry of await readdir(join(root, directory), { withFileTypes: true })) {
 			if (entry.isFile() && entry.name.endsWith('.ts')) found.push(join(directory, entry.name));

@@ -33,7 +33,10 @@ contents:
     }
   - { src: dist/checks/*.js, dst: /usr/lib/hostmonitor/checks/, file_info: *program }
   - { src: dist/scripts/*.js, dst: /usr/lib/hostmonitor/scripts/, file_info: *program }
+  - { src: consul.d/events/alertmanager, dst: /usr/lib/hostmonitor/events/, file_info: *program }
+  - { src: consul.d/events/apprise, dst: /usr/lib/hostmonitor/events/, file_info: *program }
   - { src: consul.d/events/mail, dst: /usr/lib/hostmonitor/events/, file_info: *program }
+  - { src: consul.d/events/send-event, dst: /usr/lib/hostmonitor/events/, file_info: *program }
   - { src: consul.d/events/webhook, dst: /usr/lib/hostmonitor/events/, file_info: *program }
   - { src: "${NODE}/bin/node", dst: /usr/lib/hostmonitor/bin/node, file_info: *program }
   - { src: "${NODE}/LICENSE", dst: /usr/share/doc/hostmonitor/LICENSE.node, file_info: *text }

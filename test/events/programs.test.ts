@@ -1,16 +1,15 @@
 /**
- * Tests the two bundled event programs, `mail` and `webhook`, and the event of a controller that
- * cannot reach the hub.
+ * Tests a webhook that redirects, and the event of a controller that cannot reach the hub. The
+ * event programs are tested against real servers in `receivers/`.
  */
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer as createHttpServer } from 'node:http';
-import { type AddressInfo, createServer, type Server } from 'node:net';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { createInterface } from 'node:readline';
 import { after, test } from 'node:test';
 import { queueOnDisk } from '../../handlers/lib/act/send-events.ts';
 import { runBundle } from '../fixtures/bundle.ts';
@@ -28,58 +27,14 @@ function configure(...run: readonly string[]): string[] {
 	return ['--config', file];
 }
 
-async function sendTestEvent(
-	server: Server,
-	scheme: string,
-	program: string,
-	...args: readonly string[]
-) {
+test('a webhook that responds with a redirect counts as a failed delivery', async (t) => {
+	const server = createServer((_, response) => response.writeHead(302).end());
 	await once(server.listen(0, '127.0.0.1'), 'listening');
-	const curlOptionsFile = join(dir, 'events.curl');
-	writeFileSync(
-		curlOptionsFile,
-		`url = "${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}"\n`,
-	);
-	const config = configure(
-		resolve(import.meta.dirname, '../../consul.d/events', program),
-		curlOptionsFile,
-		...args,
-	);
-	return await runBundle('scripts/hostmonitor', ['events', '--test', ...config]).finally(() =>
-		server.close(),
-	);
-}
-
-test('a mail reaches all its recipients', async () => {
-	const lines: string[] = [];
-	const server = createServer((socket) => {
-		let isData = false;
-		socket.write('220 ready\r\n');
-		createInterface({ input: socket, crlfDelay: Infinity }).on('line', (line) => {
-			lines.push(line);
-			if (isData && line !== '.') return;
-			isData = line === 'DATA';
-			socket.write(isData ? '354 go on\r\n' : '250 ok\r\n');
-		});
-	});
-	const result = await sendTestEvent(
-		server,
-		'smtp',
-		'mail',
-		'c1@example.org',
-		'ann@example.org',
-		'bo@example.org',
-	);
-	assert.equal(result.exitCode, 0, result.all);
-	assert.match(
-		lines.join('\n'),
-		/RCPT TO:<ann@.*RCPT TO:<bo@.*\nSubject: [^\n]*test.*\n\nThis is a test event/s,
-	);
-});
-
-test('a webhook that responds with a redirect counts as a failed delivery', async () => {
-	const server = createHttpServer((_, response) => response.writeHead(302).end());
-	const result = await sendTestEvent(server, 'http', 'webhook');
+	t.after(() => server.close());
+	const file = join(dir, 'events.curl');
+	writeFileSync(file, `url = "http://127.0.0.1:${(server.address() as AddressInfo).port}"\n`);
+	const config = configure(resolve(import.meta.dirname, '../../consul.d/events/webhook'), file);
+	const result = await runBundle('scripts/hostmonitor', ['events', '--test', ...config]);
 	assert.equal(result.exitCode, 78, result.all);
 	assert.match(result.stderr, /302/);
 });

@@ -16,6 +16,12 @@
   test: "the agents' default token, which any local process can use, allows no writes"
   attack: "neither an agent’s default token nor a compute host’s token can change anything"
 
+- name: mail-password-without-tls
+  breaks: "The mail program sends a password over an unencrypted connection."
+  find: "loginPatterns.some((pattern) => pattern.test(options))"
+  replace: "false"
+  test: "each way to give curl a login requires TLS for a mail"
+
 - name: rpc-open-to-all
   breaks: "Servers accept calls without a certificate, and every certificate counts as a server's."
   find: "true, verify_outgoing: true, }; return isAtLeast(version, firstConsulVersionWith.tlsSection) ? jsonFile('tls.json', { tls: { defaults: files, internal_rpc: { verify_server_hostname: true } }, }) : jsonFile('tls.json', { ...files, verify_server_hostname: true"

@@ -12,6 +12,7 @@ export const setups = {
 	consul: 'sh scripts/setup',
 	build: 'npm run -s build',
 	prometheus: 'sh scripts/setup-prometheus',
+	receivers: 'sh scripts/setup-receivers',
 	chromium: 'sh scripts/setup-chromium',
 	fencing: 'sh scripts/setup-fencing',
 	ansible: 'sh scripts/setup-ansible',
@@ -242,11 +243,27 @@ export const suites: Readonly<Record<string, Suite>> = {
 		cores: 0.5,
 	},
 	events: {
-		proves: 'After `npm install`, a failed host raises alarms by mail and webhook',
+		proves: 'After `npm install`, a failed host raises alarms by webhook',
 		tier: 'ci',
 		setup: ['consul', 'build'],
 		command: nodeTest('test/events/*.test.ts'),
 		covers: [...clusters, ...product, 'test/events/', 'scripts/prepare'],
+		cores: 0.5,
+	},
+	receivers: {
+		proves:
+			'An alarm with 300 VMs reaches real ntfy through Apprise, Alertmanager and an SMTP server',
+		tier: 'ci',
+		setup: ['build', 'receivers'],
+		command: nodeTest('test/events/receivers/*.test.ts'),
+		covers: [
+			...lib('messages/', 'io/event-program.ts', 'schema/event-programs.ts'),
+			'consul.d/events/',
+			'scripts/send-event.ts',
+			'scripts/lib/receivers/',
+			'scripts/setup-receivers',
+			'test/events/receivers/',
+		],
 		cores: 0.5,
 	},
 	demo: {

@@ -36,7 +36,8 @@ export function runEventProgram(
 		const output = showOutput ? process.stderr : 'ignore';
 		const child = spawn(program, args, {
 			cwd: '/',
-			env: { ...Object.fromEntries(passedEnv), ...input.env },
+			// The programs that we ship run on Node, which need not be in the agent's PATH.
+			env: { ...Object.fromEntries(passedEnv), ...input.env, HOSTMONITOR_NODE: process.execPath },
 			detached: true,
 			stdio: ['pipe', output, output],
 		});

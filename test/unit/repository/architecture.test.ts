@@ -19,7 +19,7 @@ const layers: readonly (readonly string[])[] = [
 	below('scripts/lib/', 'manual.ts', 'build/', 'docs/'),
 	below('scripts/lib/', 'main.ts'),
 	below('scripts/lib/', 'rehearse/', 'configure/'),
-	below('scripts/lib/', 'install/', 'operate/'),
+	below('scripts/lib/', 'install/', 'operate/', 'receivers/'),
 	below('scripts/lib/', 'simulator/', 'cli/'),
 	['handlers/lib/'],
 	below('handlers/lib/', 'io/'),

@@ -1,0 +1,51 @@
+/** The event program `alertmanager`: posts the event as an alert, and resolves earlier ones. */
+
+import { UsageError } from '../../../handlers/lib/errors.ts';
+import { parseAlerts, parseEvent } from '../../../handlers/lib/schema/event-programs.ts';
+import { alertName, alertOf, decideAlerts, type Labels } from './alerts.ts';
+import { isSuccess, postJson, requestEachUrl, requireSuccess } from './curl.ts';
+import type { Receiver } from './receiver.ts';
+
+/** Two requests to each of three Alertmanagers fit into the program's time, if two do not answer. */
+const timeoutSeconds = 4;
+
+function parseLabels(args: readonly string[]): Labels {
+	return Object.fromEntries(
+		args.map((arg) => {
+			const [, name, value] = /^([a-zA-Z_]\w*)=([^"\\\p{Cc}]+)$/u.exec(arg) ?? [];
+			if (name === undefined || value === undefined)
+				throw new UsageError(`"${arg}": expected a label such as cloud=prod`);
+			return [name, value];
+		}),
+	);
+}
+
+export const alertmanager: Receiver = {
+	usage: 'FILE [LABEL=VALUE...]',
+	async deliver(delivery) {
+		const { file } = delivery;
+		const labels = parseLabels(delivery.args);
+		const event = parseEvent(await delivery.readStdin());
+		const filters = Object.entries({ ...labels, alertname: alertName }).flatMap(([name, value]) => [
+			'--data-urlencode',
+			`filter=${name}="${value}"`,
+		]);
+		const listed = await requestEachUrl(file, { args: ['--get', ...filters], timeoutSeconds });
+		// A failed read does not hold an alarm back. It is thrown afterwards, so that the event is sent
+		// again: it may be an all-clear, and Alertmanager ignores a repeat.
+		const errors: unknown[] = [];
+		const firing = listed.answers.flatMap(({ status, body }) => {
+			try {
+				return isSuccess(status) ? parseAlerts(body) : [];
+			} catch (error) {
+				errors.push(error);
+				return [];
+			}
+		});
+		const now = Date.now();
+		const alerts = decideAlerts(alertOf(event, delivery, labels, now), firing, now);
+		requireSuccess(await postJson(file, JSON.stringify(alerts), timeoutSeconds), file);
+		requireSuccess(listed, file);
+		if (errors.length > 0) throw errors[0];
+	},
+};

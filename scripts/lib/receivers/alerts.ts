@@ -1,0 +1,91 @@
+/**
+ * Translates an event into Alertmanager's alerts. Alertmanager expects a client to repeat each
+ * alert, and resolves it after `resolve_timeout` otherwise. An event is sent once, so its alert
+ * gets an explicit end instead, which a later all-clear moves into the past.
+ */
+
+import type { Alert, ReceivedEvent } from '../../../handlers/lib/schema/event-programs.ts';
+import type { Delivery } from './receiver.ts';
+
+export type Labels = Alert['labels'];
+
+export const alertName = 'HostmonitorEvent';
+
+const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
+
+/**
+ * How long an alert fires without an all-clear. Only `host-waits` gets one as a rule. The shortest
+ * time exceeds Alertmanager's default `group_interval`, so that each alert causes a notification.
+ */
+function lifetimeMs({ kind, level }: ReceivedEvent): number {
+	if (kind === 'test') return 10 * minuteMs;
+	if (level === 'info') return hourMs;
+	return kind === 'host-waits' ? 30 * dayMs : dayMs;
+}
+
+/** Returns the alert of an event. Each repeat of the event has the same labels. */
+export function alertOf(
+	event: ReceivedEvent,
+	{ subject, message }: Pick<Delivery, 'subject' | 'message'>,
+	extraLabels: Labels,
+	now: number,
+): Alert {
+	const { id, kind, level, host, group, code, fix, at } = event;
+	const endsAt = new Date(now + lifetimeMs(event)).toISOString();
+	const expiry = `Without an all-clear, this alert ends at ${endsAt}. That does not mean that the problem is solved: see hostmonitor status.`;
+	return {
+		labels: {
+			...extraLabels,
+			alertname: alertName,
+			event: id,
+			kind,
+			severity: level,
+			...(host !== null && { host }),
+			...(group !== undefined && { group }),
+			...(code !== null && { code }),
+		},
+		annotations: {
+			summary: subject,
+			description: message,
+			...(fix !== null && { fix }),
+			...(level !== 'info' && { expiry }),
+		},
+		startsAt: at,
+		endsAt,
+	};
+}
+
+/**
+ * Whether `later` is the all-clear of `earlier`. An `info` event is sent only while its host or
+ * group needs no operator. Any other kind of event about a host shows that it no longer waits.
+ */
+function resolves(later: Alert, earlier: Alert): boolean {
+	const [next, last] = [later.labels, earlier.labels];
+	if (!['host', 'group'].some((name) => name in next && next[name] === last[name])) return false;
+	if (last['severity'] === 'info' || Date.parse(later.startsAt) < Date.parse(earlier.startsAt))
+		return false;
+	return (
+		next['severity'] === 'info' || (last['kind'] === 'host-waits' && next['kind'] !== 'host-waits')
+	);
+}
+
+/** If its clock had the new end in the future, Alertmanager would keep the old one. */
+const clockSkewMs = minuteMs;
+
+const asResolved = ({ labels, annotations, startsAt }: Alert, now: number): Alert => ({
+	labels,
+	annotations,
+	startsAt,
+	endsAt: new Date(Math.max(Date.parse(startsAt), now - clockSkewMs)).toISOString(),
+});
+
+/**
+ * Returns what to post: the new alert, and those of `firing` that it resolves. After a failed
+ * delivery an alarm can arrive later than its all-clear, and is then resolved at once.
+ */
+export function decideAlerts(alert: Alert, firing: readonly Alert[], now: number): Alert[] {
+	return [
+		firing.some((other) => resolves(other, alert)) ? asResolved(alert, now) : alert,
+		...firing.filter((other) => resolves(alert, other)).map((other) => asResolved(other, now)),
+	];
+}

@@ -1,0 +1,96 @@
+/** The event program `apprise`: hands a short form of the event to Apprise's command. */
+
+import { access, constants } from 'node:fs/promises';
+import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
+import { codeOf } from '../../../handlers/lib/io/connection.ts';
+import {
+	countText,
+	nameListText,
+	shorten,
+	shortenMessage,
+} from '../../../handlers/lib/messages/text.ts';
+import { parseEvent, type ReceivedEvent } from '../../../handlers/lib/schema/event-programs.ts';
+import { DeliveryError, type Receiver, runTool } from './receiver.ts';
+
+/**
+ * The limit for title and body together. Apprise does not shorten a message by default, and a
+ * service may refuse a long one: PagerDuty takes 1,024 characters, and ntfy 4,096 bytes.
+ */
+const maxMessageLength = 1000;
+const maxTitleLength = 150;
+
+/** Chats make mentions and links of these characters, and any user can name a VM. */
+const chatName = (name: string): string => shorten(name.replace(/[@<>[\]]/g, '_'), 30);
+
+/**
+ * Drops whole sentences before the last one, which has the command. Half a sentence could lose the
+ * condition of its advice.
+ */
+function fittingText({ text, fix }: ReceivedEvent, maxLength: number): string {
+	if (text.length <= maxLength) return text;
+	const sentences = text.split(/(?<=\.) /);
+	const last = sentences.length > 1 ? sentences.splice(-1) : [];
+	const joined = () => [...sentences, '…', ...last].join(' ');
+	while (sentences.length > 1 && joined().length > maxLength) sentences.pop();
+	return shortenMessage({ text: joined(), fix }, maxLength);
+}
+
+/** Returns the event within `maxMessageLength`. The VMs' names are left out before text is cut. */
+export function shortForm(event: ReceivedEvent, subject: string): { title: string; body: string } {
+	const title = shorten(subject, maxTitleLength);
+	const code = event.code ? ` [${event.code}]` : '';
+	const footer = shorten(`Sent by ${event.controller} at ${event.at}`, 100);
+	const names = (event.vms ?? []).map(({ name }) => chatName(name));
+	const count = countText(names.length, 'VM');
+	const bodyOf = (text: string, vms: string) =>
+		[`${text}${code}`, ...(names.length > 0 ? [vms] : []), footer].join('\n');
+	const maxBodyLength = maxMessageLength - title.length;
+	const text = fittingText(event, maxBodyLength - bodyOf('', count).length);
+	const withNames = bodyOf(text, `${count}: ${nameListText(names)}`);
+	return { title, body: withNames.length <= maxBodyLength ? withNames : bodyOf(text, count) };
+}
+
+/** Apprise's types set the colour in a chat, and the severity in PagerDuty. */
+const notificationTypes: Readonly<Record<string, string>> = {
+	critical: 'failure',
+	warning: 'warning',
+};
+
+/** Apprise's exit code if no URL has the tag. */
+const noUrlHasTag = 3;
+
+export const apprise: Receiver = {
+	usage: 'FILE [--by-level]',
+	async deliver({ file, args, subject, readStdin }) {
+		const unknown = args.find((arg) => arg !== '--by-level');
+		if (unknown !== undefined) throw new UsageError(`unexpected argument "${unknown}"`);
+		// Apprise would only say that it has no URL.
+		await access(file, constants.R_OK).catch((error: unknown) => {
+			throw new ConfigError(`${file}: cannot be read: ${codeOf(error)}`);
+		});
+		const event = parseEvent(await readStdin());
+		const { title, body } = shortForm(event, subject);
+		// A test goes to each URL that some real event would reach.
+		const levels = event.kind === 'test' ? ['critical', 'warning', 'info'] : [event.level];
+		const { exitCode, stdout } = await runTool(
+			'apprise',
+			[
+				'--verbose',
+				`--config=${file}`,
+				`--title=${title}`,
+				`--notification-type=${notificationTypes[event.level] ?? 'info'}`,
+				...(args.length > 0 ? levels.map((level) => `--tag=${level}`) : []),
+			],
+			body,
+			// The agent's locale may not be UTF-8.
+			{ ...process.env, PYTHONUTF8: '1' },
+		);
+		process.stderr.write(stdout);
+		if (exitCode === 0) return;
+		if (exitCode !== noUrlHasTag)
+			throw new DeliveryError(`the event did not reach every URL. Check ${file}`, exitCode);
+		// An operator may want no events of a lower level, but a critical one must reach somebody.
+		if (levels.includes('critical'))
+			throw new DeliveryError(`no URL in ${file} has the tag critical`, exitCode);
+	},
+};

@@ -1,0 +1,76 @@
+/**
+ * Runs curl with the operator's file of options. That file has the URL and the secrets, so they are
+ * never in a program's arguments (I7).
+ */
+
+import { DeliveryError, runTool, type ToolResult } from './receiver.ts';
+
+interface CurlCall {
+	readonly args: readonly string[];
+	readonly input?: string;
+	/** For each URL of the file. */
+	readonly timeoutSeconds?: number;
+}
+
+/** `args` follow the file, so it cannot override them. */
+export const runCurl = (
+	file: string,
+	{ args, input, timeoutSeconds = 15 }: CurlCall,
+): Promise<ToolResult> =>
+	runTool(
+		'curl',
+		[
+			'-q',
+			'--silent',
+			'--show-error',
+			'--max-time',
+			`${timeoutSeconds}`,
+			'--config',
+			file,
+			...args,
+		],
+		input,
+	);
+
+/** The outcome of a request to each URL of the file. `status` is 0 if there was no answer. */
+export interface HttpResult {
+	readonly exitCode: number;
+	readonly answers: readonly { readonly status: number; readonly body: string }[];
+}
+
+export async function requestEachUrl(file: string, call: CurlCall): Promise<HttpResult> {
+	const args = [...call.args, '--write-out', '\\nhostmonitor-status %{http_code}\\n'];
+	const { exitCode, stdout } = await runCurl(file, { ...call, args });
+	const answers = [...stdout.matchAll(/(.*?)\nhostmonitor-status (\d+)\n/gs)];
+	return {
+		exitCode,
+		answers: answers.map(([, body = '', status]) => ({ status: Number(status), body })),
+	};
+}
+
+export const postJson = (file: string, input: string, timeoutSeconds = 15): Promise<HttpResult> =>
+	requestEachUrl(file, {
+		args: ['--header', 'Content-Type: application/json', '--data-binary', '@-'],
+		input,
+		timeoutSeconds,
+	});
+
+export const isSuccess = (status: number): boolean => status >= 200 && status < 300;
+
+/** curl's exit codes for a failed connection, and for an HTTP error. */
+const [cannotConnect, httpError] = [7, 22];
+
+/** Throws unless each URL answered with 2xx. For curl itself, even a redirect is a success. */
+export function requireSuccess({ exitCode, answers }: HttpResult, file: string): void {
+	const refusal = answers.find(({ status }) => status > 0 && !isSuccess(status));
+	if (refusal) {
+		const message = `the server returned HTTP ${refusal.status}, so the event was not delivered. Check the url in ${file}`;
+		throw new DeliveryError(message, httpError);
+	}
+	// curl's exit code may be only that of the last URL.
+	if (exitCode !== 0 || answers.some(({ status }) => status === 0))
+		throw new DeliveryError(
+			`the event was not delivered. Check ${file}`,
+			exitCode || cannotConnect,
+		);
+}

@@ -1,0 +1,69 @@
+/** The event program `mail`: sends the event's plain text by SMTP, with curl. */
+
+import { randomUUID } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { ConfigError, UsageError } from '../../../handlers/lib/errors.ts';
+import { codeOf } from '../../../handlers/lib/io/connection.ts';
+import { runCurl } from './curl.ts';
+import { formatMail, type Mailbox, parseMailbox, splitAddresses } from './mail-message.ts';
+import { DeliveryError, type Receiver } from './receiver.ts';
+
+/**
+ * The lines of curl's file that can bring a login: an option for one, another file of options, or
+ * a URL with a user. curl also takes options with dashes, in any case, and abbreviated.
+ */
+const loginPatterns = [
+	/^\s*(--)?(user|netrc[\w-]*|oauth[\w-]*|conf\w*|expand-[\w-]+)(?![\w-])/im,
+	/^\s*-[a-zA-Z]*[unK]/m,
+	/^\s*(--)?url[\s=:]+"?(\w+:\/\/)?[^\s/]*@/im,
+];
+
+/** Whether curl may log in with these options. */
+export const mayLogIn = (options: string): boolean =>
+	loginPatterns.some((pattern) => pattern.test(options));
+
+/** curl's exit codes if the server refuses the sender or a recipient, and if it offers no TLS. */
+const [addressRefused, tlsMissing] = [55, 64];
+
+export const mail: Receiver = {
+	usage: 'FILE FROM TO...',
+	async deliver({ file, args: [sender = '', ...lists], subject, message: body, warn }) {
+		const from = parseMailbox(sender);
+		if (!from) throw new UsageError(`the sender "${sender}" is not a mail address`);
+		const to = lists.flatMap(splitAddresses).flatMap((text) => {
+			const mailbox = parseMailbox(text);
+			if (!mailbox) warn(`"${text}" is not a mail address, and gets no mail.`);
+			return mailbox ?? [];
+		});
+		if (to.length === 0) throw new UsageError('a recipient is missing');
+		const options = await readFile(file, 'utf8').catch((error: unknown) => {
+			throw new ConfigError(`${file}: cannot be read: ${codeOf(error)}`);
+		});
+		const input = formatMail({ from, to, subject, body, date: new Date(), id: randomUUID() });
+		const sendTo = async (recipients: readonly Mailbox[]) => {
+			const args = [
+				...(mayLogIn(options) ? ['--ssl-reqd'] : []),
+				// The mail has CRLF already. `crlf` in the file would double the CR.
+				...['--no-crlf', '--upload-file', '-', '--mail-from', from.address],
+				...recipients.flatMap(({ address }) => ['--mail-rcpt', address]),
+			];
+			return (await runCurl(file, { args, input })).exitCode;
+		};
+		let exitCode = await sendTo(to);
+		// curl sends to nobody if one recipient is refused. Its option against that is missing before
+		// 7.69, which RHEL 8 and Ubuntu 20.04 have, and does not tell who was refused.
+		if (exitCode === addressRefused && to.length > 1) {
+			for (const recipient of to) {
+				if ((await sendTo([recipient])) === 0) exitCode = 0;
+				else warn(`${recipient.address} did not get the mail.`);
+			}
+		}
+		if (exitCode === 0) return;
+		throw new DeliveryError(
+			exitCode === tlsMissing
+				? `the server offers no TLS, so neither a password nor the mail was sent. Use a port with TLS in ${file}, or a server that needs no login`
+				: `the mail was not sent. Check ${file} and the addresses`,
+			exitCode,
+		);
+	},
+};

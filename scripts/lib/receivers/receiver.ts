@@ -1,0 +1,78 @@
+/** What the event programs share: their input, their errors, and how they start curl or Apprise. */
+
+import { spawn } from 'node:child_process';
+import { codeOf } from '../../../handlers/lib/io/connection.ts';
+import { eventLimits } from '../../../handlers/lib/report/outbox.ts';
+
+/** One run of an event program. */
+export interface Delivery {
+	/** The first argument: the file with the receiver's address and its secrets. */
+	readonly file: string;
+	readonly args: readonly string[];
+	/** The event as plain text. */
+	readonly subject: string;
+	readonly message: string;
+	readonly readStdin: () => Promise<string>;
+	readonly warn: (line: string) => void;
+}
+
+/** One program of `consul.d/events/`. */
+export interface Receiver {
+	readonly usage: string;
+	/** Throws if the event was not delivered. */
+	deliver(delivery: Delivery): Promise<void>;
+}
+
+/** An event was not delivered. `exitCode` is curl's or Apprise's, and is shown by the events check. */
+export class DeliveryError extends Error {
+	readonly exitCode: number;
+	constructor(message: string, exitCode: number) {
+		super(message);
+		this.exitCode = exitCode;
+	}
+}
+
+/** A program ends this long after its start, just before the events check would kill it. */
+const deadlineMs = eventLimits.programTimeoutMs - 1000;
+
+/** The shell's exit codes for a command that timed out, and for one that is missing. */
+const [timedOut, notFound] = [124, 127];
+
+export interface ToolResult {
+	readonly exitCode: number;
+	readonly stdout: string;
+}
+
+/** Runs curl or Apprise. Their errors go to our stderr. */
+export function runTool(
+	tool: string,
+	args: readonly string[],
+	input = '',
+	env: NodeJS.ProcessEnv = process.env,
+): Promise<ToolResult> {
+	return new Promise((resolve, reject) => {
+		const child = spawn(tool, args, { env, stdio: ['pipe', 'pipe', 'inherit'] });
+		const timer = setTimeout(
+			() => {
+				child.kill('SIGKILL');
+				reject(new DeliveryError(`${tool} did not finish in time`, timedOut));
+			},
+			deadlineMs - process.uptime() * 1000,
+		).unref();
+		let stdout = '';
+		child.stdout.setEncoding('utf8').on('data', (text: string) => {
+			stdout += text;
+		});
+		child.on('error', (error) => {
+			const message = `${tool} cannot be run (${codeOf(error)}). Install the package ${tool}`;
+			reject(new DeliveryError(message, notFound));
+		});
+		child.on('close', (exitCode) => {
+			clearTimeout(timer);
+			resolve({ exitCode: exitCode ?? 1, stdout });
+		});
+		// A tool that fails early does not read its input.
+		child.stdin.on('error', () => {});
+		child.stdin.end(input);
+	});
+}

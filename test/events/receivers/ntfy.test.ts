@@ -1,0 +1,55 @@
+/** Tests `apprise` with real Apprise, and `webhook`, against a real ntfy with its default limits. */
+
+import assert from 'node:assert/strict';
+import { before, test } from 'node:test';
+import { eventOf, fileWith, freePort, send, sendTest, startServer } from './servers.ts';
+
+let address: string;
+before(async () => {
+	address = await startServer('usr/bin/ntfy', (port) => [
+		...['serve', '--config', fileWith('')],
+		...['--listen-http', `127.0.0.1:${port}`],
+	]);
+});
+
+const urlOf = (topic: string, server = address) => `ntfy://${server}/${topic}?mode=private`;
+
+async function messagesOf(topic: string): Promise<{ title: string; message: string }[]> {
+	const lines = await (await fetch(`http://${address}/${topic}/json?poll=1`)).text();
+	return lines.split('\n').flatMap((line) => (line ? [JSON.parse(line)] : []));
+}
+
+test('an alarm with 300 VMs arrives through Apprise, with its whole text', async () => {
+	const event = eventOf();
+	await send('apprise', urlOf('alarm'), event);
+	const [arrived] = await messagesOf('alarm');
+	assert.equal(arrived?.title, event.env['HOSTMONITOR_SUBJECT']);
+	assert.ok(arrived?.message.startsWith(JSON.parse(event.stdin).text));
+	assert.match(arrived?.message ?? '', /^300 VMs: Bücher "0" 🚀, .* and 295 more$/m);
+});
+
+test('by level, an event reaches only the URLs with its tag, and the test event all', async () => {
+	const urls = `critical = ${urlOf('pager')}\ncritical, warning = ${urlOf('chat')}\n`;
+	await send('apprise', urls, eventOf({ level: 'warning' }), '--by-level');
+	await send('apprise', urls, eventOf({ level: 'info' }), '--by-level');
+	await sendTest('apprise', urls, '--by-level');
+	const levelsAt = async (topic: string) =>
+		(await messagesOf(topic)).map(({ title }) => title.replace(/^\w+ (\w+): (test)?.*/, '$1$2'));
+	assert.deepEqual(await levelsAt('pager'), ['infotest']);
+	assert.deepEqual(await levelsAt('chat'), ['warning', 'infotest']);
+});
+
+test('an alarm that Apprise sends to nobody is not delivered', async () => {
+	const closed = urlOf('alarm', `127.0.0.1:${await freePort()}`);
+	await assert.rejects(send('apprise', closed, eventOf()), /did not reach every URL/);
+	await assert.rejects(send('apprise', urlOf('x'), eventOf(), '--by-level'), /the tag critical/);
+});
+
+test('a webhook that refuses the size of an alarm gets it without the VMs', async () => {
+	const event = eventOf();
+	await send('webhook', `url = "http://${address}/hook"`, event);
+	assert.deepEqual(
+		(await messagesOf('hook')).map(({ message }) => JSON.parse(message)),
+		[{ ...JSON.parse(event.stdin), vms: null }],
+	);
+});

@@ -1,0 +1,104 @@
+/** Tests the decisions of the event programs. The suite `receivers` runs them against servers. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { ReceivedEvent } from '../../../handlers/lib/schema/event-programs.ts';
+import { alertOf, decideAlerts } from '../../../scripts/lib/receivers/alerts.ts';
+import { shortForm } from '../../../scripts/lib/receivers/apprise.ts';
+import { mayLogIn } from '../../../scripts/lib/receivers/mail.ts';
+import { parseMailbox } from '../../../scripts/lib/receivers/mail-message.ts';
+import { now } from '../../fixtures/memory/world.ts';
+
+/** Returns an event from `LEVEL KIND HOST`. A host that begins with `@` is a group. */
+function eventOf(description: string, minutesAgo = 0): ReceivedEvent {
+	const [level = '', kind = '', about] = description.split(' ');
+	const subject = about?.startsWith('@') ? { host: null, group: about } : { host: about ?? null };
+	const at = new Date(now - minutesAgo * 60_000).toISOString();
+	const rest = { controller: 'c1', vms: null, code: null, text: '', fix: null };
+	return { id: description, kind, level, at, ...subject, ...rest };
+}
+
+const alertFor = (description: string, minutesAgo: number) =>
+	alertOf(eventOf(description, minutesAgo), { subject: '', message: '' }, {}, now);
+
+for (const [earlier, later, isResolved] of [
+	['critical host-waits n1', 'info host-back n1', true],
+	['critical host-waits n1', 'info host-recovered n1', true],
+	['critical host-waits n1', 'critical recovery-failed n1', true],
+	['critical host-waits n1', 'critical host-back n1', true],
+	['critical host-waits n1', 'warning host-waits n1', false],
+	['critical host-waits n1', 'info host-back n2', false],
+	['critical recovery-failed n1', 'info host-back n1', true],
+	['critical recovery-failed n1', 'critical host-back n1', false],
+	['critical host-waits @rack-1', 'info host-back @rack-1', true],
+	['critical host-waits @rack-1', 'info host-back @rack-2', false],
+	['critical host-waits @rack-1', 'info host-back n1', false],
+	['critical controller-fails', 'info test', false],
+	['info host-back n1', 'critical host-waits n1', false],
+] as const) {
+	test(`"${later}" ${isResolved ? 'resolves' : 'leaves'} "${earlier}", whichever arrives first`, () => {
+		const [first, second] = [alertFor(earlier, 10), alertFor(later, 5)];
+		for (const posted of [decideAlerts(second, [first], now), decideAlerts(first, [second], now)]) {
+			const resolved = posted.filter(({ endsAt }) => Date.parse(endsAt) <= now);
+			assert.deepEqual(
+				resolved.map(({ labels }) => labels['event']),
+				isResolved ? [earlier] : [],
+			);
+		}
+	});
+}
+
+test("Apprise's message fits PagerDuty's limit, and keeps the command", () => {
+	const fix = 'hostmonitor acknowledge n1';
+	const { title, body } = shortForm(
+		{
+			...eventOf('critical recovery-failed n1'),
+			text: `${'Long text. '.repeat(100)}If it is off, run: ${fix}`,
+			fix,
+			vms: Array.from({ length: 300 }, () => ({ name: 'x'.repeat(255) })),
+		},
+		'y'.repeat(500),
+	);
+	assert.ok(title.length + body.length <= 1000);
+	assert.match(body, /Long text\. … If it is off, run: hostmonitor acknowledge n1\n300 VMs\n/);
+});
+
+test("a VM's name is no mention and no link in a chat", () => {
+	const vms = [{ name: '<!channel> @all [a](b)' }];
+	const { body } = shortForm({ ...eventOf('info host-back n1'), vms }, '');
+	assert.match(body, /^1 VM: _!channel_ _all _a_\(b\)$/m);
+});
+
+test('each way to give curl a login requires TLS for a mail, and nothing else does', () => {
+	const logins = [
+		'user = "a:b"',
+		' --user a:b',
+		'USER:a:b',
+		'-u a:b',
+		'-sua:b',
+		'netrc',
+		'netrc-file = /etc/netrc',
+		'oauth2-bearer = x',
+		'config = /etc/more.curl',
+		'-K /etc/more.curl',
+		'url = "smtp://a:b@relay"',
+		'url=a:b@smtp.example.org',
+	];
+	const others = [
+		'# user = "a:b"',
+		'user-agent = x',
+		'mail-rcpt = a@b',
+		'url = smtp://relay/a@b',
+		'-k',
+	];
+	assert.deepEqual(
+		[...logins, ...others].filter((line) => mayLogIn(`insecure\r\n${line}\n`)),
+		logins,
+	);
+});
+
+test('an address may lack a domain, but cannot add a header or an SMTP command', () => {
+	assert.deepEqual(parseMailbox('<root>'), { name: '', address: 'root' });
+	for (const text of ['', 'a@b\r\nDATA', 'A\nBcc: c@d <a@b>', 'a@b c@d', 'Ops <a@b', 'a@'])
+		assert.equal(parseMailbox(text), null, text);
+});
