@@ -173,8 +173,16 @@ test('the fencing test switches nothing without --yes, or in a dry run', async (
 	const scene = createScene();
 	withLiveServers(scene, 'c1', 'c2', 'n1');
 	await assert.rejects(runTest(scene), /also a controller.*\n.*add --yes$/);
-	assert.match((await runTest(scene, '--dry-run', '--yes')).text, /also a controller/);
+	assert.match((await runTest(scene, '--dry-run')).text, /also a controller.*\n.*add --yes$/);
+	assert.match((await runTest(scene, '--dry-run', '--yes')).text, /also a controller.*\.$/);
 	assert.deepEqual([changesIn(scene), holdsIn(scene)], [[], []]);
+});
+
+test('a dry run of the fencing test is refused if the token may not write', async () => {
+	const scene = createScene();
+	const putCas = () => Promise.reject(new Error('Permission denied'));
+	scene.changes = { kv: { ...scene.open().kv, putCas } };
+	await assert.rejects(runTest(scene, '--dry-run'), /Permission denied/);
 });
 
 test("the fencing test leaves an operator's maintenance and pause alone", async () => {

@@ -158,9 +158,13 @@ async function run(call: Call): Promise<CommandResult> {
 		throw new InputError([`${host} cannot be tested. Nothing was changed.`, ...list].join('\n'));
 	}
 	const warning = warningLines(host, world).join('\n');
-	if (values['dry-run']) return { text: warning };
-	if (!values.yes)
-		throw new InputError(`${warning}\nNothing was changed. To run the test, add --yes`);
+	const refusal = `${warning}\nNothing was changed. To run the test, add --yes`;
+	if (values['dry-run']) {
+		// The pause stays in memory, but is refused if the token may not write.
+		await openTestHolds(operator, call).pause(powerCycleLimitMs(settings));
+		return { text: values.yes ? warning : refusal };
+	}
+	if (!values.yes) throw new InputError(refusal);
 	call.printToStderr(warning);
 	return await runTest({ host, before: world, settings, operator }, call);
 }
