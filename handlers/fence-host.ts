@@ -14,7 +14,7 @@ import { parseFencingInput } from './lib/schema/fencing-job.ts';
 const limits = {
 	postStartDeadlineSeconds: 0,
 	fenceDeadlineSeconds: 880,
-	masakariGetTimeoutMs: 4000,
+	masakariGetTimeoutMs: 10_000,
 };
 
 void runHandler('fence-host', 900, async (run) => {

@@ -1196,6 +1196,18 @@
   replace: ""
   test: "a power-off that is delayed after its commit needs a new observation"
 
+- name: late-power-off-skips-gates
+  breaks: "A slow device powers off a host although a storm has begun since the commit."
+  find: "{ hasCommittedPowerOff: false }"
+  replace: "{}"
+  test: "a power-off that is delayed after its commit needs a new observation: the host is one of many"
+
+- name: storm-proof-of-running-host
+  breaks: "A host that is up on a network is evacuated, because another machine's BMC reports off."
+  find: "countVotes(false) && isUpNowhere(evaluateHost(host, context).vector);"
+  replace: "countVotes(false);"
+  test: "a BMC that reports off in a storm proves nothing while its host is up on a network"
+
 - name: routine-reading-jumps-queue
   breaks: "Routine readings keep a power-off from its device."
   find: "if (isOwnTurn && !holder?.Session &&"

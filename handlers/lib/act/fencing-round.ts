@@ -5,6 +5,7 @@
  */
 
 import type { Context } from '../context.ts';
+import { evaluateGates } from '../decide/gates/gates.ts';
 import { failedAt } from '../decide/host/state.ts';
 import { type Plan, plan } from '../decide/plan.ts';
 import {
@@ -18,6 +19,7 @@ import {
 import { isUpNowhere } from '../model/health.ts';
 import type { Incident } from '../model/incident.ts';
 import { timers, timersMs } from '../model/timers.ts';
+import type { World } from '../model/world.ts';
 import { observe } from '../observe.ts';
 import { journalTexts } from '../report/journal.ts';
 import type { FencingJob } from '../schema/fencing-job.ts';
@@ -75,10 +77,12 @@ export function powerOffPermission(
 ): () => Promise<boolean> {
 	const { clock } = context;
 	let { deadline } = job;
-	const isStillPlanned = async () => {
-		const current = plan(await observe(context));
-		const isAllowed = await allows(current);
-		return isAllowed && clock.uptime() - current.world.readsBeganAt <= timers.observationLifetime;
+	const isStillPlanned = async (previous?: World): Promise<boolean> => {
+		const world = await observe(context, previous);
+		if (!(await allows(plan(world)))) return false;
+		if (clock.uptime() - world.readsBeganAt <= timers.observationLifetime) return true;
+		// A second observation is faster: it reuses Masakari's lists, and waits less for a dead agent.
+		return previous === undefined && isStillPlanned(world);
 	};
 	return async () => {
 		if (clock.uptime() <= deadline) return true;
@@ -88,11 +92,17 @@ export function powerOffPermission(
 	};
 }
 
-/** Whether the host has been failed ever since this round's commit, and no gate holds it. */
-const isStillFailed = (job: FencingJob, { holds, view, world }: Plan): boolean =>
-	isCurrentRound(world.stored.incidents[job.host]?.value, job) &&
-	(failedAt(view.hosts[job.host]) ?? Infinity) <= job.deadline &&
-	holds.get(job.host)?.length === 0;
+/**
+ * Whether the host has been failed ever since this round's commit, and no gate holds it. The gates
+ * that the commit has opened count again, because the power is still on (I6, I11).
+ */
+function isStillFailed(job: FencingJob, { hosts, view, world }: Plan): boolean {
+	const facts = hosts.get(job.host);
+	if (facts?.verdict !== 'recovery' || !isCurrentRound(facts.incident, job)) return false;
+	if ((failedAt(view.hosts[job.host]) ?? Infinity) > job.deadline) return false;
+	const context = { ...world, states: new Map(Object.entries(view.hosts)) };
+	return evaluateGates(facts, context, { hasCommittedPowerOff: false }).length === 0;
+}
 
 /** Powers the host off. Returns whether this round goes on to read the BMC. */
 async function powerOff(context: Context, job: FencingJob, name: string): Promise<boolean> {

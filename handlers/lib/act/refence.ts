@@ -18,7 +18,7 @@ import {
 	withRefenceReading,
 	withRefenceResult,
 } from '../decide/recovery/early-return.ts';
-import { reasonNotToRefence } from '../decide/refence.ts';
+import { isFitToRefence, reasonNotToRefence } from '../decide/refence.ts';
 import { type StepOf, stepsOf } from '../decide/steps.ts';
 import type { Lock } from '../lock.ts';
 import type { EarlyReturn } from '../model/annotations.ts';
@@ -63,7 +63,7 @@ async function isStillNeeded(job: FencingJob, { hosts, world }: Plan, context: C
 	// The commit has counted this power-off already.
 	const before = { ...earlyReturn, offs: earlyReturn.offs - 1 };
 	if (reasonNotToRefence(facts, facts.incident, before, world) !== null) return false;
-	return (await readObjection(facts.incident, context)) === null;
+	return isFitToRefence(job.host, world) && (await readObjection(facts.incident, context)) === null;
 }
 
 /** Runs a committed round, and stores its result unless another round has begun. */

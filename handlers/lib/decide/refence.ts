@@ -56,7 +56,7 @@ export function reasonNotToRefence(
  * Whether this controller may act. It must not cut its own power, must see the hub's quorum, and
  * must have the majority's configuration.
  */
-const isFitToRefence = (host: string, world: World): boolean =>
+export const isFitToRefence = (host: string, world: World): boolean =>
 	host !== world.self &&
 	world.reads[world.settings.hub]?.ok === true &&
 	majorityDigest(world) === world.digest;

@@ -201,9 +201,9 @@ export const timers = {
 	fencingRoundWait: 10,
 	/**
 	 * A fencing round waits at most this long for a device that is in use, and then logs in anyway.
-	 * It exceeds the default timeout of a reading, so whoever still has the device is probably stuck.
+	 * It exceeds `powerOffTimeout` plus a reading. A dead holder loses the device much sooner.
 	 */
-	deviceWait: 12,
+	deviceWait: 135,
 	/** A recovery that waits for a device checks this often whether it is free. */
 	devicePoll: 0.1,
 	/** The same for routine readings, of which many may wait for long. */

@@ -108,6 +108,13 @@ for (const [what, meanwhile, expected] of [
 		(sandbox: FencingSandbox) => putInKv(sandbox, 'maintenance/n1', overrideOf()),
 		[],
 	],
+	[
+		'is one of many that have failed',
+		(sandbox: FencingSandbox) => {
+			sandbox.hosts = { ...sandbox.hosts, n2: 'down/down/down', n3: 'down/down/down' };
+		},
+		[],
+	],
 ] as const) {
 	test(`a power-off that is delayed after its commit needs a new observation: the host ${what}`, async () => {
 		const sandbox = await sandboxReadyToFence();
@@ -136,6 +143,14 @@ for (const healths of ['down/down/down', 'up/up/down']) {
 		assert.deepEqual(posts(sandbox), ['POST n1 NORMAL']);
 	});
 }
+
+test('a BMC that reports off in a storm proves nothing while its host is up on a network (I10)', async () => {
+	const sandbox = createFencingSandbox('up/up/down');
+	sandbox.hosts = { ...sandbox.hosts, n2: 'up/up/down' };
+	sandbox.bmcs['n1'] = { power: 'off' };
+	await sandbox.runCycles(45);
+	assert.deepEqual([posts(sandbox), incidentIn(sandbox)], [[], undefined]);
+});
 
 test('a host whose power-off does not work is powered off again, and not reported', async () => {
 	const sandbox = await sandboxReadyToFence();

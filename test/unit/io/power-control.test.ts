@@ -109,7 +109,7 @@ test('a device that stays locked is not read by a routine, but delays a fencing 
 	assert.deepEqual([routine.kind === 'error' && routine.isUnread, calls], [true, []]);
 	assert.deepEqual(await fence.powerOff('n1'), { ok: true });
 	assert.deepEqual(await fence.readPower('n1'), { kind: 'off' });
-	assert.deepEqual(waits, [17, 12, 0]);
+	assert.deepEqual(waits, [17, 135, 0]);
 });
 
 test('one process logs in to a device once at a time, and to several devices at once', async () => {

@@ -172,14 +172,17 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 };
 
 /** Evaluates the gates for a failed host, and returns the closed ones in the order of the table. */
-export function evaluateGates(facts: HostFacts, context: PlanContext): Hold[] {
+export function evaluateGates(
+	facts: HostFacts,
+	context: PlanContext,
+	{ hasCommittedPowerOff = isPowerOffCommitted(facts.incident) } = {},
+): Hold[] {
 	const hasOverride = hasRecoverOverride(context, facts.host);
 	// `recover` replaces the vote only on a controller that observes the failure itself and has the
 	// majority's configuration. Otherwise the others may have better data, or the correct matrix.
 	const maySkipVote =
 		decideVerdict(context.settings.matrix, facts.vector) === 'recovery' &&
 		majorityDigest(context) === context.digest;
-	const hasCommittedPowerOff = isPowerOffCommitted(facts.incident);
 	const closedGates: Hold[] = [];
 	for (const name of gateNames) {
 		const gate = gates[name];

@@ -15,6 +15,7 @@ import { isUpNowhere } from '../../model/health.ts';
 import type { HostState, Power, View } from '../../model/kv.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostFacts, PlanContext, Stored, World } from '../../model/world.ts';
+import { evaluateHost } from '../host/evaluate.ts';
 import { acceptsConnections, gracePeriodMs } from '../host/outage.ts';
 import { hasRecoverOverride } from '../host/recover-override.ts';
 import {
@@ -139,13 +140,13 @@ function votesOff(state: HostState | undefined): boolean | null {
 
 /**
  * Whether a majority of the controllers that vote has read the host as off for
- * `timers.stormPowerOffProof`.
+ * `timers.stormPowerOffProof`. If a network has the host up, that BMC is another machine's (I10).
  */
 export function isProvenOffInStorm(host: string, context: PlanContext): boolean {
 	const others = otherViews(context).map(([, { hosts }]) => hosts[host]);
 	const votes = [context.states.get(host), ...others].map(votesOff);
 	const countVotes = (value: boolean) => votes.filter((vote) => vote === value).length;
-	return countVotes(true) > countVotes(false);
+	return countVotes(true) > countVotes(false) && isUpNowhere(evaluateHost(host, context).vector);
 }
 
 // Case 2: a single failed host
