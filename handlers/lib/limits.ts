@@ -14,8 +14,23 @@ export const maxAliasExpansions = 300_000;
  */
 export const maxNestingDepth = 64;
 
+/** The number of names that one expression, such as `n[1:4]`, expands to. */
+export const maxExpandedNames = 10_000;
+
 /** The number of entries in each of `hosts.include` and `hosts.exclude`. */
 export const maxHostPatterns = 10_000;
+
+/**
+ * The number of keys and list items in hostmonitor.yaml, and in a matrix file. It exceeds what their
+ * schemas allow: two full lists of host patterns, or 1,000 rows of eight networks.
+ */
+export const maxConfigEntries = 2 * maxHostPatterns + 5000;
+
+/**
+ * The same for any other YAML file. A fencing file for 10,000 hosts, each with a BMC and two
+ * outlets, has about 200,000.
+ */
+export const maxFileEntries = 250_000;
 
 /** The number of networks. Each one doubles the rows of the matrix. */
 export const maxNetworks = 8;

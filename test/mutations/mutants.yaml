@@ -1225,3 +1225,9 @@
   find: "!declaredOff && step.isFoundOff && isReadAsOn(host, world)"
   replace: "false"
   test: "a reading of on withdraws a proof of power loss"
+
+- name: invalid-exclusion-unnoticed
+  breaks: "A host stays monitored, and nobody is told that its exclusion cannot match."
+  find: "...hostEntryFindings(world),"
+  replace: ""
+  test: "an exclusion that can match no host is a warning, and holds no failed host"

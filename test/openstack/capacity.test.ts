@@ -123,6 +123,10 @@ describe('the forecast on a nearly full cloud', () => {
 		);
 	});
 
+	test("validate --online lists a host's VMs with the credential of `protect`", async () => {
+		await untilOutputMatches(['validate', '--online'], /Nova: lists \d+ VMs? on \S+ in time/);
+	});
+
 	/**
 	 * Returns why the check has no forecast. Asserts that it still passes, and that the host stays
 	 * protected.

@@ -5,6 +5,7 @@
 
 import { dirname, resolve } from 'node:path';
 import { ConfigError, messageOf, UsageError } from '../errors.ts';
+import { maxConfigEntries } from '../limits.ts';
 import { defaultMatrix } from '../model/matrix.ts';
 import { type Config, parseConfigFile, toConfig } from '../schema/files/config.ts';
 import { configYamlOptions } from '../schema/files/config-file.ts';
@@ -65,7 +66,8 @@ export async function loadConfig(
 	} catch (error) {
 		throw problemsError(source, [{ path: '/matrix_file', message: messageOf(error) }]);
 	}
-	return toConfig(source, configFile, parseMatrix(parseYaml(matrixFile, text), networks));
+	const matrixSource = parseYaml(matrixFile, text, { maxEntries: maxConfigEntries });
+	return toConfig(source, configFile, parseMatrix(matrixSource, networks));
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
  * Reads and parses the YAML files that operators write, and explains syntax errors with their line
- * and column. This is the only file that imports the `yaml` package.
+ * and column.
  */
 
 import { isUtf8 } from 'node:buffer';
@@ -19,15 +19,16 @@ import {
 	type YAMLMap,
 } from 'yaml';
 import { ConfigError, messageOf } from '../errors.ts';
-import { maxAliasExpansions, maxFileMiB, maxNestingDepth } from '../limits.ts';
+import { maxAliasExpansions, maxFileEntries, maxFileMiB, maxNestingDepth } from '../limits.ts';
 import {
 	configError,
-	type Diagnostic,
 	type OperatorFile,
 	type Position,
 	type YamlOptions,
 } from '../schema/files/operator-file.ts';
 import { pointerTo, quote, segmentsOf, truncate, valueAt } from '../schema/validate.ts';
+import { contentProblemOf, findDamage } from './text-damage.ts';
+import { findExcess, tooDeepMessage } from './yaml-limits.ts';
 
 /**
  * Returns the text of an operator's file, and its `stat` for checks of owner and mode. Throws a
@@ -59,7 +60,6 @@ export const readOperatorText = (file: string): string => readOperatorFile(file)
 
 const unquotedStarMessage =
 	'a value that begins with * needs quotes, unless it is the alias of an &anchor above';
-const tooDeepMessage = `has more than ${maxNestingDepth} levels`;
 
 /** Messages for common mistakes. They quote nothing from the file, which may contain secrets. */
 const messagesByCode: Partial<Record<ErrorCode, string>> = {
@@ -83,24 +83,12 @@ function syntaxErrorMessage(
 	{ containsSecrets }: YamlOptions,
 ): string {
 	if (text[pos[0]] === '*') return unquotedStarMessage;
+	if (text.startsWith('!vault', pos[0]))
+		return 'this value is encrypted by ansible-vault, which hostmonitor cannot read. Write it as plain text';
+	if (/^(Missing closing|Flow .* end with)/.test(message) && text.slice(pos[0]).trim() === '')
+		return 'ends inside a quote or a bracket: the file is truncated, or a closing one is missing';
 	const unreadable = 'cannot be read as YAML: quote every value that is not a plain word';
 	return messagesByCode[code] ?? (containsSecrets ? unreadable : truncate(message, 200));
-}
-
-/**
- * Finds the first Unicode space, outside quotes and comments, that YAML treats as an ordinary
- * character. Such spaces come from text that was copied from web pages and documents.
- */
-function findSpecialSpace(text: string): Diagnostic[] {
-	for (const [index, line] of text.split('\n').entries()) {
-		const unquoted = line.replace(/"[^"]*"|'[^']*'|#.*/g, (part) => ' '.repeat(part.length));
-		const column = unquoted.search(/[\u00a0\u2000-\u200b\u202f\u3000]/);
-		if (column < 0) continue;
-		const code = unquoted.charCodeAt(column).toString(16).toUpperCase().padStart(4, '0');
-		const message = `has a no-break or other special space (U+${code}), expected a plain space`;
-		return [{ line: index + 1, col: column + 1, message }];
-	}
-	return [];
 }
 
 /** A value of the file with its position. An alias shares the tree of its anchor. */
@@ -249,6 +237,12 @@ function nearestTree(root: Tree, pointer: string): Tree {
 export function parseYaml(file: string, text: string, yamlOptions: YamlOptions = {}): OperatorFile {
 	const lines = new LineCounter();
 	const normalized = text.replace(/^\ufeff/, '').replace(/\r\n?/g, '\n');
+	const excess = findExcess(normalized, yamlOptions.maxEntries ?? maxFileEntries);
+	if (excess) {
+		const before = normalized.slice(0, excess.offset).split('\n');
+		const position = { line: before.length, col: (before.at(-1)?.length ?? 0) + 1 };
+		throw configError(file, [{ ...position, message: excess.message }]);
+	}
 	const doc = parseDocument(normalized, {
 		lineCounter: lines,
 		prettyErrors: false,
@@ -262,7 +256,7 @@ export function parseYaml(file: string, text: string, yamlOptions: YamlOptions =
 		const { line, col } = lines.linePos(offset);
 		return { line: Math.max(line, 1), col: Math.max(col, 1) };
 	};
-	const invisibleProblems = () => findSpecialSpace(normalized);
+	const invisibleProblems = () => findDamage(normalized);
 	const errors = [...doc.errors, ...doc.warnings];
 	const markdownFenceOffset = errors.length > 0 ? normalized.search(/^```/m) : -1;
 	if (markdownFenceOffset >= 0) {
@@ -296,6 +290,7 @@ export function parseYaml(file: string, text: string, yamlOptions: YamlOptions =
 		file,
 		value,
 		anchorKeys: walk.anchorKeys,
+		contentProblem: contentProblemOf(normalized),
 		invisibleProblems,
 		keysAt: (pointer) => {
 			const keys = [...(nearestTree(root, pointer).entries?.keys() ?? [])];

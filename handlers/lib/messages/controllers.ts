@@ -1,6 +1,7 @@
 /** Message templates for findings about controllers, their Consul agents and KV. */
 
-import type { ControllerFindingFacts } from '../model/finding.ts';
+import { maxExpandedNames } from '../limits.ts';
+import type { ControllerFindingFacts, EntryFault } from '../model/finding.ts';
 import {
 	countText,
 	fixes,
@@ -19,6 +20,27 @@ const expiryText = (days: number): string =>
 		: `expires in ${days === 0 ? 'less than a day' : countText(days, 'day')}`;
 
 const reinstall = 'run the Ansible playbook or the installer again';
+
+const characterNames: readonly (readonly [RegExp, string])[] = [
+	[/[“”„‘’‚«»]/, 'a typographic quote'],
+	[/[\u2010-\u2015\u2212]/, 'a typographic dash'],
+	[/\p{C}/u, 'an invisible character'],
+];
+
+/** Explains why an entry of `hosts` can match no host, and what to do. It has no final period. */
+export function entryFaultText(fault: EntryFault): string {
+	if (fault.kind === 'character') {
+		const { character } = fault;
+		const code = character.codePointAt(0)?.toString(16).toUpperCase().padStart(4, '0');
+		const [, name = `the character ${character}`] =
+			characterNames.find(([pattern]) => pattern.test(character)) ?? [];
+		return `It has ${name} (U+${code}), which Masakari accepts in no host name. Retype it with letters, digits, . _ - and the wildcards * and ?`;
+	}
+	return fault.kind === 'too-many-names'
+		? `It expands to more than ${maxExpandedNames} names. Use a smaller range, or a pattern with *`
+		: 'It is not a valid range. Write it as n[01:12] or n{1,3}, with the lower bound first';
+}
+
 const showStatus = () => 'hostmonitor status';
 const showAgents = () => "systemctl status 'consul@*'";
 const showJournal = () => 'journalctl -t hostmonitor';
@@ -161,6 +183,10 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 		text: ({ list, entry }) =>
 			`The entry ${entry} in hosts.${list} matches no host, so it has no effect. A host that it was meant for is ${list === 'exclude' ? 'still' : 'not'} monitored. Check its spelling on every controller: entries are names, patterns with * and ?, or ranges such as n[1:4].`,
 	},
+	'entry-invalid': {
+		text: ({ list, entry, fault }) =>
+			`The entry ${entry} in hosts.${list} can match no host, so a host that it was meant for is ${list === 'exclude' ? 'still' : 'not'} monitored. ${entryFaultText(fault)}, on every controller.`,
+	},
 	'entry-ambiguous': {
 		text: ({ list, entry, hosts }) =>
 			`The entry ${entry} in hosts.${list} matches several hosts (${nameListText(hosts)}), so it ${list === 'exclude' ? 'excludes all' : 'includes none'} of them. Write the host's full name, on every controller.`,
@@ -189,8 +215,8 @@ export const controllerMessages: MessageTemplates<ControllerFindingFacts> = {
 			`TCP probes of the gossip port get no answer on the ${network} network from ${nameListText(names)}, although Consul lists each as up. A false alarm of gossip could cause an evacuation. In the firewall, open TCP to the port that consul members shows for them on that network.`,
 	},
 	'reaches-missing': {
-		text: ({ network, names }) =>
-			`The ${network} agent of ${nameListText(names)} lacks the Consul checks of reaches.json, which test the host's other networks from the host itself. Without them, an agent's changed address could look like a lost network, and a running host could be evacuated. To add them, ${reinstall}.`,
+		text: ({ network, names, lacks }) =>
+			`The ${network} agent of ${nameListText(names)} lacks the Consul checks of reaches.json, which test the host's other networks from the host itself. Without them, an agent's changed address could look like a lost network, and a running host could be evacuated. To add them, ${lacks ? "list the controllers' addresses in agents.networks.NETWORK.join, and follow docs/existing-consul.md#add-the-reachability-checks" : reinstall}.`,
 	},
 	'event-unsent': {
 		fix: () => 'hostmonitor events --test',

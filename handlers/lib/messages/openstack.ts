@@ -140,6 +140,10 @@ export const openStackMessages: MessageTemplates<OpenStackFindingFacts> = {
 		text: ({ error }) =>
 			`Cannot query Nova (${error}). A fenced host cannot be marked down there, so its evacuation would start minutes later, and with vm_disks: ask not at all. ${noHeartbeats} Check Nova's API and hostmonitor's credentials.`,
 	},
+	'vms-unlisted': {
+		text: ({ of, error }) =>
+			`Nova did not list the VMs of ${of} (${error}). While that fails, vm_disks: ask holds every failed host. Check Nova's speed and permissions, and that Neutron has service_type = network: see docs/requirements.md#openstack-credentials.`,
+	},
 	'nova-refuses': {
 		text: ({ request, error }) =>
 			`Nova refused ${request} (${error}). A fenced host cannot be marked down there, so its evacuation would start minutes later.${request.startsWith('GET') ? ` ${noHeartbeats}` : ''} Grant the permissions in docs/requirements.md#openstack-credentials.`,

@@ -158,6 +158,7 @@ export interface ControllerFindingFacts {
 	'keys-unknown': { keys: readonly string[] };
 	/** An entry of `hosts.include` or `hosts.exclude` matches no host. */
 	'entry-fits-nobody': { list: string; entry: string };
+	'entry-invalid': { list: string; entry: string; fault: EntryFault };
 	'entry-ambiguous': { list: string; entry: string; hosts: readonly string[] };
 	'session-refused': { error: string };
 	'write-refused': { keys: readonly string[]; error: string };
@@ -167,7 +168,7 @@ export interface ControllerFindingFacts {
 	/** The hosts in `names` do not answer probes, usually because of a firewall. */
 	'doors-silent': { network: string; names: readonly string[] };
 	/** The hosts in `names` have no reach checks. */
-	'reaches-missing': { network: string; names: readonly string[] };
+	'reaches-missing': { network: string; names: readonly string[]; lacks?: 'join' };
 	/** `lost`: the event will not be retried. */
 	'event-unsent': { id: string; controller: string; error: string; lost: boolean };
 	'events-not-loaded': NoFacts;
@@ -203,7 +204,14 @@ export interface OpenStackFindingFacts {
 	'nova-unlisted': { error: string };
 	'nova-unreadable': { error: string };
 	'nova-refuses': { request: string; error: string };
+	/** Nova did not list the VMs of the host `of`, which `vm_disks: ask` depends on. */
+	'vms-unlisted': { of: string; error: string };
 }
+
+/** Why an entry of `hosts.include` or `hosts.exclude` can match no host. */
+export type EntryFault =
+	| { readonly kind: 'too-many-names' | 'not-a-range' }
+	| { readonly kind: 'character'; readonly character: string };
 
 /** The facts of every finding, by its code. */
 export interface FindingFacts

@@ -7,13 +7,15 @@ import { isNewOutage, outageIndexes } from '../decide/host/outage.ts';
 import { hasValidLifetime } from '../decide/host/recover-override.ts';
 import { isLastKnownFailed } from '../decide/host/state.ts';
 import { otherViews } from '../decide/host/vote.ts';
+import { faultyHostEntries } from '../decide/network/host-entries.ts';
+import { hostsOfConsul } from '../decide/network/host-match.ts';
 import type { Plan } from '../decide/plan.ts';
 import { problemsOfReturnedHosts } from '../decide/recovery/vms.ts';
 import { deadWatches } from '../decide/watches.ts';
 import type { Code, Finding } from '../model/finding.ts';
 import { isUpNowhere } from '../model/health.ts';
 import { gateNames } from '../model/hold.ts';
-import { escapeForKey } from '../model/names.ts';
+import { escapeForKey, hostIdOf } from '../model/names.ts';
 import { isInForce, type Stored, type World } from '../model/world.ts';
 import { finding, worstFirst } from './findings.ts';
 import {
@@ -91,6 +93,16 @@ export const unreadableKeyFindings = ({ unreadable }: Stored, prefix: string): F
 			: finding('key-unreadable', 2, { prefix, key, error }),
 	);
 
+/** Reports entries of `hosts` that can match no host. A Consul node may have any name, though. */
+function hostEntryFindings(world: World): Finding[] {
+	const faulty = faultyHostEntries(world.settings.hosts);
+	if (faulty.length === 0) return [];
+	const known = hostsOfConsul(world);
+	return faulty
+		.filter(({ entry }) => !known.has(hostIdOf(entry)))
+		.map(({ list, entry, fault }) => finding('entry-invalid', 1, { list, entry, fault }));
+}
+
 /** Reports problems with the controllers, their networks and their watches. */
 function controllerFindings({ view, world }: Plan, kvPrefix: string): Finding[] {
 	const { stored, reads, now, digest } = world;
@@ -130,6 +142,7 @@ export function decidePipelineFindings(plan: Plan, kvPrefix = 'hostmonitor'): Fi
 	const findings = [
 		...unreadableKeyFindings(world.stored, kvPrefix),
 		...controllerFindings(plan, kvPrefix),
+		...hostEntryFindings(world),
 		...stuckLockFindings(world, kvPrefix),
 		...rewrittenHealthCheckFindings(plan, kvPrefix),
 		...earlyReturnFindings(plan),

@@ -93,6 +93,28 @@ interface SchemaNode {
 	readonly type?: string;
 	readonly deprecated?: boolean;
 	readonly properties?: Readonly<Record<string, SchemaNode>>;
+	readonly additionalProperties?: SchemaNode | boolean;
+}
+
+/**
+ * Converts text to the boolean or whole number that the schema expects in its place. Ansible's users
+ * write `no` for false, and its templates turn numbers into text. Any other value is left for the
+ * validator.
+ */
+export function withTypedScalars(value: unknown, node: SchemaNode | boolean | undefined): unknown {
+	if (typeof node !== 'object') return value;
+	if (typeof value === 'string') {
+		if (node.type === 'integer' && /^(0|[1-9]\d*)$/.test(value)) return Number(value);
+		if (node.type === 'boolean' && /^(true|yes|on)$/i.test(value)) return true;
+		if (node.type === 'boolean' && /^(false|no|off)$/i.test(value)) return false;
+	}
+	if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+	return Object.fromEntries(
+		Object.entries(value).map(([key, child]) => [
+			key,
+			withTypedScalars(child, node.properties?.[key] ?? node.additionalProperties),
+		]),
+	);
 }
 
 /** Describes what a schema expects: its `description` if it has one, or else its type. */

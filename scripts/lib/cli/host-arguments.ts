@@ -6,12 +6,12 @@ import {
 	hostsOfConsul,
 	isPattern,
 	matchesOf,
-	maxExpandedNames,
 	shortName,
 	withoutTrailingDot,
 } from '../../../handlers/lib/decide/network/host-match.ts';
 import { snapshotLists } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
+import { maxExpandedNames } from '../../../handlers/lib/limits.ts';
 import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import { hostIdOf, isValidNotificationName } from '../../../handlers/lib/model/names.ts';
 import type { Stored, World } from '../../../handlers/lib/model/world.ts';

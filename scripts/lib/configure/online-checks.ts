@@ -32,7 +32,6 @@ import {
 	openConfiguredAuthorize,
 } from '../../../handlers/lib/io/openstack/keystone-client.ts';
 import { openMasakari } from '../../../handlers/lib/io/openstack/masakari-client.ts';
-import { type Nova, openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
 import { probe } from '../../../handlers/lib/io/probe.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { NetworkReadings, Reading } from '../../../handlers/lib/model/health.ts';
@@ -57,6 +56,7 @@ import { groupEntries } from '../../../handlers/lib/schema/kv/stored-keys.ts';
 import { valueAt } from '../../../handlers/lib/schema/validate.ts';
 import { type Diagnostics, openDiagnostics } from '../cli/diagnostics.ts';
 import { countText } from '../cli/tables.ts';
+import { checkNova } from './nova-checks.ts';
 import {
 	type CheckResult,
 	checkBmcs,
@@ -264,53 +264,6 @@ async function checkMasakari(
 	return { passed, findings };
 }
 
-/**
- * A service that does not exist. Nova answers an update of it with 404 if the caller is allowed to
- * update services, which tests the permission without changing anything.
- */
-const nonexistentService = {
-	id: '00000000-0000-4000-8000-000000000000',
-	host: 'no-host-of-this-name',
-	isUp: false,
-	isForcedDown: false,
-	isEnabled: false,
-	disabledReason: null,
-	updatedAt: null,
-};
-
-/**
- * Checks whether Nova would allow hostmonitor to force a service down. A missing permission only
- * slows recoveries, so it is a warning. Nova's error in it names the policy.
- */
-export async function checkForceDownPermission(
-	nova: Pick<Nova, 'readService' | 'forceDown'>,
-): Promise<CheckResult> {
-	const [read, update] = [
-		await nova.readService(nonexistentService.host),
-		await nova.forceDown(nonexistentService),
-	];
-	const refusals = [
-		...(read.ok ? [] : [{ request: 'GET /os-services', error: read.error }]),
-		...(update.ok || update.status === 404
-			? []
-			: [{ request: 'PUT /os-services/ID', error: update.error }]),
-	];
-	if (refusals.length === 0)
-		return {
-			...emptyResult,
-			passed: ['Nova: hostmonitor is allowed to force a compute service down'],
-		};
-	return resultWithFindings(...refusals.map((refusal) => finding('nova-refuses', 1, refusal)));
-}
-
-async function checkNovaPermission(config: Config, { env, signal }: Run): Promise<CheckResult> {
-	const { fencing } = config.settings;
-	const authorize = openConfiguredAuthorize(config, env, { signal }, { useCache: false });
-	if (fencing.mode === 'none' || !fencing.forceDown || !authorize) return emptyResult;
-	const limits = { signal, timeoutMs: 10_000, connectTimeoutMs: 3000, now: Date.now };
-	return await checkForceDownPermission(openNova(authorize, limits));
-}
-
 /** Returns an error handler that turns a failed check into a critical finding. */
 const criticalOnError = (code: `${'hub' | 'masakari' | 'nova'}-unreadable`) => (error: unknown) =>
 	resultWithFindings(finding(code, 2, { error: messageOf(error) }));
@@ -366,7 +319,7 @@ export async function runOnlineChecks(config: Config, run: Run): Promise<CheckRe
 		storedOrEmpty.then((kvState) =>
 			checkBmcs(config, { reads, stored: kvState }, { kv, self: self ?? 'validate', signal }),
 		),
-		checkNovaPermission(config, run).catch(criticalOnError('nova-unreadable')),
+		checkNova(config, nova.services, run).catch(criticalOnError('nova-unreadable')),
 	]);
 	const agentResult = checkAgentNetworks(reads, config.settings.networks);
 	const entries = resultWithFindings(

@@ -6,6 +6,7 @@
 import { BlockList, isIPv4 } from 'node:net';
 import { checkBmcsOf } from '../../../handlers/lib/act/check-bmcs.ts';
 import type { Context } from '../../../handlers/lib/context.ts';
+import { networksToReach } from '../../../handlers/lib/decide/host/reach-checks.ts';
 import { hostsOfConsul } from '../../../handlers/lib/decide/network/host-match.ts';
 import { parseAddress } from '../../../handlers/lib/decide/network/reading.ts';
 import { currentSnapshots, vectorsOf } from '../../../handlers/lib/decide/network/snapshot.ts';
@@ -163,7 +164,8 @@ export async function findUnansweredAddresses(
 }
 
 /**
- * Finds hosts that are up, but lack the reach checks that `render` would give them on this network.
+ * Finds hosts that are up, but lack reach checks on this network, wherever the matrix would
+ * recover a running host. `render` can write the checks only if the configuration has `join`.
  */
 export async function findMissingReachChecks(
 	network: string,
@@ -172,11 +174,15 @@ export async function findMissingReachChecks(
 	read: (hosts: readonly string[]) => Promise<ReachChecks | null>,
 ): Promise<Finding[]> {
 	const upHosts = [...nodes].filter(([, { health }]) => health === 'up');
-	if (upHosts.length === 0 || renderReachChecks(config, network, 'compute').length === 0) return [];
+	if (upHosts.length === 0 || networksToReach(config.settings.matrix, network).length === 0)
+		return [];
 	const reachChecks = await read(upHosts.map(([host]) => host));
 	if (reachChecks === null) return [];
 	const names = upHosts.flatMap(([host, { name }]) => (reachChecks.has(host) ? [] : [name]));
-	return names.length > 0 ? [finding('reaches-missing', 1, { network, names: names.sort() })] : [];
+	if (names.length === 0) return [];
+	const lacksJoin = renderReachChecks(config, network, 'compute').length === 0;
+	const facts = { network, names: names.sort(), ...(lacksJoin && { lacks: 'join' as const }) };
+	return [finding('reaches-missing', 1, facts)];
 }
 
 /** No further BMC is queried after this time. */

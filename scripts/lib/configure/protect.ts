@@ -184,7 +184,7 @@ async function ensureCredential(
 		valueAt(tokenDetails, '/token/user/id'),
 		valueAt(tokenDetails, '/token/roles'),
 	];
-	// Keystone does not enforce access rules on its own API (observed with version 22). There, only a
+	// Keystone before 23.0.2 does not enforce access rules on its own API. There, only a
 	// role that its policy does not mention restricts a credential.
 	const hasDedicatedRole =
 		Array.isArray(roles) && roles.some((granted) => valueAt(granted, '/name') === dedicatedRole);

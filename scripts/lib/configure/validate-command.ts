@@ -18,6 +18,7 @@ import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { fencingObstacles } from '../../../handlers/lib/schema/files/fencing-file.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { countText, durationText, sectionText, tableText } from '../cli/tables.ts';
+import { misreadInputWarnings, rejectFaultyHostEntries } from './misread-input.ts';
 import { runOnlineChecks } from './online-checks.ts';
 import { gracePeriodMsIfUpOn, invalidJson, validJson } from './validate-json.ts';
 
@@ -196,9 +197,11 @@ interface Options {
 
 async function validateFile(file: string, values: Options, call: Call): Promise<CommandResult> {
 	const config = await loadConfig(file);
+	rejectFaultyHostEntries(config);
 	const masakari = loadMasakariSummary(config, call.env);
 	const warnings = [
 		...config.deprecationNotes,
+		...misreadInputWarnings(config),
 		...confirmWarnings(config),
 		...matrixWarnings(config),
 		...fencingWarnings(config),
@@ -257,10 +260,11 @@ export const validate: Command = {
 		'',
 		'With --online it tests the following. It creates no notification and powers no host off.',
 		'',
-		"  Consul    every network is readable, the agents' addresses are right, and this controller can",
-		'            create a session and write to the KV store',
+		"  Consul    every network is readable, the agents' addresses are right, the hosts have reachability",
+		'            checks, and this controller can create a session and write to the KV store',
 		'  Masakari  a new Keystone token works, and may create notifications (also in mode observe)',
 		'  fencing   each BMC reports its power state, and Nova allows forcing a service down',
+		"  disks     with vm_disks: ask, Nova lists a host's VMs as fast as a recovery needs them",
 		'  coverage  no compute host is unmonitored, and no other monitor sends notifications',
 		'',
 		'The exit code is 69 if any finding is critical. Most problems of single hosts are only warnings.',

@@ -124,7 +124,8 @@ function decisions({ plain: { settings, autoReturnToService } }: Defaults): Sect
 				default: value(settings.hosts.include),
 			},
 			'hosts.exclude': {
-				meaning: 'Hosts that are not monitored, even if `include` matches them.',
+				meaning:
+					'Hosts that are not monitored, even if `include` matches them. In both lists, `validate` refuses an entry that [can match no host](findings.md#entry-invalid). Write `?` for a character that Masakari does not accept in a name.',
 				default: value(settings.hosts.exclude),
 			},
 			'hosts.servers': {

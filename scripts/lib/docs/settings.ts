@@ -2,6 +2,12 @@
 
 import { configPath } from '../../../handlers/lib/io/load-config.ts';
 import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
+import {
+	maxConfigEntries,
+	maxFileEntries,
+	maxFileMiB,
+	maxNestingDepth,
+} from '../../../handlers/lib/limits.ts';
 import { defaultMatrix } from '../../../handlers/lib/model/matrix.ts';
 import { registry } from '../../../handlers/lib/schema/compile.ts';
 import {
@@ -95,7 +101,8 @@ export function settingsPage(): string {
 			'hostmonitor has three files of its own: [`hostmonitor.yaml`](#hostmonitoryaml), and optionally [`fencing.yaml`](#fencingyaml) and a [matrix file](#matrix-file). `hostmonitor validate` checks them, and prints the settings that are in effect.',
 			'## hostmonitor.yaml',
 			`The file is ${code(defaultFile)}, unless \`--config\` or \`HOSTMONITOR_CONFIG\` names another. Keep it the same on all controllers: controllers compare the digest that \`validate\` prints, and one with a different digest votes against the others. [An example](../../consul.d/hostmonitor.yaml) is included.`,
-			'`storm.at_once` stands for the key `at_once` in the section `storm`. Relative paths start at the directory of the file. A duration needs a unit: `90s`, `2m`, `1m30s`. An unknown key is an error.',
+			'`storm.at_once` stands for the key `at_once` in the section `storm`. Relative paths start at the directory of the file. A duration needs a unit: `90s`, `2m`, `1m30s`. An unknown key is an error. As in Ansible, `yes`, `no`, `on` and `off` are booleans, and a boolean or a whole number may be in quotes.',
+			`The file may have ${maxConfigEntries} keys and list items, and so may a matrix file. Any other YAML file may have ${maxFileEntries}. All are limited to ${maxFileMiB} MiB, ${maxNestingDepth} levels, and four times as many lines as entries.`,
 			...sections.flatMap(({ title, introduction }, index) => [
 				`### ${title}`,
 				...(introduction ? [introduction] : []),

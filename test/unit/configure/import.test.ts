@@ -52,11 +52,12 @@ ${consulSection}matrix_config_file = matrix.yaml
 		},
 		matrix_file: '/etc/masakarimonitors/matrix.yaml',
 		confirm: '30s',
-		hosts: { servers: false },
 		mode: 'observe',
 		masakari: { cloud: 'monitor' },
 	});
 	assert.match(yaml, /^# disable_ipmi_check = false: .* see docs\/fencing\.md$/m);
+	assert.match(yaml, /^# restrict_to_remotes had no effect/m);
+	assert.match(yaml, /^# .*#add-the-reachability-checks/m);
 	assert.match(yaml, /^# api_retry_max = 12: has no equivalent/m);
 	assert.match(yaml, /^# debug = false: has no equivalent/m);
 	assert.match(yaml, /^# {5}cacert: \/etc\/ssl\/cloud\.pem$/m);
@@ -131,4 +132,9 @@ test('a file for Pacemaker is imported, with an error that names what is missing
 	const { keys, error } = importText('[host]\nrestrict_to_remotes = true\n');
 	assert.deepEqual(keys.hosts, { servers: false });
 	assert.match(String(error), /is for Pacemaker.*docs\/install-manual\.md/s);
+});
+
+test('an empty or encrypted file is called so', () => {
+	assert.throws(() => importText('\n'), /: is empty$/);
+	assert.throws(() => importText('$ANSIBLE_VAULT;1.1;AES256\n6162\n'), /: is encrypted/);
 });

@@ -62,7 +62,7 @@ test('a host that is up is reported if it answers neither of two probes', async 
 	assert.deepEqual((await checkWithProbeResults()).map(summarizeFinding), ['1 doors-silent']);
 });
 
-test('a host that is up is reported if it lacks the checks of reaches.json, but only if render would write that file', async () => {
+test('a host that is up is reported if it lacks the checks of reaches.json, also without a section agents', async () => {
 	const findingsFor = async (join: string[], hostsWithChecks: string[] | null) => {
 		const config = { settings, agents: { networks: { storage: { join } } } };
 		const read = async () => hostsWithChecks && new Map(hostsWithChecks.map((host) => [host, []]));
@@ -73,5 +73,13 @@ test('a host that is up is reported if it lacks the checks of reaches.json, but 
 	assert.deepEqual(await findingsFor(['10.2.0.1'], ['n2']), ['1 reaches-missing']);
 	assert.deepEqual(await findingsFor(['10.2.0.1'], ['n1']), []);
 	assert.deepEqual(await findingsFor(['10.2.0.1'], null), [], 'the reach checks cannot be read');
-	assert.deepEqual(await findingsFor([], []), [], 'render would write no reaches.json');
+	const imported = { settings, agents: null };
+	const findOn = (network: string) =>
+		findMissingReachChecks(network, readingWithHostAt('10.0.0.5'), imported, async () => new Map());
+	assert.deepEqual((await findOn('management'))[0]?.why, {
+		network: 'management',
+		names: ['n1'],
+		lacks: 'join',
+	});
+	assert.deepEqual(await findOn('storage'), [], 'the matrix recovers no host that is up there');
 });

@@ -5,7 +5,10 @@ import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ConfigError } from '../../../handlers/lib/errors.ts';
-import { checkForceDownPermission } from '../../../scripts/lib/configure/online-checks.ts';
+import {
+	checkForceDownPermission,
+	checkVmList,
+} from '../../../scripts/lib/configure/nova-checks.ts';
 import { dispatch } from '../../../scripts/lib/main.ts';
 import {
 	directory,
@@ -14,7 +17,7 @@ import {
 	secret,
 	writeTempFile,
 } from '../../fixtures/samples/clouds.ts';
-import { inDirectory, minimalConfig } from '../../fixtures/samples/config.ts';
+import { inDirectory, loadConfigFrom, minimalConfig } from '../../fixtures/samples/config.ts';
 
 /** Runs `hostmonitor validate` on a configuration with this text, and returns its output. */
 async function validateText(text: string): Promise<string> {
@@ -209,3 +212,62 @@ for (const [what, read, update, expected] of [
 		assert.equal(passed.length, expected.length === 0 ? 1 : 0);
 	});
 }
+
+test('validate --online lists VMs until it finds a host that has some', async () => {
+	const services = ['n1', 'n2', 'n3'].map((host) => ({ host, isEnabled: true }));
+	const readVms = async (host: string) =>
+		host === 'n1' ? { ok: true as const, value: [] } : novaError(500, 'NeutronClientException');
+	const { findings } = await checkVmList({ readVms }, services);
+	assert.deepEqual(
+		findings.map(({ code, why }) => [code, why]),
+		[['vms-unlisted', { of: 'n2', error: 'Nova: 500 NeutronClientException' }]],
+	);
+	const { passed } = await checkVmList({ readVms }, services.slice(0, 1));
+	assert.match(passed.join(), /Neutron is untested/);
+});
+
+for (const [entry, cause] of [
+	['“r1-n1”', /typographic quote \(U\+201C\)/],
+	['r1–n1', /typographic dash/],
+	['"n[1–4]"', /typographic dash/],
+	['n1\u200b', /invisible character/],
+	['^n1$', /the character \^/],
+	['"r1-n[1:10001]"', /more than 10000 names/],
+	['"r[1:200]-n[1:60]"', /more than 10000 names/],
+	['"n[9:1]"', /not a valid range/],
+	['"n[1:4"', /not a valid range/],
+] as const) {
+	test(`validate refuses the exclusion ${entry} with its line, but the file still loads`, async () => {
+		const text = `${withoutKeystone}hosts:\n  exclude:\n    - "n[1:9997],gpu-*,n{a,b}"\n    - ${entry}\n`;
+		const message = new RegExp(`^\\S+:9:7: hosts.exclude\\[1]: .*${cause.source}.*$`);
+		await assert.rejects(validateText(text), { code: 'CONFIG', message });
+		await loadConfigFrom(text);
+	});
+}
+
+test('validate warns of an empty fencing file, and of typographic quotes around a password', async () => {
+	assert.match(await validateWithFencing(''), /agents\.yaml: is empty/);
+	const output = await validateWithFencing(
+		'hosts:\n  n1: { agent: a, options: { password: “s3cret” } } # “x”\n',
+	);
+	assert.match(output, /agents\.yaml:2:40: has a typographic quote/);
+	assert.doesNotMatch(output, /s3cret/, 'I7');
+	assert.match(
+		await validateWithCloud(
+			'auth_url: "http://k/v3", username: x, password: “y”, user_domain_id: d, project_id: p',
+		),
+		/password has typographic quotes/,
+	);
+});
+
+test('validate warns of an empty matrix file', async () => {
+	writeFileSync(inDirectory('empty.yaml'), '');
+	const output = await validateText(`${withoutKeystone}matrix_file: empty.yaml\n`);
+	assert.match(output, /empty\.yaml: is empty, so the default matrix applies/);
+});
+
+test('an encrypted clouds.yaml is called so', async () => {
+	writeTempFile('clouds.yaml', '$ANSIBLE_VAULT;1.1;AES256\n6162\n');
+	const call = validateText(minimalConfig);
+	await assert.rejects(call, /clouds\.yaml: is encrypted by ansible-vault/);
+});

@@ -77,6 +77,61 @@ testInvalidConfigs([
 		text: '#'.repeat(8 * 1024 * 1024 + 1),
 		expected: [' cannot be read: it is larger than 8 MiB'],
 	},
+	{ name: 'an empty file', text: '', expected: ['1:1: is empty'] },
+	{
+		name: 'only comments',
+		text: '---\n# mode: act\n',
+		expected: ['1:1: is empty, except for comments'],
+	},
+	{
+		name: 'a file that ansible-vault has encrypted',
+		text: '$ANSIBLE_VAULT;1.1;AES256\n6162636465\n',
+		expected: [
+			'1:1: is encrypted by ansible-vault, which hostmonitor cannot read. Use a decrypted copy',
+		],
+	},
+	{
+		name: 'a value that ansible-vault has encrypted',
+		text: `${minimalConfig}hub: !vault |\n  $ANSIBLE_VAULT;1.1;AES256\n  6162\n`,
+		expected: [
+			'6:6: this value is encrypted by ansible-vault, which hostmonitor cannot read. Write it as plain text',
+		],
+	},
+	{
+		name: 'a file that is cut inside a bracket',
+		text: `${minimalConfig}hosts: { exclude: [n1,\n`,
+		expected: [
+			'7:1: ends inside a quote or a bracket: the file is truncated, or a closing one is missing',
+		],
+	},
+	{
+		name: 'a file that is cut inside a value',
+		text: `${minimalConfig}mode: obs`,
+		expected: [
+			'6:7: mode: expected one of: act, observe',
+			'6:10: ends in the middle of a line: the file may be truncated',
+		],
+	},
+	{
+		name: 'too many entries',
+		text: `${minimalConfig}hosts: { exclude: [${'a,'.repeat(3_900_000)}a] }\n`,
+		expected: ['6:50021: has more than 25000 entries'],
+	},
+	{
+		name: 'too many lines',
+		text: minimalConfig + '\n'.repeat(8_000_000),
+		expected: ['100001:1: has more than 100000 lines'],
+	},
+	{
+		name: 'a million brackets',
+		text: '['.repeat(1e6),
+		expected: ['1:65: has more than 64 levels'],
+	},
+	{
+		name: 'a million dashes',
+		text: '- '.repeat(1e6),
+		expected: ['1:129: has more than 64 levels'],
+	},
 	{
 		name: 'a missing matrix file',
 		text: `${minimalConfig}matrix_file: nowhere.yaml\n`,
@@ -99,6 +154,25 @@ test('a huge file is parsed, and a deeply nested one gives a short error (I8)', 
 			},
 		);
 	}
+});
+
+test('brackets and commas in values and comments count towards no limit', () => {
+	const text = Array.from(
+		{ length: 500 },
+		(_, i) => `n${i}: { a: "[,,", b: '{,' } # [[, - -\nm${i}: x[,{\n`,
+	).join('');
+	assert.equal(parseYaml('/x', text, { maxEntries: 2000 }).keysAt('').length, 1000);
+});
+
+test("Ansible's spellings of booleans and numbers give the same configuration", async () => {
+	const withValues = (no: string, yes: string, two: string) =>
+		loadConfigFrom(
+			`${minimalConfig}agent_probe: ${no}\nhosts: { servers: ${yes}, exclude: ["no", "2"] }\nstorm: { at_once: ${two} }\nagents: { networks: { tenant: { port: ${two.replace('2', '9300')} } } }\n`,
+		);
+	const expected = await withValues('false', 'true', '2');
+	assert.deepEqual(expected.settings.hosts.exclude, ['no', '2']);
+	assert.deepEqual(await withValues('no', 'Yes', '"2"'), expected);
+	assert.deepEqual(await withValues('"False"', 'on', "'2'"), expected);
 });
 
 test('a missing configuration file gives an error that names it', async () => {

@@ -405,3 +405,9 @@ test('a host with an agent on another network that refuses a probe only warns fo
 		decidePipelineFindings(planAfter(seconds, spec)).map(summarizeFinding);
 	assert.deepEqual([after(290), after(300)], [['1 agent-dead n1'], ['2 agent-dead n1']]);
 });
+
+test('an exclusion that can match no host is a warning, and holds no failed host', () => {
+	const settings = { hosts: { include: ['*'], exclude: ['“n2”', 'spare-*'], servers: false } };
+	assert.deepEqual(summaries(planAfter(60, { settings })), ['1 entry-invalid']);
+	assert.deepEqual(planAfter(120, { ...dead, settings }).steps, planAfter(120, dead).steps);
+});

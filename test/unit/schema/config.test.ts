@@ -60,6 +60,7 @@ test('the minimal configuration gets every documented default', async () => {
 			ignore_instances_in_error_state: false,
 			ha_enabled_instance_metadata_key: 'HA_Enabled',
 			host_failure_recovery_threads: 3,
+			add_reserved_host_to_aggregate: false,
 			zones: 'unknown',
 		},
 		autoReturnToService: false,

@@ -22,10 +22,7 @@ const invalid: readonly { name: string; text: string; expected: readonly string[
 	{
 		name: 'an empty file where no network is called storage',
 		text: '',
-		expected: [
-			`1:1: has no "sequence", expected a list of network names`,
-			'1:1: has no "matrix", expected a list of rows, each with health and action',
-		],
+		expected: ['1:1: is empty'],
 	},
 	{
 		name: 'a file without rows',

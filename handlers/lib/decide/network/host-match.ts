@@ -4,14 +4,12 @@
  * fully qualified one, and the other way round.
  */
 
+import { maxExpandedNames } from '../../limits.ts';
 import { hostIdOf, mayBeOneHost } from '../../model/names.ts';
 import type { MasakariFacts } from '../../model/openstack.ts';
 import type { Settings } from '../../model/settings.ts';
 import type { World } from '../../model/world.ts';
 import { addressIn, snapshotLists } from './snapshot.ts';
-
-/** One expression expands to at most this many names. */
-export const maxExpandedNames = 10_000;
 
 /**
  * Expands one range: `01:10`, `1:9:2`, `a:c`, `1..3` or `1-3`. Returns the text itself if it is not

@@ -72,6 +72,16 @@ function permissionWarnings({ file, mode }: Source, keys: CloudKeys): string[] {
 	return [`${file}: has mode ${octal}, expected 0640: all users can read the password in it`];
 }
 
+/** Warns of a secret that was pasted from a document together with its quotes. */
+function quoteWarnings({ file }: Source, keys: CloudKeys): string[] {
+	return ['password', 'application_credential_secret']
+		.filter((key) => /^[“„‘‚«].*[”“’‘»]$/.test(String(keys[key])))
+		.map(
+			(key) =>
+				`${file}: ${key} has typographic quotes, which become part of it. Replace them with "`,
+		);
+}
+
 function loadFromFiles(
 	name: string,
 	env: Env,
@@ -93,8 +103,10 @@ function loadFromFiles(
 		return mergeCloudSources(name, sources, home, folders);
 	} catch (error) {
 		if (!(error instanceof ConfigError)) throw error;
-		const hints = sources.map(
-			({ file, invisibleProblems }) => configError(file, invisibleProblems()).message,
+		const hints = sources.map(({ file, contentProblem, invisibleProblems }) =>
+			contentProblem
+				? `${file}: ${contentProblem}`
+				: configError(file, invisibleProblems()).message,
 		);
 		throw new ConfigError([...hints.filter(Boolean), error.message].join('\n'));
 	}
@@ -137,6 +149,7 @@ function mergeCloudSources(
 		cloud,
 		warnings: [
 			...found.flatMap((match) => permissionWarnings(match.source, match.keys)),
+			...found.flatMap((match) => quoteWarnings(match.source, match.keys)),
 			...(cloud.tls.insecure ? [`cloud ${name}: verify is false: ${unverifiedWarning}`] : []),
 		],
 		deprecationNotes: deprecatedNamesIn(keys).map(

@@ -24,6 +24,8 @@ export interface YamlOptions {
 	 * key or a tag (I7).
 	 */
 	readonly containsSecrets?: boolean;
+	/** How many keys and list items the file may have. The default is `maxFileEntries`. */
+	readonly maxEntries?: number;
 	/** If true, duplicate keys are allowed and the last one wins, as in Python. */
 	readonly allowDuplicateKeys?: boolean;
 	/**
@@ -54,6 +56,11 @@ export interface OperatorFile {
 	positionOf(pointer: string, key?: string): Position;
 	/** The top-level keys that contain an anchor which an alias refers to. */
 	readonly anchorKeys: ReadonlySet<string>;
+	/**
+	 * Set if the file is empty or encrypted. That is no error in itself, because some files are
+	 * optional. If the file is rejected, it is the only cause worth naming.
+	 */
+	readonly contentProblem: string | undefined;
 	/**
 	 * Returns problems that are invisible in an editor, and may be the cause if the file is rejected.
 	 */
@@ -88,12 +95,20 @@ export function configError(file: string, diagnostics: readonly Diagnostic[]): C
 
 /** Returns one ConfigError for all problems of a file. */
 export function problemsError(source: OperatorFile, problems: readonly Problem[]): ConfigError {
+	if (source.contentProblem)
+		return configError(source.file, [{ line: 1, col: 1, message: source.contentProblem }]);
 	const diagnostics = problems.map(({ path, key, message }) => {
 		const where = path === '' ? '' : `${pathText(path)}: `;
 		return { ...source.positionOf(path, key), message: where + message };
 	});
 	return configError(source.file, [...source.invisibleProblems(), ...diagnostics]);
 }
+
+/** Returns a message if this is the text of a file that `ansible-vault` has encrypted. */
+export const vaultProblemOf = (text: string): string | undefined =>
+	/^\s*\$ANSIBLE_VAULT;/.test(text)
+		? 'is encrypted by ansible-vault, which hostmonitor cannot read. Use a decrypted copy'
+		: undefined;
 
 /**
  * Returns the token or key in a file's text, without surrounding comments. An empty file gives an
@@ -102,7 +117,6 @@ export function problemsError(source: OperatorFile, problems: readonly Problem[]
 export function parseSecret(file: string, text: string): string {
 	const secret = text.replace(/(^|\s)#.*/g, '').trim();
 	if (text.trim() === '' || /^[!-~]+$/.test(secret)) return secret;
-	throw new ConfigError(
-		`${file}: must contain exactly one token or key, and otherwise only # comments`,
-	);
+	const expected = 'must contain exactly one token or key, and otherwise only # comments';
+	throw new ConfigError(`${file}: ${vaultProblemOf(text) ?? expected}`);
 }

@@ -8,9 +8,9 @@ import {
 	hostMatcher,
 	includedHosts,
 	matchesOf,
-	maxExpandedNames,
 	rekeyByHost,
 } from '../../../../handlers/lib/decide/network/host-match.ts';
+import { maxExpandedNames } from '../../../../handlers/lib/limits.ts';
 
 const seeded = { seed: 26, numRuns: 300 };
 

@@ -1,0 +1,98 @@
+/** The checks of `validate --online` that try what a recovery asks of Nova. They change nothing. */
+
+import { novaLimits } from '../../../handlers/lib/context.ts';
+import type { ComputeService } from '../../../handlers/lib/decide/recovery/compute-service.ts';
+import { openConfiguredAuthorize } from '../../../handlers/lib/io/openstack/keystone-client.ts';
+import { type Nova, openNova } from '../../../handlers/lib/io/openstack/nova-client.ts';
+import { finding } from '../../../handlers/lib/report/findings.ts';
+import type { Run } from '../../../handlers/lib/run.ts';
+import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import { countText } from '../cli/tables.ts';
+import type { CheckResult } from './preflight.ts';
+
+/**
+ * A service that does not exist. Nova answers an update of it with 404 if the caller is allowed to
+ * update services, which tests the permission without changing anything.
+ */
+const nonexistentService = {
+	id: '00000000-0000-4000-8000-000000000000',
+	host: 'no-host-of-this-name',
+	isUp: false,
+	isForcedDown: false,
+	isEnabled: false,
+	disabledReason: null,
+	updatedAt: null,
+};
+
+/**
+ * Checks whether Nova would allow hostmonitor to force a service down. A missing permission only
+ * slows recoveries, so it is a warning. Nova's error in it names the policy.
+ */
+export async function checkForceDownPermission(
+	nova: Pick<Nova, 'readService' | 'forceDown'>,
+): Promise<CheckResult> {
+	const [read, update] = [
+		await nova.readService(nonexistentService.host),
+		await nova.forceDown(nonexistentService),
+	];
+	const refusals = [
+		...(read.ok ? [] : [{ request: 'GET /os-services', error: read.error }]),
+		...(update.ok || update.status === 404
+			? []
+			: [{ request: 'PUT /os-services/ID', error: update.error }]),
+	];
+	if (refusals.length === 0)
+		return {
+			findings: [],
+			passed: ['Nova: hostmonitor is allowed to force a compute service down'],
+		};
+	return { passed: [], findings: refusals.map((refusal) => finding('nova-refuses', 1, refusal)) };
+}
+
+const maxListedHosts = 5;
+
+/**
+ * Lists VMs as `vm_disks: ask` does for a failed host. It looks for a host that has VMs, because
+ * only then does Nova also ask Neutron.
+ */
+export async function checkVmList(
+	nova: Pick<Nova, 'readVms'>,
+	services: readonly Pick<ComputeService, 'host' | 'isEnabled'>[],
+): Promise<CheckResult> {
+	const enabledFirst = services.toSorted((a, b) => Number(b.isEnabled) - Number(a.isEnabled));
+	const hosts = enabledFirst.slice(0, maxListedHosts).map(({ host }) => host);
+	// Without any known host, the request still tests the endpoint and the permission.
+	for (const host of hosts.length > 0 ? hosts : [nonexistentService.host]) {
+		const vms = await nova.readVms(host);
+		if (!vms.ok)
+			return { passed: [], findings: [finding('vms-unlisted', 1, { of: host, error: vms.error })] };
+		if (vms.value.length > 0) {
+			const listed = `${countText(vms.value.length, 'VM')} on ${host}`;
+			return { passed: [`Nova: lists ${listed} in time for vm_disks: ask`], findings: [] };
+		}
+	}
+	const passed = `Nova: lists VMs, but found none on ${countText(hosts.length, 'host')}, so its access to Neutron is untested`;
+	return { passed: [passed], findings: [] };
+}
+
+/** Tries those requests to Nova that the configuration depends on. */
+export async function checkNova(
+	config: Config,
+	services: readonly ComputeService[],
+	{ env, signal }: Run,
+): Promise<CheckResult> {
+	const { fencing, holdsForDisks } = config.settings;
+	const forcesDown = fencing.mode !== 'none' && fencing.forceDown;
+	const authorize = openConfiguredAuthorize(config, env, { signal }, { useCache: false });
+	if (!authorize) return { passed: [], findings: [] };
+	const limits = { signal, ...novaLimits };
+	const longLimits = { ...limits, timeoutMs: 10_000, connectTimeoutMs: 3000 };
+	const results = [
+		...(forcesDown ? [await checkForceDownPermission(openNova(authorize, longLimits))] : []),
+		...(holdsForDisks ? [await checkVmList(openNova(authorize, limits), services)] : []),
+	];
+	return {
+		passed: results.flatMap(({ passed }) => passed),
+		findings: results.flatMap(({ findings }) => findings),
+	};
+}
