@@ -18,7 +18,8 @@
     # value of an option, so the operator's own options win.
     - name: Enable pipelining and keepalives for SSH
       ansible.builtin.set_fact:
-        ansible_pipelining: "{{ ansible_pipelining | default(true) }}"
+        # Among a task's own variables it is always defined.
+        ansible_pipelining: "{{ hostvars[inventory_hostname].ansible_pipelining | default(true) }}"
         ansible_ssh_extra_args: >-
           {{ lookup('ansible.builtin.config', 'ssh_extra_args', plugin_type='connection', plugin_name='ssh') or '' }}
           -o ServerAliveInterval=5 -o ServerAliveCountMax=3

@@ -54,7 +54,7 @@ const env = {
 
 /** The operator's PATH: Ansible, and the programs that every Linux has. */
 const operatorPath = [join(root, '.cache/ansible/bin'), join(workDir, 'bin')].join(delimiter);
-const basicPrograms = ['ssh', 'sftp', 'scp', 'sh', 'cat', 'head', 'mkdir', 'mv', 'rm', 'sleep'];
+const basicPrograms = 'ssh sftp scp sh cat chmod head mkdir mv rm sleep'.split(' ');
 
 function writeJson(path: string, value: object): void {
 	mkdirSync(dirname(join(workDir, path)), { recursive: true });
@@ -292,8 +292,12 @@ const assertProtected = async (count: number) => {
 	assert.match(status, new RegExp(expectedStatus));
 };
 
-test('the tag preflight changes nothing, and warns if the keys would not be encrypted', async () => {
-	const output = await runPlaybookOk('--tags', 'preflight', '-e', '_hostmonitor_vault_file=');
+test('the tag preflight changes nothing, writes no task to a disk, and warns of unencrypted keys', async () => {
+	const withoutVault = ['-e', '_hostmonitor_vault_file='];
+	const output = await runPlaybookOk('--tags', 'preflight', '-vvv', ...withoutVault);
+	// Without pipelining, Ansible uploads each module with its arguments under this name.
+	assert.ok(!output.includes('AnsiballZ_'), 'pipelining is off');
+	assert.ok(output.includes('ServerAliveInterval=5'), 'ssh has no keepalives');
 	assert.match(output, /WARNING: The keys in \S+ are stored unencrypted/);
 	assert.deepEqual(changedHosts(output), []);
 });

@@ -60,7 +60,7 @@ export function argumentSpecs(): string {
 		const value: unknown = parse(variable.value.startsWith('{{') ? '"{{"' : variable.value);
 		const description = variable.description.replaceAll('\n', ' ').replaceAll(/`(.+?)`/g, 'C($1)');
 		// Ansible would evaluate a default that is a template. An empty one may also be given as null.
-		const isShown = value !== '' && !String(value).includes('{{');
+		const isShown = !/^(""|\[]|{})$|{{/.test(variable.value);
 		const spec = { description, type: ansibleTypeOf(value), ...(isShown && { default: value }) };
 		return [name, { ...spec, ...specDetails[name] }] as const;
 	});

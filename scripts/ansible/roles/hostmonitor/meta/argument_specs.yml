@@ -104,7 +104,6 @@ argument_specs:
       hostmonitor_events:
         description: "The program that is run for each event, followed by its arguments: the setting C(events.run)."
         type: list
-        default: []
       hostmonitor_events_curl:
         description: curl's options for the event programs C(mail) and C(webhook). If it is set, the controllers get curl, and
           this text as /etc/hostmonitor/events.curl.
@@ -112,7 +111,6 @@ argument_specs:
       hostmonitor_config:
         description: Further settings for hostmonitor.yaml. They take precedence over those that the playbook derives.
         type: dict
-        default: {}
       hostmonitor_batch:
         description: How many compute hosts are changed at the same time. If one fails, the playbook stops after that batch.
         type: int
@@ -133,9 +131,7 @@ argument_specs:
       hostmonitor_bmc:
         description: "A compute host's entry in fencing.yaml, such as C({ options: { ip: 10.9.0.1 } }). Set it per host."
         type: dict
-        default: {}
       hostmonitor_bmc_defaults:
         description: "The section C(defaults) of fencing.yaml: the fence agent and the options that all hosts share. Take
           passwords from a vault."
         type: dict
-        default: {}

@@ -86,7 +86,7 @@
           {{ _hostmonitor_preflight_script }}
           OS_CLOUD={{ hostmonitor_admin | quote }} OS_CLIENT_CONFIG_FILE=clouds.yaml hostmonitor protect --revoke --keys keys
         stdin: "{{ _hostmonitor_input_files }}"
-      when: hostmonitor_admin and hostmonitor_keys is ansible.builtin.exists
+      when: hostmonitor_admin | default('', true) | length > 0 and _hostmonitor_path.keys_file is ansible.builtin.exists
       delegate_to: "{{ _hostmonitor_first }}"
       run_once: true
       no_log: true
@@ -122,8 +122,8 @@
           Run the playbook again, or delete it with: openstack application credential delete NAME
           {% elif _hostmonitor_left_out %}
           Not removed from {{ _hostmonitor_left_out | join(', ') }}. Run the playbook again when they are reachable.
-          {% elif hostmonitor_keys is ansible.builtin.exists %}
-          You can now delete {{ hostmonitor_keys }}.
+          {% elif _hostmonitor_path.keys_file is ansible.builtin.exists %}
+          You can now delete {{ _hostmonitor_path.keys_file }}.
           {% endif %}
       failed_when: _hostmonitor_revoked.rc | default(0) != 0
       when: not ansible_check_mode

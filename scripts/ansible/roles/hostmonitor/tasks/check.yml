@@ -18,20 +18,20 @@
 
 - name: Check that the input files exist on the Ansible control node
   ansible.builtin.assert:
-    that: lookup('ansible.builtin.vars', item) is ansible.builtin.file
-    fail_msg: "{{ item }}: the file '{{ lookup('ansible.builtin.vars', item) }}' does not exist on the Ansible control node."
+    that: _hostmonitor_path[item] is ansible.builtin.file
+    fail_msg: "hostmonitor_{{ item }}: the file '{{ _hostmonitor_path[item] }}' does not exist on the Ansible control node."
     quiet: true
   loop: >-
-    {{ (['hostmonitor_consul'] if '/' in hostmonitor_consul else [])
-    + (['hostmonitor_matrix'] if hostmonitor_matrix else [])
-    + (['hostmonitor_clouds'] if hostmonitor_clouds or hostmonitor_admin else []) }}
+    {{ (['consul'] if '/' in hostmonitor_consul else [])
+    + (['matrix'] if hostmonitor_matrix else [])
+    + (['clouds'] if hostmonitor_clouds or hostmonitor_admin else []) }}
   run_once: true
 
 - name: Check that a vault password file is set if the keys file is encrypted
   ansible.builtin.assert:
     that: _hostmonitor_vault_file | length > 0 or not _hostmonitor_is_encrypted | bool
     fail_msg: >-
-      hostmonitor_keys: {{ hostmonitor_keys }} is encrypted, and the playbook may have to update it. Set
+      hostmonitor_keys: {{ _hostmonitor_path.keys_file }} is encrypted, and the playbook may have to update it. Set
       ANSIBLE_VAULT_PASSWORD_FILE, or vault_password_file in ansible.cfg, to the file that holds the vault password.
     quiet: true
   run_once: true

@@ -30,7 +30,7 @@
       key_hashes any/*/local.json
       [ ! -e keys/earlier-gossip ] || cat keys/earlier-gossip
     stdin: "{{ _hostmonitor_input_files }}"
-  when: hostmonitor_keys is ansible.builtin.exists
+  when: _hostmonitor_path.keys_file is ansible.builtin.exists
   delegate_to: "{{ _hostmonitor_first }}"
   run_once: true
   no_log: true
@@ -43,7 +43,7 @@
   ansible.builtin.assert:
     that: not _hostmonitor_foreign_agents
     fail_msg: >-
-      hostmonitor_keys: this cloud was installed manually, or with other keys than {{ hostmonitor_keys }}:
+      hostmonitor_keys: this cloud was installed manually, or with other keys than {{ _hostmonitor_path.keys_file }}:
       {{ _hostmonitor_foreign_agents }}. Nothing was changed. If this playbook installed the cloud, set hostmonitor_keys to
       the keys file of that run. Otherwise upgrade or uninstall it manually (docs/upgrade.md), or let the playbook take it over
       (docs/install-ansible.md).

@@ -20,7 +20,7 @@
 
 - name: Copy the Consul binary
   ansible.builtin.copy:
-    src: "{{ hostmonitor_consul }}"
+    src: "{{ _hostmonitor_path.consul }}"
     dest: /usr/bin/consul
     mode: "0755"
     validate: "%s version"
@@ -78,7 +78,7 @@
 
 - name: Copy the matrix
   ansible.builtin.copy:
-    src: "{{ hostmonitor_matrix }}"
+    src: "{{ _hostmonitor_path.matrix }}"
     dest: /etc/hostmonitor/matrix.yaml
     owner: root
     group: consul

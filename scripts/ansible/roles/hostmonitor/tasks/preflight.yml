@@ -45,7 +45,7 @@
       - "{{ ansible_playbook_python }}"
       - -c
       - import hashlib, sys; print(hashlib.sha1(open(sys.argv[1], "rb").read()).hexdigest())
-      - "{{ hostmonitor_consul | realpath }}"
+      - "{{ _hostmonitor_path.consul }}"
   when: "'/' in hostmonitor_consul"
   run_once: true
 

@@ -6,7 +6,7 @@
     cmd: |
       set -e
       umask 077
-      keys={{ hostmonitor_keys | quote }}
+      keys={{ _hostmonitor_path.keys_file | quote }}
       trap 'cat >/dev/null; rm -f "$keys.new"' EXIT # with stdin unread, Ansible would lose the error message
       {{ ansible_playbook_python | quote ~ ' -m ansible vault encrypt' if _hostmonitor_vault_file else 'cat' }} >"$keys.new"
       {{ 'mv "$keys.new" "$keys"' if _hostmonitor_to_keep else '' }}
@@ -17,6 +17,7 @@
   vars:
     ansible_connection: local
     ansible_become: false
+    ansible_pipelining: true # or the keys would pass through a temporary file
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
   delegate_to: localhost
   become: false
@@ -30,7 +31,7 @@
   ansible.builtin.assert:
     that: _hostmonitor_kept is skipped or _hostmonitor_kept.rc | default(1) == 0
     fail_msg: >-
-      hostmonitor_keys: {{ hostmonitor_keys }} cannot be written on the Ansible control node:
+      hostmonitor_keys: {{ _hostmonitor_path.keys_file }} cannot be written on the Ansible control node:
       {{ _hostmonitor_kept.stderr | default(_hostmonitor_kept.module_stderr) | default('') }}
       {{ _hostmonitor_kept.msg | default('') }}
     quiet: true

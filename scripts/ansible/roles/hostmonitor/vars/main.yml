@@ -51,12 +51,20 @@ _hostmonitor_max_instances: >-
 _hostmonitor_role: "{{ 'controller' if inventory_hostname in hostmonitor_controllers else 'compute' }}"
 _hostmonitor_settings: >-
   {{ lookup('ansible.builtin.template', 'hostmonitor.yaml.j2') | from_yaml | combine(hostmonitor_config, recursive=True) }}
+# The operator's paths, relative to the working directory. Ansible itself would look beside the
+# playbook, and so write the keys into the collection, which an upgrade deletes.
+_hostmonitor_path:
+  clouds: "{{ (hostmonitor_clouds or '') and hostmonitor_clouds | expanduser | realpath }}"
+  consul: "{{ hostmonitor_consul | expanduser | realpath }}"
+  keys_file: "{{ hostmonitor_keys | expanduser | realpath }}"
+  matrix: "{{ (hostmonitor_matrix or '') and hostmonitor_matrix | expanduser | realpath }}"
 # The collection has the packages in the role's files/.
 _hostmonitor_package_pattern: >-
   {{ '*_' ~ {'x86_64': 'amd64', 'aarch64': 'arm64'}.get(ansible_facts.architecture) ~ '.deb'
   if ansible_facts.pkg_mgr == 'apt' else '*.' ~ ansible_facts.architecture ~ '.rpm' }}
 _hostmonitor_package: >-
-  {{ hostmonitor_package or (q('ansible.builtin.fileglob', role_path ~ '/files/' ~ _hostmonitor_package_pattern) | first | default('')
+  {{ hostmonitor_package | expanduser | realpath if hostmonitor_package
+  else (q('ansible.builtin.fileglob', role_path ~ '/files/' ~ _hostmonitor_package_pattern) | first | default('')
   if (role_path ~ '/files') is ansible.builtin.directory else '') }}
 # A place that apt and dnf neither search nor clean up. Removing the package deletes it.
 _hostmonitor_copy: "/var/cache/hostmonitor-package.{{ 'deb' if ansible_facts.pkg_mgr == 'apt' else 'rpm' }}"
@@ -68,15 +76,15 @@ _hostmonitor_read_record: >-
   {{ '{ echo binary; echo user; }' if '/' in hostmonitor_consul and _hostmonitor_found.stdout else 'true' }}
 _hostmonitor_installed_ca: /etc/hostmonitor/openstack-ca.pem
 _hostmonitor_own_cas: "{{ hostmonitor_controllers | map('extract', hostvars, ['_hostmonitor_own_ca', 'stdout']) | list }}"
-_hostmonitor_clouds_text: "{{ lookup('ansible.builtin.file', hostmonitor_clouds) if hostmonitor_clouds else '' }}"
+_hostmonitor_clouds_text: "{{ lookup('ansible.builtin.file', _hostmonitor_path.clouds) if hostmonitor_clouds else '' }}"
 _hostmonitor_first: "{{ hostmonitor_controllers | first }}"
 # A directory in the first controller's memory, which exists while the play runs.
 _hostmonitor_work: /run/hostmonitor-install
 _hostmonitor_has_keystone: "{{ hostmonitor_masakari.auth | default('') != 'none' }}"
 _hostmonitor_vault_file: "{{ lookup('ansible.builtin.config', 'DEFAULT_VAULT_PASSWORD_FILE') or '' }}"
 _hostmonitor_is_encrypted: >-
-  {{ hostmonitor_keys is ansible.builtin.exists
-  and lookup('ansible.builtin.pipe', 'head -c 14 ' ~ hostmonitor_keys | quote) == '$ANSIBLE_VAULT' }}
+  {{ _hostmonitor_path.keys_file is ansible.builtin.exists
+  and lookup('ansible.builtin.pipe', 'head -c 14 ' ~ _hostmonitor_path.keys_file | quote) == '$ANSIBLE_VAULT' }}
 # Printed before the first change, and again at the end.
 _hostmonitor_warnings: "{{ lookup('ansible.builtin.template', 'warnings.j2') | default('', true) | split('\n') | select | list }}"
 _hostmonitor_has_fencing: "{{ _hostmonitor_settings.fencing.mode | default('none') in ['verify', 'power-off', 'off'] }}"
@@ -85,9 +93,9 @@ _hostmonitor_has_fencing: "{{ _hostmonitor_settings.fencing.mode | default('none
 # to tell it from none.
 _hostmonitor_input_files: |
   fencing.yaml:{{ _hostmonitor_fencing_text | default('') | b64encode }}
-  matrix.yaml:{{ (lookup('ansible.builtin.file', hostmonitor_matrix) or '#') | b64encode if hostmonitor_matrix else '' }}
+  matrix.yaml:{{ (lookup('ansible.builtin.file', _hostmonitor_path.matrix) or '#') | b64encode if hostmonitor_matrix else '' }}
   openstack-ca.pem:{{ _hostmonitor_ca_text | default('') | b64encode }}
-  {{ lookup('ansible.builtin.file', hostmonitor_keys) if hostmonitor_keys is ansible.builtin.exists else '' }}
+  {{ lookup('ansible.builtin.file', _hostmonitor_path.keys_file) if _hostmonitor_path.keys_file is ansible.builtin.exists else '' }}
   ---
   {{ _hostmonitor_clouds_text | replace(_hostmonitor_ca_path, _hostmonitor_installed_ca) if _hostmonitor_ca_text is defined else _hostmonitor_clouds_text }}
 _hostmonitor_script_prelude: |
