@@ -1,6 +1,6 @@
 /**
- * Tests the Ansible variables for events on real hosts: the packaged webhook and mail programs, run
- * inside the Consul agent's systemd unit.
+ * Tests the Ansible variables for events on real hosts: the packaged event programs, run inside the
+ * Consul agent's systemd unit.
  */
 
 import assert from 'node:assert/strict';
@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { after, before, test } from 'node:test';
 import { execa } from 'execa';
+import { parse, stringify } from 'yaml';
 import { consulBinary } from '../harness/consul/agent.ts';
 import { type Hosts, sshKey, startHosts } from '../hosts/hosts.ts';
 
@@ -19,7 +20,7 @@ let hosts: Hosts;
 /** The source of a server that appends everything it receives by HTTP or SMTP to `/srv/arrived`. */
 const receiverSource = String.raw`
 const keep = (text) => require('fs').appendFileSync('/srv/arrived', text);
-require('http').createServer((request, response) => request.on('data', keep).on('end', () => response.end())).listen(8080);
+require('http').createServer((request, response) => request.on('data', keep).on('end', () => response.end('[]'))).listen(8080);
 require('net').createServer((socket) => {
 	let isData = false;
 	socket.write('220 ready\r\n');
@@ -69,6 +70,15 @@ async function installCurl(): Promise<void> {
 	);
 }
 
+/** Unpacks Debian's Apprise and its modules on h1, for the same reason. */
+async function installApprise(): Promise<void> {
+	const archive = join(workDir, 'apprise.tar');
+	const files = ['usr/bin/apprise', 'usr/lib/python3'];
+	await execa('tar', ['-cf', archive, '-C', join(root, '.cache/receivers'), ...files]);
+	await hosts.copy('h1', archive, '/srv/apprise.tar');
+	await hosts.sh('h1', 'tar -xf /srv/apprise.tar -C /');
+}
+
 before(async () => {
 	await execa(join(root, 'scripts/setup-ansible'));
 	const packageArgs = ['scripts/package.ts', '--fast', '--out', workDir, '--version', '1.0.0'];
@@ -76,6 +86,7 @@ before(async () => {
 	hosts = await startHosts(2, 'bookworm');
 	hosts.startOnBridge('masakari-beside-hosts.ts');
 	await installCurl();
+	await installApprise();
 	const vars = {
 		ansible_user: 'root',
 		ansible_ssh_private_key_file: sshKey,
@@ -89,6 +100,7 @@ before(async () => {
 		hostmonitor_mode: 'observe',
 		hostmonitor_events: ['/usr/lib/hostmonitor/events/webhook', '/etc/hostmonitor/events.curl'],
 		hostmonitor_events_curl: 'url = "http://127.0.0.1:8080"',
+		hostmonitor_events_apprise: 'json://127.0.0.1:8080',
 	};
 	const control = { hosts: { h1: { ansible_host: '10.77.0.2' } } };
 	const compute = { hosts: { h2: { ansible_host: '10.77.0.3' } } };
@@ -119,13 +131,30 @@ test('after the playbook has run, a test event reaches the webhook', async () =>
 	);
 });
 
-test('a test event also reaches a mail server', async () => {
-	const output = await hosts.sh(
-		'h1',
-		`cd /etc/hostmonitor
-		echo 'url = "smtp://127.0.0.1"' | install -m 0640 -g consul /dev/stdin events.curl
-		sed -i 's|events/webhook|events/mail|; s|\\(.*- \\).*events.curl|&\\n\\1h1@example.org\\n\\1ann@example.org|' hostmonitor.yaml
-		hostmonitor events --test && cat /srv/arrived`,
-	);
-	assert.match(output, /^To: ann@example.org$/m);
+/** Has the agent send a test event with another program, and returns what has arrived. */
+async function sendTestWith(program: string, ...args: readonly string[]): Promise<string> {
+	const file = '/etc/hostmonitor/hostmonitor.yaml';
+	const config = parse(await hosts.sh('h1', `cat ${file}`));
+	const run = [`/usr/lib/hostmonitor/events/${program}`, ...args];
+	const input = stringify({ ...config, events: { run } });
+	const replace = `cp -p ${file} ${file}.new && cat >${file}.new && mv ${file}.new ${file}`;
+	await hosts.sh('h1', `${replace} && rm /srv/arrived && hostmonitor events --test`, { input });
+	return await hosts.sh('h1', 'cat /srv/arrived');
+}
+
+test('a test event passes Apprise, with the URLs that the playbook wrote', async () => {
+	const arrived = await sendTestWith('apprise', '/etc/hostmonitor/events.apprise');
+	assert.match(JSON.parse(arrived).message, /^This is a test event.*交换机维护/);
+});
+
+test('a test event is posted as an alert', async () => {
+	const arrived = await sendTestWith('alertmanager', '/etc/hostmonitor/events.curl');
+	assert.equal(JSON.parse(arrived)[0].labels.kind, 'test');
+});
+
+test('a test event reaches a mail server', async () => {
+	const file = '/etc/hostmonitor/events.curl';
+	await hosts.sh('h1', `cat >${file}`, { input: 'url = "smtp://127.0.0.1"\n' });
+	const arrived = await sendTestWith('mail', file, 'h1@example.org', 'ann@example.org');
+	assert.match(arrived, /^To: ann@example.org$/m);
 });

@@ -74,9 +74,12 @@ hostmonitor_fence_packages: "{{ ['fence-agents', 'ipmitool'] if ansible_facts.ge
 hostmonitor_matrix: ""
 # The program that is run for each event, followed by its arguments: the setting `events.run`.
 hostmonitor_events: []
-# curl's options for the event programs `mail` and `webhook`. If it is set, the controllers get
-# curl, and this text as /etc/hostmonitor/events.curl.
+# curl's options for the event programs `alertmanager`, `mail` and `webhook`. If it is set, the
+# controllers get curl, and this text as /etc/hostmonitor/events.curl.
 hostmonitor_events_curl: ""
+# The URLs for the event program `apprise`, one on each line. If it is set, the controllers get
+# Apprise, and this text as /etc/hostmonitor/events.apprise.
+hostmonitor_events_apprise: ""
 # Further settings for hostmonitor.yaml. They take precedence over those that the playbook derives.
 hostmonitor_config: {}
 # How many compute hosts are changed at the same time. If one fails, the playbook stops after that

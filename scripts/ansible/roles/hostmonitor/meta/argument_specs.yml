@@ -105,8 +105,12 @@ argument_specs:
         description: "The program that is run for each event, followed by its arguments: the setting C(events.run)."
         type: list
       hostmonitor_events_curl:
-        description: curl's options for the event programs C(mail) and C(webhook). If it is set, the controllers get curl, and
-          this text as /etc/hostmonitor/events.curl.
+        description: curl's options for the event programs C(alertmanager), C(mail) and C(webhook). If it is set, the
+          controllers get curl, and this text as /etc/hostmonitor/events.curl.
+        type: str
+      hostmonitor_events_apprise:
+        description: The URLs for the event program C(apprise), one on each line. If it is set, the controllers get Apprise, and
+          this text as /etc/hostmonitor/events.apprise.
         type: str
       hostmonitor_config:
         description: Further settings for hostmonitor.yaml. They take precedence over those that the playbook derives.

@@ -104,3 +104,25 @@
         group: consul
         mode: "0640"
       diff: false
+
+- name: Set up Apprise on the controllers
+  when: _hostmonitor_role == 'controller' and hostmonitor_events_apprise | length > 0
+  block:
+    # One from pip may be newer than the distribution's.
+    - name: Check whether Apprise is installed
+      ansible.builtin.stat:
+        path: "{{ item }}"
+      loop: [/usr/bin/apprise, /usr/local/bin/apprise]
+      register: _hostmonitor_apprise
+    - name: Install Apprise
+      ansible.builtin.package:
+        name: apprise
+        update_cache: true
+      when: _hostmonitor_apprise.results | selectattr('stat.exists') | list | length == 0
+    - name: Write Apprise's URLs for events
+      ansible.builtin.copy:
+        content: "{{ hostmonitor_events_apprise }}\n"
+        dest: /etc/hostmonitor/events.apprise
+        group: consul
+        mode: "0640"
+      diff: false

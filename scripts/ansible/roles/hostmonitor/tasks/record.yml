@@ -11,7 +11,8 @@
         getent passwd consul >/dev/null || echo user
         for name in {{ _hostmonitor_packages | map('quote') | join(' ') }}; do
           {{ 'dpkg -s "$name" 2>/dev/null | grep -q "^Status: .* installed"' if ansible_facts.pkg_mgr == 'apt' else 'rpm -q "$name" >/dev/null' }} ||
-            { [ "$name" = curl ] && [ -e /usr/bin/curl ]; } || echo "package $name"
+            { [ "$name" = curl ] && [ -e /usr/bin/curl ]; } ||
+            { [ "$name" = apprise ] && command -v apprise >/dev/null; } || echo "package $name"
         done
       } | sort -u >$record.new
       mv $record.new $record
@@ -20,5 +21,6 @@
     _hostmonitor_packages: >-
       {{ ([] if '/' in hostmonitor_consul else [hostmonitor_consul])
       + (hostmonitor_fence_packages if _hostmonitor_is_controller | bool and _hostmonitor_bmc_hosts | default([]) else [])
-      + (['curl'] if _hostmonitor_is_controller | bool and hostmonitor_events_curl else []) }}
+      + (['curl'] if _hostmonitor_is_controller | bool and hostmonitor_events_curl else [])
+      + (['apprise'] if _hostmonitor_is_controller | bool and hostmonitor_events_apprise else []) }}
   changed_when: false
