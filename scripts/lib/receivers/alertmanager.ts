@@ -2,12 +2,12 @@
 
 import { UsageError } from '../../../handlers/lib/errors.ts';
 import { parseAlerts, parseEvent } from '../../../handlers/lib/schema/event-programs.ts';
-import { alertName, alertOf, decideAlerts, type Labels } from './alerts.ts';
+import { alertName, alertOf, decideAlerts, type Labels, ownLabels } from './alerts.ts';
 import { isSuccess, postJson, requestEachUrl, requireSuccess } from './curl.ts';
 import type { Receiver } from './receiver.ts';
 
-/** Two requests to each of three Alertmanagers fit into the program's time, if two do not answer. */
-const timeoutSeconds = 4;
+/** Both requests fit into the program's time if one Alertmanager hangs, or two are unreachable. */
+const timeouts = { connect: 4, total: 8 };
 
 function parseLabels(args: readonly string[]): Labels {
 	return Object.fromEntries(
@@ -15,6 +15,8 @@ function parseLabels(args: readonly string[]): Labels {
 			const [, name, value] = /^([a-zA-Z_]\w*)=([^"\\\p{Cc}]+)$/u.exec(arg) ?? [];
 			if (name === undefined || value === undefined)
 				throw new UsageError(`"${arg}": expected a label such as cloud=prod`);
+			if (ownLabels.includes(name))
+				throw new UsageError(`"${arg}": hostmonitor sets the label ${name}. Use another name`);
 			return [name, value];
 		}),
 	);
@@ -30,7 +32,7 @@ export const alertmanager: Receiver = {
 			'--data-urlencode',
 			`filter=${name}="${value}"`,
 		]);
-		const listed = await requestEachUrl(file, { args: ['--get', ...filters], timeoutSeconds });
+		const listed = await requestEachUrl(file, { args: ['--get', ...filters], timeouts });
 		// A failed read does not hold an alarm back. It is thrown afterwards, so that the event is sent
 		// again: it may be an all-clear, and Alertmanager ignores a repeat.
 		const errors: unknown[] = [];
@@ -44,7 +46,9 @@ export const alertmanager: Receiver = {
 		});
 		const now = Date.now();
 		const alerts = decideAlerts(alertOf(event, delivery, labels, now), firing, now);
-		requireSuccess(await postJson(file, JSON.stringify(alerts), timeoutSeconds), file);
+		requireSuccess(await postJson(file, JSON.stringify(alerts), timeouts), file);
+		if (errors.length > 0 || !listed.answers.every(({ status }) => isSuccess(status)))
+			delivery.warn('the alert was posted, but the GET of the alerts to resolve has failed.');
 		requireSuccess(listed, file);
 		if (errors.length > 0) throw errors[0];
 	},

@@ -11,6 +11,9 @@ export type Labels = Alert['labels'];
 
 export const alertName = 'HostmonitorEvent';
 
+/** The labels that `alertOf` sets. */
+export const ownLabels = ['alertname', 'event', 'kind', 'severity', 'host', 'group', 'code'];
+
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
 
 /**
@@ -62,7 +65,8 @@ export function alertOf(
 function resolves(later: Alert, earlier: Alert): boolean {
 	const [next, last] = [later.labels, earlier.labels];
 	if (!['host', 'group'].some((name) => name in next && next[name] === last[name])) return false;
-	if (last['severity'] === 'info' || Date.parse(later.startsAt) < Date.parse(earlier.startsAt))
+	// One cycle may find the end of an old outage and the start of a new one, with the same time.
+	if (last['severity'] === 'info' || Date.parse(later.startsAt) <= Date.parse(earlier.startsAt))
 		return false;
 	return (
 		next['severity'] === 'info' || (last['kind'] === 'host-waits' && next['kind'] !== 'host-waits')

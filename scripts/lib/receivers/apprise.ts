@@ -59,6 +59,10 @@ const notificationTypes: Readonly<Record<string, string>> = {
 /** Apprise's exit code if no URL has the tag. */
 const noUrlHasTag = 3;
 
+/** Python is told to use UTF-8, because the agent's locale may be another. */
+const runApprise = (file: string, options: readonly string[], body = '') =>
+	runTool('apprise', [`--config=${file}`, ...options], body, { ...process.env, PYTHONUTF8: '1' });
+
 export const apprise: Receiver = {
 	usage: 'FILE [--by-level]',
 	async deliver({ file, args, subject, readStdin }) {
@@ -70,27 +74,27 @@ export const apprise: Receiver = {
 		});
 		const event = parseEvent(await readStdin());
 		const { title, body } = shortForm(event, subject);
-		// A test goes to each URL that some real event would reach.
-		const levels = event.kind === 'test' ? ['critical', 'warning', 'info'] : [event.level];
-		const { exitCode, stdout } = await runTool(
-			'apprise',
-			[
-				'--verbose',
-				`--config=${file}`,
-				`--title=${title}`,
-				`--notification-type=${notificationTypes[event.level] ?? 'info'}`,
-				...(args.length > 0 ? levels.map((level) => `--tag=${level}`) : []),
-			],
-			body,
-			// The agent's locale may not be UTF-8.
-			{ ...process.env, PYTHONUTF8: '1' },
-		);
+		const isByLevel = args.length > 0;
+		const isTest = event.kind === 'test';
+		const noPager = new DeliveryError(`no URL in ${file} has the tag critical`, noUrlHasTag);
+		// The test goes to the URLs of all levels, so by itself it would not show that.
+		if (isByLevel && isTest) {
+			const { exitCode } = await runApprise(file, ['--dry-run', '--tag=critical']);
+			if (exitCode === noUrlHasTag) throw noPager;
+		}
+		const levels = isTest ? ['critical', 'warning', 'info'] : [event.level];
+		const options = [
+			'--verbose',
+			`--title=${title}`,
+			`--notification-type=${notificationTypes[event.level] ?? 'info'}`,
+			...(isByLevel ? levels.map((level) => `--tag=${level}`) : []),
+		];
+		const { exitCode, stdout } = await runApprise(file, options, body);
 		process.stderr.write(stdout);
 		if (exitCode === 0) return;
 		if (exitCode !== noUrlHasTag)
 			throw new DeliveryError(`the event did not reach every URL. Check ${file}`, exitCode);
 		// An operator may want no events of a lower level, but a critical one must reach somebody.
-		if (levels.includes('critical'))
-			throw new DeliveryError(`no URL in ${file} has the tag critical`, exitCode);
+		if (event.level === 'critical') throw noPager;
 	},
 };

@@ -5,32 +5,25 @@
 
 import { DeliveryError, runTool, type ToolResult } from './receiver.ts';
 
+/** Seconds, for each URL of the file. The file may override them. */
+export interface Timeouts {
+	readonly connect: number;
+	readonly total: number;
+}
+
 interface CurlCall {
 	readonly args: readonly string[];
 	readonly input?: string;
-	/** For each URL of the file. */
-	readonly timeoutSeconds?: number;
+	readonly timeouts?: Timeouts | undefined;
 }
 
 /** `args` follow the file, so it cannot override them. */
-export const runCurl = (
-	file: string,
-	{ args, input, timeoutSeconds = 15 }: CurlCall,
-): Promise<ToolResult> =>
-	runTool(
-		'curl',
-		[
-			'-q',
-			'--silent',
-			'--show-error',
-			'--max-time',
-			`${timeoutSeconds}`,
-			'--config',
-			file,
-			...args,
-		],
-		input,
-	);
+export function runCurl(file: string, { args, input, timeouts }: CurlCall): Promise<ToolResult> {
+	const { connect = 15, total = 15 } = timeouts ?? {};
+	const limits = ['--connect-timeout', `${connect}`, '--max-time', `${total}`];
+	const options = ['-q', '--silent', '--show-error', ...limits, '--config', file];
+	return runTool('curl', [...options, ...args], input);
+}
 
 /** The outcome of a request to each URL of the file. `status` is 0 if there was no answer. */
 export interface HttpResult {
@@ -48,11 +41,11 @@ export async function requestEachUrl(file: string, call: CurlCall): Promise<Http
 	};
 }
 
-export const postJson = (file: string, input: string, timeoutSeconds = 15): Promise<HttpResult> =>
+export const postJson = (file: string, input: string, timeouts?: Timeouts): Promise<HttpResult> =>
 	requestEachUrl(file, {
 		args: ['--header', 'Content-Type: application/json', '--data-binary', '@-'],
 		input,
-		timeoutSeconds,
+		timeouts,
 	});
 
 export const isSuccess = (status: number): boolean => status >= 200 && status < 300;
@@ -64,13 +57,10 @@ const [cannotConnect, httpError] = [7, 22];
 export function requireSuccess({ exitCode, answers }: HttpResult, file: string): void {
 	const refusal = answers.find(({ status }) => status > 0 && !isSuccess(status));
 	if (refusal) {
-		const message = `the server returned HTTP ${refusal.status}, so the event was not delivered. Check the url in ${file}`;
+		const message = `the server returned HTTP ${refusal.status}. Check the url in ${file}`;
 		throw new DeliveryError(message, httpError);
 	}
 	// curl's exit code may be only that of the last URL.
 	if (exitCode !== 0 || answers.some(({ status }) => status === 0))
-		throw new DeliveryError(
-			`the event was not delivered. Check ${file}`,
-			exitCode || cannotConnect,
-		);
+		throw new DeliveryError(`a request failed. Check ${file}`, exitCode || cannotConnect);
 }

@@ -43,6 +43,7 @@ test('an alarm that Apprise sends to nobody is not delivered', async () => {
 	const closed = urlOf('alarm', `127.0.0.1:${await freePort()}`);
 	await assert.rejects(send('apprise', closed, eventOf()), /did not reach every URL/);
 	await assert.rejects(send('apprise', urlOf('x'), eventOf(), '--by-level'), /the tag critical/);
+	await assert.rejects(sendTest('apprise', `info = ${urlOf('x')}`, '--by-level'), /tag critical/);
 });
 
 test('a webhook that refuses the size of an alarm gets it without the VMs', async () => {

@@ -48,6 +48,11 @@ for (const [earlier, later, isResolved] of [
 	});
 }
 
+test('an all-clear of the same cycle is about an earlier outage, and resolves nothing', () => {
+	const alarm = alertFor('critical host-waits n1', 5);
+	assert.deepEqual(decideAlerts(alarm, [alertFor('info host-back n1', 5)], now), [alarm]);
+});
+
 test("Apprise's message fits PagerDuty's limit, and keeps the command", () => {
 	const fix = 'hostmonitor acknowledge n1';
 	const { title, body } = shortForm(
