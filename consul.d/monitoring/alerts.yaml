@@ -13,6 +13,14 @@ groups:
             unless on (instance) (hostmonitor_masakari_up == 0)
             unless on (instance) (abs(hostmonitor_clock_offset_seconds) > 6)
 
+      # The groups and single hosts that need an operator, if half of the controllers report them.
+      - record: hostmonitor:outages
+        expr: |
+          max by (host, networks, rack) (hostmonitor_outage_hosts and on (instance) hostmonitor:works)
+          and
+          count by (host, networks, rack) (hostmonitor_outage_hosts and on (instance) hostmonitor:works)
+            >= scalar(count(hostmonitor:works)) / 2
+
       # Critical alerts, which should page.
       - alert: HostmonitorNobodyWorks
         expr: |
@@ -31,16 +39,25 @@ groups:
             On a controller, run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#no-controller-works
 
+      # One alert for each group and each single host. A group's alert ends only after five minutes,
+      # so that it outlasts flaps. The last line is for controllers that group the hosts
+      # differently, or run 0.3.0.
       - alert: HostmonitorHostNotRecovered
         expr: |
-          quantile(0.5, hostmonitor_hosts_unrecovered and on (instance) hostmonitor:works) > 0
+          hostmonitor:outages
+          or max_over_time(hostmonitor:outages{host=""}[5m])
+            and on (host, networks, rack) ALERTS{alertname="HostmonitorHostNotRecovered", alertstate="firing"}
+          or quantile(0.5, hostmonitor_hosts_unrecovered and on (instance) hostmonitor:works) > 0
+            unless on () hostmonitor:outages
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: A host may have failed, and is not being evacuated
+          summary: >-
+            {{ with $labels.host }}{{ . }}{{ else }}{{ $value }} host{{ if ne $value 1.0 }}s{{ end }}{{ end }}
+            may have failed, and no evacuation is under way
           description: >-
-            If the host has crashed, its VMs are down. If only a network has failed, they still run and must not be
-            evacuated. Find out which before you act. For the host and the cause, on a controller run: hostmonitor status
+            If a host has crashed, its VMs are down. If only a network has failed, they still run and must not be
+            evacuated. Find out which before you act. For the hosts and the cause, on a controller run: hostmonitor status
           runbook_url: file:///usr/share/doc/hostmonitor/checks/README.md#a-failed-host-is-not-evacuated
 
       - alert: HostmonitorRecoveryFailed

@@ -1231,3 +1231,11 @@
   find: "...hostEntryFindings(world),"
   replace: ""
   test: "an exclusion that can match no host is a warning, and holds no failed host"
+
+# Events
+
+- name: dead-host-hides-in-a-group
+  breaks: "A host that dies during a storage outage gets no event of its own."
+  find: "return isAsSevere && (group.unreachable || !trigger.isUnreachable);"
+  replace: "return isAsSevere;"
+  test: "a host without storage dies"

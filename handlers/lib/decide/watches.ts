@@ -7,6 +7,7 @@
 import type { HandlerRuns, Snapshot, View } from '../model/kv.ts';
 import type { Stored, World } from '../model/world.ts';
 import { isGapKey } from './gates/observation-gaps.ts';
+import { isFlapsKey } from './host/flapping.ts';
 
 /** The name of the `keyprefix` watch on the hub. */
 export const aggregateWatch = 'aggregate-hosts';
@@ -96,7 +97,7 @@ export function decideWatches(world: World): View['watches'] {
 export function deadWatches(watches: View['watches'], world: World): string[] {
 	const lastRuns = ownHandlerRuns(world);
 	return Object.entries(watches).flatMap(([watch, state]) => {
-		if (isGapKey(watch)) return [];
+		if (isGapKey(watch) || isFlapsKey(watch)) return [];
 		const timeoutSeconds =
 			watch === aggregateWatch ? aggregateTimeoutSeconds : snapshotTimeoutSeconds;
 		const isOverdue = world.uptime - (state.changed ?? world.uptime) > timeoutSeconds;

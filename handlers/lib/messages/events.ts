@@ -28,7 +28,10 @@ export const eventMessages = {
 };
 
 /** Summarises an event for a mail's subject. A later release may have queued an unknown kind. */
-function subjectText({ kind, code, host, sender }: QueuedEvent): string {
+function subjectText(event: QueuedEvent): string {
+	const { kind, code, host, sender, group } = event;
+	if (group) return groupSubjectText(event, countText(group.count, 'host'));
+	if (code === 'host-flapping') return `${host} is flapping`;
 	if (code === 'vms-run-twice') return `the VMs of ${host} may be running twice`;
 	if (code === 'vms-stopped') return `${host} is up again, but its VMs may be stopped`;
 	const subjects: Readonly<Record<string, string>> = {
@@ -40,6 +43,14 @@ function subjectText({ kind, code, host, sender }: QueuedEvent): string {
 		test: `test event from ${sender}`,
 	};
 	return subjects[kind] ?? host ?? code ?? sender;
+}
+
+function groupSubjectText({ kind, code, group }: QueuedEvent, hosts: string): string {
+	if (group?.ends) return `the outage of ${hosts} is over`;
+	if (code === null) return `further events about ${hosts}`;
+	if (code === 'host-flapping') return `${hosts} are flapping`;
+	if (kind === 'host-back') return `${hosts} are up again, but their VMs may be stopped`;
+	return `${hosts} ${group?.unreachable ? 'are unreachable' : 'have lost a network'}, and are not being evacuated`;
 }
 
 /** The input of the event program. */
@@ -68,6 +79,9 @@ export function eventInput(event: QueuedEvent, novaVms: readonly EventVm[] | nul
 	const vms = event.kind === 'test' ? sampleVms() : novaVms;
 	const { id, kind, level, host, code, text, fix, sender: controller } = event;
 	const at = new Date(event.at).toISOString();
+	// A group's event and its all-clear have the same `group`.
+	const { group } = event;
+	const groupKeys = group && { group: group.ends ?? id, hosts: [...group.hosts, ...group.ended] };
 	const vmLines = (vms ?? []).map(
 		(vm) => `VM ${vm.name} (${vm.id}) of project ${vm.project ?? '?'}: ${vm.status} on ${vm.host}`,
 	);
@@ -82,7 +96,7 @@ export function eventInput(event: QueuedEvent, novaVms: readonly EventVm[] | nul
 		oneLine(`Event ${id} at ${at}, sent by ${controller}`),
 	];
 	return {
-		stdin: `${JSON.stringify({ id, kind, level, at, controller, host, vms, code, text, fix }, escapeStrings)}\n`,
+		stdin: `${JSON.stringify({ id, kind, level, at, controller, host, vms, code, text, fix, ...groupKeys }, escapeStrings)}\n`,
 		env: {
 			HOSTMONITOR_SUBJECT: oneLine(`hostmonitor ${level}: ${subjectText(event)} [${kind}]`),
 			HOSTMONITOR_MESSAGE: lines.join('\n'),

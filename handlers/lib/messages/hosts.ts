@@ -174,8 +174,15 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 		},
 	},
 	'host-undecided': {
-		text: ({ name, ill: affectedNetworks }) =>
-			`${name} is ${lostNetworksText(affectedNetworks)}. Not evacuated: hostmonitor cannot tell whether it has failed. If this lasts over a minute, check the host, and whether the controllers can query each network.`,
+		text: ({ name, ill: affectedNetworks, unprobed }) =>
+			unprobed
+				? `${name} is still running, but Consul has it down on ${networksText(Object.keys(affectedNetworks))}. Not evacuated: no probe could confirm that, usually because too many hosts have failed at once. Check its link and its switch.`
+				: `${name} is ${lostNetworksText(affectedNetworks)}. Not evacuated: hostmonitor cannot tell whether it has failed. If this lasts over a minute, check the host, and whether the controllers can query each network.`,
+	},
+	'host-flapping': {
+		fix: fixes.setMaintenance,
+		text: ({ name, failures, networks }, fix) =>
+			`${name} is flapping: it has failed ${failures} times on ${networksText(networks)}, each time within 5 min of its return. Its VMs suffer each time, and it is not evacuated while it returns within its grace period. Check its cable, NIC and switch port, or migrate its VMs. Before you work on it, run: ${fix}`,
 	},
 	'host-dead': {
 		fix: fixes.explain,

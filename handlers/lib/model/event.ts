@@ -2,6 +2,25 @@
 
 import * as shape from '../shape.ts';
 
+/** The hosts of an event that is about several. `report/group-events.ts` maintains the lists. */
+export type EventGroup = shape.TypeOf<typeof eventGroupShape>;
+const eventGroupShape = shape.object({
+	/** The hosts whose outage lasts. */
+	hosts: shape.listOf(shape.name),
+	/** The hosts whose outage is over. */
+	ended: shape.listOf(shape.name),
+	/** How many hosts it had when its message was written. */
+	count: shape.count,
+	/** Whether the hosts were down on all networks. */
+	unreachable: shape.boolean,
+	/** When the last host joined it while it was `young`. */
+	grown_at: shape.time,
+	/** The lists are incomplete, because they did not fit into KV. */
+	is_cut: shape.optional(shape.boolean),
+	/** In an all-clear: the id of the event that it ends. */
+	ends: shape.optional(shape.text),
+});
+
 /**
  * One event and the progress of its delivery. Times are wall time in ms. `at` is when it was
  * queued. `seen_at` and `seen_by` record when and by which controller its trigger was last
@@ -32,4 +51,5 @@ export const queuedEventShape = shape.object({
 	tries: shape.count,
 	next_try: shape.time,
 	error: shape.orNull(shape.text),
+	group: shape.optional(eventGroupShape),
 });

@@ -81,7 +81,10 @@ export interface HostFindingFacts extends Record<`held-by-${GateName}`, HeldHost
 	'address-taken': AboutHost<{ network: string; address: string; gone: boolean }>;
 	/** `not_up`: the host is not up on that network now, so this is no forecast. */
 	'address-changed': AboutHost<AddressChange & { not_up?: true }>;
-	'host-undecided': AboutHost<{ ill: Vector }>;
+	/** `unprobed`: the host is running, Consul has it down on `ill`, and it could not be probed. */
+	'host-undecided': AboutHost<{ ill: Vector; unprobed?: true }>;
+	/** The host has failed `failures` times on `networks`, each time soon after its return. */
+	'host-flapping': AboutHost<{ failures: number; networks: readonly string[] }>;
 	'host-dead': AboutHost;
 	/** `lives`: the host is up on at least one network. */
 	'died-again': AboutHost<{ uuid: string | null; key: string; lives?: true }>;
@@ -225,6 +228,18 @@ export type Code = keyof FindingFacts;
 /** The severity of a finding: 1 is a warning, and 2 is critical. */
 export type Level = 1 | 2;
 
+/** The facts about hosts that have failed together. */
+export interface GroupFacts {
+	/** Their names, in natural order. */
+	readonly names: readonly string[];
+	/** The networks that any of them has lost. */
+	readonly networks: readonly string[];
+	/** Whether they are up on no network. */
+	readonly unreachable: boolean;
+	/** Empty unless their names show racks. */
+	readonly racks: readonly string[];
+}
+
 /** One finding. `why` holds its facts. */
 export type Finding<Of extends Code = Code> = {
 	[C in Of]: {
@@ -237,5 +252,7 @@ export type Finding<Of extends Code = Code> = {
 		readonly fix: string | null;
 		/** The message for operators. No code parses it. */
 		readonly text: string;
+		/** Set if this finding replaces those of several hosts. `why` is then about one of them. */
+		readonly group?: GroupFacts;
 	};
 }[Of];

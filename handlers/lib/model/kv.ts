@@ -179,7 +179,8 @@ export const viewShape = shape.kvValue({
 	 * been waiting for the handler (`changed`, seconds since boot, or null).
 	 *
 	 * Compat 0.2.0: entries named `gap <network>` are observation gaps, with the start in `saw` and
-	 * the end in `changed`. See `decide/gates/observation-gaps.ts`.
+	 * the end in `changed`. See `decide/gates/observation-gaps.ts`. Entries named `flaps <host>`
+	 * count a host's failures. See `decide/host/flapping.ts`.
 	 */
 	watches: shape.recordOf(shape.object({ saw: shape.count, changed: shape.orNull(shape.time) })),
 });

@@ -5,16 +5,14 @@
 
 import type { CapacityReport } from '../capacity/report.ts';
 import { findingLine, levelNames } from '../messages/findings.ts';
-import { countText, shorten } from '../messages/text.ts';
+import { groupNamesText, maxGroupMessageLength, maxMessageLength } from '../messages/groups.ts';
+import { countText } from '../messages/text.ts';
 import type { Finding } from '../model/finding.ts';
 import { worstFirst } from './findings.ts';
 import type { MonitoredCounts } from './pipeline-check.ts';
 
 /** Consul keeps only the last 4 KB of a check's output. */
 const maxFindingsBytes = 3500;
-
-/** A message in a check's output is shortened to about this length. */
-const maxMessageLength = 560;
 
 const byteCount = (lines: readonly string[]): number => Buffer.byteLength(`${lines.join('\n')}\n`);
 
@@ -46,7 +44,9 @@ export function checkOutput(
  * So many findings of one kind cannot hide another kind.
  */
 function findingLines(findings: readonly Finding[], listAllCommand: string): string[] {
-	const lines = findings.map((found) => findingLine(found, maxMessageLength));
+	const lines = findings.map((found) =>
+		findingLine(found, found.group ? maxGroupMessageLength : maxMessageLength),
+	);
 	if (byteCount(lines) <= maxFindingsBytes) return lines;
 	for (let shown = fittingCount(lines); ; shown--) {
 		const abridged = [...lines.slice(0, shown), ...abridgedLines(findings.slice(shown))];
@@ -60,16 +60,17 @@ function findingLines(findings: readonly Finding[], listAllCommand: string): str
 
 /** Returns one line for each level and code, with the number of its findings and their hosts. */
 function abridgedLines(findings: readonly Finding[]): string[] {
-	const groups = new Map<string, { first: Finding; hosts: (string | null)[] }>();
+	const byCode = new Map<string, { first: Finding; count: number; hosts: string[] }>();
 	for (const found of findings) {
 		const key = `${found.level} ${found.code}`;
-		const group = groups.get(key) ?? { first: found, hosts: [] };
-		group.hosts.push(found.host);
-		groups.set(key, group);
+		const alike = byCode.get(key) ?? { first: found, count: 0, hosts: [] };
+		alike.count++;
+		alike.hosts.push(...(found.group?.names ?? (found.host === null ? [] : [found.host])));
+		byCode.set(key, alike);
 	}
-	return [...groups.values()].map(({ first, hosts }) => {
-		const names = shorten(hosts.filter((host) => host !== null).join(', '), 200);
-		const text = `${countText(hosts.length, 'more finding')}${names ? ` about ${names}` : ''}`;
+	return [...byCode.values()].map(({ first, count, hosts }) => {
+		const about = hosts.length > 0 ? ` about ${groupNamesText(hosts, 200)}` : '';
+		const text = `${countText(count, 'more finding')}${about}`;
 		return findingLine({ ...first, text, fix: null });
 	});
 }

@@ -4,8 +4,10 @@
  */
 
 import { evaluateHost } from '../decide/host/evaluate.ts';
-import { liveViews, returnedAt } from '../decide/host/state.ts';
+import { gracePeriodMs } from '../decide/host/outage.ts';
+import { liveViews, phaseOf, returnedAt } from '../decide/host/state.ts';
 import { controllersWithoutView } from '../decide/host/vote.ts';
+import { addressIn } from '../decide/network/snapshot.ts';
 import type { Plan } from '../decide/plan.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import { lastClosedIncident } from '../decide/recovery/return-to-service.ts';
@@ -14,11 +16,24 @@ import { levelNames } from '../messages/findings.ts';
 import { failureSummaryText, recoveredMessage } from '../messages/recovery-summary.ts';
 import type { Message } from '../messages/text.ts';
 import type { Code, Finding, Level } from '../model/finding.ts';
-import { type ClosedIncident, hostOfRecord, type Incident } from '../model/incident.ts';
+import {
+	type ClosedIncident,
+	finalStatuses,
+	hostOfRecord,
+	type Incident,
+} from '../model/incident.ts';
 import type { View } from '../model/kv.ts';
 import { correctedWallTime, type Stored, type World } from '../model/world.ts';
 import { finding } from './findings.ts';
-import { decidePipelineFindings, isAboutUnrecoveredHost } from './pipeline-check.ts';
+import { hasFailedRepeatedly, hasStoppedFlapping } from './flapping.ts';
+import {
+	groupFinding,
+	isAboutUnreachableHost,
+	type Members,
+	partitionFindings,
+	unrecoveredGroups,
+} from './host-groups.ts';
+import { decidePipelineFindings } from './pipeline-check.ts';
 
 /**
  * Receivers filter by these names, so they must not change. `host-waits`: a host has failed, or may
@@ -46,6 +61,16 @@ export interface EventTrigger extends Message {
 	readonly minDurationMs?: number;
 	/** The controller that performed the action, and therefore sends the event. */
 	readonly actor?: string;
+	/** Its host, or each of its hosts, is down on all networks. */
+	readonly isUnreachable?: boolean;
+	/** Set if it is about several hosts. */
+	readonly group?: {
+		readonly hosts: readonly string[];
+		/** Returns the trigger for only some of the hosts, if they need one. */
+		readonly narrowTo?: (hosts: readonly string[]) => EventTrigger[];
+		/** In an all-clear: the id of the event that it ends. */
+		readonly ends?: string;
+	};
 }
 
 /**
@@ -65,22 +90,54 @@ function triggerOf(kind: EventKind, about: EventTrigger['about'], found: Finding
 /**
  * Whether a host failed unplanned, and the check only warns because of a pause or `mode: observe`.
  */
-function isHeldByPauseOrMode({ why: facts }: Finding): boolean {
+function isHeldByPauseOrMode({ code, why: facts }: Finding): boolean {
+	if (code === 'host-flapping') return true;
 	const gates = 'holds' in facts ? facts.holds.map(({ gate }) => gate) : [];
 	if (gates.includes('maintenance') || gates.includes('leaving')) return false;
 	return gates.includes('paused') || gates.includes('mode');
 }
 
-function unrecoveredHostTriggers(found: Finding): EventTrigger[] {
-	const { host, level, code } = found;
-	if (
-		host === null ||
-		!isAboutUnrecoveredHost(found) ||
-		(level === 1 && !isHeldByPauseOrMode(found))
-	)
-		return [];
-	const minDurationMs = level === 2 && code.startsWith('held-by-') ? 0 : recoveryGraceMs;
-	return [{ ...triggerOf('host-waits', [host, level], found), minDurationMs }];
+/** Returns the `group` of a trigger. `triggersOf` makes the trigger for any part of the group. */
+const triggerGroupOf = (members: Members, triggersOf: (part: Members) => EventTrigger[]) => ({
+	hosts: members.flatMap(({ host }) => host ?? []),
+	narrowTo: (hosts: readonly string[]) => {
+		const wanted = new Set<string | null>(hosts);
+		const [first, ...others] = members.filter(({ host }) => wanted.has(host));
+		return first ? triggersOf([first, ...others]) : [];
+	},
+});
+
+/**
+ * Returns how long the finding of hosts that are not recovered must last for an event. Hosts that
+ * failed together get the rest of their grace period, because a single host would outlast such an
+ * outage, as of a spanning tree, without any event.
+ */
+function unrecoveredDelayMs(found: Finding, [{ host }]: Members, { hosts, world }: Plan): number {
+	const { level, code, group, why: facts } = found;
+	const { settings } = world;
+	const graceMs = gracePeriodMs(hosts.get(host ?? '')?.vector ?? {}, settings);
+	if (level === 1) return group ? graceMs : recoveryGraceMs;
+	if (!code.startsWith('held-by-')) return recoveryGraceMs;
+	const isInStorm = 'holds' in facts && facts.holds.some(({ kind }) => kind === 'fell-together');
+	// A hold is critical after twice `confirm`.
+	return group || isInStorm ? Math.max(0, graceMs - 2 * settings.confirmMs) : 0;
+}
+
+/** Returns the trigger for a host, or a group of hosts, that has failed and is not recovered. */
+function unrecoveredTriggers(members: Members, plan: Plan): EventTrigger[] {
+	const found = groupFinding(members, plan);
+	const { host, level } = found;
+	if (level === 1 && !isHeldByPauseOrMode(found)) return [];
+	const isUnreachable = isAboutUnreachableHost(found, plan);
+	const details = { isUnreachable, minDurationMs: unrecoveredDelayMs(found, members, plan) };
+	if (host === null) {
+		const group = triggerGroupOf(members, (part) => unrecoveredTriggers(part, plan));
+		return [{ ...triggerOf('host-waits', [], found), ...details, group }];
+	}
+	// A flapping host has had its event. It gets a second one if it then stays down.
+	const staysDown = isUnreachable && hasStoppedFlapping(host, plan);
+	const about = [host, level, ...(staysDown ? ['down'] : [])];
+	return [{ ...triggerOf('host-waits', about, found), ...details }];
 }
 
 const recoveryFailureCodes: readonly Code[] = [
@@ -141,11 +198,25 @@ function hostBackTriggerOfIncident(
 	return { ...trigger, host, actor: attempt.controller };
 }
 
+/** Up to this many hosts with stopped VMs have their own events, because only those list the VMs. */
+const maxSingleVmEvents = 2;
+
 /** The outage of a host whose VMs Nova shows stopped ends with a critical event. */
-const stoppedVmTriggers = (found: Finding): EventTrigger[] =>
-	found.code === 'vms-stopped' && found.why.since !== undefined && found.host !== null
-		? [triggerOf('host-back', [found.host, found.why.since, found.code], found)]
-		: [];
+function stoppedVmTriggers(findings: readonly Finding[], plan: Plan): EventTrigger[] {
+	const triggersOf = (members: Members): EventTrigger[] => {
+		if (members.length > maxSingleVmEvents) {
+			const group = triggerGroupOf(members, triggersOf);
+			return [{ ...triggerOf('host-back', [], groupFinding(members, plan)), group }];
+		}
+		return members.flatMap((found) =>
+			found.code === 'vms-stopped' && found.why.since !== undefined && found.host !== null
+				? [triggerOf('host-back', [found.host, found.why.since, found.code], found)]
+				: [],
+		);
+	};
+	const stopped = findings.filter(({ code }) => code === 'vms-stopped');
+	return partitionFindings(stopped, plan).flatMap(triggersOf);
+}
 
 /** Whether a host's VMs need an operator, so that no all-clear may be sent for it. */
 const hasVmAlert = (host: string | null, findings: readonly Finding[]): boolean =>
@@ -206,11 +277,39 @@ function controllerTriggers(world: World): EventTrigger[] {
 /** Problems in KV that block every controller. */
 const blockingCodes: readonly Code[] = ['lock-stuck', 'key-unreadable', 'key-too-new'];
 
+/**
+ * What became of a host of a group. `returning`: it is back, but not for long enough. `unsettled`:
+ * its evacuation is running, or its VMs need an operator. `excluded`: it is down in a maintenance,
+ * or no longer monitored.
+ */
+export type HostProgress = 'failed' | 'returning' | 'unsettled' | 'back' | 'evacuated' | 'excluded';
+
+function progressOf(host: string, findings: readonly Finding[], plan: Plan): HostProgress {
+	const { hosts, view, world } = plan;
+	const { verdict, incident, maintenance } = hosts.get(host) ?? evaluateHost(host, world);
+	if (incident?.state === 'notified') {
+		const isFinal = finalStatuses.some((status) => status === incident.masakari_status);
+		const isSettled = isFinal && verdict !== 'none' && !hasVmAlert(host, findings);
+		return isSettled ? 'evacuated' : 'unsettled';
+	}
+	if (incident || verdict !== 'none') {
+		const isListed = Object.values(world.snapshots).some((s) => addressIn(s, host) !== undefined);
+		return maintenance || !isListed ? 'excluded' : 'failed';
+	}
+	if (phaseOf(view.hosts[host], world.uptime) === 'cooldown') return 'returning';
+	return hasVmAlert(host, findings) ? 'unsettled' : 'back';
+}
+
 /** What one cycle contributes to the event queue. */
 export interface EventObservation {
 	readonly triggers: readonly EventTrigger[];
 	/** Whether a host is healthy again. `observer` is the controller that had seen it failed. */
 	readonly isBack: (host: string, observer: string) => boolean;
+	/**
+	 * Returns how to tell what became of each host of a group, or null if that is up to `observer`.
+	 * It is absent if this controller has observed no hosts.
+	 */
+	readonly progressFor?: (observer: string) => ((host: string) => HostProgress) | null;
 }
 
 /** Returns all conditions that call for an event now. */
@@ -224,6 +323,9 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 		const host = hostOfRecord(key, value);
 		return [...recoveredTriggers(host, value), hostBackTriggerOfIncident(host, value, findings)];
 	});
+	// Controllers that disagree about a host would report it as failed and as back in turns.
+	const mayEnd = (observer: string) => observer === self || !stored.views[observer];
+	const vmAlerts = findings.filter((found) => hasVmAlert(found.host, [found]));
 	return {
 		triggers: [
 			...controllerTriggers(world),
@@ -233,19 +335,21 @@ export function decideTriggers(plan: Plan, kvPrefix?: string): EventObservation 
 			...endedOutageTriggers.filter(
 				({ level, host }) => level !== 'info' || !hasVmAlert(host, findings),
 			),
-			...findings.flatMap(stoppedVmTriggers),
+			...stoppedVmTriggers(findings, plan),
 			...findings.flatMap((found) => failedRecoveryTriggers(found, stored)),
 			...Object.entries(stored.incidents).flatMap(([host, { value }]) =>
 				hasVmAlert(host, findings) ? [] : recoveredTriggers(host, value),
 			),
-			...findings.flatMap(unrecoveredHostTriggers),
+			...unrecoveredGroups(findings, plan).flatMap((members) => unrecoveredTriggers(members, plan)),
 		],
 		isBack: (host, observer) => {
-			// Controllers that disagree about a host would report it as failed and as back in turns.
-			if (observer !== self && stored.views[observer]) return false;
-			if (hasVmAlert(host, findings)) return false;
+			if (!mayEnd(observer) || hasVmAlert(host, findings)) return false;
+			// A host that may be flapping has to complete its cooldown.
+			if (hasFailedRepeatedly(host, plan)) return false;
 			if (stored.incidents[host] || evaluateHost(host, world).verdict !== 'none') return false;
 			return (uptime - (returnedAt(view.hosts[host]) ?? -Infinity)) * 1000 >= settings.confirmMs;
 		},
+		progressFor: (observer) =>
+			mayEnd(observer) ? (host) => progressOf(host, vmAlerts, plan) : null,
 	};
 }

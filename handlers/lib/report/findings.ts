@@ -13,3 +13,22 @@ export function finding<C extends Code>(code: C, level: Level, facts: FindingFac
 /** Sorts critical findings before warnings, and keeps the order otherwise. */
 export const worstFirst = (findings: readonly Finding[]): Finding[] =>
 	findings.toSorted((a, b) => b.level - a.level);
+
+/** Facts that differ between hosts even if they have the same problem. */
+const hostSpecificFacts = [
+	...['name', 'uuid', 'key', 'others', 'at', 'first_at', 'last_at'],
+	// The progress of a recovery that is stuck.
+	...['number', 'offs', 'readings'],
+];
+
+/**
+ * Returns a key that is equal for hosts with the same problem. The host's name is removed from
+ * errors, because Masakari or a BMC may include it.
+ */
+export function problemKey({ code, why: facts }: Finding): string {
+	const name = 'name' in facts ? facts.name : '';
+	return JSON.stringify([code, facts], (key, value: unknown) => {
+		if (hostSpecificFacts.includes(key)) return undefined;
+		return key === 'error' && typeof value === 'string' ? value.replaceAll(name, '') : value;
+	});
+}

@@ -5,6 +5,7 @@ import { answeringOldAddress, isForgettable } from '../decide/host/address.ts';
 import { evaluateHost } from '../decide/host/evaluate.ts';
 import { isOutOfService } from '../decide/host/out-of-service.ts';
 import { gracePeriodMs, hasCatalogOutageOn } from '../decide/host/outage.ts';
+import { isPlannedOutage } from '../decide/host/probes.ts';
 import {
 	failedAt,
 	isLastKnownFailed,
@@ -39,6 +40,7 @@ import type { HostState } from '../model/kv.ts';
 import { decideVerdict } from '../model/matrix.ts';
 import { type HostFacts, isInForce, type World, zeroIfFarAhead } from '../model/world.ts';
 import { finding } from './findings.ts';
+import { flappingFinding } from './flapping.ts';
 
 /**
  * A host that left Consul and has not returned is a warning, and then critical, after these times.
@@ -216,6 +218,14 @@ function undecidedHostLevel(
 	return isUpNowhere && !pauses.some((pause) => isInForce(pause, world.now)) ? 2 : 1;
 }
 
+/** Whether the host is up somewhere, and only the probes are missing to have it down elsewhere. */
+function isRunningAndUnprobed({ host, vector }: HostFacts, { snapshots, probes }: World): boolean {
+	const isUnprobedOn = (network: string) =>
+		snapshots[network]?.down[host] !== undefined && probes[network]?.get(host) === 'none';
+	const unknown = Object.keys(vector).filter((network) => vector[network] === 'unknown');
+	return !isUpNowhere(vector) && unknown.length > 0 && unknown.every(isUnprobedOn);
+}
+
 const affectedNetworksOf = (vector: Vector): Vector =>
 	Object.fromEntries(Object.entries(vector).filter(([, health]) => health !== 'up'));
 
@@ -263,7 +273,8 @@ export function addressChangeFinding(
  * or unknown to Consul. Returns null if there is nothing to report.
  */
 export function hostFindingWithoutIncident(facts: HostFacts, plan: Plan): Finding | null {
-	const found = hostFinding(facts, plan);
+	const current = hostFinding(facts, plan);
+	const found = current?.level === 2 ? current : (flappingFinding(facts, plan) ?? current);
 	// No VM is at risk on a host that is out of service.
 	return found?.level === 2 && isOutOfService(facts.host, plan.world)
 		? { ...found, level: 1 }
@@ -277,8 +288,11 @@ function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 	const hostState = view.hosts[host];
 	const affectedNetworks = affectedNetworksOf(vector);
 	if (verdict === 'recovery') {
-		if (!hostState || !isLastKnownFailed(hostState))
-			return finding('to-be-reported', 1, { name, ill: affectedNetworks });
+		if (!hostState || !isLastKnownFailed(hostState)) {
+			// Without a state, for which the view had no space, its grace period never begins.
+			const isLeftOut = !hostState && isUpNowhere(vector) && !isPlannedOutage(facts);
+			return finding('to-be-reported', isLeftOut ? 2 : 1, { name, ill: affectedNetworks });
+		}
 		const level = failedHostLevel(hostState, facts, world);
 		if (level === 0) return null;
 		const holds = holdsOn(host, plan);
@@ -321,8 +335,10 @@ function hostFinding(facts: HostFacts, plan: Plan): Finding | null {
 	if (level === 0) return null;
 	const addressChange = answeringOldAddress(facts, world);
 	if (addressChange) return { ...addressChangeFinding(facts, addressChange, world), level };
-	if (level === 1 || !isUpNowhere(vector))
-		return finding('host-undecided', level, { name, ill: affectedNetworks });
+	if (level === 1 || !isUpNowhere(vector)) {
+		const unprobed = isRunningAndUnprobed(facts, world) && { unprobed: true as const };
+		return finding('host-undecided', level, { name, ill: affectedNetworks, ...unprobed });
+	}
 	return finding('host-lost', level, {
 		name,
 		ill: affectedNetworks,

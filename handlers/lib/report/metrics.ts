@@ -12,6 +12,7 @@ import { finalStatuses, type Incident } from '../model/incident.ts';
 import type { Totals } from '../model/kv.ts';
 import type { MasakariFacts } from '../model/openstack.ts';
 import { isInForce, type World } from '../model/world.ts';
+import { groupFinding, lostNetworksOf, unrecoveredGroups } from './host-groups.ts';
 import { decidePipelineFindings, isAboutUnrecoveredHost } from './pipeline-check.ts';
 import type { Metric, MetricName, Sample } from './prometheus.ts';
 import type { decideProtection } from './protection.ts';
@@ -50,6 +51,26 @@ function stateLabelOf(incident: Incident, now: number): string {
 		: (recoveryProblem(incident, now) ?? masakari_status);
 }
 
+/** Returns a sample for each group and each single host that needs an operator. */
+function outageSamples(findings: readonly Finding[], plan: Plan): Sample[] {
+	const samples = new Map<string, Sample>();
+	for (const members of unrecoveredGroups(findings, plan)) {
+		const { level, host, group } = groupFinding(members, plan);
+		if (level < 2) continue;
+		const [rack, ...otherRacks] = group?.racks ?? [];
+		const labels = {
+			...(host !== null && { host }),
+			networks: lostNetworksOf(members, plan).join(),
+			...(rack !== undefined && otherRacks.length === 0 && { rack }),
+		};
+		// Prometheus refuses two samples with the same labels.
+		const key = JSON.stringify(labels);
+		const others = host === null ? (samples.get(key)?.value ?? 0) : 0;
+		samples.set(key, { labels, value: others + members.length });
+	}
+	return [...samples.values()];
+}
+
 function hostMetrics(plan: Plan): Metric[] {
 	const { view, world } = plan;
 	const hostCounts = Object.entries(world.snapshots).flatMap(([network, snapshot]) =>
@@ -62,10 +83,8 @@ function hostMetrics(plan: Plan): Metric[] {
 		// Each host counts once. A hold that an operator requested wins, since it needs no alert.
 		return closedGates.find((gate) => gates[gate].isIntentional) ?? closedGates.slice(0, 1);
 	});
-	const findings = decidePipelineFindings(plan).filter(({ level }) => level === 2);
-	const unrecovered = new Set(
-		findings.filter(isAboutUnrecoveredHost).flatMap(({ host }) => host ?? []),
-	);
+	const findings = decidePipelineFindings(plan).filter(isAboutUnrecoveredHost);
+	const unrecovered = new Set(findings.flatMap(({ host, level }) => (level === 2 && host) || []));
 	const open = Object.entries(world.stored.incidents).map(([host, { value }]) => ({
 		host,
 		record: value,
@@ -85,6 +104,7 @@ function hostMetrics(plan: Plan): Metric[] {
 	return [
 		gauge('hosts', hostCounts),
 		gauge('hosts_unrecovered', [{ value: unrecovered.size }]),
+		gauge('outage_hosts', outageSamples(findings, plan)),
 		gauge('hosts_held', countByLabel('gate', holdingGates)),
 		gauge('incident_opened_timestamp_seconds', openedSamples),
 	];

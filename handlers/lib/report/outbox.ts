@@ -4,12 +4,23 @@
  * delivered at least once, even if a controller dies. No recovery depends on any of this.
  */
 
+import { maxGroupMessageLength, maxMessageLength } from '../messages/groups.ts';
 import { shortenMessage } from '../messages/text.ts';
 import { type QueuedEvent, queuedEventShape } from '../model/event.ts';
 import type { Finding } from '../model/finding.ts';
+import { timersMs } from '../model/timers.ts';
 import * as shape from '../shape.ts';
 import { type EventObservation, type EventTrigger, hostBackTrigger } from './event-triggers.ts';
 import { finding } from './findings.ts';
+import {
+	coversAny,
+	hostsOfTrigger,
+	isOpenGroupEvent,
+	progressOfGroup,
+	uncoveredTriggers,
+	withJoinedHosts,
+} from './group-events.ts';
+import { fittingTriggers, severityRank, withListsCut } from './outbox-limits.ts';
 
 /**
  * The stored queue, in KV at `events/` and in `events.json` in `cache_dir`. The stored key
@@ -42,8 +53,9 @@ export const eventLimits = {
 	dedupWindowMs: 600_000,
 	/** The check reports a lost event for this long. */
 	lostRetentionMs: 86_400_000,
-	/** The queue is limited, because it has to fit into one KV value. */
-	maxEventsPerKind: 100,
+	/** A group's event waits until no host has joined for this long, but for at most `maxSettleMs`. */
+	settleMs: timersMs.detectionSkew,
+	maxSettleMs: timersMs.stormWindow,
 };
 
 const keyOfTrigger = ({ kind, about }: EventTrigger) => [kind, ...about].join(':');
@@ -53,20 +65,26 @@ const keyOfTrigger = ({ kind, about }: EventTrigger) => [kind, ...about].join(':
  * the trigger has lasted `minDurationMs`. Then it is `due`.
  */
 export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp): QueuedEvent {
-	const { kind, host, level, code, fix, minDurationMs, actor = self } = trigger;
+	const { kind, host, level, code, fix, minDurationMs, actor = self, group } = trigger;
 	const key = keyOfTrigger(trigger);
+	const isGrowing = group !== undefined && group.ends === undefined;
+	const maxLength = group
+		? maxGroupMessageLength
+		: kind === 'recovery-failed'
+			? 800
+			: maxMessageLength;
 	return {
-		// `host-waits` and `controller-fails` (hostmonitor itself is impaired) can recur with the same
-		// key, so their ids include the time. The other keys are already unique to their outage.
-		id: kind === 'host-waits' || kind === 'controller-fails' ? `${key}:${now}` : key,
+		// `host-waits`, `controller-fails` and groups can recur with the same key, so their ids include
+		// the time. The other keys are already unique to their outage.
+		id: kind === 'host-waits' || kind === 'controller-fails' || isGrowing ? `${key}:${now}` : key,
 		key,
 		kind,
 		host,
 		level,
 		code,
-		text: shortenMessage(trigger, kind === 'recovery-failed' ? 800 : 560),
+		text: shortenMessage(trigger, maxLength),
 		fix,
-		state: minDurationMs ? 'young' : 'due',
+		state: minDurationMs || isGrowing ? 'young' : 'due',
 		at: now,
 		seen_at: now,
 		seen_by: self,
@@ -74,20 +92,79 @@ export function queuedEventOf(trigger: EventTrigger, { self, now }: CycleStamp):
 		tries: 0,
 		next_try: now,
 		error: null,
+		...(group && {
+			group: {
+				hosts: group.hosts,
+				ended: [],
+				count: group.hosts.length,
+				unreachable: trigger.isUnreachable === true,
+				grown_at: now,
+				...(group.ends !== undefined && { ends: group.ends }),
+			},
+		}),
 	};
 }
 
 /**
- * Updates an event whose trigger is still active. `seen_at` is when the trigger was last observed.
- * To save writes, it is renewed only after a fifth of the deduplication window.
+ * Records that this controller observes the event's cause. To save writes, that is renewed only
+ * after a fifth of the deduplication window.
  */
-function refreshEvent(event: QueuedEvent, trigger: EventTrigger, stamp: CycleStamp): QueuedEvent {
-	const { self, now } = stamp;
-	if (event.state === 'young' && now - event.at >= (trigger.minDurationMs ?? 0)) {
-		return { ...queuedEventOf(trigger, stamp), state: 'due' };
-	}
+function renewed(event: QueuedEvent, { self, now }: CycleStamp): QueuedEvent {
 	const isFresh = Math.abs(now - event.seen_at) < eventLimits.dedupWindowMs / 5;
 	return isFresh ? event : { ...event, seen_at: now, seen_by: self };
+}
+
+/** Updates an event whose trigger is still active. */
+function refreshEvent(event: QueuedEvent, trigger: EventTrigger, stamp: CycleStamp): QueuedEvent {
+	const { state, at, group } = event;
+	const { now } = stamp;
+	if (state !== 'young') return renewed(event, stamp);
+	const hosts = hostsOfTrigger(trigger);
+	const isOld = now - at >= eventLimits.maxSettleMs;
+	if (group && hosts.length > group.count && !isOld)
+		return { ...event, group: { ...group, hosts, count: hosts.length, grown_at: now } };
+	const isSettled = !group || isOld || now - group.grown_at >= eventLimits.settleMs;
+	if (isSettled && now - at >= (trigger.minDurationMs ?? 0))
+		return { ...queuedEventOf(trigger, stamp), state: 'due' };
+	return renewed(event, stamp);
+}
+
+/**
+ * Gives a group's trigger its key. The hosts of a group change, so it takes the key of the `young`
+ * event with which it shares a host.
+ */
+function withGroupKey(trigger: EventTrigger, queue: EventQueue): EventTrigger {
+	const { kind, level, group, isUnreachable = false } = trigger;
+	if (!group) return trigger;
+	const hosts = new Set(group.hosts);
+	const young = queue.find(
+		(event) =>
+			event.state === 'young' &&
+			event.kind === kind &&
+			event.level === level &&
+			event.group?.unreachable === isUnreachable &&
+			event.group.hosts.some((host) => hosts.has(host)),
+	);
+	if (young) return { ...trigger, about: [young.key.slice(kind.length + 1)] };
+	const about = ['group', group.hosts[0] ?? '', level];
+	const isTaken = () => queue.some(({ key }) => key === [kind, ...about].join(':'));
+	while (isTaken()) about.push('again');
+	return { ...trigger, about };
+}
+
+/** Updates the open events of groups. Returns the queue, and the all-clears of those that ended. */
+function updateOpenGroups(before: EventQueue, observation: EventObservation, stamp: CycleStamp) {
+	const { triggers } = observation;
+	const allClears: EventTrigger[] = [];
+	const queue = before.map((event) => {
+		if (!isOpenGroupEvent(event)) return event;
+		const joined = withJoinedHosts(event, triggers, stamp.now);
+		const progress = progressOfGroup(joined, observation);
+		if (progress?.allClear) allClears.push(progress.allClear);
+		const isObserved = progress || triggers.some((trigger) => coversAny(joined, trigger));
+		return isObserved ? renewed(progress?.event ?? joined, stamp) : joined;
+	});
+	return { queue, allClears };
 }
 
 /** Whether an event stays in the queue although this controller does not observe its trigger. */
@@ -105,13 +182,20 @@ function staysQueued(
 
 /** Returns the queue after one cycle. */
 export function decideQueue(
-	before: EventQueue,
+	stored: EventQueue,
 	observation: EventObservation,
 	stamp: CycleStamp,
 ): EventQueue {
-	const newTriggers = new Map(
-		observation.triggers.map((trigger) => [keyOfTrigger(trigger), trigger]),
-	);
+	const { queue: before, allClears } = updateOpenGroups(stored, observation, stamp);
+	const queuedKeys = new Set(before.map(({ key }) => key));
+	const keyed = (trigger: EventTrigger) => withGroupKey(trigger, before);
+	const triggers = fittingTriggers(
+		uncoveredTriggers(observation.triggers, before),
+		before,
+		(trigger) => queuedKeys.has(keyOfTrigger(keyed(trigger))),
+	).map(keyed);
+	const newTriggers = new Map(triggers.map((trigger) => [keyOfTrigger(trigger), trigger]));
+	const coveredHosts = new Set(before.filter(isOpenGroupEvent).flatMap(({ group }) => group.hosts));
 	const returnedHosts = new Map<string, number>();
 	const queue = before.flatMap((event): QueuedEvent[] => {
 		const { id, key, kind, host, state, seen_at, seen_by, at } = event;
@@ -122,24 +206,24 @@ export function decideQueue(
 		const isCurrentHostAlert = kind === 'host-waits' && state !== 'young' && key !== id;
 		const isBack = isCurrentHostAlert && host !== null && observation.isBack(host, seen_by);
 		if (isBack) returnedHosts.set(host, at);
+		// The host has joined a group since. Its own event still needs its own all-clear.
+		else if (isCurrentHostAlert && coveredHosts.has(host ?? ''))
+			return [{ ...renewed(event, stamp), seen_by }];
 		if (!staysQueued(event, stamp)) return [];
 		// Replace the key, so that this event does not suppress the one for the next outage.
 		return isBack || stamp.now - seen_at >= eventLimits.dedupWindowMs
 			? [{ ...event, key: id }]
 			: [event];
 	});
-	const add = (trigger: EventTrigger) => {
-		const count = queue.filter(({ kind }) => kind === trigger.kind).length;
-		if (count < eventLimits.maxEventsPerKind) queue.push(queuedEventOf(trigger, stamp));
-	};
-	for (const trigger of newTriggers.values()) add(trigger);
+	const add = (trigger: EventTrigger) => queue.push(queuedEventOf(trigger, stamp));
+	for (const trigger of [...newTriggers.values(), ...allClears]) add(trigger);
 	for (const [host, since] of returnedHosts) {
 		const isQueued = queue.some(
 			(event) => event.kind === 'host-back' && event.host === host && event.at > since,
 		);
 		if (!isQueued) add(hostBackTrigger(host, since));
 	}
-	return queue;
+	return withListsCut(queue);
 }
 
 /**
@@ -159,10 +243,12 @@ function maySend(
 
 /**
  * Returns the event that this controller sends next, in the form to store before sending. Events
- * with fewer tries go first, so that a failing one does not block the others.
+ * with fewer tries go first, so that a failing one does not block the others. Then the worst go first.
  */
 export function nextEventWithLease(queue: EventQueue, stamp: CycleStamp): QueuedEvent | null {
-	const [next] = queue.filter((event) => maySend(event, stamp)).sort((a, b) => a.tries - b.tries);
+	const [next] = queue
+		.filter((event) => maySend(event, stamp))
+		.sort((a, b) => a.tries - b.tries || severityRank(a) - severityRank(b));
 	if (!next) return null;
 	return {
 		...next,

@@ -6,7 +6,7 @@ import type { Plan } from '../decide/plan.ts';
 import { textForPeers } from '../messages/findings.ts';
 import type { Code, Finding } from '../model/finding.ts';
 import { hostIdOf } from '../model/names.ts';
-import { finding, worstFirst } from './findings.ts';
+import { finding, problemKey, worstFirst } from './findings.ts';
 import { notifierFaults } from './masakari-check.ts';
 import { decidePipelineFindings } from './pipeline-check.ts';
 import { decideProtection, type UnprotectedFinding } from './protection.ts';
@@ -91,24 +91,11 @@ export function decideOverview(
 	return { protection, findings: worstFirst([...findings, ...unprotectedFindings.values()]) };
 }
 
-/** Facts that differ between hosts even if they have the same problem. */
-const hostSpecificFacts = ['name', 'uuid', 'key', 'others', 'at', 'first_at', 'last_at'];
-
-/**
- * Returns a key that is equal for hosts with the same problem, which may then share a line. The
- * host's name is removed from errors, because Masakari or a BMC may include it.
- */
-const groupingKey = ({ code, level, why: facts }: Finding, name: string): string =>
-	JSON.stringify([code, level, facts], (key, value: unknown) => {
-		if (hostSpecificFacts.includes(key)) return undefined;
-		return key === 'error' && typeof value === 'string' ? value.replaceAll(name, '') : value;
-	});
-
 /** Findings that need their own fix, and so are shown even if their host has a worse one. */
 const alwaysShownCodes: readonly Code[] = ['recover-ignored'];
 
 /** A finding, and the names of the other hosts that have the same problem. */
-interface FindingGroup {
+export interface FindingGroup {
 	readonly first: Finding;
 	readonly others: string[];
 }
@@ -119,7 +106,8 @@ export function groupFindings(findings: readonly Finding[]): FindingGroup[] {
 	const shownHosts = new Set<string | null>();
 	for (const found of worstFirst(findings)) {
 		const { code, host, why: facts } = found;
-		if (!('name' in facts)) {
+		for (const name of found.group?.names ?? []) shownHosts.add(hostIdOf(name));
+		if (found.group || !('name' in facts)) {
 			groups.set(found, { first: found, others: [] });
 			continue;
 		}
@@ -127,7 +115,7 @@ export function groupFindings(findings: readonly Finding[]): FindingGroup[] {
 			if (shownHosts.has(host)) continue;
 			shownHosts.add(host);
 		}
-		const key = groupingKey(found, facts.name);
+		const key = `${found.level} ${problemKey(found)}`;
 		const group = groups.get(key);
 		if (group) group.others.push(facts.name);
 		else groups.set(key, { first: found, others: [] });

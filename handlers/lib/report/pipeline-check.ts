@@ -170,6 +170,7 @@ const unrecoveredCodes: readonly Code[] = [
 	'address-taken',
 	'address-changed',
 	'host-undecided',
+	'host-flapping',
 	'died-again',
 	'agent-dead',
 ];

@@ -4,6 +4,8 @@ export const helpTexts = {
 	hosts: 'Number of monitored hosts, by network and state.',
 	hosts_unrecovered:
 		'Number of hosts that have or may have failed, are not being evacuated, and need an operator.',
+	outage_hosts:
+		'Number of hosts that need an operator, for each group that failed together and each single host.',
 	hosts_held: 'Number of failed hosts that are not evacuated, by the safety rule that holds them.',
 	incident_opened_timestamp_seconds:
 		'Unix time at which an incident was opened, for each that is open or still needs an operator.',

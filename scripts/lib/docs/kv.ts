@@ -169,6 +169,8 @@ export const kvKeys: Readonly<Record<string, KeyDescription>> = {
 	},
 	[outboxKey]: {
 		summary: 'The queue of events that are due or were sent recently.',
+		details:
+			'The event of several hosts lists them in `group`, and stays until their outage is over.',
 		writer: 'The events check, on every controller.',
 		deletion:
 			'Yes. Queued events may be lost, and recent ones may be sent again. No recovery depends on it.',

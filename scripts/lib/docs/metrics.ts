@@ -14,6 +14,7 @@ export const metricSources: Readonly<
 > = {
 	hosts: ['pipeline', 'network', 'state'],
 	hosts_unrecovered: ['pipeline'],
+	outage_hosts: ['pipeline', 'host', 'networks', 'rack'],
 	hosts_held: ['pipeline', 'gate'],
 	incident_opened_timestamp_seconds: ['pipeline', 'host', 'state'],
 	build_info: ['pipeline', 'version', 'configuration'],
@@ -47,6 +48,10 @@ const labelValues: readonly (readonly [label: string, values: string])[] = [
 	[
 		'`state` of an incident',
 		"`fencing` or `notifying` until Masakari has the notification, and then Masakari's status of it. These replace that status: `stalled` (no progress), `failed` (also if some VMs do not run), `alive` (the host still sends heartbeats to Nova although it was powered off) and `acknowledged`.",
+	],
+	[
+		'Labels of `hostmonitor_outage_hosts`',
+		'`networks` lists the lost networks, with commas. Only a single host has `host`. A group has `rack` if the names of its hosts show that they share one.',
 	],
 	['`gate`', `${codeList(gateNames)}. Each has a [finding](findings.md) \`held-by-GATE\`.`],
 	[
@@ -90,6 +95,7 @@ interface Rule {
 /** Replaces Prometheus' template expressions with placeholders. */
 const withPlaceholders = (template: string) =>
 	template
+		.replace(/\{\{ with \$labels\.host \}\}.*\{\{ end \}\}/, 'HOST (or N hosts)')
 		.replace(/\{\{ \$labels\.(\w+) \}\}/g, (_, label: string) => label.toUpperCase())
 		.replace(/\{\{ if .*?\}\}(.*?)(\{\{ else \}\}.*?)?\{\{ end \}\}/g, '$1')
 		.replace(/\{\{.*?\}\}/g, 'N');

@@ -12,7 +12,8 @@ import {
 } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { ConsulError, InputError, messageOf } from '../../../handlers/lib/errors.ts';
-import { findingLine } from '../../../handlers/lib/messages/findings.ts';
+import { findingLine, levelNames } from '../../../handlers/lib/messages/findings.ts';
+import { groupNamesText } from '../../../handlers/lib/messages/groups.ts';
 import { vmRecoveryText } from '../../../handlers/lib/messages/hosts.ts';
 import {
 	countText,
@@ -20,7 +21,7 @@ import {
 	nameListText,
 	timeText,
 } from '../../../handlers/lib/messages/text.ts';
-import type { Finding } from '../../../handlers/lib/model/finding.ts';
+import type { Finding, GroupFacts } from '../../../handlers/lib/model/finding.ts';
 import type { Vector } from '../../../handlers/lib/model/health.ts';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
 import type { HostState, Override, View } from '../../../handlers/lib/model/kv.ts';
@@ -28,7 +29,12 @@ import { decideVerdict, type Verdict } from '../../../handlers/lib/model/matrix.
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { observeWithMasakari } from '../../../handlers/lib/observe.ts';
 import { unmonitoredFindings } from '../../../handlers/lib/report/coverage.ts';
-import { decideOverview, groupFindings } from '../../../handlers/lib/report/overview.ts';
+import { withHostGroups } from '../../../handlers/lib/report/host-groups.ts';
+import {
+	decideOverview,
+	type FindingGroup,
+	groupFindings,
+} from '../../../handlers/lib/report/overview.ts';
 import type { UnprotectedFinding } from '../../../handlers/lib/report/protection.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { type Call, type Command, rejectArguments } from '../cli/command.ts';
@@ -59,6 +65,8 @@ interface Status {
 	readonly protection: Readonly<Record<string, UnprotectedFinding | null>>;
 	/** All problems, the most severe first. */
 	readonly findings: readonly Finding[];
+	/** The hosts that have failed together. `findings` has each of them, too. */
+	readonly groups: readonly (GroupFacts & Pick<Finding, 'code' | 'level' | 'fix' | 'text'>)[];
 	readonly controllers: Readonly<Record<string, View>>;
 	readonly networks: Readonly<Record<string, NetworkStatus>>;
 	readonly hosts: Readonly<Record<string, HostStatus>>;
@@ -111,6 +119,9 @@ export function composeJsonStatus(
 	return {
 		protection: Object.fromEntries(protection),
 		findings,
+		groups: withHostGroups(findings, currentPlan).flatMap(({ code, level, group, fix, text }) =>
+			group ? [{ code, level, ...group, fix, text }] : [],
+		),
 		controllers: Object.fromEntries(views),
 		networks: Object.fromEntries(networks),
 		hosts: Object.fromEntries(hosts),
@@ -118,17 +129,47 @@ export function composeJsonStatus(
 	};
 }
 
+/** Returns a problem's line, and one with further hosts. `listsAll`: no list of names is cut. */
+function linesOf({ first, others }: FindingGroup, listsAll = false): string[] {
+	const names = first.group?.names.join(', ');
+	const isCut = first.group !== undefined && groupNamesText(first.group.names) !== names;
+	const otherNames = listsAll ? others.join(', ') : nameListText(others);
+	return [
+		findingLine(first),
+		...(listsAll && isCut ? [`  All of these hosts: ${names}.`] : []),
+		...(others.length > 0 ? [`  The same finding applies to ${otherNames}.`] : []),
+	];
+}
+
 /**
  * Returns a line for each problem, the most severe first. Hosts with the same problem are grouped.
  */
-export const problemLines = (findings: readonly Finding[]): string[] =>
-	groupFindings(findings).flatMap(({ first, others }) => [
-		findingLine(first),
-		...(others.length > 0 ? [`  The same finding applies to ${nameListText(others)}.`] : []),
-	]);
+export const problemLines = (findings: readonly Finding[], { listsAll = false } = {}): string[] =>
+	groupFindings(findings).flatMap((problem) => linesOf(problem, listsAll));
 
 /** The limit of problem lines, so that the whole status fits on a screen. */
 const maxProblemLines = 12;
+
+/** Returns the lines of the first problems, and says which others there are. */
+function problemLinesThatFit(findings: readonly Finding[]): string[] {
+	const shown: string[] = [];
+	const hiddenCodes = new Set<string>();
+	let hiddenCount = 0;
+	for (const problem of groupFindings(findings)) {
+		const lines = linesOf(problem);
+		if (shown.length < maxProblemLines) shown.push(...lines);
+		else {
+			hiddenCount += lines.length;
+			hiddenCodes.add(`${problem.first.code} (${levelNames[problem.first.level]})`);
+		}
+	}
+	if (hiddenCount === 0) return shown;
+	return [
+		...shown,
+		`Not shown: ${[...hiddenCodes].join(', ')}.`,
+		`To see ${countText(hiddenCount, 'more line')}, run: hostmonitor status --all`,
+	];
+}
 
 function networksText({ settings, snapshots }: Plan['world']): string {
 	const rows = settings.networks.map((network) => {
@@ -181,21 +222,14 @@ export function statusText(
 	const { stored } = world;
 	const { protection, findings } = decideOverview(currentPlan, extraFindings, kvPrefix);
 	const unprotected = [...protection.values()].filter((reason) => reason !== null);
-	const lines = problemLines(findings);
-	const hiddenCount = showAll ? 0 : Math.max(0, lines.length - maxProblemLines);
-	const problems = hiddenCount > 0 ? lines.slice(0, maxProblemLines) : lines;
+	const grouped = withHostGroups(findings, currentPlan);
 	const unmonitored = findings.filter(({ code }) => code === 'host-unmonitored').length;
 	const [protectedCount, total] = [protection.size - unprotected.length, protection.size];
 	return [
 		protectedCount === 0 && hasLessAccessThanChecks(world)
 			? 'Cannot tell which hosts are protected: this command has less access than the checks.'
 			: `${protectedCount} of ${countText(total, 'host')} ${protectedCount === 1 || total === 1 ? 'is' : 'are'} protected.`,
-		...(hiddenCount > 0
-			? [
-					...problems,
-					`To see ${countText(hiddenCount, 'more line')}, run: hostmonitor status --all`,
-				]
-			: problems),
+		...(showAll ? problemLines(grouped, { listsAll: true }) : problemLinesThatFit(grouped)),
 		'',
 		networksText(world),
 		`controllers: ${Object.keys(stored.views).join(', ') || 'none'}`,
@@ -303,11 +337,11 @@ export const status: Command = {
 		'checks/README.md. The line `capacity:` shows whether the VMs of a failed host would fit on the',
 		'other hosts, and is updated every 10 min. For one host, use `hostmonitor explain HOST`.',
 		'',
-		'  --all    show all findings, even if they do not fit on a screen',
+		'  --all    show all findings and names, even if they do not fit on a screen',
 		'  --watch  refresh every 10 s',
-		'  --json   print {protection, findings, controllers, networks, hosts, paused, room, vm_disks}. A',
-		'           finding is {code, level, host, why, fix, text}. If a KV value cannot be parsed, it is',
-		'           named on stderr, and the exit code is 65',
+		'  --json   print {protection, findings, groups, controllers, networks, hosts, paused, room,',
+		'           vm_disks}. A finding is {code, level, host, why, fix, text}. If a KV value cannot be',
+		'           parsed, it is named on stderr, and the exit code is 65',
 	].join('\n'),
 	run: async (call) => {
 		const { values, positionals } = parseOptions(call.argv, {

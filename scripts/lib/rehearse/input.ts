@@ -8,6 +8,7 @@ import { timeText } from '../../../handlers/lib/messages/text.ts';
 import type { ClosedIncident } from '../../../handlers/lib/model/incident.ts';
 import type { Entry } from '../../../handlers/lib/model/kv.ts';
 import { escapeForKey } from '../../../handlers/lib/model/names.ts';
+import { racksByName } from '../../../handlers/lib/model/racks.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import { isInForce, type Stored } from '../../../handlers/lib/model/world.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
@@ -46,17 +47,7 @@ export function compareNaturally(a: string, b: string): number {
 	return collator.compare(a, b);
 }
 
-const [defaultRackSize, maxRackSize] = [10, 64];
-
-/**
- * Returns the short name without its last number: `r7` for `r7-n12.dc1.example.org`, `r7n12` and
- * `r7-12`.
- */
-function rackNameOf(host: string): string {
-	const [short = ''] = host.split('.');
-	const stem = short.replace(/\d+\D*$/, '');
-	return /\d/.test(stem) ? stem.replace(/(?<=\d)\D+$/, '') : stem.replace(/[-_]$/, '');
-}
+const defaultRackSize = 10;
 
 /**
  * Groups hosts into racks by their names. If the names show no racks, or `size` is given,
@@ -67,13 +58,8 @@ export function racksOf(
 	size?: number,
 ): Pick<RehearsalInput, 'racks' | 'areRacksByName'> {
 	const all = names.toSorted(compareNaturally);
-	const byRack = new Map<string, string[]>();
-	for (const host of all)
-		byRack.set(rackNameOf(host), [...(byRack.get(rackNameOf(host)) ?? []), host]);
-	const largestSize = Math.max(...[...byRack.values()].map(({ length }) => length));
-	const namesShowRacks =
-		byRack.size * 2 <= all.length && largestSize <= Math.min(maxRackSize, all.length * 0.7);
-	if (namesShowRacks && size === undefined) {
+	const byRack = racksByName(all);
+	if (byRack && size === undefined) {
 		return { areRacksByName: true, racks: [...byRack].map(([name, hosts]) => ({ name, hosts })) };
 	}
 	const length = size ?? defaultRackSize;

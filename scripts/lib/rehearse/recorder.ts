@@ -9,6 +9,7 @@ import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { Hold } from '../../../handlers/lib/model/hold.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
+import { withHostGroups } from '../../../handlers/lib/report/host-groups.ts';
 import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
 import { parseStored } from '../../../handlers/lib/schema/kv/stored.ts';
 import type { Testbed } from './testbed.ts';
@@ -75,7 +76,9 @@ function stateOf(host: string, { incidents, views }: Stored, last: RecoveryState
 
 const hubUnreachableFindings = [finding('hub-silent', 2, {})];
 const fingerprintOf = (findings: readonly Finding[]) =>
-	findings.map(({ code, level, host, fix }) => `${code} ${level} ${host} ${fix}`).join();
+	findings
+		.map(({ code, level, host, group, fix }) => `${code} ${level} ${group?.names ?? host} ${fix}`)
+		.join();
 
 export class Recorder {
 	readonly lostNetworks = new HostHistory<readonly string[]>([]);
@@ -83,7 +86,7 @@ export class Recorder {
 	readonly checks: CheckResult[] = [];
 	/** By host, the first closed gate of the last cycle in which it was held. */
 	readonly lastHolds = new Map<string, Hold>();
-	/** The current findings of the check. */
+	/** The current findings of the check, before hosts are grouped. */
 	currentFindings: readonly Finding[] = [];
 	readonly #testbed: Testbed;
 	#lastRecorded: { networkChangeCount?: number; states?: string; plan?: Plan | null } = {};
@@ -138,9 +141,10 @@ export class Recorder {
 		const { unhealthyHosts } = this.#testbed.input;
 		const all = plan ? decidePipelineFindings(plan) : hubUnreachableFindings;
 		const findings = all.filter(({ host }) => host === null || !unhealthyHosts.includes(host));
+		const shown = plan ? withHostGroups(findings, plan) : findings;
 		const last = this.checks.at(-1);
 		this.currentFindings = findings;
-		if (last && fingerprintOf(last.findings) === fingerprintOf(findings)) return;
-		this.checks.push({ at, level: findings[0]?.level ?? 0, findings });
+		if (last && fingerprintOf(last.findings) === fingerprintOf(shown)) return;
+		this.checks.push({ at, level: shown[0]?.level ?? 0, findings: shown });
 	}
 }

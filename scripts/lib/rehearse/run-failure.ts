@@ -203,7 +203,8 @@ async function runOperatorAction(
 	run: ActiveRun,
 ): Promise<OperatorAction> {
 	const { testbed, recorder, signal } = run;
-	const { currentFindings, states, checks } = recorder;
+	const { states, checks } = recorder;
+	const findings = checks.at(-1)?.findings ?? [];
 	const at = testbed.elapsedSeconds + 1;
 	let refusal: string | null = null;
 	await simulateUntil(run, () => testbed.elapsedSeconds >= at);
@@ -240,7 +241,7 @@ async function runOperatorAction(
 	const alarmEnd = checks[checks.findLastIndex(({ level }) => level === 2) + 1];
 	return {
 		at,
-		findings: currentFindings,
+		findings,
 		kind,
 		hosts,
 		refusal,

@@ -6,7 +6,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
-import { fixes } from '../../../handlers/lib/messages/text.ts';
 import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
 import { matrixRowText, tellCrashStory } from './crash-story.ts';
 import { notificationText } from './expected-notifications.ts';
@@ -16,7 +15,6 @@ import {
 	cutHubNetwork,
 	printDemoFailure,
 } from './milestones.ts';
-import type { Timeline } from './terminal.ts';
 import {
 	type Demo,
 	runHostmonitor,
@@ -97,8 +95,14 @@ async function showCorrelatedFailures(demo: Demo): Promise<void> {
 	const timelines = correlatedHosts.map((host) => printer.startTimeline(host, 'kill', killText));
 	await Promise.all(correlatedHosts.map((host) => cloud.host(host).kill()));
 	await Promise.all(timelines.map((timeline) => awaitDetection(demo, timeline)));
-	const failureUptimes: number[] = [];
-	for (const timeline of timelines) failureUptimes.push(await awaitStormHold(demo, timeline));
+	const failureUptimes = await Promise.all(
+		correlatedHosts.map((host) => awaitStormHold(demo, host)),
+	);
+	// One finding names all of these hosts.
+	const heldPattern = findingLinePattern('held-by-together', undefined, correlatedHosts.join(', '));
+	const { controller, line } = await untilCheckMatches(cloud, heldPattern);
+	const report = `The health check on ${controller} reports:\n${line}`;
+	timelines.at(-1)?.log('held', report, { controller, line });
 	const waitUntilUptime = Math.max(...failureUptimes) + graceSeconds + reportMarginSeconds;
 	// Nothing should happen, so there is no event to wait for.
 	await sleep(Math.max(0, waitUntilUptime - systemClock.uptime()) * 1000);
@@ -112,25 +116,11 @@ then the VMs would still be running. An operator confirms that both hosts are of
 	await Promise.all(timelines.map((timeline) => awaitNotification(demo, timeline)));
 }
 
-/**
- * Waits until a controller's check reports that the storm gate holds the host. Returns the uptime
- * at which the host failed.
- */
-async function awaitStormHold(demo: Demo, timeline: Timeline): Promise<number> {
-	const { cloud } = demo;
-	const { host } = timeline;
-	const failedAt = await untilStored(cloud, `${host} held in a view`, ({ views }) => {
+/** Waits until the storm gate holds the host. Returns the uptime at which the host failed. */
+function awaitStormHold({ cloud }: Demo, host: string): Promise<number> {
+	return untilStored(cloud, `${host} held in a view`, ({ views }) => {
 		const states = Object.values(views).map(({ value }) => value.hosts[host]);
 		// `together` is the stored name of the storm gate, and `fell` the uptime at the failure.
 		return states.find((state) => state && 'together' in state.held)?.fell ?? undefined;
 	});
-	// The lines about its neighbours name this host too. Only its own line has this command.
-	const heldPattern = findingLinePattern(
-		'held-by-together',
-		undefined,
-		fixes.recover({ name: host }),
-	);
-	const { controller, line } = await untilCheckMatches(cloud, heldPattern);
-	timeline.log('held', `The health check on ${controller} reports:\n${line}`, { controller, line });
-	return failedAt;
 }

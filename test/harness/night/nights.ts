@@ -122,6 +122,7 @@ export function pagerText(alert: string, host: string): string {
 	const { summary, description, runbook_url: url = '' } = rule.annotations;
 	return [summary, description, runbookCommand(url)]
 		.join('\n')
+		.replace(/{{ with \$labels\.host }}.*{{ end }}/, '2 hosts')
 		.replaceAll('{{ $labels.host }}', host)
 		.replace(/{{ printf .*?}}/, '95')
 		.replace(/{{ range .*{{ end }}/, 'controller-3');

@@ -17,6 +17,7 @@ import { eventLimits, unsentEventFindings } from '../../../handlers/lib/report/o
 import { parseOutbox } from '../../../handlers/lib/schema/kv/stored-annotations.ts';
 import {
 	healthyExcept,
+	masakariOf,
 	notifiedIncidentOf,
 	now,
 	overrideOf,
@@ -49,11 +50,7 @@ function eventObservationOf(spec: WorldSpec): EventObservation {
 
 const rows: readonly (readonly [string, WorldSpec, readonly string[]])[] = [
 	['all hosts are healthy', {}, []],
-	[
-		'two hosts failed at the same time',
-		bothDead,
-		['critical host-waits n1', 'critical host-waits n2'],
-	],
+	['two hosts failed at the same time', bothDead, ['critical host-waits held-by-together']],
 	['a host is off in its maintenance', { ...dead, kv: { maintenance: { n1: overrideOf() } } }, []],
 	['a host was shut down', healthyExcept({ n1: 'left/left/left' }), []],
 	[
@@ -134,9 +131,10 @@ function openOutbox(answer: (event: QueuedEvent) => string | null = () => null) 
 
 test('an outage is sent once however long it lasts, then its end, then the next outage', async () => {
 	const { tried, runFor } = openOutbox();
-	await runFor(3600, bothDead);
+	const held = { ...dead, masakari: masakariOf([]) };
+	await runFor(3600, held);
 	await runFor(20, {});
-	await runFor(20, bothDead);
+	await runFor(20, held);
 	assert.deepEqual(await runFor(700, {}), [], 'nothing stays in KV');
 	assert.deepEqual(
 		tried.filter(({ host }) => host === 'n1').map(({ kind }) => kind),

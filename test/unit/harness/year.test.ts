@@ -30,7 +30,13 @@ const resultOf = (outage: Partial<Outage>, outcome: Partial<Outcome>, weight = 1
 		startsAt: 20,
 		outages: [{ node: 'n01', cause: 'death', after: 10, seconds: Infinity, ...outage }],
 	},
-	outcome: { notifications: [], poweredOff: new Set(), pages: 0, ...outcome },
+	outcome: {
+		notifications: [],
+		poweredOff: new Set(),
+		pages: 0,
+		pagedHosts: new Set(),
+		...outcome,
+	},
 });
 const reportedAt = (at: number, host = 'n01') => ({ notifications: [{ host, at }] });
 
@@ -57,6 +63,7 @@ test('dead hosts, their delays and the pages count with the weight of their samp
 	assert.deepEqual(figures, {
 		dead: 8,
 		waitedForOperator: 2,
+		waitedWithoutPage: 2,
 		rebootedUnreported: 1,
 		seconds: { median: 20, worst: 300 },
 		pages: 6,

@@ -229,6 +229,33 @@ test('each problem fires only its own alerts, and none fires in a healthy cloud'
 	assert.equal(result.exitCode, 0, result.all);
 });
 
+test("a group's alert outlasts flaps, and a host that dies meanwhile has its own", {
+	skip,
+}, async () => {
+	const [group, single] = ['networks="storage"', 'host="n1",networks="management,storage"'];
+	const input_series = controllers.flatMap((self) =>
+		[
+			['check_last_run_timestamp_seconds', 'check="pipeline"', '0+60x30'],
+			['outage_hosts', group, '9 9 9 stale _ 9 9 9 stale _ 9 9 9 stale'],
+			['outage_hosts', single, '_x5 1 1 1 stale'],
+		].map(([name, labels, values]) => {
+			return { series: `hostmonitor_${name}{instance="${self}",${labels}}`, values };
+		}),
+	);
+	const firing = { 0: [], 4: [group], 7: [group, single], 9: [group], 16: [group], 19: [] };
+	const promql_expr_test = Object.entries(firing).map(([minute, outages]) => ({
+		expr: 'count by (host, networks) (ALERTS{alertstate="firing"})',
+		eval_time: `${minute}m`,
+		exp_samples: outages.map((labels) => ({ labels: `{${labels}}`, value: 1 })),
+	}));
+	const result = await runPromtool(['test', 'rules'], {
+		rule_files: [alerts],
+		evaluation_interval: '1m',
+		tests: [{ interval: '1m', input_series, promql_expr_test }],
+	});
+	assert.equal(result.exitCode, 0, result.all);
+});
+
 /** How long each controller is down for its upgrade, and how long until the next one follows. */
 const stageMinutes = 5;
 

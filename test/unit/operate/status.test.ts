@@ -6,7 +6,6 @@ import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts'
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { InputError, MasakariError } from '../../../handlers/lib/errors.ts';
 import { findingLinePattern } from '../../../handlers/lib/messages/findings.ts';
-import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import type { View } from '../../../handlers/lib/model/kv.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import { decideMasakariFindings } from '../../../handlers/lib/report/masakari-check.ts';
@@ -70,6 +69,7 @@ test('status --json has exactly the shape that other tools rely on', () => {
 	assert.deepEqual(findings[0], expectedFinding);
 	assert.deepEqual(status, {
 		protection: { n1: { reason: 'notifiers', ...expectedFinding } },
+		groups: [],
 		controllers: { c1: view },
 		networks: {
 			management: { ...empty, up: ['n1', 'n2'], maintenance: ['n2'] },
@@ -185,10 +185,7 @@ test('the status of a thousand hosts fits on a screen when a whole switch is dea
 	const currentPlan = planAfter(60, { hosts }, controllers);
 	const text = statusText(currentPlan);
 	assert.match(text, /^952 of 1000 hosts are protected\.\ncritical: .* \[held-by-together\]\n/);
-	assert.match(
-		text,
-		literalPattern(`The same finding applies to ${nameListText(hostNames(48).slice(1))}`),
-	);
+	assert.match(text, literalPattern(hostNames(48).join(', ')));
 	assert.ok(text.split('\n').length <= 24, text);
 });
 
@@ -201,6 +198,7 @@ test('lines that do not fit are counted, and --all shows them', () => {
 	});
 	const disabled = { ...currentPlan.world, masakari: { ...masakari, hosts: new Map(known) } };
 	const text = statusTextOfPlan({ ...currentPlan, world: disabled });
+	assert.match(text, /^Not shown: segment-disabled \(\w+\)\.$/m);
 	assert.match(text, /^To see 18 more lines, run: hostmonitor status --all$/m);
 	assert.doesNotMatch(
 		statusTextOfPlan({ ...currentPlan, world: disabled }, { showAll: true }),

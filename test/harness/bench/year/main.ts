@@ -84,6 +84,7 @@ function printFigures(name: string, results: ResultsByWiring): void {
 		`${waitedForOperator.toFixed(1)} of ${dead.toFixed(0)}${rebooted}`,
 		seconds ? `${seconds.median.toFixed(0)} / ${seconds.worst.toFixed(0)}` : '-',
 		`${bond.pages.toFixed(0)} / ${cables.pages.toFixed(0)}`,
+		bond.waitedWithoutPage.toFixed(1),
 	]);
 }
 
@@ -111,6 +112,7 @@ function printDefinitionsAndSources(): void {
 		`Needless: a living host was reported or powered off, although its link was back within ${shortOutageSeconds} s or the fault was a switch's. In brackets: blips + link faults + switch faults.`,
 		`Waited for an operator: a dead host was not reported within ${operatorSeconds / 60} min.`,
 		'Pages: critical events. masakari-monitors sends none.',
+		'Waited without a page: dead hosts that waited for an operator, and that no page named.',
 		"upstream-60x1: a model of masakari-monitors' rule that polls every 60 s, and needs 1 sample.",
 	];
 	console.log(`\n${definitions.map((text) => `- ${text}`).join('\n')}\n`);
@@ -140,6 +142,7 @@ async function main(args: readonly string[]): Promise<number> {
 		'Dead hosts that waited for an operator',
 		'Seconds to the notification: median / worst',
 		'Pages: bond / cables',
+		'Waited without a page',
 	]);
 	for (const row of rows.filter(({ name }) => names.length === 0 || names.includes(name)))
 		await runRow(row, seed, args.includes('--kinds'));

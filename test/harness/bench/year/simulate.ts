@@ -57,7 +57,7 @@ export async function simulateUpstream(
 			if (shouldNotify(health)) notifications.push({ host, at });
 		}
 	}
-	return { notifications, poweredOff: new Set(), pages: 0 };
+	return { notifications, poweredOff: new Set(), pages: 0, pagedHosts: new Set() };
 }
 
 const [eventsIntervalSeconds, eventsTimeoutSeconds] = [10, 80];
@@ -123,11 +123,11 @@ export async function simulateHostmonitor(sample: Sample, settings: Settings): P
 		const outage = sample.outages.find(({ node }) => node === host);
 		return outage?.bmc && cloud.time.seconds >= sample.startsAt + outage.after ? outage.bmc : 'on';
 	};
-	let pages = 0;
+	const pages: string[] = [];
 	for (const controller of cloud.controllers) {
 		controller.hasWatches = true;
-		startEventsCheck(cloud, controller, ({ level }) => {
-			if (level === 'critical') pages++;
+		startEventsCheck(cloud, controller, ({ level, text }) => {
+			if (level === 'critical') pages.push(text);
 		});
 	}
 	await cloud.time.runUntil(sample.endsAt);
@@ -135,6 +135,7 @@ export async function simulateHostmonitor(sample: Sample, settings: Settings): P
 	return {
 		notifications: cloud.masakari.stoppedRows.map(({ host, createdAt: at }) => ({ host, at })),
 		poweredOff: cloud.power.poweredOff,
-		pages,
+		pages: pages.length,
+		pagedHosts: new Set(hosts.filter((host) => pages.some((text) => text.includes(host)))),
 	};
 }

@@ -9,6 +9,8 @@ export interface Outcome {
 	readonly poweredOff: ReadonlySet<string>;
 	/** The number of critical events. */
 	readonly pages: number;
+	/** The hosts that those events name. */
+	readonly pagedHosts: ReadonlySet<string>;
 }
 
 export interface Result {
@@ -23,6 +25,8 @@ export interface Tally {
 	readonly dead: number;
 	/** Dead hosts that were not reported in time, and did not reboot by themselves. */
 	readonly waitedForOperator: number;
+	/** Those of them that no page named. */
+	readonly waitedWithoutPage: number;
 	/** Dead hosts that rebooted without having been reported. */
 	readonly rebootedUnreported: number;
 	/** From a death to its notification. Null if no dead host was reported. */
@@ -51,7 +55,13 @@ function medianAndWorst(delays: readonly Delay[]): Tally['seconds'] {
 
 export function tally(results: readonly Result[]): Tally {
 	const needless = { blip: 0, link: 0, switch: 0 };
-	const sums = { dead: 0, waitedForOperator: 0, rebootedUnreported: 0, pages: 0 };
+	const sums = {
+		dead: 0,
+		waitedForOperator: 0,
+		waitedWithoutPage: 0,
+		rebootedUnreported: 0,
+		pages: 0,
+	};
 	const delays: Delay[] = [];
 	for (const { sample, outcome } of results) {
 		const { weight, startsAt, outages } = sample;
@@ -63,8 +73,11 @@ export function tally(results: readonly Result[]): Tally {
 				const seconds = notifiedAt - startsAt - outage.after;
 				sums.dead += weight;
 				if (seconds <= operatorSeconds) delays.push({ seconds, weight });
-				else if (outage.seconds === Infinity) sums.waitedForOperator += weight;
-				else sums.rebootedUnreported += weight;
+				else if (outage.seconds < Infinity) sums.rebootedUnreported += weight;
+				else {
+					sums.waitedForOperator += weight;
+					if (!outcome.pagedHosts.has(host)) sums.waitedWithoutPage += weight;
+				}
 			} else if (notifiedAt < Infinity || outcome.poweredOff.has(host)) {
 				// A host without an outage of its own was hit by a fault at a controller.
 				if (!outage || outage.cause === 'switch') needless.switch += weight;

@@ -1,0 +1,179 @@
+/**
+ * Combines the findings of hosts that have failed together. Checks, `status`, events and metrics all
+ * use these groups. Hosts form a group if
+ *
+ * - they have the same problem, or the storm gate holds them;
+ * - all of them are unreachable, or none is, so that a dead host never hides among running ones;
+ * - each failed within `timers.stormWindow` of another.
+ */
+
+import { failedAt, unknownSince } from '../decide/host/state.ts';
+import type { Plan } from '../decide/plan.ts';
+import { sameFindingMessage, stormMessage } from '../messages/groups.ts';
+import type { Finding, GroupFacts } from '../model/finding.ts';
+import { isUpNowhere } from '../model/health.ts';
+import type { Hold } from '../model/hold.ts';
+import { rackNameOf, racksByName } from '../model/racks.ts';
+import { timers } from '../model/timers.ts';
+import { problemKey } from './findings.ts';
+import { flappingFinding } from './flapping.ts';
+import { isAboutUnrecoveredHost } from './pipeline-check.ts';
+
+/** The findings of the hosts of one group, or the one finding of a host that is in none. */
+export type Members = readonly [Finding, ...Finding[]];
+
+/** Whether the finding's host is up on no network. */
+export function isAboutUnreachableHost({ host, code, group }: Finding, { hosts }: Plan): boolean {
+	if (group) return group.unreachable;
+	// A flapping host is reachable again and again.
+	const vector = host === null || code === 'host-flapping' ? undefined : hosts.get(host)?.vector;
+	return vector !== undefined && isUpNowhere(vector);
+}
+
+const holdsOf = ({ why: facts }: Finding): readonly Hold[] => ('holds' in facts ? facts.holds : []);
+
+/**
+ * Whether hostmonitor could not evaluate the host in full. In a large outage that is so for most,
+ * because the numbers of probes and of stored states are limited.
+ */
+const isUnevaluated = ({ code, host }: Finding, { view }: Plan): boolean =>
+	code === 'host-undecided' ||
+	code === 'host-lost' ||
+	(code === 'to-be-reported' && !view.hosts[host ?? '']);
+
+/** Returns what the hosts of a group have in common, or null if the finding is never grouped. */
+function causeOf(found: Finding, plan: Plan): string | null {
+	const { code, why: facts } = found;
+	if (code === 'vms-stopped') return facts.since === undefined ? null : code;
+	if (code === 'host-flapping') return code;
+	const isForecast = 'dead' in facts && !facts.dead;
+	if (isForecast || !(isAboutUnrecoveredHost(found) || code === 'left-alone')) return null;
+	const isHeldInStorm =
+		(code === 'held-by-together' || code === 'held-by-paused') &&
+		holdsOf(found).some(({ kind }) => kind === 'fell-together');
+	return isHeldInStorm || isUnevaluated(found, plan) ? 'storm' : problemKey(found);
+}
+
+/** Returns when the host failed, in seconds on a clock that is the same for one cause. */
+function failureTimeOf({ code, host, why: facts }: Finding, { view }: Plan): number | null {
+	if (code === 'vms-stopped') return (facts.since ?? 0) / 1000;
+	const state = view.hosts[host ?? ''];
+	// A host that is not probed cannot be dated: it counts as failed only when its turn comes.
+	if (code === 'host-flapping' || (code === 'host-undecided' && facts.unprobed)) return null;
+	return unknownSince(state) ?? failedAt(state);
+}
+
+/** Splits findings wherever no host failed for a while. One without a time keeps them together. */
+function splitByTime(findings: readonly Finding[], plan: Plan): Finding[][] {
+	const dated = findings.flatMap((found) => {
+		const at = failureTimeOf(found, plan);
+		return at === null ? [] : [{ found, at }];
+	});
+	if (dated.length < findings.length) return [[...findings]];
+	const parts: Finding[][] = [];
+	let previousAt = -Infinity;
+	for (const { found, at } of dated.sort((a, b) => a.at - b.at)) {
+		if (at - previousAt > timers.stormWindow) parts.push([]);
+		parts.at(-1)?.push(found);
+		previousAt = at;
+	}
+	return parts;
+}
+
+/** Sorts `n2` before `n10`. */
+const sortKeyOf = ({ host }: Finding): string =>
+	(host ?? '').replace(/\d+/g, (digits) => digits.padStart(12, '0'));
+
+const sortedByHost = (findings: readonly Finding[]): Finding[] =>
+	findings
+		.map((found) => ({ found, key: sortKeyOf(found) }))
+		.sort((a, b) => (a.key < b.key ? -1 : 1))
+		.map(({ found }) => found);
+
+/** Partitions findings into groups. A finding that is in no group is returned on its own. */
+export function partitionFindings(findings: readonly Finding[], plan: Plan): Members[] {
+	const byCause = new Map<string | Finding, Finding[]>();
+	for (const found of findings) {
+		const cause = causeOf(found, plan);
+		const key = cause === null ? found : `${isAboutUnreachableHost(found, plan)} ${cause}`;
+		const alike = byCause.get(key) ?? [];
+		alike.push(found);
+		byCause.set(key, alike);
+	}
+	return [...byCause.values()]
+		.flatMap((alike) => (alike.length > 1 ? splitByTime(alike, plan).map(sortedByHost) : [alike]))
+		.flatMap(([first, ...others]): Members[] => (first ? [[first, ...others]] : []));
+}
+
+/**
+ * Returns the groups and single hosts that have failed and are not being recovered, for alerts. A
+ * flapping host counts as that also while it is down, so that its alert does not change each time.
+ */
+export function unrecoveredGroups(findings: readonly Finding[], plan: Plan): Members[] {
+	const unrecovered = findings.filter(isAboutUnrecoveredHost).map((found) => {
+		const facts = plan.hosts.get(found.host ?? '');
+		return (facts && flappingFinding(facts, plan)) ?? found;
+	});
+	return partitionFindings(unrecovered, plan);
+}
+
+/** Returns the networks that these hosts have lost. One that cannot be read does not count. */
+export function lostNetworksOf(members: readonly Finding[], { hosts, world }: Plan): string[] {
+	const hasLost = ({ code, host, why: facts }: Finding, network: string) => {
+		if (code === 'host-flapping') return facts.networks.includes(network);
+		const vector = hosts.get(host ?? '')?.vector;
+		if (vector === undefined || vector[network] === 'up') return false;
+		return isUpNowhere(vector) || world.reads[network]?.ok === true;
+	};
+	return world.settings.networks.filter((n) => members.some((found) => hasLost(found, n)));
+}
+
+/** Returns the racks of these hosts, if the names of all monitored hosts show racks. */
+function racksOf(members: Members, { world }: Plan): string[] {
+	const hubSnapshot = world.snapshots[world.settings.hub];
+	const { up, down, left, vanished, unknown } = hubSnapshot ?? {};
+	if (!racksByName(Object.keys({ ...up, ...down, ...left, ...vanished, ...unknown }))) return [];
+	const racks = [...new Set(members.map(({ host }) => rackNameOf(host ?? '')))];
+	// A name such as `gpu-7` shows a kind of host, and not its place.
+	return racks.every((rack) => /\d|rack/.test(rack)) ? racks : [];
+}
+
+/**
+ * Returns the one finding of a group. It has the code, the level and the facts of the group's worst
+ * host, and no `host`. A single finding is returned as it is.
+ */
+export function groupFinding(members: Members, plan: Plan): Finding {
+	if (members.length === 1) return members[0];
+	// The level of a host that was not evaluated ignores its grace period, and any pause.
+	const evaluated = members.filter((found) => !isUnevaluated(found, plan));
+	const candidates = evaluated.length > 0 ? evaluated : members;
+	const worst = candidates.find(({ level }) => level === 2) ?? candidates[0] ?? members[0];
+	const group: GroupFacts = {
+		names: members.map(({ why: facts }) => ('name' in facts ? facts.name : '')),
+		networks: lostNetworksOf(members, plan),
+		unreachable: isAboutUnreachableHost(worst, plan),
+		racks: racksOf(members, plan),
+	};
+	const readings = members
+		.flatMap(holdsOf)
+		.flatMap((hold) => (hold.kind === 'fell-together' && hold.power ? [hold.power] : []));
+	// In `mode: observe` nothing is evacuated afterwards, which only the host's own message says.
+	const holds = holdsOf(worst);
+	const isStorm = holds[0]?.kind === 'fell-together' && holds.every(({ gate }) => gate !== 'mode');
+	const message = isStorm ? stormMessage(group, worst, readings) : sameFindingMessage(group, worst);
+	return { ...worst, ...message, host: null, group };
+}
+
+/**
+ * Returns the findings as operators see them: one for each group, and the worst first. Within a
+ * level, problems of hostmonitor itself lead, and then hosts that are down on all networks.
+ */
+export function withHostGroups(findings: readonly Finding[], plan: Plan): Finding[] {
+	const rankOf = (found: Finding) => {
+		if (found.code === 'vms-run-twice' || (found.host === null && !found.group)) return 0;
+		return isAboutUnreachableHost(found, plan) ? 1 : 2;
+	};
+	return partitionFindings(findings, plan)
+		.map((members) => groupFinding(members, plan))
+		.sort((a, b) => b.level - a.level || rankOf(a) - rankOf(b));
+}
