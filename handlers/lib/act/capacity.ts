@@ -71,10 +71,9 @@ const firstRetryMs = 15_000;
 
 const settingsDigestOf = ({ masakari, capacity }: CapacityConfig) => digest([masakari, capacity]);
 
-function scheduleAfter({ outlook }: CapacityReport, config: CapacityConfig) {
-	const settings = settingsDigestOf(config);
+/** `failures` counts the readings in a row before this one that gave no forecast. */
+function scheduleAfter({ outlook }: CapacityReport, settings: string, failures: number) {
 	if (outlook && outlook.hosts > 0) return { settings, waitMs: readingIntervalMs, failures: 0 };
-	const failures = readCachedOrNull(config, cacheFiles.schedule, parseSchedule)?.failures ?? 0;
 	const waitMs = Math.min(firstRetryMs * 2 ** failures, readingIntervalMs);
 	return { settings, waitMs, failures: failures + 1 };
 }
@@ -157,6 +156,10 @@ export async function renewCapacityReport(
 		mkdirSync(cacheDir, { recursive: true, mode: 0o700 });
 		const problem = cacheDirProblem(cacheDir);
 		if (problem) throw new Error(`cache_dir ${cacheDir} ${problem}`);
+		const settings = settingsDigestOf(config);
+		const failures = readCachedOrNull(config, cacheFiles.schedule, parseSchedule)?.failures ?? 0;
+		// This write also fails early if the disk is full.
+		writeCache(cacheFiles.schedule, { settings, waitMs: 0, failures });
 		const reading = await readCapacityWithin(capacityTimeoutSeconds.check, config, run, {
 			mayRelist: true,
 		});
@@ -168,7 +171,7 @@ export async function renewCapacityReport(
 		// A run that is aborted, as when the Consul agent stops, must not replace the last report.
 		if (run.signal.aborted) return report;
 		writeCache(cacheFiles.report, report);
-		writeCache(cacheFiles.schedule, scheduleAfter(report, config));
+		writeCache(cacheFiles.schedule, scheduleAfter(report, settings, failures));
 		return report;
 	} catch (error) {
 		return reportWithoutForecast(unknownReasonOf(error), Date.now());

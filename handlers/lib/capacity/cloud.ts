@@ -21,6 +21,7 @@ export const uncountedShape = shape.oneOf(
 	'devices',
 	'host-properties',
 	'unlisted-vms',
+	'vm-limit',
 );
 
 /** A VM that is assigned to a host. */

@@ -90,19 +90,40 @@ export function unlistedMemoryByHost({ hosts, vms }: Cloud) {
 }
 
 /**
- * Returns the hosts with unlisted memory, if that is too much for a forecast: over a tenth of all
- * allocated memory, or over a quarter of a host that seems to be empty. Less is only named as not
+ * Returns the hosts with unlisted memory, if that is too much for a forecast: over 5 % of the memory
+ * of all hosts, or over a quarter of a host that seems to be empty. Less is only named as not
  * counted, because most clouds have a few leaked allocations.
  */
 export function hostsWithMissingVms(cloud: Cloud): string[] {
 	const unlisted = unlistedMemoryByHost(cloud);
 	const totalUnlistedMb = unlisted.reduce((sum, { unlistedMb }) => sum + unlistedMb, 0);
+	const totalMb = cloud.hosts.reduce((sum, { size }) => sum + memoryOf(size), 0);
 	const isTooMuch =
-		10 * totalUnlistedMb > totalUnlistedMb + memoryOf(needsOf(cloud.vms)) ||
+		20 * totalUnlistedMb > totalMb ||
 		unlisted.some(
 			({ host, hasVms, unlistedMb }) => !hasVms && 4 * unlistedMb > memoryOf(host.size),
 		);
 	return isTooMuch ? unlisted.map(({ host }) => host.name).sort() : [];
+}
+
+/** Nova's default of `max_instances_per_host`, which applies only if a filter is enabled. */
+const novaDefaultVmLimit = 50;
+
+/**
+ * Whether no limit of VMs is configured, although Nova's default limit may apply and would leave
+ * too few slots after two failures. A host with more VMs shows that it does not apply.
+ */
+function mayReachUnknownVmLimit({ hosts, vms, settings }: Cloud): boolean {
+	if (settings.max_instances_per_host !== undefined) return false;
+	const vmsOn = vmsByHost(vms);
+	const counts = hosts
+		.filter(({ isUp, isEnabled, maxVms }) => isUp && isEnabled && maxVms === undefined)
+		.map(({ name }) => vmsOn.get(name)?.length ?? 0);
+	const slots = novaDefaultVmLimit * Math.max(1, counts.length - 2);
+	return (
+		counts.every((count) => count <= novaDefaultVmLimit) &&
+		counts.reduce((sum, count) => sum + count, 0) > slots
+	);
 }
 
 /** Returns what may keep Nova from placing the VMs of these hosts as forecast. */
@@ -121,5 +142,6 @@ export function uncountedOn(hostNames: readonly string[], cloud: Cloud): Uncount
 	}
 	if (unlistedMemoryByHost(cloud).some(({ host }) => names.has(host.name)))
 		found.add('unlisted-vms');
+	if (mayReachUnknownVmLimit(cloud)) found.add('vm-limit');
 	return [...found].sort();
 }

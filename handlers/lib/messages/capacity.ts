@@ -36,6 +36,7 @@ const uncountedTexts: Readonly<Record<Uncounted, string>> = {
 	devices: 'GPUs and other devices',
 	'host-properties': 'host properties that flavors require',
 	'unlisted-vms': 'allocations of VMs that Nova does not list',
+	'vm-limit': 'a limit of VMs per host, if Nova has one (set room.max_instances_per_host)',
 };
 
 /** Names what a forecast could not count. */

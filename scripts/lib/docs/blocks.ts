@@ -53,7 +53,7 @@ const checkPurposes: Readonly<Record<string, string>> = {
 	'hostmonitor-fencing': "Reads the power state of each host's BMC. Only with fencing.",
 	'hostmonitor-events': 'Runs the program `events.run` for each event. Only if that is set.',
 	'hostmonitor-room':
-		"Forecasts whether each host's VMs would fit on the other hosts. Only with Keystone.",
+		"Forecasts whether each host's VMs would fit on the other hosts. It reads OpenStack every 10 min, and repeats its result in between. Only with Keystone.",
 };
 
 function checksTable(): string {

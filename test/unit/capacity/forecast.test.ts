@@ -288,3 +288,18 @@ test('drained hosts provide no capacity, and their VMs use capacity elsewhere', 
 	assert.deepEqual(forecastAfterDrain('n1', 'n3'), { hosts_to_spare: 0, stranded: 0 });
 	assert.deepEqual(forecastAfterDrain('n1', 'n2', 'n3'), { hosts_to_spare: 0, stranded: 1 });
 });
+
+test('a limit of VMs that is not configured is named if it could matter', () => {
+	const forecastWith = (vmsPerHost: number, changes = {}) => {
+		const vms = Array.from({ length: 3 * vmsPerHost }, (_, i) =>
+			vm(`vm${i}`, 0.25, { host: `n${(i % 3) + 1}` }),
+		);
+		const hosts = ['n1', 'n2', 'n3'].map((name) => host(name, 32));
+		const { short, not_counted } = forecastCloud(cloudOf(hosts, vms, withSettings(changes)));
+		return [short[0]?.without_room ?? 0, not_counted];
+	};
+	assert.deepEqual(forecastWith(45, { max_instances_per_host: 50 }), [35, []]);
+	assert.deepEqual(forecastWith(45), [0, ['vm-limit']]);
+	assert.deepEqual(forecastWith(16), [0, []]);
+	assert.deepEqual(forecastWith(51), [0, []]);
+});
