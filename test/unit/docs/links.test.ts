@@ -134,6 +134,8 @@ test('each page that a message, an alert or the example configuration names is i
 	const comment = /^\s*(\/\/|\/?\*).*$/gm;
 	const missing = productFiles
 		.filter((file) => /^(handlers|checks|scripts\/lib|consul\.d)\//.test(file))
+		// It names the files that it packs, and is not installed itself.
+		.filter((file) => file !== 'scripts/lib/build/collection.ts')
 		.flatMap((file) => missingPagesOf(installed, file, readText(file).replace(comment, '')));
 	assert.deepEqual(missing, []);
 });
