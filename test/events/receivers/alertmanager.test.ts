@@ -8,7 +8,16 @@ import { json } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
 import type { Alert } from '../../../handlers/lib/schema/event-programs.ts';
 import { eventually } from '../../harness/eventually.ts';
-import { eventOf, fileWith, freePort, send, sendTest, startServer, workDir } from './servers.ts';
+import {
+	eventOf,
+	fileWith,
+	freePort,
+	groupEventOf,
+	send,
+	sendTest,
+	startServer,
+	workDir,
+} from './servers.ts';
 
 type Notified = Alert & { readonly status: string };
 const notified: Notified[] = [];
@@ -48,7 +57,7 @@ const untilNotified = (status: string, label: string, value: string) =>
 /** The kinds of a cloud's alerts that fire now. */
 async function firingIn(cloud: string): Promise<string[]> {
 	const alerts = (await (await fetch(`${url}?filter=cloud=${cloud}`)).json()) as Alert[];
-	return alerts.map(({ labels }) => `${labels['kind']} ${labels['host']}`).sort();
+	return alerts.map(({ labels }) => `${labels['kind']} ${labels['host'] ?? ''}`.trim()).sort();
 }
 
 const allClear = { kind: 'host-back', level: 'info', code: null, text: 'It is up.' } as const;
@@ -72,6 +81,15 @@ test('an alarm with 300 VMs fires beyond resolve_timeout, until its all-clear', 
 	assert.equal((await untilNotified('resolved', 'cloud', 'a')).labels['event'], id);
 	assert.deepEqual(await firingIn('a'), ['host-back compute-7']);
 	assert.deepEqual(await firingIn('other'), ['host-waits compute-7']);
+});
+
+test("a group's all-clear resolves its alert, and not that of another group", async () => {
+	const [first, second] = [groupEventOf('r1'), groupEventOf('r2')];
+	for (const alarm of [first, second]) await send('alertmanager', options, alarm, 'cloud=g');
+	await untilNotified('firing', 'event', JSON.parse(first.stdin).id);
+	await send('alertmanager', options, groupEventOf('r1', first), 'cloud=g');
+	await untilNotified('resolved', 'event', JSON.parse(first.stdin).id);
+	assert.deepEqual(await firingIn('g'), ['host-back', 'host-waits']);
 });
 
 test('if one Alertmanager is down, the other gets the alarm, and the event is sent again', async () => {

@@ -2,7 +2,15 @@
 
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
-import { eventOf, fileWith, freePort, send, sendTest, startServer } from './servers.ts';
+import {
+	eventOf,
+	fileWith,
+	freePort,
+	groupEventOf,
+	send,
+	sendTest,
+	startServer,
+} from './servers.ts';
 
 let address: string;
 before(async () => {
@@ -46,11 +54,15 @@ test('an alarm that Apprise sends to nobody is not delivered', async () => {
 	await assert.rejects(sendTest('apprise', `info = ${urlOf('x')}`, '--by-level'), /tag critical/);
 });
 
-test('a webhook that refuses the size of an alarm gets it without the VMs', async () => {
-	const event = eventOf();
-	await send('webhook', `url = "http://${address}/hook"`, event);
+test('a webhook that refuses the size of an alarm gets it without its VMs and hosts', async () => {
+	const [single, group] = [eventOf(), groupEventOf('r1')];
+	for (const event of [single, group])
+		await send('webhook', `url = "http://${address}/hook"`, event);
 	assert.deepEqual(
 		(await messagesOf('hook')).map(({ message }) => JSON.parse(message)),
-		[{ ...JSON.parse(event.stdin), vms: null }],
+		[
+			{ ...JSON.parse(single.stdin), vms: null },
+			{ ...JSON.parse(group.stdin), vms: null, hosts: null },
+		],
 	);
 });

@@ -77,6 +77,15 @@ export function eventOf(changes: Partial<EventTrigger> = {}, at = Date.now()): E
 	return eventInput(queuedEventOf(trigger, { self: 'control-1', now: at }), vms);
 }
 
+/** Returns the alarm for 1,000 hosts that failed together, or with `ends` the all-clear of one. */
+export function groupEventOf(name: string, ends?: EventInput): EventInput {
+	const hosts = Array.from({ length: 1000 }, (_, index) => `${name}-n${index}`);
+	const alarm = { about: [name], host: null, group: { hosts } };
+	if (!ends) return eventOf(alarm);
+	const group = { hosts, ends: JSON.parse(ends.stdin).id };
+	return eventOf({ ...alarm, kind: 'host-back', level: 'info', code: null, group });
+}
+
 const programPath = (name: string) => join(root, 'consul.d/events', name);
 
 /** Runs a program of `consul.d/events/` with a bare environment. `options` is its file's text. */
