@@ -22,6 +22,12 @@
   replace: "false"
   test: "each way to give curl a login requires TLS for a mail"
 
+- name: rotation-trusts-gossip-alone
+  breaks: "A rotation cuts off a host that is shut down, once gossip has forgotten it."
+  find: "[...inSnapshot, ...inGossip]"
+  replace: "inGossip"
+  test: "a rotation also waits for hosts that have vanished, and for unmonitored ones that left"
+
 - name: rpc-open-to-all
   breaks: "Servers accept calls without a certificate, and every certificate counts as a server's."
   find: "true, verify_outgoing: true, }; return isAtLeast(version, firstConsulVersionWith.tlsSection) ? jsonFile('tls.json', { tls: { defaults: files, internal_rpc: { verify_server_hostname: true } }, }) : jsonFile('tls.json', { ...files, verify_server_hostname: true"

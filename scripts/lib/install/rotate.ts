@@ -7,16 +7,13 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { appendFile, copyFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { ConfigError, InputError, UsageError } from '../../../handlers/lib/errors.ts';
 import { type Consul, openConsul, readJson } from '../../../handlers/lib/io/consul-client.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
-import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import {
 	parseKeyrings,
 	parseMembers,
-	parseNodes,
 } from '../../../handlers/lib/schema/answers/consul-answers.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
@@ -29,6 +26,7 @@ import {
 	takeCaRotationStep,
 } from './authorities.ts';
 import { readGossipKey } from './render.ts';
+import { type Cluster, waitForFingerprints } from './rotation-wait.ts';
 import { loadOrCreateSecrets, type Secrets, tokenPurposes } from './secrets.ts';
 import {
 	createSuccessorTokens,
@@ -54,33 +52,10 @@ const keyringPath = '/v1/operator/keyring';
 const get = (consul: Consul, path: string) =>
 	readJson(consul, path, { timeoutMs: requestTimeoutMs });
 
-/**
- * Throws unless every node shows one of the expected fingerprints in its metadata. It retries,
- * because an agent takes some seconds to update the catalog.
- */
-async function waitForFingerprints(
-	consul: Consul,
-	network: string,
-	metaKey: string,
-	expected: readonly string[],
-) {
-	const path = '/v1/catalog/nodes?consistent';
-	for (let retriesLeft = 10; ; retriesLeft--) {
-		const nodes = parseNodes(await get(consul, path), path);
-		if (nodes.length === 0)
-			throw new ConfigError(
-				`${network}: Consul's catalog shows no nodes, so the last step cannot be verified. Check that the ACL token may read nodes`,
-			);
-		const outdated = nodes.filter(({ Meta }) => !expected.includes(Meta?.[metaKey] ?? ''));
-		if (outdated.length === 0) return;
-		if (retriesLeft === 0) {
-			throw new InputError(
-				`${network}: the last step has not reached ${nameListText(outdated.map(({ Node }) => Node))}, so the next step was not taken. ` +
-					'Run the installer there, and then run this command again. Use --yes only for hosts that are powered off: they will be cut off from the cluster until their installer has run',
-			);
-		}
-		await sleep(1000);
-	}
+function hubOf(clusters: readonly Cluster[], { settings }: Config): Consul {
+	const hub = clusters.find(({ network }) => network === settings.hub);
+	if (hub === undefined) throw new Error(`no agent of the hub ${settings.hub}`);
+	return hub.consul;
 }
 
 function requireCaKeys({ config, keysDirectory }: Rotation): void {
@@ -112,25 +87,22 @@ async function rotateCa(rotation: Rotation): Promise<string> {
 	requireCaKeys(rotation);
 	const networkSteps = Object.entries(config.networks).map(([network, address]) => {
 		const folder = join(keysDirectory, network);
-		return { network, address, folder, step: readNextCaRotationStep(folder) };
+		const consul = openConsul(address, call.signal);
+		return { network, consul, folder, step: readNextCaRotationStep(folder) };
 	});
 	// After an interrupted run some networks are one step ahead. They wait until the others have
 	// caught up.
 	const isAnyAtStep = (step: number) => networkSteps.some((entry) => entry.step === step);
 	const step = isAnyAtStep(3) && !isAnyAtStep(2) ? 3 : isAnyAtStep(1) ? 1 : 2;
 	const pending = networkSteps.filter((entry) => entry.step === step);
-	for (const { network, address, folder } of step === 1 || isForced ? [] : pending) {
+	for (const { network, consul, folder } of step === 1 || isForced ? [] : pending) {
 		const certificates = [
 			await readCertificates(folder, 'server'),
 			await readCertificates(folder, 'client'),
 		];
 		const expected = certificates.map(({ fingerprint }) => fingerprint);
-		await waitForFingerprints(
-			openConsul(address, call.signal),
-			network,
-			fingerprintMetaKeys.certificates,
-			expected,
-		);
+		const wanted = { metaKey: fingerprintMetaKeys.certificates, expected };
+		await waitForFingerprints({ network, consul }, wanted, hubOf(networkSteps, config), config);
 	}
 	for (const { folder } of pending) await takeCaRotationStep(folder, call);
 	if (step === 2) await ensureCertificates(config, keysDirectory, call);
@@ -212,11 +184,10 @@ async function removeOldKeys(
 	current: Secrets,
 ): Promise<string> {
 	const clusters = await saveManagementTokenAndOpenClusters(config, keysDirectory, current, call);
-	for (const { network, consul } of isForced ? [] : clusters) {
-		await waitForFingerprints(consul, network, fingerprintMetaKeys.keys, [
-			current.token(tokenPurposes.fingerprint),
-		]);
-	}
+	const expected = [current.token(tokenPurposes.fingerprint)];
+	const wanted = { metaKey: fingerprintMetaKeys.keys, expected };
+	for (const cluster of isForced ? [] : clusters)
+		await waitForFingerprints(cluster, wanted, hubOf(clusters, config), config);
 	const old = await loadOrCreateSecrets(keysDirectory, { fileName: 'secret-old' });
 	const lines = ['Step 2 of 2: the old gossip keys and tokens no longer work.'];
 	for (const { network, consul } of clusters) {
@@ -277,7 +248,7 @@ export const rotate: Command = {
 	help: [
 		'Replaces the credentials of the Consul clusters in steps. Run it on a controller. Each run takes one',
 		'step, and prints what to do next. After each step, run the script of `hostmonitor installer` on all',
-		'hosts. If a host was left out, the next step names it and stops. WHAT is one of:',
+		'hosts. If a host was left out or is shut down, the next step names it and stops. WHAT is one of:',
 		'',
 		'  keys          gossip keys and ACL tokens (two steps)',
 		'  certificates  certificates, signed by the same CA (one step). The old ones stay valid',

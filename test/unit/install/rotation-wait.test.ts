@@ -1,0 +1,26 @@
+/** Tests which hosts a rotation misses in the catalog. `integration/rotate.test.ts` uses Consul. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { left } from '../../../handlers/lib/decide/network/reading.ts';
+import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
+import { absentHosts } from '../../../scripts/lib/install/rotation-wait.ts';
+
+test('a rotation also waits for hosts that have vanished, and for unmonitored ones that left', () => {
+	const members = Object.entries({ excluded: 'node', server: 'consul', forgotten: 'node' }).map(
+		([host, role]) => ({
+			Name: `${host}-stor`,
+			Addr: '',
+			Port: 8301,
+			Status: left,
+			Tags: { role },
+		}),
+	);
+	const snapshot = { ...emptySnapshot, up: { n1: '' }, vanished: { n2: '' } };
+	const settings = {
+		nodeNames: { storage: '*-stor' },
+		hosts: { include: ['*'], exclude: ['excluded'], servers: false },
+	};
+	const absent = absentHosts('storage', { catalogNodes: ['N1-stor'], members, snapshot }, settings);
+	assert.deepEqual(absent, ['excluded', 'n2', 'server']);
+});
