@@ -15,7 +15,8 @@ import manifest from '../package.json' with { type: 'json' };
 import { cacheDirectory, ensureCachedFolder, fetchNode } from './lib/build/cached.ts';
 import { packCollection } from './lib/build/collection.ts';
 import { readPackageVersion } from './lib/build/package-version.ts';
-import { bashCompletion, manualPage } from './lib/manual.ts';
+import { bashCompletion } from './lib/completion.ts';
+import { manualPage } from './lib/manual.ts';
 
 const usage = `usage: npm run package -- [--arch amd64|arm64]... [--out DIR] [--version VERSION] [--fast]
 

@@ -25,6 +25,7 @@ import { history } from './operate/history.ts';
 import { acknowledge, forget } from './operate/incidents.ts';
 import { approve, simulate } from './operate/legacy-commands.ts';
 import { metrics } from './operate/metrics-command.ts';
+import { names } from './operate/names-command.ts';
 import { maintenance, pause, resume } from './operate/overrides.ts';
 import { recover } from './operate/recover.ts';
 import { returnHost } from './operate/return.ts';
@@ -33,7 +34,7 @@ import { status } from './operate/status.ts';
 import { rehearse } from './rehearse/rehearse.ts';
 
 /** Returns the output of `hostmonitor --help`. */
-export const generalHelp = (): string => overviewOf(commands);
+export const generalHelp = (columns?: number): string => overviewOf(commands, columns);
 
 const wantsHelp = (argv: readonly string[]): boolean => {
 	const end = argv.indexOf('--');
@@ -57,12 +58,12 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
 /** Returns the commands that an unknown name may have meant. They are suggested, but never run. */
 function suggestCommands(unknownName: string): string[] {
 	const lowerCase = unknownName.toLowerCase();
-	const names = [...Object.keys(commands), 'help', 'version'];
-	const matches = names.filter(
+	const candidates = [...Object.keys(commands), 'help', 'version'];
+	const matches = candidates.filter(
 		(name) =>
 			synonyms[name]?.includes(lowerCase) || (lowerCase.length > 2 && name.startsWith(lowerCase)),
 	);
-	return matches.length > 0 ? matches : similarNames(lowerCase, names);
+	return matches.length > 0 ? matches : similarNames(lowerCase, candidates);
 }
 
 /**
@@ -105,6 +106,16 @@ export function deadlineSecondsOf(argv: readonly string[]): number {
 	return isSlow ? 700 : 40;
 }
 
+/** Commands that print a file, a script or a diff. */
+const dataCommands = ['metrics', 'render', 'installer', 'import', 'names'];
+
+/** Whether stdout is for a program, so that not even a terminal gets it wrapped or coloured. */
+export function printsData(argv: readonly string[]): boolean {
+	if (wantsHelp(argv)) return false;
+	const isHtml = / --html[ =]- /.test(` ${argv.join(' ')} `);
+	return isHtml || argv.includes('--json') || dataCommands.includes(argv[commandIndex(argv)] ?? '');
+}
+
 function unknownCommandError(name: string): UsageError {
 	const suggestions = suggestCommands(name);
 	const hint = suggestions.length === 0 ? '' : `: did you mean ${suggestions.join(' or ')}?`;
@@ -115,14 +126,14 @@ function unknownCommandError(name: string): UsageError {
  * Handles a call without a valid command: prints the help or the version, or throws a UsageError
  * with suggestions.
  */
-function runWithoutCommand(argv: readonly string[]): CommandResult {
+function runWithoutCommand(argv: readonly string[], columns?: number): CommandResult {
 	const [first, topic] = positionalsIn(argv).map(({ word }) => word);
 	if (first === 'help' && topic !== undefined && !['help', 'version'].includes(topic)) {
 		const command = Object.hasOwn(acceptedCommands, topic) && acceptedCommands[topic];
 		if (!command) throw unknownCommandError(topic);
-		return { text: helpOf(topic, command) };
+		return { text: helpOf(topic, command, columns) };
 	}
-	if (first === 'help' || wantsHelp(argv)) return { text: generalHelp() };
+	if (first === 'help' || wantsHelp(argv)) return { text: generalHelp(columns) };
 	if (first !== undefined && first !== 'version') throw unknownCommandError(first);
 	const { values } = parseOptions(argv, { version: { type: 'boolean', short: 'V' } });
 	if (first === 'version' || values.version) return { text: manifest.version };
@@ -134,20 +145,21 @@ export async function dispatch(
 	run: Run,
 	open = openOperatorContext,
 	printToStderr: Call['printToStderr'] = console.error,
+	screen?: Call['screen'],
 ): Promise<CommandResult> {
 	const index = commandIndex(run.argv);
 	const name = run.argv[index] ?? '';
 	const argv = run.argv.toSpliced(index, index < 0 ? 0 : 1);
 	const command = acceptedCommands[name];
 	try {
-		if (command === undefined) return runWithoutCommand(argv);
-		if (wantsHelp(argv)) return { text: helpOf(name, command) };
+		if (command === undefined) return runWithoutCommand(argv, screen?.columns);
+		if (wantsHelp(argv)) return { text: helpOf(name, command, screen?.columns) };
 		const isDryRun = argv.includes('--dry-run');
 		const openForCommand: Call['open'] = async (commandRun, values) => {
 			const operator = await open(commandRun, values);
 			return isDryRun ? forDryRun(operator) : operator;
 		};
-		const result = await command.run({ ...run, argv, open: openForCommand, printToStderr });
+		const result = await command.run({ ...run, argv, open: openForCommand, printToStderr, screen });
 		if (!isDryRun && !result.exit && !result.error && auditedCommands.includes(command)) {
 			const quotedArguments = run.argv.map((arg) => (arg.startsWith('--') ? arg : shellQuote(arg)));
 			run.log('info', `${operatorUserName(run.env)}: hostmonitor ${quotedArguments.join(' ')}`);
@@ -158,7 +170,7 @@ export async function dispatch(
 	} catch (error) {
 		if (!(error instanceof UsageError)) throw error;
 		const usage = command
-			? usageOf(name, command)
+			? usageOf(name, command, screen?.columns)
 			: 'To list the commands, run: hostmonitor --help';
 		throw new UsageError(`${error.message}\n${usage}`, { cause: error });
 	}
@@ -206,7 +218,7 @@ export const commands: Readonly<Record<string, Command>> = {
 };
 
 /**
- * All commands that can be run. Compat 0.1.0: `approve` and `simulate` still work, but the help
- * does not list them.
+ * All commands that can be run. The help does not list `names`, which is for shell completion.
+ * Compat 0.1.0: nor `approve` and `simulate`, which still work.
  */
-const acceptedCommands: typeof commands = { ...commands, approve, simulate };
+const acceptedCommands: typeof commands = { ...commands, names, approve, simulate };

@@ -1,6 +1,6 @@
 /**
- * Generates the man page and the bash completion of `hostmonitor` from the commands' help texts, so
- * that each text is written only once.
+ * Generates the man page of `hostmonitor` from the commands' help texts, so that each text is
+ * written only once.
  */
 
 import manifest from '../../package.json' with { type: 'json' };
@@ -16,6 +16,20 @@ function troffVerbatim(text: string): string {
 	return ['.nf', escaped.replace(/^\./gm, '\\&.'), '.fi'].join('\n');
 }
 
+const closingSections = {
+	ENVIRONMENT: `HOSTMONITOR_CONFIG  the configuration file, unless --config is given
+NO_COLOR            if it is not empty, a terminal gets no colours`,
+	FILES: `/etc/hostmonitor/hostmonitor.yaml  the configuration
+/etc/hostmonitor/fencing.yaml      the fence agents of the hosts
+/etc/consul.d/NETWORK/             the files of each network's Consul agent
+/usr/share/doc/hostmonitor/        the manual and the runbook`,
+	EXAMPLES: `hostmonitor status
+hostmonitor explain compute-1
+hostmonitor history --since 24h
+hostmonitor maintenance compute-1 --for 2h --reason "replace a DIMM"`,
+	'SEE ALSO': 'journalctl(1), systemctl(1), /usr/share/doc/hostmonitor/docs/README.md',
+};
+
 /** Returns the man page `hostmonitor.8`. */
 export function manualPage(): string {
 	const { version, description } = manifest;
@@ -28,32 +42,7 @@ export function manualPage(): string {
 		`.SH SYNOPSIS\n${troffVerbatim(generalHelp())}`,
 		'.SH COMMANDS',
 		...sections,
+		...Object.entries(closingSections).map(([name, text]) => `.SH ${name}\n${troffVerbatim(text)}`),
 		'',
 	].join('\n');
-}
-
-const optionsIn = (text: string): string =>
-	[...new Set(text.match(/(?<![\w-])--[a-z][a-z-]*/g))].sort().join(' ');
-
-/**
- * Returns the bash completion script. It completes a command, then that command's options, and
- * falls back to file names.
- */
-export function bashCompletion(): string {
-	const names = Object.keys(commands);
-	const cases = Object.entries(commands).map(
-		([name, command]) => `\t\t${name}) words='${optionsIn(helpOf(name, command))}' ;;`,
-	);
-	return `# Made from the help of hostmonitor ${manifest.version}.
-_hostmonitor() {
-	local word words='${names.join(' ')} ${optionsIn(generalHelp())}'
-	for word in "\${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
-		case $word in
-${cases.join('\n')}
-		esac
-	done
-	mapfile -t COMPREPLY < <(compgen -W "$words" -- "\${COMP_WORDS[COMP_CWORD]}")
-}
-complete -o default -F _hostmonitor hostmonitor
-`;
 }

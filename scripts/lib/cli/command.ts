@@ -14,6 +14,7 @@ import {
 	parseDuration,
 } from '../../../handlers/lib/schema/primitives.ts';
 import type { OperatorContext } from './operator.ts';
+import type { Screen } from './terminal.ts';
 
 /** One subcommand. Its name is its key in the table in `main.ts`. */
 export interface Command {
@@ -30,6 +31,8 @@ export interface Command {
 export interface Call extends Run {
 	/** Prints a line to stderr immediately, before the command has finished. */
 	readonly printToStderr: (line: string) => void;
+	/** Absent unless the command runs as a process of its own. */
+	readonly screen?: Screen | undefined;
 	/** Opens the clients that the command uses. In a dry run, their KV writes stay in memory. */
 	readonly open: (
 		run: Run,

@@ -1,19 +1,20 @@
-/** Formats the help texts for a terminal of 80 columns. */
+/** Formats the help texts for a terminal of 80 columns, or for a narrower one. */
 
 import type { Command } from './command.ts';
 
-const columns = 80;
+const maxColumns = 80;
 
 /**
  * Wraps words into lines. The first line starts with `prefix`, and the others are indented by its
  * length.
  */
-function wrapWords(prefix: string, words: readonly string[]): string {
+function wrapWords(prefix: string, words: readonly string[], columns: number): string {
 	const lines = [prefix];
 	for (const word of words) {
 		const line = lines.pop() ?? '';
 		if (line.length === prefix.length) lines.push(line + word);
-		else if (line.length + word.length < columns) lines.push(`${line} ${word}`);
+		else if (line.length + word.length < Math.min(columns, maxColumns))
+			lines.push(`${line} ${word}`);
 		else lines.push(line, ' '.repeat(prefix.length) + word);
 	}
 	return lines.join('\n').trimEnd();
@@ -23,7 +24,7 @@ function wrapWords(prefix: string, words: readonly string[]): string {
  * Rewraps paragraphs and two-column lists. Any other indented line is a command to copy, and is
  * left unchanged.
  */
-function reflow(text: string): string {
+function reflow(text: string, columns: number): string {
 	const joined = text.replace(/(?<=^\S.*)\n(?=\S)|(?<!\\)\n {4,}/gm, ' ');
 	const paragraphs = joined.split('\n\n').map((paragraph) => {
 		const firstColumns = paragraph.match(/^ {2}\S.*? {2}/gm) ?? [];
@@ -31,7 +32,7 @@ function reflow(text: string): string {
 		return paragraph.replace(
 			/^(?:( {2}\S.*?) {2,})?(\S.*)$/gm,
 			(_, firstColumn: string | undefined, rest: string) =>
-				wrapWords(firstColumn?.padEnd(width) ?? '', rest.split(' ')),
+				wrapWords(firstColumn?.padEnd(width) ?? '', rest.split(' '), columns),
 		);
 	});
 	return paragraphs.join('\n\n');
@@ -41,21 +42,26 @@ function reflow(text: string): string {
  * Returns the usage lines of a command. A line is never broken inside brackets, or between an
  * option and its value.
  */
-export function usageOf(name: string, { usage }: Command): string {
+export function usageOf(name: string, { usage }: Command, columns = maxColumns): string {
 	const unbreakableParts = /\[(?:[^[\]]|\[.*?\])*\]\S*|--\S+ [^-[]\S*|\S+/g;
 	return usage
-		.map((form) => wrapWords(`usage: hostmonitor ${name} `, form.match(unbreakableParts) ?? []))
+		.map((form) =>
+			wrapWords(`usage: hostmonitor ${name} `, form.match(unbreakableParts) ?? [], columns),
+		)
 		.join('\n');
 }
 
 /** Returns the output of `hostmonitor COMMAND --help`. */
-export function helpOf(name: string, command: Command): string {
+export function helpOf(name: string, command: Command, columns = maxColumns): string {
 	const common = 'Common options: --config FILE (or the variable HOSTMONITOR_CONFIG), --help.';
-	return [usageOf(name, command), reflow(command.help), common].join('\n\n');
+	return [usageOf(name, command, columns), reflow(command.help, columns), common].join('\n\n');
 }
 
 /** Returns the output of `hostmonitor --help` for these commands. */
-export function overviewOf(commands: Readonly<Record<string, Command>>): string {
+export function overviewOf(
+	commands: Readonly<Record<string, Command>>,
+	columns = maxColumns,
+): string {
 	const list = Object.entries(commands).map(([name, { summary }]) => `  ${name}  ${summary}`);
 	const lines = [
 		'usage: hostmonitor [--config FILE] COMMAND [ARGUMENTS]',
@@ -88,5 +94,5 @@ export function overviewOf(commands: Readonly<Record<string, Command>>): string 
 		'The manual starts at docs/README.md. The package installs it, and the other pages that messages',
 		'refer to, in /usr/share/doc/hostmonitor/.',
 	];
-	return reflow(lines.join('\n'));
+	return reflow(lines.join('\n'), columns);
 }

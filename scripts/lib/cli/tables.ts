@@ -42,9 +42,5 @@ export function durationText(ms: number): string {
 	return unit ? `${ms / unit[1]}${unit[0]}` : `${ms}ms`;
 }
 
-/** Formats the output of `--json`. Characters that would act on a terminal are escaped. */
-export const jsonText = (value: unknown): string =>
-	JSON.stringify(value, null, 2).replace(
-		/[\x7f-\x9f\p{Bidi_Control}]/gu,
-		(char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
-	);
+/** Formats the output of `--json`. */
+export const jsonText = (value: unknown): string => JSON.stringify(value, null, 2);

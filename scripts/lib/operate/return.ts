@@ -13,11 +13,10 @@ import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import { type Call, type Command, requireOneArgument } from '../cli/command.ts';
 import { knownHosts, resolveOneHost } from '../cli/host-arguments.ts';
 import type { OperatorContext } from '../cli/operator.ts';
+import { printToStdout } from '../cli/terminal.ts';
 
 /** The interval between attempts, and how long the command keeps trying. */
 const [retryIntervalMs, timeoutMs] = [5000, 600_000];
-
-const print = (text: string) => void process.stdout.write(`${text}\n`);
 
 /**
  * Takes all steps that are possible now. Returns null if the host is in service, or else what it is
@@ -43,7 +42,7 @@ async function tryToReturn(
 		);
 	if (stored.incidents[host])
 		return 'the controllers close its incident once it has stayed up for a while.';
-	const printForHost = (text: string) => print(`${name}: ${text}`);
+	const printForHost = (text: string) => printToStdout(`${name}: ${text}`);
 	const next = await returnToService(masakariHost, stored, operator, printForHost, 'person');
 	if (next.kind === 'refuse')
 		throw new InputError(`${name} is not returned to service: ${next.why}`);
@@ -68,7 +67,7 @@ async function run(call: Call): Promise<CommandResult> {
 			};
 		if (clock.uptime() >= deadline)
 			throw new WriteError(`${host} is not in service yet: ${waitingFor}`);
-		if (waitingFor !== lastPrinted) print(`${host}: waiting: ${waitingFor}`);
+		if (waitingFor !== lastPrinted) printToStdout(`${host}: waiting: ${waitingFor}`);
 		lastPrinted = waitingFor;
 		await clock.sleep(retryIntervalMs);
 	}

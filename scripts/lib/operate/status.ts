@@ -15,12 +15,7 @@ import { ConsulError, InputError, messageOf } from '../../../handlers/lib/errors
 import { findingLine, levelNames } from '../../../handlers/lib/messages/findings.ts';
 import { groupNamesText } from '../../../handlers/lib/messages/groups.ts';
 import { vmRecoveryText } from '../../../handlers/lib/messages/hosts.ts';
-import {
-	countText,
-	escapeBidiControls,
-	nameListText,
-	timeText,
-} from '../../../handlers/lib/messages/text.ts';
+import { countText, nameListText, timeText } from '../../../handlers/lib/messages/text.ts';
 import type { Finding, GroupFacts } from '../../../handlers/lib/model/finding.ts';
 import type { Vector } from '../../../handlers/lib/model/health.ts';
 import type { Incident } from '../../../handlers/lib/model/incident.ts';
@@ -41,6 +36,7 @@ import { type Call, type Command, rejectArguments } from '../cli/command.ts';
 import { hostsInKv } from '../cli/host-arguments.ts';
 import { masakariFindings, type OperatorContext } from '../cli/operator.ts';
 import { tableText } from '../cli/tables.ts';
+import { textFor } from '../cli/terminal.ts';
 import { capacityLines } from './capacity.ts';
 
 /** One network's hosts, grouped by their state in its last snapshot. */
@@ -321,7 +317,7 @@ async function watch(call: Call, values: StatusOptions): Promise<CommandResult> 
 		const text = await readStatusText({ ...call, signal }, values).catch(messageOf);
 		if (call.signal.aborted) break;
 		const clearScreen = stdout.isTTY ? '\x1b[H\x1b[2J' : '';
-		stdout.write(`${clearScreen}${timeText(Date.now())}  ${escapeBidiControls(text)}\n`);
+		stdout.write(`${clearScreen}${textFor(stdout, `${timeText(Date.now())}  ${text}`)}\n`);
 		await sleep(refreshIntervalMs, undefined, { signal: call.signal }).catch(() => {});
 	}
 	return { text: '' };

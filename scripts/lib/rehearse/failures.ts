@@ -5,7 +5,7 @@
 
 import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
-import type { RehearsalInput } from './input.ts';
+import { type RehearsalInput, unmonitoredHostsOf } from './input.ts';
 import type { Testbed } from './testbed.ts';
 
 export interface Failure {
@@ -28,22 +28,35 @@ const minute = 60;
 
 /**
  * Chooses the hosts that fail: `chosenHost` and its rack, or else an ordinary host in the largest
- * rack. `firstHost` and `otherRackHost` are lists of at most one host.
+ * rack. Unless it is chosen, a host that is not monitored never fails. `firstHost` and
+ * `otherRackHost` are lists of at most one host.
  */
 function chooseVictims(
-	{ healthyHosts, racks, controllers, inMaintenance, hostsWithBrokenBmc }: RehearsalInput,
-	chosenHost?: string,
+	input: RehearsalInput,
+	chosenHost: string | undefined,
+	avoidedHosts: readonly string[],
 ) {
-	const healthy = new Set(healthyHosts);
-	const special = new Set([...controllers, ...inMaintenance, ...hostsWithBrokenBmc]);
+	const { healthyHosts, racks, controllers, inMaintenance, hostsWithBrokenBmc } = input;
+	const unmonitored = new Set(unmonitoredHostsOf(input));
+	const candidates = new Set(
+		healthyHosts.filter((host) => host === chosenHost || !unmonitored.has(host)),
+	);
+	const special = new Set([
+		...controllers,
+		...inMaintenance,
+		...hostsWithBrokenBmc,
+		...avoidedHosts,
+	]);
 	const rank = (host: string) => (host === chosenHost ? -1 : Number(special.has(host)));
 	const byRank = (names: readonly string[]) => names.toSorted((a, b) => rank(a) - rank(b));
 	const [rack = [], ...otherRacks] = racks
-		.map((candidate) => byRank(candidate.hosts.filter((host) => healthy.has(host))))
+		.map(({ hosts }) => byRank(hosts.filter((host) => candidates.has(host))))
 		.filter(({ length }) => length > 0)
 		.sort((a, b) => rank(a[0] ?? '') - rank(b[0] ?? '') || b.length - a.length);
 	const others = byRank(otherRacks.flat());
 	return {
+		allHosts: [...candidates],
+		brokenBmcHost: hostsWithBrokenBmc.filter((host) => candidates.has(host)).slice(0, 1),
 		rack,
 		firstHost: rack.slice(0, 1),
 		otherRackHost: others.slice(0, 1),
@@ -81,16 +94,24 @@ function crashHostAfterHost(
 	);
 }
 
-/** Returns the failures that can happen to this cloud. */
-export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[] {
-	const { rack, firstHost, otherRackHost, rankedHosts } = chooseVictims(input, chosenHost);
+/**
+ * Returns the failures that can happen to this cloud. `avoidedHosts` are picked only after all
+ * ordinary hosts.
+ */
+export function failuresOf(
+	input: RehearsalInput,
+	chosenHost?: string,
+	avoidedHosts: readonly string[] = [],
+): Failure[] {
+	const victims = chooseVictims(input, chosenHost, avoidedHosts);
+	const { allHosts, rack, firstHost, otherRackHost, rankedHosts } = victims;
 	const [vital, secondary] = chooseNetworks(input);
-	const { healthyHosts, controllers, hostsWithBrokenBmc, settings } = input;
-	const brokenBmcVictims = settings.fencing.mode === 'none' ? [] : hostsWithBrokenBmc.slice(0, 1);
-	const crash = (testbed: Testbed, victims = firstHost, at = 0) =>
-		testbed.cut(victims, 'crashed', { at });
-	const loseSwitch = (testbed: Testbed, on: string, victims = rack, repairSeconds = 0) =>
-		testbed.cut(victims, `${on} network down: the switch has failed`, {
+	const { controllers, settings } = input;
+	const brokenBmcVictims = settings.fencing.mode === 'none' ? [] : victims.brokenBmcHost;
+	const crash = (testbed: Testbed, hosts = firstHost, at = 0) =>
+		testbed.cut(hosts, 'crashed', { at });
+	const loseSwitch = (testbed: Testbed, on: string, hosts = rack, repairSeconds = 0) =>
+		testbed.cut(hosts, `${on} network down: the switch has failed`, {
 			until: testbed.operatorArrivesAt + repairSeconds,
 			on,
 		});
@@ -146,10 +167,10 @@ export function failuresOf(input: RehearsalInput, chosenHost?: string): Failure[
 			otherRackHost.length > 0 && {
 				id: 'network',
 				name: `all hosts lose their ${vital} network, then one crashes`,
-				hosts: healthyHosts,
+				hosts: allHosts,
 				repairText: 'repairs the network',
 				inject: (testbed) => {
-					loseSwitch(testbed, vital, [...healthyHosts]);
+					loseSwitch(testbed, vital, allHosts);
 					crash(testbed, firstHost, 5 * minute);
 				},
 			},

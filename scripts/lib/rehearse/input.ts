@@ -3,6 +3,7 @@
  * controllers, and what is wrong with them today.
  */
 
+import { includedHosts } from '../../../handlers/lib/decide/network/host-match.ts';
 import { emptySnapshot, vectorsOf } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { timeText } from '../../../handlers/lib/messages/text.ts';
 import type { ClosedIncident } from '../../../handlers/lib/model/incident.ts';
@@ -36,6 +37,8 @@ export interface RehearsalInput {
 	readonly hostsWithBrokenBmc: readonly string[];
 	/** The incidents of the last hour, by history key. They count towards `storm.per_hour`. */
 	readonly recentIncidents: Readonly<Record<string, ClosedIncident>>;
+	/** KV was probably read without a token, so pauses, maintenance and incidents may be missing. */
+	readonly mayLackKeys?: boolean;
 }
 
 /** Created on first use, because creating it would slow the start of every command. */
@@ -158,4 +161,17 @@ export function rehearsalInputOf(
 		),
 		recentIncidents: recentIncidentsIn(stored, now),
 	};
+}
+
+/**
+ * Returns the healthy hosts that the setting `hosts` leaves out. KV lists such hosts if the
+ * controllers run with another configuration than the one that is rehearsed.
+ */
+export function unmonitoredHostsOf(input: RehearsalInput): string[] {
+	const { healthyHosts, unhealthyHosts, controllers, settings } = input;
+	const known = new Set([...healthyHosts, ...unhealthyHosts, ...controllers]);
+	const included = includedHosts(known, settings.hosts);
+	return healthyHosts.filter(
+		(host) => !included.has(host) || (!settings.hosts.servers && controllers.includes(host)),
+	);
 }

@@ -7,8 +7,9 @@ import { writeFile } from 'node:fs/promises';
 import { ConfigError, InputError, messageOf, UsageError } from '../../../handlers/lib/errors.ts';
 import { configPath, loadConfig } from '../../../handlers/lib/io/load-config.ts';
 import { parseYaml } from '../../../handlers/lib/io/yaml.ts';
+import { nameListText } from '../../../handlers/lib/messages/text.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
-import { isSameJson } from '../../../handlers/lib/model/world.ts';
+import { isSameJson, type Stored } from '../../../handlers/lib/model/world.ts';
 import { type CommandResult, parseOptions } from '../../../handlers/lib/run.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
 import { readStored } from '../../../handlers/lib/store.ts';
@@ -17,7 +18,13 @@ import { resolveOneHost } from '../cli/host-arguments.ts';
 import { tableText } from '../cli/tables.ts';
 import { failureReportOf } from './failure-report.ts';
 import { type Failure, failuresOf } from './failures.ts';
-import { healthyKv, inventedKv, type RehearsalInput, rehearsalInputOf } from './input.ts';
+import {
+	healthyKv,
+	inventedKv,
+	type RehearsalInput,
+	rehearsalInputOf,
+	unmonitoredHostsOf,
+} from './input.ts';
 import { readExport } from './kv-export.ts';
 import { pageOf } from './page/html.ts';
 import { type FailureRow, reportOf } from './report.ts';
@@ -84,8 +91,15 @@ async function readChangedSettings(config: Config, set: readonly string[]): Prom
 	);
 }
 
+/**
+ * Whether KV has any controller's view, as it has in every running cloud. Consul silently leaves out
+ * the keys that a token may not read, and an agent's default token may read only `networks/`.
+ */
+const hasControllerKeys = ({ views, unreadable }: Stored): boolean =>
+	Object.keys(views).length > 0 || unreadable.some(({ key }) => key.startsWith('controllers/'));
+
 async function readInput(config: Config, values: Values, call: Call): Promise<RehearsalInput> {
-	const { settings, agents, kvPrefix } = config;
+	const { settings, agents } = config;
 	const hostCount = parseCount('--hosts', values.hosts, 5000);
 	const rackSize = parseCount('--rack', values.rack, 100);
 	const now = Math.floor(Date.now() / 1000) * 1000;
@@ -99,7 +113,7 @@ async function readInput(config: Config, values: Values, call: Call): Promise<Re
 	const stored =
 		values.kv === undefined
 			? await readStored(await call.open(call, values))
-			: await readExport(values.kv, kvPrefix, call.signal);
+			: await readExport(values.kv, config, call.signal);
 	const missing = settings.networks.find((network) => !stored.snapshots[network]);
 	if (missing !== undefined) {
 		const { error = 'the snapshot does not exist' } =
@@ -111,8 +125,15 @@ async function readInput(config: Config, values: Values, call: Call): Promise<Re
 	const today = rehearsalInputOf(settings, stored, now, rackSize);
 	const input = values['all-well']
 		? rehearsalInputOf(settings, healthyKv(today), now, rackSize)
-		: today;
-	if (input.healthyHosts.length > 0 && input.controllers.length > 0) return input;
+		: { ...today, mayLackKeys: !hasControllerKeys(stored) };
+	const { healthyHosts, controllers } = input;
+	const unmonitored = new Set(unmonitoredHostsOf(input));
+	if (healthyHosts.length > 0 && healthyHosts.every((host) => unmonitored.has(host))) {
+		throw new InputError(
+			`None of the healthy hosts in KV (${nameListText(healthyHosts)}) is monitored, so there is nothing to simulate. Check the setting hosts in ${config.file}`,
+		);
+	}
+	if (healthyHosts.length > 0 && controllers.length > 0) return input;
 	throw new InputError(
 		`KV lists no ${input.controllers.length === 0 ? 'controller' : 'healthy host'}, so there is nothing to simulate. ${input.controllers.length > 0 && input.unhealthyHosts.length > 0 ? 'To treat all hosts as healthy, add --all-well' : 'To simulate example hosts without reading KV, use --hosts 40'}`,
 	);
@@ -148,6 +169,29 @@ function findFailures(query: string, all: readonly Failure[]): readonly Failure[
 	);
 }
 
+/** Simulates each failure with the current settings, and with those of `--set` if there are any. */
+async function simulateAll(
+	failures: readonly Failure[],
+	input: RehearsalInput,
+	changedInput: RehearsalInput | null,
+	{ signal, screen }: Call,
+): Promise<FailureRow[]> {
+	const rows: FailureRow[] = [];
+	try {
+		for (const failure of failures) {
+			const { id, name } = failure;
+			screen?.showProgress(`Simulating ${rows.length + 1} of ${failures.length}: ${name}`);
+			const simulate = async (variant: RehearsalInput) =>
+				failureReportOf(await runFailure(failure, variant, signal));
+			const now = await simulate(input);
+			rows.push({ id, name, now, changed: changedInput && (await simulate(changedInput)) });
+		}
+	} finally {
+		screen?.showProgress('');
+	}
+	return rows;
+}
+
 async function run(call: Call): Promise<CommandResult> {
 	const { values, positionals } = parseOptions(call.argv, options);
 	rejectArguments(
@@ -160,21 +204,15 @@ async function run(call: Call): Promise<CommandResult> {
 	const input = await readInput(config, values, call);
 	const { hosts } =
 		changedSettings && values.hosts === undefined ? changedSettings : input.settings;
-	const all = failuresOf(
-		input,
-		values.host === undefined ? undefined : findHealthyHost(values.host, input),
-	);
-	const rows: FailureRow[] = [];
-	for (const failure of values.failure === undefined ? all : findFailures(values.failure, all)) {
-		const simulate = async (variant: RehearsalInput) =>
-			failureReportOf(await runFailure(failure, variant, call.signal));
-		const now = await simulate(input);
-		const changed =
-			changedSettings && (await simulate({ ...input, settings: { ...changedSettings, hosts } }));
-		rows.push({ id: failure.id, name: failure.name, now, changed });
-	}
+	const changedInput = changedSettings && { ...input, settings: { ...changedSettings, hosts } };
+	const chosenHost = values.host === undefined ? undefined : findHealthyHost(values.host, input);
+	const all = failuresOf(input, chosenHost, changedInput ? unmonitoredHostsOf(changedInput) : []);
+	const failures = values.failure === undefined ? all : findFailures(values.failure, all);
+	const rows = await simulateAll(failures, input, changedInput, call);
 	const report = reportOf(input, rows, set, rows.length === all.length);
-	const text = values.json ? JSON.stringify(report) : reportText(report);
+	const text = values.json
+		? JSON.stringify(report)
+		: reportText(report, { isWrappedLater: call.screen?.columns !== undefined });
 	if (html === undefined) return { text };
 	if (html === '-') return { text: pageOf(report) };
 	try {
@@ -207,8 +245,8 @@ export const rehearse: Command = {
 		'  --failure WORDS  simulate only the failure with this id, or those with these words in their title; a single failure is shown with its timeline',
 		'  --html FILE      also write an interactive HTML report that works offline; with - it replaces the text on stdout',
 		'  --json           print the full report as JSON',
-		'  --kv FILE        read the output of "consul kv export hostmonitor/" instead of querying Consul; - is stdin',
-		'  --host NAME      the host that fails, which also selects the rack; default: a host in the largest rack',
+		'  --kv FILE        read the output of "consul kv export hostmonitor/" instead of querying Consul; - is stdin. Export with -token-file /etc/hostmonitor/consul.token, or most keys are missing',
+		'  --host NAME      the host that fails, which also selects the rack; default: a monitored host in the largest rack',
 		'  --rack NUMBER    hosts per rack, in the order of their names; default: derive racks from the host names, or else 10',
 		'  --all-well       treat all hosts as healthy: ignore current outages, pauses, maintenance, incidents and broken BMCs',
 		'  --hosts NUMBER   simulate this many example hosts, without reading KV',

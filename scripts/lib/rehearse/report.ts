@@ -8,7 +8,8 @@ import { isInForce } from '../../../handlers/lib/model/world.ts';
 import { assumedTimes } from '../simulator/assumed-times.ts';
 import { countText, type FailureReport, roughDurationText } from './failure-report.ts';
 import { gracePeriodsOf } from './grace-periods.ts';
-import type { RehearsalInput } from './input.ts';
+import { type RehearsalInput, unmonitoredHostsOf } from './input.ts';
+import { tokenFile } from './kv-export.ts';
 import type { HostOutcome } from './run-failure.ts';
 
 /** One failure with the current settings (`now`), and with those of `--set` (`changed`). */
@@ -68,11 +69,14 @@ const activePauses = ({ stored, now }: RehearsalInput) =>
 const listIfAny = (names: readonly string[], what: string) =>
 	names.length > 0 ? [`${what}: ${nameListText(names)}.`] : [];
 
+const missingKeysWarning = `warning: The keys controllers/* are missing, so KV was read without a token, or no controller is running. These results may ignore pauses, maintenance, incidents and broken BMCs. The token is in ${tokenFile} on a controller.`;
+
 /** Describes how today's cloud differs from a healthy one in normal operation. */
 function currentDeviationsOf(input: RehearsalInput): string[] {
 	const { settings, stored, unhealthyHosts, inMaintenance, hostsWithBrokenBmc, recentIncidents } =
 		input;
 	return [
+		...(input.mayLackKeys ? [missingKeysWarning] : []),
 		...(settings.mode === 'observe'
 			? [
 					'mode: observe is set, so no host is reported yet. The results show what mode: act would do.',
@@ -88,6 +92,7 @@ function currentDeviationsOf(input: RehearsalInput): string[] {
 			Object.values(recentIncidents).map(({ name }) => name),
 			'Reported or powered off within the last hour',
 		),
+		...listIfAny(unmonitoredHostsOf(input), 'Not monitored, because of the setting hosts'),
 		...listIfAny(unhealthyHosts, 'Currently unhealthy, and therefore left out of the simulation'),
 		...listIfAny(
 			stored.unreadable.map(({ key }) => key),

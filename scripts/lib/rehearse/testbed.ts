@@ -11,7 +11,7 @@ import { assumedTimes } from '../simulator/assumed-times.ts';
 import { Cloud, type Controller } from '../simulator/cloud.ts';
 import { openContext } from '../simulator/context.ts';
 import { Process } from '../simulator/process.ts';
-import type { RehearsalInput } from './input.ts';
+import { type RehearsalInput, unmonitoredHostsOf } from './input.ts';
 
 /** An event that a failure injects, with its text for the timeline. */
 export interface InjectedEvent {
@@ -53,8 +53,9 @@ export class Testbed {
 	constructor(input: RehearsalInput, affected: readonly string[], operatorArrivesAt: number) {
 		const { controllers, now, stored } = input;
 		const involved = new Set([...affected, ...controllers]);
+		const unmonitored = new Set(unmonitoredHostsOf(input));
 		const bystanders = input.healthyHosts
-			.filter((host) => !involved.has(host))
+			.filter((host) => !involved.has(host) && !unmonitored.has(host))
 			.slice(0, maxBystanders);
 		const hosts = input.healthyHosts.filter(
 			(host) => involved.has(host) || bystanders.includes(host),

@@ -9,14 +9,15 @@ import type { FailureRow, Report } from './report.ts';
 
 const resultText = ({ result }: FailureReport): string => result.map(({ text }) => text).join(', ');
 
+type Wrap = (text: string, prefix?: string) => string;
+
 /**
  * Wraps prose to fit the table. Commands and check output are not wrapped, so they can be copied.
  */
-const wrap = (text: string, prefix = '  '): string =>
+const wrapToTable: Wrap = (text, prefix = '  ') =>
 	prefix + text.replace(/(?=.{101})(.{1,100}) (?!s\b|min\b)/gy, `$1\n${' '.repeat(prefix.length)}`);
 
-const listText = (items: readonly string[]): string =>
-	items.map((item) => wrap(item, '  - ')).join('\n');
+const keepOnOneLine: Wrap = (text, prefix = '  ') => prefix + text;
 
 /** Returns one line for each failure, with a second result column for `--set`. */
 export function resultTableText({ failures, set }: Pick<Report, 'failures' | 'set'>): string {
@@ -31,12 +32,10 @@ export function resultTableText({ failures, set }: Pick<Report, 'failures' | 'se
 }
 
 /** Describes what the check reports, what the operator does, and the result. */
-function operatorStepsText({
-	why,
-	alarm,
-	comes: operatorArrivesAt,
-	attempts,
-}: FailureReport): string {
+function operatorStepsText(
+	{ why, alarm, comes: operatorArrivesAt, attempts }: FailureReport,
+	wrap: Wrap,
+): string {
 	const steps = attempts.flatMap(({ check, action, command, result }, i) => [
 		i === 0
 			? `  An operator responds after ${roughDurationText(operatorArrivesAt)}. The health check shows:`
@@ -53,7 +52,10 @@ function operatorStepsText({
 const timelineText = ({ lines }: FailureReport): string =>
 	tableText(lines.map(({ at, text }) => [`${at} s`.padStart(6), text]));
 
-export function reportText(report: Report): string {
+/** With `isWrappedLater`, each paragraph is one line, which is then fitted to the terminal. */
+export function reportText(report: Report, { isWrappedLater = false } = {}): string {
+	const wrap = isWrappedLater ? keepOnOneLine : wrapToTable;
+	const listText = (items: readonly string[]) => items.map((item) => wrap(item, '  - ')).join('\n');
 	const {
 		summary,
 		today,
@@ -75,8 +77,9 @@ export function reportText(report: Report): string {
 			: [[name, now]];
 	const variants = failures.flatMap(variantsOf);
 	const details = variants.flatMap(([name, variant]) => {
-		if (isSingleFailure) return [`${name}\n${timelineText(variant)}`, operatorStepsText(variant)];
-		return variant.needs_person ? [`${name}\n${operatorStepsText(variant)}`] : [];
+		if (isSingleFailure)
+			return [`${name}\n${timelineText(variant)}`, operatorStepsText(variant, wrap)];
+		return variant.needs_person ? [`${name}\n${operatorStepsText(variant, wrap)}`] : [];
 	});
 	const alarms = variants.flatMap(([name, { alarm, needs_person }]) =>
 		alarm && !needs_person && !isSingleFailure ? [[name, alarm.text]] : [],
@@ -102,6 +105,6 @@ export function reportText(report: Report): string {
 		[
 			'To compare other settings, add --set KEY=VALUE. For the timeline of one failure, add',
 			'--failure WORDS. For an interactive report, add --html FILE.',
-		].join('\n'),
+		].join(isWrappedLater ? ' ' : '\n'),
 	].join('\n\n');
 }

@@ -6,6 +6,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
+import { view } from '../../fixtures/samples/values.ts';
 
 export interface InventedCloud {
 	readonly hosts?: readonly string[];
@@ -32,6 +33,7 @@ export function writeInventedCloud(
 	const networkSnapshot = { ...emptySnapshot, up, servers: ['ctl1', 'ctl2', 'ctl3'], ...snapshot };
 	const values = {
 		...Object.fromEntries(names.map((n) => [`networks/${n}`, networkSnapshot])),
+		'controllers/ctl1': view,
 		...kv,
 	};
 	const rows = Object.entries(values).map(([key, value]) => {

@@ -2,19 +2,31 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { test } from 'node:test';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { bashCompletion } from '../../../scripts/lib/completion.ts';
 import { commands } from '../../../scripts/lib/main.ts';
-import { bashCompletion, manualPage } from '../../../scripts/lib/manual.ts';
+import { manualPage } from '../../../scripts/lib/manual.ts';
+import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
+import { createSandbox } from '../../fixtures/memory/sandbox.ts';
+
+const cwd = mkdtempSync(join(tmpdir(), 'hostmonitor-completion-'));
+after(() => rmSync(cwd, { recursive: true }));
+mkdirSync(join(cwd, 'keys'));
+writeFileSync(join(cwd, 'kv 1.json'), '');
+// Stands for hostmonitor, and prints its arguments as the names.
+writeFileSync(join(cwd, 'stub'), '#!/bin/sh\necho "$2" "$4"', { mode: 0o755 });
 
 /** Returns the completions that bash offers at the end of this line. */
 function completionsFor(line: string): string[] {
-	const words = line.split(' ');
 	const script = `${bashCompletion()}
 COMP_WORDS=("$@") COMP_CWORD=$(($# - 1))
-_hostmonitor
+_hostmonitor ./stub
 printf '%s\\n' "\${COMPREPLY[@]}"`;
-	const stdout = execFileSync('bash', ['-c', script, 'bash', ...words], { encoding: 'utf8' });
-	return stdout.split('\n').filter(Boolean);
+	const args = ['-c', script, 'bash', ...line.split(' ')];
+	return execFileSync('bash', args, { cwd, encoding: 'utf8' }).split('\n').filter(Boolean);
 }
 
 const cases: readonly (readonly [line: string, ...words: string[]])[] = [
@@ -22,17 +34,34 @@ const cases: readonly (readonly [line: string, ...words: string[]])[] = [
 	['hostmonitor --v', '--version'],
 	['hostmonitor recover compute-1 --r', '--reason'],
 	['hostmonitor --config a.yaml resume --', '--config', '--dry-run', '--help', '--yes'],
-	['hostmonitor recover comp'],
+	['hostmonitor validate ', '--config', '--help', '--json', '--online'],
+	['hostmonitor recover n1 --reason '],
+	['hostmonitor import ', 'keys', 'kv 1.json', 'stub'],
+	['hostmonitor rehearse --kv kv', 'kv 1.json'],
+	['hostmonitor rehearse --html = kv', 'kv 1.json'],
+	['hostmonitor --config kv', 'kv 1.json'],
+	['hostmonitor rotate ca --keys k', 'keys'],
+	['hostmonitor rotate c', 'certificates', 'ca'],
+	['hostmonitor installer --role ', 'controller', 'compute'],
+	['hostmonitor fence --test ', 'hosts'],
+	['hostmonitor --config status resume ', 'pauses', 'status'],
 ];
 for (const [line, ...words] of cases) {
-	test(`bash completes "${line}" with ${words.join(', ') || 'no command or option'}`, () => {
-		assert.deepEqual(completionsFor(line), words);
+	test(`bash completes "${line}" with ${words.join(', ') || 'nothing'}`, () => {
+		assert.deepEqual(completionsFor(line).sort(), words.toSorted());
 	});
 }
 
 test('bash offers every command', () => {
 	const names = completionsFor('hostmonitor ').filter((word) => !word.startsWith('--'));
 	assert.deepEqual(names, Object.keys(commands));
+});
+
+test('completion gets the hosts and pauses in KV, but no name that the shell would interpret', async () => {
+	const sandbox = createSandbox({ n1: 'up/up/up', 'n2;x': 'up/up/up' });
+	await runOperatorCommand(sandbox, 'pause', '--name', 'switch', '--reason', 'new switch');
+	assert.equal(await runOperatorCommand(sandbox, 'names', 'hosts'), 'n1');
+	assert.equal(await runOperatorCommand(sandbox, 'names', 'pauses'), 'switch');
 });
 
 test('the man page contains the help of every command, and no line of it is taken for a troff request', () => {

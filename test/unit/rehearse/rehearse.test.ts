@@ -207,6 +207,50 @@ describe('rehearse', () => {
 		assert.match(await run([...argv, '--failure', 'other-link']), /^6 hosts in 3 racks/);
 	});
 
+	for (const hosts of [{ exclude: ['r1-n1'] }, { include: ['r2-*', 'r3-n1'] }]) {
+		test(`with hosts: ${JSON.stringify(hosts)} only monitored hosts fail`, async () => {
+			const { failures, today } = await report({ settings: { hosts } }, '--failure', 'then one');
+			const failed = failures.flatMap(({ now }) => now.fates);
+			assert.equal(failed.find(({ kind }) => kind === 'waits')?.host, 'r2-n1');
+			assert.ok(failed.every(({ cause }) => cause !== 'unmonitored'));
+			assert.match(today.join('\n'), /^Not monitored.*: r1-n1/);
+		});
+	}
+
+	test('the host that fails is also monitored with the settings of --set', async () => {
+		const argv = ['--failure', 'crash', '--set', 'hosts.exclude=[r1-n1]'];
+		assert.equal((await report({}, ...argv)).failures[0]?.changed?.fates[0]?.kind, 'reported');
+	});
+
+	/** Runs rehearse on an export that `edit` has changed. It is formatted as Consul does. */
+	function runOnExport(edit: (text: string) => string, keys = /./) {
+		const [argv, file] = [writeCloudFiles({}), join(dir, 'kv.json')];
+		const rows: { key: string }[] = JSON.parse(readFileSync(file, 'utf8'));
+		const kept = rows.filter(({ key }) => keys.test(key));
+		writeFileSync(file, edit(`${JSON.stringify(kept, null, '\t')}\n`));
+		return run([...argv, '--failure', 'other-link']);
+	}
+
+	test('an export that was made without a token gets a warning', async () => {
+		const warning = /^warning: .*controllers\/\*.* token/m;
+		assert.match(await runOnExport(String, /networks/), warning);
+		assert.doesNotMatch(await runOnExport(String), warning);
+	});
+
+	const damagedExports: [edit: (text: string) => string, error: RegExp][] = [
+		[() => '\n', /: is empty/],
+		[(text) => text.slice(0, 100), /: is cut off in line 5\./],
+		[(text) => `[root@ctl1 ~]# consul kv export\n${text}`, /before the export .* line 2\./],
+		[(text) => `${text}[root@ctl1 ~]# `, /after the export, which ends in line 22\./],
+		[(text) => text.replace('0,', '0'), /: is not valid JSON in line 5\./],
+		[() => '$ANSIBLE_VAULT;1.1;AES256\n3031', /: is encrypted/],
+		[() => 'password: s3cret', /^(?!.*s3cret).*: is not a KV export/],
+		[() => '[{}]', /entry 1 has no key/],
+	];
+	for (const [edit, error] of damagedExports)
+		test(`a damaged export is refused with ${error}`, () =>
+			assert.rejects(runOnExport(edit), error));
+
 	test('Ctrl-C aborts the simulation', async () => {
 		const abortController = new AbortController();
 		setImmediate(() => abortController.abort(new Error('ended')));
@@ -227,6 +271,7 @@ describe('rehearse', () => {
 		[{ settings: { kv_prefix: 'other' } }, [], /no key below other\//],
 		[{ kv: { 'networks/storage': 'torn' } }, [], /KV networks\/storage: /],
 		[{ hosts: [] }, [], /no healthy host/],
+		[{ settings: { hosts: { include: ['n*'] } } }, [], /None of the healthy hosts .* is monitored/],
 	];
 	for (const [cloud, argv, error] of invalidInputs) {
 		test(`invalid input is refused with ${error}`, () =>

@@ -16,7 +16,7 @@ const below = (folder: string, ...paths: string[]) => paths.map((path) => folder
  */
 const layers: readonly (readonly string[])[] = [
 	['scripts/', 'checks/', 'handlers/'],
-	below('scripts/lib/', 'manual.ts', 'build/', 'docs/'),
+	below('scripts/lib/', 'manual.ts', 'completion.ts', 'build/', 'docs/'),
 	below('scripts/lib/', 'main.ts'),
 	below('scripts/lib/', 'rehearse/', 'configure/'),
 	below('scripts/lib/', 'install/', 'operate/', 'receivers/'),

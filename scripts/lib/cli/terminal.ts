@@ -1,0 +1,50 @@
+/** Writes to stdout and stderr in the way that suits a terminal, or unchanged to anything else. */
+
+import { escapeBidiControls } from '../../../handlers/lib/messages/text.ts';
+import { layOut, type Terminal } from './layout.ts';
+
+type Stream = Pick<NodeJS.WriteStream, 'isTTY' | 'columns'>;
+
+/**
+ * Describes the terminal behind a stream, or returns null for a pipe or a file. A serial console
+ * reports no width. `NO_COLOR` follows no-color.org.
+ */
+export function terminalOf({ isTTY, columns }: Stream, env = process.env): Terminal | null {
+	if (!isTTY) return null;
+	return {
+		columns: Math.max(20, columns || Number(env['COLUMNS']) || 80),
+		hasColour: !env['NO_COLOR'] && env['TERM'] !== 'dumb',
+	};
+}
+
+/** Returns a text for people as it should be written to this stream. */
+export function textFor(stream: Stream, text: string): string {
+	const terminal = terminalOf(stream);
+	const escaped = escapeBidiControls(text);
+	return terminal ? layOut(escaped, terminal) : escaped;
+}
+
+/** Prints a line to stdout, before the command has finished. */
+export const printToStdout = (line: string): void =>
+	void process.stdout.write(`${textFor(process.stdout, line)}\n`);
+
+export const printToStderr = (line: string): void => console.error(textFor(process.stderr, line));
+
+/** What a command needs to know about the terminal. */
+export interface Screen {
+	/** The width to which the command's result will be wrapped. Undefined for a pipe or a file. */
+	readonly columns: number | undefined;
+	/** Shows one line on stderr in place of the last, if that is a terminal. '' removes it. */
+	showProgress(text: string): void;
+}
+
+/** Returns the screen of this process. */
+export const openScreen = (): Screen => ({
+	columns: terminalOf(process.stdout)?.columns,
+	showProgress: (text) => {
+		const terminal = terminalOf(process.stderr);
+		if (terminal === null || process.env['TERM'] === 'dumb') return;
+		// A line that reaches the last column would wrap, and could not be erased.
+		process.stderr.write(`\r\x1b[K${text.slice(0, terminal.columns - 1)}`);
+	},
+});
