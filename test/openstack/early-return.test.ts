@@ -59,7 +59,7 @@ describe('a fenced host that boots again', slow, () => {
 		bmcOf(host).setPower('off');
 		await testbed.kill(host);
 		const { nova } = await testbed.until(`${host} reported`, notifiedIncident(host), timeoutMs);
-		assert.ok(nova?.down_at, 'it is forced down');
+		assert.ok(nova?.down_at, `it is not forced down: ${nova?.error}`);
 		await testbed.nova.untilService(host, 'disabled', 'down');
 		return vm;
 	}
