@@ -264,22 +264,24 @@ const roomPowerOutage =
 	};
 
 const powerOutages: readonly Scenario[] = [
-	{
-		name: '8 hosts lose power, on a PDU that allows one login of 1 s: all are reported within 7 min',
-		until: 100 + 7 * 60,
-		expected: reportedOnceProvenOff(hostNames(8)),
-		forcedDown: hostNames(8),
-		script: (cloud) => {
-			const { power, time } = cloud;
-			failWithBmcs(hostNames(8), () => 'off')(cloud);
-			for (const host of cloud.hosts) {
-				power.singleLoginDevices.set(host, 'pdu');
-				power.slowBmcSeconds.set(host, 1);
-			}
-			time.at(519, () => assert.equal(power.refusedLogins, 0));
-		},
-		options: { ...fencingOptions, hosts: 32 },
-	},
+	...[1, 2].map(
+		(loginSeconds): Scenario => ({
+			name: `8 hosts lose power, on a PDU that allows one login of ${loginSeconds} s: all are reported within 7 min`,
+			until: 100 + 7 * 60,
+			expected: reportedOnceProvenOff(hostNames(8)),
+			forcedDown: hostNames(8),
+			script: (cloud) => {
+				const { power, time } = cloud;
+				failWithBmcs(hostNames(8), () => 'off')(cloud);
+				for (const host of cloud.hosts) {
+					power.singleLoginDevices.set(host, 'pdu');
+					power.slowBmcSeconds.set(host, loginSeconds);
+				}
+				time.at(519, () => assert.equal(power.refusedLogins, 0));
+			},
+			options: { ...fencingOptions, hosts: 32 },
+		}),
+	),
 	{
 		name: '4 of 16 hosts lose power, and another crashes 30 min later: all are reported',
 		until: 2200,

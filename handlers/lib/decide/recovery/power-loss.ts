@@ -46,8 +46,9 @@ const isMissing = (host: string, world: World): boolean =>
 
 /**
  * Returns the hosts whose BMCs are polled: those that the storm gate (`together`) holds, or held
- * until they were proven off, and those that have vanished from Consul. The host with the oldest
- * reading comes first. Each controller begins elsewhere, so that all hosts on one PDU are read soon.
+ * until they were proven off, and those that have vanished from Consul. Series of `off` that are
+ * due come first, because a gap restarts their five minutes. Then the oldest reading does. Each
+ * controller begins elsewhere, so that all hosts on one PDU are read soon.
  */
 export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World): readonly string[] {
 	const { fencing, mode } = world.settings;
@@ -70,7 +71,13 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 	const rank = peers.filter(([name]) => name < world.self).length;
 	const start = Math.floor((polled.length * rank) / (peers.length + 1));
 	const rotated = [...polled.slice(start), ...polled.slice(0, start)];
-	return rotated.sort(([, a], [, b]) => lastReadAt(a) - lastReadAt(b)).map(([host]) => host);
+	const isDue = ({ power }: HostState) =>
+		Number(
+			power?.says === 'off' && world.uptime - power.read >= timers.sharedDeviceReadingInterval,
+		);
+	return rotated
+		.sort(([, a], [, b]) => isDue(b) - isDue(a) || lastReadAt(a) - lastReadAt(b))
+		.map(([host]) => host);
 }
 
 /** For how long a controller has read the host as off, or -1 if its last reading is not `off`. */
