@@ -87,8 +87,17 @@ export async function runRefenceRound(job: FencingJob, context: Context): Promis
 	}
 	log('warn', journalTexts.poweringOffAgain(name), { host, decision: 'off' });
 	const isAllowed = powerOffPermission(context, job, (now) => isStillNeeded(job, now, context));
-	const result = await whileLeased(context, renew, fence.powerOff(host, isAllowed));
-	await record((current) => withRefenceResult(current, result, clock.now()));
+	let isSent = false;
+	const call = fence.powerOff(host, async () => {
+		const maySend = await isAllowed();
+		isSent ||= maySend;
+		return maySend;
+	});
+	const result = await whileLeased(context, renew, call);
+	// A busy device or a slow Nova must not use up the three power-offs.
+	const counted = (current: EarlyReturn) =>
+		isSent ? current : { ...current, offs: current.offs - 1 };
+	await record((current) => withRefenceResult(counted(current), result, clock.now()));
 	if (!result.ok)
 		return log('warn', journalTexts.powerOffFailed(name), { host, reason: result.error });
 	// A slow power-off leaves time for more heartbeats.

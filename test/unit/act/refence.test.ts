@@ -106,6 +106,19 @@ test('a fenced host that boots during its evacuation is powered off again, and p
 	assert.deepEqual(await critical(), []);
 });
 
+test('a power-off that was never sent does not count as one of the three', async () => {
+	const { sandbox, run, boot, offs } = await duringEvacuation();
+	const powerOff = async () => ({ ok: false, error: 'busy' }) as const;
+	const fence = { ...sandbox.open().fence, powerOff };
+	boot();
+	for (let i = 0; i < 12; i++) {
+		await runOneCycle(sandbox, 'c1', { fence });
+		sandbox.advanceSeconds(10);
+	}
+	await run(4);
+	assert.equal(offs(), 1);
+});
+
 test('a fenced host that keeps booting is powered off three more times, and then left on', async () => {
 	const { run, boot, offs, critical } = await duringEvacuation();
 	for (let i = 0; i < 5; i++) {
