@@ -9,25 +9,28 @@
   when: hostmonitor_deployment_dir | default('', true) not in ['', 'auto']
   run_once: true
 
-# The files may have passwords, which Ansible would print with -v, or in a syntax error.
-- name: Read the deployment's variable files
-  ansible.builtin.include_vars:
-    file: "{{ item }}"
-  loop: "{{ _hostmonitor_deployment_files }}"
+- name: Find the deployment's variable files
+  ansible.builtin.set_fact:
+    _hostmonitor_read_paths: "{{ _hostmonitor_deployment_files }}"
   run_once: true
-  no_log: true
-  register: _hostmonitor_read_files
-  ignore_errors: true
 
-- name: Check that the variable files could be read
-  ansible.builtin.assert:
-    that: _hostmonitor_read_files is not failed
-    fail_msg: >-
-      hostmonitor_deployment_dir: cannot read {{ _hostmonitor_read_files.results | default([]) | select('failed') | map(attribute='item') | join(', ') }}.
-      Check the permissions and the YAML syntax. For an encrypted file, give Ansible its vault password. To read no
-      files, set hostmonitor_deployment_dir to "".
-    quiet: true
+# The files may have passwords, which Ansible would print with -v, or in a syntax error. The result is
+# not registered: Ansible 2.15 would evaluate all variables in it, and some refer to undefined ones.
+- name: Read the variable files, or say that one is unreadable
   run_once: true
+  block:
+    - name: Read the deployment's variable files
+      ansible.builtin.include_vars:
+        file: "{{ item }}"
+      loop: "{{ _hostmonitor_read_paths }}"
+      no_log: true
+  rescue:
+    - name: Report the unreadable file
+      ansible.builtin.fail:
+        msg: >-
+          hostmonitor_deployment_dir: cannot read one of these files, which the task above took in this order:
+          {{ _hostmonitor_read_paths | join(', ') }}. Check the permissions and the YAML syntax. For an encrypted file, give
+          Ansible its vault password. To read no files, set hostmonitor_deployment_dir to "".
 
 # Their BMCs and disks are part of the configuration, too.
 - name: Read the variable files for the compute hosts that --limit leaves out

@@ -21,7 +21,6 @@ _hostmonitor_deployment_files: >-
   + q('ansible.builtin.fileglob', dir ~ '/user_*.yml') | sort(case_sensitive=true)) -%}
   {%- endfor -%}
   {{ found | select | first | default([]) }}
-_hostmonitor_read_paths: "{{ _hostmonitor_read_files.results | default([]) | map(attribute='item') | list }}"
 _hostmonitor_interfaces:
   management: "{{ hostmonitor_management_interface }}"
   tenant: "{{ hostmonitor_tenant_interface }}"
