@@ -210,6 +210,8 @@ test('a reading of on withdraws a proof of power loss, also that of another cont
 	switchOn(sandbox);
 	await runOneCycle(sandbox, 'c1');
 	sandbox.bmcs['n1'] = { power: 'on', error: 'silent' };
+	// The grace period of c2 began later.
+	sandbox.advanceSeconds(4);
 	for (const self of ['c1', 'c2']) await runOneCycle(sandbox, self);
 	assert.deepEqual(posts(sandbox), []);
 });
