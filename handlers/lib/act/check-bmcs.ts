@@ -29,8 +29,10 @@ export async function checkBmcsOf(
 	const options = { readsBoth: true, locks: openDeviceLocks(context) };
 	const fence = openFence(file, limits, () => known, options);
 	const { readings, runs } = await readBmcs({ ...context, fence }, hosts);
-	const { tooSlow, warnings } = judgeReadingTimes(runs, settings);
-	const inFile = fencingObstacles(rekeyByHost(loadFencing(file), known), settings.mode === 'off');
+	const agents = rekeyByHost(loadFencing(file), known);
+	const countOutlets = (host: string) => agents.get(host)?.primary.length ?? 1;
+	const { tooSlow, warnings } = judgeReadingTimes(runs, settings, countOutlets);
+	const inFile = fencingObstacles(agents, settings.mode === 'off');
 	const obstacles = new Map([...tooSlow, ...inFile].filter(([host]) => readings.has(host)));
 	return { readings, obstacles, warnings };
 }

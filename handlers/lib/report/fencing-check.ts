@@ -48,12 +48,14 @@ export const checkTimeoutMs = ({ timeoutMs }: EnabledFencing): number =>
 	Math.min(timeoutMs, timersMs.powerOffTimeout / 3 + 5000);
 
 /**
- * Judges each host by its slowest reading. `tooSlow` has the faults of those whose power-off cannot
- * end in time, and `warnings` is about those with little time to spare.
+ * Judges each host by its slowest reading. `tooSlow` has the faults of those whose power-off or
+ * proof cannot end in time, and `warnings` is about those with little time to spare. A proof needs
+ * the readings of all outlets before the previous ones have expired.
  */
 export function judgeReadingTimes(
 	runs: ReadonlyMap<string, readonly Period[]>,
 	{ mode, timeoutMs }: EnabledFencing,
+	countOutlets: (host: string) => number,
 ): { tooSlow: Map<string, string>; warnings: Finding[] } {
 	const tooSlow = new Map<string, string>();
 	const warnings: Finding[] = [];
@@ -63,6 +65,8 @@ export function judgeReadingTimes(
 		const seconds = Math.round(slowest);
 		if (mode === 'off' && slowest >= impossibleReadingSeconds)
 			tooSlow.set(name, reasons.bmcTooSlow);
+		else if (slowest * countOutlets(name) >= timers.fencingProofLifetime)
+			tooSlow.set(name, reasons.outletsTooSlow);
 		else if (mode === 'off' && slowest > riskyReadingSeconds)
 			warnings.push(finding('bmc-slow', 1, { name, seconds, timeout: null }));
 		else if (slowest > riskyShareOfTimeout * timeout)

@@ -186,9 +186,21 @@ for (const [seconds, timeoutMs, mode, expected] of [
 ] as const) {
 	test(`a reading of ${seconds} s with a timeout of ${timeoutMs} ms in mode ${mode} gives [${expected}]`, () => {
 		const runs = new Map([['n1', [{ began: 100, ended: 100 + seconds }]]]);
-		const { tooSlow, warnings } = judgeReadingTimes(runs, { mode, timeoutMs, readings: 3 });
+		const { tooSlow, warnings } = judgeReadingTimes(
+			runs,
+			{ mode, timeoutMs, readings: 3 },
+			() => 1,
+		);
 		const faults = findBmcFaults(new Map([['n1', { kind: 'on' }]]), new Map(), tooSlow);
 		const found = [...Object.keys(faults).map(() => 'fault'), ...warnings.map(({ code }) => code)];
 		assert.deepEqual(found, expected);
 	});
 }
+
+test('a host is not protected if its outlets take a minute to read in total', () => {
+	const runs = new Map([['n1', [{ began: 100, ended: 116 }]]]);
+	const settings = { mode: 'off', timeoutMs: 30_000, readings: 3 } as const;
+	const faultsWith = (outlets: number) => judgeReadingTimes(runs, settings, () => outlets).tooSlow;
+	assert.deepEqual([...faultsWith(3).keys()], []);
+	assert.deepEqual([...faultsWith(4).keys()], ['n1']);
+});
