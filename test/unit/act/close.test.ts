@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { notifyHostStarted } from '../../../handlers/lib/act/close.ts';
-import { closedIncident } from '../../../handlers/lib/decide/recovery/closing.ts';
+import { closedIncident, historyLimits } from '../../../handlers/lib/decide/recovery/closing.ts';
 import { generatedTimeAt } from '../../../handlers/lib/decide/recovery/notification.ts';
 import { causeText } from '../../../handlers/lib/messages/holds.ts';
 import type { HeldOutage } from '../../../handlers/lib/model/incident.ts';
@@ -198,15 +198,16 @@ test('a controller that lost the lock records nothing', async () => {
 // The history
 
 const key = (n: number) => `history/20240101T00${String(n).padStart(4, '0')}Z`;
-test('600 hosts held in one storm neither overfill the history nor displace incidents', async () => {
+test('the records of an old storm are deleted, and displace no incidents', async () => {
 	const sandbox = createSandbox(healthyHosts);
+	const closedAt = now - historyLimits.retentionMs - 60_000;
 	const held: HeldOutage = {
 		version: 1,
 		name: 'n1',
 		reason: 'held',
 		held: { together: 'fell together with n2' },
-		fell_at: now - 90_000,
-		closed_at: now - 60_000,
+		fell_at: closedAt - 30_000,
+		closed_at: closedAt,
 	};
 	const { started: _, ...closed } = closedIncident(
 		notifiedIncidentOf('n1', -90_000),

@@ -63,7 +63,7 @@ test('all links into the runbook resolve, including those of released alerts', (
 
 test('each code that the Ansible role uses exists', () => {
 	const lists = read('scripts/ansible/roles/hostmonitor/vars/main.yml').matchAll(
-		/^hostmonitor_\w+_codes:\s+\[([^\]]*)\]$/gm,
+		/^_hostmonitor_\w+_codes:\s+\[([^\]]*)\]$/gm,
 	);
 	const usedCodes = [...lists].flatMap(([, list = '']) => list.match(/[^\s,]+/g) ?? []);
 	assert.ok(usedCodes.length > 0);
