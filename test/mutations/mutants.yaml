@@ -72,8 +72,8 @@
 
 - name: forced-down-without-proof
   breaks: "A host is forced down in Nova before its power-off is proven."
-  find: "next = needsNoFencing ?"
-  replace: "next = needsForceDown(incident, fencing, context.now) ?"
+  find: "if (proof !== null) { const kind"
+  replace: "if (proof !== null || needsForceDown(incident, fencing, now)) { const kind"
   test: "a host that is not proven off is not forced down (I10)"
 
 - name: forced-out-is-planned
@@ -1228,7 +1228,7 @@
 
 - name: peer-ignores-reading-of-on
   breaks: "Another controller reports a host that one has just found on again."
-  find: "!declaredOff && step.isFoundOff && isReadAsOn(host, world)"
+  find: "!declaredOff && step.proof === 'power-loss' && isReadAsOn(host, world)"
   replace: "false"
   test: "a reading of on withdraws a proof of power loss"
 

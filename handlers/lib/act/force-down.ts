@@ -10,7 +10,6 @@ import {
 	withForceDownBegun,
 	withForceDownOutcome,
 } from '../decide/recovery/compute-service.ts';
-import { withDeclaredOff } from '../decide/recovery/fencing.ts';
 import type { StepOf } from '../decide/steps.ts';
 import type { Lock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
@@ -77,18 +76,10 @@ export async function startForceDown(
 	const revalidated = await revalidate(plannedStep, previous, context);
 	if (revalidated.step === null) return notStartedResult(revalidated.failure);
 	const { step, world } = revalidated;
-	const { host, name, incident: openIncident } = step.host;
+	const { host, name } = step.host;
 	if (await recheckIsOnAndCancelDeclaredOff(step, world, context))
 		return notStartedResult(`${name}: its BMC reports that the power is on`);
-	const start = newAttemptStart(world, context);
-	const withForceDown = withForceDownBegun(
-		openIncident,
-		step.host,
-		step.isFoundOff,
-		settings,
-		start,
-	);
-	const incident = withDeclaredOff(withForceDown, step.host, world);
+	const incident = withForceDownBegun(step, world, newAttemptStart(world, context));
 	const committed = await commitIntent(incident, revalidated, lock, context);
 	if ('failure' in committed) return notStartedResult(committed.failure);
 	return {

@@ -12,8 +12,8 @@ import {
 	decideAttemptOutcome,
 	withNewAttempt,
 } from '../decide/recovery/attempts.ts';
-import { powerLossProof, withDeclaredOff } from '../decide/recovery/fencing.ts';
 import { buildNotification, type PostAnswer } from '../decide/recovery/notification.ts';
+import { withProof } from '../decide/recovery/proof.ts';
 import type { StepOf } from '../decide/steps.ts';
 import { reasonToYield } from '../decide/view.ts';
 import type { ConnectResult, NotificationListResult } from '../io/openstack/masakari-client.ts';
@@ -47,29 +47,25 @@ const outOfTimeError = (name: string) =>
  * Builds the incident that is committed before the POST. It has everything that another controller
  * needs to continue.
  */
-function incidentForAttempt(
-	{ host: facts, isFoundOff }: NotifyStep,
-	world: World,
-	context: Context,
-): Incident {
-	const { stored, settings } = world;
-	const { fencing } = settings;
+function incidentForAttempt(step: NotifyStep, world: World, context: Context): Incident {
+	const { stored } = world;
+	const { host: facts } = step;
 	const previousIncident = facts.incident;
 	const recoverOverride = stored.recover[facts.host]?.value;
 	const start = newAttemptStart(world, context);
 	const incident = withNewAttempt(previousIncident, facts, start);
 	// When the outage began, and when this controller last observed the host before it.
 	const { fell_at, seen_at } = facts.last ?? emptyState;
-	return {
+	const described: Incident = {
 		...(fell_at !== null && { fell_at }),
 		...(seen_at !== null && { seen_at }),
-		...withDeclaredOff(incident, facts, world),
+		...incident,
 		outages: outageIndexes(facts, world),
 		...(recoverOverride && {
 			recover: { who: recoverOverride.who, why: recoverOverride.why, at: recoverOverride.at },
 		}),
-		...(isFoundOff && fencing.mode !== 'none' && { fencing: powerLossProof(fencing, start) }),
 	};
+	return withProof(described, step, world, start);
 }
 
 /**

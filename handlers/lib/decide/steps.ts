@@ -16,19 +16,18 @@ import {
 	pendingStartedNotifications,
 	reasonToClose,
 } from './recovery/closing.ts';
+import type { Proof } from './recovery/proof.ts';
 import { needsFollowUp, recoveriesOfReturnedHosts } from './recovery/vms.ts';
 
 /** One action that may be taken now. The first six kinds need the lock. */
 export type Step =
-	/** Notify Masakari that the host has failed: open its incident, or begin the next attempt. */
-	| {
-			readonly kind: 'notify';
-			readonly host: HostFacts;
-			/** Its BMC reports it off without a power-off of ours, so it needs no fencing. */
-			readonly isFoundOff: boolean;
-	  }
-	/** Force the host down in Nova before the notification. It is proven off. */
-	| { readonly kind: 'force-down'; readonly host: HostFacts; readonly isFoundOff: boolean }
+	/**
+	 * Notify Masakari that the host has failed: open its incident, or begin the next attempt. `proof`
+	 * is null only without fencing.
+	 */
+	| { readonly kind: 'notify'; readonly host: HostFacts; readonly proof: Proof | null }
+	/** Force the host down in Nova before the notification. */
+	| { readonly kind: 'force-down'; readonly host: HostFacts; readonly proof: Proof }
 	/** Power the host off, or read its BMC. */
 	| { readonly kind: 'fence'; readonly host: HostFacts; readonly next: 'off' | 'read' }
 	/** The same for a fenced host that runs again during its evacuation. */

@@ -132,7 +132,8 @@ function notifiedIncident(
 	const start = { controller: self, now, generatedTime: generatedTimeAt(now) };
 	const accepted = { kind: 'accepted', uuid: 'supposed', status: 'new' } as const;
 	const incident = withOutcome(withNewAttempt(undefined, step.host, start), 1, accepted, now);
-	const isFoundOff = step.kind !== 'fence' && step.isFoundOff && fencing.mode !== 'none';
+	const isFoundOff =
+		step.kind !== 'fence' && step.proof === 'power-loss' && fencing.mode !== 'none';
 	return isFoundOff ? { ...incident, fencing: powerLossProof(fencing, start) } : incident;
 }
 
