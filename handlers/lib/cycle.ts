@@ -8,6 +8,7 @@ import { type ActResult, act, takeRecoveryStep } from './act/act.ts';
 import { detectPowerLoss, recordPowerInStorm } from './act/read-power.ts';
 import { watchVms } from './act/watch-vms.ts';
 import type { Context } from './context.ts';
+import { crashSuspects } from './decide/host/crash-kernel.ts';
 import { currentSnapshots, emptySnapshot } from './decide/network/snapshot.ts';
 import { mayNeedRecovery, type Plan, plan } from './decide/plan.ts';
 import { isFencingInProgress } from './decide/recovery/fencing.ts';
@@ -106,6 +107,7 @@ export async function runCycle(context: Context, { isCheck = false } = {}): Prom
 		if (!(await putView(context, world, cyclePlan.view))) continue;
 		// The view has the outage now, as an observation gap.
 		if (world.hubOutage) context.hubOutage.clear();
+		if (crashSuspects(world).size > 0) await context.startKdumpListener?.();
 		const result = await act(cyclePlan, context);
 		if (isCheck && hasForcedDownInStorm(cyclePlan, result)) await reportProvenHosts(context, world);
 		const vmsWatched = isCheck ? watchVms(cyclePlan, context) : null;

@@ -1245,3 +1245,71 @@
   find: "return isAsSevere && (group.unreachable || !trigger.isUnreachable);"
   replace: "return isAsSevere;"
   test: "a host without storage dies"
+
+# Crash kernels
+
+- name: kdump-without-setting
+  breaks: "A stored message counts although kdump is not enabled."
+  find: "!settings.fencing.kdump || message === undefined"
+  replace: "message === undefined"
+  test: "a crash kernel is no proof if kdump is not enabled"
+
+- name: kdump-of-earlier-outage
+  breaks: "A message from before the failure is a proof."
+  find: "outage !== null && outage[network] === message.outage[network]"
+  replace: "outage !== null"
+  test: "a crash kernel is no proof if the message is from an earlier outage"
+
+- name: kdump-of-running-host
+  breaks: "A message counts for a host that is up on a network."
+  find: "node?.health !== 'down' || node.checkIndex === undefined"
+  replace: "node?.checkIndex === undefined"
+  test: "a crash kernel is no proof if the host is up on a network"
+
+- name: kdump-never-expires
+  breaks: "A message is a proof after the host may have rebooted."
+  find: "Math.abs(now - message.at) > timersMs.crashKernelProofLifetime"
+  replace: "false"
+  test: "a crash kernel is no proof if the message has expired"
+
+- name: kdump-ignores-probes
+  breaks: "A message counts although the host's agent answers."
+  find: "return isSilent && outage"
+  replace: "return outage"
+  test: "a crash kernel is no proof if an agent answers a probe"
+
+- name: kdump-refusal-anywhere
+  breaks: "A kernel with several interfaces passes for a crash kernel."
+  find: "probe === 'refused' && network === message.network"
+  replace: "probe === 'refused'"
+  test: "a crash kernel is no proof if a probe is refused on another network"
+
+- name: kdump-ignores-heartbeats
+  breaks: "A message counts although a heartbeat came after the failure."
+  find: "return isBeforeFailure && now"
+  replace: "return now"
+  test: "a crash kernel is no proof if a heartbeat came after the failure"
+
+- name: kdump-before-heartbeat-is-due
+  breaks: "A message counts before a running host would have sent its next heartbeat."
+  find: "isBeforeFailure && now - heartbeatAt >= timersMs.heartbeatTimeoutAfterPowerLoss"
+  replace: "isBeforeFailure"
+  test: "a crash kernel is no proof if no heartbeat is overdue yet"
+
+- name: kdump-without-nova
+  breaks: "An unreadable Nova passes for a silent host."
+  find: "proofHeartbeats?.get(host) ?? Infinity"
+  replace: "proofHeartbeats?.get(host) ?? 0"
+  test: "a crash kernel is no proof if Nova cannot be read"
+
+- name: kdump-from-shared-address
+  breaks: "One message counts for a host whose address another host has had."
+  find: "suspects.delete(address)"
+  replace: "void address"
+  test: "no message is taken from an address that two hosts have had"
+
+- name: kdump-without-hourly-limit
+  breaks: "A VM that crashes hosts is moved from one to the next without a limit."
+  find: "if (markedProofOf(incident) !== null) return false;"
+  replace: ""
+  test: "hosts that were reported for their crash kernels count towards the hourly limit"

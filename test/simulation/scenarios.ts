@@ -6,6 +6,7 @@ import { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { settings } from '../fixtures/memory/world.ts';
 import { clearCaches } from '../fixtures/simulator/memo.ts';
 import { convergedScenarios } from './converged.ts';
+import { crashKernelScenarios } from './crash-kernels.ts';
 import { earlyReturnScenarios } from './early-returns.ts';
 import { gossipScenarios } from './gossip.ts';
 import { partialFailureScenarios } from './partial-failures.ts';
@@ -26,6 +27,7 @@ export const scenarios: readonly Scenario[] = [
 	...totalOutageScenarios,
 	...convergedScenarios,
 	...earlyReturnScenarios,
+	...crashKernelScenarios,
 ];
 
 /**

@@ -167,7 +167,8 @@ export const suites: Readonly<Record<string, Suite>> = {
 		cores: 0.5,
 	},
 	fencing: {
-		proves: 'A real fence agent powers hosts off through simulated BMCs',
+		proves:
+			'A real fence agent powers hosts off through simulated BMCs, and `fence_kdump_send` is a proof',
 		tier: 'ci',
 		setup: ['consul', 'build', 'namespaces', 'fencing'],
 		command: inNamespaces(nodeTest('test/fencing/*.test.ts', 3)),

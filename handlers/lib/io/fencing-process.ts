@@ -3,10 +3,9 @@
  * minutes. Consul would kill a check by then, and runs no other handler of a watch meanwhile.
  */
 
-import { realpathSync } from 'node:fs';
-import { extname, join } from 'node:path';
 import { WriteError } from '../errors.ts';
 import type { FencingJob } from '../schema/fencing-job.ts';
+import { ownProgram } from './own-program.ts';
 
 /** Resolves when the process has ended, or after `waitMs`. Rejects if it has failed by then. */
 export async function startFencingProcess(
@@ -16,9 +15,7 @@ export async function startFencingProcess(
 ): Promise<void> {
 	// Imported lazily, because most runs fence no host.
 	const { spawn } = await import('node:child_process');
-	// Every executable is in a folder beside `handlers/`, as a bundle or as a source file.
-	const self = realpathSync(process.argv[1] ?? '');
-	const program = join(self, '../../handlers', `fence-host${extname(self)}`);
+	const program = ownProgram('fence-host');
 	const child = spawn(process.execPath, [...process.execArgv, program, '--config', configFile], {
 		// Its own process group, and none of our pipes: Consul kills the one, and waits for the others.
 		detached: true,

@@ -6,7 +6,7 @@ import type {
 	IncidentProgress,
 	NotifiedHostFacts,
 } from '../model/finding.ts';
-import type { VmCount } from '../model/incident.ts';
+import type { MarkedProof, VmCount } from '../model/incident.ts';
 import { causesText, causeText, heldByTemplate, primaryRemedy } from './holds.ts';
 import { reasons } from './reasons.ts';
 import {
@@ -73,19 +73,24 @@ const attemptTexts = {
 	ambiguous: 'got no clear answer',
 };
 
+/** What each proof shows that is not about the power. */
+export const proofTexts: Readonly<Record<MarkedProof, string>> = {
+	'crash-kernel': 'it runs its crash kernel',
+};
+
 /** Describes why an open incident has no accepted notification yet. */
 function progressText(progress: IncidentProgress): string {
 	const error = progress.error ? ` (${progress.error})` : '';
 	if (progress.kind === 'attempt')
 		return `attempt ${progress.number} to notify Masakari ${attemptTexts[progress.outcome ?? 'open']}${error}`;
-	const { proven, offs, nova } = progress;
+	const { proven, proof, offs, nova } = progress;
 	if (!proven) {
 		const attempts = offs > 0 ? ` after ${countText(offs, 'power-off attempt')}` : '';
 		return `its BMC has not confirmed that it is off${attempts}${error}`;
 	}
 	const next =
 		nova === null ? 'Masakari is notified next' : `Nova has not marked it down yet (${nova})`;
-	return `it is confirmed to be powered off${error}, and ${next}`;
+	return `${proof ? proofTexts[proof] : 'it is confirmed to be powered off'}${error}, and ${next}`;
 }
 
 function earlyReturnText(name: string, { state, offs, reason }: EarlyReturnFacts): string {
@@ -293,6 +298,10 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 			similarHosts.length > 0
 				? `The entry ${name} in fencing.yaml is not used, because it could mean ${nameListText(similarHosts)}. The host that it was meant for cannot be fenced without an entry, and would not be evacuated. Write the host's full name, on every controller.`
 				: `The entry ${name} in fencing.yaml is not used, because it matches no monitored host. If it is misspelt, the host that it was meant for cannot be fenced, and would not be evacuated. On every controller, correct the name, or remove the entry if that host is gone.`,
+	},
+	'kdump-port-unusable': {
+		text: ({ port, error }) =>
+			`This controller cannot listen for crash kernels on UDP port ${port} (${error}). If no controller can, a host that writes a dump is treated like any failed host. Find the program that has the port.`,
 	},
 	'bmcs-left': {
 		text: ({ left, total }) =>

@@ -1,7 +1,7 @@
 /** Summarises a recovery for its event: the failure, the power-off, the VMs, and the next step. */
 
-import type { ClosedIncident, Incident } from '../model/incident.ts';
-import { vmRecoveryText } from './hosts.ts';
+import { type ClosedIncident, type Incident, markedProofOf } from '../model/incident.ts';
+import { proofTexts, vmRecoveryText } from './hosts.ts';
 import { fixes, lostNetworksText, type Message, timeText } from './text.ts';
 
 const failedAt = ({ fell_at, opened_at }: Incident): number => fell_at ?? opened_at;
@@ -12,7 +12,10 @@ function elapsedText(ms: number): string {
 	return seconds < 120 ? `${seconds} s` : `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
 }
 
-function powerText({ fencing, recover }: Incident): string {
+function powerText(incident: Incident): string {
+	const { fencing, recover } = incident;
+	const proof = markedProofOf(incident);
+	if (proof) return `It was not powered off, and its VMs cannot write: ${proofTexts[proof]}.`;
 	if (fencing?.proven_at === undefined) {
 		return fencing?.offs
 			? 'hostmonitor tried to power it off, but cannot prove that it is off.'

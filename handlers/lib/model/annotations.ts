@@ -64,6 +64,18 @@ const earlyReturnShape = shape.kvValue({
 	acknowledged: shape.optional(commandRecordShape),
 });
 
+/** KV `crash-kernel/<host>/`: the last message of `fence_kdump_send` from the host's address. */
+export type CrashKernelMessage = shape.TypeOf<typeof crashKernelShape>;
+
+const crashKernelShape = shape.kvValue({
+	/** When it arrived, in wall ms. */
+	at: shape.time,
+	/** The network of the address that it came from. */
+	network: shape.name,
+	/** The outage that had begun before it: by network, the catalog index of `serfHealth`. */
+	outage: shape.recordOf(shape.count),
+});
+
 /** The value of each kind of annotation. */
 export const annotationShapes = {
 	/** The `recover` with the same `at` was given `--is-off`: the operator declares the host off. */
@@ -74,6 +86,7 @@ export const annotationShapes = {
 	 */
 	'in-repair': shape.kvValue({ until: shape.time }),
 	before: baselineShape,
+	'crash-kernel': crashKernelShape,
 	'early-return': earlyReturnShape,
 	'vm-watch': vmWatchShape,
 };

@@ -7,7 +7,7 @@
 import type { Shortage } from '../capacity/forecast.ts';
 import type { AddressChange, Vector } from './health.ts';
 import type { GateName, Hold } from './hold.ts';
-import type { Attempt, Fencing, NotificationStatus, VmCount } from './incident.ts';
+import type { Attempt, Fencing, MarkedProof, NotificationStatus, VmCount } from './incident.ts';
 import type { Override } from './kv.ts';
 import type { Refusal } from './openstack.ts';
 
@@ -59,6 +59,8 @@ export type IncidentProgress =
 	| (Pick<Fencing, 'mode' | 'offs' | 'readings'> & {
 			kind: 'fencing';
 			proven: boolean;
+			/** The source of the proof, unless that is the host's power. */
+			proof?: MarkedProof;
 			error: string | null;
 			/** Why the host is not yet forced down in Nova. */
 			nova: string | null;
@@ -119,6 +121,7 @@ export interface HostFindingFacts extends Record<`held-by-${GateName}`, HeldHost
 	'bmc-without-host': AboutHost<{ near: readonly string[] }>;
 	/** `left` of `total` BMCs were not read in this run of the check. */
 	'bmcs-left': { left: number; total: number };
+	'kdump-port-unusable': { port: number; error: string };
 }
 
 /**

@@ -88,6 +88,7 @@ const fencingShape = shape.object({
 	 * - It was found off without a power-off: `hasFreshPowerLossProof` or `isProvenOffInStorm` was true. Those
 	 *   two judge the BMC readings in the controllers' views, and do not read this field.
 	 * - An operator declared it off with `recover --is-off`.
+	 * - It has one of the proofs in `proofMarks`, and may still have power.
 	 *
 	 * A new power-off removes it.
 	 */
@@ -98,6 +99,19 @@ const fencingShape = shape.object({
 	 */
 	doubt: shape.optional(shape.text),
 });
+
+/**
+ * Compat 0.2.0: that release refuses a new field. So a proof that says nothing about the power is
+ * marked by one of these values in `read_at`. As a time, each is a reading that has long expired.
+ */
+export const proofMarks = { 'crash-kernel': 1001 } as const;
+
+export type MarkedProof = keyof typeof proofMarks;
+
+/** Returns the source of the incident's proof, or null if that is its power or it has none. */
+export const markedProofOf = ({ fencing }: Pick<Incident, 'fencing'>): MarkedProof | null =>
+	(Object.keys(proofMarks) as MarkedProof[]).find((key) => proofMarks[key] === fencing?.read_at) ??
+	null;
 
 /** The progress of setting `forced_down` in Nova, for a host that is proven off. */
 export type ForceDownState = shape.TypeOf<typeof forceDownStateShape>;

@@ -3,7 +3,12 @@
 import type { Matrix } from './matrix.ts';
 
 /** Whether and how a host must be proven off before Masakari is notified. */
-export type FencingSettings =
+export type FencingSettings = FencingMode & {
+	/** A message from a host's crash kernel is a proof, in any mode. */
+	readonly kdump?: true;
+};
+
+type FencingMode =
 	/** Masakari is notified without any proof that the host is off. */
 	| { readonly mode: 'none' }
 	| {

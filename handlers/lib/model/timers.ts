@@ -139,7 +139,8 @@ export const timers = {
 	// Fencing
 
 	/**
-	 * Replaces the grace period of a host whose BMC reports it off. With the fast gossip that is
+	 * Replaces the grace period of a host whose BMC reports it off, or that runs its crash kernel.
+	 * With the fast gossip that is
 	 * installed for fencing, two hosts of a rack without power are detected within 2 s of each other,
 	 * so the storm gate still holds both. `detectionSkew` is the worst case with default gossip.
 	 */
@@ -219,6 +220,18 @@ export const timers = {
 	 */
 	sharedDeviceReadingInterval: 20,
 
+	// Crash kernels
+
+	/**
+	 * A crash kernel's message is a proof for this long. It is repeated every 10 s until the dump is
+	 * written, and then the host reboots. The rest allows for one lost message and for `clockSkew`.
+	 */
+	crashKernelProofLifetime: 40,
+	/** A repeated message is stored this often, which is just below the sender's default interval. */
+	crashKernelRenewal: 8,
+	/** The listener reads this often which hosts are down. It ends when none is left. */
+	crashKernelPoll: 5,
+
 	// Nova
 
 	/**
@@ -226,7 +239,10 @@ export const timers = {
 	 * every 10 s, and the rest allows for clock skew.
 	 */
 	heartbeatTimeout: 20,
-	/** In mode `power-off`, one missed heartbeat is enough if the host lost its power by itself. */
+	/**
+	 * One missed heartbeat is enough if the host runs its crash kernel, or in mode `power-off` if it
+	 * lost its power by itself.
+	 */
 	heartbeatTimeoutAfterPowerLoss: 12,
 	/**
 	 * The pause before another attempt to force a host down, short because the recovery waits for it.

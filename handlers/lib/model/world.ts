@@ -141,6 +141,11 @@ export interface World {
 	 */
 	readonly heartbeats?: ReadonlyMap<string, number>;
 	/**
+	 * For hosts whose proof depends on it, the last heartbeat in wall ms. It is 0 if Nova has the
+	 * service down, or is not used. A host is absent if Nova could not be read.
+	 */
+	readonly proofHeartbeats?: ReadonlyMap<string, number>;
+	/**
 	 * The period in which this controller's cycles could not read the hub, if no cycle has stored a
 	 * view since.
 	 */

@@ -35,7 +35,12 @@ import type {
 	NotifiedHostFacts,
 } from '../model/finding.ts';
 import { type AddressChange, isUpNowhere, type Vector } from '../model/health.ts';
-import { type ClosedIncident, type Incident, isPowerOffCommitted } from '../model/incident.ts';
+import {
+	type ClosedIncident,
+	type Incident,
+	isPowerOffCommitted,
+	markedProofOf,
+} from '../model/incident.ts';
 import type { HostState } from '../model/kv.ts';
 import { decideVerdict } from '../model/matrix.ts';
 import { type HostFacts, isInForce, type World, zeroIfFarAhead } from '../model/world.ts';
@@ -144,11 +149,14 @@ export function stoppedVmFindings(world: World): Finding[] {
 	];
 }
 
-function progressOf({ state, attempt, fencing, nova }: Incident): IncidentProgress {
+function progressOf(incident: Incident): IncidentProgress {
+	const { state, attempt, fencing, nova } = incident;
 	if (fencing && (state === 'fencing' || fencing.error !== undefined)) {
 		const { mode, offs, readings, proven_at, error = null } = fencing;
 		const proven = proven_at !== undefined;
-		return { kind: 'fencing', mode, offs, readings, proven, error, nova: nova?.error ?? null };
+		const proof = markedProofOf(incident);
+		const progress = { mode, offs, readings, proven, ...(proof && { proof }), error };
+		return { kind: 'fencing', ...progress, nova: nova?.error ?? null };
 	}
 	const { number, outcome = 'open', error = null } = attempt;
 	return { kind: 'attempt', number, outcome, error };

@@ -35,6 +35,8 @@ export const journalTexts = {
 	powerOffFailed: (name: string) => `the power-off of ${name} failed, so it may still be running`,
 	powerRead: (power: string) =>
 		power === 'error' ? 'cannot query the BMC' : `the BMC reports power ${power}`,
+	crashKernelMessage: (network: string) =>
+		`a crash kernel has sent a message from its address on the ${network} network`,
 	forcedDown: 'marked the compute service as forced down in Nova',
 	notForcedDown: 'the compute service is not forced down in Nova yet',
 	attempted: (name: string, number: number, outcome: string) =>

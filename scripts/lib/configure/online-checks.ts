@@ -65,6 +65,7 @@ import {
 	findMissingReachChecks,
 	findUnansweredAddresses,
 } from './preflight.ts';
+import { checkKdumpPort } from './proof-checks.ts';
 
 /**
  * How far back Masakari's notifications are read. Another monitor can only be detected by its
@@ -319,6 +320,7 @@ export async function runOnlineChecks(config: Config, run: Run): Promise<CheckRe
 		storedOrEmpty.then((kvState) =>
 			checkBmcs(config, { reads, stored: kvState }, { kv, self: self ?? 'validate', signal }),
 		),
+		storedOrEmpty.then((kvState) => checkKdumpPort(config, { reads, stored: kvState })),
 		checkNova(config, nova.services, run).catch(criticalOnError('nova-unreadable')),
 	]);
 	const agentResult = checkAgentNetworks(reads, config.settings.networks);

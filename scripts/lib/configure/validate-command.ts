@@ -36,13 +36,19 @@ const fencingModeTexts = {
 	off: 'power-off: enabled. A failed host is powered off before Masakari is notified',
 };
 
+/** Describes the proofs that need no BMC. */
+const otherProofTexts = ({ kdump }: Settings['fencing']): string[] => [
+	...(kdump ? ['a host that runs its crash kernel is reported at once, and keeps its power'] : []),
+];
+
 /**
  * Summarizes the fencing settings. It loads the file of fence agents, and throws a ConfigError if
  * that is unusable.
  */
 function fencingRows({ settings: { fencing, mode }, fencingFile }: Config): Row[] {
 	const modeRow: Row = ['fencing', fencingModeTexts[fencing.mode]];
-	if (fencing.mode === 'none' || fencingFile === undefined) return [modeRow];
+	const proofRows = otherProofTexts(fencing).map((text): Row => ['', text]);
+	if (fencing.mode === 'none' || fencingFile === undefined) return [modeRow, ...proofRows];
 	const { readings, timeoutMs, forceDown } = fencing;
 	const details = [
 		...(mode === 'observe' ? ['takes effect only in mode act'] : []),
@@ -50,7 +56,7 @@ function fencingRows({ settings: { fencing, mode }, fencingFile }: Config): Row[
 		`the BMC must report off ${countText(readings, 'time')} in a row; a reading times out after ${durationText(timeoutMs)}`,
 		...(forceDown ? ["the host's compute service is then forced down in Nova"] : []),
 	];
-	return [modeRow, ...details.map((text): Row => ['', text])];
+	return [modeRow, ...details.map((text): Row => ['', text]), ...proofRows];
 }
 
 function gracePeriodRows(settings: Settings): Row[] {

@@ -21,13 +21,14 @@ export function gracePeriodMsIfUpOn(settings: Settings, upOn?: string): number {
 }
 
 function fencingOf({ settings: { fencing }, fencingFile }: Config) {
-	if (fencing.mode === 'none') return { mode: fencing.mode };
+	if (fencing.mode === 'none') return { mode: fencing.mode, ...(fencing.kdump && { kdump: true }) };
 	return {
 		mode: fencing.mode === 'off' ? 'power-off' : fencing.mode,
 		file: fencingFile,
 		readings: fencing.readings,
 		timeout_seconds: fencing.timeoutMs / 1000,
 		force_down: fencing.forceDown ?? false,
+		...(fencing.kdump && { kdump: true }),
 	};
 }
 

@@ -118,6 +118,19 @@ export const kvKeys: Readonly<Record<string, KeyDescription>> = {
 			'Only if it is malformed. hostmonitor then cannot tell which VMs should run again, or that an operator had disabled the host.',
 		example: 'before/compute-1/',
 	},
+	'crash-kernel/HOST/': {
+		summary: "The last message of a failed host's crash kernel.",
+		details: 'It counts for 40 s, and only during the outage that `outage` identifies.',
+		writer: 'Any controller, with `fencing.kdump`. It is deleted after it has expired.',
+		deletion: 'Yes. The next message writes it again.',
+		example: 'crash-kernel/compute-1/',
+		value: {
+			version: 1,
+			at: exampleTime,
+			network: 'management',
+			outage: { management: 812, tenant: 407, storage: 411 },
+		},
+	},
 	'early-return/HOST/': {
 		summary: 'A fenced host ran again before its evacuation had ended.',
 		details: '`offs` counts how often it was powered off again.',

@@ -176,6 +176,11 @@ function fencing({ plain, fenced }: Defaults): Section {
 					"Whether the compute service of a host that is proven off is forced down in Nova, so that the evacuation need not wait for Nova's own timeout.",
 				default: `${value(settings.forceDown ?? false)}, unless \`masakari.endpoint\` is set`,
 			},
+			'fencing.kdump': {
+				meaning:
+					'Whether a message of `fence_kdump_send` proves that a failed host runs no VMs. It is then reported at once, and keeps its power. See [Crash dumps](../fencing.md#crash-dumps-kdump).',
+				default: value(settings.kdump ?? false),
+			},
 		},
 	};
 }

@@ -8,7 +8,11 @@ import {
 	recoveryProblem,
 	suggestedMasakariWaitSeconds,
 } from '../../../handlers/lib/decide/recovery/vms.ts';
-import { masakariWaitAdvice, vmRecoveryText } from '../../../handlers/lib/messages/hosts.ts';
+import {
+	masakariWaitAdvice,
+	proofTexts,
+	vmRecoveryText,
+} from '../../../handlers/lib/messages/hosts.ts';
 import { healthText, timeText } from '../../../handlers/lib/messages/text.ts';
 import {
 	type ClosedIncident,
@@ -16,6 +20,7 @@ import {
 	type HeldOutage,
 	hostOfRecord,
 	type Incident,
+	markedProofOf,
 } from '../../../handlers/lib/model/incident.ts';
 import type { Stored } from '../../../handlers/lib/model/world.ts';
 
@@ -78,6 +83,14 @@ const statementEvent = (action: string, statement: CommandRecord | undefined): T
 	`${action} by ${statement?.who}${statement?.why ? `: ${statement.why}` : ''}`,
 ];
 
+function proofText(record: Incident): string {
+	const proof = markedProofOf(record);
+	if (proof) return `proof that its VMs cannot write: ${proofTexts[proof]}`;
+	return record.fencing?.readings === 0 && record.recover
+		? 'declared to be off by the operator'
+		: 'confirmed to be off by its BMC';
+}
+
 /**
  * Returns the events of one outage that its KV record contains. Times are wall-clock milliseconds,
  * and undefined for events that did not happen.
@@ -108,12 +121,7 @@ function timelineOf(record: OutageRecord): TimelineEvent[] {
 			'found to be powered off',
 		],
 		[fencing?.off_at, 'power-off requested'],
-		[
-			fencing?.proven_at,
-			fencing?.readings === 0 && record.recover
-				? 'declared to be off by the operator'
-				: 'confirmed to be off by its BMC',
-		],
+		[fencing?.proven_at, proofText(record)],
 		[nova?.down_at, 'forced down in Nova'],
 		record.notified_at === undefined
 			? [
@@ -166,7 +174,8 @@ function outageOf(host: string, record: OutageRecord, now: number): Outage {
 		outcome: outcomeOf(record, now),
 		networks: vector ? Object.keys(vector).filter((network) => vector[network] === 'down') : null,
 		held: 'held' in record ? record.held : {},
-		powered_off: fencing?.proven_at !== undefined && fencing.offs > 0,
+		powered_off:
+			fencing?.proven_at !== undefined && fencing.offs > 0 && !markedProofOf({ fencing }),
 		notification: incident?.uuid ?? null,
 		vms: vms
 			? {

@@ -10,6 +10,7 @@ import { hasFastGossip } from '../../../handlers/lib/decide/host/outage.ts';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 import type { Plan } from '../../../handlers/lib/decide/plan.ts';
 import { aggregateWatch } from '../../../handlers/lib/decide/watches.ts';
+import { listenForCrashKernels } from '../../../handlers/lib/kdump-listener.ts';
 import type { Override } from '../../../handlers/lib/model/kv.ts';
 import type { Settings } from '../../../handlers/lib/model/settings.ts';
 import type { FencingJob } from '../../../handlers/lib/schema/fencing-job.ts';
@@ -17,6 +18,7 @@ import { recordHandlerRun } from '../../../handlers/lib/store.ts';
 import { addressOn } from './agent.ts';
 import { assumedTimes } from './assumed-times.ts';
 import { type Environment, type Machine, type Observer, openContext } from './context.ts';
+import { VirtualCrashKernels } from './crash-kernels.ts';
 import { idleSeconds } from './idle-cycles.ts';
 import { Networks } from './networks.ts';
 import { VirtualPower } from './power.ts';
@@ -48,6 +50,7 @@ const timeLimits = {
 	check: { timeout: 25, killed: 30, lastPost: 9, fence: 22 },
 	aggregate: { timeout: 90, killed: Infinity, lastPost: 60, fence: 85 },
 	fenceHost: { timeout: 900, killed: Infinity, lastPost: 0, fence: 880 },
+	listenKdump: { timeout: 180, killed: Infinity, lastPost: 150, fence: 175 },
 	snapshot: { timeout: 20, killed: Infinity, lastPost: 0, fence: 0 },
 };
 const [checkIntervalSeconds, throttledIntervalSeconds] = [10, 35];
@@ -63,6 +66,7 @@ export class Cloud implements Environment {
 	readonly kv: VirtualKv;
 	readonly masakari: VirtualMasakari;
 	readonly power: VirtualPower;
+	readonly crashKernels: VirtualCrashKernels;
 	readonly blockingQueries = new Map<() => void, string>();
 	/** Unexpected errors that the product has thrown. */
 	readonly bugs: unknown[] = [];
@@ -99,6 +103,7 @@ export class Cloud implements Environment {
 		this.kv = createExpiringKv(time, hasLeader);
 		this.masakari = new VirtualMasakari(hosts, time);
 		this.power = new VirtualPower(time, networks);
+		this.crashKernels = new VirtualCrashKernels(time, networks);
 		this.power.onPowerOff = (host) => {
 			if (servers.includes(host)) this.stopController(host, time.seconds);
 		};
@@ -189,7 +194,7 @@ export class Cloud implements Environment {
 	#spawn(
 		controller: Controller,
 		executable: keyof typeof timeLimits,
-		body: (context: Context) => Promise<void>,
+		body: (context: Context, process: Process) => Promise<void>,
 	) {
 		const { timeout, killed, lastPost, fence } = timeLimits[executable];
 		const process = new Process(this.time, this.faults);
@@ -205,7 +210,7 @@ export class Cloud implements Environment {
 		this.time.after(killed, () => process.end('killed'));
 		process
 			.effect(() => openContext(run, lastPost, fence))
-			.then(body)
+			.then((context) => body(context, process))
 			.catch((error: unknown) => {
 				if (!(error instanceof Error && error.name === 'HostmonitorError')) this.bugs.push(error);
 			})
@@ -217,6 +222,15 @@ export class Cloud implements Environment {
 		return this.#spawn(this.controller(name), 'fenceHost', (context) =>
 			runFencingJob(job, context),
 		);
+	}
+
+	startKdumpListener(name: string): void {
+		const { crashKernels } = this;
+		if (crashKernels.listeners.get(name)?.isAlive) return;
+		const listener = this.#spawn(this.controller(name), 'listenKdump', (context, process) =>
+			listenForCrashKernels(context, crashKernels.openPort(process, context.clock.now), 120),
+		);
+		crashKernels.listeners.set(name, listener);
 	}
 
 	/**

@@ -61,6 +61,8 @@ export interface Environment {
 	onWritten(key: string): void;
 	/** Starts the executable `fence-host` on a controller. */
 	startFencingProcess(controller: string, job: FencingJob): Process;
+	/** Starts the executable `listen-kdump` on a controller, unless it is running. */
+	startKdumpListener?(controller: string): void;
 }
 
 type FaultEvent =
@@ -344,6 +346,7 @@ export function openContext(
 				environment.startFencingProcess(name, job).onEnd(() => process.after(0, resolve));
 				process.after(waitMs / 1000, resolve);
 			}),
+		startKdumpListener: async () => environment.startKdumpListener?.(name),
 		fenceEndDeadline: uptime() + fenceDeadlineSeconds,
 		log: observer.log ?? (() => {}),
 	};

@@ -3,6 +3,7 @@
  * as the previous one. Running the product's `plan` with a later clock shows for how long.
  */
 
+import { crashSuspects } from '../../../handlers/lib/decide/host/crash-kernel.ts';
 import { type Plan, plan } from '../../../handlers/lib/decide/plan.ts';
 import { bmcsToReadInStorm } from '../../../handlers/lib/decide/recovery/power-loss.ts';
 import { isVmWatchOver } from '../../../handlers/lib/decide/recovery/vm-watch.ts';
@@ -43,5 +44,7 @@ export function idleSeconds(current: Plan): number {
 		future.steps.length === 0 &&
 		isSameJson(future.view, view) &&
 		findingLevels(future) === findingLevels(current);
-	return [280, 40].find((seconds) => isUnchanged(planAfter(current, seconds))) ?? 0;
+	// Only a cycle starts the listener for crash kernels again.
+	const spans = crashSuspects(world).size > 0 ? [40] : [280, 40];
+	return spans.find((seconds) => isUnchanged(planAfter(current, seconds))) ?? 0;
 }

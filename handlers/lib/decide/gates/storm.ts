@@ -20,7 +20,7 @@
 
 import { isUpNowhere } from '../../model/health.ts';
 import type { Cause } from '../../model/hold.ts';
-import { hostOfRecord, type Incident } from '../../model/incident.ts';
+import { hostOfRecord, type Incident, markedProofOf } from '../../model/incident.ts';
 import type { HostState } from '../../model/kv.ts';
 import { timers, timersMs } from '../../model/timers.ts';
 import type { HostFacts, PlanContext } from '../../model/world.ts';
@@ -233,8 +233,11 @@ function isInRatePeriod({ notified_at, fencing }: Incident, now: number): boolea
  * - A single host is not, because a VM may be switching off every host that it is moved to. It is
  *   recognised by a BMC reading that came soon after its failure.
  * - In fencing mode `verify` the two are not told apart, and every proven host is exempt.
+ * - A host that runs its crash kernel never is: a VM may be crashing one host after the other.
  */
-function isExemptPowerLoss({ fencing, fell_at = -Infinity }: Incident): boolean {
+function isExemptPowerLoss(incident: Incident): boolean {
+	const { fencing, fell_at = -Infinity } = incident;
+	if (markedProofOf(incident) !== null) return false;
 	if (fencing?.proven_at === undefined || fencing.offs > 0) return false;
 	const readAfterMs = (fencing.read_at ?? Infinity) - fell_at;
 	// The mode `off` means that fencing powers hosts off.

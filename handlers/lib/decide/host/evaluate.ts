@@ -12,6 +12,7 @@ import { decideVerdict, type Verdict } from '../../model/matrix.ts';
 import { type HostFacts, isInForce, type World } from '../../model/world.ts';
 import { addressIn } from '../network/snapshot.ts';
 import { addressChanges } from './address.ts';
+import { crashKernelNetwork } from './crash-kernel.ts';
 import { hasCatalogOutageOn } from './outage.ts';
 import { isPlannedOutage, provesAlive } from './probes.ts';
 import { reachCheckPasses } from './reach-checks.ts';
@@ -147,7 +148,8 @@ function wasLastSeenDown(storedHost: StoredHost, network: string, world: World):
 
 /**
  * Corrects Consul's vector. A network becomes `up` if the host answers a probe there or its reach
- * check passes. Otherwise it becomes `unknown` if the reach checks cannot be read.
+ * check passes. Otherwise it becomes `unknown` if the reach checks cannot be read. The refusal of
+ * a crash kernel is no sign of life.
  */
 function withSignsOfLife(
 	host: string,
@@ -156,12 +158,13 @@ function withSignsOfLife(
 ): Pick<HostFacts, 'vector' | 'upDespiteConsul'> {
 	const vector = { ...consulVector };
 	const upDespiteConsul: string[] = [];
+	const crashedOn = crashKernelNetwork(host, world);
 	for (const network of world.settings.networks) {
 		const health = consulVector[network];
 		if (health === 'up') continue;
 		const passes = health !== 'left' && reachCheckPasses(host, network, consulVector, world);
 		if (passes === null) vector[network] = 'unknown';
-		if (passes || provesAlive(world.probes[network]?.get(host))) {
+		if (passes || (network !== crashedOn && provesAlive(world.probes[network]?.get(host)))) {
 			vector[network] = 'up';
 			upDespiteConsul.push(network);
 		}

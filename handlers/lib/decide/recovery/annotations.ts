@@ -78,6 +78,10 @@ export function outdatedAnnotations(world: World): { key: string; index: number 
 			const last = lastClosedIncident(host, stored)?.record;
 			return last?.reason === 'returned' && last.served_at === undefined;
 		}),
+		...outdatedOfKind(
+			'crash-kernel',
+			({ at }) => Math.abs(now - at) < 2 * timersMs.crashKernelProofLifetime,
+		),
 		...outdatedOfKind('early-return', (_, host) =>
 			currentEarlyReturns(world).some((other) => other.host === host),
 		),

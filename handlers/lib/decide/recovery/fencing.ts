@@ -9,7 +9,7 @@
  */
 
 import { reasons } from '../../messages/reasons.ts';
-import type { Fencing, Incident } from '../../model/incident.ts';
+import { type Fencing, type Incident, markedProofOf } from '../../model/incident.ts';
 import type { FencingSettings } from '../../model/settings.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { AttemptStart, HostFacts, Stored, World } from '../../model/world.ts';
@@ -35,16 +35,23 @@ export type EnabledFencing = Exclude<FencingSettings, { mode: 'none' }>;
 const maxErrorLength = 300;
 
 /** The fencing state before the first round. `offs` counts the power-offs. */
-const initialFencing: Pick<Fencing, 'round' | 'offs' | 'readings' | 'failures'> & Partial<Fencing> =
-	{
-		round: 0,
-		offs: 0,
-		readings: 0,
-		failures: 0,
-	};
+export const initialFencing: Pick<Fencing, 'round' | 'offs' | 'readings' | 'failures'> &
+	Partial<Fencing> = {
+	round: 0,
+	offs: 0,
+	readings: 0,
+	failures: 0,
+};
 
 const hasRecentReading = ({ read_at }: Pick<Fencing, 'read_at'>, now: number): boolean =>
 	read_at !== undefined && Math.abs(now - read_at) <= timersMs.fencingProofLifetime;
+
+/** Returns the fencing state without a proof that has expired, if that was not about the power. */
+function withoutMarkedProof(incident: Incident | undefined): typeof initialFencing {
+	if (!incident?.fencing) return initialFencing;
+	const { read_at: _, proven_at: __, ...rest } = incident.fencing;
+	return markedProofOf(incident) ? rest : incident.fencing;
+}
 
 const networksUp = ({ vector }: Pick<HostFacts, 'vector'>): string[] =>
 	Object.keys(vector).filter((network) => vector[network] === 'up');
@@ -120,7 +127,7 @@ export function withNewRound(
 ): Incident {
 	const { controller, now } = start;
 	// A new round clears `doubt`, the stored contradiction that left the host to an operator.
-	const { doubt: _, ...lastFencing } = previous?.fencing ?? initialFencing;
+	const { doubt: _, ...lastFencing } = withoutMarkedProof(previous);
 	// A new power-off invalidates the earlier readings and any proof that rests on them.
 	const { power: __, read_at: ___, proven_at: ____, ...withoutReading } = lastFencing;
 	const fencing: Fencing = {
@@ -166,7 +173,7 @@ export function withDeclaredOff(incident: Incident, host: HostFacts, world: Worl
 	const { settings, self: controller, now } = world;
 	const { mode } = settings.fencing;
 	if (mode === 'none' || !isDeclaredOff(host, world)) return incident;
-	const { error: _, ...lastFencing } = incident.fencing ?? initialFencing;
+	const { error: _, ...lastFencing } = withoutMarkedProof(incident);
 	const fencing = { mode, controller, proven_at: now, ...lastFencing, failures: 0, next_try: now };
 	return { ...incident, fencing };
 }

@@ -4,14 +4,20 @@
  * and records one in the incident. Each source has its rules in a file of its own.
  */
 
-import type { Incident } from '../../model/incident.ts';
+import {
+	type Incident,
+	type MarkedProof,
+	markedProofOf,
+	proofMarks,
+} from '../../model/incident.ts';
 import type { AttemptStart, HostFacts, PlanContext, World } from '../../model/world.ts';
+import { crashKernelNetwork, runsCrashKernel } from '../host/crash-kernel.ts';
 import { isDeclaredOff } from '../host/recover-override.ts';
-import { nextFencingStep, powerLossProof, withDeclaredOff } from './fencing.ts';
+import { initialFencing, nextFencingStep, powerLossProof, withDeclaredOff } from './fencing.ts';
 import { hasFreshPowerLossProof, isProvenOffInStorm } from './power-loss.ts';
 
 /** Where a proof comes from. Both `power-loss` and `fencing-round` are readings of the BMC. */
-export type Proof = 'power-loss' | 'operator' | 'fencing-round';
+export type Proof = 'power-loss' | 'operator' | 'fencing-round' | MarkedProof;
 
 type Source = (facts: HostFacts, context: PlanContext) => boolean;
 
@@ -26,6 +32,7 @@ const sources: Readonly<Record<Proof, Source>> = {
 	'power-loss': (facts, context) =>
 		!facts.incident?.fencing?.offs &&
 		(hasLostPowerAlone(facts, context) || isProvenOffInStorm(facts.host, context)),
+	'crash-kernel': runsCrashKernel,
 	// `recover --is-off`
 	operator: isDeclaredOff,
 	// Rounds of fencing have read its BMC as off, in mode `power-off` after a power-off.
@@ -35,12 +42,41 @@ const sources: Readonly<Record<Proof, Source>> = {
 
 /** Returns the proof that a failed host has now, or null if it has none. */
 export function proofOf(facts: HostFacts, context: PlanContext): Proof | null {
-	if (context.settings.fencing.mode === 'none') return null;
 	return (Object.keys(sources) as Proof[]).find((proof) => sources[proof](facts, context)) ?? null;
 }
 
 /** Whether the host is known to have stopped by itself, so that it needs no full grace period. */
-export const skipsGracePeriod: Source = hasLostPowerAlone;
+export const skipsGracePeriod: Source = (facts, context) =>
+	hasLostPowerAlone(facts, context) || runsCrashKernel(facts, context);
+
+/** Whether a proof does not depend on the host's BMC, which may well report power on. */
+export const isMarkedProof = (proof: Proof | null): proof is MarkedProof =>
+	proof !== null && proof in proofMarks;
+
+/** Whether the host's next step depends on its last heartbeat in Nova. */
+export const needsProofHeartbeat = ({ host, incident }: HostFacts, world: World): boolean =>
+	incident?.state !== 'notified' && crashKernelNetwork(host, world) !== null;
+
+/** Returns the incident with a proof that says nothing about the power. */
+export function withMarkedProof<T extends Incident>(
+	incident: T,
+	proof: MarkedProof,
+	{ controller, now }: Pick<AttemptStart, 'controller' | 'now'>,
+	mode: 'verify' | 'off',
+): T {
+	const { error: _, proven_at = now, ...last } = incident.fencing ?? initialFencing;
+	const fencing = {
+		mode,
+		controller,
+		...last,
+		readings: 0,
+		read_at: proofMarks[proof],
+		failures: 0,
+		next_try: now,
+		proven_at: markedProofOf(incident) === proof ? proven_at : now,
+	};
+	return { ...incident, fencing };
+}
 
 /** Returns the incident with the proof on which a force-down or a notification is committed. */
 export function withProof(
@@ -50,6 +86,9 @@ export function withProof(
 	start: AttemptStart,
 ): Incident {
 	const { fencing } = world.settings;
+	// Without fencing nothing is powered off, as in mode `verify`. An incident has no other name for it.
+	if (isMarkedProof(proof))
+		return withMarkedProof(incident, proof, start, fencing.mode === 'off' ? 'off' : 'verify');
 	// A force-down that is repeated keeps the time of the first proof.
 	const isRepeated = incident.state === 'fencing' && incident.fencing !== undefined;
 	if (proof === 'power-loss' && fencing.mode !== 'none' && !isRepeated)

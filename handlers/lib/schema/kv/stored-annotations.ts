@@ -18,6 +18,7 @@ import { type Parse, versionedParser } from '../parse.ts';
 export const parseDeclaredOff = versionedParser('said-off-note', annotationShapes['said-off']);
 const parseInRepair = versionedParser('in-repair-note', annotationShapes['in-repair']);
 const parseBaseline = versionedParser('before-note', annotationShapes.before);
+const parseCrashKernel = versionedParser('crash-kernel-note', annotationShapes['crash-kernel']);
 export const parseEarlyReturn = versionedParser(
 	'early-return-note',
 	annotationShapes['early-return'],
@@ -47,6 +48,7 @@ export function parseAnnotations(
 		'said-off': parseAll(byHost('said-off'), parseDeclaredOff),
 		'in-repair': parseAll(byHost('in-repair'), parseInRepair),
 		before: parseAll(byHost('before'), parseBaseline),
+		'crash-kernel': parseAll(byHost('crash-kernel'), parseCrashKernel),
 		'early-return': parseAll(byHost('early-return'), parseEarlyReturn),
 		'vm-watch': parseAll(byHost('vm-watch'), parseVmWatch),
 	};

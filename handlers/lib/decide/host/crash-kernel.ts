@@ -1,0 +1,96 @@
+/**
+ * A host that runs its crash kernel runs no VMs. `fence_kdump_send` announces that by UDP, and
+ * `kdump-listener.ts` stores the message in the annotation `crash-kernel`. Anyone can forge such a
+ * message, so it counts only while nothing else shows that the old kernel runs.
+ */
+
+import type { CrashKernelMessage } from '../../model/annotations.ts';
+import { timersMs } from '../../model/timers.ts';
+import type { HostFacts, PlanContext, World } from '../../model/world.ts';
+import { parseAddress } from '../network/reading.ts';
+import { addressIn, snapshotLists } from '../network/snapshot.ts';
+import { addressChanges } from './address.ts';
+import { failedAt } from './state.ts';
+
+/** A failed host, and what is stored if a message comes from one of its addresses. */
+export interface CrashSuspect extends Pick<CrashKernelMessage, 'network' | 'outage'> {
+	readonly host: string;
+}
+
+/** Returns the host's outage, or null unless gossip and the catalog have it down on all networks. */
+function outageOnAllNetworks(host: string, { settings, reads }: World) {
+	const outage: Record<string, number> = {};
+	for (const network of settings.networks) {
+		const reading = reads[network];
+		const node = reading?.ok ? reading.nodes.get(host) : undefined;
+		if (node?.health !== 'down' || node.checkIndex === undefined) return null;
+		outage[network] = node.checkIndex;
+	}
+	return outage;
+}
+
+/** Returns the IP addresses that the snapshots list for more than one host. */
+export function sharedAddresses({ snapshots }: Pick<World, 'snapshots'>): ReadonlySet<string> {
+	const owners = new Map<string, string>();
+	const shared = new Set<string>();
+	const lists = Object.values(snapshots).flatMap((each) => snapshotLists.map((list) => each[list]));
+	for (const [host, agentAddress] of lists.flatMap((list) => Object.entries(list))) {
+		const { address } = parseAddress(agentAddress);
+		if ((owners.get(address) ?? host) !== host) shared.add(address);
+		owners.set(address, host);
+	}
+	return shared;
+}
+
+/**
+ * Returns the hosts whose message would count now, by each IP address at which they were last up.
+ * An address that may be another machine's is left out.
+ */
+export function crashSuspects(world: World): ReadonlyMap<string, CrashSuspect> {
+	const { settings, snapshots, stored } = world;
+	const suspects = new Map<string, CrashSuspect>();
+	const down = settings.fencing.kdump ? Object.keys(snapshots[settings.hub]?.down ?? {}) : [];
+	for (const host of down) {
+		const outage = outageOnAllNetworks(host, world);
+		const isNotified = stored.incidents[host]?.value.state === 'notified';
+		if (outage === null || isNotified || addressChanges(host, world).length > 0) continue;
+		for (const network of settings.networks) {
+			const agentAddress = addressIn(snapshots[network], host);
+			if (agentAddress) suspects.set(parseAddress(agentAddress).address, { host, network, outage });
+		}
+	}
+	if (suspects.size > 0) for (const address of sharedAddresses(world)) suspects.delete(address);
+	return suspects;
+}
+
+/**
+ * Returns the network on which the host's crash kernel has just sent a message, or null if none
+ * counts. The outage must be the one that had begun before the message. The crash kernel may refuse
+ * a probe on that network. Any other response to a probe comes from a kernel that can run VMs.
+ */
+export function crashKernelNetwork(host: string, world: World): string | null {
+	const { settings, stored, probes, now } = world;
+	const message = stored.annotations['crash-kernel'][host]?.value;
+	if (!settings.fencing.kdump || message === undefined) return null;
+	if (Math.abs(now - message.at) > timersMs.crashKernelProofLifetime) return null;
+	const outage = outageOnAllNetworks(host, world);
+	const isConsistent = (network: string) => {
+		const probe = probes[network]?.get(host) ?? 'silent';
+		const isSilent = probe === 'silent' || (probe === 'refused' && network === message.network);
+		return isSilent && outage !== null && outage[network] === message.outage[network];
+	};
+	return settings.networks.every(isConsistent) ? message.network : null;
+}
+
+/**
+ * Whether the host's crash kernel is a proof. Nova must confirm that a heartbeat is overdue, and
+ * that none has come since the failure. If Nova cannot be read, the host is treated like any other.
+ */
+export function runsCrashKernel({ host }: HostFacts, context: PlanContext): boolean {
+	const { proofHeartbeats, states, uptime, now } = context;
+	if (crashKernelNetwork(host, context) === null) return false;
+	const heartbeatAt = proofHeartbeats?.get(host) ?? Infinity;
+	const failedAtMs = now - (uptime - (failedAt(states.get(host)) ?? uptime)) * 1000;
+	const isBeforeFailure = heartbeatAt <= failedAtMs + timersMs.maxClockBehind;
+	return isBeforeFailure && now - heartbeatAt >= timersMs.heartbeatTimeoutAfterPowerLoss;
+}

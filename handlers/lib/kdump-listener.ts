@@ -1,0 +1,44 @@
+/**
+ * The loop of the executable `listen-kdump`. It stores the messages of crash kernels in KV, and then
+ * runs cycles itself, because no watch fires for them. The rules are in `decide/host/crash-kernel.ts`.
+ */
+
+import type { Context } from './context.ts';
+import { runCyclesUntilIdle } from './cycle.ts';
+import { type CrashSuspect, crashSuspects } from './decide/host/crash-kernel.ts';
+import type { ReceiveMessages } from './io/kdump.ts';
+import { timers, timersMs } from './model/timers.ts';
+import { observe } from './observe.ts';
+import { journalTexts } from './report/journal.ts';
+import { putAnnotation } from './store.ts';
+
+/** Listens until no failed host waits for its notification, or for `maxSeconds`. */
+export async function listenForCrashKernels(
+	context: Context,
+	receive: ReceiveMessages<CrashSuspect>,
+	maxSeconds: number,
+): Promise<void> {
+	const { clock, log } = context;
+	const end = clock.uptime() + maxSeconds;
+	const storedAt = new Map<string, number>();
+	while (clock.uptime() < end) {
+		// Neither Masakari nor probes are needed to tell whom Consul has down.
+		const world = await observe(context, { reads: {}, masakari: null }, {});
+		const suspects = crashSuspects(world);
+		if (suspects.size === 0) return;
+		const messages = await receive(suspects, timersMs.crashKernelPoll);
+		const due = messages.filter(
+			({ sender }) =>
+				clock.uptime() - (storedAt.get(sender.host) ?? -Infinity) >= timers.crashKernelRenewal,
+		);
+		for (const { sender, at } of due) {
+			const { host, network, outage } = sender;
+			if (!storedAt.has(host)) log('warn', journalTexts.crashKernelMessage(network), { host });
+			storedAt.set(host, clock.uptime());
+			const message = { version: 1, at, network, outage } as const;
+			await putAnnotation(context, world.stored, 'crash-kernel', host, message);
+		}
+		if (due.length > 0) await runCyclesUntilIdle(context, timers.crashKernelRenewal);
+		else if (messages.length > 0) await clock.sleep(timersMs.minCycleInterval);
+	}
+}

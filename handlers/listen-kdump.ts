@@ -1,0 +1,34 @@
+#!/usr/bin/env tsx
+/**
+ * With `fencing.kdump`, listens for the crash kernels of failed hosts. A cycle starts it when a host
+ * is down on all networks, and again if it has ended before that host is reported or back.
+ */
+
+import { openContext } from './lib/context.ts';
+import type { CrashSuspect } from './lib/decide/host/crash-kernel.ts';
+import { codeOf } from './lib/io/connection.ts';
+import { openKdumpReceiver } from './lib/io/kdump.ts';
+import { listenForCrashKernels } from './lib/kdump-listener.ts';
+import { runHandler } from './lib/run.ts';
+
+/** It ends after this time, so that it follows a change of the configuration or an upgrade. */
+const lifetimeSeconds = 120;
+const limits = {
+	postStartDeadlineSeconds: 150,
+	fenceDeadlineSeconds: 175,
+	masakariGetTimeoutMs: 4000,
+};
+
+void runHandler('listen-kdump', 180, async (run) => {
+	const receiver = await openKdumpReceiver<CrashSuspect>().catch((error: unknown) => {
+		if (codeOf(error) === 'EADDRINUSE') return null;
+		throw error;
+	});
+	if (receiver === null) return 'another process is listening';
+	try {
+		await listenForCrashKernels(await openContext(run, limits), receiver.receive, lifetimeSeconds);
+	} finally {
+		receiver.close();
+	}
+	return 'stopped listening';
+});

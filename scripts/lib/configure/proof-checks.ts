@@ -1,0 +1,23 @@
+/** The part of `validate --online` that tests the proofs which need no BMC. */
+
+import { currentSnapshots } from '../../../handlers/lib/decide/network/snapshot.ts';
+import { kdumpPort, kdumpPortError } from '../../../handlers/lib/io/kdump.ts';
+import type { World } from '../../../handlers/lib/model/world.ts';
+import { finding } from '../../../handlers/lib/report/findings.ts';
+import type { Config } from '../../../handlers/lib/schema/files/config.ts';
+import type { CheckResult } from './preflight.ts';
+
+type Observed = Pick<World, 'reads' | 'stored'>;
+
+/** Tests that the listener's port is free. While a host is down, our own listener may have it. */
+export async function checkKdumpPort(
+	{ settings }: Config,
+	{ reads, stored }: Observed,
+): Promise<CheckResult> {
+	const { down = {} } = currentSnapshots(settings, reads, stored)[settings.hub] ?? {};
+	if (!settings.fencing.kdump || Object.keys(down).length > 0) return { passed: [], findings: [] };
+	const error = await kdumpPortError();
+	return error === null
+		? { passed: [`kdump: UDP port ${kdumpPort} is free. Firewalls are not tested`], findings: [] }
+		: { passed: [], findings: [finding('kdump-port-unusable', 1, { port: kdumpPort, error })] };
+}
