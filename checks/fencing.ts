@@ -1,13 +1,16 @@
 #!/usr/bin/env tsx
+
 /**
  * A script check of the service `hostmonitor`, run every 5 min by each controller's hub agent if
  * fencing is enabled. It reads the power state of every host, so that a misconfigured BMC is found
  * before a recovery needs it. If one run cannot read all BMCs, the next run continues where it
  * stopped. It reads the fencing file and the snapshots in KV, and writes the faults to
- * `bmcs/<controller>` for `hostmonitor status`.
+ * `bmcs/<controller>` for `hostmonitor status`. With `fencing.block` it also records at which
+ * addresses Ceph sees the hosts.
  */
 
 import { checkBmcsOf } from '../handlers/lib/act/check-bmcs.ts';
+import { checkCeph } from '../handlers/lib/act/check-ceph.ts';
 import { bmcReadsThatFit } from '../handlers/lib/act/read-power.ts';
 import { openContext } from '../handlers/lib/context.ts';
 import { hostsOfConsul, rekeyByHost } from '../handlers/lib/decide/network/host-match.ts';
@@ -44,7 +47,7 @@ const maxRunPeriodMs = (300 + 110) * 1000;
 
 async function check(run: Run): Promise<CheckResult> {
 	const context = await openContext(run, limits);
-	const { settings, config, clock } = context;
+	const { settings, config, clock, ceph } = context;
 	if (settings.fencing.mode === 'none' || config.fencingFile === undefined) {
 		return { exit: 0, text: passingTexts.fencingOff };
 	}
@@ -57,15 +60,26 @@ async function check(run: Run): Promise<CheckResult> {
 	const perPeriod = bmcReadsThatFit(readBudgetMs, checkTimeoutMs(settings.fencing));
 	const order = pollingOrder(hostsToRead, clock.now(), { perPeriod, periodMs: maxRunPeriodMs });
 	const fencing = { file: config.fencingFile, settings: settings.fencing, known: consulHosts };
-	const { readings, obstacles, warnings } = await checkBmcsOf(order, fencing, context, run.signal);
+	const { block } = settings.fencing;
+	const [{ readings, obstacles, warnings }, cephCheck] = await Promise.all([
+		checkBmcsOf(order, fencing, context, run.signal),
+		block && ceph ? checkCeph(block, { ...context, ceph }, context.self) : null,
+	]);
 	if (isAnyBmcContradicted(readings, await readVectors())) await clock.sleep(recheckDelayMs);
 	const vectors = await readVectors();
 	await updateBmcFaults(context, (previous) =>
 		mergeBmcFaults(previous, readings, findBmcFaults(readings, vectors, obstacles)),
 	);
-	const count = countBmcs(readings);
-	const findings = [...decideBmcFindings(readings, vectors, hostsWithBmc, obstacles), ...warnings];
-	const { exit, text } = checkOutput(findings, passingTexts.fencing(count));
+	// With a block, a host needs no BMC. Its stored fault lets `status` ask whether it can be blocked.
+	const expected = new Map([...readings].filter(([host]) => !block || hostsWithBmc.has(host)));
+	const count = countBmcs(expected);
+	const findings = [
+		...(cephCheck?.findings ?? []),
+		...decideBmcFindings(expected, vectors, hostsWithBmc, obstacles),
+		...warnings,
+	];
+	const summaries = [passingTexts.fencing(count), ...(cephCheck ? [cephCheck.summary] : [])];
+	const { exit, text } = checkOutput(findings, summaries.join(', '));
 	if (exit === 0 || count.left === 0) return { exit, findings, text };
 	return { exit, findings, text: `${text}\n${textWithCode(finding('bmcs-left', 1, count))}` };
 }

@@ -1313,3 +1313,119 @@
   find: "if (markedProofOf(incident) !== null) return false;"
   replace: ""
   test: "hosts that were reported for their crash kernels count towards the hourly limit"
+
+# Blocks in Ceph
+
+- name: block-despite-bmc
+  breaks: "A host is blocked although its BMC answers."
+  find: "return needsOperatorProof(facts, incident, now) && !blockOfIncident"
+  replace: "return !blockOfIncident"
+  test: "a host whose BMC answers is not blocked, even if it stays on"
+
+- name: block-of-running-host
+  breaks: "A host is blocked although a network does not have it down."
+  find: "|| !isOpen || !isDownEverywhere(facts))"
+  replace: "|| !isOpen)"
+  test: "a host that is not down on every network is not blocked"
+
+- name: block-despite-heartbeats
+  breaks: "A host is blocked although Nova receives its heartbeats."
+  find: "now - (proofHeartbeats?.get(host) ?? 0) < timersMs.heartbeatTimeout"
+  replace: "false"
+  test: "a host that still sends heartbeats is not blocked, even after recover"
+
+- name: block-through-closed-gate
+  breaks: "A failed power-off opens the storm gate for a block."
+  find: "isPowerOffCommitted(facts.incident) && !awaitsBlock(facts, context)"
+  replace: "isPowerOffCommitted(facts.incident)"
+  test: "a power-off that has failed opens no gate for a block"
+
+- name: block-behind-nat
+  breaks: "A block counts although VMs use Ceph from an unknown address."
+  find: "unknownClients(clients, snapshots[network])[0] ?? doubted[host]"
+  replace: "doubted[host]"
+  test: "nothing is blocked while Ceph has a client at an unknown address"
+
+- name: block-forgets-doubt
+  breaks: "An unknown address is forgotten as soon as the dead host's sessions end."
+  find: "Object.entries(last).filter(isKept)"
+  replace: "Object.entries(last).filter(() => false)"
+  test: "nothing is blocked if Ceph had a client at an unknown address when the host was last up"
+
+- name: block-of-unseen-address
+  breaks: "A block counts although Ceph has never seen its address."
+  find: "return isSeen ? null : reasons.noCephClient"
+  replace: "return null"
+  test: "a host is not blocked if Ceph has never had a client at its address"
+
+- name: block-of-shared-address
+  breaks: "An address is blocked that may be another host's."
+  find: "return mayBeAnothers || isInUse ?"
+  replace: "return isInUse ?"
+  test: "a host is not blocked at an address that another host has had"
+
+- name: block-without-record
+  breaks: "Ceph is asked before the block is recorded in KV."
+  find: "await updateBlock(context, host, (last) => newBlock(last, address, incident));"
+  replace: ""
+  test: "a host whose BMC fails is recorded, blocked, forced down and reported, in that order"
+
+- name: block-unconfirmed
+  breaks: "A block that Ceph has not confirmed is a proof."
+  find: "return isListed && last &&"
+  replace: "return last &&"
+  test: "a block that Ceph does not confirm is no proof"
+
+- name: block-never-expires
+  breaks: "A block is a proof although it may have been removed since."
+  find: "Math.abs(now - confirmedAt) <= timersMs.fencingProofLifetime"
+  replace: "confirmedAt > 0"
+  test: "a block that was confirmed over a minute ago is set again before the notification"
+
+- name: block-proves-running-host
+  breaks: "A blocked host that is up again is forced down."
+  find: "return isDownEverywhere(facts) && Math.abs"
+  replace: "return Math.abs"
+  test: "a blocked host that is partly up again is critical, and is not reported"
+
+- name: block-lifted-by-itself
+  breaks: "The block of an evacuated host is lifted without return."
+  find: "return isBack && wasNeverReported(host, block, stored) ?"
+  replace: "return isBack ?"
+  test: "only return lifts the block of an evacuated host"
+
+- name: block-lifted-with-old-copies
+  breaks: "A block is lifted while an old copy of a VM is left."
+  find: "return oldCopies ? { kind: 'wait'"
+  replace: "return false ? { kind: 'wait'"
+  test: "return keeps the block while an old copy is left"
+
+- name: block-lifted-without-nova
+  breaks: "A block is lifted although nothing shows that the old copies are gone."
+  find: "oldCopies === null && !wasNeverReported(host, block, stored)"
+  replace: "false"
+  test: "return keeps the block while an old copy is left"
+
+- name: block-lifted-during-evacuation
+  breaks: "A block is lifted while Masakari may still move a VM."
+  find: "stored.incidents[host] || isMoving"
+  replace: "stored.incidents[host]"
+  test: "return keeps the block while Masakari may still move a VM"
+
+- name: block-during-lifting
+  breaks: "A new block is set while its removal may be under way."
+  find: "last.address !== address || isBeingLifted(last, now)"
+  replace: "last.address !== address"
+  test: "a host is not blocked again while its block is being lifted"
+
+- name: block-forgotten
+  breaks: "A host is forgotten, and its block stays."
+  find: "await requireNoBlock(host, stored, operator);"
+  replace: ""
+  test: "forget refuses a host until its block is gone from Ceph"
+
+- name: block-short
+  breaks: "A block of an hour, which Ceph sets by default, is a proof."
+  find: "Date.parse(end) > now + minSeconds * 1000"
+  replace: "Date.parse(end) > now"
+  test: "only a long block of a whole address counts"

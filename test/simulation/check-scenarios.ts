@@ -29,6 +29,9 @@ async function checkRun(
 		const actual = [...cloud.power[action]].sort().join();
 		if (actual !== (scenario[action] ?? []).join()) deviations.push(`${action} is [${actual}]`);
 	}
+	const blocked = [...cloud.ceph.blocked].map((address) => address.split('.')[0]).sort();
+	if (blocked.join() !== (scenario.blocked ?? []).join())
+		deviations.push(`blocked is [${blocked}]`);
 	return { delays, deviations };
 }
 

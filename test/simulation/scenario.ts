@@ -24,6 +24,8 @@ export interface Scenario {
 	/** The hosts that must be powered off, and forced down in Nova. By default none may be. */
 	readonly poweredOff?: readonly string[];
 	readonly forcedDown?: readonly string[];
+	/** The hosts that must be blocked in Ceph at the end. By default none may be. */
+	readonly blocked?: readonly string[];
 	readonly script: Script;
 	/** Deviations from the default of three controllers, twelve hosts and the default settings. */
 	readonly options?: {

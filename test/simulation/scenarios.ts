@@ -5,6 +5,7 @@ import { timersMs } from '../../handlers/lib/model/timers.ts';
 import { Cloud } from '../../scripts/lib/simulator/cloud.ts';
 import { settings } from '../fixtures/memory/world.ts';
 import { clearCaches } from '../fixtures/simulator/memo.ts';
+import { blockScenarios } from './blocks.ts';
 import { convergedScenarios } from './converged.ts';
 import { crashKernelScenarios } from './crash-kernels.ts';
 import { earlyReturnScenarios } from './early-returns.ts';
@@ -28,6 +29,7 @@ export const scenarios: readonly Scenario[] = [
 	...convergedScenarios,
 	...earlyReturnScenarios,
 	...crashKernelScenarios,
+	...blockScenarios,
 ];
 
 /**

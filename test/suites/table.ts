@@ -15,6 +15,7 @@ export const setups = {
 	receivers: 'sh scripts/setup-receivers',
 	chromium: 'sh scripts/setup-chromium',
 	fencing: 'sh scripts/setup-fencing',
+	ceph: 'sh scripts/setup-ceph',
 	ansible: 'sh scripts/setup-ansible',
 	namespaces: 'sh scripts/partition true',
 	openstack: 'sh scripts/openstack true',
@@ -174,6 +175,14 @@ export const suites: Readonly<Record<string, Suite>> = {
 		command: inNamespaces(nodeTest('test/fencing/*.test.ts', 3)),
 		covers: [...clusters, 'test/fencing/', 'test/partition/', 'scripts/setup-fencing'],
 		cores: 0.5,
+	},
+	ceph: {
+		proves: "A block in a real Ceph stops a host's writes, and none is set behind NAT",
+		tier: 'nightly',
+		setup: ['consul', 'build', 'namespaces', 'fencing', 'ceph'],
+		command: inNamespaces(nodeTest('test/ceph/*.test.ts')),
+		covers: [...clusters, 'test/ceph/', 'test/partition/', 'scripts/setup-ceph'],
+		cores: 0.75,
 	},
 	'manual-install': {
 		proves: 'The guide for a manual installation works on Debian hosts, key rotation included',

@@ -10,11 +10,12 @@ import { missingRepairAnnotation } from '../decide/recovery/annotations.ts';
 import type { AttemptOutcome } from '../decide/recovery/attempts.ts';
 import { isOwnNotification } from '../decide/recovery/notification.ts';
 import { type RecoveryStep, recoveryStepIn, type StepOf, stepsOf } from '../decide/steps.ts';
-import { MasakariError, messageOf } from '../errors.ts';
+import { MasakariError, messageOf, WriteError } from '../errors.ts';
 import { type Lock, tryTakeLock } from '../lock.ts';
 import type { Incident } from '../model/incident.ts';
 import type { World } from '../model/world.ts';
 import { hasIncidentChanged, putAnnotation, recordAttemptOutcome } from '../store.ts';
+import { liftBlock } from './block.ts';
 import { closeIncident, deleteOutdatedKeys, notifyHostStarted, recordHeldOutage } from './close.ts';
 import { type StartResult, startFencingRound } from './fence.ts';
 import { followRecovery, recordBaseline } from './follow.ts';
@@ -175,6 +176,10 @@ export async function act(plan: Plan, context: Context): Promise<ActResult> {
 	const followFailures = await inBatches(stepsOf(steps, 'follow'), (step) =>
 		followRecovery(step, world, context),
 	);
+	const unblockFailures = await inBatches(stepsOf(steps, 'unblock'), async ({ host }) => {
+		const obstacle = await liftBlock(host, world.stored, context);
+		if (obstacle) throw new WriteError(`${host}: ${obstacle.why}`);
+	});
 	const annotationFailures = await inBatches([...plan.hosts.values()], async (facts) => {
 		const annotation = missingRepairAnnotation(facts, plan.view.hosts[facts.host], world);
 		if (annotation) await putAnnotation(context, world.stored, 'in-repair', facts.host, annotation);
@@ -193,6 +198,7 @@ export async function act(plan: Plan, context: Context): Promise<ActResult> {
 			...returnFailures,
 			...notifyUpFailures,
 			...followFailures,
+			...unblockFailures,
 			...annotationFailures,
 			...trimFailures,
 			...backgroundFailures,

@@ -2,8 +2,11 @@
 
 import type { Context } from '../context.ts';
 import type { FencingJob } from '../schema/fencing-job.ts';
+import { runBlockRound } from './block.ts';
 import { runFencingRound } from './fencing-round.ts';
 import { runRefenceRound } from './refence.ts';
 
+const runners = { fence: runFencingRound, refence: runRefenceRound, block: runBlockRound };
+
 export const runFencingJob = (job: FencingJob, context: Context): Promise<void> =>
-	job.kind === 'fence' ? runFencingRound(job, context) : runRefenceRound(job, context);
+	runners[job.kind](job, context);

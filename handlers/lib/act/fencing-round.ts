@@ -60,7 +60,7 @@ export async function whileLeased<T>(
 	return result;
 }
 
-const leaseRenewal = (context: Context, job: FencingJob, action: FencingJob['next']) => () =>
+export const leaseRenewal = (context: Context, job: FencingJob, action: FencingJob['next']) => () =>
 	recordInRound(context, job, true, (incident, progress) =>
 		withRenewedLease(incident, action, progress),
 	);

@@ -21,6 +21,7 @@ import type { Stored } from '../model/world.ts';
 import { finding } from '../report/findings.ts';
 import { journalTexts } from '../report/journal.ts';
 import { updateClosedIncident } from '../store.ts';
+import { liftBlock } from './block.ts';
 
 /**
  * Turns a failed request into a step. A missing permission (401, 403) or an unknown Nova address
@@ -36,12 +37,15 @@ function stepAfterError({
 	return { kind: [0, 401, 403].includes(status) ? 'refuse' : 'wait', why: error } as const;
 }
 
-/** Returns the host's baseline in KV, which may be from an earlier outage. */
-function storedBaseline({ name }: SegmentHost, stored: Stored) {
+/** Returns the name under which KV has a host of Masakari. */
+function nameInKv({ name }: SegmentHost, stored: Stored): string {
 	const lastClosed = lastClosedIncident(name.toLowerCase(), stored);
-	const host = lastClosed ? hostOfRecord(lastClosed.key, lastClosed.record) : name.toLowerCase();
-	return stored.annotations.before[host]?.value;
+	return lastClosed ? hostOfRecord(lastClosed.key, lastClosed.record) : name.toLowerCase();
 }
+
+/** Returns the host's baseline in KV, which may be from an earlier outage. */
+const storedBaseline = (host: SegmentHost, stored: Stored) =>
+	stored.annotations.before[nameInKv(host, stored)]?.value;
 
 async function readNextStep(
 	host: SegmentHost,
@@ -86,6 +90,12 @@ export async function returnToService(
 	printProgress: (text: string) => void,
 	initiator: 'person' | 'itself',
 ): Promise<Extract<ReturnStep, { kind: 'done' | 'wait' | 'refuse' }>> {
+	// The block comes first, because no VM could open its disk on the host.
+	if (stored.annotations.blocked[nameInKv(host, stored)]) {
+		const obstacle = await liftBlock(nameInKv(host, stored), stored, context);
+		if (obstacle) return obstacle;
+		if (initiator === 'person') printProgress(journalTexts.unblocked);
+	}
 	const lacksBaseline = !hasBaseline(host, stored);
 	let current = host;
 	for (let pass = 0; pass < maxPasses; pass++) {

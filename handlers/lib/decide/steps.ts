@@ -28,8 +28,8 @@ export type Step =
 	| { readonly kind: 'notify'; readonly host: HostFacts; readonly proof: Proof | null }
 	/** Force the host down in Nova before the notification. */
 	| { readonly kind: 'force-down'; readonly host: HostFacts; readonly proof: Proof }
-	/** Power the host off, or read its BMC. */
-	| { readonly kind: 'fence'; readonly host: HostFacts; readonly next: 'off' | 'read' }
+	/** Power the host off, read its BMC, or block it in Ceph. */
+	| { readonly kind: 'fence'; readonly host: HostFacts; readonly next: 'off' | 'read' | 'block' }
 	/** The same for a fenced host that runs again during its evacuation. */
 	| {
 			readonly kind: 'refence';
@@ -52,6 +52,8 @@ export type Step =
 	 * its history record.
 	 */
 	| { readonly kind: 'follow'; readonly host: string; readonly uuid: string; readonly key?: string }
+	/** Lift the block of a host that is back before Masakari was notified. */
+	| { readonly kind: 'unblock'; readonly host: string }
 	/** Send STARTED for the host of this history record. `tries` counts the earlier attempts. */
 	| { readonly kind: 'notify-up'; readonly key: string; readonly tries: number };
 

@@ -7,15 +7,17 @@ import { dirname, resolve } from 'node:path';
 import { ConfigError, messageOf, UsageError } from '../errors.ts';
 import { maxConfigEntries } from '../limits.ts';
 import { defaultMatrix } from '../model/matrix.ts';
+import type { CephAccess } from '../schema/ceph.ts';
 import { type Config, parseConfigFile, toConfig } from '../schema/files/config.ts';
 import { configYamlOptions } from '../schema/files/config-file.ts';
 import {
 	type FenceAgents,
 	fencingYamlOptions,
+	parseCephAccess,
 	parseFencingFile,
 } from '../schema/files/fencing-file.ts';
 import { parseMatrix } from '../schema/files/matrix-file.ts';
-import { problemsError } from '../schema/files/operator-file.ts';
+import { type OperatorFile, problemsError } from '../schema/files/operator-file.ts';
 import { codeOf } from './connection.ts';
 import { parseYaml, readOperatorFile, readOperatorText } from './yaml.ts';
 
@@ -70,11 +72,8 @@ export async function loadConfig(
 	return toConfig(source, configFile, parseMatrix(matrixSource, networks));
 }
 
-/**
- * Loads the fence agents. Throws a ConfigError if the file's mode gives access to anyone but its
- * owner.
- */
-export function loadFencing(file: string): FenceAgents {
+/** Throws a ConfigError if the file's mode gives access to anyone but its owner. */
+function readFencingFile(file: string): OperatorFile {
 	const { text, stat } = readOperatorFile(file);
 	const permissions = stat.mode & 0o777;
 	if ((permissions & 0o077) !== 0) {
@@ -83,5 +82,12 @@ export function loadFencing(file: string): FenceAgents {
 			`${file}: has mode ${octal}, expected 0600, because it contains passwords`,
 		);
 	}
-	return parseFencingFile(parseYaml(file, text, fencingYamlOptions));
+	return parseYaml(file, text, fencingYamlOptions);
 }
+
+/** Loads the fence agents, or throws a ConfigError. */
+export const loadFencing = (file: string): FenceAgents => parseFencingFile(readFencingFile(file));
+
+/** Loads the section `block` of the fencing file, if it has one, or throws a ConfigError. */
+export const loadCephAccess = (file: string): CephAccess | undefined =>
+	parseCephAccess(readFencingFile(file));

@@ -32,7 +32,9 @@ import {
  * are the networks on which it is not up. `gone`: `forget` would accept it. `answers`: something
  * answers at its address. `dead` is false if it has not really failed.
  */
-type HeldHost = Pick<HeldHostFacts, 'name' | 'only' | 'gone' | 'answers'> & { dead?: boolean };
+type HeldHost = Pick<HeldHostFacts, 'name' | 'only' | 'gone' | 'answers' | 'blockable'> & {
+	dead?: boolean;
+};
 
 interface CauseTemplate<Facts> {
 	/** A clause that completes "Not evacuated: …", without advice. Views in KV store it. */
@@ -251,6 +253,12 @@ const causeTemplates: { readonly [Kind in keyof Causes]: CauseTemplate<Causes[Ki
 				return recoverRemedy(host, `${repairAfterCheck('their switch')} ${ifItStaysOff(host)}`, {
 					end,
 				});
+			if (host.blockable)
+				return recoverRemedy(
+					host,
+					`Check their power and their switch. Only if ${host.name} will not be back soon, and is to be blocked in Ceph`,
+					{ end },
+				);
 			// Fencing is impossible without the BMC, so the operator's statement has to be the proof.
 			return recoverRemedy(
 				host,

@@ -76,6 +76,7 @@ const attemptTexts = {
 /** What each proof shows that is not about the power. */
 export const proofTexts: Readonly<Record<MarkedProof, string>> = {
 	'crash-kernel': 'it runs its crash kernel',
+	block: 'Ceph blocks its address',
 };
 
 /** Describes why an open incident has no accepted notification yet. */
@@ -105,6 +106,9 @@ function earlyReturnText(name: string, { state, offs, reason }: EarlyReturnFacts
 			: `hostmonitor is powering it off again${reason ? ` (last attempt: ${reason})` : ''}. If it stays on, cut its power by hand.`;
 	return `${danger} be running twice. ${action}`;
 }
+
+const blockedVmsText = (name: string, fix: string | null): string =>
+	`${name} was blocked in Ceph, and came back before Masakari was notified. Its VMs were not evacuated, and may have lost their disks although Nova shows them as active. ${fix ? `Nova still has ${name} forced down. First run ${fix}, then hard` : 'Hard'}-reboot them, then run: ${fixes.acknowledge({ name })}`;
 
 /** By finding code. */
 export const hostMessages: MessageTemplates<HostFindingFacts> = {
@@ -247,13 +251,15 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 	},
 	'vms-stopped': {
 		fix: (facts) => (facts.forced_down ? fixes.return(facts) : null),
-		text: ({ name, stopped }, fix) =>
-			(stopped === undefined
-				? `hostmonitor powered ${name} off, and it came back before Masakari was notified. Its VMs were not evacuated, and may still be stopped. `
-				: `${name} is back from an outage in which it was not evacuated. VMs that were running on it are now stopped (${stopped}). `) +
-			(fix
-				? `Nova still has ${name} forced down. First run ${fix}, then start the VMs, then use hostmonitor acknowledge.`
-				: `Start them${stopped === undefined ? ', then' : '. If they are meant to stay stopped,'} run: ${fixes.acknowledge({ name })}`),
+		text: ({ name, stopped, blocked }, fix) =>
+			blocked
+				? blockedVmsText(name, fix)
+				: (stopped === undefined
+						? `hostmonitor powered ${name} off, and it came back before Masakari was notified. Its VMs were not evacuated, and may still be stopped. `
+						: `${name} is back from an outage in which it was not evacuated. VMs that were running on it are now stopped (${stopped}). `) +
+					(fix
+						? `Nova still has ${name} forced down. First run ${fix}, then start the VMs, then use hostmonitor acknowledge.`
+						: `Start them${stopped === undefined ? ', then' : '. If they are meant to stay stopped,'} run: ${fixes.acknowledge({ name })}`),
 	},
 	// A link that has just failed looks the same for some seconds, so the link comes first.
 	'agent-dead': {
@@ -298,6 +304,27 @@ export const hostMessages: MessageTemplates<HostFindingFacts> = {
 			similarHosts.length > 0
 				? `The entry ${name} in fencing.yaml is not used, because it could mean ${nameListText(similarHosts)}. The host that it was meant for cannot be fenced without an entry, and would not be evacuated. Write the host's full name, on every controller.`
 				: `The entry ${name} in fencing.yaml is not used, because it matches no monitored host. If it is misspelt, the host that it was meant for cannot be fenced, and would not be evacuated. On every controller, correct the name, or remove the entry if that host is gone.`,
+	},
+	'host-blocked': {
+		fix: (facts) => (facts.meant_for ? fixes.unblock(facts) : fixes.return(facts)),
+		text: ({ name, address, meant_for }, fix) =>
+			meant_for
+				? `${name} has the address ${address}, which Ceph blocks because of ${meant_for}. No VM on ${name} can use its disks. Give ${name} another address or, only if ${meant_for} will never run its old VMs again, run: ${fix}`
+				: `${name} is running, and Ceph blocks its address ${address}. Its old VMs cannot write, but may still use the IP addresses of their new copies. Reboot it. When it is back on all networks, run: ${fix}`,
+	},
+	'ceph-unreadable': {
+		text: ({ error }) =>
+			`Ceph cannot be queried from here (${error}). If that is so on every controller, a host whose BMC fails would not be evacuated. Check the section block in fencing.yaml, and the capabilities of its user.`,
+	},
+	'block-unsafe': {
+		text: ({ addresses }) =>
+			addresses.length > 0
+				? `VMs may use Ceph from ${nameListText(addresses)}, which is no monitored host's address. A block could miss them, so no host is blocked. Remove the NAT or the second address. Only if no monitored host uses such an address, list it in block.other_addresses in fencing.yaml.`
+				: 'Ceph has no client of a VM, so no host would be blocked. If VMs are running, list their Ceph users in block.vm_users in fencing.yaml.',
+	},
+	'block-missing': {
+		text: ({ name, address }) =>
+			`Ceph no longer blocks ${address}, the address of ${name}. If its old VMs still run, they corrupt the disks of their new copies. Power ${name} off, or block it again. If the block was removed on purpose, use hostmonitor return or hostmonitor forget.`,
 	},
 	'kdump-port-unusable': {
 		text: ({ port, error }) =>

@@ -39,6 +39,19 @@ export const reasons = {
 		`its BMC reports power off, but the host is up on ${networksText(networks)}`,
 	offButSendsHeartbeats: 'its BMC reports power off, but the host still sends heartbeats to Nova',
 
+	// Blocks in Ceph
+	cephUnreadable: (error: string) => `Ceph cannot be queried (${error})`,
+	unknownCephClient: (address: string) =>
+		`a block in Ceph would prove nothing, because VMs use Ceph from ${address}, which is no host's address`,
+	noCephClient:
+		"a block in Ceph would prove nothing, because Ceph has no VM's client at its address",
+	blockWithdrawn: 'not blocked in Ceph, because a new observation no longer allowed it',
+	blockNotListed: 'Ceph has accepted the block, but does not list it',
+	stillEvacuating: 'it stays blocked in Ceph until its evacuation has ended.',
+	oldCopiesUnknown: (address: string) =>
+		`Ceph blocks it, and without Nova it is unknown whether old copies of its VMs still run. Only if virsh list there shows none, run this and repeat the command: ${fixes.unblock({ address })}`,
+	notUnblocked: (error: string) => `its block in Ceph is not lifted yet: ${error}`,
+
 	// Masakari and Nova
 	noNotification: (answer: string) => `the response contains no valid notification: ${answer}`,
 	recentHeartbeat: 'its last heartbeat to Nova is too recent',

@@ -151,6 +151,8 @@ export const fixes = {
 	forget: ({ name }: Named) => `hostmonitor forget ${shellQuote(name)}`,
 	acknowledge: ({ name }: Named) => `hostmonitor acknowledge ${shellQuote(name)}`,
 	return: ({ name }: Named) => `hostmonitor return ${shellQuote(name)}`,
+	unblock: ({ address }: { readonly address: string }) =>
+		`ceph osd blocklist rm ${shellQuote(address.includes(':') ? `[${address}]` : address)}:0/0`,
 	deleteKey: ({ key }: { readonly key: string }) => `consul kv delete ${shellQuotePath(key)}`,
 	addToSegment: ({ name }: Named) =>
 		`openstack segment host create ${shellQuote(name)} COMPUTE SSH SEGMENT`,

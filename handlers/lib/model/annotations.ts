@@ -76,6 +76,36 @@ const crashKernelShape = shape.kvValue({
 	outage: shape.recordOf(shape.count),
 });
 
+/** KV `blocked/<host>/`: written before the host is blocked in Ceph, and deleted after the lifting. */
+export type Block = shape.TypeOf<typeof blockShape>;
+
+const blockShape = shape.kvValue({
+	/** The IP address. */
+	address: shape.name,
+	/** The `opened_at` of the first and of the latest incident that needed it. Times are wall ms. */
+	since: shape.time,
+	opened_at: shape.time,
+	/** When Ceph last listed it. Absent until then, and while it is being lifted. */
+	confirmed_at: shape.optional(shape.time),
+	/** When a controller last began to lift it. */
+	lifting_at: shape.optional(shape.time),
+});
+
+/**
+ * KV `ceph-clients/<network>/`: how Ceph saw each host when the fencing check last found that host
+ * up. Ceph forgets the clients of a dead host within minutes.
+ */
+export type CephClients = shape.TypeOf<typeof cephClientsShape>;
+
+const cephClientsShape = shape.kvValue({
+	/** By host, its own address, at which Ceph had a client of a VM. */
+	seen: shape.recordOf(shape.name),
+	/** By host, an address of no host at which Ceph had such a client. It may be this host's. */
+	doubted: shape.recordOf(shape.name),
+	/** By controller, why it cannot query Ceph. */
+	errors: shape.recordOf(shape.text),
+});
+
 /** The value of each kind of annotation. */
 export const annotationShapes = {
 	/** The `recover` with the same `at` was given `--is-off`: the operator declares the host off. */
@@ -86,6 +116,8 @@ export const annotationShapes = {
 	 */
 	'in-repair': shape.kvValue({ until: shape.time }),
 	before: baselineShape,
+	blocked: blockShape,
+	'ceph-clients': cephClientsShape,
 	'crash-kernel': crashKernelShape,
 	'early-return': earlyReturnShape,
 	'vm-watch': vmWatchShape,

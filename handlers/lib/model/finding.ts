@@ -32,6 +32,8 @@ export type HeldHostFacts = AboutHost<{
 	gone?: true;
 	/** Its address answers, so the machine may be running under another name. */
 	answers?: true;
+	/** If its BMC fails, `recover` has it blocked in Ceph. */
+	blockable?: true;
 }>;
 
 /** A host of which Masakari has accepted a notification. */
@@ -99,9 +101,16 @@ export interface HostFindingFacts extends Record<`held-by-${GateName}`, HeldHost
 	'coming-back': NotifiedHostFacts | AboutHost;
 	/**
 	 * `stopped` counts the VMs that Nova shows stopped, and `since` identifies their outage. Both are
-	 * absent if we powered the host off, which is certain to have stopped its VMs.
+	 * absent if we powered the host off, which is certain to have stopped its VMs, or `blocked` it.
 	 */
-	'vms-stopped': AboutHost<{ forced_down: boolean; stopped?: number; since?: number }>;
+	'vms-stopped': AboutHost<{
+		forced_down: boolean;
+		stopped?: number;
+		since?: number;
+		blocked?: true;
+	}>;
+	/** `meant_for`: the block is that of another host, whose address this one has now. */
+	'host-blocked': AboutHost<{ address: string; meant_for?: string }>;
 	/**
 	 * The host is up on `networks`, but its Consul agents there are not. `late`: without them it
 	 * would count as failed, and that has lasted too long.
@@ -121,6 +130,10 @@ export interface HostFindingFacts extends Record<`held-by-${GateName}`, HeldHost
 	'bmc-without-host': AboutHost<{ near: readonly string[] }>;
 	/** `left` of `total` BMCs were not read in this run of the check. */
 	'bmcs-left': { left: number; total: number };
+	'ceph-unreadable': { error: string };
+	/** `addresses` are those of no host, from which VMs use Ceph. Empty if Ceph has no VM's client. */
+	'block-unsafe': { addresses: readonly string[] };
+	'block-missing': AboutHost<{ address: string }>;
 	'kdump-port-unusable': { port: number; error: string };
 }
 

@@ -104,7 +104,7 @@ const fencingShape = shape.object({
  * Compat 0.2.0: that release refuses a new field. So a proof that says nothing about the power is
  * marked by one of these values in `read_at`. As a time, each is a reading that has long expired.
  */
-export const proofMarks = { 'crash-kernel': 1001 } as const;
+export const proofMarks = { 'crash-kernel': 1001, block: 1002 } as const;
 
 export type MarkedProof = keyof typeof proofMarks;
 

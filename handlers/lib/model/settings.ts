@@ -6,6 +6,8 @@ import type { Matrix } from './matrix.ts';
 export type FencingSettings = FencingMode & {
 	/** A message from a host's crash kernel is a proof, in any mode. */
 	readonly kdump?: true;
+	/** Only in mode `off`: a host whose BMC fails is blocked in Ceph, at its address on this network. */
+	readonly block?: string;
 };
 
 type FencingMode =

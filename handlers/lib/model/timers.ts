@@ -163,7 +163,8 @@ export const timers = {
 	/** Readings begin this far apart, because a BMC can report off once during a reset. */
 	powerReadingInterval: 1,
 	/**
-	 * An older reading of a fencing round proves nothing: the host may have been switched on again.
+	 * An older reading of a fencing round proves nothing: the host may have been switched on again, or
+	 * its block may have been removed.
 	 */
 	fencingProofLifetime: 60,
 	/**
@@ -231,6 +232,17 @@ export const timers = {
 	crashKernelRenewal: 8,
 	/** The listener reads this often which hosts are down. It ends when none is left. */
 	crashKernelPoll: 5,
+
+	// Blocks in Ceph
+
+	/** One request to Ceph ends within this time. It consists of up to five commands. */
+	cephTimeout: 40,
+	/**
+	 * Once a controller has begun to lift a block, the host is not blocked again for this long. It
+	 * exceeds `observationLifetime`, `cephTimeout` and `clockSkew` together, so that a late removal
+	 * cannot undo a new block.
+	 */
+	blockLifting: 60,
 
 	// Nova
 

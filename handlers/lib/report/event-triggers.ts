@@ -144,16 +144,20 @@ const recoveryFailureCodes: readonly Code[] = [
 	'recovery-failed',
 	'recovery-stalled',
 	'vms-run-twice',
+	'host-blocked',
 ];
 
 function failedRecoveryTriggers(found: Finding, stored: Stored): EventTrigger[] {
 	const { host, code } = found;
 	if (host === null || !recoveryFailureCodes.includes(code)) return [];
-	const incident = stored.incidents[host]?.value ?? lastClosedIncident(host, stored)?.record;
+	const failedHost = (found.code === 'host-blocked' && found.why.meant_for) || host;
+	const incident =
+		stored.incidents[failedHost]?.value ?? lastClosedIncident(failedHost, stored)?.record;
 	if (!incident) return [];
 	const trigger = triggerOf('recovery-failed', [host, incident.opened_at, code], found);
 	// After a power-off that did not last, the summary would contradict the alert.
-	const summary = code === 'vms-run-twice' ? '' : `${failureSummaryText(incident)} `;
+	const summary =
+		code === 'vms-run-twice' || code === 'host-blocked' ? '' : `${failureSummaryText(incident)} `;
 	return [{ ...trigger, text: summary + trigger.text, actor: incident.attempt.controller }];
 }
 

@@ -15,6 +15,7 @@ import {
 } from '../decide/host/state.ts';
 import { holdsOn, type Plan } from '../decide/plan.ts';
 import { mayBeInRepair } from '../decide/recovery/annotations.ts';
+import { isBlockable } from '../decide/recovery/block-address.ts';
 import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
 import {
 	earlyReturnOf,
@@ -99,7 +100,9 @@ export function recoveryFinding(
 	if (isBack && problem) return finding(`recovery-${problem}`, 2, { ...details, back: true });
 	if (isBack) return finding('coming-back', 1, details);
 	// `earlyReturnFindings` explains the heartbeats of a host that has returned early.
-	if (stillSendsHeartbeats(incident) && !acknowledged && !hasReturnedEarly)
+	// `blockedHostFindings` explains those of a blocked host.
+	const isExplained = hasReturnedEarly || markedProofOf(incident) === 'block';
+	if (stillSendsHeartbeats(incident) && !acknowledged && !isExplained)
 		return finding('vms-run-twice', 2, { name });
 	if (problem) return finding(`recovery-${problem}`, 2, details);
 	return finding('host-reported', 1, details);
@@ -143,7 +146,11 @@ export function stoppedVmFindings(world: World): Finding[] {
 		...poweredOff
 			.filter(({ host }) => !shownByNova.some((other) => other.host === host))
 			.map(({ host, record, needsOperator }) => {
-				const details = { name: record.name, forced_down: isStillForcedDown(record) };
+				const details = {
+					name: record.name,
+					forced_down: isStillForcedDown(record),
+					...(markedProofOf(record) === 'block' && { blocked: true as const }),
+				};
 				return { ...finding('vms-stopped', needsOperator ? 2 : 1, details), host };
 			}),
 	];
@@ -252,6 +259,7 @@ export function remedyFactsOf(
 		name,
 		...(isForgettable(host, world) && { gone: true }),
 		...(answeringOldAddress(facts, world) && { answers: true }),
+		...(isBlockable(host, world) && { blockable: true }),
 	};
 }
 

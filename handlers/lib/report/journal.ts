@@ -37,6 +37,10 @@ export const journalTexts = {
 		power === 'error' ? 'cannot query the BMC' : `the BMC reports power ${power}`,
 	crashKernelMessage: (network: string) =>
 		`a crash kernel has sent a message from its address on the ${network} network`,
+	blocking: (address: string) => `blocking ${address} in Ceph, because the BMC does not answer`,
+	blocked: 'Ceph lists the block',
+	notBlocked: 'no block in Ceph is confirmed',
+	unblocked: 'lifted the block in Ceph',
 	forcedDown: 'marked the compute service as forced down in Nova',
 	notForcedDown: 'the compute service is not forced down in Nova yet',
 	attempted: (name: string, number: number, outcome: string) =>

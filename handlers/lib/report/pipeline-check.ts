@@ -17,6 +17,7 @@ import { isUpNowhere } from '../model/health.ts';
 import { gateNames } from '../model/hold.ts';
 import { escapeForKey, hostIdOf } from '../model/names.ts';
 import { isInForce, type Stored, type World } from '../model/world.ts';
+import { blockedHostFindings } from './block-findings.ts';
 import { finding, worstFirst } from './findings.ts';
 import {
 	earlyReturnFindings,
@@ -146,6 +147,7 @@ export function decidePipelineFindings(plan: Plan, kvPrefix = 'hostmonitor'): Fi
 		...stuckLockFindings(world, kvPrefix),
 		...rewrittenHealthCheckFindings(plan, kvPrefix),
 		...earlyReturnFindings(plan),
+		...blockedHostFindings(plan),
 		...stoppedVmFindings(world),
 		...expiringOverrideFindings(plan),
 	];

@@ -8,9 +8,11 @@ import { liveViews } from '../decide/host/state.ts';
 import { otherViews } from '../decide/host/vote.ts';
 import { vectorsOf } from '../decide/network/snapshot.ts';
 import { holdsOn, type Plan } from '../decide/plan.ts';
+import { blockForecast } from '../decide/recovery/block-address.ts';
 import { asActingController, vectorAfterCrash, whatIf } from '../decide/what-if.ts';
 import type { Finding } from '../model/finding.ts';
 import type { GateName } from '../model/hold.ts';
+import { foreignBmcFault } from '../model/kv.ts';
 import type { PlanContext, World } from '../model/world.ts';
 import { bmcFaultFinding } from './fencing-check.ts';
 import { finding } from './findings.ts';
@@ -106,7 +108,13 @@ function runningHostReason(
 		return { reason: gate, ...finding(`held-by-${gate}`, 1, { name, holds, dead: false }) };
 	}
 	const fault = bmcFault(host, context);
-	return fault === null ? null : { reason: 'bmc', ...bmcFaultFinding(name, fault, 1) };
+	if (fault === null) return null;
+	if (context.settings.fencing.block === undefined || fault === foreignBmcFault)
+		return { reason: 'bmc', ...bmcFaultFinding(name, fault, 1) };
+	const obstacle = blockForecast(host, context);
+	return obstacle === null
+		? null
+		: { reason: 'bmc', ...bmcFaultFinding(name, `${fault}, and ${obstacle}`, 1) };
 }
 
 /** A host that is failed or has an open incident is unprotected: it would not be notified again. */

@@ -9,7 +9,7 @@ export type FencingJob = shape.TypeOf<typeof jobShape>;
 
 const jobShape = shape.object({
 	/** `refence`: the host has booted during its evacuation, and the round is in that annotation. */
-	kind: shape.oneOf('fence', 'refence'),
+	kind: shape.oneOf('fence', 'refence', 'block'),
 	host: shape.name,
 	next: shape.oneOf('off', 'read'),
 	/** The host's health when the round was committed. Empty for `refence`. */

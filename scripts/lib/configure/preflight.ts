@@ -7,12 +7,13 @@ import { BlockList, isIPv4 } from 'node:net';
 import { checkBmcsOf } from '../../../handlers/lib/act/check-bmcs.ts';
 import type { Context } from '../../../handlers/lib/context.ts';
 import { networksToReach } from '../../../handlers/lib/decide/host/reach-checks.ts';
-import { hostsOfConsul } from '../../../handlers/lib/decide/network/host-match.ts';
+import { hostsOfConsul, rekeyByHost } from '../../../handlers/lib/decide/network/host-match.ts';
 import { parseAddress } from '../../../handlers/lib/decide/network/reading.ts';
 import { currentSnapshots, vectorsOf } from '../../../handlers/lib/decide/network/snapshot.ts';
 import { messageOf } from '../../../handlers/lib/errors.ts';
 import { systemClock } from '../../../handlers/lib/io/clock.ts';
 import type { Kv } from '../../../handlers/lib/io/kv.ts';
+import { loadFencing } from '../../../handlers/lib/io/load-config.ts';
 import type { Finding } from '../../../handlers/lib/model/finding.ts';
 import type { ReachChecks, SuccessfulReading } from '../../../handlers/lib/model/health.ts';
 import { escapeForKey } from '../../../handlers/lib/model/names.ts';
@@ -204,12 +205,10 @@ export async function checkBmcs(
 	const fenceEndDeadline =
 		systemClock.uptime() + bmcQueryLimitSeconds + checkTimeoutMs(settings.fencing) / 1000;
 	const context = { kv, uninterruptibleKv: kv, clock: systemClock, self, fenceEndDeadline };
-	const { readings, obstacles, warnings } = await checkBmcsOf(
-		vectors.keys(),
-		fencing,
-		context,
-		signal,
-	);
+	// With a block in Ceph, a host needs no BMC.
+	const listed = rekeyByHost(loadFencing(fencingFile), fencing.known);
+	const hosts = [...vectors.keys()].filter((host) => !settings.fencing.block || listed.has(host));
+	const { readings, obstacles, warnings } = await checkBmcsOf(hosts, fencing, context, signal);
 	const faults = Object.entries(findBmcFaults(readings, vectors, obstacles)).sort();
 	const { total, left: skipped } = countBmcs(readings);
 	const working = total - skipped - faults.filter(([name]) => readings.get(name)).length;

@@ -1,7 +1,10 @@
 /** The part of `validate --online` that tests the proofs which need no BMC. */
 
+import { checkCeph } from '../../../handlers/lib/act/check-ceph.ts';
 import { currentSnapshots } from '../../../handlers/lib/decide/network/snapshot.ts';
+import { openCeph } from '../../../handlers/lib/io/ceph.ts';
 import { kdumpPort, kdumpPortError } from '../../../handlers/lib/io/kdump.ts';
+import type { Kv } from '../../../handlers/lib/io/kv.ts';
 import type { World } from '../../../handlers/lib/model/world.ts';
 import { finding } from '../../../handlers/lib/report/findings.ts';
 import type { Config } from '../../../handlers/lib/schema/files/config.ts';
@@ -20,4 +23,17 @@ export async function checkKdumpPort(
 	return error === null
 		? { passed: [`kdump: UDP port ${kdumpPort} is free. Firewalls are not tested`], findings: [] }
 		: { passed: [], findings: [finding('kdump-port-unusable', 1, { port: kdumpPort, error })] };
+}
+
+/** Tests that Ceph can be queried, and sees the hosts at their own addresses. It blocks nothing. */
+export async function checkBlock(
+	{ settings, fencingFile }: Config,
+	kv: Kv,
+	signal: AbortSignal,
+): Promise<CheckResult> {
+	const { block } = settings.fencing;
+	if (block === undefined || fencingFile === undefined) return { passed: [], findings: [] };
+	const ceph = openCeph(fencingFile, signal);
+	const { findings, summary } = await checkCeph(block, { ceph, kv, settings });
+	return { passed: findings.length === 0 ? [`block: ${summary}`] : [], findings };
 }

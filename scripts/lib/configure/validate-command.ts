@@ -6,7 +6,12 @@
 import { accessSync, constants } from 'node:fs';
 import { ConfigError, ConsulError } from '../../../handlers/lib/errors.ts';
 import { codeOf } from '../../../handlers/lib/io/connection.ts';
-import { configPath, loadConfig, loadFencing } from '../../../handlers/lib/io/load-config.ts';
+import {
+	configPath,
+	loadCephAccess,
+	loadConfig,
+	loadFencing,
+} from '../../../handlers/lib/io/load-config.ts';
 import { type Env, loadCloud } from '../../../handlers/lib/io/openstack/credentials.ts';
 import { cacheDirProblem } from '../../../handlers/lib/io/openstack/token-file.ts';
 import { diskTexts } from '../../../handlers/lib/messages/capacity.ts';
@@ -37,8 +42,11 @@ const fencingModeTexts = {
 };
 
 /** Describes the proofs that need no BMC. */
-const otherProofTexts = ({ kdump }: Settings['fencing']): string[] => [
+const otherProofTexts = ({ kdump, block }: Settings['fencing']): string[] => [
 	...(kdump ? ['a host that runs its crash kernel is reported at once, and keeps its power'] : []),
+	...(block
+		? [`a host whose BMC fails is blocked in Ceph, at its address on the ${block} network`]
+		: []),
 ];
 
 /**
@@ -204,6 +212,7 @@ interface Options {
 async function validateFile(file: string, values: Options, call: Call): Promise<CommandResult> {
 	const config = await loadConfig(file);
 	rejectFaultyHostEntries(config);
+	requireBlockInBothFiles(config);
 	const masakari = loadMasakariSummary(config, call.env);
 	const warnings = [
 		...config.deprecationNotes,
@@ -233,6 +242,18 @@ async function validateFile(file: string, values: Options, call: Call): Promise<
 			: [...offline, ...onlineSection].join('\n\n'),
 		...(failures.length > 0 && { error: new ConsulError(failures.join('\n')) }),
 	};
+}
+
+/** Throws a ConfigError if only one of the two files has `block`. */
+function requireBlockInBothFiles({ file, fencingFile, settings }: Config): void {
+	if (fencingFile === undefined) return;
+	const hasAccess = loadCephAccess(fencingFile) !== undefined;
+	if (hasAccess === (settings.fencing.block !== undefined)) return;
+	throw new ConfigError(
+		hasAccess
+			? `${fencingFile}: has a section block, but ${file} does not set fencing.block. Set that, or remove the section`
+			: `${file}: sets fencing.block, but ${fencingFile} has no section block. See docs/fencing.md`,
+	);
 }
 
 async function run(call: Call): Promise<CommandResult> {
@@ -269,7 +290,8 @@ export const validate: Command = {
 		"  Consul    every network is readable, the agents' addresses are right, the hosts have reachability",
 		'            checks, and this controller can create a session and write to the KV store',
 		'  Masakari  a new Keystone token works, and may create notifications (also in mode observe)',
-		'  fencing   each BMC reports its power state, and Nova allows forcing a service down',
+		'  fencing   each BMC reports its power state, and Nova allows forcing a service down.',
+		'            If configured: the port for kdump is free, and Ceph sees the hosts at their addresses',
 		"  disks     with vm_disks: ask, Nova lists a host's VMs as fast as a recovery needs them",
 		'  coverage  no compute host is unmonitored, and no other monitor sends notifications',
 		'',

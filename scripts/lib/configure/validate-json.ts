@@ -28,6 +28,7 @@ function fencingOf({ settings: { fencing }, fencingFile }: Config) {
 		readings: fencing.readings,
 		timeout_seconds: fencing.timeoutMs / 1000,
 		force_down: fencing.forceDown ?? false,
+		...(fencing.block && { block: fencing.block }),
 		...(fencing.kdump && { kdump: true }),
 	};
 }

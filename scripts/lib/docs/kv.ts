@@ -118,6 +118,29 @@ export const kvKeys: Readonly<Record<string, KeyDescription>> = {
 			'Only if it is malformed. hostmonitor then cannot tell which VMs should run again, or that an operator had disabled the host.',
 		example: 'before/compute-1/',
 	},
+	'blocked/HOST/': {
+		summary: 'The address of a host that may be blocked in Ceph.',
+		details: 'It is written before the block. `confirmed_at` is when Ceph last listed it.',
+		writer: 'Any controller, with `fencing.block`. It is deleted when the block has been lifted.',
+		deletion: 'Only after you have removed the block in Ceph. Otherwise nothing shows or lifts it.',
+		example: 'blocked/compute-1/',
+		value: {
+			version: 1,
+			address: '10.2.0.11',
+			since: exampleTime - 20_000,
+			opened_at: exampleTime - 20_000,
+			confirmed_at: exampleTime,
+		},
+	},
+	'ceph-clients/NETWORK/': {
+		summary: 'Whether Ceph saw each host at its own address, when that host was last up.',
+		details:
+			'`doubted` has, by host, an unknown address from which VMs used Ceph. `errors` is by controller.',
+		writer: 'The check `hostmonitor-fencing` of any controller, with `fencing.block`.',
+		deletion: 'Only if it is malformed. A host that is already down may then not be blocked.',
+		example: 'ceph-clients/storage/',
+		value: { version: 1, seen: { 'compute-1': '10.2.0.11' }, doubted: {}, errors: {} },
+	},
 	'crash-kernel/HOST/': {
 		summary: "The last message of a failed host's crash kernel.",
 		details: 'It counts for 40 s, and only during the outage that `outage` identifies.',

@@ -176,6 +176,10 @@ function fencing({ plain, fenced }: Defaults): Section {
 					"Whether the compute service of a host that is proven off is forced down in Nova, so that the evacuation need not wait for Nova's own timeout.",
 				default: `${value(settings.forceDown ?? false)}, unless \`masakari.endpoint\` is set`,
 			},
+			'fencing.block': {
+				meaning:
+					'The network on which the hosts reach Ceph. A host that is down on all networks, and whose BMC fails, is [blocked there](../fencing.md#block-a-host-in-ceph). Needs `fencing.mode: power-off`.',
+			},
 			'fencing.kdump': {
 				meaning:
 					'Whether a message of `fence_kdump_send` proves that a failed host runs no VMs. It is then reported at once, and keeps its power. See [Crash dumps](../fencing.md#crash-dumps-kdump).',
@@ -343,6 +347,20 @@ export const fencingFileKeys: Section['keys'] = {
 		meaning: 'The options of that PDU.',
 		default: "the fallback's `options`, for each option that is not set here",
 	},
+	'block.mon_host': {
+		meaning: "With `fencing.block`: the monitors' addresses, as in `ceph.conf`.",
+	},
+	'block.username': { meaning: 'The Ceph user that sets and lifts blocks.' },
+	'block.key': { meaning: 'Its key, as `ceph auth get-key` prints it.' },
+	'block.vm_users': {
+		meaning: 'Every Ceph user with which VMs open their disks.',
+		default: '`[nova, cinder]`',
+	},
+	'block.other_addresses': {
+		meaning:
+			'The IP addresses of machines that use those users and are not monitored hosts, such as controllers with cinder-volume. Never list a router, or a second address of a host.',
+	},
+	'block.command': { meaning: "The path of Ceph's command.", default: '`/usr/bin/ceph`' },
 	'defaults.agent': { meaning: 'The agent of each host that names none.' },
 	'defaults.options': { meaning: 'The options that all hosts share.' },
 	'defaults.fallback.agent': {

@@ -1,5 +1,6 @@
 /** The commands that clean up after a failed host: `forget` and `acknowledge`. */
 
+import { forgetRemovedBlock } from '../../../handlers/lib/act/block.ts';
 import { addressChanges, networksListing } from '../../../handlers/lib/decide/host/address.ts';
 import {
 	currentSnapshots,
@@ -18,7 +19,7 @@ import {
 	recoveryProblem,
 } from '../../../handlers/lib/decide/recovery/vms.ts';
 import { InputError, UsageError } from '../../../handlers/lib/errors.ts';
-import { networksText, shellQuote } from '../../../handlers/lib/messages/text.ts';
+import { fixes, networksText, shellQuote } from '../../../handlers/lib/messages/text.ts';
 import type { CommandRecord, Incident } from '../../../handlers/lib/model/incident.ts';
 import { decideVerdict } from '../../../handlers/lib/model/matrix.ts';
 import { escapeForKey } from '../../../handlers/lib/model/names.ts';
@@ -169,6 +170,15 @@ async function forgetOldAddress(
 	);
 }
 
+/** A block would outlive a forgotten host by years, and hit the next machine with its address. */
+async function requireNoBlock(host: string, stored: Stored, operator: OperatorContext) {
+	const block = stored.annotations.blocked[host]?.value;
+	if (!block || (await forgetRemovedBlock(host, stored, operator))) return;
+	throw new InputError(
+		`${host} cannot be forgotten until Ceph confirms that it no longer blocks ${block.address}. Only if ${host} will never run its old VMs again, first run: ${fixes.unblock(block)}`,
+	);
+}
+
 async function runForget(call: Call): Promise<CommandResult> {
 	const options = {
 		'dry-run': { type: 'boolean' },
@@ -191,6 +201,7 @@ async function runForget(call: Call): Promise<CommandResult> {
 	}
 	const refusal = reasonNotToForget(host, world);
 	if (refusal !== null) throw new InputError(refusal);
+	await requireNoBlock(host, stored, operator);
 	// A dry run first, so that a value that does not parse cannot leave the host half forgotten.
 	await forgetEverywhere(host, stored, forgotten, withDryRunKv(operator));
 	const openIncident = await forgetEverywhere(host, stored, forgotten, operator);
@@ -205,7 +216,8 @@ export const forget: Command = {
 	help: [
 		'For a host that has left Consul or is no longer listed there, and that will not come back, such',
 		'as the old name of a renamed host. Its incident is closed, and its maintenance and any pending',
-		'`recover` are deleted. The command is refused while Consul lists the host as up or down.',
+		'`recover` are deleted. The command is refused while Consul lists the host as up or down,',
+		'or while it is blocked in Ceph.',
 		'',
 		'  --address        forget only its old address, which another machine now has. If the host is',
 		'                   unreachable at its new address, it is then evacuated',

@@ -152,7 +152,11 @@ function nextStepsText(
 	const within = `within ${Math.ceil(hostGracePeriodMs(facts, world) / 1000) + 15} s`;
 	const needsBmc = fencing.mode !== 'none' && !skipsFencing;
 	const conditions = [
-		...(needsBmc ? ['its BMC has confirmed that it is off'] : []),
+		...(needsBmc
+			? [
+					`its BMC has confirmed that it is off${fencing.block ? ' (or, if that fails, Ceph blocks it)' : ''}`,
+				]
+			: []),
 		...(fencing.mode !== 'none' && fencing.forceDown ? ['it has been forced down in Nova'] : []),
 	];
 	if (conditions.length === 0) return `Masakari will be notified ${within}.`;
@@ -280,6 +284,7 @@ export const recover: Command = {
 	help: [
 		'Use this only for a host that is powered off. If it is still running, two copies of each VM write',
 		'to the same disk. With `fencing.mode: power-off`, the host is powered off first.',
+		'With `fencing.block`, a host that is down on all networks and whose BMC fails is blocked in Ceph.',
 		'',
 		'It overrides these holds: simultaneous failures, the hourly limit, a graceful leave, an expired',
 		"maintenance, a BMC in doubt, heartbeats in Nova, the controllers' vote, local disks, and a host that Consul no longer",

@@ -82,6 +82,8 @@ export const returnHost: Command = {
 		'gets no VMs, and its next failure is ignored. This command undoes both, and clears forced_down. It',
 		'first waits up to 10 minutes for nova-compute to remove the old copies of the evacuated VMs. It',
 		'refuses a host that an operator disabled for another reason. It is safe to repeat.',
+		'',
+		'If the host is blocked in Ceph, the block is lifted first, once those old copies are gone.',
 	].join('\n'),
 	run,
 };

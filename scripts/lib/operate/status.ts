@@ -66,9 +66,14 @@ interface Status {
 	readonly controllers: Readonly<Record<string, View>>;
 	readonly networks: Readonly<Record<string, NetworkStatus>>;
 	readonly hosts: Readonly<Record<string, HostStatus>>;
+	/** By host, the address that may be blocked in Ceph. */
+	readonly blocked: Readonly<Record<string, string>>;
 	/** The pauses, by name. */
 	readonly paused: Readonly<Record<string, Override>>;
 }
+
+const blockedAddresses = ({ annotations }: Stored) =>
+	Object.entries(annotations.blocked).map(([host, { value }]) => [host, value.address] as const);
 
 /**
  * Builds the JSON status from KV. A network without a snapshot has empty lists. `extraFindings` are
@@ -122,6 +127,7 @@ export function composeJsonStatus(
 		networks: Object.fromEntries(networks),
 		hosts: Object.fromEntries(hosts),
 		paused: stored.paused?.value.pauses ?? {},
+		blocked: Object.fromEntries(blockedAddresses(stored)),
 	};
 }
 
@@ -232,6 +238,7 @@ export function statusText(
 		...(unmonitored > 0
 			? [`not monitored, and not counted above: ${countText(unmonitored, 'compute host')}`]
 			: []),
+		...blockedAddresses(stored).map(([host, address]) => `blocked in Ceph: ${host} (${address})`),
 		...lastOutageLines(stored),
 	].join('\n');
 }
@@ -335,8 +342,8 @@ export const status: Command = {
 		'',
 		'  --all    show all findings and names, even if they do not fit on a screen',
 		'  --watch  refresh every 10 s',
-		'  --json   print {protection, findings, groups, controllers, networks, hosts, paused, room,',
-		'           vm_disks}. A finding is {code, level, host, why, fix, text}. If a KV value cannot be',
+		'  --json   print {protection, findings, groups, controllers, networks, hosts, paused, blocked,',
+		'           room, vm_disks}. A finding is {code, level, host, why, fix, text}. If a KV value cannot be',
 		'           parsed, it is named on stderr, and the exit code is 65',
 	].join('\n'),
 	run: async (call) => {

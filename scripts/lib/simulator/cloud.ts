@@ -9,6 +9,11 @@ import { refreshSnapshot, runCycle, runCyclesUntilIdle } from '../../../handlers
 import { hasFastGossip } from '../../../handlers/lib/decide/host/outage.ts';
 import { emptySnapshot } from '../../../handlers/lib/decide/network/snapshot.ts';
 import type { Plan } from '../../../handlers/lib/decide/plan.ts';
+import { annotationKey } from '../../../handlers/lib/decide/recovery/annotations.ts';
+import {
+	noCephClients,
+	withCephClients,
+} from '../../../handlers/lib/decide/recovery/block-address.ts';
 import { aggregateWatch } from '../../../handlers/lib/decide/watches.ts';
 import { listenForCrashKernels } from '../../../handlers/lib/kdump-listener.ts';
 import type { Override } from '../../../handlers/lib/model/kv.ts';
@@ -24,6 +29,7 @@ import { Networks } from './networks.ts';
 import { VirtualPower } from './power.ts';
 import { noFaults, Process } from './process.ts';
 import { Timeline } from './timeline.ts';
+import { VirtualCeph } from './virtual-ceph.ts';
 import { createExpiringKv, type VirtualKv } from './virtual-kv.ts';
 import { VirtualMasakari } from './virtual-masakari.ts';
 
@@ -66,6 +72,7 @@ export class Cloud implements Environment {
 	readonly kv: VirtualKv;
 	readonly masakari: VirtualMasakari;
 	readonly power: VirtualPower;
+	readonly ceph: VirtualCeph;
 	readonly crashKernels: VirtualCrashKernels;
 	readonly blockingQueries = new Map<() => void, string>();
 	/** Unexpected errors that the product has thrown. */
@@ -103,6 +110,7 @@ export class Cloud implements Environment {
 		this.kv = createExpiringKv(time, hasLeader);
 		this.masakari = new VirtualMasakari(hosts, time);
 		this.power = new VirtualPower(time, networks);
+		this.ceph = new VirtualCeph(time, networks, hosts);
 		this.crashKernels = new VirtualCrashKernels(time, networks);
 		this.power.onPowerOff = (host) => {
 			if (servers.includes(host)) this.stopController(host, time.seconds);
@@ -129,11 +137,20 @@ export class Cloud implements Environment {
 					this.#fireWatch(controller, network);
 			}
 		}
+		if (settings.fencing.block) this.recordCephClients(settings.fencing.block);
 		for (const controller of this.controllers) {
 			time.after(time.between(0, checkIntervalSeconds), () =>
 				this.#runCheckPeriodically(controller, null),
 			);
 		}
+	}
+
+	/** Stores what `checks/fencing` would find in Ceph while all hosts are up. */
+	recordCephClients(network: string): void {
+		const up = Object.fromEntries(this.hosts.map((host) => [host, addressOn(network, host)]));
+		const clients = this.ceph.clientsOn(network);
+		const record = withCephClients(noCephClients, clients, { ...emptySnapshot, up });
+		this.put(annotationKey('ceph-clients', network), record);
 	}
 
 	// Operator actions

@@ -25,6 +25,7 @@ import type { Networks } from './networks.ts';
 import type { VirtualPower } from './power.ts';
 import type { FaultRates, Process } from './process.ts';
 import type { Timeline } from './timeline.ts';
+import type { VirtualCeph } from './virtual-ceph.ts';
 import type { VirtualKv } from './virtual-kv.ts';
 import type { VirtualMasakari } from './virtual-masakari.ts';
 
@@ -51,6 +52,7 @@ export interface Environment {
 	readonly networks: Networks;
 	readonly masakari: VirtualMasakari;
 	readonly power: VirtualPower;
+	readonly ceph?: VirtualCeph;
 	/** Returns the current fault probabilities. */
 	readonly faults: () => FaultRates;
 	/**
@@ -302,6 +304,7 @@ export function openContext(
 		primary: [power.openBmc(process, name, host)],
 		fallback: [],
 	});
+	const ceph = settings.fencing.block && environment.ceph?.open(process, settings.fencing.block);
 	// All probes of one cycle run concurrently, so they share one delay.
 	let probing = { at: -1, done: Promise.resolve() };
 	return {
@@ -346,6 +349,7 @@ export function openContext(
 				environment.startFencingProcess(name, job).onEnd(() => process.after(0, resolve));
 				process.after(waitMs / 1000, resolve);
 			}),
+		...(ceph && { ceph }),
 		startKdumpListener: async () => environment.startKdumpListener?.(name),
 		fenceEndDeadline: uptime() + fenceDeadlineSeconds,
 		log: observer.log ?? (() => {}),

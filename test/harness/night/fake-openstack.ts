@@ -48,12 +48,14 @@ export async function startFakeOpenStack(
 	hosts: readonly string[],
 	initialPassword: string,
 	hasPower: (host: string) => boolean,
+	listenAddress = '127.0.0.1',
 ): Promise<FakeOpenStack> {
 	let password = initialPassword;
 	const tokens = new Set<string>();
 	const hasToken = ({ headers }: IncomingMessage) => tokens.has(String(headers['x-auth-token']));
 	const nova = createNova(hosts, hasPower);
 	const masakari = await startMasakariApi({
+		address: listenAddress,
 		hosts: [{ name: segmentName, hosts }],
 		authenticate: (request) =>
 			hasToken(request)
@@ -109,7 +111,7 @@ export async function startFakeOpenStack(
 	const server = createServer((request, response) => {
 		handleRequest(request, response).catch((error: unknown) => response.destroy(error as Error));
 	});
-	server.listen(0, '127.0.0.1');
+	server.listen(0, listenAddress);
 	await once(server, 'listening');
 	const address = server.address();
 	const port = typeof address === 'object' ? address?.port : undefined;
@@ -122,7 +124,7 @@ export async function startFakeOpenStack(
 		masakari,
 		nova,
 		setPassword,
-		keystoneUrl: `http://127.0.0.1:${port}/v3`,
+		keystoneUrl: `http://${listenAddress}:${port}/v3`,
 		runCommand: (argv, callerPassword) => {
 			if (callerPassword !== null && callerPassword !== password)
 				throw new Error(`${passwordExpiredMessage} (HTTP 401)`);

@@ -271,3 +271,11 @@ test('an encrypted clouds.yaml is called so', async () => {
 	const call = validateText(minimalConfig);
 	await assert.rejects(call, /clouds\.yaml: is encrypted by ansible-vault/);
 });
+
+test('block must be in both files, and then no host needs a BMC', async () => {
+	const section = 'block: { mon_host: 10.2.0.1, username: hostmonitor, key: c2VjcmV0 }\n';
+	const withBlock = 'mode: power-off, file: agents.yaml, block: storage';
+	assert.match(await validateWithFencing(section, withBlock), /blocked in Ceph/);
+	await assert.rejects(validateWithFencing(section), /does not set fencing\.block/);
+	await assert.rejects(validateWithFencing('hosts: {}\n', withBlock), /has no section block/);
+});

@@ -82,6 +82,7 @@ test('status --json has exactly the shape that other tools rely on', () => {
 			n4: host('unknown/unknown', 'undecided'),
 		},
 		paused: { night: pause },
+		blocked: {},
 	});
 });
 

@@ -11,6 +11,14 @@ import {
 
 testInvalidConfigs([
 	{
+		name: 'a block on an unknown network, and in mode verify',
+		text: `${minimalConfig}fencing: { mode: verify, block: ceph }\n`,
+		expected: [
+			'6:33: fencing.block: "ceph" is not a configured network, expected one of: management, tenant, storage',
+			'6:33: fencing.block: needs fencing.mode: power-off. Set that. Only hosts that have a BMC in fencing.yaml are powered off',
+		],
+	},
+	{
 		name: 'vm_disks: ask without Keystone',
 		text: `${minimalConfig.replace('cloud: monitor', 'endpoint: "http://masakari/v1", auth: none')}vm_disks: ask\n`,
 		expected: [

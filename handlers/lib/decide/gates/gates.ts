@@ -30,6 +30,7 @@ import { hasRecoverOverride } from '../host/recover-override.ts';
 import { majorityDigest, otherViews, votersAgainstRecovery } from '../host/vote.ts';
 import { ambiguousNames } from '../network/host-match.ts';
 import { mayBeInRepair } from '../recovery/annotations.ts';
+import { awaitsBlock } from '../recovery/block.ts';
 import { isOwnNotification } from '../recovery/notification.ts';
 import { isProvenOffInStorm } from '../recovery/power-loss.ts';
 import { disksHold } from './disks.ts';
@@ -175,7 +176,10 @@ export const gates: Readonly<Record<GateName, Gate>> = {
 export function evaluateGates(
 	facts: HostFacts,
 	context: PlanContext,
-	{ hasCommittedPowerOff = isPowerOffCommitted(facts.incident) } = {},
+	// A power-off that the BMC did not answer must not open the gates for a block.
+	{
+		hasCommittedPowerOff = isPowerOffCommitted(facts.incident) && !awaitsBlock(facts, context),
+	} = {},
 ): Hold[] {
 	const hasOverride = hasRecoverOverride(context, facts.host);
 	// `recover` replaces the vote only on a controller that observes the failure itself and has the

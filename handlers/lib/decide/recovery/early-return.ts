@@ -12,7 +12,12 @@ import { reasons } from '../../messages/reasons.ts';
 import { shorten } from '../../messages/text.ts';
 import type { EarlyReturn } from '../../model/annotations.ts';
 import { isUpNowhere } from '../../model/health.ts';
-import { finalStatuses, type Incident, type NotificationStatus } from '../../model/incident.ts';
+import {
+	finalStatuses,
+	type Incident,
+	markedProofOf,
+	type NotificationStatus,
+} from '../../model/incident.ts';
 import { timersMs } from '../../model/timers.ts';
 import type { HostFacts, Stored, World } from '../../model/world.ts';
 import { type ComputeService, stillSendsHeartbeats } from './compute-service.ts';
@@ -24,6 +29,8 @@ import { followAfterReturnMs } from './vms.ts';
 export function isProofNeeded(incident: Incident, now: number): boolean {
 	const { state, fencing, forgotten, masakari_status = 'new', notified_at = 0, vms } = incident;
 	if (state !== 'notified' || fencing?.proven_at === undefined || forgotten) return false;
+	// A block holds while the host runs.
+	if (markedProofOf(incident) === 'block') return false;
 	const hasMovedAll = vms !== undefined && vms.total > 0 && vms.running === vms.total;
 	const isOver = finalStatuses.includes(masakari_status) || hasMovedAll;
 	return !isOver && Math.abs(now - notified_at) < timersMs.proofHold;

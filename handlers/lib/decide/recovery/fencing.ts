@@ -121,7 +121,7 @@ export function newFencingIncident(
 export function withNewRound(
 	previous: Incident | undefined,
 	host: HostFacts,
-	next: 'off' | 'read',
+	next: 'off' | 'read' | 'block',
 	settings: EnabledFencing,
 	start: AttemptStart,
 ): Incident {
@@ -130,10 +130,14 @@ export function withNewRound(
 	const { doubt: _, ...lastFencing } = withoutMarkedProof(previous);
 	// A new power-off invalidates the earlier readings and any proof that rests on them.
 	const { power: __, read_at: ___, proven_at: ____, ...withoutReading } = lastFencing;
+	const { error: _error, ...withoutError } = lastFencing;
+	const carriedOver = {
+		off: { ...withoutReading, offs: lastFencing.offs + 1, off_at: now },
+		read: lastFencing,
+		block: withoutError,
+	};
 	const fencing: Fencing = {
-		...(next === 'off'
-			? { ...withoutReading, offs: lastFencing.offs + 1, off_at: now }
-			: lastFencing),
+		...carriedOver[next],
 		mode: settings.mode,
 		round: lastFencing.round + 1,
 		controller,
@@ -250,7 +254,7 @@ function withFailure(fencing: Fencing, error: string, { now, random }: RoundProg
 }
 
 /**
- * Returns the incident with the result of a power-off. A command that failed may still have worked:
+ * Returns the incident with the result of a power-off, or with the failure of a block. A command that failed may still have worked:
  * the next reading will show that.
  */
 export function withPowerOffResult(

@@ -60,9 +60,10 @@ export function bmcsToReadInStorm({ hosts }: Pick<View, 'hosts'>, world: World):
 			state.power !== null &&
 			world.uptime - (lastOutageStart(state) ?? 0) > 2 * timers.powerReadingLifetime;
 		const needsReading = 'together' in state.held || hasStormReading;
-		// Skip a host that an operator has declared off. Its dead BMC would delay every check while a
-		// rack is being recovered.
-		if (world.stored.annotations['said-off'][host] && hasRecoverOverride(world, host)) return false;
+		// Skip a host that an operator has declared off, or wants blocked. Its dead BMC would delay every
+		// check while a rack is being recovered.
+		const needsNoBmc = world.stored.annotations['said-off'][host] || fencing.block !== undefined;
+		if (needsNoBmc && hasRecoverOverride(world, host)) return false;
 		if (!isFailedOrUnknown(state)) return false;
 		return isMissing(host, world) || (needsReading && awaitsNotification(world, host));
 	});

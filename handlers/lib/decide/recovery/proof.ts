@@ -13,6 +13,7 @@ import {
 import type { AttemptStart, HostFacts, PlanContext, World } from '../../model/world.ts';
 import { crashKernelNetwork, runsCrashKernel } from '../host/crash-kernel.ts';
 import { isDeclaredOff } from '../host/recover-override.ts';
+import { isBlockCandidate, isBlocked } from './block.ts';
 import { initialFencing, nextFencingStep, powerLossProof, withDeclaredOff } from './fencing.ts';
 import { hasFreshPowerLossProof, isProvenOffInStorm } from './power-loss.ts';
 
@@ -35,6 +36,7 @@ const sources: Readonly<Record<Proof, Source>> = {
 	'crash-kernel': runsCrashKernel,
 	// `recover --is-off`
 	operator: isDeclaredOff,
+	block: isBlocked,
 	// Rounds of fencing have read its BMC as off, in mode `power-off` after a power-off.
 	'fencing-round': (facts, { settings: { fencing }, now }) =>
 		fencing.mode !== 'none' && nextFencingStep(facts, facts.incident, fencing, now) === 'notify',
@@ -54,8 +56,9 @@ export const isMarkedProof = (proof: Proof | null): proof is MarkedProof =>
 	proof !== null && proof in proofMarks;
 
 /** Whether the host's next step depends on its last heartbeat in Nova. */
-export const needsProofHeartbeat = ({ host, incident }: HostFacts, world: World): boolean =>
-	incident?.state !== 'notified' && crashKernelNetwork(host, world) !== null;
+export const needsProofHeartbeat = (facts: HostFacts, world: World): boolean =>
+	isBlockCandidate(facts, world) ||
+	(facts.incident?.state !== 'notified' && crashKernelNetwork(facts.host, world) !== null);
 
 /** Returns the incident with a proof that says nothing about the power. */
 export function withMarkedProof<T extends Incident>(

@@ -42,6 +42,9 @@ export type ReturnStep =
 /** The statuses of evacuations that may have left an old copy of the VM on the host. */
 const statusesWithOldCopy = ['accepted', 'pre-migrating', 'done'];
 
+export const countOldCopies = (evacuations: readonly Evacuation[]): number =>
+	evacuations.filter(({ status }) => statusesWithOldCopy.includes(status)).length;
+
 /**
  * Returns the next step for a host that is back. Nothing is changed until both changes are
  * allowed. A host that already gets VMs leaves its maintenance in any case, because until then its
@@ -62,7 +65,7 @@ export function nextReturnStep(returning: ReturningHost): ReturnStep {
 	if (updatedAt === null || updatedAt < minHeartbeatAt) {
 		return { kind: 'wait', why: reasons.noComputeHeartbeat };
 	}
-	const oldCopies = evacuations.filter(({ status }) => statusesWithOldCopy.includes(status)).length;
+	const oldCopies = countOldCopies(evacuations);
 	if (oldCopies > 0) return { kind: 'wait', why: reasons.oldCopies(oldCopies) };
 	return host.on_maintenance ? { kind: 'end-maintenance' } : { kind: 'enable', service };
 }

@@ -122,6 +122,21 @@ function* fencingModeProblems(source: OperatorFile): Generator<Problem> {
 	yield { path, message: `${mode} is not a fencing mode${cause}. ${advice}` };
 }
 
+/** A block is what follows a power-off that has failed, so it needs that mode. */
+function* blockProblems(source: OperatorFile, networks: readonly string[]): Generator<Problem> {
+	const path = '/fencing/block';
+	const network = textAt(source, path);
+	if (!network) return;
+	if (!networks.includes(network)) {
+		const message = `${quote(network)} is not a configured network, expected one of: ${networks.join(', ')}`;
+		yield { path, message: truncate(message, 300) };
+	}
+	if (!['power-off', 'off'].includes(textAt(source, '/fencing/mode') ?? '')) {
+		const advice = 'Set that. Only hosts that have a BMC in fencing.yaml are powered off';
+		yield { path, message: `needs fencing.mode: power-off. ${advice}` };
+	}
+}
+
 /**
  * Yields the problems of a configuration that the schema does not find. Missing required keys are
  * left to the schema.
@@ -151,4 +166,5 @@ export function* configProblems(source: OperatorFile): Generator<Problem> {
 	yield* durationProblems(source);
 	yield* masakariProblems(source);
 	yield* fencingModeProblems(source);
+	yield* blockProblems(source, networks);
 }

@@ -18,6 +18,11 @@ import { type Parse, versionedParser } from '../parse.ts';
 export const parseDeclaredOff = versionedParser('said-off-note', annotationShapes['said-off']);
 const parseInRepair = versionedParser('in-repair-note', annotationShapes['in-repair']);
 const parseBaseline = versionedParser('before-note', annotationShapes.before);
+export const parseBlock = versionedParser('blocked-note', annotationShapes.blocked);
+export const parseCephClients = versionedParser(
+	'ceph-clients-note',
+	annotationShapes['ceph-clients'],
+);
 const parseCrashKernel = versionedParser('crash-kernel-note', annotationShapes['crash-kernel']);
 export const parseEarlyReturn = versionedParser(
 	'early-return-note',
@@ -48,6 +53,8 @@ export function parseAnnotations(
 		'said-off': parseAll(byHost('said-off'), parseDeclaredOff),
 		'in-repair': parseAll(byHost('in-repair'), parseInRepair),
 		before: parseAll(byHost('before'), parseBaseline),
+		blocked: parseAll(byHost('blocked'), parseBlock),
+		'ceph-clients': parseAll(byHost('ceph-clients'), parseCephClients),
 		'crash-kernel': parseAll(byHost('crash-kernel'), parseCrashKernel),
 		'early-return': parseAll(byHost('early-return'), parseEarlyReturn),
 		'vm-watch': parseAll(byHost('vm-watch'), parseVmWatch),

@@ -1,0 +1,24 @@
+#!/usr/bin/env tsx
+/**
+ * The agent for a block in Ceph. It reads one request as JSON on stdin, and prints the result. It is
+ * a program of its own, so that the checks and handlers need not load execa.
+ */
+
+import { messageOf } from './lib/errors.ts';
+import { answerCephRequest, openCephCommand } from './lib/io/ceph-command.ts';
+import { timers } from './lib/model/timers.ts';
+import { readStdinJson, runCommand } from './lib/run.ts';
+import { parseCephRequest } from './lib/schema/ceph.ts';
+
+void runCommand('fence-ceph', timers.cephTimeout, async ({ signal }) => {
+	const request = parseCephRequest(await readStdinJson(process.stdin), 'stdin');
+	const result = await answerCephRequest(
+		request,
+		openCephCommand(request.access, signal),
+		Date.now(),
+	).then(
+		(addresses) => ({ addresses }),
+		(error: unknown) => ({ addresses: [], error: messageOf(error) }),
+	);
+	return { text: JSON.stringify(result) };
+});

@@ -1,0 +1,137 @@
+/**
+ * Blocks a host in Ceph, and lifts that block. The rules are in `decide/recovery/block.ts` and
+ * `block-address.ts`. A block is a round of fencing: it is committed under the lock, and then runs
+ * in a process of its own.
+ */
+
+import type { Context } from '../context.ts';
+import { plan } from '../decide/plan.ts';
+import { annotationKey } from '../decide/recovery/annotations.ts';
+import {
+	addressToBlock,
+	incidentsUnderBlock,
+	liftingObjection,
+	newBlock,
+} from '../decide/recovery/block.ts';
+import { addressObjection } from '../decide/recovery/block-address.ts';
+import { isCurrentRound, withPowerOffResult } from '../decide/recovery/fencing.ts';
+import { withMarkedProof } from '../decide/recovery/proof.ts';
+import { countOldCopies } from '../decide/recovery/return-to-service.ts';
+import { messageOf } from '../errors.ts';
+import type { Ceph } from '../io/ceph.ts';
+import { reasons } from '../messages/reasons.ts';
+import type { Block } from '../model/annotations.ts';
+import { timers, timersMs } from '../model/timers.ts';
+import type { Stored } from '../model/world.ts';
+import { observe } from '../observe.ts';
+import { journalTexts } from '../report/journal.ts';
+import type { FencingJob } from '../schema/fencing-job.ts';
+import { parseBlock } from '../schema/kv/stored-annotations.ts';
+import { deleteAnnotation, updateClosedIncident, updateKey } from '../store.ts';
+import { leaseRenewal, recordInRound, whileLeased } from './fencing-round.ts';
+
+const withoutCeph: Ceph = async () => ({ ok: false, error: 'fencing is disabled' });
+
+const updateBlock = (
+	{ uninterruptibleKv }: Context,
+	host: string,
+	update: (block: Block | null) => Block | null,
+) => updateKey(uninterruptibleKv, annotationKey('blocked', host), parseBlock, update);
+
+/** Returns null once Ceph lists the block, and otherwise the reason why there is no proof. */
+async function setBlock(job: FencingJob, context: Context): Promise<string | null> {
+	const { ceph = withoutCeph, clock, log } = context;
+	const { host } = job;
+	const clients = await ceph('clients');
+	if (!clients.ok) return reasons.cephUnreadable(clients.error);
+	// The commit has expired by now, so everything is observed again.
+	const { hosts, holds, world } = plan(await observe(context));
+	const facts = hosts.get(host);
+	const address = facts ? addressToBlock(facts, world) : null;
+	const incident = facts?.incident;
+	if (!incident || !address || !isCurrentRound(incident, job) || holds.get(host)?.length !== 0)
+		return reasons.blockWithdrawn;
+	const objection = addressObjection(host, world, clients.addresses);
+	if (objection !== null) return objection;
+	const isFresh = clock.uptime() - world.readsBeganAt <= timers.observationLifetime;
+	if (!isFresh) return reasons.blockWithdrawn;
+	await updateBlock(context, host, (last) => newBlock(last, address, incident));
+	log('warn', journalTexts.blocking(address), { host, decision: 'block' });
+	const askedAt = clock.now();
+	const blocked = await ceph('block', address);
+	const isListed = blocked.ok && blocked.addresses.includes(address);
+	// The annotation is written again if it was deleted meanwhile: no block may exist without it.
+	await updateBlock(context, host, (last) => {
+		const block = last ?? newBlock(null, address, incident);
+		return isListed && last && !last.lifting_at ? { ...block, confirmed_at: askedAt } : block;
+	});
+	if (!blocked.ok) return reasons.cephUnreadable(blocked.error);
+	return isListed ? null : reasons.blockNotListed;
+}
+
+/** Runs a committed round in Ceph, and stores its result. */
+export async function runBlockRound(job: FencingJob, context: Context): Promise<void> {
+	const { self: controller, log } = context;
+	const attempt = setBlock(job, context).catch(messageOf);
+	const error = await whileLeased(context, leaseRenewal(context, job, 'read'), attempt);
+	await recordInRound(context, job, false, (incident, progress) => {
+		if (error !== null) return withPowerOffResult(incident, { ok: false, error }, progress);
+		const start = { controller, now: progress.now };
+		return isCurrentRound(incident, job)
+			? withMarkedProof(incident, 'block', start, 'off')
+			: incident;
+	});
+	if (error === null) log('info', journalTexts.blocked, { host: job.host });
+	else log('warn', journalTexts.notBlocked, { host: job.host, reason: error });
+}
+
+/** Deletes a host's annotation if Ceph no longer has its block. Returns whether it did. */
+export async function forgetRemovedBlock(host: string, stored: Stored, context: Context) {
+	const { ceph = withoutCeph, kv } = context;
+	const entry = stored.annotations.blocked[host];
+	const blocked = entry && (await ceph('blocks'));
+	if (!entry || !blocked?.ok || blocked.addresses.includes(entry.value.address)) return false;
+	return deleteAnnotation(kv, 'blocked', host, entry.index);
+}
+
+/**
+ * Lifts the block of a host that is back, once no old copy of a VM is left on it. Returns null if it
+ * has no block any more, and otherwise the obstacle.
+ */
+export async function liftBlock(host: string, stored: Stored, context: Context) {
+	const { ceph = withoutCeph, clock, nova, kv, log, self: controller } = context;
+	const entry = stored.annotations.blocked[host];
+	if (entry === undefined) return null;
+	const wait = (error: string) => ({ kind: 'wait', why: reasons.notUnblocked(error) }) as const;
+	const { confirmed_at: _, ...block } = entry.value;
+	const [key, record] = incidentsUnderBlock(host, block, stored).at(-1) ?? [];
+	// Under a name that Nova does not have, its list of evacuations would be empty.
+	const service = await nova?.readService(record?.name ?? host);
+	const evacuations = await nova?.readEvacuations(record?.name ?? host);
+	if (service && !service.ok) return wait(service.error);
+	if (evacuations && !evacuations.ok) return wait(evacuations.error);
+	const oldCopies = service?.value && evacuations ? countOldCopies(evacuations.value) : null;
+	const objection = liftingObjection(host, block, stored, oldCopies);
+	// An operator may have removed the block by hand.
+	if (objection) return (await forgetRemovedBlock(host, stored, context)) ? null : objection;
+
+	const lifting_at = clock.now();
+	const isOurs = (current: Block | null) => current?.lifting_at === lifting_at;
+	const claimed = await updateBlock(context, host, (current) =>
+		current?.opened_at === block.opened_at ? { ...block, lifting_at } : current,
+	);
+	if (claimed === null) return null;
+	if (!isOurs(claimed)) return wait('the host has failed again');
+	// This mark raises the alert for the VMs that stayed on the host, and have lost their disks.
+	if (key && record?.state !== 'notified')
+		await updateClosedIncident(kv, key, (closed) =>
+			withMarkedProof(closed, 'block', { controller, now: closed.closed_at }, 'off'),
+		);
+	if (clock.now() - lifting_at > timersMs.observationLifetime) return wait('KV was too slow');
+	const blocked = await ceph('unblock', block.address);
+	if (!blocked.ok) return wait(blocked.error);
+	if (blocked.addresses.includes(block.address)) return wait('Ceph still lists it');
+	await updateBlock(context, host, (current) => (isOurs(current) ? null : current));
+	log('info', journalTexts.unblocked, { host });
+	return null;
+}

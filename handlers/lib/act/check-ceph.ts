@@ -1,0 +1,47 @@
+/** Tests the block in Ceph without changing it, for the fencing check and `validate --online`. */
+
+import { currentSnapshots, emptySnapshot } from '../decide/network/snapshot.ts';
+import { annotationKey } from '../decide/recovery/annotations.ts';
+import { noCephClients, withCephClients } from '../decide/recovery/block-address.ts';
+import type { Ceph } from '../io/ceph.ts';
+import type { Kv } from '../io/kv.ts';
+import { shorten } from '../messages/text.ts';
+import type { Settings } from '../model/settings.ts';
+import { isSameJson } from '../model/world.ts';
+import { type CephReading, decideCephCheck } from '../report/block-findings.ts';
+import { parseCephClients } from '../schema/kv/stored-annotations.ts';
+import { readStored, updateKey } from '../store.ts';
+
+async function readCeph(ceph: Ceph): Promise<CephReading> {
+	const [clients, blocks] = await Promise.all([ceph('clients'), ceph('blocks')]);
+	if (!clients.ok) return clients;
+	return blocks.ok ? { ok: true, clients: clients.addresses, blocks: blocks.addresses } : blocks;
+}
+
+/** Returns the findings and a summary. With `recordAs`, a controller stores how Ceph sees the hosts. */
+export async function checkCeph(
+	network: string,
+	{ ceph, kv, settings }: { readonly ceph: Ceph; readonly kv: Kv; readonly settings: Settings },
+	recordAs?: string,
+) {
+	const before = await readStored({ kv });
+	const reading = await readCeph(ceph);
+	// KV is read again, so that a host which has failed meanwhile keeps its entry.
+	const stored = await readStored({ kv });
+	const snapshot = currentSnapshots(settings, {}, stored)[network] ?? emptySnapshot;
+	if (recordAs !== undefined) {
+		await updateKey(kv, annotationKey('ceph-clients', network), parseCephClients, (last) => {
+			const { [recordAs]: _, ...errors } = last?.errors ?? {};
+			const record = last ?? noCephClients;
+			const next = reading.ok
+				? withCephClients({ ...record, errors }, reading.clients, snapshot)
+				: { ...record, errors: { ...record.errors, [recordAs]: shorten(reading.error, 200) } };
+			return isSameJson(last, next) ? last : next;
+		});
+	}
+	// A block that was set or lifted during the reading may be missing from it.
+	const steady = Object.entries(stored.annotations.blocked).filter(
+		([host, { index }]) => before.annotations.blocked[host]?.index === index,
+	);
+	return decideCephCheck(reading, snapshot, Object.fromEntries(steady));
+}

@@ -1,0 +1,85 @@
+/**
+ * Decides whether a block of a host's address would stop its VMs. Ceph accepts any address. If it
+ * sees the host at another one, behind NAT or on a second interface, the block is a false proof.
+ *
+ * So Ceph must have a VM's client at the host's own address, and none at an address of no host.
+ */
+
+import { reasons } from '../../messages/reasons.ts';
+import type { CephClients } from '../../model/annotations.ts';
+import type { Snapshot } from '../../model/kv.ts';
+import type { World } from '../../model/world.ts';
+import { liveViews } from '../host/state.ts';
+import { parseAddress } from '../network/reading.ts';
+import { addressIn, snapshotLists } from '../network/snapshot.ts';
+
+export const noCephClients: CephClients = { version: 1, seen: {}, doubted: {}, errors: {} };
+
+const ipOf = (agentAddress: string): string => parseAddress(agentAddress).address;
+
+/** Returns the IP address at which the host's agent was last up on this network, or null. */
+export function hostIpIn(snapshot: Snapshot | undefined, host: string): string | null {
+	const agentAddress = addressIn(snapshot, host);
+	return agentAddress ? ipOf(agentAddress) : null;
+}
+
+/** Returns the addresses of clients that belong to no monitored host. */
+export function unknownClients(
+	clients: readonly string[],
+	snapshot: Snapshot | undefined,
+): string[] {
+	const lists = snapshot ? snapshotLists.map((list) => Object.values(snapshot[list])) : [];
+	const known = new Set(lists.flat().map(ipOf));
+	return clients.filter((address) => !known.has(address)).sort();
+}
+
+/** Returns the record with Ceph's current clients. A host that is not up keeps its last entry. */
+export function withCephClients(
+	before: CephClients,
+	clients: readonly string[],
+	snapshot: Snapshot,
+): CephClients {
+	const [unknown] = unknownClients(clients, snapshot);
+	const up = Object.entries(snapshot.up).map(([host, address]) => [host, ipOf(address)] as const);
+	const isKept = ([host]: readonly [string, string]) =>
+		snapshot.up[host] === undefined && addressIn(snapshot, host) !== undefined;
+	const merge = (last: CephClients['seen'], current: readonly (readonly [string, string])[]) =>
+		Object.fromEntries([...Object.entries(last).filter(isKept), ...current].sort());
+	return {
+		...before,
+		seen: merge(before.seen, unknown ? [] : up.filter(([, address]) => clients.includes(address))),
+		doubted: merge(before.doubted, unknown ? up.map(([host]) => [host, unknown] as const) : []),
+	};
+}
+
+/**
+ * Returns why a block of the host's address would prove nothing, or null if it would. `clients` are
+ * those that Ceph has now. Without them only the last check counts.
+ */
+export function addressObjection(
+	host: string,
+	{ settings, snapshots, stored }: World,
+	clients: readonly string[] = [],
+): string | null {
+	const { block: network = '' } = settings.fencing;
+	const { seen, doubted } = stored.annotations['ceph-clients'][network]?.value ?? noCephClients;
+	const address = hostIpIn(snapshots[network], host);
+	const unknown = unknownClients(clients, snapshots[network])[0] ?? doubted[host];
+	if (unknown !== undefined) return reasons.unknownCephClient(unknown);
+	const isSeen = address !== null && (seen[host] === address || clients.includes(address));
+	return isSeen ? null : reasons.noCephClient;
+}
+
+/** Returns why a running host would not be blocked, by the last checks, or null if it would. */
+export function blockForecast(host: string, world: World): string | null {
+	const { block: network = '' } = world.settings.fencing;
+	const { errors } = world.stored.annotations['ceph-clients'][network]?.value ?? noCephClients;
+	const found = liveViews(world).map(([controller]) => errors[controller]);
+	const [error] = found;
+	return error && found.every(Boolean)
+		? reasons.cephUnreadable(error)
+		: addressObjection(host, world);
+}
+
+export const isBlockable = (host: string, world: World): boolean =>
+	world.settings.fencing.block !== undefined && blockForecast(host, world) === null;

@@ -1,0 +1,124 @@
+/**
+ * The work of the executable `fence-ceph`: reads and changes Ceph's OSD blocklist, and lists the
+ * addresses of its clients, with the command `ceph`. No error contains the key (I7).
+ */
+
+import { isIP } from 'node:net';
+import { execa } from 'execa';
+import { messageOf } from '../errors.ts';
+import { shorten } from '../messages/text.ts';
+import {
+	type CephAccess,
+	type CephRequest,
+	parseOsdDump,
+	parseQuorumStatus,
+	parseSessions,
+} from '../schema/ceph.ts';
+
+const daySeconds = 86_400;
+/** Ceph has no block without an end. A shorter one than `minSeconds` is not ours, and proves nothing. */
+const [blockSeconds, minSeconds] = [3650 * daySeconds, 365 * daySeconds];
+const [connectSeconds, commandTimeoutMs] = [10, 15_000];
+/** The users with which kolla-ansible, openstack-ansible and Ceph's guide let VMs open their disks. */
+const defaultVmUsers = ['nova', 'cinder'];
+
+/** Runs one command, and returns what it prints. */
+export type RunCeph = (...args: string[]) => Promise<string>;
+
+const withoutType = (user: string) => user.replace(/^client\./, '');
+
+export function openCephCommand(access: CephAccess, signal: AbortSignal): RunCeph {
+	const { mon_host, username, key, command = '/usr/bin/ceph' } = access;
+	// Nothing in /etc/ceph is used, because it may be that of another cluster.
+	const options = [
+		...['--conf=/dev/null', '--keyring=/dev/null', `--id=${withoutType(username)}`],
+		...[`--mon-host=${mon_host}`, `--connect-timeout=${connectSeconds}`, '--format=json'],
+	];
+	return async (...args) => {
+		const result = await execa(command, [...options, ...args], {
+			cwd: '/',
+			env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', CEPH_ARGS: `--key=${key}` },
+			extendEnv: false,
+			stdin: 'ignore',
+			timeout: commandTimeoutMs,
+			cancelSignal: signal,
+			killSignal: 'SIGKILL',
+			reject: false,
+		});
+		if (!result.failed) return result.stdout;
+		// Ceph quotes a key that it cannot decode.
+		const lastLine = (result.stderr ?? '').replaceAll(key, 'KEY').trim().split('\n').at(-1);
+		const reason = result.timedOut ? 'timed out' : lastLine || (result.code ?? 'failed');
+		throw new Error(`${command} ${args.slice(0, 3).join(' ')}: ${shorten(reason, 120)}`);
+	};
+}
+
+async function readJson(ceph: RunCeph, ...args: string[]): Promise<[unknown, string]> {
+	const [text, name] = [await ceph(...args), `ceph ${args.join(' ')}`];
+	try {
+		return [JSON.parse(text), name];
+	} catch (error) {
+		throw new Error(`${name}: ${shorten(messageOf(error), 120)}`);
+	}
+}
+
+/** `10.0.0.5:0` and `[fd00::5]:0`, without the port. */
+const ipOf = (endpoint: string) => endpoint.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');
+
+/** Port 0 and nonce 0 mean every client at the address. In `10.0.0.5/32` Ceph reads 32 as a nonce. */
+function entryOf(address = ''): string {
+	if (isIP(address) === 0) throw new Error(`${shorten(address, 60)} is not an IP address`);
+	return isIP(address) === 6 ? `[${address}]:0/0` : `${address}:0/0`;
+}
+
+/** Returns the addresses that are blocked for long. `osd blocklist ls` prints no valid JSON. */
+async function readBlocks(ceph: RunCeph, now: number): Promise<string[]> {
+	const { blocklist } = parseOsdDump(...(await readJson(ceph, 'osd', 'dump')));
+	return Object.entries(blocklist).flatMap(([entry, end]) =>
+		entry.endsWith(':0/0') && Date.parse(end) > now + minSeconds * 1000
+			? [ipOf(entry.slice(0, -2))]
+			: [],
+	);
+}
+
+/** A client has a session with only one monitor, so every monitor in the quorum must answer. */
+async function readClients(ceph: RunCeph, access: CephAccess): Promise<string[]> {
+	const { vm_users = defaultVmUsers, other_addresses = [] } = access;
+	const entities = vm_users.map((user) => `client.${withoutType(user)}`);
+	const { quorum_names } = parseQuorumStatus(...(await readJson(ceph, 'quorum_status')));
+	const sessions = await Promise.all(
+		quorum_names.map(async (name) =>
+			parseSessions(...(await readJson(ceph, 'tell', `mon.${name}`, 'sessions'))),
+		),
+	);
+	const addresses = sessions
+		.flat()
+		.filter(({ entity_name }) => entities.includes(entity_name))
+		.flatMap(({ addrs, socket_addr }) => [...addrs.addrvec, socket_addr])
+		.map(({ addr }) => ipOf(addr));
+	return [...new Set(addresses)].filter((ip) => isIP(ip) !== 0 && !other_addresses.includes(ip));
+}
+
+/** Returns the addresses that the request asks for. A change is read back, and can be repeated. */
+export async function answerCephRequest(
+	{ action, address, access }: CephRequest,
+	ceph: RunCeph,
+	now: number,
+): Promise<string[]> {
+	if (action === 'clients') return readClients(ceph, access);
+	if (action === 'blocks') return readBlocks(ceph, now);
+	const entry = entryOf(address);
+	if (action === 'unblock') {
+		await ceph('osd', 'blocklist', 'rm', entry);
+		return readBlocks(ceph, now);
+	}
+	const add = async () => {
+		await ceph('osd', 'blocklist', 'add', entry, String(blockSeconds));
+		return readBlocks(ceph, now);
+	};
+	const blocked = await add();
+	if (blocked.includes(address ?? '')) return blocked;
+	// Ceph accepts a second `add`, and keeps the end of the first.
+	await ceph('osd', 'blocklist', 'rm', entry);
+	return add();
+}

@@ -1,0 +1,66 @@
+/** The findings about blocks in Ceph: hosts that run while blocked, and the fencing check's. */
+
+import type { Plan } from '../decide/plan.ts';
+import { hostIpIn, unknownClients } from '../decide/recovery/block-address.ts';
+import { stillSendsHeartbeats } from '../decide/recovery/compute-service.ts';
+import type { Annotations } from '../model/annotations.ts';
+import type { Finding } from '../model/finding.ts';
+import { isUpNowhere } from '../model/health.ts';
+import type { Snapshot } from '../model/kv.ts';
+import { finding } from './findings.ts';
+
+/**
+ * Reports blocked hosts that are running, and other hosts that are up at a blocked address. A host
+ * that is back before its notification is left out, because its block is lifted shortly.
+ */
+export function blockedHostFindings({ hosts, world: { stored, snapshots } }: Plan): Finding[] {
+	return Object.entries(stored.annotations.blocked).flatMap(([name, { value }]) => {
+		const { address } = value;
+		const all = Object.values(snapshots);
+		const { vector, verdict, incident } = hosts.get(name) ?? {};
+		const isUp = vector ? !isUpNowhere(vector) : all.some(({ up }) => up[name] !== undefined);
+		const isRunning = isUp || (incident !== undefined && stillSendsHeartbeats(incident));
+		const isLiftedSoon = verdict === 'none' && incident && incident.state !== 'notified';
+		const heirs = all.flatMap((snapshot) =>
+			Object.keys(snapshot.up).filter(
+				(host) => host !== name && hostIpIn(snapshot, host) === address,
+			),
+		);
+		return [
+			...(isRunning && !isLiftedSoon ? [finding('host-blocked', 2, { name, address })] : []),
+			...heirs.map((heir) => finding('host-blocked', 2, { name: heir, address, meant_for: name })),
+		];
+	});
+}
+
+/** The addresses of the VMs' clients, and those that are blocked. */
+export type CephReading =
+	| { readonly ok: true; readonly clients: readonly string[]; readonly blocks: readonly string[] }
+	| { readonly ok: false; readonly error: string };
+
+/** Returns the findings of the fencing check, and how many hosts a block would stop. */
+export function decideCephCheck(
+	reading: CephReading,
+	snapshot: Snapshot,
+	blocked: Annotations['blocked'],
+): { readonly findings: Finding[]; readonly summary: string } {
+	if (!reading.ok)
+		return { findings: [finding('ceph-unreadable', 2, { error: reading.error })], summary: '' };
+	const { clients, blocks } = reading;
+	const up = Object.keys(snapshot.up);
+	const seen = up.filter((host) => clients.includes(hostIpIn(snapshot, host) ?? ''));
+	const addresses = unknownClients(clients, snapshot);
+	const missing = Object.entries(blocked).filter(
+		([, { value }]) => value.confirmed_at !== undefined && !blocks.includes(value.address),
+	);
+	return {
+		findings: [
+			...missing.map(([name, { value }]) =>
+				finding('block-missing', 2, { name, address: value.address }),
+			),
+			...(addresses.length > 0 ? [finding('block-unsafe', 2, { addresses })] : []),
+			...(clients.length === 0 && up.length > 0 ? [finding('block-unsafe', 1, { addresses })] : []),
+		],
+		summary: `Ceph has clients on ${seen.length} of ${up.length} hosts`,
+	};
+}

@@ -1,0 +1,67 @@
+/**
+ * The section `block` of the fencing file, what the executable `fence-ceph` reads and prints, and
+ * the answers of Ceph's command that it needs.
+ */
+
+import * as shape from '../shape.ts';
+import { parserOf } from './parse.ts';
+
+const string = (description: string) => ({ ...shape.nonEmpty, description });
+
+/** How to reach Ceph, and which of its clients are VMs. */
+export type CephAccess = shape.TypeOf<typeof accessShape>;
+
+const accessShape = shape.object({
+	mon_host: string("the monitors' addresses, as in ceph.conf"),
+	username: string('the name of a Ceph user'),
+	// It becomes one word of CEPH_ARGS.
+	key: shape.matching('^[A-Za-z0-9+/]+=*$', 'a key, as ceph auth get-key prints it'),
+	vm_users: shape.optional(shape.listOf(string('the name of a Ceph user'))),
+	other_addresses: shape.optional(shape.listOf(shape.matching('^[0-9a-f.:]+$', 'an IP address'))),
+	command: shape.optional(shape.matching('^/', 'an absolute path')),
+});
+
+/** The same for the operator's file, in which an unknown key is a mistake. */
+export const cephAccessSchema = { ...accessShape, additionalProperties: false };
+
+export type CephRequest = shape.TypeOf<typeof requestShape>;
+
+const requestShape = shape.object({
+	action: shape.oneOf('clients', 'blocks', 'block', 'unblock'),
+	/** The IP address to block or unblock. */
+	address: shape.optional(shape.string),
+	access: accessShape,
+});
+
+export const parseCephRequest = parserOf('ceph-request', requestShape);
+
+/** `clients` prints the addresses of VMs' clients, and the other actions those that are blocked. */
+export const parseCephResult = parserOf(
+	'ceph-result',
+	shape.object({ addresses: shape.listOf(shape.string), error: shape.optional(shape.string) }),
+);
+
+/** `osd dump`. By entry, `blocklist` has the end of its block. */
+export const parseOsdDump = parserOf(
+	'ceph-osd-dump',
+	shape.object({ blocklist: shape.recordOf(shape.string) }),
+);
+
+export const parseQuorumStatus = parserOf(
+	'ceph-quorum-status',
+	shape.object({ quorum_names: shape.listOf(shape.string) }),
+);
+
+const endpointShape = shape.object({ addr: shape.string });
+
+/** `tell mon.NAME sessions`. The blocklist is compared with `addrs`. */
+export const parseSessions = parserOf(
+	'ceph-sessions',
+	shape.listOf(
+		shape.object({
+			entity_name: shape.string,
+			addrs: shape.object({ addrvec: shape.listOf(endpointShape) }),
+			socket_addr: endpointShape,
+		}),
+	),
+);

@@ -1,0 +1,243 @@
+/** Tests in whole cycles when a host is blocked in Ceph, and when its block is lifted (I10, I13). */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { checkCeph } from '../../../handlers/lib/act/check-ceph.ts';
+import { returnToService } from '../../../handlers/lib/act/return-host.ts';
+import type { Plan } from '../../../handlers/lib/decide/plan.ts';
+import { markedProofOf } from '../../../handlers/lib/model/incident.ts';
+import { decidePipelineFindings } from '../../../handlers/lib/report/pipeline-check.ts';
+import { decideProtection } from '../../../handlers/lib/report/protection.ts';
+import { type CephSandbox, createCephSandbox } from '../../fixtures/memory/ceph.ts';
+import { fourHealthyHosts } from '../../fixtures/memory/fencing.ts';
+import { runOperatorCommand } from '../../fixtures/memory/operator.ts';
+import { incidentIn, putInKv, storedIn } from '../../fixtures/memory/sandbox.ts';
+import { masakariOf, now } from '../../fixtures/memory/world.ts';
+
+const blockOf = (sandbox: CephSandbox) => storedIn(sandbox).annotations.blocked['n1']?.value;
+const criticalCodes = (plan: Plan) =>
+	decidePipelineFindings(plan).flatMap(({ code, level }) => (level === 2 ? [code] : []));
+const runCheck = (sandbox: CephSandbox) =>
+	checkCeph('storage', { ...sandbox.open(), ceph: sandbox.ceph }, 'c1');
+
+async function runUntil(sandbox: CephSandbox, isDone: () => unknown): Promise<void> {
+	for (let i = 0; !isDone(); i++) {
+		assert.ok(i < 30, `never: ${isDone}`);
+		await sandbox.runCephCycles(1);
+	}
+}
+
+async function assertNeverBlocked(sandbox: CephSandbox): Promise<void> {
+	await sandbox.runCephCycles(15);
+	assert.deepEqual([...sandbox.cluster.blocked, ...sandbox.posts], []);
+}
+
+/** n1 is blocked, and nothing else has happened yet. */
+async function blockedSandbox(): Promise<CephSandbox> {
+	const sandbox = createCephSandbox();
+	sandbox.nova.vms = { n1: [{ id: 'vm-1', name: 'vm-1', status: 'ACTIVE', fault: null }] };
+	await runUntil(sandbox, () => sandbox.cluster.blocked.size > 0);
+	return sandbox;
+}
+
+/** n1 was blocked and evacuated, and is back with the old copy of a VM. */
+async function evacuatedSandbox(): Promise<CephSandbox> {
+	const sandbox = await blockedSandbox();
+	await runUntil(sandbox, () => incidentIn(sandbox)?.masakari_status === 'finished');
+	sandbox.nova.evacuations = [{ vm: 'vm-1', status: 'done', to: 'n2' }];
+	sandbox.hosts = fourHealthyHosts;
+	await runUntil(sandbox, () => !incidentIn(sandbox));
+	return sandbox;
+}
+
+function tryReturn(sandbox: CephSandbox, changes = {}) {
+	const host = masakariOf(['n1']).hosts.get('n1') ?? assert.fail();
+	return returnToService(host, storedIn(sandbox), sandbox.open('c1', changes), () => {}, 'person');
+}
+
+test('a host whose BMC fails is recorded, blocked, forced down and reported, in that order', async () => {
+	const sandbox = createCephSandbox();
+	const atBlock: unknown[] = [];
+	sandbox.cluster.onRequest = (action) =>
+		void (action === 'block' && atBlock.push(blockOf(sandbox)?.address, sandbox.requests().at(-1)));
+	await runUntil(sandbox, () => incidentIn(sandbox)?.state === 'notified');
+	assert.deepEqual(atBlock, ['n1', 'off n1']);
+	assert.deepEqual(sandbox.requests().slice(-2), ['Nova: n1 down', 'POST n1 NORMAL']);
+	assert.equal(markedProofOf(incidentIn(sandbox) ?? {}), 'block');
+});
+
+test('a host whose BMC answers is not blocked, even if it stays on', async () => {
+	const sandbox = createCephSandbox();
+	sandbox.bmcs['n1'] = { power: 'on' };
+	const { fence } = sandbox.open();
+	fence.powerOff = async () => ({ ok: true });
+	await assertNeverBlocked(sandbox);
+});
+
+test('a host that is not down on every network is not blocked', async () => {
+	await assertNeverBlocked(createCephSandbox('up/up/down'));
+	const sandbox = createCephSandbox();
+	await runUntil(sandbox, () => incidentIn(sandbox)?.fencing?.failures);
+	sandbox.unreadable = ['tenant'];
+	await assertNeverBlocked(sandbox);
+});
+
+test('a host that still sends heartbeats is not blocked, even after recover', async () => {
+	const sandbox = createCephSandbox();
+	const service = sandbox.nova.service ?? assert.fail();
+	sandbox.nova.service = { ...service, updatedAt: now + 3_600_000 };
+	putInKv(sandbox, 'recover/n1', {
+		version: 1,
+		who: 'ann',
+		why: '',
+		at: now,
+		until: now + 900_000,
+	});
+	await assertNeverBlocked(sandbox);
+});
+
+test('a power-off that has failed opens no gate for a block', async () => {
+	const sandbox = createCephSandbox();
+	await runUntil(sandbox, () => incidentIn(sandbox)?.fencing?.failures);
+	sandbox.hosts = { ...sandbox.hosts, n2: 'down/down/down' };
+	await assertNeverBlocked(sandbox);
+});
+
+test('a host that comes back while Ceph is being read is not blocked', async () => {
+	const sandbox = createCephSandbox();
+	sandbox.cluster.onRequest = () => void Object.assign(sandbox, { hosts: fourHealthyHosts });
+	await runUntil(sandbox, () => sandbox.hosts === fourHealthyHosts);
+	assert.deepEqual([...sandbox.cluster.blocked], []);
+});
+
+test('nothing is blocked while Ceph has a client at an unknown address', async () => {
+	const sandbox = createCephSandbox();
+	sandbox.cluster.clients.push('router');
+	await assertNeverBlocked(sandbox);
+});
+
+test('nothing is blocked if Ceph had a client at an unknown address when the host was last up', async () => {
+	const sandbox = createCephSandbox('up/up/up');
+	sandbox.cluster.clients.push('second-address');
+	assert.equal((await runCheck(sandbox)).findings[0]?.code, 'block-unsafe');
+	sandbox.hosts = { ...sandbox.hosts, n1: 'down/down/down' };
+	await sandbox.runCephCycles(1);
+	sandbox.cluster.clients.pop();
+	assert.deepEqual((await runCheck(sandbox)).findings, []);
+	await assertNeverBlocked(sandbox);
+});
+
+test('a host is not blocked if Ceph has never had a client at its address', async () => {
+	const sandbox = createCephSandbox();
+	sandbox.cluster.clients = ['n2'];
+	await assertNeverBlocked(sandbox);
+});
+
+test('a host is not blocked at an address that another host has had', async () => {
+	const sandbox = createCephSandbox();
+	const snapshot = storedIn(sandbox).snapshots['storage']?.value;
+	putInKv(sandbox, 'networks/storage', { ...snapshot, vanished: { old: 'n1' } });
+	putInKv(sandbox, 'maintenance/old', { version: 1, who: 'ann', why: '', at: now });
+	await assertNeverBlocked(sandbox);
+});
+
+test('a block that Ceph does not confirm is no proof, and the BMC is tried again', async () => {
+	const sandbox = createCephSandbox();
+	sandbox.cluster.onRequest = (action) => (action === 'block' ? 'timed out' : undefined);
+	await assertNeverBlocked(sandbox);
+	sandbox.bmcs['n1'] = { power: 'off' };
+	await runUntil(sandbox, () => incidentIn(sandbox)?.state === 'notified');
+	assert.equal(markedProofOf(incidentIn(sandbox) ?? {}), null);
+});
+
+test('a block that was confirmed over a minute ago is set again before the notification', async () => {
+	const sandbox = await blockedSandbox();
+	sandbox.cluster.blocked.clear();
+	sandbox.advanceSeconds(60);
+	await runUntil(sandbox, () => sandbox.posts.length > 0);
+	assert.deepEqual([...sandbox.cluster.blocked], ['n1']);
+});
+
+test('a blocked host that is partly up again is critical, and is not reported', async () => {
+	const sandbox = await blockedSandbox();
+	sandbox.hosts = { ...sandbox.hosts, n1: 'up/up/down' };
+	assert.ok(criticalCodes(await sandbox.runCephCycles(8)).includes('host-blocked'));
+	assert.deepEqual([sandbox.posts, sandbox.cluster.blocked.size], [[], 1]);
+	assert.ok(!sandbox.requests().includes('Nova: n1 down'));
+});
+
+test('a host that is back before its notification is unblocked, and its VMs need an operator', async () => {
+	const sandbox = await blockedSandbox();
+	sandbox.hosts = fourHealthyHosts;
+	await runUntil(sandbox, () => !blockOf(sandbox));
+	assert.equal(sandbox.cluster.blocked.size, 0);
+	assert.deepEqual(criticalCodes(await sandbox.runCephCycles(1)), ['vms-stopped']);
+});
+
+test('only return lifts the block of an evacuated host', async () => {
+	const sandbox = await evacuatedSandbox();
+	sandbox.nova.evacuations = [];
+	assert.ok(criticalCodes(await sandbox.runCephCycles(3)).includes('host-blocked'));
+	await tryReturn(sandbox);
+	assert.deepEqual([blockOf(sandbox), sandbox.cluster.blocked.size], [undefined, 0]);
+});
+
+test('return keeps the block while an old copy is left, or Nova cannot tell', async () => {
+	const sandbox = await evacuatedSandbox();
+	assert.equal((await tryReturn(sandbox)).kind, 'wait');
+	assert.equal((await tryReturn(sandbox, { nova: null })).kind, 'refuse');
+	assert.equal(sandbox.cluster.blocked.size, 1);
+});
+
+test('return keeps the block while Masakari may still move a VM', async () => {
+	const sandbox = await evacuatedSandbox();
+	sandbox.nova.evacuations = [];
+	const [[key, { value }] = assert.fail()] = Object.entries(storedIn(sandbox).history);
+	putInKv(sandbox, `history/${key}`, { ...value, masakari_status: 'running' });
+	await tryReturn(sandbox);
+	assert.equal(sandbox.cluster.blocked.size, 1);
+});
+
+test('a host is not blocked again while its block is being lifted', async () => {
+	const sandbox = createCephSandbox();
+	await runUntil(sandbox, () => incidentIn(sandbox)?.fencing?.failures);
+	const lifting_at = sandbox.open().clock.now();
+	putInKv(sandbox, 'blocked/n1/', {
+		version: 1,
+		address: 'n1',
+		since: 1,
+		opened_at: 1,
+		lifting_at,
+	});
+	await sandbox.runCephCycles(5);
+	assert.equal(sandbox.cluster.blocked.size, 0);
+});
+
+test('forget refuses a host until its block is gone from Ceph', async () => {
+	const sandbox = await blockedSandbox();
+	sandbox.hosts = { ...sandbox.hosts, n1: 'left/left/left' };
+	await assert.rejects(
+		runOperatorCommand(sandbox, 'forget', 'n1'),
+		/ceph osd blocklist rm n1:0\/0/,
+	);
+	sandbox.cluster.blocked.clear();
+	assert.equal((await runCheck(sandbox)).findings[0]?.code, 'block-missing');
+	await runOperatorCommand(sandbox, 'forget', 'n1');
+	assert.equal(blockOf(sandbox), undefined);
+});
+
+test('another host at a blocked address is critical', async () => {
+	const sandbox = createCephSandbox('up/up/up');
+	putInKv(sandbox, 'blocked/old/', { version: 1, address: 'n1', since: 1, opened_at: 1 });
+	const [found] = decidePipelineFindings(await sandbox.runCephCycles(1));
+	assert.deepEqual([found?.code, found?.host, found?.level], ['host-blocked', 'n1', 2]);
+});
+
+test('a host without a working BMC is protected only if Ceph sees it at its address', async () => {
+	const sandbox = createCephSandbox('up/up/up');
+	putInKv(sandbox, 'bmcs/c1', { version: 1, faults: { n1: 'none', n2: 'none' } });
+	sandbox.cluster.clients = ['n1'];
+	await runCheck(sandbox);
+	const protection = decideProtection(await sandbox.runCephCycles(2), []);
+	assert.deepEqual([protection.get('n1'), protection.get('n2')?.reason], [null, 'bmc']);
+});

@@ -1,0 +1,79 @@
+/** Tests the traps of Ceph's command. `test/ceph/` runs the real one. */
+
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import {
+	answerCephRequest,
+	openCephCommand,
+	type RunCeph,
+} from '../../../handlers/lib/io/ceph-command.ts';
+
+const access = { mon_host: '10.2.0.1', username: 'hostmonitor', key: 'c2VjcmV0' };
+const now = Date.parse('2026-11-22T12:00:00Z');
+const [inAnHour, inTenYears] = [
+	'2026-11-22T13:00:00.000000+0000',
+	'2036-11-19T12:00:00.000000+0000',
+];
+
+/** Like Ceph, it keeps the end of an entry that is added again. */
+const cephWith =
+	(blocklist: Record<string, string>): RunCeph =>
+	async (...[, command, operation, entry = '']) => {
+		if (operation === 'add') blocklist[entry] ??= inTenYears;
+		if (operation === 'rm') delete blocklist[entry];
+		return command === 'dump' ? JSON.stringify({ blocklist }) : '';
+	};
+
+test('only a long block of a whole address counts', async () => {
+	const ceph = cephWith({
+		'10.2.0.5:0/0': inTenYears,
+		'[fd00::5]:0/0': inTenYears,
+		'10.2.0.6:0/0': inAnHour,
+		'10.2.0.7:0/32': inTenYears,
+	});
+	const blocked = await answerCephRequest({ action: 'blocks', access }, ceph, now);
+	assert.deepEqual(blocked, ['10.2.0.5', 'fd00::5']);
+});
+
+test('a short block is replaced, and only an IP address is blocked', async () => {
+	const blocklist = { '[fd00::5]:0/0': inAnHour };
+	const block = (address: string) =>
+		answerCephRequest({ action: 'block', address, access }, cephWith(blocklist), now);
+	await block('fd00::5');
+	await assert.rejects(block('10.2.0.5/32'));
+	assert.deepEqual(blocklist, { '[fd00::5]:0/0': inTenYears });
+});
+
+test("the clients are those of the VMs' users on every monitor, and each monitor must answer", async () => {
+	const session = (entity_name: string, addr: string) => {
+		return { entity_name, addrs: { addrvec: [{ addr }] }, socket_addr: { addr } };
+	};
+	const sessions: Record<string, unknown> = {
+		'mon.a': [session('client.nova', '10.2.0.5:0'), session('client.admin', '10.2.0.1:0')],
+		'mon.b': [session('client.cinder', '[fd00::6]:0'), session('client.cinder', '10.2.0.2:0')],
+	};
+	const ceph: RunCeph = async (command, target = '') =>
+		JSON.stringify(command === 'tell' ? sessions[target] : { quorum_names: ['a', 'b'] });
+	const request = {
+		action: 'clients',
+		access: { ...access, other_addresses: ['10.2.0.2'] },
+	} as const;
+	assert.deepEqual(await answerCephRequest(request, ceph, now), ['10.2.0.5', 'fd00::6']);
+	delete sessions['mon.b'];
+	await assert.rejects(answerCephRequest(request, ceph, now));
+});
+
+test("Ceph's key is in no argument and in no error (I7)", async (t) => {
+	const dir = mkdtempSync(join(tmpdir(), 'hostmonitor-ceph-'));
+	t.after(() => rmSync(dir, { recursive: true }));
+	const command = join(dir, 'ceph');
+	const script =
+		'#!/bin/sh\n[ "$7" = fail ] || exec echo "$@"\necho "bad $CEPH_ARGS" >&2; exit 1\n';
+	writeFileSync(command, script, { mode: 0o755 });
+	const ceph = openCephCommand({ ...access, command }, t.signal);
+	assert.doesNotMatch(await ceph('status'), /c2VjcmV0/);
+	await assert.rejects(ceph('fail'), /bad --key=KEY$/);
+});
